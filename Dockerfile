@@ -42,6 +42,8 @@ COPY --from=build /image/ /
 COPY --from=build --chown=65532:65532 /volume/ /
 # The HTTP port must be reachable from outside the container. The Raft port stays on loopback until HOLT_RAFT_ADDR is set.
 ENV HOLT_DATA_DIR=/data HOLT_HTTP_ADDR=0.0.0.0:7070
+# With / on the path, "docker exec CONTAINER holt ls /" works.
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/
 USER 65532:65532
 VOLUME /data
 EXPOSE 7070 7071

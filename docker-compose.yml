@@ -6,6 +6,8 @@
 #
 # ZooKeeper clients connect to 127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183. All ports are published on loopback only.
 #
+# HOLT_SEED=./FILE gives a new cluster its first data, and "docker compose down -v" wipes it. See docs/development.md.
+#
 # Warning: do not use this file in production. All members share one machine, and the default peer secret is public.
 # To use your own secret, set HOLT_PEER_SECRET_FILE to a file of at least 16 characters that user 65532 can read:
 #   head -c 24 /dev/urandom | base64 >FILE
@@ -17,7 +19,10 @@ x-member: &member
     context: .
     args:
       VERSION: ${HOLT_VERSION:-}
-  secrets: [peer]
+  # The members run in /, so HOLT_PEER_SECRET_FILE names the same file for them as on the host.
+  secrets:
+    - source: peer
+      target: /${HOLT_PEER_SECRET_FILE:-run/secrets/peer}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -29,13 +34,21 @@ x-member: &member
 
 x-environment: &environment
   HOLT_RAFT_ADDR: 0.0.0.0:7071
-  HOLT_PEER_SECRET_FILE: /run/secrets/peer
+  # The default is not read from a file, which user 65532 might not be allowed to read. A file takes precedence over it.
+  HOLT_PEER_SECRET: public-and-only-for-development
+  HOLT_PEER_SECRET_FILE: ${HOLT_PEER_SECRET_FILE:-}
+  # Even an empty seed lets running applications recover from a wipe.
+  HOLT_SEED: /run/holt/seed/${HOLT_SEED:-empty}
+  HOLT_CORS_ORIGINS: ${HOLT_CORS_ORIGINS:-}
   # Host names of the members inside the compose network.
   HOLT_ALLOWED_HOSTS: holt-1,holt-2,holt-3,holt-4
   # Clients need no login, because the ports are published on loopback only.
   HOLT_ACCEPTED_FINDINGS: open_cluster
   HOLT_LOG_LEVEL: ${HOLT_LOG_LEVEL:-}
   HOLT_LOG_FORMAT: ${HOLT_LOG_FORMAT:-}
+
+# The seed keeps its name, which appears in error messages.
+x-seed: &seed ${HOLT_SEED:-/dev/null}:/run/holt/seed/${HOLT_SEED:-empty}:ro
 
 # The first three members share these settings. The URLs are the ones that clients on the host use.
 x-cluster: &cluster
@@ -56,7 +69,7 @@ services:
       HOLT_NAME: holt-1
       HOLT_URL: http://localhost:7070
     ports: ["127.0.0.1:7070:7070", "127.0.0.1:2181:2181"]
-    volumes: ["holt-1:/data"]
+    volumes: ["holt-1:/data", *seed]
 
   holt-2:
     <<: *member
@@ -65,7 +78,7 @@ services:
       HOLT_NAME: holt-2
       HOLT_URL: http://localhost:7071
     ports: ["127.0.0.1:7071:7070", "127.0.0.1:2182:2181"]
-    volumes: ["holt-2:/data"]
+    volumes: ["holt-2:/data", *seed]
 
   holt-3:
     <<: *member
@@ -74,7 +87,7 @@ services:
       HOLT_NAME: holt-3
       HOLT_URL: http://localhost:7072
     ports: ["127.0.0.1:7072:7070", "127.0.0.1:2183:2181"]
-    volumes: ["holt-3:/data"]
+    volumes: ["holt-3:/data", *seed]
 
   # An observer: it replicates the tree and serves reads and streams, but does not vote.
   holt-4:
@@ -88,7 +101,7 @@ services:
       HOLT_JOIN: http://holt-1:7070,http://holt-2:7070,http://holt-3:7070
       HOLT_VOTER: "false"
     ports: ["127.0.0.1:7073:7070"]
-    volumes: ["holt-4:/data"]
+    volumes: ["holt-4:/data", *seed]
 
   # Creates a CA and certificates for the TLS cluster. Clients need the CA: docker cp CONTAINER_OF_TLS_1:/certs/ca.crt .
   certs:
@@ -106,12 +119,13 @@ services:
     environment:
       <<: [*environment, *encrypted]
       HOLT_NAME: tls-1
+      HOLT_URL: https://localhost:7441
       HOLT_TLS_CERT: /certs/tls-1.crt
       HOLT_TLS_KEY: /certs/tls-1.key
       HOLT_PEER_TLS_CERT: /certs/tls-1.crt
       HOLT_PEER_TLS_KEY: /certs/tls-1.key
     ports: ["127.0.0.1:7441:7070"]
-    volumes: ["tls-1:/data", "certs:/certs:ro"]
+    volumes: ["tls-1:/data", "certs:/certs:ro", *seed]
 
   tls-2:
     <<: *member
@@ -120,12 +134,13 @@ services:
     environment:
       <<: [*environment, *encrypted]
       HOLT_NAME: tls-2
+      HOLT_URL: https://localhost:7442
       HOLT_TLS_CERT: /certs/tls-2.crt
       HOLT_TLS_KEY: /certs/tls-2.key
       HOLT_PEER_TLS_CERT: /certs/tls-2.crt
       HOLT_PEER_TLS_KEY: /certs/tls-2.key
     ports: ["127.0.0.1:7442:7070"]
-    volumes: ["tls-2:/data", "certs:/certs:ro"]
+    volumes: ["tls-2:/data", "certs:/certs:ro", *seed]
 
   tls-3:
     <<: *member
@@ -134,16 +149,19 @@ services:
     environment:
       <<: [*environment, *encrypted]
       HOLT_NAME: tls-3
+      HOLT_URL: https://localhost:7443
       HOLT_TLS_CERT: /certs/tls-3.crt
       HOLT_TLS_KEY: /certs/tls-3.key
       HOLT_PEER_TLS_CERT: /certs/tls-3.crt
       HOLT_PEER_TLS_KEY: /certs/tls-3.key
     ports: ["127.0.0.1:7443:7070"]
-    volumes: ["tls-3:/data", "certs:/certs:ro"]
+    volumes: ["tls-3:/data", "certs:/certs:ro", *seed]
 
   prometheus:
     profiles: [metrics]
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
+    # The image's own user cannot read the two files below in a clone that was made with umask 077.
+    user: root
     restart: unless-stopped
     ports: ["127.0.0.1:9090:9090"]
     volumes:

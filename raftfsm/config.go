@@ -86,6 +86,10 @@ type Config struct {
 	// AwaitData makes a cluster that has no data wait for a restore or an import; see Node.AwaitsData. It is stored with the
 	// settings, so it outlasts this process only if the leader has a Capacity.
 	AwaitData bool
+	// AwaitImport means that the member takes the first restore or import as a signal, so the cluster must not be seeded.
+	AwaitImport bool
+	// HasSeed makes a cluster that has no data wait for Node.Seed.
+	HasSeed bool
 	// LogVersion is the newest log version that this member reads and writes. The default is command.LogVersion. A
 	// lower value emulates an older program.
 	LogVersion uint8

@@ -54,6 +54,7 @@ type Node struct {
 
 	fsm       *fsm       // runs on Raft's apply goroutine
 	restoring sync.Mutex // held while this member proposes a restore
+	seed      seedWait
 
 	ready     atomic.Bool // the member has caught up at least once since startup
 	followers followers

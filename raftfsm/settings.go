@@ -74,7 +74,7 @@ func (n *Node) wantedSettings(rules znode.Rules) znode.Settings {
 }
 
 // AwaitsData reports whether clients must not be served from state, because the cluster waits for a restore or an import.
-// That is the case from when any member has Config.AwaitData until the state has data.
+// That is the case from when any member has Config.AwaitData until the state has data, and also while AwaitsSeed is true.
 //
 // The leader records the wait in the entry that gives a new cluster its rules. A member can be ready before that entry,
 // and for a long time if an initial member is missing. It then asks the others once, which can take reportTimeout.
@@ -83,10 +83,11 @@ func (n *Node) AwaitsData(state *znode.State) bool {
 		n.Reports(n.ctx)
 		n.reports.awaitDataAsked.Store(true)
 	}
-	return n.knownToAwaitData(state)
+	n.askForSeeds(state)
+	return n.knownToAwaitData(state) || n.AwaitsSeed(state)
 }
 
-// knownToAwaitData is like AwaitsData, but does not ask the other members.
+// knownToAwaitData is like AwaitsData, but ignores seeds and does not ask the other members.
 func (n *Node) knownToAwaitData(state *znode.State) bool {
 	return (state.Settings.AwaitData || n.cfg.AwaitData || n.reports.awaitDataHeard.Load()) && !state.HasData()
 }

@@ -423,6 +423,8 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 		return f.stepResult(stepDropsAccess)
 	case step.Import:
 		return f.endImport(state)
+	case step.Seed:
+		return f.endSeed(state)
 	}
 	restore := f.machine.Restore
 	switch {

@@ -26,6 +26,7 @@ type Status struct {
 	ClusterVersion uint8 // 0 until the member has caught up
 	Lineage        znode.Lineage
 	AwaitsData     bool // see Node.AwaitsData; false until the member has caught up
+	AwaitsSeed     bool // the awaited data is a seed
 }
 
 // MemberStatus describes a member and its role.
@@ -42,7 +43,9 @@ func (n *Node) Status() Status {
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
 	if n.Ready() {
 		s.ClusterVersion, s.Lineage = n.ClusterVersion(), n.progress.latest.Load().state.Lineage
-		s.AwaitsData = n.knownToAwaitData(n.progress.latest.Load().state)
+		state := n.progress.latest.Load().state
+		s.AwaitsSeed = n.AwaitsSeed(state)
+		s.AwaitsData = s.AwaitsSeed || n.knownToAwaitData(state)
 	}
 	for _, m := range n.committedServers() {
 		if m.URL == "" {
@@ -222,15 +225,20 @@ func (rs *reports) close() {
 func (n *Node) collectReports() map[string]Report {
 	ctx, cancel := context.WithTimeout(n.ctx, reportTimeout)
 	defer cancel()
+	if n.Ready() {
+		defer n.seed.asked.Store(true)
+	}
 	of := askEach(n.others(), func(s server) (Report, error) {
 		r, err := n.askReport(ctx, s.target())
 		if err != nil {
 			n.log.Debug("failed to get a member's status report", "peer", s.Name, "error", err)
+			return r, err
 		}
+		n.seed.others.Store(s.Name, r.RequiresSeed)
 		if r.AwaitsData {
 			n.reports.awaitDataHeard.Store(true)
 		}
-		return r, err
+		return r, nil
 	})
 	of[n.cfg.Name] = n.report()
 	return of
@@ -267,6 +275,8 @@ func (n *Node) report() Report {
 	}
 	r.HoldsUpgrade, r.CreatedSinceVersion9 = n.cfg.HoldUpgrade, n.createdSinceVersion9
 	r.AwaitsData = n.knownToAwaitData(v.state)
+	r.AwaitsImport = n.cfg.AwaitImport
+	r.RequiresSeed = n.cfg.HasSeed && !n.seed.waived.Load()
 	if n.cfg.LogVersion > 1 { // version 1 did not have this field
 		r.LogVersion = n.cfg.LogVersion
 	}

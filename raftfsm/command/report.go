@@ -27,6 +27,8 @@ type Report struct {
 
 	HoldsUpgrade         bool `json:",omitempty"` // the member keeps an existing cluster at its version
 	AwaitsData           bool `json:",omitempty"` // the member serves no client until a restore or an import
+	AwaitsImport         bool `json:",omitempty"` // the member opens its ZooKeeper port only after a restore or an import
+	RequiresSeed         bool `json:",omitempty"` // the member has a seed, and serves no client from a state without data
 	UploadsBackup        bool `json:",omitempty"` // the member is uploading a scheduled backup, or is about to
 	CreatedSinceVersion9 bool `json:",omitempty"` // a program of cluster version 9 or later created the data directory
 }

@@ -33,6 +33,8 @@ type RestoreStep struct {
 	Import bool
 	// ReturnPolicies makes RestoreEnd use znode.Machine.RestoreReturningPolicies. It requires znode.ReturningPolicyRules.
 	ReturnPolicies bool
+	// Seed makes RestoreEnd use znode.Machine.Seed. It requires znode.SeedRules.
+	Seed bool
 	// Data holds the next bytes of the encoded and compressed state, for RestorePiece.
 	Data string
 }
@@ -71,6 +73,7 @@ const (
 	restoreGuardAccess
 	restoreImport
 	restoreReturnPolicies
+	restoreSeed
 )
 
 func (s *RestoreStep) validate() error {
@@ -80,7 +83,7 @@ func (s *RestoreStep) validate() error {
 		return fmt.Errorf("unknown restore step %d", s.Kind)
 	case piece != (len(s.Data) > 0) || len(s.Data) > MaxPieceBytes:
 		return fmt.Errorf("invalid data length %d for restore step %d", len(s.Data), s.Kind)
-	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess || s.GuardAccess || s.Import || s.ReturnPolicies) && s.Kind != RestoreEnd:
+	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess || s.GuardAccess || s.Import || s.ReturnPolicies || s.Seed) && s.Kind != RestoreEnd:
 		return fmt.Errorf("restore step %d has fields that it does not support", s.Kind)
 	}
 	return nil
@@ -103,6 +106,9 @@ func (s *RestoreStep) append(b []byte) []byte {
 	if s.ReturnPolicies {
 		flags |= restoreReturnPolicies
 	}
+	if s.Seed {
+		flags |= restoreSeed
+	}
 	b = append(b, byte(s.Kind), flags)
 	b = append(b, s.ID[:]...)
 	b = binary.AppendUvarint(b, s.Number)
@@ -117,12 +123,13 @@ func (s *RestoreStep) size() int {
 func (r *reader) restore() *RestoreStep {
 	s := &RestoreStep{Kind: RestoreKind(r.byte())}
 	flags := r.byte()
-	if flags > restoreReplace|restoreWithAccess|restoreGuardAccess|restoreImport|restoreReturnPolicies {
+	if flags > restoreReplace|restoreWithAccess|restoreGuardAccess|restoreImport|restoreReturnPolicies|restoreSeed {
 		r.bad = true
 	}
 	s.Replace, s.WithAccess = flags&restoreReplace != 0, flags&restoreWithAccess != 0
 	s.GuardAccess, s.Import = flags&restoreGuardAccess != 0, flags&restoreImport != 0
 	s.ReturnPolicies = flags&restoreReturnPolicies != 0
+	s.Seed = flags&restoreSeed != 0
 	copy(s.ID[:], r.take(len(s.ID)))
 	s.Number = r.num()
 	s.Data = r.str()

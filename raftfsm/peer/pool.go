@@ -2,8 +2,10 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +28,7 @@ type PoolConfig struct {
 type Pool struct {
 	mux    *Mux
 	cfg    PoolConfig
+	opened time.Time
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // tracks the keeper goroutines
@@ -39,6 +42,9 @@ type Pool struct {
 
 // ConnectionTask is the name of the background task that keeps a connection to a member open.
 const ConnectionTask = "peer_connection"
+
+// startGrace is how long after a pool's creation the other members may still be starting.
+const startGrace = 10 * time.Second
 
 // keeper maintains the connection to one target.
 type keeper struct {
@@ -54,7 +60,7 @@ type keeper struct {
 
 // NewPool returns an empty pool that dials through m.
 func NewPool(m *Mux, cfg PoolConfig) *Pool {
-	p := &Pool{mux: m, cfg: cfg, keepers: make(map[Target]*keeper)}
+	p := &Pool{mux: m, cfg: cfg, opened: time.Now(), keepers: make(map[Target]*keeper)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -170,7 +176,9 @@ func (p *Pool) connectOnce(k *keeper, status *background.Status) bool {
 	if err != nil {
 		if k.ctx.Err() == nil {
 			p.failed.Add(1)
-			status.Report(err)
+			if !p.mayBeStarting(err) {
+				status.Report(err)
+			}
 		}
 		k.recordDialError(err)
 		return false
@@ -192,6 +200,13 @@ func (p *Pool) connectOnce(k *keeper, status *background.Status) bool {
 		}
 	}
 	return true
+}
+
+// mayBeStarting reports whether a dial may have failed only because members that start together do not listen at the same
+// instant. A failed handshake has no such excuse.
+func (p *Pool) mayBeStarting(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial" && p.lost.Load() == 0 && time.Since(p.opened) < startGrace
 }
 
 func (k *keeper) state() (*Conn, <-chan struct{}, error) {

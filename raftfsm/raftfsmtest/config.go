@@ -38,10 +38,12 @@ type Attachment struct {
 	LogVersion uint8
 	// Heartbeat replaces Config.Heartbeat for this member, unless it is zero.
 	Heartbeat time.Duration
-	// Capacity, HoldUpgrade and AwaitData are passed to raftfsm.Config.
+	// Capacity, HoldUpgrade, AwaitData, AwaitImport and HasSeed are passed to raftfsm.Config.
 	Capacity    raftfsm.Capacity
 	HoldUpgrade bool
 	AwaitData   bool
+	AwaitImport bool
+	HasSeed     bool
 	// Version, Inspect, Elected and Reconfigured are passed to raftfsm.Config. By default, each member has a version of its own.
 	Version      string
 	Inspect      func(ctx context.Context, topic string) ([]byte, error)

@@ -46,7 +46,9 @@ func (m *Machine) restore(s *State, withAccess bool) (ended []*Session) {
 	}
 	tree := s.Tree.withoutTrails()
 	tree.dropEphemerals(s.Sessions, z, now)
-	if m.zxid > s.Zxid {
+	// An empty seed puts the machine ahead of the backup without issuing any ETag.
+	onlySeeded := m.rules >= SeedRules && m.history.restored != 0 && !m.tree.wasWritten()
+	if m.zxid > s.Zxid && !onlySeeded {
 		tree = tree.recreateChanged(m.tree, z)
 	}
 	ended = m.replaceTree(tree, z, now)
@@ -57,6 +59,32 @@ func (m *Machine) restore(s *State, withAccess bool) (ended []*Session) {
 	}
 	m.overage = m.bytesOverQuota()
 	return ended
+}
+
+// Seed is like Restore for the first data of a cluster. It takes only the tree of s, which must have no ephemerals, and
+// creates its znodes now, at a zxid that no earlier cluster has reached (see ClockZxid). It requires SeedRules. If the state
+// has data or awaits a restore, Seed changes nothing and ok is false.
+func (m *Machine) Seed(s *State) (ended []*Session, ok bool) {
+	if hasData(m.tree, &m.history) || m.settings.AwaitData {
+		return nil, false
+	}
+	z := max(m.zxid, ClockZxid(m.now)) + 1
+	tree := m.tree.withoutTrails()
+	if s.Tree.wasWritten() {
+		tree = emptyTree()
+		for n := range s.Tree.All() {
+			created := n.withoutTrail().recreateChanged(nil, z)
+			created.ctime, created.mtime = m.now, m.now
+			if n.Path().IsRoot() { // Its ACL does not count as data, and must not be opened.
+				created.acl = m.tree.Get(Root).acl
+			}
+			tree.load(created)
+		}
+	}
+	ended = m.replaceTree(tree, z, m.now)
+	m.quotas = m.quotas.recounted(tree, m.rules)
+	m.overage = m.bytesOverQuota()
+	return ended, true
 }
 
 // replaceTree continues with tree at the zxid z and the time now. It ends all sessions and returns them, and discards the

@@ -341,3 +341,51 @@ func TestARestoreReturnsOnlyPoliciesThatGrantNothingNew(t *testing.T) {
 		})
 	}
 }
+
+// newestMachine returns a machine with the newest rules that has applied the ops at the time now.
+func newestMachine(now int64, ops ...Op) *Machine {
+	m := NewMachine()
+	m.SetRules(NewestRules)
+	m.Advance(now, 1)
+	for _, op := range ops {
+		m.Apply(&Txn{Ops: []Op{op}})
+	}
+	return m
+}
+
+func TestSeedAppliesOnlyToANewState(t *testing.T) {
+	p := MustPath("/a")
+	seed := newestMachine(1, PutOp(Root, "top"), PutOp(p, "first")).State()
+	seeded := newestMachine(5000, OpenSessionOp(SessionKey{1}, 10_000))
+	if ended, ok := seeded.Seed(seed); !ok || len(ended) != 1 {
+		t.Fatalf("Seed() = %v, %t, want one ended session", ended, ok)
+	}
+	for n := range seeded.State().Tree.All() {
+		if stat := n.Stat(); stat.Czxid != ClockZxid(5000)+1 || stat.Mzxid != stat.Czxid || stat.Ctime != 5000 {
+			t.Errorf("%s has the stat %+v, want the zxid and the time of the seed", n.Path(), stat)
+		}
+	}
+	seededEmpty, awaiting := newestMachine(1), newestMachine(1)
+	seededEmpty.Seed(NewMachine().State())
+	awaiting.SetSettings(Settings{AwaitData: true})
+	for name, m := range map[string]*Machine{
+		"seed": seeded, "empty seed": seededEmpty, "setting that awaits data": awaiting,
+		"deleted znode": newestMachine(1, PutOp(p, ""), DeleteOp(p)), "write to the root": newestMachine(1, PutOp(Root, "")),
+	} {
+		before := m.Zxid()
+		if _, ok := m.Seed(seed); ok || m.Zxid() != before {
+			t.Errorf("Seed() changed the state after this: %s", name)
+		}
+	}
+}
+
+func TestRestoreAfterAnEmptySeedKeepsTheStats(t *testing.T) {
+	p := MustPath("/a")
+	backup := newestMachine(1, PutOp(p, "first"), PutOp(p, "second")).State()
+	m := newestMachine(5000)
+	m.Seed(NewMachine().State())
+	m.Restore(backup)
+	if got, want := m.State().Tree.Get(p).Stat(), backup.Tree.Get(p).Stat(); got != want {
+		t.Errorf("Stat() = %+v, want %+v", got, want)
+	}
+}

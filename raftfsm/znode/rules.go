@@ -61,6 +61,8 @@ const (
 	SurplusBudgetRules   = Version10Rules
 	AwaitDataRules       = Version10Rules
 	ReturningPolicyRules = Version10Rules
+
+	SeedRules = Version11Rules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a

@@ -50,12 +50,15 @@ func (m *Machine) SetSettings(s Settings) {
 // Settings returns the settings for the next transaction.
 func (m *Machine) Settings() Settings { return m.settings }
 
-// HasData reports whether a znode has ever been written, restored or imported. Sessions, accounts, policies and quotas
-// do not count. Once it is true, it is true for all later states.
+// HasData reports whether a znode has ever been written, or a seed, a restore or an import has completed. Sessions,
+// accounts, policies and quotas do not count. Once it is true, it is true for all later states.
 func (s *State) HasData() bool { return hasData(s.Tree, &s.History) }
 
-func hasData(t *Tree, h *History) bool {
-	if t.Len() > 1 || h.restored != 0 {
+func hasData(t *Tree, h *History) bool { return h.restored != 0 || t.wasWritten() }
+
+// wasWritten reports whether the tree shows a trace of a write.
+func (t *Tree) wasWritten() bool {
+	if t.Len() > 1 {
 		return true
 	}
 	root := t.Get(Root).Stat()

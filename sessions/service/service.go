@@ -40,6 +40,8 @@ type Config struct {
 	NewestBackup func(at znode.At) (name string, taken znode.Moment)
 	// AwaitsData, which may be nil, reports whether the cluster with this state waits for a restore or an import.
 	AwaitsData func(*znode.State) bool
+	// AwaitsSeed, which may be nil, reports whether the awaited data is a seed.
+	AwaitsSeed func(*znode.State) bool
 
 	Login  login.Config
 	Limits limits.Config
@@ -86,6 +88,7 @@ type Service struct {
 	roles    roleGroups
 
 	newestBackup func(znode.At) (string, znode.Moment) // may be nil
+	awaitsSeed   func(*znode.State) bool               // may be nil
 	awaitsData   func(*znode.State) bool               // may be nil
 
 	leases         leaseTracker
@@ -116,7 +119,7 @@ func New(cfg Config) (*Service, error) {
 	return &Service{
 		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger, audit: cfg.Audit,
 		monitor: cmp.Or[Monitor](cfg.Monitor, alwaysHealthy{}), settings: settings, logins: logins, limits: table, newestBackup: cfg.NewestBackup,
-		roles: groups, awaitsData: cfg.AwaitsData,
+		roles: groups, awaitsData: cfg.AwaitsData, awaitsSeed: cfg.AwaitsSeed,
 	}, nil
 }
 

@@ -25,7 +25,7 @@ const (
 )
 
 func checkAwaitingData(e *Examination, r *reporter) {
-	if e.Status.AwaitsData {
+	if e.Status.AwaitsData && !e.Status.AwaitsSeed { // A seed that is overdue appears as a failing task.
 		r.add(wire.Warning, "", "the cluster is awaiting data and serves no client, because a member was started with HOLT_AWAIT_DATA").
 			advise("run 'holt snapshot restore FILE' or 'holt import --exact'; to start with an empty tree, run 'holt snapshot save - | holt snapshot restore -'")
 	}

@@ -21,7 +21,7 @@ func (a clusterAdapter) Checks() []httpapi.Check {
 	checks := []httpapi.Check{
 		{Name: "process", OK: !health.NeedsRestart, Live: true, Detail: process},
 		{Name: "member", OK: isMember, Detail: membership},
-		{Name: "caught_up", OK: s.Ready, Detail: caughtUpDetail(&s)},
+		caughtUpCheck(a.Node.Status(), &s),
 		{Name: "leader", OK: s.HasLeader, Detail: leaderDetail(a.Node.Status(), &s)},
 		{Name: "peers", OK: true, Detail: fmt.Sprintf("connected to %d of %d other members", s.PeersUp, max(0, s.Members-1))},
 		{Name: "disk", OK: true, Detail: diskDetail(&s)}, // a full disk still allows reads and deletes
@@ -40,6 +40,13 @@ func progressDetail(h command.Health) string {
 		return h.String()
 	}
 	return h.String() + " since " + time.UnixMilli(h.Since).UTC().Format(time.RFC3339)
+}
+
+func caughtUpCheck(c raftfsm.Status, s *raftfsm.Stats) httpapi.Check {
+	if c.AwaitsSeed {
+		return httpapi.Check{Name: "caught_up", Detail: "waiting for the seed (HOLT_SEED), which is loaded once all members have started"}
+	}
+	return httpapi.Check{Name: "caught_up", OK: s.Ready, Detail: caughtUpDetail(s)}
 }
 
 func caughtUpDetail(s *raftfsm.Stats) string {

@@ -120,10 +120,13 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 	if m.cfg.inStatefulSet() {
 		return m.awaitCluster()
 	}
-	if !m.cfg.joins() {
-		return nil, nil
+	if m.cfg.joins() {
+		return m.fetchJoinMembership(name)
 	}
-	return m.fetchJoinMembership(name)
+	if len(members) == 1 && m.cfg.Seed != "" { // Only a cluster of one is certain to be new.
+		_, err = m.seed()
+	}
+	return nil, m.cfg.seedError(err)
 }
 
 // warnAboutStoredSettings logs a warning if the stored name is quoted or if the data directory overrides the

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -87,6 +88,8 @@ type member struct {
 	notifier     *notifier         // nil if there is no service manager
 	wg           sync.WaitGroup    // goroutines that exit when ctx is done
 
+	seed func() (*znode.State, error) // reads HOLT_SEED once; nil after loadSeed
+
 	serving     atomic.Bool   // all components are open
 	inspections chan struct{} // holds a value for each part of a bundle that is being produced
 }
@@ -121,6 +124,7 @@ func open(cfg Config, p Process, logs *memberLog) (*member, error) {
 		return nil, err
 	}
 	m := &member{cfg: cfg, process: p, metrics: metrics, log: logs.logger, logs: logs}
+	m.seed = sync.OnceValues(cfg.readSeed)
 	m.recorder = diagnosis.NewRecorder(time.Now)
 	m.inspections = make(chan struct{}, maxInspections)
 	metrics.registerLog(logs)
@@ -194,6 +198,14 @@ func (m *member) serve() error {
 	m.log.Info("serving", "name", m.folder.Name, "http", m.listener.Addr().String(), "raft", m.cfg.RaftAddr, "data", m.cfg.DataDir,
 		"version", m.process.Version, "ui", m.uiURL())
 	m.warnIfUnauthenticated()
+	badSeed := make(chan error, 1)
+	if m.cfg.Seed != "" {
+		m.wg.Go(func() {
+			if err := m.loadSeed(); err != nil {
+				badSeed <- err
+			}
+		})
+	}
 	select {
 	case s := <-signals:
 		signal.Stop(signals) // a second signal terminates the process immediately
@@ -201,13 +213,19 @@ func (m *member) serve() error {
 		m.notifier.send("STOPPING=1", "STATUS=stopping")
 		m.wg.Go(m.recordStop) // The disk may hang.
 		return m.stop()
+	case err := <-badSeed:
+		m.wg.Go(m.recordStop)
+		return errors.Join(err, m.close())
 	case err := <-served:
 		return errors.Join(err, m.close())
 	}
 }
 
-// uiURL returns the address of the web UI for a browser on this machine.
+// uiURL returns the address of the web UI. Without HOLT_URL, it is the address for a browser on this machine.
 func (m *member) uiURL() string {
+	if m.cfg.URL != "" {
+		return strings.TrimSuffix(m.cfg.URL, "/") + "/ui/"
+	}
 	scheme := "http"
 	if m.certificates.clients != nil {
 		scheme = "https"

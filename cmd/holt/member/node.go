@@ -48,7 +48,8 @@ func (m *member) openNode() error {
 		Name: m.folder.Name, Members: m.folder.Members, Joined: m.folder.Joined, RaftAdvertise: self.RaftAddr, Storage: &m.folder.Storage, Mux: mux,
 		Logger: m.log, Heartbeat: m.cfg.Heartbeat, SnapshotBytes: m.cfg.SnapshotBytes, FreeBytes: free, DiskReserve: m.cfg.DiskReserve,
 		Capacity: m.cfg.capacity(), DigestEvery: m.cfg.DigestEvery, HoldUpgrade: m.cfg.Upgrade == manualUpgrade, Fatal: m.onDiverged,
-		AwaitData: m.cfg.AwaitData, Inspect: m.inspect, Elected: m.onElected, Reconfigured: m.memory.Reconfigured,
+		AwaitData: m.cfg.AwaitData, AwaitImport: m.cfg.ZooKeeperAwaitImport, HasSeed: m.cfg.Seed != "",
+		Inspect: m.inspect, Elected: m.onElected, Reconfigured: m.memory.Reconfigured,
 		UploadsBackup: m.uploadsBackup, Version: m.process.Version, Streams: func() int { n, _ := m.hub.Streams(); return n },
 	})
 	if err != nil {

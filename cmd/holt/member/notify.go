@@ -126,6 +126,8 @@ func (m *member) status() (ready bool, text string) {
 		return false, "waiting for a leader"
 	case !s.Ready:
 		return false, "catching up"
+	case m.node.Status().AwaitsSeed:
+		return false, "waiting for the seed"
 	case !s.HasLeader:
 		return true, "no leader: only local reads are served"
 	case health.Level != command.Healthy:

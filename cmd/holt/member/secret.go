@@ -20,10 +20,14 @@ func (s secret) String() string {
 	return "[secret]"
 }
 
+// developmentSecret is the public default in docker-compose.yml. It yields to HOLT_PEER_SECRET_FILE, because Compose 1 cannot
+// leave out one variable when another is set.
+const developmentSecret = "public-and-only-for-development"
+
 // withSecret returns c with the peer secret loaded from HOLT_PEER_SECRET_FILE, if that is set.
 func (c Config) withSecret() (Config, error) {
 	if c.PeerSecretFile != "" {
-		if c.PeerSecret != "" {
+		if c.PeerSecret != "" && c.PeerSecret != developmentSecret {
 			return c, errors.New("HOLT_PEER_SECRET and HOLT_PEER_SECRET_FILE are both set")
 		}
 		b, err := os.ReadFile(c.PeerSecretFile)

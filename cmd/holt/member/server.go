@@ -38,6 +38,7 @@ func (m *member) newService() (*service.Service, error) {
 		Proposer: m.node, Reader: m.node, Sessions: m.leases, Monitor: m.node, Hub: m.hub, Logger: m.log, Audit: m.audit,
 		NewestBackup: m.newestBackup,
 		AwaitsData:   m.node.AwaitsData,
+		AwaitsSeed:   m.node.AwaitsSeed,
 		Login:        logins,
 		Limits:       m.cfg.admissionLimits(m.limits().files, usableMemory()),
 		Settings: service.Settings{

@@ -88,7 +88,7 @@ func writeStatus(con *cli.Console, r *wire.ClusterReport, now time.Time) error {
 	}
 	var footer string
 	if r.AwaitingData {
-		footer += "awaiting data: no client is served until 'holt snapshot restore' or 'holt import --exact' has completed\n"
+		footer += "awaiting data: no client is served until 'holt snapshot restore' or 'holt import --exact' has completed, or HOLT_SEED is loaded\n"
 	}
 	if r.QuotaBytes != 0 {
 		footer += stateSizeLine(r.StateSize) + "\n"

@@ -1,0 +1,90 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"holt/cmd/holt/internal/source"
+	"holt/cmd/holt/setting"
+	"holt/raftfsm"
+	"holt/raftfsm/znode"
+)
+
+// loadSeed gives a new cluster the data of HOLT_SEED. An error means that the member must stop.
+func (m *member) loadSeed() error {
+	wasRead := false
+	err := m.node.Seed(m.ctx, func() (*znode.State, error) {
+		wasRead = true
+		return m.seed()
+	})
+	if !wasRead && m.ctx.Err() == nil {
+		m.log.Info("HOLT_SEED is ignored, because the cluster is not new")
+	}
+	m.seed = nil // It holds a whole tree.
+	return m.cfg.seedError(err)
+}
+
+// seedError turns an error about the seed into a configuration error with its remedy. It returns nil if err is nil.
+func (c Config) seedError(err error) error {
+	var remedy string
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		remedy = setting.PathHint(c.Seed) + "; correct the path, and in a container mount the source there"
+	case errors.Is(err, fs.ErrPermission):
+		remedy = fmt.Sprintf("; make the source readable by user %d, for example with 'chmod -R a+rX'", os.Getuid())
+	case errors.Is(err, raftfsm.ErrSeedTooLarge):
+		remedy = "; raise HOLT_QUOTA_BYTES"
+	case errors.Is(err, raftfsm.ErrSeedConflict):
+		remedy = "; unset HOLT_SEED, or start a new cluster in which no member has HOLT_AWAIT_DATA or HOLT_ZOOKEEPER_AWAIT_IMPORT"
+	}
+	return configError{fmt.Errorf("HOLT_SEED: %w%s", err, remedy)}
+}
+
+// readSeed returns a state whose tree has the contents of HOLT_SEED.
+func (c Config) readSeed() (*znode.State, error) {
+	tree, err := c.readSeedSource()
+	if err != nil {
+		return nil, err
+	}
+	if tree.FromDirectory && tree.IsEmpty() {
+		return nil, fmt.Errorf("%s is an empty directory, which Docker creates when the source of a bind mount does not exist; "+
+			"correct the path, or use %s for an empty seed", c.Seed, os.DevNull)
+	}
+	machine := znode.NewMachine()
+	for _, z := range tree.Znodes {
+		place := c.Seed
+		if z.Line > 0 {
+			place = fmt.Sprintf("%s: line %d", c.Seed, z.Line)
+		}
+		if len(z.Data) > c.MaxDataBytes {
+			return nil, fmt.Errorf("%s: %q has %d bytes, but HOLT_MAX_DATA_BYTES is %d", place, z.Path, len(z.Data), c.MaxDataBytes)
+		}
+		if z.Path.IsRoot() && z.Data == "" {
+			continue
+		}
+		if r := machine.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(z.Path, z.Data)}}); r.Code != znode.OK {
+			return nil, fmt.Errorf("%s: cannot create %q: %v", place, z.Path, r.Code)
+		}
+	}
+	seed := machine.State()
+	if seed.HasData() && (c.AwaitData || c.ZooKeeperAwaitImport) {
+		return nil, raftfsm.ErrSeedConflict
+	}
+	if !(znode.Settings{QuotaBytes: c.capacity().QuotaBytes}).FitsRestore(seed) {
+		return nil, raftfsm.ErrSeedTooLarge
+	}
+	return seed, nil
+}
+
+func (c Config) readSeedSource() (*source.Tree, error) {
+	if c.Seed == "-" {
+		return source.Parse(os.Stdin, "standard input", znode.Root)
+	}
+	// Docker cleans the target of a mount, so a directory before ".." may not exist in the container.
+	return source.Read(filepath.Clean(c.Seed), znode.Root)
+}

@@ -1,0 +1,41 @@
+package member
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestReadSeed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("seed.yaml", []byte("a: 1\nb/c: four\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		name    string
+		change  func(*Config)
+		znodes  int
+		wantErr string
+	}{
+		{"file", func(*Config) {}, 4, ""},
+		{"directory", func(c *Config) { c.Seed = "." }, 2, ""},
+		{"target of a mount", func(c *Config) { c.Seed = "absent/../seed.yaml" }, 4, ""},
+		{"empty", func(c *Config) { c.Seed, c.AwaitData = os.DevNull, true }, 1, ""},
+		{"missing", func(c *Config) { c.Seed = "sead.yaml" }, 0, "correct the path"},
+		{"mistyped mount", func(c *Config) { c.Seed = t.TempDir() }, 0, "is an empty directory"},
+		{"large value", func(c *Config) { c.MaxDataBytes = 3 }, 0, `seed.yaml: line 2: "/b/c" has 4 bytes`},
+		{"awaits data", func(c *Config) { c.AwaitData = true }, 0, "unset HOLT_SEED"},
+		{"awaits import", func(c *Config) { c.ZooKeeperAwaitImport = true }, 0, "unset HOLT_SEED"},
+	} {
+		c := defaults()
+		c.Seed = "seed.yaml"
+		tc.change(&c)
+		seed, err := c.readSeed()
+		switch err = c.seedError(err); {
+		case err != nil && (tc.wantErr == "" || !strings.Contains(err.Error(), tc.wantErr)):
+			t.Errorf("%s: the error is %q, want %q", tc.name, err, tc.wantErr)
+		case err == nil && seed.Tree.Len() != tc.znodes:
+			t.Errorf("%s: the seed has %d znodes, want %d", tc.name, seed.Tree.Len(), tc.znodes)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package raftfsm_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/background"
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// seededCluster has three members, which read their part of the fields at each start.
+type seededCluster struct {
+	*raftfsmtest.Cluster
+	members [3]raftfsmtest.Attachment
+	seed    *znode.State
+	readErr error
+	errs    chan error // the errors of Node.Seed
+}
+
+// withSeed runs a test on a stopped cluster whose seed has the given number of incompressible znodes of 100 kB.
+func withSeed(t *testing.T, znodes int, test func(*testing.T, *seededCluster)) {
+	machine, noise := znode.NewMachine(), rand.NewChaCha8([32]byte{})
+	for i := range znodes {
+		value := make([]byte, 100_000)
+		noise.Read(value)
+		machine.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(path(fmt.Sprint("/", i)), string(value))}})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c := &seededCluster{seed: machine.State(), errs: make(chan error, 10)}
+		for i := range c.members {
+			c.members[i] = raftfsmtest.Attachment{HasSeed: true, Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
+		}
+		c.Cluster = raftfsmtest.NewStopped(t, raftfsmtest.Config{Attach: c.attach})
+		test(t, c)
+		if len(c.errs) > 0 {
+			t.Errorf("Seed() = %v, want nil", <-c.errs)
+		}
+	})
+}
+
+func (c *seededCluster) attach(i int) raftfsmtest.Attachment {
+	a, readErr := c.members[i], c.readErr
+	if !a.HasSeed {
+		return a
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	a.Closed = cancel
+	a.Opened = func(n *raftfsm.Node) {
+		go func() {
+			if err := n.Seed(ctx, func() (*znode.State, error) { return c.seed, readErr }); err != nil {
+				c.errs <- err
+			}
+		}()
+	}
+	return a
+}
+
+// run starts members and lets the time pass in which a cluster waits for the others.
+func (c *seededCluster) run(members ...int) {
+	for _, i := range members {
+		c.Start(i)
+	}
+	time.Sleep(22 * time.Second)
+}
+
+// wantSeeded checks that all members serve the whole seed, and returns its zxid.
+func (c *seededCluster) wantSeeded(t *testing.T) znode.Zxid {
+	t.Helper()
+	wantAwaitsData(t, c.Cluster, false)
+	state := reread(t, c.Converge())
+	if state.History.Restored() < znode.ClockZxid(state.Time) || state.Tree.Len() != c.seed.Tree.Len() {
+		t.Fatalf("the state has %d znodes from zxid %d, want %d from a lifted zxid", state.Tree.Len(), state.History.Restored(), c.seed.Tree.Len())
+	}
+	return state.History.Restored()
+}
+
+func TestSeedWaitsForAllMembersAndIsLoadedOnce(t *testing.T) {
+	withSeed(t, 1, func(t *testing.T, c *seededCluster) {
+		c.members[1].HasSeed = false
+		c.members[2].HasSeed = false
+		c.run(0, 1)
+		wantAwaitsData(t, c.Cluster, true)
+		namesMissing := func(f background.Failure) bool { return strings.HasSuffix(f.Error, "missing: "+c.Name(2)) }
+		if !slices.ContainsFunc(c.Failures(), namesMissing) {
+			t.Errorf("no task names the missing member: %v", c.Failures())
+		}
+		c.run(2)
+		c.wantSeeded(t)
+
+		// The source no longer matters, even to a member that has lost its directory.
+		must(t, c.Cluster, 1, znode.DeleteOp(path("/0")))
+		for _, c.readErr = range []error{nil, errors.New("the source is missing")} {
+			c.Crash(0)
+			c.Empty(0)
+			c.run(0)
+			if c.Converge().Tree.Len() != 1 {
+				t.Error("the seed was loaded again")
+			}
+		}
+	})
+}
+
+func TestSeedSurvivesTheDeathOfTheLeader(t *testing.T) {
+	const pieces = 3
+	for steps := 1; steps <= pieces+2; steps++ {
+		withSeed(t, 2*pieces, func(t *testing.T, c *seededCluster) {
+			for i := range c.Len() {
+				c.Start(i)
+				c.Disk(i).SlowAppends(50 * time.Millisecond)
+			}
+			leader := c.WaitLeader()
+			c.Eventually("the leader has written the step", func() bool { return c.restoreSteps(leader) >= steps })
+			if steps <= pieces && c.Node(leader).Status().Zxid != 0 {
+				t.Fatalf("the seed was complete after %d steps", steps)
+			}
+			c.Crash(leader)
+			c.run()
+			first := c.wantSeeded(t)
+			c.run(leader)
+			if second := c.wantSeeded(t); second != first {
+				t.Errorf("the seed was loaded at zxid %d and again at %d", first, second)
+			}
+		})
+	}
+}
+
+// restoreSteps counts the steps of restores in a member's log.
+func (c *seededCluster) restoreSteps(member int) (steps int) {
+	for _, l := range c.Log(member) {
+		var entry command.Entry
+		if entry.Decode(l.Data) != nil {
+			continue
+		}
+		for _, b := range entry.Commands {
+			var cmd command.Command
+			if cmd.Decode(b) == nil && cmd.Restore != nil {
+				steps++
+			}
+		}
+	}
+	return steps
+}
+
+func TestEmptySeedDoesNotWaitForAMissingMember(t *testing.T) {
+	for _, hasSession := range []bool{false, true} {
+		withSeed(t, 0, func(t *testing.T, c *seededCluster) {
+			c.members[1].HasSeed = false
+			c.run(0, 1)
+			wantAwaitsData(t, c.Cluster, false)
+			if hasSession {
+				must(t, c.Cluster, 0, znode.OpenSessionOp(znode.SessionKey{1}, 60_000))
+			}
+			c.run(2)
+			wantAwaitsData(t, c.Cluster, false)
+			if !hasSession {
+				c.wantSeeded(t)
+			} else if c.Converge().Sessions.Len() != 1 {
+				t.Error("the late member's seed ended the session")
+			}
+		})
+	}
+}
+
+func TestSeedYieldsToAnotherMemberThatAwaitsData(t *testing.T) {
+	for _, other := range []raftfsmtest.Attachment{{AwaitData: true}, {AwaitImport: true}} {
+		for znodes := range 2 {
+			withSeed(t, znodes, func(t *testing.T, c *seededCluster) {
+				c.members[1].HasSeed = false
+				c.members[2] = other
+				c.run(0, 1, 2)
+				if c.Converge().HasData() {
+					t.Error("the seed was loaded")
+				}
+				if znodes == 0 {
+					wantAwaitsData(t, c.Cluster, other.AwaitData)
+				} else if len(c.errs) == 0 || !errors.Is(<-c.errs, raftfsm.ErrSeedConflict) {
+					t.Error("Seed() did not return ErrSeedConflict")
+				}
+			})
+		}
+	}
+}
+
+func TestSeedIsNotSentToAnOlderMember(t *testing.T) {
+	withSeed(t, 0, func(t *testing.T, c *seededCluster) {
+		c.members[2] = raftfsmtest.Attachment{LogVersion: 10}
+		c.run(0, 1, 2)
+		wantAwaitsData(t, c.Cluster, false)
+		if steps := c.restoreSteps(2); steps != 0 {
+			t.Errorf("the log has %d steps of a seed", steps)
+		}
+	})
+}
