@@ -44,6 +44,8 @@ x-environment: &environment
   HOLT_ALLOWED_HOSTS: holt-1,holt-2,holt-3,holt-4
   # Clients need no login, because the ports are published on loopback only.
   HOLT_ACCEPTED_FINDINGS: open_cluster
+  # This fits an engine that allows 16,384 open files.
+  HOLT_MAX_STREAMS: ${HOLT_MAX_STREAMS:-10000}
   HOLT_LOG_LEVEL: ${HOLT_LOG_LEVEL:-}
   HOLT_LOG_FORMAT: ${HOLT_LOG_FORMAT:-}
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holt/raftfsm/background"
 	"holt/raftfsm/peer/peertest"
 )
 
@@ -216,6 +218,21 @@ func TestRefused(t *testing.T) {
 		cancel()
 		if birch.Refused(ctx, "ash:8") {
 			t.Error("a dead context refuses")
+		}
+	})
+}
+
+func TestPoolGivesOtherMembersTimeToStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tasks := background.NewList()
+		cfg := configOf(t, peertest.New(), "birch")
+		cfg.Logger = tasks.Logger(slog.DiscardHandler)
+		pool(t, listen(t, cfg), PoolConfig{}).Try(at("ash"))
+		for want := range 2 {
+			time.Sleep(startGrace - time.Second)
+			if got := tasks.Failures(); len(got) != want {
+				t.Errorf("Failures() = %v, want %d", got, want)
+			}
 		}
 	})
 }

@@ -39,6 +39,7 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 func TestTheClusterOfTheComposeFile(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
+		{"a clean start is ready for development", aCleanStartIsReadyForDevelopment},
 		{"its members are where it says", membersAreWhereItSays},
 		{"the web UI shows the tree and survives the leader", theWebUIShowsTheTree},
 		{"each member serves ZooKeeper clients", membersServeZooKeeperClients},
@@ -56,9 +57,17 @@ func TestComposeProfilesAndLossOfQuorum(t *testing.T) {
 	})
 }
 
-// The other tests use Debian's Compose 1. This one does not cover BuildKit, because Compose rejects the Buildx of conda-forge.
+// Most other tests use Debian's Compose 1. This one does not cover BuildKit, because Compose rejects the Buildx of conda-forge.
 func TestTheCurrentComposeStartsTheCluster(t *testing.T) {
 	tier.Long(t)
+	useCurrentCompose(t)
+	defer must(t, "compose", "down", "--volumes", "--rmi=local", "--timeout=1")
+	must(t, "compose", "up", "--wait")
+	theWebUIShowsTheTree(t, cluster(t))
+}
+
+// useCurrentCompose makes "docker compose" available until the test ends.
+func useCurrentCompose(t *testing.T) {
 	program := filepath.Join(docker.Root, ".cache/compose/bin/docker-compose")
 	if _, err := os.Stat(program); err != nil {
 		needs.Missing(t, "the current Compose (tests/install-compose installs it)")
@@ -67,14 +76,10 @@ func TestTheCurrentComposeStartsTheCluster(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(docker.PluginDir(), 0o700), os.Symlink(program, plugin)); err != nil {
 		t.Fatal(err)
 	}
-	defer os.Remove(plugin)
-	defer must(t, "compose", "down", "--volumes", "--rmi=local", "--timeout=1")
-	must(t, "compose", "up", "--wait")
-	theWebUIShowsTheTree(t, cluster(t))
+	t.Cleanup(func() { os.Remove(plugin) })
 }
 
-// A new user opens the web UI. It is served by the leader, which is the hardest case when that container stops.
-func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
+func startBrowser(t *testing.T) *ui.Browser {
 	browser, err := ui.Start()
 	if errors.Is(err, exec.ErrNotFound) {
 		needs.Missing(t, "Chromium (tests/install installs it)")
@@ -82,6 +87,12 @@ func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
 		t.Fatal(err)
 	}
 	t.Cleanup(browser.Close)
+	return browser
+}
+
+// A new user opens the web UI. It is served by the leader, which is the hardest case when that container stops.
+func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
+	browser := startBrowser(t)
 	harness.Eventually(t, harness.ReadyTime, "holt doctor has no warning", func() bool {
 		_, err := docker.Docker("exec", container(t, "holt-1"), "/holt", "doctor")
 		return err == nil

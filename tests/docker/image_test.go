@@ -75,6 +75,9 @@ func copyAll(t *testing.T, from, to string) {
 		if err != nil {
 			return err
 		}
+		if strings.Contains(rel, "node_modules") { // The build ignores it.
+			return nil
+		}
 		if d.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o755)
 		}

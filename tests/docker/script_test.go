@@ -67,6 +67,7 @@ type answer struct {
 // startScript begins to use the cluster, below a znode that is not there yet.
 func startScript(t *testing.T, c *harness.Cluster, at string) *script {
 	t.Helper()
+	start := c.Zxid()
 	transport := &http.Transport{MaxIdleConnsPerHost: 2 * writers}
 	t.Cleanup(transport.CloseIdleConnections)
 	ctx, stop := context.WithCancel(context.Background())
@@ -84,7 +85,7 @@ func startScript(t *testing.T, c *harness.Cluster, at string) *script {
 	s.wg.Go(func() { s.renew(ctx) })
 	s.keyed(ctx, nil, http.StatusCreated, http.MethodPost, "/v1/znodes"+at+"/alive?mode=ephemeral", http.Header{"Holt-Session": {s.lease}}, "")
 	for i := range c.Members {
-		s.streams = append(s.streams, c.Follow(i, "/v1/watch"+at+"/log?recursive=true&since=0").Open())
+		s.streams = append(s.streams, c.Follow(i, fmt.Sprintf("/v1/watch%s/log?recursive=true&since=%d", at, start)).Open())
 	}
 	for i := range writers {
 		s.wg.Go(func() { s.write(ctx, i) })

@@ -44,3 +44,14 @@ func TestASecretIsTheSameWhereverItComesFrom(t *testing.T) {
 		}
 	}
 }
+
+func TestDevelopmentSecretYieldsToAFile(t *testing.T) {
+	const own = "a secret of the user's own"
+	c := Config{PeerSecret: developmentSecret, PeerSecretFile: t.TempDir() + "/secret"}
+	if err := os.WriteFile(c.PeerSecretFile, []byte(own), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := c.withSecret(); err != nil || c.PeerSecret != own {
+		t.Errorf("withSecret() = %q, %v, want the file's secret", string(c.PeerSecret), err)
+	}
+}
