@@ -135,7 +135,7 @@ type Config struct {
 	CORSOrigins []string
 	// RequirePrecondition rejects a PUT or DELETE of a znode that has neither If-Match nor If-None-Match.
 	RequirePrecondition bool
-	// RequirePreconditionInTxns rejects a set or delete op in a transaction or pipeline unless it has a version or a
+	// RequirePreconditionInTxns rejects a put, set or delete op in a transaction or pipeline unless it has a version or a
 	// czxid, or follows a check of the same path.
 	RequirePreconditionInTxns bool
 

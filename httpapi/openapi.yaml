@@ -2428,6 +2428,10 @@ paths:
         A client closes its own session by ID, and an operator kills a session by its public name. The session's
         ephemeral znodes and watches are deleted in the same transaction.
       parameters:
+        - name: expire
+          in: query
+          description: For tests. Ends a session, given its public name, with the reason `expired` instead of `killed`. An idempotency key is ignored.
+          schema: {type: boolean, default: false}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}

@@ -57,6 +57,7 @@ func TestQuotasRespectPermissions(t *testing.T) {
 	s.do("PUT /v1/quotas/vault"+basic("ann")+withJSONBody+`{"count":5}`).fails(403, wire.NoAuth)
 	s.do("DELETE /v1/quotas/vault/"+hush+basic("ann")).fails(403, wire.NoAuth)
 	s.do("DELETE /v1/sessions?name=x"+basic("ann")).fails(403, wire.NoAuth)
+	s.do("DELETE /v1/sessions/s1?expire=true"+basic("ann")).fails(403, wire.NoAuth)
 	s.do("GET /v1/quotas/vault"+basic("bob")).fails(403, wire.NoAuth)
 	for user, want := range map[string]int{"ann": 1, "bob": 0} {
 		if got := read[wire.Quotas](s.do("GET /v1/quotas?all=true" + basic(user)).is(200)); len(got.Quotas) != want {

@@ -64,7 +64,7 @@ func (a *API) route() {
 	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, lane: operatorLane, params: []string{"consistency", "limit", "after", "text", "user", "sort", "include"}})
 	a.on("DELETE", "/v1/sessions", endpoint{superOnly: true, handle: a.deleteSessions, lane: operatorLane, params: []string{"from", "name", "user"}})
 	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, lane: operatorLane, params: []string{"consistency"}})
-	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, lane: operatorLane, keyed: true})
+	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, lane: operatorLane, keyed: true, params: []string{"expire"}})
 	a.on("POST", keepaliveRoute, endpoint{handle: a.postSessionKeepalive, lane: renewalLane, revealsNoState: true})
 	a.on("POST", "/v1/sessions/{id}/watches", endpoint{handle: a.postWatch, takesBody: true})
 	a.on("GET", "/v1/sessions/{id}/watches", endpoint{handle: a.getSessionWatches, params: []string{"consistency"}})

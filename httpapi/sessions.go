@@ -86,7 +86,16 @@ func (a *API) deleteSession(req *request) error {
 	if err := cmp.Or(err, req.parseSeenZxid()); err != nil {
 		return err
 	}
-	res, err := a.service.EndSession(req.r.Context(), &req.caller, req.key, sub)
+	expire, err := req.query.flag("expire")
+	if err != nil {
+		return err
+	}
+	var res *znode.Result
+	if expire {
+		res, err = a.service.ExpireSession(req.r.Context(), &req.caller, sub, a.cfg.Cluster.Status().Term)
+	} else {
+		res, err = a.service.EndSession(req.r.Context(), &req.caller, req.key, sub)
+	}
 	req.markReplayed(res, err)
 	switch {
 	case err != nil:

@@ -133,7 +133,8 @@ func TestWhatIsOverIsOverForEveryRequest(t *testing.T) {
 	closed, killed, expired := s.open(), s.open(), s.open()
 	s.do("DELETE /v1/sessions/" + closed.ID).is(204)
 	s.do("DELETE /v1/sessions/" + killed.Owner).is(204)
-	s.Expire(ownerOf(t, expired))
+	s.do("DELETE /v1/sessions/"+expired.ID+"?expire=true").fails(400, wire.BadArguments)
+	s.do("DELETE /v1/sessions/" + expired.Owner + "?expire=true").is(204)
 	for reason, id := range map[string]string{"closed": closed.ID, "killed": killed.ID, "expired": expired.ID, "unknown": nobody} {
 		for _, request := range byID {
 			a := s.do(strings.Replace(request, "%s", id, 1)).is(410)

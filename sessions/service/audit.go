@@ -151,7 +151,7 @@ func hasPath(op *znode.Op) bool {
 func describeOp(r *audit.Record, op *znode.Op, applied *znode.OpResult) (name, path string) {
 	name = op.Kind.String()
 	switch {
-	case op.Kind == znode.CloseSession && op.Session.Reason == znode.Killed:
+	case op.Kind == znode.CloseSession && op.Session.Reason != znode.Closed:
 		name, r.Target = "kill_session", op.Session.Owner.String()
 	case op.Kind == znode.OpenSession || op.Kind == znode.CloseSession:
 		if applied != nil && applied.Session != nil {

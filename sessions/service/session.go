@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"math"
 	"time"
 
 	"holt/raftfsm/command"
@@ -288,6 +289,26 @@ func (s *Service) EndSession(ctx context.Context, c *Caller, key string, ref Ses
 	} else if err := s.RequireSuperuser(c); err != nil {
 		return nil, err
 	}
+	return s.endSession(ctx, c, key, ref, op)
+}
+
+// ExpireSession kills a session, but gives expiry as the reason, so that a test can check how a program recovers from
+// that. It needs the superuser, and fails with command.ErrNoLeader unless term is the current Raft term.
+func (s *Service) ExpireSession(ctx context.Context, c *Caller, ref SessionRef, term uint64) (*znode.Result, error) {
+	if ref.Key != nil {
+		return nil, &Error{Code: BadArguments, Detail: "to expire a session, give its owner instead of its ID"}
+	}
+	if err := s.RequireSuperuser(c); err != nil {
+		return nil, err
+	}
+	res, err := s.endSession(ctx, c, "", ref, znode.ExpireSessionOp(ref.Owner, math.MaxInt64, max(term, 1)))
+	if err == nil && res.Code == znode.StaleTerm {
+		return nil, command.ErrNoLeader
+	}
+	return res, err
+}
+
+func (s *Service) endSession(ctx context.Context, c *Caller, key string, ref SessionRef, op znode.Op) (*znode.Result, error) {
 	res, err := s.Write(ctx, c, key, op)
 	if err == nil && res.Code == znode.SessionExpired {
 		e := s.SessionEnded(ref, res.Zxid)
