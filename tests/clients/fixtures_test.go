@@ -1,0 +1,90 @@
+package clients
+
+import (
+	"bufio"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// pathWithHolt returns an assignment of PATH under which the fixtures find the program under test.
+func pathWithHolt() string {
+	return "PATH=" + filepath.Dir(bin.Path) + string(os.PathListSeparator) + os.Getenv("PATH")
+}
+
+func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
+	t.Parallel()
+	for script, interpreter := range map[string]string{"fixture.py": python(), "fixture.js": "node"} {
+		t.Run(script, func(t *testing.T) {
+			temporary := t.TempDir()
+			runner := command(t, []string{pathWithHolt(), "TMPDIR=" + temporary, "HOLT_HEARTBEAT=not inherited"}, interpreter, script)
+			runner.Stderr = harness.NewLog(t, script)
+			runner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+			_, err := runner.StdinPipe()
+			check(t, err)
+			output, err := runner.StdoutPipe()
+			check(t, err)
+			check(t, runner.Start())
+			defer func() { _ = runner.Wait() }() // It reports the signal.
+			url, err := bufio.NewReader(output).ReadString('\n')
+			check(t, err)
+			countDirectories := func() int {
+				entries, err := filepath.Glob(filepath.Join(temporary, "holt-test-*"))
+				check(t, err)
+				return len(entries)
+			}
+			if n := countDirectories(); n != 1 {
+				t.Errorf("there are %d directories, want only that of the running server", n)
+			}
+
+			check(t, syscall.Kill(-runner.Process.Pid, syscall.SIGKILL))
+			for deadline := time.Now().Add(time.Minute); countDirectories() > 0; time.Sleep(10 * time.Millisecond) {
+				if time.Now().After(deadline) {
+					t.Fatal("the server's directory outlived the runner")
+				}
+			}
+			if conn, err := net.Dial("tcp", strings.TrimPrefix(strings.TrimSpace(url), "http://")); err == nil {
+				check(t, conn.Close())
+				t.Error("the server outlived the runner")
+			}
+		})
+	}
+}
+
+// This test downloads pytest.
+func TestFixtureUnderPytest(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	requirePackages(t)
+	check(t, shell(t.TempDir(), `
+		export "`+pathWithHolt()+`" project="`+project+`"
+		if command -v micromamba; then
+			micromamba create --yes --quiet --prefix "$PWD/env" --override-channels --channel conda-forge python=3.10 pip 'pytest=9'
+		else
+			"$PYTHON" -m venv env
+			env/bin/python -m pip install --quiet 'pytest==9.*'
+		fi
+		env/bin/python -m pip install --quiet --no-index "$project"/dist/*.whl
+		cp "$project/test_fixture.py" .
+		env/bin/python -m pytest --strict-markers -W error test_fixture.py`))
+}
+
+// This test downloads Vitest.
+func TestFixtureUnderVitest(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	requirePackages(t)
+	check(t, shell(t.TempDir(), `
+		export "`+pathWithHolt()+`" project="`+project+`"
+		echo '{"type": "module"}' >package.json
+		npm install --prefer-offline --no-audit --no-fund vitest@4 "$project"/dist/*.tgz
+		cp "$project/fixture.spec.js" fixture.spec.ts # Vitest translates "await using" only in TypeScript.
+		for pool in forks threads; do node_modules/.bin/vitest run --pool "$pool" --testTimeout 60000; done`))
+}

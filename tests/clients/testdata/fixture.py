@@ -1,0 +1,34 @@
+"""Checks holt.testing without a test framework. Then it prints the URL of a server and waits to be killed."""
+
+import socket
+import sys
+import unittest
+
+import holt
+from holt.testing import Server
+
+raises = unittest.TestCase().assertRaisesRegex
+
+with raises(FileNotFoundError, "PATH"):
+    Server(binary="./missing")
+with raises(RuntimeError, "missing.yaml"):
+    Server(seed="missing.yaml")
+
+survivor = Server()
+with Server(seed={"app": {"port": 8080}}) as server:
+    client = server.client()
+    assert client.get("/app/port").text == "8080"
+    assert survivor.client().exists("/app") is None
+    session = client.session()
+    server.expire_session(session)
+    with raises(holt.SessionExpired, "expired"):
+        session.put("/late", "")
+    with raises(RuntimeError, '"reason":"expired"'):
+        server.expire_session(session.owner)
+    socket.create_connection(server.zookeeper.split(":")).close()
+with raises(ConnectionRefusedError, ""):
+    socket.create_connection(server.zookeeper.split(":"))
+server.close()
+
+print(survivor.url)
+sys.stdin.read()
