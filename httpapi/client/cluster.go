@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -47,8 +49,7 @@ type TxnDone struct {
 // Data that is not valid UTF-8 is sent as base64. CreateOp, SetOp, DeleteOp and CheckOp build ops from bytes and
 // preconditions.
 func (c *Client) Txn(ctx context.Context, ops []wire.Op) (*TxnDone, error) {
-	txn := wire.Txn{Ops: append([]wire.Op{}, encodeOps(ops)...)}
-	q := &call{method: http.MethodPost, prefix: "/v1/txn", jsonBody: txn, write: true, idempotent: c.key == "" && onlyReads(ops), limit: MaxJSONAnswer}
+	q := c.txnCall(ops)
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return nil, err
@@ -58,6 +59,26 @@ func (c *Client) Txn(ctx context.Context, ops []wire.Op) (*TxnDone, error) {
 		return nil, err
 	}
 	return done, nil
+}
+
+// Commit is like Txn, but returns only the zxid. It is faster for a large transaction, because it decodes no results.
+func (c *Client) Commit(ctx context.Context, ops []wire.Op) (zxid uint64, err error) {
+	q := c.txnCall(ops)
+	a, err := c.do(ctx, q)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := fmt.Fscanf(bytes.NewReader(a.body), `{"zxid":%d,`, &zxid); err == nil {
+		return zxid, nil
+	}
+	var done wire.TxnDone
+	err = a.decode(q, &done)
+	return done.Zxid, err
+}
+
+func (c *Client) txnCall(ops []wire.Op) *call {
+	txn := wire.Txn{Ops: append([]wire.Op{}, encodeOps(ops)...)}
+	return &call{method: http.MethodPost, prefix: "/v1/txn", jsonBody: txn, write: true, idempotent: c.key == "" && onlyReads(ops), limit: MaxJSONAnswer}
 }
 
 // onlyReads reports whether none of the ops modifies anything.

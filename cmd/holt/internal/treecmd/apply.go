@@ -71,18 +71,18 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	if cmd.DryRun {
 		return cli.ErrDifferent
 	}
-	done, err := c.Txn(ctx, plan.ops())
+	zxid, err := c.Commit(ctx, plan.ops())
 	if err != nil {
 		return explainApply(err)
 	}
-	undo := cmd.undoCommand(ctx, c, root, done.Zxid)
+	undo := cmd.undoCommand(ctx, c, root, zxid)
 	if cmd.JSON {
-		return cli.WriteJSON(con.Err, applyReport{done.Zxid, undo})
+		return cli.WriteJSON(con.Err, applyReport{zxid, undo})
 	}
 	if undo != "" {
 		undo = "; to undo, run:\n" + undo
 	}
-	_, err = fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(len(plan.steps), "change"), done.Zxid, undo)
+	_, err = fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(len(plan.steps), "change"), zxid, undo)
 	return err
 }
 

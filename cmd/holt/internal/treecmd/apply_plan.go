@@ -29,8 +29,8 @@ type applyPlan struct {
 	source *source.Tree
 	prune  bool
 
-	steps    []applyStep // parents first
-	unlisted string      // a znode that only prune would remove, or ""
+	steps    []*applyStep // parents first
+	unlisted string       // a znode that only prune would remove, or ""
 
 	ephemerals map[string]bool
 	spared     map[string]bool // the znodes that prune must leave
@@ -71,7 +71,8 @@ func describeValue(data []byte) string {
 
 // sourceSide returns a cursor over a source. The data of a znode is nil if the source gives none.
 func sourceSide(tree *source.Tree) *treeSide {
-	rest := slices.SortedFunc(slices.Values(tree.Znodes), func(a, b source.Znode) int {
+	rest := slices.Clone(tree.Znodes)
+	slices.SortFunc(rest, func(a, b source.Znode) int {
 		if treeLess(a.Path.String(), b.Path.String()) {
 			return -1
 		}
@@ -107,7 +108,7 @@ func (p *applyPlan) build(ctx context.Context, c *client.Client) error {
 	if p.prune && live.leftOut > 0 {
 		return cli.LocalProblem(wire.NoAuth, p.root, "nothing was changed, because --prune must read all of %s, and you lack read permission on %d of its znodes", p.root, live.leftOut)
 	}
-	p.steps = slices.DeleteFunc(p.steps, func(s applyStep) bool { return s.Action == access.Remove && p.spared[s.Name] })
+	p.steps = slices.DeleteFunc(p.steps, func(s *applyStep) bool { return s.Action == access.Remove && p.spared[s.Name] })
 	if len(p.steps) == 0 {
 		return nil
 	}
@@ -137,7 +138,7 @@ func (p *applyPlan) compare(live, wanted *client.TreeNode) error {
 }
 
 func (p *applyPlan) add(action, from, to string, op wire.Op) {
-	p.steps = append(p.steps, applyStep{access.Step{Action: action, Kind: "znode", Name: op.Path, Old: from, New: to}, op})
+	p.steps = append(p.steps, &applyStep{access.Step{Action: action, Kind: "znode", Name: op.Path, Old: from, New: to}, op})
 }
 
 // planRemoval handles a znode that the source lacks. A descendant may still cause it to be spared.
@@ -211,6 +212,6 @@ func (p *applyPlan) checkAbsent(ctx context.Context, c *client.Client) error {
 	if checks == nil {
 		return nil
 	}
-	_, err := c.Txn(ctx, checks)
+	_, err := c.Commit(ctx, checks)
 	return explainApply(err)
 }
