@@ -77,7 +77,7 @@ func TestInputsAsPeopleSaveThem(t *testing.T) {
 		{args: "diff - /app", in: "\uFEFF" + `{"path":"/app","mode":"persistent","data":"one"}` + "\r\n", exit: cli.ExitFailed, out: `\+ /app/x\n\+ /app/y\n`},
 		{args: "diff - /app", in: `{"path":"/app","mode":"persistent","value":"one"}`, exit: cli.ExitUsage, err: `line 1: unknown field "value"`},
 		{args: "diff - /app", in: `{"path":"/app","mode":"Persistent","data":"one"}`, exit: cli.ExitUsage, err: `line 1: mode must be persistent, `},
-		{args: "diff - /app", in: `{"path":"/app","data":"one"}`, exit: cli.ExitUsage, err: `line 1: mode must be persistent, `},
+		{args: "diff - /app", in: `{"path":"/app","mode":"lasting","data":"one"}`, exit: cli.ExitUsage, err: `line 1: mode must be persistent, `},
 		{args: "pipeline", in: "\n" + strings.Repeat("x", cli.MaxInput+1), exit: cli.ExitUsage, err: "line 2 is longer than 41943040 bytes"},
 		{args: "set /app -5", exit: cli.ExitUsage, err: "put -- before", at: "/app=one"},
 		{args: "set /app -- -5", at: "/app=-5"},

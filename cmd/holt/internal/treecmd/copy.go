@@ -175,7 +175,7 @@ func (p *copyPlan) applyInSteps(ctx context.Context, c *client.Client) (zxid uin
 	return zxid, nil
 }
 
-// opNumber is the prefix with which the server numbers a failed operation. The number means nothing to a user who wrote no ops.
+// opNumber is the prefix with which the server numbers a failed operation. The number means nothing to a user of cp, mv or apply.
 var opNumber = regexp.MustCompile(`^op \d+: `)
 
 // withoutOpNumber returns a copy of the error of a transaction that does not refer to its operations.
