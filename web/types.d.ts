@@ -217,7 +217,7 @@ interface Subtree {
   topmost(paths: string[]): string[]
   pathMapper(from: string, to: string): PathToPath
   parseLines(text: string): { trees: TreeLine[][]; errors: { line: number; text: string }[] }
-  validateLine(line: any, above: string[]): string
+  validateLine(line: any): string
   previewImport(lines: TreeLine[], move: PathToPath, there: TreeLine[], replace: boolean): ImportPreview[]
   createOps(lines: TreeLine[], move: PathToPath): { op: string; path: string; mode: Mode; data: string; encoding: string; ttl_ms?: number }[]
   splitEphemerals(lines: TreeLine[], owner: string): { kept: TreeLine[]; lost: TreeLine[] } // owner is "" if there is no session

@@ -64,21 +64,22 @@ export const pathMapper = (from, to) => (path) => (to === "/" ? "" : to) + path.
  * invalid JSON.
  * @type {Subtree["parseLines"]} */
 export function parseLines(text) {
-  const errors = [], trees = /** @type {TreeLine[][]} */ ([]), above = /** @type {string[]} */ ([])
+  const errors = [], trees = /** @type {TreeLine[][]} */ ([]), treeOf = /** @type {Map<string, TreeLine[]>} */ (new Map())
   for (const [i, one] of (/^\s*\[/.test(text) ? JSON.parse(text) : text.split("\n")).entries()) {
     if (typeof one === "string" && !one.trim()) continue
     let v = one, error
     try {
       if (typeof one === "string") v = JSON.parse(one)
-      error = validateLine(v, above) || (isMasked(v.acl) ? MASKED : "")
+      error = validateLine(v) || orderError(v.path, treeOf) || (isMasked(v.acl) ? MASKED : "")
     } catch (err) {
       error = err instanceof SyntaxError ? NO_OBJECT : "The data is not valid base64."
     }
     if (error && errors.push({ line: i + 1, text: error }) >= MAX_ERRORS) break
     if (error) continue
-    if (!above.length) trees.push([])
-    above.push(v.path)
-    trees[trees.length - 1].push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding, ...(v.acl && { acl: v.acl }) })
+    const tree = treeOf.get(parent(v.path)) ?? []
+    if (!tree.length) trees.push(tree)
+    treeOf.set(v.path, tree)
+    tree.push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding, ...(v.acl && { acl: v.acl }) })
   }
   return { trees, errors }
 }
@@ -86,21 +87,28 @@ export function parseLines(text) {
 /** @param {any} v */
 const isAcl = (v) => Array.isArray(v) && v.length > 0 && v.every((e) => [e?.scheme, e?.id, e?.perms].every((s) => typeof s === "string"))
 
-/** Validates one line and returns the error, or "". above holds the previous line's path and its ancestors, and is
- * trimmed to this line's ancestors. Throws if the data is invalid base64.
+/** Returns the error if a path cannot follow the earlier ones, or "". A path without an earlier ancestor starts a tree.
+ * @param {string} path @param {Map<string, unknown>} earlier */
+function orderError(path, earlier) {
+  if (earlier.has(path)) return `${path} appears twice.`
+  let above = parent(path)
+  while (above.length > 1 && !earlier.has(above)) above = parent(above)
+  return earlier.has(above) && above !== parent(path) ? `Its parent ${parent(path)} must come first.` : ""
+}
+
+/** Fills in the defaults of one line, validates it and returns the error, or "". Throws if the data is invalid base64.
  * @type {Subtree["validateLine"]} */
-export function validateLine(v, above) {
+export function validateLine(v) {
   if (typeof v?.path !== "string") return NO_OBJECT
   if (pathError(v.path)) return pathError(v.path)
-  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return `Unknown mode ${JSON.stringify(v.mode ?? "").slice(0, 40)}.`
+  v.mode ??= "persistent"
+  v.encoding ??= "utf8"
+  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return `Unknown mode ${JSON.stringify(v.mode).slice(0, 40)}.`
   if (v.ttl_ms !== undefined && !Number.isInteger(v.ttl_ms)) return "ttl_ms must be a whole number."
   if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "The data is missing. Export with include=data."
   if (v.encoding === "base64") bytesOf(v)
   if (v.acl !== undefined && !isAcl(v.acl)) return "acl must be a list of entries with scheme, id and perms."
-  while (above.length && !isBelow(v.path, above[above.length - 1])) above.pop()
-  const top = above[above.length - 1]
-  if (top === v.path) return `${top} appears twice.`
-  return top && parent(v.path) !== top ? `Its parent ${parent(v.path)} must come first.` : ""
+  return ""
 }
 
 /** @param {TreeLine} a @param {TreeLine} b */
@@ -109,13 +117,12 @@ export const sameData = (a, b) => a.encoding === b.encoding ? a.data === b.data 
 /** Predicts the effect of an import on each znode. @type {Subtree["previewImport"]} */
 export function previewImport(lines, move, existing, replace) {
   const at = new Map(existing.map((l) => [l.path, l]))
-  // The root of the subtree that is being skipped.
-  let skipped = ""
+  const skipped = new Set()
   return lines.map((l) => {
     const path = move(l.path), current = at.get(path)
     const outcome = (/** @type {ImportOutcome} */ kind, why = "") => ({ path, kind, why })
-    if (l.mode === "ephemeral") skipped = path
-    if (skipped && isBelow(path, skipped)) return outcome("skipped", "ephemerals are not imported")
+    if (l.mode === "ephemeral" || skipped.has(parent(path))) skipped.add(path)
+    if (skipped.has(path)) return outcome("skipped", "ephemerals are not imported")
     if (!current) return { ...outcome("new", size(dataSize([l]))), ...(!l.acl && { acl: "missing" }) }
     if (path !== "/" && (l.mode !== current.mode || l.ttl_ms !== current.ttl_ms)) return outcome("conflict", "exists with a different mode or TTL")
     const dataDiffers = !sameData(l, current), aclDiffers = !sameAcl(l.acl, current.acl)

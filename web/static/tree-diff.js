@@ -81,8 +81,7 @@ export class Side {
     let v, error = "Not a line of an export: expected one JSON object per line."
     try {
       v = JSON.parse(text)
-      if (v?.data !== undefined) v.encoding ??= "utf8"
-      error = this.live ? "" : validateLine(v, [])
+      error = this.live ? "" : validateLine(v)
     } catch (err) {
       if (!(err instanceof SyntaxError)) error = "The data is not valid base64."
     }

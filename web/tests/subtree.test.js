@@ -131,3 +131,8 @@ test("numbers are kept where there were any", async () => {
   assert.equal(`${sent[0].method} ${sent[0].url}`, "PUT /v1/tree/b")
   assert.equal(await sent[0].body.text(), await ndjson(lines.slice(0, 2)).text())
 })
+
+test("an import needs only paths and data, with parents first", () => {
+  const paths = ["/a", "/a/b", "/a/c", "/a/b/d"]
+  assert.deepEqual(parseLines(JSON.stringify(paths.map((path) => ({ path, data: "" })))), { trees: [paths.map((path) => line(path))], errors: [] })
+})
