@@ -34,6 +34,9 @@ type clusterClock struct {
 	compared atomic.Bool   // a quorum has reported its clocks at least once, which older releases do not
 	agreed   atomic.Bool   // the clocks of a quorum have agreed at least once
 	checkNow chan struct{} // capacity 1
+
+	checking chan struct{} // a semaphore that serializes checkTime
+	checked  atomic.Int64  // the offset of the wall clock at the last completed check
 }
 
 // clockReading is the result of asking the voters for their clocks.
@@ -45,6 +48,9 @@ type clockReading struct {
 }
 
 func (n *Node) uptime() int64 { return time.Since(n.started).Milliseconds() }
+
+// wallOffset returns the offset of this member's wall clock.
+func (n *Node) wallOffset() int64 { return n.cfg.Now().UnixMilli() - n.uptime() }
 
 // Now returns the cluster's time, with which this member stamps log entries when it leads. That is its own wall clock,
 // unless the clock disagrees with those of the other voters or has just jumped. Now does not block.
@@ -97,7 +103,7 @@ func (n *Node) askClocks(own int64) (offsets []int64, quorum int) {
 // readClocks estimates the cluster's time. If the clocks of a quorum are right, the right time lies between the two
 // bounds that it derives, whichever voters are silent. The estimate changes only as far as those bounds require.
 func (n *Node) readClocks() clockReading {
-	own := n.cfg.Now().UnixMilli() - n.uptime()
+	own := n.wallOffset()
 	offsets, quorum := n.askClocks(own)
 	estimate := n.clock.offset.Load()
 	if !n.clock.compared.Load() || clocksAgree(own, estimate) {
@@ -143,23 +149,41 @@ func (n *Node) keepTime() {
 		case <-n.stop:
 			return
 		}
-		term, leads := n.leadsWithCurrentState()
-		switch {
-		case leads && n.progress.latest.Load().state.Rules >= znode.TimeCorrectionRules:
-			if err := n.correctTime(term, n.readClocks()); err != nil {
-				n.log.Debug("cannot correct the cluster's time yet", "error", err)
-			}
-		case leads || !n.clock.agreed.Load() || check%followerClockChecks == 0:
-			n.clock.offset.Store(n.readClocks().offset)
+		if n.leads() || !n.clock.agreed.Load() || check%followerClockChecks == 0 {
+			n.checkTime()
 		}
+	}
+}
+
+// checkTimeAfterJump keeps the first write after a sleep from being dated before that sleep.
+func (n *Node) checkTimeAfterJump() {
+	if !clocksAgree(n.wallOffset(), n.clock.checked.Load()) {
+		n.checkTime()
+	}
+}
+
+// checkTime reads the clocks and adopts their time.
+func (n *Node) checkTime() {
+	n.clock.checking <- struct{}{}
+	defer func() { <-n.clock.checking }()
+	defer n.clock.checked.Store(n.wallOffset())
+	reading := n.readClocks()
+	term, leads := n.leadsWithCurrentState()
+	if !leads || n.progress.latest.Load().state.Rules < znode.TimeCorrectionRules {
+		n.clock.offset.Store(reading.offset)
+	} else if err := n.correctTime(term, reading); err != nil {
+		n.log.Debug("cannot correct the cluster's time yet", "error", err)
 	}
 }
 
 // correctTime adopts a reading on the leader, and commits a correction if the state cannot simply follow it.
 func (n *Node) correctTime(term uint64, r clockReading) error {
-	if leap := r.offset - n.clock.offset.Load(); leap > znode.MaxTimeLead && !n.stateIsAheadOf(r.offset) {
+	leap := r.offset - n.clock.offset.Load()
+	// An idle state first catches up with the time that the clocks are leaving, so that it can recognize their return.
+	fellBack := leap < -znode.MaxTimeLead && n.progress.latest.Load().state.Rules >= znode.SleepRules && !n.stateIsAheadOf(n.clock.offset.Load())
+	if fellBack || leap > znode.MaxTimeLead && !n.stateIsAheadOf(r.offset) {
 		// No entry may have the new time before the lifetimes in the state have been adjusted to it.
-		if _, err := n.proposeLogCommand(term, command.TimeCorrection{Leap: leap}.Append(nil)); err != nil {
+		if _, err := n.proposeLogCommand(term, command.TimeCorrection{Leap: max(leap, 0)}.Append(nil)); err != nil {
 			return err
 		}
 	}
@@ -184,8 +208,11 @@ func (f *fsm) applyTimeCorrection(b []byte, stale bool) error {
 	}
 	from := f.machine.Now()
 	f.machine.CorrectTime(f.entry.Time + c.Leap)
-	if to := f.machine.Now(); to != from {
+	switch to := f.machine.Now(); {
+	case to < from:
 		f.log.Warn("the cluster's time was corrected to match the clocks of a quorum", "from", time.UnixMilli(from), "to", time.UnixMilli(to), "zxid", f.machine.Zxid())
+	case to > from:
+		f.log.Info("the clocks of a quorum have jumped forward, as they do after a sleep", "from", time.UnixMilli(from), "to", time.UnixMilli(to), "zxid", f.machine.Zxid())
 	}
 	return nil
 }

@@ -122,7 +122,7 @@ func TestTimeRecoversAfterAllClocksWereWrong(t *testing.T) {
 						must(t, c.Cluster, 0, withTTL("/after", time.Second))
 
 						c.goesWithin("/after", after.Add(time.Second-time.Millisecond), after.Add(time.Second+reapSlack))
-						if looksLikeDowntime := restart && offset > 0; !looksLikeDowntime {
+						if looksLikeSleep := offset > 0; !looksLikeSleep {
 							c.goesWithin("/before", before.Add(ttl-time.Millisecond), after.Add(ttl+reapSlack))
 						}
 						c.goesWithin("/during", during.Add(ttl-time.Millisecond), after.Add(ttl+reapSlack))
@@ -175,6 +175,44 @@ func TestTimePassesThePointFromWhichItWasSetBack(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		created := time.Now()
 		must(t, c.Cluster, 0, withTTL("/ttl", ttl))
+		c.goesWithin("/ttl", created.Add(ttl-time.Millisecond), created.Add(ttl+reapSlack))
+	})
+}
+
+func TestASleepCountsForTTLsButNotForOutcomes(t *testing.T) {
+	const slept = 25 * time.Hour
+	for _, voters := range []int{1, 3} {
+		reapStoryOf(t, voters, func(t *testing.T, c *reaped) {
+			awaitClusterVersion(c.Cluster, command.LogVersion)
+			txn := &znode.Txn{Ops: []znode.Op{withTTL("/hour", time.Hour), withTTL("/month", month)}}
+			txn.Once = znode.NewOnce("key", txn)
+			if _, err := c.Node(0).Propose(t.Context(), txn); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2500 * time.Millisecond)
+
+			setAllClocks(c.Cluster, slept, false)
+			wantClusterTime(t, c.Cluster, slept) // This write precedes the leader's periodic check.
+			time.Sleep(3 * time.Second)
+			if s := c.Converge(); s.Tree.Get(path("/hour")) != nil || s.Tree.Get(path("/month")) == nil {
+				t.Errorf("with %d voters, /hour is %v and /month is %v, want only /month", voters, s.Tree.Get(path("/hour")), s.Tree.Get(path("/month")))
+			}
+			if r, err := c.Node(0).Propose(t.Context(), txn); err != nil || !r.Replayed {
+				t.Errorf("the retry returned %+v, %v, want the stored outcome", r, err)
+			}
+		})
+	}
+}
+
+func TestTheReturnOfAClockDoesNotCountInAnIdleCluster(t *testing.T) {
+	const ttl = 20 * time.Second
+	reapStoryOf(t, 1, func(t *testing.T, c *reaped) {
+		time.Sleep(2 * time.Minute)
+		setAllClocks(c.Cluster, -time.Minute, false) // That is still after the last write.
+		created := time.Now()
+		must(t, c.Cluster, 0, withTTL("/ttl", ttl))
+		time.Sleep(4 * time.Second)
+		setAllClocks(c.Cluster, 0, false)
 		c.goesWithin("/ttl", created.Add(ttl-time.Millisecond), created.Add(ttl+reapSlack))
 	})
 }

@@ -58,6 +58,7 @@ func (n *Node) watchRemoval() {
 		Name: "seat", Problem: "the cluster expects this member at another address", Severe: true,
 		Action: "if the member has been replaced, stop it and delete its data directory; if it has moved, check that the leader can reach that address",
 	})
+	strangers := background.Track(n.log, strangersTask)
 	for {
 		select {
 		case <-tick.C:
@@ -68,8 +69,14 @@ func (n *Node) watchRemoval() {
 			lastLeader = time.Now()
 			n.removed.Store(false)
 			address.Report(nil)
+			strangers.Report(nil)
 		} else if time.Since(lastLeader) >= removalCheckPause {
 			lastLeader = time.Now()
+			err := n.findStrangers()
+			strangers.Report(err)
+			if err != nil {
+				continue // The membership of another cluster says nothing about this one.
+			}
 			removed, otherAddr := n.askRemoved()
 			n.removed.Store(removed)
 			if otherAddr != "" {

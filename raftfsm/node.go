@@ -66,6 +66,7 @@ type Node struct {
 	committedConfig committedConfig
 	voting          votingRight
 	seatSearch      seatSearch
+	lineages        lineages
 	removed         atomic.Bool // another member reported that this one was removed
 
 	opened     chan struct{} // closed once raft is set
@@ -102,6 +103,8 @@ func newNode(cfg Config) *Node {
 	n.snapshots = background.Track(n.log, snapshotTask)
 	n.disk.track(n.log)
 	n.clock.offset.Store(cfg.Now().UnixMilli())
+	n.clock.checked.Store(n.clock.offset.Load())
+	n.clock.checking = make(chan struct{}, 1)
 	n.clock.checkNow = make(chan struct{}, 1)
 	n.disk.cutRequested = make(chan struct{}, 1)
 	n.disk.checkNow = make(chan struct{}, 1)
@@ -150,7 +153,7 @@ func (n *Node) open() error {
 	for _, run := range []func(){
 		n.outbox.run, n.health.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders, n.scanState,
 		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
-		n.upgradeStorage, n.keepTime, n.retrySnapshots,
+		n.upgradeStorage, n.keepTime, n.retrySnapshots, n.recordLineage,
 	} {
 		n.wg.Go(run)
 	}
@@ -200,6 +203,9 @@ func (n *Node) startRaft() error {
 	n.fsm = f
 	snaps, err := n.restoreOnStart()
 	if err != nil {
+		return err
+	}
+	if err := n.loadLineage(); err != nil {
 		return err
 	}
 	conf := n.raftConfig()
@@ -419,10 +425,13 @@ func (n *Node) State() (*znode.State, error) {
 
 // notReadyError returns the error that explains why this member is not ready.
 func (n *Node) notReadyError() error {
-	if n.role().leader == "" {
-		return command.ErrAlone
+	switch {
+	case n.role().leader != "":
+		return command.ErrBehind
+	case n.lineages.estranged.Load():
+		return command.ErrOtherCluster
 	}
-	return command.ErrBehind
+	return command.ErrAlone
 }
 
 // StateAt waits for a state whose zxid is at least z.

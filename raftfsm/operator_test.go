@@ -30,21 +30,28 @@ const (
 // that holds its seat, and a spare that runs a copy or the member's previous process.
 type operator struct {
 	*raftfsmtest.Cluster
-	t       *testing.T
-	rng     *rand.Rand
-	holders []int
-	spares  []int
-	port    int
-	moves   int
-	agenda  []func(seat int) // the rest of a random order of all actions
-	skews   [raftfsmtest.MaxMembers]atomic.Int64
-	version uint8
+	t         *testing.T
+	rng       *rand.Rand
+	holders   []int
+	spares    []int
+	port      int
+	moves     int
+	agenda    []func(seat int) // the rest of a random order of all actions
+	skews     [raftfsmtest.MaxMembers]atomic.Int64
+	version   uint8
+	slept     atomic.Int64 // the time for which all machines have been suspended
+	oldVolume int          // a machine at another address that keeps the first member's disk from before the cluster was rebuilt
 }
 
 func newOperator(t *testing.T, seed uint64) *operator {
-	o := &operator{t: t, rng: rand.New(rand.NewPCG(seed, 11)), port: 10, version: previousVersion}
+	o := &operator{t: t, rng: rand.New(rand.NewPCG(seed, 11)), port: 10, version: command.LogVersion}
 	voters := 5 - 2*int(seed%2)
 	o.Cluster = raftfsmtest.New(t, raftfsmtest.Config{Members: voters, SnapshotBytes: historySnapshot, DigestEvery: 5 * time.Second, Attach: o.attach})
+	o.oldVolume = loseCluster(t, o.Cluster, voters)
+	o.version = previousVersion
+	for i := range voters {
+		o.Start(i)
+	}
 	o.WaitReady()
 	awaitClusterVersion(o.Cluster, previousVersion)
 	o.version = command.LogVersion
@@ -57,7 +64,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 }
 
 func (o *operator) attach(i int) raftfsmtest.Attachment {
-	now := func() time.Time { return time.Now().Add(time.Duration(o.skews[i].Load())) }
+	now := func() time.Time { return time.Now().Add(time.Duration(o.skews[i].Load() + o.slept.Load())) }
 	return raftfsmtest.Attachment{LogVersion: o.version, HoldUpgrade: o.version == command.LogVersion, Now: now}
 }
 
@@ -65,7 +72,7 @@ func (o *operator) attach(i int) raftfsmtest.Attachment {
 func (o *operator) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		if len(o.agenda) == 0 {
-			o.agenda = []func(int){o.rehearse, o.startCopy, o.move, o.replace, o.raiseVersion, o.setClock}
+			o.agenda = []func(int){o.rehearse, o.startCopy, o.move, o.replace, o.raiseVersion, o.setClock, o.suspend, o.returnOldVolume}
 			o.rng.Shuffle(len(o.agenda), func(i, j int) { o.agenda[i], o.agenda[j] = o.agenda[j], o.agenda[i] })
 		}
 		o.injectFault()
@@ -174,6 +181,33 @@ func (o *operator) setClock(seat int) {
 	o.skews[o.holders[seat]].Store(int64(o.rng.IntN(61)-30) * int64(24*time.Hour))
 }
 
+// suspend lets all machines sleep for a day, during which only their wall clocks advance.
+func (o *operator) suspend(int) { o.slept.Add(int64(24 * time.Hour)) }
+
+// returnOldVolume runs the first member for a while with its disk from before the rebuild. Its spare keeps the right disk meanwhile.
+func (o *operator) returnOldVolume(int) {
+	o.settle()
+	o.raiseVersion(0) // The previous version has no lineage.
+	time.Sleep(3 * time.Second)
+	for _, holder := range o.holders {
+		if o.Node(holder).Status().Lineage == 0 {
+			o.t.Fatalf("%s has no lineage after the upgrade", o.Name(holder))
+		}
+	}
+	member := o.holders[0]
+	o.LosePower(member)
+	spare := o.prepareSpare(0)
+	o.CopyDisk(o.oldVolume, member)
+	o.Start(member)
+	o.injectFault()
+	time.Sleep(3 * time.Second)
+	if err := o.Fatal(member); err != nil {
+		o.t.Errorf("the member with the old volume stopped: %v", err)
+	}
+	o.Crash(member)
+	o.CopyDisk(spare, member)
+}
+
 // settle repairs all faults and brings all machines back. The cluster must then make progress and regain all its voters, and no
 // machine may get the seat of a running one.
 func (o *operator) settle() {
@@ -241,6 +275,7 @@ func (o *operator) shift(seed uint64, grants *atomic.Int64) []porcupine.Operatio
 		}
 		o.work(ctx)
 	}, func() {
+		o.Crash(o.oldVolume)
 		for _, spare := range o.spares {
 			o.Crash(spare)
 		}

@@ -132,6 +132,7 @@ func (f *follower) sendNotice(line *peer.Line, v *view) {
 		PrevLogEntry: v.index, PrevLogTerm: v.term, LeaderCommitIndex: v.index,
 	}
 	if line != nil {
+		req.RPCHeader = n.withLineage(req.RPCHeader)
 		_ = line.Send(kindCommitted, appendRequestHead(make([]byte, 0, 128), req))
 	} else {
 		_ = n.trans.AppendEntries(f.id, f.at, req, new(raft.AppendEntriesResponse))

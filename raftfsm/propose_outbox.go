@@ -367,6 +367,7 @@ func (o *outbox) propose(term uint64) bool {
 			return false
 		}
 	}
+	n.checkTimeAfterJump()
 	select {
 	case o.slots <- struct{}{}:
 	case <-n.stop:

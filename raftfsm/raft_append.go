@@ -229,7 +229,7 @@ func (n *Node) submitAppend(payload []byte) (<-chan raft.RPCResponse, error) {
 	}
 	responses := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: req, RespChan: responses}
-	if !n.voting.granted.Load() && n.refuseLeader(rpc) {
+	if n.refuseStranger(rpc) || !n.voting.granted.Load() && n.refuseLeader(rpc) {
 		return responses, nil
 	}
 	return responses, n.trans.Submit(rpc)

@@ -24,7 +24,7 @@ const (
 
 // memberTransport translates the addresses in the Raft configuration into the name and host:port that the dialer needs.
 // It also prevents a member that may not vote, or should not lead, from requesting votes, and silences a leader that has
-// resigned.
+// resigned. It adds the lineage to a copy of each request, because the library reuses requests.
 type memberTransport struct {
 	*raft.NetworkTransport
 	node     *Node
@@ -35,9 +35,12 @@ type memberTransport struct {
 func (d memberTransport) Consumer() <-chan raft.RPC { return d.consumer }
 
 // SetHeartbeatHandler makes handle process heartbeats on the goroutines of their connections, except those that
-// refuseLeader rejects.
+// refuseStranger or refuseLeader rejects.
 func (d memberTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	d.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if d.node.refuseStranger(rpc) {
+			return
+		}
 		if d.node.voting.granted.Load() || !d.node.refuseLeader(rpc) {
 			handle(rpc)
 		}
@@ -58,6 +61,8 @@ func (d memberTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, 
 	if d.node.health.leader.isSilentIn(req.Term) {
 		return errResigned
 	}
+	req = new(*req)
+	req.RPCHeader = d.node.withLineage(req.RPCHeader)
 	err := d.node.follower(id, at).appendEntries(d.NetworkTransport, req, resp)
 	if err == nil && (len(req.Entries) > 0 || resp.Term > req.Term) {
 		d.node.addressLatch.wait()
@@ -73,6 +78,8 @@ func (d memberTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, re
 	if d.node.abstains() {
 		return errAbstaining
 	}
+	req = new(*req)
+	req.RPCHeader = d.node.withLineage(req.RPCHeader)
 	return skipDeadConns(func() error { return d.NetworkTransport.RequestVote(id, raftAddress(id, at), req, resp) })
 }
 
@@ -84,6 +91,8 @@ func (d memberTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	if d.node.abstains() {
 		return errAbstaining
 	}
+	req = new(*req)
+	req.RPCHeader = d.node.withLineage(req.RPCHeader)
 	return skipDeadConns(func() error { return d.NetworkTransport.RequestPreVote(id, raftAddress(id, at), req, resp) })
 }
 
@@ -92,11 +101,15 @@ func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress
 	if d.node.health.leader.isSilentIn(req.Term) {
 		return errResigned
 	}
+	req = new(*req)
+	req.RPCHeader = d.node.withLineage(req.RPCHeader)
 	return d.NetworkTransport.InstallSnapshot(id, raftAddress(id, at), req, resp, data)
 }
 
 // TimeoutNow asks a member to start an election immediately.
 func (d memberTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	req = new(*req)
+	req.RPCHeader = d.node.withLineage(req.RPCHeader)
 	return skipDeadConns(func() error { return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp) })
 }
 

@@ -315,7 +315,7 @@ func (n *Node) quorumInTerm(ctx context.Context, term uint64) bool {
 				acks <- false
 				return
 			}
-			status, err := askVoter(ctx, conn)
+			status, err := n.askVoter(ctx, conn)
 			acks <- err == nil && status.term == term
 		})
 	}

@@ -15,8 +15,8 @@ const (
 	// history, so a larger one would mostly make snapshots and restarts slower.
 	DefaultHistoryBytes   = 256 << 20
 	defaultHistoryDivisor = 8
-	// defaultSurplusDivisor gives the share of that default for the versions beyond each znode's last ten. A revert of a
-	// mistaken delete does not need them.
+	// defaultSurplusDivisor gives the share of that default for the versions beyond each znode's last ten, and that for
+	// consumed queue items. A revert of a mistaken delete does not need them.
 	defaultSurplusDivisor = 8
 )
 

@@ -42,7 +42,7 @@ func (n *Node) Status() Status {
 	r := n.role()
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
 	if n.Ready() {
-		s.ClusterVersion, s.Lineage = n.ClusterVersion(), n.progress.latest.Load().state.Lineage
+		s.ClusterVersion, s.Lineage = n.ClusterVersion(), n.lineage()
 		state := n.progress.latest.Load().state
 		s.AwaitsSeed = n.AwaitsSeed(state)
 		s.AwaitsData = s.AwaitsSeed || n.knownToAwaitData(state)
@@ -262,7 +262,7 @@ func (n *Node) askReport(ctx context.Context, to peer.Target) (r Report, err err
 	if len(r.Version) > MaxVersionBytes {
 		return r, errors.New("the version in a status report is too long")
 	}
-	return r, nil
+	return r, n.checkLineage(r.Lineage)
 }
 
 // report returns this member's report without blocking.
@@ -271,7 +271,7 @@ func (n *Node) report() Report {
 	r := Report{
 		Zxid: v.state.Zxid, Ready: n.Ready(), AppliedIndex: v.index, Znodes: uint64(v.state.Tree.Len()), DataBytes: uint64(v.state.Tree.Bytes()),
 		DiskFree: n.disk.free.Load(), DiskFull: n.disk.full.Load(), Sessions: uint64(v.state.Sessions.Len()), Version: n.cfg.Version,
-		UptimeMs: uint64(time.Since(n.started).Milliseconds()), Capacity: n.cfg.Capacity,
+		UptimeMs: uint64(time.Since(n.started).Milliseconds()), Capacity: n.cfg.Capacity, Lineage: n.lineage(),
 	}
 	r.HoldsUpgrade, r.CreatedSinceVersion9 = n.cfg.HoldUpgrade, n.createdSinceVersion9
 	r.AwaitsData = n.knownToAwaitData(v.state)

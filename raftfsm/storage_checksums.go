@@ -86,17 +86,8 @@ func (f *Folder) upgrade() error {
 // upgradeStorage upgrades the data directory once this member has reached cluster version 9. An older program that opens the
 // directory before then stops at the entry or the snapshot that raised the version.
 func (n *Node) upgradeStorage() {
-	if n.cfg.Storage.Upgrade == nil {
+	if n.cfg.Storage.Upgrade == nil || !n.awaitRules(znode.EighthRules) {
 		return
-	}
-	for v := n.progress.latest.Load(); v.state.Rules < znode.EighthRules; {
-		// The pause keeps a cluster that stays at an older version from waking this goroutine for every write.
-		if !n.sleep(minRulesPause) {
-			return
-		}
-		if v = n.progress.atIndex(n.ctx, v.index+1); v == nil {
-			return
-		}
 	}
 	status := background.Track(n.log, background.Task{Name: "storage_upgrade", Problem: "cannot upgrade the data directory yet", Action: checkDataDir})
 	for {

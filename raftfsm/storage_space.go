@@ -38,6 +38,10 @@ const (
 	maxHistoryCut = 4
 	// cutRequestTTL is how long a member reports a request to lower the budget of the history.
 	cutRequestTTL = 2 * settingsEvery
+	// The room from a cut of the history must last for lastingFor, at the rate at which other programs have filled the disk
+	// during the last one or two intervals of shareSampleEvery.
+	lastingFor       = time.Hour
+	shareSampleEvery = 30 * time.Second
 )
 
 // disk tracks free disk space.
@@ -45,6 +49,7 @@ type disk struct {
 	full    atomic.Bool
 	free    atomic.Uint64 // free bytes at the last check
 	reclaim reclaim
+	shares  struct{ first, older, newer diskShare } // only watchDisk's goroutine uses them
 
 	unchecked uint64        // log bytes since the last signal on checkNow; only the apply goroutine uses it
 	checkNow  chan struct{} // capacity 1
@@ -88,6 +93,7 @@ func (n *Node) watchDisk() {
 	for {
 		files.Report(checkDataFiles(n.cfg.Storage.Dir))
 		n.checkDisk()
+		n.sampleDiskShare()
 		if n.disk.full.Load() {
 			n.makeSpace()
 		} else {
@@ -166,6 +172,51 @@ type cutRequest struct {
 	at time.Time
 }
 
+// diskShare is the space that other programs leave to this member at some time, whether it uses that space or not.
+type diskShare struct {
+	bytes int64
+	full  bool
+	at    time.Time
+}
+
+func (n *Node) freeBytes() int64 { return int64(min(n.disk.free.Load(), znode.MaxSettingBytes)) }
+
+// diskShare must be called right after checkDisk.
+func (n *Node) diskShare() diskShare {
+	share := diskShare{n.freeBytes(), n.disk.full.Load(), time.Now()}
+	if dir := n.cfg.Storage.Dir; dir != "" {
+		share.bytes += guard.UsedBytes(dir)
+	}
+	return share
+}
+
+func (n *Node) sampleDiskShare() {
+	if s := &n.disk.shares; time.Since(s.newer.at) >= shareSampleEvery {
+		now := n.diskShare()
+		s.first = cmp.Or(s.first, now)
+		s.older = cmp.Or(s.newer, now)
+		s.newer = now
+	}
+}
+
+// cutWouldLast reports whether writes would keep working without the history. Otherwise it would be lost for nothing.
+func (n *Node) cutWouldLast(state *znode.State) bool {
+	now, shares := n.diskShare(), &n.disk.shares
+	observed := now.at.Sub(shares.older.at)
+	if observed < reclaimPause {
+		return false
+	}
+	free := n.freeBytes() - max(shares.older.bytes-now.bytes, 0)*int64(lastingFor/observed)
+	history := state.Versions.Bytes()
+	if _, toLast := n.spareStateBytes(state, free); history+toLast >= 0 {
+		return true
+	}
+	// A disk that is too small for any margin needs the cut too, but only if this member was seen to fill it.
+	toResume, _ := n.spareStateBytes(state, free)
+	withoutOthers, _ := n.spareStateBytes(state, n.freeBytes()+max(shares.first.bytes-now.bytes, 0))
+	return !shares.first.full && withoutOthers < 0 && history+toResume >= 0
+}
+
 // makeSpace is called while the disk is nearly full. It asks for a smaller history only after it has deleted the log and
 // the older snapshots.
 func (n *Node) makeSpace() {
@@ -177,13 +228,8 @@ func (n *Node) makeSpace() {
 		return
 	}
 	history := v.state.Versions.Bytes()
-	toResume, toLast := n.spareStateBytes(v.state)
-	if toLast >= 0 || history == 0 {
-		return
-	}
-	// If the disk is full of something else, the history would be lost for nothing.
-	helps := history+toLast >= 0 || toResume < 0 && history+toResume >= 0
-	if !helps {
+	_, toLast := n.spareStateBytes(v.state, n.freeBytes())
+	if toLast >= 0 || history == 0 || !n.cutWouldLast(v.state) {
 		return
 	}
 	budget := max(history+toLast, history/maxHistoryCut, 1) // 0 would turn the history off.
@@ -196,8 +242,7 @@ func (n *Node) makeSpace() {
 
 // spareStateBytes estimates by how much the state may grow, or if negative must shrink, for this member to accept writes:
 // toResume at this moment, and toLast also while the log grows and the next snapshot is written.
-func (n *Node) spareStateBytes(state *znode.State) (toResume, toLast int64) {
-	free := int64(min(n.disk.free.Load(), znode.MaxSettingBytes))
+func (n *Node) spareStateBytes(state *znode.State, free int64) (toResume, toLast int64) {
 	reserve := int64(min(n.cfg.DiskReserve, znode.MaxSettingBytes))
 	next := int64(n.progress.space.needed(state.Size()))
 	log := min(2*n.cfg.SnapshotBytes, reserve/2)
@@ -212,7 +257,7 @@ func (n *Node) reportHistorySpace(r *Report, state *znode.State) {
 	if n.cfg.FreeBytes == nil {
 		return
 	}
-	_, spare := n.spareStateBytes(state)
+	_, spare := n.spareStateBytes(state, n.freeBytes())
 	r.HistorySpace = max(state.Versions.Bytes()+spare, 1)
 	if request := n.disk.historyCut.Load(); request != nil && time.Since(request.at) < cutRequestTTL {
 		r.HistoryCut = request.HistoryCut

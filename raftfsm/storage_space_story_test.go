@@ -66,17 +66,21 @@ func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 }
 
 func TestTheHistoryGivesWayOnlyIfThatKeepsWritesGoing(t *testing.T) {
-	const reserve, budget, valueBytes = 16 << 20, 8 << 20, 50_000
+	const reserve, budget, valueBytes = 2 << 20, 8 << 20, 50_000
 	for name, tt := range map[string]struct {
 		fullDisks int // beginning with the leader's
 		free      uint64
+		loss      uint64 // bytes per second
+		values    int
 		wantCut   bool
 	}{
-		"all disks are nearly full":           {3, reserve - valueBytes, true},
-		"the disks of a majority":             {2, reserve - valueBytes, true},
-		"another voter can lead":              {1, reserve - valueBytes, false},
-		"the disks are small but not full":    {3, reserve + valueBytes, false},
-		"the disks are full of other content": {3, reserve / 4, false},
+		"all disks are nearly full":                 {3, reserve - valueBytes, 0, 100, true},
+		"the disks of a majority":                   {2, reserve - valueBytes, 0, 100, true},
+		"another voter can lead":                    {1, reserve - valueBytes, 0, 100, false},
+		"the disks are small but not full":          {3, reserve + valueBytes, 0, 10, false},
+		"the disks are full of other content":       {3, reserve / 4, 0, 10, false},
+		"the history is too small to help for long": {3, reserve - valueBytes, 0, 10, false},
+		"another program keeps filling the disks":   {3, reserve - valueBytes, 5000, 100, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := newUpgradePlan(3, command.LogVersion).config()
@@ -84,24 +88,27 @@ func TestTheHistoryGivesWayOnlyIfThatKeepsWritesGoing(t *testing.T) {
 			story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 				awaitClusterVersion(c, command.LogVersion)
 				noise, value := rand.NewChaCha8([32]byte{}), make([]byte, valueBytes)
-				for range 10 {
+				for i := range tt.values {
 					noise.Read(value)
-					must(t, c, c.Leader(), znode.PutOp(path("/a"), string(value)))
+					must(t, c, c.Leader(), znode.PutOp(path(fmt.Sprint("/a", i/10)), string(value)))
 				}
 				full := append([]int{c.Leader()}, c.Followers()...)[:tt.fullDisks]
-				for _, i := range full {
-					c.Disk(i).SetFree(tt.free)
+				for second := range uint64(80) {
+					for _, i := range full {
+						c.Disk(i).SetFree(tt.free - second*tt.loss)
+					}
+					if second == 70 { // The next leader must come to the same decision.
+						c.Restart(c.WaitLeader())
+						c.WaitReady()
+					}
+					time.Sleep(time.Second)
 				}
-				time.Sleep(15 * time.Second)
-				c.Restart(c.WaitLeader()) // The next leader must not undo the cut.
-				c.WaitReady()
-				time.Sleep(5 * time.Second)
 				if got := c.States()[0].Settings.HistoryBytes; got == 0 || (got < budget) != tt.wantCut {
 					t.Errorf("the budget is %d of %d bytes; want a cut: %t", got, budget, tt.wantCut)
 				}
 
 				for _, i := range full {
-					c.Disk(i).SetFree(10 * reserve)
+					c.Disk(i).SetFree(100 * reserve)
 				}
 				time.Sleep(2 * time.Second)
 				want := znode.Settings{QuotaBytes: 8 * budget, HistoryBytes: budget, SurplusBytes: budget / 8}

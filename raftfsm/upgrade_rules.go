@@ -56,6 +56,20 @@ func (n *Node) newerRules() (newest znode.Rules, newer bool) {
 	return newest, n.progress.latest.Load().state.Rules < newest
 }
 
+// awaitRules waits until this member has applied the rules r. It returns false if the member stops first.
+func (n *Node) awaitRules(r znode.Rules) bool {
+	for v := n.progress.latest.Load(); v.state.Rules < r; {
+		// The pause keeps a cluster that stays at an older version from waking this goroutine for every write.
+		if !n.sleep(minRulesPause) {
+			return false
+		}
+		if v = n.progress.atIndex(n.ctx, v.index+1); v == nil {
+			return false
+		}
+	}
+	return true
+}
+
 // initialCommands returns the commands for the first entry of a term. A leader without other members need not check for
 // compatibility, so it enables the newest rules and its settings immediately. It may not have replayed its log yet, so
 // its state can have older rules than the log.

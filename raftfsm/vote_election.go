@@ -199,7 +199,7 @@ func (n *Node) electionTurn(dead string) (turn, of int, canWin bool) {
 		go func() {
 			last := mine
 			if conn, ok := n.calls.Try(s.target()); ok {
-				if status, err := askVoter(ctx, conn); err == nil {
+				if status, err := n.askVoter(ctx, conn); err == nil {
 					last = status.lastIndex
 				}
 			}

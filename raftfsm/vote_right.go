@@ -17,6 +17,7 @@ import (
 	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
+	"holt/raftfsm/znode"
 )
 
 // votingRight tracks whether this member may vote. A member with a new data directory may not vote until it has caught
@@ -133,6 +134,9 @@ func (n *Node) filterRPCs(from <-chan raft.RPC) <-chan raft.RPC {
 		for {
 			select {
 			case rpc := <-from:
+				if n.refuseStranger(rpc) {
+					continue
+				}
 				if !n.voting.granted.Load() && (n.refuseVote(rpc) || n.refuseLeader(rpc)) {
 					continue
 				}
@@ -339,14 +343,14 @@ func (n *Node) confirmLeader(to peer.Target) bool {
 	if err != nil {
 		return false
 	}
-	before, err := askVoter(ctx, conn)
+	before, err := n.askVoter(ctx, conn)
 	if err != nil {
 		return false
 	}
 	if _, err := conn.Call(ctx, kindReadIndex, nil); err != nil {
 		return false
 	}
-	after, err := askVoter(ctx, conn)
+	after, err := n.askVoter(ctx, conn)
 	if err != nil || after.term != before.term || after.term == 0 {
 		return false
 	}
@@ -445,11 +449,12 @@ func (n *Node) onTerm(context.Context, peer.Peer, byte, []byte) ([]byte, error) 
 	if s.neverVoted {
 		never = 1
 	}
-	return binary.AppendUvarint(append(b, never), uint64(s.flags)), nil
+	b = binary.AppendUvarint(append(b, never), uint64(s.flags))
+	return binary.AppendUvarint(b, uint64(n.lineage())), nil
 }
 
 // askVoter requests the status of the member at the other end of conn.
-func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
+func (n *Node) askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 	b, err := conn.Call(ctx, kindTerm, nil)
 	if err != nil {
 		return s, err
@@ -457,11 +462,11 @@ func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 	// Older versions send no flags. Assuming that they have timed out makes this member forget a silent leader on time, so
 	// that it grants their first pre-vote.
 	s.flags = flagTimedOut
-	never := uint64(0)
-	for i, v := range []*uint64{&s.term, &s.lastIndex, &never, (*uint64)(&s.flags)} {
+	var never, lineage uint64
+	for i, v := range []*uint64{&s.term, &s.lastIndex, &never, (*uint64)(&s.flags), &lineage} {
 		num, size := binary.Uvarint(b)
 		if size <= 0 {
-			if i < 2 { // older versions send only two or three fields
+			if i < 2 { // older versions send fewer fields
 				return s, errors.New("malformed voter status response")
 			}
 			break
@@ -469,7 +474,7 @@ func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 		*v, b = num, b[size:]
 	}
 	s.neverVoted = never == 1
-	return s, nil
+	return s, n.checkLineage(znode.Lineage(lineage))
 }
 
 // askVoters returns, by name, the statuses that arrive within askVotersTimeout. This member's status is always included
@@ -491,7 +496,7 @@ func (n *Node) dialVoter(ctx context.Context, to peer.Target) (voterStatus, erro
 	if err != nil {
 		return voterStatus{}, err
 	}
-	return askVoter(ctx, conn)
+	return n.askVoter(ctx, conn)
 }
 
 // checkQuorum rejects a change unless a quorum of the resulting voters responds. It queries them now, at their new

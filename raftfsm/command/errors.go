@@ -15,6 +15,8 @@ var (
 	// ErrAlone means that this member cannot catch up because there is no leader. It wraps ErrBehind.
 	ErrAlone = fmt.Errorf("%w since it started, because there is no leader: a majority of the members must be running. Start the others; "+
 		"if their disks are permanently lost, see 'holt recover --help'", ErrBehind)
+	// ErrOtherCluster means that this member has no leader, and that other members have a different lineage. It wraps ErrBehind.
+	ErrOtherCluster = fmt.Errorf("%w, because its data directory belongs to another cluster than those of other members; see its log", ErrBehind)
 	// ErrShuttingDown means that this member is stopping.
 	ErrShuttingDown = errors.New("this member is shutting down")
 	// ErrThrottled means that the queue of pending writes is full.

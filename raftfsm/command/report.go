@@ -19,6 +19,7 @@ type Report struct {
 	UptimeMs     uint64
 	Clock        int64         `json:",omitempty"` // wall clock in milliseconds since the Unix epoch; omitted before version 10
 	LogVersion   uint8         `json:",omitempty"` // newest log version that the member reads; omitted by version 1
+	Lineage      znode.Lineage `json:",omitempty"` // omitted before version 11
 	Capacity     Capacity      `json:",omitzero"`
 	Health       *HealthReport `json:",omitempty"` // nil from a version that does not judge its health
 

@@ -2,6 +2,8 @@ package guard
 
 import (
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"syscall"
 )
 
@@ -12,4 +14,18 @@ func FreeBytes(path string) (uint64, error) {
 		return 0, fmt.Errorf("statfs %s: %w", path, err)
 	}
 	return freeBytes(&st), nil
+}
+
+// UsedBytes returns the disk space that the files below dir occupy. It leaves out those that it cannot examine.
+func UsedBytes(dir string) (total int64) {
+	const blockBytes = 512
+	dir, _ = filepath.EvalSymlinks(dir)
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		var stat syscall.Stat_t
+		if syscall.Lstat(path, &stat) == nil {
+			total += stat.Blocks * blockBytes
+		}
+		return nil
+	})
+	return total
 }

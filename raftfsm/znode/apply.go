@@ -263,7 +263,10 @@ func (m *Machine) delete(op *Op, z Zxid) OpResult {
 	case n.NumChildren() > 0:
 		return refused(NotEmpty, op.Path, n)
 	}
+	removal := len(m.undo)
+	consumed := m.isConsumed(n)
 	m.unlink(n, z, 0)
+	m.undo[removal].consumed = consumed
 	return OpResult{Znode: n, Deleted: 1}
 }
 

@@ -38,7 +38,7 @@ func (s *State) Digest() Digest { return s.digestWith(s.Versions.hash()) }
 // digestWith returns the digest of s, given the hash of its previous versions.
 func (s *State) digestWith(versions uint64) Digest {
 	optional := s.Settings.hash(s.overage) + s.Quotas.sum + versions + s.Policies.digestSum() + s.Accounts.digestSum() + s.Lineage.hash()
-	optional += hashCorrections(s.TimeCeiling, s.Versions.setbacks)
+	optional += hashCorrections(s.TimeCeiling, s.setBackBy, s.Versions.setbacks)
 	return digest(s.Zxid, s.Time, s.Tree, s.Sessions, optional+s.Outcomes.sum)
 }
 
@@ -63,7 +63,7 @@ func (s *State) ComparableDigest(version uint8) (d Digest, ok bool) {
 // Digest returns the digest of the current state without creating a State.
 func (m *Machine) Digest() Digest {
 	optional := m.settings.hash(m.overage) + m.quotas.sum + m.versions.hash() + m.policies.digestSum() + m.accounts.digestSum() + m.lineage.hash()
-	optional += hashCorrections(m.timeCeiling, m.versions.setbacks)
+	optional += hashCorrections(m.timeCeiling, m.setBackBy, m.versions.setbacks)
 	return digest(m.zxid, m.time, m.tree, m.sessions, optional+m.outcomes.sum)
 }
 

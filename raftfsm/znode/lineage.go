@@ -3,7 +3,7 @@ package znode
 import (
 	"bufio"
 	"encoding/binary"
-	"fmt"
+	"encoding/hex"
 	"io"
 	"math"
 	"strconv"
@@ -19,7 +19,7 @@ func (l Lineage) String() string {
 	if l == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%016x", uint64(l))
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, uint64(l)))
 }
 
 // ParseLineage parses the result of Lineage.String.

@@ -27,6 +27,8 @@ type Machine struct {
 	retention retention
 
 	timeCeiling int64 // see State
+	setBackBy   int64 // the length of the setback from timeCeiling; 0 if that preceded SleepRules
+	clocksLag   bool  // the current entry is dated well before the state
 
 	versions      Versions
 	versionIndex  versionIndex
@@ -93,8 +95,9 @@ type State struct {
 	// Versions describes the previous versions of znodes. Timeline and Past read them.
 	Versions Versions
 
-	overage  int64 // see Machine
-	replaced int64 // see Footprint
+	overage   int64 // see Machine
+	setBackBy int64 // see Machine
+	replaced  int64 // see Footprint
 }
 
 // retention holds the limits beyond which a machine evicts. Every member uses defaultRetention, and tests lower it.
@@ -116,6 +119,7 @@ var defaultRetention = retention{
 type change struct {
 	new, old *Znode
 	space    *trailSpace // allocated together with new, or nil
+	consumed bool        // see isConsumed
 }
 
 // NewMachine returns a machine at zxid 0 whose tree contains only the root.
@@ -132,6 +136,7 @@ func FromState(s *State) *Machine {
 		outcomes: newOutcomeTable(&s.Outcomes), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
 		policies: s.Policies, accounts: s.Accounts, lineage: s.Lineage, retention: defaultRetention, timeCeiling: s.TimeCeiling,
+		setBackBy: s.setBackBy,
 	}
 	m.adoptVersions(s)
 	m.sessions.tombstones = slices.Clip(m.sessions.tombstones)
@@ -154,7 +159,7 @@ func (m *Machine) State() *State {
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes.view(), Rules: m.rules,
 		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
-		Policies: m.policies, Accounts: m.accounts, Lineage: m.lineage, TimeCeiling: m.timeCeiling, replaced: m.replaced,
+		Policies: m.policies, Accounts: m.accounts, Lineage: m.lineage, TimeCeiling: m.timeCeiling, setBackBy: m.setBackBy, replaced: m.replaced,
 	}
 }
 

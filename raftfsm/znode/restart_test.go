@@ -91,6 +91,13 @@ func (r *restartRun) step() {
 		r.note("several setbacks of the time", len(r.machine.versions.setbacks) > 1)
 	case r.machine.timeCeiling != 0 && r.now >= r.machine.timeCeiling && n%4 == 0:
 		r.both(func(m *Machine) { m.CorrectTime(r.now) })
+	case n < 25:
+		enqueue := CreateSequentialOp(prefix("/queue/item-"), r.data(), PersistentSequential)
+		enqueue.Parents = true
+		r.apply(transaction([]Op{enqueue}))
+		for item := range r.machine.State().Tree.Children(path("/queue"), "") {
+			r.apply(transaction([]Op{DeleteOp(item.Path())}))
+		}
 	case n >= 585: // Only a burst of changes gives a znode surplus versions.
 		overwrite := opGenerators[Set].draw(&r.txnGenerator)
 		for range 2 * KeptVersions {
@@ -231,7 +238,7 @@ func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 		eventBytes: pick(rng, 3000, 2*chunkBytes), eventRecords: pick(rng, 40, MaxHistoryRecords, MaxHistoryRecords),
 		outcomes: pick(rng, 3, 50), outcomeBytes: pick(rng, 1000, MaxOutcomeBytes), tombstones: pick(rng, 2, MaxTombstones),
 	}
-	rules := pick(rng, SeventhRules, NewestRules)
+	rules := pick(rng, SeventhRules, Version10Rules, NewestRules, NewestRules)
 	r.both(func(m *Machine) {
 		m.retention = limits
 		m.SetRules(rules)

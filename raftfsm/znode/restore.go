@@ -374,7 +374,7 @@ func (s *State) Plain() *State {
 		plain.Rules = EighthRules
 	}
 	plain.Versions = Versions{}
-	plain.TimeCeiling = 0
+	plain.TimeCeiling, plain.setBackBy = 0, 0
 	plain.History.resetTo(s.Zxid)
 	return &plain
 }

@@ -62,7 +62,9 @@ const (
 	AwaitDataRules       = Version10Rules
 	ReturningPolicyRules = Version10Rules
 
-	SeedRules = Version11Rules
+	SeedRules         = Version11Rules
+	SleepRules        = Version11Rules
+	ConsumedItemRules = Version11Rules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a

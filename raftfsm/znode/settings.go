@@ -14,7 +14,7 @@ type Settings struct {
 	// HistoryBytes limits the size of the previous versions of znodes. 0 means that none are kept.
 	HistoryBytes int64
 	// SurplusBytes is the part of HistoryBytes up to which the versions beyond each znode's last KeptVersions may grow.
-	// 0 means all of it. Any other value requires SurplusBudgetRules.
+	// Consumed queue items have a part of the same size. 0 means all of it. Any other value requires SurplusBudgetRules.
 	SurplusBytes int64
 	// AwaitData keeps clients away from a state that has no data (see State.HasData). It cannot be cleared until the
 	// state has data. It requires AwaitDataRules.

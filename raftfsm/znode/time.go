@@ -13,19 +13,23 @@ const (
 	MaxTimeLead = 5000
 	// maxSetbacks limits Versions.setbacks. Beyond it, the oldest two are merged.
 	maxSetbacks = 16
+	// returnTolerance is by how many milliseconds a leap may be shorter than the setback that it undoes.
+	returnTolerance = 2000
 )
 
 // Advance sets the time and the Raft term for the following transactions. The state's time is used instead of now if now
 // is before it, or has reached State.TimeCeiling.
 func (m *Machine) Advance(now int64, term uint64) {
+	m.clocksLag = now < m.time-MaxTimeLead
 	if m.timeCeiling != 0 && now >= m.timeCeiling {
 		now = m.time
 	}
 	m.now, m.term = max(m.time, now), term
 }
 
-// CorrectTime moves the state's time backwards or forwards to the given time, without shortening the life of a TTL znode,
-// a container or a stored outcome. It uses a zxid and visits every znode. It does nothing before TimeCorrectionRules.
+// CorrectTime moves the state's time backwards or forwards to the given time, without shortening the life of a stored outcome.
+// From SleepRules on, a leap forwards counts for TTL znodes and containers, unless the clocks return from being behind. It
+// uses a zxid and may visit every znode. It does nothing before TimeCorrectionRules.
 func (m *Machine) CorrectTime(to int64) {
 	if m.rules < TimeCorrectionRules {
 		return
@@ -45,21 +49,41 @@ func (m *Machine) setTimeBack(now int64) {
 	m.redateOutcomes(limit)
 	m.redateSessions(now, limit)
 	m.limitTokenUses(now)
-	m.versions.noteSetback(Moment{m.zxid, now})
+	m.versions.noteSetback(setback{Moment: Moment{m.zxid, now}}, m.rules)
 	m.timeCeiling = m.time
+	if m.rules >= SleepRules {
+		m.setBackBy = m.time - now
+	}
 	m.time, m.now = now, now
 }
 
-// leapTo moves the time forward to now. The interval that it skips does not count towards any lifetime.
+// leapTo moves the time forward to now.
 func (m *Machine) leapTo(now int64) {
 	if leap := now - m.now; leap > 0 {
 		postpone := func(t int64) int64 { return min(t, now-leap) + leap }
-		m.redateExpiringZnodes(postpone)
+		behindAt, returns := m.clocksReturn(now)
+		if returns || m.rules < SleepRules {
+			m.redateExpiringZnodes(postpone)
+		}
+		if returns && m.rules >= SleepRules {
+			m.versions.noteSetback(setback{Moment{m.zxid, now}, now - behindAt}, m.rules)
+		}
 		m.redateOutcomes(postpone)
 		m.redateSessions(now, postpone)
 	}
-	m.timeCeiling = 0
+	if m.rules < SleepRules || now >= m.timeCeiling-MaxTimeLead {
+		m.timeCeiling, m.setBackBy = 0, 0
+	}
 	m.time, m.now = now, now
+}
+
+// clocksReturn reports whether a leap to now may end a period in which the clocks were wrongly behind, and returns the state's
+// time at the start of that period. A leap that is shorter than the last setback does not undo it, so it is a sleep.
+func (m *Machine) clocksReturn(now int64) (behindAt int64, returns bool) {
+	if m.timeCeiling != 0 && now+returnTolerance >= max(m.timeCeiling, m.now+m.setBackBy) {
+		return min(m.timeCeiling-m.setBackBy, m.time), true
+	}
+	return m.time, m.clocksLag
 }
 
 // redateExpiringZnodes replaces the times from which containers and TTL znodes expire. Other znodes keep their stats,
@@ -142,34 +166,73 @@ func (m *Machine) limitTokenUses(now int64) {
 	m.accounts = table
 }
 
-// noteSetback records that no transaction up to at.Zxid happened after at.Time.
-func (v *Versions) noteSetback(at Moment) {
+// setback records that no transaction up to its zxid happened after its time.
+type setback struct {
+	Moment
+	// span is 0 unless the clocks have returned to Time after being behind. They were then set back to Time - span. It is unknown
+	// whether they were wrong before that or afterwards, so all recorded times in between are in doubt.
+	span int64
+}
+
+// start returns the earliest recorded time that s calls into question.
+func (s setback) start() int64 { return s.Time - s.span }
+
+// noteSetback adds s. A return replaces the setback that it undoes, so the changes get their recorded times back.
+func (v *Versions) noteSetback(s setback, rules Rules) {
 	if !v.Enabled() {
 		return
 	}
-	all := slices.DeleteFunc(slices.Clone(v.setbacks), func(earlier Moment) bool { return earlier.Time >= at.Time })
+	all := slices.DeleteFunc(slices.Clone(v.setbacks), func(earlier setback) bool {
+		if rules < SleepRules {
+			return earlier.Time >= s.Time
+		}
+		return earlier.span == 0 && earlier.Time == s.start()
+	})
 	if len(all) == maxSetbacks {
-		all[1].Time = all[0].Time
+		start := min(all[0].start(), all[1].start())
+		if rules < SleepRules {
+			all[1].Time = start
+		} else {
+			all[1].Time = max(all[0].Time, all[1].Time)
+		}
+		all[1].span = all[1].Time - start
 		all = all[1:]
 	}
-	all = append(all, at)
+	all = append(all, s)
 	v.setbacks = all
 }
 
-// corrected returns a recorded moment with the time that readers see, which never decreases as the zxid increases.
+// corrected returns a recorded moment with the time that readers see. That never decreases as the zxid increases, except among
+// the times that are in doubt.
 func (v *Versions) corrected(m Moment) Moment {
-	for _, setback := range v.setbacks {
-		if m.Zxid <= setback.Zxid {
-			m.Time = min(m.Time, setback.Time)
+	for _, s := range v.setbacks {
+		if m.Zxid <= s.Zxid {
+			m.Time = min(m.Time, s.Time)
 		}
 	}
 	return m
 }
 
+// inDoubt reports whether a setback leaves it open if the transaction that was recorded at m happened by the time t, and
+// returns the end of that doubt. A transaction whose clock was ahead by some interval may have preceded the setback by as much.
+func (v *Versions) inDoubt(m Moment, t int64) (until Moment, doubt bool) {
+	for _, s := range v.setbacks {
+		if m.Zxid > s.Zxid {
+			continue
+		}
+		if lead := m.Time - s.start(); lead >= 0 && t >= s.start()-lead && t < s.Time {
+			return s.Moment, true
+		}
+		m.Time = min(m.Time, s.Time)
+	}
+	return Moment{}, false
+}
+
 // sectionTime is the tag of timeSection, and the prefix of the hashes of its contents.
 const sectionTime = 30
 
-// timeSection stores State.TimeCeiling, the number of setbacks, and the zxid and time of each.
+// timeSection stores State.TimeCeiling, the number of setbacks, and the zxid and time of each. From SleepRules on, the
+// length of the last setback and the span of each follow.
 var timeSection = optionalSection{
 	tag:     sectionTime,
 	present: func(s *State) bool { return s.TimeCeiling != 0 || len(s.Versions.setbacks) > 0 },
@@ -178,6 +241,12 @@ var timeSection = optionalSection{
 		for _, at := range s.Versions.setbacks {
 			e.write(appendNums(e.buf[:0], uint64(at.Zxid), uint64(at.Time)))
 		}
+		if s.Rules >= SleepRules {
+			e.num(uint64(s.setBackBy))
+			for _, at := range s.Versions.setbacks {
+				e.num(uint64(at.span))
+			}
+		}
 	},
 	decode: func(d *decoder, s *State) error {
 		if s.Rules < TimeCorrectionRules {
@@ -185,18 +254,25 @@ var timeSection = optionalSection{
 		}
 		s.TimeCeiling = int64(d.count(math.MaxInt64))
 		for range d.count(maxSetbacks) {
-			s.Versions.setbacks = append(s.Versions.setbacks, Moment{Zxid(d.count(uint64(s.Zxid))), int64(d.count(uint64(s.Time)))})
+			at := Moment{Zxid(d.count(uint64(s.Zxid))), int64(d.count(math.MaxInt64))}
+			s.Versions.setbacks = append(s.Versions.setbacks, setback{Moment: at})
+		}
+		if s.Rules >= SleepRules {
+			s.setBackBy = int64(d.count(uint64(s.TimeCeiling)))
+			for i, at := range s.Versions.setbacks {
+				s.Versions.setbacks[i].span = int64(d.count(uint64(at.Time)))
+			}
 		}
 		return d.bad
 	},
 }
 
 // hashCorrections returns the contribution of timeSection to the digest, which is 0 without that section.
-func hashCorrections(ceiling int64, setbacks []Moment) uint64 {
-	sum := uint64(ceiling)
+func hashCorrections(ceiling, setBackBy int64, setbacks []setback) uint64 {
+	sum := uint64(ceiling + setBackBy)
 	for _, at := range setbacks {
 		var h hasher
-		h.add(sectionTime, uint64(at.Zxid), uint64(at.Time), sum)
+		h.add(sectionTime, uint64(at.Zxid), uint64(at.Time), sum+uint64(at.span))
 		sum = h.sum()
 	}
 	return sum

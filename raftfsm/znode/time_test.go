@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 )
@@ -75,7 +76,7 @@ func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 	r.CorrectTime(rightTime)
 	r.at(rightTime + 1000).do(put("/a", "after"))
 	s := decode(t, r.encoded())
-	for at, want := range map[int64]string{rightTime - 1: "before", rightTime: "during", rightTime + 1000: "after", wrongTime: "after"} {
+	for at, want := range map[int64]string{rightTime: "during", rightTime + 1000: "after", wrongTime: "after"} {
 		tree, err := s.Past(Root, AtTime(at), Scope{Depth: -1})
 		if err != nil {
 			t.Fatal(err)
@@ -94,6 +95,96 @@ func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 	for i := 1; i < timeline.Len(); i++ {
 		if previous, next := timeline.Change(i-1).Time, timeline.Change(i).Time; next < previous || next > r.time {
 			t.Errorf("change %d has the time %d, want one from %d to %d", i, next, previous, r.time)
+		}
+	}
+}
+
+// clockStep lets some true time pass, sets the clock's error, and writes. A sleep passes without entries.
+type clockStep struct{ slept, wrongBy int64 }
+
+func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
+	const second, hour = 1000, QuietPause
+	var daily []clockStep
+	for range maxSetbacks + 4 {
+		daily = append(daily, clockStep{0, -hour}, clockStep{}, clockStep{24 * hour, 0})
+	}
+	for name, tt := range map[string]struct {
+		steps []clockStep
+		// certain is the number of final writes that must be readable by their times.
+		certain int
+	}{
+		"briefly behind":          {[]clockStep{{0, -8 * hour}, {0, -8 * hour}, {}, {}}, 2},
+		"behind in two steps":     {[]clockStep{{0, -hour}, {0, -8 * hour}, {}}, 1},
+		"behind every day":        {daily, 2},
+		"ahead":                   {[]clockStep{{0, 8 * hour}, {}, {}}, 2},
+		"ahead, and a long sleep": {[]clockStep{{0, 8 * hour}, {}, {25 * hour, 0}}, 1},
+		"ahead, and short sleeps": {[]clockStep{{0, 8 * hour}, {}, {5 * hour, 0}, {5 * hour, 0}}, 3},
+		"ahead, and later behind": {[]clockStep{{0, 720 * hour}, {}, {0, -hour}, {}}, 1},
+		"sleeps":                  {[]clockStep{{25 * hour, 0}, {hour, 0}}, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := rigWithTokens(t, NewestRules)
+			r.SetSettings(Settings{HistoryBytes: 1 << 20})
+			now, wrongBy := int64(rightTime), int64(0)
+			var written []int64
+			for i, step := range append([]clockStep{{}, {}}, tt.steps...) {
+				now += 4 * second
+				r.at(now + wrongBy)
+				if now += step.slept; step != (clockStep{0, wrongBy}) {
+					wrongBy = step.wrongBy
+					r.CorrectTime(now + wrongBy)
+				}
+				r.at(now + wrongBy).do(put("/a", fmt.Sprint(i)))
+				r.Machine = FromState(decode(t, r.encoded()))
+				written = append(written, now)
+			}
+			for i, at := range written {
+				tree, err := r.State().Past(path("/a"), AtTime(at+second), Scope{})
+				if errors.As(err, new(*UncertainTimeError)) && i < len(written)-tt.certain {
+					continue
+				}
+				if err != nil {
+					t.Fatalf("after write %d, Past() = %v", i, err)
+				}
+				if n := tree.Get(path("/a")); n == nil || n.Data() != fmt.Sprint(i) {
+					t.Errorf("after write %d, /a was %v", i, n)
+				}
+			}
+		})
+	}
+}
+
+func TestChangesGetTheirTimesBackWhenTheClocksReturn(t *testing.T) {
+	r := rigWithTokens(t, NewestRules)
+	r.SetSettings(Settings{HistoryBytes: 1 << 20})
+	r.at(rightTime).do(put("/a", ""))
+	r.CorrectTime(rightTime - 8*QuietPause)
+	r.CorrectTime(rightTime + 4000)
+	if timeline, _ := r.State().Timeline(path("/a")); timeline.Last().Time != rightTime {
+		t.Errorf("the change is dated %d, want %d", timeline.Last().Time, rightTime)
+	}
+}
+
+func TestWhichLeapsCountForATTL(t *testing.T) {
+	const hour = QuietPause
+	for name, tt := range map[string]struct {
+		rules              Rules
+		setback, lag, leap int64
+		counts             bool
+	}{
+		"a sleep":                         {NewestRules, 0, 0, 25 * hour, true},
+		"a sleep before version 11":       {Version10Rules, 0, 0, 25 * hour, false},
+		"the return from a setback":       {NewestRules, 8 * hour, 0, 8 * hour, false},
+		"the return of a reset clock":     {NewestRules, 0, rightTime, 8 * hour, false},
+		"a sleep after a clock was ahead": {NewestRules, 720 * hour, 0, 25 * hour, true},
+	} {
+		r := rigWithTokens(t, tt.rules)
+		r.at(rightTime + tt.setback).do(put("/a", ""))
+		r.CorrectTime(rightTime)
+		r.at(rightTime - tt.lag).do(Op{Kind: Create, Path: path("/ttl"), Mode: PersistentWithTTL, TTL: hour})
+		r.CorrectTime(rightTime + tt.leap)
+		if got := r.tree.Get(path("/ttl")).mtime == rightTime; got != tt.counts {
+			t.Errorf("%s counts: %t, want %t", name, got, tt.counts)
 		}
 	}
 }

@@ -18,6 +18,8 @@ const (
 	// BusyGrace is how long the last KeptVersions versions of a busy znode are safe from the writes to other busy znodes,
 	// in milliseconds.
 	BusyGrace int64 = 60 * 1000
+	// consumedWithin is the age up to which a deleted queue item counts as consumed, in milliseconds.
+	consumedWithin int64 = 10 * 60 * 1000
 
 	// The overheads estimate the memory that is used in addition to paths, data, ACLs and authors.
 	revisionOverhead = 192
@@ -40,7 +42,7 @@ type Versions struct {
 	sum     uint64          // the sum of the hashes of all trails
 
 	policies *formerPolicies // the policies under which the versions were written
-	setbacks []Moment        // see noteSetback; ascending, and shared with copies
+	setbacks []setback       // ordered by zxid, and shared with copies
 }
 
 // Moment is the position of a transaction, both as a zxid and as a time in milliseconds since the Unix epoch. Neither
@@ -94,11 +96,12 @@ func (v *Versions) hash() uint64 {
 
 // stamp describes one change of a znode.
 type stamp struct {
-	at      Moment
-	author  Author
-	kind    Kind // Create, Set, Delete, SetACL or EraseHistory
-	deleted bool // the znode did not exist after the change
-	erased  bool // the data after the change has been erased
+	at       Moment
+	author   Author
+	kind     Kind // Create, Set, Delete, SetACL or EraseHistory
+	deleted  bool // the znode did not exist after the change
+	erased   bool // the data after the change has been erased
+	consumed bool // the znode was deleted as a queue item; see Machine.isConsumed
 }
 
 // trail is the history of one path. It is immutable.
@@ -336,7 +339,7 @@ func (s *stamp) hash(subject uint64, t *trail) uint64 {
 }
 
 // pool is a class of trails that compete for memory among themselves. Eviction always takes from the pool that holds
-// the most bytes, so activity in the other pools cannot reduce a pool below 1/numPools of the budget.
+// the most bytes, so activity in the other pools cannot reduce a pool below 1/budgetShares of the budget.
 type pool uint8
 
 const (
@@ -345,7 +348,10 @@ const (
 	busyPool                     // existing znodes that are not quiet
 	quietDeletedPool             // other deleted znodes that were quiet
 	quietPool                    // existing znodes that are quiet
+	consumedPool                 // consumed queue items, which share the part of queuePool and are evicted before it
 	numPools
+
+	budgetShares = consumedPool
 )
 
 // pool returns the pool of the trail of n.
@@ -355,12 +361,21 @@ func (n *Znode) pool() pool {
 		return quietPool
 	case !t.last.deleted:
 		return busyPool
+	case t.last.consumed:
+		return consumedPool
 	case n.Mode() != Persistent || IsNumber(n.Name()[max(0, len(n.Name())-numberDigits):]):
 		return queuePool
 	case t.quiet > 0:
 		return quietDeletedPool
 	}
 	return busyDeletedPool
+}
+
+// shares returns the bytes in each share of the budget.
+func (v *Versions) shares() [budgetShares]int64 {
+	shares := [budgetShares]int64(v.bytes[:])
+	shares[queuePool] += v.bytes[consumedPool]
+	return shares
 }
 
 // evictionKey orders the trails of a pool. Those with more than KeptVersions revisions come first, roughly from the

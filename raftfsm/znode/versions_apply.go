@@ -2,6 +2,7 @@ package znode
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -133,6 +134,7 @@ func (m *Machine) recordChange(c change, s stamp) {
 			remains.text = strings.Clone(old.Path().String())
 		}
 		n, s.kind, s.deleted = remains, Delete, true
+		s.consumed = c.consumed
 		m.versions.deleted.znodes.set(n)
 	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null:
 		s.kind = Set
@@ -159,6 +161,26 @@ func (m *Machine) recordChange(c change, s stamp) {
 	}
 	m.attachTrail(n, &t, c.space)
 	m.reindex(old, n)
+}
+
+// isConsumed reports whether n, which an op deletes on its own, has passed through a queue: it is an item, or the claim on
+// one, which is a child with a TTL.
+func (m *Machine) isConsumed(n *Znode) bool {
+	if m.rules < ConsumedItemRules || n.Owner() != 0 {
+		return false
+	}
+	return m.isRecentItem(n) || n.Mode() == PersistentWithTTL && m.isRecentItem(m.parentOf(n.Path()))
+}
+
+// isRecentItem reports whether n is young and has a number that its parent has issued. A backlog is older, and a name that
+// merely ends in digits is beyond the parent's counter.
+func (m *Machine) isRecentItem(n *Znode) bool {
+	digits := n.Name()[max(0, len(n.Name())-numberDigits):]
+	if m.now-n.ctime > consumedWithin || !IsNumber(digits) {
+		return false
+	}
+	number, _ := strconv.ParseUint(digits, 10, 64)
+	return number < m.parentOf(n.Path()).nextNumber()
 }
 
 // startTrail records the creation of a znode at a path without a trail.
@@ -191,7 +213,7 @@ func (m *Machine) isImplied(n *Znode, t *trail) bool {
 // enough to be useful.
 func (m *Machine) busyPoolIsSaturated(p Path) bool {
 	v, budget := &m.versions, m.historyBudget()
-	if v.Bytes() < budget-budget/saturationMargin || v.bytes[busyPool] < slices.Max(v.bytes[:]) {
+	if shares := v.shares(); v.Bytes() < budget-budget/saturationMargin || shares[busyPool] < slices.Max(shares[:]) {
 		return false
 	}
 	next, root := m.versionIndex.pools[busyPool].next()
@@ -217,7 +239,7 @@ func (t *trail) advance(n *Znode, s stamp, v *Versions) (before stamp) {
 func (m *Machine) addRevision(t *trail, n *Znode, s stamp) {
 	t.earlier.push(&revision{n.retained(), s}, &m.tree.hashes)
 	t.bindTo(n)
-	for t.earlier.count > 0 && t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
+	for t.earlier.count > 0 && t.earlier.bytes > m.settings.HistoryBytes/int64(budgetShares) {
 		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))
 	}
 }
@@ -325,9 +347,13 @@ func (v *Versions) add(n *Znode, sign int) {
 // If a step frees nothing, the index disagrees with the trails. Looping or panicking would stop every member at the same
 // entry, and again after each restart, so the machine discards all previous versions instead.
 func (m *Machine) evictVersions() {
-	for budget := m.historyBudget(); m.versions.Bytes() > budget; {
+	budget := m.historyBudget()
+	for p, exceeds := m.poolToEvict(budget); exceeds; p, exceeds = m.poolToEvict(budget) {
 		before := m.versions.Bytes()
-		m.evictFromLargestPool()
+		key, _ := m.versionIndex.pools[p].next()
+		if n := m.versions.latest(m.tree, Path{key.path}); n != nil {
+			m.evictFrom(n)
+		}
 		if m.versions.Bytes() >= before {
 			m.versionFaults++
 			m.discardVersions()
@@ -346,13 +372,21 @@ func (m *Machine) evictVersions() {
 	m.versionIndex.evicted = m.versionIndex.evicted[:0]
 }
 
-// evictFromLargestPool evicts some or all revisions of the first trail in the pool that holds the most bytes.
-func (m *Machine) evictFromLargestPool() {
-	largest := slices.Index(m.versions.bytes[:], slices.Max(m.versions.bytes[:]))
-	key, _ := m.versionIndex.pools[largest].next()
-	if n := m.versions.latest(m.tree, Path{key.path}); n != nil {
-		m.evictFrom(n)
+// poolToEvict reports whether the versions exceed a budget, and returns the pool that must give way.
+func (m *Machine) poolToEvict(budget int64) (p pool, exceeds bool) {
+	consumed := m.versions.bytes[consumedPool]
+	if limit := m.settings.SurplusBytes; limit > 0 && consumed > limit {
+		return consumedPool, true
 	}
+	if m.versions.Bytes() <= budget {
+		return 0, false
+	}
+	shares := m.versions.shares()
+	largest := pool(slices.Index(shares[:], slices.Max(shares[:])))
+	if largest == queuePool && consumed > 0 {
+		return consumedPool, true
+	}
+	return largest, true
 }
 
 // evictFrom evicts surplus revisions from the trail of n, or all revisions if it has no surplus.

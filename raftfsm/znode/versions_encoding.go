@@ -34,6 +34,7 @@ const (
 const (
 	stampDeleted = 1 << iota
 	stampErased
+	stampConsumed
 	stampFlags // the first unused bit
 )
 
@@ -50,6 +51,9 @@ func (s *stamp) flags() (flags byte) {
 	}
 	if s.erased {
 		flags |= stampErased
+	}
+	if s.consumed {
+		flags |= stampConsumed
 	}
 	return flags
 }
@@ -203,6 +207,8 @@ func (d *versionsDecoder) stamp(p Path) stamp {
 	kind, flags := Kind(d.count(uint64(kinds))), d.count(stampFlags-1)
 	s := stamp{kind: kind, deleted: flags&stampDeleted != 0, erased: flags&stampErased != 0, at: d.moment()}
 	s.author = d.author(d.num())
+	s.consumed = flags&stampConsumed != 0
+	d.check(!s.consumed || s.deleted && d.state.Rules >= ConsumedItemRules, p, "has a change with invalid flags")
 	switch kind {
 	case 0, Create, Set, SetACL, Delete:
 		d.check(s.deleted == (kind == Delete), p, "has a change with invalid flags")

@@ -92,6 +92,7 @@ func (m *Machine) erase(n *Znode, s stamp) {
 		t.earlier.push(&r, nil)
 	}
 	s.kind, s.deleted = EraseHistory, t.last.deleted
+	s.consumed = t.last.consumed
 	m.addRevision(&t, n, t.advance(n, s, &m.versions))
 	m.replaceTrail(n, &t)
 }

@@ -117,6 +117,7 @@ func (l *revisionList) closeTail(large string) {
 func (r revisionRecord) decode(large string) revision {
 	d, flags := trustedReader{r[recordPrefixBytes:r.size()]}, r[17]
 	s := stamp{at: Moment{Zxid(d.num()), int64(d.num())}, kind: Kind(r[16]), deleted: r.deleted(), erased: flags&stampErased != 0}
+	s.consumed = flags&stampConsumed != 0
 	n := Znode{
 		czxid: Zxid(d.num()), ctime: int64(d.num()), mzxid: Zxid(d.num()), mtime: int64(d.num()), version: int64(d.num()),
 		pathLen: uint16(d.num()), nameAt: uint16(d.num()), null: flags&recordNull != 0,

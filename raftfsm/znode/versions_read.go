@@ -82,6 +82,13 @@ func (t Timeline) Len() int { return t.latest.trail().earlier.count + 1 }
 
 // Change returns change i. The oldest has the index 0.
 func (t Timeline) Change(i int) Change {
+	c := t.recorded(i)
+	c.Moment = t.versions.corrected(c.Moment)
+	return c
+}
+
+// recorded is like Change, but ignores setbacks of the time.
+func (t Timeline) recorded(i int) Change {
 	n, s := t.latest, stamp{}
 	if earlier := &n.trail().earlier; i < earlier.count {
 		r := earlier.at(i)
@@ -89,7 +96,7 @@ func (t Timeline) Change(i int) Change {
 	} else {
 		s, _ = n.lastStamp(t.versions.since)
 	}
-	return Change{Moment: t.versions.corrected(s.at), Kind: s.kind, Author: s.author, Znode: n, Deleted: s.deleted, Erased: s.erased}
+	return Change{Moment: s.at, Kind: s.kind, Author: s.author, Znode: n, Deleted: s.deleted, Erased: s.erased}
 }
 
 // Last returns the newest change.
@@ -128,6 +135,17 @@ func (e *ExpiredError) Error() string {
 	return fmt.Sprintf("the history reaches back only to zxid %d", e.Oldest.Zxid)
 }
 
+// UncertainTimeError reports that a past state cannot be selected by its time, because the time was set back around a change
+// that the read depends on.
+type UncertainTimeError struct {
+	// Until is the correction from which the times are reliable again.
+	Until Moment
+}
+
+func (e *UncertainTimeError) Error() string {
+	return fmt.Sprintf("the times of changes before zxid %d are uncertain", e.Until.Zxid)
+}
+
 // Scope selects the descendants that a read in the past needs.
 type Scope struct {
 	// Depth is the number of levels below the znode. A negative depth has no limit.
@@ -144,7 +162,7 @@ const maxOldestAttempts = 8
 
 // Past returns a tree with the persistent znode at p and its persistent descendants as they were in the selected state,
 // which must not be later than s. The tree lacks p if p did not exist. It also contains a root, but no other ancestor.
-// The result is exact; otherwise the error is an *ExpiredError.
+// The result is exact; otherwise the error is an *ExpiredError or an *UncertainTimeError.
 //
 // Changes of the children are not recorded with their parent. In the stat of a past znode, Cversion and Pzxid are
 // therefore 0, and Created is an upper bound. NumChildren counts the persistent children. At the edge of the scope, it is
@@ -153,6 +171,9 @@ func (s *State) Past(p Path, at At, scope Scope) (*Tree, error) {
 	r := pastReader{state: s, at: at, scope: scope, tree: newTree()}
 	if r.read(p); !r.failed {
 		return r.tree, nil
+	}
+	if r.uncertain != nil {
+		return nil, r.uncertain
 	}
 	// A later state may contain other znodes, which can have gaps of their own.
 	for range maxOldestAttempts {
@@ -172,15 +193,30 @@ type pastReader struct {
 	scope Scope
 	tree  *Tree // receives the result; may be nil
 
-	failed bool
-	needed Moment // if the read has failed, no state before this one can be read
+	failed    bool
+	needed    Moment // if the read has failed, no state before this one can be read
+	uncertain *UncertainTimeError
+}
+
+// includes reports whether the selected state includes the transaction that was recorded at m. It fails the read if that is
+// unknown.
+func (r *pastReader) includes(m Moment) bool {
+	v := &r.state.Versions
+	if until, doubt := v.inDoubt(m, r.at.Time); doubt && r.at.ByTime {
+		r.failed, r.uncertain = true, &UncertainTimeError{until}
+	}
+	return r.at.Includes(v.corrected(m))
+}
+
+// search is like Timeline.Search, but fails the read if it meets a change whose time is in doubt.
+func (r *pastReader) search(t Timeline) int {
+	return sort.Search(t.Len(), func(i int) bool { return !r.includes(t.recorded(i).Moment) }) - 1
 }
 
 // require fails the read unless its state includes m.
 func (r *pastReader) require(m Moment) {
-	m = r.state.Versions.corrected(m)
-	if !r.at.Includes(m) {
-		r.failed, r.needed = true, laterOf(r.needed, m)
+	if !r.includes(m) {
+		r.failed, r.needed = true, laterOf(r.needed, r.state.Versions.corrected(m))
 	}
 }
 
@@ -201,7 +237,7 @@ func (r *pastReader) read(p Path) {
 	for {
 		p = p.Parent()
 		if t, ok := s.Timeline(p); ok && r.covers(t) { // This is always true for the root.
-			if i := t.Search(r.at); i < 0 || !t.Change(i).Deleted {
+			if i := r.search(t); i < 0 || !t.Change(i).Deleted {
 				r.require(t.latest.trail().forgot)
 			}
 			return
@@ -212,12 +248,12 @@ func (r *pastReader) read(p Path) {
 // covers reports whether the oldest znode in t had been created in the selected state.
 func (r *pastReader) covers(t Timeline) bool {
 	_, born := t.latest.lastStamp(t.versions.since)
-	return t.Path().IsRoot() || r.at.Includes(t.versions.corrected(born))
+	return t.Path().IsRoot() || r.includes(born)
 }
 
 // visit adds the znode of t and its descendants to the result, and reports whether the znode existed.
 func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
-	i := t.Search(r.at)
+	i := r.search(t)
 	c := t.Change(max(i, 0))
 	switch {
 	case i >= 0 && c.Deleted:

@@ -261,3 +261,41 @@ func TestSurplusVersionsStayWithinTheirShare(t *testing.T) {
 		t.Errorf("the small surplus of /config was evicted before the large ones: %s", got)
 	}
 }
+
+func TestConsumedItemsHaveASmallShareOfTheHistory(t *testing.T) {
+	const budget, share, items = 1 << 20, 1 << 14, 100
+	item := func(queue string, i int) string { return fmt.Sprintf("%s/item-%010d", queue, i) }
+	for _, rules := range []Rules{Version10Rules, ConsumedItemRules} {
+		r := rigWithTokens(t, rules)
+		r.SetSettings(Settings{HistoryBytes: budget, SurplusBytes: share})
+		r.at(rightTime).do(create("/backlog"), create("/burst"), create("/users"), create("/queue"))
+		for i := range items {
+			r.do(create(item("/backlog", i)))
+		}
+		r.at(rightTime + consumedWithin + 1)
+		for i := range items {
+			r.do(create(item("/burst", i)), create(fmt.Sprint("/users/", 1234567890+i)))
+		}
+		beforeMistakes := AtZxid(r.Zxid())
+		for i := range items {
+			r.do(remove(item("/backlog", i)), remove(fmt.Sprint("/users/", 1234567890+i)))
+		}
+		r.do(Op{Kind: Delete, Path: path("/burst"), Recursive: true})
+
+		before := r.versions.Bytes()
+		for i := range items {
+			claim := item("/queue", i) + "/taken"
+			r.do(create(item("/queue", i)), Op{Kind: Create, Path: path(claim), Mode: PersistentWithTTL, TTL: 1000})
+			r.do(remove(claim), remove(item("/queue", i)))
+		}
+		s := decode(t, r.encoded())
+		if kept := s.Versions.Bytes() - before; kept == 0 || (kept <= share) != (rules >= ConsumedItemRules) {
+			t.Errorf("under rules %d, the consumed items keep %d bytes; their share is %d", rules, kept, share)
+		}
+		for _, p := range []string{"/backlog", "/burst", "/users"} {
+			if tree, err := s.Past(path(p), beforeMistakes, Scope{Depth: -1}); err != nil || tree.Get(path(p)).NumChildren() != items {
+				t.Errorf("under rules %d, %s cannot be read in full: %v", rules, p, err)
+			}
+		}
+	}
+}

@@ -74,6 +74,11 @@ func (v View) past(path znode.Path, at znode.At, scope znode.Scope) (View, error
 		}
 		return v, e.at(v.Zxid)
 	}
+	if uncertain, ok := errors.AsType[*znode.UncertainTimeError](err); ok {
+		detail := fmt.Sprintf("the state of %s %s is not known, because the cluster's clocks were wrong for a while before %s; "+
+			"select the state by a zxid from the history instead", path, describeAt(at), formatTime(uncertain.Until.Time))
+		return v, (&Error{Code: HistoryExpired, Path: path.String(), Detail: detail}).at(v.Zxid)
+	}
 	if v.state.PoliciesChangedAfter(0) {
 		v.selection = &pastSelection{v.state, at}
 	}

@@ -252,7 +252,7 @@ func (s *Service) adviseOnExpiredRevert(err error, now View, r RevertRequest) er
 	if e.Code != HistoryExpired {
 		return err
 	}
-	if r.Recursive && now.state.Versions.Enabled() {
+	if r.Recursive && e.Oldest != nil {
 		e.Detail += "; " + now.describeRevertibleParts(r)
 	}
 	e.Detail += s.describeNewestBackup(r.To)

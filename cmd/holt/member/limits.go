@@ -25,7 +25,7 @@ const (
 	// baseMemory covers the program, the heap headroom and full internal queues, in bytes.
 	baseMemory = 64<<20 + raftfsm.MaxProposalBytes + watch.MaxPendingBytes + znode.MaxHistoryBytes + znode.MaxOutcomeBytes
 	// streamMemory is the memory used by one stream and its connection, in bytes.
-	streamMemory = 22 << 10
+	streamMemory = 38 << 10
 	// znodeMemory is the memory used by one znode, excluding its data, in bytes.
 	znodeMemory = 400
 	// Peak memory is 9/4 of the state size: the state, a quarter of it as garbage, and a snapshot being installed.

@@ -1,0 +1,179 @@
+package raftfsm
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/background"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// A cluster that is rebuilt from the same member list has the same ID, so the handshake admits a data directory of its
+// predecessor. With its later term, such a stranger would win an election. This file keeps members apart whose lineages differ.
+// docs/design/membership.md#members-of-different-lineages-ignore-each-other explains why that cannot split one cluster.
+
+// keyLineage holds the cluster ID, followed by the committed lineage as text. A recovery changes both.
+var keyLineage = []byte("HoltLineage")
+
+// lineageMark precedes the lineage that follows the sender's address in a Raft request. Older releases ignore both.
+const lineageMark = " lineage="
+
+// errOtherLineage rejects a request or a response of a stranger.
+var errOtherLineage = errors.New("the members' data directories belong to different clusters")
+
+var strangersTask = background.Task{
+	Name: "lineage", Problem: "this member's data directory belongs to another cluster than those of other members", Severe: true,
+	Action: "find the members that have the current data with 'holt status'; if this one is from before a rebuild, stop it, " +
+		"move its data directory aside, and start it again",
+}
+
+// lineages holds the knowledge about the lineage that the state does not have yet after a start.
+type lineages struct {
+	committed znode.Lineage // set before the member opens, like logged
+	logged    znode.Lineage // the first one in the log, which a leader may yet replace
+	estranged atomic.Bool   // the member has no leader, and another member has a different lineage
+}
+
+// lineage returns the lineage that this member knows to be committed, or 0.
+func (n *Node) lineage() znode.Lineage {
+	return cmp.Or(n.progress.latest.Load().state.Lineage, n.lineages.committed)
+}
+
+// checkLineage returns errOtherLineage if both lineages are known and they differ.
+func (n *Node) checkLineage(other znode.Lineage) error {
+	if own := n.lineage(); own != 0 && other != 0 && own != other {
+		return fmt.Errorf("%w: member %s has the lineage %s, not %s", errOtherLineage, n.cfg.Name, own, other)
+	}
+	return nil
+}
+
+// withLineage returns the header of an outgoing Raft request with the lineage of this member's log.
+func (n *Node) withLineage(h raft.RPCHeader) raft.RPCHeader {
+	if l := cmp.Or(n.lineage(), n.lineages.logged); l != 0 {
+		h.Addr = slices.Concat(h.Addr, []byte(lineageMark), []byte(l.String()))
+	}
+	return h
+}
+
+// refuseStranger removes the lineage from an incoming request. It rejects a stranger's request, and reports whether it did.
+func (n *Node) refuseStranger(rpc raft.RPC) bool {
+	h := requestHeader(rpc.Command)
+	addr, text, marked := bytes.Cut(h.Addr, []byte(lineageMark))
+	if !marked {
+		return false
+	}
+	h.Addr = addr
+	err := raft.ErrRaftShutdown
+	select {
+	case <-n.opened:
+		other, _ := znode.ParseLineage(string(text))
+		err = n.checkLineage(other)
+	case <-n.stop:
+	}
+	if err != nil {
+		discardSnapshot(rpc)
+		rpc.Respond(nil, err)
+	}
+	return err != nil
+}
+
+func requestHeader(request any) *raft.RPCHeader {
+	switch r := request.(type) {
+	case *raft.AppendEntriesRequest:
+		return &r.RPCHeader
+	case *raft.InstallSnapshotRequest:
+		return &r.RPCHeader
+	case *raft.RequestVoteRequest:
+		return &r.RPCHeader
+	case *raft.RequestPreVoteRequest:
+		return &r.RPCHeader
+	case *raft.TimeoutNowRequest:
+		return &r.RPCHeader
+	}
+	return &raft.RPCHeader{}
+}
+
+// loadLineage determines the lineage after the snapshot has been restored, and before Raft starts.
+func (n *Node) loadLineage() error {
+	record, err := n.cfg.Storage.Stable.Get(keyLineage)
+	if err != nil && err.Error() != "not found" { // Raft also compares the error text
+		return fmt.Errorf("reading the lineage: %w", err)
+	}
+	if text, ok := strings.CutPrefix(string(record), n.mux.Cluster()); ok {
+		n.lineages.committed, _ = znode.ParseLineage(text)
+	}
+	if n.lineage() == 0 {
+		n.findLineageInLog()
+	}
+	return nil
+}
+
+// findLineageInLog reads the lineage of a directory without keyLineage. A leader has at most MaxEntriesInFlight uncommitted entries
+// of its term, so a longer run proves that the entries before it were committed.
+func (n *Node) findLineageInLog() {
+	var term uint64
+	run := 0
+	for l := n.storedEntry(n.progress.latest.Load().index + 1); l != nil; l = n.storedEntry(l.Index + 1) {
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		if n.lineages.logged = cmp.Or(n.lineages.logged, lineageIn(l)); n.lineages.logged == 0 {
+			continue
+		}
+		if l.Term != term {
+			term, run = l.Term, 0
+		}
+		if run++; run > MaxEntriesInFlight || l.Index <= n.appliedEarlier.index {
+			n.lineages.committed = n.lineages.logged
+			return
+		}
+	}
+}
+
+// lineageIn returns the lineage that an entry proposes, or 0.
+func lineageIn(l *raft.Log) znode.Lineage {
+	var entry command.Entry
+	if entry.Decode(l.Data) != nil || entry.Term != l.Term {
+		return 0
+	}
+	for _, b := range entry.Commands {
+		var c command.NewLineage
+		if bytes.HasPrefix(b, []byte{command.KindLineage}) && c.Decode(b) == nil {
+			return c.Lineage
+		}
+	}
+	return 0
+}
+
+// recordLineage stores the lineage once it has been applied, because a restart forgets which entries were committed.
+func (n *Node) recordLineage() {
+	if n.lineage() == 0 && n.awaitRules(znode.EighthRules) {
+		_ = n.cfg.Storage.Stable.Set(keyLineage, []byte(n.mux.Cluster()+n.lineage().String())) // A disk error stops the member.
+	}
+}
+
+// findStrangers asks the other members for their lineages, and returns an error that names those with a different one.
+func (n *Node) findStrangers() error {
+	ctx, cancel := context.WithTimeout(n.ctx, askVotersTimeout)
+	defer cancel()
+	strangers := askEach(n.others(), func(s server) (bool, error) {
+		_, err := n.dialVoter(ctx, s.target())
+		return errors.Is(err, errOtherLineage), nil
+	})
+	maps.DeleteFunc(strangers, func(_ string, differs bool) bool { return !differs })
+	n.lineages.estranged.Store(len(strangers) > 0)
+	if len(strangers) == 0 {
+		return nil
+	}
+	return fmt.Errorf("its lineage %s differs from that of %s", n.lineage(), strings.Join(slices.Sorted(maps.Keys(strangers)), " and "))
+}

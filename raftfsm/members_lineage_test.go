@@ -1,0 +1,81 @@
+package raftfsm_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+)
+
+// loseCluster takes a cluster to a late term, and then stops its members and empties their disks. It returns a machine that keeps
+// the disk of the first member.
+func loseCluster(t *testing.T, c *raftfsmtest.Cluster, members int) (oldVolume int) {
+	t.Helper()
+	c.WaitReady()
+	awaitClusterVersion(c, command.LogVersion)
+	for range 20 {
+		leader := c.WaitLeader()
+		must(t, c, leader, plainPut("/old"))
+		if err := transfer(c, leader, c.Name((leader+1)%members)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	time.Sleep(time.Second)
+	oldVolume = c.Copy(0)
+	for i := range members {
+		c.Crash(i)
+		c.Empty(i)
+	}
+	return oldVolume
+}
+
+func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
+	for name, disturb := range map[string]func(*raftfsmtest.Cluster){
+		"beside a leader":    func(*raftfsmtest.Cluster) {},
+		"during an election": func(c *raftfsmtest.Cluster) { c.Restart(c.WaitLeader()) },
+		"after a power loss": func(c *raftfsmtest.Cluster) {
+			c.LosePowerTogether(1, 2)
+			c.Start(1)
+			time.Sleep(5 * time.Second)
+			c.Start(2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				oldVolume := loseCluster(t, c, 3)
+				for i := range 3 {
+					c.Start(i)
+				}
+				c.WaitReady()
+				awaitClusterVersion(c, command.LogVersion)
+				must(t, c, 1, plainPut("/new"))
+				time.Sleep(time.Second)
+				c.Stop(0)
+				c.CopyDisk(oldVolume, 0)
+				entries := len(c.Log(oldVolume))
+				c.Start(0)
+				disturb(c)
+				time.Sleep(10 * time.Second)
+
+				if err := errors.Join(c.Fatal(0), c.Fatal(1), c.Fatal(2)); err != nil {
+					t.Fatalf("a member stopped: %v", err)
+				}
+				must(t, c, 1, plainPut("/new/child"))
+				if _, err := c.Node(0).State(); !errors.Is(err, command.ErrOtherCluster) || !c.Logged("move its data directory aside") {
+					t.Errorf("on the stranger, State() = %v, want ErrOtherCluster and advice in the log", err)
+				}
+				if got := len(c.Log(0)); got != entries {
+					t.Errorf("the stranger's log has %d entries, want its own %d", got, entries)
+				}
+
+				c.Crash(0)
+				c.Empty(0)
+				c.Start(0)
+				c.WaitReady()
+				c.Converge()
+			})
+		})
+	}
+}
