@@ -252,6 +252,7 @@ func (req *request) fail(err error) {
 	if p.Code == wire.Internal && p.Detail == "" && !req.isRead() {
 		p.Detail = "the request may or may not have been applied" // The failure can follow the commit.
 	}
+	req.explainKill(p)
 	if !p.hasZxid {
 		p.Zxid = uint64(req.api.cfg.Cluster.Status().Zxid)
 	}

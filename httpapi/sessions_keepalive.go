@@ -71,11 +71,20 @@ func (a *API) postKeepalive(req *request) error {
 	if err != nil {
 		return err
 	}
-	req.setOwnZxid()
+	var killed []znode.SessionKey
 	results := make([]wire.KeepaliveResult, len(ids))
 	for i := range results {
 		results[i] = keepaliveResult(ids[i], &leases[i])
+		if leases[i].Reason == znode.Killed {
+			killed = append(killed, keys[i])
+		}
 	}
+	if len(killed) > 0 {
+		if _, err := req.markRestore(killed...); err != nil {
+			return err
+		}
+	}
+	req.setOwnZxid()
 	if list {
 		return req.writeValue(http.StatusOK, results)
 	}
@@ -88,6 +97,30 @@ func (a *API) postKeepalive(req *request) error {
 		b = append(append(b, line...), '\n')
 	}
 	return req.writeWhole(http.StatusOK, typeNDJSON, b)
+}
+
+// markRestore sets the header Holt-Restored if a restore ended any of the killed sessions, and reports whether it did.
+func (req *request) markRestore(killed ...znode.SessionKey) (bool, error) {
+	restored, err := req.api.service.EndedByRestore(req.r.Context(), killed...)
+	if restored {
+		req.Header().Set("Holt-Restored", "true")
+	}
+	return restored, err
+}
+
+// explainKill distinguishes a restore from an operator's decision, if p reports that the caller's session was killed. A
+// standby gives up after the latter, so the reason becomes unknown if this member cannot tell them apart.
+func (req *request) explainKill(p *problem) {
+	if p.Reason != znode.Killed.String() || req.caller.Session == nil {
+		return
+	}
+	switch restored, err := req.markRestore(*req.caller.Session); {
+	case err != nil:
+		p.Reason = "unknown"
+		p.Detail = "the session was ended by an operator or a restore"
+	case restored:
+		p.Detail = "the session was ended by a restore"
+	}
 }
 
 func keepaliveResult(id string, l *command.Lease) wire.KeepaliveResult {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -120,4 +121,21 @@ func partlyKilled(err error, killed int) error {
 		return err
 	}
 	return &Error{Code: OutcomeUnknown, Detail: fmt.Sprintf("at least %d sessions were killed before an error: %s", killed, ErrorOf(err).Detail)}
+}
+
+// EndedByRestore reports whether a restore ended any of the sessions, which are recorded as killed. The leader may have
+// reported an end that this member has yet to apply, so it catches up if necessary.
+func (s *Service) EndedByRestore(ctx context.Context, keys ...znode.SessionKey) (bool, error) {
+	state, err := s.reader.State()
+	if err != nil || slices.ContainsFunc(keys, func(key znode.SessionKey) bool { return state.Sessions.EndedByKey(key) == nil }) {
+		if state, err = s.linearizableAndRenew(ctx, nil); err != nil {
+			return false, err
+		}
+	}
+	restored := state.History.Restored()
+	return slices.ContainsFunc(keys, func(key znode.SessionKey) bool {
+		end := state.Sessions.EndedByKey(key)
+		// The state names only the last restore. An earlier one is recognized by having lifted the zxid past the clock.
+		return end != nil && (end.Zxid == restored || end.Zxid < restored && end.Zxid > znode.ClockZxid(end.Time))
+	}), nil
 }
