@@ -140,7 +140,7 @@ linters:
         client:
           list-mode: strict
           files: ["**/httpapi/client/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/httpapi/queue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/certs, github.com/r3labs/sse/v2]
+          allow: [$gostd, holt/raftfsm/background, holt/httpapi/client/internal, holt/httpapi/queue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/certs, github.com/r3labs/sse/v2]
         recipes:
           list-mode: strict
           files: ["**/httpapi/client/recipes/*.go", "!$test"]

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -27,6 +28,9 @@ const zxidHeader = "Holt-Zxid"
 // sessionHeader holds the ID of the session to which a request belongs.
 const sessionHeader = "Holt-Session"
 
+// restoredHeader marks a response about a session that a restore has ended.
+const restoredHeader = "Holt-Restored"
+
 // call describes a request independently of the member that receives it. Its URL path is prefix, id, suffix and path.
 type call struct {
 	method     string
@@ -48,6 +52,8 @@ type call struct {
 
 	timeout        time.Duration // bounds the call including retries; 0 means the client's timeout
 	attemptTimeout time.Duration // bounds one attempt; 0 means the share described at Config.Timeout
+
+	onFailure func(error) // unless it is nil, receives the error of each failed attempt, possibly concurrently
 
 	key      string    // the idempotency key; set by do
 	identity *identity // the credentials of the current attempt
@@ -125,6 +131,9 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 	case err != nil && err.Code() == Unreachable && context.Cause(ctx) == context.Canceled:
 		return nil, fmt.Errorf("%s: %w", q.op(), context.Canceled) // The members are not at fault.
 	case err != nil:
+		if ctx.Err() != nil && err.retryElsewhere {
+			err = err.withCause(ctx.Err())
+		}
 		err.Key = q.publicKey()
 		return nil, err
 	}
@@ -205,16 +214,28 @@ type roundResult struct {
 // attemptHistory summarizes the failed attempts of a call.
 type attemptHistory struct {
 	q       *call
-	last    *Error        // nil before the first attempt
+	last    *Error        // the failure that explains most; nil before the first attempt
 	slowest time.Duration // the duration of the slowest attempt
-	unknown *Error        // the latest attempt that may have been applied, if any
+	unknown *Error        // an attempt that may have been applied, if any
 }
 
 // record adds a failed attempt.
 func (p *attemptHistory) record(err *Error, took time.Duration) {
-	p.last, p.slowest = err, max(p.slowest, took)
+	p.slowest = max(p.slowest, took)
+	p.last = bestCause(p.last, err)
+	// The caller's cancellation is a cause of its own, and a poll that a member has held for long has outlived earlier ones.
+	if errors.Is(err, context.Canceled) || p.q.poll != nil && took > DefaultSilenceTimeout {
+		p.last = err
+	}
 	if err.Code() == OutcomeUnknown {
 		p.unknown = err
+	}
+	p.q.reportFailure(err)
+}
+
+func (q *call) reportFailure(err *Error) {
+	if q.onFailure != nil && !errors.Is(err, context.Canceled) {
+		q.onFailure(err)
 	}
 }
 
@@ -228,10 +249,17 @@ func (p *attemptHistory) isFinal(err *Error) bool {
 	return err.isAuthoritative() || !p.q.reliesOnKey() && (err.Code() != AuthFailed || p.q.poll != nil)
 }
 
-// outcome returns err, or the unknown outcome of an earlier attempt if err does not settle it.
+// outcome returns the error of a call whose last attempt failed with err. Unless err is final, that is the unknown outcome
+// of an attempt if there is one, and otherwise the failure that explains most.
 func (p *attemptHistory) outcome(err *Error) *Error {
-	if p.unknown != nil && !p.isFinal(err) {
+	switch {
+	case p.isFinal(err):
+	case p.unknown == nil:
+		return p.last
+	case p.last == p.unknown || p.last.timedOut():
 		return p.unknown
+	default:
+		return p.unknown.withLastError(p.last)
 	}
 	err.afterUnknown = p.unknown != nil
 	return err

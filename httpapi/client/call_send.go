@@ -114,6 +114,8 @@ func (c *Client) sendWithCopies(ctx context.Context, q *call, endpoint string) (
 					cancel()
 				case err.Code() == OutcomeUnknown && q.method == http.MethodDelete:
 					mayBeClosed.Store(true)
+				default:
+					q.reportFailure(err)
 				}
 			}
 		})

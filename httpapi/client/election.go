@@ -38,6 +38,7 @@ type Leader struct {
 
 // Leaders yields the current leader of the election at path and then every subsequent leader, in order. It yields the
 // zero Leader when the election has no leader. If the underlying watch is reset, it continues with the current leader.
+// A leader is skipped if it has left before its data could be read.
 // The iteration ends under the same conditions as Watch, and with NoAuth if the caller may not read a candidate.
 func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
@@ -100,7 +101,9 @@ func (o *electionObserver) update(m *Message) (Leader, bool) {
 		now = o.entries[p.Name]
 		break
 	}
-	if o.known && now.Path == o.last.Path {
+	// A superseded event has no data. The change or deletion that superseded it follows.
+	dataUnknown := now.Path != "" && now.Data == nil
+	if dataUnknown || o.known && now.Path == o.last.Path {
 		return now, false
 	}
 	o.known, o.last = true, now

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,6 +80,7 @@ type Error struct {
 	Cause    error  // the underlying error; nil if the server rejected the request
 	Key      string // the idempotency key of a write; empty if it has none or the key is secret. See Client.Keyed.
 	Replayed bool   // whether this is the stored result of an earlier request with the same key
+	Restored bool   // for SessionExpired with the reason "killed": whether a restore, and not an operator, ended the session
 	// Intermediary names the proxy that responded in place of a member or altered the response, according to its Server
 	// or Via header. It is empty otherwise. A retry will fail in the same way unless the status is 500 or higher.
 	Intermediary string
@@ -127,6 +129,62 @@ func CodeOf(err error) Code {
 	return ""
 }
 
+// IsOutage reports whether err results from an outage or a restore, as opposed to a decision of the cluster or of an
+// operator. A standby should then start over with a new session. A wrong address looks like an outage, and so does
+// OutcomeUnknown, after which only an operation that is harmless to repeat may be started over.
+func IsOutage(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return false
+	}
+	switch e.Code() {
+	case SessionExpired:
+		return e.Restored || e.Problem.Reason != "killed" && e.Problem.Reason != "closed"
+	case Unreachable, OutcomeUnknown, Unexpected, Throttled, Behind:
+		return true
+	}
+	return e.Problem.Status == http.StatusServiceUnavailable
+}
+
+// bestCause returns the one of two consecutive failures that explains more. earlier may be nil. A timeout replaces only
+// another timeout, and a member's explanation yields only to another one or to a later failure of the same endpoint.
+func bestCause(earlier, later *Error) *Error {
+	switch {
+	case earlier == nil, earlier.timedOut():
+		return later
+	case later.timedOut(), earlier.fromMember() && !later.fromMember() && earlier.Endpoint != later.Endpoint:
+		return earlier
+	}
+	return later
+}
+
+// timedOut reports whether the client stopped waiting for a response.
+func (e *Error) timedOut() bool {
+	return e.Problem.Status == 0 && (errors.Is(e.Cause, context.DeadlineExceeded) || errors.Is(e.Cause, errStreamIdle) || errors.Is(e.Cause, errFrozen))
+}
+
+// fromMember reports whether a member has explained why it cannot serve the request.
+func (e *Error) fromMember() bool {
+	return e.Problem.Status != 0 && e.Intermediary == "" && e.Code() != WrongHost
+}
+
+// withCause returns a copy of e that also matches cause.
+func (e *Error) withCause(cause error) *Error {
+	joined := *e
+	switch {
+	case e.Cause == nil:
+		joined.Cause = cause
+	case !errors.Is(e.Cause, cause):
+		joined.Cause = fmt.Errorf("%w: %w", e.Cause, cause)
+	}
+	return &joined
+}
+
+// withLastError returns a copy of e that quotes another failure, without matching its code.
+func (e *Error) withLastError(last *Error) *Error {
+	return e.withCause(errors.New("the last error was " + last.Error()))
+}
+
 // headCodes maps the status of a response to HEAD, which has no body, to the most likely error code.
 var headCodes = map[int]wire.Code{
 	http.StatusBadRequest: wire.BadArguments, http.StatusUnauthorized: wire.AuthFailed, http.StatusForbidden: wire.NoAuth,
@@ -138,6 +196,7 @@ var headCodes = map[int]wire.Code{
 // responseError converts an unsuccessful response to an error and decides whether the call may be retried.
 func responseError(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Replayed: res.Header.Get(replayedHeader) == "true"}
+	e.Restored = res.Header.Get(restoredHeader) == "true"
 	if res.StatusCode == http.StatusNotModified {
 		e.Problem = wire.Problem{Code: wire.Code(NotModified), Title: "Not modified", Status: res.StatusCode, Path: q.path}
 		return e

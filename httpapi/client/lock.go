@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"holt/httpapi/wire"
@@ -54,6 +56,8 @@ type Held struct {
 	key     string // the idempotency key, so that a delayed request cannot take the lock again after Unlock
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
+
+	abandoned atomic.Bool // whether a failed Unlock has left the release to the background
 }
 
 // Lock waits until the session holds the lock at path, ctx is done, or the session is lost. The znode at path need not
@@ -78,9 +82,14 @@ func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held
 			return h.begin(ctx, turn), nil
 		case err == nil && !how.Try && ctx.Err() == nil:
 			continue // The long poll timed out.
+		case IsOutage(err) && CodeOf(err) != SessionExpired && !how.Try && s.Err() == nil && background.Sleep(ctx, maxBackoff):
+			continue // Renewals get through although this request does not.
 		}
 		go h.abandonEntry(context.WithoutCancel(ctx), err == nil)
+		failed, _ := errors.AsType[*Error](err)
 		switch {
+		case ctx.Err() != nil && failed != nil && failed.Cause != context.Cause(ctx) && failed.Cause != ctx.Err():
+			return nil, fmt.Errorf("waiting for %s: %w: %s", path, context.Cause(ctx), failed.Error())
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("waiting for %s: %w", path, context.Cause(ctx))
 		case err != nil:
@@ -131,7 +140,7 @@ func (h *Held) guard() {
 		case <-h.session.lost:
 			h.cancel(h.session.Err())
 		case <-h.session.ended:
-			h.cancel(sessionEndedError("the session was closed", nil))
+			h.cancel(cmp.Or[error](h.session.Err(), sessionEndedError("the session was closed", nil)))
 		case <-timer.C:
 			go h.watchEntry()
 			continue
@@ -150,7 +159,7 @@ func (h *Held) watchEntry() {
 		switch {
 		case err == nil:
 			tag, round = z.Tag, 0
-		case errors.Is(err, NoNode):
+		case errors.Is(err, NoNode), errors.Is(err, SessionExpired):
 			h.cancel(err)
 		case errors.Is(err, NotModified):
 			round = 0
@@ -165,13 +174,17 @@ func (h *Held) watchEntry() {
 // queue entry is deleted by hand, it is canceled shortly afterwards.
 func (h *Held) Context() context.Context { return h.ctx }
 
-// Unlock releases the lock. It returns NoNode if the lock had already been lost. After any other error the session may
-// still hold the lock: call Unlock again or close the session.
+// Unlock releases the lock. It returns NoNode if the lock had already been lost. After any other error, including the end
+// of ctx, the release continues in the background for as long as the session lives.
 func (h *Held) Unlock(ctx context.Context) error {
 	h.cancel(context.Canceled)
 	_, err := h.session.client.do(ctx, h.newCall(http.MethodDelete))
-	if removedEarlier(err, NoNode) {
+	gone := errors.Is(err, NoNode)
+	if err == nil || gone && h.abandoned.Load() || removedEarlier(err, NoNode) {
 		return nil
+	}
+	if !gone && !h.abandoned.Swap(true) {
+		go h.abandonEntry(context.WithoutCancel(ctx), true)
 	}
 	return err
 }

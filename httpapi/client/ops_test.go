@@ -89,3 +89,12 @@ func TestOneSOwnCancelIsNothingElse(t *testing.T) {
 		}
 	}
 }
+
+func TestPutOpCreatesOrReplaces(t *testing.T) {
+	_, c := serve(t)
+	op := client.PutOp("/a/b", nil, client.Making{Parents: true})
+	done, err := c.Txn(t.Context(), []wire.Op{op, op})
+	if err != nil || done.Results[0].Stat.Version != 0 || done.Results[1].Stat.Version != 1 {
+		t.Errorf("Txn() = %+v, %v; want the versions 0 and 1", done, err)
+	}
+}

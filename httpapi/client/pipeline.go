@@ -247,6 +247,7 @@ func (p *Pipeline) run() {
 	defer close(p.results)
 	defer p.cancel()
 	var wait time.Duration
+	var cause *Error // why there has been no progress
 	for round := 0; ; round++ {
 		if !p.awaitLine() {
 			return
@@ -255,6 +256,7 @@ func (p *Pipeline) run() {
 		err := p.connect()
 		if p.progress() != before {
 			round, wait = 0, 0
+			cause = nil
 		}
 		if err == nil {
 			continue // Either the queue is empty or the lines can be resent at once.
@@ -262,6 +264,10 @@ func (p *Pipeline) run() {
 		var failed *Error
 		if errors.As(err, &failed) {
 			wait = failed.retryAfter
+			if failed.retryElsewhere && p.ctx.Err() == nil {
+				cause = bestCause(cause, failed)
+				err = cause
+			}
 		}
 		if p.failIfFatal(err) {
 			return

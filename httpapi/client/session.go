@@ -65,7 +65,7 @@ type Session struct {
 	mu         sync.Mutex // guards the fields below
 	deadline   time.Time  // the session is certainly alive before this time
 	err        error      // why the session has ended; nil while it is alive
-	renewalErr error      // the error of the latest renewal; nil if it succeeded
+	renewalErr *Error     // why no renewal has been acknowledged since the last; nil if none has failed
 }
 
 // OpenSession opens a session and starts renewing it. The server clamps timeout to its limits, and 0 selects the
@@ -130,9 +130,24 @@ func (s *Session) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil && s.leftLocked() <= 0 {
-		s.lose(sessionEndedError("no renewal was acknowledged for "+s.Timeout.String(), s.renewalErr))
+		s.lose(sessionEndedError("no renewal was acknowledged for "+s.Timeout.String(), s.renewalErrLocked()))
 	}
 	return s.err
+}
+
+// RenewalErr returns why renewals are failing, or nil if none has failed since the last success. It explains a shrinking
+// Left before the session is lost.
+func (s *Session) RenewalErr() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.renewalErrLocked()
+}
+
+func (s *Session) renewalErrLocked() error {
+	if s.renewalErr == nil {
+		return nil
+	}
+	return s.renewalErr
 }
 
 // Left returns how long the session is certain to stay alive without another renewal, or 0 if it has ended.
@@ -154,7 +169,7 @@ func (s *Session) leftLocked() time.Duration {
 
 // Close ends the session and deletes its ephemeral znodes and watches in one transaction. It returns SessionExpired if
 // the session had already ended for a reason other than being closed. After any other error, call Close again or let
-// the session expire.
+// the session expire. If ctx is already done, Close still tries for two seconds.
 func (s *Session) Close(ctx context.Context) error {
 	s.Leave()
 	return s.base.CloseSession(ctx, s.ID)
@@ -208,13 +223,14 @@ func (s *Session) renewAlone(ctx context.Context) (wait time.Duration, renewed b
 	defer cancel()
 	q := keepaliveCall(s.ID)
 	q.timeout, q.attemptTimeout, q.rotation = left, s.Timeout/renewalDivisor, &s.rotation
+	q.onFailure = s.recordFailure // The lease can end before the call does.
 	a, err := s.base.do(ctx, q)
 	var in wire.Kept
 	if err == nil {
 		err = a.decode(q, &in)
+		s.recordFailure(err)
 	}
 	if err != nil {
-		s.recordFailure(err)
 		return max(minRenewalInterval, s.Timeout/20), false
 	}
 	s.rotation = rotation{}
@@ -236,18 +252,23 @@ func (s *Session) acknowledge(sent time.Time, next time.Duration) time.Duration 
 	return max(minRenewalInterval, next-time.Since(sent))
 }
 
-// recordFailure notes the error of a renewal. The session is lost if the servers say that it has ended.
+// recordFailure notes the error of a renewal, if any. The session is lost if the servers say that it has ended.
 func (s *Session) recordFailure(err error) {
-	if e, ok := errors.AsType[*Error](err); ok && e.Code() == OutcomeUnknown {
+	failed, ok := errors.AsType[*Error](err)
+	if !ok {
+		return
+	}
+	e := *failed
+	if e.Code() == OutcomeUnknown {
 		// The error becomes the cause of later ones, which must not suggest that a write of the caller is in doubt.
 		e.Problem.Code = wire.Code(Unreachable)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if errors.Is(err, SessionExpired) {
-		s.lose(err)
+	if e.Code() == SessionExpired {
+		s.lose(&e)
 	} else {
-		s.renewalErr = err
+		s.renewalErr = bestCause(s.renewalErr, &e)
 	}
 }
 

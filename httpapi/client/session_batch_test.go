@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holt/httpapi/apitest"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -280,6 +281,44 @@ func TestBatchesWithTheRealAPI(t *testing.T) {
 		time.Sleep(time.Minute)
 		if !isLost(sessions[0]) || sessions[1].Err() != nil || sessions[2].Err() != nil {
 			t.Errorf("the sessions report %v, %v and %v", sessions[0].Err(), sessions[1].Err(), sessions[2].Err())
+		}
+	})
+}
+
+func TestARestoreIsDistinguishedFromAKill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		cluster, ctx := newMemCluster(t), t.Context()
+		c := cluster.connect(t, client.Config{Endpoints: []string{"a"}})
+		killed, err := c.OpenSession(ctx, time.Minute)
+		must(killed, err)
+		killed.Leave()
+		restored, err := c.OpenSession(ctx, time.Minute)
+		must(restored, err)
+		restored.Leave()
+		before, err := cluster.node.State()
+		must(before, err)
+		must(nil, c.KillSession(ctx, killed.Owner))
+		for _, situation := range []string{"after a restore", "after a second restore", "on a lagging member"} {
+			must(cluster.node.Restore(ctx, before, true))
+			if situation == "on a lagging member" {
+				cluster.node.Fail(apitest.Faults{Old: before})
+			}
+			for _, s := range []*client.Session{killed, restored} {
+				renewals, err := c.Keepalive(ctx, s.ID)
+				must(renewals, err)
+				_, readErr := c.As(s.ID).Get(ctx, "/", client.Linearizable)
+				for _, err := range []error{renewals[0].Err, readErr} {
+					if e, ok := errors.AsType[*client.Error](err); !ok || e.Problem.Reason != "killed" || client.IsOutage(err) != (s == restored) {
+						t.Errorf("%s: got %v, want the reason killed and IsOutage() = %v", situation, err, s == restored)
+					}
+				}
+			}
 		}
 	})
 }

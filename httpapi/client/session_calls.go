@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"holt/httpapi/client/internal/cleanup"
 	"holt/httpapi/wire"
 )
 
@@ -60,6 +61,10 @@ func (c *Client) keepaliveAll(ctx context.Context, ids []SessionID, limit time.D
 		}
 		e := sessionEndedError("the session has ended: "+r.Reason, nil)
 		e.Problem.Code, e.Problem.Reason = r.Code, r.Reason
+		if r.Reason == "killed" && a.header.Get(restoredHeader) == "true" {
+			e.Restored = true
+			e.Problem.Detail = "the session was ended by a restore"
+		}
 		if r.Code == wire.AuthFailed {
 			e.Problem.Status, e.Problem.Detail = http.StatusUnauthorized, "the session is no longer renewed, because its user has lost access"
 		}
@@ -109,6 +114,8 @@ func (c *Client) SessionsOf(ctx context.Context, user string) iter.Seq2[wire.Ses
 
 // CloseSession closes the session with the given ID, like Session.Close.
 func (c *Client) CloseSession(ctx context.Context, id SessionID) error {
+	ctx, cancel := cleanup.Context(ctx)
+	defer cancel()
 	err := c.endSession(ctx, string(id))
 	if endedBy(err, "closed") {
 		return nil // An earlier attempt, whose response was lost, may have closed it.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holt/httpapi/client/internal/cleanup"
 	"holt/httpapi/wire"
 )
 
@@ -69,6 +70,8 @@ func (s *Session) SetWatch(ctx context.Context, path string, mode WatchMode) (*W
 // RemoveWatch removes a watch. An empty mode removes all watches on the path. It returns NoWatch if there is no such
 // watch, unless an earlier attempt of this call may have removed it.
 func (s *Session) RemoveWatch(ctx context.Context, path string, mode WatchMode) error {
+	ctx, cancel := cleanup.Context(ctx)
+	defer cancel()
 	q := s.watchesCall(http.MethodDelete)
 	q.write, q.idempotent, q.query = true, true, url.Values{"path": {path}}
 	if mode != "" {

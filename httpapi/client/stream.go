@@ -64,6 +64,7 @@ type stream struct {
 func (s *stream) run(ctx context.Context) {
 	began, endpoint, failed := time.Now(), s.endpoints.list()[0], 0
 	lastHeard, warned := began, false
+	var cause *Error // why no connection has delivered a message since lastHeard
 	for {
 		connected := time.Now()
 		s.heard = false
@@ -71,15 +72,21 @@ func (s *stream) run(ctx context.Context) {
 		err := s.connectWithLogin(ctx, endpoint)
 		if s.heard {
 			lastHeard, warned = time.Now(), false
+			cause = nil
+		} else if err != nil && ctx.Err() == nil {
+			cause = bestCause(cause, err)
 		}
 		switch {
 		case s.done:
 			return
 		case ctx.Err() != nil:
-			s.yield(Message{}, noResponseError(s.q, "", false, ctx.Err()))
+			s.yield(Message{}, s.contextError(ctx, cause))
 			return
-		case !err.retryElsewhere, !s.opened && s.openTimedOut(err, time.Since(began)):
+		case !err.retryElsewhere:
 			s.yield(Message{}, err)
+			return
+		case !s.opened && s.openTimedOut(err, time.Since(began)):
+			s.yield(Message{}, bestCause(cause, err))
 			return
 		}
 		s.log.Debug("trying another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
@@ -87,11 +94,11 @@ func (s *stream) run(ctx context.Context) {
 			s.discardConnections(endpoint, connected, true)
 		}
 		if !s.heard {
-			s.reportStatus(err)
+			s.reportStatus(bestCause(cause, err))
 		}
 		if !warned && time.Since(lastHeard) >= s.timeout {
 			warned = true
-			s.log.Warn("the watch cannot reach any member and keeps trying", "error", err)
+			s.log.Warn("the watch cannot reach any member and keeps trying", "error", bestCause(cause, err))
 		}
 		if s.partial {
 			s.partial, s.repositioning = false, false
@@ -110,10 +117,19 @@ func (s *stream) run(ctx context.Context) {
 			failed = 0
 		}
 		if !s.pause(ctx, failed, err.retryAfter) {
-			s.yield(Message{}, noResponseError(s.q, "", false, ctx.Err()))
+			s.yield(Message{}, s.contextError(ctx, cause))
 			return
 		}
 	}
+}
+
+// contextError returns the error for a stream whose context has ended. cause is nil unless the stream was disconnected.
+func (s *stream) contextError(ctx context.Context, cause *Error) *Error {
+	err := noResponseError(s.q, "", false, ctx.Err())
+	if cause != nil {
+		return err.withLastError(cause)
+	}
+	return err
 }
 
 // connectWithLogin is like connect, but handles a rotation of the credentials.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/client/internal/cleanup"
 )
 
 // awaitTimeout bounds one wait for a change to the barrier's znode.
@@ -31,6 +32,8 @@ func (b *Barrier) Raise(ctx context.Context) error {
 
 // Lift removes the barrier and releases its waiters. It succeeds if the barrier is not raised.
 func (b *Barrier) Lift(ctx context.Context) error {
+	ctx, cancel := cleanup.Context(ctx)
+	defer cancel()
 	_, err := b.client.Delete(ctx, b.path, client.Any())
 	return ignoreCode(err, client.NoNode)
 }

@@ -36,8 +36,8 @@ type Copy struct {
 type tree map[string]*copiedZnode
 
 type copiedZnode struct {
-	data     []byte
-	children map[string]bool
+	data     []byte // nil while the data is unknown, which hides the znode
+	children map[string]*copiedZnode
 }
 
 // Follow reads a subtree and keeps the copy up to date until Close. It returns once the whole subtree has been read.
@@ -78,7 +78,7 @@ func (f *Copy) Get(path string) (data []byte, ok bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	n := f.znodes[path]
-	if n == nil {
+	if n == nil || n.data == nil {
 		return nil, false
 	}
 	return n.data, true
@@ -88,11 +88,7 @@ func (f *Copy) Get(path string) (data []byte, ok bool) {
 func (f *Copy) Children(path string) []string {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	n := f.znodes[path]
-	if n == nil {
-		return nil
-	}
-	return slices.Sorted(maps.Keys(n.children))
+	return f.znodes.children(path)
 }
 
 // Zxid returns the zxid of the last change.
@@ -158,11 +154,7 @@ func (f *Copy) handle(next tree, m *client.Message) tree {
 		})
 		return nil
 	case m.Kind == client.Changed:
-		f.change(m.Zxid, func() {
-			for i := range m.Events {
-				f.znodes.apply(&m.Events[i])
-			}
-		})
+		f.change(m.Zxid, func() { f.znodes.apply(m.Events) })
 	}
 	return next
 }
@@ -184,17 +176,32 @@ func (f *Copy) change(zxid uint64, do func()) {
 	f.mu.Unlock()
 }
 
-func (t tree) apply(e *client.Event) {
-	switch e.Type {
-	case "NodeCreated", "NodeDataChanged":
-		if e.Superseded && t[e.Path] != nil {
-			return // the change that superseded this one follows
-		}
-		t.set(e.Path, e.Data)
-	case "NodeDeleted":
-		delete(t, e.Path)
-		if parent := t[parentOf(e.Path)]; parent != nil {
-			delete(parent.children, nameOf(e.Path))
+// children returns the sorted names of the children whose data is known.
+func (t tree) children(path string) []string {
+	n := t[path]
+	if n == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.children)), func(name string) bool { return n.children[name].data == nil })
+}
+
+// apply applies the events of one transaction. If an event has no data, the one that superseded it follows. Until then,
+// the path keeps the data that it had, even if the transaction has replaced its znode.
+func (t tree) apply(events []client.Event) {
+	deleted := tree{}
+	for _, e := range events {
+		switch e.Type {
+		case "NodeCreated", "NodeDataChanged":
+			if old := cmp.Or(t[e.Path], deleted[e.Path]); e.Superseded && old != nil {
+				e.Data = old.data
+			}
+			t.set(e.Path, e.Data)
+		case "NodeDeleted":
+			deleted[e.Path] = t[e.Path]
+			delete(t, e.Path)
+			if parent := t[parentOf(e.Path)]; parent != nil {
+				delete(parent.children, nameOf(e.Path))
+			}
 		}
 	}
 }
@@ -202,10 +209,10 @@ func (t tree) apply(e *client.Event) {
 func (t tree) set(path string, data []byte) {
 	n := t[path]
 	if n == nil {
-		n = &copiedZnode{children: map[string]bool{}}
+		n = &copiedZnode{children: map[string]*copiedZnode{}}
 		t[path] = n
 		if parent := t[parentOf(path)]; parent != nil && path != "/" {
-			parent.children[nameOf(path)] = true
+			parent.children[nameOf(path)] = n
 		}
 	}
 	n.data = data

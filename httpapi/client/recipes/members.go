@@ -136,12 +136,12 @@ func FollowMembers(ctx context.Context, c *client.Client, path string) (*Members
 
 // List returns the members, sorted by name.
 func (m *Members) List() []Member {
-	names := m.copy.Children(m.path)
+	m.copy.mu.RLock()
+	defer m.copy.mu.RUnlock()
+	names := m.copy.znodes.children(m.path)
 	list := make([]Member, 0, len(names))
 	for _, name := range names {
-		if data, ok := m.copy.Get(strings.TrimSuffix(m.path, "/") + "/" + name); ok {
-			list = append(list, Member{name, data})
-		}
+		list = append(list, Member{name, m.copy.znodes[m.path].children[name].data})
 	}
 	return list
 }

@@ -159,6 +159,15 @@ func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error
 	if q.Try {
 		return nil, fmt.Errorf("%s: %w", q.path, ErrEmpty)
 	}
+	for i == nil && err == nil {
+		i, err = q.takeInTurn(ctx, claim)
+	}
+	return i, err
+}
+
+// takeInTurn waits behind the other workers and then for an item. It returns neither an item nor an error if it loses its
+// turn. If the session has ended, the next request reveals why.
+func (q *Queue) takeInTurn(ctx context.Context, claim func(*Item) error) (*Item, error) {
 	turn, err := q.session.Lock(ctx, q.path+waitersSuffix, client.LockOptions{ACL: q.ACL})
 	if err != nil {
 		return nil, cmp.Or(q.session.Err(), err) // once the session is lost, the outcome of the request no longer matters
@@ -170,6 +179,9 @@ func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error
 			return i, err
 		}
 		if err := q.awaitItem(ctx, turn.Context(), zxid); err != nil {
+			if turn.Context().Err() != nil {
+				return nil, context.Cause(ctx)
+			}
 			return nil, err
 		}
 	}

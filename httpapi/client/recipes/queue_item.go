@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/client/internal/cleanup"
 	"holt/httpapi/wire"
 )
 
@@ -44,6 +45,8 @@ func (i *Item) Extend(ctx context.Context) error {
 
 // Return makes the item available again at once, at its old position. For an item that failed, use ReturnAfter.
 func (i *Item) Return(ctx context.Context) error {
+	ctx, cancel := cleanup.Context(ctx)
+	defer cancel()
 	_, err := i.queue.session.Client().Delete(ctx, i.Path+claimSuffix, client.Tag(i.claimTag))
 	return i.claimError(err)
 }
@@ -54,6 +57,8 @@ func (i *Item) ReturnAfter(ctx context.Context, delay time.Duration) error {
 	if delay < time.Millisecond {
 		return i.Return(ctx)
 	}
+	ctx, cancel := cleanup.Context(ctx)
+	defer cancel()
 	hold := client.Making{Mode: client.PersistentWithTTL, TTL: delay.Truncate(time.Millisecond), ACL: i.queue.ACL}
 	_, err := i.releaseWith(ctx, client.CreateOp(i.Path+claimSuffix, nil, hold))
 	return err

@@ -485,3 +485,76 @@ func TestJoinLeavesAPersistentZnodeAlone(t *testing.T) {
 		t.Errorf("GetData() = %q, %v, want the original data", data, err)
 	}
 }
+
+func TestDeferredCallsGiveUpWhatTheyHoldAfterTheirContextHasEnded(t *testing.T) {
+	_, c := cluster(t)
+	ctx, s := testContext(t), session(t, c)
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	awaitDeletion := func(path string) { must(t, NewBarrier(c, path).Wait(ctx)) }
+
+	lock, err := s.Mutex("/lock").Lock(ctx)
+	must(t, err)
+	_ = lock.Unlock(ended)
+	awaitDeletion(lock.Path)
+	must(t, lock.Unlock(ctx)) // A program that retries must not be told that it had lost the lock.
+
+	together := NewDoubleBarrier(s, "/together", 1)
+	must(t, together.Enter(ctx))
+	participant := together.ownPath
+	_ = together.Leave(ended)
+	awaitDeletion(participant)
+
+	barrier := NewBarrier(c, "/barrier")
+	must(t, barrier.Raise(ctx))
+	must(t, barrier.Lift(ended))
+
+	q := NewQueue(s, "/queue")
+	_, err = q.Put(ctx, nil)
+	must(t, err)
+	for _, delay := range []time.Duration{0, time.Second} {
+		item, err := q.Take(ctx, time.Hour)
+		must(t, err)
+		must(t, item.ReturnAfter(ended, delay))
+	}
+
+	_, err = s.SetWatch(ctx, "/", client.WatchPersistent)
+	must(t, err)
+	must(t, s.RemoveWatch(ended, "/", ""))
+	must(t, s.Close(ended))
+}
+
+func TestCopyDoesNotTakeOmittedDataForEmptyData(t *testing.T) {
+	f := &Copy{znodes: tree{}}
+	f.znodes.set("/", []byte{})
+	f.znodes.set("/replaced", []byte("old"))
+	f.znodes.apply([]client.Event{
+		{Type: "NodeDeleted", Path: "/replaced"},
+		{Type: "NodeCreated", Path: "/replaced", Superseded: true},
+		{Type: "NodeCreated", Path: "/new", Superseded: true},
+		{Type: "NodeCreated", Path: "/empty", Data: []byte{}},
+	})
+	if got, want := fmt.Sprintf("%s", (&Members{f, "/"}).List()), "[{empty } {replaced old}]"; got != want {
+		t.Errorf("List() = %s, want %s", got, want)
+	}
+	if _, ok := f.Get("/new"); ok {
+		t.Error("Get() returned a znode whose data is unknown")
+	}
+}
+
+func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {
+	server, c := cluster(t)
+	ctx, s := testContext(t), session(t, c)
+	var killer sync.WaitGroup
+	defer killer.Wait()
+	killer.Go(func() {
+		isWatch := func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/znodes/queue/line/") }
+		for !slices.ContainsFunc(server.Requests(), isWatch) && ctx.Err() == nil {
+			time.Sleep(50 * time.Millisecond)
+		}
+		_ = c.KillSession(ctx, s.Owner) // Take times out if this fails.
+	})
+	if _, err := NewQueue(s, "/queue").Take(ctx, time.Minute); !errors.Is(err, client.SessionExpired) || client.IsOutage(err) {
+		t.Errorf("Take() = %v, want the error of a killed session", err)
+	}
+}

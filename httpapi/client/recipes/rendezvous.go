@@ -98,12 +98,25 @@ func (b *DoubleBarrier) Leave(ctx context.Context) error {
 	return b.watchUntil(ctx, func(s *barrierState) (bool, error) { return s.count(b.size, 0, b.admittedAt) == 0, nil })
 }
 
-// withdraw deletes this participant's znode.
+// withdraw deletes this participant's znode. If that fails, it keeps trying in the background, because the znode would
+// block the others for as long as the session lives.
 func (b *DoubleBarrier) withdraw(ctx context.Context) error {
-	_, err := b.session.Client().Delete(ctx, b.ownPath, client.Any())
-	if err = ignoreCode(err, client.NoNode); err == nil {
-		b.ownPath = ""
+	path := b.ownPath
+	remove := func(ctx context.Context) error {
+		_, err := b.session.Client().Delete(ctx, path, client.Any())
+		return ignoreCode(err, client.NoNode)
 	}
+	err := remove(ctx)
+	if err == nil {
+		b.ownPath = ""
+		return nil
+	}
+	go func() {
+		ctx := context.WithoutCancel(ctx)
+		for client.IsOutage(remove(ctx)) && b.session.Err() == nil {
+			pause(ctx)
+		}
+	}()
 	return err
 }
 

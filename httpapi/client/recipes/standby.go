@@ -3,7 +3,7 @@ package recipes
 import (
 	"context"
 	"errors"
-	"net/http"
+	"fmt"
 	"time"
 
 	"holt/httpapi/client"
@@ -14,9 +14,10 @@ import (
 // if the leadership is lost, and Lead then returns the reason.
 //
 // Unlike Election.Campaign, Lead opens its own session with the given timeout, and queues again with a new one if an
-// outage ends it. A client that has never reached the cluster fails instead, because its address may be wrong.
+// outage or a restore ends it. A client that has never reached the cluster fails instead, because its address may be wrong.
 func Lead(ctx context.Context, c *client.Client, path string, how client.LockOptions, sessionTimeout time.Duration,
 	work func(context.Context, *client.Held) error) error {
+	var outage error // why the last session ended or could not be opened
 	for {
 		var held *client.Held
 		err := withSession(ctx, c, sessionTimeout, func(ctx context.Context, s *client.Session) (err error) {
@@ -28,10 +29,17 @@ func Lead(ctx context.Context, c *client.Client, path string, how client.LockOpt
 			defer context.AfterFunc(held.Context(), func() { cancel(context.Cause(held.Context())) })()
 			return errors.Join(work(ctx, held), context.Cause(held.Context()))
 		})
-		if held != nil || how.Try || c.Zxid() == 0 || !isOutage(err) {
+		if held != nil || how.Try || c.Zxid() == 0 || !client.IsOutage(err) {
 			return err
 		}
-		if !pause(ctx) {
+		if outage == nil || ctx.Err() == nil {
+			outage = err
+		}
+		switch {
+		case pause(ctx):
+		case errors.Is(ctx.Err(), context.DeadlineExceeded):
+			return fmt.Errorf("%w: the last error was %s", context.Cause(ctx), outage.Error())
+		default:
 			return context.Cause(ctx)
 		}
 	}
@@ -54,21 +62,6 @@ func withSession(ctx context.Context, c *client.Client, timeout time.Duration, u
 		}
 	}()
 	return use(ctx, s)
-}
-
-// isOutage reports whether err results from an outage, as opposed to a decision of the cluster or of an operator.
-func isOutage(err error) bool {
-	e, ok := errors.AsType[*client.Error](err)
-	if !ok {
-		return false
-	}
-	switch e.Code() {
-	case client.SessionExpired:
-		return e.Problem.Reason != "killed"
-	case client.Unreachable, client.OutcomeUnknown, client.Throttled, client.Unexpected:
-		return true
-	}
-	return e.Problem.Status == http.StatusServiceUnavailable
 }
 
 // pause waits before a failed step is repeated. It returns false if ctx is done.

@@ -3,17 +3,20 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/leash"
 	"holt/httpapi/client"
+	"holt/httpapi/wire"
 	"holt/raftfsm/background"
 )
 
@@ -42,10 +45,39 @@ failed, 126 if CMD cannot be executed, and 127 if CMD was not found.`
 
 // A lease is the right to run a program, such as a lock or a claim on a queue item.
 type lease struct {
-	left func() time.Duration // how long the lease is certain to last; nil if it never expires
-	env  []string             // variables that describe the lease to the program
+	left  func() time.Duration // how long the lease is certain to last
+	cause func() error         // why the lease is running out, if the session does not explain it; may be nil
+	env   []string             // variables that describe the lease to the program
 	// finish, if not nil, is called with the program's error after it has exited, and returns the subcommand's error.
 	finish func(ctx context.Context, runErr error) error
+}
+
+// errLeaseLost means that the program was stopped before its lease could expire.
+var errLeaseLost = errors.New("the command was stopped because its lease was lost or about to expire")
+
+// run is like runProgram, but also says why the lease was lost. The cause is noted while the lease runs out, because a
+// renewal may succeed again before the program has exited.
+func (l *lease) run(ctx context.Context, s *client.Session, args, env []string) (interrupted bool, err error) {
+	var cause atomic.Pointer[string]
+	left := func() time.Duration {
+		remaining := l.left()
+		var own error
+		if l.cause != nil {
+			own = l.cause()
+		}
+		if err := cmp.Or(s.Err(), own, s.RenewalErr()); err != nil && remaining < s.Timeout/2 {
+			cause.Store(new(err.Error()))
+		}
+		return remaining
+	}
+	interrupted, err = runProgram(ctx, args, env, left, s.Timeout)
+	if errors.Is(err, errLeaseLost) {
+		left() // holt may have been suspended since the last call.
+		if why := cause.Load(); why != nil {
+			err = fmt.Errorf("%w: %s", err, *why)
+		}
+	}
+	return interrupted, err
 }
 
 // leaseRequest describes how a subcommand acquires its lease.
@@ -54,7 +86,7 @@ type leaseRequest struct {
 	acquire func(context.Context, *client.Client, *client.Session) (*lease, error)
 	// wait bounds the time spent waiting, unless it is nil or zero.
 	wait *time.Duration
-	// retry makes acquire start over with a new session if an outage ends the old one.
+	// retry makes acquire start over with a new session if an outage or a restore ends the old one.
 	retry bool
 	// prepare, if not nil, is called before each session is opened.
 	prepare func(context.Context, *client.Client) error
@@ -77,7 +109,7 @@ func (f *runFlags) runWithLease(ctx context.Context, flags *cli.ClientFlags, arg
 		return notRun(err)
 	}
 	env := childEnv(flags, append(l.env, "HOLT_SESSION="+string(s.ID))...)
-	interrupted, err = runProgram(ctx, args, env, l.left, s.Timeout)
+	interrupted, err = l.run(ctx, s, args, env)
 	if l.finish != nil {
 		err = l.finish(ctx, err)
 	}
@@ -118,14 +150,30 @@ func (f *runFlags) acquireLease(ctx context.Context, c *client.Client, req lease
 			}
 			_ = cli.CloseSession(ctx, s) // if this fails, the session expires
 		}
-		if !req.retry || req.wait != nil && *req.wait == 0 || !causedByOutage(err) {
+		if !req.retry || req.wait != nil && *req.wait == 0 || !client.IsOutage(err) || errors.As(err, new(finalError)) {
 			return nil, nil, err
 		}
 		if !background.Sleep(ctx, reconnectInterval) {
-			return nil, nil, err
+			return nil, nil, withoutDoubt(err)
 		}
-		s, err = open(ctx)
+		outage := err
+		if s, err = open(ctx); err != nil && waitElapsed(ctx) && client.CodeOf(outage) != client.SessionExpired {
+			err = outage // The attempt was cut short.
+		}
 	}
+}
+
+// finalError marks an error that looks like an outage, but after which acquireLease must not start over.
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// withoutDoubt reports an unknown outcome as an unreachable cluster. It is for a request whose effects expire by themselves.
+func withoutDoubt(err error) error {
+	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code() == client.OutcomeUnknown {
+		failed.Problem.Code = wire.Code(client.Unreachable)
+	}
+	return err
 }
 
 // errWaitTimeout is the cause of an acquire context that has reached the end of --wait.
@@ -133,6 +181,26 @@ var errWaitTimeout = errors.New("--wait has elapsed")
 
 // waitElapsed reports whether the context of an acquire function has reached the end of --wait.
 func waitElapsed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errWaitTimeout) }
+
+// awaitRenewal waits until more than half of the session's timeout is left. A lease that is granted just after an outage
+// may have so little left that its program would be stopped at once.
+func awaitRenewal(ctx context.Context, s *client.Session) error {
+	const interval = 50 * time.Millisecond
+	for s.Left() <= s.Timeout/2 {
+		if s.Err() != nil || !background.Sleep(ctx, interval) {
+			return cmp.Or(s.Err(), context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// explainTimeout adds the cause to the error for an elapsed --wait, if the cluster was failing at that time.
+func explainTimeout(err error, s *client.Session) error {
+	if cause := s.RenewalErr(); cause != nil {
+		return fmt.Errorf("%w; the last error was %s", err, cause.Error())
+	}
+	return err
+}
 
 // acquireWhileAlive calls req.acquire, and cancels it if the session is lost.
 func acquireWhileAlive(ctx context.Context, c *client.Client, s *client.Session, req leaseRequest) (*lease, error) {
@@ -156,22 +224,6 @@ func whileAlive(ctx context.Context, s *client.Session) (context.Context, contex
 		}
 	}()
 	return ctx, cancel
-}
-
-// causedByOutage reports whether an error may go away when the cluster is available again. A session that an operator
-// has closed or killed does not count.
-func causedByOutage(err error) bool {
-	var failed *client.Error
-	if !errors.As(err, &failed) || errors.Is(err, errInheritedEnded) {
-		return false
-	}
-	switch failed.Code() {
-	case client.Unreachable, client.NoLeader, client.Behind, client.ShuttingDown, client.Throttled:
-		return true
-	case client.SessionExpired:
-		return failed.Problem.Reason != "killed" && failed.Problem.Reason != "closed"
-	}
-	return false
 }
 
 // runProgram runs a program in the foreground and forwards signals to it. If left is not nil, the program is stopped
@@ -198,7 +250,7 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	case err != nil:
 		err = notRun(err)
 	case r.Lost:
-		err = cli.WithStatus(errors.New("the command was stopped because its lease was lost or about to expire"), cli.ExitLost)
+		err = cli.WithStatus(errLeaseLost, cli.ExitLost)
 	case r.Status != 0:
 		err = cli.ChildStatus(r.Status)
 	}

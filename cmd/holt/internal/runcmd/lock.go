@@ -66,7 +66,7 @@ func (cmd *Lock) acquire(ctx context.Context, _ *client.Client, s *client.Sessio
 	l, err := lockLease(ctx, s, cmd.Path, options)
 	if err != nil && waitElapsed(ctx) {
 		if cmd.ConflictExitCode == nil {
-			return nil, fmt.Errorf("%s was not free within %s", cmd.Path, *cmd.Wait)
+			return nil, explainTimeout(fmt.Errorf("%s was not free within %s", cmd.Path, *cmd.Wait), s)
 		}
 		// An outage also makes the wait time out. Report a conflict only if the cluster confirms it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), conflictCheckTimeout)
@@ -83,6 +83,9 @@ func (cmd *Lock) acquire(ctx context.Context, _ *client.Client, s *client.Sessio
 // lockLease acquires a lock and returns it as a lease.
 func lockLease(ctx context.Context, s *client.Session, path string, options client.LockOptions) (*lease, error) {
 	held, err := s.Lock(ctx, path, options)
+	if err == nil {
+		err = awaitRenewal(ctx, s)
+	}
 	if errors.Is(err, client.NodeExists) {
 		err = cli.WithAdvice(err, "use the same --limit as the other holders")
 	}
@@ -96,5 +99,5 @@ func lockLease(ctx context.Context, s *client.Session, path string, options clie
 		return s.Left()
 	}
 	env := []string{"HOLT_LOCK=" + held.Path, "HOLT_FENCING_TOKEN=" + strconv.FormatUint(held.Token, 10)}
-	return &lease{left: left, env: env}, nil
+	return &lease{left: left, cause: func() error { return context.Cause(held.Context()) }, env: env}, nil
 }

@@ -109,7 +109,10 @@ func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *cli.Console, c *
 	var item *recipes.Item
 	take := func(ctx context.Context, _ *client.Client, s *client.Session) (_ *lease, err error) {
 		item, err = cmd.queue(s).TakeOnce(ctx)
-		return nil, cmd.explainEmpty(ctx, err)
+		if errors.Is(err, client.OutcomeUnknown) {
+			return nil, finalError{err} // An item may have been removed.
+		}
+		return nil, cmd.explainEmpty(ctx, s, err)
 	}
 	s, _, err := cmd.acquireLease(ctx, c, leaseRequest{acquire: take, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
 	if err != nil {
@@ -121,9 +124,6 @@ func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *cli.Console, c *
 	return errors.Join(cmd.print(con, item), con.Flush(), cli.CloseSession(ctx, s))
 }
 
-// errInheritedEnded marks the end of the session in --session, which no retry can undo.
-var errInheritedEnded = errors.New("the inherited session has ended")
-
 // findInherited looks up the session in --session. The subcommand waits and runs its program with a session of its own,
 // but takes an item only while both are alive.
 func (cmd *queueTakeCmd) findInherited(ctx context.Context, c *client.Client) error {
@@ -133,7 +133,7 @@ func (cmd *queueTakeCmd) findInherited(ctx context.Context, c *client.Client) er
 	s, err := c.Session(ctx, cmd.Session)
 	switch {
 	case errors.Is(err, client.SessionExpired):
-		return errors.Join(errInheritedEnded, err)
+		return finalError{err}
 	case err != nil:
 		return err
 	}
@@ -150,9 +150,9 @@ func (cmd *queueTakeCmd) queue(s *client.Session) *recipes.Queue {
 }
 
 // explainEmpty replaces the error of a take that found no item within --wait.
-func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, err error) error {
+func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, s *client.Session, err error) error {
 	if errors.Is(err, recipes.ErrEmpty) || err != nil && waitElapsed(ctx) && !errors.Is(err, client.OutcomeUnknown) {
-		return cli.WithStatus(fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), cli.ExitNotFound)
+		return cli.WithStatus(explainTimeout(fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), s), cli.ExitNotFound)
 	}
 	return err
 }
@@ -188,8 +188,11 @@ func (cmd *queueTakeCmd) claimItem(ctx context.Context, s *client.Session, con *
 			item, err = cmd.queue(s).Take(ctx, s.Timeout)
 		}
 	}
+	if err == nil {
+		err = awaitRenewal(ctx, s)
+	}
 	if err != nil {
-		return nil, cmd.explainEmpty(ctx, err)
+		return nil, cmd.explainEmpty(ctx, s, err)
 	}
 	claim := &itemClaim{item: item, session: s}
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
@@ -200,7 +203,7 @@ func (cmd *queueTakeCmd) claimItem(ctx context.Context, s *client.Session, con *
 	var renewer sync.WaitGroup
 	renewer.Go(func() { claim.keepRenewing(renewing) })
 	env := append(dataVariable(item.Data), "HOLT_PATH="+item.Path, "HOLT_ATTEMPT="+strconv.Itoa(item.Attempt))
-	return &lease{left: claim.left, env: env, finish: func(ctx context.Context, runErr error) error {
+	return &lease{left: claim.left, cause: claim.cause, env: env, finish: func(ctx context.Context, runErr error) error {
 		stopRenewing()
 		renewer.Wait()
 		return cmd.settleItem(ctx, item, runErr, con)
@@ -267,7 +270,8 @@ type itemClaim struct {
 	item    *recipes.Item
 	session *client.Session
 
-	mu         sync.Mutex // guards validUntil
+	mu         sync.Mutex // guards the fields below
+	err        error      // the result of the latest renewal
 	validUntil time.Time  // no other worker can take the item before this time
 }
 
@@ -287,6 +291,7 @@ func (c *itemClaim) renew(ctx context.Context) error {
 	err := c.item.Extend(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.err = err
 	switch {
 	case err == nil:
 		c.validUntil = sent.Add(c.session.Timeout)
@@ -294,6 +299,12 @@ func (c *itemClaim) renew(ctx context.Context) error {
 		c.validUntil = sent
 	}
 	return err
+}
+
+func (c *itemClaim) cause() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
 }
 
 // left returns how long both the claim and the session are certain to last.

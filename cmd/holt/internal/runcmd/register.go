@@ -72,7 +72,8 @@ func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *
 	interrupted := true
 	// Only a mistake that waiting cannot fix, such as a missing permission, keeps the command from starting.
 	err := r.reconcile(ctx)
-	if err == nil || causedByOutage(err) || errors.Is(err, client.OutcomeUnknown) {
+	wrongAddress := errors.Is(err, client.Unexpected) && r.session == nil
+	if err == nil || client.IsOutage(err) && !wrongAddress {
 		stop := cmd.maintain(ctx, r)
 		interrupted, err = runProgram(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0)
 		stop()

@@ -122,7 +122,7 @@ func (r *registration) ensureSession(ctx context.Context) (err error) {
 		return nil
 	}
 	if r.session != nil && r.session.Err() != nil {
-		r.log(fmt.Errorf("the session was lost; the command keeps running, and %s will be registered again", r.path))
+		r.log(fmt.Errorf("the session was lost; the command keeps running, and %s will be registered again: %s", r.path, r.session.Err().Error()))
 		r.session.Leave()
 		r.session = nil
 	}
