@@ -78,7 +78,8 @@ export class Client extends Znodes implements AsyncDisposable {
         return await new QueueEntry(lease, true, path, { ...options, timeout: timeout - began.elapsed }).acquire();
       } catch (error) {
         if (!(error instanceof HoltError) || signal?.aborted) throw error;
-        const expired = error instanceof SessionExpired && error.problem.reason !== "killed" && error.problem.reason !== "closed";
+        const deliberate = error.problem.reason === "killed" || error.problem.reason === "closed";
+        const expired = error instanceof SessionExpired && (error.restored || !deliberate);
         const noRoute = !lease && error.code === HoltError.code;
         const outage = expired || noRoute || error instanceof Unavailable;
         if (!outage || !this.#cluster.reached || began.elapsed >= timeout) throw error;
@@ -97,7 +98,7 @@ export class Client extends Znodes implements AsyncDisposable {
 
   /**
    * Waits for a lock, in a session of its own. Waiters are served in order, and keep their place in a failover. If an
-   * outage ends the waiter's session, it queues again with a new one.
+   * outage or a restore ends the waiter's session, it queues again with a new one.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     return this.#acquire(await this.#openLease(options.signal), path, options);

@@ -1,5 +1,5 @@
 import type { Credentials } from "./credentials.js";
-import type { Endpoint, Endpoints } from "./endpoints.js";
+import { type Endpoint, type Endpoints, TimedOut } from "./endpoints.js";
 import * as errors from "./errors.js";
 import { BadArguments, HoltError, OutcomeUnknown, type Problem, Unavailable } from "./errors.js";
 import { backoff, Lifetime, randomName, Stopwatch } from "./lifetime.js";
@@ -13,12 +13,14 @@ const MAX_WRITE_RETRIES = 300_000;
 const MAX_UNKNOWN_KEYS = 10_000;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
-/** The most calls in flight, apart from those that bypass the queue. */
+/** The most calls in flight that need a quorum. Half as many local reads are allowed in addition. */
 const MAX_CALLS = 32;
 /** How long a request waits for a new token while the previous one may still work. */
 const TOKEN_PATIENCE = 100;
 /** A proxy responds with these to a request that is too large for it. */
 const OVERSIZED_STATUSES = new Set([400, 413, 414, 431]);
+
+const NO_TIME = new TimedOut("the timeout has elapsed");
 
 /** These rejections come from the replicated state, which would have replayed the outcome of an earlier attempt. */
 const SETTLING_CODES = new Set([
@@ -58,7 +60,7 @@ export interface Request {
   stream?: boolean;
   /** Bypasses the queue of calls, because the request must not be delayed or would block the queue. */
   unqueued?: boolean;
-  /** Receives each transient error. */
+  /** Receives the cause of each retry. */
   onRetry?: ((error: HoltError) => void) | undefined;
 }
 
@@ -93,12 +95,27 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** The endpoint at which the attempt that caused an error has failed. */
+const origins = new WeakMap<HoltError, Endpoint>();
+
+/**
+ * Returns the one of two consecutive failures that explains more. A timeout replaces only another timeout, and a
+ * member's explanation yields only to another one or to a later failure of the same endpoint.
+ */
+export function bestCause(earlier: unknown, later: HoltError): HoltError {
+  if (!(earlier instanceof HoltError) || earlier.cause instanceof TimedOut) return later;
+  const outweighed = earlier.problem.code && !later.problem.code && origins.get(earlier) !== origins.get(later);
+  return outweighed || later.cause instanceof TimedOut ? earlier : later;
+}
+
 /** Failover: sends a request to one member after another until its outcome is known. */
 export class Cluster {
   zxid = 0;
   /** Whether a member has ever responded, which shows that the endpoints are right. */
   reached = false;
-  readonly #queue: CallQueue;
+  readonly #quorumCalls: CallQueue;
+  /** A member serves local reads even without a quorum, so they must not wait behind the other calls. */
+  readonly #localReads: CallQueue;
   readonly #unknownKeys: (string | undefined)[] = [];
 
   constructor(
@@ -108,7 +125,9 @@ export class Cluster {
     readonly timeout: number,
     readonly warn: (message: string) => void,
   ) {
-    this.#queue = new CallQueue(platform.maxCalls?.(endpoints.preferred.url) ?? MAX_CALLS);
+    const width = platform.maxCalls?.(endpoints.preferred.url) ?? MAX_CALLS;
+    this.#quorumCalls = new CallQueue(width);
+    this.#localReads = new CallQueue(Math.ceil(width / 2));
   }
 
   /** Makes later reads at least as recent as zxid. */
@@ -125,16 +144,21 @@ export class Cluster {
     let limit = Math.min((request.wait ?? 0) + (request.timeout ?? this.timeout), request.write ? MAX_WRITE_RETRIES : Infinity);
     // An unknown outcome is worth learning even after the session has ended.
     const [beforeSending, afterSending] = [new Lifetime(request.lifetime, request.signal), new Lifetime(request.signal)];
-    let last: HoltError = new Unavailable("no time was left for the request");
+    let last: HoltError = new Unavailable("no time was left for the request", { cause: NO_TIME });
     const repeated = request.write && request.key !== undefined && this.#unknownKeys.includes(key);
     let unknown: HoltError | undefined = repeated ? new Unavailable("an earlier call got no outcome") : undefined;
     const first = this.endpoints.afterPreferred(request.copy ?? 0);
+    const queue = request.method === "GET" && !request.query?.consistency ? this.#localReads : this.#quorumCalls;
     let slowest = 0;
     let hasTurn = false;
     let completed = false;
     try {
       if (!request.unqueued) {
-        if (!this.#queue.tryEnter()) limit -= await this.#queue.enter(unknown ? afterSending : beforeSending);
+        if (!queue.tryEnter()) {
+          limit -= await queue.enter(unknown ? afterSending : beforeSending);
+          // The calls ahead have used up this one's time, so their failure is its cause.
+          if (queue.failure) last = new Unavailable(`the call was queued behind others that failed: ${queue.failure}`);
+        }
         hasTurn = true;
       }
       (unknown ? afterSending : beforeSending).check();
@@ -153,15 +177,18 @@ export class Cluster {
             this.endpoints.preferred = endpoint;
             return result;
           }
+          origins.set(result.error, endpoint);
           slowest = Math.max(slowest, attempt.elapsed);
           if (request.write && result.maybeApplied) unknown = result.error;
           if (result.settles) unknown = undefined;
           if (result.retry === "never" || request.copy) throw result.error;
           // One misconfigured endpoint must not make an outage look permanent.
-          if (result.retry === "later" || pause === Infinity) last = result.error;
+          if (result.retry === "later") last = last instanceof Unavailable ? bestCause(last, result.error) : result.error;
+          else if (pause === Infinity) last = result.error;
+          if (hasTurn && last === result.error) queue.failure = last.message;
           (unknown ? afterSending : beforeSending).check();
           this.endpoints.avoid(endpoint, attempt, result.error.code === "throttled");
-          if (result.retry === "later") request.onRetry?.(result.error);
+          if (result.retry === "later") request.onRetry?.(last);
           if (result.retry === "later") pause = Math.min(pause, Math.max(backoff(round), result.retryAfter ?? 0));
         }
         // Retry-After can exceed the rest of a lease.
@@ -173,10 +200,11 @@ export class Cluster {
     } catch (cause) {
       if (!unknown) throw cause;
       if (this.#unknownKeys.push(key) > MAX_UNKNOWN_KEYS) this.#unknownKeys.shift();
-      const outcome = new OutcomeUnknown(`the write may or may not have been applied: ${unknown.message}`, { cause });
+      const later = cause === unknown ? "" : `; the last error was: ${messageOf(cause)}`;
+      const outcome = new OutcomeUnknown(`the write may or may not have been applied: ${unknown.message}${later}`, { cause });
       throw Object.assign(outcome, { key });
     } finally {
-      if (hasTurn) this.#queue.leave(completed);
+      if (hasTurn) queue.leave(completed);
       beforeSending.end();
       afterSending.end();
     }
@@ -252,6 +280,7 @@ export class Cluster {
       const retryAfter = 1000 * (Number(http.header("retry-after")) || 0);
       return { error, retry: "later", maybeApplied: status >= 500 && status !== 503, retryAfter };
     }
+    if (http.header("holt-restored") === "true") problem.restored = true;
     const Rejection = Object.values(errors).find((kind) => kind.code === problem.code) ?? HoltError;
     const settles = SETTLING_CODES.has(problem.code) || http.header("idempotent-replayed") === "true";
     return { error: new Rejection(message, { problem }), retry: status === 421 ? "elsewhere" : "never", settles };

@@ -12,6 +12,9 @@ export interface Endpoint {
   probe?: Promise<boolean | undefined> | undefined;
 }
 
+/** The client has stopped waiting for a response. */
+export class TimedOut extends Error {}
+
 function parseEndpoint(text: string): Endpoint {
   if (text.includes("@")) throw new TypeError("an endpoint must not contain a login; pass user and password instead");
   if (!/^(https?:\/\/)?[^/?#\s]+\/?$/i.test(text)) {
@@ -68,7 +71,7 @@ export class Endpoints {
   async monitor<T>(pending: Promise<T>, endpoint: Endpoint, connection: Lifetime, patience: number, limit: number) {
     const began = performance.now();
     const waiting = new Lifetime(connection);
-    const timer = setTimeout(() => connection.end(new Error(`timed out after ${Math.round(limit)} ms`)), limit);
+    const timer = setTimeout(() => connection.end(new TimedOut(`timed out after ${Math.round(limit)} ms`)), limit);
     const checkHealth = async () => {
       while (patience < limit && (await waiting.sleep(patience))) {
         if (endpoint.leftAt > began) return connection.end(new Error("the member has failed a health check"));

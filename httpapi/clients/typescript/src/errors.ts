@@ -64,6 +64,8 @@ export class SessionExpired extends HoltError {
   static override readonly code = "session_expired";
   /** Whether the write was applied before the session ended. Its ephemeral znodes have been deleted since. */
   readonly applied = this.problem.done === true;
+  /** Whether a restore ended the session. Its reason is then "killed", although no operator chose it. */
+  readonly restored = this.problem.restored === true;
 }
 
 /** No member could serve the call in time. Nothing was changed, and the call may succeed later. */

@@ -1,5 +1,5 @@
-import { type Cluster, PATIENCE, type Request } from "./cluster.js";
-import { OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
+import { bestCause, type Cluster, messageOf, PATIENCE, type Request } from "./cluster.js";
+import { HoltError, OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
 import { Lifetime, Stopwatch } from "./lifetime.js";
 
 /** The share of the timeout that the client relies on. The rest allows for clock drift and late timers. */
@@ -49,7 +49,7 @@ export class Lease extends Lifetime {
       } catch (error) {
         limits.signal?.throwIfAborted();
         // An unused session expires by itself, and its key is as secret as its ID.
-        if (error instanceof OutcomeUnknown) throw new Unavailable("cannot open a session", { cause: error.cause });
+        if (error instanceof OutcomeUnknown) throw new Unavailable(`cannot open a session: ${messageOf(error.cause)}`, { cause: error.cause });
         // The session has expired if the response took longer than its timeout.
         if (!(error instanceof SessionExpired) || began.elapsed >= cluster.timeout) throw error;
       }
@@ -75,7 +75,8 @@ export class Lease extends Lifetime {
   override hasEnded(): boolean {
     if (this.reason === undefined && this.#left() <= 0) {
       const message = `session ${this.owner} is lost: no renewal was acknowledged within its timeout`;
-      this.#lose(new SessionExpired(message, { cause: this.#renewalError }));
+      const cause = this.#renewalError;
+      this.#lose(new SessionExpired(cause ? `${message}: ${messageOf(cause)}` : message, { cause }));
     }
     return this.reason !== undefined;
   }
@@ -112,14 +113,18 @@ export class Lease extends Lifetime {
   }
 
   async #extend(timeout: number, copy = 0): Promise<void> {
+    // The lease can end before the call does, so each failed attempt is noted.
+    const noteFailure = (error: unknown) => {
+      this.#renewalError = error instanceof HoltError ? bestCause(this.#renewalError, error) : error;
+    };
     try {
-      const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout, copy });
+      const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout, copy, onRetry: noteFailure });
       this.check(); // A late acknowledgement must not hide that the deadline has passed.
       if (sent.startedAt > this.#renewed.startedAt) this.#renewed = sent;
       this.#renewalError = undefined;
     } catch (error) {
       if (error instanceof SessionExpired) this.#lose(error);
-      this.#renewalError = error;
+      noteFailure(error);
     }
   }
 

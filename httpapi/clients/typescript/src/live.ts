@@ -1,6 +1,6 @@
 import { type Cluster, messageOf } from "./cluster.js";
 import { type EncodedData, parseData, toText } from "./encoding.js";
-import { Closed, NoNode } from "./errors.js";
+import { Closed, NoAuth, NoNode } from "./errors.js";
 import { Lifetime } from "./lifetime.js";
 import { type Content, type Contents, type Hub, Mirror, sameContent } from "./mirror.js";
 import { type Abortable, ignoreNoNode } from "./znodes.js";
@@ -100,8 +100,11 @@ export class Live<T> implements AsyncIterable<T>, Disposable {
 export type Parser<T> = (text: string) => T;
 
 export function parsedValues<T>(path: string, parse: Parser<T>): View<T> {
+  let parsed: { content: Content | undefined } | undefined;
   return (contents) => {
     const content = contents.get(path);
+    if (parsed && sameContent(parsed.content, content)) return undefined;
+    parsed = { content };
     try {
       return content ? { value: parse(content.text) } : { error: new NoNode(`znode ${path} does not exist`) };
     } catch (error) {
@@ -128,8 +131,10 @@ export function leaders(cluster: Cluster, path: string): View<Leader | undefined
   let known = false;
   return async (contents, lifetime) => {
     if (leader && entry && sameContent(entry, contents.get(leader.path))) return undefined;
+    // The read can be ahead of the mirror. It is repeated after every change or reset until the two agree.
     const current = await readLeader(cluster, lifetime, path, known);
     entry = current && contents.get(current.path);
+    if (entry?.text !== current?.text) entry = undefined;
     if (known && current?.token === leader?.token && current?.text === leader?.text) return undefined;
     [leader, known] = [current, true];
     return { value: leader };
@@ -140,6 +145,8 @@ async function readLeader(cluster: Cluster, lifetime: Lifetime, path: string, un
   type Holders = { holders: (EncodedData & { path: string; fencing_token: number })[] };
   const request = { method: "GET", route: "/v1/locks", path, query: { limit: 1 }, lifetime, unqueued };
   const holder = (await cluster.call<Holders>(request).catch(ignoreNoNode))?.json.holders[0];
-  const data = parseData(holder ?? {}) ?? new Uint8Array();
-  return holder && { path: holder.path, data, text: toText(data), token: holder.fencing_token };
+  if (!holder) return undefined;
+  const data = parseData(holder);
+  if (!data) throw new NoAuth(`permission denied: the leader's entry ${holder.path} is not readable`);
+  return { path: holder.path, data, text: toText(data), token: holder.fencing_token };
 }

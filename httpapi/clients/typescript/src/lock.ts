@@ -140,8 +140,8 @@ export class Lock implements AsyncDisposable {
     for (let pause = ENTRY_WATCH_DELAY; await this.#lifetime.sleep(pause); ) {
       try {
         for await (const batch of follow(this.#entry.lease.cluster, this.#lifetime, [this.path], { initial: true })) {
-          const gone = batch.some(({ type, znodes }) => type === "deleted" || (type === "reset" && znodes?.[0]?.stat.czxid !== this.token));
-          if (gone) this.#lifetime.end(this.#lost("its queue entry was deleted"));
+          const gone = batch.find(({ type, znodes }) => type === "deleted" || (type === "reset" && znodes?.[0]?.stat.czxid !== this.token));
+          if (gone) this.#lifetime.end(this.#lost(`its queue entry was deleted${gone.cause ? ` (${gone.cause})` : ""}`));
         }
       } catch (error) {
         pause = error instanceof Unavailable ? MAX_BACKOFF : this.#entry.lease.timeout;
@@ -179,7 +179,7 @@ export class Lock implements AsyncDisposable {
       removed = true;
     } catch (error) {
       if (error instanceof NoNode) throw this.#lost("its queue entry was deleted", error);
-      if (error instanceof SessionExpired && error.problem.reason === "killed") throw this.#lost(error.message, error);
+      if (error instanceof SessionExpired && ["killed", "unknown"].includes(String(error.problem.reason))) throw this.#lost(error.message, error);
       if (![Unavailable, OutcomeUnknown, SessionExpired].some((kind) => error instanceof kind)) throw error;
       this.#entry.lease.cluster.warn(`lock ${this.#entry.lockPath} will be released later: ${messageOf(error)}`);
     } finally {

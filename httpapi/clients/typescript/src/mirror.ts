@@ -3,7 +3,7 @@
 import { type Cluster, encodeQueryValue, messageOf } from "./cluster.js";
 import { HoltError, NoAuth } from "./errors.js";
 import { Lifetime, MAX_BACKOFF, MIN_BACKOFF } from "./lifetime.js";
-import { follow, type WatchEvent } from "./watch.js";
+import { follow, type Position, type WatchEvent } from "./watch.js";
 
 /** The most paths that a member accepts for one stream. */
 const MAX_PATHS = 1024;
@@ -13,6 +13,8 @@ const SHORT_QUERY = 7000;
 const LONG_QUERY = 24_000;
 /** How many streams with short URLs are filled before long ones are tried. */
 const SHORT_STREAMS = 4;
+/** How long an open watch runs before it makes way for new paths. Frequent additions must not keep it from delivering. */
+const MIN_WATCH_TIME = 200;
 
 export interface Content {
   text: string;
@@ -22,16 +24,17 @@ export interface Content {
 
 export type Contents = ReadonlyMap<string, Content>;
 
-export function sameContent(a: Content, b: Content | undefined): boolean {
-  return a.zxid === b?.zxid && a.text === b.text;
+export function sameContent(a: Content | undefined, b: Content | undefined): boolean {
+  return a?.zxid === b?.zxid && a?.text === b?.text;
 }
 
 /** A copy of a znode or a subtree. It outlasts every error after its first read. */
 export class Mirror {
   /** Why the copy may be out of date. */
   error: unknown;
+  /** The state of the copy, not counting the watch that is running. */
+  position: Position = {};
   #contents = new Map<string, Content>();
-  #shown = false;
 
   constructor(
     readonly lifetime: Lifetime,
@@ -40,23 +43,29 @@ export class Mirror {
     readonly show: (contents: Contents) => Promise<void>,
   ) {}
 
-  /** Applies the events of one transaction. */
+  /**
+   * Applies the events of one transaction. If an event has no data, the one that superseded it follows. Until then,
+   * the path keeps the data that it had, even if the transaction has replaced its znode.
+   */
   async apply(events: WatchEvent[]): Promise<void> {
+    const deleted = new Map<string, Content | undefined>();
     for (const { type, path, zxid, text, znodes } of events) {
       if (znodes) {
-        const old = this.#contents;
         this.#contents = new Map(znodes.map((znode) => [znode.path, { text: znode.text, zxid: znode.stat.mzxid }]));
-        this.#shown &&= old.size === znodes.length && [...old].every(([key, content]) => sameContent(content, this.#contents.get(key)));
       } else if (type === "deleted") {
-        this.#shown = false;
+        deleted.set(path, this.#contents.get(path));
         this.#contents.delete(path);
-      } else if (text !== undefined) {
-        this.#shown = false;
-        this.#contents.set(path, { text, zxid });
+      } else if (type !== "children") {
+        const content = text === undefined ? deleted.get(path) : { text, zxid };
+        if (content) this.#contents.set(path, content);
       }
     }
-    if (!this.#shown) await this.show(this.#contents);
-    this.#shown = true;
+    await this.show(this.#contents);
+  }
+
+  /** Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid. */
+  isPast({ type, zxid }: WatchEvent): boolean {
+    return zxid < (this.position.zxid ?? 0) || (zxid === this.position.zxid && type !== "reset");
   }
 }
 
@@ -74,7 +83,9 @@ export class Hub {
 
   /** Reads a mirror's state alone, so that its errors are its own, and then adds it to a shared stream. */
   async start(mirror: Mirror): Promise<void> {
-    const batches = follow(this.cluster, mirror.lifetime, [mirror.path], { recursive: mirror.recursive, initial: true, queued: true });
+    mirror.position = {};
+    const { lifetime, path, recursive, position } = mirror;
+    const batches = follow(this.cluster, lifetime, [path], { recursive, position, initial: true, queued: true });
     const first = await batches.next();
     await batches.return();
     await mirror.apply(first.value ?? []);
@@ -146,14 +157,15 @@ function contains(root: string, path: string): boolean {
   return root === "/" || path.startsWith(`${root}/`);
 }
 
-/** One watch. It starts over, with the current state, when mirrors have been added. */
+/** One watch. When mirrors have been added, it resumes from the one that is furthest behind. */
 class Stream {
   readonly mirrors = new Map<string, Set<Mirror>>();
-  /** These mirrors may be ahead of the current watch, so they wait for the next. */
+  /** These mirrors wait for the next watch. */
   readonly #added = new Set<Mirror>();
   #bytes = 0;
   #watch = new Lifetime();
-  #opened = false;
+  /** Whether the watch has been open for MIN_WATCH_TIME. */
+  #replaceable = false;
   #error: unknown;
 
   constructor(
@@ -179,7 +191,7 @@ class Stream {
     if (!others) this.#bytes += queryBytes(mirror.path);
     this.mirrors.set(mirror.path, (others ?? new Set<Mirror>()).add(mirror));
     this.#added.add(mirror);
-    if (this.#opened) this.#watch.end(); // Otherwise, frequent additions could keep the watch from ever delivering anything.
+    if (this.#replaceable) this.#watch.end();
   }
 
   remove(mirror: Mirror): void {
@@ -194,7 +206,7 @@ class Stream {
     for (let pause = 0; (await this.hub.lifetime.sleep(pause)) && this.mirrors.size > 0; ) {
       const paths = [...this.mirrors.keys()];
       this.#watch = new Lifetime(this.hub.lifetime);
-      this.#opened = false;
+      this.#replaceable = false;
       this.#added.clear();
       try {
         await this.#follow(paths);
@@ -205,16 +217,39 @@ class Stream {
     }
   }
 
+  /** Returns where to resume. Positions in different clusters cannot be compared, so all is read again then. */
+  #oldestPosition(): Position {
+    const positions = this.allMirrors().map(({ position }) => position);
+    const lineage = positions[0]?.lineage;
+    if (positions.some((position) => position.lineage !== lineage)) return {};
+    return { zxid: positions.reduce((oldest, { zxid = 0 }) => Math.min(oldest, zxid), Infinity), lineage };
+  }
+
   async #follow(paths: string[]): Promise<void> {
-    const options = { recursive: this.recursive, initial: true, report: (error: unknown) => this.#report(error) };
-    for await (const batch of follow(this.hub.cluster, this.#watch, paths, options)) {
-      for (const [path, events] of this.#split(batch, paths)) {
-        for (const mirror of this.mirrors.get(path) ?? []) {
-          if (!this.#added.has(mirror)) await mirror.apply(events).catch((error: unknown) => this.hub.suspend(mirror, error));
-        }
+    const position = this.#oldestPosition();
+    const options = { recursive: this.recursive, initial: true, position, report: (error: unknown) => this.#report(error) };
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    try {
+      for await (const batch of follow(this.hub.cluster, this.#watch, paths, options)) {
+        for (const [path, events] of this.#split(batch, paths)) await this.#deliver(path, events);
+        timer ??= setTimeout(() => {
+          this.#replaceable = true;
+          if (this.#added.size > 0) this.#watch.end();
+        }, MIN_WATCH_TIME);
       }
-      this.#opened = true;
-      if (this.#added.size > 0) this.#watch.end();
+    } finally {
+      clearTimeout(timer);
+      for (const mirror of this.allMirrors()) {
+        const reached = position.zxid !== undefined && position.zxid >= (mirror.position.zxid ?? 0);
+        if (reached && !this.#added.has(mirror)) mirror.position = position;
+      }
+    }
+  }
+
+  async #deliver(path: string, events: WatchEvent[]): Promise<void> {
+    for (const mirror of this.mirrors.get(path) ?? []) {
+      if (this.#added.has(mirror) || events.every((event) => mirror.isPast(event))) continue;
+      await mirror.apply(events).catch((error: unknown) => this.hub.suspend(mirror, error));
     }
   }
 

@@ -6,6 +6,8 @@ const MAX_QUEUED_CALLS = 1_000_000;
 
 /** Limits the calls in flight. The others wait in the order of their arrival. */
 export class CallQueue {
+  /** Why calls have failed since the last one completed. */
+  failure: string | undefined;
   #free: number;
   /** The waiters form two stacks, because removing the first element of a long array is slow. */
   #arriving: (() => boolean)[] = [];
@@ -45,7 +47,10 @@ export class CallQueue {
 
   /** Passes the turn on. `completed` says whether a member has accepted or rejected the call. */
   leave(completed: boolean): void {
-    if (completed) this.#progressAt = performance.now();
+    if (completed) {
+      this.#progressAt = performance.now();
+      this.failure = undefined;
+    }
     while (this.#arriving.length + this.#leaving.length > 0) {
       if (this.#leaving.length === 0) this.#leaving = this.#arriving.splice(0).reverse();
       if (this.#leaving.pop()?.()) return;

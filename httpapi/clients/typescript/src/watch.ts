@@ -21,6 +21,14 @@ export interface WatchEvent {
   text?: string;
   /** For a reset of a watch with `initial`, all watched znodes as of `zxid`. */
   znodes?: Znode[];
+  /** Why the servers deleted the znode or reset the watch, such as "session_killed" or "restored". */
+  cause?: string;
+}
+
+/** The zxid up to which a watch has reported all changes, and the lineage of the cluster that it belongs to. */
+export interface Position {
+  zxid?: number | undefined;
+  lineage?: string | undefined;
 }
 
 export interface WatchOptions extends Abortable {
@@ -33,6 +41,8 @@ export interface WatchOptions extends Abortable {
 }
 
 interface FollowOptions extends WatchOptions {
+  /** Replaces `since`, and is advanced before each yield. */
+  position?: Position;
   /** Opens the stream through the queue of calls. */
   queued?: boolean;
   /** Receives the reason whenever the watch may be missing changes, and undefined when it is known to be current. */
@@ -49,7 +59,8 @@ const EVENT_TYPES: Record<string, WatchEvent["type"]> = {
 interface Message extends EncodedZnode {
   zxid: number;
   leader?: string;
-  events?: (EncodedData & { type: string; path: string })[];
+  reason?: string;
+  events?: (EncodedData & { type: string; path: string; cause?: string })[];
 }
 
 /** Yields the events of each transaction. The first list, which may be empty, means that the watch has started. */
@@ -57,15 +68,14 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
   const [path = "/"] = paths;
   const query = { path: paths.map(checkPath), recursive: options.recursive, initial: options.initial, include: "data" };
   const began = new Stopwatch();
-  let position = options.since;
+  const position = options.position ?? { zxid: options.since };
   let started = false;
   let warned = false;
-  let lineage = "";
   for (let failures = 0; ; ) {
-    const headers: Record<string, string> = position === undefined ? {} : { "Last-Event-ID": String(position) };
-    if (lineage) headers["Holt-Lineage"] = lineage;
+    const headers: Record<string, string> = position.zxid === undefined ? {} : { "Last-Event-ID": String(position.zxid) };
+    if (position.lineage) headers["Holt-Lineage"] = position.lineage;
     const connected = new Stopwatch();
-    const seen = position ?? cluster.zxid;
+    const seen = position.zxid ?? cluster.zxid;
     let response: Response<unknown>;
     try {
       const request = { method: "GET", route: "/v1/watch", query, headers, lifetime, stream: true };
@@ -78,11 +88,11 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
     }
     let failure: string | undefined = `${response.endpoint.url} did not start the watch`;
     // A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
-    let reset = options.initial && position === undefined ? { znodes: [] as Znode[] } : undefined;
+    let reset: { znodes: Znode[]; cause?: string } | undefined = options.initial && position.zxid === undefined ? { znodes: [] } : undefined;
     for await (const [kind, message] of messages(cluster, response)) {
       lifetime.check();
       if (kind === "reset") {
-        reset = { znodes: [] };
+        reset = { znodes: [], ...(message.reason && { cause: message.reason }) };
       } else if (kind === "state") {
         reset?.znodes.push(parseZnode(message));
       } else if (kind === "open") {
@@ -94,14 +104,15 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
           break;
         }
         [failure, warned] = [undefined, false];
-        lineage = response.http.header("holt-lineage") ?? "";
-        [position, started] = [message.zxid, true];
-        cluster.saw(position);
-        yield (reset ? [{ type: "reset", path, zxid: position, znodes: reset.znodes }] : []) satisfies WatchEvent[] as WatchEvent[];
+        started = true;
+        position.lineage = response.http.header("holt-lineage");
+        position.zxid = message.zxid;
+        cluster.saw(message.zxid);
+        yield (reset ? [{ type: "reset", path, zxid: message.zxid, ...reset }] : []) satisfies WatchEvent[] as WatchEvent[];
         reset = undefined;
-      } else if ((kind === "" || kind === "bookmark") && position !== undefined && message.zxid > position) {
-        position = message.zxid;
-        cluster.saw(position);
+      } else if ((kind === "" || kind === "bookmark") && position.zxid !== undefined && message.zxid > position.zxid) {
+        position.zxid = message.zxid;
+        cluster.saw(message.zxid);
         yield parseEvents(message);
       }
       if (kind === "open" || kind === "bookmark") options.report?.(message.leader ? undefined : new Unavailable("the member has no leader"));
@@ -118,7 +129,7 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
 function parseEvents({ zxid, events = [] }: Message): WatchEvent[] {
   return events.flatMap((event) => {
     const [type, data] = [EVENT_TYPES[event.type], parseData(event)];
-    return type ? { type, path: event.path, zxid, ...(data && { data, text: toText(data) }) } : [];
+    return type ? { type, path: event.path, zxid, ...(data && { data, text: toText(data) }), ...(event.cause && { cause: event.cause }) } : [];
   });
 }
 

@@ -14,7 +14,7 @@ from ._credentials import Credentials
 from ._errors import Closed, HoltError, SessionExpired, Unavailable
 from ._http import Endpoint
 from ._lease import Lease
-from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, Stopwatch, log
+from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, Stopwatch, log, wind_down
 from ._live import Leader, Live, group_members, leaders, parsed_values
 from ._lock import Lock, hold_async
 from ._mirror import Hub
@@ -95,7 +95,7 @@ class Client(Znodes, Closing):
 
         It raises LockTimeout if the lock is still busy after `timeout`, which may be 0. A `shared` lock admits other
         shared holders, and `limit` makes it a semaphore. Other clients can read `data`. Setting `cancel` ends the wait
-        with Cancelled. If an outage ends the waiter's session, it queues again with a new one.
+        with Cancelled. If an outage or a restore ends the waiter's session, it queues again with a new one.
         """
         return self._acquire(self.session(), path, data, timeout, shared, limit, acl, cancel)
 
@@ -159,7 +159,8 @@ class Client(Znodes, Closing):
                     owns_lease=True,
                 )
             except HoltError as error:
-                expired = isinstance(error, SessionExpired) and error.problem.get("reason") not in ("killed", "closed")
+                deliberate = error.problem.get("reason") in ("killed", "closed")
+                expired = isinstance(error, SessionExpired) and (error.restored or not deliberate)
                 no_route = session is None and error.code == HoltError.code
                 outage = expired or no_route or isinstance(error, Unavailable)
                 if not outage or not self._cluster.reached or began.elapsed() >= timeout:
@@ -198,8 +199,12 @@ class Client(Znodes, Closing):
         self._background.end(closed)
         with self._mutex.get():
             leases, self._leases = self._leases, []
-        for lease in leases:
-            lease.close()
+
+        def close_sessions() -> None:
+            for lease in leases:
+                lease.close()
+
+        wind_down(close_sessions)
         self._lifetime.end(closed)
         for endpoint in self._cluster.endpoints:
             endpoint.close()

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._credentials import Credentials
-from ._errors import BadArguments, HoltError, OutcomeUnknown, Unavailable, rejection
+from ._errors import BadArguments, HoltError, OutcomeUnknown, Unavailable, best_cause, rejection
 from ._http import NETWORK_ERRORS, Connection, Endpoint, Monitor
 from ._lifetime import Lifetime, PerProcess, Stopwatch, backoff, log
 
@@ -61,7 +61,7 @@ class Request:
     patience: float = PATIENCE
     wait: float | None = None  # How long members may hold the request, in addition to the timeout.
     stream: bool = False
-    on_retry: Callable[[HoltError], None] = field(default=lambda error: None)  # Receives each transient error.
+    on_retry: Callable[[HoltError], None] = field(default=lambda error: None)  # Receives the cause of each retry.
 
 
 @dataclass
@@ -138,7 +138,7 @@ class Cluster:
             if not re.fullmatch(r"[!#-~]{1,128}", request.key):
                 raise BadArguments("an idempotency key must consist of 1 to 128 visible ASCII characters")
         began, slowest = Stopwatch(), 0.0
-        error: HoltError = Unavailable("no time was left for the request")
+        error: HoltError = _caused(Unavailable("no time was left for the request"), TimeoutError())
         first = self._starting_at(self._preferred)[request.copy % len(self.endpoints)]
         for rounds in itertools.count():
             pauses: list[float] = []
@@ -154,6 +154,7 @@ class Cluster:
                     response = self._attempt_with_login(request, endpoint, began, limit)
                 except _Failure as caught:
                     failure = caught
+                    failure.error._endpoint = endpoint.url
                 else:
                     self._preferred = endpoint
                     return response
@@ -163,11 +164,12 @@ class Cluster:
                 if not failure.elsewhere or request.copy:
                     raise _outcome(request, failure.error, None if failure.settles else unknown)
                 if failure.later or not pauses:  # One misconfigured endpoint must not make an outage look permanent.
-                    error = failure.error
+                    transient = failure.later and isinstance(error, Unavailable)
+                    error = best_cause(error, failure.error) if transient else failure.error
                 log.debug("trying another member: %s", failure.error)
                 self.avoid(endpoint, attempt, throttled=failure.error.code == "throttled")
                 if failure.later:
-                    request.on_retry(failure.error)
+                    request.on_retry(error)
                     pauses.append(failure.retry_after)
             pause = max(backoff(rounds), min(pauses, default=math.inf))
             if pauses and request.renewal_timeout:
@@ -266,6 +268,8 @@ class Cluster:
                 maybe_applied=status >= 500 and status != 503,
                 retry_after=int(retry_after) if retry_after.isdecimal() else 0,
             )
+        if raw.headers["Holt-Restored"] == "true":
+            document["restored"] = True
         settles = document["code"] in _SETTLING_CODES or "Idempotent-Replayed" in raw.headers
         raise _Failure(rejection(message, document), elsewhere=status == 421, later=False, settles=settles)
 
@@ -330,6 +334,7 @@ def _outcome(request: Request, error: HoltError, unknown: HoltError | None) -> H
     """Returns the error of a call. An attempt that may have been applied outweighs any later failure."""
     if not unknown:
         return error
-    outcome = OutcomeUnknown(f"the write may or may not have been applied: {unknown}")
+    last = "" if error is unknown else f"; the last error was: {error}"
+    outcome = OutcomeUnknown(f"the write may or may not have been applied: {unknown}{last}")
     outcome.key = request.key
     return _caused(outcome, error)

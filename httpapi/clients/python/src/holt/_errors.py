@@ -8,6 +8,7 @@ class HoltError(Exception):
 
     code = "unexpected_response"
     """The error code of the HTTP API. A newer server may send codes that have no exception of their own."""
+    _endpoint = ""  # The URL at which an attempt failed.
 
     def __init__(self, message: str, problem: dict[str, Any] | None = None) -> None:
         super().__init__(message)
@@ -68,6 +69,11 @@ class SessionExpired(HoltError):
         """Whether the write was applied before the session ended. Its ephemeral znodes have been deleted since."""
         return bool(self.problem.get("done"))
 
+    @property
+    def restored(self) -> bool:
+        """Whether a restore ended the session. Its reason is then "killed", although no operator chose it."""
+        return bool(self.problem.get("restored"))
+
 
 class Unavailable(HoltError):
     """No member could serve the call in time. Nothing was changed, and the call may succeed later."""
@@ -113,3 +119,19 @@ _REJECTIONS = (BadArguments, AuthFailed, NoAuth, NoNode, NodeExists, NotEmpty, B
 def rejection(message: str, problem: dict[str, Any]) -> HoltError:
     """Returns the exception for an error response."""
     return next((kind for kind in _REJECTIONS if kind.code == problem.get("code")), HoltError)(message, problem)
+
+
+def best_cause(earlier: HoltError | None, later: HoltError) -> HoltError:
+    """Returns the one of two consecutive failures that explains more.
+
+    A timeout replaces only another timeout, and a member's explanation yields only to another one or to a later
+    failure of the same endpoint.
+    """
+    if not earlier or _timed_out(earlier):
+        return later
+    outweighed = earlier.problem and not later.problem and earlier._endpoint != later._endpoint
+    return earlier if outweighed or _timed_out(later) else later
+
+
+def _timed_out(error: HoltError) -> bool:
+    return isinstance(error.__cause__, TimeoutError)

@@ -6,8 +6,8 @@ import math
 import os
 
 from ._cluster import PATIENCE, Cluster, Request, Response
-from ._errors import HoltError, OutcomeUnknown, SessionExpired, Unavailable
-from ._lifetime import TICK, Lifetime, Stopwatch, log, spawn
+from ._errors import HoltError, OutcomeUnknown, SessionExpired, Unavailable, best_cause
+from ._lifetime import TICK, Lifetime, Stopwatch, log, spawn, wind_down
 
 USABLE_SHARE = 0.95
 """The share of the timeout that the client relies on. The rest allows for clock drift and late timers."""
@@ -54,7 +54,11 @@ class Lease(Lifetime):
         route = f"/v1/sessions/{self._id}/keepalive"
         request = Request("POST", route, lifetime=lifetime, timeout=timeout, renewal_timeout=self.timeout / 4)
         request.copy = copy
+        request.on_retry = self._note_failure  # The lease can end before the call does.
         return self.cluster.call(request).sent
+
+    def _note_failure(self, error: HoltError) -> None:
+        self._renewal_error = best_cause(self._renewal_error, error)
 
     def left(self) -> float:
         return self.timeout * USABLE_SHARE - self._renewed.elapsed()
@@ -68,8 +72,10 @@ class Lease(Lifetime):
         if not self._reason and self.inherited:
             self.end(SessionExpired(f"session {self.owner} belongs to the parent process", {"reason": "forked"}))
         if not self._reason and self.left() <= 0:
-            error = SessionExpired(f"session {self.owner} is lost: no renewal was acknowledged within its timeout")
-            error.__cause__ = self._renewal_error
+            cause = self._renewal_error
+            message = f"session {self.owner} is lost: no renewal was acknowledged within its timeout"
+            error = SessionExpired(f"{message}: {cause}" if cause else message)
+            error.__cause__ = cause
             self._lose(error)
         return super().reason()
 
@@ -108,7 +114,7 @@ class Lease(Lifetime):
         except SessionExpired as error:
             self._lose(error)
         except HoltError as error:
-            self._renewal_error = error
+            self._note_failure(error)
 
     def send(self, request: Request, part: Lifetime | None = None) -> Response:
         """Sends a request that belongs to the session, or to a part of its lifetime."""
@@ -125,5 +131,6 @@ class Lease(Lifetime):
         if self.reason() or not self.end(SessionExpired(f"session {self.owner} is closed", {"reason": "closed"})):
             return
         timeout, patience = min(self.cluster.timeout, self.timeout), min(PATIENCE, self.timeout / 6)
+        request = Request("DELETE", f"/v1/sessions/{self._id}", timeout=timeout, patience=patience)
         with contextlib.suppress(HoltError):
-            self.cluster.call(Request("DELETE", f"/v1/sessions/{self._id}", timeout=timeout, patience=patience))
+            wind_down(lambda: self.cluster.call(request))

@@ -4,6 +4,7 @@ import copy
 import logging
 import os
 import random
+import sys
 import threading
 import time
 from abc import ABC, abstractmethod
@@ -18,6 +19,8 @@ TICK = 0.25
 """The longest that a thread blocks before it checks the clocks and whether it has been cancelled."""
 MIN_BACKOFF = 0.05
 MAX_BACKOFF = 1.0
+EXIT_WAIT = 1.0
+"""How long a program that is being interrupted waits for one release."""
 
 
 class Stopwatch:
@@ -152,3 +155,21 @@ def spawn(name: str, target: Callable[[], None]) -> threading.Thread:
     thread = threading.Thread(target=target, name=f"holt {name}", daemon=True)
     thread.start()
     return thread
+
+
+def wind_down(release: Callable[[], object]) -> None:
+    """Calls `release`. While Ctrl-C or sys.exit unwinds the stack, it is left to the background after EXIT_WAIT."""
+    if not isinstance(sys.exc_info()[1], KeyboardInterrupt | SystemExit):
+        release()
+        return
+    errors = []
+
+    def run() -> None:
+        try:
+            release()
+        except HoltError as error:
+            errors.append(error)
+
+    spawn("release", run).join(EXIT_WAIT)
+    if errors:
+        raise errors[0]

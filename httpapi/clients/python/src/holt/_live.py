@@ -7,14 +7,14 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from ._cluster import Cluster, Request
-from ._errors import Closed, NoNode
+from ._errors import Closed, NoAuth, NoNode
 from ._lifetime import TICK, Closing, Lifetime, PerProcess, log
 from ._mirror import Contents, Hub, Mirror
 from ._znodes import parse_data
 
 T = TypeVar("T")
 View = Callable[[Contents], Iterator[T | Exception]]
-"""Yields the value for new contents, an exception if they cannot be used, or nothing if the value stays the same."""
+"""Yields the value for the contents, an exception if they cannot be used, or nothing if the value stays the same."""
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,13 @@ class Live(Closing, Generic[T]):
 
 
 def parsed_values(path: str, parse: Callable[[bytes], T]) -> View[T]:
+    parsed: Contents | None = None
+
     def view(contents: Contents) -> Iterator[T | Exception]:
+        nonlocal parsed
+        if contents == parsed:
+            return
+        parsed = dict(contents)
         try:
             yield parse(contents[path][0]) if path in contents else NoNode(f"znode {path} does not exist")
         except Exception as error:  # noqa: BLE001 (The parser is the caller's and may raise anything.)
@@ -121,8 +127,11 @@ def leaders(cluster: Cluster, lifetime: Lifetime, path: str) -> View[Leader | No
         nonlocal leader, entry, known
         if leader and entry and contents.get(leader.path) == entry:
             return
+        # The read can be ahead of the mirror. It is repeated after every change or reset until the two agree.
         current = _read_leader(cluster, lifetime, path)
         entry = contents.get(current.path) if current else None
+        if current and entry and entry[0] != current.data:
+            entry = None
         if current != leader or not known:
             leader, known = current, True
             yield leader
@@ -133,5 +142,8 @@ def leaders(cluster: Cluster, lifetime: Lifetime, path: str) -> View[Leader | No
 def _read_leader(cluster: Cluster, lifetime: Lifetime, path: str) -> Leader | None:
     with contextlib.suppress(NoNode):
         for holder in cluster.call(Request("GET", "/v1/locks", path, {"limit": 1}, lifetime=lifetime)).json["holders"]:
-            return Leader(holder["path"], parse_data(holder) or b"", holder["fencing_token"])
+            data = parse_data(holder)
+            if data is None:
+                raise NoAuth(f"permission denied: the leader's entry {holder['path']} is not readable")
+            return Leader(holder["path"], data, holder["fencing_token"])
     return None

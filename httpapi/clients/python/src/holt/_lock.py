@@ -12,7 +12,7 @@ from typing import Any
 from ._cluster import Request
 from ._errors import BadArguments, HoltError, LockLost, LockTimeout, NoNode, OutcomeUnknown, SessionExpired, Unavailable
 from ._lease import Lease
-from ._lifetime import MAX_BACKOFF, MIN_BACKOFF, Cancellable, Lifetime, Stopwatch, log, spawn
+from ._lifetime import EXIT_WAIT, MAX_BACKOFF, MIN_BACKOFF, Cancellable, Lifetime, Stopwatch, log, spawn, wind_down
 from ._watch import follow
 from ._znodes import Data, Transaction, acl_entries, to_bytes
 
@@ -134,7 +134,8 @@ class Lock:
                 for event in (event for batch in batches for event in batch):
                     missing = event.type == "reset" and all(z.stat.czxid != self.token for z in event.znodes)
                     if missing or event.type == "deleted":
-                        self._lifetime.end(NoNode("its queue entry was deleted"))
+                        why = f" ({event.cause})" if event.cause else ""
+                        self._lifetime.end(NoNode(f"its queue entry was deleted{why}"))
             except HoltError as error:
                 pause = MAX_BACKOFF if isinstance(error, Unavailable) else self._lease.timeout
 
@@ -165,7 +166,11 @@ class Lock:
         """
         if self._released or self._lease.inherited:
             return
-        self._released, removed = True, False
+        self._released = True
+        wind_down(self._release)
+
+    def _release(self) -> None:
+        removed = False
         try:
             self.check()
             self._lifetime.end(LockLost("it was released"))
@@ -174,7 +179,7 @@ class Lock:
         except NoNode as error:
             raise LockLost(f"lock {self._lock_path} is no longer held: its queue entry was deleted") from error
         except (Unavailable, OutcomeUnknown, SessionExpired) as error:
-            if isinstance(error, SessionExpired) and error.problem.get("reason") == "killed":
+            if isinstance(error, SessionExpired) and error.problem.get("reason") in ("killed", "unknown"):
                 raise LockLost(f"lock {self._lock_path} is no longer held: {error}") from error
             log.warning("lock %r will be released later: %s", self._lock_path, error)
         finally:
@@ -221,11 +226,12 @@ async def hold_async(acquire: Callable[[threading.Event], Lock]) -> AsyncIterato
         lock = await asyncio.wrap_future(acquired)
         lock.check()
         yield lock
-    except BaseException:
+    except BaseException as error:
         done.set()
         if acquired.done():
-            with contextlib.suppress(HoltError):  # Do not hide the block's exception.
-                await asyncio.wrap_future(released)
+            limit = None if isinstance(error, Exception) else EXIT_WAIT  # Ctrl-C cancels the task.
+            with contextlib.suppress(HoltError, asyncio.TimeoutError):  # Do not hide the block's exception.
+                await asyncio.wait_for(asyncio.wrap_future(released), limit)
         raise
     done.set()
     await asyncio.wrap_future(released)

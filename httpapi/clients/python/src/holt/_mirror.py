@@ -8,8 +8,8 @@ from collections.abc import Callable
 
 from ._cluster import PATIENCE, Cluster
 from ._errors import Closed, HoltError, NoAuth
-from ._lifetime import MAX_BACKOFF, MIN_BACKOFF, Lifetime, PerProcess, log, spawn
-from ._watch import Event, follow
+from ._lifetime import MAX_BACKOFF, MIN_BACKOFF, Lifetime, PerProcess, Stopwatch, log, spawn
+from ._watch import Event, Position, follow
 from ._znodes import Znode
 
 MAX_PATHS = 1024
@@ -20,6 +20,8 @@ LONG_QUERY = 24_000
 """The bytes of paths that fit in a URL that a member accepts."""
 SHORT_STREAMS = 4
 """How many streams with short URLs are filled before long ones are tried."""
+MIN_WATCH_TIME = 0.2
+"""How long an open watch runs before it makes way for new paths. Frequent additions must not starve it."""
 
 Contents = dict[str, tuple[bytes, int]]
 """Maps the path of each znode to its data and the zxid that wrote the data."""
@@ -38,16 +40,25 @@ class Mirror:
         self.path = path
         self.recursive = recursive
         self.error: HoltError | None = None  # Why the copy may be out of date.
+        self.position = Position()  # The state of the copy, not counting the watch that is running.
         self._hubs = hubs
         self._show = show
         self._contents: Contents = {}
-        self._shown = False
         self._process = os.getpid()
         self._resuming = PerProcess(threading.RLock)
 
     def start(self, timeout: float | None = None) -> None:
         hub = self._hubs.get()
-        batches = follow(hub.cluster, self.lifetime, self.path, recursive=self.recursive, initial=True, timeout=timeout)
+        self.position = Position()
+        batches = follow(
+            hub.cluster,
+            self.lifetime,
+            self.path,
+            recursive=self.recursive,
+            initial=True,
+            position=self.position,
+            timeout=timeout,
+        )
         with contextlib.closing(batches):
             self.apply(next(batches))
         self.error = None
@@ -65,21 +76,27 @@ class Mirror:
                 self._hubs.get().suspend(self, error)
 
     def apply(self, events: list[Event]) -> None:
-        """Applies the events of one transaction."""
+        """Applies the events of one transaction.
+
+        If an event has no data, the one that superseded it follows. Until then, the path keeps the data that it had,
+        even if the transaction has replaced its znode.
+        """
+        deleted: Contents = {}
         for event in events:
             if event.type == "reset":
-                contents = {znode.path: (znode.data, znode.stat.mzxid) for znode in event.znodes}
-                self._shown = self._shown and contents == self._contents
-                self._contents = contents
-            elif event.type == "deleted":
-                self._shown = False
-                self._contents.pop(event.path, None)
+                self._contents = {znode.path: (znode.data, znode.stat.mzxid) for znode in event.znodes}
+            elif event.type == "deleted" and event.path in self._contents:
+                deleted[event.path] = self._contents.pop(event.path)
             elif event.data is not None:
-                self._shown = False
                 self._contents[event.path] = (event.data, event.zxid)
-        if not self._shown:
-            self._show(self._contents)
-            self._shown = True
+            elif event.type == "created" and event.path in deleted:
+                self._contents[event.path] = deleted[event.path]
+        self._show(self._contents)
+
+    def is_past(self, event: Event) -> bool:
+        """Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid."""
+        zxid = self.position.zxid or 0
+        return event.zxid < zxid or (event.zxid == zxid and event.type != "reset")
 
     def close(self) -> None:
         self.lifetime.end(Closed("the live value is closed"))
@@ -163,8 +180,22 @@ def _contains(root: str, path: str) -> bool:
     return root == "/" or path.startswith(root + "/")
 
 
+class _WatchLifetime(Lifetime):
+    """The lifetime of a stream's watch. It ends when mirrors have been added and the watch has had its time."""
+
+    def __init__(self, parent: Lifetime | None = None) -> None:
+        self.added: set[Mirror] = set()  # They wait for the next watch.
+        self.opened: Stopwatch | None = None
+        super().__init__(parent)
+
+    def reason(self) -> HoltError | None:
+        if self.added and self.opened and self.opened.elapsed() >= MIN_WATCH_TIME:
+            self.end(Closed("the stream has new paths"))
+        return super().reason()
+
+
 class _Stream:
-    """One watch and its thread. It starts over, with the current state, when mirrors have been added."""
+    """One watch and its thread. When mirrors have been added, it resumes from the one that is furthest behind."""
 
     def __init__(self, hub: Hub, recursive: bool, capacity: int) -> None:
         self.mirrors: dict[str, set[Mirror]] = {}
@@ -172,9 +203,7 @@ class _Stream:
         self._recursive = recursive
         self._capacity = capacity
         self._bytes = 0
-        self._added: set[Mirror] = set()  # They may be ahead of the current watch, so they wait for the next.
-        self._watch = Lifetime()
-        self._opened = False
+        self._watch = _WatchLifetime()
         self._error: HoltError | None = None
 
     def all_mirrors(self) -> list[Mirror]:
@@ -196,9 +225,7 @@ class _Stream:
         if mirror.path not in self.mirrors:
             self._bytes += _query_bytes(mirror.path)
         self.mirrors.setdefault(mirror.path, set()).add(mirror)
-        self._added.add(mirror)
-        if self._opened:  # Otherwise, frequent additions could keep the watch from ever delivering anything.
-            self._watch.end(Closed("the stream has new paths"))
+        self._watch.added.add(mirror)
 
     def remove(self, mirror: Mirror) -> None:
         if mirror not in self.mirrors.get(mirror.path, ()):
@@ -217,28 +244,45 @@ class _Stream:
                 paths = list(self.mirrors)
                 if not paths:
                     return
-                self._watch = Lifetime(self._hub.lifetime)
-                self._opened = False
-                self._added.clear()
+                self._watch = _WatchLifetime(self._hub.lifetime)
+                position = self._oldest_position()
             pause = MIN_BACKOFF
             try:
                 with contextlib.suppress(Closed):
-                    self._follow(paths)
+                    self._follow(paths, position)
             except HoltError as error:
                 pause = self._recover(paths, error)
             self._watch.end(Closed("the watch has ended"))
 
-    def _follow(self, paths: list[str]) -> None:
+    def _oldest_position(self) -> Position:
+        """Returns where to resume. Positions in different clusters cannot be compared, so all is read again then."""
+        positions = [mirror.position for mirror in self.all_mirrors()]
+        if len({position.lineage for position in positions}) > 1:
+            return Position()
+        return Position(min(position.zxid or 0 for position in positions), positions[0].lineage)
+
+    def _follow(self, paths: list[str], position: Position) -> None:
         cluster = self._hub.cluster
-        batches = follow(cluster, self._watch, *paths, recursive=self._recursive, initial=True, report=self._report)
-        with contextlib.closing(batches):
+        batches = follow(
+            cluster,
+            self._watch,
+            *paths,
+            recursive=self._recursive,
+            initial=True,
+            position=position,
+            report=self._report,
+        )
+        try:
             for batch in batches:
                 for path, events in self._split(batch, paths).items():
                     self._deliver(path, events)
-                with self._hub.mutex:
-                    self._opened = True
-                    if self._added:
-                        self._watch.end(Closed("the stream has new paths"))
+                self._watch.opened = self._watch.opened or Stopwatch()
+        finally:
+            batches.close()
+            with self._hub.mutex:
+                for mirror in set(self.all_mirrors()) - self._watch.added:
+                    if position.zxid is not None and position.zxid >= (mirror.position.zxid or 0):
+                        mirror.position = position
 
     def _split(self, batch: list[Event], paths: list[str]) -> dict[str, list[Event]]:
         """Groups events by the watched path to which they belong."""
@@ -259,10 +303,11 @@ class _Stream:
 
     def _deliver(self, path: str, events: list[Event]) -> None:
         with self._hub.mutex:
-            mirrors = self.mirrors.get(path, set()) - self._added
+            mirrors = self.mirrors.get(path, set()) - self._watch.added
         for mirror in mirrors:
             try:
-                mirror.apply(events)
+                if not mirror.is_past(events[0]):
+                    mirror.apply(events)
             except HoltError as error:
                 self._hub.suspend(mirror, error)
             except SystemExit:  # A parser that calls sys.exit must not end the thread that other values share.

@@ -4,7 +4,7 @@ import contextlib
 import json
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._cluster import MAX_RESPONSE, PATIENCE, Cluster, Request, Response, check_path
@@ -44,6 +44,16 @@ class Event:
     """The new data of a created or changed znode. It is None if a later event has already superseded it."""
     znodes: tuple[Znode, ...] = ()
     """For a reset of a watch with `initial`, all watched znodes as of `zxid`."""
+    cause: str | None = field(default=None, compare=False)
+    """Why the servers deleted the znode or reset the watch, such as "session_killed" or "restored"."""
+
+
+@dataclass
+class Position:
+    """The zxid up to which a watch has reported all changes, and the lineage of the cluster that it belongs to."""
+
+    zxid: int | None = None
+    lineage: str = ""
 
 
 def follow(
@@ -52,26 +62,28 @@ def follow(
     *paths: str,
     recursive: bool,
     initial: bool,
-    since: int | None = None,
+    position: Position | None = None,
     timeout: float | None = None,
     report: Callable[[HoltError | None], None] = lambda error: None,
 ) -> Generator[list[Event], None, None]:
     """Yields the events of each transaction. The first list, which may be empty, means that the watch has started.
 
+    The watch starts after `position`, and advances it before each yield.
     `report` receives the reason whenever the watch may be missing changes, and None when it is known to be current.
     """
     path = paths[0]
     query = {"path": [check_path(p) for p in paths], "recursive": recursive, "initial": initial, "include": "data"}
-    position, started, failures, began = since, False, 0, Stopwatch()
-    warned, lineage = False, ""
+    position = position or Position()
+    started, failures, began = False, 0, Stopwatch()
+    warned = False
     while True:
-        headers = {} if position is None else {"Last-Event-ID": f"{position:d}"}
-        if lineage:
-            headers["Holt-Lineage"] = lineage
+        headers = {} if position.zxid is None else {"Last-Event-ID": f"{position.zxid:d}"}
+        if position.lineage:
+            headers["Holt-Lineage"] = position.lineage
         connected = Stopwatch()
         request = Request("GET", "/v1/watch", None, query, headers, lifetime=lifetime, timeout=timeout, stream=True)
         request.on_retry = report
-        seen = cluster.zxid if position is None else position
+        seen = cluster.zxid if position.zxid is None else position.zxid
         try:
             response = cluster.call(request)
         except Unavailable as error:
@@ -82,12 +94,14 @@ def follow(
             continue
         failure: Unavailable | None = Unavailable(f"{response.endpoint.url} did not start the watch")
         # A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
-        reset = initial and position is None
+        reset = initial and position.zxid is None
+        cause = None
         znodes: list[Znode] = []
         with contextlib.closing(response.connection):
             for kind, message in _messages(cluster, lifetime, response):
                 if kind == "reset":
                     reset, znodes = True, []
+                    cause = message.get("reason")
                 elif kind == "state":
                     znodes.append(parse_znode(message))
                 elif kind == "open":
@@ -98,16 +112,23 @@ def follow(
                         warned = True
                         break
                     failure, warned = None, False
-                    lineage = response.stream.headers.get("Holt-Lineage", "")
-                    position, started = message["zxid"], True
-                    cluster.saw(position)
-                    yield [Event("reset", path, position, znodes=tuple(znodes))] if reset else []
+                    started = True
+                    position.lineage = response.stream.headers.get("Holt-Lineage", "")
+                    position.zxid = zxid = message["zxid"]
+                    cluster.saw(zxid)
+                    yield [Event("reset", path, zxid, znodes=tuple(znodes), cause=cause)] if reset else []
                     reset, znodes = False, []
-                elif kind in ("", "bookmark") and position is not None and message["zxid"] > position:
-                    position = message["zxid"]
-                    cluster.saw(position)
+                elif kind in ("", "bookmark") and position.zxid is not None and message["zxid"] > position.zxid:
+                    position.zxid = zxid = message["zxid"]
+                    cluster.saw(zxid)
                     yield [
-                        Event(_EVENT_TYPES[event["type"]], event["path"], position, parse_data(event))
+                        Event(
+                            _EVENT_TYPES[event["type"]],
+                            event["path"],
+                            zxid,
+                            parse_data(event),
+                            cause=event.get("cause"),
+                        )
                         for event in message.get("events", ())
                         if event["type"] in _EVENT_TYPES
                     ]
@@ -160,7 +181,9 @@ class Watch(Closing):
         self, cluster: Cluster, parent: Lifetime, path: str, *, recursive: bool, initial: bool, since: int | None
     ) -> None:
         self._lifetime = Lifetime(parent)
-        self._batches = follow(cluster, self._lifetime, path, recursive=recursive, initial=initial, since=since)
+        self._batches = follow(
+            cluster, self._lifetime, path, recursive=recursive, initial=initial, position=Position(since)
+        )
         try:
             self._pending = deque(next(self._batches))
         except BaseException:
