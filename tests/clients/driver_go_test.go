@@ -40,7 +40,7 @@ func runGoDriver() {
 	commands := map[string]func(context.Context, string) error{
 		"session": d.session, "watch": d.watch, "append": d.appendChild, "get": d.get, "write": d.write,
 		"lock": d.lock, "held": d.held, "contend": d.contend, "stop": d.stop,
-		"live": d.live, "register": d.register, "elect": d.elect,
+		"live": d.live, "register": d.register, "elect": d.elect, "leader": d.leader, "members": d.members, "events": d.events,
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		name, path, _ := strings.Cut(lines.Text(), " ")
@@ -135,7 +135,7 @@ func (d *goDriver) lock(ctx context.Context, path string) error {
 	d.holding.Store(new(func() bool { return s.Err() == nil && lock.Context().Err() == nil }))
 	say("held", lock.Token)
 	<-lock.Context().Done()
-	say("lost", time.Now().UnixMicro())
+	say("lost", time.Now().UnixMicro(), context.Cause(lock.Context()))
 	return nil
 }
 
@@ -203,8 +203,58 @@ func (d *goDriver) register(ctx context.Context, path string) error {
 }
 
 func (d *goDriver) elect(ctx context.Context, path string) error {
-	return recipes.Lead(ctx, d.Client, path, client.LockOptions{}, d.sessionTimeout, func(context.Context, *client.Held) error {
-		say("elected")
+	return recipes.Lead(ctx, d.Client, path, client.LockOptions{Data: []byte("go")}, d.sessionTimeout, func(_ context.Context, held *client.Held) error {
+		start := time.Now().UnixMicro()
+		time.Sleep(goDriverPause)
+		say("elected", held.Token, start, time.Now().UnixMicro())
 		return nil
 	})
+}
+
+func (d *goDriver) leader(ctx context.Context, path string) error {
+	for leader, err := range d.Leaders(ctx, path) {
+		if err != nil {
+			return err
+		}
+		say("leader", leader.Token, string(leader.Data))
+	}
+	return nil
+}
+
+func (d *goDriver) members(ctx context.Context, path string) error {
+	group, err := recipes.FollowMembers(ctx, d.Client, path)
+	if err != nil {
+		return err
+	}
+	for {
+		changed := group.Changed()
+		words := []any{"members"}
+		for _, m := range group.List() {
+			words = append(words, m.Name+"="+string(m.Data))
+		}
+		say(words...)
+		<-changed
+	}
+}
+
+func (d *goDriver) events(ctx context.Context, path string) error {
+	types := map[string]string{"NodeCreated": "created", "NodeDataChanged": "changed", "NodeDeleted": "deleted"}
+	for m, err := range d.Watch(ctx, client.WatchOptions{Paths: []string{path}, Recursive: true, Data: true}) {
+		switch {
+		case err != nil:
+			return err
+		case m.Kind == client.Open:
+			say("subscribed")
+		case m.Kind == client.Reset:
+			say("event", m.Zxid, "reset")
+			continue
+		}
+		for _, e := range m.Events {
+			if e.Data == nil {
+				e.Data = []byte("?")
+			}
+			say("event", m.Zxid, types[e.Type], e.Path, string(e.Data))
+		}
+	}
+	return nil
 }

@@ -2,10 +2,12 @@ package clients
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,7 +28,7 @@ import (
 //	get PATH       prints "got DATA".
 //	write PATH     appends children with the data 0, 1, 2 and so on until "stop", and reads each one back. Prints
 //	               "wrote N PATH" or "unknown N" for each, "stale N" if the read misses it, and finally "stopped".
-//	lock PATH      acquires a lock. Prints "held TOKEN", and "lost TIME" when it learns that the lock is lost.
+//	lock PATH      acquires a lock. Prints "held TOKEN", and "lost TIME REASON" when it learns that the lock is lost.
 //	held           prints "holding true" or "holding false" for that lock.
 //	contend PATH   acquires and releases a lock until "stop". Prints "hold TOKEN START END" for each time in which it
 //	               believed that it held the lock, and finally "stopped".
@@ -34,10 +36,16 @@ import (
 //	many PATH      follows each child as a value. Prints "following", and "updated" once each has its path as its data.
 //	               Only clients that share streams need this command.
 //	register PATH  keeps a registration. Prints "registered".
-//	elect PATH     waits as a standby. Prints "elected".
+//	elect PATH     waits as a standby. Prints "elected TOKEN START END" and steps down. Its data is the language.
+//	leader PATH    follows an election. Prints "leader TOKEN DATA" for each leader, with 0 and no data if there is none.
+//	members PATH   follows a group. Prints "members NAME=DATA ..." whenever it changes.
+//	events PATH    watches a subtree. Prints "subscribed", and then "event ZXID TYPE PATH DATA" or "event ZXID reset".
+//	               TYPE is created, changed or deleted, and DATA is "?" if the event has none.
+//	take PATH      waits for an item of a queue. Prints "took". Only the command line needs this command.
 //	stop           ends write and contend.
 //
 // A command that fails prints "failed COMMAND CODE". Times are microseconds since the Unix epoch.
+// The command line has the language "command". Its driver lacks the commands that need a library, and its CODE is an exit status.
 type driver struct {
 	language string
 	proxies  proxies     // one for each member; the driver tries them in this order
@@ -47,12 +55,16 @@ type driver struct {
 
 	t     *testing.T
 	cmd   *exec.Cmd
+	log   *harness.Log
 	stdin io.Writer
 	mu    sync.Mutex // guards lines
 	lines [][]string
 }
 
 var languages = []string{"go", "python", "typescript"}
+
+// implementations adds the command line to the languages.
+var implementations = append(slices.Clone(languages), "command")
 
 // startDrivers starts a driver for each language.
 func startDrivers(t *testing.T, way access, members []*harness.Member, timeout, sessionTimeout time.Duration) (drivers []*driver) {
@@ -79,14 +91,19 @@ func startDriverVia(t *testing.T, way access, language string, members []*harnes
 	}
 	self, err := os.Executable()
 	check(t, err)
-	args := map[string][]string{"go": {self}, "python": {python(), "driver.py"}, "typescript": {"node", "driver.js"}}[language]
+	args := map[string][]string{"go": {self}, "python": {python(), "driver.py"}, "typescript": {"node", "driver.js"}, "command": {"bash", "driver.sh"}}[language]
 	args = append(args, way.open(d, addresses), strconv.FormatInt(timeout.Milliseconds(), 10), strconv.FormatInt(sessionTimeout.Milliseconds(), 10))
-	d.cmd = command(t, []string{goDriverVariable + "=1"}, args[0], args[1:]...)
+	d.cmd = command(t, []string{goDriverVariable + "=1", "HOLT=" + bin.Path}, args[0], args[1:]...)
 	if d.hosts != "" {
 		harness.UseHosts(t, d.cmd, d.hosts)
 	}
-	log := harness.NewLog(t, d.name)
-	d.cmd.Stderr = log
+	if language == "command" { // Its subcommands must end with it.
+		d.cmd.SysProcAttr = cmp.Or(d.cmd.SysProcAttr, &syscall.SysProcAttr{})
+		d.cmd.SysProcAttr.Setpgid = true
+		d.cmd.Cancel = func() error { return syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) }
+	}
+	d.log = harness.NewLog(t, d.name)
+	d.cmd.Stderr = d.log
 	d.stdin, err = d.cmd.StdinPipe() // The driver exits at the end of its input, even if this process is killed.
 	check(t, err)
 	stdout, err := d.cmd.StdoutPipe()
@@ -94,7 +111,7 @@ func startDriverVia(t *testing.T, way access, language string, members []*harnes
 	check(t, d.cmd.Start())
 	var reader sync.WaitGroup
 	reader.Go(func() {
-		for lines := bufio.NewScanner(io.TeeReader(stdout, log)); lines.Scan(); {
+		for lines := bufio.NewScanner(io.TeeReader(stdout, d.log)); lines.Scan(); {
 			d.mu.Lock()
 			d.lines = append(d.lines, strings.Split(lines.Text(), " "))
 			d.mu.Unlock()
@@ -144,6 +161,36 @@ func (d *driver) await(first string, n int) []string {
 		return len(d.printed(first)) >= n
 	})
 	return d.printed(first)[n-1]
+}
+
+// eventually waits for a condition, and fails the test as soon as a command fails.
+func (d *driver) eventually(what string, holds func() bool) {
+	d.t.Helper()
+	harness.Eventually(d.t, 2*time.Minute, d.name+" "+what, func() bool {
+		if holds() {
+			return true
+		}
+		if failed := d.printed("failed"); len(failed) > 0 {
+			d.t.Fatalf("%s: a command failed: %v", d.name, failed)
+		}
+		return false
+	})
+}
+
+// awaitLast waits until the last line that begins with the given word continues with the other words.
+func (d *driver) awaitLast(first string, want ...string) {
+	d.t.Helper()
+	d.eventually(fmt.Sprintf("has printed %s %q", first, want), func() bool {
+		lines := d.printed(first)
+		return len(lines) > 0 && slices.Equal(lines[len(lines)-1], want)
+	})
+}
+
+// forget discards the lines that the driver has printed.
+func (d *driver) forget() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lines = nil
 }
 
 func number(t *testing.T, word string) int64 {

@@ -10,7 +10,6 @@ import (
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
-	"holt/tests/tier"
 )
 
 const (
@@ -49,67 +48,15 @@ func create(t *testing.T, c *client.Client, paths ...string) {
 	}
 }
 
-// All three clients write, watch, keep a session and contend for one lock through proxies that drop responses, while
-// the leader is killed, frozen and cut off. The long version then does the same to followers, for longer than a
-// session's timeout.
-func TestClientsKeepTheirGuaranteesUnderFaults(t *testing.T) {
-	t.Parallel()
-	testGuarantees(t, memberList)
-}
-
-func TestClientsKeepTheirGuaranteesWithOneAddress(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	for _, way := range []access{tcpBalancer, dnsName} {
-		t.Run(way.name, func(t *testing.T) {
-			t.Parallel()
-			testGuarantees(t, way)
-		})
-	}
-}
-
-func testGuarantees(t *testing.T, way access) {
-	requirePackages(t)
-	cluster := bin.NewSplit(t, 3, nil).Start()
-	create(t, cluster.Client(0), "/log", "/log/go", "/log/python", "/log/typescript")
-	drivers := startDrivers(t, way, cluster.Members, callTimeout, steadySession)
-	for _, d := range drivers {
-		d.send("session", "/"+d.language)
-		d.send("watch", "/log")
-		d.await("session", 1)
-		d.await("watching", 1)
-	}
-	for _, d := range drivers {
-		d.send("write", "/log/"+d.language)
-		d.send("contend", "/lock")
-		d.await("hold", 1)
-		d.spread.Store(true)
-		d.proxies.set(lossy)
-	}
-	awaitProgress(drivers, 20)
-	for round := range harness.Size(1, 4) {
-		for _, disrupt := range []disruption{kill, freeze, cutOff} {
-			victim := cluster.Leader()
-			if round%2 == 1 {
-				victim = cluster.Followers()[0]
-			}
-			t.Logf("%s: member %s is %s", time.Now().Format(time.TimeOnly), victim.Name, disrupt.name)
-			end := disrupt.begin(cluster, victim)
-			time.Sleep(harness.Size(0, steadySession+2*time.Second))
-			awaitProgress(drivers, 2)
-			end()
-		}
-	}
+// checkWorkload stops the commands "write" and "contend", and verifies their results and those of "session" and "watch".
+func checkWorkload(t *testing.T, c *client.Client, drivers []*driver) {
 	for _, d := range drivers {
 		d.send("stop")
-		d.proxies.set(healthy)
 	}
 	for _, d := range drivers {
 		d.await("stopped", 2)
 	}
-
-	c := cluster.Client(0)
-	checkOneHolder(t, drivers)
+	checkOneHolder(t, drivers, "hold")
 	log := readLog(t, c)
 	for _, d := range drivers {
 		checkWrites(t, d, log)
@@ -140,8 +87,8 @@ func awaitProgress(drivers []*driver, n int) {
 	}
 }
 
-// checkOneHolder verifies that the holds follow each other in the order of their fencing tokens.
-func checkOneHolder(t *testing.T, drivers []*driver) {
+// checkOneHolder verifies that the holds printed after word follow each other in the order of their fencing tokens.
+func checkOneHolder(t *testing.T, drivers []*driver, word string) {
 	t.Helper()
 	type hold struct {
 		language          string
@@ -149,7 +96,7 @@ func checkOneHolder(t *testing.T, drivers []*driver) {
 	}
 	var holds []hold
 	for _, d := range drivers {
-		for _, words := range d.printed("hold") {
+		for _, words := range d.printed(word) {
 			holds = append(holds, hold{d.language, number(t, words[0]), number(t, words[1]), number(t, words[2])})
 		}
 	}

@@ -14,38 +14,27 @@ import (
 	"holt/tests/tier"
 )
 
-// A proxy responds with 404 until the sessions have expired. Afterwards, a live value, a registration and a standby all
-// work again.
-func TestLongRunningRecipesOutlastAnOutage(t *testing.T) {
+func TestNewLiveValueDoesNotDownloadTheOthers(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
 	forEachLanguage(t, func(t *testing.T, language string) {
-		c, path := m.Client(), "/"+language
-		put(t, c, path, "old")
-		leader, err := openSession(t, c).Lock(t.Context(), path+"/leader", client.LockOptions{})
-		check(t, err)
-		d := startDriver(t, language, []*harness.Member{m}, callTimeout, 5*time.Second)
-		d.send("live", path)
-		d.send("register", path+"/instance")
-		d.send("elect", path+"/leader")
-		d.awaitValue("old", "current")
-		d.await("registered", 1)
-		standby := awaitWaiter(t, m, path+"/leader")
-		exists := func(path string) bool { return m.Status("/v1/znodes"+path) == 200 }
-
-		d.proxies.set(unrouted)
-		d.awaitValue("old", "stale")
-		harness.Eventually(t, time.Minute, "the sessions have expired", func() bool { return !exists(path+"/instance") && !exists(standby.Path) })
-		put(t, c, path, "new")
-		check(t, leader.Unlock(t.Context()))
-		d.proxies.set(healthy)
-		d.awaitValue("new", "current")
-		d.await("elected", 1)
-		harness.Eventually(t, time.Minute, "the registration has returned", func() bool { return exists(path + "/instance") })
-		_, err = c.Delete(t.Context(), path+"/instance", client.Any())
-		check(t, err)
-		harness.Eventually(t, time.Minute, "the deleted registration has returned", func() bool { return exists(path + "/instance") })
+		c, large := m.Client(), strings.Repeat("x", 50_000)
+		d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
+		put(t, c, "/"+language, large)
+		d.send("live", "/"+language)
+		d.awaitValue(large, "current")
+		for i := range 4 {
+			path := fmt.Sprintf("/%s-%d", language, i)
+			put(t, c, path, "old")
+			d.send("live", path)
+			d.awaitValue("old", "current")
+			put(t, c, path, "new")
+			d.awaitValue("new", "current")
+		}
+		if received := d.proxies[0].received.Load(); received >= 2*int64(len(large)) {
+			t.Errorf("the client received %d bytes for a value of %d", received, len(large))
+		}
 	})
 }
 

@@ -9,11 +9,20 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"holt/tests/harness"
 	"holt/tests/tier"
 )
+
+const rootPassword = "pässword"
+
+// superuser returns the value of HOLT_SUPER for the user root.
+func superuser() string {
+	digest := sha256.Sum256([]byte("root:" + rootPassword))
+	return "root:" + base64.StdEncoding.EncodeToString(digest[:])
+}
 
 // suiteEnvironment starts a plain member and one that requires TLS and a login, and describes them to a test suite.
 func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
@@ -31,13 +40,13 @@ func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
 	secure.Env["HOLT_TLS_CERT"] = filepath.Join(certs, "secure.crt")
 	secure.Env["HOLT_TLS_KEY"] = filepath.Join(certs, "secure.key")
 	secure.Env["HOLT_TLS_CLIENT_CA"] = filepath.Join(certs, "ca.crt")
-	digest := sha256.Sum256([]byte("root:pässword"))
-	secure.Env["HOLT_SUPER"] = "root:" + base64.StdEncoding.EncodeToString(digest[:])
+	secure.Env["HOLT_SUPER"] = superuser()
 	secure.Env["HOLT_REQUIRE_LOGIN"] = "true"
-	check(t, os.WriteFile(filepath.Join(certs, "root.pw"), []byte("pässword"), 0o600))
+	check(t, os.WriteFile(filepath.Join(certs, "root.pw"), []byte(rootPassword), 0o600))
 	secure.Start().Ready()
 	plain.Ready()
-	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + server.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs}
+	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + server.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs,
+		"TEST_PREVIOUS_RELEASE=" + strconv.FormatBool(server != bin)}
 }
 
 func runSuite(t *testing.T, server *harness.Binary, name string, args ...string) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -29,6 +30,7 @@ const (
 	silent           // neither forwards nor responds
 	sick             // responds with 503, as a member does that cannot make progress
 	unrouted         // responds with its own 404, as an ingress does during a deployment
+	badGateway       // responds with its own 502, as nginx does while the members are down
 	shortURLs        // rejects URLs of more than 8 KiB, as nginx does by default
 )
 
@@ -41,8 +43,10 @@ const (
 
 // proxy stands between one client and one member.
 type proxy struct {
-	url     string
-	dropped atomic.Int64 // responses that were dropped or cut
+	url      string
+	dropped  atomic.Int64 // responses that were dropped or cut
+	received atomic.Int64 // bytes in the bodies of responses
+	script   atomic.Pointer[script]
 
 	forwarder *httputil.ReverseProxy
 	mu        sync.Mutex // guards the fields below
@@ -57,6 +61,28 @@ func (all proxies) set(f fault) {
 	for _, p := range all {
 		p.set(f)
 	}
+}
+
+// A script handles the requests that a proxy would forward. next forwards one.
+type script func(w http.ResponseWriter, r *http.Request, next http.Handler)
+
+// intercept installs a script, or removes it if s is nil.
+func (all proxies) intercept(s script) {
+	for _, p := range all {
+		p.script.Store(&s)
+	}
+}
+
+// respondAfter forwards a request, and holds its response back until delay has returned.
+func respondAfter(w http.ResponseWriter, r *http.Request, next http.Handler, delay func()) {
+	response := httptest.NewRecorder()
+	func() {
+		defer delay() // It also runs if the request is aborted.
+		next.ServeHTTP(response, r)
+	}()
+	maps.Copy(w.Header(), response.Header())
+	w.WriteHeader(response.Code)
+	w.Write(response.Body.Bytes())
 }
 
 func newProxy(t *testing.T, m *harness.Member) *proxy {
@@ -111,6 +137,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch f {
 	case unrouted:
 		http.NotFound(w, r)
+	case badGateway:
+		w.WriteHeader(http.StatusBadGateway)
 	case silent:
 		<-ctx.Done()
 		panic(http.ErrAbortHandler)
@@ -120,6 +148,10 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		io.WriteString(w, `{"status":503,"code":"behind","detail":"this member is sick","retryable":true}`)
 	default:
+		if s := p.script.Load(); s != nil && *s != nil {
+			(*s)(w, r.WithContext(ctx), p.forwarder)
+			return
+		}
 		p.forwarder.ServeHTTP(w, r.WithContext(ctx))
 	}
 }
@@ -128,6 +160,7 @@ var errDropped = errors.New("the proxy dropped the response")
 
 // disturb applies the fault to a member's response.
 func (p *proxy) disturb(res *http.Response) error {
+	res.Body = countedBody{res.Body, &p.received}
 	switch f, _ := p.state(); {
 	case f == swallowing:
 		<-res.Request.Context().Done()
@@ -139,6 +172,17 @@ func (p *proxy) disturb(res *http.Response) error {
 		res.Body = &cutBody{res.Body, rand.N(2 * meanStreamBytes)}
 	}
 	return nil
+}
+
+type countedBody struct {
+	io.ReadCloser
+	total *atomic.Int64
+}
+
+func (b countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.total.Add(int64(n))
+	return n, err
 }
 
 // cutBody fails after a number of bytes.

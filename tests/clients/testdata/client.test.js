@@ -114,6 +114,13 @@ test("a transaction is atomic", async ({ client, path }) => {
   assert.deepEqual(results.map(({ text }) => text), [undefined, undefined, undefined, "x", undefined]);
 });
 
+test("a transaction creates or replaces", async ({ t, client, path }) => {
+  if (process.env.TEST_PREVIOUS_RELEASE === "true") return t.skip("the op is new");
+  const results = await client.transaction().put(`${path}/a`, "1", { parents: true }).put(`${path}/a`, "2").commit();
+  assert.deepEqual(results.map(({ stat }) => stat.version), [0, 1]);
+  assert.throws(() => client.transaction().put(path, "3", { ifMatch: 0 }), holt.BadArguments);
+});
+
 test("children span several pages", async ({ client, path, connect, relay }) => {
   const endpoints = await relay((r) => forward({ ...r, url: `${r.url}${r.url.includes("?") ? "&" : "?"}limit=2` }));
   for (const name of "abcde") await client.create(`${path}/${name}`, "", { parents: true });
@@ -160,6 +167,13 @@ test("a repeated write stays unknown until a member settles it", async ({ client
   respond = forward;
   await session.close();
   assert.deepEqual(await session.put(path, "x", { key }), await client.exists(path));
+});
+
+test("a write is not retried after five minutes", async ({ t, path, connect, relay }) => {
+  const advance = stopClocks(t);
+  const endpoints = await relay(() => void advance(301_000));
+  await assert.rejects(connect({ endpoints, timeout: 3_600_000 }).put(path, "x"), holt.OutcomeUnknown);
+  assert.equal(advance(0), 301_000);
 });
 
 test("only a member can confirm or deny a write", async ({ path, connect, relay }) => {
@@ -269,6 +283,12 @@ test("an observer follows the leader", async ({ client, path }) => {
   await term.release();
   await successor;
   await eventually(() => leader.value?.text === "b");
+});
+
+test("an unreadable leader is an error", async ({ client, path }) => {
+  await client.create(path);
+  await client.elect(path, "secret", { acl: ["world:anyone:a"] });
+  await assert.rejects(client.leader(path), holt.NoAuth);
 });
 
 test("a watch reports events until it is aborted", async ({ client, connect, path }) => {
@@ -423,6 +443,19 @@ test("a burst is queued and does not delay renewals", async ({ t, path, connect,
   assert.ok(most <= 32, `${most} writes were in flight`);
 });
 
+test("local reads do not wait behind calls that need a quorum", async ({ path, connect, relay }) => {
+  let hasQuorum = false;
+  const endpoints = await relay(async (request) => {
+    if (request.method !== "GET" || request.url.includes("linearizable")) await eventually(() => hasQuorum);
+    return forward(request);
+  });
+  const client = connect({ endpoints, timeout: 120_000 });
+  const waiting = Array.from({ length: 32 }, () => [client.put(path, "x"), client.get("/", { linearizable: true })]);
+  await client.get("/");
+  hasQuorum = true;
+  await Promise.all(waiting.flat());
+});
+
 test("the time to start a burst does not count against its first call", async ({ t, client, path }) => {
   const [write, real] = [client.put(path, "x"), Date.now];
   t.mock.method(Date, "now", () => real() + 60_000);
@@ -451,4 +484,17 @@ test("shared streams keep values apart", async ({ client, path }) => {
     await client.put(`${path}/ab/y`, text, { parents: true });
     await eventually(() => groups.map(({ value }) => [...value].join()).join(" ") === `a,,ab, x,${text} y,${text} `);
   }
+});
+
+test("values advance while others are added", async ({ client, path }) => {
+  await client.put(path, "0");
+  const histories = [];
+  await eventually(async () => {
+    const history = [];
+    await client.live(path, (text) => history.push(Number(text)));
+    await client.put(path, String(histories.push(history)));
+    return histories[10]?.length > 1;
+  });
+  await eventually(() => histories.every((history) => history.at(-1) === histories.length));
+  for (const history of histories) assert.deepEqual(history, [...new Set(history)].sort((a, b) => a - b));
 });

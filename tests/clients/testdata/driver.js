@@ -57,7 +57,7 @@ const commands = {
     latestLock = await client.lock(path);
     say("held", latestLock.token);
     await once(latestLock.signal, "abort");
-    say("lost", now());
+    say("lost", now(), latestLock.signal.reason.message);
   },
 
   async held() {
@@ -101,8 +101,25 @@ const commands = {
   },
 
   async elect(path) {
-    await client.elect(path, "");
-    say("elected");
+    const term = await client.elect(path, "typescript");
+    const start = now() + 999;
+    await sleep(PAUSE);
+    say("elected", term.token, start, now());
+    await term.release();
+  },
+
+  async leader(path) {
+    for await (const leader of await client.leader(path)) say("leader", leader?.token ?? 0, leader?.text ?? "");
+  },
+
+  async members(path) {
+    for await (const group of await client.members(path)) say("members", ...[...group].map((entry) => entry.join("=")));
+  },
+
+  async events(path) {
+    const events = await client.watch(path, { recursive: true });
+    say("subscribed");
+    for await (const event of events) say("event", event.zxid, event.type, event.path, event.text ?? "?");
   },
 
   async stop() {

@@ -68,7 +68,10 @@ def lock(path):
     locks.append(client.lock(path))
     say("held", locks[-1].token)
     locks[-1].lost.wait()
-    say("lost", now())
+    try:
+        locks[-1].check()
+    except holt.LockLost as error:
+        say("lost", now(), error)
 
 
 def held():
@@ -112,8 +115,27 @@ def register(path):
 
 
 def elect(path):
-    client.elect(path, "")
-    say("elected")
+    with client.elect(path, "python") as term:
+        start = now()
+        time.sleep(PAUSE)
+        say("elected", term.token, start, now())
+
+
+def leader(path):
+    for current in client.leader(path):
+        say("leader", *((current.token, current.data.decode()) if current else (0, "")))
+
+
+def members(path):
+    for group in client.members(path):
+        say("members", *(f"{name}={data.decode()}" for name, data in group.items()))
+
+
+def events(path):
+    with client.watch(path, recursive=True) as changes:
+        say("subscribed")
+        for event in changes:
+            say("event", event.zxid, event.type, event.path, "?" if event.data is None else event.data.decode())
 
 
 def stop():

@@ -132,6 +132,11 @@ class Znodes(Case):
         results = transaction.set(self.path, "x", if_match=0).get(self.path).delete(self.path).commit()
         self.assertEqual([result.data for result in results], [None, None, None, b"x", None])
 
+    @unittest.skipIf(os.environ["TEST_PREVIOUS_RELEASE"] == "true", "the op is new")
+    def test_transaction_creates_or_replaces(self):
+        results = self.client.transaction().put(self.path + "/a", "1", parents=True).put(self.path + "/a", "2").commit()
+        self.assertEqual([result.stat.version for result in results], [0, 1])
+
     def test_children_span_several_pages(self):
         url = self.relay(lambda method, target, *rest: forward(method, target + "?&"["?" in target] + "limit=2", *rest))
         for name in "abcde":
@@ -192,6 +197,13 @@ class Outcomes(Case):
         state = "up"
         session.close()
         self.assertEqual(session.put(self.path, "x", key=caught.exception.key), self.client.exists(self.path))
+
+    def test_write_is_not_retried_after_five_minutes(self):
+        real, requests = time.time, []
+        client = self.connect(self.relay(lambda *request: requests.append(request)), timeout=3600)
+        with mock.patch("time.time", lambda: real() + 301 * len(requests)):
+            self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
+        self.assertEqual(len(requests), 1)
 
     def test_only_a_member_can_confirm_or_deny_a_write(self):
         for status in (200, 502, 503):
@@ -331,6 +343,22 @@ class Locks(Case):
         unentered.release()
         self.assertRaises(holt.LockLost, unentered.__enter__)
 
+    def test_interrupt_does_not_wait_for_an_outage_to_end(self):
+        down = False
+        url = self.relay(lambda *request: None if down else forward(*request))
+        # The suite's time limit ends long before these timeouts do.
+        client = self.connect(url, timeout=600, session_timeout=600)
+        with self.assertRaises(KeyboardInterrupt), client, client.lock(self.path):
+            down = True
+            raise KeyboardInterrupt
+        down = False
+        self.await_entries(0)
+
+    def test_unreadable_leader_is_an_error(self):
+        self.client.create(self.path)
+        with self.client.elect(self.path, "secret", acl="world:anyone:a"):
+            self.assertRaises(holt.NoAuth, self.client.leader, self.path)
+
     def await_entries(self, count):
         eventually(lambda: len(self.client.children(self.path)) == count)
 
@@ -451,6 +479,20 @@ class Watches(Case):
             self.client.put(self.path, "2")
             self.assertEqual((next(values), live.error), (2, None))
         self.assertEqual(list(values), [])
+
+    def test_values_advance_while_others_are_added(self):
+        self.client.put(self.path, "0")
+        histories = []
+
+        def add_value():
+            histories.append([])
+            self.client.live(self.path, lambda data, history=histories[-1]: history.append(int(data)))
+            self.client.put(self.path, str(len(histories)))
+            return len(histories) > 10 and len(histories[10]) > 1
+
+        eventually(add_value)
+        eventually(lambda: all(history[-1] == len(histories) for history in histories))
+        self.assertEqual(histories, [sorted(set(history)) for history in histories])
 
     def test_shared_streams_keep_values_apart(self):
         paths = [self.path, self.path + "/a", self.path + "/ab", self.path + "/a"]
