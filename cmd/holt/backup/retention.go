@@ -65,7 +65,9 @@ func (s *Scheduler) prune(ctx context.Context, written Info) error {
 		s.withoutLineage = append(s.withoutLineage, written.Name)
 	}
 	older := slices.DeleteFunc(slices.Clone(backups), func(b Info) bool {
-		return b.Name == written.Name || (b.Lineage == 0 && !slices.Contains(s.withoutLineage, b.Name))
+		// A backup from the future waits for its time, because this member's clock may be the wrong one.
+		fromTheFuture := b.Bytes > 0 && !s.isPlausible(b, written.Time)
+		return fromTheFuture || b.Name == written.Name || (b.Lineage == 0 && !slices.Contains(s.withoutLineage, b.Name))
 	})
 	s.obsolete = slices.Clone(s.failed)
 	for _, b := range older[:max(len(older)+1-max(s.cfg.Keep, 1), 0)] {

@@ -29,8 +29,9 @@ func TestAnUndeletableBackupIsReportedAndTheOthersArePruned(t *testing.T) {
 func TestOddBackupsDoNotDisplaceGoodOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
+		future := Info{Lineage: 1, Zxid: 900, Time: time.Now().AddDate(1, 0, 0)}
 		for odd, content := range map[Info]string{
-			{Lineage: 1, Zxid: 900, Time: time.Now().AddDate(1, 0, 0)}:  "from the future",
+			future: "from the future",
 			{Lineage: 1, Zxid: 901, Time: time.Now().AddDate(0, 0, -2)}: "a higher zxid",
 			{Lineage: 1, Zxid: 0, Time: time.Now().AddDate(0, 0, -3)}:   "another state with the current zxid",
 			{Lineage: 1, Zxid: 0, Time: time.Now().Add(-time.Second)}:   "",
@@ -42,6 +43,9 @@ func TestOddBackupsDoNotDisplaceGoodOnes(t *testing.T) {
 		c.start(false, nil)
 		time.Sleep(time.Minute)
 		c.writeHourly(2)
+		if err := os.Remove(c.dir.Path(future.scheduledName())); err != nil {
+			t.Errorf("the backup from the future is gone, although the clock may be behind: %v", err)
+		}
 		c.wantBackups(0, 1, 2)
 	})
 }
