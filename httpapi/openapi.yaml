@@ -3261,6 +3261,9 @@ paths:
         "200":
           description: The cluster and its members.
           headers:
+            Holt-History-Bytes:
+              description: With `verbose`, the memory that the previous versions of znodes use in addition to `state_bytes`.
+              schema: {type: integer, format: int64, minimum: 0}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}

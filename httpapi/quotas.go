@@ -143,7 +143,7 @@ func (req *request) stateSize() wire.StateSize {
 		return wire.StateSize{}
 	}
 	totals := v.Totals()
-	return wire.StateSize{StateBytes: totals.StateBytes, QuotaBytes: totals.QuotaBytes}
+	return wire.StateSize{StateBytes: totals.StateBytes, QuotaBytes: totals.QuotaBytes, HistoryBytes: totals.HistoryBytes}
 }
 
 // backupTooLarge returns the problem for a backup that does not fit within the size limit.

@@ -8,6 +8,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/raftfsm/znode"
 )
 
 // matches says whether all of s is as the regular expression has it.
@@ -35,6 +36,15 @@ func TestStatusOfAClusterThatIsWell(t *testing.T) {
 	}
 	if exit, out, err := holt(t.Context(), "", "status", "--json"); exit != 0 || err != "" || !strings.HasPrefix(out, `{"name":"n1","cluster_id":"c1",`) {
 		t.Errorf("exit %d, said %q, printed\n%s", exit, err, out)
+	}
+}
+
+func TestStatusShowsTheSizeOfTheHistory(t *testing.T) {
+	serve(t).Node.SetSettings(znode.Settings{QuotaBytes: 1 << 30, HistoryBytes: 1 << 20})
+	holt(t.Context(), "", "set", "/large", strings.Repeat("x", 900))
+	holt(t.Context(), "", "rm", "/large")
+	if _, out, _ := holt(t.Context(), "", "status"); !matches(`(?s).*history size 1\.\d KiB .*`, out) {
+		t.Errorf("holt status printed\n%s", out)
 	}
 }
 

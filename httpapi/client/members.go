@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"holt/httpapi/wire"
 )
@@ -13,8 +14,17 @@ const membersPrefix = "/v1/cluster/members"
 // ClusterReport returns the cluster's members together with the status that each one reports. It does not need a
 // leader. It takes about a second if a member is unreachable.
 func (c *Client) ClusterReport(ctx context.Context) (*wire.ClusterReport, error) {
-	return doJSON[wire.ClusterReport](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", query: url.Values{"verbose": {"true"}},
-		allowStale: true, limit: MaxJSONAnswer})
+	q := &call{method: http.MethodGet, prefix: "/v1/cluster", query: url.Values{"verbose": {"true"}}, allowStale: true, limit: MaxJSONAnswer}
+	res, err := c.do(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	report := new(wire.ClusterReport)
+	if err := res.decode(q, report); err != nil {
+		return nil, err
+	}
+	report.HistoryBytes, _ = strconv.ParseInt(res.header.Get("Holt-History-Bytes"), 10, 64) // Older members omit it.
+	return report, nil
 }
 
 // AddMember adds a member, or changes the Raft address, URL or voting role of an existing one, and returns the

@@ -28,6 +28,8 @@ type Quotas struct {
 type StateSize struct {
 	StateBytes int64 `json:"state_bytes,omitempty"`
 	QuotaBytes int64 `json:"quota_bytes,omitempty"`
+	// HistoryBytes is the additional size of the previous versions. It travels in the header Holt-History-Bytes of a ClusterReport.
+	HistoryBytes int64 `json:"-"`
 }
 
 // SessionsKilled is the response to DELETE /v1/sessions.

@@ -15,6 +15,8 @@ type Totals struct {
 	DataBytes int64
 	// StateBytes is the size that counts against QuotaBytes, which is 0 if no limit is in force.
 	StateBytes, QuotaBytes int64
+	// HistoryBytes is the size of the previous versions of znodes.
+	HistoryBytes int64
 }
 
 // Totals returns the sizes of the state.
@@ -22,7 +24,7 @@ func (v View) Totals() Totals {
 	s := v.state
 	return Totals{
 		Znodes: s.Tree.Len(), Ephemerals: s.Sessions.NumEphemerals(), Sessions: s.Sessions.Len(),
-		DataBytes: s.Tree.Bytes(), StateBytes: s.LiveBytes(), QuotaBytes: s.Settings.QuotaBytes,
+		DataBytes: s.Tree.Bytes(), StateBytes: s.LiveBytes(), QuotaBytes: s.Settings.QuotaBytes, HistoryBytes: s.Versions.Bytes(),
 	}
 }
 

@@ -34,8 +34,9 @@ func (cmd *Status) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 	if cmd.JSON {
 		err = cli.WriteJSON(con.Out, struct {
 			*wire.ClusterReport
-			Findings []wire.Finding `json:"findings,omitempty"`
-		}{report, statusFindings(ctx, c, report)})
+			HistoryBytes int64          `json:"history_bytes,omitempty"`
+			Findings     []wire.Finding `json:"findings,omitempty"`
+		}{report, report.HistoryBytes, statusFindings(ctx, c, report)})
 	} else if err = errors.Join(writeStatus(con, report, time.Now()), con.Flush()); err == nil {
 		printStatusFindings(con, statusFindings(ctx, c, report))
 	}
@@ -92,6 +93,9 @@ func writeStatus(con *cli.Console, r *wire.ClusterReport, now time.Time) error {
 	}
 	if r.QuotaBytes != 0 {
 		footer += stateSizeLine(r.StateSize) + "\n"
+	}
+	if r.HistoryBytes > 0 {
+		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " in addition; a lower HOLT_HISTORY_BYTES frees it\n"
 	}
 	if r.Lineage != "" {
 		footer += "backups have the lineage " + cli.OneLine(r.Lineage) + "\n"
