@@ -54,7 +54,7 @@ func writesInTheFuture(t *testing.T, m *harness.Member) bool {
 	return time.Until(time.UnixMilli(mtime)) > clockError/2
 }
 
-func TestTimePassesAgainInDataThatThePreviousReleaseFroze(t *testing.T) {
+func TestTimePassesAgainInDataFromTheFuture(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	previous, err := harness.BuildPrevious()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
+	"holt/tests/needs"
 	"holt/tests/tier"
 )
 
@@ -112,7 +114,61 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	upgradeAndGoBack(t, startPreviousRelease, 9)
+	upgradeAndGoBack(t, startPreviousRelease, 10)
+}
+
+func TestAClusterGoesBackToVersion9(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion9, 9, env)
+	}, 9)
+}
+
+// keepLockAndStream takes a lock and follows a znode that curl keeps overwriting. The returned function checks that the lock is
+// still held, and that the stream has delivered every version.
+func (c *mixedCluster) keepLockAndStream() (verify func()) {
+	t, holder := c.t, c.Client(1)
+	needs.Program(t, "curl")
+	session, err := holder.OpenSession(t.Context(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock, err := session.Mutex("/upgrade-lock").Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	var changes atomic.Int64
+	since := c.Zxid()
+	running.Go(func() {
+		for message := range holder.Watch(t.Context(), client.WatchOptions{Paths: []string{"/curl"}, Since: &since}) {
+			if message.Kind == client.Changed {
+				changes.Add(1)
+			}
+		}
+	})
+	writing, stop := context.WithCancel(t.Context())
+	running.Go(func() {
+		for i := 0; writing.Err() == nil; i++ { // A member that is restarting refuses the write.
+			_ = exec.CommandContext(writing, "curl", "-s", "-X", "PUT", c.Members[i%3].URL+"/v1/znodes/curl").Run()
+			time.Sleep(200 * time.Millisecond)
+		}
+	})
+	return func() {
+		stop()
+		harness.Eventually(t, harness.SettleTime, "the stream has delivered every version", func() bool {
+			z, err := holder.Get(t.Context(), "/curl", client.Linearizable)
+			return err == nil && z.Stat.Version+1 == changes.Load()
+		})
+		if entries := c.mustSend(c.Leader(), "GET", "/v1/children/upgrade-lock", ""); !strings.Contains(entries, "-lock-") {
+			t.Errorf("the lock was lost: %s", entries)
+		}
+		if err := lock.Unlock(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 func TestAClusterGoesBackToVersion8(t *testing.T) {
@@ -125,6 +181,7 @@ func TestAClusterGoesBackToVersion8(t *testing.T) {
 // back with their own data directories. They then upgrade for good.
 func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCluster, version int) {
 	c := start(t, harness.Env{"HOLT_UPGRADE": "manual", "HOLT_SNAPSHOT_BYTES": "500000"})
+	defer c.keepLockAndStream()()
 	writer := c.Client(0)
 	var acknowledged atomic.Int64
 	var writers sync.WaitGroup
@@ -165,6 +222,9 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	for _, w := range newWrites {
 		c.mustSend(c.Members[0], w.method, w.target, w.body)
 	}
+	// Version 11 would mark this item as consumed.
+	c.mustSend(c.Members[0], "PUT", "/v1/znodes/queue/item-0000000000?parents=true", "")
+	c.mustSend(c.Members[0], "DELETE", "/v1/znodes/queue/item-0000000000", "")
 	c.snapshot(c.Members...)
 	c.awaitComparison(c.Members...)
 	c.mustSend(c.Members[0], "PUT", "/v1/znodes/pay/secret", "after the snapshots")

@@ -13,8 +13,10 @@ const (
 	ReleasedCommit = "e026988"
 	// Version8Commit is the commit of the release of cluster version 8.
 	Version8Commit = "4e91114"
+	// Version9Commit is the commit of the release of cluster version 9.
+	Version9Commit = "cf2d33a"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "cf2d33a"
+	PreviousCommit = "ac98da44"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -26,6 +28,9 @@ func BuildPrevious() (*Binary, error) { return buildCommit(PreviousCommit, "HOLT
 
 // BuildVersion8 is like BuildReleased for Version8Commit and the variable HOLT_TEST_VERSION8.
 func BuildVersion8() (*Binary, error) { return buildCommit(Version8Commit, "HOLT_TEST_VERSION8") }
+
+// BuildVersion9 is like BuildReleased for Version9Commit and the variable HOLT_TEST_VERSION9.
+func BuildVersion9() (*Binary, error) { return buildCommit(Version9Commit, "HOLT_TEST_VERSION9") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

@@ -1,0 +1,37 @@
+package raftfsm
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/command"
+)
+
+func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
+	for name, tt := range map[string]struct {
+		terms     []uint64 // of the entry with the lineage and of the later ones
+		applied   uint64
+		committed bool
+	}{
+		"entries that may all be in flight": {terms: []uint64{2, 2, 2}},
+		"several failed terms":              {terms: []uint64{2, 2, 3, 3, 4, 5}},
+		"a long run in a later term":        {terms: []uint64{2, 3, 3, 3, 3}, committed: true},
+		"a clean shutdown":                  {terms: []uint64{2}, applied: 1, committed: true},
+	} {
+		logs := raft.NewInmemStore()
+		commands := [][]byte{command.NewLineage{Lineage: 7}.Append(nil)}
+		for i, term := range tt.terms {
+			entry := command.Entry{Term: term, Commands: commands}
+			if err := logs.StoreLog(&raft.Log{Index: uint64(i + 1), Term: term, Data: entry.Append(nil)}); err != nil {
+				t.Fatal(err)
+			}
+			commands = [][]byte{command.NewLineage{Lineage: 8}.Append(nil)}
+		}
+		n := &Node{cfg: Config{Storage: &Storage{Logs: logs}}, progress: newOfflineFSM().progress, appliedEarlier: view{index: tt.applied}}
+		n.findLineageInLog()
+		if n.lineages.logged != 7 || (n.lineage() == 7) != tt.committed {
+			t.Errorf("%s: the logged lineage is %d and the committed one %d; want 7, committed: %t", name, n.lineages.logged, n.lineage(), tt.committed)
+		}
+	}
+}
