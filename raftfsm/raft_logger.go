@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -19,7 +20,7 @@ import (
 // raftLogger adapts l for hashicorp/raft. The library's info messages describe its internals, so they are logged at
 // debug level.
 func raftLogger(l *slog.Logger) hclog.Logger {
-	return &hclogger{log: l.With("component", "raft"), throttle: &throttle{last: make(map[string]time.Time)}}
+	return &hclogger{log: l.With("component", "raft"), throttle: &throttle{started: time.Now(), last: make(map[string]time.Time)}}
 }
 
 type hclogger struct {
@@ -44,10 +45,11 @@ var expected = map[string]bool{
 var unreachable = map[string]bool{
 	"failed to make requestVote RPC": true, "failed to appendEntries to": true, "failed to heartbeat to": true,
 	"failed to make requestPreVote RPC": true, "failed to pre-vote for": true,
-	"Election timeout reached, restarting election": true,
+	"Election timeout reached, restarting election": true, "failed to contact": true,
 }
 
-// unreachableEvery is the minimum interval between warnings with the same throttled message.
+// unreachableEvery is the minimum interval between warnings with the same throttled message. The first one waits as long
+// after the start, because the other members may still be starting.
 const unreachableEvery = 10 * time.Second
 
 // disconnecting lists the library's messages about failed reads and writes on a connection. They are not errors if the
@@ -85,6 +87,8 @@ func (h *hclogger) Log(level hclog.Level, msg string, args ...any) {
 
 // throttle records when each message was last logged as a warning.
 type throttle struct {
+	started time.Time
+
 	mu   sync.Mutex // guards last
 	last map[string]time.Time
 }
@@ -93,7 +97,7 @@ func (c *throttle) due(msg string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if last, ok := c.last[msg]; ok && now.Sub(last) < unreachableEvery {
+	if now.Sub(cmp.Or(c.last[msg], c.started)) < unreachableEvery {
 		return false
 	}
 	c.last[msg] = now

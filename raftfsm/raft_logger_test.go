@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // Harmless conditions that Raft logs as errors are downgraded, and real errors are not.
@@ -27,7 +29,6 @@ func TestHowLoudRaftIs(t *testing.T) {
 		{"failed to flush response", syscall.EPIPE, ""},
 		{"failed to decode incoming command", errors.New("unknown rpc type 9"), "ERROR"},
 		{"failed to get previous log", errors.New("not found"), ""},
-		{"failed to appendEntries to", reset, "WARN"},
 		{"failed to take snapshot", reset, "ERROR"},
 	} {
 		var out bytes.Buffer
@@ -36,4 +37,18 @@ func TestHowLoudRaftIs(t *testing.T) {
 			t.Errorf("%s: %v: %q, want level %q", c.msg, c.err, got, c.want)
 		}
 	}
+}
+
+func TestRaftWarnsOfAnUnreachableMemberOnlyAfterTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		logger := raftLogger(slog.New(slog.NewTextHandler(&out, nil)))
+		for _, want := range []int{0, 0, 1, 1, 2} {
+			logger.Error("failed to appendEntries to", "error", syscall.ECONNREFUSED)
+			if got := strings.Count(out.String(), "WARN"); got != want {
+				t.Fatalf("the log has %d warnings, want %d:\n%s", got, want, &out)
+			}
+			time.Sleep(unreachableEvery / 2)
+		}
+	})
 }

@@ -181,8 +181,12 @@ func (t *tracker) startTracking(term uint64) {
 	defer t.mu.Unlock()
 	backlog := t.backlog
 	t.starting, t.backlog = false, nil
-	if err != nil || len(backlog) > maxBacklog {
-		t.log.Warn("could not take over the session leases; retrying", "term", term, "error", err)
+	if err != nil { // A member that has just started can lead before it has caught up.
+		t.log.Debug("cannot take over the session leases yet", "term", term, "error", err)
+		return
+	}
+	if len(backlog) > maxBacklog {
+		t.log.Warn("could not take over the session leases; retrying", "term", term)
 		return
 	}
 	ld.table.apply(backlog, now)

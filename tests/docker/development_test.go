@@ -146,7 +146,7 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	p, c := newClone(t), cluster(t)
 	p.write(".env", "HOLT_SEED=./seed.yaml\n")
 	p.write("docker-compose.override.yml",
-		strings.Replace(developmentExample(t, "Run your application"), "my-app", "holt\n    command: [get, /app/mode]", 1))
+		strings.Replace(developmentExample(t, "Run your application"), "my-app", "holt\n    command: [export, /app, --format=yaml]", 1))
 	upWith := func(mode string) {
 		p.write("seed.yaml", strings.Replace(developmentExample(t, "Seed the cluster"), "strict", mode, 1))
 		p.compose("up", "--detach", "holt-1", "holt-2", "holt-3")
