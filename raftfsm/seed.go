@@ -65,7 +65,7 @@ func (n *Node) askForSeeds(state *znode.State) {
 func (n *Node) Seed(ctx context.Context, read func() (*znode.State, error)) error {
 	s := &seeding{node: n, read: sync.OnceValues(read), status: background.Track(n.log, background.Task{
 		Name: "seed", Problem: "the cluster serves no client until its seed is loaded", Grace: seedPatience,
-		Action: "start all members with the same HOLT_SEED; 'holt status' shows what keeps the cluster version from rising",
+		Action: "start all members with the same HOLT_SEED; 'holt status' shows whether the cluster needs an upgrade",
 	})}
 	defer s.status.Clear()
 	// A mistake should stop the member before it has a quorum, unless it replaces a member of an existing cluster.
