@@ -149,6 +149,33 @@ func (b *benchmark) warmUpFor(probes []probe, d time.Duration) {
 	}
 }
 
+// historySteps is the number of steps of createAndDeleteMany that overfill holt's largest default history.
+const historySteps = 300
+
+// fillHistories makes each of holt's clusters evict previous versions and events, as one does that has run for a while.
+func (b *benchmark) fillHistories(probes []probe) {
+	for _, p := range probes {
+		t := p.target
+		if t.server != holtServer && t.server != baselineServer || t.ready() != nil || t.aged {
+			continue
+		}
+		t.aged = true
+		log.Printf("filling the history of %s", t.server.name)
+		port := &target{service: holtZooKeeperService, cluster: t.cluster}
+		err := port.withConn(0, defaultOptions, func(c client.Conn) (err error) {
+			w := &worker{Session: c.(client.Session), root: "/bench/history-of-deleted-znodes", value: writtenValue}
+			for err = w.doAll(w.create(w.root, 0)); err == nil && w.steps < historySteps; w.steps++ {
+				err = createAndDeleteMany(w)
+			}
+			return err
+		})
+		if err != nil {
+			p.workload.Record(t.name, report.Measurement{}, fmt.Errorf("filling the history: %w", err))
+		}
+		t.awaitIdle(maxSettleTime)
+	}
+}
+
 // alternate runs every probe once per round. It reverses the order after each round, so that a steady drift in the
 // machine's speed favors no service. A probe is not repeated after it has failed or has used up cellTime.
 func (b *benchmark) alternate(probes []probe, rounds int) { b.alternateFor(probes, rounds, b.cellTime) }

@@ -40,6 +40,7 @@ type cluster struct {
 	dir      string
 	members  []*member
 	pools    map[poolKey]*connPool
+	aged     bool // see fillHistories
 }
 
 // startCluster starts the members of a new cluster. It does not wait until they are ready.

@@ -32,6 +32,7 @@ type worker struct {
 	root           string
 	children       []string // the paths of the znodes that exist at the start
 	value          []byte
+	uncounted      bool                                  // the worker only disturbs the others
 	connect        func(offset int) (client.Conn, error) // connects to the member at an offset from that of conn
 }
 
@@ -42,6 +43,8 @@ const (
 	readsPerWrite = 9
 	// longMultiOps is the number of ops in a long transaction.
 	longMultiOps = 1000
+	// scatteredOps is the number of ops in a transaction of scattered writes.
+	scatteredOps = 50
 )
 
 // programGroups returns the programs that use ZooKeeper's protocol. Those in a group use the same code in the server, so
@@ -80,7 +83,9 @@ func programGroups() [][]program {
 			{"write-64k", "writes of 64 KiB", 12, 20, randomValue(64 << 10), writeNextChild, 1},
 			{"large-write", "writes of 256 KiB", 6, 20, large, writeNextChild, 1},
 			{"write-900k", "writes of 900 KiB", 3, 20, randomValue(900 << 10), writeNextChild, 1},
+			{"write-beside", "five clients write 100 bytes beside one that writes 300 KiB", 6, 6, randomValue(300 << 10), writeBesideLargeValues, 1},
 		},
+		{{"scattered-multi", "transactions of 50 writes among 50,000 znodes", 6, 50_000, randomValue(200), writeScattered, scatteredOps}},
 		{{"long-multi", "transactions of 1,000 creates or deletes", 3, 0, small, createAndDeleteMany, 2 * longMultiOps}},
 	}
 }
@@ -182,6 +187,22 @@ func createAndDeleteMany(w *worker) error {
 		creates[i], deletes[i] = w.create(own, 0), remove(own)
 	}
 	return w.doAll(multi(creates...), multi(deletes...))
+}
+
+func writeScattered(w *worker) error {
+	writes := make([]client.Request, scatteredOps)
+	for i := range writes {
+		writes[i] = w.set(w.randomChild())
+	}
+	return w.doAll(multi(writes...))
+}
+
+func writeBesideLargeValues(w *worker) error {
+	value := w.distinctValue()
+	if w.uncounted = w.id == 0; !w.uncounted {
+		value = value[:100]
+	}
+	return w.doAll(client.Request{Op: client.SetData, Path: w.children[w.id], Data: value})
 }
 
 // createAndDelete is the step of the latency experiment in the same paper.

@@ -31,6 +31,7 @@ func (b *benchmark) productionSuite() {
 	addFanOut(fanOut, coordinationServices, defaultOptions)
 	addFanOut(fanOut+" over HTTP/2", []*service{baselineService, holtService, etcdService}, overHTTP2)
 
+	b.fillHistories(requests)
 	b.warmUp(requests)
 	b.alternate(requests, b.rounds)
 	b.warmUpFor(watches, b.jvmWarmUp/3)

@@ -48,6 +48,7 @@ func (b *benchmark) measurePrograms(table *report.Table, group []program, candid
 			runs[i] = &programRun{program: p, slice: programSliceLengths * b.slice}
 			probes[i].measure = runs[i].measure
 		}
+		b.fillHistories(probes)
 		b.warmUpFor(probes, b.programWarmUp/time.Duration(len(group)))
 		if p.writesLargeValues() {
 			b.alternateFor(probes, (b.rounds+2)/3, maxCycleTime)
@@ -168,7 +169,9 @@ func (r *programRun) repeatSteps(d time.Duration) ([]float64, error) {
 				w.steps++
 				errs[i] = r.step(w)
 				end := time.Now()
-				latencies[i] = append(latencies[i], milliseconds(end.Sub(start)))
+				if !w.uncounted {
+					latencies[i] = append(latencies[i], milliseconds(end.Sub(start)))
+				}
 				if start = end; start.After(deadline) {
 					return
 				}

@@ -62,6 +62,7 @@ func (b *benchmark) writeProbes(title string, s setup, candidates []*service) (p
 	for _, clients := range clientCounts {
 		add(fmt.Sprintf("%d clients", clients), b.sliceOf(load{operation: write, clients: clients, options: defaultOptions}))
 	}
+	b.fillHistories(probes)
 	return probes
 }
 
