@@ -1,0 +1,57 @@
+package znode
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// BenchmarkFullHistory measures an op while a history of the default size evicts.
+func BenchmarkFullHistory(b *testing.B) {
+	const budget, long, scattered, znodes = 256 << 20, 1000, 50, 50_000
+	value := strings.Repeat("x", 200)
+	r := newRigWith(b, NewestRules)
+	r.SetSettings(Settings{HistoryBytes: budget, SurplusBytes: budget / 8})
+	r.do(create("/long"), create("/scattered"))
+	apply := func(ops []Op) {
+		mustApply(b, r.at(rightTime+int64(r.Zxid())).Machine, transaction(ops))
+		r.State()
+	}
+	paths := make([]Path, znodes)
+	for i := range paths {
+		paths[i] = path(fmt.Sprintf("/scattered/node-%010d", i))
+		r.do(PutOp(paths[i], value))
+	}
+	ops := make([]Op, 2*long)
+	for _, workload := range []struct {
+		name        string
+		ops, warmUp int
+		step        func()
+	}{
+		{"create and delete", 2 * long, 300, func() {
+			for i := range long {
+				p := Path{fmt.Sprintf("/long/%d-%d", r.Zxid(), i)}
+				ops[i], ops[long+i] = CreateOp(p, value, Persistent), DeleteOp(p)
+			}
+			apply(ops[:long])
+			apply(ops[long:])
+		}},
+		{"scattered", scattered, 12_000, func() {
+			for i := range scattered {
+				ops[i] = SetOp(paths[rand.IntN(znodes)], value)
+			}
+			apply(ops[:scattered])
+		}},
+	} {
+		for range workload.warmUp {
+			workload.step()
+		}
+		b.Run(workload.name, func(b *testing.B) {
+			for b.Loop() {
+				workload.step()
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*workload.ops), "ns/znode")
+		})
+	}
+}
