@@ -8,6 +8,7 @@ SOAK = 10m
 TIMES = 50
 KILLS = 50
 SEEDS = 50
+FIRST_SEED := $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
 
 # These packages are concurrent and cheap to test, so all their tests run under the race detector.
 CONCURRENT = $(addprefix ./,cmd/holt/bench httpapi/client httpapi/client/recipes raftfsm/journal raftfsm/peer raftfsm/peer/peertest raftfsm/reaper raftfsm/watch sessions)
@@ -26,7 +27,9 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-.PHONY: long-packages long-processes long-page long-race long-seeds long-day long-dist long-clients long-overload long-zookeeper
+LONG_PARTS = $(addprefix long-,race seeds day fuzz dist clients mutations packages processes containers libraries page overload zookeeper)
+
+.PHONY: $(LONG_PARTS) processes
 .PHONY: help runner installed test-integration integration peers mutate
 .PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
@@ -40,9 +43,10 @@ check: format lint runner ## Run the linter and the quick tests
 	$(ALIKE) $(ROOMY) $(RUNNER) -- -vet=off -short -p=6 $(PACKAGES) ./tests/smoke ./tests/conformance
 	@if [ -d tests/npm/node_modules ]; then $(MAKE) page; else echo "The web UI was not checked; make install provides its tools."; fi
 
-# Most tests wait for timers, so more packages run at once than there are CPUs. The longest ones start first.
+# The build comes first, because the two halves would otherwise compile the same packages.
 test: runner ## Run the tests that need only Go
-	$(ALIKE) $(ROOMY) $(RUNNER) -- $(TEST_FLAGS) -p=4 ./raftfsm ./httpapi ./cmd/holt ./tests ./raftfsm/znode ./...
+	$(ALIKE) $(ROOMY) go list -export -f '{{""}}' ./cmd/holt
+	$(MAKE) --jobs=2 --keep-going --no-print-directory --old-file=runner unit processes
 
 # The CPU-bound targets run one after another, beside the tests that mostly wait.
 test-integration: installed runner ## Run the linters, the race detector and the tests that need other programs
@@ -61,21 +65,31 @@ steady: ## Repeat the test RUN of the package IN under load
 	$(if $(filter ./tests%,$(IN)),$(TEST),CGO_ENABLED=1 go test -vet=off $(RACE)) -c -o .cache/steady.test $(IN)
 	cd $(IN) && seq $(TIMES) | HOLT_TEST_INTEGRATION=1 xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
-# Each part prints what it adds and can be run separately.
-test-long: installed ## Run all tests at full size
+# Each part prints what it adds and can be run separately. Parts and their packages run one at a time, because sessions
+# expire on an overloaded machine.
+test-long: installed ## Run all tests at full size, or those parts that have not passed on this commit
 	./tests/zookeeper/install --check
-	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-packages long-race long-seeds long-day long-page long-dist long-clients
-	$(MAKE) --keep-going long-overload long-zookeeper
+	@FIRST_SEED=$(FIRST_SEED) ./tests/long $(LONG_PARTS)
+
+# Each mutation must be caught by the fixed seeds.
+$(filter-out long-mutations,$(LONG_PARTS)): export HOLT_TEST_FIRST_SEED = $(FIRST_SEED)
 
 long-processes:
-	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install, helm install"
-	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
-	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/chart ./tests/kubelet
+	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, go install"
+	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests
+
+long-containers:
+	@echo "$@: each fault on each container, the development guide, helm install"
+	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -p=1 -timeout=1h ./tests/docker ./tests/chart ./tests/kubelet
+
+long-libraries:
+	@echo "$@: the Go, Python and TypeScript clients under every fault"
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=2h ./tests/clients
 
 # Covers every package that no other long target runs in full, so that a new package needs no entry here.
 long-packages:
 	@echo "$@: all tests of the remaining packages, at full size"
-	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/docker|/kubelet|/overload|/ui|/zookeeper)?$$')
+	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -p=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/clients|/docker|/kubelet|/mutations|/overload|/ui|/zookeeper)?$$')
 	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
@@ -88,13 +102,20 @@ long-race:
 	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h $(filter-out $(MODULE)/raftfsm,$(PACKAGES))
 	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h -cpu=1 ./raftfsm
 
-long-seeds:
-	@echo "$@: $(SEEDS) seeds of each history, $(SEEDS),000 of the journal's power losses"
-	HOLT_TEST_SEEDS=$(SEEDS) $(ROOMY) $(TEST) -count=1 -timeout=$$((30 + 2 * $(SEEDS)))m ./raftfsm ./raftfsm/journal
+long-seeds: runner
+	@echo "$@: from $(FIRST_SEED) on, $(SEEDS) seeds of each history, $(SEEDS)0 of restarts and $(SEEDS),000 of the journal's power losses"
+	HOLT_TEST_SEEDS=$(SEEDS) $(ALIKE) $(ROOMY) $(RUNNER) -only Seeds -- -vet=off -count=1 -timeout=$$((30 + 2 * $(SEEDS)))m
+	HOLT_TEST_SEEDS=$(SEEDS) $(ROOMY) $(TEST) -count=1 -timeout=$$((30 + $(SEEDS)))m -run='SurvivesKillsAndPowerLosses|ARestartChangesNothing' ./raftfsm/journal ./raftfsm/znode
 
 long-day:
 	@echo "$@: a whole simulated day"
-	HOLT_TEST_DAY=24h $(TEST) -count=1 -timeout=2h ./raftfsm
+	HOLT_TEST_DAY=24h $(TEST) -count=1 -timeout=2h -run=TestADayInTheLifeOfACluster ./raftfsm
+
+long-fuzz:
+	@echo "$@: new input for every fuzz target"
+	$(MAKE) fuzz FUZZTIME=5s
+
+long-mutations: mutate
 
 long-dist:
 	@echo "$@: archives and packages for every system"
@@ -104,7 +125,6 @@ long-clients:
 	@echo "$@: clients generated from openapi.yaml in Go, TypeScript and Python"
 	$(ALIKE) $(ROOMY) ./tests/clients/run
 
-# The last two parts run one at a time after the others, because their sessions would expire on an overloaded machine.
 long-overload:
 	@echo "$@: every buggy client at full size"
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
@@ -143,8 +163,13 @@ page: ## Type-check the web UI and run its unit tests
 clients: ## Lint and type-check the Python and TypeScript clients
 	./tests/clients/lint
 
+# Outside CI, Go reuses the results of the packages that a change does not affect. The longest packages start first.
 unit: runner ## Run only the package tests
-	$(ALIKE) $(ROOMY) $(RUNNER) -- $(TEST_FLAGS) -p=4 $(PACKAGES)
+	$(ALIKE) $(ROOMY) $(RUNNER) -- $(if $(CI),$(TEST_FLAGS),$(filter-out -count=1,$(TEST_FLAGS))) -p=3 ./raftfsm ./httpapi ./cmd/holt ./raftfsm/znode $(PACKAGES)
+
+# Go's cache of results does not notice changes to the binary that these tests build. All browser tests are integration tests.
+processes: runner
+	$(ALIKE) $(ROOMY) $(RUNNER) -- $(TEST_FLAGS) -p=2 $$(go list ./tests/... | grep -v '^$(MODULE)/tests/ui')
 
 integration: runner
 	HOLT_TEST_INTEGRATION=1 $(ALIKE) $(RUNNER) -only Integration -- $(TEST_FLAGS) -p=2
@@ -191,12 +216,12 @@ bench-peers: ## Compare holt with ZooKeeper and etcd
 	$(ALIKE) BASELINE='$(BASELINE)' ./tests/peers/run $(PEERS_FLAGS)
 
 fuzz: ## Run every fuzz target for FUZZTIME
-	@for file in $$(grep -rl --include='*_test.go' '^func Fuzz' .); do \
+	@status=0; for file in $$(grep -rl --include='*_test.go' --exclude-dir=.cache --exclude-dir=node_modules '^func Fuzz' .); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' $$file); do \
 			echo "$$target in $$(dirname $$file)"; \
-			go test -run='^$$' -fuzz="^$$target$$" -fuzztime=$(FUZZTIME) $$(dirname $$file) || exit 1; \
+			$(TEST) -run='^$$' -fuzz="^$$target$$" -fuzztime=$(FUZZTIME) $$(dirname $$file) || status=1; \
 		done; \
-	done
+	done; exit $$status
 
 dist: ## Build the archives, packages, Helm chart, clients and checksums of a release in ./dist
 	rm -rf dist

@@ -68,7 +68,7 @@ func TestADayInTheLifeOfACluster(t *testing.T) {
 			t.Fatalf("HOLT_TEST_DAY is how long the day is, such as 24h, not %q", s)
 		}
 	}
-	for _, seed := range seeds(t, 1) {
+	for _, seed := range tier.Seeds(t, 1) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newDay(t, seed).live(length) })
 		})

@@ -13,6 +13,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // healthBound is the time within which a member must step aside and writes must succeed again.
@@ -56,12 +57,12 @@ func wardStory(t *testing.T, cfg raftfsmtest.Config, older []int, tell func(t *t
 			}
 			return a
 		}
+		t.Cleanup(func() { time.Sleep(hungSync) }) // The syncs and timers of the faults finish after the cluster has stopped.
 		w.Cluster = raftfsmtest.New(t, cfg)
 		defer func() {
 			w.over.Store(true)
 			w.cure()
 			w.background.Wait()
-			time.Sleep(hungSync) // Let the syncs and timers of the faults finish.
 		}()
 		w.WaitReady()
 		time.Sleep(time.Second)
@@ -201,6 +202,7 @@ func matrixFaults() []matrixFault {
 // The links of a leader fail towards all members. Those of a follower or an observer fail towards the leader only, so
 // that it still reaches healthy members.
 func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
+	tier.Slow(t)
 	for _, role := range []string{"leader", "follower", "observer"} {
 		for _, fault := range matrixFaults() {
 			t.Run(role+"/"+fault.name, func(t *testing.T) {

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -296,7 +294,7 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
-	for _, seed := range seeds(t, historySeeds) {
+	for _, seed := range tier.Seeds(t, historySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ops := run(t, seed, byReadIndex)
 			done, unknown := 0, 0
@@ -347,33 +345,6 @@ func TestStaleReadsAreFound(t *testing.T) {
 		}
 	}
 	t.Error("members' own states passed for linearizable reads")
-}
-
-// seeds returns the seeds to try: either HOLT_TEST_SEED, or 1 to HOLT_TEST_SEEDS, which defaults to few.
-func seeds(t *testing.T, few uint64) []uint64 {
-	number := func(name string) (uint64, bool) {
-		s := os.Getenv(name)
-		if s == "" {
-			return 0, false
-		}
-		n, err := strconv.ParseUint(s, 10, 32)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		return n, true
-	}
-	if one, ok := number("HOLT_TEST_SEED"); ok {
-		return []uint64{one}
-	}
-	count, ok := number("HOLT_TEST_SEEDS")
-	if !ok {
-		count = few
-	}
-	var out []uint64
-	for seed := range count {
-		out = append(out, seed+1)
-	}
-	return out
 }
 
 // The model is checked against a few histories with obvious verdicts.

@@ -84,7 +84,7 @@ func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (cha
 func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
-	all := seeds(t, churnSeeds)
+	all := tier.Seeds(t, churnSeeds)
 	allOps, allChanges := 0, 0
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

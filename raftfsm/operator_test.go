@@ -285,7 +285,7 @@ func (o *operator) shift(seed uint64, grants *atomic.Int64) []porcupine.Operatio
 
 func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 	tier.Slow(t)
-	for _, seed := range seeds(t, operatorSeeds) {
+	for _, seed := range tier.Seeds(t, operatorSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			var histories [][]porcupine.Operation
 			synctest.Test(t, func(t *testing.T) {

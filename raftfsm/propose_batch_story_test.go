@@ -102,7 +102,7 @@ func (l *lines) check(t *testing.T, s *znode.State) {
 func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
-	for _, seed := range seeds(t, 4) {
+	for _, seed := range tier.Seeds(t, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				clients := []*lines{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}}

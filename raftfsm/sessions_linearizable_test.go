@@ -139,7 +139,7 @@ func (c *served) terms(stop <-chan struct{}, changed *atomic.Pointer[time.Time])
 // none leaves an ephemeral behind.
 func TestOfManySessionsNobodyEndsEarlyAndAllWhoAreSilentEnd(t *testing.T) {
 	tier.Slow(t)
-	for _, seed := range seeds(t, manySeeds) {
+	for _, seed := range tier.Seeds(t, manySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			servedStory(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *served) { manyLive(t, c, seed) })
 		})

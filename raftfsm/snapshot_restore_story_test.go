@@ -226,7 +226,7 @@ func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
 	for what, fault := range faults {
 		t.Run(what, func(t *testing.T) {
 			outcomes := map[string]int{}
-			moments := seeds(t, interruptions)
+			moments := tier.Seeds(t, interruptions)
 			for _, round := range moments {
 				story(t, raftfsmtest.Config{SnapshotBytes: 256 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 					outcomes[interrupted(t, c, fault, round, what)]++

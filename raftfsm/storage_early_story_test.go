@@ -85,7 +85,7 @@ const earlySeeds = 4
 // must be on the third member or on the leader's disk.
 func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 	tier.Slow(t)
-	all := seeds(t, earlySeeds)
+	all := tier.Seeds(t, earlySeeds)
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

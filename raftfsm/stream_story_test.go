@@ -29,7 +29,7 @@ const (
 func TestStreamsUnderFaultsKeepEveryPromise(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
-	for _, seed := range seeds(t, streamSeeds) {
+	for _, seed := range tier.Seeds(t, streamSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			servedStory(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *served) { readAll(t, c, seed) })
 		})

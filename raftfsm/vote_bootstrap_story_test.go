@@ -182,7 +182,7 @@ func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (l
 // configurations.
 func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
 	tier.Slow(t)
-	all := seeds(t, lostSeeds)
+	all := tier.Seeds(t, lostSeeds)
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			var h history

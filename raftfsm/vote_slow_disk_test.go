@@ -79,7 +79,7 @@ func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 	const sync = 250 * time.Millisecond
 	for _, fault := range leaderFaults {
 		for _, voters := range []int{3, 5} {
-			for _, seed := range seeds(t, 1) {
+			for _, seed := range tier.Seeds(t, 1) {
 				t.Run(fmt.Sprintf("%s, %d voters, seed %d", fault.name, voters, seed), func(t *testing.T) {
 					story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						random := rand.New(rand.NewPCG(seed, 0))

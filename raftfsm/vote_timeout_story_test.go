@@ -12,6 +12,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 const (
@@ -65,7 +66,7 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 		t.Run(tt.name, func(t *testing.T) {
 			var times []time.Duration
 			var terms uint64
-			for _, seed := range seeds(t, failoverSeeds) {
+			for _, seed := range tier.Seeds(t, failoverSeeds) {
 				story(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 					random := rand.New(rand.NewPCG(seed, 0))
 					old, followers := c.Leader(), c.Followers()
@@ -142,7 +143,7 @@ func TestFollowersThatMissHeartbeatsDoNotDeposeAHealthyLeader(t *testing.T) {
 				story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 					leader, followers := c.Leader(), c.Followers()
 					term, preVotes := c.Node(leader).Stats().Term, countElections(c)
-					for _, seed := range seeds(t, failoverSeeds) {
+					for _, seed := range tier.Seeds(t, failoverSeeds) {
 						random := rand.New(rand.NewPCG(seed, 0))
 						random.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
 						d := raftfsm.DefaultHeartbeat + time.Duration(random.Int64N(int64(2*raftfsm.DefaultHeartbeat)))

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"slices"
-	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -410,31 +407,7 @@ func TestAStartOnAFullDiskDoesNotCountOnMarksThatItHasRead(t *testing.T) {
 
 func TestWhatWasAcknowledgedSurvivesKillsAndPowerLosses(t *testing.T) {
 	tier.Slow(t)
-	for _, seed := range simulated(t) {
+	for _, seed := range tier.SeedRange(t, max(simSeeds, 1000*tier.SeedCount(t))) {
 		simulate(t, seed)
 	}
-}
-
-// simulated are the seeds to try.
-func simulated(t *testing.T) []uint64 {
-	t.Helper()
-	count := uint64(simSeeds)
-	if s := os.Getenv("HOLT_TEST_SEED"); s != "" {
-		one, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{one}
-	}
-	if s := os.Getenv("HOLT_TEST_SEEDS"); s != "" {
-		thousands, err := strconv.ParseUint(s, 10, 32)
-		if err != nil {
-			t.Fatal(err)
-		}
-		count = 1000 * thousands
-	}
-	return slices.Collect(func(yield func(uint64) bool) {
-		for seed := uint64(1); seed <= count && yield(seed); seed++ {
-		}
-	})
 }

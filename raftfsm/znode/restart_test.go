@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -263,16 +261,12 @@ func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 func TestARestartChangesNothing(t *testing.T) {
 	tier.Slow(t)
 	seen := map[string]int{}
-	if seed, err := strconv.ParseUint(os.Getenv("HOLT_TEST_SEED"), 10, 64); err == nil {
-		runRestarts(t, seed, seen)
-		return
-	}
-	seeds := uint64(20)
-	if n, err := strconv.ParseUint(os.Getenv("HOLT_TEST_SEEDS"), 10, 64); err == nil {
-		seeds = max(seeds, 10*n)
-	}
-	for seed := range seeds {
+	seeds := tier.SeedRange(t, max(20, 10*tier.SeedCount(t)))
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runRestarts(t, seed, seen) })
+	}
+	if seeds[0] != 1 && len(seeds) < 100 || len(seeds) == 1 {
+		return // A few arbitrary seeds need not reach every situation.
 	}
 	for _, situation := range slices.Sorted(maps.Keys(seen)) {
 		t.Logf("%6d × %s", seen[situation], situation)

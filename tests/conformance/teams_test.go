@@ -6,8 +6,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -174,16 +172,13 @@ func runTeams(w *world, rng *rand.Rand) {
 
 // HOLT_TEST_SEED selects a seed, and HOLT_TEST_LONG runs more of them.
 func TestOneTeamCannotHarmAnother(t *testing.T) {
-	var first, last uint64
+	count := uint64(1)
 	if tier.LongEnabled() {
-		last = 19
+		count = 20
 	}
-	if seed, err := strconv.ParseUint(os.Getenv("HOLT_TEST_SEED"), 10, 64); err == nil {
-		first, last = seed, seed
-	}
-	for seed := first; seed <= last; seed++ {
+	for _, seed := range tier.SeedRange(t, count) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			o := options{requireLogin: seed%2 == 0, maxDataBytes: 1 << 20}
+			o := options{requireLogin: seed%2 == 1, maxDataBytes: 1 << 20}
 			withWorld(t, o, func(w *world) { runTeams(w, rand.New(rand.NewPCG(seed, 53))) })
 		})
 	}

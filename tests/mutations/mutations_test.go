@@ -102,7 +102,6 @@ func (m mutation) runTest(root string, env ...string) (string, error) {
 
 // This test compiles nothing, so it reports outdated snippets at once.
 func TestEveryMutationApplies(t *testing.T) {
-	tier.Long(t)
 	for _, list := range faults {
 		for _, m := range list {
 			if _, _, err := m.apply(repository); err != nil {

@@ -122,6 +122,10 @@ func (r *reporter) finishPackage(e event) {
 		}
 		r.failed = append(r.failed, "FAIL\t"+e.Package)
 	case e.Action == "pass" && !strings.Contains(string(outputs[""]), "no tests to run"):
-		fmt.Fprintf(r.w, "ok\t%s\t%.1fs\n", e.Package, e.Elapsed)
+		took := fmt.Sprintf("%.1fs", e.Elapsed)
+		if strings.Contains(string(outputs[""]), "(cached)") {
+			took = "(cached)"
+		}
+		fmt.Fprintf(r.w, "ok\t%s\t%s\n", e.Package, took)
 	}
 }
