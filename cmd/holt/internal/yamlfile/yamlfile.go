@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -119,14 +120,20 @@ func (p *jsonParser) value() (*yaml.Node, error) {
 	return n, err
 }
 
-// explainSyntax adds the likely cause to an error of the library, which may blame a neighboring line and omits line 1.
+// libraryPrefix matches the start of the library's errors. Their line is often that of the enclosing mapping.
+var libraryPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+
+// explainSyntax gives an error of the library the line of the mistake, and its likely cause.
 func explainSyntax(text string, err error) error {
-	reason := strings.TrimPrefix(err.Error(), "yaml: ")
-	isJSON := strings.HasPrefix(strings.TrimSpace(text), "{")
-	for i, line := range strings.Split(text, "\n") {
-		code, _, _ := strings.Cut(line, "#")
+	lines := strings.SplitAfter(text, "\n")
+	whole := syntaxError(lines)
+	// The mistake is on the first line up to which the text has the same error.
+	at := sort.Search(len(lines)-1, func(i int) bool { return syntaxError(lines[:i+1]) == whole })
+	reason := libraryPrefix.ReplaceAllString(err.Error(), "")
+	for i := at; i >= max(at-1, 0); i-- { // A line that is not YAML may pass as a value until the next key.
+		code, _, _ := strings.Cut(lines[i], "#")
 		switch code = strings.TrimLeft(code, " "); {
-		case strings.HasPrefix(code, "\t") && strings.TrimSpace(code) != "" && !isJSON:
+		case strings.HasPrefix(code, "\t") && i == at && !strings.HasPrefix(strings.TrimSpace(text), "{"):
 			return &Error{i + 1, "the line is indented with a tab, but YAML requires spaces"}
 		case strings.Contains(code, ":\u00a0") || strings.HasPrefix(code, "\u00a0"):
 			return &Error{i + 1, "the line has a non-breaking space in place of a space"}
@@ -136,10 +143,20 @@ func explainSyntax(text string, err error) error {
 			return &Error{i + 1, "a comment must begin with #"}
 		}
 	}
-	if !strings.HasPrefix(reason, "line ") && !strings.HasPrefix(reason, "unknown anchor") {
-		return &Error{1, reason}
+	if strings.Contains(reason, "cannot start any token") || strings.Contains(reason, "alphabetic or numeric") {
+		reason += "; quote a value that starts with @, %, `, * or &"
 	}
-	return errors.New(reason)
+	return &Error{at + 1, reason}
+}
+
+// syntaxError returns the message with which the library stops reading lines.
+func syntaxError(lines []string) string {
+	// The library only reports where a construct began if that is after the first line.
+	for decoder := yaml.NewDecoder(strings.NewReader("\n" + strings.Join(lines, ""))); ; {
+		if err := decoder.Decode(new(yaml.Node)); err != nil {
+			return err.Error()
+		}
+	}
 }
 
 func isForbidden(r rune) bool {
