@@ -31,6 +31,7 @@ func TestApply(t *testing.T) {
 		{args: "apply /new missing", exit: 1, err: "no such file"},
 		{args: "apply /app/ -", exit: 2, err: "must not end"},
 		{args: "apply /new -", in: "a: 1\na: 2", exit: 2, err: "standard input: line 2", at: "/new=(none)"},
+		{args: "apply /app - --prune", in: `.: ""`, exit: 2, err: "empty", at: "/app/x=é"},
 		{args: "apply /app - --prune", in: "{}", exit: 2, err: "empty", at: "/app/x=é"},
 		{args: "apply /app - --prune", in: `[{"a":1}]`, exit: 2, err: "no keys", at: "/app/x=é"},
 		{args: "apply /new -", in: large + "x", exit: cli.ExitRefused, err: "the limit is 1048576", at: "/new=(none)"},

@@ -112,6 +112,10 @@ func (p *applyPlan) build(ctx context.Context, c *client.Client) error {
 	if len(p.steps) == 0 {
 		return nil
 	}
+	// The export of an empty znode has the key ".", and must still apply to its origin.
+	if len(p.source.Znodes) == 1 && p.source.Znodes[0].Data == "" && p.steps[len(p.steps)-1].Action == access.Remove {
+		return cli.Usagef("the source is one empty znode, so --prune would delete everything below %s; use 'holt rm --recursive' for that", p.root)
+	}
 	if err := p.checkLimits(ctx, c); err != nil || live.leftOut == 0 {
 		return err
 	}
