@@ -39,6 +39,7 @@ var levels = map[hclog.Level]slog.Level{
 // before it has the entry, or a starting member has no leader yet. Leader changes are logged by observe.
 var expected = map[string]bool{
 	"failed to get previous log": true, "heartbeat timeout reached, starting election": true,
+	"no known peers, aborting election": true, "appendEntries rejected, sending older logs": true, // Every join causes both.
 }
 
 // unreachable lists messages that the library repeats on every retry while a member is down. They are throttled.

@@ -28,6 +28,8 @@ func TestHowLoudRaftIs(t *testing.T) {
 		{"failed to decode incoming command", net.ErrClosed, ""},
 		{"failed to flush response", syscall.EPIPE, ""},
 		{"failed to decode incoming command", errors.New("unknown rpc type 9"), "ERROR"},
+		{"no known peers, aborting election", nil, ""},
+		{"appendEntries rejected, sending older logs", nil, ""},
 		{"failed to get previous log", errors.New("not found"), ""},
 		{"failed to take snapshot", reset, "ERROR"},
 	} {

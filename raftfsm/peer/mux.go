@@ -201,6 +201,7 @@ func (m *Mux) handleConn(c net.Conn) {
 	case err != nil:
 		m.logRefusal(err, c)
 	case v.reason == sameProcess:
+	case v.reason == NotServing: // This member is starting. The dialer warns if that takes long.
 	case v.reason != accepted:
 		m.log.Warn("member refused", "member", h.name, "wanted", h.wanted, "reason", v.reason.String())
 	default:

@@ -202,11 +202,17 @@ func (p *Pool) connectOnce(k *keeper, status *background.Status) bool {
 	return true
 }
 
-// mayBeStarting reports whether a dial may have failed only because members that start together do not listen at the same
-// instant. A failed handshake has no such excuse.
+// mayBeStarting reports whether a dial may have failed only because members that start together do not begin to serve at
+// the same instant.
 func (p *Pool) mayBeStarting(err error) bool {
+	if p.lost.Load() > 0 || time.Since(p.opened) >= startGrace {
+		return false
+	}
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
+		return refused.Reason == NotServing
+	}
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" && p.lost.Load() == 0 && time.Since(p.opened) < startGrace
+	return ok && op.Op == "dial"
 }
 
 func (k *keeper) state() (*Conn, <-chan struct{}, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -46,6 +47,27 @@ func TestAPoolKeepsOneConnection(t *testing.T) {
 		}
 		if n.Conns() != 1 {
 			t.Errorf("%d connections", n.Conns())
+		}
+	})
+}
+
+func TestAStartingMemberCausesNoWarningAtFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, logged := peertest.New(), new(log)
+		start := func(name string) *Mux {
+			cfg := configOf(t, n, name)
+			cfg.Logger = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			return listen(t, cfg)
+		}
+		start("ash") // It listens, but does not serve yet.
+		pool(t, start("birch"), PoolConfig{}).Try(at("ash"))
+		time.Sleep(startGrace / 2)
+		if got := logged.String(); got != "" {
+			t.Errorf("got warnings during the start:\n%s", got)
+		}
+		time.Sleep(startGrace)
+		if got := logged.String(); !strings.Contains(got, "ash cannot be reached") {
+			t.Errorf("got %q, want a warning once the member is overdue", got)
 		}
 	})
 }
