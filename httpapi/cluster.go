@@ -69,6 +69,9 @@ func (a *API) reportCluster(req *request) error {
 		row := wire.MemberReport{Member: m.of(&s)}
 		if r, ok := of[m.ID]; ok {
 			fillReport(&row, &r, newest)
+			if s.AwaitsData && r.RequiresSeed { // Its /readyz fails too.
+				row.Ready = false
+			}
 		}
 		out.Members = append(out.Members, row)
 	}

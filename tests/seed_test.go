@@ -7,6 +7,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
+	"holt/tests/tier"
 )
 
 func TestCorrectedSeedWorksOnTheSameDirectories(t *testing.T) {
@@ -48,4 +49,28 @@ func TestCorrectedSeedWorksOnTheSameDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantMode("changed")
+}
+
+func TestStatusShowsNoReadyMemberBeforeTheSeed(t *testing.T) {
+	tier.Long(t) // Two members wait ten seconds for the third.
+	t.Parallel()
+	seed := filepath.Join(t.TempDir(), "seed.yaml")
+	if err := os.WriteFile(seed, []byte("mode: strict"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": seed})
+	c.Members[0].Start()
+	c.Members[1].Start()
+	first := c.Members[0].Client()
+	harness.Eventually(t, harness.ReadyTime, "the first member logs the missing one", func() bool {
+		return c.Members[0].Log.Has("these are missing", c.Members[2].Name)
+	})
+	if report, err := first.ClusterReport(t.Context()); err != nil || report.Members[0].Ready {
+		t.Errorf("ClusterReport() = %+v, %v, want a member that is not ready", report, err)
+	}
+	c.Members[2].Start()
+	harness.Eventually(t, harness.ReadyTime, "the first member is reported as ready", func() bool {
+		report, err := first.ClusterReport(t.Context())
+		return err == nil && report.Members[0].Ready
+	})
 }

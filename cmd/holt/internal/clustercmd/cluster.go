@@ -126,7 +126,7 @@ func awaitMember(ctx context.Context, c *client.Client, name string, voter bool)
 		report, err := c.ClusterReport(ctx)
 		if err == nil {
 			for _, m := range report.Members {
-				if m.ID == name && m.Reachable && m.Ready && m.Voter == voter {
+				if m.ID == name && m.Reachable && (m.Ready || report.AwaitingData) && m.Voter == voter {
 					return nil
 				}
 			}
@@ -246,10 +246,12 @@ func clusterVersionLine(r *wire.ClusterReport) string {
 	if newest == r.ClusterVersion {
 		return line
 	}
-	var waitingFor []string
+	var waitingFor, unreachable []string
 	held := false
 	for _, m := range r.Members {
-		if m.MaxClusterVersion < newest {
+		if !m.Reachable {
+			unreachable = append(unreachable, m.ID)
+		} else if m.MaxClusterVersion < newest {
 			waitingFor = append(waitingFor, m.ID)
 		}
 		held = held || m.ManualUpgrade
@@ -257,6 +259,8 @@ func clusterVersionLine(r *wire.ClusterReport) string {
 	switch {
 	case waitingFor != nil:
 		return fmt.Sprintf("%s; version %d needs a newer release running on %s", line, newest, strings.Join(waitingFor, ", "))
+	case unreachable != nil:
+		return fmt.Sprintf("%s; version %d needs a response from %s", line, newest, strings.Join(unreachable, ", "))
 	case held:
 		return fmt.Sprintf("%s; 'holt cluster upgrade' raises it to %d", line, newest)
 	}
