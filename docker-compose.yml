@@ -1,4 +1,5 @@
 # A three-member cluster on one machine, for development. Start it with docker compose up (or docker-compose up).
+# After updating the clone, add --build, because an older image may ignore or reject these settings.
 #
 #   http://localhost:7070  holt-1        --profile observer   adds a non-voting member at http://localhost:7073
 #   http://localhost:7071  holt-2        --profile metrics    adds Prometheus at http://localhost:9090
@@ -163,7 +164,7 @@ services:
     profiles: [metrics]
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
     # The image's own user cannot read the two files below in a clone that was made with umask 077.
-    user: root
+    user: "0"
     restart: unless-stopped
     ports: ["127.0.0.1:9090:9090"]
     volumes:
