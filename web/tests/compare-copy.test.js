@@ -49,7 +49,7 @@ async function world(t, znodes, b = "/b") {
   const at = (path) => c.differences[c.index(path)]
   const copy = (to, ...paths) => copyDifferences({ app: p.app, c, to, signal: stop, undone() {} }, paths.map(at))
   const data = () => Object.fromEntries([...there].map(([path, z]) => [path, z.data]))
-  return Object.assign(w, { c, at, copy, data, set, there, toasts, writes })
+  return Object.assign(w, { app: p.app, c, at, copy, data, set, there, toasts, writes })
 }
 
 /** undo presses what the last message offers, and waits until it was done. */
@@ -85,6 +85,21 @@ test("several are copied at once, and taken back at once", async (t) => {
   await undo(w)
   assert.equal(w.writes.length, 2)
   assert.deepEqual(w.data(), was)
+})
+
+test("a copy does not overwrite a znode whose version repeats after a wipe", async (t) => {
+  const w = await world(t, sample)
+  w.set("/b/changed", { data: "reseeded", stat: { mtime: 2 } })
+  assert.equal(await w.copy("b", "/changed"), false)
+  assert.equal(w.data()["/b/changed"], "reseeded")
+})
+
+test("a copy is not undone after a wipe", async (t) => {
+  const w = await world(t, sample)
+  await w.copy("b", "/changed")
+  w.app.api.epoch++
+  await undo(w)
+  assert.equal(w.writes.length, 1)
 })
 
 test("what changed since is not overwritten", async (t) => {
