@@ -61,6 +61,7 @@ func (a *API) getMetrics(req *request) error {
 	}
 	req.setOwnZxid()
 	req.Header()["Cache-Control"] = noStore
+	req.Header().Add("Vary", "Accept, Accept-Encoding")
 	a.cfg.MetricsHandler.ServeHTTP(req, req.withScrapedQuotas())
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -30,7 +31,50 @@ var constant = regexp.MustCompile(`\bconst: ("[^"\n]*"|[^,}\n]+)`)
 
 // document is openapi.yaml, read once, in the words of OpenAPI 3.0: by those of 3.1 kin-openapi compiles the schema of every
 // header and body anew for every exchange, which takes longer than all that is tested.
+//
+// Its objects are closed, so that an undocumented field fails the tests.
 var document = sync.OnceValues(func() (*openapi3.T, error) {
+	doc, err := loadDocument()
+	if err == nil {
+		closeObject := func(s *openapi3.Schema) {
+			if len(s.Properties) > 0 {
+				s.AdditionalProperties.Has = new(false)
+			}
+		}
+		eachResponseSchema(doc, closeObject)
+		for _, s := range doc.Components.Schemas { // The lines of streams are not referred to by any response.
+			eachSchema(s, closeObject)
+		}
+	}
+	return doc, err
+})
+
+// eachSchema visits a schema and those inside it.
+func eachSchema(ref *openapi3.SchemaRef, visit func(*openapi3.Schema)) {
+	if ref == nil {
+		return
+	}
+	s := ref.Value
+	visit(s)
+	for _, inner := range slices.Concat(s.OneOf, s.AnyOf, slices.Collect(maps.Values(s.Properties)), openapi3.SchemaRefs{s.Items}) {
+		eachSchema(inner, visit)
+	}
+}
+
+func eachResponseSchema(doc *openapi3.T, visit func(*openapi3.Schema)) {
+	for _, item := range doc.Paths.Map() {
+		for _, op := range item.Operations() {
+			for _, response := range op.Responses.Map() {
+				for _, media := range response.Value.Content {
+					eachSchema(media.Schema, visit)
+				}
+			}
+		}
+	}
+}
+
+// loadDocument is like document, but leaves the objects open, as clients see them.
+func loadDocument() (*openapi3.T, error) {
 	b, err := os.ReadFile("../openapi.yaml")
 	if err != nil {
 		return nil, err
@@ -41,7 +85,7 @@ var document = sync.OnceValues(func() (*openapi3.T, error) {
 		return nil, fmt.Errorf("openapi.yaml is of version %s", doc.OpenAPI)
 	}
 	return doc, err
-})
+}
 
 func newContract(t *testing.T, next http.RoundTripper) *contract {
 	t.Helper()

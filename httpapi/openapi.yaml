@@ -74,6 +74,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode's data.
@@ -109,6 +110,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -127,6 +129,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode exists. Its stat is in the headers.
@@ -155,6 +158,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -188,6 +192,7 @@ paths:
         content:
           "*/*":
             schema: {}
+            example: hello
       responses:
         "200":
           description: The znode's data was set.
@@ -250,6 +255,7 @@ paths:
         content:
           "*/*":
             schema: {}
+            example: hello
       responses:
         "201":
           description: The znode was created.
@@ -340,6 +346,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode's data.
@@ -375,6 +382,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -393,6 +401,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode exists. Its stat is in the headers.
@@ -421,6 +430,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -454,6 +464,7 @@ paths:
         content:
           "*/*":
             schema: {}
+            example: hello
       responses:
         "200":
           description: The znode's data was set.
@@ -540,6 +551,7 @@ paths:
         content:
           "*/*":
             schema: {}
+            example: hello
       responses:
         "201":
           description: The znode was created.
@@ -638,6 +650,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode's children.
@@ -664,6 +677,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -692,6 +706,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode's children.
@@ -718,6 +733,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -802,6 +818,8 @@ paths:
         content:
           application/x-ndjson:
             schema: {type: string, description: "One TreeLine object per line."}
+            example: |
+              {"path":"/app","data":"hello"}
       responses:
         "200":
           description: All lines were processed.
@@ -910,6 +928,8 @@ paths:
         content:
           application/x-ndjson:
             schema: {type: string, description: "One TreeLine object per line."}
+            example: |
+              {"path":"/app","data":"hello"}
       responses:
         "200":
           description: All lines were processed.
@@ -1286,6 +1306,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode's ACL.
@@ -1305,6 +1326,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -1328,7 +1350,7 @@ paths:
         content:
           application/json:
             schema: {$ref: "#/components/schemas/NewACL"}
-            example: {acl: [{scheme: auth, id: "", perms: cdrwa}, {scheme: ip, id: 10.0.0.0/8, perms: r}]}
+            example: {acl: [{scheme: world, id: anyone, perms: cdrwa}, {scheme: ip, id: 10.0.0.0/8, perms: r}]}
       responses:
         "200":
           description: The ACL was set. The body contains the new ACL.
@@ -1375,6 +1397,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The znode's ACL.
@@ -1394,6 +1417,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -1418,7 +1442,7 @@ paths:
         content:
           application/json:
             schema: {$ref: "#/components/schemas/NewACL"}
-            example: {acl: [{scheme: auth, id: "", perms: cdrwa}, {scheme: ip, id: 10.0.0.0/8, perms: r}]}
+            example: {acl: [{scheme: world, id: anyone, perms: cdrwa}, {scheme: ip, id: 10.0.0.0/8, perms: r}]}
       responses:
         "200":
           description: The ACL was set. The body contains the new ACL.
@@ -1940,7 +1964,7 @@ paths:
         content:
           application/json:
             schema: {$ref: "#/components/schemas/Txn"}
-            example: {ops: [{op: check, path: /app/config, version: 3}, {op: create, path: /app/new, data: aGk=, encoding: base64}]}
+            example: {ops: [{op: put, path: /app/config, data: hello, parents: true}, {op: put, path: /app/new, data: aGk=, encoding: base64}]}
       responses:
         "200":
           description: All ops were applied.
@@ -1952,7 +1976,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/TxnDone"}
-              example: {zxid: 43, results: [{op: check, path: /app/config, stat: {version: 3, cversion: 1, aversion: 0, czxid: 17, mzxid: 42, pzxid: 40, ctime: 1795301423000, mtime: 1795301499000, ephemeral_owner: "", data_length: 5, num_children: 1}}, {op: create, path: /app/new, stat: {version: 0, cversion: 0, aversion: 0, czxid: 43, mzxid: 43, pzxid: 43, ctime: 1795301500000, mtime: 1795301500000, ephemeral_owner: "", data_length: 2, num_children: 0}}]}
+              example: {zxid: 43, results: [{op: put, path: /app/config, stat: {version: 3, cversion: 1, aversion: 0, czxid: 17, mzxid: 43, pzxid: 40, ctime: 1795301423000, mtime: 1795301499000, ephemeral_owner: "", data_length: 5, num_children: 1}}, {op: put, path: /app/new, stat: {version: 0, cversion: 0, aversion: 0, czxid: 43, mzxid: 43, pzxid: 43, ctime: 1795301500000, mtime: 1795301500000, ephemeral_owner: "", data_length: 2, num_children: 0}}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2009,7 +2033,7 @@ paths:
           application/x-ndjson:
             schema: {type: string, description: "One PipelineLine object per line."}
             example: |
-              {"id":1,"idempotency_key":"8f1c-1","op":"create","path":"/app/jobs/j-","mode":"persistent_sequential","data":"hello"}
+              {"id":1,"idempotency_key":"8f1c-1","op":"create","path":"/app/jobs/j-","mode":"persistent_sequential","data":"hello","parents":true}
               {"id":2,"txn":[{"op":"check","path":"/app","version":3},{"op":"delete","path":"/app/old"}]}
           application/jsonl:
             schema: {type: string, description: "One PipelineLine object per line."}
@@ -2060,11 +2084,11 @@ paths:
         marks the last page.
       parameters:
         - {name: all, in: query, required: true, schema: {type: boolean}, example: true, description: "Must be true."}
-        - {name: path, in: query, schema: {type: string}, example: /locks, description: "Lists only the locks at or below this path."}
+        - {name: path, in: query, schema: {type: string}, description: "Lists only the locks at or below this path."}
         - {name: text, in: query, schema: {type: string, minLength: 1, maxLength: 256}, description: "Lists only the locks whose path contains this text, ignoring case."}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}, description: "The maximum number of locks on the page."}
         - {name: entries, in: query, schema: {type: integer, minimum: 1, maximum: 100, default: 5}, description: "The maximum number of holders, and also of waiters, that are listed for each lock."}
-        - {name: after, in: query, schema: {type: string}, example: /locks/printer, description: "The value of `next` from the previous page."}
+        - {name: after, in: query, schema: {type: string}, description: "The value of `next` from the previous page."}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -2127,6 +2151,7 @@ paths:
         content:
           "*/*":
             schema: {}
+            example: hello
       responses:
         "200":
           description: The session holds the lock.
@@ -2182,6 +2207,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/IfMatchOnRead"}
       responses:
         "200":
           description: The lock's queue.
@@ -2202,6 +2228,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -2266,7 +2293,6 @@ paths:
             A display name for the session: up to 128 bytes of UTF-8 without control characters. It does not have to be
             unique. The response is 503 `behind` until every member runs a version that supports session names.
           schema: {type: string, maxLength: 128}
-          example: billing-7
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -2320,12 +2346,10 @@ paths:
             The sort key: `opened`, `name`, `user`, `from`, `timeout` or `ephemerals` (the number of ephemeral znodes). A
             leading `-` sorts in descending order.
           schema: {type: string, pattern: "^-?(opened|name|user|from|timeout|ephemerals)$"}
-          example: name
         - name: include
           in: query
           description: With `holds`, each row describes the session's ephemeral znodes.
           schema: {type: string, pattern: "^holds$"}
-          example: holds
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -2614,6 +2638,7 @@ paths:
         - {$ref: "#/components/parameters/includeData"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/lastEventId"}
       responses:
         "200":
           description: |
@@ -2783,6 +2808,7 @@ paths:
         - {$ref: "#/components/parameters/skipUnreadable"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/lastEventId"}
       responses:
         "200":
           description: |
@@ -2842,6 +2868,7 @@ paths:
         - {$ref: "#/components/parameters/skipUnreadable"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/lastEventId"}
       responses:
         "200":
           description: |
@@ -3842,9 +3869,9 @@ components:
       name: path
       in: path
       required: true
-      description: The path of a znode, without its leading slash.
+      description: The path of a znode, without its leading slash, such as `app` or `app/config`.
       schema: {type: string, minLength: 1}
-      example: app/config
+      example: app
     consistency:
       name: consistency
       in: query
@@ -3930,8 +3957,8 @@ components:
       description: |
         For a TTL mode, the time after the last write of its data at which the znode is deleted, provided that it has no
         children. It must be a whole number of milliseconds. Without `mode`, it implies `persistent_with_ttl`.
+        Example: `10m`.
       schema: {type: string, minLength: 1}
-      example: 10m
     parents:
       name: parents
       in: query
@@ -3950,9 +3977,8 @@ components:
       description: |
         The ACL of the znode, if it is created, and of any parents that are created. Entries have the form
         `scheme:id:perms`, as in ZooKeeper's command line. Separate them with commas, or repeat the parameter. Without
-        an ACL, anyone can read and write the znode.
+        an ACL, anyone can read and write the znode. Example: `auth::cdrwa,world:anyone:r`.
       schema: {type: array, items: {type: string, minLength: 1}}
-      example: ["auth::cdrwa", "world:anyone:r"]
     IdempotencyKey:
       name: Idempotency-Key
       in: header
@@ -3967,7 +3993,6 @@ components:
 
         Routes that write nothing, or are always safe to repeat, reject the header.
       schema: {type: string, minLength: 1, maxLength: 130}
-      example: 5a0dd5c3-9fd6-4d4e-a5f0-21e3a2b1c001
     limit:
       name: limit
       in: query
@@ -4005,9 +4030,8 @@ components:
         the ETag changes (200) or the znode is deleted (404), and gets 304 on timeout. Without `If-None-Match`, it waits
         until the znode exists, and gets 404 on timeout. No change is missed between polls. The parameter takes
         precedence over the Prefer header. An empty ETag counts as none, and one that this route cannot have issued gets
-        400. A member that may be behind the ETag catches up first, or returns 503.
+        400. A member that may be behind the ETag catches up first, or returns 503. Example: `30s`.
       schema: {type: string, minLength: 1}
-      example: 30s
     depth:
       name: depth
       in: query
@@ -4034,6 +4058,7 @@ components:
       required: true
       description: The text to search for.
       schema: {type: string, minLength: 1, maxLength: 256}
+      example: hello
     findIn:
       name: in
       in: query
@@ -4066,9 +4091,8 @@ components:
       in: query
       description: |
         How long to wait for the lock (at most 5m). By default, the response is sent immediately. The parameter takes
-        precedence over the Prefer header.
+        precedence over the Prefer header. Example: `60s`.
       schema: {type: string, minLength: 1}
-      example: 60s
     lockMode:
       name: mode
       in: query
@@ -4086,13 +4110,11 @@ components:
       in: query
       description: A name that distinguishes several queue entries of one session. It must not contain `@` or `/`.
       schema: {type: string, minLength: 1, maxLength: 64}
-      example: web-1
     fencingToken:
       name: fencing_token
       in: query
       description: Releases the session's queue entry only if it has this fencing token. If the entry has a different token, the response is 412.
       schema: {type: integer, format: int64, minimum: 1}
-      example: 4711
     lockPrefix:
       name: prefix
       in: query
@@ -4106,7 +4128,6 @@ components:
       description: |
         `wait=<seconds>` is equivalent to the `wait` parameter, and is shortened to at most 300. Other preferences are ignored.
       schema: {type: string}
-      example: wait=30
     ZnodeReadPrefer:
       name: Prefer
       in: header
@@ -4117,7 +4138,6 @@ components:
 
         The `Znode-*` headers are declared as required, so do not send `return=minimal` from a client that enforces this.
       schema: {type: string}
-      example: wait=30
     ZnodeWritePrefer:
       name: Prefer
       in: header
@@ -4127,7 +4147,6 @@ components:
 
         The `Znode-*` headers are declared as required, so do not send `return=minimal` from a client that enforces this.
       schema: {type: string}
-      example: return=minimal
     rows:
       name: limit
       in: query
@@ -4140,7 +4159,6 @@ components:
         The value of `next` from the previous page. Without `sort`, the value is a session's public name, and the
         sessions opened after that one are listed.
       schema: {type: string, pattern: "^s[1-9][0-9]*([.][^\\n]+)?$"}
-      example: s17
     afterWatch:
       name: after
       in: query
@@ -4151,7 +4169,6 @@ components:
       in: query
       description: The session timeout, which is clamped to the range that the member allows. The default is 30s.
       schema: {type: string, minLength: 1}
-      example: 10s
     idInPath:
       name: id
       in: path
@@ -4254,7 +4271,12 @@ components:
     LastEventID:
       name: Last-Event-ID
       in: header
-      description: Equivalent to `since`, and takes precedence over it. A value that is not a zxid causes a `reset`. Polyfills of EventSource send it as the query parameter `lastEventId`, which is accepted too. The header wins if both are given.
+      description: Equivalent to `since`, and takes precedence over it. A value that is not a zxid causes a `reset`.
+      schema: {type: string}
+    lastEventId:
+      name: lastEventId
+      in: query
+      description: The form in which polyfills of EventSource send `Last-Event-ID`. The header wins if both are given.
       schema: {type: string}
     HoltSession:
       name: Holt-Session
@@ -4281,16 +4303,20 @@ components:
       in: header
       description: |
         A list of ETags, or `*`. An ETag of the form `"<version>"` compares only the version. The quotes are optional. A
-        weak ETag never matches, and an empty header gets 400.
+        weak ETag never matches, and an empty header gets 400. Example: `"3.17"`.
       schema: {type: string}
-      example: '"3.17"'
+    IfMatchOnRead:
+      name: If-Match
+      in: header
+      description: A list of ETags, or `*`. The response is 412 unless one of them matches by strong comparison.
+      schema: {type: string}
     IfNoneMatch:
       name: If-None-Match
       in: header
       description: |
         A list of ETags, or `*`. The response is 304 if one of them matches the current ETag by weak comparison.
+        Example: `"3.17"`.
       schema: {type: string}
-      example: '"3.17"'
     IfNoneMatchStar:
       name: If-None-Match
       in: header
@@ -4779,7 +4805,6 @@ components:
     Stat:
       description: The metadata of a znode. Times are in milliseconds since the Unix epoch.
       type: object
-      additionalProperties: false
       required: [version, cversion, aversion, czxid, mzxid, pzxid, ctime, mtime, ephemeral_owner, data_length, num_children]
       properties:
         version: {type: integer, minimum: 0, description: "The number of changes to the znode's data."}
@@ -4796,7 +4821,6 @@ components:
     Moment:
       description: The position of a transaction.
       type: object
-      additionalProperties: false
       required: [zxid, time]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -4804,7 +4828,6 @@ components:
     Change:
       description: One change of a persistent znode.
       type: object
-      additionalProperties: false
       required: [zxid, time, path, op, version, user, address]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -4821,7 +4844,6 @@ components:
         acl: {type: array, items: {$ref: "#/components/schemas/ACLEntry"}}
     History:
       type: object
-      additionalProperties: false
       required: [path, since, changes, next]
       properties:
         path: {type: string}
@@ -4832,14 +4854,12 @@ components:
         next: {type: string, description: "The value of `before` for the next page, or empty on the last page."}
     Erased:
       type: object
-      additionalProperties: false
       required: [path, erased]
       properties:
         path: {type: string}
         erased: {type: integer, minimum: 0, description: "The number of old values that were erased."}
     Reverted:
       type: object
-      additionalProperties: false
       required: [path, zxid, dry_run, transactions, created, updated, deleted, changes]
       properties:
         path: {type: string}
@@ -4856,7 +4876,6 @@ components:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [op, path]
             properties:
               op: {$ref: "#/components/schemas/RevertedChangesOp"}
@@ -4867,7 +4886,6 @@ components:
       enum: [utf8, base64]
     Znode:
       type: object
-      additionalProperties: false
       required: [path, data, encoding, stat, mode, ttl_ms]
       properties:
         path: {type: string}
@@ -4890,7 +4908,6 @@ components:
       minimum: 0
     TreeCount:
       type: object
-      additionalProperties: false
       required: [path, descendants, bytes]
       properties:
         path: {type: string}
@@ -4903,7 +4920,6 @@ components:
         treats a missing `mode` as `persistent`, and ignores unknown fields in `stat`. If an imported line has no `acl`,
         a new znode is open to everyone, and an existing znode keeps its ACL.
       type: object
-      additionalProperties: false
       required: [path, mode]
       properties:
         path: {type: string}
@@ -4919,7 +4935,6 @@ components:
     Found:
       description: A znode that matches the search. `offset` and `excerpt` are present if the match is in the data.
       type: object
-      additionalProperties: false
       required: [path, in]
       properties:
         path: {type: string}
@@ -4928,7 +4943,6 @@ components:
         excerpt: {type: string, description: "The data around the match, as text."}
     FindEnd:
       type: object
-      additionalProperties: false
       required: [looked, found, next]
       properties:
         looked: {type: integer, minimum: 0, description: "The number of znodes that were searched."}
@@ -4937,7 +4951,6 @@ components:
     TreeLoaded:
       description: A summary of the imported lines that have been processed.
       type: object
-      additionalProperties: false
       required: [zxid, made, changed, same, kept, skipped, skipped_paths, lines]
       properties:
         zxid: {type: integer, minimum: 0, description: "The zxid of the import's last transaction, or 0 if there was none."}
@@ -4950,7 +4963,6 @@ components:
         lines: {type: integer, minimum: 0}
     Written:
       type: object
-      additionalProperties: false
       required: [path, stat]
       properties:
         acl_applied:
@@ -4963,7 +4975,6 @@ components:
         stat: {$ref: "#/components/schemas/Stat"}
     Children:
       type: object
-      additionalProperties: false
       required: [path, children, stat, next, offset]
       properties:
         path: {type: string}
@@ -4974,7 +4985,6 @@ components:
         left_out: {type: integer, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
     ChildrenWith:
       type: object
-      additionalProperties: false
       required: [path, children, stat, next, offset]
       properties:
         path: {type: string}
@@ -4985,7 +4995,6 @@ components:
         left_out: {type: integer, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
     Child:
       type: object
-      additionalProperties: false
       required: [name, mode, ttl_ms]
       properties:
         name: {type: string, minLength: 1}
@@ -5034,7 +5043,6 @@ components:
         acl: {type: array, items: {$ref: "#/components/schemas/ACLEntry"}}
     ACLEntry:
       type: object
-      additionalProperties: false
       required: [scheme, id, perms]
       properties:
         scheme: {$ref: "#/components/schemas/ACLEntryScheme", description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
@@ -5042,7 +5050,6 @@ components:
         perms: {type: string, pattern: "^[cdrwa]*$", description: "The permissions: `c` (create children), `d` (delete children), `r` (read), `w` (write) and `a` (administer the ACL)."}
     ACL:
       type: object
-      additionalProperties: false
       required: [path, acl, stat]
       properties:
         path: {type: string}
@@ -5057,7 +5064,6 @@ components:
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
     Policy:
       type: object
-      additionalProperties: false
       required: [path, acl, may]
       properties:
         path: {type: string, description: "The path to which the policy is attached."}
@@ -5065,14 +5071,12 @@ components:
         may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the policy grants to the caller."}
     Policies:
       type: object
-      additionalProperties: false
       required: [policies, left_out]
       properties:
         policies: {type: array, description: "The policies, sorted by path.", items: {$ref: "#/components/schemas/Policy"}}
         left_out: {type: integer, minimum: 0, description: "The number of policies that the caller may not read."}
     Access:
       type: object
-      additionalProperties: false
       description: |
         The caller's permissions on one path. `policy` is absent if no policy covers the path. `acl` is absent if the
         ACL is open or the policy grants nothing. If no znode exists at the path, `acl` describes the nearest ancestor,
@@ -5085,14 +5089,12 @@ components:
         acl: {$ref: "#/components/schemas/Grant"}
     Grant:
       type: object
-      additionalProperties: false
       required: [path, may]
       properties:
         path: {type: string, description: "The path of the policy or ACL."}
         may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the policy or ACL grants to the caller."}
     Denial:
       type: object
-      additionalProperties: false
       description: For `no_auth`, the missing permission and the policy or ACL that decided.
       required: [missing, by, path]
       properties:
@@ -5101,7 +5103,6 @@ components:
         path: {type: string, description: "The path of the policy or ACL."}
     WhoAmI:
       type: object
-      additionalProperties: false
       required: [identities]
       properties:
         access: {$ref: "#/components/schemas/Access"}
@@ -5110,14 +5111,12 @@ components:
           minItems: 1
           items:
             type: object
-            additionalProperties: false
             required: [scheme, id]
             properties:
               scheme: {$ref: "#/components/schemas/WhoAmIIdentitiesScheme"}
               id: {type: string}
     TxnDone:
       type: object
-      additionalProperties: false
       required: [zxid, results]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -5126,14 +5125,12 @@ components:
       description: The result of one op. Its fields depend only on the type of the op.
       oneOf:
         - type: object
-          additionalProperties: false
           required: [op, path, stat]
           properties:
             op: {type: string, enum: [create, set, check, set_acl, put]}
             path: {type: string, description: "The znode's path. For a sequential create, it includes the assigned sequence number."}
             stat: {$ref: "#/components/schemas/StatOrNull"}
         - type: object
-          additionalProperties: false
           required: [op, path, stat, deleted]
           properties:
             op: {type: string, const: delete}
@@ -5141,7 +5138,6 @@ components:
             stat: {type: "null"}
             deleted: {type: integer, minimum: 1, description: "The number of znodes that were deleted."}
         - type: object
-          additionalProperties: false
           required: [op, path, data, encoding, stat, mode, ttl_ms]
           properties:
             op: {type: string, const: get}
@@ -5152,7 +5148,6 @@ components:
             mode: {$ref: "#/components/schemas/Mode"}
             ttl_ms: {$ref: "#/components/schemas/TTL"}
         - type: object
-          additionalProperties: false
           required: [op, path, children, stat]
           properties:
             op: {type: string, const: children}
@@ -5160,7 +5155,6 @@ components:
             children: {type: array, items: {type: string, minLength: 1}}
             stat: {$ref: "#/components/schemas/Stat"}
         - type: object
-          additionalProperties: false
           required: [op, path, exists, stat]
           properties:
             op: {type: string, const: exists}
@@ -5168,7 +5162,6 @@ components:
             exists: {type: boolean}
             stat: {$ref: "#/components/schemas/StatOrNull"}
         - type: object
-          additionalProperties: false
           required: [op, owner]
           properties:
             op: {type: string, const: check_session}
@@ -5186,7 +5179,6 @@ components:
         `results` for a transaction. On failure, `code` is the error code, and the line has the relevant fields of
         Problem.
       type: object
-      additionalProperties: false
       required: [line, zxid, code]
       properties:
         line: {type: integer, minimum: 1, description: "The number of the request line. Empty lines are counted."}
@@ -5201,7 +5193,6 @@ components:
             anyOf:
               - {$ref: "#/components/schemas/TxnResult"}
               - type: object
-                additionalProperties: false
                 required: [code]
                 properties:
                   code: {type: string}
@@ -5218,7 +5209,6 @@ components:
     PipelineEnd:
       description: The last line of the response if the pipeline ended before the request did.
       type: object
-      additionalProperties: false
       required: [ended, answered, code, status, detail]
       properties:
         ended: {type: boolean, const: true}
@@ -5236,7 +5226,6 @@ components:
       description: A secret session ID of 128 random bits. Anyone who has it can act as the session.
       type: string
       pattern: "^[0-9a-f]{32}$"
-      example: 0123456789abcdef0123456789abcdef
     Owner:
       description: The public name of a session.
       type: string
@@ -5268,7 +5257,6 @@ components:
         - {type: "null"}
     SessionOpened:
       type: object
-      additionalProperties: false
       required: [id, owner, timeout_ms]
       properties:
         id: {$ref: "#/components/schemas/SessionID"}
@@ -5276,7 +5264,6 @@ components:
         timeout_ms: {type: integer, minimum: 100}
     Kept:
       type: object
-      additionalProperties: false
       required: [timeout_ms, expires_in_ms, next_keepalive_ms]
       properties:
         timeout_ms: {type: integer, minimum: 100}
@@ -5285,7 +5272,6 @@ components:
     KeepaliveResult:
       oneOf:
         - type: object
-          additionalProperties: false
           required: [id, timeout_ms, expires_in_ms, next_keepalive_ms]
           properties:
             id: {$ref: "#/components/schemas/SessionID"}
@@ -5293,7 +5279,6 @@ components:
             expires_in_ms: {type: integer, minimum: 0}
             next_keepalive_ms: {type: integer, minimum: 0}
         - type: object
-          additionalProperties: false
           required: [id, code, reason]
           properties:
             id: {$ref: "#/components/schemas/SessionID"}
@@ -5301,14 +5286,12 @@ components:
             reason: {$ref: "#/components/schemas/KeepaliveResult1Reason"}
         - type: object
           description: The session was not renewed, because its user was removed or its logins keep failing. It is left to expire.
-          additionalProperties: false
           required: [id, code]
           properties:
             id: {$ref: "#/components/schemas/SessionID"}
             code: {type: string, enum: [auth_failed]}
     Session:
       type: object
-      additionalProperties: false
       required: [owner, timeout_ms, expires_in_ms, opened, ephemerals, watches]
       properties:
         owner: {$ref: "#/components/schemas/Owner"}
@@ -5326,7 +5309,6 @@ components:
         connection: {$ref: "#/components/schemas/SessionConnection"}
     SessionConnection:
       type: object
-      additionalProperties: false
       description: >-
         The session's connection to the ZooKeeper port. Connections and their watches are not replicated, so only the
         member that the client is connected to reports them.
@@ -5339,14 +5321,12 @@ components:
         watches: {type: integer, minimum: 0, description: "The number of watches that the connection has."}
     Sessions:
       type: object
-      additionalProperties: false
       required: [sessions, next]
       properties:
         sessions:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [owner, timeout_ms, expires_in_ms, opened]
             properties:
               owner: {$ref: "#/components/schemas/Owner"}
@@ -5359,7 +5339,6 @@ components:
               connection: {$ref: "#/components/schemas/SessionConnection"}
               holds:
                 type: object
-                additionalProperties: false
                 required: [ephemerals, first]
                 properties:
                   ephemerals: {type: integer, minimum: 0, description: "The number of ephemeral znodes that the session owns."}
@@ -5367,7 +5346,6 @@ components:
         next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
     LockHeld:
       type: object
-      additionalProperties: false
       required: [path, held, fencing_token, expires_in_ms, position]
       properties:
         path: {type: string, description: "The path of the session's queue entry."}
@@ -5377,7 +5355,6 @@ components:
         position: {type: integer, minimum: 0, description: "The number of other holders that are ahead of this entry in the queue."}
     LockWaiting:
       type: object
-      additionalProperties: false
       required: [path, held, position]
       properties:
         path: {type: string, description: "The path of the session's queue entry."}
@@ -5385,7 +5362,6 @@ components:
         position: {type: integer, minimum: 0, description: "The number of entries ahead of this one, including the holders."}
     Lock:
       type: object
-      additionalProperties: false
       required: [path, holders, waiting, places, stat]
       properties:
         path: {type: string}
@@ -5395,7 +5371,6 @@ components:
         stat: {$ref: "#/components/schemas/Stat"}
     Locks:
       type: object
-      additionalProperties: false
       required: [locks, next]
       properties:
         locks: {type: array, items: {$ref: "#/components/schemas/LockSummary"}}
@@ -5403,7 +5378,6 @@ components:
     LockSummary:
       description: A lock with its first holders and waiters. An entry's data is omitted if it is larger than 256 bytes.
       type: object
-      additionalProperties: false
       required: [path, kind, holder_count, waiter_count, holders, waiting]
       properties:
         path: {type: string}
@@ -5415,7 +5389,6 @@ components:
         waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "The first waiters, in queue order."}
     LockPlace:
       type: object
-      additionalProperties: false
       required: [path, owner, mode, fencing_token, since]
       properties:
         path: {type: string}
@@ -5432,27 +5405,23 @@ components:
         encoding: {$ref: "#/components/schemas/Encoding"}
     Watch:
       type: object
-      additionalProperties: false
       required: [path, mode]
       properties:
         path: {type: string}
         mode: {$ref: "#/components/schemas/WatchMode"}
     Watches:
       type: object
-      additionalProperties: false
       required: [watches]
       properties:
         watches: {type: array, items: {$ref: "#/components/schemas/Watch"}}
     AllWatches:
       type: object
-      additionalProperties: false
       required: [watches, next]
       properties:
         watches:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [owner, path, mode]
             properties:
               owner: {$ref: "#/components/schemas/Owner"}
@@ -5461,7 +5430,6 @@ components:
         next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
     Streams:
       type: object
-      additionalProperties: false
       required: [member, count, streams]
       properties:
         member: {type: string, description: The name of the member that responded.}
@@ -5470,7 +5438,6 @@ components:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [paths, recursive, opened]
             properties:
               paths: {type: array, items: {type: string}, description: The watched paths. The list is empty for the event stream of a session.}
@@ -5480,7 +5447,6 @@ components:
               opened: {type: string, format: date-time}
     Clients:
       type: object
-      additionalProperties: false
       required: [member, count, clients, pools]
       properties:
         member: {type: string, description: The name of the member that responded.}
@@ -5489,7 +5455,6 @@ components:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [client, load, requests, bytes, rejections, request_rate, byte_rate, rejection_rate, requests_in_flight, bytes_in_flight, connections, streams, pipelines, sessions, watches]
             properties:
               client: {type: string, description: "The user name, or else the address."}
@@ -5514,7 +5479,6 @@ components:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [name, in_use, limit, waiting, rejections]
             properties:
               name: {type: string, description: "The name of the pool, such as `requests` or `bytes`."}
@@ -5524,7 +5488,6 @@ components:
               rejections: {type: integer, description: The number of rejections since the member started.}
     DataWatchSet:
       type: object
-      additionalProperties: false
       required: [path, mode, zxid, data, encoding, stat]
       properties:
         path: {type: string}
@@ -5535,7 +5498,6 @@ components:
         stat: {$ref: "#/components/schemas/Stat"}
     ChildrenWatchSet:
       type: object
-      additionalProperties: false
       required: [path, mode, zxid, children, stat]
       properties:
         path: {type: string}
@@ -5545,7 +5507,6 @@ components:
         stat: {$ref: "#/components/schemas/Stat"}
     ExistsWatchSet:
       type: object
-      additionalProperties: false
       required: [path, mode, zxid, exists, stat]
       properties:
         path: {type: string}
@@ -5563,7 +5524,6 @@ components:
         transaction wrote. If the znode has changed again and the history does not have that version, the event has
         `superseded` instead.
       type: object
-      additionalProperties: false
       required: [type, path]
       properties:
         type: {$ref: "#/components/schemas/EventType"}
@@ -5577,7 +5537,6 @@ components:
     StreamMessage:
       description: "The data of an unnamed message: the events of one transaction."
       type: object
-      additionalProperties: false
       required: [zxid, events]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -5587,7 +5546,6 @@ components:
         The data of an `open` or `bookmark` message. `open` is sent first, or after the `state` messages, and means that
         the stream is live from this zxid. `bookmark` means that all events up to this zxid have been sent.
       type: object
-      additionalProperties: false
       required: [zxid, leader]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -5595,7 +5553,6 @@ components:
     StreamState:
       description: "The data of a `state` message: a znode as of the zxid of the following `open` message."
       type: object
-      additionalProperties: false
       required: [path, stat]
       properties:
         path: {type: string}
@@ -5607,7 +5564,6 @@ components:
         The data of a `reset` message, which means that events may be missing. `events` lists the changes that can be
         inferred from the stats of the watched paths.
       type: object
-      additionalProperties: false
       required: [zxid, reason, events]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -5618,7 +5574,6 @@ components:
       description: |
         The data of a `session` message, which reports that the session has ended. The stream ends after it.
       type: object
-      additionalProperties: false
       required: [zxid, owner, state]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
@@ -5626,13 +5581,11 @@ components:
         state: {$ref: "#/components/schemas/StreamSessionState"}
     Sync:
       type: object
-      additionalProperties: false
       required: [zxid]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
     PageConfig:
       type: object
-      additionalProperties: false
       required: [member, version, banner, banner_colour, read_only]
       properties:
         member: {type: string, description: "The name of the member that served the web UI."}
@@ -5642,7 +5595,6 @@ components:
         read_only: {type: boolean, description: "Whether the web UI hides its controls for making changes."}
     Cluster:
       type: object
-      additionalProperties: false
       required: [name, cluster_id, leader, term, zxid, members]
       properties:
         name: {type: string, description: "The name of the member that sent the response."}
@@ -5659,8 +5611,8 @@ components:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [id, raft_addr, url, voter, observer, leader]
+            not: {required: [reachable]} # distinguishes Cluster from ClusterReport
             properties:
               id: {type: string}
               raft_addr: {type: string}
@@ -5679,7 +5631,6 @@ components:
     Quota:
       description: The quota of a subtree, with its usage.
       type: object
-      additionalProperties: false
       required: [path, hard, used_count, used_bytes, exceeded]
       properties:
         path: {type: string, description: "The path to which the quota is attached."}
@@ -5692,14 +5643,12 @@ components:
     Quotas:
       description: A list of quotas, sorted by path.
       type: object
-      additionalProperties: false
       required: [quotas]
       properties:
         quotas: {type: array, items: {$ref: "#/components/schemas/Quota"}}
     SessionsKilled:
       description: The result of killing sessions in bulk.
       type: object
-      additionalProperties: false
       required: [killed, remaining]
       properties:
         killed: {type: integer, minimum: 0, description: "The number of sessions that this request killed."}
@@ -5735,6 +5684,7 @@ components:
         password: {type: string, minLength: 1, maxLength: 72, description: "The new password, of at most 72 bytes."}
         groups: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 64}, description: "All groups of the account. Members of the group `superusers` have every permission."}
     Token:
+      x-ogen-name: AccountToken # ogen would give it the name of the security scheme
       type: object
       required: [id, name, created]
       properties:
@@ -5770,7 +5720,6 @@ components:
         id: {type: string, maxLength: 255, description: "The name of the voter that should become the leader, or empty to choose the most up-to-date voter."}
     Diagnosis:
       type: object
-      additionalProperties: false
       required: [findings]
       properties:
         findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
@@ -5778,7 +5727,6 @@ components:
     ZooKeeperPort:
       description: How one member would treat the clients of a ZooKeeper server that it replaces.
       type: object
-      additionalProperties: false
       required: [member]
       properties:
         member: {type: string}
@@ -5794,7 +5742,6 @@ components:
       x-extensible-enum: *Severity
     Finding:
       type: object
-      additionalProperties: false
       required: [check, severity, member, since, summary, action]
       properties:
         check: {type: string, description: "The name of the check, such as `fault_tolerance`. Later releases may add checks."}
@@ -5805,7 +5752,6 @@ components:
         action: {type: string, description: "What to do next. Commands are enclosed in single quotes."}
     Timeline:
       type: object
-      additionalProperties: false
       required: [entries, silent]
       properties:
         entries: {type: array, items: {$ref: "#/components/schemas/TimelineEntry"}}
@@ -5822,7 +5768,6 @@ components:
     TimelineEntry:
       description: One occurrence, or a series of them. Expiries that are at most 30 seconds apart form a series, and so do a member's consecutive backups with the same outcome.
       type: object
-      additionalProperties: false
       required: [kind, time, first, count, member, summary]
       properties:
         kind: {$ref: "#/components/schemas/TimelineKind"}
@@ -5833,7 +5778,6 @@ components:
         summary: {type: string, description: "A description of the entry for people."}
     Samples:
       type: object
-      additionalProperties: false
       required: [end, interval_ms, members, silent]
       properties:
         end: {type: string, format: date-time, description: "The end of the last interval, by the clock of the responding member."}
@@ -5842,7 +5786,6 @@ components:
         silent: {$ref: "#/components/schemas/SilentMembers"}
     MemberSamples:
       type: object
-      additionalProperties: false
       required: [id, http, transactions]
       properties:
         id: {type: string, description: "The name of the member."}
@@ -5852,7 +5795,6 @@ components:
     TrafficSamples:
       description: The requests of one protocol, without streams, keepalives, pings and monitoring requests.
       type: object
-      additionalProperties: false
       required: [requests, errors, p50_ms, p99_ms]
       properties:
         requests: {$ref: "#/components/schemas/Series", description: "Requests per second. Each line of a pipeline counts as a request."}
@@ -5865,7 +5807,6 @@ components:
       items: {type: [number, "null"]}
     ClusterReport:
       type: object
-      additionalProperties: false
       required: [name, cluster_id, leader, term, zxid, members]
       properties:
         may_administer: {type: boolean, description: "Present and true if the caller may change the membership, transfer leadership and save a backup."}
@@ -5886,7 +5827,6 @@ components:
         A member and its self-reported status. The status fields are zero, false or empty while the member is
         unreachable. Sizes are in bytes, and times are in milliseconds.
       type: object
-      additionalProperties: false
       required: [id, raft_addr, url, voter, observer, leader, reachable, ready, zxid, lag, applied_index, snapshot_zxid, snapshot_time, znodes, data_bytes, disk_free_bytes, disk_full, sessions, streams, version, uptime_ms]
       properties:
         id: {type: string}
@@ -5920,7 +5860,6 @@ components:
       required: [path_bytes, path_depth, data_bytes, txn_ops, txn_bytes, txn_body_bytes, precondition_tags, header_bytes, requests, concurrent_streams, drain_bytes, waiting_writes, waiting_write_bytes, disk_reserve_bytes, header_timeout_ms, idle_timeout_ms, body_timeout_ms, answer_timeout_ms, write_wait_ms, zxid_wait_ms, linearizable_wait_ms, sessions, session_ephemerals, session_name_bytes, session_watches, watches, keepalives, page_rows, streams, stream_paths, all_stream_paths, initial_streams, stream_bytes, history_records, history_bytes, session_timeout_min_ms, session_timeout_max_ms, session_timeout_default_ms, ended_session_ms, poll_wait_ms, stream_bookmark_ms, stream_life_ms, stream_write_timeout_ms, idempotency_key_bytes, outcomes, outcome_bytes, outcome_ms, tree_delete, missing_parents, txn_read_bytes, kept_read_bytes, ttl_ms, container_grace_ms, container_linger_ms, tree_reads, tree_rate, tree_line_bytes, tree_load_ops, tree_load_bytes, tree_load_min_bytes, tree_load_wait_ms, finds, find_text_bytes, find_ms, batch_txns, batch_ops, restore_bytes, restore_wait_ms, members, voters, failed_logins, failed_login_ms, failed_user_logins, failed_user_login_ms, password_checks]
     Restored:
       type: object
-      additionalProperties: false
       description: The result of a restore.
       required: [zxid, from, znodes]
       properties:
@@ -5930,7 +5869,6 @@ components:
         kept_access: {type: string, description: "The parts of the cluster's state that the backup did not replace, separated by commas: `policies`, `accounts` or `quotas`."}
         policies:
           type: object
-          additionalProperties: false
           description: Compares the policies that the cluster kept with those in the backup. It is absent if there is nothing to report.
           properties:
             returned: {type: array, maxItems: 1000, items: {type: string}, description: "The subtrees that got their policy back."}
@@ -5938,14 +5876,12 @@ components:
             more_differing: {type: integer, minimum: 1, description: "The number of paths that `differing` omits."}
     Health:
       type: object
-      additionalProperties: false
       required: [ok, checks]
       properties:
         ok: {type: boolean, const: true}
         checks: {type: array, items: {$ref: "#/components/schemas/Check"}}
     Check:
       type: object
-      additionalProperties: false
       required: [name, ok, detail]
       properties:
         name: {type: string}
@@ -5956,7 +5892,6 @@ components:
         An error in the format of RFC 9457. The fields after `retryable` are present only for the errors that they apply
         to.
       type: object
-      additionalProperties: false
       required: [type, title, status, detail, code, path, zxid, retryable]
       properties:
         type: {type: string, pattern: "^urn:holt:problem:[a-z_]+$"}
@@ -5980,7 +5915,6 @@ components:
           type: array
           items:
             type: object
-            additionalProperties: false
             required: [code]
             properties:
               code: {type: string, description: "The op's outcome: `ok`, `rolled_back`, or the error code of the op that failed."}

@@ -125,15 +125,20 @@ func TestEveryRouteIsInTheContractAndTheReverse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	spec := loadSpec(t)
 	routed, documented := map[string]bool{}, map[string]bool{}
-	err = chi.Walk(a.mux, func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
-		routed[method+" "+strings.Replace(route, "/*", "/{path}", 1)] = true
+	err = chi.Walk(a.mux, func(method, route string, handler http.Handler, _ ...func(http.Handler) http.Handler) error {
+		path := strings.Replace(route, "/*", "/{path}", 1)
+		routed[method+" "+path] = true
+		if item := spec.Paths.Value(path); item != nil && item.GetOperation(method) != nil {
+			checkParameters(t, handler.(*endpoint), item.GetOperation(method))
+		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, item := range loadSpec(t).Paths.Map() {
+	for path, item := range spec.Paths.Map() {
 		for method := range item.Operations() {
 			documented[method+" "+path] = true
 		}
@@ -150,5 +155,29 @@ func TestEveryRouteIsInTheContractAndTheReverse(t *testing.T) {
 		if !routed[r] {
 			t.Errorf("%s is only in openapi.yaml", r)
 		}
+	}
+}
+
+// checkParameters compares the query parameters and preconditions of an endpoint with those of its operation.
+func checkParameters(t *testing.T, e *endpoint, op *openapi3.Operation) {
+	t.Helper()
+	var declared []string
+	for _, ref := range op.Parameters {
+		p := ref.Value
+		if p.In == "query" || slices.Contains(preconditionHeaders, p.Name) {
+			declared = append(declared, p.Name)
+		}
+		if !p.Required && (p.Example != nil || len(p.Examples) > 0 || p.Schema.Value.Example != nil) {
+			t.Errorf("%s: the optional parameter %s has an example, which viewers send", op.OperationID, p.Name)
+		}
+	}
+	if op.OperationID == "getWatch" { // It shares its endpoint with /v1/watch, and the handler rejects a second path.
+		declared = append(declared, "path")
+	}
+	accepted := slices.Concat(e.params, e.preconditions)
+	slices.Sort(accepted)
+	slices.Sort(declared)
+	if !e.anyQuery && !slices.Equal(accepted, declared) {
+		t.Errorf("%s accepts %v, but openapi.yaml declares %v", op.OperationID, accepted, declared)
 	}
 }

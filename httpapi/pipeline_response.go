@@ -182,7 +182,7 @@ func (p *pipeline) appendOutcome(b []byte, l *inputLine, txn *znode.Txn, r *znod
 	case r.Code != znode.OK && l.many:
 		return p.appendFailure(b, p.req.txnRejection(txn.Ops, txn.Once != nil, r), r.Replayed)
 	case r.Code != znode.OK:
-		return p.appendFailure(b, p.req.detailedRejection(txn.Ops, txn.Once != nil, r), r.Replayed)
+		return p.appendFailure(b, p.req.opRejection(txn.Ops, txn.Once != nil, r), r.Replayed)
 	}
 	b = append(b, `,"zxid":`...)
 	b = strconv.AppendUint(b, uint64(r.Zxid), 10)

@@ -85,7 +85,7 @@ func (a *API) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 	defer a.finish(req, begun)
 	req.caller.Protocol = "http"
 	if req.failure = req.dispatch(begun); req.failure != nil {
-		req.fail(req.failure)
+		req.fail(req.explainAnonymous(req.failure))
 	}
 }
 

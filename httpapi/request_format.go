@@ -22,6 +22,7 @@ func (req *request) format() (int, error) {
 	case ok:
 		return 0, badArguments("format must be json or raw, not " + quoted(value))
 	}
+	req.addHeaderLines("Vary: Accept\r\n")
 	accept := req.r.Header["Accept"]
 	if len(accept) == 0 || len(accept) == 1 && accept[0] == "*/*" {
 		return asBytes, nil

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"strings"
 
+	"holt/httpapi/wire"
 	"holt/sessions/login"
 )
 
@@ -102,6 +103,21 @@ func (req *request) logIn(header string) error {
 // other requests, because it may have been checked without the accounts.
 func (req *request) isDiagnostic() bool {
 	return req.endpoint.uncounted || req.endpoint.forOperators || req.endpoint.route == "/v1/cluster"
+}
+
+// explainAnonymous adds to a denial that the request had no credentials. Some programs hold a password back until they
+// get a 401, so their users believe that it was sent.
+func (req *request) explainAnonymous(err error) error {
+	hasCertificate := req.r.TLS != nil && len(req.r.TLS.VerifiedChains) > 0
+	if hasCertificate || len(req.r.Header["Authorization"]) > 0 || req.caller.Identity.IsMember() {
+		return err
+	}
+	p := *problemOf(err)
+	if p.Code != wire.NoAuth {
+		return err
+	}
+	p.Detail += wire.HTTPAdvice + "no credentials arrived: send them without waiting for a 401, as wget does with --auth-no-challenge"
+	return &p
 }
 
 func errAuthorization() error {

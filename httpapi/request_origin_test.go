@@ -77,7 +77,7 @@ func TestAListedOriginHasFullAccess(t *testing.T) {
 		t.Errorf("the preflight response has the headers %v", h)
 	}
 	s.do("PUT /v1/znodes/b"+other).has("Access-Control-Allow-Origin", "").fails(403, wire.CrossOrigin)
-	s.do("GET /v1/znodes"+other).has("Access-Control-Allow-Origin", "").has("Vary", "Origin")
+	s.do("GET /v1/znodes?format=raw"+other).has("Access-Control-Allow-Origin", "").has("Vary", "Origin")
 }
 
 func TestTheWildcardOriginAllowsOnlyAnonymousReads(t *testing.T) {

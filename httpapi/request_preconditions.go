@@ -172,6 +172,26 @@ func (req *request) isUnchanged(of aspect, s *znode.Stat) (bool, error) {
 	return known.include(s), err
 }
 
+// checkMatch evaluates If-Match for a read that found n at zxid z.
+func (req *request) checkMatch(of aspect, n *znode.Znode, z znode.Zxid) error {
+	values := req.r.Header["If-Match"]
+	if len(values) == 0 || len(values) == 1 && textproto.TrimString(values[0]) == "*" {
+		return nil
+	}
+	stat := n.Stat()
+	current := strings.Trim(of.tag(&stat), `"`)
+	version, _, _ := strings.Cut(current, ".")
+	matches := false
+	err := eachTag(values, func(t etag) error {
+		matches = matches || !t.weak && (t.opaque == current || t.opaque == version)
+		return nil
+	})
+	if matches || err != nil {
+		return err
+	}
+	return newProblem(wire.BadVersion, "If-Match does not match the ETag "+quoted(current)).atPath(n.Path(), z)
+}
+
 // etag is one entity tag of a header, without its quotes.
 type etag struct {
 	opaque string

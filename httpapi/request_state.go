@@ -53,6 +53,15 @@ func (req *request) releaseState() {
 
 // readZnode returns the znode that the URL names and the view that contains it, after the long poll if there is one.
 func (req *request) readZnode(of aspect) (*znode.Znode, service.View, error) {
+	n, v, err := req.findZnode(of)
+	if err == nil {
+		err = req.checkMatch(of, n, v.Zxid)
+	}
+	return n, v, err
+}
+
+// findZnode is like readZnode, but disregards If-Match.
+func (req *request) findZnode(of aspect) (*znode.Znode, service.View, error) {
 	path, err := req.znodePath()
 	if err != nil {
 		return nil, service.View{}, err

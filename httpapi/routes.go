@@ -29,16 +29,16 @@ func (a *API) route() {
 	a.mux.NotFound(unrouted.ServeHTTP)
 	a.mux.MethodNotAllowed(unrouted.ServeHTTP)
 
-	a.on("GET", znodeRoute, endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait", "at"}})
+	a.on("GET", znodeRoute, endpoint{handle: a.getZnode, preconditions: preconditionHeaders, params: []string{"consistency", "format", "wait", "at"}})
 	a.on("PUT", znodeRoute, endpoint{handle: a.putZnode, preconditions: preconditionHeaders, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
 	a.on("POST", znodeRoute, endpoint{handle: a.postZnode, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
 	a.on("DELETE", znodeRoute, endpoint{handle: a.deleteZnode, preconditions: []string{"If-Match"}, keyed: true, params: []string{"recursive"}})
-	a.on("GET", "/v1/children/*", endpoint{handle: a.getChildren, preconditions: []string{"If-None-Match"},
+	a.on("GET", "/v1/children/*", endpoint{handle: a.getChildren, preconditions: preconditionHeaders,
 		params: []string{"consistency", "limit", "offset", "after", "prefix", "include", "wait", "at"}})
 	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count", "at"}})
 	a.on("PUT", "/v1/tree/*", endpoint{handle: a.putTree, takesBody: true, keyed: true, params: []string{"replace", "parents", "preserve"}})
 	a.on("GET", "/v1/find/*", endpoint{handle: a.getFind, params: []string{"consistency", "text", "in", "limit", "after"}})
-	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait", "at"}})
+	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: preconditionHeaders, params: []string{"consistency", "wait", "at"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})
 	a.routeUsers()
 	a.on("GET", "/v1/quotas/*", endpoint{handle: a.getQuota, lane: operatorLane, params: []string{"consistency", "all"}})
@@ -57,7 +57,7 @@ func (a *API) route() {
 	a.on("GET", "/v1/locks", endpoint{handle: a.getLocks, params: []string{"all", "consistency", "path", "text", "limit", "entries", "after"}})
 	a.on("POST", "/v1/locks/*", endpoint{belowRoot: true, handle: a.postLock, takesBody: true, keyed: true, repeats: "acl",
 		params: []string{"wait", "mode", "limit", "holder", "prefix", "acl"}})
-	a.on("GET", "/v1/locks/*", endpoint{belowRoot: true, handle: a.getLock, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait", "limit"}})
+	a.on("GET", "/v1/locks/*", endpoint{belowRoot: true, handle: a.getLock, preconditions: preconditionHeaders, params: []string{"consistency", "wait", "limit"}})
 	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, keyed: true, params: []string{"holder", "fencing_token"}})
 
 	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})

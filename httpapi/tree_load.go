@@ -431,7 +431,11 @@ func (l *treeLoad) await() error {
 	case end.err != nil:
 		return &batchError{end.err, b.first}
 	case end.res.Code != znode.OK:
-		return &batchError{l.req.rejection(end.res), b.first}
+		p := l.req.rejection(end.res)
+		if len(p.Path) < len(l.target.String()) { // The parameter creates only the ancestors of the target.
+			suggestParents(p)
+		}
+		return &batchError{p, b.first}
 	case l.done.Lines == 0 && len(b.ops) > b.setupOps && end.res.Ops[b.setupOps].Loaded == znode.LoadedNot:
 		parent := l.target.Parent()
 		p := newProblem(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").atPath(parent, end.res.Zxid)

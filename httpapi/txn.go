@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"mime"
 	"net/http"
 	"slices"
@@ -54,9 +55,21 @@ func (a *API) postTxn(req *request) error {
 	return w.end()
 }
 
+// opRejection is like detailedRejection, but also names the field with which the op would have succeeded.
+func (req *request) opRejection(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
+	p := req.detailedRejection(ops, hasKey, res)
+	switch kind := ops[res.Failed].Kind; {
+	case res.Code == znode.NoNode && (kind == znode.Create || kind == znode.Put):
+		p.Detail += wire.HTTPAdvice + `add "parents":true to the op to create missing parents`
+	case res.Code == znode.NotEmpty:
+		p.Detail += wire.HTTPAdvice + `add "recursive":true to the op to delete them too`
+	}
+	return p
+}
+
 // txnRejection returns the problem for a rejected transaction, with the result of each op.
 func (req *request) txnRejection(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
-	p := req.detailedRejection(ops, hasKey, res)
+	p := req.opRejection(ops, hasKey, res)
 	if res.Code == znode.IdempotencyMismatch {
 		return p // No op was evaluated.
 	}
@@ -298,7 +311,7 @@ func quotedName(s string) string { return quoted(sessionIDPattern.ReplaceAllLite
 func checkOpFields(o *wire.Op) error {
 	takes, ok := opFields[o.Op]
 	if !ok {
-		return badArguments("unknown op " + quoted(o.Op))
+		return badArguments("unknown op " + quoted(o.Op) + "; the ops are " + strings.Join(slices.Sorted(maps.Keys(opFields)), ", "))
 	}
 	for _, f := range [...]struct {
 		name  string

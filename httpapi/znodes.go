@@ -98,6 +98,9 @@ func (a *API) putZnode(req *request) error {
 		if options.mode.Ephemeral() && res.Code == znode.NodeExists && !pre.absent {
 			explainForeignEphemeral(p, &res.Ops[res.Failed])
 		}
+		if !pre.exists {
+			suggestParents(p)
+		}
 		return p
 	}
 	return req.writeWriteResult(res, &options)
@@ -121,6 +124,14 @@ func (req *request) put(path znode.Path, data string, pre *precondition, options
 		// the response or a replay.
 		return req.write(znode.CheckOp(path.Parent()), znode.SetOp(path, data, pre.tags...))
 	}
+}
+
+// suggestParents adds the remedy to p if a write that creates its znode found no parent.
+func suggestParents(p *problem) *problem {
+	if p.Code == wire.NoNode {
+		p.Detail += wire.HTTPAdvice + "add parents=true to create missing parents"
+	}
+	return p
 }
 
 // explainForeignEphemeral explains why an ephemeral PUT did not overwrite an existing znode, and how to replace it.
@@ -165,7 +176,10 @@ func (req *request) createOptions(exists bool) (m createOptions, err error) {
 	}
 	if given {
 		ttl, err := units.ParseDuration(text)
-		if err != nil || ttl%time.Millisecond != 0 {
+		if err != nil {
+			return m, badArguments("ttl must be a duration with a unit, such as 60s or 10m, not " + quoted(text))
+		}
+		if ttl%time.Millisecond != 0 {
 			return m, badArguments("ttl must be a duration in whole milliseconds, such as 10m, not " + quoted(text))
 		}
 		m.ttl = ttl.Milliseconds()
@@ -204,7 +218,7 @@ func (a *API) postZnode(req *request) error {
 		return err
 	}
 	if res.Code != znode.OK {
-		return req.rejection(res)
+		return suggestParents(req.rejection(res))
 	}
 	return req.writeWriteResult(res, &options)
 }
@@ -288,6 +302,8 @@ func (req *request) failedPrecondition(res *znode.Result, path znode.Path, pre p
 	switch {
 	case op.Code == znode.NoNode && pre.exists && op.Path == path:
 		p.Status = http.StatusPreconditionFailed
+	case op.Code == znode.NotEmpty:
+		p.Detail += wire.HTTPAdvice + "add recursive=true to delete them too"
 	case op.Code == znode.BadVersion:
 		if why := pre.foreignTag(path); why != "" {
 			p.Detail = "If-Match: " + why

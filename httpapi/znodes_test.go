@@ -106,7 +106,6 @@ func TestPreconditions(t *testing.T) {
 		{"delete nothing", "DELETE /v1/znodes/none\nIf-Match: *", 412, wire.NoNode},
 		{"delete if none", "DELETE /v1/znodes/a\nIf-None-Match: *", 400, wire.BadArguments},
 		{"post", "POST /v1/znodes/new\nIf-None-Match: *", 400, wire.BadArguments},
-		{"get", "GET /v1/znodes/a\nIf-Match: \"1.1\"", 400, wire.BadArguments},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := start(t)
@@ -225,5 +224,56 @@ func TestPutReportsWhetherItsModeIsInEffect(t *testing.T) {
 	}
 	if read[wire.Written](s.do("PUT /v1/znodes/timed").is(200)).ModeApplied != nil {
 		t.Error("a PUT without a mode has the field mode_applied")
+	}
+}
+
+func TestReadsEvaluateIfMatch(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a").is(201)
+	for _, resource := range []string{"znodes", "children", "acl", "locks"} {
+		get := "GET /v1/" + resource + "/a"
+		tag := s.do(get).header.Get("ETag")
+		for value, status := range map[string]int{
+			tag: 200, "*": 200, `"other", ` + tag: 200, `"7.7"`: 412, "W/" + tag: 412, `"open`: 400,
+			tag + "\nIf-None-Match: " + tag: 304, "7\nIf-None-Match: " + tag: 412,
+		} {
+			s.do(get + "\nIf-Match: " + value).is(status)
+		}
+		s.do(get + "/missing\nIf-Match: *").is(404)
+	}
+}
+
+func TestNegotiatedResponsesVaryByAccept(t *testing.T) {
+	s := start(t)
+	for _, header := range []string{"", "\nAccept: application/json", "\nIf-None-Match: *"} {
+		s.do("GET /v1/znodes"+header).has("Vary", "Accept")
+	}
+	s.do("GET /v1/znodes?format=raw").has("Vary", "")
+}
+
+func TestFirstMistakesNameTheirRemedy(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a/b?parents=true").is(201)
+	s.do("PUT /v1/znodes/locked?acl=world:anyone:c").is(201)
+	const txn = "POST /v1/txn\n\n"
+	for request, want := range map[string]string{
+		"PUT /v1/znodes/x/y":                            "parents=true",
+		"POST /v1/znodes/x/y":                           "parents=true",
+		put("/x/y", leaf("/a", "")):                     "parents=true",
+		"DELETE /v1/znodes/a":                           "recursive=true",
+		"PUT /v1/znodes/x?ttl=60":                       "with a unit, such as 60s",
+		"GET /v1/znodes/locked":                         "no credentials arrived",
+		txn + `{"ops":[{"op":"create","path":"/x/y"}]}`: `"parents":true`,
+		txn + `{"ops":[{"op":"delete","path":"/a"}]}`:   `"recursive":true`,
+		txn + `{"ops":[{"op":"update","path":"/a"}]}`:   "put, set",
+	} {
+		if got := read[wire.Problem](s.do(request)).Detail; !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q in it", request, got, want)
+		}
+	}
+	for _, request := range []string{"DELETE /v1/znodes/x/y", "PUT /v1/znodes/x/y\nIf-Match: *", "GET /v1/znodes/locked\nAuthorization: Basic YTpi"} {
+		if got := read[wire.Problem](s.do(request)).Detail; strings.Contains(got, wire.HTTPAdvice) {
+			t.Errorf("%s: got %q, whose advice does not apply", request, got)
+		}
 	}
 }

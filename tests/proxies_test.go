@@ -73,6 +73,19 @@ func TestProxiesAsTheManualSetsThemUp(t *testing.T) {
 	})
 }
 
+func TestNginxBeforeTLSMembers(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	dir := t.TempDir()
+	certificates(t, dir, "m1=holt.example")
+	m := bin.NewMember(t, "behind")
+	m.Env["HOLT_TLS_CERT"] = filepath.Join(dir, "m1.crt")
+	m.Env["HOLT_TLS_KEY"] = filepath.Join(dir, "m1.key")
+	m.Start()
+	secure := strings.ReplaceAll(printed(t, "nginx before TLS members"), "/etc/holt", dir)
+	throughProxy(t, startNginx(t, m, strings.Replace(printed(t, "nginx"), "proxy_pass http://holt;", secure, 1), "/readyz"), "/nginx")
+}
+
 // The client is in the trusted range too, so a proxy that only appended to the header would not be enough.
 func TestAClientCannotChooseItsAddressBehindTheManualsProxies(t *testing.T) {
 	tier.Integration(t)

@@ -8,6 +8,7 @@ package metrics
 import (
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -80,7 +81,8 @@ func (m *Metrics) LoginFailed(rateLimited bool) {
 
 // Route implements httpapi.Metrics.
 func (m *Metrics) Route(route, method string) httpapi.RouteMetrics {
-	r := &routeMetrics{parent: m, route: route, method: method, duration: m.duration.WithLabelValues(route, method)}
+	r := &routeMetrics{parent: m, route: route, method: method}
+	r.duration = sync.OnceValue(func() prometheus.Observer { return m.duration.WithLabelValues(route, method) })
 	if !notInTotals.MatchString(route) {
 		m.inTotals = append(m.inTotals, r)
 	}
@@ -91,7 +93,7 @@ func (m *Metrics) Route(route, method string) httpapi.RouteMetrics {
 type routeMetrics struct {
 	parent        *Metrics
 	route, method string
-	duration      prometheus.Observer
+	duration      func() prometheus.Observer // creates the histogram on first use, since most routes are never used
 	byStatus      [statuses]atomic.Pointer[prometheus.Counter]
 }
 
@@ -110,5 +112,5 @@ func (r *routeMetrics) End(status int, took time.Duration) {
 		r.byStatus[status].Store(c)
 	}
 	(*c).Inc()
-	r.duration.Observe(took.Seconds())
+	r.duration().Observe(took.Seconds())
 }

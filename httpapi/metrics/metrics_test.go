@@ -63,6 +63,9 @@ func TestRequestsAreCountedByRouteAndNeverByPath(t *testing.T) {
 			t.Errorf("there is no %s", want)
 		}
 	}
+	if strings.Contains(strings.Join(got, "\n"), `route="/v1/txn"`) {
+		t.Error("a route that was never used has series")
+	}
 	if all := strings.Join(got, "\n"); strings.Contains(strings.ToLower(all), "secret") {
 		t.Error("a label holds what a client sent")
 	}

@@ -40,7 +40,7 @@ func (m *Metrics) Totals() Totals {
 		if !used {
 			continue
 		}
-		h := read(r.duration.(prometheus.Metric)).GetHistogram()
+		h := read(r.duration().(prometheus.Metric)).GetHistogram()
 		t.Requests += h.GetSampleCount()
 		for _, b := range h.GetBucket() {
 			t.Buckets[b.GetUpperBound()] += b.GetCumulativeCount()

@@ -380,3 +380,7 @@ type Check struct {
 	OK     bool   `json:"ok"`
 	Detail string `json:"detail"`
 }
+
+// HTTPAdvice starts the part of a problem's detail that helps only callers who write their own requests. A program
+// with other remedies, such as flags, can cut the detail there.
+const HTTPAdvice = "; over HTTP, "

@@ -1,0 +1,82 @@
+package httpapi_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/getkin/kin-openapi/openapi3"
+)
+
+func TestResponseSchemasAllowNewFields(t *testing.T) {
+	doc, err := loadDocument()
+	if err != nil {
+		t.Fatal(err)
+	}
+	eachResponseSchema(doc, func(s *openapi3.Schema) {
+		if allowed := s.AdditionalProperties.Has; allowed != nil && !*allowed {
+			t.Fatalf("the schema that requires %v forbids new fields", s.Required)
+		}
+	})
+	// Open objects must still match only one alternative of a oneOf.
+	s := start(t)
+	s.client.Transport.(*contract).doc = doc
+	s.do("PUT /v1/znodes/a").is(201)
+	for _, target := range []string{"cluster", "cluster?verbose=true", "children", "children?include=stat", "quotas?all=true", "policies?all=true"} {
+		s.do("GET /v1/" + target).is(200)
+	}
+}
+
+// viewerRequest returns the request that Swagger UI sends if the user changes nothing. It contains every example and default.
+func viewerRequest(t *testing.T, doc *openapi3.T, method, route string) string {
+	item := doc.Paths.Find(route)
+	op := item.GetOperation(method)
+	query, rest := url.Values{}, ""
+	for _, ref := range slices.Concat(item.Parameters, op.Parameters) {
+		p := ref.Value
+		switch value := cmp.Or(p.Example, p.Schema.Value.Example, p.Schema.Value.Default); {
+		case value == nil:
+		case p.In == "path":
+			route = strings.Replace(route, "{"+p.Name+"}", url.PathEscape(fmt.Sprint(value)), 1)
+		case p.In == "query":
+			query.Set(p.Name, fmt.Sprint(value))
+		default:
+			rest += fmt.Sprintf("\n%s: %v", p.Name, value)
+		}
+	}
+	if op.RequestBody != nil {
+		content := op.RequestBody.Value.Content
+		media := slices.Min(slices.Collect(maps.Keys(content)))
+		body, isText := content[media].Example.(string)
+		if !isText {
+			encoded, err := json.Marshal(content[media].Example)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body = string(encoded)
+		}
+		rest += "\nContent-Type: " + media + "\n\n" + body
+	}
+	return method + " " + route + "?" + query.Encode() + rest
+}
+
+func TestBasicOperationsWorkAsAViewerFillsThemIn(t *testing.T) {
+	doc := newContract(t, nil).doc
+	s := start(t)
+	for _, operation := range []string{
+		"POST znodes/{path}", "DELETE znodes/{path}", "PUT znodes/{path}", "GET znodes/{path}", "HEAD znodes/{path}", "GET children",
+		"GET children/{path}", "PUT tree/{path}", "GET tree/{path}", "GET find/{path}", "PUT acl/{path}", "GET acl/{path}",
+		"POST txn", "POST sessions", "GET sessions", "GET locks", "GET whoami", "GET cluster", "POST sync",
+	} {
+		method, route, _ := strings.Cut(operation, " ")
+		request := viewerRequest(t, doc, method, "/v1/"+route)
+		if got := s.do(request); got.status >= 300 {
+			t.Errorf("%s\ngot %d %s", request, got.status, got.body)
+		}
+	}
+}
