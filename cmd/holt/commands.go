@@ -82,7 +82,13 @@ type clientCommands struct {
 // and returns the exit status. A subcommand is a struct with a method Run(context.Context, *cli.Console,
 // *client.Client) error, in which any parameter may be omitted. ctx is cancelled when the process is asked to stop.
 func execute(ctx context.Context, grammar any, args []string, con *cli.Console) int {
-	return con.Execute(args, func(con *cli.Console) (string, error) { return parseAndRun(ctx, grammar, args, con) })
+	var err error
+	status := con.Execute(ctx, args, func(con *cli.Console) (name string, _ error) {
+		name, err = parseAndRun(ctx, grammar, args, con)
+		return name, err
+	})
+	runcmd.AbortScript(ctx, err)
+	return status
 }
 
 // newParser returns the kong parser for grammar, with holt's options and any additional ones.
@@ -121,7 +127,7 @@ func parseAndRun(ctx context.Context, grammar any, args []string, con *cli.Conso
 		return "", err
 	}
 	if name = subcommandName(parsed); !slices.Contains(withoutVariables, name) {
-		if err := setting.CheckSpelling(os.Environ(), knownVariables()); err != nil {
+		if err := checkVariables(os.Environ(), parsed.Selected()); err != nil {
 			return name, cli.Usage(err)
 		}
 	}

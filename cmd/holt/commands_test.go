@@ -226,7 +226,7 @@ func TestStatClusterVersion(t *testing.T) {
 		{args: "stat /app", out: "path +/app\nmode +persistent\nttl +none\ntag +\"0.1\"\nversion +0\n(.*\n)*mtime +" + stampOf1 + "\n(.*\n)*num_children +2\n"},
 		{args: "stat /app --json", out: `{"path":"/app","stat":{.*},"mode":"persistent","ttl_ms":0}\n`},
 		{args: "stat /none", exit: cli.ExitNotFound, err: "znode /none does not exist (no_node)"},
-		{args: "stat /app/", exit: cli.ExitUsage, err: "(bad_arguments)"},
+		{args: "stat /app//", exit: cli.ExitUsage, err: "(bad_arguments)"},
 		{args: "cluster", out: "leader n1, term 1, zxid 3, according to member n1\nMEMBER +ROLE +URL +RAFT ADDRESS\nn1 +leader +http.*\n"},
 		{args: "cluster --json", out: `{"name":"n1","cluster_id":"c1","leader":"n1",.*}\n`},
 		{args: "version", out: `holt .* go1\..*\n`},

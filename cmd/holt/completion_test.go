@@ -27,6 +27,7 @@ func TestAWordIsCompleted(t *testing.T) {
 		{"ls" + at + "/app/x", "/app/x /app/x/"}, {"ls" + at + "/ap", "/app /app/"}, {"ls" + at + "/none/", ""}, {"ls" + at + "app", ""},
 		{at[1:] + "ls /o", "/odd\\ \\$\\(name\\) /other"}, {"ls --endpoints=" + s.URL + " /ot", "/other"}, {"ls -lR" + at + "-- /ot", "/other"},
 		{"watch" + at + "/app /ot", "/other"}, {"get" + at + "/app /ot", ""},
+		{"list" + at + "/ot", "/other"}, {"remove" + at + "/ot", "/other"}, {"quota list" + at + "/ot", "/other"},
 		{"get /", ""}, // nobody answers
 		{"snapshot save ", ":files"}, {"export -o ", ":files"}, {"serve --data-dir=", ":files"}, {"set /app ", ""},
 	} {

@@ -9,28 +9,13 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"holt/cmd/holt/complete"
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/setting"
 )
 
 // withoutVariables lists the subcommands that read no environment variables, and so ignore misspelled ones.
 var withoutVariables = []string{"", "version", "check", "bench-bare", "completion", "complete", "man", "help"}
-
-// spellings maps a word to the subcommands that it stands for if none has that name, in the order of preference.
-var spellings = map[string][]string{
-	"ls": {"list", "status"}, "list": {"ls", "status"},
-	"rm": {"remove", "revoke"}, "remove": {"rm", "revoke"},
-}
-
-// childNamed returns the subcommand of parent that a word stands for, or nil.
-func childNamed(parent *kong.Node, word string) *kong.Node {
-	for _, name := range append([]string{word}, spellings[word]...) {
-		if i := slices.IndexFunc(parent.Children, func(c *kong.Node) bool { return c.Name == name }); i >= 0 {
-			return parent.Children[i]
-		}
-	}
-	return nil
-}
 
 // normalizeArgs moves common flags that precede the subcommand to after it, so that "holt --endpoints URL ls /"
 // works, and replaces other spellings of the subcommand. A lone --version becomes the version subcommand.
@@ -61,7 +46,7 @@ func normalizeArgs(program *kong.Node, args []string) []string {
 	args = slices.Clone(args)
 	end := flags
 	for subcommand := program; end < len(args); end++ {
-		if subcommand = childNamed(subcommand, args[end]); subcommand == nil {
+		if subcommand = complete.ChildNamed(subcommand, args[end]); subcommand == nil {
 			break
 		}
 		args[end] = subcommand.Name

@@ -144,7 +144,7 @@ func TestAConfigurationThatCannotWorkIsRefusedByName(t *testing.T) {
 			t.Errorf("there is no nonsense of %s here: list some", name)
 		}
 	}
-	all["HOLT_ENDPOINT"] = values("http://h") // misspelt
+	all["HOLT_DATADIR"] = values("data") // misspelt
 	short := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(short, []byte(leakMark), 0o600); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/term"
+
 	"holt/cmd/holt/complete"
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/prompt"
@@ -65,13 +67,17 @@ func (cmd *shellCmd) Run(ctx context.Context, con *cli.Console) error {
 		p := prompt.New(in, os.Stdout, "holt> ", cmd.History, func(line string) []string { return candidates(ctx, line) })
 		return runLines(ctx, con, true, p.Read)
 	}
-	in := bufio.NewScanner(con.In)
+	if in, ok := con.In.(*os.File); !ok || !term.IsTerminal(int(in.Fd())) {
+		ctx, stop = signal.NotifyContext(ctx, os.Interrupt) // Ctrl-C ends a whole script.
+		defer stop()
+	}
+	in := bufio.NewScanner(con.Input(ctx))
 	in.Buffer(nil, cli.MaxInput)
 	return runLines(ctx, con, false, func(context.Context) (string, error) {
 		if !in.Scan() {
 			return "", cmp.Or(in.Err(), io.EOF)
 		}
-		return in.Text(), nil
+		return in.Text(), cmp.Or(in.Err(), ctx.Err()) // After an error, the line may be truncated.
 	})
 }
 
@@ -121,6 +127,7 @@ func runLine(ctx context.Context, con *cli.Console, words []string) int {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	own := *con
+	own.InShell = true
 	own.Out = con.ChildOutput()
 	return execute(ctx, &commands{}, words, &own)
 }

@@ -7,14 +7,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/processtest"
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
@@ -34,6 +40,7 @@ const (
 // subcommandRow describes a valid call of a subcommand in the state that prepareSubcommand creates.
 type subcommandRow struct {
 	args    string
+	input   string // the arguments with which it reads standard input, if it can
 	session sessionRule
 	status  int    // the exit status when the session does not prevent the call
 	noJSON  bool   // its output has only one format, so it has no --json
@@ -44,10 +51,10 @@ type subcommandRow struct {
 const alwaysEmptyOK = "data session-name user password-file token-file ca cert key zookeeper-user zookeeper-password-file"
 
 var subcommandRows = map[string]subcommandRow{
-	"get":           {args: "/app"},
-	"set":           {args: "/app three"},
+	"get":           {args: "/app", input: "/app --password-file /dev/stdin"},
+	"set":           {args: "/app three", input: "/app -"},
 	"edit":          {args: "/app"},
-	"create":        {args: "/new"},
+	"create":        {args: "/new", input: "/new @/dev/stdin"},
 	"ls":            {session: ignoresSession, empty: "prefix"},
 	"rm":            {args: "/app"},
 	"delete":        {args: "/app"},
@@ -64,14 +71,14 @@ var subcommandRows = map[string]subcommandRow{
 	"elect":             {args: "/new --wait 0s -- true", session: ignoresSession},
 	"register":          {args: "/new -- true", session: ignoresSession},
 	"once":              {args: "/new --every 1h -- true", session: ignoresSession},
-	"queue put":         {args: "/jobs second"},
+	"queue put":         {args: "/jobs second", input: "/jobs -"},
 	"queue take":        {args: "/jobs --wait 0s"},
 	"barrier raise":     {args: "/new"},
 	"barrier lift":      {args: "/app"},
 	"barrier wait":      {args: "/new --wait 0s", session: ignoresSession},
 	"barrier together":  {args: "/new 1 --wait 0s -- true", session: ignoresSession},
 	"locks":             {session: ignoresSession, empty: "text"},
-	"render":            {args: "template -o rendered", session: ignoresSession, empty: "reload"},
+	"render":            {args: "template -o rendered", session: ignoresSession, empty: "reload", input: "-"},
 	"session open":      {session: ignoresSession},
 	"session keepalive": {args: "$LIVE", session: ignoresSession},
 	"session close":     {args: "$LIVE", session: ignoresSession},
@@ -79,12 +86,12 @@ var subcommandRows = map[string]subcommandRow{
 	"session ls":        {session: ignoresSession},
 	"session show":      {args: "$LIVE", session: ignoresSession},
 
-	"txn":      {args: "[" + createOp + "]"},
-	"pipeline": {},
-	"apply":    {args: "/new rules"},
+	"txn":      {args: "[" + createOp + "]", input: "-"},
+	"pipeline": {input: "--keyless"},
+	"apply":    {args: "/new rules", input: "/new -"},
 	"export":   {args: "/app"},
-	"import":   {args: "/new -i exported"},
-	"diff":     {args: "/app exported"},
+	"import":   {args: "/new -i exported", input: "/new"},
+	"diff":     {args: "/app exported", input: "/app -"},
 
 	"serve":            {session: onlyParsed, noJSON: true, empty: "*"},
 	"status":           {session: ignoresSession, status: cli.ExitFailed}, // The member n2 is down.
@@ -105,14 +112,14 @@ var subcommandRows = map[string]subcommandRow{
 	"quota ls":         {session: ignoresSession},
 	"snapshot save":    {args: "another", session: ignoresSession},
 	"snapshot ls":      {args: ".", session: ignoresSession},
-	"snapshot verify":  {args: "backup", session: ignoresSession},
-	"snapshot inspect": {args: "backup", session: ignoresSession},
-	"snapshot restore": {args: "backup --replace --with-access"},
+	"snapshot verify":  {args: "backup", session: ignoresSession, input: "-"},
+	"snapshot inspect": {args: "backup", session: ignoresSession, input: "-"},
+	"snapshot restore": {args: "backup --replace --with-access", input: "-"},
 
 	"acl get":       {args: "/app", session: ignoresSession},
 	"acl set":       {args: "/app world:anyone:r"},
 	"user add":      {args: "bob --no-password"},
-	"user passwd":   {args: "ann"},
+	"user passwd":   {args: "ann", input: "ann --new-password-file /dev/stdin"},
 	"user groups":   {args: "ann ops"},
 	"user rm":       {args: "ann"},
 	"user ls":       {session: ignoresSession},
@@ -124,7 +131,7 @@ var subcommandRows = map[string]subcommandRow{
 	"policy rm":     {args: "/team"},
 	"policy ls":     {session: ignoresSession},
 	"access export": {session: ignoresSession},
-	"access apply":  {args: "rules"},
+	"access apply":  {args: "rules", input: "-"},
 	"whoami":        {session: ignoresSession, empty: "path"},
 	"digest":        {args: "ann", session: ignoresSession},
 	"certs":         {args: "certs m1", session: ignoresSession},
@@ -183,7 +190,9 @@ func TestEverySubcommandFollowsTheSharedRules(t *testing.T) {
 			}
 			row.checkEmptyValues(t, subcommand, line)
 			if row.session != onlyParsed {
-				row.checkSessionAndJSON(t, line)
+				printed := row.checkSessionAndJSON(t, line)
+				t.Setenv("HOLT_SESSION", "")
+				row.checkAsProcess(t, subcommand.Path(), printed)
 			}
 		})
 	}
@@ -230,7 +239,7 @@ func (row subcommandRow) checkEmptyValues(t *testing.T, subcommand *kong.Node, l
 	}
 }
 
-func (row subcommandRow) checkSessionAndJSON(t *testing.T, line string) {
+func (row subcommandRow) checkSessionAndJSON(t *testing.T, line string) (printed bool) {
 	ids := prepareSubcommand(t)
 	args := withFlags(os.Expand(line, func(name string) string { return ids[name] }), "--json")
 	t.Setenv("HOLT_SESSION", ids["ENDED"])
@@ -253,6 +262,161 @@ func (row subcommandRow) checkSessionAndJSON(t *testing.T, line string) {
 		if err := values.Decode(new(map[string]any)); err != nil {
 			t.Fatalf("with --json, the output is %q: %v", stdout, err)
 		}
+	}
+	return stdout != ""
+}
+
+// holtCommand returns a command that runs holt with the test's environment.
+func holtCommand(t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), processtest.Patience)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, self, args...)
+	cmd.Env = os.Environ()
+	return cmd
+}
+
+func openPipe(t *testing.T) (r, w *os.File) {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close(); w.Close() })
+	return r, w
+}
+
+// checkAsProcess interrupts the subcommand while it waits for input and for a server, and closes its output.
+func (row subcommandRow) checkAsProcess(t *testing.T, name string, prints bool) {
+	ids := prepareSubcommand(t)
+	args := withFlags(os.Expand(name+" "+row.args, func(name string) string { return ids[name] }), "--json")
+	if row.input != "" {
+		p := processtest.StartOnTerminal(t, holtCommand(t, withFlags(name+" "+row.input)...))
+		p.Await("press Ctrl-D")
+		p.Type("\x03")
+		if status, sig := p.Exit(); sig != syscall.SIGINT {
+			t.Errorf("after Ctrl-C: got status %d and %v, want SIGINT", status, sig)
+		}
+	}
+	if prints {
+		r, w := openPipe(t)
+		r.Close()
+		cmd := holtCommand(t, args...)
+		cmd.Stdin = strings.NewReader(createOp)
+		cmd.Stdout = w
+		if err := cmd.Run(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
+			t.Errorf("with a closed output: got %v, want SIGPIPE", err)
+		}
+	}
+	checkInterruptedRequest(t, args)
+}
+
+// checkInterruptedRequest interrupts a subcommand once it waits for a server that never responds.
+func checkInterruptedRequest(t *testing.T, args []string) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	ended := make(chan struct{})
+	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		interrupt()
+		select {
+		case <-ended:
+		case <-time.After(processtest.Patience):
+			t.Error("the subcommand still waits after an interrupt")
+		}
+	}))
+	defer silent.Close()
+	defer close(ended)
+	t.Setenv("HOLT_ENDPOINTS", silent.URL)
+	if patient := withFlags(strings.Join(args, " "), "--timeout=1h"); parseOnly(t, patient) == nil {
+		args = patient
+	}
+	holt(ctx, createOp, args...)
+}
+
+func TestInterruptedInputIsNotStored(t *testing.T) {
+	s := serve(t)
+	for _, line := range []string{"set /app -", "set /app @/dev/stdin", "apply /app /dev/stdin", "shell"} {
+		for _, producerDies := range []bool{true, false} {
+			r, w := openPipe(t)
+			cmd := holtCommand(t, strings.Fields(line)...)
+			cmd.Stdin = r
+			p := processtest.Start(t, cmd)
+			r.Close()
+			// This exceeds the pipe's capacity, so holt is reading when the write returns.
+			if _, err := w.WriteString("set /app " + strings.Repeat("x", 100<<10)); err != nil {
+				t.Fatal(err)
+			}
+			p.Signal(syscall.SIGINT)
+			if producerDies {
+				w.Close()
+			}
+			if status, _ := p.Exit(); status != cli.ExitFailed || dataAt(s, "/app") != "one" {
+				t.Fatalf("holt %s: got status %d and the data %.20q, want 1 and no change", line, status, dataAt(s, "/app"))
+			}
+		}
+	}
+}
+
+func TestSIGTERMEndsASubcommandWhoseOutputIsNotRead(t *testing.T) {
+	tier.Slow(t)
+	serve(t)
+	succeed(t, "set /app "+strings.Repeat("x", 500<<10))
+	r, w := openPipe(t)
+	cmd := holtCommand(t, "get", "/app")
+	cmd.Stdout = w
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	w.Close()
+	if _, err := r.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != cli.ExitFailed {
+		t.Errorf("got %v, want status 1", err)
+	}
+}
+
+func TestOmittedDataWarnsAndLeavesTheInput(t *testing.T) {
+	serve(t)
+	for _, tt := range []struct {
+		args  []string
+		input string
+		warns bool
+	}{
+		{[]string{"queue", "put", "/q"}, "job", true},
+		{[]string{"queue", "put", "/q"}, "", true},
+		{[]string{"queue", "put", "/q", ""}, "job", false},
+		{[]string{"queue", "put", "/q", "x"}, "job", false},
+		{[]string{"create", "/a"}, "value", true},
+		{[]string{"create", "/b"}, "", false},
+	} {
+		r, w := openPipe(t)
+		fmt.Fprint(w, tt.input)
+		var stderr strings.Builder
+		status := execute(t.Context(), &commands{}, tt.args, &cli.Console{In: r, Out: io.Discard, Err: &stderr})
+		w.Close()
+		left, _ := io.ReadAll(r)
+		if status != cli.ExitDone || string(left) != tt.input || strings.Contains(stderr.String(), "pass -") != tt.warns {
+			t.Errorf("%+v: got status %d, %q and the remaining input %q", tt, status, &stderr, left)
+		}
+	}
+}
+
+func TestOnlyReadsAcceptATrailingSlash(t *testing.T) {
+	prepareSubcommand(t)
+	for _, line := range []string{
+		"get /app/", "ls /app/", "stat /app/", "find x /app/", "history /app/", "export /app/", "diff /app/ /app", "acl get /app/",
+		"watch /app/ --once --since 0", "locks /app/", "quota get /team/", "quota ls /team/", "policy get /team/", "policy ls /team/", "whoami /app/",
+	} {
+		succeed(t, line)
+	}
+	for _, line := range []string{"rm -r /app/", "set /app/ x", "history erase /app/", "quota rm /team/", "policy rm /team/", "ls /app//"} {
+		ends(t, cli.ExitUsage, "", strings.Fields(line)...)
 	}
 }
 

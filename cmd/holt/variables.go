@@ -3,6 +3,9 @@ package main
 import (
 	"os"
 	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/setting"
 )
@@ -16,6 +19,31 @@ var clientVariables = []string{"HOLT_ENDPOINTS", "HOLT_USER", "HOLT_PASSWORD_FIL
 // knownVariables returns every environment variable that any subcommand reads or sets.
 func knownVariables() []string {
 	return slices.Concat(clientVariables, memberVariables())
+}
+
+// checkVariables rejects a misspelling of a variable that the subcommand reads. Advice to set any other variable would
+// silence the error without having an effect.
+func checkVariables(environ []string, subcommand *kong.Node) error {
+	var read []string
+	switch subcommand.Path() {
+	case "serve":
+		read = memberVariables()
+	case "snapshot save":
+		read = []string{"HOLT_BACKUP_RECIPIENTS"}
+	}
+	for _, value := range subcommand.Positional {
+		read = append(read, value.Tag.Envs...)
+	}
+	for _, flag := range subcommand.Flags {
+		read = append(read, flag.Envs...)
+	}
+	for _, variable := range environ {
+		name, _, _ := strings.Cut(variable, "=")
+		if err := setting.CheckSpelling([]string{variable}, read); err != nil && !slices.Contains(knownVariables(), name) {
+			return err
+		}
+	}
+	return nil
 }
 
 // tidyVariables strips surrounding whitespace and byte-order marks from the client's variables, because kong uses their

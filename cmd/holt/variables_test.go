@@ -17,7 +17,7 @@ func TestAMisspeltVariableIsRefusedAndNobodyElses(t *testing.T) {
 		"HOLT_SERVICE_HOST": "", "HOLT_SERVICE_PORT": "", "HOLT_SERVICE_PORT_HTTP": "", "HOLT_PORT": "", "HOLT_PORT_7070_TCP": "",
 		"HOLT_PORT_7070_TCP_PROTO": "", "HOLT_PORT_7070_TCP_PORT": "", "HOLT_PORT_7070_TCP_ADDR": "",
 		"HOLT_RAFT_SERVICE_HOST": "", "HOLT_RAFT_PORT": "", "HOLT_RAFT_PORT_7071_TCP_ADDR": "", "HOLT_HTTP_PORT": "", "HOLT_HTTP_SERVICE_PORT": "",
-		"HOLT_PEER_PORT": "", "HOLT_UI_PORT": "", "HOLT_CLUSTER_PORT": "", "HOLT_CLUSTER_SERVICE_HOST": "", "HOLT_0_PORT": "",
+		"HOLT_ZOOKEEPER_PORT": "", "HOLT_HOST": "", "HOLT_PEER_PORT": "", "HOLT_UI_PORT": "", "HOLT_CLUSTER_PORT": "", "HOLT_CLUSTER_SERVICE_HOST": "", "HOLT_0_PORT": "",
 		"HOLT_VERSION": "", "HOLT_CPUS": "", "HOLT_TEST_KILLS": "", "HOLTER_ENDPOINT": "", "HOLT_EVENT": "", "HOLT_ZXID": "",
 	} {
 		err := setting.CheckSpelling([]string{"PATH=/bin", name + "=tcp://10.0.0.1:7070"}, knownVariables())
@@ -35,5 +35,32 @@ func TestAMisspeltVariableIsRefusedAndNobodyElses(t *testing.T) {
 	}
 	if exit, _, err := holt(t.Context(), "", "version"); exit != cli.ExitDone {
 		t.Errorf("version reads none: exit code %d, %s", exit, err)
+	}
+}
+
+func TestAdviceNamesOnlyVariablesThatTheSubcommandReads(t *testing.T) {
+	const reachedClient = "holt get: --timeout must be" // The invalid timeout keeps the test away from the default endpoint.
+	for variables, want := range map[string]string{
+		"HOLT_ADDR=prod:7070":           "holt get: unknown variable HOLT_ADDR: did you mean HOLT_ENDPOINTS?",
+		"HOLT_HOST=prod":                "holt get: unknown variable HOLT_HOST: did you mean HOLT_ENDPOINTS?",
+		"HOLT_TOKEN=x":                  "holt get: unknown variable HOLT_TOKEN: did you mean HOLT_TOKEN_FILE?",
+		"HOLT_URL=http://prod:7070":     "holt: warning: using http://127.0.0.1:7070, because clients ignore HOLT_URL",
+		"HOLT_HTTP_ADDR=127.0.0.1:7071": "holt: warning: ",
+
+		"HOLT_HTTP_ADDR=0.0.0.0:7070":                 reachedClient,
+		"HOLT_URL=http://m1:7070 HOLT_DATA_DIR=/data": reachedClient,
+		"HOLT_ADDR=prod HOLT_ENDPOINTS=prod:7070":     reachedClient,
+		"HOLT_TIMEOUT=5s HOLT_DATADIR=/data":          reachedClient,
+	} {
+		t.Run(variables, func(t *testing.T) {
+			t.Setenv("HOLT_ENDPOINTS", "")
+			for variable := range strings.FieldsSeq(variables) {
+				name, value, _ := strings.Cut(variable, "=")
+				t.Setenv(name, value)
+			}
+			if _, _, got := holt(t.Context(), "", "get", "/", "--timeout=0s"); !strings.HasPrefix(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
 	}
 }

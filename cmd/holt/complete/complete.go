@@ -64,9 +64,8 @@ func (l *line) read(word string) {
 }
 
 func (l *line) readArgument(word string) {
-	i := slices.IndexFunc(l.subcommand.Children, func(v *kong.Node) bool { return v.Name == word })
-	if l.arguments == 0 && i >= 0 {
-		l.subcommand = l.subcommand.Children[i]
+	if child := ChildNamed(l.subcommand, word); l.arguments == 0 && child != nil {
+		l.subcommand = child
 		return
 	}
 	l.arguments++
@@ -181,4 +180,20 @@ func (l *line) values(v *kong.Value, word string) (found []Candidate, files bool
 		}
 	}
 	return found, false
+}
+
+// spellings maps a word to the subcommands that it stands for if none has that name, in the order of preference.
+var spellings = map[string][]string{
+	"ls": {"list", "status"}, "list": {"ls", "status"},
+	"rm": {"remove", "revoke"}, "remove": {"rm", "revoke"},
+}
+
+// ChildNamed returns the subcommand of parent that a word stands for, or nil.
+func ChildNamed(parent *kong.Node, word string) *kong.Node {
+	for _, name := range append([]string{word}, spellings[word]...) {
+		if i := slices.IndexFunc(parent.Children, func(c *kong.Node) bool { return c.Name == name }); i >= 0 {
+			return parent.Children[i]
+		}
+	}
+	return nil
 }

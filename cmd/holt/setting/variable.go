@@ -35,7 +35,7 @@ func Variable(f reflect.StructField) string {
 func CheckSpelling(environ, known []string) error {
 	for _, kv := range environ {
 		name, value, _ := strings.Cut(kv, "=")
-		if value == "" || !strings.HasPrefix(name, prefix) || slices.Contains(known, name) {
+		if value == "" || !strings.HasPrefix(name, prefix) || slices.Contains(known, name) || isServiceLink(name, value) {
 			continue
 		}
 		if meant := nearest(name, known); meant != "" {
@@ -45,8 +45,14 @@ func CheckSpelling(environ, known []string) error {
 	return nil
 }
 
+// isServiceLink reports whether a variable has a form in which Kubernetes describes a service to every pod.
+func isServiceLink(name, value string) bool {
+	return strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://") || strings.Contains(name, "_PORT_") ||
+		strings.HasSuffix(name, "_SERVICE_HOST") || strings.HasSuffix(name, "_SERVICE_PORT")
+}
+
 // nearest returns the known variable that name is a misspelling of, or "". A misspelling has at most one wrong letter
-// in four, or omits whole words.
+// in four, or omits at most half of the words.
 func nearest(name string, known []string) string {
 	word := strings.TrimPrefix(name, prefix)
 	best, least := "", max(1, len(word)/4)+1
@@ -58,8 +64,9 @@ func nearest(name string, known []string) string {
 	if best != "" {
 		return best
 	}
+	words := strings.Split(word, "_")
 	for _, k := range known {
-		if isSubsequence(strings.Split(word, "_"), strings.Split(strings.TrimPrefix(k, prefix), "_")) {
+		if all := strings.Split(strings.TrimPrefix(k, prefix), "_"); 2*len(words) >= len(all) && isSubsequence(words, all) {
 			return k
 		}
 	}

@@ -26,7 +26,7 @@ type aclGetCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
 	cli.PastFlags
-	Path string `arg:"" help:"The znode." completes:"znode"`
+	Path string `arg:"" help:"The znode." completes:"znode" slash:"ok"`
 }
 
 // Run prints the entries in the form that acl set accepts.

@@ -92,6 +92,9 @@ func (cmd *accessApplyCmd) planAndApply(ctx context.Context, con *cli.Console) e
 	}
 	defer in.Close()
 	file, err := access.Parse(in)
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
 	if err != nil {
 		return cmd.invalidFile(err)
 	}

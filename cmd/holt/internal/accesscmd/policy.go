@@ -60,7 +60,7 @@ func (cmd *policySetCmd) Run(ctx context.Context, con *cli.Console, c *client.Cl
 type policyGetCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path string `arg:"" help:"Any path. The output names the path to which its policy is attached." completes:"znode"`
+	Path string `arg:"" help:"Any path. The output names the path to which its policy is attached." completes:"znode" slash:"ok"`
 }
 
 // Run prints the policy.
@@ -94,7 +94,7 @@ func (cmd *policyRmCmd) Run(ctx context.Context, con *cli.Console, c *client.Cli
 type policyLsCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path string `arg:"" default:"/" help:"The subtree whose policies to list (default /)." completes:"znode"`
+	Path string `arg:"" default:"/" help:"The subtree whose policies to list (default /)." completes:"znode" slash:"ok"`
 }
 
 // Run prints the policies that the caller may read, and fails if there are others.
@@ -128,7 +128,7 @@ func printPolicies(f *cli.ClientFlags, w io.Writer, response any, policies ...wi
 type Whoami struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path string `arg:"" optional:"" empty:"ok" help:"Also print your permissions on this path, and the policy and ACL that determine them." completes:"znode"`
+	Path string `arg:"" optional:"" empty:"ok" help:"Also print your permissions on this path, and the policy and ACL that determine them." completes:"znode" slash:"ok"`
 }
 
 // Run prints the caller's identities, one per line, and then the permissions.

@@ -96,7 +96,7 @@ func (p *Program) Decode(ctx *kong.DecodeContext) error {
 }
 
 // Run runs the selected subcommand. It first rejects a relative path, which is a common mistake, in any value that has
-// the tag completes:"znode".
+// the tag completes:"znode". It applies TrimSlash to those that also have the tag slash:"ok".
 func Run(parsed *kong.Context, con *Console) error {
 	values := slices.Clone(parsed.Selected().Positional)
 	con.json = false
@@ -114,11 +114,27 @@ func Run(parsed *kong.Context, con *Console) error {
 		if !ok {
 			paths = []string{v.Target.String()}
 		}
-		for _, path := range paths {
+		for i, path := range paths {
 			if !strings.HasPrefix(path, "/") {
 				return Usagef("path %q must begin with /", path)
 			}
+			if v.Tag.Has("slash") {
+				paths[i] = TrimSlash(path)
+			}
+		}
+		if !ok {
+			v.Target.SetString(paths[0])
 		}
 	}
+	con.warnOfIgnoredInput(parsed)
 	return parsed.Run()
+}
+
+// TrimSlash removes the trailing slash that completion leaves on a path. It is only for reads: a write must reject the
+// slash, because /app/$NAME has one if the variable is empty.
+func TrimSlash(path string) string {
+	if path == "/" || strings.HasSuffix(path, "//") {
+		return path
+	}
+	return strings.TrimSuffix(path, "/")
 }

@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"log/slog"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,6 +46,8 @@ type ClientFlags struct {
 	secret string                              // a password that cannot be read a second time
 	token  string                              // a token that cannot be read a second time
 
+	con           Console
+	warned        bool          // checkDefaultEndpoint has printed its warning
 	session       *SessionFlags // nil if the subcommand has none
 	client        *client.Client
 	memberClients []*client.Client
@@ -78,7 +82,46 @@ func (f *ClientFlags) AfterRun() error {
 
 // Connect returns an additional client, which the caller must close.
 func (f *ClientFlags) Connect() (*client.Client, error) {
+	if err := f.checkDefaultEndpoint(); err != nil {
+		return nil, err
+	}
 	return f.newClient(f.URLs(), f.Discover)
+}
+
+// The variables with which users try to choose a server. Those in the second list may be set for another purpose.
+var (
+	mistakenServerVariables = []string{"HOLT_ADDR", "HOLT_HOST", "HOLT_HOSTS", "HOLT_HTTP_ADDRESS", "HOLT_URI", "HOLT_URLS"}
+	otherServerVariables    = []string{"HOLT_HTTP_ADDR", "HOLT_URL", "HOLT_ADDRESS", "HOLT_SERVER", "HOLT_SERVERS"}
+)
+
+// checkDefaultEndpoint objects to the use of the default endpoint while a variable names another server.
+func (f *ClientFlags) checkDefaultEndpoint() error {
+	if len(f.Endpoints) > 0 || f.warned {
+		return nil
+	}
+	if i := slices.IndexFunc(mistakenServerVariables, namesAnotherServer); i >= 0 {
+		return Usagef("unknown variable %s: did you mean HOLT_ENDPOINTS?", mistakenServerVariables[i])
+	}
+	insideMember := os.Getenv("HOLT_DATA_DIR") != "" // The image and the systemd unit set it.
+	if i := slices.IndexFunc(otherServerVariables, namesAnotherServer); i >= 0 && !insideMember {
+		f.con.warn("using " + DefaultEndpoint + ", because clients ignore " + otherServerVariables[i] + "; set HOLT_ENDPOINTS to choose a server")
+		f.warned = true
+	}
+	return nil
+}
+
+// namesAnotherServer reports whether a variable holds a host, an address or a URL other than that of DefaultEndpoint.
+func namesAnotherServer(variable string) bool {
+	value := strings.TrimSpace(os.Getenv(variable))
+	if !strings.Contains(value, "://") {
+		value = "http://" + value
+	}
+	u, err := url.Parse(value)
+	if err != nil {
+		return true
+	}
+	isLocal := slices.Contains([]string{"", "localhost", "127.0.0.1", "::1"}, u.Hostname()) || net.ParseIP(u.Hostname()).IsUnspecified()
+	return !isLocal || u.Port() != "" && !strings.HasSuffix(DefaultEndpoint, ":"+u.Port())
 }
 
 func (f *ClientFlags) newClient(endpoints []string, discover bool) (*client.Client, error) {

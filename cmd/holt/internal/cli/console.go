@@ -4,6 +4,7 @@ package cli
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,6 +50,13 @@ func (con *Console) Flush() error {
 	return nil
 }
 
+// warn prints a warning, except with --json, where standard error carries only problem documents.
+func (con *Console) warn(text string) {
+	if !con.json {
+		fmt.Fprintln(con.Err, "holt: warning: "+text)
+	}
+}
+
 // Stdio is the file name that means standard input or standard output.
 const Stdio = "-"
 
@@ -80,15 +88,17 @@ func (con *Console) Unbuffered() io.Writer { return flushed{con} }
 
 // Console holds the standard streams of a subcommand.
 type Console struct {
-	In   io.Reader
+	In   io.Reader // for child processes; a subcommand reads from Input
 	Out  io.Writer
 	Err  io.Writer
 	json bool // errors are written as JSON (--json)
 
 	Terminal bool // err is a terminal
 	Colours  bool // out is a terminal that shows colours
+	InShell  bool // the input holds the commands of holt shell
 
-	under io.Writer // the unbuffered writer underneath out
+	under io.Writer       // the unbuffered writer underneath out
+	done  <-chan struct{} // closed when the subcommand is interrupted
 }
 
 // OSConsole returns the standard streams of the process.
@@ -98,13 +108,20 @@ func OSConsole() *Console {
 
 // Execute calls subcommand with a console whose output is buffered, reports the error under the name that it returns, and
 // returns the exit status. args decides the format of an error that occurs before the flags have been parsed.
-func (con *Console) Execute(args []string, subcommand func(*Console) (name string, err error)) int {
+func (con *Console) Execute(ctx context.Context, args []string, subcommand func(*Console) (name string, err error)) int {
 	if end := slices.Index(args, "--"); end >= 0 {
 		args = args[:end]
 	}
-	out := bufio.NewWriterSize(con.Out, 64<<10)
-	own := &Console{In: con.In, Out: out, Err: con.Err, under: con.Out, json: slices.Contains(args, "--json"), Terminal: con.Terminal, Colours: con.Colours}
-	name, err := subcommand(own)
+	out := bufio.NewWriterSize(con.Out, pipeBytes)
+	if f, ok := mayBlock(con.Out); ok {
+		out.Reset(interruptibleOutput{f, ctx.Done()})
+	}
+	own := *con
+	own.Out = out
+	own.under = con.Out
+	own.json = slices.Contains(args, "--json")
+	own.done = ctx.Done()
+	name, err := subcommand(&own)
 	if ferr := out.Flush(); err == nil && ferr != nil {
 		err = fmt.Errorf("writing the result: %w", ferr)
 	}

@@ -18,7 +18,7 @@ func TestExecuteMasksTokensInErrors(t *testing.T) {
 		for _, args := range [][]string{nil, {"--json"}} {
 			var stderr strings.Builder
 			con := &Console{Out: io.Discard, Err: &stderr}
-			con.Execute(args, func(*Console) (string, error) { return "get", failure })
+			con.Execute(t.Context(), args, func(*Console) (string, error) { return "get", failure })
 			if got := stderr.String(); strings.Contains(got, secret) || !strings.Contains(got, "[token]") {
 				t.Errorf("with the arguments %q, the error is %q; want the token masked", args, got)
 			}

@@ -119,6 +119,16 @@ func (e advised) Unwrap() error { return e.error }
 // WithAdvice replaces the next step that is suggested for an error from the client library. Empty advice suggests none.
 func WithAdvice(err error, advice string) error { return advised{error: err, advice: advice} }
 
+// WithHTTPAdvice suggests the server's own remedy, if there is one. It is for subcommands that take the JSON of the API.
+func WithHTTPAdvice(err error) error {
+	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code() != client.NoAuth {
+		if _, advice, ok := strings.Cut(failed.Problem.Detail, wire.HTTPAdvice); ok {
+			return WithAdvice(err, advice)
+		}
+	}
+	return err
+}
+
 // WithRetryKey is like WithAdvice for a write that can be repeated with the given idempotency key.
 func WithRetryKey(err error, advice, key string) error { return advised{err, advice, key} }
 
@@ -201,7 +211,7 @@ func ExitCode(err error) int {
 		return ExitDone
 	case errors.As(err, &own):
 		return own.status
-	case errors.As(err, &parse), IsUsage(err):
+	case errors.As(err, &parse), IsUsage(err) && !errors.Is(err, context.Canceled):
 		return ExitUsage
 	case errors.Is(err, client.OutcomeUnknown):
 		return ExitUnknown
@@ -294,7 +304,7 @@ func rejectedByProxy(e *client.Error) bool {
 
 // detailOf returns the description of e, followed by its underlying cause.
 func detailOf(e *client.Error) string {
-	d := e.Problem.Detail
+	d, _, _ := strings.Cut(e.Problem.Detail, wire.HTTPAdvice)
 	if d == "" {
 		d = e.Problem.Title
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
 	"holt/cmd/holt/backup"
 	"holt/httpapi/client"
 )
@@ -17,9 +19,9 @@ import (
 func OpenInput(ctx context.Context, con *Console, name string) (io.ReadCloser, error) {
 	switch {
 	case name == Stdio:
-		return io.NopCloser(con.In), nil
+		return io.NopCloser(con.Input(ctx)), nil
 	case !backup.IsRemote(name):
-		return os.Open(name)
+		return con.Open(name)
 	}
 	store, object, err := backup.OpenObject(name)
 	if err != nil {
@@ -38,11 +40,11 @@ func DataOf(arg string, con *Console) ([]byte, error) {
 	rest, at := strings.CutPrefix(arg, "@")
 	switch {
 	case arg == "-":
-		return readInput(con.In, "standard input")
+		return readInput(con.input(con.done), "standard input")
 	case at && strings.HasPrefix(rest, "@"):
 		return []byte(rest), nil
 	case at:
-		f, err := os.Open(rest)
+		f, err := con.Open(rest)
 		if err != nil {
 			return nil, err
 		}
@@ -64,4 +66,21 @@ func readInput(r io.Reader, name string) ([]byte, error) {
 		return nil, e
 	}
 	return b, nil
+}
+
+// warnOfIgnoredInput warns if the optional DATA argument was omitted although standard input is redirected. It reads
+// nothing, because the input may belong to a "while read" loop.
+func (con *Console) warnOfIgnoredInput(parsed *kong.Context) {
+	arguments := parsed.Selected().Positional
+	if len(arguments) == 0 || arguments[len(arguments)-1].Name != "data" || strings.HasSuffix(parsed.Command(), "<data>") {
+		return
+	}
+	f, ok := con.In.(*os.File)
+	if !ok || isTerminal(f) || con.InShell {
+		return
+	}
+	// Empty znodes are common, and so are idle pipes, as under ssh. An empty item is suspect even if its producer is slow.
+	if parsed.Selected().Path() == "queue put" || hasInput(f) {
+		con.warn(`standard input is not read, so the data is empty; pass - as DATA to read it, or "" for no data`)
+	}
 }

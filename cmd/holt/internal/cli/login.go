@@ -23,6 +23,7 @@ const passwordVariable = "HOLT_INHERITED_PASSWORD"
 // AfterApply is a kong hook. It finds the subcommand's session, and connects the password prompt
 // and the client's warnings to the console.
 func (f *ClientFlags) AfterApply(ctx context.Context, parsed *kong.Context, con *Console) error {
+	f.con = *con
 	f.chooseLogin(parsed)
 	if cmd, ok := parsed.Selected().Target.Addr().Interface().(interface{ sessionFlags() *SessionFlags }); ok {
 		f.session = cmd.sessionFlags()
@@ -47,7 +48,7 @@ func (f *ClientFlags) Login() (password, file string, err error) {
 		if info, err := os.Stat(f.PasswordFile); err == nil && info.Mode().IsRegular() {
 			return "", f.PasswordFile, nil
 		}
-		f.secret, err = PasswordIn(f.PasswordFile) // A pipe can be read only once.
+		f.secret, err = f.con.PasswordIn(f.PasswordFile) // A pipe can be read only once.
 	case f.User == os.Getenv("HOLT_USER") && os.Getenv(passwordVariable) != "":
 		f.secret = os.Getenv(passwordVariable)
 	default:
@@ -58,8 +59,9 @@ func (f *ClientFlags) Login() (password, file string, err error) {
 	return f.secret, "", err
 }
 
-func PasswordIn(name string) (string, error) {
-	file, err := os.Open(name)
+// PasswordIn returns the first line of a file.
+func (con *Console) PasswordIn(name string) (string, error) {
+	file, err := con.Open(name)
 	if err != nil && acl.ContainsToken(name) {
 		return "", Usagef("cannot read the password file; give the name of a file, and not the token itself")
 	}
@@ -118,10 +120,10 @@ func (con *Console) AskPassword(ctx context.Context, prompt string) (string, err
 // input.
 func (con *Console) NewPassword(ctx context.Context, user, file string) (string, error) {
 	if file != "" {
-		return PasswordIn(file)
+		return con.PasswordIn(file)
 	}
 	if !isTerminal(con.In) {
-		return readPassword(con.In, "standard input")
+		return readPassword(con.Input(ctx), "standard input")
 	}
 	password, err := con.AskPassword(ctx, "New password for "+user+": ")
 	if err != nil {
@@ -145,11 +147,11 @@ func readPassword(r io.Reader, name string) (string, error) {
 
 // Password returns the password of a user, from the file or the terminal, or "" without a user.
 func (con *Console) Password(ctx context.Context, user, passwordFile string) (string, error) {
-	f := ClientFlags{User: user, PasswordFile: passwordFile}
+	f := ClientFlags{User: user, PasswordFile: passwordFile, con: *con}
 	f.ask = func(prompt string) (string, error) { return con.AskPassword(ctx, prompt) }
 	password, file, err := f.Login()
 	if file != "" {
-		return PasswordIn(file)
+		return con.PasswordIn(file)
 	}
 	return password, err
 }
@@ -195,7 +197,8 @@ func (f *ClientFlags) tokenLogin() (token, file string, err error) {
 	if info, err := os.Stat(f.TokenFile); err == nil && info.Mode().IsRegular() {
 		return "", f.TokenFile, nil
 	}
-	if f.token, err = client.ReadTokenFile(f.TokenFile); err != nil { // A pipe can be read only once.
+	read := func() (string, error) { return client.ReadTokenFile(f.TokenFile) }
+	if f.token, err = interruptibly(f.con.done, 0, read); err != nil { // A pipe can be read only once.
 		return "", "", Usage(err)
 	}
 	return f.token, "", nil

@@ -53,7 +53,7 @@ func (cmd *quotaSetCmd) Run(ctx context.Context, con *cli.Console, c *client.Cli
 type quotaGetCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path string `arg:"" help:"The path to which the quota is attached." completes:"znode"`
+	Path string `arg:"" help:"The path to which the quota is attached." completes:"znode" slash:"ok"`
 }
 
 // Run prints the quota.
@@ -79,7 +79,7 @@ func (cmd *quotaRmCmd) Run(ctx context.Context, c *client.Client) error {
 type quotaLsCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path string `arg:"" optional:"" default:"/" help:"List only the quotas at and below this path." completes:"znode"`
+	Path string `arg:"" optional:"" default:"/" help:"List only the quotas at and below this path." completes:"znode" slash:"ok"`
 }
 
 // Run prints the quotas.

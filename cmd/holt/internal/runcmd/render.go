@@ -72,7 +72,7 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 	if err != nil {
 		return err
 	}
-	tmpl, err := cmd.parseTemplate(con)
+	tmpl, err := cmd.parseTemplate(ctx, con)
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -98,7 +98,7 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 	cmd.keepUpdating(ctx, con, update, func(options render.WaitOptions) error {
 		hungUp, err := untilSignal(ctx, hangups, func(ctx context.Context) error { return tmpl.Wait(ctx, c, options) })
 		if hungUp {
-			tmpl = cmd.rereadTemplate(con, tmpl)
+			tmpl = cmd.rereadTemplate(ctx, con, tmpl)
 		}
 		return err
 	})
@@ -132,11 +132,11 @@ func untilSignal(ctx context.Context, signals <-chan os.Signal, wait func(contex
 
 // rereadTemplate returns the template as it is now. It returns the current one if the file has become invalid, or if it is
 // a stream, which cannot be read twice.
-func (cmd *Render) rereadTemplate(con *cli.Console, current *render.Template) *render.Template {
+func (cmd *Render) rereadTemplate(ctx context.Context, con *cli.Console, current *render.Template) *render.Template {
 	if info, err := os.Stat(cmd.Template); cmd.Template == cli.Stdio || err == nil && !info.Mode().IsRegular() {
 		return current
 	}
-	reread, err := cmd.parseTemplate(con)
+	reread, err := cmd.parseTemplate(ctx, con)
 	switch {
 	case err == nil:
 		return reread
@@ -186,11 +186,11 @@ func (cmd *Render) outputFile() (_ *renderedFile, err error) {
 	return file, nil
 }
 
-func (cmd *Render) parseTemplate(con *cli.Console) (*render.Template, error) {
+func (cmd *Render) parseTemplate(ctx context.Context, con *cli.Console) (*render.Template, error) {
 	if cmd.Template == cli.Stdio {
-		return render.Parse("stdin", con.In)
+		return render.Parse("stdin", con.Input(ctx))
 	}
-	f, err := os.Open(cmd.Template)
+	f, err := con.Open(cmd.Template)
 	if err != nil {
 		return nil, err
 	}

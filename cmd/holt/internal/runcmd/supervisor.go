@@ -4,6 +4,7 @@ package runcmd
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -143,4 +144,12 @@ func dataVariable(data []byte) []string {
 		return nil
 	}
 	return []string{"HOLT_DATA=" + string(data)}
+}
+
+// AbortScript makes this process die from SIGINT if err only reports a Ctrl-C, so that a calling script ends too. An
+// unknown outcome keeps its exit status.
+func AbortScript(ctx context.Context, err error) {
+	if errors.Is(err, context.Canceled) && cli.ExitCode(err) == cli.ExitFailed {
+		propagateCtrlC(ctx)
+	}
 }

@@ -14,7 +14,7 @@ import (
 
 type Watch struct {
 	cli.ClientFlags
-	Paths     []string      `arg:"" name:"path" help:"The znodes to watch. They do not have to exist." completes:"znode"`
+	Paths     []string      `arg:"" name:"path" help:"The znodes to watch. They do not have to exist." completes:"znode" slash:"ok"`
 	Recursive bool          `help:"Also watch all descendants."`
 	Events    string        `enum:"all,data,children" default:"all" help:"Events to report: all (default), data (created, deleted, data changed) or children (children changed; not with --recursive)."`
 	Data      bool          `help:"Include the data, as a quoted string."`

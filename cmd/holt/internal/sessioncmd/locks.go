@@ -22,7 +22,7 @@ const (
 type Locks struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path    string `arg:"" default:"/" help:"List only the locks at or below this path (default /)." completes:"znode"`
+	Path    string `arg:"" default:"/" help:"List only the locks at or below this path (default /)." completes:"znode" slash:"ok"`
 	Text    string `empty:"ok" help:"List only the locks whose path contains this text, ignoring case."`
 	Waiting bool   `help:"List only the locks that have waiters."`
 	Long    bool   `short:"l" help:"Print a line for each holder and waiter, up to 100 of each per lock."`

@@ -50,7 +50,7 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	tree, err := cmd.readSource(con, root)
+	tree, err := cmd.readSource(ctx, con, root)
 	if err != nil {
 		return err
 	}
@@ -92,12 +92,24 @@ type applyReport struct {
 	Undo string `json:"undo,omitempty"`
 }
 
-func (cmd *Apply) readSource(con *cli.Console, root znode.Path) (tree *source.Tree, err error) {
+// parseSource reads a source that may be a pipe through the console, so that an interrupt cannot truncate it.
+func (cmd *Apply) parseSource(ctx context.Context, con *cli.Console, root znode.Path) (*source.Tree, error) {
 	if cmd.Source == cli.Stdio {
-		tree, err = source.Parse(con.In, "standard input", root)
-	} else {
-		tree, err = source.Read(cmd.Source, root)
+		return source.Parse(con.Input(ctx), "standard input", root)
 	}
+	if info, err := os.Stat(cmd.Source); err == nil && info.IsDir() {
+		return source.Read(cmd.Source, root)
+	}
+	in, err := con.Open(cmd.Source)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	return source.Parse(in, cmd.Source, root)
+}
+
+func (cmd *Apply) readSource(ctx context.Context, con *cli.Console, root znode.Path) (*source.Tree, error) {
+	tree, err := cmd.parseSource(ctx, con, root)
 	switch {
 	case errors.As(err, new(*fs.PathError)):
 		return nil, err

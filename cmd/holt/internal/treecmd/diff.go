@@ -165,7 +165,7 @@ func (cmd *Diff) openCluster(ctx context.Context, arg string, at client.Moment, 
 	if err != nil {
 		return nil, err
 	}
-	s, err := liveSide(ctx, c.At(at), arg, query, absent)
+	s, err := liveSide(ctx, c.At(at), cli.TrimSlash(arg), query, absent)
 	if err != nil {
 		c.Close()
 		return nil, err

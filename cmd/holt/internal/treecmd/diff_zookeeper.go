@@ -60,7 +60,7 @@ func zookeeperPassword(ctx context.Context, con *cli.Console, user, file string)
 	case user == "":
 		return "", cli.Usagef("--zookeeper-password-file requires --zookeeper-user")
 	case file != "":
-		return cli.PasswordIn(file)
+		return con.PasswordIn(file)
 	}
 	password, err := con.AskPassword(ctx, "ZooKeeper password for "+user+": ")
 	if errors.Is(err, cli.ErrNoTerminal) {

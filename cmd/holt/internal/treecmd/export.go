@@ -19,7 +19,7 @@ type Export struct {
 	cli.ReadFlags
 	cli.PastFlags
 	cli.SessionFlags
-	Path   string `arg:"" default:"/" help:"The root of the subtree to export (default /)." completes:"znode"`
+	Path   string `arg:"" default:"/" help:"The root of the subtree to export (default /)." completes:"znode" slash:"ok"`
 	Output string `short:"o" placeholder:"FILE" help:"The output file (default: standard output). A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
 	Format string `enum:"ndjson,yaml" default:"ndjson" help:"ndjson (default) is for holt import. yaml is for holt apply, and omits ephemerals, ACLs and modes."`
 	NoData bool   `help:"Omit the data. The result can be inspected and compared, but not imported."`

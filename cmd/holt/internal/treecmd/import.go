@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/plural"
@@ -88,7 +87,7 @@ func (cmd *Import) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		}
 		from, err = cmd.fromZookeeper(ctx, con, password, maxData, shown, load)
 	} else {
-		err = load(cmd.open(con))
+		err = load(cmd.open(ctx, con))
 	}
 	switch {
 	case err != nil:
@@ -117,17 +116,17 @@ func lastValue(values []string) string {
 var errLeftOut = cli.WithStatus(errors.New("part of the tree was not imported; see the report, and use --allow-missing to accept that"), cli.ExitLeftOut)
 
 // open returns a function that opens the export. Standard input can be opened only once.
-func (cmd *Import) open(con *cli.Console) func() (io.ReadCloser, error) {
+func (cmd *Import) open(ctx context.Context, con *cli.Console) func() (io.ReadCloser, error) {
 	used := false
 	return func() (io.ReadCloser, error) {
 		if cmd.Input != "" && cmd.Input != cli.Stdio {
-			return os.Open(cmd.Input)
+			return con.Open(cmd.Input)
 		}
 		if used {
 			return nil, errors.New("standard input cannot be read twice")
 		}
 		used = true
-		return io.NopCloser(con.In), nil
+		return io.NopCloser(con.Input(ctx)), nil
 	}
 }
 

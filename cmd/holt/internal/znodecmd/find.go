@@ -13,7 +13,7 @@ type Find struct {
 	cli.ClientFlags
 	cli.ReadFlags
 	Text  string `arg:"" help:"The text to find, ignoring case. Text that contains a slash is matched against whole paths."`
-	Path  string `arg:"" default:"/" help:"The root of the subtree to search (default /)." completes:"znode"`
+	Path  string `arg:"" default:"/" help:"The root of the subtree to search (default /)." completes:"znode" slash:"ok"`
 	In    string `enum:"name,data,both" default:"both" help:"Where to search: name, data or both."`
 	Long  bool   `short:"l" help:"Show the data around each match."`
 	Limit int    `short:"n" placeholder:"N" help:"Stop after N matches."`

@@ -13,7 +13,7 @@ type Get struct {
 	cli.ReadFlags
 	cli.PastFlags
 	cli.SessionFlags
-	Path string `arg:"" help:"The znode, such as /app/config." completes:"znode"`
+	Path string `arg:"" help:"The znode, such as /app/config." completes:"znode" slash:"ok"`
 }
 
 // Run prints the data.

@@ -28,7 +28,7 @@ type History struct {
 type historyListCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	Path      string `arg:"" help:"The znode. It may have been deleted." completes:"znode"`
+	Path      string `arg:"" help:"The znode. It may have been deleted." completes:"znode" slash:"ok"`
 	Recursive bool   `short:"R" xor:"scope" help:"Include the changes of all descendants."`
 	Deleted   bool   `xor:"scope" help:"List the deleted children of the znode instead."`
 	Diff      bool   `help:"Show how each change altered the data and the ACL. With --json, include both."`

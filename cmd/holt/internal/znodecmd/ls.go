@@ -15,7 +15,7 @@ type Ls struct {
 	cli.ClientFlags
 	cli.ReadFlags
 	cli.PastFlags
-	Path      string `arg:"" default:"/" help:"The znode whose children to list (default /)." completes:"znode"`
+	Path      string `arg:"" default:"/" help:"The znode whose children to list (default /)." completes:"znode" slash:"ok"`
 	Long      bool   `short:"l" help:"Also show the version, number of children, data size and modification time."`
 	Recursive bool   `short:"R" help:"List the full paths of all descendants, parents before children."`
 	Prefix    string `empty:"ok" help:"List only the direct children whose names start with this prefix."`

@@ -53,8 +53,8 @@ func (cmd *Pipeline) Run(ctx context.Context, con *cli.Console, c *client.Client
 	p := writer.Pipeline(ctx)
 	defer p.Close()
 	reading := make(chan error, 1)
-	go func() { // leaks if the pipeline fails before the input ends, because a Read cannot be interrupted
-		reading <- sendLines(p, con.In)
+	go func() { // outlives a pipeline that fails, until the input ends or ctx is cancelled
+		reading <- sendLines(p, con.Input(ctx))
 	}()
 	refused, err := printPipelineResults(p, con)
 	if err != nil {

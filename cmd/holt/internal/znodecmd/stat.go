@@ -15,7 +15,7 @@ type Stat struct {
 	cli.ClientFlags
 	cli.ReadFlags
 	cli.PastFlags
-	Path string `arg:"" help:"The znode." completes:"znode"`
+	Path string `arg:"" help:"The znode." completes:"znode" slash:"ok"`
 }
 
 // Run prints the znode's metadata.

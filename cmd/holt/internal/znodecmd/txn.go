@@ -83,7 +83,7 @@ func (cmd *Txn) adviseOn(err error, ops []wire.Op) error {
 			return cli.WithAdvice(err, "read less data in one transaction, or use --keyless")
 		}
 	}
-	return cmd.Advise(err)
+	return cmd.Advise(cli.WithHTTPAdvice(err))
 }
 
 // client returns a client configured with the idempotency flags.

@@ -1,0 +1,39 @@
+//go:build !windows
+
+package cli
+
+import (
+	"os"
+	"os/signal"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	endOfInputKey = "Ctrl-D"
+	// inputPollMillis bounds the wait of awaitInput.
+	inputPollMillis = 100
+)
+
+// awaitInput waits briefly for input, and reports whether a read of f would return at once.
+func awaitInput(f *os.File) bool { return poll(f, inputPollMillis) != 0 }
+
+// hasInput reports whether f has unread data.
+func hasInput(f *os.File) bool { return poll(f, 0)&unix.POLLIN != 0 }
+
+func poll(f *os.File, millis int) (events int16) {
+	fds := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLIN}}
+	_, _ = unix.Poll(fds, millis) // An interrupted call reports no events.
+	return fds[0].Revents
+}
+
+// flushSignals waits until the kernel has delivered the pending stop signals. It sends a harmless signal after them,
+// which is delivered later because it has a higher number.
+func flushSignals() {
+	arrived := make(chan os.Signal, 1)
+	signal.Notify(arrived, unix.SIGWINCH)
+	defer signal.Stop(arrived)
+	if unix.Kill(os.Getpid(), unix.SIGWINCH) == nil {
+		<-arrived
+	}
+}
