@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"sync"
 	"time"
 
 	"holt/raftfsm/znode"
@@ -25,7 +26,9 @@ type Info struct {
 
 // scheduledName matches the name of a scheduled backup: its zxid, its time, its lineage if it has one, and whether it is
 // encrypted. The zxid comes first, so that the names of one cluster sort from the oldest state to the newest.
-var scheduledName = regexp.MustCompile(`^holt-([0-9]{20})-([0-9]{8}T[0-9]{6}Z)(?:-([0-9a-f]{16}))?\.snapshot(\.age)?$`)
+var scheduledName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^holt-([0-9]{20})-([0-9]{8}T[0-9]{6}Z)(?:-([0-9a-f]{16}))?\.snapshot(\.age)?$`)
+})
 
 const nameTimeLayout = "20060102T150405Z"
 
@@ -43,7 +46,7 @@ func (i Info) scheduledName() string {
 
 // parseName returns the description in the name of a scheduled backup. ok is false for any other name.
 func parseName(name string) (info Info, ok bool) {
-	parts := scheduledName.FindStringSubmatch(name)
+	parts := scheduledName().FindStringSubmatch(name)
 	if parts == nil {
 		return Info{}, false
 	}

@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"regexp"
 	"strings"
+	"sync"
 
 	"holt/httpapi/units"
 )
@@ -27,11 +28,13 @@ var sizeUnits = map[string]int64{
 }
 
 // sizeForm matches a number and its unit. The exponent is for the values of Prometheus, such as 2.68435456e+08.
-var sizeForm = regexp.MustCompile(`^\+?(0x[\da-f_]+|0o[0-7_]+|0b[01_]+|\d[\d_]*(?:\.\d+)?(?:e\+?\d\d?)?) *([a-z]*)$`)
+var sizeForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\+?(0x[\da-f_]+|0o[0-7_]+|0b[01_]+|\d[\d_]*(?:\.\d+)?(?:e\+?\d\d?)?) *([a-z]*)$`)
+})
 
 // ParseSize parses the value of any flag or variable that takes a number of bytes: 1048576, 64MiB, 64Mi, 64m or "1.5 GB".
 func ParseSize(text string) (int64, error) {
-	parts := sizeForm.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+	parts := sizeForm().FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
 	if parts == nil {
 		return 0, errNotSize
 	}

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"holt/cmd/holt/setting"
 	"holt/httpapi/wire"
@@ -25,7 +26,9 @@ const (
 )
 
 // setPattern matches NAME=COUNT, where NAME is a DNS label.
-var setPattern = regexp.MustCompile(`^([a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?)=([0-9]{1,3})$`)
+var setPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?)=([0-9]{1,3})$`)
+})
 
 // Set is a StatefulSet, whose pods are named Name-0, Name-1 and so on.
 type Set struct {
@@ -52,7 +55,7 @@ func Parse(text string) (Replicas, error) {
 	}
 	var sets [2]Set
 	for i, field := range fields {
-		match := setPattern.FindStringSubmatch(field)
+		match := setPattern().FindStringSubmatch(field)
 		if match == nil {
 			return Replicas{}, fmt.Errorf("%q is not the name of a StatefulSet and its number of replicas, such as holt=3", field)
 		}

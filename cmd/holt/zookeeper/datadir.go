@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 
 	"holt/cmd/holt/plural"
 )
@@ -21,7 +22,7 @@ const versionDir = "version-2"
 const maxTried = 10
 
 // logName matches a transaction log. The zxid in the name is that of its first transaction.
-var logName = regexp.MustCompile(`^log\.([0-9a-f]{1,16})(\.gz)?$`)
+var logName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^log\.([0-9a-f]{1,16})(\.gz)?$`) })
 
 // file is a snapshot or log file, with the zxid from its name.
 type file struct {
@@ -36,11 +37,11 @@ func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, 
 	if own {
 		logDir = dir
 	}
-	snapshots, err := listFiles(dir, snapshotName)
+	snapshots, err := listFiles(dir, snapshotName())
 	if err != nil {
 		return nil, err
 	}
-	logs, err := listFiles(logDir, logName)
+	logs, err := listFiles(logDir, logName())
 	if err != nil {
 		return nil, err
 	}

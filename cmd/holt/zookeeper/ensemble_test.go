@@ -321,7 +321,7 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	same(t, "the folder", folder.lines, live.lines)
 
 	// Without the newest snapshot the one before and more of the log give the same.
-	snapshots, err := listFiles(copied, snapshotName)
+	snapshots, err := listFiles(copied, snapshotName())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -340,7 +340,7 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	logs, err := listFiles(copied, logName)
+	logs, err := listFiles(copied, logName())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func resolveSource(source Source) (ServerFiles, *zooConfig, error) {
 		return ServerFiles{}, nil, fmt.Errorf("an exact import reads a server's data directory or zoo.cfg, not a running ensemble: %w", err)
 	case info.IsDir():
 		return ServerFiles{Dir: source.Path, logDir: source.LogDir}, nil, nil
-	case snapshotName.MatchString(name), logName.MatchString(name):
+	case snapshotName().MatchString(name), logName().MatchString(name):
 		return ServerFiles{}, nil, fmt.Errorf("%s alone is not the whole state; pass the data directory that contains it", source.Path)
 	}
 	cfg, err := readZooConfig(source.Path)
@@ -82,12 +82,12 @@ func resolveSource(source Source) (ServerFiles, *zooConfig, error) {
 
 // readPosition sets the zxid and the epoch without loading the tree.
 func (s *ServerFiles) readPosition(ctx context.Context) error {
-	snapshots, err := listFiles(s.Dir, snapshotName)
+	snapshots, err := listFiles(s.Dir, snapshotName())
 	if err != nil {
 		return err
 	}
 	logDir := cmp.Or(s.logDir, s.Dir)
-	logs, err := listFiles(logDir, logName)
+	logs, err := listFiles(logDir, logName())
 	switch {
 	case err != nil:
 		return err

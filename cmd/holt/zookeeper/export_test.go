@@ -48,7 +48,7 @@ func readExport(t *testing.T, e *Export) *tree {
 	if err := e.Write(t.Context(), dir, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	snapshots, err := listFiles(dir, snapshotName)
+	snapshots, err := listFiles(dir, snapshotName())
 	if err != nil || len(snapshots) != 1 || snapshots[0].zxid != e.Report.ZooKeeperZxid {
 		t.Fatalf("the snapshots are %v (%v), want one at %#x", snapshots, err, e.Report.ZooKeeperZxid)
 	}

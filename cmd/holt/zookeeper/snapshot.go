@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"sync"
 )
 
 const (
@@ -37,7 +38,7 @@ var (
 
 // snapshotName matches a snapshot file. The zxid in the name is the last transaction that the snapshot is guaranteed to
 // contain.
-var snapshotName = regexp.MustCompile(`^snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?$`)
+var snapshotName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?$`) })
 
 // readSnapshotAlone reads a snapshot without its transaction logs.
 func readSnapshotAlone(ctx context.Context, path string, notes *notes) (*tree, error) {
@@ -45,7 +46,7 @@ func readSnapshotAlone(ctx context.Context, path string, notes *notes) (*tree, e
 	if err != nil {
 		return nil, err
 	}
-	if m := snapshotName.FindStringSubmatch(filepath.Base(path)); m == nil {
+	if m := snapshotName().FindStringSubmatch(filepath.Base(path)); m == nil {
 		t.zxid = t.newest
 		notes.add("the file name has no zxid; the highest zxid in its znodes is %#x", t.zxid)
 	} else if t.zxid, err = strconv.ParseUint(m[1], 16, 64); err != nil {

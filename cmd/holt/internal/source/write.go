@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"holt/raftfsm/znode"
@@ -16,8 +17,10 @@ const maxImplicitKeyBytes = 1000
 
 var (
 	// plainText matches the words and small integers that need no quotes in any version of YAML, unless they are keywords.
-	plainText = regexp.MustCompile(`^([A-Za-z/]([ :]?[\w./@=+-])*|0|[1-9][0-9]{0,14})$`)
-	keyword   = regexp.MustCompile(`^((?i:null|y|n|yes|no|on|off)|True|TRUE|False|FALSE)$`)
+	plainText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Za-z/]([ :]?[\w./@=+-])*|0|[1-9][0-9]{0,14})$`) })
+	keyword   = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^((?i:null|y|n|yes|no|on|off)|True|TRUE|False|FALSE)$`)
+	})
 )
 
 // Writer collects a subtree and formats it as YAML that Parse reads back. The zero value is ready to use.
@@ -92,7 +95,7 @@ func writeValue(out *bytes.Buffer, level int, data string) {
 // quote returns valid UTF-8 as a scalar on one line.
 func quote(text string) string {
 	switch {
-	case plainText.MatchString(text) && !keyword.MatchString(text):
+	case plainText().MatchString(text) && !keyword().MatchString(text):
 		return text
 	case strings.ContainsAny(text, `"\`) && isPrintable(text, ""):
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"

@@ -12,6 +12,7 @@ import (
 	"path"
 	"regexp"
 	"runtime"
+	"sync"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
@@ -70,12 +71,12 @@ func (cmd *Edit) Run(ctx context.Context, con *cli.Console, c *client.Client) er
 }
 
 // plainExtension matches the extensions that are safe in a file name on every system.
-var plainExtension = regexp.MustCompile(`^\.\w{1,16}$`)
+var plainExtension = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\.\w{1,16}$`) })
 
 // writeDraft writes data to a temporary file that only the user can read. The file has the znode's extension, from which
 // editors choose their syntax.
 func writeDraft(znodePath string, data []byte) (name string, err error) {
-	f, err := os.CreateTemp("", "holt-edit-*"+plainExtension.FindString(path.Ext(znodePath)))
+	f, err := os.CreateTemp("", "holt-edit-*"+plainExtension().FindString(path.Ext(znodePath)))
 	if err != nil {
 		return "", err
 	}
