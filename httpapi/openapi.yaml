@@ -3762,8 +3762,8 @@ paths:
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
             ETag: {$ref: "#/components/headers/FileETag"}
             Content-Security-Policy: {$ref: "#/components/headers/PagePolicy"}
-            Cross-Origin-Opener-Policy: {$ref: "#/components/headers/SameOrigin"}
-            Cross-Origin-Resource-Policy: {$ref: "#/components/headers/SameOrigin"}
+            Cross-Origin-Opener-Policy: {required: true, schema: {type: string, const: same-origin}}
+            Cross-Origin-Resource-Policy: {required: true, schema: {type: string, const: same-origin}}
             Referrer-Policy: {$ref: "#/components/headers/NoReferrer"}
           content:
             text/html: {schema: {type: string}}
@@ -3775,8 +3775,8 @@ paths:
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
             ETag: {$ref: "#/components/headers/FileETag"}
             Content-Security-Policy: {$ref: "#/components/headers/PagePolicy"}
-            Cross-Origin-Opener-Policy: {$ref: "#/components/headers/SameOrigin"}
-            Cross-Origin-Resource-Policy: {$ref: "#/components/headers/SameOrigin"}
+            Cross-Origin-Opener-Policy: {required: true, schema: {type: string, const: same-origin}}
+            Cross-Origin-Resource-Policy: {required: true, schema: {type: string, const: same-origin}}
             Referrer-Policy: {$ref: "#/components/headers/NoReferrer"}
         "308": {$ref: "#/components/responses/ToUI"}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -3807,8 +3807,8 @@ paths:
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
             ETag: {$ref: "#/components/headers/FileETag"}
             Content-Security-Policy: {$ref: "#/components/headers/PagePolicy"}
-            Cross-Origin-Opener-Policy: {$ref: "#/components/headers/SameOrigin"}
-            Cross-Origin-Resource-Policy: {$ref: "#/components/headers/SameOrigin"}
+            Cross-Origin-Opener-Policy: {required: true, schema: {type: string, const: same-origin}}
+            Cross-Origin-Resource-Policy: {required: true, schema: {type: string, const: same-origin}}
             Referrer-Policy: {$ref: "#/components/headers/NoReferrer"}
           content:
             text/html: {schema: {type: string}}
@@ -3828,8 +3828,8 @@ paths:
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
             ETag: {$ref: "#/components/headers/FileETag"}
             Content-Security-Policy: {$ref: "#/components/headers/PagePolicy"}
-            Cross-Origin-Opener-Policy: {$ref: "#/components/headers/SameOrigin"}
-            Cross-Origin-Resource-Policy: {$ref: "#/components/headers/SameOrigin"}
+            Cross-Origin-Opener-Policy: {required: true, schema: {type: string, const: same-origin}}
+            Cross-Origin-Resource-Policy: {required: true, schema: {type: string, const: same-origin}}
             Referrer-Policy: {$ref: "#/components/headers/NoReferrer"}
         "400": {$ref: "#/components/responses/BadRequest"}
         "404": {$ref: "#/components/responses/NoRoute"}
@@ -4348,9 +4348,6 @@ components:
       description: Allows only the web UI's own scripts and styles, and forbids building HTML from strings.
       required: true
       schema: {type: string, minLength: 1}
-    SameOrigin:
-      required: true
-      schema: {type: string, const: same-origin}
     NoReferrer:
       required: true
       schema: {type: string, const: no-referrer}
@@ -4374,10 +4371,6 @@ components:
     AnyETag:
       required: true
       schema: {type: string, pattern: '^"[ac]?[0-9]+\.[0-9]+"$'}
-    ZnodeOptional:
-      description: |
-        A field of the znode's stat. It is sent when the request was for the znode's data, but not for its children.
-      schema: {type: string}
     ChildrenETag:
       description: |
         The ETag of the list of children, of the form `"c<cversion>.<czxid>"`. It is not sent with `include`.
@@ -4502,17 +4495,17 @@ components:
         Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
         ETag: {$ref: "#/components/headers/AnyETag"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
-        Znode-Version: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Cversion: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Aversion: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Czxid: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Mzxid: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Pzxid: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Ctime: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Mtime: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Ephemeral-Owner: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Data-Length: {$ref: "#/components/headers/ZnodeOptional"}
-        Znode-Num-Children: {$ref: "#/components/headers/ZnodeOptional"}
+        Znode-Version: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Cversion: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Aversion: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Czxid: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Mzxid: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Pzxid: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Ctime: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Mtime: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Ephemeral-Owner: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Data-Length: {schema: {type: string}, description: "Sent only for a read of the data."}
+        Znode-Num-Children: {schema: {type: string}, description: "Sent only for a read of the data."}
     BadRequest:
       description: "The request is malformed."
       headers:
