@@ -5599,7 +5599,7 @@ components:
         quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
         cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
         lineage: {type: string, description: "A random value that identifies the cluster in its backups. It is absent before cluster version 9."}
-        awaiting_data: {type: boolean, description: "Present and true while the cluster awaits a restore or an exact import. Requests for znodes and sessions then get 503 `behind`."}
+        awaiting_data: {type: boolean, description: "Present and true while the cluster awaits a seed, a restore or an exact import. Requests for znodes and sessions then get 503 `behind`."}
         members:
           type: array
           items:
@@ -5813,7 +5813,7 @@ components:
         quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
         cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
         lineage: {type: string, description: "A random value that identifies the cluster in its backups. It is absent before cluster version 9."}
-        awaiting_data: {type: boolean, description: "Present and true while the cluster awaits a restore or an exact import. Requests for znodes and sessions then get 503 `behind`."}
+        awaiting_data: {type: boolean, description: "Present and true while the cluster awaits a seed, a restore or an exact import. Requests for znodes and sessions then get 503 `behind`."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
     MemberReport:
       description: |
