@@ -19,7 +19,7 @@ func TestThePagesOfMembersTrustEachOther(t *testing.T) {
 		"http://n2.example.evil": false, "null": false, "": false, "http://": false, "http://n2.example, http://evil.example": false,
 	} {
 		from := "\nSec-Fetch-Site: cross-site\nOrigin: " + origin
-		write, read := s.do("PUT /v1/znodes/a"+from+"\n\nx"), s.do("GET /v1/znodes/a"+from)
+		write, read := s.do("PUT /v1/znodes/a"+from+"\n\nx"), s.do("GET /v1/znodes/a?format=raw"+from)
 		ask, err := http.NewRequest("OPTIONS", "http://"+s.addr+"/v1/znodes/a", nil)
 		if err != nil {
 			t.Fatal(err)

@@ -433,7 +433,7 @@ func (l *treeLoad) await() error {
 	case end.res.Code != znode.OK:
 		p := l.req.rejection(end.res)
 		if len(p.Path) < len(l.target.String()) { // The parameter creates only the ancestors of the target.
-			suggestParents(p)
+			p = suggestParents(p)
 		}
 		return &batchError{p, b.first}
 	case l.done.Lines == 0 && len(b.ops) > b.setupOps && end.res.Ops[b.setupOps].Loaded == znode.LoadedNot:

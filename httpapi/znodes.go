@@ -99,7 +99,7 @@ func (a *API) putZnode(req *request) error {
 			explainForeignEphemeral(p, &res.Ops[res.Failed])
 		}
 		if !pre.exists {
-			suggestParents(p)
+			p = suggestParents(p)
 		}
 		return p
 	}

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"syscall"
 
-	"golang.org/x/term"
-
 	"holt/cmd/holt/complete"
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/prompt"
@@ -67,7 +65,7 @@ func (cmd *shellCmd) Run(ctx context.Context, con *cli.Console) error {
 		p := prompt.New(in, os.Stdout, "holt> ", cmd.History, func(line string) []string { return candidates(ctx, line) })
 		return runLines(ctx, con, true, p.Read)
 	}
-	if in, ok := con.In.(*os.File); !ok || !term.IsTerminal(int(in.Fd())) {
+	if !con.ReadsTerminal() {
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt) // Ctrl-C ends a whole script.
 		defer stop()
 	}

@@ -148,6 +148,9 @@ func (con *Console) Execute(ctx context.Context, args []string, subcommand func(
 	return ExitCode(err)
 }
 
+// ReadsTerminal reports whether standard input is a terminal.
+func (con *Console) ReadsTerminal() bool { return isTerminal(con.In) }
+
 // isTerminal reports whether stream is a character device, which is taken to mean a terminal.
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
