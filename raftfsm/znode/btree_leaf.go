@@ -208,7 +208,7 @@ func (l *btreeLeaf) remove(i int) {
 }
 
 // move replaces the znodes of l from index to on with those of source from index from on. Both leaves must have the same
-// records.
+// records, unless source has none.
 func (l *btreeLeaf) move(to int, source *btreeLeaf, from int) {
 	end := source.count
 	copy(l.pointers[to:], source.pointers[from:end])
@@ -219,6 +219,11 @@ func (l *btreeLeaf) move(to int, source *btreeLeaf, from int) {
 
 // absorb appends the znodes of right, which must fit without a split.
 func (l *btreeLeaf) absorb(right *btreeLeaf) {
+	if len(right.records) == 0 { // Loose znodes can move without being read.
+		l.move(l.count, right, 0)
+		l.changes += right.changes
+		return
+	}
 	for i := range right.count {
 		l.insert(l.count, right.at(i, nil))
 	}

@@ -75,7 +75,7 @@ func (m *Machine) adoptVersions(s *State) {
 		for n := range tree.scan() {
 			t := n.trail()
 			if t.cost() > 0 {
-				m.versionIndex.pools[n.pool()].charge(m.groupRoot(n.Path()), t.cost()).trails.Set(t.evictionKey())
+				m.versionIndex.pools[n.pool()].charge(m.groupRoot(n.Path()), t.cost()).trails.add(t.evictionKey())
 				m.reindexSurplus(m.groupRoot(n.Path()), noTrail, t)
 			}
 			if !t.earlier.isClipped() { // The machine that produced s may still append to it.
@@ -292,12 +292,10 @@ func (m *Machine) reindex(old, n *Znode) {
 		return
 	}
 	if was.cost() > 0 {
-		g := pools[from].charge(root, -was.cost())
-		treeOf(g.trails).DeleteHint(was.evictionKey(), &g.lastDeleted)
+		pools[from].charge(root, -was.cost()).trails.remove(was.evictionKey())
 	}
 	if is.cost() > 0 {
-		g := pools[to].charge(root, is.cost())
-		treeOf(g.trails).SetHint(is.evictionKey(), &g.lastSet)
+		pools[to].charge(root, is.cost()).trails.add(is.evictionKey())
 	}
 }
 
@@ -311,9 +309,11 @@ func (m *Machine) reindexSurplus(root string, old, replacement *trail) {
 	if old.surplusKey() == replacement.surplusKey() {
 		return
 	}
-	group.trails.Delete(old.surplusKey())
+	if before > 0 {
+		group.trails.remove(old.surplusKey())
+	}
 	if after > 0 {
-		group.trails.Set(replacement.surplusKey())
+		group.trails.add(replacement.surplusKey())
 	}
 }
 
@@ -351,7 +351,11 @@ func (m *Machine) evictVersions() {
 	for p, exceeds := m.poolToEvict(budget); exceeds; p, exceeds = m.poolToEvict(budget) {
 		before := m.versions.Bytes()
 		key, _ := m.versionIndex.pools[p].next()
-		if n := m.versions.latest(m.tree, Path{key.path}); n != nil {
+		tree := m.versions.deleted
+		if p == busyPool || p == quietPool {
+			tree = m.tree
+		}
+		if n := tree.Get(Path{key.path}); n != nil {
 			m.evictFrom(n)
 		}
 		if m.versions.Bytes() >= before {

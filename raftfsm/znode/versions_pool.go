@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // versionPool orders the trails of one pool for eviction. The zero value is empty.
@@ -22,10 +20,8 @@ type versionPool struct {
 // versionGroup holds the trails in a pool whose nearest hard quota is the same.
 type versionGroup struct {
 	root   string // the path of that quota, or "" if there is none
-	trails sortedSet[evictionKey]
+	trails evictionQueue
 	bytes  int64 // the cost of the trails
-	// The positions of the last changes to trails, near which the next ones usually are.
-	lastSet, lastDeleted btree.PathHint
 
 	rankedBytes int64 // the size with which the group appears in versionPool.ranked
 	stale       bool
@@ -58,7 +54,7 @@ func (p *versionPool) charge(root string, bytes int64) *versionGroup {
 		if p.groups == nil {
 			p.groups, p.ranked = make(map[string]*versionGroup), newBTree(heavierGroup)
 		}
-		g = &versionGroup{root: strings.Clone(root), trails: newBTree(lessEvictionKey)}
+		g = &versionGroup{root: strings.Clone(root), trails: newEvictionQueue()}
 		p.groups[g.root] = g
 	}
 	g.bytes += bytes
@@ -79,8 +75,7 @@ func (p *versionPool) next() (key evictionKey, root string) {
 		heaviest, _ := treeOf(p.ranked).Min()
 		root = heaviest.root
 	}
-	key, _ = treeOf(p.groups[root].trails).Min()
-	return key, root
+	return p.groups[root].trails.min(), root
 }
 
 // rank brings ranked up to date, and removes the groups that have become empty.
@@ -88,7 +83,7 @@ func (p *versionPool) rank() {
 	for _, g := range p.stale {
 		p.ranked.Delete(groupRank{g.rankedBytes, g.root})
 		g.rankedBytes, g.stale = g.bytes, false
-		if g.trails.Len() == 0 {
+		if g.trails.len() == 0 {
 			delete(p.groups, g.root)
 		} else {
 			p.ranked.Set(groupRank{g.bytes, g.root})
@@ -101,12 +96,12 @@ func (p *versionPool) rank() {
 // paths yields the paths of all trails in the pool, by group and then in the order of their eviction.
 func (p *versionPool) paths() iter.Seq[Path] {
 	return func(yield func(Path) bool) {
-		more := true
 		for _, root := range slices.Sorted(maps.Keys(p.groups)) {
-			treeOf(p.groups[root].trails).Scan(func(key evictionKey) bool {
-				more = more && yield(Path{key.path})
-				return more
-			})
+			for _, key := range p.groups[root].trails.sorted() {
+				if !yield(Path{key.path}) {
+					return
+				}
+			}
 		}
 	}
 }
@@ -120,14 +115,14 @@ func (m *Machine) regroupVersions(p Path, from string) {
 		if g == nil {
 			continue
 		}
-		for _, key := range treeOf(g.trails).Items() {
+		for _, key := range g.trails.sorted() {
 			path := Path{key.path}
 			if !p.Covers(path) {
 				continue
 			}
 			if to, n := m.groupRoot(path), m.versions.latest(m.tree, path); to != from && n != nil {
-				pool.charge(from, -n.trail().cost()).trails.Delete(key)
-				pool.charge(to, n.trail().cost()).trails.Set(key)
+				pool.charge(from, -n.trail().cost()).trails.remove(key)
+				pool.charge(to, n.trail().cost()).trails.add(key)
 				m.reindexSurplus(from, n.trail(), noTrail)
 				m.reindexSurplus(to, noTrail, n.trail())
 			}

@@ -74,7 +74,7 @@ func TestAnEvictionThatFreesNothingDiscardsTheHistory(t *testing.T) {
 		r := newVersionsRig(t, Settings{HistoryBytes: 20_000})
 		r.do(createWith("/a", "first"))
 		r.do(set("/a", "second"))
-		r.versionIndex.pools[busyPool].charge("", 0).trails.Set(evictionKey{path: wrongPath})
+		r.versionIndex.pools[busyPool].charge("", 0).trails.add(evictionKey{path: wrongPath})
 		for i := range 100 {
 			r.at(r.Now() + BusyGrace).do(put(fmt.Sprint("/other-", i%20), strings.Repeat("x", 1000)))
 		}

@@ -1,0 +1,35 @@
+package znode
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestEvictionQueueMatchesASortedSet(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	q, model := newEvictionQueue(), treeOf(newBTree(lessEvictionKey))
+	check := func() {
+		if want, _ := model.Min(); q.min() != want || q.len() != model.Len() {
+			t.Fatalf("the least of %d keys is %v, want %v of %d", q.len(), q.min(), want, model.Len())
+		}
+	}
+	for zxid := range uint64(2000) {
+		for range pick(rng, 1, 5, 2*maxQueuedPerRank) {
+			now := surplusRanks + zxid
+			k := evictionKey{rank: pick(rng, now, now, now, rng.Uint64N(now)), path: fmt.Sprint("/", rng.Uint64())}
+			q.add(k)
+			model.Set(k)
+			check()
+		}
+		if !slices.Equal(q.sorted(), model.Items()) {
+			t.Fatalf("at zxid %d, the keys are %v, want %v", zxid, q.sorted(), model.Items())
+		}
+		for range min(model.Len(), pick(rng, 1, 20, 2*maxQueuedPerRank)) {
+			k, _ := model.DeleteAt(pick(rng, 0, rng.IntN(model.Len())))
+			q.remove(k)
+			check()
+		}
+	}
+}
