@@ -210,7 +210,7 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 // A copied difference can be edited, on any screen.
 func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/test/db", "host=test.internal\nport=5433\n")
 		put(t, m, "/live/db", "host=live.internal\nport=5432\n")

@@ -20,7 +20,7 @@ func drop(t *testing.T, m *harness.Member, path string) {
 
 func TestBookmarksAndNotifications(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/my_app/flag", "off")
 		p := chromium.Open(t, m.URL+"/ui/#/tree/my_app/flag", o)
@@ -51,7 +51,7 @@ func TestBookmarksAndNotifications(t *testing.T) {
 // Letters only search for names, rows show their sort key, and images are displayed.
 func TestLettersValuesAndImages(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		var picture bytes.Buffer
 		if err := png.Encode(&picture, image.NewGray(image.Rect(0, 0, 900, 60))); err != nil {

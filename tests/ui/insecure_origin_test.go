@@ -27,7 +27,7 @@ func openPlain(t *testing.T, m *harness.Member, place string, o Options) *Page {
 // Copying works without HTTPS. If the other members reject the UI's origin, it links to them instead of failing over.
 func TestThePageByAnotherName(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
 		const data = "{\"a\":1,\r\n\t\"b\":2.50}"
 		c := bin.NewCluster(t, 3, plainHostAllowed).Start()
 		put(t, c.Members[0], "/one", data)

@@ -115,7 +115,7 @@ func awaitFailover(p *Page, gone string) {
 }
 
 // When its member is killed, the UI fails over, keeps the view and the typed text, and misses no change.
-func TestAnotherMemberTakesOver(t *testing.T) { eachWay(t, anotherMemberTakesOver) }
+func TestAnotherMemberTakesOver(t *testing.T) { eachWay(t, onDesktop, anotherMemberTakesOver) }
 
 func anotherMemberTakesOver(t *testing.T, o Options) {
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -307,7 +307,7 @@ func TestThePagesOwnSession(t *testing.T) {
 
 func TestTheUIRecoversWhenTheClusterIsWiped(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
 		m := bin.NewMember(t, "a").Start().Ready()
 		for range 10 {
 			put(t, m, "/app/one", "before")

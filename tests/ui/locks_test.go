@@ -36,7 +36,7 @@ func awaitTable(p *Page, want ...string) {
 
 // The UI shows the holder and the waiters of a lock, and their sessions.
 func TestLocksAndSessionsAreRead(t *testing.T) {
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7-lock-"
 		m := serve(t, nil)
 		holder := joinLockQueue(t, m, "web-2", "/deploy/z"+id)
@@ -81,7 +81,7 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 // The Locks view follows the holders of all locks, can be filtered, and links to their sessions and znodes.
 func TestTheLocksView(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
 		const long = "/teams/payments/production/eu-central/locks/nightly-settlement-report"
 		m := serve(t, nil)
 		holder := joinLockQueue(t, m, "web-1", long+"/_c_1-lock-")

@@ -17,7 +17,7 @@ func moreAction(p *Page, item string) {
 }
 
 func TestADirectoryShowsItsChildren(t *testing.T) {
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onDesktop, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/app/config", `{"retries": 3, "note": "`+strings.Repeat("long ", 100)+`"}`)
 		put(t, m, "/app/huge", strings.Repeat("x", 20<<10))
@@ -39,7 +39,7 @@ func TestADirectoryShowsItsChildren(t *testing.T) {
 
 func TestUncommonActionsAreInAMenu(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/flag", "on")
 		p := chromium.Open(t, m.URL+"/ui/#/tree/flag", o)

@@ -13,7 +13,7 @@ import (
 
 // Matches are shown during a search and remain after it is stopped.
 func TestASearchIsStopped(t *testing.T) {
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/app/my-database", "")
 		put(t, m, "/app/web", "uses the Database at 10.0.0.5")
@@ -53,7 +53,7 @@ func TestASearchIsStopped(t *testing.T) {
 
 func TestPathsAsPeopleHaveThem(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, func(t *testing.T, o Options) {
+	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/my_app/a b", "the value")
 		p := chromium.Open(t, m.URL+"/ui/", o)

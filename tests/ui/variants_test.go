@@ -8,14 +8,22 @@ import (
 	"testing"
 )
 
-// eachWay runs a scenario either with the mouse in light mode on a phone, or with the keyboard in dark mode at 200 %
-// zoom. The test's name decides which, so that both are used. HOLT_TEST_WAYS selects more of the twelve combinations.
-func eachWay(t *testing.T, story func(t *testing.T, o Options)) {
+// way is one of the twelve combinations of size, input and color scheme.
+type way int
+
+const (
+	onPhone way = iota
+	zoomedWithKeyboard
+	onDesktop
+)
+
+// eachWay runs a scenario in its usual way. HOLT_TEST_WAYS selects more of the combinations.
+func eachWay(t *testing.T, usual way, story func(t *testing.T, o Options)) {
 	t.Parallel()
 	const all = 12
 	first, count := 0, min(amount(t, "HOLT_TEST_WAYS", 1), all)
 	if count == 1 {
-		first = len(t.Name()) % 2
+		first = int(usual)
 	}
 	for i := first; i < first+count; i++ {
 		o := Options{Size: []Size{Phone, Zoomed, Desktop}[i%3], Keyboard: i%2 == 1, Dark: (i%2 == 1) != (i >= all/2)}
