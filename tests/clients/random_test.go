@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,11 +24,7 @@ import (
 // compared with the true writes. HOLT_TEST_SEED selects the writes and the faults, although the timing still varies.
 func TestClientsUnderRandomFaults(t *testing.T) {
 	t.Parallel()
-	seeds := harness.Size([]int64{1}, []int64{2, 3})
-	if seed := os.Getenv("HOLT_TEST_SEED"); seed != "" {
-		seeds = []int64{number(t, seed)}
-	}
-	for _, seed := range seeds {
+	for _, seed := range tier.SeedRange(t, harness.Size[uint64](1, 2)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runTrial(t, memberList, seed) })
 	}
 }
@@ -37,10 +32,10 @@ func TestClientsUnderRandomFaults(t *testing.T) {
 func TestClientsWithOneAddressUnderRandomFaults(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for i, way := range []access{tcpBalancer, dnsName} {
+	for _, way := range []access{tcpBalancer, dnsName} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
-			runTrial(t, way, int64(4+i))
+			runTrial(t, way, tier.SeedRange(t, 1)[0])
 		})
 	}
 }
@@ -84,10 +79,10 @@ type trouble struct {
 	begin func() (end func())
 }
 
-func runTrial(t *testing.T, way access, seed int64) {
+func runTrial(t *testing.T, way access, seed uint64) {
 	requirePackages(t)
 	r := &trial{
-		t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), cluster: bin.NewSplit(t, 3, harness.Env{"HOLT_SUPER": superuser()}).Start(),
+		t: t, random: rand.New(rand.NewPCG(seed, 0)), cluster: bin.NewSplit(t, 3, harness.Env{"HOLT_SUPER": superuser()}).Start(),
 		written: map[string]bool{}, candidates: map[string]string{},
 	}
 	r.start(way)
