@@ -85,6 +85,7 @@ func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
 	ends(t, 0, "", "apply", "/app", dir, "--prune")
 	ends(t, cli.ExitRefused, "lock/a/me: 1", "apply", "/app", "-")
 	ends(t, cli.ExitRefused, "lock/a/me/child: 1", "apply", "/app", "-")
+	ends(t, cli.ExitRefused, "a: 1", "apply", "/app/lock/a/me/child", "-")
 	got, stderr := ends(t, 0, "", "export", "/app", "--format", "yaml")
 	const want = ".: one\nbox: new\nlock:\n  a: \"\"\nsub:\n  \".git\":\n    HEAD: \"\"\n"
 	if got != want || !strings.Contains(stderr, "1 ephemeral, 1 ACL and 1 mode") {

@@ -145,7 +145,7 @@ func explainApply(err error) error {
 	}
 	e := withoutOpNumber(original)
 	switch e.Code() {
-	case client.BadVersion, client.NodeExists, client.NoNode, client.NotEmpty, client.NoChildrenEphemerals:
+	case client.BadVersion, client.NodeExists, client.NoNode, client.NotEmpty:
 		return cli.WithStatus(cli.WithAdvice(e, "the subtree changed after it was read, so nothing was applied; run the command again"), cli.ExitPrecondition)
 	case client.OutcomeUnknown:
 		return cli.WithAdvice(e, "either all of the changes were applied or none; it is safe to run the command again")
