@@ -66,6 +66,7 @@ func (b *bucket) useRegion(region string) error {
 	options.Region = region
 	client, err := minio.NewCore(b.server.host, &options)
 	if err == nil {
+		client.SetS3EnableDualstack(b.server.dualStack)
 		b.client.Store(client)
 	}
 	return err

@@ -36,8 +36,10 @@ const (
 
 // serverConfig says how to reach an S3 server.
 type serverConfig struct {
-	host    string
-	options minio.Options
+	host string
+	// dualStack selects Amazon's names for both IPv4 and IPv6. The library prefers them, but they bypass a VPC's private endpoint.
+	dualStack bool
+	options   minio.Options
 }
 
 // readServerConfig reads the variables and files of the AWS command line.
@@ -62,7 +64,9 @@ func readServerConfig() (serverConfig, error) {
 			return serverConfig{}, err
 		}
 	}
-	return serverConfig{endpoint.Host, minio.Options{
+	dualStack := strings.Contains(endpoint.Host, "dualstack.") ||
+		strings.EqualFold(cmp.Or(variable("AWS_USE_DUALSTACK_ENDPOINT"), profile["use_dualstack_endpoint"]), "true")
+	return serverConfig{endpoint.Host, dualStack, minio.Options{
 		Creds:  credentials.New(&credentialSources{local: isLoopback(endpoint.Hostname())}),
 		Region: cmp.Or(variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), profile["region"]),
 		Secure: secure, Transport: regionRetrier{transport}, MaxRetries: maxAttempts,

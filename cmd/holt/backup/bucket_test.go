@@ -311,3 +311,28 @@ func TestListContinuesAfterAnUnreadableObject(t *testing.T) {
 		t.Errorf("List() = %+v, %v, want two unreadable files and one backup", got, err)
 	}
 }
+
+// Signing a URL sends no request.
+func TestDualStackNamesAreUsedOnlyOnRequest(t *testing.T) {
+	openTestBucket(t, http.NotFound)
+	t.Setenv("AWS_REGION", "eu-west-1")
+	for _, tt := range []struct{ endpoint, dualStack, want string }{
+		{defaultEndpoint, "", "bucket.s3.eu-west-1.amazonaws.com"},
+		{defaultEndpoint, "true", "bucket.s3.dualstack.eu-west-1.amazonaws.com"},
+		{"https://s3.dualstack.eu-west-1.amazonaws.com", "", "bucket.s3.dualstack.eu-west-1.amazonaws.com"},
+	} {
+		t.Setenv("AWS_ENDPOINT_URL_S3", tt.endpoint)
+		t.Setenv("AWS_USE_DUALSTACK_ENDPOINT", tt.dualStack)
+		b, err := openBucket("s3://bucket")
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.server.options.Transport = http.NewFileTransport(http.Dir(t.TempDir())) // Nothing may leave this machine.
+		if err := b.useRegion("eu-west-1"); err != nil {
+			t.Fatal(err)
+		}
+		if url, err := b.client.Load().PresignedGetObject(t.Context(), "bucket", "name", time.Minute, nil); err != nil || url.Host != tt.want {
+			t.Errorf("%+v: got %v, %v", tt, url, err)
+		}
+	}
+}
