@@ -317,9 +317,11 @@ linters:
             - holt/cmd/holt/setting
             - holt/httpapi/client
             - holt/httpapi/wire
+            - holt/cmd/holt/shellwords
             - holt/raftfsm$
             - holt/raftfsm/guard
             - github.com/alecthomas/kong
+            - golang.org/x/sys/unix
         peers: # the benchmark shares no code with the servers that it measures
           list-mode: strict
           files: ["**/tests/peers/**"]

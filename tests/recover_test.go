@@ -99,7 +99,7 @@ func TestTheMemberThatIsLeftIsRecovered(t *testing.T) {
 		t.Fatalf("while the member runs: exit code %d\n%s", code, out)
 	}
 	left.Kill()
-	recoverFolder(t, left, "Done: "+left.Name+" is the only member", "ARE LOST", "HOLT_JOIN="+left.URL, lost[0].Name+", "+lost[1].Name)
+	recoverFolder(t, left, "Done: "+left.Name+" is the only member", "ARE LOST", "To clone a cluster, restore a backup", "HOLT_JOIN="+left.URL, lost[0].Name+", "+lost[1].Name)
 
 	left.Start().Ready()
 	l.c = alone

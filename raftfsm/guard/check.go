@@ -1,10 +1,12 @@
 package guard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"go.etcd.io/bbolt"
@@ -118,12 +120,20 @@ func CheckInChild(cmd *exec.Cmd, path string) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the integrity check of %s: %w", path, err)
 	}
-	if err := cmd.Wait(); err != nil {
-		output, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // A stack trace does not help an operator.
-		return refuse(ReasonDamaged, path, err, "the file seems damaged: its integrity check failed: %s", strings.TrimSpace(output))
+	err := cmd.Wait()
+	if err == nil {
+		return nil
 	}
-	return nil
+	output, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // A stack trace does not help an operator.
+	problem, advice, _ := strings.Cut(strings.TrimSpace(output), adviceSeparator)
+	if strings.HasPrefix(advice, rejoinAdvice) || crashOnDamage.MatchString(problem) {
+		return refuse(ReasonDamaged, path, err, "the file seems damaged: its integrity check failed: %s", problem)
+	}
+	return refuse(ReasonInaccessible, path, err, "the integrity check could not be completed: %s", cmp.Or(problem, "no output"))
 }
+
+// crashOnDamage matches the ways in which a damaged file crashes bbolt. A process that lacks memory or is killed ends differently.
+var crashOnDamage = regexp.MustCompile(`(?m)^(panic: |fatal error: (fault|stack overflow))`)
 
 // prefixWriter keeps the first limit bytes that are written to it and discards the rest.
 type prefixWriter struct {

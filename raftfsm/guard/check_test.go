@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -126,5 +127,17 @@ func TestAChildThatDiesIsToldAsDamage(t *testing.T) {
 	err := CheckInChild(exec.Command("sh", "-c", "echo fatal error: fault; exit 2"), "raft.db")
 	if err == nil || !strings.Contains(err.Error(), "seems damaged") || !strings.Contains(err.Error(), "fatal error: fault") {
 		t.Errorf("it is told as: %v", err)
+	}
+}
+
+func TestAFailureWithoutEvidenceIsNotDamage(t *testing.T) {
+	errs := []error{Damaged("snapshots", &os.PathError{Op: "open", Path: "state.bin", Err: syscall.EACCES}, "the snapshot is damaged")}
+	for _, script := range []string{"echo permission denied; exit 1", "kill -9 $$", "echo fatal error: out of memory; exit 2"} {
+		errs = append(errs, CheckInChild(exec.Command("sh", "-c", script), "raft.db"))
+	}
+	for _, err := range errs {
+		if text := fmt.Sprint(err); strings.Contains(text, "damaged") || !strings.Contains(text, "keep the data directory") {
+			t.Errorf("got %q, want the advice to keep the directory", text)
+		}
 	}
 }

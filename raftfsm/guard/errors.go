@@ -1,6 +1,11 @@
 package guard
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+)
 
 // Reason identifies why a data directory was rejected. The constants below are its only values.
 type Reason string
@@ -21,12 +26,19 @@ const (
 	ReasonDamaged Reason = "damaged"
 	// ReasonRecovery means that a recovery of the directory was started but not finished.
 	ReasonRecovery Reason = "recovery"
+	// ReasonInaccessible means that a file could not be examined, for a reason that says nothing about its contents.
+	ReasonInaccessible Reason = "inaccessible"
 )
 
+// environmentErrors come from the permissions, the mount or the resources of the process. They are no evidence of damage.
+var environmentErrors = []error{
+	syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOSPC, syscall.EDQUOT,
+}
+
 // rejoinAdvice explains how to bring back a member whose stored state cannot be trusted.
-const rejoinAdvice = "if all other members are up and ready (check /readyz on each), delete this data directory, " +
-	"restart the member with the same name, and keep the other members running until it has caught up; " +
-	"if this is the only member, restore the data directory from a backup"
+const rejoinAdvice = "if all other members are up and ready (check /readyz on each), move this data directory aside, " +
+	"restart the member with the same name and HOLT_REPLACE=true, and keep the other members running until it has caught up; " +
+	"if this is the only member, move the directory aside and restore the data from a backup"
 
 // advice returns the steps that an operator should take for this reason.
 func (r Reason) advice() string {
@@ -35,11 +47,13 @@ func (r Reason) advice() string {
 		return "stop the other process, or give this member its own data directory"
 	case ReasonForeign:
 		return "point this member at its own data directory; " +
-			"if this member has never run, empty the directory and start the member again; otherwise, " + rejoinAdvice
+			"if this member has never run, move the directory aside and start the member again; otherwise, " + rejoinAdvice
 	case ReasonName, ReasonCluster:
 		return "start the member with the name and cluster that the directory belongs to, or give this member its own data directory"
 	case ReasonRecovery:
 		return "run holt recover again on this data directory to finish the recovery"
+	case ReasonInaccessible:
+		return "keep the data directory, remove the cause of this error, and try again"
 	default:
 		return rejoinAdvice
 	}
@@ -58,6 +72,9 @@ type StoreError struct {
 }
 
 func refuse(reason Reason, path string, cause error, format string, args ...any) *StoreError {
+	if reason == ReasonDamaged && slices.ContainsFunc(environmentErrors, func(err error) bool { return errors.Is(cause, err) }) {
+		return refuse(ReasonInaccessible, path, cause, "the data cannot be accessed")
+	}
 	return &StoreError{Reason: reason, Path: path, Detail: fmt.Sprintf(format, args...), Advice: reason.advice(), Err: cause}
 }
 
@@ -72,7 +89,8 @@ func (e *StoreError) Error() string {
 // Unwrap returns the underlying error.
 func (e *StoreError) Unwrap() error { return e.Err }
 
-// Damaged returns a *StoreError with ReasonDamaged for the file or directory at path. The cause may be nil.
+// Damaged returns a *StoreError with ReasonDamaged for the file or directory at path. The cause may be nil. If it is
+// no evidence of damage, such as a missing permission, the reason is ReasonInaccessible instead.
 func Damaged(path string, cause error, format string, args ...any) *StoreError {
 	return refuse(ReasonDamaged, path, cause, format, args...)
 }

@@ -32,7 +32,10 @@ is no damage.`
 // pages of that file.
 func (c *Check) Run(con *cli.Console) error {
 	if err := c.verify(); err != nil {
-		return err
+		if filepath.Base(c.Path) == guard.BoltFile { // This may be a child process, whose parent advises on the whole directory.
+			return err
+		}
+		return withOwnerAdvice(c.Path, err)
 	}
 	return con.Report(map[string]string{"status": "ok", "path": c.Path}, "")
 }

@@ -7,9 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
+	"holt/cmd/holt/shellwords"
 	"holt/raftfsm/guard"
 )
 
@@ -54,4 +59,54 @@ func chownFromRoot(dir string, owner *syscall.Stat_t) error {
 		return fmt.Errorf("%w; before you start the member, run 'chown -R %d:%d' on its data directory", err, owner.Uid, owner.Gid)
 	}
 	return nil
+}
+
+// withOwnerAdvice adds the remedy to an error about a missing permission for the data directory. It goes by the text, because
+// the error may come from a child process, or from a library that does not wrap its cause.
+func withOwnerAdvice(dir string, err error) error {
+	if err == nil || !strings.Contains(err.Error(), syscall.EACCES.Error()) {
+		return err
+	}
+	path, info := findForbidden(dir)
+	if info == nil {
+		return err
+	}
+	remedy := fmt.Sprintf("run holt as the owner, or run: chown -R %d:%d %s", os.Geteuid(), os.Getegid(), shellwords.Quote(dir))
+	owner := int(ownerOf(info).Uid)
+	if _, err := os.Stat(dir); err != nil {
+		remedy = fmt.Sprintf("make sure that %s exists and that this user can reach it; then %s", dir, remedy)
+	} else if owner == os.Geteuid() {
+		remedy = "run: chmod -R u+rwX " + shellwords.Quote(dir)
+	}
+	return fmt.Errorf("%w; holt runs as %s, and %s belongs to %s with the mode %v; %s",
+		err, describeUser(os.Geteuid()), path, describeUser(owner), info.Mode(), remedy)
+}
+
+// findForbidden returns the first file in the tree at dir that this process may not read and write. If dir is missing or out of
+// reach, it examines the nearest parent instead. info is nil if it finds nothing.
+func findForbidden(dir string) (path string, info fs.FileInfo) {
+	examine := func(name string) bool {
+		found, err := os.Stat(name)
+		if err == nil && errors.Is(unix.Access(name, unix.R_OK|unix.W_OK), syscall.EACCES) {
+			path, info = name, found
+		}
+		return err == nil
+	}
+	for name := dir; !examine(name) && name != filepath.Dir(name); {
+		name = filepath.Dir(name)
+	}
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, _ error) error {
+		if info == nil && name != "lost+found" {
+			examine(filepath.Join(dir, name))
+		}
+		return nil
+	})
+	return path, info
+}
+
+func describeUser(uid int) string {
+	if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
+		return fmt.Sprintf("user %s (%d)", u.Username, uid)
+	}
+	return fmt.Sprintf("user %d", uid)
 }

@@ -44,7 +44,8 @@ type readdressedMember struct {
 }
 
 // Run updates the addresses and prints all the members.
-func (cmd *Readdress) Run(_ context.Context, con *cli.Console) error {
+func (cmd *Readdress) Run(_ context.Context, con *cli.Console) (err error) {
+	defer func() { err = withOwnerAdvice(cmd.DataDir, err) }()
 	moved, err := member.ParseMembers(cmd.Members)
 	if err != nil {
 		return cli.Usage(err)

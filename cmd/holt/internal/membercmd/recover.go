@@ -29,7 +29,8 @@ type Recover struct {
 func (Recover) Help() string {
 	return `Use this only when a majority of the voters are permanently lost, disks included. The member in this data directory
 becomes the only member of a new cluster and keeps all its data. If a majority can still be started, start those members
-instead, which loses nothing.
+instead, which loses nothing. Do not use it to clone a cluster, because the member keeps its addresses. Restore a backup
+into a new cluster instead.
 
 Warning: acknowledged writes that had not reached this member are lost. A write that was rejected, or that received no
 response, may turn out to have been applied. Locks and versions that were issued in the lost writes are void, and their
@@ -41,9 +42,10 @@ If several members survive, choose the one with the highest last term, and among
 After the recovery:
 
   1. Start the member with its previous variables, but without HOLT_JOIN. HOLT_CLUSTER is ignored.
-  2. Delete the data directories of all other members. They belong to the old cluster: the new cluster rejects them,
-     but enough of them together would revive the old one.
-  3. Start each other member with an empty data directory and HOLT_JOIN.
+  2. Move the data directories of all other members aside. They belong to the old cluster: the new cluster rejects
+     them, but enough of them together would revive the old one.
+  3. Start each other member with an empty data directory, with this member's URL in HOLT_JOIN, and without
+     HOLT_REPLACE. Wait until 'holt status' succeeds with all members.
 
 Clients need no changes. Watch streams receive a reset, and the sessions that this member knew about continue.
 
@@ -72,7 +74,8 @@ type recoveryReport struct {
 }
 
 // Run prints the recovery plan, and carries it out if --yes was given.
-func (cmd *Recover) Run(con *cli.Console) error {
+func (cmd *Recover) Run(con *cli.Console) (err error) {
+	defer func() { err = withOwnerAdvice(cmd.DataDir, err) }()
 	lived, err := raftfsm.Lived(cmd.DataDir)
 	if err != nil {
 		return err
@@ -109,7 +112,7 @@ func (cmd *Recover) recoverDirectory(con *cli.Console) error {
 // does not apply after quorum is lost.
 func unrecoverable(err error) error {
 	var refused *guard.StoreError
-	if !errors.As(err, &refused) || refused.Reason == guard.ReasonLocked {
+	if !errors.As(err, &refused) || refused.Reason == guard.ReasonLocked || refused.Reason == guard.ReasonInaccessible {
 		return err
 	}
 	refused.Advice = "recover another surviving member, or restore a backup into a new cluster with 'holt snapshot restore'"
@@ -165,8 +168,11 @@ func (cmd *Recover) printPlan(w io.Writer, p raftfsm.RecoveryPlan) error {
 			"members can still be started, start them instead. See 'holt recover --help'.\n")
 	} else {
 		fmt.Fprintf(&b, "\nDone: %s is the only member of cluster %s, at zxid %d.\n", p.Self.Name, p.Renamed, p.Lifted)
-		fmt.Fprintf(&b, "Acknowledged writes that this member did not have ARE LOST. Start this member. Delete the data directories of all\n"+
-			"other members, then start them with HOLT_JOIN=%s\n", cmp.Or(p.Self.URL, "its URL"))
+		fmt.Fprintf(&b, "Acknowledged writes that this member did not have ARE LOST.\n\n"+
+			"If this directory is a copy and its cluster still runs, do not start it: it would advertise the original's addresses.\n"+
+			"To clone a cluster, restore a backup into a new one; see 'holt snapshot restore --help'.\n\n"+
+			"If the old cluster is lost, start this member. Move the data directories of all other members aside, then start\n"+
+			"them without HOLT_REPLACE and, unless this member has moved, with HOLT_JOIN=%s\n", cmp.Or(p.Self.URL, "its URL"))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -39,10 +39,11 @@ func (s *Serve) Run(parsed *kong.Context, version cli.Version, con *cli.Console)
 		return err
 	}
 	con.Err = timedWriter{con.Err}
-	return member.Run(cfg, member.Process{Version: string(version), CheckLog: checkInChild, Fatal: func(why error) {
+	err = member.Run(cfg, member.Process{Version: string(version), CheckLog: checkInChild, Fatal: func(why error) {
 		fmt.Fprintln(con.Err, cli.FormatError("serve", why))
 		os.Exit(cli.ExitUnusable)
 	}})
+	return withOwnerAdvice(cfg.DataDir, err)
 }
 
 // lastMessageTime limits the wait for standard error to accept the error with which a member exits.
