@@ -79,6 +79,16 @@ func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replic
 	return "removed " + next.ID, c.RemoveMember(ctx, next.ID)
 }
 
+// CheckRestart returns an *UnsafeError if a rolling update of the voters would lose the quorum. It judges the pods only by their
+// readiness, which includes their votes. If none is ready, there is no quorum to lose.
+func CheckRestart(voters Set, ready func(ordinal int) bool) error {
+	members := make([]wire.MemberReport, voters.Count)
+	for i := range members {
+		members[i] = wire.MemberReport{Member: wire.Member{ID: voters.pod(i), Voter: true}, Reachable: true, Ready: ready(i)}
+	}
+	return checkRollingUpdate(members, voters)
+}
+
 // checkRollingUpdate returns an *UnsafeError if a rolling update would lose the quorum because a pod needs repair.
 //
 // Kubernetes restarts the pods from the highest number down. Before each restart it waits for the pods with higher numbers

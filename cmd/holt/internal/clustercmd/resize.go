@@ -72,6 +72,9 @@ func (cmd *clusterResizeCmd) Run(ctx context.Context, con *cli.Console) error {
 		})
 		if err != nil && ctx.Err() == nil {
 			fmt.Fprintf(con.Err, "holt cluster resize: the numbers of replicas are unchanged, and the membership was not checked: %s\n", cli.OneLine(err.Error()))
+			if restart {
+				return cmd.checkRestart(ctx, want.Voters)
+			}
 			return nil
 		}
 	}
@@ -88,6 +91,23 @@ func (cmd *clusterResizeCmd) Run(ctx context.Context, con *cli.Console) error {
 		}
 	}
 	return nil
+}
+
+// checkRestart refuses a rolling update that would lose the quorum. It needs no login, so it also works if the update changes the
+// superuser's password. It checks nothing unless the endpoints are the voters' pods, which the chart lists in order.
+func (cmd *clusterResizeCmd) checkRestart(ctx context.Context, voters statefulset.Set) error {
+	urls, _ := (&Health{Endpoints: cmd.URLs()}).targets()
+	if len(urls) != voters.Count {
+		return nil
+	}
+	secure, _ := cli.TLSFiles{CA: cmd.CA}.Config() // The CA may not exist before the upgrade. No pod then counts as ready.
+	err := retryResize(ctx, cmd.Wait, func(ctx context.Context) error {
+		return statefulset.CheckRestart(voters, func(i int) bool { return checkHealth(ctx, urls[i], secure, healthWait) == nil })
+	})
+	if err != nil && ctx.Err() == nil {
+		return cli.WithStatus(err, cli.ExitRefused)
+	}
+	return ctx.Err()
 }
 
 // restartsPods reports whether the pod template changes. Without a previous revision, there are no pods to restart.

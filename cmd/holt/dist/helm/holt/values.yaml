@@ -166,6 +166,8 @@ livenessProbe:
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
+  # DNS caches need time to learn a pod's new address, and older Kubernetes releases ignore minReadySeconds here.
+  initialDelaySeconds: 10
   periodSeconds: 2
   timeoutSeconds: 5
   failureThreshold: 3
