@@ -21,6 +21,8 @@ type membershipResponse struct {
 	Addr   string `json:",omitempty"` // the member's Raft address if the responder has a leader; older releases omit it
 	// Process identifies the responding process. Older releases omit it.
 	Process command.Origin `json:",omitempty"`
+	// Unreachable means that the responder could not connect to the address in the request. Older releases do not try.
+	Unreachable bool `json:",omitempty"`
 }
 
 const (
@@ -32,8 +34,8 @@ const (
 	silentLogPause = time.Minute
 )
 
-// onMember handles another member's askRemoved request.
-func (n *Node) onMember(_ context.Context, from peer.Peer, _ byte, _ []byte) ([]byte, error) {
+// onMember handles another member's askMembership request. If that names an address, onMember tries to reach the caller there.
+func (n *Node) onMember(ctx context.Context, from peer.Peer, _ byte, addr []byte) ([]byte, error) {
 	r, servers := n.role(), n.servers()
 	current := n.Ready() && n.IsMember() && r.leader != ""
 	a := membershipResponse{Sure: current && r.leader != from.Name, Process: n.proposals.origin}
@@ -43,6 +45,7 @@ func (n *Node) onMember(_ context.Context, from peer.Peer, _ byte, _ []byte) ([]
 			a.Addr = servers[i].Addr
 		}
 	}
+	a.Unreachable = len(addr) > 0 && !n.reaches(ctx, peer.Target{Name: from.Name, Addr: string(addr)})
 	return json.Marshal(a)
 }
 
@@ -56,7 +59,8 @@ func (n *Node) watchRemoval() {
 	// Such a member does not count as removed, because it may have moved to an address that the leader cannot reach yet.
 	address := background.Track(n.log, background.Task{
 		Name: "seat", Problem: "the cluster expects this member at another address", Severe: true,
-		Action: "if the member has been replaced, stop it and delete its data directory; if it has moved, check that the leader can reach that address",
+		Action: "if the member has been replaced, stop it and move its data directory aside; " +
+			"otherwise make that address reachable, or record the right one with 'holt cluster add'",
 	})
 	strangers := background.Track(n.log, strangersTask)
 	for {
@@ -87,7 +91,7 @@ func (n *Node) watchRemoval() {
 		}
 		isMember := n.IsMember()
 		if wasMember && !isMember {
-			n.log.Error("this member has been removed from the cluster: stop it; to add it again, empty its data directory and rejoin")
+			n.log.Error("this member has been removed from the cluster: stop it; to add it again, move its data directory aside and rejoin")
 		}
 		wasMember = isMember
 	}
@@ -121,7 +125,7 @@ func (n *Node) logSilentVoters() bool {
 func (n *Node) askRemoved() (removed bool, otherAddr string) {
 	ctx, cancel := context.WithTimeout(n.ctx, askVotersTimeout)
 	defer cancel()
-	answers := askEach(n.others(), func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target()) })
+	answers := askEach(n.others(), func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target(), "") })
 	servers := n.servers()
 	self := indexOf(servers, n.cfg.Name)
 	for _, a := range answers {
@@ -135,13 +139,13 @@ func (n *Node) askRemoved() (removed bool, otherAddr string) {
 	return false, otherAddr
 }
 
-// askMembership asks a member whether this one belongs to the cluster.
-func (n *Node) askMembership(ctx context.Context, to peer.Target) (a membershipResponse, err error) {
+// askMembership asks a member whether this one belongs to the cluster and, unless addr is empty, can be reached at addr.
+func (n *Node) askMembership(ctx context.Context, to peer.Target, addr string) (a membershipResponse, err error) {
 	conn, err := n.calls.Get(ctx, to)
 	if err != nil {
 		return a, err
 	}
-	b, err := conn.Call(ctx, kindMember, nil)
+	b, err := conn.Call(ctx, kindMember, []byte(addr))
 	if err != nil {
 		return a, err
 	}

@@ -114,6 +114,37 @@ func (n *Node) CheckSeat() error {
 	return nil
 }
 
+// CheckAddress returns nil if the other voters that respond can reach this member at addr. A member must not move to any other
+// address: it would never receive the entry that records the move, and back at its old address it would look like a machine that
+// has been replaced.
+func (n *Node) CheckAddress(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout+peer.DialTimeout)
+	defer cancel()
+	voters := votersOf(n.others())
+	responses := askEach(voters, func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target(), addr) })
+	if len(voters) > 0 && len(responses) == 0 {
+		return fmt.Errorf("the move to %s is not recorded, because no other voter responds at its Raft address", addr)
+	}
+	for _, s := range voters {
+		if responses[s.Name].Unreachable {
+			return fmt.Errorf("the move to %s is not recorded, because %s cannot reach that address; "+
+				"check HOLT_RAFT_ADVERTISE and the firewall, or restart this member with its previous settings", addr, s.Name)
+		}
+	}
+	return nil
+}
+
+// reaches reports whether a new connection to the target succeeds.
+func (n *Node) reaches(ctx context.Context, to peer.Target) bool {
+	ctx, cancel := context.WithTimeout(ctx, peer.DialTimeout)
+	defer cancel()
+	conn, err := n.mux.Dial(ctx, to, nil)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
 // watchSeat looks for another holder of this member's seat while the seat is in doubt. Finding one is final for this process.
 // Otherwise a copy would take the seat as soon as the original was stopped for maintenance.
 func (n *Node) watchSeat() {
@@ -147,7 +178,7 @@ func (n *Node) findSeatHolder(recorded string) error {
 		return nil
 	}
 	return fmt.Errorf("%w at %s, so this data directory is a copy or belongs to a machine that was replaced; stop this process; "+
-		"to make a separate cluster from a copy, run 'holt recover' on it; to move the member here, stop the other process and restart this one",
+		"to clone a cluster, restore a backup into a new one; to move the member here, stop the other process and restart this one",
 		ErrSeatTaken, addr)
 }
 
@@ -181,12 +212,12 @@ func (e *edit) locateHolder(ctx context.Context, s server, addr string) (running
 	if s.Name == e.cfg.Name {
 		return true, len(e.all) == 1 || addr == e.cfg.RaftAdvertise || e.mux.OccupantOf(ctx, addr) == peer.ThisProcess
 	}
-	holder, err := e.askMembership(ctx, s.target())
+	holder, err := e.askMembership(ctx, s.target(), "")
 	if err != nil {
 		return false, false
 	}
 	moved := peer.Target{Name: s.Name, Addr: addr}
 	defer e.calls.Drop(moved)
-	claimant, err := e.askMembership(ctx, moved)
+	claimant, err := e.askMembership(ctx, moved, "")
 	return true, err == nil && holder.Process != 0 && claimant.Process == holder.Process
 }

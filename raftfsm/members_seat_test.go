@@ -3,6 +3,7 @@ package raftfsm_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -96,5 +97,29 @@ func TestASoleVoterRestartsAlthoughNoAddedMemberRuns(t *testing.T) {
 		addMember(t, c, 0, c.Spec(c.AddHost(), true))
 		c.Restart(0)
 		requireWrite(t, c, 0, recoveryLimit)
+	})
+}
+
+func TestAMoveNeedsAnAddressThatTheVotersReach(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		c.Converge()
+		leader, moved := c.Leader(), c.Followers()[0]
+		c.Crash(moved)
+		c.Move(moved, "8000")
+		c.Start(moved)
+		addr := c.Spec(moved, true).RaftAddr
+		check := func(situation, addr string, want bool) {
+			if err := c.Node(moved).CheckAddress(t.Context(), addr); (err == nil) != want {
+				t.Errorf("%s: CheckAddress() = %v, want success: %v", situation, err, want)
+			}
+		}
+		check("the new address", addr, true)
+		check("a mistyped port", strings.Replace(addr, "8000", "8001", 1), false)
+		check("another member's address", c.Spec(leader, true).RaftAddr, false)
+		c.BlockDials(leader, moved)
+		check("a firewall that blocks the leader", addr, false)
+		c.Cut(moved, (moved+1)%3)
+		c.Cut(moved, (moved+2)%3)
+		check("a firewall that blocks everything", addr, false)
 	})
 }

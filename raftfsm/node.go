@@ -430,6 +430,8 @@ func (n *Node) notReadyError() error {
 		return command.ErrBehind
 	case n.lineages.estranged.Load():
 		return command.ErrOtherCluster
+	case n.raft.LastIndex() <= emptyLogIndex:
+		return command.ErrEmpty
 	}
 	return command.ErrAlone
 }

@@ -37,6 +37,9 @@ type MemberStatus struct {
 	Observer bool `json:"observer"`
 }
 
+// AwaitsVote reports whether the member is meant to vote, but does not count towards the quorum yet.
+func (m MemberStatus) AwaitsVote() bool { return !m.Voter && !m.Observer }
+
 // Status returns this member's view of the cluster without blocking.
 func (n *Node) Status() Status {
 	r := n.role()
@@ -79,6 +82,7 @@ type Stats struct {
 	Members        int           // members in the cluster
 	Voters         int           // voting members
 	PeersUp        int           // other members to which this one is connected
+	VotersDown     int           // other voters to which this member is not connected
 	LastContact    time.Duration // time since the last contact with the leader; 0 on the leader
 	Counts         Counts
 }
@@ -96,6 +100,9 @@ func (n *Node) Stats() Stats {
 		s.Members++
 		if m.Voter {
 			s.Voters++
+		}
+		if m.Voter && m.Name != n.cfg.Name && !n.calls.IsUp(m.target()) {
+			s.VotersDown++
 		}
 	}
 	s.StateScans, s.ClusterVersion = n.digests.scans.Load(), n.ClusterVersion()

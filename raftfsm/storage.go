@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
 )
 
@@ -134,7 +135,8 @@ func (j *Join) check(name string) error {
 	}
 	for _, m := range j.Members {
 		if m.Name == name && m.Voter {
-			return fmt.Errorf("member %q is already a voter, but this data directory is new: if the member has lost its data, start it with HOLT_REPLACE=true, or remove it from the cluster first (holt cluster remove %s)", name, name)
+			return fmt.Errorf("member %q is already a voter, but this data directory is new: if the member has lost its data, start it with HOLT_REPLACE=true, "+
+				"or remove it from the cluster first (holt cluster remove %s); %s", name, name, command.BootstrapAdvice)
 		}
 	}
 	return ValidateMembers(j.list())

@@ -111,7 +111,7 @@ func (n *Node) watchDisk() {
 
 var dataFilesTask = background.Task{
 	Name: "data_files", Problem: "a file of the data directory is gone, so this member would not survive a restart", Severe: true,
-	Action: "run 'holt snapshot save' before you stop any member; then start this one with an empty data directory and HOLT_REPLACE=true, " +
+	Action: "run 'holt snapshot save' before you stop any member; then move this one's data directory aside and start it with HOLT_REPLACE=true, " +
 		"or restore that backup if no quorum has its files",
 }
 

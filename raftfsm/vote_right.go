@@ -271,7 +271,7 @@ const (
 // entries are unreachable for the whole grace period.
 func (n *Node) voteAtBootstrap() {
 	waiting := background.Track(n.log, background.Task{
-		Name: "first_vote", Problem: newFolderText, Action: "start the other members, and wait", Grace: bootstrapGrace,
+		Name: "first_vote", Problem: newFolderText, Action: "start the other members, and wait; " + command.BootstrapAdvice, Grace: bootstrapGrace,
 	})
 	defer waiting.Clear()
 	deadlocked := background.Track(n.log, background.Task{

@@ -25,7 +25,7 @@ func copyOf(t *testing.T, m *harness.Member) *harness.Member {
 func awaitRefusal(t *testing.T, m, holder *harness.Member) {
 	t.Helper()
 	harness.Eventually(t, harness.ReadyTime, "the process reports the holder of its seat", func() bool {
-		return m.Log.Has("another process is running as this member", holder.RaftAddr, "holt recover")
+		return m.Log.Has("another process is running as this member", holder.RaftAddr, "restore a backup")
 	})
 	m.Listening()
 	if status := m.Status("/readyz"); status != 503 {

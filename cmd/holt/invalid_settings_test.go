@@ -65,6 +65,8 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_PEER_SECRET":      {{value: leakMark}, {leakMark + leakMark, []string{"HOLT_PEER_SECRET_FILE=/etc/hostname"}, "HOLT_PEER_SECRET_FILE"}},
 		"HOLT_PEER_SECRET_FILE": {{value: "/no/such/file"}, {value: "/proc"}, {"SHORT", nil, "16 characters"}},
 
+		"HOLT_PEER_FORMER_SECRET_FILE": {{value: "/no/such/file"}, {value: "/dev/null"}, {"SHORT", nil, "16 characters"}},
+
 		"HOLT_TLS_CERT":          append(values("cert.pem", `"cert.pem"`), nonsense{"/no/such/file", []string{"HOLT_TLS_KEY=/no/such/file"}, "/no/such/file"}, nonsense{"/etc/hostname", []string{"HOLT_TLS_KEY=/etc/hostname"}, "certificate"}),
 		"HOLT_TLS_KEY":           values("key.pem", "key.pem "),
 		"HOLT_TLS_CLIENT_CA":     {{"ca.pem", nil, "HOLT_TLS_CERT"}},

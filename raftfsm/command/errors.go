@@ -5,6 +5,13 @@ import (
 	"fmt"
 )
 
+const (
+	// BootstrapTerm is the term of an initial member that has not seen an election. Such a member has no data to recover.
+	BootstrapTerm = 1
+	// BootstrapAdvice is the remedy for a new cluster that does not form because its members wait to join one.
+	BootstrapAdvice = "to form a new cluster, as in a rebuild, start all voters with the same HOLT_CLUSTER and without HOLT_JOIN and HOLT_REPLACE"
+)
+
 // Errors with which a proposal can fail. All except ErrUnknown mean that the proposal was not applied and never will
 // be; see NotDone.
 var (
@@ -15,6 +22,9 @@ var (
 	// ErrAlone means that this member cannot catch up because there is no leader. It wraps ErrBehind.
 	ErrAlone = fmt.Errorf("%w since it started, because there is no leader: a majority of the members must be running. Start the others; "+
 		"if their disks are permanently lost, see 'holt recover --help'", ErrBehind)
+	// ErrEmpty takes the place of ErrAlone on a member that has never received any data. It wraps ErrBehind.
+	ErrEmpty = fmt.Errorf("%w, because its data directory is new and there is no leader: a majority of the members must be running. "+
+		"Start the others; %s", ErrBehind, BootstrapAdvice)
 	// ErrOtherCluster means that this member has no leader, and that other members have a different lineage. It wraps ErrBehind.
 	ErrOtherCluster = fmt.Errorf("%w, because its data directory belongs to another cluster than those of other members; see its log", ErrBehind)
 	// ErrShuttingDown means that this member is stopping.

@@ -95,6 +95,8 @@ type Config struct {
 	// FormerSecret is the same secret as older versions interpret it, or nil if there is no difference. It is also
 	// accepted from dialers, and it is tried when a listener rejects Secret.
 	FormerSecret []byte
+	// RetiringSecrets holds the forms of the previous secret during a rotation. They are accepted and tried like FormerSecret.
+	RetiringSecrets [][]byte
 	// TLS enables encryption and mutual certificate authentication on all connections, in addition to the secret or
 	// instead of it. Nil disables both.
 	TLS *TLS
@@ -138,10 +140,13 @@ func (c *Config) Validate() error {
 
 // secretForms returns the forms of the secret that a handshake may use.
 func (c *Config) secretForms() [][]byte {
-	if c.FormerSecret == nil {
-		return [][]byte{c.Secret}
+	forms := [][]byte{c.Secret}
+	for _, form := range append([][]byte{c.FormerSecret}, c.RetiringSecrets...) {
+		if len(form) > 0 { // An empty secret would admit any dialer.
+			forms = append(forms, form)
+		}
 	}
-	return [][]byte{c.Secret, c.FormerSecret}
+	return forms
 }
 
 // withDefaults returns a copy of c with defaults for the unset fields.

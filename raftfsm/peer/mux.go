@@ -25,13 +25,13 @@ type Mux struct {
 	nextID  atomic.Uint64 // the last ID assigned to an incoming call connection
 	selfTag addressTag    // a random tag by which this Mux recognizes its own dials
 
-	handshakes      chan struct{} // semaphore with one token per handshake in progress
-	ctx             context.Context
-	cancel          context.CancelFunc
-	wg              sync.WaitGroup // accept loop, handshakes, call connections
-	useFormerSecret atomic.Bool    // whether the last successful dial used FormerSecret
-	refused         refusals       // counts of refused connections
-	plain           atomic.Int64   // accepted connections without TLS
+	handshakes chan struct{} // semaphore with one token per handshake in progress
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup // accept loop, handshakes, call connections
+	lastSecret atomic.Int32   // the index in secretForms that the last successful dial used
+	refused    refusals       // counts of refused connections
+	plain      atomic.Int64   // accepted connections without TLS
 
 	mu       sync.Mutex            // guards the fields below
 	open     map[net.Conn]struct{} // open accepted connections, at most MaxConns + MaxHandshakes

@@ -49,22 +49,19 @@ func (m *Mux) fallbackAddress(ctx context.Context, t Target) string {
 }
 
 // connectTagged connects to one address, and sends the given tag as the dialed address. If the member rejects one form of the
-// secret, it dials again with the other form.
+// secret, it dials again with the next.
 func (m *Mux) connectTagged(ctx context.Context, t Target, k Kind, dialed addressTag) (net.Conn, string, error) {
 	h := hello{kind: k, name: m.cfg.Name, wanted: t.Name, cluster: m.Cluster(), dialed: dialed}
 	if len(t.Name) > MaxName {
 		return nil, "", fmt.Errorf("peer: member name is too long (%d bytes)", len(t.Name))
 	}
 	forms := m.cfg.secretForms()
-	first := 0
-	if len(forms) > 1 && m.useFormerSecret.Load() {
-		first = 1
-	}
+	first := int(m.lastSecret.Load())
 	for i := 0; ; i++ {
 		at := (first + i) % len(forms)
 		c, name, err := m.connectWith(ctx, t, h, forms[at])
 		if err == nil {
-			m.useFormerSecret.Store(at > 0)
+			m.lastSecret.Store(int32(at))
 		}
 		if i+1 == len(forms) || !errors.Is(err, ErrAuth) || ctx.Err() != nil {
 			return c, name, err

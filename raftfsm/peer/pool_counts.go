@@ -19,3 +19,15 @@ func (p *Pool) Counts() PoolCounts {
 	}
 	return c
 }
+
+// IsUp reports whether the connection to a target is open. Unlike Try, it does not make the pool dial the target.
+func (p *Pool) IsUp(t Target) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	k := p.keepers[t]
+	if k == nil {
+		return false
+	}
+	conn, _, _ := k.state()
+	return conn != nil
+}

@@ -87,7 +87,7 @@ func claimsToHaveExpired(token string) bool {
 // countFailure counts err as a failed login if the client is at fault, and returns it.
 func (a *Authenticator) countFailure(err error) error {
 	if rejection, ok := errors.AsType[*Error](err); ok && !rejection.Transient {
-		a.cfg.OnFailure(false)
+		a.countRejection(rejection.User)
 	}
 	return err
 }

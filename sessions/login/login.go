@@ -54,10 +54,14 @@ type Config struct {
 	RequireLogin bool
 	// MemberPassword is the password of MemberUser, or "" if there is none.
 	MemberPassword string
+	// FormerMemberPassword is accepted in addition to MemberPassword, unless it is "".
+	FormerMemberPassword string
 	// MemberCAs, if not nil, returns the CAs whose member certificates are enough to log in as a member.
 	MemberCAs func() *x509.CertPool
 	// OnFailure, if not nil, is called for each login that had a wrong password or was rate-limited.
 	OnFailure func(rateLimited bool)
+	// OnRejection, if not nil, is called for each login with wrong or expired credentials. user is as in Error.
+	OnRejection func(user string)
 }
 
 // Error reports that a login was not accepted.

@@ -66,7 +66,7 @@ func (a *Authenticator) MemberProof(id *Identity, proof string) error {
 	}
 	leaf, err := verifyMemberProof(proof, a.cfg.MemberCAs())
 	if err != nil {
-		a.cfg.OnFailure(false)
+		a.countRejection(MemberUser)
 		return &Error{Detail: "the member's peer certificate was not accepted: " + err.Error()}
 	}
 	id.memberCert = leaf

@@ -146,7 +146,10 @@ func (a *Authenticator) matcher(c *credential) func(hash, password string) bool 
 	case roleSuperuser:
 		return func(digest, password string) bool { return equal(digest, acl.DigestOf(user, password).Name) }
 	case roleMember:
-		return equal
+		former := a.cfg.FormerMemberPassword
+		return func(current, password string) bool {
+			return equal(current, password) || former != "" && equal(former, password)
+		}
 	case roleFileUser:
 		return a.cfg.Users.Fits
 	default:
@@ -170,6 +173,13 @@ func (a *Authenticator) IsReserved(user string) bool {
 
 // failed counts a failed login and returns its error.
 func (a *Authenticator) failed(user, detail string) *Error {
-	a.cfg.OnFailure(false)
+	a.countRejection(user)
 	return &Error{User: user, Detail: detail}
+}
+
+func (a *Authenticator) countRejection(user string) {
+	a.cfg.OnFailure(false)
+	if a.cfg.OnRejection != nil {
+		a.cfg.OnRejection(user)
+	}
 }

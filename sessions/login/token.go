@@ -64,7 +64,7 @@ func (a *Authenticator) tokenOf(ctx context.Context, id *Identity, user, token s
 	c := credential{role: roleToken, user: account.Name, groups: account.Groups, account: account, token: account.Token(hash), table: accounts}
 	c.use = a.tokenUses.findOrAdd(hash)
 	if err := c.acceptUnlessExpired(); err != nil {
-		a.cfg.OnFailure(false)
+		a.countRejection(c.user)
 		return err
 	}
 	return id.add(c)

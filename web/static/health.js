@@ -37,7 +37,7 @@ export function degradation(members, hasLeader) {
 // The checks whose findings degradation() already covers.
 const MEMBER_CHECKS = ["member_unreachable", "member_sick", "fault_tolerance", "quorum"]
 // The checks that warn of a risky setting or an approaching limit. If a member has failed, another check reports that.
-const RISK_CHECKS = ["open_cluster", "settings", "upgrade_held", "mixed_versions", "fault_tolerance", "certificate", "disk_space", "size_limit", "quota"]
+const RISK_CHECKS = ["open_cluster", "settings", "upgrade_held", "mixed_versions", "fault_tolerance", "certificate", "token_expiry", "disk_space", "size_limit", "quota"]
 
 /** @param {Finding} f a warning or a critical finding */
 const isFailure = (f) => f.severity === "critical" || !RISK_CHECKS.includes(f.check)

@@ -34,6 +34,8 @@ var checks = []check{
 	{"session_expiry", checkExpiries},
 	{"backups", checkBackups},
 	{"certificate", checkCertificates},
+	{"token_expiry", checkTokens},
+	{"failed_logins", checkLogins},
 	{"open_cluster", checkOpenAddresses},
 	{"clock_skew", checkClocks},
 	{"mixed_versions", checkVersions},

@@ -111,13 +111,15 @@ func checkQuorum(e *Examination, r *reporter) {
 			advise("start %s, or repair the network; if they have moved, see 'holt readdress --help'; %s", list(silent), lastResort)
 		if e.othersMayHaveLeader() {
 			f.advise("other members seem to be running and may have a leader, so run 'holt doctor' with the endpoints of all members; %s", checkPeerSettings)
+		} else if e.Status.Term == command.BootstrapTerm && !e.onKubernetes() {
+			f.advise("start %s, or repair the network; %s", list(silent), command.BootstrapAdvice)
 		} else if e.onKubernetes() {
 			f.advise("%s; otherwise check the pods %s with 'kubectl describe pod'; %s", undoScale, list(silent), lastResort)
 		}
 	case e.Status.Leader == "" && !slices.Contains(working, self) && len(working) >= quorum:
 		r.add(wire.Critical, self, "%s hears from no leader and serves no clients, although a quorum of the other voters works", self).
-			advise("run 'holt cluster' against another member; if it shows %[1]s at another address, this process is a copy or has been replaced, "+
-				"so stop it and delete its data directory; otherwise check that the leader can reach the Raft address of %[1]s", self)
+			advise("run 'holt cluster' against another member; if another process runs at the address that it shows for %[1]s, stop this one; "+
+				"otherwise make that address reachable for the leader, or record the right one with 'holt cluster add'", self)
 	case e.Status.Leader == "":
 		r.add(wire.Critical, "", "there is no leader, so writes fail, although %s reaches a quorum of the voters", self).
 			advise("if this lasts, check that every member can reach every other, and read their logs: 'holt doctor --bundle holt-bundle.tar.gz' collects them")
@@ -243,6 +245,9 @@ func checkFaultTolerance(e *Examination, r *reporter) {
 	if e.onKubernetes() {
 		grow = "run 'helm upgrade' with replicas=3"
 	}
+	if i := slices.IndexFunc(e.Members, func(m Member) bool { return m.AwaitsVote() && m.Report != nil }); i >= 0 {
+		grow = "wait for " + e.Members[i].Name + " to get its vote, and restart no other member until 'holt status' succeeds"
+	}
 	switch {
 	case len(all) == 1:
 		r.add(wire.Info, "", "the cluster has one voter, so it stops if %s fails", all[0]).advise("for production, grow it to three voters: %s", grow)
@@ -251,7 +256,7 @@ func checkFaultTolerance(e *Examination, r *reporter) {
 	case e.hasQuorum() && len(working) <= len(all)/2+1:
 		others := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(working, name) })
 		r.add(wire.Warning, "", "only %d of %d voters work, so one more failure stops the cluster", len(working), len(all)).
-			advise("repair or replace %s, and restart no other member until 'holt status' succeeds", list(others))
+			advise("bring back %s, and restart no other member until 'holt status' succeeds", list(others))
 	}
 }
 

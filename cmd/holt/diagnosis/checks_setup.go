@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -174,18 +175,26 @@ func checkUpgrade(e *Examination, r *reporter) {
 	}
 }
 
-// sharedSettings must have the same value on all members, because a client may use any of them. For sharedFiles, whose
-// paths may differ, only the presence is compared.
 var (
+	// ownSettings belong to one member, or are alternative ways to give it a secret. All other settings are compared.
+	ownSettings = []string{
+		"HOLT_NAME", "HOLT_DATA_DIR", "HOLT_HTTP_ADDR", "HOLT_URL", "HOLT_RAFT_ADDR", "HOLT_RAFT_ADVERTISE", "HOLT_ZOOKEEPER_ADDR", "HOLT_PPROF_ADDR",
+		"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_SEED",
+		"HOLT_PEER_SECRET", "HOLT_PEER_SECRET_FILE", "HOLT_SUPER", "HOLT_SUPER_PASSWORD_FILE",
+	}
+	// pathSetting matches the variables that name a file or a directory. Of a local path, only the presence is compared.
+	pathSetting = regexp.MustCompile(`_(FILE|DIR|CERT|KEY|CA|AUDIT_LOG)$`)
+	// sharedSettings must agree, because a client may use any member, and a restore any backup. Other differences are notes.
 	sharedSettings = []string{
 		"HOLT_REQUIRE_LOGIN", "HOLT_MONITOR_GROUP", "HOLT_MONITOR_USER", "HOLT_BACKUP_GROUP", "HOLT_TOKEN_TTL_MAX",
 		"HOLT_MAX_DATA_BYTES", "HOLT_REQUIRE_PRECONDITION",
 		"HOLT_SESSION_TIMEOUT_MIN", "HOLT_SESSION_TIMEOUT_MAX", "HOLT_HEARTBEAT", "HOLT_DIGEST_EVERY", "HOLT_QUOTA_BYTES", "HOLT_HISTORY_BYTES",
 		"HOLT_SASL_SUPERUSERS", "HOLT_KERBEROS_RULES", "HOLT_KERBEROS_REMOVE_HOST", "HOLT_KERBEROS_REMOVE_REALM", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX",
+		"HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_TLS_CLIENT_CA", "HOLT_AUDIT_LOG", "HOLT_BACKUP_RECIPIENTS", "HOLT_SASL_JAAS_FILE",
 	}
-	sharedFiles = []string{"HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_TLS_CLIENT_CA", "HOLT_AUDIT_LOG", "HOLT_BACKUP_RECIPIENTS", "HOLT_SASL_JAAS_FILE"}
 	// prerequisites maps a variable to another one without which it has no effect.
 	prerequisites = map[string]string{
+		"HOLT_BACKUP_DIR": "HOLT_BACKUP_DIR", "HOLT_BACKUP_KEEP": "HOLT_BACKUP_DIR", "HOLT_ZOOKEEPER_WORDS": "HOLT_ZOOKEEPER_ADDR",
 		"HOLT_BACKUP_RECIPIENTS": "HOLT_BACKUP_DIR", "HOLT_SASL_JAAS_FILE": "HOLT_ZOOKEEPER_ADDR", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "HOLT_ZOOKEEPER_ADDR",
 		"HOLT_SASL_SUPERUSERS": "HOLT_SASL_JAAS_FILE", "HOLT_KERBEROS_RULES": "HOLT_SASL_JAAS_FILE",
 		"HOLT_KERBEROS_REMOVE_HOST": "HOLT_SASL_JAAS_FILE", "HOLT_KERBEROS_REMOVE_REALM": "HOLT_SASL_JAAS_FILE",
@@ -200,42 +209,53 @@ func comparedValue(settings map[string]string, variable string) (string, bool) {
 		return "", false
 	}
 	switch {
-	case value != "" && slices.Contains(sharedFiles, variable):
+	case value != "" && pathSetting.MatchString(variable) && !strings.Contains(value, "://"):
 		value = "set"
-	case variable == "HOLT_SASL_SUPERUSERS":
-		names := strings.Split(value, ",")
-		for i := range names {
-			names[i] = strings.TrimSpace(names[i])
-		}
-		slices.Sort(names)
-		value = strings.Join(slices.Compact(names), ",")
 	case variable == "HOLT_KERBEROS_RULES":
 		value = cmp.Or(strings.Join(strings.Fields(value), " "), "DEFAULT")
 	case variable == "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX" && value == "0s":
 		value = settings["HOLT_SESSION_TIMEOUT_MAX"]
+	default: // The order of a list has no meaning.
+		items := strings.Split(value, ",")
+		for i := range items {
+			items[i] = strings.TrimSpace(items[i])
+		}
+		slices.Sort(items)
+		value = strings.Join(slices.Compact(items), ",")
 	}
 	return cmp.Or(value, "unset"), true
 }
 
 // SharedSettings returns the variables that must agree on all members.
-func SharedSettings() []string { return slices.Concat(sharedSettings, sharedFiles) }
+func SharedSettings() []string { return slices.Clone(sharedSettings) }
 
 func checkSettings(e *Examination, r *reporter) {
-	report := func(variable string, byValue map[string][]string) {
+	report := func(severity wire.Severity, variable string, byValue map[string][]string) {
 		if groups := groupMembers(byValue); groups != "" {
-			f := r.add(wire.Warning, "", "the members differ in %s", variable).
+			f := r.add(severity, "", "the members differ in %s", variable).
 				advise("give %s the same value on every member, and restart them one at a time", variable)
 			f.subject, f.detail = variable, groups
 		}
 	}
-	for _, variable := range SharedSettings() {
+	all := map[string]string{}
+	for m := range e.withFacts {
+		maps.Copy(all, m.Facts.Settings)
+	}
+	if e.onKubernetes() {
+		delete(all, "HOLT_ALLOWED_HOSTS") // The chart adds the names of each pod.
+	}
+	for _, variable := range slices.Sorted(maps.Keys(all)) {
 		byValue := map[string][]string{}
 		for m := range e.withFacts {
 			if value, ok := comparedValue(m.Facts.Settings, variable); ok {
 				byValue[value] = append(byValue[value], m.Name)
 			}
 		}
-		report(variable, byValue)
+		if slices.Contains(sharedSettings, variable) {
+			report(wire.Warning, variable, byValue)
+		} else if !slices.Contains(ownSettings, variable) {
+			report(wire.Info, variable, byValue)
+		}
 	}
 
 	names, byName := map[string]string{"": "unset"}, map[string][]string{} // A fingerprint would help to guess the password.
@@ -246,5 +266,5 @@ func checkSettings(e *Examination, r *reporter) {
 		name := names[m.Facts.Superuser]
 		byName[name] = append(byName[name], m.Name)
 	}
-	report("HOLT_SUPER", byName)
+	report(wire.Warning, "HOLT_SUPER", byName)
 }

@@ -206,6 +206,10 @@ func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
 		{map[string]string{"HOLT_KERBEROS_REMOVE_HOST": "true"}, "HOLT_KERBEROS_REMOVE_HOST"},
 		{map[string]string{"HOLT_KERBEROS_REMOVE_REALM": "true"}, "HOLT_KERBEROS_REMOVE_REALM"},
 		{map[string]string{"HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "40s"}, "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX"},
+		{map[string]string{"HOLT_BACKUP_RECIPIENTS": "age1,age3"}, "HOLT_BACKUP_RECIPIENTS"},
+		{map[string]string{"HOLT_BACKUP_RECIPIENTS": "age2,age1", "HOLT_BACKUP_DIR": "/other"}, ""},
+		{map[string]string{"HOLT_BACKUP_DIR": "s3://other"}, "info settings: the members differ in HOLT_BACKUP_DIR"},
+		{map[string]string{"HOLT_ALLOWED_HOSTS": "holt.example"}, "info settings: the members differ in HOLT_ALLOWED_HOSTS"},
 		{map[string]string{"HOLT_BACKUP_RECIPIENTS": ""}, "HOLT_BACKUP_RECIPIENTS"},
 		{map[string]string{"HOLT_SASL_SUPERUSERS": "bob, ann", "HOLT_KERBEROS_RULES": "DEFAULT\n", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "1h0m0s"}, ""},
 		{map[string]string{"HOLT_ZOOKEEPER_ADDR": "", "HOLT_SASL_JAAS_FILE": "", "HOLT_SASL_SUPERUSERS": ""}, ""},
@@ -216,7 +220,7 @@ func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
 			m.Facts.Settings = map[string]string{
 				"HOLT_ZOOKEEPER_ADDR": m.Name + ":2181", "HOLT_SASL_JAAS_FILE": "/etc/" + m.Name, "HOLT_SASL_SUPERUSERS": "ann,bob", "HOLT_KERBEROS_RULES": "",
 				"HOLT_KERBEROS_REMOVE_HOST": "false", "HOLT_KERBEROS_REMOVE_REALM": "false", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "0s",
-				"HOLT_SESSION_TIMEOUT_MAX": "1h0m0s", "HOLT_BACKUP_DIR": "/backups", "HOLT_BACKUP_RECIPIENTS": "age1",
+				"HOLT_SESSION_TIMEOUT_MAX": "1h0m0s", "HOLT_BACKUP_DIR": "/backups", "HOLT_BACKUP_RECIPIENTS": "age1,age2", "HOLT_ALLOWED_HOSTS": "",
 			}
 		}
 		maps.Copy(e.Members[1].Facts.Settings, tt.changes)

@@ -32,6 +32,15 @@ type Facts struct {
 	Backups        *Backups // nil if the member has no schedule
 	Certificates   []Certificate
 	Throttling     Throttling
+	FailedLogins   FailedLogins
+}
+
+// FailedLogins describes the current run of failed logins. It is zero if there has been none for loginMemory.
+type FailedLogins struct {
+	First, Last time.Time
+	Count       int
+	// Users names the existing users whose logins failed most recently.
+	Users []string
 }
 
 // Election records that a member became the leader.

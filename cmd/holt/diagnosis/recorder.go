@@ -14,6 +14,10 @@ const (
 	maxElections = 64
 	// throttleMemory is how long a run of rejections lasts beyond the last one.
 	throttleMemory = time.Minute
+	// loginMemory is how long a run of failed logins lasts beyond the last one.
+	loginMemory = 2 * time.Minute
+	// maxFailedUsers limits FailedLogins.Users.
+	maxFailedUsers = 3
 	// maxErrorBytes limits the text of an error in Facts.
 	maxErrorBytes = 500
 )
@@ -27,6 +31,7 @@ type Recorder struct {
 	nextSync  int
 	elections []Election
 	backups   Backups
+	logins    FailedLogins
 
 	rejections    int64 // the total at the last call of Rejected
 	lastRejection time.Time
@@ -99,12 +104,30 @@ func (r *Recorder) Rejected(total int64) {
 	r.rejections, r.lastRejection = total, now
 }
 
+// LoginFailed records a login with wrong or expired credentials. user is "" unless that user exists.
+func (r *Recorder) LoginFailed(user string) {
+	now := r.now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.logins.Last) > loginMemory {
+		r.logins = FailedLogins{First: now}
+	}
+	r.logins.Last = now
+	r.logins.Count++
+	if users := r.logins.Users; user != "" && !slices.Contains(users, user) {
+		r.logins.Users = append([]string{user}, users[:min(len(users), maxFailedUsers-1)]...) // Facts shares the old slice.
+	}
+}
+
 // Facts returns the facts that the Recorder knows. backupEvery is 0 if the member has no schedule.
 func (r *Recorder) Facts(backupEvery time.Duration) *Facts {
 	f := &Facts{Now: r.now()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f.Elections, f.Throttling = slices.Clone(r.elections), r.throttling
+	if f.Now.Sub(r.logins.Last) <= loginMemory {
+		f.FailedLogins = r.logins
+	}
 	if backupEvery != 0 {
 		f.Backups = new(r.backups)
 		f.Backups.Every = backupEvery

@@ -29,10 +29,26 @@ func (a clusterAdapter) Checks() []httpapi.Check {
 		{Name: "digest", OK: true, Detail: digestDetail(&s)},
 		{Name: "progress", OK: health.Level == command.Healthy, Detail: progressDetail(health)},
 	}
-	if a.registration.isPod {
-		checks = append(checks, voteCheck(a.Node.Status(), &s))
+	if vote := voteCheck(a.Node.Status(), &s); a.registration.isPod || isMember && s.Ready && !vote.OK {
+		checks = append(checks, vote)
 	}
 	return checks
+}
+
+// voteCheck fails until a member that is meant to vote counts towards the quorum. An operator, Kubernetes and systemd all take
+// readiness as the signal that the next member may be stopped.
+func voteCheck(status raftfsm.Status, stats *raftfsm.Stats) httpapi.Check {
+	check := httpapi.Check{Name: "vote", Detail: "this member has no vote until it has caught up and the leader has promoted it"}
+	for _, m := range status.Members {
+		switch {
+		case m.Name != status.Name, m.AwaitsVote():
+		case m.Observer:
+			check.OK, check.Detail = true, "this member is an observer"
+		case !stats.NoVote:
+			check.OK, check.Detail = true, "this member votes"
+		}
+	}
+	return check
 }
 
 func progressDetail(h command.Health) string {

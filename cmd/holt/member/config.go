@@ -48,6 +48,8 @@ type Config struct {
 	PeerSecret     secret `envconfig:"HOLT_PEER_SECRET" reads:"secret" help:"Secret shared by all members, at least 16 characters long. Required unless all members run on this machine or have certificates." placeholder:"SECRET"`
 	PeerSecretFile string `envconfig:"HOLT_PEER_SECRET_FILE" reads:"path" help:"File that contains the peer secret." placeholder:"FILE" completes:"file"`
 
+	PeerFormerSecretFile string `envconfig:"HOLT_PEER_FORMER_SECRET_FILE" reads:"path" help:"File that contains a second peer secret, which the member accepts and tries during a rotation." placeholder:"FILE" completes:"file"`
+
 	TLSCert     string `envconfig:"HOLT_TLS_CERT" reads:"path" name:"tls-cert" help:"PEM certificate for serving clients over HTTPS. The certificate, key and CA are reloaded when their files change." placeholder:"FILE" completes:"file"`
 	TLSKey      string `envconfig:"HOLT_TLS_KEY" reads:"path" name:"tls-key" help:"Private key for HOLT_TLS_CERT." placeholder:"FILE" completes:"file"`
 	TLSClientCA string `envconfig:"HOLT_TLS_CLIENT_CA" reads:"path" name:"tls-client-ca" help:"CA that signs client certificates. A certificate's subject identifies the client in ACLs." placeholder:"FILE" completes:"file"`

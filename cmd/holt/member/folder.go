@@ -133,13 +133,13 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 // configuration. members is the configured member list.
 func (m *member) warnAboutStoredSettings(members []raftfsm.Member) {
 	if setting.Quoted(m.folder.Name) {
-		m.log.Warn("this member's name has quotes around it and cannot be changed; to fix it, remove the member and rejoin with an empty data directory", "name", m.folder.Name)
+		m.log.Warn("this member's name has quotes around it and cannot be changed; to fix it, remove the member, move its data directory aside and rejoin", "name", m.folder.Name)
 	}
 	if m.cfg.Cluster != "" && !m.folder.Joined && !slices.Equal(m.folder.Members, members) {
 		m.log.Warn("HOLT_CLUSTER applies only to the first start; using the different member list stored in the data directory", "data", m.cfg.DataDir)
 	}
 	if len(m.cfg.Join) > 0 && !m.folder.Joined {
-		m.log.Warn("HOLT_JOIN applies only to the first start, and this member has already bootstrapped a cluster; to join another, start with an empty data directory", "data", m.cfg.DataDir)
+		m.log.Warn("HOLT_JOIN applies only to the first start, and this member has already bootstrapped a cluster; to join another, move the data directory aside first", "data", m.cfg.DataDir)
 	}
 }
 

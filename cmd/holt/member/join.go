@@ -12,6 +12,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm"
+	"holt/raftfsm/command"
 )
 
 const (
@@ -100,7 +101,8 @@ func (m *member) fetchJoinMembership(name string) (*raftfsm.Join, error) {
 		}
 		if time.Since(logged) >= joinLogEvery {
 			logged = time.Now()
-			m.log.Warn("cannot reach the cluster to join; retrying", "join", strings.Join(urls, ","), "error", err)
+			m.log.Warn("cannot reach the cluster to join; retrying", "join", strings.Join(urls, ","), "error", err,
+				"action", "set HOLT_JOIN to the URL of a running member; "+command.BootstrapAdvice)
 		}
 		select {
 		case <-retry.C:

@@ -100,11 +100,11 @@ func (m *member) warnIfUnauthenticated() {
 
 // memberLogin returns the credentials that members use to call each other over HTTP, or empty strings if there is no
 // peer secret. The password is derived from the secret and does not reveal it.
-func (c Config) memberLogin() (user, password string) {
-	if c.PeerSecret == "" {
+func (s secret) memberLogin() (user, password string) {
+	if s == "" {
 		return "", ""
 	}
-	normalized, _ := secretForms(string(c.PeerSecret))
+	normalized, _ := secretForms(string(s))
 	sum := hmac.New(sha256.New, normalized)
 	sum.Write([]byte("holt: a member asks another over HTTP"))
 	return login.MemberUser, base64.StdEncoding.EncodeToString(sum.Sum(nil))

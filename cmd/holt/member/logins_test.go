@@ -11,16 +11,16 @@ import (
 // Members with one secret show the same, wherever the secret came from; others show another, and nobody shows the secret.
 func TestMembersLogInByTheirSecret(t *testing.T) {
 	const word = "0123456789abcdef"
-	user, password := Config{PeerSecret: word}.memberLogin()
+	user, password := secret(word).memberLogin()
 	if user == "" || len(password) < 40 || strings.Contains(password, word) {
 		t.Errorf("%s shows %s", user, password)
 	}
 	for text, same := range map[secret]bool{word + "\r\n": true, "\ufeff" + word: true, word + "0": false} {
-		if _, other := (Config{PeerSecret: text}).memberLogin(); (other == password) != same {
+		if _, other := text.memberLogin(); (other == password) != same {
 			t.Errorf("of %q it is %s", string(text), other)
 		}
 	}
-	if user, password := (Config{}).memberLogin(); user != "" || password != "" {
+	if user, password := secret("").memberLogin(); user != "" || password != "" {
 		t.Errorf("without a secret it is %s, %s", user, password)
 	}
 }

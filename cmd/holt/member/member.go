@@ -88,6 +88,8 @@ type member struct {
 	notifier     *notifier         // nil if there is no service manager
 	wg           sync.WaitGroup    // goroutines that exit when ctx is done
 
+	formerSecret secret // from HOLT_PEER_FORMER_SECRET_FILE, or empty
+
 	seed func() (*znode.State, error) // reads HOLT_SEED once; nil after loadSeed
 
 	serving     atomic.Bool   // all components are open
@@ -129,7 +131,10 @@ func open(cfg Config, p Process, logs *memberLog) (*member, error) {
 	m.inspections = make(chan struct{}, maxInspections)
 	metrics.registerLog(logs)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openSASL, m.openJWTIssuers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
+	for _, open := range []func() error{
+		m.checkPaths, m.readFormerSecret, m.openCertificates, m.openUsers, m.openSASL, m.openJWTIssuers, m.openBackups, m.openAuditFile,
+		m.openDataDir, m.openAuditLog, m.openNode, m.openServer,
+	} {
 		if err := open(); err != nil {
 			return nil, startError(errors.Join(err, m.close()))
 		}
@@ -141,7 +146,8 @@ func open(cfg Config, p Process, logs *memberLog) (*member, error) {
 // memory disagrees with its disk must not serve another request.
 func (m *member) onDiskFailure(err error) {
 	m.log.Error("this member's disk can no longer be trusted", "error", err)
-	m.process.Fatal(fmt.Errorf("this member's disk can no longer be trusted; if this persists after a restart, replace the member: %w", err))
+	m.process.Fatal(fmt.Errorf("this member's disk can no longer be trusted; check the free space, the permissions and the kernel's log, "+
+		"and start holt again; replace the member only if the disk is faulty: %w", err))
 }
 
 // onDiverged exits the process immediately. A member whose state is damaged or differs from the other members', or that

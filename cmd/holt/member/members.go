@@ -145,7 +145,8 @@ func (c Config) selfIn(ms []raftfsm.Member, name string) (raftfsm.Member, error)
 			continue
 		}
 		if c.RaftAdvertise != "" && c.RaftAdvertise != m.RaftAddr {
-			return m, fmt.Errorf("HOLT_RAFT_ADVERTISE is %s, but the cluster has member %q at %s", c.RaftAdvertise, name, m.RaftAddr)
+			return m, fmt.Errorf("HOLT_RAFT_ADVERTISE is %s, but the cluster has member %q at %s; "+
+				"update HOLT_CLUSTER on all members of a new cluster, or set HOLT_REPLACE=true to return to an existing one", c.RaftAdvertise, name, m.RaftAddr)
 		}
 		return m, nil
 	}

@@ -236,6 +236,7 @@ var nodeGauges = []nodeMetric{
 	gauge("holt_members", "Number of cluster members known to this member.", func(r *reading) float64 { return float64(r.Members) }),
 	gauge("holt_voters", "Number of voting members.", func(r *reading) float64 { return float64(r.Voters) }),
 	gauge("holt_peers_connected", "Number of other members that this member is connected to.", func(r *reading) float64 { return float64(r.PeersUp) }),
+	gauge("holt_voters_disconnected", "Number of other voters that this member is not connected to.", func(r *reading) float64 { return float64(r.VotersDown) }),
 	gauge("holt_ready", "1 once this member has caught up after starting, otherwise 0.", func(r *reading) float64 { return oneIf(r.Ready) }),
 	gauge("holt_health_level", "Health of this member: 0 healthy, 1 stalled, 2 detached from the quorum, 3 sick.",
 		func(r *reading) float64 { return float64(r.health.Level) }),

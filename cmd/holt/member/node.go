@@ -28,9 +28,10 @@ func (m *member) openNode() error {
 		m.log.Warn("the advertised Raft port differs from the port that this member listens on", "dialed", self.RaftAddr, "listening", m.cfg.RaftAddr)
 	}
 	secret, former := secretForms(string(m.cfg.PeerSecret))
+	retiring, retiringAsWritten := secretForms(string(m.formerSecret))
 	mux, err := peer.Listen(peer.Config{
 		Name: m.folder.Name, Cluster: m.folder.Cluster, Secret: secret, FormerSecret: former, LoopbackOnly: m.cfg.PeerSecret == "" && !m.cfg.requiresPeerTLS(),
-		TLS:      m.peerTLS(),
+		TLS: m.peerTLS(), RetiringSecrets: [][]byte{retiring, retiringAsWritten},
 		BindAddr: m.cfg.RaftAddr, Logger: m.log,
 	})
 	if err != nil {

@@ -128,6 +128,8 @@ func (m *member) status() (ready bool, text string) {
 		return false, "catching up"
 	case m.node.Status().AwaitsSeed:
 		return false, "waiting for the seed"
+	case m.node.IsMember() && !voteCheck(m.node.Status(), &s).OK:
+		return false, "waiting for its vote"
 	case !s.HasLeader:
 		return true, "no leader: only local reads are served"
 	case health.Level != command.Healthy:

@@ -54,6 +54,7 @@ type registrar interface {
 	Status() raftfsm.Status
 	IsMember() bool
 	CheckSeat() error
+	CheckAddress(ctx context.Context, addr string) error
 	AddMember(ctx context.Context, m raftfsm.MemberSpec) error
 }
 
@@ -94,6 +95,9 @@ func (r *registration) run(ctx context.Context) {
 		}
 		if err == nil {
 			err = r.node.CheckSeat()
+		}
+		if err == nil && r.moved.Load() {
+			err = r.node.CheckAddress(ctx, change.RaftAddr)
 		}
 		if err == nil {
 			err = r.request(ctx, change)
@@ -195,23 +199,21 @@ func (r *registration) check() (ok bool, detail string) {
 	case !r.joining.Load() && r.isPod:
 		return false, statefulset.ErrNotMember.Error()
 	case !r.joining.Load():
-		return false, "this server was removed from the cluster and should be stopped; to add it back, empty its data directory and join again"
+		return false, "this server was removed from the cluster and should be stopped; to add it back, move its data directory aside and join again"
 	case failure != nil:
 		return false, "this server has not joined yet: " + *failure
 	}
 	return false, "this server is joining the cluster"
 }
 
-// checkSeat is check for a server whose name is in the cluster. A voter that has moved passes only once it votes again, so that
-// an operator who waits for /readyz does not stop the next member too early.
+// checkSeat is check for a server whose name is in the cluster.
 func (r *registration) checkSeat() (ok bool, detail string) {
 	moved := r.moved.Load()
 	if err := r.node.CheckSeat(); errors.Is(err, raftfsm.ErrSeatTaken) || moved && err != nil {
 		return false, err.Error()
 	}
-	awaitsVote := func(m raftfsm.MemberStatus) bool { return m.Name == r.self.Name && !m.Voter && !m.Observer }
-	if moved && slices.ContainsFunc(r.node.Status().Members, awaitsVote) {
-		return false, "this member has moved, and gets its vote back once it has caught up"
+	if failure := r.failure.Load(); moved && failure != nil {
+		return false, *failure
 	}
 	return true, "this server is a member of the cluster"
 }

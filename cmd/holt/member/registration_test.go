@@ -48,6 +48,8 @@ func (k *known) AddMember(_ context.Context, m command.MemberSpec) error {
 
 func (*known) CheckSeat() error { return nil }
 
+func (*known) CheckAddress(context.Context, string) error { return nil }
+
 func (k *known) learn(members ...raftfsm.MemberStatus) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

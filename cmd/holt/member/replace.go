@@ -13,6 +13,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm"
 	"holt/raftfsm/background"
+	"holt/raftfsm/command"
 )
 
 const (
@@ -121,21 +122,27 @@ func (r *replacement) attempt(ctx context.Context) error {
 		return r.expectAddress(ctx, r.self.RaftAddr)
 	}
 	var leader *wire.ClusterReport
+	hasData := false
 	for _, report := range r.survey(ctx) {
 		if old := r.recordIn(report); old != nil && old.Reachable {
 			return r.giveUp(ctx, old)
 		}
+		hasData = hasData || report.Term > command.BootstrapTerm
 		if report.Name == report.Leader {
 			leader = report
 		}
 	}
 	if leader == nil {
 		r.silentSince = time.Time{}
+		if !hasData {
+			return errors.New("no leader responds, nor any member with data; start the other members; " + command.BootstrapAdvice)
+		}
 		return errors.New("no leader responds; start the other members, or see 'holt recover --help' if a quorum is lost for good")
 	}
 	old := r.recordIn(leader)
 	if old == nil {
-		return configError{fmt.Errorf("HOLT_REPLACE: the cluster has no member %q; correct HOLT_NAME, or use HOLT_JOIN instead to add a new member", r.self.ID)}
+		return configError{fmt.Errorf("HOLT_REPLACE: the cluster has no member %q; correct HOLT_NAME, "+
+			"or remove HOLT_REPLACE and use HOLT_JOIN to add a new member, as after a recovery", r.self.ID)}
 	}
 	if r.silentSince.IsZero() || old.RaftAddr != r.silentAddr {
 		r.silentSince, r.silentAddr = time.Now(), old.RaftAddr

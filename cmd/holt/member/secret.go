@@ -30,16 +30,41 @@ func (c Config) withSecret() (Config, error) {
 		if c.PeerSecret != "" && c.PeerSecret != developmentSecret {
 			return c, errors.New("HOLT_PEER_SECRET and HOLT_PEER_SECRET_FILE are both set")
 		}
-		b, err := os.ReadFile(c.PeerSecretFile)
-		if err != nil {
-			return c, fmt.Errorf("HOLT_PEER_SECRET_FILE: %w%s", err, setting.PathHint(c.PeerSecretFile))
-		}
-		c.PeerSecret = secret(strings.TrimSpace(string(b)))
-		if strings.TrimPrefix(string(c.PeerSecret), setting.ByteOrderMark) == "" {
-			return c, fmt.Errorf("HOLT_PEER_SECRET_FILE: %s is empty", c.PeerSecretFile)
+		var err error
+		if c.PeerSecret, err = readSecret(c.PeerSecretFile); err != nil {
+			return c, fmt.Errorf("HOLT_PEER_SECRET_FILE: %w", err)
 		}
 	}
 	return c, nil
+}
+
+func readSecret(path string) (secret, error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("%w%s", err, setting.PathHint(path))
+	}
+	text := strings.TrimSpace(string(b))
+	if strings.TrimPrefix(text, setting.ByteOrderMark) == "" {
+		return "", fmt.Errorf("%s is empty", path)
+	}
+	return secret(text), nil
+}
+
+// readFormerSecret loads HOLT_PEER_FORMER_SECRET_FILE, if that is set.
+func (m *member) readFormerSecret() (err error) {
+	if m.cfg.PeerFormerSecretFile == "" {
+		return nil
+	}
+	m.formerSecret, err = readSecret(m.cfg.PeerFormerSecretFile)
+	switch {
+	case err != nil:
+		return configError{fmt.Errorf("HOLT_PEER_FORMER_SECRET_FILE: %w", err)}
+	case len(m.formerSecret) < minSecret:
+		return configError{fmt.Errorf("the secret in HOLT_PEER_FORMER_SECRET_FILE must have at least %d characters", minSecret)}
+	case m.cfg.PeerSecret == "":
+		return configError{errors.New("HOLT_PEER_FORMER_SECRET_FILE requires the new secret in HOLT_PEER_SECRET_FILE or HOLT_PEER_SECRET")}
+	}
+	return nil
 }
 
 // minSecret is the minimum length of the peer secret in bytes. An attacker who can listen on a member's address can

@@ -30,7 +30,9 @@ func (m *member) newService() (*service.Service, error) {
 	if m.sasl != nil {
 		logins.SASL = m.sasl
 	}
-	_, logins.MemberPassword = m.cfg.memberLogin()
+	_, logins.MemberPassword = m.cfg.PeerSecret.memberLogin()
+	_, logins.FormerMemberPassword = m.formerSecret.memberLogin()
+	logins.OnRejection = m.recorder.LoginFailed
 	if m.cfg.PeerSecret == "" && m.certificates.members != nil {
 		logins.MemberCAs = func() *x509.CertPool { return m.certificates.members.Now().Roots }
 	}

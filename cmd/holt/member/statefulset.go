@@ -55,15 +55,15 @@ func (c Config) isPodName(name string) bool {
 	return err != nil || r.IsPod(name)
 }
 
-// wipePodAdvice tells how to delete the data directory of a pod, whose image has no shell.
-const wipePodAdvice = "delete the pod's volume claim and then the pod, which rejoins by itself"
+// wipePodAdvice tells how to replace the data directory of a pod, whose image has no shell.
+const wipePodAdvice = "take a snapshot of the volume, and delete the pod's volume claim and then the pod, which rejoins by itself"
 
-// withPodAdvice extends an error whose advice is to delete the data directory.
+// withPodAdvice extends an error whose advice is to move the data directory aside.
 func (c Config) withPodAdvice(err error) error {
 	var store *guard.StoreError
 	untrusted := []guard.Reason{guard.ReasonDamaged, guard.ReasonAmnesia, guard.ReasonForeign}
 	if c.inStatefulSet() && errors.As(err, &store) && slices.Contains(untrusted, store.Reason) {
-		return fmt.Errorf("%w; to delete the directory on Kubernetes, %s", err, wipePodAdvice)
+		return fmt.Errorf("%w; on Kubernetes, instead of moving the directory and setting a variable, %s", err, wipePodAdvice)
 	}
 	return err
 }
@@ -290,19 +290,4 @@ func (m *member) addMissingPods(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// voteCheck is the readiness check that makes a rolling update wait until a voter's pod counts towards the quorum again.
-func voteCheck(status raftfsm.Status, stats *raftfsm.Stats) httpapi.Check {
-	check := httpapi.Check{Name: "vote", Detail: "this member has no vote until it has caught up"}
-	for _, m := range status.Members {
-		switch {
-		case m.Name != status.Name:
-		case m.Observer:
-			check.OK, check.Detail = true, "this member is an observer"
-		case m.Voter && !stats.NoVote:
-			check.OK, check.Detail = true, "this member votes"
-		}
-	}
-	return check
 }

@@ -1,11 +1,15 @@
 package member
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"sync"
 
@@ -164,11 +168,41 @@ func (m *member) clientOf(cfg client.Config) (*client.Client, error) {
 	if cfg.TLS, err = m.cfg.outboundTLS(); err != nil {
 		return nil, err
 	}
-	cfg.User, cfg.Password = m.cfg.memberLogin()
+	cfg.User, cfg.Password = m.cfg.PeerSecret.memberLogin()
+	dialer := net.Dialer{Timeout: peer.DialTimeout} // A dead machine must leave time to ask the next member.
+	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: cfg.TLS, DisableKeepAlives: true}
+	if m.formerSecret != "" {
+		cfg.HTTP = &http.Client{Transport: rotatingTransport{transport, m.formerSecret}}
+	}
 	if cfg.User == "" && m.certificates.members != nil {
-		cfg.HTTP = &http.Client{Transport: provingTransport{&http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true}, m.certificates.members}}
+		cfg.HTTP = &http.Client{Transport: provingTransport{transport, m.certificates.members}}
 	}
 	return client.New(cfg)
+}
+
+// rotatingTransport repeats a request with the login of the former peer secret if a member rejects that of the current one.
+type rotatingTransport struct {
+	next   http.RoundTripper
+	former secret
+}
+
+func (t rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	source := cmp.Or[io.ReadCloser](r.Body, http.NoBody)
+	defer source.Close()
+	body, err := io.ReadAll(source)
+	if err != nil {
+		return nil, err
+	}
+	first, second := r.Clone(r.Context()), r.Clone(r.Context())
+	first.Body = io.NopCloser(bytes.NewReader(body))
+	res, err := t.next.RoundTrip(first)
+	if err != nil || res.StatusCode != http.StatusUnauthorized {
+		return res, err
+	}
+	res.Body.Close()
+	second.Body = io.NopCloser(bytes.NewReader(body))
+	second.SetBasicAuth(t.former.memberLogin())
+	return t.next.RoundTrip(second)
 }
 
 // provingTransport adds a fresh proof of the current peer certificate to each request.

@@ -151,7 +151,7 @@ func (cmd *clusterRemoveCmd) Run(ctx context.Context, con *cli.Console, c *clien
 		return err
 	}
 	if !cmd.JSON {
-		_, err := fmt.Fprintf(con.Out, "%s is no longer a member; stop it and delete its data directory\n", cmd.Name)
+		_, err := fmt.Fprintf(con.Out, "%s is no longer a member; stop it and move its data directory aside\n", cmd.Name)
 		return err
 	}
 	cl, err := c.Cluster(ctx)

@@ -107,6 +107,9 @@ func writeStatus(con *cli.Console, r *wire.ClusterReport, now time.Time) error {
 	return err
 }
 
+// awaitsVote reports whether a member is meant to vote, but does not count towards the quorum yet.
+func awaitsVote(m *wire.MemberReport) bool { return !m.Voter && !m.Observer }
+
 func stateOf(m *wire.MemberReport) string {
 	switch {
 	case !m.Reachable:
@@ -115,6 +118,8 @@ func stateOf(m *wire.MemberReport) string {
 		return "not ready"
 	case m.Unhealthy != "":
 		return "no progress"
+	case awaitsVote(m):
+		return "no vote yet"
 	case m.DiskFull:
 		return "disk full"
 	}
@@ -137,6 +142,8 @@ func clusterProblems(r *wire.ClusterReport) (problems []string) {
 			problems = append(problems, fmt.Sprintf("member %s makes no progress (%s)", m.ID, cli.OneLine(m.Unhealthy)))
 		case m.Lag > farBehind:
 			problems = append(problems, fmt.Sprintf("member %s is %d transactions behind", m.ID, m.Lag))
+		case awaitsVote(m):
+			problems = append(problems, fmt.Sprintf("member %s is waiting for its vote", m.ID))
 		}
 		if m.DiskFull {
 			problems = append(problems, fmt.Sprintf("the disk of member %s is nearly full (%s free)", m.ID, cli.FormatSize(m.DiskFreeBytes)))

@@ -23,6 +23,8 @@ func TestClusterProblems(t *testing.T) {
 	}{
 		{"a", func(*wire.MemberReport) {}, nil},
 		{"a", func(m *wire.MemberReport) { m.Lag = 1000 }, nil},
+		{"a", func(m *wire.MemberReport) { m.Voter = false }, []string{"member b is waiting for its vote"}},
+		{"a", func(m *wire.MemberReport) { m.Voter, m.Observer = false, true }, nil},
 		{"", func(*wire.MemberReport) {}, []string{"there is no leader"}},
 		{"a", func(m *wire.MemberReport) { m.Reachable, m.Ready = false, false }, []string{"member b is unreachable"}},
 		{"a", func(m *wire.MemberReport) { m.Ready = false }, []string{"member b is not ready"}},

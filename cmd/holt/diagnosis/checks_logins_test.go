@@ -1,0 +1,63 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+func TestTokensInUseAreReportedNearTheirEnd(t *testing.T) {
+	const day = 24 * time.Hour
+	super, err := acl.NewWho(acl.ID{Scheme: acl.Super})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		life, left, idle time.Duration
+		want             string
+	}{
+		{90 * day, 13 * day, time.Hour, "warning token_expiry"},
+		{90 * day, 15 * day, time.Hour, ""},
+		{90 * day, 13 * day, 2 * day, ""},
+		{90 * day, -time.Minute, time.Hour, ""},
+		{time.Hour, 10 * time.Minute, 0, "info token_expiry"},
+		{time.Hour, 20 * time.Minute, 0, ""},
+	} {
+		machine := znode.NewMachine()
+		machine.SetRules(znode.NewestRules)
+		end := healthy(machine).Now.Add(tt.left)
+		token := znode.Token{Hash: znode.TokenHash{1}, Created: end.Add(-tt.life).UnixMilli(), Expires: end.UnixMilli()}
+		for _, change := range []znode.AccountChange{{Action: znode.SetUser, User: "billing"}, {Action: znode.CreateToken, User: "billing", Token: token}} {
+			machine.Apply(&znode.Txn{Who: super, Ops: []znode.Op{change.Op()}})
+		}
+		e := healthy(machine)
+		e.State.Accounts.Get("billing").Tokens[0].LastUsed = e.Now.Add(-tt.idle).UnixMilli()
+		if got, _, _ := strings.Cut(describe(e, true), ":"); got != tt.want || strings.Contains(describe(e, false), "billing") {
+			t.Errorf("%+v: got %q, and without details %q", tt, got, describe(e, false))
+		}
+	}
+}
+
+func TestLoginsAreReportedWhileTheyKeepFailing(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	r := NewRecorder(func() time.Time { return e.Now })
+	check := func(want string) {
+		t.Helper()
+		e.Members[0].Facts.FailedLogins = r.Facts(0).FailedLogins
+		if got := describe(e, true); got != want || strings.Contains(describe(e, false), "shop") {
+			t.Errorf("findings = %q, want %q, with the user only in the details", got, want)
+		}
+	}
+	for range minFailedLogins {
+		r.LoginFailed("shop")
+	}
+	check("")
+	e.Now = e.Now.Add(minFailingTime)
+	r.LoginFailed("")
+	check("info failed_logins: logins keep failing on m1, 11 times so far: among them those of shop")
+	e.Now = e.Now.Add(2 * loginMemory)
+	check("")
+}
