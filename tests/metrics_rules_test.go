@@ -1,19 +1,24 @@
 package tests
 
 import (
+	"encoding/json"
+	"fmt"
 	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oasdiff/yaml"
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
+	"holt/tests/needs"
 	"holt/tests/tier"
 )
 
@@ -180,4 +185,75 @@ func TestAlertsFireBesideHealthyClusters(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tests.yaml")
 	write(t, file, []byte(tests))
 	promtool(t, "", "test", "rules", file)
+}
+
+// startPrometheus scrapes the members with the shipped rules. It returns a function that gives the labels of a query's results.
+func startPrometheus(t *testing.T, voters []*harness.Member, observer *harness.Member) func(query string) []string {
+	program := filepath.Join(bin.Root, ".cache", "bin", "prometheus")
+	needs.Program(t, program)
+	config := filepath.Join(t.TempDir(), "prometheus.yaml")
+	write(t, config, fmt.Appendf(nil, `
+global: {scrape_interval: 30s, evaluation_interval: 2s}
+rule_files: [%q]
+scrape_configs:
+  - {job_name: holt, static_configs: [{targets: [%q, %q, %q]}]}
+  - {job_name: holt-observers, static_configs: [{targets: [%q]}]}
+`, seeing("alerts.yaml"), voters[0].HTTPAddr, voters[1].HTTPAddr, voters[2].HTTPAddr, observer.HTTPAddr))
+	server := bin.NewMember(t, "prometheus")
+	server.StartAs(nil, program, "--config.file="+config, "--web.listen-address="+server.HTTPAddr, "--storage.tsdb.path="+server.Dir)
+	harness.Eventually(t, harness.ReadyTime, "Prometheus is ready", func() bool { return server.Status("/-/ready") == http.StatusOK })
+	return func(query string) (labels []string) {
+		var response struct {
+			Data struct {
+				Result []struct{ Metric json.RawMessage }
+			}
+		}
+		status, _, body := server.Get("/api/v1/query?query=" + url.QueryEscape(query))
+		if status != http.StatusOK || json.Unmarshal([]byte(body), &response) != nil {
+			t.Fatalf("%s: status %d: %s", query, status, body)
+		}
+		for _, r := range response.Data.Result {
+			labels = append(labels, string(r.Metric))
+		}
+		return labels
+	}
+}
+
+func TestPrometheusAlertsOnlyOnRealLag(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_HEARTBEAT": "2s"}).Start()
+	observer := c.NewJoiner(bin, "observer", harness.Env{"HOLT_VOTER": "false", "HOLT_HEARTBEAT": "2s"}).Start().Ready()
+	query := startPrometheus(t, c.Members, observer)
+	await := func(expr string) {
+		t.Helper()
+		harness.Eventually(t, 2*harness.SettleTime, expr, func() bool { return len(query(expr)) > 0 })
+	}
+	l := startLoad(t, c)
+	await("sum(up) == 4")
+	observer.Kill()
+	for waiting := slices.Clone(c.Members); len(waiting) > 0; {
+		i := max(0, slices.Index(waiting, c.Leader())) // Restarting the leader first causes the most elections.
+		m := waiting[i]
+		waiting = slices.Delete(waiting, i, i+1)
+		restartInOrder(m)
+		l.goOn(500)
+	}
+	time.Sleep(160 * time.Second) // This covers a scrape and the two minutes of HoltPeersMissing.
+	await(`count(increase(holt_raft_applied_index{job="holt"}[2m]) > 2000) == 3`)
+	if fired := query(`last_over_time(ALERTS{alertstate="firing"}[1h])`); len(fired) > 0 {
+		t.Errorf("alerts fired for a healthy cluster: %s", fired)
+	}
+	var panel string
+	for _, p := range readDashboard(t).Panels {
+		if p.Title == "Replication lag" {
+			panel = strings.NewReplacer("$namespace", "", "$job", "holt").Replace(p.Targets[0].Expr)
+		}
+	}
+	await("count(" + panel + " < 1000) == 3")
+
+	slow := c.Followers()[0]
+	defer slow.InjectIntoCalls("fdatasync", "delay_enter=30s")()
+	await(fmt.Sprintf(`ALERTS{alertname="HoltMemberLags",alertstate="firing",instance=%q}`, slow.HTTPAddr))
+	await(`count(ALERTS{alertname="HoltMemberLags"}) == 1 and count(` + panel + " > 1000) == 1")
 }

@@ -18,22 +18,28 @@ tests:
       - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '3x200'}
       - {series: 'holt_voters{job="holt",instance="holt-2:7070"}', values: '3x200'}
       - {series: 'holt_voters{job="holt",instance="holt-3:7070"}', values: '3x200'}
+      - {series: 'holt_voters_disconnected{job="holt",instance="holt-1:7070"}', values: '0x200'}
       - {series: 'holt_members{job="holt",instance="holt-1:7070"}', values: '4x200'}
       - {series: 'holt_members{job="holt",instance="holt-2:7070"}', values: '4x200'}
       - {series: 'holt_members{job="holt",instance="holt-3:7070"}', values: '4x200'}
-      - {series: 'holt_peers_connected{job="holt",instance="holt-1:7070"}', values: '3x200'}
-      - {series: 'holt_peers_connected{job="holt",instance="holt-2:7070"}', values: '3x200'}
-      - {series: 'holt_peers_connected{job="holt",instance="holt-3:7070"}', values: '3x200'}
-      - {series: 'holt_raft_commit_index{job="holt",instance="holt-1:7070"}', values: '1000+50x200'}
-      - {series: 'holt_raft_commit_index{job="holt",instance="holt-2:7070"}', values: '990+50x200'}
-      - {series: 'holt_raft_commit_index{job="holt",instance="holt-3:7070"}', values: '1000+50x200'}
-      - {series: 'holt_raft_applied_index{job="holt",instance="holt-1:7070"}', values: '1000+50x200'}
-      - {series: 'holt_raft_applied_index{job="holt",instance="holt-2:7070"}', values: '980+50x200'}
-      - {series: 'holt_raft_applied_index{job="holt",instance="holt-3:7070"}', values: '1000+50x200'}
+      - {series: 'holt_peers_connected{job="holt",instance="holt-1:7070"}', values: '3x100 2x99'}
+      - {series: 'holt_peers_connected{job="holt",instance="holt-2:7070"}', values: '3x100 2x99'}
+      - {series: 'holt_peers_connected{job="holt",instance="holt-3:7070"}', values: '3x100 2x99'}
+      # The cluster is busy, and holt-1 is scraped ten seconds after the others.
+      - {series: 'holt_raft_commit_index{job="holt",instance="holt-1:7070"}', values: '3000+3000x200'}
+      - {series: 'holt_raft_commit_index{job="holt",instance="holt-2:7070"}', values: '990+3000x200'}
+      - {series: 'holt_raft_commit_index{job="holt",instance="holt-3:7070"}', values: '1000+3000x200'}
+      - {series: 'holt_raft_applied_index{job="holt",instance="holt-1:7070"}', values: '3000+3000x200'}
+      - {series: 'holt_raft_applied_index{job="holt",instance="holt-2:7070"}', values: '980+3000x200'}
+      - {series: 'holt_raft_applied_index{job="holt",instance="holt-3:7070"}', values: '1000+3000x200'}
       - {series: 'holt_raft_last_contact_seconds{job="holt",instance="holt-1:7070"}', values: '0x200'}
       - {series: 'holt_raft_last_contact_seconds{job="holt",instance="holt-2:7070"}', values: '0.1x200'}
       - {series: 'holt_raft_last_contact_seconds{job="holt",instance="holt-3:7070"}', values: '0.2x200'}
-      - {series: 'holt_raft_leader_changes_total{job="holt",instance="holt-1:7070"}', values: '2x200'}
+      # A rolling restart.
+      - {series: 'process_start_time_seconds{job="holt",instance="holt-1:7070"}', values: '1x80 1200x119'}
+      - {series: 'process_start_time_seconds{job="holt",instance="holt-2:7070"}', values: '1x81 1200x118'}
+      - {series: 'process_start_time_seconds{job="holt",instance="holt-3:7070"}', values: '1x82 1200x117'}
+      - {series: 'holt_raft_leader_changes_total{job="holt",instance="holt-1:7070"}', values: '2x79 3 1 2 3 4x116'}
       - {series: 'holt_raft_leader_changes_total{job="holt",instance="holt-2:7070"}', values: '2x200'}
       - {series: 'holt_raft_leader_changes_total{job="holt",instance="holt-3:7070"}', values: '2x200'}
       - {series: 'holt_disk_full{job="holt",instance="holt-1:7070"}', values: '0x200'}
@@ -261,7 +267,7 @@ tests:
     interval: 15s
     input_series:
       - {series: 'holt_raft_commit_index{job="holt",instance="holt-1:7070"}', values: '5000x20'}
-      - {series: 'holt_raft_commit_index{job="holt",instance="holt-2:7070"}', values: '5000x20'}
+      - {series: 'holt_raft_commit_index{job="holt",instance="holt-2:7070"}', values: '3999x20'}
       - {series: 'holt_raft_commit_index{job="holt",instance="holt-3:7070"}', values: '5000x20'}
       - {series: 'holt_raft_applied_index{job="holt",instance="holt-1:7070"}', values: '5000x20'}
       - {series: 'holt_raft_applied_index{job="holt",instance="holt-2:7070"}', values: '3999x20'}
@@ -287,11 +293,13 @@ tests:
   - name: HoltPeersMissing
     interval: 15s
     input_series:
-      - {series: 'holt_members{job="holt",instance="holt-1:7070"}', values: '3x20'}
-      - {series: 'holt_members{job="holt",instance="holt-2:7070"}', values: '3x20'}
-      - {series: 'holt_members{job="holt",instance="holt-3:7070"}', values: '3x20'}
+      - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '3x20'}
+      - {series: 'holt_voters{job="holt",instance="holt-2:7070"}', values: '3x20'}
+      - {series: 'holt_voters{job="holt",instance="holt-3:7070"}', values: '3x20'}
+      # holt-2 is connected to one voter and an observer.
+      - {series: 'holt_voters_disconnected{job="holt",instance="holt-2:7070"}', values: '1x20'}
       - {series: 'holt_peers_connected{job="holt",instance="holt-1:7070"}', values: '2x20'}
-      - {series: 'holt_peers_connected{job="holt",instance="holt-2:7070"}', values: '1x20'}
+      - {series: 'holt_peers_connected{job="holt",instance="holt-2:7070"}', values: '2x20'}
       - {series: 'holt_peers_connected{job="holt",instance="holt-3:7070"}', values: '2x20'}
     promql_expr_test:
       - expr: ALERTS{alertname="HoltPeersMissing",alertstate="firing"}

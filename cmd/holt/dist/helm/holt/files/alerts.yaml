@@ -46,7 +46,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} will lose quorum if one more member fails"
-          description: "Restart or replace the members that are down. If the cluster has only two voters, add a third."
+          description: "Restart the members that are down, and replace those whose disks are lost. If the cluster has only two voters, add a third."
 
       - alert: HoltMemberWithoutLeader
         expr: holt_raft_has_leader == 0
@@ -81,11 +81,18 @@ groups:
           description: "Writes hang. Run holt doctor, and check the disks of all members."
 
       - alert: HoltMemberLags
-        expr: max by (namespace, job) (holt_raft_commit_index) - on (namespace, job) group_right () holt_raft_applied_index > 1000
+        # Members are scraped at different moments, so only an index from before the last scrape proves that another member lags.
+        # The offset must be at least the scrape interval. The last condition excludes a rebuilt cluster, whose indexes start again.
+        expr: |
+          holt_raft_commit_index - holt_raft_applied_index > 1000
+          or (
+            max by (namespace, job) (holt_raft_commit_index offset 1m) - on (namespace, job) group_right () holt_raft_applied_index > 1000
+            and max by (namespace, job) (holt_raft_commit_index) - on (namespace, job) group_right () holt_raft_applied_index > 1000
+          )
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} log entries behind"
+          summary: "{{ $labels.instance }} is at least {{ $value }} log entries behind"
           description: "Local reads on this member are stale. Check its CPU, disk and network."
 
       - alert: HoltLeaderSilent
@@ -97,15 +104,21 @@ groups:
           description: "The member is disconnected from the leader or has been removed from the cluster."
 
       - alert: HoltPeersMissing
-        expr: holt_peers_connected < holt_members - 1
+        # The second condition covers releases that lack the first metric.
+        expr: holt_voters_disconnected > 0 or holt_peers_connected < holt_voters - 1
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is not connected to all other members"
-          description: "Another member is down, or the network is partially partitioned."
+          summary: "{{ $labels.instance }} is not connected to all voters"
+          description: "A voter is down, or the network is partially partitioned."
 
       - alert: HoltLeaderChanges
-        expr: max by (namespace, job) (increase(holt_raft_leader_changes_total[10m])) > 4
+        # A rolling restart may change the leader once for each member, and a restart may be scraped later than its election.
+        expr: |
+          max by (namespace, job) (increase(holt_raft_leader_changes_total[10m])) > 4
+          unless max by (namespace, job) (increase(holt_raft_leader_changes_total[10m]))
+            <= 4 + count by (namespace, job) (changes(process_start_time_seconds[10m]) > 0)
+        for: 2m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.job }} is changing leaders frequently"
@@ -370,7 +383,7 @@ groups:
 
       - alert: HoltDoctorWarns
         # The rules above cover the other checks.
-        expr: max by (namespace, job, check) (holt_diagnosis_level{check=~"awaiting_data|disk_space|quota|backups|open_cluster|clock_skew|upgrade_held|settings"}) >= 2
+        expr: max by (namespace, job, check) (holt_diagnosis_level{check=~"awaiting_data|member_lagging|token_expiry|disk_space|quota|backups|open_cluster|clock_skew|upgrade_held|settings"}) >= 2
         for: 30m
         labels: {severity: ticket}
         annotations:
