@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"math"
+	"net/http"
 	"net/textproto"
 	"slices"
 	"strconv"
@@ -80,8 +81,12 @@ var preconditionHeaders = []string{"If-Match", "If-None-Match"}
 // checkPreconditions rejects a precondition that the endpoint does not support. Ignoring it could apply a write that
 // the client meant to prevent.
 func (req *request) checkPreconditions() error {
+	isRead := req.r.Method == http.MethodGet || req.r.Method == http.MethodHead
 	for _, name := range preconditionHeaders {
-		if _, ok := req.r.Header[name]; ok && !slices.Contains(req.endpoint.preconditions, name) {
+		if values, ok := req.r.Header[name]; ok && !slices.Contains(req.endpoint.preconditions, name) {
+			if isRead && name == "If-Match" && slices.Equal(values, []string{"*"}) {
+				continue // It matches whatever the read finds, even without an ETag.
+			}
 			return badArguments(name + " is not supported for " + req.r.Method + " on this route")
 		}
 	}

@@ -71,7 +71,7 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 		{"GET /v1/children/a?include=acls", 400, wire.BadArguments},
 		{"GET /v1/children/a?include=stat,stat", 400, wire.BadArguments},
 		{"GET /v1/children/a\nIf-None-Match: \"", 400, wire.BadArguments},
-		{"GET /v1/tree/a\nIf-Match: *", 400, wire.BadArguments},
+		{"GET /v1/tree/a\nIf-Match: 0", 400, wire.BadArguments},
 		{"POST /v1/znodes/b\nIf-None-Match: *", 400, wire.BadArguments},
 		{"DELETE /v1/znodes/a\nIf-None-Match: *", 400, wire.BadArguments},
 		{"POST /v1/txn\nIf-Match: *\n\n{}", 400, wire.BadArguments},

@@ -241,6 +241,8 @@ func TestReadsEvaluateIfMatch(t *testing.T) {
 		}
 		s.do(get + "/missing\nIf-Match: *").is(404)
 	}
+	s.do("GET /v1/tree/a\nIf-Match: *").is(200)
+	s.do("POST /v1/znodes/a/\nIf-Match: *").is(400)
 }
 
 func TestNegotiatedResponsesVaryByAccept(t *testing.T) {
