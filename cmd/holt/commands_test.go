@@ -172,7 +172,7 @@ func TestRm(t *testing.T) {
 		{args: "rm /app/x --version 3", exit: cli.ExitPrecondition, err: "(bad_version)", at: "/app/x=é"},
 		{args: "rm /app/x --tag 0.2", at: "/app/x=(none)"},
 		{args: "rm /app/x --tag 0.3", exit: cli.ExitPrecondition, err: "(bad_version)", at: "/app/x=é"},
-		{args: "rm /app", exit: cli.ExitRefused, err: "(not_empty); delete its children first", at: "/app=one"},
+		{args: "rm /app", exit: cli.ExitRefused, err: "(not_empty); delete its children first, or use --recursive", at: "/app=one"},
 		{args: "rm /none", exit: cli.ExitNotFound, err: "(no_node)"},
 		{args: "rm -r /app", at: "/app=(none)"},
 		{args: "rm --recursive /app --json --version 0", out: `{"zxid":4}\n`, at: "/app=(none)"},

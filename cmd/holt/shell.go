@@ -85,7 +85,8 @@ func runLines(ctx context.Context, con *cli.Console, interactive bool, next func
 	status := cli.ExitDone
 	for number := 1; ; number++ {
 		line, err := next(ctx)
-		if errors.Is(err, io.EOF) {
+		// An interrupt must not turn the unknown outcome of a write into a failure.
+		if errors.Is(err, io.EOF) || ctx.Err() != nil && status == cli.ExitUnknown {
 			break
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -34,7 +35,7 @@ type sessionRule int
 const (
 	needsSession   sessionRule = iota // It fails and changes nothing.
 	ignoresSession                    // It works as usual.
-	onlyParsed                        // It has no client, does not end by itself or needs real members, so it is not run.
+	onlyParsed                        // It has no client, does not end by itself or needs real members, so no session is tried.
 )
 
 // subcommandRow describes a valid call of a subcommand in the state that prepareSubcommand creates.
@@ -45,6 +46,8 @@ type subcommandRow struct {
 	status  int    // the exit status when the session does not prevent the call
 	noJSON  bool   // its output has only one format, so it has no --json
 	empty   string // the flags and arguments that may be empty, besides alwaysEmptyOK; "*" means all
+	prints  bool   // although onlyParsed, it can be run without a server, and prints something
+	waits   bool   // although onlyParsed, it can be run until it waits for a server
 }
 
 // alwaysEmptyOK lists the values for which empty means no data, no label or no credential.
@@ -95,7 +98,7 @@ var subcommandRows = map[string]subcommandRow{
 
 	"serve":            {session: onlyParsed, noJSON: true, empty: "*"},
 	"status":           {session: ignoresSession, status: cli.ExitFailed}, // The member n2 is down.
-	"doctor":           {session: onlyParsed},                             // The server in memory has no diagnosis.
+	"doctor":           {session: onlyParsed, waits: true},                // The server in memory has no diagnosis.
 	"top":              {session: ignoresSession},
 	"health":           {session: ignoresSession, empty: "url http-addr tls-cert"},
 	"cluster status":   {session: ignoresSession},
@@ -103,7 +106,7 @@ var subcommandRows = map[string]subcommandRow{
 	"cluster remove":   {args: "n2"},
 	"cluster promote":  {args: "n2"},
 	"cluster demote":   {args: "n2"},
-	"cluster resize":   {args: "holt=1 --wait 0s", session: onlyParsed},
+	"cluster resize":   {args: "holt=1 --wait 0s", session: onlyParsed, waits: true},
 	"cluster transfer": {args: "n2"},
 	"cluster upgrade":  {},
 	"quota set":        {args: "/team --count 2"},
@@ -142,15 +145,15 @@ var subcommandRows = map[string]subcommandRow{
 
 	"shell":              {session: onlyParsed, noJSON: true, empty: "history"},
 	"demo master-worker": {session: onlyParsed, noJSON: true},
-	"demo master":        {args: "m", session: onlyParsed},
-	"demo worker":        {args: "w", session: onlyParsed},
+	"demo master":        {args: "m", session: onlyParsed, waits: true},
+	"demo worker":        {args: "w", session: onlyParsed, waits: true},
 	"bench":              {session: onlyParsed, empty: "dir"},
 	"bench-bare":         {session: onlyParsed, noJSON: true},
 	"leash":              {args: "true"},
-	"completion":         {args: "bash", session: onlyParsed, noJSON: true},
-	"complete":           {args: "zsh -- get", session: onlyParsed, empty: "*"},
-	"man":                {session: onlyParsed, noJSON: true},
-	"help":               {session: onlyParsed, noJSON: true},
+	"completion":         {args: "bash", session: onlyParsed, prints: true, noJSON: true},
+	"complete":           {args: "zsh -- get", session: onlyParsed, prints: true, empty: "*"},
+	"man":                {session: onlyParsed, prints: true, noJSON: true},
+	"help":               {session: onlyParsed, prints: true, noJSON: true},
 	"version":            {session: ignoresSession},
 }
 
@@ -193,6 +196,12 @@ func TestEverySubcommandFollowsTheSharedRules(t *testing.T) {
 				printed := row.checkSessionAndJSON(t, line)
 				t.Setenv("HOLT_SESSION", "")
 				row.checkAsProcess(t, subcommand.Path(), printed)
+			}
+			if row.prints {
+				checkClosedOutput(t, withFlags(line)...)
+			}
+			if row.waits {
+				checkInterruptedRequest(t, withFlags(line))
 			}
 		})
 	}
@@ -303,16 +312,21 @@ func (row subcommandRow) checkAsProcess(t *testing.T, name string, prints bool) 
 		}
 	}
 	if prints {
-		r, w := openPipe(t)
-		r.Close()
-		cmd := holtCommand(t, args...)
-		cmd.Stdin = strings.NewReader(createOp)
-		cmd.Stdout = w
-		if err := cmd.Run(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
-			t.Errorf("with a closed output: got %v, want SIGPIPE", err)
-		}
+		checkClosedOutput(t, args...)
 	}
 	checkInterruptedRequest(t, args)
+}
+
+func checkClosedOutput(t *testing.T, args ...string) {
+	t.Helper()
+	r, w := openPipe(t)
+	r.Close()
+	cmd := holtCommand(t, args...)
+	cmd.Stdin = strings.NewReader(createOp)
+	cmd.Stdout = w
+	if err := cmd.Run(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGPIPE {
+		t.Errorf("with a closed output: got %v, want SIGPIPE", err)
+	}
 }
 
 // checkInterruptedRequest interrupts a subcommand once it waits for a server that never responds.
@@ -358,6 +372,50 @@ func TestInterruptedInputIsNotStored(t *testing.T) {
 				t.Fatalf("holt %s: got status %d and the data %.20q, want 1 and no change", line, status, dataAt(s, "/app"))
 			}
 		}
+	}
+}
+
+func TestInterruptEndsTheWaitForAKey(t *testing.T) {
+	serve(t)
+	for _, line := range []string{"get /app --ca", "snapshot verify /dev/null --identity"} {
+		name := filepath.Join(t.TempDir(), "pipe")
+		if err := syscall.Mkfifo(name, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p := processtest.Start(t, holtCommand(t, withFlags(line, name)...))
+		w, err := os.OpenFile(name, os.O_WRONLY, 0) // It returns once holt has opened the other end.
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Signal(syscall.SIGTERM)
+		if status, sig := p.Exit(); status != cli.ExitFailed {
+			t.Errorf("holt %s: got status %d and %v, want status 1", line, status, sig)
+		}
+		w.Close()
+	}
+}
+
+func TestInterruptedInputDoesNotHideAnUnknownOutcome(t *testing.T) {
+	for line, input := range map[string]string{"shell": "set /app two\nversion", "import /new": `{"path":"/app"}`} {
+		t.Run(line, func(t *testing.T) {
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				if n, _ := r.Body.Read(make([]byte, 1)); n > 0 {
+					interrupt()
+					<-t.Context().Done()
+				}
+			}))
+			t.Cleanup(silent.Close)
+			t.Setenv("HOLT_ENDPOINTS", silent.URL)
+			r, w := openPipe(t)
+			fmt.Fprintln(w, input)
+			var stdout, stderr strings.Builder
+			status := execute(ctx, &commands{}, strings.Fields(line), &cli.Console{In: r, Out: &stdout, Err: &stderr})
+			if status != cli.ExitUnknown || stdout.Len() > 0 {
+				t.Errorf("got status %d and the output %q, want 5 and none: %s", status, &stdout, &stderr)
+			}
+		})
 	}
 }
 
@@ -412,12 +470,14 @@ func TestOnlyReadsAcceptATrailingSlash(t *testing.T) {
 	for _, line := range []string{
 		"get /app/", "ls /app/", "stat /app/", "find x /app/", "history /app/", "export /app/", "diff /app/ /app", "acl get /app/",
 		"watch /app/ --once --since 0", "locks /app/", "quota get /team/", "quota ls /team/", "policy get /team/", "policy ls /team/", "whoami /app/",
+		"barrier wait /new/",
 	} {
 		succeed(t, line)
 	}
 	for _, line := range []string{"rm -r /app/", "set /app/ x", "history erase /app/", "quota rm /team/", "policy rm /team/", "ls /app//"} {
 		ends(t, cli.ExitUsage, "", strings.Fields(line)...)
 	}
+	checkClosedOutput(t, "elect", "/app/", "--observe") // It prints only if it accepts the path.
 }
 
 // succeed runs a command line that must exit with status 0, and returns its output.

@@ -45,11 +45,14 @@ func TestAdviceNamesOnlyVariablesThatTheSubcommandReads(t *testing.T) {
 		"HOLT_HOST=prod":                "holt get: unknown variable HOLT_HOST: did you mean HOLT_ENDPOINTS?",
 		"HOLT_TOKEN=x":                  "holt get: unknown variable HOLT_TOKEN: did you mean HOLT_TOKEN_FILE?",
 		"HOLT_URL=http://prod:7070":     "holt: warning: using http://127.0.0.1:7070, because clients ignore HOLT_URL",
+		"HOLT_HTTPS_ADDR=prod:7070":     "holt: warning: ",
+		"HOLT_BASE_URL=http://prod":     "holt: warning: ",
 		"HOLT_HTTP_ADDR=127.0.0.1:7071": "holt: warning: ",
 
 		"HOLT_HTTP_ADDR=0.0.0.0:7070":                 reachedClient,
 		"HOLT_URL=http://m1:7070 HOLT_DATA_DIR=/data": reachedClient,
 		"HOLT_ADDR=prod HOLT_ENDPOINTS=prod:7070":     reachedClient,
+		"HOLT_RAFT_ADDR=m1:7071 HOLT_SERVICE_HOST=m1": reachedClient,
 		"HOLT_TIMEOUT=5s HOLT_DATADIR=/data":          reachedClient,
 	} {
 		t.Run(variables, func(t *testing.T) {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -48,6 +49,9 @@ func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.Read
 	}
 	u := &upload{input: input, reopen: open}
 	a, err := c.doUpload(ctx, q, u)
+	if errors.Is(u.inputErr, context.Canceled) && errors.Is(err, OutcomeUnknown) && u.body.progress().bytes > 0 {
+		return nil, err // A cancellation has the same outcome whether the input or the request notices it first.
+	}
 	if u.inputErr != nil {
 		return nil, fmt.Errorf("reading the tree: %w (earlier lines may have been loaded)", u.inputErr)
 	}

@@ -88,11 +88,17 @@ func (f *ClientFlags) Connect() (*client.Client, error) {
 	return f.newClient(f.URLs(), f.Discover)
 }
 
-// The variables with which users try to choose a server. Those in the second list may be set for another purpose.
-var (
-	mistakenServerVariables = []string{"HOLT_ADDR", "HOLT_HOST", "HOLT_HOSTS", "HOLT_HTTP_ADDRESS", "HOLT_URI", "HOLT_URLS"}
-	otherServerVariables    = []string{"HOLT_HTTP_ADDR", "HOLT_URL", "HOLT_ADDRESS", "HOLT_SERVER", "HOLT_SERVERS"}
-)
+// mistakenServerVariables can only be meant to choose a server, so ignoring one is an error.
+var mistakenServerVariables = []string{"HOLT_ADDR", "HOLT_HOST", "HOLT_HOSTS", "HOLT_HTTP_ADDRESS", "HOLT_URI", "HOLT_URLS"}
+
+// serverWords are the words from which users make up the name of a variable that chooses a server.
+var serverWords = strings.Fields("ADDR ADDRS ADDRESS ADDRESSES API BASE ENDPOINT HOST HOSTS HOSTNAME HTTP HTTPS SERVER SERVERS URI URL URLS")
+
+// isServerVariable reports whether a variable looks as if it chooses a server, as HOLT_BASE_URL does.
+func isServerVariable(name string) bool {
+	words, ok := strings.CutPrefix(name, "HOLT_")
+	return ok && !slices.ContainsFunc(strings.Split(words, "_"), func(word string) bool { return !slices.Contains(serverWords, word) })
+}
 
 // checkDefaultEndpoint objects to the use of the default endpoint while a variable names another server.
 func (f *ClientFlags) checkDefaultEndpoint() error {
@@ -102,10 +108,15 @@ func (f *ClientFlags) checkDefaultEndpoint() error {
 	if i := slices.IndexFunc(mistakenServerVariables, namesAnotherServer); i >= 0 {
 		return Usagef("unknown variable %s: did you mean HOLT_ENDPOINTS?", mistakenServerVariables[i])
 	}
-	insideMember := os.Getenv("HOLT_DATA_DIR") != "" // The image and the systemd unit set it.
-	if i := slices.IndexFunc(otherServerVariables, namesAnotherServer); i >= 0 && !insideMember {
-		f.con.warn("using " + DefaultEndpoint + ", because clients ignore " + otherServerVariables[i] + "; set HOLT_ENDPOINTS to choose a server")
-		f.warned = true
+	if os.Getenv("HOLT_DATA_DIR") != "" { // A member's image or systemd unit has set it.
+		return nil
+	}
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); isServerVariable(name) && namesAnotherServer(name) {
+			f.con.warn("using " + DefaultEndpoint + ", because clients ignore " + name + "; set HOLT_ENDPOINTS to choose a server")
+			f.warned = true
+			break
+		}
 	}
 	return nil
 }
@@ -139,11 +150,12 @@ func (f *ClientFlags) newClient(endpoints []string, discover bool) (*client.Clie
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{
+	config := client.Config{
 		Endpoints: endpoints, DiscoverMembers: discover, Timeout: f.Timeout, Unreachable: UnreachableFor, Logger: f.log,
 		User: f.User, Password: password, PasswordFile: passwordFile, CAFile: f.CA, CertFile: f.Cert, KeyFile: f.Key,
 		Token: token, TokenFile: tokenFile,
-	})
+	}
+	c, err := Interruptibly(&f.con, func() (*client.Client, error) { return client.New(config) }) // It reads the TLS files.
 	if err != nil {
 		return nil, Usage(err)
 	}

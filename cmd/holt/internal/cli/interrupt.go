@@ -18,9 +18,14 @@ const (
 	pipeBytes = 64 << 10
 )
 
-// interruptibly returns the result of call, which may block in a system call that signals do not end. If done is closed,
+// Interruptibly returns the result of read, which may wait for a terminal or a pipe, unless the subcommand is interrupted.
+func Interruptibly[T any](con *Console, read func() (T, error)) (T, error) {
+	return awaitCall(con.done, 0, read)
+}
+
+// awaitCall returns the result of call, which may block in a system call that signals do not end. If done is closed,
 // it waits for at most grace, and then abandons the call.
-func interruptibly[T any](done <-chan struct{}, grace time.Duration, call func() (T, error)) (none T, _ error) {
+func awaitCall[T any](done <-chan struct{}, grace time.Duration, call func() (T, error)) (none T, _ error) {
 	var result T
 	returned := make(chan error, 1)
 	go func() {
@@ -59,7 +64,7 @@ type interruptibleOutput struct {
 }
 
 func (o interruptibleOutput) Write(p []byte) (int, error) {
-	return interruptibly(o.done, outputGrace, func() (int, error) { return o.file.Write(p) })
+	return awaitCall(o.done, outputGrace, func() (int, error) { return o.file.Write(p) })
 }
 
 // Input returns standard input as a reader that fails with context.Canceled once ctx is cancelled.
@@ -77,7 +82,7 @@ func (con *Console) Open(name string) (io.ReadCloser, error) {
 	if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() {
 		return os.Open(name)
 	}
-	f, err := interruptibly(con.done, 0, func() (*os.File, error) { return os.Open(name) })
+	f, err := Interruptibly(con, func() (*os.File, error) { return os.Open(name) })
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +117,7 @@ func (in *interruptibleInput) Read(p []byte) (n int, _ error) {
 }
 
 func (in *interruptibleInput) read(p []byte) (int, error) {
-	n, err := interruptibly(in.done, 0, func() (int, error) {
+	n, err := awaitCall(in.done, 0, func() (int, error) {
 		// An abandoned read of the terminal would take the next line away from holt shell.
 		for in.terminal && !isClosed(in.done) && !awaitInput(in.file) {
 		}

@@ -198,7 +198,7 @@ func (f *ClientFlags) tokenLogin() (token, file string, err error) {
 		return "", f.TokenFile, nil
 	}
 	read := func() (string, error) { return client.ReadTokenFile(f.TokenFile) }
-	if f.token, err = interruptibly(f.con.done, 0, read); err != nil { // A pipe can be read only once.
+	if f.token, err = Interruptibly(&f.con, read); err != nil { // A pipe can be read only once.
 		return "", "", Usage(err)
 	}
 	return f.token, "", nil

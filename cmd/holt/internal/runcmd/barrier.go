@@ -57,6 +57,7 @@ type barrierWaitCmd struct {
 // Run waits until the barrier is lifted.
 func (cmd *barrierWaitCmd) Run(ctx context.Context, c *client.Client) error {
 	defer propagateCtrlC(ctx)
+	cmd.Path = cli.TrimSlash(cmd.Path)
 	barrier := recipes.NewBarrier(c, cmd.Path)
 	switch {
 	case cmd.Wait == nil:

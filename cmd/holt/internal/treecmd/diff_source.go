@@ -55,7 +55,7 @@ func fileSide(ctx context.Context, con *cli.Console, name string, keys *identity
 	buffered := bufio.NewReader(in)
 	if backup.IsBackup(buffered) {
 		defer in.Close()
-		state, err := keys.decode(buffered, name)
+		state, err := keys.decode(con, buffered, name)
 		return &treeSide{name: name, backup: state, close: func() {}}, err
 	}
 	lines := client.NewTreeLines(buffered)

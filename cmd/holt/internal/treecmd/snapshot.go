@@ -203,7 +203,7 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *cli.Console, c *cli
 		restore = c.RestoreKeepingAccess
 	}
 	shown := con.Progress("snapshot restore", false)
-	plain, err := cmd.decrypt(shown.Track(in), cmd.File)
+	plain, err := cmd.decrypt(con, shown.Track(in), cmd.File)
 	if err != nil {
 		shown.End()
 		return err

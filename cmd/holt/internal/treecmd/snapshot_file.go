@@ -28,10 +28,10 @@ type backupFile struct {
 }
 
 // decrypt returns the plain contents of the backup in, which has the given name.
-func (f *identityFlags) decrypt(in io.Reader, name string) (io.Reader, error) {
-	identities, err := backup.ReadIdentities(f.Identity)
+func (f *identityFlags) decrypt(con *cli.Console, in io.Reader, name string) (io.Reader, error) {
+	identities, err := cli.Interruptibly(con, func() (backup.Identities, error) { return backup.ReadIdentities(f.Identity) })
 	if err != nil {
-		return nil, cli.Usagef("--identity: %v", err)
+		return nil, cli.Usagef("--identity: %w", err)
 	}
 	plain, err := identities.Decrypt(in)
 	if errors.Is(err, backup.ErrEncrypted) {
@@ -44,8 +44,8 @@ func (f *identityFlags) decrypt(in io.Reader, name string) (io.Reader, error) {
 }
 
 // decode decrypts, decodes and verifies the backup in, which has the given name.
-func (f *identityFlags) decode(in io.Reader, name string) (*znode.State, error) {
-	plain, err := f.decrypt(in, name)
+func (f *identityFlags) decode(con *cli.Console, in io.Reader, name string) (*znode.State, error) {
+	plain, err := f.decrypt(con, in, name)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (f *backupFile) read(ctx context.Context, con *cli.Console) (*znode.State, 
 	}
 	defer in.Close()
 	counted := &countingReader{r: in}
-	s, err := f.decode(counted, f.File)
+	s, err := f.decode(con, counted, f.File)
 	return s, counted.bytes, err
 }
 

@@ -50,6 +50,8 @@ func (cmd *Rm) Run(ctx context.Context, con *cli.Console, c *client.Client) erro
 	switch {
 	case cmd.Recursive && errors.Is(err, client.TooLarge):
 		return cli.WithAdvice(err, "delete it in steps with --recursive --batch, which is not atomic")
+	case errors.Is(err, client.NotEmpty):
+		return cli.WithAdvice(err, "delete its children first, or use --recursive (-r) to delete them too")
 	case err != nil:
 		return cmd.Advise(err)
 	case cmd.JSON:
