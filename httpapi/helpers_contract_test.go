@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +18,9 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
 )
 
 // contract checks every request and answer that goes through it against openapi.yaml. It is an http.RoundTripper.
@@ -79,6 +83,39 @@ func loadDocument() (*openapi3.T, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseDocument(b)
+}
+
+// releasedDocument is the openapi.yaml of the previous release.
+var releasedDocument = sync.OnceValues(func() (*openapi3.T, error) {
+	b, err := exec.Command("git", "show", harness.PreviousCommit+":openapi.yaml").Output()
+	if err != nil {
+		return nil, err
+	}
+	return parseDocument(b)
+})
+
+// checkReleased validates a response against releasedDocument, unless a client of that release could not have sent the request.
+func checkReleased(in openapi3filter.RequestValidationInput, status int, header http.Header, body []byte) error {
+	doc, err := releasedDocument()
+	if err != nil {
+		return err
+	}
+	item := doc.Paths.Find(in.Route.Path)
+	if item == nil || item.GetOperation(in.Route.Method) == nil {
+		return nil
+	}
+	in.Route = &routers.Route{Spec: doc, Path: in.Route.Path, PathItem: item, Method: in.Route.Method, Operation: item.GetOperation(in.Route.Method)}
+	in.Options = &openapi3filter.Options{SkipSettingDefaults: true, AuthenticationFunc: openapi3filter.NoopAuthenticationFunc}
+	if openapi3filter.ValidateRequest(in.Request.Context(), &in) != nil {
+		return nil
+	}
+	return openapi3filter.ValidateResponse(in.Request.Context(), &openapi3filter.ResponseValidationInput{
+		RequestValidationInput: &in, Status: status, Header: header, Body: io.NopCloser(bytes.NewReader(body)), Options: in.Options,
+	})
+}
+
+func parseDocument(b []byte) (*openapi3.T, error) {
 	b = bytes.Replace(b, []byte("openapi: 3.1.0"), []byte("openapi: 3.0.3"), 1)
 	doc, err := openapi3.NewLoader().LoadFromData(constant.ReplaceAll(b, []byte("enum: [$1]")))
 	if err == nil && doc.IsOpenAPI31OrLater() {
@@ -174,6 +211,11 @@ func (c *contract) check(r *http.Request, res *http.Response, body []byte) error
 			if strings.HasPrefix(name, "Znode-") {
 				header.Set(name, "0")
 			}
+		}
+	}
+	if tier.LongEnabled() {
+		if err := checkReleased(*in, res.StatusCode, header, body); err != nil {
+			return fmt.Errorf("the previous release's openapi.yaml does not allow it: %w", err)
 		}
 	}
 	return openapi3filter.ValidateResponse(r.Context(), &openapi3filter.ResponseValidationInput{
