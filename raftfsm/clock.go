@@ -151,6 +151,8 @@ func (n *Node) keepTime() {
 		}
 		if n.leads() || !n.clock.agreed.Load() || check%followerClockChecks == 0 {
 			n.checkTime()
+		} else {
+			n.checkTimeAfterJump()
 		}
 	}
 }

@@ -27,7 +27,7 @@ type Machine struct {
 	retention retention
 
 	timeCeiling int64 // see State
-	setBackBy   int64 // the length of the setback from timeCeiling; 0 if that preceded SleepRules
+	setBackBy   int64 // the part of the setback from timeCeiling that no leap has undone; 0 if it preceded SleepRules
 	clocksLag   bool  // the current entry is dated well before the state
 
 	versions      Versions

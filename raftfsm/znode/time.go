@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -13,8 +14,6 @@ const (
 	MaxTimeLead = 5000
 	// maxSetbacks limits Versions.setbacks. Beyond it, the oldest two are merged.
 	maxSetbacks = 16
-	// returnTolerance is by how many milliseconds a leap may be shorter than the setback that it undoes.
-	returnTolerance = 2000
 )
 
 // Advance sets the time and the Raft term for the following transactions. The state's time is used instead of now if now
@@ -67,6 +66,7 @@ func (m *Machine) leapTo(now int64) {
 		}
 		if returns && m.rules >= SleepRules {
 			m.versions.noteSetback(setback{Moment{m.zxid, now}, now - behindAt}, m.rules)
+			m.setBackBy = max(m.setBackBy-leap, 0)
 		}
 		m.redateOutcomes(postpone)
 		m.redateSessions(now, postpone)
@@ -78,10 +78,11 @@ func (m *Machine) leapTo(now int64) {
 }
 
 // clocksReturn reports whether a leap to now may end a period in which the clocks were wrongly behind, and returns the state's
-// time at the start of that period. A leap that is shorter than the last setback does not undo it, so it is a sleep.
+// time at the start of that period. A leap that undoes less than half of the last setback is a sleep.
 func (m *Machine) clocksReturn(now int64) (behindAt int64, returns bool) {
-	if m.timeCeiling != 0 && now+returnTolerance >= max(m.timeCeiling, m.now+m.setBackBy) {
-		return min(m.timeCeiling-m.setBackBy, m.time), true
+	length := cmp.Or(m.setBackBy, m.timeCeiling-m.time)
+	if m.timeCeiling != 0 && now-m.now >= length/2 {
+		return min(m.timeCeiling-length, m.time), true
 	}
 	return m.time, m.clocksLag
 }

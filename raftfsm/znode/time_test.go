@@ -118,7 +118,8 @@ func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
 		"behind every day":        {daily, 2},
 		"ahead":                   {[]clockStep{{0, 8 * hour}, {}, {}}, 2},
 		"ahead, and a long sleep": {[]clockStep{{0, 8 * hour}, {}, {25 * hour, 0}}, 1},
-		"ahead, and short sleeps": {[]clockStep{{0, 8 * hour}, {}, {5 * hour, 0}, {5 * hour, 0}}, 3},
+		"ahead, and short sleeps": {[]clockStep{{0, 8 * hour}, {}, {3 * hour, 0}, {3 * hour, 0}, {3 * hour, 0}}, 4},
+		"a return in two steps":   {[]clockStep{{0, -8 * hour}, {0, -hour}, {}}, 1},
 		"ahead, and later behind": {[]clockStep{{0, 720 * hour}, {}, {0, -hour}, {}}, 1},
 		"sleeps":                  {[]clockStep{{25 * hour, 0}, {hour, 0}}, 4},
 	} {
@@ -175,6 +176,7 @@ func TestWhichLeapsCountForATTL(t *testing.T) {
 		"a sleep":                         {NewestRules, 0, 0, 25 * hour, true},
 		"a sleep before version 11":       {Version10Rules, 0, 0, 25 * hour, false},
 		"the return from a setback":       {NewestRules, 8 * hour, 0, 8 * hour, false},
+		"an incomplete return":            {NewestRules, 8 * hour, 0, 7 * hour, false},
 		"the return of a reset clock":     {NewestRules, 0, rightTime, 8 * hour, false},
 		"a sleep after a clock was ahead": {NewestRules, 720 * hour, 0, 25 * hour, true},
 	} {
