@@ -119,7 +119,8 @@ func (n *Node) loadLineage() error {
 }
 
 // findLineageInLog reads the lineage of a directory without keyLineage. A leader has at most MaxEntriesInFlight uncommitted entries
-// of its term, so a longer run proves that the entries before it were committed.
+// of its term, so a longer run proves that the entries before it were committed. It also holds a small write back while an entry
+// is in flight.
 func (n *Node) findLineageInLog() {
 	var term uint64
 	run := 0
@@ -133,11 +134,17 @@ func (n *Node) findLineageInLog() {
 		if l.Term != term {
 			term, run = l.Term, 0
 		}
-		if run++; run > MaxEntriesInFlight || l.Index <= n.appliedEarlier.index {
+		if run++; run > MaxEntriesInFlight || isSmallWrite(l) || l.Index <= n.appliedEarlier.index {
 			n.lineages.committed = n.lineages.logged
 			return
 		}
 	}
+}
+
+func isSmallWrite(l *raft.Log) bool {
+	var entry command.Entry
+	return len(l.Data) < command.SoftEntryBytes/2 && entry.Decode(l.Data) == nil && len(entry.Commands) == 1 &&
+		new(command.Command).Decode(entry.Commands[0]) == nil
 }
 
 // lineageIn returns the lineage that an entry proposes, or 0.

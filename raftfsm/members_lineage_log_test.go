@@ -6,17 +6,19 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
 )
 
 func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 	for name, tt := range map[string]struct {
-		terms     []uint64 // of the entry with the lineage and of the later ones
-		applied   uint64
-		committed bool
+		terms             []uint64 // of the entry with the lineage and of the later ones
+		applied           uint64
+		writes, committed bool
 	}{
 		"entries that may all be in flight": {terms: []uint64{2, 2, 2}},
 		"several failed terms":              {terms: []uint64{2, 2, 3, 3, 4, 5}},
 		"a long run in a later term":        {terms: []uint64{2, 3, 3, 3, 3}, committed: true},
+		"a later write":                     {terms: []uint64{2, 2}, writes: true, committed: true},
 		"a clean shutdown":                  {terms: []uint64{2}, applied: 1, committed: true},
 	} {
 		logs := raft.NewInmemStore()
@@ -27,6 +29,10 @@ func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 				t.Fatal(err)
 			}
 			commands = [][]byte{command.NewLineage{Lineage: 8}.Append(nil)}
+			if tt.writes {
+				write := command.Command{Txns: []znode.Txn{{Ops: []znode.Op{znode.PutOp(znode.Root, "")}}}}
+				commands = [][]byte{write.Append(nil)}
+			}
 		}
 		n := &Node{cfg: Config{Storage: &Storage{Logs: logs}}, progress: newOfflineFSM().progress, appliedEarlier: view{index: tt.applied}}
 		n.findLineageInLog()
