@@ -114,12 +114,46 @@ type trail struct {
 	last    stamp
 	born    Moment // the creation of the oldest znode that the trail describes
 	earlier revisionList
-	forgot  Moment // the set of children is unknown before this moment
-	quiet   uint8  // the number of further changes after which the znode is no longer quiet
+	forgot  Moment  // the set of children is unknown before this moment
+	known   *period // an exception to forgot, or nil; see forget
+	quiet   uint8   // the number of further changes after which the znode is no longer quiet
 
 	// These fields are set only if cost is not 0. Other trails may be shared by znodes with different paths.
 	path string // a copy of the path that does not share memory with any data
 	hash uint64 // the result of trailHash
+}
+
+// period contains the states from one transaction up to, but not including, another.
+type period struct{ from, to Moment }
+
+func (t *trail) knownPeriod() period {
+	if t.known == nil {
+		return period{}
+	}
+	return *t.known
+}
+
+// forget records that a child which may have existed during life has been evicted. created is the czxid of t's znode.
+//
+// Consumed items are evicted early, which must not cost a deleted backlog its revert. The trail therefore remembers the latest
+// pause between their lives in which a backlog could build up, or in which the queue was deleted.
+func (t *trail) forget(life period, created Zxid) {
+	known, pause := t.knownPeriod(), period{t.forgot, life.from}
+	t.forgot = laterOf(t.forgot, life.to)
+	switch {
+	case pause.to.Zxid > pause.from.Zxid && (pause.to.Time-pause.from.Time >= consumedWithin || created > pause.from.Zxid):
+		known = pause
+	case life.from.Zxid >= known.to.Zxid || life.to.Zxid <= known.from.Zxid:
+		return
+	case life.from.Zxid > known.from.Zxid:
+		known.to = life.from
+	default:
+		known.from = life.to
+	}
+	t.known = nil
+	if known.from.Zxid < known.to.Zxid {
+		t.known = new(known)
+	}
 }
 
 // noTrail is the trail of a znode whose author is unknown and that has no previous versions.
@@ -273,7 +307,7 @@ func (t *trail) isAuthorOnly() bool { return t.last.kind == 0 && t.forgot == Mom
 
 // sameAs reports whether t and o have no revisions and are equal, so that znodes can share them.
 func (t *trail) sameAs(o *trail) bool {
-	return t.cost() == 0 && o.cost() == 0 && t.last == o.last && t.born == o.born && t.forgot == o.forgot && t.quiet == o.quiet
+	return t.cost() == 0 && o.cost() == 0 && t.last == o.last && t.born == o.born && t.forgot == o.forgot && t.knownPeriod() == o.knownPeriod() && t.quiet == o.quiet
 }
 
 // cost returns the bytes that evicting the whole trail frees.
@@ -317,6 +351,11 @@ func (n *Znode) computeTrailHash() uint64 {
 	subject := xxhash.Sum64String(n.text[:n.pathLen])
 	if t.last.deleted {
 		subject = n.hash() // The tree's sum does not cover a deleted znode.
+	}
+	if k := t.known; k != nil {
+		var h hasher
+		h.add(subject, uint64(k.from.Zxid), uint64(k.from.Time), uint64(k.to.Zxid), uint64(k.to.Time))
+		subject = h.sum()
 	}
 	return t.earlier.sum + t.last.hash(subject, t)
 }

@@ -19,7 +19,7 @@ type versionIndex struct {
 // evictedDeletion is the evicted deletion of a child of parent.
 type evictedDeletion struct {
 	parent Path
-	at     Moment
+	life   period // it starts at zero unless the child was a consumed item
 }
 
 // authorCache maps recent authors to a znodeExtra whose trail holds only that author.
@@ -134,7 +134,8 @@ func (m *Machine) recordChange(c change, s stamp) {
 			remains.text = strings.Clone(old.Path().String())
 		}
 		n, s.kind, s.deleted = remains, Delete, true
-		s.consumed = c.consumed
+		_, born := old.lastStamp(m.versions.since)
+		s.consumed = c.consumed && born.Zxid == old.czxid // An earlier znode of this name may have been part of a backlog.
 		m.versions.deleted.znodes.set(n)
 	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null:
 		s.kind = Set
@@ -253,7 +254,7 @@ func (t *trail) surplus() int {
 // attachTrail gives t to a znode that no reader has seen yet. See setTrail for space.
 func (m *Machine) attachTrail(n *Znode, t *trail, space *trailSpace) {
 	if m.isImplied(n, t) {
-		*t = trail{last: stamp{author: t.last.author}, forgot: t.forgot}
+		*t = trail{last: stamp{author: t.last.author}, forgot: t.forgot, known: t.known}
 	}
 	if t.isAuthorOnly() {
 		n.shareTrail(m.versionIndex.authors.get(t.last.author))
@@ -368,7 +369,7 @@ func (m *Machine) evictVersions() {
 		// If the parent has no trail either, its own deletion was later and has been recorded further up.
 		if n := m.versions.latest(m.tree, e.parent); n != nil {
 			t := *n.trail()
-			t.forgot = laterOf(t.forgot, e.at)
+			t.forget(e.life, n.czxid)
 			m.replaceTrail(n, &t)
 		}
 	}
@@ -401,7 +402,11 @@ func (m *Machine) evictFrom(n *Znode) {
 		m.noteEvicted(path, t.dropOldest(surplus))
 		m.replaceTrail(n, &t)
 	case t.last.deleted:
-		m.noteEvicted(path, t.last.at)
+		life := period{to: t.last.at}
+		if t.last.consumed {
+			life.from = t.born
+		}
+		m.noteEvictedLife(path, life)
 		m.versions.deleted.znodes.delete(n.sortKey())
 		m.reindex(n, nil)
 	default:
@@ -416,13 +421,22 @@ func (m *Machine) VersionFaults() int { return m.versionFaults }
 
 // noteEvicted notes that a deletion of p has been evicted, unless at is zero.
 func (m *Machine) noteEvicted(p Path, at Moment) {
-	switch all := m.versionIndex.evicted; {
-	case at == Moment{}:
-	case len(all) > 0 && all[len(all)-1].parent == p.Parent():
-		all[len(all)-1].at = laterOf(all[len(all)-1].at, at)
-	default:
-		m.versionIndex.evicted = append(all, evictedDeletion{p.Parent(), at})
+	if at != (Moment{}) {
+		m.noteEvictedLife(p, period{to: at})
 	}
+}
+
+// noteEvictedLife is like noteEvicted for a znode that existed only during life. It merges the overlapping lives of siblings.
+func (m *Machine) noteEvictedLife(p Path, life period) {
+	all := m.versionIndex.evicted
+	if len(all) > 0 {
+		last := &all[len(all)-1]
+		if last.parent == p.Parent() && last.life.from.Zxid <= life.from.Zxid && life.from.Zxid <= last.life.to.Zxid {
+			last.life.to = laterOf(last.life.to, life.to)
+			return
+		}
+	}
+	m.versionIndex.evicted = append(all, evictedDeletion{p.Parent(), life})
 }
 
 // latest returns the persistent znode at p, or what remains of it if it was deleted, or nil.

@@ -11,8 +11,8 @@ const sectionVersions = 12
 //	existing   for each persistent znode, in tree order: one of the trail forms below
 //	deleted    their number, and for each one in tree order: path, znode and trail
 //
-// A trail consists of its last stamp, born, forgot, quiet, the number of revisions, and the stamp and znode of each. Authors
-// and ACLs are written as indexes, followed by the value at its first occurrence.
+// A trail consists of its last stamp, born, forgot, quiet, any known period, the number of revisions, and the stamp and znode of
+// each. Authors and ACLs are written as indexes, followed by the value at its first occurrence.
 var versionsSection = optionalSection{
 	tag:     sectionVersions,
 	present: func(s *State) bool { return s.Versions.Enabled() },
@@ -29,6 +29,9 @@ const (
 	trailRepeated // the trail equals the last one that was written in full
 	trailAuthor   // the trail holds only an author, whose index is added to this number
 )
+
+// knownFollows is added to the field quiet of a trail that has a known period. It requires ConsumedItemRules.
+const knownFollows = 64
 
 // Flags of an encoded stamp.
 const (
@@ -94,7 +97,13 @@ func (e *versionsEncoder) flush(b []byte) {
 // trail writes b and then t.
 func (e *versionsEncoder) trail(b []byte, t *trail) {
 	b = appendNums(e.appendStamp(b, &t.last), uint64(t.born.Zxid), uint64(t.born.Time))
-	e.flush(appendNums(b, uint64(t.forgot.Zxid), uint64(t.forgot.Time), uint64(t.quiet), uint64(t.earlier.count)))
+	b = appendNums(b, uint64(t.forgot.Zxid), uint64(t.forgot.Time))
+	if k := t.known; k != nil {
+		b = appendNums(b, uint64(t.quiet)+knownFollows, uint64(k.from.Zxid), uint64(k.from.Time), uint64(k.to.Zxid), uint64(k.to.Time))
+	} else {
+		b = appendNums(b, uint64(t.quiet))
+	}
+	e.flush(appendNums(b, uint64(t.earlier.count)))
 	for r := range t.earlier.all() {
 		e.flush(e.appendRetained(e.appendStamp(e.buf[:0], &r.stamp), &r.znode))
 	}
@@ -189,7 +198,12 @@ func (d *versionsDecoder) versions() {
 // trail reads a trail and attaches it to n.
 func (d *versionsDecoder) trail(n *Znode, deleted bool) {
 	p := n.Path()
-	t := trail{last: d.stamp(p), born: d.moment(), forgot: d.moment(), quiet: uint8(d.count(KeptVersions))}
+	t := trail{last: d.stamp(p), born: d.moment(), forgot: d.moment(), quiet: uint8(d.count(KeptVersions + knownFollows))}
+	if t.quiet >= knownFollows && d.state.Rules >= ConsumedItemRules {
+		t.quiet -= knownFollows
+		t.known = &period{d.moment(), d.moment()}
+	}
+	d.check(t.quiet <= KeptVersions, p, "is quiet for too long")
 	var previous Moment
 	for count := d.num(); count > 0 && d.bad == nil; count-- {
 		s := d.stamp(p)

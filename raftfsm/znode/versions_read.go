@@ -220,6 +220,14 @@ func (r *pastReader) require(m Moment) {
 	}
 }
 
+// requireChildren fails the read if t may have had a child in its state that has been evicted.
+func (r *pastReader) requireChildren(t Timeline) {
+	trail := t.latest.trail()
+	if k := trail.known; k == nil || !r.includes(k.from) || r.includes(k.to) {
+		r.require(trail.forgot)
+	}
+}
+
 func (r *pastReader) read(p Path) {
 	s := r.state
 	if !s.Versions.Enabled() {
@@ -238,7 +246,7 @@ func (r *pastReader) read(p Path) {
 		p = p.Parent()
 		if t, ok := s.Timeline(p); ok && r.covers(t) { // This is always true for the root.
 			if i := r.search(t); i < 0 || !t.Change(i).Deleted {
-				r.require(t.latest.trail().forgot)
+				r.requireChildren(t)
 			}
 			return
 		}
@@ -297,7 +305,7 @@ func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
 
 // visitChildren visits the children of t and returns how many existed.
 func (r *pastReader) visitChildren(t Timeline, depth int, nameOnly bool) (count int64) {
-	r.require(t.latest.trail().forgot)
+	r.requireChildren(t)
 	if t.HadChildren() {
 		for child := range r.state.ChildTimelines(t.Path()) {
 			if r.covers(child) && r.visit(child, depth, nameOnly) {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math/rand/v2"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -296,6 +298,62 @@ func TestConsumedItemsHaveASmallShareOfTheHistory(t *testing.T) {
 			if tree, err := s.Past(path(p), beforeMistakes, Scope{Depth: -1}); err != nil || tree.Get(path(p)).NumChildren() != items {
 				t.Errorf("under rules %d, %s cannot be read in full: %v", rules, p, err)
 			}
+		}
+	}
+}
+
+func TestABacklogStaysReadableAfterItsQueueHasResumed(t *testing.T) {
+	for seed := range uint64(20) {
+		rng := rand.New(rand.NewPCG(seed, 3))
+		r := rigWithTokens(t, ConsumedItemRules)
+		r.SetSettings(Settings{HistoryBytes: 1 << 20, SurplusBytes: 1 << 12})
+		r.at(rightTime).do(create("/q"))
+		items := func(tree *Tree) (paths []string) {
+			for n := range tree.Children(path("/q"), "") {
+				paths = append(paths, n.Path().String())
+			}
+			return paths
+		}
+		truth := map[Zxid][]string{}
+		do := func(op Op) {
+			r.do(op)
+			truth[r.Zxid()] = items(r.tree)
+		}
+		// work adds items, and takes them in a random order while more than keep are waiting.
+		work := func(count, keep int) {
+			for range count {
+				do(CreateSequentialOp(prefix("/q/item-"), "", PersistentSequential))
+				for len(items(r.tree)) > keep {
+					do(remove(pick(rng, items(r.tree)...)))
+				}
+			}
+		}
+		work(30, 3)
+		work(1, 0)
+		work(10, 10)
+		backlog := r.Zxid()
+		if seed%2 == 0 {
+			do(Op{Kind: Delete, Path: path("/q"), Recursive: true})
+			do(create("/q"))
+		} else {
+			r.at(rightTime + consumedWithin + 1)
+		}
+		work(100, 3)
+
+		s, expired := decode(t, r.encoded()), 0
+		for z, want := range truth {
+			tree, err := s.Past(Root, AtZxid(z), Scope{Depth: -1})
+			switch {
+			case err != nil && z != backlog:
+				expired++
+			case err != nil:
+				t.Errorf("seed %d: the backlog cannot be read: %v", seed, err)
+			case !slices.Equal(items(tree), want):
+				t.Errorf("seed %d: at zxid %d, the items are %v, want %v", seed, z, items(tree), want)
+			}
+		}
+		if expired == 0 {
+			t.Errorf("seed %d: no item was evicted", seed)
 		}
 	}
 }
