@@ -27,6 +27,9 @@ info:
     A request with a `Holt-Session` header belongs to that session. The request renews the session and can create
     ephemeral znodes. Once the session has ended, the response is 410.
 
+    `Prefer: timeout-ms=2000` says when the client will give up. It then gets 503 shortly before that time if the member
+    has not reached its `Holt-Zxid`, or has no leader for a keepalive or a linearizable read. Values below 200 are ignored.
+
     If a request has an `X-Request-Id` of 1 to 64 letters, digits, dots, underscores and hyphens, the member includes
     the ID in the response, whatever its status, and in the log. Any other value is ignored.
 
@@ -4423,9 +4426,9 @@ components:
     RetryAfter:
       description: |
         The number of seconds to wait before retrying. The value varies, so that clients that were rejected together do
-        not retry together.
+        not retry together. It is 0 only for a request with `Prefer: timeout-ms`.
       required: true
-      schema: {type: integer, minimum: 1, maximum: 3}
+      schema: {type: integer, minimum: 0, maximum: 3}
     Allow:
       description: The methods that the resource supports.
       required: true

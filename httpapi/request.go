@@ -84,6 +84,7 @@ func (a *API) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 	req.endpoint.metrics.Begin()
 	defer a.finish(req, begun)
 	req.caller.Protocol = "http"
+	req.caller.RefuseBy = refusalDeadline(req.r.Header)
 	if req.failure = req.dispatch(begun); req.failure != nil {
 		req.fail(req.explainAnonymous(req.failure))
 	}

@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
+	"strconv"
 	"time"
 
 	"holt/raftfsm/znode"
@@ -21,7 +23,48 @@ func (req *request) readAt(consistency service.Consistency) (service.View, error
 	if err := req.parseSeenZxid(); err != nil {
 		return service.View{}, err
 	}
-	return req.api.service.Read(req.r.Context(), &req.caller, consistency)
+	if consistency == service.Local {
+		return req.api.service.Read(req.r.Context(), &req.caller, consistency)
+	}
+	ctx, stop := req.leaderContext()
+	defer stop()
+	return req.api.service.Read(ctx, &req.caller, consistency)
+}
+
+// minClientTimeout is the shortest timeout that causes an early refusal. Even a healthy member can lag for a moment.
+const minClientTimeout = 200 * time.Millisecond
+
+// refusalDeadline returns when a refusal must be sent to reach a client that has stated its timeout, or else the zero time.
+func refusalDeadline(h http.Header) time.Time {
+	value, ok := preference(h["Prefer"], "timeout-ms")
+	if !ok {
+		return time.Time{}
+	}
+	ms, err := strconv.ParseUint(value, 10, 32)
+	timeout := time.Duration(ms) * time.Millisecond
+	if err != nil || timeout < minClientTimeout {
+		return time.Time{}
+	}
+	return time.Now().Add(timeout - timeout/10)
+}
+
+// leaderContext returns the context for a read or a renewal that needs the leader. It ends just before the client's timeout
+// if there is no leader then. A leader that is merely slow gets all the time.
+func (req *request) leaderContext() (ctx context.Context, stop func()) {
+	if req.caller.RefuseBy.IsZero() {
+		return req.r.Context(), func() {}
+	}
+	ctx, cancel := context.WithCancel(req.r.Context())
+	cluster := req.api.cfg.Cluster
+	timer := time.AfterFunc(time.Until(req.caller.RefuseBy), func() {
+		if cluster.Status().Leader == "" {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
 }
 
 // current returns this member's state without waiting, for the later steps of a request.

@@ -133,6 +133,25 @@ func TestAReadThatIsEarlyGetsTheStateWhenItComes(t *testing.T) {
 	(<-early).is(200).says("new").has("Holt-Zxid", "2")
 }
 
+func TestRefusalArrivesBeforeTheClientsTimeout(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.ZxidWait, c.LinearWait = time.Hour, time.Hour })
+	const hurried = "\nPrefer: timeout-ms=200"
+	id := read[struct{ ID string }](s.do("POST /v1/sessions").is(201)).ID
+	keepalive := "POST /v1/sessions/" + id + "/keepalive" + hurried
+	for _, method := range []string{"GET", "PUT"} {
+		s.do(method+" /v1/znodes/a\nHolt-Zxid: 9"+hurried).has("Retry-After", "0").fails(503, wire.Behind)
+	}
+	s.Fail(apitest.Faults{Hold: true, NoLeader: true})
+	for _, request := range []string{keepalive, "POST /v1/keepalive" + hurried + "\n\n" + id, "POST /v1/sync" + hurried} {
+		s.do(request).has("Retry-After", "0").fails(503, wire.NoLeader)
+	}
+
+	// A slow leader is no reason for a refusal.
+	s.Fail(apitest.Faults{Hold: true})
+	time.AfterFunc(300*time.Millisecond, func() { s.Fail(apitest.Faults{}) })
+	s.do(keepalive).is(200)
+}
+
 func TestConsistency(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201)

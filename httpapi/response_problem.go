@@ -269,7 +269,7 @@ func (req *request) fail(err error) {
 		}
 	}
 	if p.Retryable {
-		h["Retry-After"] = []string{strconv.Itoa(minRetryAfter + rand.IntN(maxRetryAfter-minRetryAfter+1))}
+		h["Retry-After"] = []string{strconv.Itoa(req.retryAfter(p))}
 	}
 	switch {
 	case p.lingers:
@@ -294,6 +294,15 @@ func (req *request) fail(err error) {
 		panic("httpapi: cannot encode a problem as JSON: " + err.Error())
 	}
 	_ = req.writeWhole(p.Status, typeProblem, body.Bytes())
+}
+
+// retryAfter returns the seconds until a retry. A request that was refused early would otherwise still be waiting, so a pause
+// would only use up its client's time.
+func (req *request) retryAfter(p *problem) int {
+	if by := req.caller.RefuseBy; p.Status == http.StatusServiceUnavailable && !by.IsZero() && time.Until(by) <= 0 {
+		return 0
+	}
+	return minRetryAfter + rand.IntN(maxRetryAfter-minRetryAfter+1)
 }
 
 // quoted shortens and quotes text from a client for use in a message.

@@ -36,7 +36,9 @@ func (a *API) postSessionKeepalive(req *request) error {
 	if _, err := req.ownSession(); err != nil {
 		return err
 	}
-	lease, err := a.service.RenewAfterPause(req.r.Context(), &req.caller, req.conn.IdleTime())
+	ctx, stop := req.leaderContext()
+	defer stop()
+	lease, err := a.service.RenewAfterPause(ctx, &req.caller, req.conn.IdleTime())
 	if err != nil {
 		return err
 	}
@@ -67,7 +69,9 @@ func (a *API) postKeepalive(req *request) error {
 	if err := req.reserveResponse(len(ids) * keepaliveResultBytes); err != nil {
 		return err
 	}
-	leases, err := a.service.RenewAllFor(req.r.Context(), &req.caller, keys)
+	ctx, stop := req.leaderContext()
+	defer stop()
+	leases, err := a.service.RenewAllFor(ctx, &req.caller, keys)
 	if err != nil {
 		return err
 	}

@@ -133,6 +133,8 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 	case err != nil:
 		if ctx.Err() != nil && err.retryElsewhere {
 			err = err.withCause(ctx.Err())
+		} else if end, ok := ctx.Deadline(); ok && time.Until(end) < maxBackoff && err.retryElsewhere && err.fromMember() {
+			err = err.withCause(context.DeadlineExceeded) // The refusal came too close to the deadline for another attempt.
 		}
 		err.Key = q.publicKey()
 		return nil, err

@@ -158,6 +158,24 @@ func (c *Client) newRequest(ctx context.Context, q *call, endpoint string, body 
 	return req, nil
 }
 
+// refusalTime is long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds.
+const refusalTime = 5500 * time.Millisecond
+
+// announceTimeout asks the member to explain a refusal before a short attempt ends.
+func (q *call) announceTimeout(req *http.Request) {
+	deadline, ok := req.Context().Deadline()
+	if !ok {
+		return
+	}
+	left := time.Until(deadline)
+	if q.write && q.rotation == nil {
+		left /= 2 // A refused write is retried only if as much time is left as it took.
+	}
+	if left < refusalTime {
+		req.Header.Add("Prefer", "timeout-ms="+strconv.FormatInt(left.Milliseconds(), 10))
+	}
+}
+
 // send performs one HTTP request.
 func (c *Client) send(ctx context.Context, q *call, endpoint string) (*response, *Error) {
 	var tracker sendTracker
@@ -172,6 +190,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*response,
 	if err != nil {
 		return nil, noResponseError(q, endpoint, false, err)
 	}
+	q.announceTimeout(req)
 	sent := time.Now()
 	res, err := q.identity.http.Do(req)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
@@ -29,6 +30,8 @@ type Caller struct {
 	Generation znode.Generation
 	// Seen is the last zxid that the client has seen. Reads and writes wait until this member has reached it.
 	Seen znode.Zxid
+	// RefuseBy, unless it is zero, ends the wait for Seen early, so that the client learns the reason before it gives up.
+	RefuseBy time.Time
 	// Claim is charged for the caller's writes, sessions and subscriptions. It is nil for the member's own work.
 	Claim *limits.Claim
 	// SHA1Digests makes the scheme auth expand to ZooKeeper's SHA-1 digests, which its clients compare with their own.

@@ -34,10 +34,10 @@ func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) 
 	if consistency == Linearizable {
 		state, err = s.linearizableAndRenew(ctx, c.Session)
 		if err == nil && state.Zxid < c.Seen {
-			state, err = s.awaitZxid(ctx, c.Seen)
+			state, err = s.awaitZxid(ctx, c.Seen, c.RefuseBy)
 		}
 	} else {
-		state, err = s.awaitZxid(ctx, c.Seen)
+		state, err = s.awaitZxid(ctx, c.Seen, c.RefuseBy)
 	}
 	if err == nil {
 		err = s.requireDataIn(state, c)
@@ -92,22 +92,27 @@ func (s *Service) CatchUp(ctx context.Context, c *Caller, z znode.Zxid) (View, e
 // consists of many writes calls it first, so that it can fail before it has accepted any input.
 func (s *Service) AwaitSeen(ctx context.Context, c *Caller) (err error) {
 	if c.Seen > 0 {
-		_, err = s.awaitZxid(ctx, c.Seen)
+		_, err = s.awaitZxid(ctx, c.Seen, c.RefuseBy)
 	}
 	return err
 }
 
 // awaitZxid returns a state of at least z. Unless z is 0, it also waits for a member that has just started.
-func (s *Service) awaitZxid(ctx context.Context, z znode.Zxid) (*znode.State, error) {
+func (s *Service) awaitZxid(ctx context.Context, z znode.Zxid, refuseBy time.Time) (*znode.State, error) {
 	state, err := s.reader.State()
 	if z == 0 || err == nil && state.Zxid >= z {
 		return state, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.settings.ZxidWait)
+	wait := s.settings.ZxidWait
+	if !refuseBy.IsZero() {
+		wait = min(wait, max(0, time.Until(refuseBy)))
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	state, err = s.reader.StateAt(ctx, z)
 	if errors.Is(err, command.ErrBehind) {
-		return nil, &Error{Code: Behind, Detail: fmt.Sprintf("this member has not reached zxid %d within %s; %s", z, s.settings.ZxidWait, lostDataAdvice)}
+		detail := fmt.Sprintf("this member has not reached zxid %d within %s; %s", z, wait.Round(time.Millisecond), lostDataAdvice)
+		return nil, &Error{Code: Behind, Detail: detail}
 	}
 	return state, err
 }

@@ -144,7 +144,7 @@ func (s *Service) FindSession(ctx context.Context, v View, ref SessionRef) (*zno
 		owner, err := s.askLeader(ctx, ref)
 		if err == nil {
 			var state *znode.State
-			state, err = s.awaitZxid(ctx, znode.Zxid(owner)) // The public name is the zxid that opened the session.
+			state, err = s.awaitZxid(ctx, znode.Zxid(owner), time.Time{}) // The public name is the zxid that opened the session.
 			v = newView(state, v.caller)
 		}
 		if err != nil {

@@ -125,6 +125,14 @@ func refuse(w http.ResponseWriter, status int, code, detail string) {
 	fmt.Fprintf(w, `{"status":%d,"code":%q,"detail":%q}`, status, code, detail)
 }
 
+// requireAnnouncedTimeout checks that a real member would have refused the request within the limit.
+func requireAnnouncedTimeout(d *driver, r *http.Request, limit time.Duration) {
+	_, ms, _ := strings.Cut(strings.Join(r.Header["Prefer"], ","), "timeout-ms=")
+	if timeout, err := time.ParseDuration(ms + "ms"); err != nil || timeout > limit {
+		d.t.Errorf("a request prefers %q, want a timeout of at most %v", r.Header["Prefer"], limit)
+	}
+}
+
 func wrongAddressFailsAtTheStart(d *driver, _ *harness.Member, path string) {
 	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { http.NotFound(w, r) })
 	for i, name := range []string{"elect", "register", "leader"} {
@@ -176,11 +184,12 @@ func explanationOutlivesTheDeadline(d *driver, _ *harness.Member, path string) {
 	var explained atomic.Bool
 	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		switch {
-		case r.URL.Path == "/readyz":
+		case r.URL.Path != "/v1/znodes"+path:
 			next.ServeHTTP(w, r)
 		case explained.Swap(true):
 			<-r.Context().Done()
 		default:
+			requireAnnouncedTimeout(d, r, callTimeout/2)
 			refuse(w, http.StatusServiceUnavailable, "behind", "the data was wiped")
 		}
 	})
@@ -248,6 +257,7 @@ func lostLockSaysWhy(d *driver, _ *harness.Member, path string) {
 	d.proxies[:1].intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
 		if id, ok := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/v1/sessions/"), "/keepalive"); ok && id != "/v1" {
 			secrets.Store(id, true)
+			requireAnnouncedTimeout(d, r, shortSession/4)
 			if r.Header.Get("Holt-Zxid") != "" {
 				d.t.Error("a keepalive has the header Holt-Zxid")
 			}

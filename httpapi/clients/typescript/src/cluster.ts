@@ -11,6 +11,8 @@ export const MAX_RESPONSE = 64 << 20;
 const MAX_WRITE_RETRIES = 300_000;
 /** How many of the latest writes with an unknown outcome are recognized when the caller repeats them. */
 const MAX_UNKNOWN_KEYS = 10_000;
+/** Long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds. */
+const REFUSAL_TIME = 5500;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
 /** The most calls in flight that need a quorum. Half as many local reads are allowed in addition. */
@@ -229,6 +231,9 @@ export class Cluster {
     if (this.zxid && !request.renewalTimeout && !headers["Last-Event-ID"]) headers["Holt-Zxid"] = String(this.zxid);
     if (request.key) headers["Idempotency-Key"] = request.key;
     if (login) headers.Authorization = login;
+    // A refused write is retried only if as much time is left as it took.
+    const announced = request.write ? allowed / 2 : allowed;
+    if (announced < REFUSAL_TIME) headers.Prefer = `timeout-ms=${Math.floor(announced)}`;
 
     const connection = new Lifetime(request.write ? undefined : request.lifetime, request.signal);
     const sent = new Stopwatch();

@@ -26,6 +26,8 @@ MAX_WRITE_RETRIES = 300.0
 """How long a write may be retried. It is half of the time for which the servers store its outcome."""
 MAX_UNKNOWN_KEYS = 10_000
 """How many of the latest writes with an unknown outcome are recognized when the caller repeats them."""
+REFUSAL_TIME = 5.5
+"""Long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds."""
 PATIENCE = 2.0
 """How long a member may be silent before it gets a health check, and how long that check may take."""
 
@@ -210,7 +212,8 @@ class Cluster:
         patience = math.inf if request.renewal_timeout else min(request.patience, self.timeout / 6)
         connection.monitor = self.monitor(endpoint, lifetime, patience, allowed - sent.elapsed())
         try:
-            raw = connection.request(request.method, target, self._headers(request), request.body)
+            headers = self._headers(request, allowed - sent.elapsed())
+            raw = connection.request(request.method, target, headers, request.body)
             streaming = request.stream and raw.status == 200 and "Holt-Zxid" in raw.headers
             body = b"" if streaming else raw.read(MAX_RESPONSE)
         except BaseException as cause:
@@ -227,8 +230,12 @@ class Cluster:
         replayed = raw.headers["Idempotent-Replayed"] == "true"
         return Response(self._decode(request, endpoint, raw, body), sent, replayed, endpoint, connection, raw)
 
-    def _headers(self, request: Request) -> dict[str, str]:
+    def _headers(self, request: Request, allowed: float) -> dict[str, str]:
         headers = dict(request.headers)
+        # A refused write is retried only if as much time is left as it took.
+        announced = allowed / 2 if request.write else allowed
+        if announced < REFUSAL_TIME:
+            headers["Prefer"] = f"timeout-ms={int(announced * 1000)}"
         if self.zxid and not request.renewal_timeout and "Last-Event-ID" not in headers:
             headers["Holt-Zxid"] = str(self.zxid)
         if request.key:
