@@ -92,9 +92,11 @@ func runTrial(t *testing.T, way access, seed uint64) {
 		r.proxyOutage("responds with 502", badGateway), r.proxyOutage("responds with 404", unrouted),
 		r.proxyOutage("is silent", silent), r.proxyOutage("drops all responses", dropping), {"two members are frozen", r.freezeQuorum},
 	})
-	troubles := append(outages[:harness.Size(1, 3)],
-		trouble{"a backup is restored", r.restoreUnnoticed}, trouble{"policies deny reads", r.deny}, trouble{"all members restart", r.restartAll})
-	for _, next := range shuffled(r.random, troubles) {
+	troubles := []trouble{
+		outages[0], {"a backup is restored", r.restoreUnnoticed},
+		outages[1], outages[2], {"policies deny reads", r.deny}, {"all members restart", r.restartAll},
+	}
+	for _, next := range shuffled(r.random, troubles[:harness.Size(2, len(troubles))]) {
 		r.electDespite(next)
 	}
 

@@ -100,9 +100,11 @@ func TestRulesWithScriptedResponses(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
+	// The subtests mostly sleep, so they share this test's place among the parallel tests.
+	var subtests sync.WaitGroup
+	defer subtests.Wait()
 	for _, language := range implementations {
-		t.Run(language, func(t *testing.T) {
-			t.Parallel()
+		run := func(t *testing.T) {
 			path := "/" + language
 			create(t, m.Client(), path)
 			d := startDriver(t, language, []*harness.Member{m, m}, callTimeout, shortSession)
@@ -114,7 +116,8 @@ func TestRulesWithScriptedResponses(t *testing.T) {
 				d.proxies.intercept(nil)
 				d.forget()
 			}
-		})
+		}
+		subtests.Go(func() { t.Run(language, run) })
 	}
 }
 
