@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/client/internal/cleanup"
 	"holt/httpapi/wire"
 )
 
@@ -172,7 +173,11 @@ func (q *Queue) takeInTurn(ctx context.Context, claim func(*Item) error) (*Item,
 	if err != nil {
 		return nil, cmp.Or(q.session.Err(), err) // once the session is lost, the outcome of the request no longer matters
 	}
-	defer func() { _ = turn.Unlock(context.WithoutCancel(ctx)) }()
+	defer func() {
+		ctx, cancel := cleanup.Context(ctx)
+		defer cancel()
+		_ = turn.Unlock(ctx) // After an error, the release continues in the background.
+	}()
 	for {
 		i, zxid, err := q.claimFirst(ctx, claim)
 		if i != nil || err != nil {

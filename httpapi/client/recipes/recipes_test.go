@@ -558,3 +558,23 @@ func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {
 		t.Errorf("Take() = %v, want the error of a killed session", err)
 	}
 }
+
+func TestCanceledWorkerDoesNotWaitForAnOutageToEnd(t *testing.T) {
+	t.Parallel()
+	server, c := cluster(t)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	outage, endOutage := context.WithTimeout(t.Context(), 20*time.Second)
+	defer endOutage()
+	server.Before(func(_ http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/v1/watch":
+			cancel()
+		case r.Method == http.MethodDelete:
+			<-outage.Done()
+		}
+	})
+	if _, err := NewQueue(session(t, c), "/queue").Take(ctx, time.Minute); !errors.Is(err, context.Canceled) || outage.Err() != nil {
+		t.Errorf("Take() = %v, want it to be canceled while the outage lasts", err)
+	}
+}

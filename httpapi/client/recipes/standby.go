@@ -32,7 +32,7 @@ func Lead(ctx context.Context, c *client.Client, path string, how client.LockOpt
 		if held != nil || how.Try || c.Zxid() == 0 || !client.IsOutage(err) {
 			return err
 		}
-		if outage == nil || ctx.Err() == nil {
+		if outage == nil || ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 			outage = err
 		}
 		switch {

@@ -142,6 +142,7 @@ func (f *runFlags) acquireLease(ctx context.Context, c *client.Client, req lease
 		ctx, cancel = context.WithTimeoutCause(ctx, *req.wait, errWaitTimeout)
 		defer cancel()
 	}
+	var cause error // the latest failure, except that a timeout replaces no other
 	for {
 		if err == nil {
 			var l *lease
@@ -153,12 +154,19 @@ func (f *runFlags) acquireLease(ctx context.Context, c *client.Client, req lease
 		if !req.retry || req.wait != nil && *req.wait == 0 || !client.IsOutage(err) || errors.As(err, new(finalError)) {
 			return nil, nil, err
 		}
-		if !background.Sleep(ctx, reconnectInterval) {
-			return nil, nil, withoutDoubt(err)
+		timedOut := cause != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded))
+		if !timedOut {
+			cause = err
 		}
-		outage := err
-		if s, err = open(ctx); err != nil && waitElapsed(ctx) && client.CodeOf(outage) != client.SessionExpired {
-			err = outage // The attempt was cut short.
+		switch {
+		case background.Sleep(ctx, reconnectInterval):
+			s, err = open(ctx)
+		case !timedOut:
+			return nil, nil, withoutDoubt(err)
+		case client.CodeOf(cause) == client.SessionExpired: // Its exit status would blame the session for the outage.
+			return nil, nil, fmt.Errorf("%w; before that, %s", withoutDoubt(err), cause.Error())
+		default:
+			return nil, nil, withoutDoubt(cause)
 		}
 	}
 }

@@ -4,8 +4,15 @@ package runcmd
 
 import (
 	"context"
+	"net/http"
 	"os"
+	"strings"
 	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+	"holt/httpapi/wire"
 )
 
 // lateInterrupt is a context whose signal is delayed until somebody waits for it.
@@ -28,5 +35,29 @@ func TestCtrlCIsNoticedWhenTheProgramDiesFromItFirst(t *testing.T) {
 	}
 	if ctx.Err() == nil {
 		t.Error("runProgram returned before holt's own signal arrived, so a calling script would continue")
+	}
+}
+
+func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
+	t.Parallel()
+	server := clienttest.New()
+	defer server.Close()
+	c, err := client.New(client.Config{Endpoints: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	const cause = "the quorum is lost"
+	acquire := func(context.Context, *client.Client, *client.Session) (*lease, error) {
+		server.Before(func(_ http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				<-r.Context().Done()
+			}
+		})
+		return nil, &client.Error{Problem: wire.Problem{Code: wire.SessionExpired, Detail: cause}}
+	}
+	_, _, err = new(runFlags).acquireLease(t.Context(), c, leaseRequest{acquire: acquire, wait: new(time.Second), retry: true})
+	if err == nil || !strings.Contains(err.Error(), cause) {
+		t.Errorf("acquireLease() = %v, want an error that contains %q", err, cause)
 	}
 }
