@@ -84,6 +84,9 @@ func (req *request) holdState() {
 		req.hold = req.api.service.Hold(now, func() {
 			req.api.log.Warn("disconnected a slow reader, because slow readers keep too many old states in memory", "route", req.endpoint.route, "remote", req.r.RemoteAddr)
 			_ = d.SetWriteDeadline(longAgo)
+			if req.r.ProtoMajor > 1 {
+				req.connection.closeIfStalled()
+			}
 		})
 	}
 }

@@ -26,6 +26,8 @@ const (
 	MaxConcurrentStreams = 250
 	// StalledWriteTimeout is the time after which an HTTP/2 connection that accepts no data is closed.
 	StalledWriteTimeout = 30 * time.Second
+	// stalledWriteGrace replaces StalledWriteTimeout for a write that delays the end of an aborted response.
+	stalledWriteGrace = time.Second
 )
 
 // NewServer returns a server for h, which is normally API.Handler. It speaks HTTP/1.1 and HTTP/2, including plaintext
@@ -52,12 +54,24 @@ func NewServer(addr string, h http.Handler, log *slog.Logger) *http.Server {
 // connection holds the state that the requests of one connection share.
 type connection struct {
 	lastLogin atomic.Pointer[acceptedLogin]
+	conn      net.Conn       // nil if the request did not come through NewServer
 	counted   *limits.Conn   // nil if the listener does not count connections
 	http1     *http1Conn     // nil unless responses may pass their header lines to the connection
 	belowTLS  *deferringConn // nil unless http1 is set and uses TLS
 
 	remoteAddr string     // in the form of Request.RemoteAddr
 	peer       netip.Addr // the IP address in remoteAddr
+}
+
+// closeIfStalled closes an HTTP/2 connection if its current write does not finish soon. A stream cannot be reset before that.
+// Later writes are not affected, because the server sets a deadline for each.
+func (c *connection) closeIfStalled() {
+	if c.conn == nil {
+		return
+	}
+	shortenDeadline := func() { _ = c.conn.SetWriteDeadline(time.Now().Add(stalledWriteGrace)) }
+	shortenDeadline()
+	time.AfterFunc(2*stalledWriteGrace, shortenDeadline) // The server retries the rest of a partial write.
 }
 
 // acceptedLogin is an Authorization header and the identity that it proved.
@@ -73,7 +87,7 @@ type connectionKey struct{}
 func connectionContext(h http.Handler) func(context.Context, net.Conn) context.Context {
 	_, unwrapped := h.(handler)
 	return func(ctx context.Context, c net.Conn) context.Context {
-		state := &connection{counted: limits.ConnOf(c), remoteAddr: c.RemoteAddr().String()}
+		state := &connection{conn: c, counted: limits.ConnOf(c), remoteAddr: c.RemoteAddr().String()}
 		state.peer = parsePeer(state.remoteAddr)
 		if unwrapped {
 			switch c := c.(type) {

@@ -42,6 +42,25 @@ func httpWaiter(request httpRequest) waiter {
 	}
 }
 
+// http2Waiter sends a GET request with such large windows that the connection stalls, and not only the stream.
+func http2Waiter(target string) waiter {
+	return func(w *world, _ int) net.Conn {
+		const headers, settings, windowUpdate, endStreamAndHeaders = 1, 4, 8, 5
+		const initialWindow, gibibyte = "\x00\x04", "\x40\x00\x00\x00"
+		frame := func(kind, flags, stream byte, payload string) string {
+			return string([]byte{0, 0, byte(len(payload)), kind, flags, 0, 0, 0, stream}) + payload
+		}
+		field := func(name, value string) string {
+			return fmt.Sprintf("\x00%c%s%c%s", len(name), name, len(value), value)
+		}
+		fields := field(":method", "GET") + field(":scheme", "http") + field(":authority", "localhost") + field(":path", target)
+		conn := w.dial(httpAddr)
+		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", frame(settings, 0, 0, initialWindow+gibibyte),
+			frame(windowUpdate, 0, 0, gibibyte), frame(headers, endStreamAndHeaders, 1, fields))
+		return conn
+	}
+}
+
 // zookeeperWaiter sends a request several times in a new session.
 func zookeeperWaiter(times, opcode int, fields ...any) waiter {
 	return func(w *world, _ int) net.Conn {
@@ -80,6 +99,7 @@ func (w *world) heapGrowth(open waiter, requests, stateMiB int) (grown int, conn
 		time.Sleep(50 * time.Millisecond)
 		w.overwrite(stateMiB)
 	}
+	time.Sleep(4 * time.Second) // A stalled HTTP/2 connection has a grace period.
 	return liveHeapMiB() - before, conns
 }
 
@@ -124,6 +144,7 @@ func TestSlowReadersKeepALimitedNumberOfOldStates(t *testing.T) {
 	const limitMiB = 3*stateMiB + 64 + requests // Each connection also has buffers.
 	for name, open := range map[string]waiter{
 		"export":          httpWaiter("GET /v1/tree/big?include=data"),
+		"HTTP/2":          http2Waiter("/v1/tree/big?include=data"),
 		"listing":         httpWaiter("GET /v1/children/big?include=data"),
 		"initial state":   httpWaiter("GET /v1/watch/big?initial=true&recursive=true&include=data"),
 		"ZooKeeper reads": zookeeperWaiter(100, 4, "/big/0", false),
