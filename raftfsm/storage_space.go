@@ -175,17 +175,24 @@ type cutRequest struct {
 // diskShare is the space that other programs leave to this member at some time, whether it uses that space or not.
 type diskShare struct {
 	bytes int64
-	full  bool
+	used  int64
 	at    time.Time
+}
+
+// lostSince returns the space that other programs have taken since an earlier share. It leaves out as much as the other members
+// would use if they had the same disk, because a cut shrinks their files too.
+func (s diskShare) lostSince(earlier diskShare, otherMembers int) int64 {
+	return max(earlier.bytes-s.bytes-int64(otherMembers)*s.used, 0)
 }
 
 func (n *Node) freeBytes() int64 { return int64(min(n.disk.free.Load(), znode.MaxSettingBytes)) }
 
 // diskShare must be called right after checkDisk.
 func (n *Node) diskShare() diskShare {
-	share := diskShare{n.freeBytes(), n.disk.full.Load(), time.Now()}
+	share := diskShare{bytes: n.freeBytes(), at: time.Now()}
 	if dir := n.cfg.Storage.Dir; dir != "" {
-		share.bytes += guard.UsedBytes(dir)
+		share.used = guard.UsedBytes(dir)
+		share.bytes += share.used
 	}
 	return share
 }
@@ -193,7 +200,12 @@ func (n *Node) diskShare() diskShare {
 func (n *Node) sampleDiskShare() {
 	if s := &n.disk.shares; time.Since(s.newer.at) >= shareSampleEvery {
 		now := n.diskShare()
-		s.first = cmp.Or(s.first, now)
+		if s.first.at.IsZero() {
+			s.first = now
+			if n.disk.full.Load() { // The member has not seen the disk fill up, so any other file may be the cause.
+				s.first.bytes = int64(min(guard.CapacityBytes(n.cfg.Storage.Dir), znode.MaxSettingBytes))
+			}
+		}
 		s.older = cmp.Or(s.newer, now)
 		s.newer = now
 	}
@@ -211,10 +223,10 @@ func (n *Node) cutWouldLast(state *znode.State) bool {
 	if _, toLast := n.spareStateBytes(state, free); history+toLast >= 0 {
 		return true
 	}
-	// A disk that is too small for any margin needs the cut too, but only if this member was seen to fill it.
+	// A disk that is too small for any margin needs the cut too, but only if the cluster has filled it by itself.
 	toResume, _ := n.spareStateBytes(state, free)
-	withoutOthers, _ := n.spareStateBytes(state, n.freeBytes()+max(shares.first.bytes-now.bytes, 0))
-	return !shares.first.full && withoutOthers < 0 && history+toResume >= 0
+	withoutOthers, _ := n.spareStateBytes(state, n.freeBytes()+now.lostSince(shares.first, len(n.others())))
+	return withoutOthers < 0 && history+toResume >= 0
 }
 
 // makeSpace is called while the disk is nearly full. It asks for a smaller history only after it has deleted the log and

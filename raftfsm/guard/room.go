@@ -3,6 +3,7 @@ package guard
 import (
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"syscall"
 )
@@ -14,6 +15,17 @@ func FreeBytes(path string) (uint64, error) {
 		return 0, fmt.Errorf("statfs %s: %w", path, err)
 	}
 	return freeBytes(&st), nil
+}
+
+// CapacityBytes returns what FreeBytes would return if the file system were empty, or the largest value if that is unknown.
+func CapacityBytes(path string) uint64 {
+	var st syscall.Statfs_t
+	if syscall.Statfs(path, &st) != nil {
+		return math.MaxUint64
+	}
+	oneBlock := st
+	oneBlock.Bavail = 1
+	return freeBytes(&st) + (st.Blocks-st.Bfree)*freeBytes(&oneBlock)
 }
 
 // UsedBytes returns the disk space that the files below dir occupy. It leaves out those that it cannot examine.

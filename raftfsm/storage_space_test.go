@@ -1,0 +1,37 @@
+package raftfsm
+
+import (
+	"testing"
+
+	"holt/raftfsm/guard"
+	"holt/raftfsm/znode"
+)
+
+func TestAMemberThatStartsOnAFullDiskComparesItWithAnEmptyOne(t *testing.T) {
+	n := &Node{cfg: Config{Storage: &Storage{Dir: t.TempDir()}}}
+	free, err := guard.FreeBytes(n.cfg.Storage.Dir)
+	must(t, err)
+	n.disk.full.Store(true)
+	n.sampleDiskShare()
+	if got := n.disk.shares.first.bytes; got < int64(free) || got >= znode.MaxSettingBytes {
+		t.Errorf("the first share has %d bytes, want the capacity of a disk with %d free bytes", got, free)
+	}
+}
+
+func TestMembersOnOneDiskAreNotTakenForAnotherProgram(t *testing.T) {
+	const disk, used = 1000, 50
+	for name, tt := range map[string]struct {
+		otherMembers int
+		taken, want  int64
+	}{
+		"separate disks":               {2, 0, 0},
+		"one disk":                     {2, 2 * used, 0},
+		"one disk and another program": {2, 2*used + 30, 30},
+		"a single member":              {0, 2 * used, 2 * used},
+	} {
+		now := diskShare{bytes: disk - tt.taken, used: used}
+		if got := now.lostSince(diskShare{bytes: disk}, tt.otherMembers); got != tt.want {
+			t.Errorf("%s: other programs took %d bytes, want %d", name, got, tt.want)
+		}
+	}
+}
