@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -38,7 +39,14 @@ type bucket struct {
 	name   string
 	prefix string // empty, or ends with a slash
 	server serverConfig
-	client atomic.Pointer[minio.Core] // replaced when the server names another region
+	client atomic.Pointer[bucketClient] // replaced when the bucket turns out to be at another host
+}
+
+// bucketClient is a client together with the choices that determine its host.
+type bucketClient struct {
+	*minio.Core
+	region    string
+	dualStack bool
 }
 
 func openBucket(location string) (*bucket, error) {
@@ -57,29 +65,42 @@ func openBucket(location string) (*bucket, error) {
 		return nil, err
 	}
 	b := &bucket{name: name, prefix: prefix, server: server}
-	return b, b.useRegion(server.options.Region)
+	return b, b.use(server.options.Region, server.dualStack)
 }
 
-// useRegion directs all further requests to a region. If it is empty, the library asks the server.
-func (b *bucket) useRegion(region string) error {
+// use directs all further requests to a region and a kind of host name. If the region is empty, the library asks the server.
+func (b *bucket) use(region string, dualStack bool) error {
 	options := b.server.options
 	options.Region = region
 	client, err := minio.NewCore(b.server.host, &options)
 	if err == nil {
-		client.SetS3EnableDualstack(b.server.dualStack)
-		b.client.Store(client)
+		client.SetS3EnableDualstack(dualStack)
+		b.client.Store(&bucketClient{client, region, dualStack})
 	}
 	return err
 }
 
-// do makes a request about the named object, and explains its error. If the bucket turns out to be in another region, do
-// repeats the request there, because AWS_REGION often names the region of the machine.
+// do makes a request about the named object, and explains its error. If Amazon cannot be reached, as in a network without IPv4, do
+// tries the other kind of host name, and keeps it only if that works.
 func (b *bucket) do(name string, request func(*minio.Core) error) error {
-	err := request(b.client.Load())
-	if region := expectedRegion(err); region != "" && b.useRegion(region) == nil {
-		err = request(b.client.Load())
+	first := b.client.Load()
+	err := b.doInRegion(first, request)
+	if b.server.eitherStack && errors.As(err, new(*url.Error)) && b.use(first.region, !first.dualStack) == nil {
+		if err = b.doInRegion(b.client.Load(), request); err != nil {
+			b.client.Store(first)
+		}
 	}
 	return b.explain(name, err)
+}
+
+// doInRegion makes a request. If the bucket turns out to be in another region, it repeats the request there, because AWS_REGION
+// often names the region of the machine.
+func (b *bucket) doInRegion(client *bucketClient, request func(*minio.Core) error) error {
+	err := request(client.Core)
+	if region := expectedRegion(err); region != "" && b.use(region, client.dualStack) == nil {
+		err = request(b.client.Load().Core)
+	}
+	return err
 }
 
 // regionName matches a region that is safe to use in a host name.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"gopkg.in/ini.v1"
 
 	"holt/cmd/holt/setting"
@@ -39,7 +40,9 @@ type serverConfig struct {
 	host string
 	// dualStack selects Amazon's names for both IPv4 and IPv6. The library prefers them, but they bypass a VPC's private endpoint.
 	dualStack bool
-	options   minio.Options
+	// eitherStack means that the server is Amazon, and that the user has not chosen between its two kinds of names.
+	eitherStack bool
+	options     minio.Options
 }
 
 // readServerConfig reads the variables and files of the AWS command line.
@@ -64,9 +67,10 @@ func readServerConfig() (serverConfig, error) {
 			return serverConfig{}, err
 		}
 	}
-	dualStack := strings.Contains(endpoint.Host, "dualstack.") ||
-		strings.EqualFold(cmp.Or(variable("AWS_USE_DUALSTACK_ENDPOINT"), profile["use_dualstack_endpoint"]), "true")
-	return serverConfig{endpoint.Host, dualStack, minio.Options{
+	choice := cmp.Or(variable("AWS_USE_DUALSTACK_ENDPOINT"), profile["use_dualstack_endpoint"])
+	dualStack := strings.Contains(endpoint.Host, "dualstack.") || strings.EqualFold(choice, "true")
+	eitherStack := choice == "" && !dualStack && s3utils.IsAmazonEndpoint(*endpoint)
+	return serverConfig{endpoint.Host, dualStack, eitherStack, minio.Options{
 		Creds:  credentials.New(&credentialSources{local: isLoopback(endpoint.Hostname())}),
 		Region: cmp.Or(variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), profile["region"]),
 		Secure: secure, Transport: regionRetrier{transport}, MaxRetries: maxAttempts,

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -214,7 +215,7 @@ func openProviderBucket(t *testing.T, host string, handler http.HandlerFunc) Sto
 	b.server.host = host
 	b.server.options.Secure = true
 	b.server.options.Transport = handlerTransport(handler)
-	if err := b.useRegion("eu-west-1"); err != nil {
+	if err := b.use("eu-west-1", false); err != nil {
 		t.Fatal(err)
 	}
 	return b
@@ -312,14 +313,35 @@ func TestListContinuesAfterAnUnreadableObject(t *testing.T) {
 	}
 }
 
-// Signing a URL sends no request.
-func TestDualStackNamesAreUsedOnlyOnRequest(t *testing.T) {
+// fakeAmazon stands in for the network, and records the hosts of the requests. Only one host can be reached.
+type fakeAmazon struct {
+	reachable string
+	asked     []string
+}
+
+func (a *fakeAmazon) RoundTrip(r *http.Request) (*http.Response, error) {
+	a.asked = append(a.asked, r.URL.Host)
+	if r.URL.Host != a.reachable {
+		return nil, errors.New("network is unreachable")
+	}
+	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody}, nil
+}
+
+func TestDualStackNamesAreUsedOnRequestOrAsAFallback(t *testing.T) {
+	const plain, dual = "bucket.s3.eu-west-1.amazonaws.com", "bucket.s3.dualstack.eu-west-1.amazonaws.com"
 	openTestBucket(t, http.NotFound)
 	t.Setenv("AWS_REGION", "eu-west-1")
-	for _, tt := range []struct{ endpoint, dualStack, want string }{
-		{defaultEndpoint, "", "bucket.s3.eu-west-1.amazonaws.com"},
-		{defaultEndpoint, "true", "bucket.s3.dualstack.eu-west-1.amazonaws.com"},
-		{"https://s3.dualstack.eu-west-1.amazonaws.com", "", "bucket.s3.dualstack.eu-west-1.amazonaws.com"},
+	for _, tt := range []struct {
+		endpoint, dualStack, reachable string
+		want                           []string // the hosts that two deletions try
+	}{
+		{defaultEndpoint, "", plain, []string{plain, plain}},
+		{defaultEndpoint, "", dual, []string{plain, dual, dual}},
+		{defaultEndpoint, "", "", []string{plain, dual, plain, dual}},
+		{defaultEndpoint, "false", dual, []string{plain, plain}},
+		{defaultEndpoint, "true", plain, []string{dual, dual}},
+		{"https://s3.dualstack.eu-west-1.amazonaws.com", "", plain, []string{dual, dual}},
+		{"https://s3.example", "", "", []string{"s3.example", "s3.example"}},
 	} {
 		t.Setenv("AWS_ENDPOINT_URL_S3", tt.endpoint)
 		t.Setenv("AWS_USE_DUALSTACK_ENDPOINT", tt.dualStack)
@@ -327,12 +349,14 @@ func TestDualStackNamesAreUsedOnlyOnRequest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.server.options.Transport = http.NewFileTransport(http.Dir(t.TempDir())) // Nothing may leave this machine.
-		if err := b.useRegion("eu-west-1"); err != nil {
+		network := &fakeAmazon{reachable: tt.reachable}
+		b.server.options.Transport, b.server.options.MaxRetries = network, 1
+		if err := b.use("eu-west-1", b.server.dualStack); err != nil {
 			t.Fatal(err)
 		}
-		if url, err := b.client.Load().PresignedGetObject(t.Context(), "bucket", "name", time.Minute, nil); err != nil || url.Host != tt.want {
-			t.Errorf("%+v: got %v, %v", tt, url, err)
+		err = errors.Join(b.Delete(t.Context(), "first"), b.Delete(t.Context(), "second"))
+		if !slices.Equal(network.asked, tt.want) || (err == nil) != slices.Contains(tt.want, tt.reachable) {
+			t.Errorf("%+v: tried %v, with the error %v", tt, network.asked, err)
 		}
 	}
 }
