@@ -35,6 +35,10 @@ func TestAMissingPermissionIsNotReportedAsDamage(t *testing.T) {
 		}
 		o.must(remedy + "data && " + holt + "check data")
 	}
+	o.must("ln -s data link && " + forbid + "data/raft.db")
+	_, out := o.run(holt + "check link")
+	_, advised, _ := strings.Cut(strings.TrimSpace(out), "run: ")
+	o.must(advised + " && " + holt + "check link")
 }
 
 func TestRecoveryIsNotAdvisedForEmptyDirectories(t *testing.T) {
@@ -91,6 +95,9 @@ func TestMembersJoinDuringARotationAndAreReadyOnlyWithAVote(t *testing.T) {
 			t.Errorf("%s is ready without a vote:\n%s", m.Name, out)
 		}
 	}
+	if out := o.must("curl -su root:root " + c.Members[0].URL + "/metrics"); !strings.Contains(out, `holt_http_logins_failed_total{why="wrong"} 1`+"\n") {
+		t.Errorf("%s did not try the rejected secret exactly once", rotated.Name)
+	}
 	delete(rotated.Env, "HOLT_PEER_FORMER_SECRET_FILE")
 	rotated.Restart().AwaitLog("cannot be reached", "secret")
 }
@@ -121,4 +128,19 @@ func TestTheHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	o.must(hook("new", 200, 200, 200))
 	o.must(hook("new", 200, 200, 503))
 	o.must(hook("new", 503, 503, 503))
+}
+
+func TestAVoterThatServesAtItsRecordedAddressStaysReady(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil)
+	for _, m := range c.Members {
+		m.Start()
+	}
+	for _, m := range c.Members {
+		m.Ready()
+	}
+	m := c.Members[2]
+	m.Env["HOLT_RAFT_ADVERTISE"] = bin.NewMember(t, "stopped").RaftAddr
+	m.Restart().AwaitLog("failed to register")
+	m.Ready()
 }

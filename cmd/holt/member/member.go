@@ -88,7 +88,8 @@ type member struct {
 	notifier     *notifier         // nil if there is no service manager
 	wg           sync.WaitGroup    // goroutines that exit when ctx is done
 
-	formerSecret secret // from HOLT_PEER_FORMER_SECRET_FILE, or empty
+	formerSecret    secret      // from HOLT_PEER_FORMER_SECRET_FILE, or empty
+	useFormerSecret atomic.Bool // whether calls to other members try formerSecret first
 
 	seed func() (*znode.State, error) // reads HOLT_SEED once; nil after loadSeed
 

@@ -212,7 +212,8 @@ func (r *registration) checkSeat() (ok bool, detail string) {
 	if err := r.node.CheckSeat(); errors.Is(err, raftfsm.ErrSeatTaken) || moved && err != nil {
 		return false, err.Error()
 	}
-	if failure := r.failure.Load(); moved && failure != nil {
+	// A member that still hears from the leader at its recorded address serves clients, even if its move fails.
+	if failure := r.failure.Load(); moved && failure != nil && r.node.Status().Leader == "" {
 		return false, *failure
 	}
 	return true, "this server is a member of the cluster"

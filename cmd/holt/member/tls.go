@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"holt/httpapi"
 	"holt/httpapi/client"
@@ -172,7 +173,7 @@ func (m *member) clientOf(cfg client.Config) (*client.Client, error) {
 	dialer := net.Dialer{Timeout: peer.DialTimeout} // A dead machine must leave time to ask the next member.
 	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: cfg.TLS, DisableKeepAlives: true}
 	if m.formerSecret != "" {
-		cfg.HTTP = &http.Client{Transport: rotatingTransport{transport, m.formerSecret}}
+		cfg.HTTP = &http.Client{Transport: rotatingTransport{transport, m.formerSecret, &m.useFormerSecret}}
 	}
 	if cfg.User == "" && m.certificates.members != nil {
 		cfg.HTTP = &http.Client{Transport: provingTransport{transport, m.certificates.members}}
@@ -180,10 +181,12 @@ func (m *member) clientOf(cfg client.Config) (*client.Client, error) {
 	return client.New(cfg)
 }
 
-// rotatingTransport repeats a request with the login of the former peer secret if a member rejects that of the current one.
+// rotatingTransport repeats a request with the login of the other peer secret if a member rejects the first. Later requests start
+// with that secret, because each rejection is audited and rate-limited as a failed login.
 type rotatingTransport struct {
-	next   http.RoundTripper
-	former secret
+	next      http.RoundTripper
+	former    secret
+	useFormer *atomic.Bool
 }
 
 func (t rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -194,6 +197,11 @@ func (t rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	first, second := r.Clone(r.Context()), r.Clone(r.Context())
+	second.SetBasicAuth(t.former.memberLogin())
+	useFormer := t.useFormer.Load()
+	if useFormer {
+		first, second = second, first
+	}
 	first.Body = io.NopCloser(bytes.NewReader(body))
 	res, err := t.next.RoundTrip(first)
 	if err != nil || res.StatusCode != http.StatusUnauthorized {
@@ -201,7 +209,7 @@ func (t rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	res.Body.Close()
 	second.Body = io.NopCloser(bytes.NewReader(body))
-	second.SetBasicAuth(t.former.memberLogin())
+	t.useFormer.Store(!useFormer)
 	return t.next.RoundTrip(second)
 }
 

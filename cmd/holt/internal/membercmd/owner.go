@@ -71,6 +71,9 @@ func withOwnerAdvice(dir string, err error) error {
 	if info == nil {
 		return err
 	}
+	if target, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = target // chown -R would change only the link.
+	}
 	remedy := fmt.Sprintf("run holt as the owner, or run: chown -R %d:%d %s", os.Geteuid(), os.Getegid(), shellwords.Quote(dir))
 	owner := int(ownerOf(info).Uid)
 	if _, err := os.Stat(dir); err != nil {
