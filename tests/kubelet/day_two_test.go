@@ -202,8 +202,36 @@ func TestPodsAcceptSASLAndRefuseAnUnsafeRollingUpdate(t *testing.T) {
 		if output, status := c.runHooks(changed, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-0 first") {
 			c.t.Fatalf("the hook exited with status %d, want a refusal", status)
 		}
+		c.data["Secret/holt-auth"]["superuser-password"] = "a password that no member knows yet"
+		if output, status := c.runHooks(changed, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-0 first") {
+			c.t.Fatalf("without a login, the hook exited with status %d, want a refusal", status)
+		}
 		c.create("holt-0")
 		c.upgrade("auth.requireLogin=true", "settings.HOLT_UI_BANNER=updated")
+		c.wantMembers(three, "")
+	})
+}
+
+func TestPodsRotateThePeerSecretWhileALockIsHeld(t *testing.T) {
+	tier.Long(t)
+	onNode(t, func(c *cluster) {
+		const former = "settings.HOLT_PEER_FORMER_SECRET_FILE=/etc/holt/auth/former"
+		c.helmArgs = []string{"--set", "auth.requireLogin=true,tls.certManager.enabled=true"}
+		c.install()
+		finishLock, finishWriter := c.holdLock(), c.startWriter()
+		secret := c.data["Secret/holt-auth"]
+		secret["former"] = secret["peer-secret"]
+		c.upgrade(former)
+
+		secret["peer-secret"] = "the second peer secret of this test"
+		c.loseVolumes("holt-1") // Its new pod is the only one that knows the new secret.
+		c.awaitReady("holt-1")
+		c.upgrade(former, "podAnnotations.restarted=once") // Rendering cannot look up the Secret's checksum.
+
+		c.upgrade()
+		c.wantMembers(three, "")
+		finishWriter()
+		finishLock()
 	})
 }
 

@@ -87,7 +87,7 @@ type probe struct {
 		Path, Scheme string
 		Port         any
 	}
-	PeriodSeconds, TimeoutSeconds, FailureThreshold int
+	InitialDelaySeconds, PeriodSeconds, TimeoutSeconds, FailureThreshold int
 }
 
 type volume struct {

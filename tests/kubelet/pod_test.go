@@ -226,6 +226,11 @@ func (p *pod) passes(pr probe) bool {
 // repeat runs a probe at its period, and passes the number of consecutive failures to result. It stops when result
 // returns false or the pod terminates.
 func (p *pod) repeat(pr probe, result func(failures int) bool) {
+	select {
+	case <-time.After(time.Duration(pr.InitialDelaySeconds) * time.Second):
+	case <-p.exited:
+		return
+	}
 	for failures := 0; ; {
 		select {
 		case <-time.After(time.Duration(pr.PeriodSeconds) * time.Second):
