@@ -164,7 +164,8 @@ func (f *runFlags) acquireLease(ctx context.Context, c *client.Client, req lease
 		case !timedOut:
 			return nil, nil, withoutDoubt(err)
 		case client.CodeOf(cause) == client.SessionExpired: // Its exit status would blame the session for the outage.
-			return nil, nil, fmt.Errorf("%w; before that, %s", withoutDoubt(err), cause.Error())
+			problem := wire.Problem{Code: wire.Code(client.Unreachable), Title: "Unreachable", Detail: cause.Error()}
+			return nil, nil, &client.Error{Op: "opening a new session", Problem: problem, Cause: context.Cause(ctx)}
 		default:
 			return nil, nil, withoutDoubt(cause)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
@@ -57,7 +58,7 @@ func TestEndOfTheWaitDoesNotHideWhyTheSessionWasLost(t *testing.T) {
 		return nil, &client.Error{Problem: wire.Problem{Code: wire.SessionExpired, Detail: cause}}
 	}
 	_, _, err = new(runFlags).acquireLease(t.Context(), c, leaseRequest{acquire: acquire, wait: new(time.Second), retry: true})
-	if err == nil || !strings.Contains(err.Error(), cause) {
+	if err == nil || !strings.Contains(cli.FormatError("lock", err), cause) || cli.ExitCode(err) == cli.ExitUnknown {
 		t.Errorf("acquireLease() = %v, want an error that contains %q", err, cause)
 	}
 }
