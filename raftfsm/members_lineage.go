@@ -120,7 +120,7 @@ func (n *Node) loadLineage() error {
 
 // findLineageInLog reads the lineage of a directory without keyLineage. A leader has at most MaxEntriesInFlight uncommitted entries
 // of its term, so a longer run proves that the entries before it were committed. It also holds a small write back while an entry
-// is in flight.
+// is in flight, unless both are proposed in the same instant. If it then crashes before either is committed, it must be replaced.
 func (n *Node) findLineageInLog() {
 	var term uint64
 	run := 0

@@ -14,6 +14,9 @@ const (
 	MaxTimeLead = 5000
 	// maxSetbacks limits Versions.setbacks. Beyond it, the oldest two are merged.
 	maxSetbacks = 16
+	// maxHiddenSetback is by how many milliseconds a return may exceed its setback, part of which a downtime can hide. It is the
+	// largest offset of a time zone. The rest of such a leap is a sleep.
+	maxHiddenSetback = 14 * 60 * 60 * 1000
 )
 
 // Advance sets the time and the Raft term for the following transactions. The state's time is used instead of now if now
@@ -61,7 +64,9 @@ func (m *Machine) leapTo(now int64) {
 	if leap := now - m.now; leap > 0 {
 		postpone := func(t int64) int64 { return min(t, now-leap) + leap }
 		behindAt, returns := m.clocksReturn(now)
-		if returns || m.rules < SleepRules {
+		if most := m.setBackBy + maxHiddenSetback; m.setBackBy > 0 && leap > most && !m.clocksLag {
+			m.redateExpiringZnodes(func(t int64) int64 { return min(t, now-leap) + most })
+		} else if returns || m.rules < SleepRules {
 			m.redateExpiringZnodes(postpone)
 		}
 		if returns && m.rules >= SleepRules {

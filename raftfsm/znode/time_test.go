@@ -176,6 +176,7 @@ func TestWhichLeapsCountForATTL(t *testing.T) {
 		"a sleep":                         {NewestRules, 0, 0, 25 * hour, true},
 		"a sleep before version 11":       {Version10Rules, 0, 0, 25 * hour, false},
 		"the return from a setback":       {NewestRules, 8 * hour, 0, 8 * hour, false},
+		"a sleep right after a setback":   {NewestRules, hour, 0, 25 * hour, true},
 		"an incomplete return":            {NewestRules, 8 * hour, 0, 7 * hour, false},
 		"the return of a reset clock":     {NewestRules, 0, rightTime, 8 * hour, false},
 		"a sleep after a clock was ahead": {NewestRules, 720 * hour, 0, 25 * hour, true},
@@ -185,7 +186,7 @@ func TestWhichLeapsCountForATTL(t *testing.T) {
 		r.CorrectTime(rightTime)
 		r.at(rightTime - tt.lag).do(Op{Kind: Create, Path: path("/ttl"), Mode: PersistentWithTTL, TTL: hour})
 		r.CorrectTime(rightTime + tt.leap)
-		if got := r.tree.Get(path("/ttl")).mtime == rightTime; got != tt.counts {
+		if got := r.tree.Get(path("/ttl")).mtime < r.time-hour; got != tt.counts {
 			t.Errorf("%s counts: %t, want %t", name, got, tt.counts)
 		}
 	}
