@@ -49,7 +49,8 @@ type fsm struct {
 	meter     Meter
 	work      *workCounters
 
-	reconfigured func(Reconfiguration) // may be nil
+	reconfigured  func(Reconfiguration) // may be nil
+	recordLineage func(znode.Lineage)   // may be nil
 
 	erasures        *erasureReplay // nil unless resolveErasures has found a reason
 	settingsChanged bool           // since the last published state

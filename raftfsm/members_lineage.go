@@ -162,10 +162,10 @@ func lineageIn(l *raft.Log) znode.Lineage {
 	return 0
 }
 
-// recordLineage stores the lineage once it has been applied, because a restart forgets which entries were committed.
-func (n *Node) recordLineage() {
-	if n.lineage() == 0 && n.awaitRules(znode.EighthRules) {
-		_ = n.cfg.Storage.Stable.Set(keyLineage, []byte(n.mux.Cluster()+n.lineage().String())) // A disk error stops the member.
+// recordLineage stores the lineage while it is applied, because a restart forgets which entries were committed.
+func (n *Node) recordLineage(l znode.Lineage) {
+	if n.lineage() == 0 {
+		_ = n.cfg.Storage.Stable.Set(keyLineage, []byte(n.mux.Cluster()+l.String())) // Without it, the next start reads the log.
 	}
 }
 

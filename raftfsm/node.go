@@ -153,7 +153,7 @@ func (n *Node) open() error {
 	for _, run := range []func(){
 		n.outbox.run, n.health.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders, n.scanState,
 		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
-		n.upgradeStorage, n.keepTime, n.retrySnapshots, n.recordLineage,
+		n.upgradeStorage, n.keepTime, n.retrySnapshots,
 	} {
 		n.wg.Go(run)
 	}
@@ -199,6 +199,7 @@ func (n *Node) startRaft() error {
 	if logs != nil {
 		f.durable = func(index uint64) error { return logs.Durable(index, n.stop) }
 	}
+	f.recordLineage = n.recordLineage
 	f.announce = n.announceCommit
 	n.fsm = f
 	snaps, err := n.restoreOnStart()

@@ -290,6 +290,9 @@ func (f *fsm) applyLineage(b []byte, stale bool) error {
 	err := l.Decode(b)
 	if err == nil && !stale {
 		f.machine.SetLineage(l.Lineage)
+		if f.recordLineage != nil {
+			f.recordLineage(f.machine.State().Lineage)
+		}
 	}
 	return err
 }
