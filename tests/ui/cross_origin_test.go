@@ -52,7 +52,7 @@ func TestOtherOriginsAreRejected(t *testing.T) {
 		}
 	}))
 	defer theirs.Close()
-	for _, from := range []string{theirs.URL + "/", strings.Replace(theirs.URL, "127.0.0.1", "evil.localhost", 1) + "/rebound"} {
+	for _, from := range []string{theirs.URL + "/", strings.Replace(theirs.URL, "127.0.0.1", PlainHost, 1) + "/rebound"} {
 		p := chromium.Open(t, "about:blank", Options{})
 		p.Expect("") // a browser complains of each
 		p.Go(from)
