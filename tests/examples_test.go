@@ -64,7 +64,7 @@ func afterTheTour(t *testing.T) string {
 // a job of the shell, so that examples can use "wait" and "jobs". It exits with the script's PID namespace.
 func startMember(t *testing.T, serve string) string {
 	return fmt.Sprintf(`(HOLT_DATA_DIR=%[1]q/data %[2]s >%[1]q/log 2>&1 &)
-curl -sSf --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1:7070/readyz || { cat %[1]q/log; exit 1; }
+curl -sSf --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:7070/readyz || { cat %[1]q/log; exit 1; }
 `, t.TempDir(), serve)
 }
 
