@@ -326,6 +326,10 @@ linters:
           list-mode: strict
           files: ["**/tests/peers/**"]
           allow: [$gostd, holt/tests/peers, golang.org/x/net/http2/hpack, golang.org/x/sys/unix]
+        testutil: # any package's tests can import it without a cycle
+          list-mode: strict
+          files: ["**/tests/testutil/*.go"]
+          allow: [$gostd]
         black-box: # these tests reach real processes only over HTTP; they may use znode's types to describe results
           list-mode: strict
           files: ["**/tests/**/*.go", "**/tests/*.go", "!**/tests/peers/**", "!**/tests/conformance/**"]

@@ -18,6 +18,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/tests/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -204,13 +205,5 @@ func (s *server) bytes() string {
 // eventually waits until f is true.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	tick, deadline := time.NewTicker(time.Millisecond), time.After(time.Minute)
-	defer tick.Stop()
-	for !f() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatal("it did not come about that ", what)
-		}
-	}
+	testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}.Require(t, what, f)
 }

@@ -14,6 +14,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -143,10 +144,9 @@ func (d *day) hold() {
 // until is like Eventually, for conditions that take seconds.
 func (d *day) until(what string, ok func() bool) {
 	d.t.Helper()
-	for limit := time.Now().Add(raftfsmtest.Patience); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(limit) {
-			d.t.Fatalf("%s: not within %v\n%s", what, raftfsmtest.Patience, d.Describe())
-		}
+	poller := testutil.Poller{Timeout: raftfsmtest.Patience, Interval: 100 * time.Millisecond}
+	if !poller.Until(ok) {
+		d.t.Fatalf("%s: not within %v\n%s", what, poller.Timeout, d.Describe())
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -125,10 +126,9 @@ func TestRenderWatch(t *testing.T) {
 	}()
 	await := func(said, reloads string) {
 		t.Helper()
-		for deadline := time.Now().Add(30 * time.Second); !strings.Contains(log.String(), said) || fileText("reloads") != reloads; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("reloaded %q, want %q and the message %q in:\n%s", fileText("reloads"), reloads, said, &log)
-			}
+		poller := testutil.Poller{Timeout: 30 * time.Second, Interval: 10 * time.Millisecond}
+		if !poller.Until(func() bool { return strings.Contains(log.String(), said) && fileText("reloads") == reloads }) {
+			t.Fatalf("reloaded %q, want %q and the message %q in:\n%s", fileText("reloads"), reloads, said, &log)
 		}
 		if !strings.HasSuffix(reloads, fileText("out")) {
 			t.Fatalf("the file has %q after the reloads %q", fileText("out"), reloads)

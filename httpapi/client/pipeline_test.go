@@ -20,6 +20,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -437,13 +438,5 @@ const patience = 2 * time.Second
 // eventually waits until f is true.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	tick, deadline := time.NewTicker(time.Millisecond), time.After(time.Minute)
-	defer tick.Stop()
-	for !f() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatal("it did not come about that ", what)
-		}
-	}
+	testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}.Require(t, what, f)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/guard/guardtest"
+	"holt/tests/testutil"
 )
 
 // The timers of every raft in these tests, as the product sets them by default.
@@ -237,18 +238,7 @@ func write(t *testing.T, m *member, prefix string, n int) {
 
 // eventually asks until the answer is yes or limit has passed, and returns the last answer.
 func eventually(limit time.Duration, ask func() bool) bool {
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ask() {
-		select {
-		case <-deadline.C:
-			return ask()
-		case <-tick.C:
-		}
-	}
-	return true
+	return testutil.Poller{Timeout: limit, Interval: 5 * time.Millisecond}.Until(ask)
 }
 
 func must(t *testing.T, err error) {

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holt/raftfsm/peer/peertest"
+	"holt/tests/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -98,14 +99,5 @@ func echoes() map[byte]Route { return map[byte]Route{kindEcho: {Handler: echo}} 
 // eventually polls a condition on real time.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	limit := time.After(10 * time.Second)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-limit:
-			t.Fatalf("never: %s", what)
-		}
-	}
+	testutil.Poller{Timeout: 10 * time.Second, Interval: 2 * time.Millisecond}.Require(t, what, ok)
 }

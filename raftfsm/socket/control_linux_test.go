@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holt/raftfsm/socket"
+	"holt/tests/testutil"
 )
 
 func connectedPair(t *testing.T) (c, peer net.Conn) {
@@ -31,11 +32,7 @@ func connectedPair(t *testing.T) (c, peer net.Conn) {
 
 func waitFor(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}.Require(t, what, condition)
 }
 
 // fillBuffers writes until the kernel accepts no more, and returns the number of bytes.

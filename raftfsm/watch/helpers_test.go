@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -150,15 +150,5 @@ func eventually(t testing.TB, ok func() bool) {
 		}
 		runtime.Gosched()
 	}
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatal("it did not happen in time")
-		}
-	}
+	testutil.Poller{Timeout: 30 * time.Second, Interval: time.Millisecond}.Require(t, "the condition holds", ok)
 }

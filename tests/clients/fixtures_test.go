@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holt/tests/harness"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -45,10 +46,9 @@ func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
 			}
 
 			check(t, syscall.Kill(-runner.Process.Pid, syscall.SIGKILL))
-			for deadline := time.Now().Add(time.Minute); countDirectories() > 0; time.Sleep(10 * time.Millisecond) {
-				if time.Now().After(deadline) {
-					t.Fatal("the server's directory outlived the runner")
-				}
+			poller := testutil.Poller{Timeout: time.Minute, Interval: 10 * time.Millisecond}
+			if !poller.Until(func() bool { return countDirectories() == 0 }) {
+				t.Fatal("the server's directory outlived the runner")
 			}
 			if conn, err := net.Dial("tcp", strings.TrimPrefix(strings.TrimSpace(url), "http://")); err == nil {
 				check(t, conn.Close())

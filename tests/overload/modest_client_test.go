@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holt/httpapi/client"
+	"holt/tests/testutil"
 )
 
 const (
@@ -90,11 +91,9 @@ func startModestClient(t *testing.T, number int, url string, sessionTimeout time
 		_, err := c.Get(ctx, held.Path, client.Linearizable)
 		m.check("the held lock", err)
 		m.check("the session", m.session.Err())
-		for deadline := time.Now().Add(patience); m.streamed.Load() < m.written.Load(); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				m.check("the stream", errors.New("the last write was not delivered"))
-				break
-			}
+		poller := testutil.Poller{Timeout: patience, Interval: 10 * time.Millisecond}
+		if !poller.Until(func() bool { return m.streamed.Load() >= m.written.Load() }) {
+			m.check("the stream", errors.New("the last write was not delivered"))
 		}
 		release()
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/setting"
+	"holt/tests/testutil"
 )
 
 const (
@@ -162,11 +163,5 @@ func (p *Process) Stop() {
 // Eventually waits until f returns true.
 func Eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(Patience); !f(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %v waiting until %s", Patience, what)
-		}
-	}
+	testutil.Poller{Timeout: Patience, Interval: 5 * time.Millisecond}.Require(t, what, f)
 }
