@@ -1,14 +1,12 @@
 package httpapi_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -40,31 +38,13 @@ type server struct {
 	addr   string
 	api    *httpapi.API
 	client *http.Client // checks the contract
-	log    *safeBuffer
-}
-
-// safeBuffer is a log that tests read while it is written.
-type safeBuffer struct {
-	mu sync.Mutex // guards b
-	b  bytes.Buffer
-}
-
-func (s *safeBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *safeBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
+	log    *testutil.Buffer
 }
 
 // start starts a server, with a Config that the caller may change.
 func start(t *testing.T, change ...func(*apitest.Config)) *server {
 	t.Helper()
-	s := &server{Node: apitest.NewNode(), t: t, log: &safeBuffer{}}
+	s := &server{Node: apitest.NewNode(), t: t, log: &testutil.Buffer{}}
 	cfg := s.Config()
 	cfg.Logger = slog.New(slog.NewTextHandler(s.log, nil))
 	for _, f := range change {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holt/httpapi/apitest"
+	"holt/tests/testutil"
 )
 
 // Nobody can have a session under an id of their choice, and so none that they have made somebody else use.
@@ -29,7 +30,7 @@ func TestNobodyChoosesTheIDOfASession(t *testing.T) {
 // A line break in a request begins no line of the log.
 func TestNoRequestWritesALineOfTheLog(t *testing.T) {
 	const forged = "level=ERROR msg=forged"
-	log := &safeBuffer{}
+	log := &testutil.Buffer{}
 	s := start(t, func(c *apitest.Config) {
 		c.AccessLog, c.Logger = true, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})

@@ -19,12 +19,13 @@ import (
 	"holt/raftfsm/command"
 	"holt/sessions/audit"
 	"holt/sessions/login"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
 // logging is a server whose log is JSON, of a level.
 func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) []map[string]any) {
-	log := &safeBuffer{}
+	log := &testutil.Buffer{}
 	s := start(t, func(c *apitest.Config) {
 		c.AccessLog = access
 		c.Logger = slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: level}))
@@ -126,7 +127,7 @@ func TestNobodyAskedForAnAccessLog(t *testing.T) {
 func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
-		log := &safeBuffer{}
+		log := &testutil.Buffer{}
 		w := newWorld(t, newPipes(), func(c *apitest.Config) {
 			c.AccessLog = true
 			c.Logger = slog.New(slog.NewJSONHandler(log, nil))
@@ -171,17 +172,13 @@ func TestAPipelineIsOneLine(t *testing.T) {
 // auditedServer is a server with an audit log, the superuser root, and the users ann and bob.
 type auditedServer struct {
 	*server
-	output  safeBuffer
+	output  testutil.Buffer
 	checked int // the number of lines that next has returned
 }
 
-type nopCloser struct{ *safeBuffer }
-
-func (nopCloser) Close() error { return nil }
-
 func startAudited(t *testing.T) *auditedServer {
 	s := &auditedServer{}
-	log := audit.New(audit.Config{Destination: nopCloser{&s.output}, Logger: slog.New(slog.DiscardHandler)})
+	log := audit.New(audit.Config{Destination: &s.output, Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(log.Close)
 	s.server = start(t, func(c *apitest.Config) {
 		c.Audit, c.Login.Super = log, acl.DigestOf("root", "root").Name

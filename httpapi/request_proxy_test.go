@@ -12,6 +12,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
 // A tag that something in between has changed fits no znode, however often it is read again. The refusal says so, and not that the znode
@@ -155,7 +156,7 @@ func TestTheAccessLogNamesTheClientBehindAProxy(t *testing.T) {
 		{"127.0.0.1/32", "2001:db8::7", "2001:db8::7"},
 		{"127.0.0.1/32", "", ""},
 	} {
-		log := &safeBuffer{}
+		log := &testutil.Buffer{}
 		s := start(t, func(c *apitest.Config) {
 			c.AccessLog, c.Logger = true, slog.New(slog.NewTextHandler(log, nil))
 			for _, p := range strings.Fields(tt.trusted) {

@@ -10,6 +10,7 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/sessions/audit"
+	"holt/tests/testutil"
 )
 
 func TestLoginThatEndsBeforeTheBodyArrivesIsRejectedAndAudited(t *testing.T) {
@@ -28,8 +29,8 @@ func TestLoginThatEndsBeforeTheBodyArrivesIsRejectedAndAudited(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var output safeBuffer
-				log := audit.New(audit.Config{Destination: nopCloser{&output}, Logger: slog.New(slog.DiscardHandler)})
+				var output testutil.Buffer
+				log := audit.New(audit.Config{Destination: &output, Logger: slog.New(slog.DiscardHandler)})
 				t.Cleanup(log.Close)
 				r := &revocationTest{world: newWorld(t, newPipes(), withAccounts, func(c *apitest.Config) { c.Audit = log })}
 				r.asRoot("PUT /v1/users/ann", `{"password":"ann","groups":["superusers"]}`)

@@ -13,6 +13,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
 // open opens a session.
@@ -191,7 +192,7 @@ func TestMalformedIDsAreRefusedAndSoIsThePublicName(t *testing.T) {
 }
 
 func TestIDsAreInNoLog(t *testing.T) {
-	log := &safeBuffer{}
+	log := &testutil.Buffer{}
 	s := start(t, func(c *apitest.Config) {
 		c.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})

@@ -3,14 +3,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -90,29 +88,11 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	expect(cli.ExitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")
 }
 
-// renderLog collects the standard error of a running subcommand.
-type renderLog struct {
-	mu   sync.Mutex // guards text
-	text bytes.Buffer
-}
-
-func (l *renderLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *renderLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 func TestRenderWatch(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
 	renderDir(t, `{{get "/app/v"}};`)
-	var log renderLog
+	var log testutil.Buffer
 	ctx, interrupt := context.WithCancel(t.Context())
 	exited := make(chan int, 1)
 	go func() {

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
 // running is a verb that goes on until it is interrupted.
@@ -27,25 +26,17 @@ type running struct {
 
 // screen is what a verb prints, to be read while it runs.
 type screen struct {
-	mu   sync.Mutex // guards text and more
-	text bytes.Buffer
-	more chan struct{} // has a value when text has grown
+	testutil.Buffer
+	more chan struct{} // has a value when the buffer has grown
 }
 
 func (s *screen) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	n, err := s.Buffer.Write(p)
 	select {
 	case s.more <- struct{}{}:
 	default:
 	}
-	return s.text.Write(p)
-}
-
-func (s *screen) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
+	return n, err
 }
 
 // start runs a command line in the background.

@@ -8,10 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holt/tests/testutil"
 )
 
 // folder is where a test keeps a certificate, its key and a CA.
@@ -63,14 +64,14 @@ func TestFilesThatChangeAreReadAgain(t *testing.T) { synctest.Test(t, testFilesT
 func testFilesThatChange(t *testing.T) {
 	f, ca := newFolder(t), authority(t)
 	f.issue(ca, For{Name: "m1", Life: time.Hour})
-	var said lockedLog
+	var said testutil.Buffer
 	k, err := Keep(f.Files, func(s *Set) error { return s.FitsMember("m1") }, slog.New(slog.NewTextHandler(&said, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	go k.Run(t.Context())
 	synctest.Wait()
-	said.reset()
+	said.Take()
 	poll := func() {
 		time.Sleep(RereadEvery / 2)
 		synctest.Wait()
@@ -107,30 +108,6 @@ func testFilesThatChange(t *testing.T) {
 	if k.Now() != second || !strings.Contains(said.String(), `not for the member \"m1\"`) {
 		t.Errorf("another member's counts: %s", said.String())
 	}
-}
-
-// lockedLog collects what another goroutine logs.
-type lockedLog struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *lockedLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *lockedLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-func (l *lockedLog) reset() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.text.Reset()
 }
 
 func mustPair(t *testing.T, cert, key []byte) tls.Certificate {

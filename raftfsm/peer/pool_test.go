@@ -14,6 +14,7 @@ import (
 
 	"holt/raftfsm/background"
 	"holt/raftfsm/peer/peertest"
+	"holt/tests/testutil"
 )
 
 // pool is a pool that the test closes, before the members it uses.
@@ -53,7 +54,7 @@ func TestAPoolKeepsOneConnection(t *testing.T) {
 
 func TestAStartingMemberCausesNoWarningAtFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, logged := peertest.New(), new(log)
+		n, logged := peertest.New(), new(testutil.Buffer)
 		start := func(name string) *Mux {
 			cfg := configOf(t, n, name)
 			cfg.Logger = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn}))

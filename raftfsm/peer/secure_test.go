@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,6 +16,7 @@ import (
 
 	"holt/raftfsm/certs"
 	"holt/raftfsm/peer/peertest"
+	"holt/tests/testutil"
 )
 
 // ca is a CA that vouches for members.
@@ -58,28 +58,10 @@ func cert(t *testing.T, issue issuer, f certs.For, trusted ...*certs.Authority) 
 
 func always(s *certs.Set) *TLS { return &TLS{Now: func() *certs.Set { return s }} }
 
-// log keeps what a member logs.
-type log struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *log) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 // encrypted is a member that answers echoes and wants TLS, and what it logs.
-func encrypted(t *testing.T, n *peertest.Network, name string, with *TLS) (*Mux, *log) {
+func encrypted(t *testing.T, n *peertest.Network, name string, with *TLS) (*Mux, *testutil.Buffer) {
 	t.Helper()
-	cfg, said := configOf(t, n, name), new(log)
+	cfg, said := configOf(t, n, name), new(testutil.Buffer)
 	cfg.TLS, cfg.Logger = with, slog.New(slog.NewTextHandler(said, nil))
 	m := listen(t, cfg)
 	if err := m.Serve(echoes()); err != nil {

@@ -12,7 +12,6 @@
 package raftfsmtest
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -34,6 +33,7 @@ import (
 	"holt/raftfsm/guard/guardtest"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/peer/peertest"
+	"holt/tests/testutil"
 )
 
 const (
@@ -370,24 +370,18 @@ func (c *Cluster) close() {
 
 // tailBuffer is a writer that keeps only the most recent output.
 type tailBuffer struct {
-	mu  sync.Mutex // guards buf
-	buf []byte     // at most 2*MaxLogBytes
+	text testutil.Buffer
 }
 
 // Write never fails.
 func (l *tailBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.buf = append(l.buf, p...); len(l.buf) > 2*MaxLogBytes {
-		l.buf = append(l.buf[:0], l.buf[len(l.buf)-MaxLogBytes:]...)
-	}
-	return len(p), nil
+	defer l.text.Trim(2 * MaxLogBytes)
+	return l.text.Write(p)
 }
 
 func (l *tailBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return string(bytes.ToValidUTF8(l.buf[max(0, len(l.buf)-MaxLogBytes):], nil))
+	text := l.text.String()
+	return strings.ToValidUTF8(text[max(0, len(text)-MaxLogBytes):], "")
 }
 
 // Failures returns the standing failures of all members, including those that have stopped.

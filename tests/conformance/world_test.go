@@ -1,13 +1,11 @@
 package conformance
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -24,6 +22,7 @@ import (
 	"holt/sessions/audit"
 	"holt/sessions/login"
 	"holt/sessions/service"
+	"holt/tests/testutil"
 )
 
 const (
@@ -48,7 +47,7 @@ type world struct {
 	node    *apitest.Node
 	network *peertest.Network
 	users   users
-	audit   auditBuffer
+	audit   testutil.Buffer
 	root    acl.Who // the identities of the superuser
 
 	payload      string
@@ -140,26 +139,10 @@ func (u *users) Hash(user string) string {
 
 func (u *users) Fits(hash, password string) bool { return hash != "" && hash == password }
 
-// auditBuffer is the destination of the audit log.
-type auditBuffer struct {
-	mu    sync.Mutex // guards lines
-	lines bytes.Buffer
-}
-
-func (b *auditBuffer) Write(lines []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.lines.Write(lines)
-}
-
-func (b *auditBuffer) Close() error { return nil }
-
 // takeAudit returns the lines that have been audited since the previous call.
 func (w *world) takeAudit() (records []audit.Record) {
 	time.Sleep(settleTime)
-	w.audit.mu.Lock()
-	defer w.audit.mu.Unlock()
-	for d := json.NewDecoder(&w.audit.lines); d.More(); {
+	for d := json.NewDecoder(strings.NewReader(w.audit.Take())); d.More(); {
 		var r audit.Record
 		w.check(d.Decode(&r))
 		records = append(records, r)

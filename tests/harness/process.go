@@ -1,18 +1,17 @@
 package harness
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"holt/cmd/holt/processtest"
+	"holt/tests/testutil"
 )
 
 const (
@@ -139,8 +138,7 @@ func (p *Process) wait(within time.Duration) {
 
 // Log collects the output of one or more successive processes.
 type Log struct {
-	mu   sync.Mutex // guards text
-	text bytes.Buffer
+	text testutil.Buffer
 }
 
 // NewLog returns an empty log. If the test fails, the end of the log is printed under the given name.
@@ -156,18 +154,12 @@ func NewLog(t testing.TB, name string) *Log {
 
 // Write implements io.Writer.
 func (l *Log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.text.Len()+len(p) > maxLog {
-		l.text.Next(maxLog / 2)
-	}
+	defer l.text.Trim(maxLog)
 	return l.text.Write(p)
 }
 
 // String returns all retained output.
 func (l *Log) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	return l.text.String()
 }
 

@@ -3,14 +3,12 @@
 package processtest
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
 	"regexp"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,27 +28,8 @@ const (
 type Process struct {
 	t     *testing.T
 	cmd   *exec.Cmd
-	out   *output
+	out   *testutil.Buffer
 	ended chan struct{}
-}
-
-// output collects the standard output and standard error of a process.
-type output struct {
-	mu sync.Mutex // guards b
-	b  bytes.Buffer
-}
-
-// Write implements io.Writer.
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.Write(p)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.String()
 }
 
 // Serve starts holt serve on free ports with the given variables. If shell is not empty, that command runs first.
@@ -72,13 +51,13 @@ func Serve(t *testing.T, shell string, env ...string) *Process {
 // controlling terminal, even if the test has one. It is killed when the test ends.
 func Start(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
-	out := &output{}
+	out := &testutil.Buffer{}
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	return start(t, cmd, out)
 }
 
-func start(t *testing.T, cmd *exec.Cmd, out *output) *Process {
+func start(t *testing.T, cmd *exec.Cmd, out *testutil.Buffer) *Process {
 	t.Helper()
 	p := &Process{t: t, cmd: cmd, out: out, ended: make(chan struct{})}
 	if cmd.Dir == "" {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"holt/tests/testutil"
 )
 
 // Terminal is a process that leads a session on its own pseudo-terminal. Its output includes the echo of typed text.
@@ -32,7 +34,7 @@ func StartOnTerminal(t *testing.T, cmd *exec.Cmd) *Terminal {
 	t.Cleanup(func() { slave.Close() })
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	out := &output{}
+	out := &testutil.Buffer{}
 	go func() { _, _ = io.Copy(out, master) }() // ends when the terminal is closed
 	return &Terminal{Process: start(t, cmd, out), master: master}
 }

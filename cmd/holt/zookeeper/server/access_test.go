@@ -15,6 +15,7 @@ import (
 	"holt/sessions/audit"
 	"holt/sessions/login"
 	"holt/sessions/service"
+	"holt/tests/testutil"
 )
 
 // plainUsers is a users file whose hashes are the passwords.
@@ -156,7 +157,7 @@ func TestATokenWorksAsThePasswordUntilItIsRevoked(t *testing.T) {
 }
 
 func TestWritesDenialsAndFailedLoginsAreAudited(t *testing.T) {
-	var lines lockedBuffer
+	var lines testutil.Buffer
 	var log *audit.Log
 	audited := setup{service: func(c *service.Config) {
 		log = audit.New(audit.Config{Destination: &lines, Logger: c.Logger})

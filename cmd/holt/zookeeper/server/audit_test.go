@@ -9,14 +9,11 @@ import (
 	"holt/raftfsm/znode"
 	"holt/sessions/audit"
 	"holt/sessions/service"
+	"holt/tests/testutil"
 )
 
-type auditOutput struct{ lockedBuffer }
-
-func (*auditOutput) Close() error { return nil }
-
 func TestAuditLogRecordsZooKeeperClients(t *testing.T) {
-	var output auditOutput
+	var output testutil.Buffer
 	var log *audit.Log
 	audited := setup{service: func(cfg *service.Config) {
 		log = audit.New(audit.Config{Destination: &output, Logger: slog.New(slog.DiscardHandler)})

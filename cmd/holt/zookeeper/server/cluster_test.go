@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"net"
@@ -19,6 +18,7 @@ import (
 	"holt/raftfsm/znode"
 	"holt/sessions"
 	"holt/sessions/service"
+	"holt/tests/testutil"
 )
 
 // setup describes a test cluster. The zero value is one member with the default settings and the superuser root:secret.
@@ -42,7 +42,7 @@ type testCluster struct {
 	setup   setup
 	network *peertest.Network // between the clients and the members
 	members [3]*testMember
-	log     lockedBuffer
+	log     testutil.Buffer
 }
 
 type testMember struct {
@@ -166,25 +166,6 @@ func (c *testCluster) wantLogged(text string) {
 	if !strings.Contains(c.log.String(), text) {
 		c.t.Errorf("the log does not contain %q", text)
 	}
-}
-
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedBuffer) Close() error { return nil }
-
-func (l *lockedBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }
 
 func must[T any](v T, err error) T {

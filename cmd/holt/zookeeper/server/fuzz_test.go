@@ -14,6 +14,7 @@ import (
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/service"
+	"holt/tests/testutil"
 )
 
 // sampleRequests has a valid request for most opcodes.
@@ -81,7 +82,7 @@ func FuzzDecoder(f *testing.F) {
 func FuzzServer(f *testing.F) {
 	addSamples(func(input []byte) { f.Add(input) })
 	f.Fuzz(func(t *testing.T, input []byte) {
-		node, network, log := apitest.NewNode(), peertest.New(), &lockedBuffer{}
+		node, network, log := apitest.NewNode(), peertest.New(), &testutil.Buffer{}
 		defer node.Close()
 		cfg := node.Config().ServiceConfig
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))

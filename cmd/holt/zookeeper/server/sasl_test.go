@@ -17,6 +17,7 @@ import (
 	"holt/sessions/login"
 	"holt/sessions/login/sasl"
 	"holt/sessions/service"
+	"holt/tests/testutil"
 )
 
 // saslCluster is a member that offers DIGEST-MD5. The password of each user is "secret", and admin is a superuser.
@@ -35,7 +36,7 @@ func withSASL(t *testing.T, requireLogin bool, scenario func(*testing.T, saslClu
 	jaas, discard := filepath.Join(t.TempDir(), "jaas.conf"), slog.New(slog.DiscardHandler)
 	writeJAAS(jaas, "kafka", "ann", "admin", "super")
 	verifier := must(sasl.Open(sasl.Config{JAASFile: jaas, Superusers: []string{"admin"}, Logger: discard}))
-	var output lockedBuffer
+	var output testutil.Buffer
 	var log *audit.Log
 	withCluster(t, setup{service: func(cfg *service.Config) {
 		log = audit.New(audit.Config{Destination: &output, Logger: discard})

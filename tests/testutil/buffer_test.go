@@ -1,0 +1,17 @@
+package testutil
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestTrimKeepsTheNewestOutput(t *testing.T) {
+	var b Buffer
+	for input, want := range map[string]string{"abcd": "abcd", "abcde": "de"} {
+		fmt.Fprint(&b, input)
+		b.Trim(4)
+		if got := b.Take(); got != want {
+			t.Errorf("Trim(4) left %q of %q, want %q", got, input, want)
+		}
+	}
+}
