@@ -3,13 +3,13 @@ package tests
 import (
 	"bytes"
 	"io"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
+	"holt/tests/testutil"
 )
 
 // flippingWriter changes one bit in the first write that contains "limit=100", unless flipped is already set.
@@ -30,39 +30,13 @@ func proxyPeers(t *testing.T, c *harness.Cluster, faultFor func(*harness.Member)
 	t.Helper()
 	var list []string
 	for _, m := range c.Members {
-		list = append(list, m.Name+"="+startPeerProxy(t, m.RaftAddr, faultFor(m))+"="+m.URL)
+		target := m.RaftAddr
+		relay := testutil.Relay{Target: func() string { return target }, Fault: faultFor(m)}
+		list = append(list, m.Name+"="+relay.Start(t, "127.0.0.1:0")+"="+m.URL)
 	}
 	for _, m := range c.Members {
 		m.Env["HOLT_CLUSTER"] = strings.Join(list, ",")
 	}
-}
-
-// startPeerProxy forwards each connection to target through a writer that fault returns, and returns the proxy's address.
-func startPeerProxy(t *testing.T, target string, fault func(io.Writer) io.Writer) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	forward := func(in net.Conn) {
-		defer in.Close()
-		out, err := net.Dial("tcp", target)
-		if err != nil {
-			return
-		}
-		go func() {
-			defer out.Close()
-			_, _ = io.Copy(fault(out), in)
-		}()
-		_, _ = io.Copy(in, out)
-	}
-	go func() {
-		for in, err := ln.Accept(); err == nil; in, err = ln.Accept() {
-			go forward(in)
-		}
-	}()
-	return ln.Addr().String()
 }
 
 // The write is damaged once on its way to each member: as a forwarded command, and in an append to each follower.

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -17,6 +16,7 @@ import (
 	"holt/httpapi/client"
 	"holt/tests/harness"
 	"holt/tests/needs"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -40,44 +40,17 @@ var (
 	}}
 )
 
-// relay forwards each TCP connection to the address that target returns for it. It returns its own address.
-func relay(t *testing.T, address string, target func() string) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", address)
-	check(t, err)
-	t.Cleanup(func() { listener.Close() })
-	pass := func(to, from net.Conn) {
-		io.Copy(to, from)
-		to.Close()
-	}
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("tcp", target())
-			if err != nil {
-				near.Close()
-				continue
-			}
-			go pass(near, far)
-			go pass(far, near)
-		}
-	}()
-	return listener.Addr().String()
-}
-
 // openBalancer starts a balancer that leaves open connections alone, as a Kubernetes Service does. New ones go to the first
 // member until the driver is told to spread them, and then to each member in turn, whatever its health.
 func openBalancer(d *driver, addresses []string) string {
 	var turn atomic.Int64
-	return relay(d.t, "127.0.0.1:0", func() string {
+	target := func() string {
 		if !d.spread.Load() {
 			return addresses[0]
 		}
 		return addresses[int(turn.Add(1))%len(addresses)]
-	})
+	}
+	return testutil.Relay{Target: target}.Start(d.t, "127.0.0.1:0")
 }
 
 // openName gives the driver a name with an address for each member. Resolvers sort addresses, so the members are assigned
@@ -89,7 +62,7 @@ func openName(d *driver, addresses []string) string {
 	for range addresses {
 		host, _, _ := net.SplitHostPort(bin.NewMember(d.t, "name").HTTPAddr)
 		target := sync.OnceValue(func() string { return addresses[used.Add(1)-1] })
-		_, port, _ = net.SplitHostPort(relay(d.t, net.JoinHostPort(host, port), target))
+		_, port, _ = net.SplitHostPort(testutil.Relay{Target: target}.Start(d.t, net.JoinHostPort(host, port)))
 		fmt.Fprintln(&hosts, host, "holt.test")
 	}
 	d.hosts = filepath.Join(d.t.TempDir(), "hosts")

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
@@ -22,6 +21,7 @@ import (
 
 	"holt/sessions/login/jwt/jwttest"
 	"holt/tests/harness"
+	"holt/tests/testutil"
 )
 
 const (
@@ -302,39 +302,16 @@ func selects(service *object, p *pod) bool {
 // serve forwards each connection to a port of the Service to a random ready pod.
 func (c *cluster) serve(service *object) {
 	for _, port := range service.Spec.Ports {
-		l, err := net.Listen("tcp", fmt.Sprint(nodeIP, ":", port.Port))
-		check(c.t, err)
-		c.t.Cleanup(func() { l.Close() })
-		c.background.Go(func() {
-			for {
-				conn, err := l.Accept()
-				if err != nil {
-					return
-				}
-				c.mu.Lock()
-				ready := slices.DeleteFunc(slices.Collect(maps.Values(c.pods)), func(p *pod) bool { return !p.isReady() || !selects(service, p) })
-				c.mu.Unlock()
-				if len(ready) == 0 {
-					conn.Close()
-					continue
-				}
-				p := ready[rand.N(len(ready))]
-				go forward(conn, fmt.Sprint(p.ip, ":", p.container().port(port.TargetPort)))
+		target := func() string {
+			c.mu.Lock()
+			ready := slices.DeleteFunc(slices.Collect(maps.Values(c.pods)), func(p *pod) bool { return !p.isReady() || !selects(service, p) })
+			c.mu.Unlock()
+			if len(ready) == 0 {
+				return ""
 			}
-		})
+			p := ready[rand.N(len(ready))]
+			return fmt.Sprint(p.ip, ":", p.container().port(port.TargetPort))
+		}
+		testutil.Relay{Target: target, DialTimeout: time.Second}.Start(c.t, fmt.Sprint(nodeIP, ":", port.Port))
 	}
-}
-
-// forward copies data in both directions until either side closes its connection.
-func forward(client net.Conn, address string) {
-	defer client.Close()
-	server, err := net.DialTimeout("tcp", address, time.Second)
-	if err != nil {
-		return
-	}
-	go func() {
-		defer server.Close()
-		_, _ = io.Copy(server, client) // An error ends the connection, as the end of the data does.
-	}()
-	_, _ = io.Copy(client, server)
 }
