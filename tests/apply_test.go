@@ -3,7 +3,6 @@ package tests
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +14,7 @@ import (
 
 // runWithInput runs a subcommand against the given members, and returns its standard output.
 func runWithInput(ctx context.Context, urls []string, input string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, bin.Path, append(args, "--endpoints", strings.Join(urls, ","))...)
+	cmd := bin.Command(ctx, append(args, "--endpoints", strings.Join(urls, ","))...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.Output()
 	return string(out), err

@@ -2,7 +2,6 @@ package tests
 
 import (
 	"encoding/json"
-	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -28,7 +27,7 @@ func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 		for host := range hosts {
 			calls.Go(func() {
 				endpoints := strings.Join(c.URLs(host), ",")
-				cmd := exec.CommandContext(t.Context(), bin.Path, "once", "/cron/job", "--every", period.String(), "--timeout", "1m",
+				cmd := bin.Command(t.Context(), "once", "/cron/job", "--every", period.String(), "--timeout", "1m",
 					"--endpoints", endpoints, "--", bin.Path, "get", "/cron/job", "--consistency", "linearizable", "--timeout", "1m")
 				var err error
 				if outputs[host], err = cmd.CombinedOutput(); err != nil {

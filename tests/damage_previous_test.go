@@ -3,7 +3,6 @@ package tests
 import (
 	"bytes"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -51,7 +50,7 @@ func TestChecksumsSurviveAReturnToThePreviousRelease(t *testing.T) {
 			list = append(list, m.Name+"="+m.RaftAddr+"="+m.URL)
 		}
 		for _, m := range c.Members {
-			if out, err := exec.Command(program.Path, "readdress", "--data-dir", m.Dir, strings.Join(list, ",")).CombinedOutput(); err != nil {
+			if out, err := program.Command(t.Context(), "readdress", "--data-dir", m.Dir, strings.Join(list, ",")).CombinedOutput(); err != nil {
 				t.Fatalf("holt readdress: %v: %s", err, out)
 			}
 		}

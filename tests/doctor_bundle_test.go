@@ -10,7 +10,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -138,7 +137,7 @@ func TestWithoutASuperuserFindingsNameNoPath(t *testing.T) {
 func TestABundleCanGoToStandardOutput(t *testing.T) {
 	t.Parallel()
 	leader := bin.NewCluster(t, 2, nil).Start().Leader()
-	doctor := exec.Command(bin.Path, "doctor", "--bundle", "-", "--endpoints", leader.URL)
+	doctor := bin.Command(t.Context(), "doctor", "--bundle", "-", "--endpoints", leader.URL)
 	var findings strings.Builder
 	doctor.Stderr = &findings
 	archive, err := doctor.Output()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -35,7 +34,7 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	writer := follower.Client()
 	holt := func(args ...string) []byte {
 		t.Helper()
-		cmd := exec.CommandContext(ctx, bin.Path, append(args, "--endpoints", follower.URL, "--timeout", "2m")...)
+		cmd := bin.Command(ctx, append(args, "--endpoints", follower.URL, "--timeout", "2m")...)
 		cmd.Stderr = os.Stderr
 		out, err := cmd.Output()
 		must(err)

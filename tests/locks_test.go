@@ -25,9 +25,9 @@ import (
 // lockCommand is holt lock with a command in sh, which writes its process ids into a folder of its own.
 func lockCommand(t *testing.T, urls []string, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.Command(bin.Path, args...)
+	cmd := bin.Command(t.Context(), args...)
 	cmd.Dir = t.TempDir()
-	cmd.Env = append(os.Environ(), "HOLT_ENDPOINTS="+strings.Join(urls, ","))
+	cmd.Env = append(cmd.Env, "HOLT_ENDPOINTS="+strings.Join(urls, ","))
 	cmd.Stderr = os.Stderr
 	return cmd
 }

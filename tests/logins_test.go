@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,8 +18,8 @@ func TestAServerJoinsAProtectedCluster(t *testing.T) {
 	list := filepath.Join(t.TempDir(), "users")
 	run := func(password string, args ...string) string {
 		t.Helper()
-		cmd := exec.CommandContext(t.Context(), bin.Path, args...)
-		cmd.Stdin, cmd.Env = strings.NewReader(password), append(os.Environ(), "HOLT_USERS_FILE="+list)
+		cmd := bin.Command(t.Context(), args...)
+		cmd.Stdin, cmd.Env = strings.NewReader(password), append(cmd.Env, "HOLT_USERS_FILE="+list)
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("holt %v: %v", args, err)

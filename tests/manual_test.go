@@ -3,7 +3,6 @@ package tests
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,7 +24,7 @@ func readFile(t *testing.T, name string) string {
 // helpOf returns the output of holt help with the given arguments.
 func helpOf(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(bin.Path, append([]string{"help"}, args...)...).Output()
+	out, err := bin.Command(t.Context(), append([]string{"help"}, args...)...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}

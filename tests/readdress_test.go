@@ -2,7 +2,6 @@ package tests
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -43,7 +42,7 @@ func TestAllMembersHaveMovedAtOnce(t *testing.T) {
 	lost := c.Members[0].Listening()
 	harness.Eventually(t, harness.SettleTime, "the log says what to do", func() bool { return lost.Log.Has("there is no leader", "b at ", "holt readdress") })
 	newOnCall(t, lost).awaitFailingTask(lost, "registration", "failed to register")
-	out, err := exec.Command(bin.Path, "status", "--endpoints", lost.URL).CombinedOutput()
+	out, err := bin.Command(t.Context(), "status", "--endpoints", lost.URL).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "c at ") || !strings.Contains(string(out), "holt readdress") {
 		t.Errorf("holt status: %v\n%s", err, out)
 	}

@@ -22,7 +22,7 @@ import (
 // holt runs the program with arguments and gives its exit code and what it said.
 func holt(t *testing.T, args ...string) (int, string) {
 	t.Helper()
-	cmd := exec.Command(bin.Path, args...)
+	cmd := bin.Command(t.Context(), args...)
 	cmd.Env = []string{"HOME=" + t.TempDir()}
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
@@ -219,7 +219,7 @@ func killRecovery(t *testing.T, dir string, begun bool, after time.Duration) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(bin.Path, "recover", "--data-dir", dir, "--yes")
+	cmd := bin.Command(t.Context(), "recover", "--data-dir", dir, "--yes")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -190,7 +190,7 @@ func TestPoliciesOnTheCommandLine(t *testing.T) {
 	run := func(line string) (int, string) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		cmd := exec.CommandContext(ctx, bin.Path, strings.Fields(strings.Replace(line, "ROOT", "--user root --password-file "+password, 1))...)
+		cmd := bin.Command(ctx, strings.Fields(strings.Replace(line, "ROOT", "--user root --password-file "+password, 1))...)
 		cmd.Env = []string{"HOLT_ENDPOINTS=" + m.URL}
 		out, err := cmd.CombinedOutput()
 		if err != nil && !errors.As(err, new(*exec.ExitError)) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -63,7 +62,7 @@ func startLockWaiters(t *testing.T, victim, other *harness.Member) *lockWaiters 
 		w.acquired <- err
 	}()
 
-	command := exec.CommandContext(t.Context(), bin.Path, "lock", "/command", "--", "/bin/sh", "-c", "true")
+	command := bin.Command(t.Context(), "lock", "/command", "--", "/bin/sh", "-c", "true")
 	command.Env = []string{"HOLT_ENDPOINTS=" + victim.URL + "," + other.URL}
 	go func() {
 		out, err := command.CombinedOutput()

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -22,7 +21,7 @@ import (
 // certificates has holt certs make them in a folder.
 func certificates(t *testing.T, dir string, args ...string) {
 	t.Helper()
-	if out, err := exec.Command(bin.Path, append([]string{"certs", dir}, args...)...).CombinedOutput(); err != nil {
+	if out, err := bin.Command(t.Context(), append([]string{"certs", dir}, args...)...).CombinedOutput(); err != nil {
 		t.Fatalf("holt certs: %v\n%s", err, out)
 	}
 }

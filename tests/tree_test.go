@@ -158,8 +158,8 @@ func runHolt(t *testing.T, c *harness.Cluster, args ...string) (int, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), harness.SettleTime)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, bin.Path, args...)
-	cmd.Env = append(os.Environ(), "HOLT_ENDPOINTS="+strings.Join(c.URLs(0), ","))
+	cmd := bin.Command(ctx, args...)
+	cmd.Env = append(cmd.Env, "HOLT_ENDPOINTS="+strings.Join(c.URLs(0), ","))
 	out, err := cmd.CombinedOutput()
 	if err != nil && !errors.As(err, new(*exec.ExitError)) {
 		t.Fatal(err)
@@ -318,7 +318,7 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 		t.Errorf("half a file: exit code %d, %s", code, out)
 	}
 	// A member dies while it is asked for a tree that it has not told to the end.
-	export := exec.CommandContext(t.Context(), bin.Path, "export", "/t", "--endpoints", m.URL)
+	export := bin.Command(t.Context(), "export", "/t", "--endpoints", m.URL)
 	out, err := export.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

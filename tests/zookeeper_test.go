@@ -26,7 +26,7 @@ const importing = time.Minute
 func importFrom(t *testing.T, m *harness.Member, source, path string, flags ...string) (said string, code int) {
 	t.Helper()
 	var out bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), bin.Path, append([]string{"import", path, "--from-zookeeper", source, "--endpoints", m.URL,
+	cmd := bin.Command(t.Context(), append([]string{"import", path, "--from-zookeeper", source, "--endpoints", m.URL,
 		"--timeout", importing.String()}, flags...)...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, importing
 	err := cmd.Run()

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -70,7 +69,7 @@ func newLocalRelease(t *testing.T, all objects, apiServer string) *localRelease 
 func issueCertificate(t *testing.T, names ...string) map[string]string {
 	t.Helper()
 	dir := t.TempDir()
-	if out, err := exec.Command(bin.Path, "certs", dir, "tls="+strings.Join(names, ",")).CombinedOutput(); err != nil {
+	if out, err := bin.Command(t.Context(), "certs", dir, "tls="+strings.Join(names, ",")).CombinedOutput(); err != nil {
 		t.Fatalf("holt certs: %v\n%s", err, out)
 	}
 	return map[string]string{"ca.crt": readFile(t, dir, "ca.crt"), "tls.crt": readFile(t, dir, "tls.crt"), "tls.key": readFile(t, dir, "tls.key")}

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -30,7 +29,7 @@ func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
 	plain := server.NewMember(t, "plain").Start()
 	secure, certs := server.NewMember(t, "secure"), t.TempDir()
 	host, _, _ := net.SplitHostPort(secure.HTTPAddr)
-	if out, err := exec.Command(bin.Path, "certs", certs, "secure="+host, "--client", "ann").CombinedOutput(); err != nil {
+	if out, err := bin.Command(t.Context(), "certs", certs, "secure="+host, "--client", "ann").CombinedOutput(); err != nil {
 		t.Fatalf("holt certs: %v\n%s", err, out)
 	}
 	ca, err := os.ReadFile(filepath.Join(certs, "ca.crt"))

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -56,7 +55,7 @@ func (d *drill) env() []string { return []string{"HOLT_ENDPOINTS=" + strings.Joi
 // holt runs a subcommand that must succeed, and returns its output.
 func (d *drill) holt(args ...string) string {
 	d.t.Helper()
-	cmd := exec.CommandContext(d.t.Context(), bin.Path, args...)
+	cmd := bin.Command(d.t.Context(), args...)
 	cmd.Dir, cmd.Env = d.dir, d.env()
 	out, err := cmd.CombinedOutput()
 	if err != nil {

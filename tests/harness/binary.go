@@ -1,12 +1,15 @@
 package harness
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"sync/atomic"
 )
 
@@ -46,6 +49,14 @@ func Installed(path string) *Binary {
 	b := &Binary{Path: path, starts: make(chan func())}
 	go b.starter()
 	return b
+}
+
+// Command returns an unstarted command that runs holt with args and is killed when ctx ends. Its Env is the test's
+// environment without the HOLT_ variables, so that a developer's own endpoints and credentials do not affect the test.
+func (b *Binary) Command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, b.Path, args...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "HOLT_") })
+	return cmd
 }
 
 // GoFlags matches the build flags in the Makefile: the Dockerfile's flags, plus flags that omit debug information.

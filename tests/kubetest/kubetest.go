@@ -14,7 +14,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -63,7 +62,7 @@ func New(t *testing.T, bin *harness.Binary) *Server {
 		"--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer, "--data-dir="+s.file("etcd"))
 
 	host, _, _ := net.SplitHostPort(s.Address)
-	if out, err := exec.Command(bin.Path, "certs", s.Dir, "kube="+host+","+Host).CombinedOutput(); err != nil {
+	if out, err := bin.Command(t.Context(), "certs", s.Dir, "kube="+host+","+Host).CombinedOutput(); err != nil {
 		t.Fatalf("holt certs: %v\n%s", err, out)
 	}
 	roots := x509.NewCertPool()

@@ -158,7 +158,7 @@ func (s scale) start(m *harness.Member) {
 // holt runs a subcommand and returns its standard output and exit status.
 func holt(t *testing.T, endpoints []string, args ...string) (out string, status int) {
 	t.Helper()
-	cmd := exec.Command(bin.Path, args...)
+	cmd := bin.Command(t.Context(), args...)
 	cmd.Env = []string{"HOLT_ENDPOINTS=" + strings.Join(endpoints, ",")}
 	b, err := cmd.Output()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {

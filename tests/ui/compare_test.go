@@ -36,7 +36,7 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	differ(t, m)
-	out, err := exec.Command(bin.Path, "diff", "--json", "--endpoints", m.URL, "/app", "/copy").Output()
+	out, err := bin.Command(t.Context(), "diff", "--json", "--endpoints", m.URL, "/app", "/copy").Output()
 	if e, ok := err.(*exec.ExitError); !ok || e.ExitCode() != 1 { // they differ
 		t.Fatalf("holt diff: %v", err)
 	}
@@ -131,7 +131,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	d.Click("button", "Copy and delete")
 	p.See("differences copied.")
 	holds("/copy/config/motd", welcome)
-	if out, err := exec.Command(bin.Path, "diff", "--no-ephemerals", "--endpoints", m.URL, "/app", "/copy").CombinedOutput(); err != nil {
+	if out, err := bin.Command(t.Context(), "diff", "--no-ephemerals", "--endpoints", m.URL, "/app", "/copy").CombinedOutput(); err != nil {
 		t.Errorf("they still differ: %v\n%s", err, out)
 	}
 	p.Click("checkbox", "Skip ephemerals")

@@ -2,7 +2,6 @@ package zookeeper
 
 import (
 	"bytes"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +17,7 @@ import (
 // runImport runs holt import / with the given flags, and returns its output and whether it succeeded.
 func runImport(t *testing.T, c *zktest.Cluster, flags ...string) (output string, ok bool) {
 	args := append([]string{"import", "/", "--endpoints", c.Members[0].URL, "--timeout", zktest.Patience.String()}, flags...)
-	out, err := exec.CommandContext(t.Context(), bin.Path, args...).CombinedOutput()
+	out, err := bin.Command(t.Context(), args...).CombinedOutput()
 	return string(out), err == nil
 }
 

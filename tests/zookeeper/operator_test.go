@@ -2,7 +2,6 @@ package zookeeper
 
 import (
 	"fmt"
-	"os/exec"
 	"regexp"
 	"testing"
 
@@ -28,7 +27,7 @@ func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
 		`connection +127\.0\.0\.1:\d+ to ` + connected.Name + `\nwatch +children /\nwatch +data /config\n`: {"show", owner, "--discover"},
 	} {
 		args = append(append([]string{"session"}, args...), "--endpoints", asked.URL)
-		out, err := exec.CommandContext(t.Context(), bin.Path, args...).CombinedOutput()
+		out, err := bin.Command(t.Context(), args...).CombinedOutput()
 		if err != nil || !regexp.MustCompile(pattern).Match(out) {
 			t.Errorf("holt %q: %v, and the output does not match %s:\n%s", args, err, pattern, out)
 		}

@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"fmt"
 	"maps"
-	"os/exec"
 	"testing"
 	"time"
 
@@ -41,7 +40,7 @@ func (x *takeover) runImport(flags ...string) string {
 	for _, s := range x.servers {
 		args = append(args, "--from-zookeeper", s.Config)
 	}
-	out, err := exec.CommandContext(x.t.Context(), bin.Path, args...).CombinedOutput()
+	out, err := bin.Command(x.t.Context(), args...).CombinedOutput()
 	if err != nil {
 		x.t.Fatalf("the import failed: %v\n%s", err, out)
 	}

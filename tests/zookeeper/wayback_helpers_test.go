@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -54,7 +53,7 @@ func (c *superuserCLI) connectTo(cluster *zktest.Cluster) {
 func (c *superuserCLI) run(status int, args ...string) string {
 	c.t.Helper()
 	args = append(args, "--timeout", zktest.Patience.String())
-	cmd := exec.CommandContext(c.t.Context(), bin.Path, args...)
+	cmd := bin.Command(c.t.Context(), args...)
 	cmd.Env = c.env
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != status {
