@@ -130,6 +130,8 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	at.Kill()
 	put(t, other, "/app/during", "")
 	awaitFailover(p, "a")
+	// This notice may come one poll after the failover. It moves the view down, so a click at that moment would miss.
+	p.See("a is unreachable")
 	looksRight(p, "after another took over")
 	p.Value("Data of /app/one", "typed before it died")
 	p.Press("Control+s")
