@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -421,4 +422,44 @@ func answerOneOfTwo(ln net.Listener) error {
 	}
 	_, err = http.ReadRequest(in)
 	return err
+}
+
+// net/http resends a keyed request if a reused connection breaks. A refusal of the copy says nothing about the original.
+func TestARefusalOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
+	for _, c := range []struct {
+		status     int
+		code, want client.Code
+	}{
+		{http.StatusServiceUnavailable, client.NoLeader, client.OutcomeUnknown},
+		{http.StatusForbidden, client.NoAuth, client.OutcomeUnknown},
+		{http.StatusPreconditionFailed, client.BadVersion, client.BadVersion},
+	} {
+		t.Run(string(c.code), func(t *testing.T) {
+			var writes atomic.Int32
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Holt-Zxid", "1")
+				if r.Method != http.MethodPut {
+					return
+				}
+				switch writes.Add(1) {
+				case 1:
+					_, _ = io.WriteString(w, "{}")
+				case 2:
+					panic(http.ErrAbortHandler)
+				default:
+					w.Header().Set("Retry-After", "60")
+					w.WriteHeader(c.status)
+					_, _ = io.WriteString(w, `{"code":"`+string(c.code)+`"}`)
+				}
+			}))
+			defer server.Close()
+			writer := connect(t, client.Config{Endpoints: []string{server.URL}})
+			if _, err := writer.Put(t.Context(), "/a", nil, client.Any()); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := writer.Put(t.Context(), "/a", nil, client.Any()); client.CodeOf(err) != c.want {
+				t.Errorf("got %v, want %s", err, c.want)
+			}
+		})
+	}
 }

@@ -220,6 +220,8 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*response,
 	}
 	a.body, err = readAll(res, limit)
 	switch {
+	case !ok && q.key != "" && tracker.resent():
+		return nil, noResponseError(q, endpoint, true, errResent)
 	case !ok:
 		return nil, responseError(q, endpoint, res, a.body) // Use a truncated body as far as it goes.
 	case errors.Is(err, errTooLong):
@@ -288,13 +290,25 @@ func isDial(err error) bool {
 }
 
 // sendTracker records how far a write got. A request that was never sent was certainly not applied.
-type sendTracker struct{ dialling, wrote atomic.Bool }
+type sendTracker struct {
+	dialling            atomic.Bool
+	requests, responses atomic.Int32
+}
+
+var errResent = errors.New("the connection broke")
+
+// resent reports whether the transport repeated a request that got no response, as net/http does with a keyed request
+// when a reused connection breaks. The original may have been applied even if the copy was refused.
+func (d *sendTracker) resent() bool {
+	return d.requests.Load() > max(1, d.responses.Load())
+}
 
 // trace returns a context through which the transport reports its progress.
 func (d *sendTracker) trace(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn:      func(string) { d.dialling.Store(true) },
-		WroteHeaders: func() { d.wrote.Store(true) },
+		GetConn:              func(string) { d.dialling.Store(true) },
+		WroteHeaders:         func() { d.requests.Add(1) },
+		GotFirstResponseByte: func() { d.responses.Add(1) },
 	})
 }
 
@@ -305,7 +319,7 @@ func (d *sendTracker) mayHaveArrived(err error) bool {
 		return false // A member that rejects the certificate reads no request.
 	}
 	if d.dialling.Load() {
-		return d.wrote.Load()
+		return d.requests.Load() > 0
 	}
 	return !isDial(err)
 }
