@@ -3,6 +3,6 @@ module holt/tests/peers
 go 1.26.0
 
 require (
-	golang.org/x/net v0.59.0
-	golang.org/x/sys v0.49.0
+	golang.org/x/net v0.65.0
+	golang.org/x/sys v0.51.0
 )
