@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"os"
-	"os/signal"
 
 	"holt/cmd/holt/internal/cli"
 )
@@ -24,7 +23,7 @@ func run() int {
 	ctx := context.Background()
 	if len(os.Args) < 2 || os.Args[1] != "serve" && os.Args[1] != "shell" {
 		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, cli.StopSignals()...)
+		ctx, stop = cli.NotifyContext(ctx, cli.StopSignals()...)
 		defer stop()
 	}
 	return execute(ctx, &commands{}, os.Args[1:], cli.OSConsole())

@@ -123,7 +123,7 @@ func runLine(ctx context.Context, con *cli.Console, words []string) int {
 		fmt.Fprintln(con.Err, "holt shell: shells cannot be nested")
 		return cli.ExitUsage
 	}
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	ctx, stop := cli.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	own := *con
 	own.InShell = true

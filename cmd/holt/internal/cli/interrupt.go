@@ -18,6 +18,28 @@ const (
 	pipeBytes = 64 << 10
 )
 
+// receivedKey is the context key of a channel that keeps the first signal that NotifyContext has received.
+type receivedKey struct{}
+
+// NotifyContext is like signal.NotifyContext, but its context also supports Signalled.
+func NotifyContext(parent context.Context, signals ...os.Signal) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(parent, signals...)
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, signals...)
+	return context.WithValue(ctx, receivedKey{}, received), func() {
+		signal.Stop(received)
+		stop()
+	}
+}
+
+// Signalled reports whether this process has been sent one of the signals of NotifyContext, even if that signal has not
+// cancelled ctx yet.
+func Signalled(ctx context.Context) bool {
+	flushSignals()
+	received, _ := ctx.Value(receivedKey{}).(chan os.Signal)
+	return len(received) > 0
+}
+
 // Interruptibly returns the result of read, which may wait for a terminal or a pipe, unless the subcommand is interrupted.
 func Interruptibly[T any](con *Console, read func() (T, error)) (T, error) {
 	return awaitCall(con.done, 0, read)

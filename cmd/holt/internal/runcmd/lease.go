@@ -23,10 +23,6 @@ import (
 // reconnectInterval is the pause before a failed attempt to open a session or to register is repeated.
 const reconnectInterval = 500 * time.Millisecond
 
-// interruptWait is how long holt waits for its own SIGINT after the program has died from one. Ctrl-C is sent to both,
-// but on a busy machine the program can be gone before the signal has cancelled holt's context.
-const interruptWait = 500 * time.Millisecond
-
 // runFlags are the flags of the subcommands that run a program for as long as a session lasts.
 type runFlags struct {
 	cli.OpenFlags
@@ -263,11 +259,8 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	case r.Status != 0:
 		err = cli.ChildStatus(r.Status)
 	}
-	// Some programs report an interrupt by exiting with the status that a shell would show for it.
-	if interrupted = r.Status == 128+int(syscall.SIGINT); interrupted {
-		background.Sleep(ctx, interruptWait)
-	}
-	return interrupted, err
+	awaitInterrupt(ctx, r)
+	return r.Status == interruptedStatus, err
 }
 
 // notRun gives exit status 125 to an error that kept the program from running or its result from being recorded.

@@ -3,20 +3,29 @@ package runcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/leash"
+	"holt/raftfsm/background"
 )
 
 // stopGrace is the time between SIGTERM and SIGKILL for a program that runs without a lease.
 const stopGrace = 5 * time.Second
+
+// interruptedStatus is the status of a program that died from SIGINT. Some programs exit with it to report an interrupt.
+const interruptedStatus = 128 + int(syscall.SIGINT)
+
+// interruptWait bounds the wait of awaitInterrupt.
+const interruptWait = 500 * time.Millisecond
 
 // supervisedCommand describes a program for the supervisor. Every program that holt runs for a user starts here.
 func supervisedCommand(args, env []string) (*leash.Command, error) {
@@ -65,7 +74,10 @@ func (r *shellRunner) run(ctx context.Context, line string, env ...string) error
 		return err
 	}
 	r.orphaned = append(slices.DeleteFunc(r.orphaned, hasFinished), p)
-	return awaitSuccess(ctx, p)
+	err = awaitSuccess(ctx, p)
+	result, _ := p.Wait()
+	awaitInterrupt(ctx, result)
+	return cmp.Or(ctx.Err(), err)
 }
 
 // close stops the background processes of earlier runs.
@@ -117,6 +129,15 @@ func awaitSuccess(ctx context.Context, p *leash.Process) error {
 		return fmt.Errorf("exit status %d", r.Status)
 	}
 	return nil
+}
+
+// awaitInterrupt waits until ctx is cancelled if a program may have been ended by a signal that was sent to holt too, as
+// Ctrl-C is. On a busy machine, the program can be gone before the signal has cancelled ctx. holt would then act as if
+// the program had exited on its own, and a calling script would continue.
+func awaitInterrupt(ctx context.Context, r leash.Result) {
+	if r.Status == interruptedStatus || cli.Signalled(ctx) {
+		background.Sleep(ctx, interruptWait)
+	}
 }
 
 // maxEnvData bounds HOLT_DATA, in bytes. Linux rejects variables that are longer than 128 KiB.

@@ -228,6 +228,7 @@ func (cmd *Watch) runService(ctx context.Context, sh *shellRunner, changes *pend
 		select {
 		case <-serviceExited:
 			r, err := service.Wait()
+			awaitInterrupt(ctx, r)
 			if err == nil && r.Status != 0 {
 				err = cli.ChildStatus(r.Status)
 			}

@@ -1,0 +1,53 @@
+//go:build !windows
+
+package runcmd
+
+import (
+	"context"
+	"io"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/cmd/holt/internal/cli"
+)
+
+// Ctrl-C can end a program before it cancels holt's context. Here the cancellation never arrives, so every way to run a
+// program must wait for it until interruptWait has elapsed.
+func TestProgramExitDoesNotOvertakeInterrupt(t *testing.T) {
+	signalled, stop := cli.NotifyContext(t.Context(), syscall.SIGUSR1)
+	defer stop()
+	if err := syscall.Kill(syscall.Getpid(), syscall.SIGUSR1); err != nil {
+		t.Fatal(err)
+	}
+	<-signalled.Done()
+
+	runners := map[string]func(context.Context, *shellRunner, string){
+		"program": func(ctx context.Context, _ *shellRunner, line string) {
+			_, _ = runProgram(ctx, shellArgs(line), nil, nil, 0)
+		},
+		"command": func(ctx context.Context, sh *shellRunner, line string) { _ = sh.run(ctx, line) },
+		"service": func(ctx context.Context, sh *shellRunner, line string) {
+			changes := newPendingChange(0)
+			changes.set([]string{"HOLT_EVENT=open"}, true)
+			_, _ = (&Watch{Exec: line, Restart: true}).runService(ctx, sh, changes)
+		},
+	}
+	for name, run := range runners {
+		for line, ctx := range map[string]context.Context{
+			"kill -INT $$": t.Context(),
+			"exit 0":       context.WithoutCancel(signalled), // a program that handles the signal
+		} {
+			t.Run(name+"/"+line, func(t *testing.T) {
+				t.Parallel()
+				sh := &shellRunner{flags: &cli.ClientFlags{}, con: &cli.Console{Out: io.Discard, Err: io.Discard}}
+				defer sh.close()
+				began := time.Now()
+				run(ctx, sh, line)
+				if waited := time.Since(began); waited < interruptWait {
+					t.Errorf("returned after %v, want a wait of %v for the interrupt", waited, interruptWait)
+				}
+			})
+		}
+	}
+}
