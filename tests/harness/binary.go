@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 )
 
 // Binary is a holt executable. It starts the processes that the tests use.
@@ -83,6 +85,10 @@ func (b *Binary) starter() {
 
 // start calls cmd.Start on the starter's thread.
 func (b *Binary) start(cmd *exec.Cmd) error {
+	// A child inherits an ignored SIGHUP, as under "nohup make test". A signal that has a handler is reset instead.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	result := make(chan error, 1)
 	b.starts <- func() { result <- cmd.Start() }
 	return <-result
