@@ -180,6 +180,17 @@ func runConcurrently(t *testing.T, test func(*testing.T, supervisingCommand)) {
 	running.Wait()
 }
 
+// The guardian starts while the lock is held, so it must not initialize the whole program a second time.
+func TestGuardianSkipsUnusedPackages(t *testing.T) {
+	t.Parallel()
+	_, trace := newScriptEnv(t, "").run("env GODEBUG=inittrace=1 holt lock /x -- true")
+	for name, want := range map[string]int{"os": 2, "net/http": 1} {
+		if got := strings.Count(trace, "init "+name+" @"); got != want {
+			t.Errorf("package %s was initialized in %d processes, want %d", name, got, want)
+		}
+	}
+}
+
 // Every subcommand that runs a program supervises it in the same way.
 func TestSupervisor(t *testing.T) {
 	tier.Slow(t)

@@ -74,7 +74,21 @@ type guardian struct {
 	result       Result
 }
 
-// Guard is the main function of the guardian. It returns when the command and all of its descendants have exited.
+// init runs the guardian before the rest of the program is initialized. The guardian starts while the holder's lock is
+// already held, and would spend half of its startup on packages that it does not use. This works as long as the package
+// has few imports: Go initializes it long before net and everything that depends on net.
+func init() {
+	if len(os.Args) < 2 || os.Args[1] != Subcommand {
+		return
+	}
+	if err := Guard(os.Args[2:]); err == nil {
+		os.Exit(0)
+	}
+	// No holder has started this process. The program reports that like any other error.
+}
+
+// Guard is the main function of the guardian. It returns when the command and all of its descendants have exited. It
+// fails, without any effect, only if the process was not started by a holder.
 func Guard(args []string) error {
 	s, err := parseSettings(os.Getenv(settingsVariable))
 	if err != nil || len(args) == 0 {

@@ -36,6 +36,9 @@ import (
 	"time"
 )
 
+// Subcommand is the first argument that turns a program which imports this package into a guardian.
+const Subcommand = "leash"
+
 // Command describes a command to supervise.
 type Command struct {
 	Args []string

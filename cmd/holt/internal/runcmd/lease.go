@@ -275,5 +275,5 @@ type Leash struct {
 	Command []string `arg:"" passthrough:""`
 }
 
-// Run turns this process into the guardian of a supervised program.
+// Run reports that the subcommand was called by hand. A real guardian runs and exits while package leash is initialized.
 func (cmd *Leash) Run() error { return leash.Guard(cmd.Command) }

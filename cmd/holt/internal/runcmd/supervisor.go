@@ -33,7 +33,7 @@ func supervisedCommand(args, env []string) (*leash.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &leash.Command{Args: args, Env: env, Guardian: []string{self, "leash"}, Grace: stopGrace}, nil
+	return &leash.Command{Args: args, Env: env, Guardian: []string{self, leash.Subcommand}, Grace: stopGrace}, nil
 }
 
 // shellRunner runs shell command lines under the supervisor. It is not safe for concurrent use.
