@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"holt/httpapi/wire"
@@ -168,7 +169,7 @@ func (req *request) reset() {
 }
 
 // sessionIDPattern matches anything that might be a session ID.
-var sessionIDPattern = regexp.MustCompile("(?i)[0-9a-f]{32,}")
+var sessionIDPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("(?i)[0-9a-f]{32,}") })
 
 // loggable removes tokens and session IDs from a URL path. An ID is enough to act as the session, and a mistyped one is
 // nearly as dangerous.
@@ -183,7 +184,7 @@ func loggable(path string) string {
 			}
 		}
 	}
-	return sessionIDPattern.ReplaceAllLiteralString(acl.MaskTokens(path), "…")
+	return sessionIDPattern().ReplaceAllLiteralString(acl.MaskTokens(path), "…")
 }
 
 // WriteHeader records the status. In a session, it first waits for the events that must precede the response.

@@ -305,7 +305,7 @@ func (req *request) parseCheckSession(o *wire.Op) (op znode.Op, err error) {
 }
 
 // quotedName is like quoted, but hides anything that might be a session ID.
-func quotedName(s string) string { return quoted(sessionIDPattern.ReplaceAllLiteralString(s, "…")) }
+func quotedName(s string) string { return quoted(sessionIDPattern().ReplaceAllLiteralString(s, "…")) }
 
 // checkOpFields rejects fields that the op does not accept.
 func checkOpFields(o *wire.Op) error {

@@ -83,7 +83,7 @@ func (m *Metrics) LoginFailed(rateLimited bool) {
 func (m *Metrics) Route(route, method string) httpapi.RouteMetrics {
 	r := &routeMetrics{parent: m, route: route, method: method}
 	r.duration = sync.OnceValue(func() prometheus.Observer { return m.duration.WithLabelValues(route, method) })
-	if !notInTotals.MatchString(route) {
+	if !notInTotals().MatchString(route) {
 		m.inTotals = append(m.inTotals, r)
 	}
 	return r

@@ -3,6 +3,7 @@ package metrics
 import (
 	"net/http"
 	"regexp"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
@@ -10,7 +11,9 @@ import (
 
 // notInTotals matches the routes that Totals omits: streams and pipelines, which last as long as the client likes, keepalives,
 // and the requests with which the web UI and other monitors observe a member.
-var notInTotals = regexp.MustCompile(`^/(metrics|ui/|readyz|livez|v1/(cluster|diagnosis|clients|quotas|limits|watch/|pipeline))|/(events|keepalive)$`)
+var notInTotals = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^/(metrics|ui/|readyz|livez|v1/(cluster|diagnosis|clients|quotas|limits|watch/|pipeline))|/(events|keepalive)$`)
+})
 
 // Totals sums up the requests of applications since the start.
 type Totals struct {

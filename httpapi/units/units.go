@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -35,9 +36,11 @@ var durationUnits = []struct {
 }
 
 var (
-	durationTerm = regexp.MustCompile(`^(\d+\.?\d*|\.\d+) *(\pL+),? *`)
+	durationTerm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d+\.?\d*|\.\d+) *(\pL+),? *`) })
 	// isoDuration matches the forms of ISO 8601 that have a fixed length, such as Java's PT1H30M.
-	isoDuration = regexp.MustCompile(`^P((?:[\d.]+[WD])*)(?:T((?:[\d.]+[HMS])+))?$`)
+	isoDuration = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^P((?:[\d.]+[WD])*)(?:T((?:[\d.]+[HMS])+))?$`)
+	})
 )
 
 // ParseDuration parses a duration such as 1h30m, 7d, "1h 30min", "2 weeks" or PT30S.
@@ -50,12 +53,12 @@ func ParseDuration(text string) (time.Duration, error) {
 		return 0, ErrNotDuration
 	}
 	rest, negative := strings.CutPrefix(strings.TrimSpace(text), "-")
-	if iso := isoDuration.FindStringSubmatch(rest); iso != nil {
+	if iso := isoDuration().FindStringSubmatch(rest); iso != nil {
 		rest = strings.ToLower(iso[1] + iso[2])
 	}
 	var total time.Duration
 	for {
-		term := durationTerm.FindStringSubmatch(rest)
+		term := durationTerm().FindStringSubmatch(rest)
 		if term == nil {
 			return 0, ErrNotDuration
 		}

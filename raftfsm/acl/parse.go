@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // EntryText holds the fields of an entry before they have been validated.
@@ -41,10 +42,12 @@ func Parse(s string) ([]Entry, error) {
 }
 
 // possibleBoundary matches a separator and the word after it, which may be the scheme of another entry.
-var possibleBoundary = regexp.MustCompile(`[\s\pZ,;|，；、]+['"]?([\w-]+):`)
+var possibleBoundary = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`[\s\pZ,;|，；、]+['"]?([\w-]+):`)
+})
 
 // quotedID matches an ID in double quotes, with the colons around it.
-var quotedID = regexp.MustCompile(`:"(?:[^"\\]|\\.)*":`)
+var quotedID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`:"(?:[^"\\]|\\.)*":`) })
 
 // Text returns the entry in a form that Parse reads back. Unlike String, it quotes an ID that could be mistaken for a list.
 func (e Entry) Text() string {
@@ -60,8 +63,8 @@ func (e Entry) Text() string {
 func Split(list string) ([]EntryText, error) {
 	var parts []string
 	rest := strings.TrimSpace(list)
-	masked := quotedID.ReplaceAllStringFunc(rest, func(id string) string { return strings.Repeat(":", len(id)) })
-	for _, match := range slices.Backward(possibleBoundary.FindAllStringSubmatchIndex(masked, -1)) {
+	masked := quotedID().ReplaceAllStringFunc(rest, func(id string) string { return strings.Repeat(":", len(id)) })
+	for _, match := range slices.Backward(possibleBoundary().FindAllStringSubmatchIndex(masked, -1)) {
 		before, after := rest[:match[0]], rest[match[2]:]
 		if separates(before, rest[match[0]:match[2]], after) {
 			parts = append(parts, after)

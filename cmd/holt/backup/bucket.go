@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
@@ -104,7 +105,7 @@ func (b *bucket) doInRegion(client *bucketClient, request func(*minio.Core) erro
 }
 
 // regionName matches a region that is safe to use in a host name.
-var regionName = regexp.MustCompile(`^[\w-]{1,63}$`)
+var regionName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w-]{1,63}$`) })
 
 // expectedRegion returns the bucket's region if err says that the request was meant for another one, and otherwise "".
 func expectedRegion(err error) string {
@@ -112,7 +113,7 @@ func expectedRegion(err error) string {
 	redirected := response.StatusCode == http.StatusMovedPermanently || response.StatusCode == http.StatusTemporaryRedirect
 	rejected := response.Code == minio.AuthorizationHeaderMalformed || response.Code == minio.InvalidRegion ||
 		response.Code == "IllegalLocationConstraintException"
-	if (redirected || rejected) && regionName.MatchString(response.Region) {
+	if (redirected || rejected) && regionName().MatchString(response.Region) {
 		return response.Region
 	}
 	return ""

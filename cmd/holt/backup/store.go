@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"sync"
 	"time"
 )
 
@@ -36,14 +37,16 @@ func OpenStore(location string) (Store, error) {
 	if IsRemote(location) {
 		return openBucket(location)
 	}
-	if otherURL.MatchString(location) {
+	if otherURL().MatchString(location) {
 		return nil, errors.New("the location must be a directory or have the form s3://BUCKET/PREFIX; set AWS_ENDPOINT_URL for another provider than Amazon")
 	}
 	return Directory(location), nil
 }
 
 // otherURL matches a location that is meant to be remote. As a directory, it would keep the backups on the member's disk.
-var otherURL = regexp.MustCompile(`^\s*([A-Za-z][A-Za-z0-9+]+://|[Ss]3:)`)
+var otherURL = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\s*([A-Za-z][A-Za-z0-9+]+://|[Ss]3:)`)
+})
 
 // cleanupTimeout limits the deletion of a backup that could not be verified.
 const cleanupTimeout = 5 * time.Second

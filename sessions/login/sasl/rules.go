@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 )
 
@@ -72,11 +73,13 @@ type rule struct {
 }
 
 var (
-	ruleSyntax = regexp.MustCompile(`^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?(L)?`)
+	ruleSyntax = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?(L)?`)
+	})
 	// formatParameter matches $0 for the realm, and $1 and $2 for the components.
-	formatParameter = regexp.MustCompile(`\$\d*`)
+	formatParameter = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\d*`) })
 	// replacementEscape matches the special sequences in the replacement of Java's Matcher.replaceAll.
-	replacementEscape = regexp.MustCompile(`\\.|\$\d?`)
+	replacementEscape = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\.|\$\d?`) })
 )
 
 // ParseRules parses rules in the syntax of Hadoop and ZooKeeper. They are separated by white space or commas.
@@ -101,7 +104,7 @@ func cutRule(text string) (r rule, rest string, err error) {
 	if rest, isDefault := strings.CutPrefix(text, "DEFAULT"); isDefault {
 		return r, rest, nil
 	}
-	m := ruleSyntax.FindStringSubmatch(text)
+	m := ruleSyntax().FindStringSubmatch(text)
 	if m == nil {
 		return r, "", errors.New("expected DEFAULT or RULE:[N:FORMAT](REGEXP)s/PATTERN/REPLACEMENT/")
 	}
@@ -109,7 +112,7 @@ func cutRule(text string) (r rule, rest string, err error) {
 	if r.components, err = strconv.Atoi(m[1]); err != nil || r.components == 0 {
 		return r, "", errors.New("the number of components must be 1 or 2")
 	}
-	for _, parameter := range formatParameter.FindAllString(r.format, -1) {
+	for _, parameter := range formatParameter().FindAllString(r.format, -1) {
 		if i, err := strconv.Atoi(parameter[1:]); err != nil || i > r.components {
 			return r, "", fmt.Errorf("the format may only refer to $0 through $%d", r.components)
 		}
@@ -130,7 +133,7 @@ func cutRule(text string) (r rule, rest string, err error) {
 
 // translateReplacement converts a replacement from Java's syntax to Go's, in which $1x would name a group "1x".
 func translateReplacement(java string, groups int) (template string, err error) {
-	template = replacementEscape.ReplaceAllStringFunc(java, func(escape string) string {
+	template = replacementEscape().ReplaceAllStringFunc(java, func(escape string) string {
 		if escape[0] == '\\' {
 			return strings.ReplaceAll(escape[1:], "$", "$$")
 		}
@@ -164,7 +167,7 @@ func (r rule) apply(p principal, localRealm string) (name string, matches bool) 
 		return "", false
 	}
 	parameters := append([]string{p.realm}, p.components...)
-	name = formatParameter.ReplaceAllStringFunc(r.format, func(parameter string) string {
+	name = formatParameter().ReplaceAllStringFunc(r.format, func(parameter string) string {
 		i, _ := strconv.Atoi(parameter[1:]) // cutRule has checked the number.
 		return parameters[i]
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"sync"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
@@ -63,7 +64,9 @@ func (cmd *Set) precondition() (client.Precondition, error) {
 }
 
 // tagForm matches an ETag as stat prints it, or a bare version. The quotes are optional.
-var tagForm = regexp.MustCompile(`^("[0-9]+(\.[0-9]+)?"|[0-9]+(\.[0-9]+)?)$`)
+var tagForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^("[0-9]+(\.[0-9]+)?"|[0-9]+(\.[0-9]+)?)$`)
+})
 
 // versionOrTag returns the precondition for --version and --tag. A value that no znode could match is a usage error
 // rather than a failed precondition; otherwise a script that retries failed preconditions would loop forever.
@@ -73,7 +76,7 @@ func versionOrTag(version *int64, tag string) (client.Precondition, error) {
 		return client.Any(), cli.Usagef("--version must not be negative; omit it to accept any version")
 	case version != nil:
 		return client.Version(*version), nil
-	case tag != "" && !tagForm.MatchString(tag):
+	case tag != "" && !tagForm().MatchString(tag):
 		return client.Any(), cli.Usagef("--tag %q is not an ETag as printed by 'holt stat'", tag)
 	case tag != "":
 		return client.Tag(tag), nil
