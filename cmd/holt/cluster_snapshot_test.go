@@ -176,7 +176,7 @@ func TestARestoreThatIsInterrupted(t *testing.T) {
 
 func TestABackupWhoseNameEndsInAgeIsNeverPlaintext(t *testing.T) {
 	serve(t)
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // Existing X25519 keys must keep working.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func ParseRecipients(keys []string) (Recipients, error) {
 		if strings.Contains(strings.ToUpper(key), "AGE-SECRET-KEY-") {
 			return nil, fmt.Errorf("recipient %d is a secret key; give its public key, which 'age-keygen -y FILE' prints", i+1)
 		}
-		parsed, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(key)))
+		parsed, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(key))) //nolint:staticcheck // Existing X25519 keys must keep working.
 		if err != nil {
 			return nil, fmt.Errorf("recipient %d is not an age public key, which starts with age1", i+1)
 		}

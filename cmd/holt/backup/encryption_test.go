@@ -14,7 +14,7 @@ import (
 )
 
 func newKey(t *testing.T) *age.X25519Identity {
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // Existing X25519 keys must keep working.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -381,7 +381,7 @@ func TestNewRecipientsGetABackupOfAnUnchangedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
 		for want := range int64(2) {
-			key, err := age.GenerateX25519Identity()
+			key, err := age.GenerateX25519Identity() //nolint:staticcheck // Existing X25519 keys must keep working.
 			if err != nil {
 				t.Fatal(err)
 			}
