@@ -59,7 +59,8 @@ type frameReader struct {
 	idle       [idleBufferBytes]byte
 }
 
-// next returns one or more complete frames with their prefixes. They are valid until the next call.
+// next returns one or more complete frames with their prefixes. They are valid until the next call, except that a frame
+// of more than busyBufferBytes comes alone, in a buffer that the caller may keep.
 func (r *frameReader) next() ([]byte, error) {
 	for {
 		unread := r.buf[r.start:r.end]

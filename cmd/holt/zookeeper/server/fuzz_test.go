@@ -59,9 +59,12 @@ func FuzzDecoder(f *testing.F) {
 		var claim limits.Claim
 		must(limits.New(limits.Config{})).Open(&claim, limits.ClientID{}, time.Now())
 		r := frameReader{src: chunkReader{bytes.NewReader(input), int(chunk) + 1}, claim: &claim, acquire: claim.Acquire}
-		var read []byte
+		var groups [][]byte
 		for frames, err := r.next(); err == nil; frames, err = r.next() {
-			read = append(read, frames...)
+			if len(frames) <= busyBufferBytes { // A larger frame must stay intact without a copy.
+				frames = slices.Clone(frames)
+			}
+			groups = append(groups, frames)
 			for len(frames) > 0 {
 				var one []byte
 				one, frames = cutFrame(frames)
@@ -71,6 +74,7 @@ func FuzzDecoder(f *testing.F) {
 				decodeConnectRequest(one[prefixBytes:])
 			}
 		}
+		read := slices.Concat(groups...)
 		if complete, _, _ := scanFrames(input, MaxFrameBytes); !bytes.Equal(read, input[:complete]) {
 			t.Fatalf("read %d bytes of frames, want the first %d of the input", len(read), complete)
 		}

@@ -189,7 +189,11 @@ func (c *conn) enqueue(frames []byte, now time.Duration) bool {
 			c.queue.frames = busyBuffers.Get().(*[busyBufferBytes]byte)[:0]
 		}
 	}
-	c.queue.frames = append(c.queue.frames, frames...)
+	if c.queue.frames == nil && len(frames) > busyBufferBytes {
+		c.queue.frames = frames // The reader does not reuse the buffer of so large a frame.
+	} else {
+		c.queue.frames = append(c.queue.frames, frames...)
+	}
 	c.claim.Force(limits.Bytes, int64(len(frames)))
 	c.startExecutorLocked()
 	return true
