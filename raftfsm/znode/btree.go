@@ -104,14 +104,20 @@ func (t *znodeBTree) copy() znodeBTree {
 
 // get returns the znode with the key k, or nil.
 func (t *znodeBTree) get(k sortKey) *Znode {
+	l := t.leafFor(k)
+	if i, found := l.find(k); found {
+		return l.at(i, nil)
+	}
+	return nil
+}
+
+// leafFor returns the leaf in which k belongs.
+func (t *znodeBTree) leafFor(k sortKey) *btreeLeaf {
 	n := t.root
 	for n.branch != nil {
 		n = n.branch.children[n.branch.search(k)]
 	}
-	if i, found := n.leaf.find(k); found {
-		return n.leaf.at(i, nil)
-	}
-	return nil
+	return n.leaf
 }
 
 // at returns the znode with the zero-based index i, which must be in range.
@@ -354,9 +360,23 @@ func (b *btreeBranch) insert(i int, s sibling) sibling {
 	}
 	const half = maxChildren / 2
 	moved, key := slices.Clone(b.children[half:]), b.keys[half-1]
-	right := newBranch(b.generation, moved, slices.Clone(b.keys[half:]))
-	b.children, b.keys, b.count = slices.Clone(b.children[:half]), slices.Clone(b.keys[:half-1]), b.count-right.count
-	return sibling{btreeNode{branch: right}, key}
+	right := newBranch(b.generation, moved, cloneKeys(b.keys[half:]))
+	b.children, b.keys, b.count = slices.Clone(b.children[:half]), cloneKeys(b.keys[:half-1]), b.count-right.count
+	return sibling{btreeNode{branch: right}, sortKey{strings.Clone(key.path), key.nameAt}}
+}
+
+// cloneKeys returns a copy of keys whose paths are adjacent in memory, so that a search has fewer cache misses.
+func cloneKeys(keys []sortKey) []sortKey {
+	paths := make([]string, len(keys))
+	for i, k := range keys {
+		paths[i] = k.path
+	}
+	text := strings.Join(paths, "")
+	clones := slices.Clone(keys)
+	for i, path := range paths {
+		clones[i].path, text = text[:len(path)], text[len(path):]
+	}
+	return clones
 }
 
 // mergeIfSmall merges child i with a neighbour if it is less than a quarter full and both fit in one node.
@@ -364,7 +384,7 @@ func (b *btreeBranch) mergeIfSmall(i int) {
 	if used, limit := b.children[i].fill(); used >= limit/4 {
 		return
 	}
-	i = min(i, len(b.children)-2)
+	i = max(i-1, 0) // A merge unpacks the right leaf, which should therefore be the small one.
 	left, right := &b.children[i], b.children[i+1]
 	leftUsed, limit := left.fill()
 	if rightUsed, _ := right.fill(); leftUsed+rightUsed >= limit {

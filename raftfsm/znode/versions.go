@@ -119,6 +119,7 @@ type trail struct {
 	quiet   uint8   // the number of further changes after which the znode is no longer quiet
 
 	// These fields are set only if cost is not 0. Other trails may be shared by znodes with different paths.
+	slot int32  // a hint for evictionQueue.remove, which is not part of the state
 	path string // a copy of the path that does not share memory with any data
 	hash uint64 // the result of trailHash
 }

@@ -274,7 +274,8 @@ func (m *Machine) replaceTrail(n *Znode, t *trail) {
 	m.reindex(n, &c)
 }
 
-// reindex updates the totals and the eviction order after n has replaced old. n is nil if the trail was evicted.
+// reindex updates the totals and the eviction order after n, which no reader has seen yet, has replaced old. n is nil if the
+// trail was evicted.
 func (m *Machine) reindex(old, n *Znode) {
 	was, is := old.trail(), noTrail
 	from, to := old.pool(), pool(0)
@@ -293,10 +294,10 @@ func (m *Machine) reindex(old, n *Znode) {
 		return
 	}
 	if was.cost() > 0 {
-		pools[from].charge(root, -was.cost()).trails.remove(was.evictionKey())
+		pools[from].charge(root, -was.cost()).trails.remove(was.evictionKey(), was.slot)
 	}
 	if is.cost() > 0 {
-		pools[to].charge(root, is.cost()).trails.add(is.evictionKey())
+		is.slot = pools[to].charge(root, is.cost()).trails.add(is.evictionKey())
 	}
 }
 
@@ -311,7 +312,7 @@ func (m *Machine) reindexSurplus(root string, old, replacement *trail) {
 		return
 	}
 	if before > 0 {
-		group.trails.remove(old.surplusKey())
+		group.trails.remove(old.surplusKey(), 0)
 	}
 	if after > 0 {
 		group.trails.add(replacement.surplusKey())

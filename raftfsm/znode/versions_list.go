@@ -19,7 +19,7 @@ type revision struct {
 // beyond the lengths of its slices, where no reader looks.
 //
 // The revisions are encoded in chunks without pointers. The garbage collector therefore marks one object for several
-// revisions, a snapshot reads memory sequentially, and a list grows without being copied.
+// revisions, a snapshot reads memory sequentially, and a long list grows without being copied.
 type revisionList struct {
 	full  []revisionChunk
 	tail  []byte // the records after those in full
@@ -28,6 +28,8 @@ type revisionList struct {
 	sum   uint64 // the sum of the hashes of the revisions
 
 	surplusBytes int64 // the part of bytes that precedes the last KeptVersions revisions
+	surplusEnd   int   // the offset after the last of those records in its chunk
+	dropped      int   // the size of the dropped records that still share memory with the first chunk
 }
 
 // revisionChunk holds consecutive records. See revisionList.push for their layout.
@@ -44,6 +46,8 @@ const (
 	// revisionOverhead to cover it.
 	maxRevisionChunkRecords = 8
 	maxRevisionChunkBytes   = 4 << 10
+	// spareBytesPerRevision is the unused space of a list that fits in one chunk.
+	spareBytesPerRevision = revisionOverhead / 2
 
 	// recordPrefixBytes is the size of the fixed fields at the start of a record.
 	recordPrefixBytes = 4 + 4 + 8 + 2
@@ -91,8 +95,7 @@ func (l *revisionList) push(r *revision, hashes *hashCache) {
 	head[16], head[17] = byte(r.kind), flags
 
 	if cap(l.tail)-len(l.tail) < size {
-		l.closeTail("")
-		l.tail = make([]byte, 0, size*max(1, min(l.count/4, maxRevisionChunkRecords, maxRevisionChunkBytes/size)))
+		l.growTail(size)
 	}
 	l.tail = append(append(append(append(l.tail, head...), r.author...), list...), inline...)
 	l.count, l.bytes, l.sum = l.count+1, l.bytes+int64(cost), l.sum+hash
@@ -100,9 +103,30 @@ func (l *revisionList) push(r *revision, hashes *hashCache) {
 		l.closeTail(n.text)
 	}
 	if l.count > KeptVersions {
-		_, displaced := l.locate(l.count - KeptVersions - 1)
-		l.surplusBytes += displaced.cost()
+		l.extendSurplus()
 	}
+}
+
+// extendSurplus counts the revision that has just left the last KeptVersions.
+func (l *revisionList) extendSurplus() {
+	chunk, skip := l.chunkOf(l.count - KeptVersions - 1)
+	if skip == 0 {
+		l.surplusEnd = 0
+	}
+	displaced := revisionRecord(l.chunk(chunk).records[l.surplusEnd:])
+	l.surplusBytes += displaced.cost()
+	l.surplusEnd += displaced.size()
+}
+
+// growTail makes space for a record of the given size. A short list moves, so that it remains a single object.
+func (l *revisionList) growTail(size int) {
+	if len(l.full) == 0 && len(l.tail)+size <= maxRevisionChunkBytes {
+		records := 1 + l.count*spareBytesPerRevision/size
+		l.tail, l.dropped = append(slices.Grow([]byte(nil), len(l.tail)+records*size), l.tail...), 0
+		return
+	}
+	l.closeTail("")
+	l.tail = make([]byte, 0, size*max(1, min(l.count/4, maxRevisionChunkRecords, maxRevisionChunkBytes/size)))
 }
 
 // closeTail turns the records in the tail into a chunk. The tail keeps its unused space.
@@ -146,6 +170,15 @@ func (l *revisionList) chunk(i int) revisionChunk {
 
 // locate returns the index of the chunk that holds revision i, and the records of that chunk from revision i on.
 func (l *revisionList) locate(i int) (chunk int, r revisionRecord) {
+	chunk, skip := l.chunkOf(i)
+	for r = l.chunk(chunk).records; skip > 0; skip-- {
+		r = r[r.size():]
+	}
+	return chunk, r
+}
+
+// chunkOf returns the index of the chunk that holds revision i, and the number of records before it in that chunk.
+func (l *revisionList) chunkOf(i int) (chunk, skip int) {
 	// No chunk is empty, so a recent revision is in one of the last chunks. Each write looks for one.
 	chunk = max(0, len(l.full)-(l.count-i))
 	if rest := l.full[chunk:]; len(rest) > 0 && rest[0].end <= i {
@@ -154,10 +187,7 @@ func (l *revisionList) locate(i int) (chunk int, r revisionRecord) {
 	if chunk > 0 {
 		i -= l.full[chunk-1].end
 	}
-	for r = l.chunk(chunk).records; i > 0; i-- {
-		r = r[r.size():]
-	}
-	return chunk, r
+	return chunk, i
 }
 
 // at returns revision i.
@@ -206,8 +236,13 @@ func (l *revisionList) dropOldest(n int, deleted func(i int)) {
 	}
 	if rest.count > 0 {
 		chunk, first := l.locate(n)
-		if len(first) < len(l.chunk(chunk).records) {
-			first = slices.Clone(first) // Release the memory of the dropped records.
+		rest.dropped = len(l.chunk(chunk).records) - len(first)
+		if chunk == 0 {
+			rest.dropped += l.dropped
+		}
+		// A short list that drops one revision for each new one soon moves anyway.
+		if rest.dropped > 0 && (n > 1 || len(l.full) > 0 || rest.dropped > rest.count*revisionOverhead) {
+			first, rest.dropped = slices.Clone(first), 0
 		}
 		if rest.tail = first; chunk < len(l.full) {
 			rest.full, rest.tail = slices.Clone(l.full[chunk:]), l.tail
@@ -218,6 +253,10 @@ func (l *revisionList) dropOldest(n int, deleted func(i int)) {
 		}
 	}
 	rest.surplusBytes = max(l.surplusBytes-(l.bytes-rest.bytes), 0)
+	if rest.count > KeptVersions {
+		chunk, kept := rest.locate(rest.count - KeptVersions)
+		rest.surplusEnd = len(rest.chunk(chunk).records) - len(kept)
+	}
 	*l = rest
 }
 

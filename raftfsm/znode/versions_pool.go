@@ -121,7 +121,7 @@ func (m *Machine) regroupVersions(p Path, from string) {
 				continue
 			}
 			if to, n := m.groupRoot(path), m.versions.latest(m.tree, path); to != from && n != nil {
-				pool.charge(from, -n.trail().cost()).trails.remove(key)
+				pool.charge(from, -n.trail().cost()).trails.remove(key, n.trail().slot)
 				pool.charge(to, n.trail().cost()).trails.add(key)
 				m.reindexSurplus(from, n.trail(), noTrail)
 				m.reindexSurplus(to, noTrail, n.trail())

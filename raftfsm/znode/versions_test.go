@@ -166,7 +166,9 @@ func TestVersionsUseBoundedMemory(t *testing.T) {
 		t.Error("the versions cost more than 5 %")
 	}
 	const budget = 2 << 20
-	for _, paths := range []int{10, 500, 5000} {
+	for _, tt := range []struct{ paths, valueBytes int }{{10, 32}, {500, 32}, {5000, 32}, {500, 200}, {2000, 200}, {500, 480}} {
+		paths := tt.paths
+		value = strings.Repeat("x", tt.valueBytes)
 		base, early, late := heapOf(0, paths, paths), heapOf(budget, znodes/2, paths), heapOf(budget, znodes, paths)
 		if t.Logf("%d znodes overwritten: the versions use %d and later %d bytes", paths, early-base, late-base); max(early, late)-base > budget+budget/5 {
 			t.Error("the versions exceed their budget")
@@ -355,5 +357,53 @@ func TestABacklogStaysReadableAfterItsQueueHasResumed(t *testing.T) {
 		if expired == 0 {
 			t.Errorf("seed %d: no item was evicted", seed)
 		}
+	}
+}
+
+func TestRevisionListMatchesASlice(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		var list revisionList
+		var texts []string
+		longest, limit := pick(rng, 10, maxInlineText, 2*maxInlineText), pick(rng, 3, KeptVersions+2, 60)
+		for i := range 150 {
+			before, textsBefore := list, texts
+			n := newZnode(path("/a"), fmt.Sprint(i, strings.Repeat("x", rng.IntN(longest))))
+			list.push(&revision{znode: *n}, nil)
+			if texts = append(texts, n.text); len(texts) > limit {
+				drop := pick(rng, 1, 1, 1, 1+rng.IntN(len(texts)))
+				list.dropOldest(drop, nil)
+				texts = texts[drop:]
+			}
+			checkRevisionList(t, &list, texts)
+			checkRevisionList(t, &before, textsBefore) // A reader may still use it.
+		}
+	}
+}
+
+func checkRevisionList(t *testing.T, list *revisionList, texts []string) {
+	t.Helper()
+	var surplus int64
+	for i, want := range texts {
+		if got := list.at(i).znode.text; got != want {
+			t.Fatalf("revision %d is %q, want %q", i, got, want)
+		}
+		if i < len(texts)-KeptVersions {
+			surplus += int64(revisionOverhead + len(want))
+		}
+	}
+	if list.count != len(texts) || list.surplusBytes != surplus {
+		t.Fatalf("got %d revisions with a surplus of %d bytes, want %d with %d", list.count, list.surplusBytes, len(texts), surplus)
+	}
+}
+
+// Every garbage collection marks each object of the history.
+func TestAShortRevisionListIsOneObject(t *testing.T) {
+	var list revisionList
+	for range KeptVersions {
+		list.push(&revision{znode: *newZnode(path("/a"), strings.Repeat("x", 200))}, nil)
+	}
+	if len(list.full) > 0 || int64(cap(list.tail)) > list.bytes {
+		t.Errorf("a list that is charged %d bytes has %d chunks and a tail of %d bytes", list.bytes, len(list.full), cap(list.tail))
 	}
 }
