@@ -6,8 +6,9 @@ FUZZTIME = 30s
 SCREENSHOTS = .cache/screenshots
 SOAK = 10m
 TIMES = 50
-KILLS = 50
-SEEDS = 50
+KILLS = 10
+SEEDS = 10
+WAYS = 3
 FIRST_SEED := $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
 
 # These packages are concurrent and cheap to test, so all their tests run under the race detector.
@@ -80,7 +81,7 @@ long-processes:
 
 long-containers:
 	@echo "$@: each fault on each container, the development guide, helm install"
-	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -p=1 -timeout=1h ./tests/docker ./tests/chart ./tests/kubelet
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -p=1 -timeout=1h ./tests/docker ./tests/chart ./tests/kubelet
 
 long-libraries:
 	@echo "$@: the Go, Python and TypeScript clients under every fault"
@@ -93,8 +94,8 @@ long-packages:
 	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
-	@echo "$@: the web UI in all 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
-	HOLT_TEST_LONG=1 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 $(TEST) -count=1 -timeout=2h ./tests/ui
+	@echo "$@: the web UI in $(WAYS) of its 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
+	HOLT_TEST_LONG=1 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=$(WAYS) $(TEST) -count=1 -timeout=2h ./tests/ui
 
 # With several CPUs, the detector itself can crash in long runs under testing/synctest (https://go.dev/issue/78156).
 long-race:

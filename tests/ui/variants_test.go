@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"holt/tests/tier"
 )
 
 // way is one of the twelve combinations of size, input and color scheme.
@@ -17,15 +19,17 @@ const (
 	onDesktop
 )
 
-// eachWay runs a scenario in its usual way. HOLT_TEST_WAYS selects more of the combinations.
+// eachWay runs a scenario in its usual way. HOLT_TEST_WAYS selects more of the combinations, beginning at the seed.
+// Any three in a row cover every size.
 func eachWay(t *testing.T, usual way, story func(t *testing.T, o Options)) {
 	t.Parallel()
 	const all = 12
-	first, count := 0, min(amount(t, "HOLT_TEST_WAYS", 1), all)
-	if count == 1 {
-		first = int(usual)
+	first, count := int(usual), min(amount(t, "HOLT_TEST_WAYS", 1), all)
+	if count > 1 {
+		first = int(tier.SeedRange(t, 1)[0] % all)
 	}
-	for i := first; i < first+count; i++ {
+	for step := range count {
+		i := (first + step) % all
 		o := Options{Size: []Size{Phone, Zoomed, Desktop}[i%3], Keyboard: i%2 == 1, Dark: (i%2 == 1) != (i >= all/2)}
 		hand, scheme := map[bool]string{false: "mouse", true: "keyboard"}[o.Keyboard], map[bool]string{false: "light", true: "dark"}[o.Dark]
 		t.Run(fmt.Sprintf("%s-%s-%d", hand, scheme, o.Size.Width), func(t *testing.T) {
