@@ -46,7 +46,7 @@ const (
 	// revisionOverhead to cover it.
 	maxRevisionChunkRecords = 8
 	maxRevisionChunkBytes   = 4 << 10
-	// spareBytesPerRevision is the unused space of a list that fits in one chunk.
+	// spareBytesPerRevision limits the unused space of a list that fits in one chunk.
 	spareBytesPerRevision = revisionOverhead / 2
 
 	// recordPrefixBytes is the size of the fixed fields at the start of a record.
@@ -121,7 +121,7 @@ func (l *revisionList) extendSurplus() {
 // growTail makes space for a record of the given size. A short list moves, so that it remains a single object.
 func (l *revisionList) growTail(size int) {
 	if len(l.full) == 0 && len(l.tail)+size <= maxRevisionChunkBytes {
-		records := 1 + l.count*spareBytesPerRevision/size
+		records := 1 + min(l.count/3, l.count*spareBytesPerRevision/size)
 		l.tail, l.dropped = append(slices.Grow([]byte(nil), len(l.tail)+records*size), l.tail...), 0
 		return
 	}

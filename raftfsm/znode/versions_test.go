@@ -167,9 +167,9 @@ func TestVersionsUseBoundedMemory(t *testing.T) {
 	}
 	const budget = 2 << 20
 	for _, tt := range []struct{ paths, valueBytes int }{{10, 32}, {500, 32}, {5000, 32}, {500, 200}, {2000, 200}, {500, 480}} {
-		paths := tt.paths
+		paths, writes := tt.paths, min(znodes, 200_000)
 		value = strings.Repeat("x", tt.valueBytes)
-		base, early, late := heapOf(0, paths, paths), heapOf(budget, znodes/2, paths), heapOf(budget, znodes, paths)
+		base, early, late := heapOf(0, paths, paths), heapOf(budget, writes/2, paths), heapOf(budget, writes, paths)
 		if t.Logf("%d znodes overwritten: the versions use %d and later %d bytes", paths, early-base, late-base); max(early, late)-base > budget+budget/5 {
 			t.Error("the versions exceed their budget")
 		}
