@@ -20,7 +20,6 @@ const (
 	opGetChildren, opSync, opGetChildren2, opCheck, opMulti, opCreate2     = 8, 9, 12, 13, 14, 15
 	opRemoveWatches, opMultiRead, opSetWatches, opGetEphemerals            = 18, 22, 101, 103
 	opGetAllChildrenNumber, opSetWatches2, opAddWatch, opCloseSession      = 104, 105, 106, -11
-	opPing, pingXid                                                        = 11, -2
 	opError                                                                = -1
 
 	codeOK, codeNoNode, codeBadVersion = 0, -101, -103
@@ -168,13 +167,10 @@ type frame struct {
 }
 
 // rawClient is a ZooKeeper client that exposes the order of responses and events on the wire, which client libraries
-// hide. It keeps track of its watches and its last zxid as the Java client does. It never retries, and pings only if wakes is set.
+// hide. It keeps track of its watches and its last zxid as the Java client does. It never retries or pings.
 type rawClient struct {
 	timeout  time.Duration // of the session
 	patience time.Duration // limits each handshake and each pipeline
-	// wakes sends a ping when a frame is a second late. An ensemble of ZooKeeper 3.8.0 can miss a wakeup, and then
-	// sleeps until the next request.
-	wakes bool
 
 	session  int64 // 0 before the first handshake
 	password string
@@ -278,15 +274,13 @@ func (c *rawClient) pipeline(requests ...rawRequest) (frames []frame, err error)
 		return nil, err
 	}
 	for answered := 0; answered < len(requests); {
-		d, err := c.awaitFrame()
+		d, err := c.readFrame()
 		if err != nil {
 			return frames, err
 		}
 		xid, f := d.Int(), frame{at: time.Now()}
 		f.zxid, f.code = d.Long(), d.Int()
 		switch xid {
-		case pingXid:
-			continue
 		case eventXid:
 			f.event, _, f.path = znode.EventType(d.Int()), d.Int(), d.Text()
 			c.removeFiredWatches(&f)
@@ -315,14 +309,6 @@ func (c *rawClient) write(b []byte) error {
 	}
 	_, err := c.conn.Write(b)
 	return err
-}
-
-func (c *rawClient) awaitFrame() (jute.Decoder, error) {
-	if conn := c.conn; c.wakes {
-		ping := jute.AppendText(nil, string(jute.AppendInt(jute.AppendInt(nil, pingXid), opPing)))
-		defer time.AfterFunc(time.Second, func() { _, _ = conn.Write(ping) }).Stop()
-	}
-	return c.readFrame()
 }
 
 func (c *rawClient) readFrame() (jute.Decoder, error) {

@@ -80,6 +80,7 @@ func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 
 // runLiveSequences runs n sequences, each in its own subtree, and returns their clients with the sessions still open.
 func runLiveSequences(t *testing.T, addrs []string, firstSeed, n uint64) (clients []*rawClient) {
+	defer keepAwake(t, addrs)()
 	var running sync.WaitGroup
 	for seed := firstSeed; seed < firstSeed+n; seed++ {
 		s := newTarget(t, addrs)

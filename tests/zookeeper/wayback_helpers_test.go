@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -145,10 +146,25 @@ func requireEqualTrees(t *testing.T, what string, got, want map[string]clientVie
 	}
 }
 
+// keepAwake pings each server until stop is called. A server in an ensemble of ZooKeeper 3.8.0 can miss a wakeup, and then
+// sleeps until its next request, which a waiting rawClient never sends.
+func keepAwake(t *testing.T, addrs []string) (stop func()) {
+	var conns []*zk.Conn
+	for _, addr := range addrs {
+		conns = append(conns, zktest.Connect(t, 6*time.Second, addr))
+	}
+	return func() {
+		for _, conn := range conns {
+			conn.Close()
+		}
+	}
+}
+
 // runRandomSequence sends random requests for one subtree, and closes its sessions. All sessions use the same server,
 // because a stale read would make the sequence depend on timing.
 func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) {
 	t.Helper()
+	defer keepAwake(t, addrs)()
 	side, random := newTarget(t, []string{addrs[seed%uint64(len(addrs))]}), newGenerator(seed, root)
 	send := func(client int, requests ...rawRequest) {
 		frames, err := side.clients[client].pipeline(requests...)
@@ -160,7 +176,6 @@ func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) {
 		}
 	}
 	for i := range numSessions {
-		side.clients[i].wakes = len(addrs) > 1
 		check(t, side.connect(i))
 	}
 	send(0, rawRequest{op: opCreate, path: root, perms: permAll})
@@ -170,7 +185,6 @@ func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) {
 		send(i, random.pipeline(i)...)
 	}
 	for i := range numSessions {
-		side.clients[i].wakes = false // Unread input would make the server reset the connection.
 		send(i, rawRequest{op: opCloseSession})
 	}
 }
