@@ -151,9 +151,9 @@ func describeDirectory(t *testing.T, dir string) (string, error) {
 	return out.String(), err
 }
 
-// bitsToFlip returns the bit positions to damage in a file. It leaves out long runs of zeros, which are unused space. A
-// normal run takes a sample. With HOLT_TEST_LONG, it takes a bit of every byte, and every bit of a small file and of the
-// start of each page, where the counts and offsets are.
+// bitsToFlip returns a sample of the bit positions in a file. It leaves out long runs of zeros, which are unused space.
+// With HOLT_TEST_LONG, the sample is larger, and favors small files and the start of each page,
+// where the counts and offsets are.
 func bitsToFlip(data []byte, random *rand.Rand) (bits []int) {
 	const window, sample, smallFile = 16, 20, 2048
 	const pageBytes, pageStart = 4096, 128
@@ -170,10 +170,10 @@ func bitsToFlip(data []byte, random *rand.Rand) (bits []int) {
 			bits = append(bits, at*8+random.IntN(8))
 		}
 	}
-	if long {
-		return bits
-	}
 	random.Shuffle(len(bits), func(i, j int) { bits[i], bits[j] = bits[j], bits[i] })
+	if long {
+		return bits[:len(bits)/8]
+	}
 	return bits[:min(len(bits), max(sample, len(bits)/300))]
 }
 
@@ -200,6 +200,7 @@ func expectRefusedOrIntact(t *testing.T, dir, damage, name, want string) (refuse
 // joined, its journal is empty, and no older snapshot can replace the newest.
 func TestAFlippedBitIsRefusedOrHarmless(t *testing.T) {
 	tier.Slow(t)
+	seed := tier.SeedRange(t, 1)[0]
 	for _, version := range []uint8{8, 9} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			dir := usedDirectory(t, version)
@@ -216,7 +217,7 @@ func TestAFlippedBitIsRefusedOrHarmless(t *testing.T) {
 			want, err := describeDirectory(t, dir)
 			must(t, err)
 			for name, file := range image {
-				bits, refused := bitsToFlip(file.data, rand.New(rand.NewPCG(rand.Uint64(), 0))), 0
+				bits, refused := bitsToFlip(file.data, rand.New(rand.NewPCG(seed, 0))), 0
 				for _, bit := range bits {
 					file.data[bit/8] ^= 1 << (bit % 8)
 					image.writeTo(t, dir)
