@@ -21,11 +21,17 @@ func TestTheLongTierContinuesWithThePartsThatHaveNotPassed(t *testing.T) {
 		command, want string
 		fails         bool
 	}{
-		{`printf 'a:\n\ttest -e .cache/fixed\nb:\n\ttrue\n' >Makefile; echo .cache >.gitignore
+		{`printf 'a:\n\ttest -e .cache/fixed\nb:\n\ttrue\nedit:\n\ttouch new\nlong:\n\t"$$LONG" a b\n' >Makefile; echo .cache >.gitignore
 			git init -q; git add .; git -c user.name=test -c user.email=test@example.com commit -qm test`, "", false},
 		{`FIRST_SEED=7 "$LONG" a b`, `a +FAILED .* make a FIRST_SEED=7\nb +passed in`, true},
 		{`touch .cache/fixed; FIRST_SEED=8 "$LONG" a b`, `(?s)start at 7.*a +passed in.*b +passed earlier`, false},
 		{`FIRST_SEED=9 "$LONG" a b`, `(?s)start at 9.*b +passed in`, false},
+		{`rm .cache/fixed; FIRST_SEED=10 make long`, `start at 10`, true},
+		{`make long FIRST_SEED=11`, `(?s)start at 11.*b +passed in`, true},
+		{`FIRST_SEED=12 make long SEEDS=99`, `make a SEEDS=99 FIRST_SEED=12\nb +passed in`, true},
+		{`FIRST_SEED=13 "$LONG" a edit`, `edit +passed in .* has changed`, true},
+		{`FIRST_SEED=14 "$LONG" a b`, `(?s)start at 14.*b +passed in`, true},
+		{`rm new; FIRST_SEED=15 "$LONG" b edit`, `(?s)start at 10.*b +passed earlier.*edit +passed in`, false},
 	} {
 		cmd := exec.Command("sh", "-ec", step.command)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LONG="+script, "MAKEFLAGS=")
