@@ -96,8 +96,10 @@ func TestPackagesWorkWithThePreviousRelease(t *testing.T) {
 	previous, err := harness.BuildPrevious()
 	check(t, err)
 	t.Cleanup(func() { check(t, previous.Close()) })
-	runPythonSuite(t, previous)
-	runTypeScriptSuite(t, previous)
+	t.Run("Python", func(t *testing.T) { runPythonSuite(t, previous) })
+	t.Run("TypeScript", func(t *testing.T) { runTypeScriptSuite(t, previous) })
+	t.Run("outcomes", func(t *testing.T) { testOutcomes(t, previous) })
+	t.Run("loss of a lock", func(t *testing.T) { testLossOfALock(t, previous) })
 }
 
 // The packages install from a git URL, for which npm downloads the compiler.

@@ -46,10 +46,12 @@ func awaitWaiter(t *testing.T, m *harness.Member, path string) (waiter wire.Lock
 }
 
 // A holder that cannot renew its session learns that it has lost the lock before a waiter acquires it.
-func TestHolderLearnsOfALossBeforeTheNextHolderStarts(t *testing.T) {
+func TestHolderLearnsOfALossBeforeTheNextHolderStarts(t *testing.T) { testLossOfALock(t, bin) }
+
+func testLossOfALock(t *testing.T, server *harness.Binary) {
 	t.Parallel()
 	requirePackages(t)
-	cluster := bin.NewCluster(t, 3, nil).Start()
+	cluster := server.NewCluster(t, 3, nil).Start()
 	const sessionTimeout = 5 * time.Second
 	// takeOver returns the time at which another client acquired the driver's lock.
 	takeOver := func(t *testing.T, d *driver, path string, disturb func()) int64 {
@@ -93,10 +95,12 @@ func TestHolderLearnsOfALossBeforeTheNextHolderStarts(t *testing.T) {
 }
 
 // A write is applied, not applied or of unknown outcome, and the error says which.
-func TestOutcomesAreDistinct(t *testing.T) {
+func TestOutcomesAreDistinct(t *testing.T) { testOutcomes(t, bin) }
+
+func testOutcomes(t *testing.T, server *harness.Binary) {
 	t.Parallel()
 	requirePackages(t)
-	cluster := bin.NewCluster(t, 3, nil).Start()
+	cluster := server.NewCluster(t, 3, nil).Start()
 	forEachLanguage(t, func(t *testing.T, language string) {
 		c, path := cluster.Client(0), "/"+language
 		d := startDriver(t, language, cluster.Members, callTimeout, steadySession)
