@@ -8,6 +8,7 @@ import (
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // naive is the table as one would write it first: who is held, and the deadline of each.
@@ -15,7 +16,7 @@ type naive map[znode.Owner]time.Duration
 
 // What the table takes is what has passed its deadline, neither more nor less, whatever happened before.
 func TestTableAgreesWithNaive(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range tier.SeedRange(t, 200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		table, model := newLeaseTable(znode.NewMachine().State().Sessions, 0), naive{}
 		all, taken := map[znode.Owner]*znode.Session{}, map[znode.Owner]*lease{}

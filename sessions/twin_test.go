@@ -298,7 +298,7 @@ func (c *chaos) heal() {
 func TestRandomTroubleAgainstTwin(t *testing.T) {
 	tier.Slow(t)
 	acks, ends := 0, 0
-	for seed := range uint64(60) {
+	for _, seed := range tier.SeedRange(t, 60) {
 		story(t, func(t *testing.T) {
 			f := led(t, 3)
 			defer f.close()

@@ -14,6 +14,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/shellwords"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 func TestApply(t *testing.T) {
@@ -129,7 +130,7 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 	pieces := append(strings.Fields(`a b no null ~ 010 1.10 << . - --- ... ? : # ' " \ * & ! | > % @ = [ { , é 😀`),
 		" ", " ", "\n", "\n", "\n", "\n", "\r", "\t", "\x00", "\x1a", "\x7f", "\xff", "\u0085", "\u00a0", "\u2028", "\ufeff", "\ufffd", strings.Repeat("k", 1100))
 	s := serve(t)
-	for seed := range uint64(20) {
+	for _, seed := range tier.SeedRange(t, 20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		text := func(most int) string {
 			var b strings.Builder
@@ -141,7 +142,7 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 		root := fmt.Sprint("/seed", seed)
 		paths := []znode.Path{znode.MustPath(root)}
 		s.Apply(znode.PutOp(paths[0], text(2)))
-		for range seed * 30 {
+		for range seed % 20 * 30 {
 			if path, err := znode.ParsePath(paths[random.IntN(len(paths))].Child(text(3)).String()); err == nil {
 				s.Apply(znode.PutOp(path, text(6)))
 				paths = append(paths, path)

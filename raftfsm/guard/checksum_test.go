@@ -208,7 +208,7 @@ func TestAVoteThatDisappearsWhileTheMemberRunsIsFatal(t *testing.T) {
 // inspectBolt relies on details of bbolt's layout. None of them may cause a false alarm, whatever shape the tree has.
 func TestInspectionAcceptsEveryFileThatBoltWrites(t *testing.T) {
 	tier.Slow(t)
-	seed := rand.Uint64()
+	seed := tier.SeedRange(t, 1)[0]
 	random := rand.New(rand.NewPCG(seed, 0))
 	dir := t.TempDir()
 	path, copied := filepath.Join(dir, BoltFile), filepath.Join(dir, "copy")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // The naive twin: everything that was ever done is kept, and what a subscription must be given is found by looking at all
@@ -17,7 +18,7 @@ import (
 // A writer and many takers run at the same time.
 
 func TestTwin(t *testing.T) {
-	for seed := range uint64(4) {
+	for _, seed := range tier.SeedRange(t, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runTwin(t, seed, 2500, 40) })
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"holt/tests/tier"
 )
 
 // Members of cluster version 8 delete the znodes one by one, and must reach the same state and the same events.
 func TestUnlinkingEphemeralsEqualsUnlinkingEach(t *testing.T) {
 	parents := []string{"", "/a", "/a/b", "/a/b-", "/a/b/c", "/d"} // The children of /a are not adjacent in path order.
-	for seed := range uint64(100) {
+	for _, seed := range tier.SeedRange(t, 100) {
 		random, r := rand.New(rand.NewPCG(seed, 0)), newRigWith(t, EighthRules)
 		r.SetSettings(Settings{HistoryBytes: 1 << 20})
 		owner := r.open("ann")

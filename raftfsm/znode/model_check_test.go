@@ -55,8 +55,13 @@ const maxRounds = 10
 // check checks a property until it has met each of what at least so often.
 func (n tally) check(t *testing.T, property func(*rapid.T), least int, what ...string) {
 	t.Helper()
-	for range maxRounds {
-		rapid.Check(t, property)
+	for round := range maxRounds {
+		rapid.Check(t, func(t *rapid.T) {
+			for range round { // With RAPID_SEED, every round would otherwise count the same cases again.
+				rapid.Bool().Draw(t, "offset")
+			}
+			property(t)
+		})
 		if what = slices.DeleteFunc(what, func(w string) bool { return n[w] >= least }); len(what) == 0 {
 			return
 		}

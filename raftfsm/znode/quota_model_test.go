@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holt/raftfsm/acl"
+	"holt/tests/tier"
 )
 
 // naiveUsage measures a subtree by testing the path of every znode.
@@ -117,9 +118,12 @@ func (q *quotaModel) write() {
 	got := q.Apply(txn)
 	growsTooLarge := naiveSize(after) > max(naiveSize(before), before.Settings.QuotaBytes)
 	hasEphemeral := after.Sessions.NumEphemerals() > 0
-	createsEphemeral := slices.ContainsFunc(txn.Ops, func(op Op) bool { return op.Mode == Ephemeral })
+	writesEphemeral := slices.ContainsFunc(txn.Ops, func(op Op) bool {
+		n := before.Tree.Get(op.Path)
+		return op.Mode == Ephemeral || op.Kind == Put && n != nil && n.Owner() != 0
+	})
 	switch {
-	case got.Code == OK && exceededAt != nil && createsEphemeral: // quota_test.go checks the rules of the reserve.
+	case got.Code == OK && exceededAt != nil && writesEphemeral: // quota_test.go checks the rules of the reserve.
 		q.outcomes["reserve"]++
 	case got.Code == QuotaExceeded && got.Ops[got.Failed].Limit == SizeLimit:
 		// Watches that the transaction fires are removed after the check, so they still count.
@@ -127,7 +131,7 @@ func (q *quotaModel) write() {
 			q.Fatalf("%+v was rejected although it fits", txn.Ops)
 		}
 		q.outcomes["size"]++
-	case got.Code == OK && growsTooLarge && !hasEphemeral:
+	case got.Code == OK && growsTooLarge && !hasEphemeral && !writesEphemeral:
 		q.Fatalf("%+v grew the state to %d bytes", txn.Ops, naiveSize(after))
 	case got.Code != want:
 		q.Fatalf("%+v ended with %s, want %s; quotas %v", txn.Ops, got.Code, want, q.quotas)
@@ -182,8 +186,8 @@ func (q *quotaModel) compareTotals() {
 
 func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 	outcomes := make(map[string]int)
-	for seed := range uint64(20) {
-		q := &quotaModel{rig: limitedRig(t, 4000+int64(seed)*500), rand: rand.New(rand.NewPCG(seed, 0)), quotas: map[string]QuotaLimits{}, outcomes: outcomes}
+	for _, seed := range tier.SeedRange(t, 20) {
+		q := &quotaModel{rig: limitedRig(t, 4000+int64(seed%20)*500), rand: rand.New(rand.NewPCG(seed, 0)), quotas: map[string]QuotaLimits{}, outcomes: outcomes}
 		q.newSession()
 		backup := q.State()
 		for range 600 {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"holt/raftfsm/acl"
+	"holt/tests/tier"
 )
 
 // sound checks that a restored machine is one that every member would have: it reads again as it is written, and counts what it holds.
@@ -151,7 +152,7 @@ func TestAZxidThatLeavesNoRoomIsNotRestorable(t *testing.T) {
 
 // Whatever two machines have been through, one is restored from the other as every member would have it.
 func TestRestoresOfManyStates(t *testing.T) {
-	for seed := range uint64(60) {
+	for _, seed := range tier.SeedRange(t, 60) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		r := newRig(t)
 		r.at(1000)
@@ -163,7 +164,7 @@ func TestRestoresOfManyStates(t *testing.T) {
 				if rnd.IntN(2) == 0 {
 					p += "/" + string(rune('a'+rnd.IntN(4)))
 				}
-				who := "s" + fmt.Sprint(rnd.IntN(1000))
+				who := fmt.Sprintf("s%d-", rnd.IntN(1000))
 				switch rnd.IntN(7) {
 				case 0:
 					r.try(create(p))

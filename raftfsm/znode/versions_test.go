@@ -305,7 +305,7 @@ func TestConsumedItemsHaveASmallShareOfTheHistory(t *testing.T) {
 }
 
 func TestABacklogStaysReadableAfterItsQueueHasResumed(t *testing.T) {
-	for seed := range uint64(20) {
+	for _, seed := range tier.SeedRange(t, 20) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		r := rigWithTokens(t, ConsumedItemRules)
 		r.SetSettings(Settings{HistoryBytes: 1 << 20, SurplusBytes: 1 << 12})

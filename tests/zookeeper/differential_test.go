@@ -32,7 +32,7 @@ func TestRandomSequencesMatchZooKeeper(t *testing.T) {
 		seeds = 200
 	}
 	zooKeeper, members := []string{ensemble.Start(t).Addr}, zktest.Start(t, bin, 3, nil).Addrs()
-	for seed := range seeds {
+	for _, seed := range tier.SeedRange(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			root := fmt.Sprintf("/seed-%d", seed)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holt/raftfsm/acl"
+	"holt/tests/tier"
 )
 
 func planText(t *testing.T, file, cluster string, o Options) (string, error) {
@@ -96,7 +97,7 @@ func readable(r *Rules) []string {
 }
 
 func TestNoStepGrantsAccessThatIsNeitherOldNorNew(t *testing.T) {
-	for seed := range uint64(3000) {
+	for _, seed := range tier.SeedRange(t, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		file, cluster := randomRules(rng), randomRules(rng)
 		plan, err := NewPlan(file, cluster, Options{Prune: true})
