@@ -65,6 +65,7 @@ const (
 	SeedRules         = Version11Rules
 	SleepRules        = Version11Rules
 	ConsumedItemRules = Version11Rules
+	ImportedTimeRules = Version11Rules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a

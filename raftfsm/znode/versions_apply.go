@@ -139,6 +139,8 @@ func (m *Machine) recordChange(c change, s stamp) {
 		m.versions.deleted.znodes.set(n)
 	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null:
 		s.kind = Set
+	case (n.ctime != old.ctime || n.mtime != old.mtime) && m.rules >= ImportedTimeRules:
+		s.kind = Set // An import replaced the times of a znode of this transaction, so they no longer imply its stamp.
 	case n.Stat().Aversion != old.Stat().Aversion:
 		s.kind = SetACL
 	default: // Only the children changed. n was copied from old before this transaction gave old a new trail.

@@ -69,6 +69,9 @@ func (m *pastModel) randomOp() Op {
 	case 8:
 		op := LoadACLOp(p, data, Persistent, 0, list, true)
 		op.Preserved = &Preserved{Version: m.rng.Int64N(3), Aversion: m.rng.Int64N(2), Ctime: pick(m.rng, 5, 2*m.now), Mtime: pick(m.rng, 7, 3*m.now)}
+		if m.subject.rules < ImportedTimeRules { // Avoid the case of TestImportedTimesDoNotBackdateACreation.
+			op.Data += fmt.Sprint(m.rng.Uint32())
+		}
 		return op
 	}
 	return Op{Kind: Put, Path: p, Data: data, Null: data == "" && m.rng.IntN(2) == 0, Parents: true}
@@ -223,16 +226,16 @@ func (m *pastModel) checkTimeline(s *State) {
 }
 
 func TestReadsInThePastAreExactOrRejected(t *testing.T) {
-	seeds := 10
+	seeds := uint64(10)
 	if tier.LongEnabled() {
 		seeds = 200
 	}
 	exact, rejected := 0, 0
-	for seed := range seeds {
+	for _, seed := range tier.SeedRange(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m := &pastModel{T: t, rng: rand.New(rand.NewPCG(uint64(seed), 40)), subject: NewMachine(), reloaded: NewMachine(), bare: NewMachine(), now: 1000}
+			m := &pastModel{T: t, rng: rand.New(rand.NewPCG(seed, 40)), subject: NewMachine(), reloaded: NewMachine(), bare: NewMachine(), now: 1000}
 			for _, machine := range m.all() {
-				machine.SetRules(SeventhRules)
+				machine.SetRules([]Rules{HistoryRules, NewestRules}[seed%2])
 			}
 			m.remember("")
 			m.configure([]int64{0, 3000, 8000, 40_000, MaxSettingBytes}[seed%5])

@@ -407,3 +407,20 @@ func TestAShortRevisionListIsOneObject(t *testing.T) {
 		t.Errorf("a list that is charged %d bytes has %d chunks and a tail of %d bytes", list.bytes, len(list.full), cap(list.tail))
 	}
 }
+
+func TestImportedTimesDoNotBackdateACreation(t *testing.T) {
+	for rules, backdated := range map[Rules]bool{ImportedTimeRules - 1: true, ImportedTimeRules: false} {
+		r := newVersionsRig(t, Settings{HistoryBytes: 1 << 20})
+		r.SetRules(rules)
+		op := LoadOp(path("/a"), "x", Persistent, 0, true)
+		op.Preserved = &Preserved{Ctime: 5, Mtime: 5}
+		r.at(900_000).do(createWith("/a", "x"), op)
+		tree, err := r.State().Past(path("/a"), AtTime(800_000), Scope{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := tree.Get(path("/a")) != nil; got != backdated {
+			t.Errorf("rules %d: /a exists before its creation = %t, want %t", rules, got, backdated)
+		}
+	}
+}
