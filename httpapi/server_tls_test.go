@@ -155,7 +155,13 @@ func TestAWrongClientCertificateIsRefused(t *testing.T) {
 		"signed by":        issue(t, elm.IssueClient, certs.For{Name: "foreign"}, s.ca),
 	} {
 		eventually(t, "the log has a line of "+logged, func() bool { // which it has of one a second
-			_, err := s.as("HTTP/1.1", cert).Get("https://" + s.at + "/v1/whoami")
+			// An HTTP request may fail to be written after the alert has arrived, and net/http then drops the alert.
+			conn, err := tls.Dial("tcp", s.at, s.as("HTTP/1.1", cert).Transport.(*http.Transport).TLSClientConfig)
+			if err == nil {
+				defer conn.Close()
+				_ = conn.SetReadDeadline(time.Now().Add(hang))
+				_, err = conn.Read(make([]byte, 1))
+			}
 			if !certs.Refused(err) {
 				t.Fatalf("%s: %v", logged, err)
 			}
