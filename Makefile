@@ -28,7 +28,7 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-LONG_PARTS = $(addprefix long-,race seeds day fuzz dist clients mutations packages processes containers libraries page overload zookeeper)
+LONG_PARTS = $(addprefix long-,packages peers seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist clients mutations)
 
 .PHONY: $(LONG_PARTS) processes
 .PHONY: help runner installed test-integration integration peers mutate
@@ -67,10 +67,10 @@ steady: ## Repeat the test RUN of the package IN under load
 	cd $(IN) && seq $(TIMES) | HOLT_TEST_INTEGRATION=1 xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
 # Each part prints what it adds and can be run separately. Parts and their packages run one at a time, because sessions
-# expire on an overloaded machine.
+# expire on an overloaded machine. With CI=true, a part that leaves a test out does not count as passed.
 test-long: installed ## Run all tests at full size, or those parts that have not passed on this commit
 	./tests/zookeeper/install --check
-	@FIRST_SEED=$(FIRST_SEED) ./tests/long $(LONG_PARTS)
+	@CI=true FIRST_SEED=$(FIRST_SEED) ./tests/long $(LONG_PARTS)
 
 # Each mutation must be caught by the fixed seeds.
 $(filter-out long-mutations,$(LONG_PARTS)): export HOLT_TEST_FIRST_SEED = $(FIRST_SEED)
@@ -91,21 +91,30 @@ long-libraries:
 long-packages:
 	@echo "$@: all tests of the remaining packages, at full size"
 	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -p=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/clients|/docker|/kubelet|/mutations|/overload|/ui|/zookeeper)?$$')
+
+long-peers:
+	@echo "$@: the benchmark's own tests"
 	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
 	@echo "$@: the web UI in $(WAYS) of its 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
 	HOLT_TEST_LONG=1 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=$(WAYS) $(TEST) -count=1 -timeout=2h ./tests/ui
 
-# With several CPUs, the detector itself can crash in long runs under testing/synctest (https://go.dev/issue/78156).
 long-race:
-	@echo "$@: the race detector over every package"
-	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h $(filter-out $(MODULE)/raftfsm,$(PACKAGES))
+	@echo "$@: the race detector over every package but raftfsm"
+	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -p=1 -timeout=3h $(filter-out $(MODULE)/raftfsm,$(PACKAGES))
+
+# With several CPUs, the detector itself can crash in long runs under testing/synctest (https://go.dev/issue/78156).
+long-race-raft:
+	@echo "$@: the race detector over raftfsm"
 	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h -cpu=1 ./raftfsm
 
 long-seeds: runner
-	@echo "$@: from $(FIRST_SEED) on, $(SEEDS) seeds of each history, $(SEEDS)0 of restarts and $(SEEDS),000 of the journal's power losses"
+	@echo "$@: from $(FIRST_SEED) on, $(SEEDS) seeds of each history"
 	HOLT_TEST_SEEDS=$(SEEDS) $(ALIKE) $(ROOMY) $(RUNNER) -only Seeds -- -vet=off -count=1 -timeout=$$((30 + 2 * $(SEEDS)))m
+
+long-restarts:
+	@echo "$@: from $(FIRST_SEED) on, $(SEEDS)0 seeds of restarts and $(SEEDS),000 of the journal's power losses"
 	HOLT_TEST_SEEDS=$(SEEDS) $(ROOMY) $(TEST) -count=1 -timeout=$$((30 + $(SEEDS)))m -run='SurvivesKillsAndPowerLosses|ARestartChangesNothing' ./raftfsm/journal ./raftfsm/znode
 
 long-day:
@@ -220,7 +229,7 @@ fuzz: ## Run every fuzz target for FUZZTIME
 	@status=0; for file in $$(grep -rl --include='*_test.go' --exclude-dir=.cache --exclude-dir=node_modules '^func Fuzz' .); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' $$file); do \
 			echo "$$target in $$(dirname $$file)"; \
-			$(TEST) -run='^$$' -fuzz="^$$target$$" -fuzztime=$(FUZZTIME) $$(dirname $$file) || status=1; \
+			$(TEST) -run='^$$' -fuzz="^$$target$$" -fuzztime=$(FUZZTIME) -fuzzminimizetime=10x $$(dirname $$file) || status=1; \
 		done; \
 	done; exit $$status
 
