@@ -194,6 +194,12 @@ func (o *operator) returnOldVolume(int) {
 			o.t.Fatalf("%s has no lineage after the upgrade", o.Name(holder))
 		}
 	}
+	for _, spare := range o.spares {
+		// A machine that lost its seat before the upgrade has no lineage, so it would accept the old volume as its leader.
+		if o.Node(spare).Status().Lineage == 0 {
+			o.Crash(spare)
+		}
+	}
 	member := o.holders[0]
 	o.LosePower(member)
 	spare := o.prepareSpare(0)
