@@ -113,10 +113,15 @@ func TestAChangeWhoseReadingTakesLong(t *testing.T) {
 	p := chromium.Open(t, b.URL+"/ui/#/tree/one", Options{})
 	p.See("old", "Live · zxid 1")
 	p.AwaitZnode()
+	const height = `document.querySelector(".znode").offsetHeight`
+	before := Eval[int](p, height)
 	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Path == "/v1/znodes/one" })
 	put(t, m, "/one", "new")
 	<-come
 	p.See("Live · zxid 2")
+	if after := Eval[int](p, height); after != before {
+		t.Errorf("the warning changed the pane's height from %d to %d, which moves scrolled content under the pointer", before, after)
+	}
 	if shown := Eval[string](p, "document.body.innerText"); !strings.Contains(shown, "this may be out of date.") {
 		t.Errorf("before it was read again the page said %q", shown)
 	}
