@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holt/tests/harness"
+	"holt/tests/needs"
 )
 
 // BenchmarkCommandLine compares the median time of a holt command, from its start to its exit, with that of etcdctl. Each
@@ -75,7 +76,7 @@ func startEtcd(b *testing.B, n int) (urls []string) {
 	b.Helper()
 	for _, name := range []string{"etcd", "etcdctl"} {
 		if _, err := exec.LookPath(name); err != nil {
-			b.Skip(err)
+			needs.Missing(b, name+" (add it to PATH)")
 		}
 	}
 	cluster := bin.NewCluster(b, n, nil) // provides the addresses and directories
