@@ -1,7 +1,11 @@
 # "make help" lists the targets. docs/contributing.md describes the tiers of tests.
 
 MODULE := $(shell go list -m)
-PACKAGES = $(shell go list ./... | grep -v '^$(MODULE)/tests')
+PACKAGES = $(shell go list -find ./... | grep -v '^$(MODULE)/tests')
+# "make test" also runs these packages under tests.
+QUICK = $(MODULE)/tests/smoke $(MODULE)/tests/conformance
+# These packages take the longest, so they start first.
+LONGEST = ./raftfsm ./httpapi ./cmd/holt ./raftfsm/znode
 FUZZTIME = 30s
 SCREENSHOTS = .cache/screenshots
 SOAK = 10m
@@ -24,34 +28,38 @@ TEST = $(ALIKE) go test -vet=off
 # The runner is "go test" with a report of its progress. The timeout leaves room for a slow machine.
 RUNNER = .cache/bin/runner
 TEST_FLAGS = -vet=off -count=1 -timeout=40m
+# Outside CI, Go reuses the results of the packages that a change does not affect.
+CACHED_TEST_FLAGS = $(if $(CI),$(TEST_FLAGS),$(filter-out -count=1,$(TEST_FLAGS)))
 RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
 LONG_PARTS = $(addprefix long-,packages peers seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist clients mutations)
 
-.PHONY: $(LONG_PARTS) processes
+.PHONY: $(LONG_PARTS) processes slow download
 .PHONY: help runner installed test-integration integration peers mutate
 .PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build: ## Build ./holt
-	go build -o holt ./cmd/holt
+	CGO_ENABLED=0 go build -trimpath -o holt ./cmd/holt
 
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.* ## /\1 /p' Makefile | while read -r target text; do printf '%-18s%s\n' "$$target" "$$text"; done
 
-check: format lint runner ## Run the linter and the quick tests
-	$(ALIKE) $(ROOMY) $(RUNNER) -- -vet=off -short -p=6 $(PACKAGES) ./tests/smoke ./tests/conformance
+check: format lint test ## Run the linter and the quick tests
 	@if [ -d tests/npm/node_modules ]; then $(MAKE) page; else echo "The web UI was not checked; make install provides its tools."; fi
 
-# The build comes first, because the two halves would otherwise compile the same packages.
-test: runner ## Run the tests that need only Go
-	$(ALIKE) $(ROOMY) go list -export -f '{{""}}' ./cmd/holt
-	$(MAKE) --jobs=2 --keep-going --no-print-directory --old-file=runner unit processes
+test: ## Run the quick tests of every package, and a cluster that loses its leader
+	@$(MAKE) --jobs=2 --no-print-directory runner download
+	@$(ALIKE) $(ROOMY) $(RUNNER) -- $(CACHED_TEST_FLAGS) -short -p=6 $(LONGEST) $(QUICK) $(PACKAGES)
 
-# The CPU-bound targets run one after another, beside the tests that mostly wait.
-test-integration: installed runner ## Run the linters, the race detector and the tests that need other programs
-	$(MAKE) --jobs=2 --keep-going --old-file=runner integration race lint page clients peers format
+# The order pairs the tests that mostly wait with CPU-bound targets.
+test-integration: installed runner ## Run the slow tests, the linters, the race detector and the tests that need other programs
+	$(MAKE) --jobs=2 --keep-going --old-file=runner processes slow integration race lint page clients peers format
+
+# Downloads only the modules that "make test" needs. The go command fetches GOMAXPROCS of them at a time.
+download:
+	@GOMAXPROCS=16 $(ALIKE) go list -test -deps -f '{{""}}' $(PACKAGES) $(QUICK)
 
 runner:
 	$(ALIKE) $(ROOMY) go build -o $(RUNNER) ./tests/runner
@@ -64,7 +72,7 @@ compile:
 # tests use the race detector, because a race may also appear in only one of many runs.
 steady: ## Repeat the test RUN of the package IN under load
 	$(if $(filter ./tests%,$(IN)),$(TEST),CGO_ENABLED=1 go test -vet=off $(RACE)) -c -o .cache/steady.test $(IN)
-	cd $(IN) && seq $(TIMES) | HOLT_TEST_INTEGRATION=1 xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
+	cd $(IN) && seq $(TIMES) | HOLT_TEST_INTEGRATION=1 xargs -P $$((2 * $$(getconf _NPROCESSORS_ONLN))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
 # Each part prints what it adds and can be run separately. Parts and their packages run one at a time, because sessions
 # expire on an overloaded machine. With CI=true, a part that leaves a test out does not count as passed.
@@ -150,6 +158,8 @@ ifdef LONG
 	./tests/install-minio
 	./tests/install-kubernetes
 	./tests/install-compose
+	./tests/install-traefik
+	./tests/install-browsers
 	./tests/zookeeper/install
 	./tests/install-packages python3-certifi python3-dateutil python3-six python3-urllib3
 endif
@@ -173,13 +183,15 @@ page: ## Type-check the web UI and run its unit tests
 clients: ## Lint and type-check the Python and TypeScript clients
 	./tests/clients/lint
 
-# Outside CI, Go reuses the results of the packages that a change does not affect. The longest packages start first.
-unit: runner ## Run only the package tests
-	$(ALIKE) $(ROOMY) $(RUNNER) -- $(if $(CI),$(TEST_FLAGS),$(filter-out -count=1,$(TEST_FLAGS))) -p=3 ./raftfsm ./httpapi ./cmd/holt ./raftfsm/znode $(PACKAGES)
+unit: runner ## Run the package tests, including the slow ones
+	$(ALIKE) $(ROOMY) $(RUNNER) -- $(CACHED_TEST_FLAGS) -p=3 $(LONGEST) $(PACKAGES)
+
+slow: runner
+	$(ALIKE) $(ROOMY) $(RUNNER) -only Slow -- $(CACHED_TEST_FLAGS) -p=3 $(LONGEST)
 
 # Go's cache of results does not notice changes to the binary that these tests build. All browser tests are integration tests.
 processes: runner
-	$(ALIKE) $(ROOMY) $(RUNNER) -- $(TEST_FLAGS) -p=2 $$(go list ./tests/... | grep -v '^$(MODULE)/tests/ui')
+	$(ALIKE) $(ROOMY) $(RUNNER) -- $(TEST_FLAGS) -p=2 $(filter-out $(QUICK) $(MODULE)/tests/ui%,$(shell go list -find ./tests/...))
 
 integration: runner
 	HOLT_TEST_INTEGRATION=1 $(ALIKE) $(RUNNER) -only Integration -- $(TEST_FLAGS) -p=2

@@ -16,7 +16,6 @@ import (
 	"holt/httpapi/client"
 	"holt/raftfsm/znode"
 	"holt/tests/harness"
-	"holt/tests/tier"
 )
 
 func readBytes(t *testing.T, path string) []byte {
@@ -88,7 +87,6 @@ func TestAFlippedEntryTypeDoesNotEraseALock(t *testing.T) {
 // The damaged member starts together with one that lags, so it either leads and supplies that member with entries or a
 // snapshot, or exits. raftfsm's TestAFlippedBitIsRefusedOrHarmless tries many more bits without processes.
 func TestAFlippedBitReachesNoOtherMember(t *testing.T) {
-	tier.Slow(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536", "HOLT_HEARTBEAT": "200ms"}).Start()
 	damaged, healthy, lagging := c.Members[0], c.Members[1], c.Members[2]

@@ -267,7 +267,6 @@ func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 }
 
 func TestAPauseOfAllMembersIsNotASickness(t *testing.T) {
-	tier.Slow(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	writer := c.Client(0)

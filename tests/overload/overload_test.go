@@ -20,7 +20,6 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/tests/harness"
-	"holt/tests/tier"
 	"holt/tests/zookeeper/zktest"
 )
 
@@ -241,7 +240,6 @@ func restartAndCleanUp(t *testing.T, m *harness.Member, s scale) {
 }
 
 func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
-	tier.Slow(t)
 	m := bin.NewMember(t, "a").Start().Ready()
 	peak := watchMemory(t, m)
 	memory, cpu := peak(), m.Metric("process_cpu_seconds_total")

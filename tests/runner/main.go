@@ -3,7 +3,7 @@
 //
 // Usage, in the root of the repository:
 //
-//	go run ./tests/runner [-only Integration|Race|Seeds] -- ARGUMENT...
+//	go run ./tests/runner [-only Slow|Integration|Race|Seeds] -- ARGUMENT...
 //
 // With -only, it runs just the tests that call that function of package tier, so that a tier repeats no other tests.
 package main

@@ -31,7 +31,9 @@ func TestOnlyMarkedTestsAreSelected(t *testing.T) {
 }
 
 func TestNoHelperOfTheRepositoryHasAMark(t *testing.T) {
-	if _, err := selectTests(os.DirFS("../.."), "Integration"); err != nil {
-		t.Error(err)
+	for _, mark := range []string{"Slow", "Integration"} {
+		if _, err := selectTests(os.DirFS("../.."), mark); err != nil {
+			t.Error(err)
+		}
 	}
 }

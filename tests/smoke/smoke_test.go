@@ -1,7 +1,9 @@
-// Package smoke holds the only black-box test in make check. It needs no privileges and no program other than Go.
+// Package smoke holds the only black-box test in make test. It needs no privileges and no program other than Go.
 package smoke
 
 import (
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -22,6 +24,7 @@ func TestBothProtocolsSurviveTheLossOfTheLeader(t *testing.T) {
 	bin, err := harness.Build()
 	check(t, "building holt", err)
 	t.Cleanup(func() { check(t, "removing the binary", bin.Close()) })
+	dependOnSources(t, bin.Root)
 	cluster := zktest.Start(t, bin, 3, nil)
 	leader := cluster.Leader()
 	httpClient := cluster.Client(slices.Index(cluster.Members, leader))
@@ -67,6 +70,21 @@ func TestBothProtocolsSurviveTheLossOfTheLeader(t *testing.T) {
 		}
 	}
 	cluster.Equal()
+}
+
+// dependOnSources lists the binary's source files, because Go reuses a test's result until a file that the test
+// has read or listed changes.
+func dependOnSources(t *testing.T, root string) {
+	t.Helper()
+	for _, name := range []string{"go.mod", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
+		err := filepath.WalkDir(filepath.Join(root, name), func(_ string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.Name() == "node_modules" && entry.IsDir() {
+				return fs.SkipDir
+			}
+			return err
+		})
+		check(t, "listing the sources", err)
+	}
 }
 
 func check(t *testing.T, step string, err error) {

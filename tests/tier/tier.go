@@ -14,7 +14,7 @@ func LongEnabled() bool { return os.Getenv("HOLT_TEST_LONG") != "" }
 // IntegrationEnabled reports whether the integration tests run.
 func IntegrationEnabled() bool { return os.Getenv("HOLT_TEST_INTEGRATION") != "" || LongEnabled() }
 
-// Slow marks a test that takes more than about a second. The flag -short skips it.
+// Slow marks a package test that takes more than about a second. The flag -short skips it, and so does "make test".
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -242,7 +242,6 @@ func requireSequencesContinue(t *testing.T, conn *zk.Conn, tree map[string]clien
 }
 
 func TestARunbookStepStopsWhenOneServerFails(t *testing.T) {
-	tier.Slow(t)
 	const standIns = `ssh() { test "$1" != zk2; }; rsync() { :; }; holt() { echo "holt $1"; return 1; }; mkdir -p way-back/version-2` + "\n"
 	steps := readRunbook(t)
 	for step, want := range map[string]string{

@@ -8,13 +8,11 @@ import (
 	"testing"
 
 	"holt/tests/harness"
-	"holt/tests/tier"
 	"holt/tests/zookeeper/zktest"
 )
 
 // A listener stands in for a ZooKeeper server beside the last member, to which the command line never connects.
 func TestAnImportChecksEveryMemberAndNeverTakesAPortLater(t *testing.T) {
-	tier.Slow(t)
 	t.Parallel()
 	c := zktest.New(t, bin, bin.NewCluster(t, 3, harness.Env{"HOLT_ZOOKEEPER_AWAIT_IMPORT": "true", "HOLT_SUPER": rootDigest}))
 	last := c.Members[2]
