@@ -73,7 +73,7 @@ func importCycle(files map[string]string) []string {
 		}
 		for _, re := range references[".js"] {
 			for _, m := range re.FindAllStringSubmatch(jsDoc.ReplaceAllString(files[name], ""), -1) {
-				if cycle := visit(append(stack, name), path.Clean(m[1])); cycle != nil {
+				if cycle := visit(append(stack, name), path.Join(path.Dir(name), m[1])); cycle != nil {
 					return cycle
 				}
 			}
@@ -93,22 +93,22 @@ func TestModulesHaveNoImportCycles(t *testing.T) {
 	if cycle := importCycle(sources(t)); cycle != nil {
 		t.Errorf("import cycle: %s", strings.Join(cycle, " -> "))
 	}
-	cyclic := map[string]string{"a.js": `import { b } from "./b.js"`, "b.js": `const load = () => import("./a.js")`}
+	cyclic := map[string]string{"a.js": `import { b } from "./view/b.js"`, "view/b.js": `const load = () => import("../a.js")`}
 	if len(importCycle(cyclic)) != 3 {
 		t.Error("a cycle through a dynamic import is not detected")
 	}
 }
 
 // imported matches static imports.
-var imported = regexp.MustCompile(`(?m)^(?:import|export)\b[^"'\n;(]*?(?:from\s*)?["']\./([^"'\n]+\.js)["']`)
+var imported = regexp.MustCompile(`(?m)^(?:import|export)\b[^"'\n;(]*?(?:from\s*)?["'](\.[^"'\n]+\.js)["']`)
 
 // firstFiles returns the files that the initial view loads: the entry points and their transitive static imports.
 func firstFiles(files map[string]string) []string {
 	all := []string{"index.html", "style.css", "icon.svg", "main.js", "worker.js"}
 	for i := 0; i < len(all); i++ {
 		for _, m := range imported.FindAllStringSubmatch(files[all[i]], -1) {
-			if !slices.Contains(all, m[1]) {
-				all = append(all, m[1])
+			if name := path.Join(path.Dir(all[i]), m[1]); !slices.Contains(all, name) {
+				all = append(all, name)
 			}
 		}
 	}

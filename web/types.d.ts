@@ -75,12 +75,12 @@ interface Settings {
 
 interface App {
   config: Config
-  api: import("./static/api.js").Api
+  api: import("./static/connection/api.js").Api
   settings: Settings
-  route: import("./static/route.js").Router
+  route: import("./static/shell/route.js").Router
   shell: Shell
-  live: import("./static/live.js").Live
-  store: import("./static/store.js").Store
+  live: import("./static/connection/live.js").Live
+  store: import("./static/connection/store.js").Store
   selection: ZnodeSelection
   guards: Set<() => string> // each guard describes the unsaved work that leaving would lose, or returns ""
   unsaved?(): string | undefined // the unsaved text in the editor, if any
@@ -209,7 +209,7 @@ type PathToPath = (path: string) => string
 
 /** subtree.js */
 interface Subtree {
-  localError(text: string): import("./static/problems.js").Problem
+  localError(text: string): import("./static/connection/problems.js").Problem
   subtreeSize(app: App, path: string, signal?: AbortSignal): Promise<{ znodes: number; bytes: number }>
   readTree(app: App, path: string, most?: { znodes?: number; bytes?: number; signal?: AbortSignal }): Promise<{ lines: TreeLine[]; zxid: number }>
   ndjson(lines: TreeLine[]): Blob

@@ -56,8 +56,8 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 	p.ClickWith("Control", "treeitem", "copy")
 	p.Within("group", "Marked znodes").Click("button", "Compare")
 	p.Find("list", "Differences")
-	got := Eval[[]string](p, `import("./comparison.js").then(async ({ Comparison, ClusterSource }) => {
-		const { Api } = await import("./api.js"), app = { api: new Api() }
+	got := Eval[[]string](p, `import("./compare/comparison.js").then(async ({ Comparison, ClusterSource }) => {
+		const { Api } = await import("./connection/api.js"), app = { api: new Api() }
 		const c = new Comparison(new ClusterSource(app, "/app"), new ClusterSource(app, "/copy"), { ephemerals: true, counters: false })
 		await c.run(new AbortController().signal, () => {})
 		return c.differences.map((d) => [d.change, "/copy" + d.at, ...d.what].join(" "))

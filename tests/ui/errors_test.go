@@ -53,7 +53,7 @@ func TestThePageIsNeverBlank(t *testing.T) {
 	block(p)
 	p.Find("treeitem", "/") // it did
 
-	block(p, "*://*:*/ui/store.js")
+	block(p, "*://*:*/ui/connection/store.js")
 	p.Reload()
 	p.See("holt")
 	p.until("it says that it did not start", func() (bool, string) {

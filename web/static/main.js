@@ -1,33 +1,33 @@
 // The entry point of the web UI. It wires the parts together and shows the view that the URL names.
 
-import { Api } from "./api.js"
-import { settings as makeSettings } from "./settings.js"
-import { Router, link } from "./route.js"
-import { makeShell } from "./shell.js"
-import { asProblem, moduleLoadError, problemBox } from "./problems.js"
-import { outdateDialogs } from "./dialog.js"
-import { fill, h } from "./dom.js"
-import { serverUrl, visible } from "./path.js"
-import { Live } from "./live.js"
-import { Store } from "./store.js"
-import { statusIndicator } from "./status-indicator.js"
-import { savedLogin } from "./login.js"
-import { loginButton } from "./login-button.js"
-import { optionsMenu } from "./options.js"
-import { openPalette } from "./palette.js"
-import { makeSelection } from "./tree-row.js"
-import { treeView } from "./tree-view.js"
-import { failoverNotice, viewUrlAt } from "./failover-notice.js"
+import { Api } from "./connection/api.js"
+import { settings as makeSettings } from "./shell/settings.js"
+import { Router, link } from "./shell/route.js"
+import { makeShell } from "./shell/shell.js"
+import { asProblem, moduleLoadError, problemBox } from "./connection/problems.js"
+import { outdateDialogs } from "./widgets/dialog.js"
+import { fill, h } from "./widgets/dom.js"
+import { serverUrl, visible } from "./connection/path.js"
+import { Live } from "./connection/live.js"
+import { Store } from "./connection/store.js"
+import { statusIndicator } from "./shell/status-indicator.js"
+import { savedLogin } from "./connection/login.js"
+import { loginButton } from "./shell/login-button.js"
+import { optionsMenu } from "./shell/options.js"
+import { openPalette } from "./shell/palette.js"
+import { makeSelection } from "./tree/tree-row.js"
+import { treeView } from "./tree/tree-view.js"
+import { failoverNotice, viewUrlAt } from "./shell/failover-notice.js"
 
 /** The views that are loaded on demand. */
 const sections = {
-  sessions: async () => (await import("./sessions.js")).sessionsView, watches: async () => (await import("./watches.js")).watchesView,
-  events: async () => (await import("./events.js")).eventsView, cluster: async () => (await import("./cluster.js")).clusterView,
-  access: async () => (await import("./access.js")).accessView, compare: async () => (await import("./compare-view.js")).compareView,
-  locks: async () => (await import("./locks.js")).locksView,
+  sessions: async () => (await import("./sessions/sessions.js")).sessionsView, watches: async () => (await import("./watches/watches.js")).watchesView,
+  events: async () => (await import("./events/events.js")).eventsView, cluster: async () => (await import("./cluster/cluster.js")).clusterView,
+  access: async () => (await import("./access/access.js")).accessView, compare: async () => (await import("./compare/compare-view.js")).compareView,
+  locks: async () => (await import("./locks/locks.js")).locksView,
 }
-const lazyModules = [...Object.values(sections), () => import("./login-dialog.js"), () => import("./acl-panel.js"), () => import("./lock.js"), () => import("./history.js"),
-  () => import("./import-export.js")]
+const lazyModules = [...Object.values(sections), () => import("./shell/login-dialog.js"), () => import("./tree/znode/acl-panel.js"), () => import("./locks/lock.js"), () => import("./tree/znode/history.js"),
+  () => import("./tree/actions/import-export.js")]
 const titles = { tree: "", sessions: "Sessions", locks: "Locks", watches: "Watches", events: "Events", cluster: "Cluster", access: "Access", compare: "Compare" }
 
 const RETRY_MS = 3000 // ms before a failed start is retried

@@ -1,9 +1,9 @@
 // The hub, which shares one event stream among all tabs. It runs in a SharedWorker, or in the tab if that is
 // unavailable.
 
-import { Outbox } from "./outbox.js"
-import { pathError } from "./path.js"
-import { Stream } from "./stream.js"
+import { Outbox } from "./connection/outbox.js"
+import { pathError } from "./connection/path.js"
+import { Stream } from "./connection/stream.js"
 
 const MAX_PATHS = 512 // the maximum number of paths in a stream
 const MAX_URL_BYTES = 24 << 10 // the maximum size of the stream's URL; further paths are not watched

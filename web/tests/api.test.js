@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { Api } from "../static/api.js"
-import { errorMessage } from "../static/problems.js"
+import { Api } from "../static/connection/api.js"
+import { errorMessage } from "../static/connection/problems.js"
 import "./polyfills.js"
 import { Clock } from "./fake-clock.js"
 

@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { labelledTimes, lines, timeTicks, valueTicks } from "../static/chart.js"
-import { chartData } from "../static/load-charts.js"
+import { labelledTimes, lines, timeTicks, valueTicks } from "../static/cluster/chart.js"
+import { chartData } from "../static/cluster/load-charts.js"
 
 test("a line spans the chart, with 0 at the bottom", () => {
   assert.deepEqual(lines([0, 5, 10], 10), ["0,1000 500,500 1000,0"])

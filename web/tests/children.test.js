@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { listChildren, MAX_VALUE_BYTES } from "../static/children.js"
+import { listChildren, MAX_VALUE_BYTES } from "../static/tree/znode/children.js"
 import { page, told } from "./fake-app.js"
 
 test("only small values that changed are fetched, one request per run", async (t) => {

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { Comparison, FileSource, ClusterSource } from "../static/comparison.js"
-import { copyDifferences, copyObstacle } from "../static/compare-copy.js"
+import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
+import { copyDifferences, copyObstacle } from "../static/compare/compare-copy.js"
 import { page, refused, told } from "./fake-app.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]

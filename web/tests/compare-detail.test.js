@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { dataDiff } from "../static/compare-detail.js"
+import { dataDiff } from "../static/compare/compare-detail.js"
 import { page } from "./fake-app.js"
 
 test("the data of a znode that exists on only one side is shown", async (t) => {

@@ -2,8 +2,8 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { gzipSync } from "node:zlib"
 import "./polyfills.js"
-import { Comparison, FileSource, ClusterSource } from "../static/comparison.js"
-import { precedes } from "../static/tree-diff.js"
+import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
+import { precedes } from "../static/compare/tree-diff.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const all = { ephemerals: true, counters: false }
@@ -32,7 +32,7 @@ class Server {
       zxid: this.zxid, url: (_, path, query) => ({ path, query }),
       request: async (_, { path, query }) => {
         const text = this.text(path, query.depth === 0)
-        if (!text) throw Object.assign(new (await import("../static/problems.js")).Problem({ code: "no_node" }))
+        if (!text) throw Object.assign(new (await import("../static/connection/problems.js")).Problem({ code: "no_node" }))
         return { body: new Blob([text]).stream(), zxid: this.zxid }
       },
     } }

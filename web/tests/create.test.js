@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { fullPath } from "../static/create.js"
+import { fullPath } from "../static/tree/actions/create.js"
 
 test("a name is below its parent, or a whole path", () => {
   for (const [dir, name, want] of [

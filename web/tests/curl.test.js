@@ -1,8 +1,8 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { execFileSync } from "node:child_process"
-import { curl, quote } from "../static/curl.js"
-import { Api } from "../static/api.js"
+import { curl, quote } from "../static/connection/curl.js"
+import { Api } from "../static/connection/api.js"
 
 const hostile = [
   "plain", "", "a b", "it's", `"'\\'"`, "$(touch attacked)", "`id`", "${HOME}", "!!", "a;b&c|d>e<f", "{a,b}", "[1-3]", "*?", "~", "~root", "-rf", "--help", "@file", "#no",

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { download } from "../static/download.js"
+import { download } from "../static/widgets/download.js"
 import { page, settle } from "./fake-app.js"
 
 const MINUTE = 60000

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { Editor } from "../static/editor.js"
-import { compress } from "../static/gzip.js"
+import { Editor } from "../static/tree/editor/editor.js"
+import { compress } from "../static/widgets/data/gzip.js"
 import { gate, page, refused, settle, told } from "./fake-app.js"
 
 const stat = (version, zxid) => ({ version, mzxid: zxid, czxid: 1, cversion: 0, ephemeral_owner: "", data_length: 1, num_children: 0 })

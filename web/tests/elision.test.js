@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { nameParts } from "../static/elision.js"
+import { nameParts } from "../static/widgets/elision.js"
 
 /** Returns the names as they look in the narrowest space. */
 const narrowest = (names) => names.map((name) => {

@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { EventLog, LOG_MAX, ndjson } from "../static/events.js"
+import { EventLog, LOG_MAX, ndjson } from "../static/events/events.js"
 
 /** A live stream that says what it is told to. */
 function stream() {

@@ -1,6 +1,6 @@
 // A minimal fake DOM for testing the dialogs and the editor, and a fake app whose requests the test handles.
 
-import { Api } from "../static/api.js"
+import { Api } from "../static/connection/api.js"
 import "./polyfills.js"
 
 class Element {

@@ -1,7 +1,7 @@
 // A fake tree and fake live updates with a real Store on top, in virtual time.
 
-import { Api } from "../static/api.js"
-import { Store } from "../static/store.js"
+import { Api } from "../static/connection/api.js"
+import { Store } from "../static/connection/store.js"
 import { Streams } from "./fake-streams.js"
 
 /** A tree of one or two levels that responds to requests as the server would. */

@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { FlatTree, OPEN_MAX } from "../static/flat-tree.js"
-import { makeSelection, SELECT_MAX } from "../static/tree-row.js"
+import { FlatTree, OPEN_MAX } from "../static/tree/flat-tree.js"
+import { makeSelection, SELECT_MAX } from "../static/tree/tree-row.js"
 
 /** A store of names: kids says which a directory has; far are the directories whose places are not known. */
 function fake(kids, far = new Set()) {

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { size } from "../static/format.js"
-import { lockEntrySuffix } from "../static/path.js"
+import { size } from "../static/widgets/format.js"
+import { lockEntrySuffix } from "../static/connection/path.js"
 
 test("byte sizes use binary units and whole bytes", () => {
   assert.deepEqual([1, 12.6, 1023, 1536, 1010 * 2 ** 20, 3 * 2 ** 40].map(size), ["1 byte", "13 bytes", "1,023 bytes", "1.5 KiB", "1,010 MiB", "3 TiB"])

@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { assess, degradation, faultTolerance } from "../static/health.js"
+import { assess, degradation, faultTolerance } from "../static/connection/health.js"
 
 // One letter per member: v is a healthy voter, x an unreachable voter, o an observer, u an unreachable observer,
 // c a voter that is catching up, f a voter with a full disk, and s a sick voter.

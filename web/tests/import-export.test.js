@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { importDialog } from "../static/import-export.js"
+import { importDialog } from "../static/tree/actions/import-export.js"
 import { gate, page, refused, settle, told } from "./fake-app.js"
 
 const line = (path) => JSON.stringify({ path, mode: "persistent", data: "old", encoding: "utf8" }) + "\n"

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict"
 import { test } from "node:test"
-import { jsonFormat, jsonMembers, jsonErrors } from "../static/json.js"
+import { jsonFormat, jsonMembers, jsonErrors } from "../static/widgets/data/json.js"
 
 /** @param {string} text */
 const parses = (text) => {

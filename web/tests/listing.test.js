@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { sessionsView } from "../static/sessions.js"
-import { watchesView } from "../static/watches.js"
+import { sessionsView } from "../static/sessions/sessions.js"
+import { watchesView } from "../static/watches/watches.js"
 import { Clock } from "./fake-clock.js"
 import { page, refused, settle, told } from "./fake-app.js"
 

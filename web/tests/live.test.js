@@ -1,9 +1,9 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { Api } from "../static/api.js"
-import { Live } from "../static/live.js"
+import { Api } from "../static/connection/api.js"
+import { Live } from "../static/connection/live.js"
 import { Hub, union } from "../static/worker.js"
-import { Problem } from "../static/problems.js"
+import { Problem } from "../static/connection/problems.js"
 import { cluster, settle, Streams } from "./fake-streams.js"
 
 const changed = (path) => ({ type: "NodeDataChanged", path })

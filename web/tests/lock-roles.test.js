@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { lockRoles, MAX_LOCKS } from "../static/lock-roles.js"
+import { lockRoles, MAX_LOCKS } from "../static/locks/lock-roles.js"
 import { page, refused, told } from "./fake-app.js"
 
 const entry = (lock, n) => `${lock}/s1-lock-${String(n).padStart(10, "0")}`

@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { readFileSync } from "node:fs"
-import { statusText } from "../static/status-indicator.js"
+import { statusText } from "../static/shell/status-indicator.js"
 
 test("the manual lists each state of the status indicator", () => {
   const page = readFileSync(new URL("../../docs/ui.md", import.meta.url), "utf8")

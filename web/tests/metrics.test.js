@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { metrics, parse, sum } from "../static/metrics.js"
+import { metrics, parse, sum } from "../static/cluster/metrics.js"
 
 test("samples are read, with labels, exponents and what is no number", () => {
   const cases = [

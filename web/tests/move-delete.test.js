@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { moveDialog } from "../static/move.js"
-import { deleteDialog } from "../static/delete.js"
+import { moveDialog } from "../static/tree/actions/move.js"
+import { deleteDialog } from "../static/tree/actions/delete.js"
 import { gate, page, refused, settle, told } from "./fake-app.js"
 
 const stat = { version: 0, czxid: 1, mzxid: 1, ephemeral_owner: "", num_children: 0 }

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { toggleNotify } from "../static/notify.js"
+import { toggleNotify } from "../static/shell/notify.js"
 import { Clock } from "./fake-clock.js"
 import { page } from "./fake-app.js"
 

@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { MAX_QUEUED, Outbox } from "../static/outbox.js"
+import { MAX_QUEUED, Outbox } from "../static/connection/outbox.js"
 
 const change = (zxid, n = 1) => ({ name: "message", data: { zxid, events: Array(n).fill({ type: "NodeDataChanged", path: "/a" }) } })
 

@@ -1,8 +1,8 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { splitCommands } from "../static/findings.js"
-import { backupWarning, removalEffect } from "../static/member-actions.js"
-import { actionFor } from "../static/members.js"
+import { splitCommands } from "../static/cluster/findings.js"
+import { backupWarning, removalEffect } from "../static/cluster/member-actions.js"
+import { actionFor } from "../static/cluster/members.js"
 
 // One letter per member: v is a voter, x an unreachable voter, o an observer, and u an unreachable observer. The first one leads.
 const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: "vx".includes(c), reachable: "vo".includes(c), ready: "vo".includes(c), leader: i === 0 }))

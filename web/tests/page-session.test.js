@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { Problem } from "../static/problems.js"
-import { pageSession } from "../static/page-session.js"
+import { Problem } from "../static/connection/problems.js"
+import { pageSession } from "../static/connection/page-session.js"
 import { Clock } from "./fake-clock.js"
 import { gate, page as aPage, refused, settle, told } from "./fake-app.js"
 

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { openPalette } from "../static/palette.js"
+import { openPalette } from "../static/shell/palette.js"
 import { Clock } from "./fake-clock.js"
 import { gate, page, settle, told } from "./fake-app.js"
 

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { ancestors, base, escape, isBelow, join, extractPath, pathError, parent, visible } from "../static/path.js"
+import { ancestors, base, escape, isBelow, join, extractPath, pathError, parent, visible } from "../static/connection/path.js"
 
 test("what the server refuses as a path is a mistake, and its nearest neighbour is none", () => {
   for (const [refused, accepted] of [

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { isBelow } from "../static/path.js"
-import { policyChangeWarning } from "../static/policy-change.js"
+import { isBelow } from "../static/connection/path.js"
+import { policyChangeWarning } from "../static/tree/actions/policy-change.js"
 import { page, told } from "./fake-app.js"
 
 test("a copy is flagged if any of its znodes would be under a different policy", async (t) => {

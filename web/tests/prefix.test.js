@@ -1,9 +1,9 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { Api } from "../static/api.js"
-import { curl } from "../static/curl.js"
-import { serverUrl } from "../static/path.js"
-import { Stream } from "../static/stream.js"
+import { Api } from "../static/connection/api.js"
+import { curl } from "../static/connection/curl.js"
+import { serverUrl } from "../static/connection/path.js"
+import { Stream } from "../static/connection/stream.js"
 import "./polyfills.js"
 
 /** at is the page, or a worker of it, at a URL. @param {import("node:test").TestContext} t @param {string} url */

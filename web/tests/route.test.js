@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { link, parse } from "../static/route.js"
+import { link, parse } from "../static/shell/route.js"
 
 const attack = "<img src=x onerror=alert(1)>"
 

@@ -1,7 +1,7 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { openPalette } from "../static/palette.js"
-import { linesOf, highlightMatches } from "../static/search.js"
+import { openPalette } from "../static/shell/palette.js"
+import { linesOf, highlightMatches } from "../static/connection/search.js"
 import { Clock } from "./fake-clock.js"
 import { page, settle, told } from "./fake-app.js"
 

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { settings } from "../static/settings.js"
+import { settings } from "../static/shell/settings.js"
 
 test("what a full browser does not keep lasts as long as the page", (t) => {
   const kept = new Map([["holt.read_only", ""]])

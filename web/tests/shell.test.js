@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { makeShell } from "../static/shell.js"
+import { makeShell } from "../static/shell/shell.js"
 import { Clock } from "./fake-clock.js"
 import { page } from "./fake-app.js"
 

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { statusText } from "../static/status-indicator.js"
+import { statusText } from "../static/shell/status-indicator.js"
 
 const state = (name) => ({ name, zxid: 1234, leader: "a", partial: false, lastResponseAt: 0 })
 

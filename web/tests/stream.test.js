@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { parser, Stream } from "../static/stream.js"
+import { parser, Stream } from "../static/connection/stream.js"
 import { settle, Streams } from "./fake-streams.js"
 
 /** @param {Uint8Array[]} parts */

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { commonAncestor, previewImport, createOps, restoreCounters, pathMapper, ndjson, parseLines, splitEphemerals, readTree, topmost, copyTransaction } from "../static/subtree.js"
+import { commonAncestor, previewImport, createOps, restoreCounters, pathMapper, ndjson, parseLines, splitEphemerals, readTree, topmost, copyTransaction } from "../static/connection/subtree.js"
 
 const line = (path, data = "", more = {}) => ({ path, mode: "persistent", ttl_ms: 0, created: 0, data, encoding: "utf8", ...more })
 const text = (...lines) => lines.map((l) => JSON.stringify(l) + "\n").join("")

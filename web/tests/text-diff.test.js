@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict"
 import { test } from "node:test"
-import { diff } from "../static/text-diff.js"
-import { merge3, merged } from "../static/merge.js"
+import { diff } from "../static/widgets/data/text-diff.js"
+import { merge3, merged } from "../static/tree/editor/merge.js"
 
 /** chance is a small generator of its own seed. @param {number} seed */
 function chance(seed) {

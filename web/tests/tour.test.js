@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { createTour } from "../static/tour.js"
+import { createTour } from "../static/tree/tour.js"
 import { page, refused, settle, told } from "./fake-app.js"
 
 test("a step whose event was lost in a reset does not stay for ever", async (t) => {

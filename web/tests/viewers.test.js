@@ -1,9 +1,9 @@
 import assert from "node:assert/strict"
 import { test } from "node:test"
 import { gzipSync } from "node:zlib"
-import { detect, check } from "../static/viewers.js"
-import { toDraft, compress, decompress } from "../static/gzip.js"
-import { hexLines } from "../static/hex.js"
+import { detect, check } from "../static/widgets/data/viewers.js"
+import { toDraft, compress, decompress } from "../static/widgets/data/gzip.js"
+import { hexLines } from "../static/widgets/data/hex.js"
 
 const bytes = (/** @type {string} */ s) => new TextEncoder().encode(s)
 

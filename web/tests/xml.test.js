@@ -1,6 +1,6 @@
 import assert from "node:assert/strict"
 import { test } from "node:test"
-import { xmlFormat, xmlTokens } from "../static/xml.js"
+import { xmlFormat, xmlTokens } from "../static/widgets/data/xml.js"
 
 /** @param {string} text */
 const problems = (text) => xmlTokens(text).problems

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict"
 import { test } from "node:test"
 import { yamlParser } from "../codemirror/codemirror.js"
-import { check } from "../static/viewers.js"
-import { MAX_YAML_LENGTH } from "../static/yaml.js"
+import { check } from "../static/widgets/data/viewers.js"
+import { MAX_YAML_LENGTH } from "../static/widgets/data/yaml.js"
 
 const yamlErrors = (text) => check("yaml", text, yamlParser).found
 

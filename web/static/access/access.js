@@ -1,0 +1,54 @@
+// The Access view: policies, users and their tokens.
+
+import { curl } from "../connection/curl.js"
+import { field, fill, h } from "../widgets/dom.js"
+import { button, progress } from "../widgets/helpers.js"
+import { card, filterBar, page, searchInput } from "../widgets/layout.js"
+import { pathForm, quiet } from "../widgets/listing.js"
+import { pathError } from "../connection/path.js"
+import { policyList } from "./policies.js"
+import { problemBox } from "../connection/problems.js"
+import { link } from "../shell/route.js"
+import { userList } from "./users.js"
+
+/** Creates a card whose list is read on demand. It does not poll, because a denied request is logged as such.
+ * @param {string} title @param {any[]} intro @param {(refresh: () => void) => Promise<any>} read */
+function listCard(title, intro, read) {
+  const body = h("div", null, progress()), element = card(title, {}, intro, body)
+  let latest = 0
+  async function refresh() {
+    const id = ++latest, content = await read(refresh).catch((err) => problemBox(err, refresh))
+    if (id !== latest) return
+    const focused = body.contains(document.activeElement)
+    fill(body, content)
+    if (focused) element.querySelector("h3")?.focus()
+  }
+  return { element, refresh }
+}
+
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function accessView(app, address) {
+  const path = () => (pathError(address.query.get("path") || "") ? "/" : address.query.get("path") || "/")
+  const form = pathForm("At or below", "Show", (path) => app.route.go(link("access", "", { path })))
+  const filter = searchInput("user or group", () => users.refresh())
+  const policies = listCard("Policies", [quiet("A policy protects a whole subtree. The nearest policy at or above a znode applies, in addition to the znode's ACL."), form.element],
+    (refresh) => policyList(app, path(), refresh))
+  const users = listCard("Users", [quiet("Policies and ACLs can name these users and their groups."), filterBar(field("Filter", filter))],
+    (refresh) => userList(app, filter.value.trim(), refresh))
+  function refresh() {
+    form.field.value = path() === "/" ? "" : path()
+    policies.refresh()
+    users.refresh()
+    app.shell.curl([app.api.url("/v1/policies", path(), { all: true }), app.api.url("/v1/users")].map((url) => curl("GET", url)))
+  }
+  addEventListener("holt-login", refresh)
+  refresh()
+  return {
+    element: page("Access", { className: "access", actions: button("Refresh", refresh) }, policies.element, users.element),
+    update(to) {
+      address = to
+      refresh()
+    },
+    close: () => removeEventListener("holt-login", refresh),
+  }
+}

@@ -1,0 +1,83 @@
+// The Cluster view. It begins with the overview of the whole cluster: the findings, the members, the timeline and the load.
+// The clients, readiness and limits of the member that serves the UI follow.
+
+import { h, fill } from "../widgets/dom.js"
+import { visible } from "../connection/path.js"
+import { curl } from "../connection/curl.js"
+import { fetchLimits } from "../widgets/helpers.js"
+import { count, size, duration } from "../widgets/format.js"
+import { moment } from "../tree/znode/stat.js"
+import { poll } from "../widgets/poll.js"
+import { card, page } from "../widgets/layout.js"
+import { cell, POLL_MS } from "../widgets/listing.js"
+import { clientList } from "./clients.js"
+import { diagnosisCards } from "./findings.js"
+import { loadCharts } from "./load-charts.js"
+import { membersCard } from "./members.js"
+import { quotaList } from "./quotas.js"
+import { metrics, sum } from "./metrics.js"
+
+const LIMITS_EVERY = 60000 // ms
+
+await new Promise((done) => document.head.append(h("link", { rel: "stylesheet", href: String(new URL("./cluster.css", import.meta.url)), onload: done, onerror: done })))
+
+/** Creates a card that polls on its own, so that its errors do not affect the other cards.
+ * @template T @param {string} title @param {() => Promise<T>} read @param {(got: T) => any} show */
+const pollingCard = (title, read, show) => card(title, {}, poll(POLL_MS, read, (got, body) => fill(body, show(got))).element)
+
+/** @param {string} label @param {any[][]} rows the first cell of each row is its header */
+function table(label, rows) {
+  return h("table", { "aria-label": label }, h("tbody", null, rows.map(([first, ...cells]) => h("tr", null, h("th", { scope: "row" }, first), cells.map((c) => cell(c))))))
+}
+
+/** @param {string} text */
+const bad = (text) => h("strong", { class: "bad" }, text)
+
+/** Formats a number in the unit that its name implies. @param {string} name @param {number} n */
+const formatByUnit = (name, n) => name.includes("_bytes") ? size(n) : name.endsWith("_ms") ? duration(n) : name.endsWith("time_seconds") ? moment(n * 1000) : count(n)
+
+const factMetrics = "start_time_seconds resident_memory_bytes znodes ephemerals data_bytes sessions session_watches streams http_requests_in_flight writes_waiting raft_applied_index raft_last_index disk_free_bytes".split(" ")
+
+/** Shows selected metrics in a table. @param {Sample[]} s */
+const facts = (s) => table("This member", factMetrics.map((name) => [name.replace(/_(bytes|seconds)$/, "").replaceAll("_", " "), formatByUnit(name, sum(s, "holt_" + name) + sum(s, "process_" + name))]))
+
+/** @param {{ok: boolean, checks: {name: string, ok: boolean, detail: string}[]}} readiness */
+const checks = (readiness) => [
+  h("p", null, readiness.ok ? "The member is ready to serve requests." : bad("The member is not ready to serve requests.")),
+  table("Checks", readiness.checks.map((c) => [c.name, c.ok ? "passing" : bad("failing"), visible(c.detail)])),
+]
+
+/** @param {App} app @returns {View} */
+export function clusterView(app) {
+  const { api } = app
+  const name = `member ${app.config.member}`
+  const verbose = { query: { verbose: true } }
+  const opened = h("div"), clients = h("div")
+  const diagnosis = diagnosisCards(app), members = membersCard(app, refresh)
+  function refresh() {
+    diagnosis.now()
+    members.now()
+  }
+  function onLogin() {
+    fill(clients, clientList(app))
+    refresh()
+  }
+  addEventListener("holt-login", onLogin)
+  fill(clients, clientList(app))
+  const readReadiness = () => api.get("/readyz", undefined, verbose).catch((err) => {
+    if (err.body?.checks) return err.body
+    throw err
+  })
+  const folded = h("details", { class: "card", ontoggle: () => fill(opened, folded.open && poll(LIMITS_EVERY, () => fetchLimits(app), (all, body) =>
+    fill(body, table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), formatByUnit(name, n)])))).element) }, h("summary", null, "Limits"), opened)
+  app.shell.curl([api.url("/v1/diagnosis"), api.url("/v1/diagnosis/timeline"), api.url("/v1/cluster", undefined, verbose.query), api.url("/v1/cluster/samples"),
+    api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits"), api.url("/v1/clients"),
+    api.url("/v1/quotas", undefined, { all: true })].map((url) => curl("GET", url)))
+  return {
+    element: page("Cluster", {}, diagnosis.findings, members.element, diagnosis.timeline, loadCharts(app), card("Heaviest clients", {}, clients),
+      h("div", { class: "pair member-details" }, pollingCard(`State of ${name}`, () => metrics(app), facts), pollingCard(`Readiness of ${name}`, readReadiness, checks)),
+      card("Subtree quotas", {}, quotaList(app, "")), folded),
+    update() {},
+    close: () => removeEventListener("holt-login", onLogin),
+  }
+}

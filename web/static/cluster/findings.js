@@ -1,0 +1,95 @@
+// The findings of the server's checks, as holt doctor prints them, and the timeline.
+
+import { h, fill } from "../widgets/dom.js"
+import { count, duration, plural } from "../widgets/format.js"
+import { sentence } from "../connection/health.js"
+import { button } from "../widgets/helpers.js"
+import { card } from "../widgets/layout.js"
+import { POLL_MS, quiet } from "../widgets/listing.js"
+import { visible } from "../connection/path.js"
+import { poll, reconcile } from "../widgets/poll.js"
+import { moment } from "../tree/znode/stat.js"
+
+const ENTRIES_SHOWN = 6 // until the user asks for the whole timeline
+
+/** @type {Record<string, string>} */
+const severityNames = { critical: "Critical", warning: "Warning", info: "Note" }
+/** @type {Record<string, string>} */
+const kindNames = { election: "Election", membership: "Membership", start: "Start", backup: "Backup", backup_failure: "Backup failed", session_expiry: "Sessions", quorum_loss: "No quorum" }
+
+/** Splits an action at its commands, which are in single quotes, so that the elements at odd indexes are commands. An
+ * apostrophe in a word begins no command.
+ * @param {string} action */
+export const splitCommands = (action) => action.split(/(?<!\w)'([^']+)'(?!\w)/)
+
+/** @param {App} app @param {Finding} f */
+function findingItem(app, f) {
+  const command = (/** @type {string} */ text) => h("span", { class: "command" }, h("code", null, text),
+    h("button", { type: "button", class: "small", "aria-label": `Copy ${text}`, onclick: () => app.shell.copy(text) }, "Copy"))
+  return h("li", { class: `finding ${f.severity}` },
+    h("p", { class: "finding-title" }, h("strong", { class: "severity" }, severityNames[f.severity] || f.severity), " ", h("span", { class: "summary" })),
+    h("p", null, h("strong", null, "Next: "), splitCommands(visible(f.action)).map((part, i) => (i % 2 ? command(part) : part))),
+    quiet(h("code", null, f.check), " · since ", moment(Date.parse(f.since))))
+}
+
+/** The summary may contain a measurement. Updating it in place keeps the focus on the finding's buttons.
+ * @param {HTMLElement} item @param {Finding} f */
+function updateFinding(item, f) {
+  const summary = /** @type {HTMLElement} */ (item.querySelector(".summary")), text = sentence(f)
+  if (summary.textContent !== text) summary.textContent = text
+  return item
+}
+
+/** @param {TimelineEntry} e */
+function timelineItem(e) {
+  const time = Date.parse(e.time), span = time - Date.parse(e.first)
+  const [text, detail] = visible(e.summary).split(/: (.*)/s) // the detail is a file or an error
+  return h("li", { class: e.kind }, h("span", { class: "kind" }, kindNames[e.kind] || e.kind), " ",
+    h("bdi", null, text, detail && [": ", h("small", null, detail)]), " ", h("small", null, span >= 1000 && `Over ${duration(span)}, until `, moment(time)))
+}
+
+/** Creates the card of the timeline. show() takes null if the caller may not see it. */
+function timelineCard() {
+  let entries = /** @type {TimelineEntry[]} */ ([]), all = false
+  const list = h("ol", { class: "timeline" }), note = quiet()
+  const more = button("", () => { all = !all; draw() })
+  function draw() {
+    reconcile(list, all ? entries : entries.slice(0, ENTRIES_SHOWN), (e) => JSON.stringify(e), timelineItem)
+    more.hidden = entries.length <= ENTRIES_SHOWN
+    more.textContent = all ? "Show only the latest" : `Show all ${count(entries.length)}`
+  }
+  const element = card("Timeline", { actions: more }, list, note)
+  element.hidden = true
+  return {
+    element,
+    /** @param {Timeline | null} timeline */
+    show(timeline) {
+      element.hidden = !timeline
+      entries = timeline?.entries || []
+      fill(note, !!timeline?.silent.length && `The latest entries of ${timeline.silent.map(visible).join(", ")} may be missing.`)
+      draw()
+    },
+  }
+}
+
+/** Creates the cards of the findings and the timeline. They refresh themselves, and the header with them. @param {App} app */
+export function diagnosisCards(app) {
+  const verdict = h("p", { class: "verdict" }), list = h("ul", { class: "findings" }), note = quiet(), timeline = timelineCard()
+  async function read() {
+    const findings = await app.live.checkHealth()
+    return { findings, timeline: findings && await app.api.get("/v1/diagnosis/timeline") }
+  }
+  const { element, now } = poll(POLL_MS, read, (/** @type {{findings: Finding[] | null, timeline: Timeline | null}} */ result, body) => {
+    if (!list.isConnected) fill(body, verdict, list, note)
+    const { findings } = result, { degraded, severity } = app.live.state
+    const problems = findings?.filter((f) => f.severity !== "info").length
+    verdict.className = `verdict ${findings ? (problems ? "" : "healthy") : severity || "healthy"}`
+    if (!findings) fill(verdict, degraded || "All members are healthy.")
+    else fill(verdict, problems ? `${plural(problems, "problem needs", "problems need")} attention.` : "All is well.")
+    const key = (/** @type {Finding} */ f) => JSON.stringify([f.check, f.member, f.severity, f.since, f.action, f.summary.replace(/[\d.]+(?= )/g, "")])
+    reconcile(list, findings || [], key, (f) => updateFinding(findingItem(app, f), f), updateFinding)
+    fill(note, !findings && "Sign in as a superuser or as a member of the monitor group to see all findings and the timeline.")
+    timeline.show(result.timeline)
+  })
+  return { findings: card("Findings", {}, element), timeline: timeline.element, now }
+}

@@ -1,0 +1,121 @@
+// Copies differences from one side of a comparison to the other in one transaction, provided that nothing changed after
+// the comparison.
+
+import { isMasked } from "../connection/acl.js"
+import { fetchLimits, txn } from "../widgets/helpers.js"
+import { asProblem, Problem } from "../connection/problems.js"
+import { dataSize, createOps, restoreCounters, pathMapper, ndjson, splitEphemerals, localError } from "../connection/subtree.js"
+import { count, plural } from "../widgets/format.js"
+import { absolutePath } from "./tree-diff.js"
+import { offerUndo, UNDO_LIMITS } from "../tree/actions/undo.js"
+
+/** @typedef {import("./comparison.js").Comparison} Comparison */
+/** @typedef {import("./comparison.js").SideName} SideName */
+/** @typedef {import("./tree-diff.js").Difference} Difference */
+/** The context of a copy. undone is called after the copy is undone.
+ * @typedef {{app: App, c: Comparison, to: SideName, signal: AbortSignal, undone: () => void}} CopyContext */
+/** The ops that copy one difference. reverse builds the opposite ops from the resulting stats. deleted lists the deleted
+ * znodes, and created the new ones.
+ * @typedef {{path: string, ops: any[], reverse: (stats: Stat[]) => any[], deleted: TreeLine[], created: TreeLine[]}} Step */
+
+const LOAD_MS = 600000 // to load a large subtree
+/** The error codes that mean that the tree changed after the comparison. */
+const CONFLICTS = ["bad_version", "no_node", "node_exists", "not_empty"]
+
+/** @param {SideName} which @returns {SideName} */
+export const other = (which) => which === "a" ? "b" : "a"
+
+/** Returns the reason why a difference cannot be copied to a side, or "".
+ * @param {Comparison} c @param {Difference} d @param {SideName} to */
+export function copyObstacle(c, d, to) {
+  const target = d[to], source = d[other(to)]
+  if (target?.mode === "ephemeral" || source?.mode === "ephemeral") return "An ephemeral belongs to its session, so it is not copied."
+  if (source && !target && c.isNested(d)) return "This znode is copied together with its parent."
+  if (!source && c.subtree(d).some((one) => one[to]?.mode === "ephemeral")) return "This subtree cannot be deleted here, because it contains ephemeral znodes."
+  if (String(d.what) === "counter") return "Counters are not copied."
+  if (target && source && needsRecreate(d) && (target.children || !d.at)) return "The mode and TTL of a znode with children cannot be changed."
+  return ""
+}
+
+/** Reports whether a znode must be recreated to match the other side. @param {Difference} d */
+const needsRecreate = ({ what }) => what.includes("mode") || what.includes("ttl")
+
+/** Atomically copies differences, given in tree order, to one side. Returns false, having changed nothing, if one of
+ * them changed after the comparison.
+ * @param {CopyContext} context @param {Difference[]} all */
+export async function copyDifferences(context, all) {
+  const { app, c, to, signal } = context, [d] = all, limits = await fetchLimits(app)
+  const n = all.reduce((sum, one) => sum + (one.change === "changed" ? 2 : c.subtree(one).length), 0), large = n > limits.txn_ops
+  try {
+    if (all.length > 1) {
+      if (large) throw localError(`A transaction is limited to ${count(limits.txn_ops)} changes. Filter the list, or copy one subtree at a time.`)
+      const source = await c.readSeveral(other(to), all, limits.txn_bytes / 2, signal), target = await c.readSeveral(to, all, limits.txn_bytes / 2, signal)
+      await applySteps(context, all.map((one, i) => step(context, one, source[i], target[i])), `${plural(all.length, "difference")} copied.`)
+      return true
+    }
+    const alone = d.change === "changed"
+    if (large && !d[other(to)]) throw localError(`This subtree has ${plural(n, "znode")}, and the limit for this action is ${count(limits.txn_ops)}. Delete it in the Tree view.`)
+    const one = step(context, d, await c.lines(other(to), d, alone, signal), await c.lines(to, d, alone, signal))
+    if (one.created.length && (large || dataSize(one.created) > limits.txn_bytes / 2)) await load(context, one)
+    else await applySteps(context, [one], describeStep(one))
+    return true
+  } catch (err) {
+    const { code } = err instanceof Problem ? err : { code: "" }
+    if (CONFLICTS.includes(code) && (code !== "not_empty" || c.options.ephemerals)) return false
+    throw err
+  }
+}
+
+/** Describes the result of a step. @param {Step} s */
+function describeStep({ path, deleted, created }) {
+  const n = deleted.length + created.length - 1
+  return `${path} ${deleted.length ? "deleted" : created.length ? "created" : "changed"}${n > 0 ? `, with ${plural(n, "znode")} below` : ""}.`
+}
+
+/** Builds the step that makes the target znodes match the source znodes.
+ * @param {CopyContext} k @param {Difference} d @param {TreeLine[]} source @param {TreeLine[]} target @returns {Step} */
+function step({ c, to }, d, source, target) {
+  const path = absolutePath(c.sides[to].root, d.at)
+  if (!source.length) return { path, ops: target.map((l) => ({ op: "delete", path: l.path, version: l.stat?.version, czxid: l.stat?.czxid })).reverse(), reverse: () => [], deleted: target, created: [] }
+  const masked = [...source, ...(needsRecreate(d) ? target : [])].find((z) => isMasked(z.acl))
+  if (masked) throw localError(`To copy ${masked.path}, sign in as a user who may edit its ACL.`)
+  if (!target.length) {
+    const created = splitEphemerals(source, "").kept, ops = createOps(created, pathMapper(created[0].path, path))
+    return { path, ops, reverse: (stats) => ops.map((o, i) => ({ op: "delete", path: o.path, version: stats[i].version, czxid: stats[i].czxid })).reverse(), deleted: [], created }
+  }
+  /** @param {TreeLine} z @param {Stat | undefined} stat */
+  const ops = (z, stat) => {
+    const one = { path, version: stat?.version, czxid: stat?.czxid }
+    if (needsRecreate(d)) return [{ op: "delete", ...one }, ...createOps([{ ...z, acl: z.acl || target[0].acl }], () => path)]
+    return [d.what.includes("data") && { op: "set", ...one, data: z.data, encoding: z.encoding }, d.what.includes("acl") && { op: "set_acl", ...one, acl: z.acl, version: stat?.aversion }].filter(Boolean)
+  }
+  return { path, ops: ops(source[0], target[0].stat), reverse: (stats) => ops(target[0], stats.at(-1)), deleted: [], created: [] }
+}
+
+/** Applies the steps in one transaction and offers to undo them.
+ * @param {CopyContext} k @param {Step[]} steps
+ * @param {string} text the success message */
+async function applySteps({ app, undone }, steps, text) {
+  const trees = steps.map((s) => s.deleted).filter((g) => g.length), deleted = trees.flat()
+  const small = deleted.length <= UNDO_LIMITS.znodes && dataSize(deleted) <= UNDO_LIMITS.bytes && !deleted.some((z) => isMasked(z.acl))
+  const copy = /** @type {UndoEntry} */ ({ trees, ops: [], zxid: app.api.zxid, at: Date.now(), undone })
+  let stats = /** @type {Stat[]} */ ([])
+  try {
+    stats = (await (await txn(app, steps.flatMap((s) => s.ops))).json()).results.map((/** @type {any} */ r) => r.stat)
+  } catch (err) {
+    if (asProblem(err).code === "outcome_unknown" && deleted.length && small) offerUndo(app, copy, `No response was received, so ${trees.length > 1 ? plural(deleted.length, "znode") : deleted[0].path} may or may not have been deleted.`, true)
+    throw err
+  }
+  let n = 0
+  copy.ops = steps.map((s) => s.reverse(stats.slice(n, n += s.ops.length))).reverse().flat()
+  offerUndo(app, small ? copy : null, text)
+  for (const s of steps) if (s.created.length) await restoreCounters(app, s.created, s.path)
+}
+
+/** Creates a subtree that is too large for one transaction: first its root, which must not exist, then the rest.
+ * @param {CopyContext} k @param {Step} s */
+async function load({ app, signal }, s) {
+  await txn(app, s.ops.slice(0, 1))
+  await app.api.write("PUT", app.api.url("/v1/tree", s.path), { body: ndjson(s.created), timeout: LOAD_MS, signal })
+  offerUndo(app, null, describeStep(s))
+}

@@ -1,0 +1,213 @@
+// The list of differences between two trees, with the actions for each difference.
+
+import { button, pathText } from "../widgets/helpers.js"
+import { copyDifferences, copyObstacle, other } from "./compare-copy.js"
+import { openDialog } from "../widgets/dialog.js"
+import { differenceView } from "./compare-detail.js"
+import { fill, h, field } from "../widgets/dom.js"
+import { filterBar, searchInput } from "../widgets/layout.js"
+import { visible } from "../connection/path.js"
+import { asProblem } from "../connection/problems.js"
+import { count, plural } from "../widgets/format.js"
+import { absolutePath } from "./tree-diff.js"
+
+const PAGE = 200 // rows added at a time
+
+/** @typedef {import("./comparison.js").Comparison} Comparison */
+/** @typedef {import("./comparison.js").SideName} SideName */
+/** @typedef {import("./tree-diff.js").Difference} Difference */
+
+const signs = { added: "+", removed: "−", changed: "~" }
+const names = { added: "only in B", removed: "only in A", changed: "changed" }
+const kinds = /** @type {Difference["change"][]} */ (["added", "removed", "changed"])
+const attributeLabels = /** @type {Record<string, string>} */ ({ ttl: "TTL", acl: "ACL" })
+
+/** Returns the label of a difference: its path relative to the compared roots. @param {Difference} d */
+const nameOf = (d) => d.at.slice(1) || "the znode itself"
+
+/** Creates the list of differences.
+ * @param {App} app @param {Comparison} c
+ * @param {() => void} onChange called when the differences change
+ * @param {() => void} compareAgain repeats the whole comparison */
+export function differenceList(app, c, onChange, compareAgain) {
+  const stop = new AbortController(), { signal } = stop
+  const filter = searchInput("part of a path", draw, 0), body = h("div")
+  const chips = kinds.map((k) => button("", () => { kind = kind === k ? "" : k; draw() })), same = h("span", { class: "quiet" }), bulkActions = h("span", { class: "row push" })
+  const element = h("div", { hidden: true, onkeydown: move }, filterBar(field("Filter by path", filter), h("span", { class: "row", role: "group", "aria-label": "Show" }, chips, same), bulkActions), body)
+  let kind = /** @type {Difference["change"] | ""} */ (""), busy = false, all = rowsOf(null)
+
+  /** Creates a paginated list of all differences, or of those below top. @param {Difference | null} top */
+  function rowsOf(top) {
+    const list = h("ul", { class: "differences", "aria-label": top ? `Below ${visible(nameOf(top))}` : "Differences" }), more = button(`Show ${PAGE} more`, () => { limit += PAGE; grow() })
+    let limit = PAGE, last = /** @type {{at: string, deep: boolean} | null} */ (null)
+    /** Returns the index of the first difference without a row, even if earlier differences have changed. */
+    function next() {
+      if (!last) return top ? c.index(top.at) + 1 : 0
+      const i = c.index(last.at)
+      return i + (last.deep ? c.countBelow(i, last.at) : Number(c.differences[i]?.at === last.at))
+    }
+    function grow() {
+      const text = top ? "" : filter.value.toLowerCase(), end = top ? c.index(top.at) + size(top) : c.differences.length
+      let i = next()
+      while (i < end && list.childElementCount < limit) {
+        const d = c.differences[i], hit = (!kind || d.change === kind) && d.at.toLowerCase().includes(text), deep = hit && d.change !== "changed", n = deep ? c.countBelow(i, d.at, d.change) : 1
+        if (c.running && deep && i + n === end) break // the subtree may still grow
+        if (hit) list.append(row(d, deep))
+        last = { at: d.at, deep }
+        i += n
+      }
+      more.hidden = i >= end || c.running
+    }
+    return { element: h("div", null, list, more), grow }
+  }
+
+  /** Counts a difference together with its descendants that exist on the same side only. @param {Difference} d */
+  const size = (d) => d.change === "changed" ? 1 : c.countBelow(c.index(d.at), d.at, d.change)
+
+  /** @param {Difference} d @param {boolean} deep whether the row includes the descendants */
+  function row(d, deep) {
+    const inside = h("div", { class: "inside", hidden: true }), below = h("small"), tools = h("span", { class: "row push" })
+    const fold = h("button", { type: "button", class: "fold", "aria-expanded": "false", onclick: toggle },
+      h("span", { class: `sign ${d.change}`, "aria-hidden": "true" }, signs[d.change]), h("span", { class: "sr-only" }, names[d.change]), " ", pathText(nameOf(d)))
+    const e = h("li", { onrecount: recount }, h("div", { class: "row" }, fold, d.what.length > 0 && h("small", null, d.what.map((w) => attributeLabels[w] || w).join(", ")),
+      (d.a || d.b)?.mode === "ephemeral" && h("span", { class: "badge ephemeral" }, "ephemeral"), below, tools), inside)
+    function toggle() {
+      const open = inside.hidden
+      fold.setAttribute("aria-expanded", String(open))
+      inside.hidden = !open
+      const rest = open && deep && size(d) > 1 && rowsOf(d)
+      if (rest) rest.grow()
+      fill(inside, open && differenceView(c, d, signal, () => refresh(d, e)), rest && rest.element)
+    }
+    function recount() {
+      const n = deep ? size(d) - 1 : 0
+      below.textContent = n ? `and ${count(n)} below` : ""
+      fill(tools, actions(d, (to) => copy(d, to, e)))
+    }
+    recount()
+    return e
+  }
+
+  /** Returns the buttons for a difference, or the reason why it cannot be copied.
+   * @param {Difference} d @param {(to: SideName) => void} run */
+  function actions(d, run) {
+    if (app.readOnly() || c.running) return []
+    const to = targets(), why = to.map((w) => copyObstacle(c, d, w))
+    const buttons = to.filter((_, i) => !why[i]).map((w) => {
+      const b = button(`${d[other(w)] ? "Copy to" : "Delete in"} ${w.toUpperCase()}`, () => run(w))
+      b.title = visible(absolutePath(c.sides[w].root, d.at))
+      b.setAttribute("aria-label", `${b.textContent}: ${visible(nameOf(d))}`)
+      return b
+    })
+    return buttons.length ? buttons : h("small", null, why[0])
+  }
+  const targets = () => /** @type {SideName[]} */ (["a", "b"]).filter((w) => c.sides[w].live)
+
+  /** Returns the differences that pass the filters, without their descendants. */
+  function listed() {
+    const all = [], text = filter.value.toLowerCase()
+    for (let i = 0; i < c.differences.length;) {
+      const d = c.differences[i], hit = (!kind || d.change === kind) && d.at.toLowerCase().includes(text)
+      if (hit) all.push(d)
+      i += hit ? size(d) : 1
+    }
+    return all
+  }
+
+  /** Copies all listed differences after showing a summary for confirmation. @param {SideName} to */
+  function copyAll(to) {
+    const all = listed(), why = all.map((d) => copyObstacle(c, d, to)), ds = all.filter((_, i) => !why[i]), skipped = all.length - ds.length
+    const n = (/** @type {(d: Difference) => boolean} */ are) => ds.flatMap((d) => c.subtree(d)).filter(are).length, gone = n((d) => !d[other(to)])
+    const effects = /** @type {[number, string][]} */ ([[n((d) => !d[to] && d[other(to)]?.mode !== "ephemeral"), "created"], [n((d) => d.change === "changed"), "changed"], [gone, "deleted"]])
+    const ephemerals = n((d) => !d[to] && d[other(to)]?.mode === "ephemeral")
+    openDialog({ title: `Copy all listed differences to ${to.toUpperCase()}`, buttons: ds.length ? [{ label: gone ? "Copy and delete" : "Copy", kind: gone ? "danger" : "main", run }] : [],
+      body: [h("p", null, "In ", pathText(c.sides[to].root), ds.length ? ":" : " nothing would change."), h("ul", null, effects.map(([k, what]) => k > 0 && h("li", null, `${plural(k, "znode")} ${what}`))),
+        ephemerals > 0 && h("p", { class: "notice" }, `${plural(ephemerals, "ephemeral")} will not be copied, because ephemerals belong to their sessions.`), skipped > 0 && h("p", { class: "notice" }, `${plural(skipped, "difference")} will be skipped. ${[...new Set(why.filter(Boolean))].join(" ")}`)] })
+    async function run() {
+      try {
+        if (!(await copyDifferences({ app, c, to, signal, undone: compareAgain }, ds))) app.shell.toast("Some znodes changed since they were compared, so nothing was done. The list shows how they differ now.", { kind: "bad" })
+      } catch (err) {
+        if (asProblem(err).code === "not_here") throw err
+        app.shell.showError(err)
+      }
+      compareAgain()
+    }
+  }
+
+  /** Copies one difference. Asks for confirmation if that deletes a subtree.
+   * @param {Difference} d @param {SideName} to
+   * @param {HTMLElement} e the row */
+  function copy(d, to, e) {
+    const n = size(d), path = absolutePath(c.sides[to].root, d.at)
+    if (d[other(to)] || n === 1) return void run()
+    openDialog({ title: "Delete a subtree", body: [h("p", null, pathText(path), ` and ${plural(n - 1, "znode")} below.`)], buttons: [{ label: "Delete", kind: "danger", run }] })
+    async function run() {
+      if (busy) return
+      busy = true
+      e.ariaBusy = "true"
+      try {
+        const undone = () => c.refresh(d, signal).then(draw, app.shell.showError)
+        if (!(await copyDifferences({ app, c, to, signal, undone }, [d]))) app.shell.toast(`${visible(path)} changed since it was compared, so nothing was done. The list shows how it differs now.`, { kind: "bad" })
+      } catch (err) {
+        if (!signal.aborted) app.shell.showError(err)
+      }
+      await c.refresh(d, signal).catch(() => {}) // if the refresh fails, the row stays as it was
+      busy = false
+      e.ariaBusy = null
+      replace(d, e)
+    }
+  }
+
+  /** Refreshes one difference. @param {Difference} d @param {HTMLElement} e */
+  const refresh = (d, e) => c.refresh(d, signal).then(() => replace(d, e), app.shell.showError)
+
+  /** Replaces a row with the current differences at its path. @param {Difference} d @param {HTMLElement} e */
+  function replace(d, e) {
+    if (!e.isConnected) return
+    const rows = /** @type {HTMLElement[]} */ ([]), above = e.parentElement?.closest("li"), i = c.index(d.at), end = i + (d.change === "changed" ? Number(c.differences[i]?.at === d.at) : c.countBelow(i, d.at))
+    for (let k = i; k < end && rows.length <= PAGE; k += size(c.differences[k])) rows.push(row(c.differences[k], c.differences[k].change !== "changed"))
+    if (rows.length > PAGE) return draw()
+    const near = rows[0] || e.nextElementSibling || e.previousElementSibling || above, hadFocus = e.contains(document.activeElement) || document.activeElement === document.body
+    e.replaceWith(...rows)
+    if (hadFocus) /** @type {HTMLElement} */ (near?.querySelector(".fold") || filter).focus()
+    for (let p = above; p; p = p.parentElement?.closest("li")) p.dispatchEvent(new Event("recount"))
+    updateCounts()
+    onChange()
+  }
+
+  /** Moves the focus between rows with the arrow keys. @param {KeyboardEvent} e */
+  function move(e) {
+    const folds = /** @type {HTMLElement[]} */ ([...element.querySelectorAll(".fold")]), at = folds.indexOf(/** @type {any} */ (e.target))
+    const to = at < 0 ? undefined : { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: folds.length - 1 }[e.key]
+    if (to === undefined || !folds[to]) return
+    e.preventDefault()
+    folds[to].focus()
+  }
+
+  /** Updates the counts above the list. */
+  function updateCounts() {
+    kinds.forEach((k, i) => {
+      fill(chips[i], h("span", { class: `sign ${k}`, "aria-hidden": "true" }, signs[k]), ` ${count(c.counts[k])} ${names[k]}`)
+      chips[i].setAttribute("aria-pressed", String(kind === k))
+    })
+    same.textContent = `${count(c.counts.same)} identical`
+    element.hidden = !c.differences.length && !c.refreshedSame.size
+    if (!bulkActions.contains(document.activeElement)) fill(bulkActions, !app.readOnly() && !c.running && c.differences.length > 1 && targets().map((w) => button(`Copy all to ${w.toUpperCase()}…`, () => copyAll(w))))
+  }
+  function grow() {
+    all.grow()
+    updateCounts()
+  }
+  /** Updates the buttons of all rows. */
+  function updateActions() {
+    for (const e of body.querySelectorAll("li")) e.dispatchEvent(new Event("recount"))
+    grow()
+  }
+  function draw() {
+    all = rowsOf(null)
+    grow()
+    fill(body, all.element)
+  }
+  draw()
+  return { element, grow, updateActions, busy: () => busy, close: () => stop.abort() }
+}

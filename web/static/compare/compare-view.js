@@ -1,0 +1,161 @@
+// The Compare view, which compares a subtree with another subtree or with an export file.
+
+import { button, checkbox, input, rejectIf } from "../widgets/helpers.js"
+import { Comparison, FileSource, MAX_DIFFERENCES, ClusterSource } from "./comparison.js"
+import { curl, quote } from "../connection/curl.js"
+import { differenceList } from "./compare-list.js"
+import { field, fill, uniqueId, h } from "../widgets/dom.js"
+import { join, extractPath, pathError, parent } from "../connection/path.js"
+import { problemBox, errorMessage } from "../connection/problems.js"
+import { page } from "../widgets/layout.js"
+import { link } from "../shell/route.js"
+import { count, plural } from "../widgets/format.js"
+
+const MAX_SUGGESTIONS = 20 // the maximum number of path suggestions
+const PROGRESS_MS = 200 // between two progress updates
+
+await loadStyles()
+
+/** Loads the style sheet of this view, which the initial view does not need. */
+function loadStyles() {
+  const sheet = h("link", { rel: "stylesheet", href: String(new URL("./compare.css", import.meta.url)) })
+  document.head.append(sheet)
+  return new Promise((done) => { for (const end of ["load", "error"]) sheet.addEventListener(end, done) })
+}
+
+/** Creates a path input with autocompletion. @param {App} app @param {() => void} onInput */
+function pathInput(app, onInput) {
+  const list = h("datalist", { id: uniqueId("paths") }), e = input("", { list: list.id, placeholder: "/path/of/a/znode" })
+  let latest = ""
+  e.addEventListener("input", async () => {
+    onInput()
+    const dir = parent(e.value), text = e.value
+    if (pathError(text.replace(/(.)\/$/, "$1"))) return
+    latest = text
+    const { children } = await app.api.get("/v1/children", dir, { query: { prefix: text === "/" ? "" : text.slice(text.lastIndexOf("/") + 1), limit: MAX_SUGGESTIONS } }).catch(() => ({ children: [] }))
+    if (latest === text) fill(list, children.map((/** @type {string} */ name) => h("option", { value: join(dir, name) })))
+  })
+  return { e, list }
+}
+
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function compareView(app, address) {
+  const { route, shell, live } = app
+  const a = pathInput(app, () => {}), b = pathInput(app, () => { file.value = "" })
+  const file = h("input", { type: "file", onchange: () => { if (file.files?.length) b.e.value = "" } })
+  const ephemerals = checkbox("Skip ephemerals"), counters = checkbox("Compare sequence counters")
+  const error = h("p", { class: "error", role: "alert" }), status = h("p", { role: "status" }), body = h("div"), notices = h("div")
+  const stop = button("Stop", () => running.abort())
+  let running = new AbortController(), shownFor = ""
+  let c = /** @type {Comparison | null} */ (null), list = /** @type {ReturnType<typeof differenceList> | null} */ (null)
+
+  /** Returns the query parameters of a link to this comparison. */
+  const query = () => ({ a: a.e.value, b: b.e.value, without: ephemerals.box.checked ? "ephemerals" : "", with: counters.box.checked ? "counters" : "" })
+
+  /** @param {Event} event */
+  function submit(event) {
+    event.preventDefault()
+    fill(error)
+    for (const { e } of [a, b]) e.value = extractPath(e.value) || e.value
+    try {
+      rejectIf(a.e, pathError(a.e.value))
+      rejectIf(b.e, !file.files?.length && (b.e.value ? pathError(b.e.value) : "Enter a second path, or choose a file."))
+    } catch (err) {
+      return fill(error, errorMessage(err))
+    }
+    const to = link("compare", "", query())
+    if (file.files?.length || to === route.hash) {
+      route.updateQuery(query())
+      shownFor = String(route.address.query)
+      void compare()
+    } else route.go(to)
+  }
+
+  async function compare() {
+    running.abort()
+    const { signal } = (running = new AbortController()), chosen = file.files?.[0]
+    const comparison = (c = new Comparison(new ClusterSource(app, a.e.value), chosen ? new FileSource(chosen) : new ClusterSource(app, b.e.value), { ephemerals: !ephemerals.box.checked, counters: counters.box.checked }))
+    list?.close()
+    list = differenceList(app, comparison, showResult, () => { if (c === comparison) void compare() })
+    fill(notices)
+    fill(body, list.element)
+    stop.hidden = false
+    follow(comparison)
+    let last = 0
+    try {
+      status.textContent = "Comparing…"
+      await comparison.run(signal, () => {
+        if (performance.now() - last < PROGRESS_MS) return
+        last = performance.now()
+        status.textContent = `Comparing… ${plural(total(comparison), "znode")} so far.`
+        list?.grow()
+      })
+    } catch (err) {
+      if (c !== comparison) return
+      if (!signal.aborted) return void (fill(body, problemBox(err, compare)), status.textContent = "", stop.hidden = true)
+    }
+    if (c !== comparison) return
+    stop.hidden = true
+    showResult()
+    list.updateActions()
+  }
+
+  /** Shows the result of the comparison. */
+  function showResult() {
+    if (!c) return
+    const n = c.counts, differ = n.added + n.removed + n.changed
+    status.textContent = !c.complete ? `Stopped. Only ${plural(total(c), "znode")} were compared.` : differ ? "" : `No differences in ${plural(n.same, "znode")}.`
+    fill(notices, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unreadable > 0 && h("p", { class: "notice" }, `You have no permission to read ${plural(c.unreadable, "znode")} or any descendants. Znodes listed on one side only may exist on both.`),
+      differ > 0 && c.lacksAcls && h("p", { class: "notice" }, "The file does not contain ACLs. Everyone will be able to read and change znodes that you create from it."),
+      differ > MAX_DIFFERENCES && h("p", { class: "notice" }, `The first ${count(MAX_DIFFERENCES)} differences are listed. Compare a part of the trees to see the others.`),
+      c.complete && c.isStale() && h("p", { class: "notice row" }, "The znodes changed since they were compared.", button("Compare again", compare)))
+  }
+
+  /** Subscribes to changes in the compared subtrees. @param {Comparison} c */
+  function follow(c) {
+    const paths = Object.values(c.sides).filter((s) => s.live).map((s) => s.root)
+    live.subscribe("compare", { paths, recursive: true })
+    shell.curl([...paths.map((p) => curl("GET", app.api.url("/v1/tree", p, { include: "data,acl" }))), `holt diff ${[c.sides.a, c.sides.b].map((s) => quote(s.live ? s.name : "@" + s.name)).join(" ")}`])
+  }
+
+  /** @param {ViewAddress} to */
+  function update({ query: q }) {
+    const key = String(q)
+    if (key === shownFor) return
+    shownFor = key
+    a.e.value = q.get("a") || ""
+    b.e.value = q.get("b") || ""
+    ephemerals.box.checked = q.get("without") === "ephemerals"
+    counters.box.checked = q.get("with") === "counters"
+    file.value = ""
+    if (a.e.value && b.e.value) void compare()
+    else (a.e.value ? b.e : a.e).focus()
+  }
+  const element = page("Compare", { className: "compare" },
+    h("form", { class: "card", onsubmit: submit }, h("div", { class: "two" }, h("div", null, field("A: path", a.e), a.list), h("div", null, field("B: path", b.e), b.list, field("Or an export file", file, "Choose a file, or drop it here."))),
+      h("div", { class: "row" }, h("button", { class: "main" }, "Compare"), button("Swap A and B", () => { [a.e.value, b.e.value] = [b.e.value, a.e.value]; file.value = "" }), ephemerals.element, counters.element), error),
+    h("div", { class: "row" }, stop, status), notices, body)
+  stop.hidden = true
+  const unlisten = live.listen((m) => {
+    if (!c || m.kind === "state") return
+    if (m.kind === "events") c.recordEvents(m.zxid, m.events)
+    else c.missedEvents = true
+    if (c.complete && !list?.busy()) showResult()
+  })
+  const onReadOnly = () => { list?.updateActions(); showResult() }
+  addEventListener("holt-readonly", onReadOnly)
+  queueMicrotask(() => update(address))
+  return {
+    element, update,
+    close() {
+      running.abort()
+      list?.close()
+      unlisten()
+      removeEventListener("holt-readonly", onReadOnly)
+      live.subscribe("compare", null)
+    },
+  }
+}
+
+/** @param {Comparison} c */
+const total = (c) => c.counts.added + c.counts.removed + c.counts.changed + c.counts.same

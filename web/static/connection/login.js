@@ -1,0 +1,35 @@
+// The login of this tab, which is kept until the tab is closed.
+
+import { prefix } from "../shell/settings.js"
+
+/** Returns the Authorization header for a user and a password. @param {string} user @param {string} password */
+export const basicAuth = (user, password) => "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
+
+/** Returns the user name in a Basic Authorization header, or "". Before a JWT, it may contain colons. @param {string} login */
+export function userOf(login) {
+  const bytes = Uint8Array.from(atob(login.replace("Basic ", "")), (c) => c.charCodeAt(0))
+  const text = new TextDecoder().decode(bytes)
+  return text.match(/^(.*):e[\w-]{15,}\.[\w-]+\.[\w-]+$/s)?.[1] ?? text.replace(/:.*/s, "")
+}
+
+/** Returns the login that was saved before the tab was reloaded. */
+export function savedLogin() {
+  try {
+    return sessionStorage.getItem(prefix() + "login") || ""
+  } catch {
+    return ""
+  }
+}
+
+/** Signs in, or signs out if login is "". Everything visible is read again. @param {App} app @param {string} login */
+export function signIn(app, login) {
+  app.api.login = login
+  try {
+    if (login) sessionStorage.setItem(prefix() + "login", login)
+    else sessionStorage.removeItem(prefix() + "login")
+  } catch {
+    // Storage is full or blocked, so the login lasts only until the next reload.
+  }
+  app.live.reconnect()
+  dispatchEvent(new Event("holt-login"))
+}

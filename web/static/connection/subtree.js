@@ -1,0 +1,164 @@
+// Reads, validates and compares subtrees in the line format of /v1/tree, and converts them to transaction ops.
+
+import { isMasked, isOpen, sameAcl } from "./acl.js"
+import { bytesOf } from "./api.js"
+import { isBelow, pathError, parent } from "./path.js"
+import { Problem } from "./problems.js"
+import { plural, size } from "../widgets/format.js"
+
+// The largest subtree that the UI holds in memory.
+export const BYTES_LIMIT = 64 << 20
+export const ZNODES_LIMIT = 100000
+// The maximum number of errors reported for one file.
+const MAX_ERRORS = 100
+// The maximum number of paths named in a message.
+const SAMPLE_SIZE = 5
+const MASKED = "The ACL lacks its password hashes. Export it again as a user with admin permission on this znode."
+const NO_OBJECT = "Not a JSON object with a path."
+
+/** Creates the error for a request that the UI itself rejects. @type {Subtree["localError"]} */
+export const localError = (text) => new Problem({ code: "not_here", detail: text })
+
+/** Returns the number of znodes and data bytes in a subtree. @type {Subtree["subtreeSize"]} */
+export async function subtreeSize(app, path, signal) {
+  const result = await app.api.get("/v1/tree", path, { query: { count: true }, signal, timeout: 60000 })
+  return { znodes: result.descendants + 1, bytes: result.bytes }
+}
+
+/** Reads a subtree with its ACLs at a single zxid. Throws if the subtree is too large. @type {Subtree["readTree"]} */
+export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES_LIMIT, signal } = {}) {
+  const actual = await subtreeSize(app, path, signal)
+  if (actual.znodes > znodes || actual.bytes > bytes) {
+    throw localError(`${path} contains ${plural(actual.znodes, "znode")} with ${size(actual.bytes)} of data. The limit for this action is ${plural(znodes, "znode")} and ${size(bytes)}. Exporting a single subtree has no limit.`)
+  }
+  const response = await app.api.request("GET", app.api.url("/v1/tree", path, { include: "data,acl" }), { signal, timeout: 300000 })
+  return { lines: (await response.text()).split("\n").filter(Boolean).map((l) => JSON.parse(l)), zxid: response.zxid }
+}
+
+/** Encodes lines as the body of PUT /v1/tree. @type {Subtree["ndjson"]} */
+export const ndjson = (lines) => new Blob(lines.map((l) => JSON.stringify(l) + "\n"), { type: "application/x-ndjson" })
+
+/** Returns the total size of the data in bytes. @type {Subtree["dataSize"]} */
+export const dataSize = (lines) => lines.reduce((n, l) => n + bytesOf(l).length, 0)
+
+/** Returns the paths that are not below another of the paths. @type {Subtree["topmost"]} */
+export function topmost(paths) {
+  const all = new Set(paths)
+  return [...all].filter((p) => {
+    while (p !== "/") if (all.has((p = parent(p)))) return false
+    return true
+  })
+}
+
+/** Returns the deepest path that contains all the paths. @type {Subtree["commonAncestor"]} */
+export function commonAncestor(paths) {
+  let at = paths[0]
+  while (!paths.every((p) => isBelow(p, at))) at = parent(at)
+  return at
+}
+
+/** Returns a function that maps paths below from to the corresponding paths below to. @type {Subtree["pathMapper"]} */
+export const pathMapper = (from, to) => (path) => (to === "/" ? "" : to) + path.slice(from === "/" && path !== "/" ? 0 : from.length) || "/"
+
+/** Parses an export, which is either JSON lines or a JSON array whose items count as lines. Throws if the array is
+ * invalid JSON.
+ * @type {Subtree["parseLines"]} */
+export function parseLines(text) {
+  const errors = [], trees = /** @type {TreeLine[][]} */ ([]), treeOf = /** @type {Map<string, TreeLine[]>} */ (new Map())
+  for (const [i, one] of (/^\s*\[/.test(text) ? JSON.parse(text) : text.split("\n")).entries()) {
+    if (typeof one === "string" && !one.trim()) continue
+    let v = one, error
+    try {
+      if (typeof one === "string") v = JSON.parse(one)
+      error = validateLine(v) || orderError(v.path, treeOf) || (isMasked(v.acl) ? MASKED : "")
+    } catch (err) {
+      error = err instanceof SyntaxError ? NO_OBJECT : "The data is not valid base64."
+    }
+    if (error && errors.push({ line: i + 1, text: error }) >= MAX_ERRORS) break
+    if (error) continue
+    const tree = treeOf.get(parent(v.path)) ?? []
+    if (!tree.length) trees.push(tree)
+    treeOf.set(v.path, tree)
+    tree.push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding, ...(v.acl && { acl: v.acl }) })
+  }
+  return { trees, errors }
+}
+
+/** @param {any} v */
+const isAcl = (v) => Array.isArray(v) && v.length > 0 && v.every((e) => [e?.scheme, e?.id, e?.perms].every((s) => typeof s === "string"))
+
+/** Returns the error if a path cannot follow the earlier ones, or "". A path without an earlier ancestor starts a tree.
+ * @param {string} path @param {Map<string, unknown>} earlier */
+function orderError(path, earlier) {
+  if (earlier.has(path)) return `${path} appears twice.`
+  let above = parent(path)
+  while (above.length > 1 && !earlier.has(above)) above = parent(above)
+  return earlier.has(above) && above !== parent(path) ? `Its parent ${parent(path)} must come first.` : ""
+}
+
+/** Fills in the defaults of one line, validates it and returns the error, or "". Throws if the data is invalid base64.
+ * @type {Subtree["validateLine"]} */
+export function validateLine(v) {
+  if (typeof v?.path !== "string") return NO_OBJECT
+  if (pathError(v.path)) return pathError(v.path)
+  v.mode ??= "persistent"
+  v.encoding ??= "utf8"
+  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return `Unknown mode ${JSON.stringify(v.mode).slice(0, 40)}.`
+  if (v.ttl_ms !== undefined && !Number.isInteger(v.ttl_ms)) return "ttl_ms must be a whole number."
+  if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "The data is missing. Export with include=data."
+  if (v.encoding === "base64") bytesOf(v)
+  if (v.acl !== undefined && !isAcl(v.acl)) return "acl must be a list of entries with scheme, id and perms."
+  return ""
+}
+
+/** @param {TreeLine} a @param {TreeLine} b */
+export const sameData = (a, b) => a.encoding === b.encoding ? a.data === b.data : String(bytesOf(a)) === String(bytesOf(b))
+
+/** Predicts the effect of an import on each znode. @type {Subtree["previewImport"]} */
+export function previewImport(lines, move, existing, replace) {
+  const at = new Map(existing.map((l) => [l.path, l]))
+  const skipped = new Set()
+  return lines.map((l) => {
+    const path = move(l.path), current = at.get(path)
+    const outcome = (/** @type {ImportOutcome} */ kind, why = "") => ({ path, kind, why })
+    if (l.mode === "ephemeral" || skipped.has(parent(path))) skipped.add(path)
+    if (skipped.has(path)) return outcome("skipped", "ephemerals are not imported")
+    if (!current) return { ...outcome("new", size(dataSize([l]))), ...(!l.acl && { acl: "missing" }) }
+    if (path !== "/" && (l.mode !== current.mode || l.ttl_ms !== current.ttl_ms)) return outcome("conflict", "exists with a different mode or TTL")
+    const dataDiffers = !sameData(l, current), aclDiffers = !sameAcl(l.acl, current.acl)
+    if (!dataDiffers && !aclDiffers) return outcome("same")
+    const why = [dataDiffers && `${size(dataSize([current]))} now, ${size(dataSize([l]))} in the file`, aclDiffers && "the ACL differs"].filter(Boolean).join("; ")
+    return { ...outcome(replace ? "changed" : "conflict", why), ...(replace && aclDiffers && { acl: "replaced" }) }
+  })
+}
+
+/** Returns the ops that create the znodes with their ACLs, parents first. @type {Subtree["createOps"]} */
+export const createOps = (lines, move) => lines.map(({ path, mode, ttl_ms, data, encoding, acl }) =>
+  ({ op: "create", path: move(path), mode, ...(ttl_ms && { ttl_ms }), data, encoding, ...(acl && !isOpen(acl) && { acl }) }))
+
+/** Builds the transaction that creates the znodes at a new path. It then deletes the originals, children first, or
+ * checks that they are unchanged. A child that was created in the meantime makes its parent's delete fail.
+ * @type {Subtree["copyTransaction"]} */
+export function copyTransaction(lines, from, to, moves, parents) {
+  const [first, ...rest] = createOps(lines, pathMapper(from, to))
+  const originals = lines.map(({ path, stat }) => ({ op: moves ? "delete" : "check", path, version: stat?.version, czxid: stat?.czxid }))
+  return { ops: [{ ...first, ...(parents && { parents }) }, ...rest, ...originals.reverse()] }
+}
+
+/** Names the first few paths. @param {TreeLine[]} lines */
+export const samplePaths = (lines) => lines.slice(0, SAMPLE_SIZE).map((l) => l.path).join(", ") + (lines[SAMPLE_SIZE] ? " …" : "")
+
+/** Separates the znodes that can be recreated from the ephemerals of sessions other than owner.
+ * @type {Subtree["splitEphemerals"]} */
+export function splitEphemerals(lines, owner) {
+  const ours = (/** @type {TreeLine} */ l) => l.mode !== "ephemeral" || (owner !== "" && l.stat?.ephemeral_owner === owner)
+  return { kept: lines.filter(ours), lost: lines.filter((l) => !ours(l)) }
+}
+
+/** Restores the sequence counters in a copy, so that sequential names continue. Existing znodes are not changed
+ * otherwise.
+ * @type {Subtree["restoreCounters"]} */
+export async function restoreCounters(app, lines, to) {
+  const dirs = lines.filter((l) => l.created > 0).map((l) => ({ ...l, acl: l.acl && !isOpen(l.acl) ? l.acl : undefined }))
+  if (dirs.length) await app.api.write("PUT", app.api.url("/v1/tree", to), { body: ndjson(dirs) })
+}

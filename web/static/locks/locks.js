@@ -1,0 +1,72 @@
+// The Locks view: all locks, elections and semaphores that the user may read, with their holders and waiters.
+
+import { curl } from "../connection/curl.js"
+import { field, fill, h } from "../widgets/dom.js"
+import { count } from "../widgets/format.js"
+import { wrappedName } from "../widgets/helpers.js"
+import { card, filterBar, page, searchInput } from "../widgets/layout.js"
+import { cell, listing, lockLink, PAGE, shortZnodeLink } from "../widgets/listing.js"
+import { parent, visible } from "../connection/path.js"
+import { reconcile } from "../widgets/poll.js"
+import { link } from "../shell/route.js"
+import { age } from "../tree/znode/stat.js"
+
+const ENTRIES_SHOWN = 3 // holders of each lock, and as many waiters
+
+const kinds = /** @type {Record<string, string>} */ ({ lock: "lock", read_write: "read-write lock", semaphore: "semaphore", election: "election" })
+
+/** Describes one holder or waiter. @param {LockSummary} lock @param {LockEntry} e */
+function entry(lock, e) {
+  const client = [e.name, e.user && `user ${e.user}`, e.from].filter(Boolean).join(", ")
+  const mode = lock.kind === "read_write" && h("span", { class: "badge" }, e.mode === "shared" ? "read" : "write")
+  return h("div", { class: "entry" }, h("a", { href: link("sessions", e.owner) }, e.owner), " ", wrappedName(client), " ", mode,
+    h("div", { class: "quiet wraps" }, h("a", { href: link("tree", e.path), title: visible(e.path) }, "Joined"), " ", age(e.since),
+      e.data && e.encoding === "utf8" ? [": ", wrappedName(e.data)] : null))
+}
+
+/** Fills a cell with the first entries, and the number of the others.
+ * @param {Element} td @param {LockSummary} lock @param {LockEntry[]} entries @param {number} total */
+function showEntries(td, lock, entries, total) {
+  const rest = total > entries.length ? [`and ${count(total - entries.length)} more`] : total ? [] : ["none"]
+  reconcile(td, [...entries, ...rest], (e) => JSON.stringify(e), (e) => (typeof e === "string" ? h("div", { class: "quiet" }, e) : entry(lock, e)))
+}
+
+/** @param {HTMLElement} row @param {LockSummary} lock */
+function updateRow(row, lock) {
+  const [, kind, holders, waiters] = row.children
+  fill(kind, kinds[lock.kind] || visible(lock.kind), lock.limit ? h("div", { class: "quiet" }, `${count(lock.holder_count)} of ${count(lock.limit)} in use`) : null)
+  showEntries(holders, lock, lock.holders, lock.holder_count)
+  showEntries(waiters, lock, lock.waiting, lock.waiter_count)
+  return row
+}
+
+/** Reports whether the znode's Lock tab shows the same queue. It does not for the semaphores of ZooKeeper clients.
+ * @param {LockSummary} lock */
+const hasQueue = (lock) => lock.kind !== "semaphore" || lock.holders.some((e) => e.limit && parent(e.path) === lock.path)
+
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function locksView(app, address) {
+  const param = (/** @type {string} */ name) => address.query.get(name) || undefined
+  const url = () => app.api.url("/v1/locks", undefined, { all: true, limit: PAGE, entries: ENTRIES_SHOWN, text: param("text"), after: param("after") })
+  const filter = searchInput("part of a path", () => {
+    app.route.updateQuery({ text: filter.value.trim(), after: "" })
+    update(app.route.address)
+  })
+  const list = h("div")
+  /** @param {ViewAddress} to */
+  function update(to) {
+    address = to
+    if (filter.value.trim() !== (param("text") || "")) filter.value = param("text") || ""
+    // The visible rows belong to a different query, so the list is replaced.
+    fill(list, listing(app, {
+      label: "Locks", noun: ["lock", "locks"], columns: ["Path", "Kind", "Held by", "Waiting"], wide: true, url, updateRow,
+      after: () => param("after"), link: (after) => link("locks", "", { text: param("text"), after }),
+      rows: (body) => body.locks, key: (lock) => `${lock.kind} ${lock.path}`,
+      make: (lock) => updateRow(h("tr", null, h("th", { scope: "row" }, (hasQueue(lock) ? lockLink : shortZnodeLink)(lock.path)), cell(), cell(), cell()), lock),
+    }).element)
+    app.shell.curl([curl("GET", url())])
+  }
+  update(address)
+  const intro = "The locks, elections and semaphores that you may read, including those of Curator and kazoo. The holder of an election is its leader."
+  return { element: page("Locks", { intro, className: "locks" }, card("In use", {}, filterBar(field("Filter by path", filter)), list)), update, close() {} }
+}

@@ -1,0 +1,34 @@
+// Links to the same view on other members, for when automatic failover is impossible. Members accept cross-origin
+// requests only from each other's URLs, so a UI opened through a proxy, a tunnel or another host name cannot fail over.
+
+import { fill, h } from "../widgets/dom.js"
+import { visible } from "../connection/path.js"
+
+/** Returns the URL of the current view on another member. @param {string} url */
+export const viewUrlAt = (url) => url.replace(/\/*$/, "/ui/") + location.hash
+
+/** Creates the notice that links to the other members while the current member is offline. @param {App} app */
+export function failoverNotice(app) {
+  const element = h("div", { class: "notice failover", role: "group", "aria-label": "Other members", hidden: true })
+  /** Creates the link to one member. Unsaved text is passed through the clipboard. In the URL it would remain in the
+   * browser's history, and any link could then fill the editor.
+   * @param {{id: string, url: string}} member */
+  function memberLink({ id, url }) {
+    const updateHref = () => { a.href = viewUrlAt(url) }
+    const a = h("a", { class: "button", target: "_blank", onfocus: updateHref, onpointerdown: updateHref, onclick: () => {
+      updateHref()
+      const text = app.unsaved?.()
+      if (text !== undefined) app.shell.copy(text)
+    } }, `Continue on ${visible(id)}`)
+    updateHref()
+    return a
+  }
+  app.live.listen(() => {
+    const others = app.live.state.name === "offline" ? app.live.members.filter((m) => m.id !== app.config.member && /^https?:/.test(m.url)) : []
+    if (element.hidden === !others.length) return
+    element.hidden = !others.length
+    fill(element, h("p", { class: "row" }, `Member ${visible(app.config.member)} is not responding.`, others.map(memberLink)),
+      h("small", null, "Opens this view in a new tab. Unsaved text stays here, and is copied for you to paste."))
+  })
+  return element
+}

@@ -1,0 +1,58 @@
+// The dialog for signing in and out. It also shows the identities that the server sees.
+
+import { input, rejectIf } from "../widgets/helpers.js"
+import { curl } from "../connection/curl.js"
+import { openDialog } from "../widgets/dialog.js"
+import { field, fill, h } from "../widgets/dom.js"
+import { basicAuth, signIn, userOf } from "../connection/login.js"
+import { visible } from "../connection/path.js"
+import { asProblem, errorMessage } from "../connection/problems.js"
+
+const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", user: "User", group: "Group", digest: "User", ip: "Address", x509: "Certificate", world: "Everyone" })
+
+/** Opens the login dialog. @param {App} app */
+export function loginDialog(app) {
+  const user = input(userOf(app.api.login), { autocomplete: "username", autofocus: true })
+  const password = h("input", { type: "password", autocomplete: "current-password" })
+  const token = input("", { type: "password" })
+  const identityList = h("div", null, h("p", { role: "status" }, "Loading…"))
+  /** @type {import("../widgets/dialog.js").DialogButton[]} */
+  const buttons = [{ label: "Sign in", kind: "main", run: submit }]
+  if (app.api.login) buttons.push({ label: "Sign out", run: () => signIn(app, "") })
+  openDialog({ title: app.api.login ? "You are signed in" : "Sign in", neverOutdated: true, buttons, body: [
+    field("User", user), field("Password", password, "Unless the server has accounts or a users file, a mistyped password signs you in as a different identity."),
+    field("Token", token, "Enter a token instead of a user and a password."),
+    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login).replace(/:.*/s, "")] : [] }))] })
+  app.api.get("/v1/whoami").then(({ identities }) => {
+    fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
+      h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))))
+  }, (err) => fill(identityList, h("p", { class: "error" }, errorMessage(err))))
+
+  /** A token is also accepted as its user's password, so it is stored like any other login once that user is known. */
+  async function submitToken() {
+    const secret = token.value.trim()
+    rejectIf(token, !/^[!-~]+$/.test(secret) && "A token contains only ASCII letters, digits and punctuation.")
+    const { identities } = /** @type {WhoAmI} */ (await app.api.get("/v1/whoami", undefined, { headers: { Authorization: "Bearer " + secret } }).catch((err) => {
+      if (asProblem(err).code !== "auth_failed") throw err
+      return { identities: [] }
+    }))
+    const name = identities.find((i) => i.scheme === "user")?.id || ""
+    rejectIf(token, !name && "This token is wrong, has expired or was revoked.")
+    signIn(app, basicAuth(name, secret))
+    app.shell.toast(`Signed in as ${visible(name)}.`, { kind: "good" })
+  }
+  async function submit() {
+    if (token.value.trim()) return submitToken()
+    rejectIf(user, !user.value && "Enter a user name.")
+    rejectIf(user, user.value.includes(":") && "A user name cannot contain a colon.")
+    const login = basicAuth(user.value, password.value)
+    try {
+      await app.api.get("/v1/whoami", undefined, { headers: { Authorization: login } })
+    } catch (err) {
+      rejectIf(password, asProblem(err).code === "auth_failed" && "Wrong user name or password.")
+      throw err
+    }
+    signIn(app, login)
+    app.shell.toast(`Signed in as ${visible(user.value)}.`, { kind: "good" })
+  }
+}

@@ -1,0 +1,98 @@
+// The dialog for creating a znode.
+
+import { checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, showZnode } from "../../widgets/helpers.js"
+import { curl } from "../../connection/curl.js"
+import { field, fill, h } from "../../widgets/dom.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { pageSession } from "../../connection/page-session.js"
+import { base, join, parent, pathError, visible } from "../../connection/path.js"
+import { asProblem } from "../../connection/problems.js"
+import { size } from "../../widgets/format.js"
+
+const MODES = ["persistent", "persistent_sequential", "ephemeral", "ephemeral_sequential", "container", "persistent_with_ttl", "persistent_sequential_with_ttl"]
+const UNITS = { hours: 36e5, seconds: 1e3, minutes: 6e4, days: 864e5 }
+
+/** Joins the parent and the name that the user entered. A name that starts with / is a full path.
+ * @param {string} dir @param {string} name */
+export const fullPath = (dir, name) => name.startsWith("/") ? name : join(dir.replace(/\/+$/, "") || "/", name)
+
+/** Creates a znode. If its parent is missing, offers to create the parent too. In a transaction, the create must be the
+ * first op.
+ * @param {string} path @param {(parents: boolean) => Promise<void>} create */
+export async function withParents(path, create) {
+  try {
+    await create(false)
+  } catch (err) {
+    const { code, body } = asProblem(err)
+    if (code !== "no_node" || body.failed > 0) throw err
+    openDialog({ title: "The parent is missing", body: [h("p", null, `${visible(parent(path))} does not exist. Missing parents are created empty.`)],
+      buttons: [{ label: "Create with parents", kind: "main", run: () => create(true) }] })
+  }
+}
+
+/** Opens the dialog for creating a znode. @param {App} app @param {string} parentPath @param {Preset} [preset] */
+export function createDialog(app, parentPath, preset = {}) {
+  if (!checkWritable(app)) return
+  const own = pageSession(app), box = curlBox()
+  const dir = input(parentPath), name = input(preset.name || "", { autofocus: true }), preview = h("p", { class: "quiet" })
+  const parents = checkbox("Create missing parents")
+  parents.box.checked = !!preset.parents
+  const mode = h("select", null, MODES.map((id) => h("option", { value: id, selected: id === preset.mode }, id.replaceAll("_", " "))))
+  const meaning = h("p", { class: "quiet", role: "status" })
+  const ttl = input("1", { type: "number", min: 0, step: "any" })
+  const unit = h("select", { "aria-label": "Unit" }, Object.entries(UNITS).map(([label, ms]) => h("option", { value: ms }, label)))
+  const time = h("div", { class: "row" }, field("TTL", ttl), unit)
+  const sessionChoice = h("select", null, h("option", { value: "" }, `This page's session ${own.owner}`), h("option", { value: "id" }, "Another session"))
+  const id = input("", { type: "password" }), other = field("Session ID", id, "The ID is used for this request only and is not stored.")
+  const session = h("div", null, field("Session", sessionChoice, "Closing or reloading this page ends its session and deletes the znode."), other)
+  const data = h("textarea", { rows: 3, spellcheck: "false", value: preset.data || "" }), file = h("input", { type: "file" })
+  const modeHas = (/** @type {string} */ what) => mode.value.includes(what)
+
+  function readForm() {
+    const path = fullPath(dir.value, name.value), ms = Math.round(Number(ttl.value) * Number(unit.value))
+    return { path, ms, body: file.files?.[0] || data.value, url: app.api.url("/v1/znodes", path, { mode: mode.value, ttl: modeHas("ttl") && `${ms}ms`, parents: parents.box.checked }) }
+  }
+  function draw() {
+    const { path, url, body } = readForm(), sequential = modeHas("sequential")
+    fill(meaning, modeHas("ttl") ? "Deleted when it has no children and was not modified within the TTL." : modeHas("eph") ? "Deleted when its session ends. It cannot have children."
+      : modeHas("con") ? "Deleted shortly after its last child. For locks and queues." : "Kept until it is deleted.",
+    sequential && " The server appends an increasing number to the name.")
+    time.hidden = !modeHas("ttl")
+    session.hidden = !modeHas("ephemeral")
+    other.hidden = !sessionChoice.value
+    data.disabled = body !== data.value
+    fill(preview, pathText(path), sequential && " followed by a number")
+    box.say(curl("POST", url, { ...(typeof body !== "string" ? { file: body.name } : body && { data: body }), headers: modeHas("ephemeral") ? { "Holt-Session": "ID" } : {} }))
+  }
+  async function create() {
+    const { path, ms, url, body } = readForm(), sequential = modeHas("sequential")
+    rejectIf(name, !name.value && !sequential && "Enter a name.")
+    rejectIf(pathError(dir.value) && !name.value.startsWith("/") ? dir : name, pathError(sequential ? path + "0" : path))
+    rejectIf(ttl, modeHas("ttl") && !(ms > 0) && "The TTL must be greater than 0.")
+    rejectIf(id, modeHas("ephemeral") && sessionChoice.value && !/^\s*\S{32}\s*$/.test(id.value) && "A session ID has 32 characters.")
+    const bytes = new Blob([body]).size, maxBytes = (await fetchLimits(app)).data_bytes
+    rejectIf(data, bytes > maxBytes && `The data is ${size(bytes)}; the limit is ${size(maxBytes)}.`)
+    /** @type {Record<string, string>} */
+    const headers = { "Content-Type": "application/octet-stream" }
+    if (modeHas("ephemeral")) headers["Holt-Session"] = sessionChoice.value ? id.value.trim() : await own.open()
+    const created = await (await app.api.write("POST", url, { headers, body })).json()
+    toastSuccess(app, sequential ? `Created as ${base(created.path)}.` : `${created.path} created.`)
+    showZnode(app, created.path)
+  }
+  async function submit() {
+    await withParents(readForm().path, async (accepted) => {
+      parents.box.checked ||= accepted
+      await create()
+      dialog.close()
+    })
+    return false // the form keeps its input while the parents are offered
+  }
+  const dialog = openDialog({
+    title: "Create a znode", neverOutdated: true, buttons: [{ label: "Create", kind: "main", run: submit }],
+    guard: () => (data.value === (preset.data || "") ? "" : "The data you typed is not saved."),
+    body: [h("div", { oninput: draw }, field("Parent", dir), field("Name", name, "Or a full path, starting with /"), preview, parents.element,
+      field("Mode", mode), meaning, time, session, field("Data", data), field("Or a file", file),
+      h("p", { class: "quiet" }, "ACLs are not inherited: everyone can read and change the new znode until you edit its ACL.")), box.element],
+  })
+  draw()
+}

@@ -1,0 +1,120 @@
+// The dialog for deleting znodes.
+
+import { curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showZnode, progress } from "../../widgets/helpers.js"
+import { curl, quote } from "../../connection/curl.js"
+import { field, fill, h } from "../../widgets/dom.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { base, isBelow, parent, visible } from "../../connection/path.js"
+import { asProblem, problemBox, errorMessage } from "../../connection/problems.js"
+import { subtreeSize, localError, topmost } from "../../connection/subtree.js"
+import { count, plural, size } from "../../widgets/format.js"
+import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
+
+// The longest name that the user is asked to type as confirmation.
+const NAME_LIMIT = 40
+
+/** Reads the stat of each path and the size of its subtree. @param {App} app @param {string[]} paths */
+async function inspect(app, paths) {
+  const items = /** @type {DeleteTarget[]} */ ([])
+  for (const { path, stat } of (await readTxn(app, paths.map((path) => ({ op: "exists", path })))).results) {
+    if (!stat) continue
+    const subtree = stat.num_children ? await subtreeSize(app, path) : { znodes: 1, bytes: stat.data_length }
+    items.push({ path, stat, descendants: subtree.znodes - 1, bytes: subtree.bytes })
+  }
+  return items
+}
+
+/** Counts the znodes, including descendants. @param {DeleteTarget[]} items */
+const total = (items) => items.reduce((n, i) => n + 1 + i.descendants, 0)
+
+/** Builds the request that deletes the items: a DELETE for one, a transaction for several.
+ * @param {App} app @param {DeleteTarget[]} items @returns {[string, string, any]} */
+function request(app, items) {
+  const [{ path, descendants: descendants, stat }] = items
+  if (items.length === 1) return ["DELETE", app.api.url("/v1/znodes", path, { recursive: descendants > 0 }), { headers: { "If-Match": `"${stat.version}.${stat.czxid}"` } }]
+  return ["POST", txnUrl(app), { json: { ops: items.map((i) => ({ op: "delete", path: i.path, version: i.stat.version, czxid: i.stat.czxid, ...(i.descendants && { recursive: true }) })) } }]
+}
+
+/** Deletes each batch atomically. Continues after a rejected batch, and stops when the dialog is closed.
+ * @param {App} app @param {DeleteTarget[][]} batches @param {ReturnType<typeof openDialog>} d */
+async function deleteAll(app, batches, d) {
+  const deleted = /** @type {DeleteTarget[]} */ ([]), unknown = /** @type {DeleteTarget[]} */ ([]), failures = []
+  for (const [i, batch] of batches.entries()) {
+    if (!d.element.isConnected) break
+    if (i) d.showError(`${i} of ${batches.length} …`)
+    try {
+      await app.api.write(...request(app, batch))
+      deleted.push(...batch)
+    } catch (err) {
+      failures.push({ path: batch[0].path, err })
+      const { code } = asProblem(err)
+      if (code === "outcome_unknown") unknown.push(...batch)
+      // The remaining batches would fail too.
+      if (code === "outcome_unknown" || code === "no_leader") break
+    }
+  }
+  return { deleted, unknown, failures }
+}
+
+/** Asks for confirmation, then deletes the znodes and their descendants. @type {OnPaths} */
+export function deleteDialog(app, paths) {
+  if (!checkWritable(app)) return
+  const tops = topmost(paths)
+  if (tops.includes("/")) return void app.shell.toast("The root cannot be deleted.")
+  const body = h("div", null, progress())
+  const box = curlBox(), confirmation = input("")
+  let items = /** @type {DeleteTarget[]} */ ([]), word = "", fits = true, undoable = true
+
+  /** Refreshes the summary. */
+  function refresh() {
+    items = []
+    return draw().catch((err) => fill(body, problemBox(err, refresh)))
+  }
+  async function draw() {
+    items = await inspect(app, tops)
+    const limits = await fetchLimits(app), n = total(items), bytes = items.reduce((s, x) => s + x.bytes, 0), name = base(items[0]?.path || "")
+    const huge = items.find((x) => x.descendants >= limits.tree_delete), owned = items.filter((x) => x.stat.ephemeral_owner)
+    fits = n <= limits.tree_delete && items.length <= limits.txn_ops
+    undoable = n <= UNDO_LIMITS.znodes && bytes <= UNDO_LIMITS.bytes
+    word = n === items.length ? "" : items.length === 1 && name === visible(name) && name.length <= NAME_LIMIT ? name : String(n)
+    confirmation.value = ""
+    const notes = [
+      owned.length > 0 && `This deletes ${plural(owned.length, "ephemeral znode")} of a live session (${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and possibly others" : ""}). Its client may not expect that.`,
+      word && "Znodes added or changed below it in the meantime are deleted too.",
+      !undoable && "This delete is too large to undo. The History tab of the parent can restore it while the history retains it.",
+      !fits && !huge && "The znodes do not fit in one transaction, so they are deleted one by one.",
+    ]
+    fill(body, h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
+      pathList(items.map((x) => x.path + (x.descendants ? ` and ${count(x.descendants)} below` : ""))), notes.map((t) => t && h("p", { class: "notice" }, t)),
+      huge ? h("div", { class: "problem" }, pathText(huge.path), ` is too large: the limit is ${count(limits.tree_delete)} znodes. This command deletes it in steps, not atomically: `,
+        h("code", null, `holt rm -r --batch ${quote(huge.path)}`)) : word && field(`Type ${word} to delete`, confirmation))
+    if (huge) items = []
+    box.say(...(items.length ? [curl(...request(app, items))] : []))
+    if (word) confirmation.focus()
+  }
+
+  async function run() {
+    if (!items.length) throw localError("Cannot delete: see the message above.")
+    rejectIf(confirmation, confirmation.value !== word && `Type ${word} to confirm.`)
+    const all = items
+    let copy = undoable ? await readUndoEntry(app, all).catch(async (err) => { await refresh(); throw err }) : null
+    if (copy) {
+      const { usable, warning } = checkUndoEntry(copy)
+      if (warning && !confirm(`${visible(warning)}\n\nDelete anyway?`)) throw localError("Nothing was deleted.")
+      if (!usable) copy = null
+    }
+    const { deleted, unknown, failures } = await deleteAll(app, fits ? [all] : all.map((i) => [i]), d)
+    const undoFor = (/** @type {DeleteTarget[]} */ batch) => copy && { ...copy, trees: copy.trees.filter((t) => batch.find((i) => i.path === t[0].path)) }
+    const deletedAncestor = (/** @type {string} */ p) => deleted.find((i) => isBelow(p, i.path))
+    unmark(app, deletedAncestor)
+    if (unknown.length) offerUndo(app, undoFor(unknown), `No response was received, so ${unknown.length === 1 ? unknown[0].path : plural(unknown.length, "znode")} may or may not have been deleted.`, true)
+    if (deleted.length) offerUndo(app, undoFor(deleted), `${deleted.length === 1 ? deleted[0].path : plural(deleted.length, "znode")}${total(deleted) > deleted.length ? " and all descendants" : ""} deleted.`)
+    const here = app.route.address.section === "tree" && deletedAncestor(app.route.address.path)
+    if (here) showZnode(app, parent(here.path))
+    if (!failures.length) return
+    await refresh()
+    throw fits ? failures[0].err : localError(`${deleted.length} of ${all.length} deleted. ${failures.slice(0, 5).map((r) => `${r.path}: ${errorMessage(r.err)}`).join(" ")}`)
+  }
+  const d = openDialog({ title: tops[1] ? `Delete ${tops.length} znodes` : "Delete a znode", body: [body, box.element], buttons: [{ label: "Delete", kind: "danger", run }] })
+  d.hold(refresh())
+}

@@ -1,0 +1,220 @@
+// Exports subtrees to files, and imports files after showing a preview.
+
+import { Withheld } from "../../connection/acl.js"
+import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "../../widgets/helpers.js"
+import { curl, quote } from "../../connection/curl.js"
+import { field, fill, h } from "../../widgets/dom.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { download, saveBlob } from "../../widgets/download.js"
+import { linesOf } from "../../connection/search.js"
+import { base, isBelow, join, pathError, visible } from "../../connection/path.js"
+import { Problem, problemBox, errorMessage } from "../../connection/problems.js"
+import { subtreeSize, BYTES_LIMIT, commonAncestor, previewImport, pathMapper, ndjson, parseLines, readTree, localError, topmost, ZNODES_LIMIT } from "../../connection/subtree.js"
+import { count, plural, size } from "../../widgets/format.js"
+
+// Rows per page of the preview.
+const PAGE = 200
+const PROGRESS_MS = 1500
+// How long the warning about an incomplete export is shown.
+const WARNING_MS = 60000
+// The timeout for importing or checking one subtree.
+const LOAD_MS = 600000
+/** @type {Record<ImportOutcome, string>} */
+const KINDS = { new: "new", changed: "changed", conflict: "conflicting, kept", skipped: "skipped", same: "unchanged" }
+/** The labels of the server's counts, where they differ from the field names. @type {Record<string, string>} */
+const COUNT_LABELS = { made: "created", same: "unchanged" }
+
+/** Warns if an export lacks znodes or ACLs. @param {App} app @param {Withheld[]} subtrees */
+function warnIfIncomplete(app, subtrees) {
+  const maskedPath = subtrees.find((w) => w.maskedPath)?.maskedPath, unreadable = subtrees.reduce((n, w) => n + w.unreadable, 0)
+  const warnings = [
+    unreadable > 0 && `It lacks ${plural(unreadable, "znode")} that you have no permission to read, and any descendants.`,
+    maskedPath && `It cannot be imported, because you have no admin permission on ${maskedPath} and therefore cannot export its ACL.`,
+  ].filter(Boolean)
+  if (warnings.length) app.shell.toast(visible(`The export is incomplete. ${warnings.join(" ")}`), { kind: "bad", ms: WARNING_MS })
+}
+
+/** Exports one subtree of any size. The browser saves the file without showing it to the UI, so a second request
+ * without the data checks whether it is complete.
+ * @param {App} app @param {string} path */
+async function exportSubtree(app, path) {
+  await download(app, app.api.url("/v1/tree", path, { include: "data,acl" }), base(path).replace("/", "root") + ".ndjson")
+  const response = await app.api.request("GET", app.api.url("/v1/tree", path, { include: "acl" }), { timeout: LOAD_MS })
+  const withheld = new Withheld()
+  for await (const line of linesOf(response.body, new AbortController().signal)) withheld.add(JSON.parse(line))
+  warnIfIncomplete(app, [withheld])
+}
+
+/** Exports the subtrees at the paths, with their ACLs, into one file. @type {OnPaths} */
+export function exportSelection(app, paths) {
+  const tops = topmost(paths).sort()
+  if (tops.length === 1) return void exportSubtree(app, tops[0]).catch(app.shell.showError)
+  const stop = new AbortController(), status = progress("The export includes all descendants. Each subtree is read separately.")
+  async function run() {
+    let all = new Blob(), znodes = 0
+    const withheld = []
+    for (const path of tops) {
+      fill(status, `${plural(znodes, "znode")} and ${size(all.size)} so far. Reading `, pathText(path))
+      const { lines } = await readTree(app, path, { bytes: BYTES_LIMIT - all.size, signal: stop.signal })
+      all = new Blob([all, ndjson(lines)], { type: "application/x-ndjson" })
+      znodes += lines.length
+      withheld.push(Withheld.of(lines))
+    }
+    saveBlob(all, "marked.ndjson")
+    toastSuccess(app, `${plural(znodes, "znode")} exported.`)
+    warnIfIncomplete(app, withheld)
+  }
+  openDialog({
+    title: `Export ${plural(tops.length, "znode")}`, buttons: [{ label: "Export", kind: "main", run }], closed: () => stop.abort(),
+    body: [pathList(tops), status],
+  })
+}
+
+/** Reads and parses an export file. @param {File} file */
+async function readFile(file) {
+  const tooLarge = "The file is too large for the browser. Use holt import."
+  if (file.size > BYTES_LIMIT) throw localError(tooLarge)
+  const { trees, errors } = parseLines(new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer()))
+  const n = trees.flat().length
+  if (!errors.length && (!n || n > ZNODES_LIMIT)) throw localError(n ? tooLarge : "The file is empty.")
+  return { trees, errors }
+}
+
+/** Previews an import. state identifies the versions of the existing znodes, so that the caller can detect changes.
+ * @param {App} app @param {TreeLine[][]} trees @param {PathToPath} move @param {boolean} replace
+ * @param {AbortSignal} signal */
+async function buildPreview(app, trees, move, replace, signal) {
+  const all = [], state = []
+  for (const t of trees) {
+    const existing = await readTree(app, move(t[0].path), { signal }).catch((err) => {
+      if (err instanceof Problem && err.code === "no_node") return { lines: [] }
+      throw err
+    })
+    all.push(previewImport(t, move, existing.lines, replace))
+    const paths = new Set(t.map((l) => move(l.path)))
+    state.push(existing.lines.filter((l) => paths.has(l.path)).map((l) => [l.path, l.stat?.czxid, l.stat?.version, l.stat?.aversion]))
+  }
+  return { rows: list(all.flat()), state: JSON.stringify([replace, state]) }
+}
+
+/** Imports each subtree at its path and returns a summary.
+ * @param {App} app @param {{tree: TreeLine[], path: string, url: string}[]} plan
+ * @param {(text: string) => void} onProgress @param {AbortSignal} signal */
+async function load(app, plan, onProgress, signal) {
+  const sum = /** @type {ImportCounts} */ ({ made: 0, changed: 0, same: 0, kept: 0, skipped: 0 })
+  const add = (/** @type {any} */ counts) => { for (const k in sum) sum[k] += counts?.[k] || 0 }
+  const summary = () => Object.entries(sum).map(([name, n]) => `${count(n)} ${COUNT_LABELS[name] || name}`).join(", ") + ". "
+  let at = "/"
+  const timer = setInterval(() => subtreeSize(app, at).then((n) => onProgress(`Importing… ${at} has ${plural(n.znodes, "znode")} so far.`), () => {}), PROGRESS_MS)
+  try {
+    onProgress("Loading…")
+    for (const { tree, path, url } of plan) {
+      at = path
+      add(await (await app.api.write("PUT", url, { body: ndjson(tree), timeout: LOAD_MS, signal })).json())
+    }
+    return summary()
+  } catch (err) {
+    add(err instanceof Problem && err.body.loaded)
+    throw localError(`${errorMessage(err)} Imported so far: ${summary()}Import again to continue.`)
+  } finally {
+    clearInterval(timer)
+  }
+}
+
+/** Opens the dialog for importing a file at or below a znode. @type {OnPath} */
+export function importDialog(app, path) {
+  if (!checkWritable(app)) return
+  const box = curlBox(), view = h("div", null), stop = new AbortController()
+  const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = checkbox("Replace data and ACLs that differ")
+  let trees = /** @type {TreeLine[][]} */ ([]), from = "/", latest = 0, loading = false
+  // The state that the visible preview is based on, or "" if there is no preview.
+  let previewState = ""
+  let result = /** @type {any[] | null} */ (null)
+  const move = (/** @type {string} */ p) => pathMapper(from, to.value)(p)
+  const url = (/** @type {TreeLine[]} */ t) => app.api.url("/v1/tree", move(t[0].path), { parents: true, replace: replace.box.checked })
+
+  async function choose() {
+    const f = file.files?.[0]
+    if (!f) return
+    const id = ++latest
+    trees = []
+    fill(view, progress())
+    try {
+      const read = await readFile(f)
+      if (id !== latest) return // another file was chosen
+      if (read.errors.length) {
+        return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.errors.map((m) => h("li", null, `Line ${m.line}: `, pathText(m.text))))))
+      }
+      trees = read.trees
+    } catch (err) {
+      if (id !== latest) return
+      return fill(view, problemBox(err instanceof Problem ? err : localError(`The file cannot be read: ${err instanceof Error ? err.message : ""}`)))
+    }
+    from = commonAncestor(trees.map((t) => t[0].path))
+    to.value = from === "/" ? path : isBelow(path, from) || isBelow(from, path) ? from : join(path, base(from))
+    await preview()
+  }
+  async function preview() {
+    if (!trees.length) return
+    const id = ++latest
+    previewState = ""
+    box.say(...trees.flatMap((t) => [...(trees[1] ? [`# send only the lines for ${quote(t[0].path)}:`] : []),
+      curl("PUT", url(t), { headers: { "Content-Type": "application/x-ndjson" }, file: file.files?.[0].name })]))
+    fill(view, progress())
+    const { rows, state } = pathError(to.value) ? { rows: pathError(to.value), state: "" } : await loadPreview()
+    if (id === latest) fill(view, rows), previewState = state
+  }
+  const loadPreview = () => buildPreview(app, trees, move, replace.box.checked, stop.signal).catch((err) => ({ rows: problemBox(err, preview), state: "" }))
+  async function run() {
+    rejectIf(file, !trees.length && "Choose a valid export file first.")
+    rejectIf(to, pathError(to.value))
+    const previewed = previewState
+    // Later changes in the dialog do not affect this import.
+    const plan = trees.map((tree) => ({ tree, path: move(tree[0].path), url: url(tree) }))
+    if (replace.box.checked && (!previewed || (await loadPreview()).state !== previewed)) {
+      await preview()
+      throw localError(previewed ? "The tree changed since the preview. Check the new preview first."
+        : "No preview is available, so nothing was replaced. Use holt import to replace without one.")
+    }
+    loading = true
+    try {
+      result = [h("p", null, await load(app, plan, (t) => { if (loading) d.showError(t) }, stop.signal))]
+      result.push(h("p", null, "The file compared with the current tree:"), (await loadPreview()).rows)
+    } catch (err) {
+      await preview()
+      throw err
+    } finally {
+      loading = false
+    }
+  }
+  const d = openDialog({
+    title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run }],
+    guard: () => (loading ? "The import is running. Znodes already imported will stay." : ""),
+    closed: () => {
+      stop.abort()
+      if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
+    },
+    body: [field("File", file, "Choose an export file, or drop it here."),
+      h("div", { onchange: preview }, field("To", to, "The path for the top znode of the file, or for the common parent if there are several."), replace.element), view, box.element],
+  })
+}
+
+/** Shows the preview, grouped by outcome and paginated. @param {ImportPreview[]} rows */
+function list(rows) {
+  const body = h("div", null), of = (/** @type {string} */ k) => rows.filter((r) => r.kind === k)
+  const kinds = /** @type {ImportOutcome[]} */ (Object.keys(KINDS)), buttons = kinds.map((k) => button(`${count(of(k).length)} ${KINDS[k]}`, () => draw(k, 0)))
+  /** @param {ImportOutcome} kind @param {number} at */
+  function draw(kind, at) {
+    const some = of(kind)
+    buttons.forEach((b, i) => b.setAttribute("aria-pressed", String(kinds[i] === kind)))
+    const pageButton = (/** @type {string} */ label, /** @type {number} */ to) => some[to] && button(label, () => draw(kind, to))
+    fill(body, h("ul", { class: "paths", tabindex: 0, "aria-label": KINDS[kind] }, some.slice(at, at + PAGE).map((r) => h("li", null, pathText(r.path), " ", h("small", null, r.why)))),
+      some.length > PAGE && h("div", { class: "row" }, pageButton("Previous", at - PAGE), `${count(at + 1)} to ${count(Math.min(at + PAGE, some.length))} of ${count(some.length)}`, pageButton("Next", at + PAGE)))
+  }
+  draw(kinds.find((k) => of(k).length) || "new", 0)
+  const [missing, replaced] = ["missing", "replaced"].map((acl) => rows.filter((r) => r.acl === acl).length)
+  return h("div", null,
+    missing > 0 && h("p", { class: "notice" }, `The file has no ACL for ${plural(missing, "new znode")}. Everyone will be able to read and change ${missing === 1 ? "it" : "them"}.`),
+    replaced > 0 && h("p", { class: "notice" }, `The import will replace the ACL of ${plural(replaced, "existing znode")} with the ACL in the file.`),
+    h("div", { class: "row" }, buttons), body)
+}

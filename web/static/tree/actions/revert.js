@@ -1,0 +1,81 @@
+// The dialog that reverts a znode or a subtree to an earlier state, or restores a deleted one. It previews the server's
+// dry run, and the revert fails if one of the previewed znodes has changed since.
+
+import { curl } from "../../connection/curl.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { fill, h } from "../../widgets/dom.js"
+import { count, plural } from "../../widgets/format.js"
+import { checkbox, checkWritable, curlBox, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
+import { versionAt, versionDiff } from "../znode/history-diff.js"
+import { asProblem, problemBox } from "../../connection/problems.js"
+import { localError } from "../../connection/subtree.js"
+
+const LISTED_CHANGES = 200
+const REVERT_TIMEOUT = 120000 // ms; a large revert takes many transactions
+
+const verbs = { create: "Create", set: "Set the data of", set_acl: "Set the ACL of", delete: "Delete" }
+
+/** @param {RevertPlan} plan */
+const summary = ({ created, updated, deleted }) => `${plural(created, "znode")} created, ${count(updated)} updated, ${count(deleted)} deleted`
+
+/** @param {RevertPlan} plan */
+function describePlan(plan) {
+  const { changes, transactions, deleted } = plan
+  if (!changes.length) return h("p", { class: "notice" }, "There is nothing to change, because the current state is the same.")
+  return [
+    h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
+      transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
+    deleted > 0 && h("p", { class: "notice" }, `${plural(deleted, "znode")} that did not exist then will be deleted.`),
+    h("ul", { class: "paths", tabindex: 0, "aria-label": "Planned changes" }, changes.slice(0, LISTED_CHANGES).map((c) => h("li", null, verbs[c.op], " ", pathText(c.path))),
+      changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
+  ]
+}
+
+/** Opens the dialog that restores a deleted znode with its descendants.
+ * @param {App} app @param {HistoryChange} deletion @param {() => void} onDone */
+export const restoreDialog = (app, { path, zxid }, onDone) => revertDialog(app, { path, to: zxid - 1, recursive: true, label: "Restore" }, onDone)
+
+/** Opens the dialog that reverts a path to its state at the zxid to.
+ * @param {App} app @param {{path: string, to: number, recursive: boolean, label?: string}} target @param {() => void} onDone */
+export function revertDialog(app, { path, to, recursive, label = "Revert" }, onDone) {
+  if (!checkWritable(app)) return
+  const preview = h("div"), box = curlBox(), descendants = checkbox("Include descendants")
+  const url = (/** @type {RequestOptions["query"]} */ query) => app.api.url("/v1/revert", path, { to, recursive: descendants.box.checked, ...query })
+  // The plan that the dialog shows, and the request that applies it. It is null while the preview is loading.
+  let shown = /** @type {{plan: RevertPlan, url: string} | null} */ (null)
+  let latest = 0 // the number of the latest dry run
+
+  async function refresh() {
+    const id = ++latest
+    shown = null
+    fill(preview, progress())
+    box.say()
+    try {
+      const plan = /** @type {RevertPlan} */ (await (await app.api.request("POST", url({ dry_run: true }), { timeout: REVERT_TIMEOUT })).json())
+      const diff = plan.changes.some((c) => c.path === path) && await versionDiff(await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
+      if (id !== latest) return
+      shown = { plan, url: url({ unchanged_since: plan.zxid }) }
+      fill(preview, describePlan(plan), diff && [h("h3", null, "Changes to ", pathText(path)), diff])
+      box.say(curl("POST", shown.url))
+    } catch (err) {
+      if (id === latest) fill(preview, problemBox(err, refresh))
+    }
+  }
+  async function run() {
+    if (!shown?.plan.changes.length) throw localError(`Cannot ${label.toLowerCase()}: see the message above.`)
+    try {
+      const result = await (await app.api.writeOnce("POST", shown.url, { timeout: REVERT_TIMEOUT })).json()
+      toastSuccess(app, `${path} is back to its state at zxid ${count(to)}: ${summary(result)}.`)
+    } catch (err) {
+      await refresh()
+      const { code, body } = asProblem(err)
+      throw code === "bad_version" && !body.applied ? localError("A znode changed after the preview, so nothing was written. Check the new preview and try again.") : err
+    }
+    onDone()
+  }
+  descendants.box.checked = recursive
+  descendants.box.addEventListener("change", () => dialog.hold(refresh()))
+  const dialog = openDialog({ title: `${label} a znode`, wide: true, buttons: [{ label, kind: "main", run }],
+    body: [h("p", null, pathText(path), ` will return to its state at zxid ${count(to)}.`), descendants.element, preview, box.element] })
+  dialog.hold(refresh())
+}

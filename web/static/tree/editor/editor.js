@@ -1,0 +1,358 @@
+// The editor for the data of a znode. It shows a diff before saving, and only overwrites the version that it read.
+
+import { fill, h } from "../../widgets/dom.js"
+import { aclForRecreate } from "../../connection/acl.js"
+import { checkWritable } from "../../widgets/helpers.js"
+import { bytesOf } from "../../connection/api.js"
+import { curl } from "../../connection/curl.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { withParents } from "../actions/create.js"
+import { visible } from "../../connection/path.js"
+import { asProblem } from "../../connection/problems.js"
+import { count, size } from "../../widgets/format.js"
+import { check, detect, kinds, errorList } from "../../widgets/data/viewers.js"
+import { diffView } from "../../widgets/data/text-diff.js"
+import { conflictDialog } from "./conflict.js"
+import { toDraft, compress } from "../../widgets/data/gzip.js"
+import { hexLines, hexView } from "../../widgets/data/hex.js"
+import { lineEnd } from "../../widgets/data/text.js"
+import { plainTextArea } from "./text-area.js"
+
+// The delay in ms between the last keystroke and the syntax check.
+const CHECK_DELAY = 300
+// How long the hint about Escape is shown, in ms.
+const HINT_MS = 4000
+// The maximum size in bytes of a file that replaces the data.
+const FILE_LIMIT = 16 << 20
+// How long to wait for the code editor before falling back to the plain text area, in ms.
+const LOAD_TIMEOUT = 15000
+
+export class Editor {
+  /** @param {App} app @param {string} path @param {() => void} close
+   * @param {() => void} saved called when a read in flight may be out of date and must be repeated
+   * @param {() => Acl | undefined} [lastAcl] returns the ACL that the znode was last seen with */
+  constructor(app, path, close, saved, lastAcl = () => undefined) {
+    this.lastAcl = lastAcl
+    this.app = app
+    this.close = close
+    this.saved = saved
+    this.path = path
+    this.url = app.api.url("/v1/znodes", path)
+    /** The znode as it was last read. @type {Znode | null} */
+    this.lastRead = null
+    /** The version that the edits are based on. @type {Draft & {etag: string, version: number, epoch: number}} */
+    this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0, epoch: 0 }
+    /** Binary data to save instead of the text. @type {Bytes | null} */
+    this.file = null
+    this.kind = ""
+    // Whether Escape was pressed in the text. If so, Tab moves the focus and a second Escape stops editing.
+    this.escaped = false
+    // True while a dialog is open.
+    this.busy = false
+    this.stopped = false
+    /** The latest read that has yet to be handled, or null if the znode was deleted.
+     * @type {ZnodeSnapshot | null | undefined} */
+    this.pendingRead = undefined
+    this.timer = 0
+    this.title = h("p")
+    this.notice = h("div", { role: "alert" })
+    this.area = plainTextArea(`Data of ${visible(path)}`, () => this.onInput())
+    this.areaBox = h("div", { class: "area" }, this.area.element)
+    this.hex = h("div")
+    this.errors = h("div", { "aria-live": "polite" })
+    this.kinds = h("select", { "aria-label": "Syntax", onchange: () => { this.kind = this.kinds.value; this.check() } },
+      /** @type {const} */ (["text", "json", "yaml", "xml", "properties"]).map((k) => h("option", { value: k }, kinds[k])))
+    this.formatter = h("button", { type: "button", onclick: () => {
+      this.area.value = this.check().format?.(this.area.value) ?? this.area.value
+    } }, "Format")
+    this.finder = h("button", { type: "button", hidden: true, title: "Ctrl+F", onclick: () => this.area.find() }, "Find")
+    this.fileInput = h("input", { type: "file", onchange: () => this.replace() })
+    this.element = h("div", { onkeydown: (/** @type {KeyboardEvent} */ e) => this.key(e), ondrop: (/** @type {DragEvent} */ e) => this.drop(e) }, this.title, this.notice,
+      h("div", { class: "row" }, h("button", { type: "button", class: "main", onclick: () => this.review() }, "Save…"),
+        h("button", { type: "button", onclick: () => this.leave() }, "Stop editing"), this.kinds, this.formatter, this.finder, h("label", null, "Replace with a file ", this.fileInput)),
+      this.areaBox, this.hex, this.errors)
+    this.guard = () => (this.dirty() ? `The changes to ${visible(path)} are not saved.` : "")
+    app.guards.add(this.guard)
+    app.unsaved = () => (!this.stopped && this.dirty() ? this.mine().text : undefined)
+    /** Handles Ctrl+S regardless of the focus. @param {KeyboardEvent} e */
+    this.onSaveKey = (e) => {
+      if (!(e.ctrlKey || e.metaKey) || e.key.toLowerCase() !== "s" || /** @type {Element} */ (e.target).closest("dialog")) return
+      e.preventDefault()
+      this.review()
+    }
+    addEventListener("keydown", this.onSaveKey)
+  }
+
+  /** Starts editing the given version. @param {ZnodeSnapshot} snapshot */
+  async start(snapshot) {
+    this.busy = true
+    const [draft, area] = await Promise.all([toDraft(snapshot.bytes || new Uint8Array()), loadCodeEditor(`Data of ${visible(this.path)}`, () => this.onInput())])
+    if (area) fill(this.areaBox, (this.area = area).element)
+    this.rebase(snapshot, draft, draft)
+    this.busy = false
+    this.reportRead()
+  }
+
+  /** Continues editing mine with theirs as the new base.
+   * @param {ZnodeSnapshot} snapshot @param {Draft} theirs @param {Draft} mine */
+  rebase(snapshot, theirs, mine) {
+    this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version, epoch: snapshot.epoch }
+    this.lastRead = snapshot.znode
+    // A later read still has to be reported.
+    if (this.pendingRead === snapshot) this.pendingRead = undefined
+    this.showDraft(mine)
+  }
+
+  /** Shows a draft in the editor. @param {Draft} draft */
+  showDraft({ text, bytes }) {
+    const { base } = this
+    this.file = text === undefined ? bytes : null
+    this.areaBox.hidden = this.kinds.hidden = this.file !== null
+    this.finder.hidden = this.file !== null || !this.area.keepsLineEndings
+    this.area.value = text || ""
+    fill(this.hex, this.file?.length ? hexView(this.file) : null)
+    fill(this.notice)
+    this.kinds.value = detect(bytes).kind
+    this.kind = this.kinds.value ||= "text"
+    const end = lineEnd(text || "")
+    this.title.textContent = `Editing version ${count(base.version)}${base.gzipped ? ", decompressed; it is compressed with gzip again when you save" : ""}. ` +
+      (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.keepsLineEndings ? "are kept." : "become uniform if you edit."}`)
+    this.check()
+  }
+
+  /** Returns the data that would be saved, before compression. @returns {Draft} */
+  mine() {
+    const { gzipped: gzipped } = this.base
+    if (this.file) return { bytes: this.file, gzipped: gzipped }
+    const text = this.area.value
+    return { bytes: new TextEncoder().encode(text), text, gzipped: gzipped }
+  }
+
+  dirty() {
+    return this.file ? this.file !== this.base.bytes : this.area.value !== this.base.text
+  }
+
+  focus() {
+    (this.file ? this.fileInput : this.area).focus()
+  }
+
+  stop() {
+    this.stopped = true
+    clearTimeout(this.timer)
+    this.app.guards.delete(this.guard)
+    removeEventListener("keydown", this.onSaveKey)
+    this.area.close()
+  }
+
+  /** Debounces the syntax check, which scans the whole text. */
+  onInput() {
+    clearTimeout(this.timer)
+    this.timer = setTimeout(() => this.check(), CHECK_DELAY)
+  }
+
+  /** @param {KeyboardEvent} e */
+  key(e) {
+    if (e.key === "Escape" && !e.defaultPrevented) this.escape(e)
+    else this.escaped = false
+  }
+
+  /** Handles Escape. If Tab indents, the first press makes Tab move the focus. The next press stops editing.
+   * @param {KeyboardEvent} e */
+  escape(e) {
+    this.escaped = !this.escaped && this.area.keepsLineEndings && this.areaBox.contains(/** @type {Node} */ (e.target))
+    if (!this.escaped) return this.leave()
+    this.area.releaseTab()
+    this.app.shell.toast("Tab now moves the focus. Press Escape again to stop editing.", { ms: HINT_MS })
+  }
+
+  leave() {
+    const lost = this.guard()
+    if (!lost || confirm(`${lost}\n\nDiscard your changes?`)) this.close()
+  }
+
+  check() {
+    const all = check(this.file ? "" : this.kind, this.area.value, this.area.yamlParser)
+    this.formatter.hidden = !all.format
+    this.area.highlight(this.kind)
+    this.area.mark(all.found)
+    fill(this.errors, errorList(all.found, (m) => this.area.goTo(m)) || (all.validMessage && h("p", { class: "quiet" }, all.validMessage)))
+    return all
+  }
+
+  /** Accepts a file that was dropped anywhere on the editor. @param {DragEvent} e */
+  drop({ target, dataTransfer }) {
+    if (!dataTransfer?.files.length || target === this.fileInput) return
+    this.fileInput.files = dataTransfer.files
+    this.replace()
+  }
+
+  async replace() {
+    const file = this.fileInput.files?.[0]
+    if (file && file.size > FILE_LIMIT) this.app.shell.toast(`${visible(file.name)} is ${size(file.size)}, which is too large for a znode.`, { kind: "bad" })
+    else if (file) {
+      try {
+        const bytes = new Uint8Array(await file.arrayBuffer())
+        if (file !== this.fileInput.files?.[0]) return
+        this.showDraft({ bytes, text: detect(bytes).text, gzipped: this.base.gzipped })
+        if (!this.busy) this.reportRead()
+      } catch (err) {
+        this.app.shell.toast(`${visible(file.name)} cannot be read: ${err instanceof Error && err.message}`, { kind: "bad" })
+      }
+    }
+  }
+
+  curl() {
+    return [curl("PUT", this.url, { headers: { "If-Match": this.base.etag }, file: "FILE" })]
+  }
+
+  /** Shows the diff and offers to save. */
+  review() {
+    const { base, app, pendingRead } = this
+    if (this.busy || !checkWritable(app)) return
+    if (pendingRead === null || !this.dirty()) return void app.shell.toast(pendingRead === null ? "This znode was deleted. Create it again, or stop editing." : "No changes to save.")
+    if (pendingRead || base.epoch !== app.api.epoch) return void this.conflict()
+    const syntaxErrors = this.check().found
+    const mine = this.mine()
+    this.busy = true
+    openDialog({
+      title: "Save changes?", wide: true, closed: () => this.dialogClosed(),
+      body: [syntaxErrors.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", errorList(syntaxErrors)),
+        h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(draftText(base), draftText(mine))],
+      buttons: [{ label: syntaxErrors.length ? "Save anyway" : "Save", kind: syntaxErrors.length ? "danger" : "main", run: () => this.save(false) }, { label: "Save and keep editing", run: () => this.save(true) }],
+    })
+  }
+
+  /** Called when a dialog closes. */
+  dialogClosed() {
+    this.busy = false
+    this.reportRead()
+    this.focus()
+  }
+
+  /** Writes the data.
+   * @param {boolean} keepEditing whether to continue editing
+   * @param {{acl: string, parents: boolean}} [recreate] the query parameters for recreating the deleted znode */
+  async save(keepEditing, recreate) {
+    const mine = this.mine()
+    const { epoch } = this.app.api
+    try {
+      const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
+      const { mode = "persistent", ttl_ms = 0 } = (recreate && this.lastRead) || {}
+      const url = this.app.api.url("/v1/znodes", this.path, recreate ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", ...recreate } : {})
+      const response = await this.app.api.write("PUT", url, { body, headers: recreate ? { "If-None-Match": "*" } : { "If-Match": this.base.etag } })
+      const { stat } = await response.json()
+      this.base = { ...mine, etag: response.etag, version: stat.version, epoch }
+      if (recreate) this.pendingRead = undefined
+      this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
+      if (this.stopped) return
+      // Keep any edits that were made during the write.
+      if (this.dirty()) this.title.textContent = `Editing version ${count(stat.version)}.`
+      else if (keepEditing) this.showDraft(mine)
+      else this.close()
+      this.saved()
+    } catch (err) {
+      const { code } = asProblem(err)
+      if (this.stopped) throw err
+      if (code === "no_node" && !recreate) {
+        this.changed(null)
+        this.saved() // it may have been recreated since
+      }
+      // The timeout lets the current dialog close first.
+      else if (code === "bad_version" || code === "node_exists") setTimeout(() => this.conflict())
+      else throw err
+    }
+  }
+
+  /** Recreates the deleted znode with the edited data and its previous ACL. */
+  recreate() {
+    const acl = this.busy ? null : aclForRecreate(this.lastAcl())
+    if (acl === null) return
+    this.busy = true
+    withParents(this.path, (parents) => this.save(false, { acl, parents })).catch(this.app.shell.showError).finally(() => this.dialogClosed())
+  }
+
+  /** Called with each read of the znode, and with null when it is deleted. @param {ZnodeSnapshot | null} snapshot */
+  changed(snapshot) {
+    this.pendingRead = snapshot
+    if (!this.busy) this.reportRead()
+  }
+
+  /** Reports the latest read to the user, unless it is the version that this editor saved. */
+  async reportRead() {
+    const { pendingRead } = this
+    /** @param {string} text @param {string} [label] @param {() => void} [onclick] */
+    const showNotice = (text, label, onclick) => fill(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
+    if (pendingRead === null) return showNotice(`This znode was deleted while you were editing.${this.lastRead?.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.recreate())
+    if (!pendingRead) return
+    const { version } = pendingRead.znode.stat
+    if (pendingRead.etag === this.base.etag && pendingRead.epoch === this.base.epoch) {
+      this.pendingRead = undefined
+      return fill(this.notice)
+    }
+    const theirs = pendingRead.bytes && await toDraft(pendingRead.bytes)
+    if (this.busy || this.pendingRead !== pendingRead) return
+    const isReplaced = pendingRead.epoch !== this.base.epoch
+    if (isReplaced && theirs && sameDraft(theirs, this.base)) this.rebase(pendingRead, theirs, this.dirty() ? this.mine() : theirs)
+    else if (theirs && sameDraft(theirs, this.mine())) {
+      this.rebase(pendingRead, theirs, theirs)
+      showNotice(`Your text is saved as version ${count(version)}.`)
+    } else if (this.dirty() || !theirs) showNotice(`${isReplaced ? "The cluster was wiped or restored" : `Someone else saved version ${count(version)}`} while you were editing.`, "Compare", () => this.conflict())
+    else {
+      this.rebase(pendingRead, theirs, theirs)
+      showNotice(`Someone else saved version ${count(version)}. You had no changes, so it is shown here.`)
+    }
+  }
+
+  /** Reads the current version and asks how to resolve the conflict. */
+  async conflict() {
+    if (this.busy) return
+    this.busy = true
+    const { base, app } = this
+    const { epoch } = app.api
+    try {
+      const response = await app.api.request("GET", this.url + "?format=json")
+      const znode = await response.json()
+      if (this.stopped) return
+      const snapshot = (this.pendingRead = { znode, bytes: bytesOf(znode), etag: response.etag, zxid: response.zxid, epoch })
+      this.saved() // there may have been further changes
+      const theirs = await toDraft(snapshot.bytes)
+      const mine = this.mine()
+      // The write was applied, although its response was lost.
+      if (sameDraft(theirs, mine)) return this.dialogClosed()
+      const binary = [base, mine, theirs].some((d) => d.text === undefined)
+      conflictDialog({ base: draftText(base), mine: draftText(mine), theirs: draftText(theirs), binary, take: () => this.rebase(snapshot, theirs, theirs), closed: () => this.dialogClosed(),
+        about: `You started from version ${count(base.version)}; the current one is ${count(znode.stat.version)}. Your changes are not saved yet.`,
+        merge: (text) => this.rebase(snapshot, theirs, !binary ? { ...theirs, text, bytes: new TextEncoder().encode(text) } : text === draftText(mine) ? mine : theirs) })
+    } catch (err) {
+      if (this.stopped) return
+      if (asProblem(err).code === "no_node") {
+        this.pendingRead = null
+        this.saved()
+      } else app.shell.showError(err)
+      this.dialogClosed()
+    }
+  }
+}
+
+/** Loads the code editor. Returns null if that fails, for example because the member is down.
+ * @param {string} label @param {() => void} onInput @returns {Promise<TextArea | null>} */
+async function loadCodeEditor(label, onInput) {
+  let timer
+  const timeout = new Promise((_, reject) => { timer = setTimeout(reject, LOAD_TIMEOUT) })
+  try {
+    const { CodeArea } = await Promise.race([import("./code-editor.js"), timeout])
+    return new CodeArea(label, onInput)
+  } catch {
+    return null
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** Reports whether two drafts have the same content. @param {Draft} a @param {Draft} b */
+const sameDraft = (a, b) => a.text === b.text && (a.text !== undefined || draftText(a) === draftText(b))
+
+/** Returns a draft as text, with binary data in hexadecimal. @param {Draft} d */
+function draftText(d) {
+  return d.text ?? hexLines(d.bytes, 0, d.bytes.length)
+}

@@ -1,0 +1,248 @@
+// The Tree view: the tree on the left, and the selected znode on the right.
+
+import { curl } from "../connection/curl.js"
+import { SORT_MAX } from "../connection/directory.js"
+import { createDialog } from "./actions/create.js"
+import { duplicateDialog, moveDialog } from "./actions/move.js"
+import { deleteDialog } from "./actions/delete.js"
+import { exportSelection, importDialog } from "./znode/znode-actions.js"
+import { fill, uniqueId, h } from "../widgets/dom.js"
+import { createTour } from "./tour.js"
+import { openMenu } from "../widgets/menu.js"
+import { openPalette } from "../shell/palette.js"
+import { ancestors, isLockEntry, parent, visible } from "../connection/path.js"
+import { remember } from "../shell/recent.js"
+import { link } from "../shell/route.js"
+import { count, plural } from "../widgets/format.js"
+import { Tree } from "./tree.js"
+import { znodePane } from "./znode/znode.js"
+
+const WIDTH_MIN = 180 // px
+const STEP = 16 // px per arrow key press
+const sorts = /** @type {Sort["by"][]} */ (["name", "created", "modified", "version", "children", "size", "sequence"])
+
+/** The directories that were expanded when the user last left this view. @type {string[]} */
+let lastExpanded = []
+
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function treeView(app, address) {
+  const { route, selection, settings, shell, store } = app
+  const path = () => route.address.path
+  const tree = new Tree(app, { show, command, expansionChanged: saveState, cursorMoved: showPosition })
+  // Show the curl commands of the znode together with those of the tree.
+  const curlOf = shell.curl
+  /** @type {string[]} */
+  let paneLines = []
+  shell.curl = (l) => { paneLines = l; lines() }
+  const pane = znodePane(app)
+  /** @type {Sort} */
+  let sort = { by: "name", descending: false }
+  let requested = "" // the path that the tree itself navigated to, which need not be revealed
+  let pendingEdit = "" // the path to start editing once it is shown
+  /** The directories that cannot be sorted in the selected order. @type {Set<string>} */
+  const unsortable = new Set()
+  /** The directories that are locks. They are sorted in queue order instead of by name. @type {WeakSet<Directory>} */
+  const locks = new WeakSet()
+  /** The tour while it is running, or null if it is not needed.
+   * @type {ReturnType<typeof createTour> | null | undefined} */
+  let tour
+
+  const status = h("p", { class: "status" })
+  const marks = h("div", { class: "bar marks", role: "group", "aria-label": "Marked znodes" })
+  const by = h("select", { "aria-label": "Sort by", onchange: () => resort({ ...sort, by: /** @type {Sort["by"]} */ (by.value) }) },
+    sorts.map((value) => h("option", { value }, value[0].toUpperCase() + value.slice(1))))
+  const direction = button("", () => resort({ ...sort, descending: !sort.descending }))
+  const importButton = button("Import", () => importDialog(app, path()))
+  const refresh = button("↻", () => tree.flat.paths().forEach((p) => store.refresh(p))), goTo = button("Search", () => openPalette(app))
+  refresh.ariaLabel = refresh.title = "Refresh"
+  goTo.classList.add("search")
+  goTo.title = "Go to a path, or search: Ctrl+K or ⌘K"
+  const left = h("section", { class: "treepane", id: uniqueId("tree"), "aria-label": "Tree" }, h("h2", { class: "sr-only" }, "Tree"),
+    h("div", { class: "bar" }, goTo, by, direction, refresh, importButton), marks, tree.element, status)
+  const back = button("Back to the tree", () => { element.dataset.pane = "tree"; tree.element.focus() })
+  const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
+  const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" }, left, separator(settings, left), right)
+
+  /** @param {string} p */
+  function show(p) {
+    element.dataset.pane = "znode"
+    const query = new URLSearchParams(route.address.query)
+    query.delete("open")
+    if (p !== path() && query.get("tab") === "lock") query.delete("tab") // most znodes have no such tab
+    for (const o of opened(p)) query.append("open", o)
+    const to = link("tree", p, query)
+    requested = to === route.hash ? "" : p
+    route.go(to)
+  }
+  /** Returns the expanded directories that a link to p must list. @param {string} p */
+  function opened(p) {
+    return tree.flat.paths().filter((o) => o !== "/" && !ancestors(p).includes(o))
+  }
+  /** Records the expanded directories and the sort order in the URL. */
+  function saveState() {
+    lastExpanded = tree.flat.paths()
+    route.updateQuery({ open: opened(path()), sort: sort.by === "name" ? "" : sort.by, desc: sort.descending ? "1" : "" })
+    order()
+  }
+  /** @param {number} at @param {number} n @param {string} dir */
+  function showPosition(at, n, dir) {
+    const d = store.directory(dir)
+    const text = `${app.live.paused ? "Paused. " : app.live.state.name !== "live" ? "No live updates. " : ""}Row ${count(at + 1)} of ${count(n)}. ` +
+      (d?.status === "ready" && !d.denied ? `${visible(dir)} has ${plural(d.count, "child", "children")}.` : "")
+    if (status.textContent !== text) status.textContent = text
+    showTour()
+  }
+  /** @param {Sort} to */
+  function resort(to) {
+    sort = to
+    unsortable.clear()
+    saveState()
+    tree.resort()
+  }
+  /** Sorts the loaded directories. */
+  function order() {
+    by.value = sort.by
+    direction.textContent = sort.descending ? "↓" : "↑"
+    direction.ariaLabel = direction.title = sort.descending ? "Descending" : "Ascending"
+    for (const p of tree.flat.paths()) {
+      const d = store.directory(p)
+      if (d?.status !== "ready" || unsortable.has(p)) continue
+      const [first] = d.loadedRows()
+      if (first && isLockEntry(first)) locks.add(d)
+      const key = sort.by === "name" && locks.has(d) && d.count <= SORT_MAX ? "sequence" : sort.by
+      if (d.sort.by === key && d.sort.descending === sort.descending) continue
+      const reason = store.sortBy(p, { ...sort, by: key })
+      if (!reason) continue
+      unsortable.add(p)
+      shell.toast(`${visible(p)} is sorted by name. ${reason}`)
+    }
+  }
+  function closeTour() {
+    tour?.close()
+    tour = null
+    showTour()
+  }
+  /** Starts the tour if the tree is empty. */
+  function showTour() {
+    const d = store.directory("/")
+    if (tour === undefined && d?.status === "ready") {
+      tour = d.count || d.denied || app.readOnly() ? null : createTour(app, closeTour)
+      // A narrow screen shows only one of the two panes.
+      if (tour && path() === "/") element.dataset.pane = "znode"
+    }
+    const now = tour && path() === "/" ? tour.element : pane.element
+    if (right.lastChild !== now) right.lastChild?.replaceWith(now)
+  }
+  function lines() {
+    const dir = tree.flat.isOpen(path()) ? path() : parent(path())
+    curlOf([...paneLines, curl("GET", app.api.url("/v1/children", dir, { limit: 200, include: "stat" })), curl("GET", app.api.url("/v1/watch", dir), { flags: ["-N"] })])
+  }
+  /** Updates the buttons for the current selection and read-only mode. */
+  function updateActions() {
+    const list = selection.list()
+    importButton.hidden = app.readOnly()
+    marks.hidden = !list.length
+    fill(marks, `${count(list.length)} marked`, !app.readOnly() && button("Delete", () => deleteDialog(app, list)), button("Export", () => exportSelection(app, list)),
+      list.length === 2 && button("Compare", () => route.go(link("compare", "", { a: list[0], b: list[1] }))),
+      button("Clear", () => { selection.clear(); tree.element.focus() }))
+  }
+  /** Runs the command for a key, or opens the menu of all commands for a znode.
+   * @param {string} key @param {string} p */
+  function command(key, p) {
+    const all = /** @type {[string, string, () => void][]} */ ([
+      ["n", "Create child", () => createDialog(app, p)], ["e", "Edit", () => { pendingEdit = p; show(p); if (p === path()) update(route.address) }], ["", "Duplicate", () => duplicateDialog(app, p)],
+      ["m", "Move", () => moveDialog(app, p)], ["Delete", "Delete", () => deleteDialog(app, key === "Delete" && selection.list().length ? selection.list() : [p])],
+      ["/", "Search below", () => openPalette(app, p)], ["x", "Compare with…", () => route.go(link("compare", "", { a: p }))], ["x", "Export", () => exportSelection(app, [p])], ["x", selection.has(p) ? "Unmark" : "Mark", () => tree.mark(p)], ["x", "Copy path", () => shell.copy(p)], ["x", "Copy curl", () => shell.copy(curl("GET", app.api.url("/v1/znodes", p)))],
+    ]).filter(([k], i) => k === "x" || k === "/" || (!app.readOnly() && (i < 2 || p !== "/")))
+    if (key === "menu") openMenu("Actions for " + visible(p), all.map(([, label, run]) => ({ label, run })), tree.element, tree.active() || tree.element)
+    else all.find(([k]) => k === key)?.[2]()
+  }
+  /** @param {ViewAddress} to */
+  function update({ path, query }) {
+    const moved = tree.shown !== path
+    tree.shown = path
+    if (requested === path) {
+      // The tree's current state is more recent than the link.
+      saveState()
+      tree.draw()
+    } else {
+      sort = { by: sorts.find((s) => s === query.get("sort")) || "name", descending: query.get("desc") === "1" }
+      tree.open([...ancestors(path), ...query.getAll("open").filter((p) => p[0] === "/").flatMap((p) => [...ancestors(p), p])])
+      if (moved) tree.reveal(path)
+      if (moved && path !== "/") element.dataset.pane = "znode" // a narrow screen shows only one of the two panes
+    }
+    requested = ""
+    remember(app, path)
+    pane.show(path, query.get("tab") || "")
+    if (pendingEdit === path) pane.edit()
+    pendingEdit = ""
+  }
+  function onReadOnly() {
+    if (app.readOnly() && tour) closeTour()
+    updateActions()
+    update(route.address)
+  }
+  const cleanups = [selection.listen(updateActions), store.listen(({ kind, path: p }) => {
+    if (kind === "rows") return
+    if (kind === "status" && p !== "/" && store.directory(p)?.status === "gone") {
+      tree.collapse(p)
+      shell.announce(`${visible(p)} was deleted`)
+    }
+    order()
+  }), app.live.listen((m) => {
+    if (m.kind === "state") tree.draw()
+    else if (m.kind === "events") for (const e of m.events) if (e.type === "NodeDeleted" && selection.has(e.path)) selection.toggle(e.path)
+  })]
+  /** Reloads the znode for the new login, unless it is being edited. */
+  function onLogin() {
+    if (pane.editing) return
+    pane.begin(path())
+    update(route.address)
+  }
+  const showZnodePane = () => { element.dataset.pane = "znode" }
+  addEventListener("holt-show", showZnodePane)
+  addEventListener("holt-readonly", onReadOnly)
+  addEventListener("holt-login", onLogin)
+  updateActions()
+  if (address.path === "/" && !address.query.has("open")) tree.open(lastExpanded)
+  update(address)
+  return {
+    element, update,
+    close() {
+      removeEventListener("holt-show", showZnodePane)
+      removeEventListener("holt-readonly", onReadOnly)
+      removeEventListener("holt-login", onLogin)
+      cleanups.forEach((stop) => stop())
+      tour?.close()
+      tree.close()
+      pane.close()
+      shell.curl = curlOf
+    },
+  }
+}
+
+/** @param {string} text @param {() => void} run */
+function button(text, run) {
+  return h("button", { type: "button", class: "small", onclick: run }, text)
+}
+
+/** Creates the splitter between the panes, which moves with the mouse or the arrow keys.
+ * @param {Settings} settings @param {HTMLElement} pane */
+function separator(settings, pane) {
+  const bar = h("div", { role: "separator", class: "separator", tabindex: 0, "aria-orientation": "vertical", "aria-label": "Width of the tree", "aria-controls": pane.id, "aria-valuemin": WIDTH_MIN,
+    onkeydown: (/** @type {KeyboardEvent} */ e) => size(width + ({ ArrowLeft: -STEP, ArrowRight: STEP }[e.key] || 0)),
+    onpointerdown: (/** @type {PointerEvent} */ e) => { e.preventDefault(); bar.setPointerCapture(e.pointerId) },
+    onpointermove: (/** @type {PointerEvent} */ e) => { if (bar.hasPointerCapture(e.pointerId)) size(e.clientX - pane.getBoundingClientRect().left) } })
+  let width = 0
+  /** @param {number} px */
+  function size(px) {
+    const max = Math.max(WIDTH_MIN, Math.round(innerWidth * 0.7))
+    width = Math.round(Math.max(WIDTH_MIN, Math.min(px, max)))
+    pane.style.setProperty("--width", width + "px")
+    bar.ariaValueMax = String(max)
+    bar.ariaValueNow = String(width)
+    settings.set("tree_width", String(width))
+  }
+  size(Number(settings.get("tree_width")) || Math.min(440, innerWidth * 0.4))
+  return bar
+}

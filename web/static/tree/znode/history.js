@@ -1,0 +1,123 @@
+// The History tab, which lists the changes of a znode and its recently deleted children, and the notice about the
+// deletion of a missing znode.
+
+import { byline } from "./author.js"
+import { fill, h } from "../../widgets/dom.js"
+import { count } from "../../widgets/format.js"
+import { button, checkbox, nearestExisting, progress, writeButton } from "../../widgets/helpers.js"
+import { changeDiff } from "./history-diff.js"
+import { POLL_MS, quiet, shortZnodeLink, znodeLink } from "../../widgets/listing.js"
+import { ancestors, base, isBelow, parent, visible } from "../../connection/path.js"
+import { poll, reconcile } from "../../widgets/poll.js"
+import { problemBox } from "../../connection/problems.js"
+import { restoreDialog, revertDialog } from "../actions/revert.js"
+import { age, moment } from "./stat.js"
+
+const PAGE_SIZE = 20 // changes
+const REFRESH_DELAY = 500 // ms during which the changes of a busy znode are combined into one refresh
+
+const opLabels = { create: "Created", set: "Data changed", set_acl: "ACL changed", delete: "Deleted", erase: "Old values erased" }
+
+/** Creates a paginated list of changes that refreshes itself.
+ * @param {App} app @param {string} path
+ * @param {{label: string, query: RequestOptions["query"], make: (c: HistoryChange, page: HistoryPage) => HTMLElement,
+ *   renew?: (row: HTMLElement, isNewest: boolean) => void, show: (page: HistoryPage, isFirst: boolean) => any}} spec
+ *   show returns the content above the list */
+function changeList(app, path, { label, query, make, renew, show }) {
+  const cursors = /** @type {string[]} */ ([]) // the before parameter of each page after the first
+  let next = ""
+  const note = h("div"), rows = h("ol", { class: "changes", "aria-label": label })
+  const newer = button("Newer", () => { cursors.pop(); list.now() })
+  const older = button("Older", () => { if (cursors.at(-1) !== next) cursors.push(next); list.now() })
+  const read = () => app.api.get("/v1/history", path, { query: { ...query, limit: PAGE_SIZE, before: cursors.at(-1) } })
+  const list = poll(POLL_MS, read, (/** @type {HistoryPage} */ page, body) => {
+    if (rows.parentNode !== body) fill(body, note, rows, h("div", { class: "row" }, newer, older))
+    // A transaction that changes a znode several times is listed once, with its last change.
+    const key = (/** @type {HistoryChange} */ c) => c.zxid + c.path
+    const changes = page.changes.filter((c, i, all) => !i || key(c) !== key(all[i - 1]))
+    reconcile(rows, changes, key, (c) => make(c, page))
+    changes.forEach((c, i) => renew?.(/** @type {HTMLElement} */ (rows.children[i]), !cursors.length && c.zxid === changes[0].zxid))
+    next = page.next
+    newer.hidden = !cursors.length
+    older.hidden = !next
+    fill(note, show(page, !cursors.length))
+  }, (err, body) => {
+    if (err.code !== "history_expired") return
+    fill(body)
+    return query?.deleted ? h("div") : h("p", { class: "notice" }, "No history is available. The server says: ", visible(err.detail), ".")
+  })
+  return list
+}
+
+/** Lists the changes of a znode, or of its whole subtree.
+ * @param {App} app @param {string} path @param {boolean} recursive @param {() => void} onRevert */
+function changes(app, path, recursive, onRevert) {
+  let expandNext = !recursive // The newest change starts out expanded.
+  /** @param {HistoryChange} c @param {HistoryPage} page */
+  function make(c, { since }) {
+    const diff = h("div", { hidden: true }), subject = `zxid ${c.zxid}${recursive ? ` of ${visible(c.path)}` : ""}`
+    function load() {
+      fill(diff, progress())
+      changeDiff(app, c).then((view) => fill(diff, view), (err) => fill(diff, problemBox(err, load)))
+    }
+    function toggle() {
+      diff.hidden = !diff.hidden
+      diffButton.ariaExpanded = String(!diff.hidden)
+      if (!diff.hidden) load()
+    }
+    const diffButton = h("button", { type: "button", class: "small", "aria-expanded": "false", "aria-label": `Diff at ${subject}`, onclick: toggle }, "Diff")
+    if (expandNext) toggle()
+    expandNext = false
+    // A version from before the history started can be read only from the start onwards.
+    const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visible(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert))
+      : writeButton("Revert…", `Revert to ${subject}`, () => revertDialog(app, { path, to: Math.max(c.zxid, since.zxid), recursive }, onRevert))
+    if (c.op !== "delete") action.classList.add("revert")
+    return h("li", null, h("div", { class: "row" },
+      h("div", null, recursive && [shortZnodeLink(c.path), h("br")], opLabels[c.op], byline(c), h("br"),
+        h("small", null, c.time > 0 && [moment(c.time), ", "], `version ${count(c.version)}, zxid ${count(c.zxid)}`)),
+      h("span", { class: "badge" }, "current"), action, diffButton), diff)
+  }
+  return changeList(app, path, {
+    label: "Changes of the znode", query: { recursive }, make, renew: (row, isNewest) => row.classList.toggle("current", isNewest),
+    show: (page) => !page.changes.length && quiet("No changes are recorded."),
+  })
+}
+
+/** Lists the deleted children of a znode. It shows nothing if there are none.
+ * @param {App} app @param {string} path @param {() => void} onRestore */
+const deletedChildren = (app, path, onRestore) => changeList(app, path, {
+  label: "Recently deleted children", query: { deleted: true },
+  show: (page, isFirst) => (page.changes.length > 0 || !isFirst) && h("h3", null, "Recently deleted children"),
+  make: (c) => h("li", null, h("div", { class: "row" }, h("div", null, shortZnodeLink(c.path, base(c.path)), " was deleted ", age(c.time), byline(c)),
+    writeButton("Restore…", `Restore ${visible(base(c.path))}`, () => restoreDialog(app, c, onRestore)))),
+})
+
+/** Creates the content of the History tab. changed schedules a refresh. @param {App} app @param {Znode} znode */
+export function historyPanel(app, { path, stat }) {
+  if (stat.ephemeral_owner) return { element: quiet("Ephemeral znodes have no history."), changed() {} }
+  const descendants = checkbox("Include descendants"), container = h("div")
+  const deleted = deletedChildren(app, path, refresh)
+  let list = changes(app, path, false, refresh), timer = 0
+  descendants.box.addEventListener("change", () => fill(container, (list = changes(app, path, descendants.box.checked, refresh)).element))
+  fill(container, list.element)
+  const element = h("div", { class: "history" }, deleted.element, h("h3", null, "Changes"), descendants.element, container)
+  function refresh() {
+    timer = 0
+    if (!element.isConnected) return
+    list.now()
+    deleted.now()
+  }
+  return { element, changed() { timer ||= window.setTimeout(refresh, REFRESH_DELAY) } }
+}
+
+/** Names the author of a missing znode's deletion, and offers to restore it. It shows nothing if the history has no record of that.
+ * @param {App} app @param {string} path @param {() => void} onRestore */
+export async function deletionNotice(app, path, onRestore) {
+  const { changes = [] } = /** @type {Partial<HistoryPage>} */ (await app.api.get("/v1/history", path, { query: { limit: 1 } }).catch(() => ({})))
+  const [c] = changes
+  if (c?.op !== "delete") return null
+  const nearest = await nearestExisting(app, path)
+  const missingAncestor = nearest && nearest !== parent(path) && isBelow(path, nearest) && ancestors(path).find((p) => !isBelow(nearest, p))
+  return h("p", null, "Deleted", byline(c), " on ", moment(c.time), ". ",
+    missingAncestor ? ["Its ancestor ", znodeLink(missingAncestor), " is missing too, and must be restored first."] : writeButton("Restore…", "", () => restoreDialog(app, c, onRestore)))
+}

@@ -1,0 +1,423 @@
+// The pane that shows one znode: its data, history, stat, lock queue, watches, ACL and actions. It follows changes
+// while it is shown.
+
+import { fill, h, tabs } from "../../widgets/dom.js"
+import { ancestors, base, decodedName, isLockEntry, join, parent, visible } from "../../connection/path.js"
+import { bytesOf } from "../../connection/api.js"
+import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "../../connection/problems.js"
+import { lastAuthor } from "./author.js"
+import { denialNotice } from "./denial.js"
+import { curl } from "../../connection/curl.js"
+import { link } from "../../shell/route.js"
+import { localTime, count, size, duration } from "../../widgets/format.js"
+import { viewer } from "../../widgets/data/viewers.js"
+import { Editor } from "../editor/editor.js"
+import { statTable } from "./stat.js"
+import { recreateZnode, substituteLink } from "./missing-znode.js"
+import { childrenTable, MAX_CHILDREN } from "./children.js"
+import { isEntryName } from "../../locks/lock-roles.js"
+import { znodeActions } from "./znode-actions.js"
+
+// Data larger than this many bytes is loaded only on request.
+const MAX_AUTO_LOAD = 256 << 10
+// The minimum interval in ms between two reads of a znode that keeps changing.
+const READ_INTERVAL = 200
+
+// The delay in ms before a failed read is retried.
+const RETRY_MS = 3000
+// The same for a denied read, which is retried less often because each denial is written to the audit log.
+const DENIED_RETRY_MS = 15000
+
+// How long a change is highlighted, in ms.
+const FLASH = 1600
+
+// A longer name gets a smaller heading.
+const LONG_NAME = 60
+
+const tabList = [{ id: "data", text: "Data" }, { id: "history", text: "History" }, { id: "stat", text: "Stat" }, { id: "watches", text: "Watches" }, { id: "access", text: "ACL" }, { id: "lock", text: "Lock" }]
+
+/** Creates the pane. @param {App} app */
+export function znodePane(app) {
+  return new Pane(app)
+}
+
+class Pane {
+  /** @param {App} app */
+  constructor(app) {
+    this.app = app
+    this.path = ""
+    this.tab = "data"
+    /** @type {ZnodeSnapshot | null} */
+    this.snapshot = null
+    /** @type {"loading" | "ready" | "missing" | "deleted" | "failed"} */
+    this.status = "loading"
+    // The error of the last read.
+    this.problem = /** @type {unknown} */ (null)
+    // The zxid of the last event for the znode.
+    this.eventZxid = 0
+    // Whether the user chose to load the data regardless of its size.
+    this.loadLarge = false
+    this.reading = /** @type {AbortController | null} */ (null)
+    // When the last read failed, and the timer of the next attempt.
+    this.failedAt = 0
+    this.timer = 0
+    // Whether the znode changed during the current read.
+    this.readAgain = false
+    // Whether to start editing once the data is loaded.
+    this.editWhenLoaded = false
+    // The caller's permissions, and the ACL version and login that they apply to.
+    this.permissions = "cdrwa"
+    this.permissionsKey = ""
+    /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
+    this.acl = undefined
+    this.children = /** @type {ReturnType<typeof childrenTable> | null} */ (null)
+    // The inputs from which the header was last rendered.
+    this.headKey = ""
+    this.editing = /** @type {Editor | null} */ (null)
+    /** The rendered content of each tab. @type {Record<string, HTMLElement>} */
+    this.panels = {}
+    this.queue = /** @type {ReturnType<Poll> | null} */ (null)
+    this.history = /** @type {{changed(): void} | null} */ (null)
+    this.crumbs = h("ol")
+    this.heading = h("h2", { tabindex: -1 })
+    this.decoded = h("p", { class: "decoded" })
+    this.badges = h("p", { class: "badges" })
+    this.actions = h("div", { class: "row", role: "group", "aria-label": "Actions" })
+    this.note = h("div", { role: "status" })
+    this.asOf = h("p", { class: "quiet" })
+    this.tabs = tabs("Znode details", tabList, "data", (id) => this.pick(id))
+    this.content = h("div", null, this.tabs.bar, this.tabs.panel)
+    this.element = h("section", { class: "znode", "aria-label": "Znode" }, h("nav", { "aria-label": "Path", class: "crumbs" }, this.crumbs),
+      this.heading, this.badges, this.decoded, this.actions, this.note, this.content, this.asOf)
+    this.cleanups = /** @type {(() => void)[]} */ ([])
+  }
+
+  /** @param {string} path @param {string} tab */
+  show(path, tab) {
+    if (path !== this.path) this.begin(path)
+    this.showTab(tabList.some((t) => t.id === tab) ? tab : "data")
+  }
+
+  /** @param {string} path */
+  begin(path) {
+    // The focused element in this pane is about to be removed, or already was.
+    const focused = this.path && (document.activeElement === document.body || this.element.contains(document.activeElement))
+    this.close()
+    this.tabs.panel.classList.remove("flash")
+    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined })
+    fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
+      href: link("tree", p), "aria-current": p === path ? "page" : null,
+      onclick: (/** @type {MouseEvent} */ e) => {
+        if (e.ctrlKey || e.metaKey || e.shiftKey) return
+        // Keep the expanded directories expanded.
+        e.preventDefault()
+        this.app.route.go(link("tree", p, this.app.route.address.query))
+      } }, h("bdi", null, visible(base(p)))))))
+    fill(this.heading, h("bdi", null, visible(base(path))))
+    this.heading.classList.toggle("long", base(path).length > LONG_NAME)
+    const decoded = decodedName(base(path))
+    fill(this.decoded, decoded && [h("span", { class: "quiet" }, "Decoded name: "), h("bdi", { class: "mono" }, decoded)])
+    this.decoded.hidden = !decoded
+    this.tabs.offer("lock", false)
+    if (focused) this.heading.focus()
+    this.cleanups = [this.app.store.follow(path, (c) => {
+      this.eventZxid = c.zxid
+      if (c.type !== "deleted" || !this.snapshot) this.read()
+      // A delete that is older than the last read means that the znode was recreated.
+      else if (c.zxid > this.snapshot.zxid) {
+        this.stopReading()
+        this.onMissing()
+      }
+    }), this.app.live.listen((m) => {
+      if (m.kind === "state" && m.state.name === "live" && Date.now() - this.failedAt > (this.denial() ? DENIED_RETRY_MS : READ_INTERVAL)) this.retry()
+      this.renderAsOf()
+    })]
+    this.read()
+  }
+
+  /** Stops following the znode. */
+  close() {
+    for (const stop of this.cleanups.splice(0)) stop()
+    this.stopReading()
+    this.stopEditing()
+    this.showChildren(false)
+    this.path = ""
+  }
+
+  stopReading() {
+    this.reading?.abort()
+    this.reading = null
+  }
+
+  /** Called when the znode does not exist. */
+  onMissing() {
+    this.status = this.snapshot ? "deleted" : "missing"
+    delete this.panels.lock
+    this.history?.changed()
+    this.problem = null
+    this.editing?.changed(null)
+    this.app.shell.announce(`${visible(this.path)} ${this.snapshot ? "was deleted" : "does not exist"}`)
+    this.render()
+  }
+
+  /** Returns the error of the last read if it was denied. */
+  denial() {
+    return this.problem instanceof Problem && this.problem.code === "no_auth" ? this.problem : null
+  }
+
+  /** Retries a failed read. */
+  retry() {
+    if (this.problem && this.path && !this.reading) this.read()
+  }
+
+  /** Reads the znode. If a read is in flight, reads it again afterwards. */
+  async read() {
+    this.readAgain = this.reading !== null
+    if (this.reading) return
+    const reading = (this.reading = new AbortController())
+    try {
+      const now = await this.fetch(reading.signal)
+      if (!reading.signal.aborted) this.onRead(now)
+    } catch (err) {
+      if (reading.signal.aborted) return
+      const p = asProblem(err)
+      const at = Number(p.body.zxid || this.app.api.zxid)
+      // If a later event has arrived, the znode may have been created since, and it is read again.
+      if (p.code === "no_node") return at < this.eventZxid && this.readAgain ? undefined : this.onMissing()
+      const known = /** @type {any} */ (this.problem)?.code === p.code
+      this.problem = p
+      this.failedAt = Date.now()
+      clearTimeout(this.timer)
+      this.timer = window.setTimeout(() => this.retry(), this.denial() ? DENIED_RETRY_MS : RETRY_MS)
+      if (!this.snapshot) this.status = "failed"
+      // Do not render the same error again, because that would lose the focus.
+      if (!known) this.render()
+    } finally {
+      if (this.reading === reading) this.reading = null
+      if (this.readAgain) setTimeout(() => this.readAgain && !reading.signal.aborted && this.read(), READ_INTERVAL)
+    }
+  }
+
+  /** Reads the stat, and the data unless it is unchanged or large.
+   * @param {AbortSignal} signal @returns {Promise<ZnodeSnapshot>} */
+  async fetch(signal) {
+    const { api } = this.app
+    const { epoch } = api
+    const snapshot = this.snapshot?.epoch === epoch ? this.snapshot : null
+    const body = new AbortController()
+    const response = await api.request("GET", api.url("/v1/znodes", this.path, { format: "json" }), {
+      signal: AbortSignal.any([signal, body.signal]), headers: snapshot?.bytes ? { "If-None-Match": snapshot.etag } : {} })
+    const { etag, zxid, headers } = response
+    if (snapshot && response.status === 304) return { ...snapshot, znode: { ...snapshot.znode, stat: statOf(headers) }, zxid }
+    if (Number(headers.get("Znode-Data-Length")) > MAX_AUTO_LOAD && !this.loadLarge) {
+      // The headers contain everything except the mode.
+      body.abort()
+      const { children } = await api.get("/v1/children", parent(this.path), { signal, query: { prefix: base(this.path), limit: 1, include: "stat" } })
+      return { znode: { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }, bytes: null, etag, zxid, epoch }
+    }
+    const znode = await response.json()
+    return { znode, bytes: bytesOf(znode), etag, zxid, epoch }
+  }
+
+  /** @param {ZnodeSnapshot} now */
+  onRead(now) {
+    const before = this.snapshot
+    if (!this.editing && (this.status !== "ready" || before?.etag !== now.etag || before.bytes !== now.bytes)) delete this.panels.data
+    Object.assign(this, { snapshot: now, status: "ready", problem: null })
+    delete this.panels.stat
+    if (before?.epoch !== now.epoch) for (const tab of ["history", "access"]) delete this.panels[tab]
+    if (this.panels.lock) this.queue?.now()
+    if (this.panels.history) this.history?.changed()
+    this.editing?.changed(now)
+    this.render()
+    this.fetchPermissions(now)
+    if (!this.children && now.znode.stat.num_children && !before?.znode.stat.num_children) this.fetchChildren()
+    if (this.editWhenLoaded) this.edit()
+    if (!before || before.znode.stat.mzxid === now.znode.stat.mzxid) return
+    this.tabs.panel.classList.add("flash")
+    setTimeout(() => this.tabs.panel.classList.remove("flash"), FLASH)
+    this.app.shell.announce(`${visible(this.path)} changed, version ${now.znode.stat.version}`)
+  }
+
+  /** Offers the Lock tab, until another znode is shown, if a child is a queue entry. @param {(Znode & {name: string})[]} children */
+  detectLock(children) {
+    if (children.some((c) => c.stat.ephemeral_owner && isEntryName(join(this.path, c.name)))) this.tabs.offer("lock", true)
+  }
+
+  /** Calls detectLock on the tabs that have no table of the children. After a failure, the menu still leads to the queue. */
+  async fetchChildren() {
+    const { path } = this
+    const { children = [] } = await this.app.api.get("/v1/children", path, { query: { limit: MAX_CHILDREN, include: "stat" } }).catch(() => ({}))
+    if (path === this.path) this.detectLock(children)
+  }
+
+  /** Fetches the znode's ACL and the caller's permissions. @param {ZnodeSnapshot} seen */
+  async fetchPermissions({ znode: { stat }, epoch }) {
+    const { path } = this
+    const key = [path, epoch, stat.czxid, stat.aversion, this.app.api.login].join()
+    if (key === this.permissionsKey) return
+    this.permissionsKey = key
+    this.acl = undefined
+    // On failure, offer everything and let the server reject it.
+    const { may = "cdrwa", acl } = await this.app.api.get("/v1/acl", path).catch(() => ({}))
+    if (key !== this.permissionsKey) return
+    if (!acl) this.permissionsKey = ""
+    this.acl = acl
+    if (this.path !== path || this.permissions === may) return
+    this.permissions = may
+    this.render()
+  }
+
+  /** @param {string} id the ID of the tab */
+  pick(id) {
+    this.app.route.updateQuery({ tab: id === "data" ? undefined : id })
+    this.showTab(id)
+  }
+
+  /** Shows a tab. @param {string} id */
+  showTab(id) {
+    // Hidden lists are not refreshed.
+    if (id !== this.tab) for (const list of ["watches", "lock", "history", "stat", "quotas"]) delete this.panels[list]
+    this.tab = id
+    if (id === "lock") this.tabs.offer("lock", true)
+    this.tabs.mark(id)
+    this.render()
+  }
+
+  /** Starts editing as soon as the data is loaded. */
+  async edit() {
+    const { path, app, snapshot } = this
+    if (this.editing || app.readOnly()) return
+    if (!this.permissions.includes("w")) return app.shell.toast("You have no permission to edit this znode.")
+    this.editWhenLoaded = !snapshot?.bytes
+    this.loadLarge = true
+    if (!snapshot?.bytes) return this.read()
+    if (this.status !== "ready") return
+    const editing = (this.editing = new Editor(app, path, () => {
+      this.stopEditing()
+      this.render()
+      // The timeout lets the save dialog close first.
+      setTimeout(() => this.actions.querySelector("button")?.focus())
+    }, () => {
+      // A read in flight may predate the save.
+      this.stopReading()
+      this.read()
+    }, () => this.acl))
+    await editing.start(snapshot)
+    if (this.editing !== editing) return
+    this.panels.data = editing.element
+    this.pick("data")
+    editing.focus()
+  }
+
+  stopEditing() {
+    this.editing?.stop()
+    this.editing = null
+    delete this.panels.data
+  }
+
+  render() {
+    this.renderNote()
+    this.renderHead()
+    this.renderAsOf()
+    this.content.hidden = !this.snapshot
+    this.content.classList.toggle("past", this.status === "deleted")
+    this.app.shell.curl(this.curl())
+    this.showChildren(this.tab === "data" && this.status === "ready" && !this.editing && !!this.snapshot?.znode.stat.num_children)
+    if (!this.snapshot) return
+    const element = (this.panels[this.tab] ||= this.createPanel(this.snapshot))
+    if (this.tabs.panel.firstChild !== element) fill(this.tabs.panel, element)
+  }
+
+  /** @param {boolean} shown */
+  showChildren(shown) {
+    if (shown === !!this.children) return
+    this.children?.close()
+    this.children = shown ? childrenTable(this.app, this.path, (children) => this.detectLock(children)) : null
+    if (this.children) this.content.append(this.children.element)
+  }
+
+  renderHead() {
+    const { app, path } = this
+    const z = this.snapshot?.znode
+    const owner = z?.stat.ephemeral_owner
+    const ready = this.status === "ready"
+    const key = JSON.stringify([path, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
+    // Do not render the same header again, because that would lose the focus.
+    if (key === this.headKey) return
+    this.headKey = key
+    fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
+      isLockEntry(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${duration(z.ttl_ms)}`)])
+    const focused = this.actions.contains(document.activeElement)
+    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, permissions: this.permissions, edit: this.editing ? null : () => this.edit(), showQueue: () => this.pick("lock") }))
+    if (focused) this.heading.focus()
+  }
+
+  renderNote() {
+    /** @param {string} text @param {string} label @param {() => void} onclick */
+    const showNotice = (text, label, onclick) => fill(this.note, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
+    const { app, path } = this, denial = this.denial(), retry = () => this.read()
+    const make = () => recreateZnode(this.app, this.path, this.snapshot, this.acl, () => this.path && this.read())
+    const create = this.app.readOnly() || this.editing ? "" : "Create it"
+    if (this.status === "loading") fill(this.note, h("p", { class: "quiet" }, "Loading…"))
+    else if (this.status === "missing") showNotice("There is no znode at this path.", create, make)
+    else if (denial) fill(this.note, denialNotice(this.app, denial))
+    else if (this.status === "failed") fill(this.note, problemBox(this.problem, retry))
+    else if (this.status === "deleted") showNotice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
+    else if (this.problem) showNotice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
+    else fill(this.note)
+    if (this.status === "missing") this.note.append(substituteLink(app, path))
+    if (this.status !== "missing" && (this.status !== "deleted" || this.editing)) return
+    const deletion = this.note.appendChild(h("div"))
+    import("./history.js").then(async (m) => fill(deletion, await m.deletionNotice(app, path, () => this.path && this.read())), () => {})
+  }
+
+  renderAsOf() {
+    const { live } = this.app
+    const now = this.status === "ready" && !this.problem && live.state.name === "live" && !(Number(this.snapshot?.zxid) < this.eventZxid)
+    this.asOf.textContent = !this.snapshot || this.status === "deleted" ? "" : !now ? "No live updates: this may be out of date." : live.paused ? "Paused: this may be out of date." : ""
+  }
+
+  /** Creates the content of the current tab. @param {ZnodeSnapshot} seen */
+  createPanel({ znode, bytes }) {
+    const { app, path } = this, { version, mtime, data_length } = znode.stat
+    if (this.tab === "watches") return lazyPanel(import("../../watches/watches.js"), (m) => m.znodeWatches(app, path))
+    if (this.tab === "access") return lazyPanel(import("./acl-panel.js"), (m) => m.aclPanel(app, path, () => { this.permissionsKey = ""; this.read() }))
+    if (this.tab === "history") return lazyPanel(import("./history.js"), (m) => (this.history = m.historyPanel(app, znode)).element)
+    if (this.tab === "lock") return lazyPanel(import("../../locks/lock.js"), (m) => (this.queue = m.lockQueue(app, path)).element)
+    if (this.tab === "stat") {
+      // The quotas refresh themselves, so they outlive the table, which is replaced at each change.
+      this.panels.quotas ||= lazyPanel(import("../../cluster/quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
+      return h("div", null, statTable(app, znode), this.panels.quotas)
+    }
+    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], lastAuthor(app, znode), !data_length && ". No data.")
+    if (!data_length) return summary
+    return h("div", null, summary,
+      bytes ? viewer(app, bytes) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
+        h("button", { type: "button", onclick: () => { this.loadLarge = true; this.read() } }, "Load it anyway")))
+  }
+
+  curl() {
+    const { api } = this.app
+    if (this.tab === "lock") return [curl("GET", api.url("/v1/locks", this.path))]
+    if (this.tab === "history") return [curl("GET", api.url("/v1/history", this.path)), curl("GET", api.url("/v1/history", this.path, { deleted: true }))]
+    if (this.tab === "access") return [api.url("/v1/acl", this.path), api.url("/v1/whoami", undefined, { path: this.path })].map((url) => curl("GET", url))
+    if (this.tab === "watches") return [curl("GET", api.url("/v1/watches", undefined, { path: this.path }))]
+    return this.editing && this.tab === "data" ? this.editing.curl() : [curl(this.tab === "stat" ? "HEAD" : "GET", api.url("/v1/znodes", this.path))]
+  }
+}
+
+/** Returns an element that is filled once a module has loaded.
+ * @template M @param {Promise<M>} module @param {(m: M) => HTMLElement} make */
+function lazyPanel(module, make) {
+  const element = h("div")
+  module.then((m) => fill(element, make(m)), () => fill(element, moduleLoadError()))
+  return element
+}
+
+/** Parses a stat from response headers. @param {Headers} headers */
+function statOf(headers) {
+  const names = ["version", "cversion", "aversion", "czxid", "mzxid", "pzxid", "ctime", "mtime", "data_length", "num_children"]
+  const stat = Object.fromEntries(names.map((n) => [n, Number(headers.get("Znode-" + n.replace("_", "-")))]))
+  return /** @type {Stat} */ (/** @type {unknown} */ ({ ...stat, ephemeral_owner: headers.get("Znode-Ephemeral-Owner") || "" }))
+}

@@ -1,0 +1,157 @@
+// Checks, formats and shows JSON as it is written: numbers keep their digits, and duplicate keys are preserved.
+
+import { setClipboard, clampRange } from "../clipboard.js"
+import { h } from "../dom.js"
+import { errorAt, escapeLine } from "./text.js"
+import { count } from "../format.js"
+
+// The number of members of an object or array that are shown at a time.
+const MEMBERS_PER_PAGE = 500
+// The number of rows that are initially expanded, and the number of characters scanned to do so. Nested values are
+// scanned once per level.
+const INITIAL_ROWS = 200
+const INITIAL_SCAN = 4 << 20
+// The maximum number of characters shown of a string.
+const MAX_STRING = 4000
+// The number of characters in the preview of a collapsed value.
+const PREVIEW = 80
+const MAX_ERRORS = 50
+const BYTE_ORDER_MARK = "\ufeff"
+
+const scan = /[ \n\r\t]*(?:([{}[\],:])|"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*(")|(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)(?![\w.+-])|([^ \n\r\t]))/y
+
+/** Returns the kind, start and end of the next token. The kind is one of { } [ ] , : or " for a string, v for any other
+ * value, ! for an invalid token, and empty at the end of the text.
+ * @param {string} text @param {number} i @returns {[string, number, number]} */
+function token(text, i) {
+  if (i === 0 && text.startsWith(BYTE_ORDER_MARK)) i++
+  scan.lastIndex = i
+  const m = scan.exec(text)
+  if (!m) return ["", text.length, text.length]
+  return [m[1] || m[2] || (m[3] ? "!" : "v"), i + m[0].search(/[^ \n\r\t]/), i + m[0].length]
+}
+
+/** Describes the expected token in each parser state. */
+const expected = /** @type {Record<string, string>} */ ({
+  value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma or a closing bracket", end: "the end of the text" })
+
+/** Returns the duplicate keys and the first syntax error in a JSON text. @param {string} text */
+export function jsonErrors(text) {
+  /** @type {TextError[]} */
+  const found = []
+  /** The keys of each open object, or null for an array. @type {(Set<string> | null)[]} */
+  const open = []
+  for (let i = 0, want = "value"; ; ) {
+    const [kind, start, end] = token(text, i)
+    const raw = text.slice(start, end)
+    const keys = open.at(-1)
+    i = end
+    if (kind === "" && want === "end") return found
+    if (/value|first$/.test(want) && /["v{[]/.test(kind)) {
+      if (kind === "{" || kind === "[") open.push(kind === "{" ? new Set() : null)
+      want = kind === "{" ? "firstKey" : kind === "[" ? "first" : open.length ? "after" : "end"
+    } else if (/key/i.test(want) && kind === '"') {
+      if (keys?.has(raw) && found.length < MAX_ERRORS) found.push({ ...errorAt(text, start, `The key ${escapeLine(raw.slice(0, PREVIEW))} appears twice; most programs take the last.`), warning: true })
+      keys?.add(raw)
+      want = "colon"
+    } else if (want === "colon" && kind === ":") want = "value"
+    else if (want === "after" && kind === ",") want = keys ? "key" : "value"
+    else if (kind === (keys ? "}" : "]") && /after|first/.test(want)) {
+      open.pop()
+      want = open.length ? "after" : "end"
+    } else return [...found, errorAt(text, start, raw === '"' ? "Unclosed string or invalid escape." :
+      `Expected ${expected[want]}, but ${kind ? `found ${escapeLine(raw.slice(0, 20))}` : "the text ends"}.`)]
+  }
+}
+
+/** Indents valid JSON by two spaces without changing how any value is written. @param {string} text */
+export function jsonFormat(text) {
+  let out = text.startsWith(BYTE_ORDER_MARK) ? BYTE_ORDER_MARK : ""
+  let depth = 0
+  let last = ""
+  const line = () => "\n" + "  ".repeat(Math.min(depth, 100))
+  for (let [kind, start, end] = token(text, 0); kind; [kind, start, end] = token(text, end)) {
+    const closes = kind === "}" || kind === "]"
+    if (closes) depth--
+    if (last === "," || (/[{[]/.test(last) ? !closes : closes)) out += line()
+    out += text.slice(start, end) + (kind === ":" ? " " : "")
+    if (kind === "{" || kind === "[") depth++
+    last = kind
+  }
+  return out
+}
+
+/** Returns up to max members of an object or array in valid JSON. from is the offset after the opening bracket, or the
+ * value of next from the previous call. next is -1 after the last member.
+ * @param {string} text @param {boolean} object @param {number} from @param {number} max */
+export function jsonMembers(text, object, from, max) {
+  const members = []
+  for (let i = from; ; ) {
+    let [kind, start, end] = token(text, i)
+    if (kind === ",") [kind, start, end] = token(text, end)
+    if (kind === "}" || kind === "]") return { members, next: -1 }
+    if (members.length >= max) return { members, next: start }
+    const key = object ? text.slice(start, end) : ""
+    const from = start
+    if (object) [kind, start, end] = token(text, token(text, end)[2])
+    for (let depth = 0; /[{[]/.test(kind) && ++depth, /[}\]]/.test(kind) && --depth, depth > 0; ) [kind, , end] = token(text, end)
+    members.push({ key, from, start, end })
+    i = end
+  }
+}
+
+/** Shows valid JSON as a collapsible tree. Collapsed values are not rendered. @param {string} text */
+export function jsonView(text) {
+  let left = INITIAL_ROWS
+  let ahead = INITIAL_SCAN
+  /** The range of each element in the text, including its key. @type {WeakMap<Element, [from: number, end: number]>} */
+  const ranges = new WeakMap()
+  /** Copies the selection as JSON, including the punctuation that is not shown. A selection within one value is copied
+   * as displayed.
+   * @param {ClipboardEvent} e */
+  function copied(e) {
+    const selected = getSelection()?.getRangeAt(0)
+    const range = selected && clampRange(selected, view)
+    const over = range?.commonAncestorContainer
+    const near = over instanceof Element ? over.closest("ul, li") : null
+    if (!range || range.collapsed || !near || !view.contains(near)) return
+    const items = near.localName === "li" ? [near] : [...near.children].filter((li) => ranges.has(li) && range.intersectsNode(li))
+    const [first, last] = [items[0], items.at(-1)].map((li) => li && ranges.get(li))
+    if (first && last) setClipboard(e, jsonFormat(text.slice(first[0], last[1])))
+  }
+  /** @param {number} start @param {number} end @param {string} label */
+  function item(start, end, label) {
+    const raw = (/** @type {number} */ max) => escapeLine(text.slice(start, Math.min(end, start + max))) + (end - start > max ? `… (${count(end - start)} characters)` : "")
+    const key = label && h("bdi", { class: "key" }, label)
+    const object = text[start] === "{"
+    if (!object && text[start] !== "[") return h("li", null, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(MAX_STRING)))
+    const list = h("ul", { hidden: true })
+    const folded = h("bdi", { class: "quiet" }, raw(PREVIEW))
+    const button = h("button", { type: "button", class: "fold", "aria-expanded": "false", onclick: toggle }, key || (object ? "object" : "array"))
+    function toggle() {
+      list.hidden = !list.hidden
+      button.setAttribute("aria-expanded", String(!list.hidden))
+      folded.textContent = list.hidden ? raw(PREVIEW) : ""
+      if (!list.firstChild) grow(list, object, start + 1, 0)
+    }
+    if (left > 0 && (ahead -= end - start) > 0) toggle()
+    return h("li", null, button, !key && " ", folded, list)
+  }
+  /** @param {HTMLElement} list @param {boolean} object @param {number} from
+   * @param {number} n the index of the first member */
+  function grow(list, object, from, n) {
+    const { members, next } = jsonMembers(text, object, from, MEMBERS_PER_PAGE)
+    left -= members.length
+    for (const [i, m] of members.entries()) {
+      const li = item(m.start, m.end, `${object ? escapeLine(m.key.slice(0, MAX_STRING)) : n + i}: `)
+      ranges.set(li, [m.from, m.end])
+      list.append(li)
+    }
+    const more = h("button", { type: "button", onclick: () => { more.remove(); grow(list, object, next, n + MEMBERS_PER_PAGE) } }, `Show more (${count(n + MEMBERS_PER_PAGE)} shown)`)
+    if (next > 0) list.append(h("li", null, more))
+  }
+  const all = item(token(text, 0)[1], text.length, "")
+  ranges.set(all, [0, text.length])
+  const view = h("ul", { class: "code json", translate: "no", oncopy: copied }, all)
+  return view
+}

@@ -1,0 +1,88 @@
+// Shows text as it is stored, with line numbers and escaped invisible characters, in portions that a browser can
+// handle.
+
+import { setClipboard, clampRange } from "../clipboard.js"
+import { h } from "../dom.js"
+import { visible } from "../../connection/path.js"
+import { count } from "../format.js"
+
+// The size of each portion.
+const STEP_LINES = 2000
+const STEP_CHARS = 256 << 10
+// The maximum number of characters of a line in one element.
+const PIECE = 4096
+
+/** Decodes bytes as text. Returns undefined for binary data. @param {Uint8Array} bytes */
+export function textOf(bytes) {
+  try {
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes)
+    return text.includes("\0") ? undefined : text
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns the line ending of a text, or "" if the line endings are mixed. @param {string} text */
+export function lineEnd(text) {
+  return !text.includes("\r") ? "\n" : /(^|[^\r])\n|\r(?!\n)/.test(text) ? "" : "\r\n"
+}
+
+/** Creates an error at an offset in a text.
+ * @param {string} text @param {number} offset @param {string} message @returns {TextError} */
+export function errorAt(text, offset, message) {
+  let line = 1
+  let from = 0
+  for (let i; (i = text.indexOf("\n", from)) >= 0 && i < offset; from = i + 1) line++
+  return { line, column: offset - from + 1, message }
+}
+
+/** Escapes the invisible characters in a line, except for tabs. @param {string} line */
+export function escapeLine(line) {
+  return line.split("\t").map(visible).join("\t")
+}
+
+/** Matches the escapes that visible() produces. */
+const escapes = /\u2039U\+([0-9A-F]{4,6})\u203a/g
+
+/** Converts a selection in the text view back to the stored text.
+ * @param {Range} range @param {Element} code @param {string} text */
+function storedText(range, code, text) {
+  const rows = [...code.children].filter((r) => range.intersectsNode(r))
+  const all = rows.map((r, i) => (i && !r.classList.contains("cont") ? lineEnd(text) || "\n" : "") + clampRange(range, r)).join("")
+  return text.includes("\u2039U+") ? all : all.replace(escapes, (_, hex) => String.fromCodePoint(parseInt(hex, 16)))
+}
+
+/** Shows a text with line wrapping. highlight may add colours to each line.
+ * @param {string} text @param {(line: string) => any} [highlight] */
+export function textView(text, highlight = (line) => line) {
+  const code = h("div", { class: "code", translate: "no", oncopy: (/** @type {ClipboardEvent} */ e) => {
+    const range = getSelection()?.getRangeAt(0)
+    if (range && !range.collapsed) setClipboard(e, storedText(range, code, text))
+  } })
+  const more = h("button", { type: "button", onclick: grow })
+  const crlf = lineEnd(text) === "\r\n"
+  let at = 0
+  function grow() {
+    const until = at + STEP_CHARS
+    for (let n = 0; n < STEP_LINES && at < until && (at < text.length || !at); n++) {
+      const starts = !at || text[at - 1] === "\n"
+      const end = (text.indexOf("\n", at) + 1 || text.length + 1) - 1
+      const last = end - at <= PIECE
+      const line = escapeLine(last ? text.slice(at, crlf && end < text.length ? end - 1 : end) : text.slice(at, at + PIECE))
+      code.append(h("div", { class: starts ? "ln" : "ln cont" }, last && starts ? highlight(line) : line, line ? null : h("br")))
+      at = last ? end + 1 : at + PIECE
+    }
+    more.hidden = at >= text.length
+    more.textContent = `Show more: ${count(at)} of ${count(text.length)} characters shown`
+  }
+  grow()
+  return h("div", null, code, more)
+}
+
+/** Describes how the displayed text differs from the stored text. @param {string} text */
+export function displayNotes(text) {
+  const end = lineEnd(text)
+  const long = text.length > PIECE && text.split("\n").some((l) => l.length > PIECE)
+  return (end === "\n" ? "" : end ? "Lines end in CR LF. " : "Mixed line endings. ") + (long ? `Lines of more than ${count(PIECE)} characters are shown in pieces. ` : "") +
+    (escapeLine(text.replace(/[\r\n]/g, "")).includes("\u2039U+") ? "Invisible characters are shown as \u2039U+202E\u203a." : "")
+}

@@ -1,0 +1,93 @@
+// Polls for data while it is visible.
+
+import { h, fill } from "./dom.js"
+import { problemBox, errorMessage } from "../connection/problems.js"
+import { localTime } from "./format.js"
+
+/** The polled elements whose latest refresh failed. @type {Map<HTMLElement, {lastSuccess: number, message: string}>} */
+const failures = new Map()
+let notice = /** @type {HTMLElement | null} */ (null)
+
+/** Creates the one notice that reports the failed refreshes of all polled elements. */
+export function refreshNotice() {
+  // The elements of the previous view have left the document once the router has handled the event.
+  addEventListener("hashchange", () => setTimeout(showFailures))
+  return (notice = h("p", { class: "notice", role: "status", hidden: true }))
+}
+
+function showFailures() {
+  for (const element of failures.keys()) if (!element.isConnected) failures.delete(element)
+  if (!notice) return
+  const all = [...failures.values()], messages = new Set(all.map((f) => f.message))
+  const text = all.length ? `Not refreshed since ${localTime(Math.min(...all.map((f) => f.lastSuccess)))}. ${[...messages].join(" ")}` : ""
+  if (notice.textContent !== text) notice.textContent = text // screen readers announce every assignment
+  notice.hidden = !text
+}
+
+/** Reads immediately, and then every ms milliseconds while the element is in the document and the tab is visible. A
+ * failed refresh leaves the old data in place, marks it, and is reported by refreshNotice.
+ * @type {Poll} */
+export function poll(ms, read, show, onError) {
+  const error = h("div")
+  const body = h("div", { class: "scroll" })
+  const element = h("div", null, error, body)
+  let lastSuccess = 0
+  // The numbers of the latest request and of the latest completed request. Older responses are ignored.
+  let latest = 0, completed = 0
+  async function now() {
+    const id = ++latest
+    try {
+      const result = await read()
+      if (id < completed) return
+      completed = id
+      lastSuccess = Date.now()
+      fill(error)
+      setFailure("")
+      show(result, body)
+    } catch (err) {
+      if (id !== latest) return
+      completed = id
+      const replacement = onError?.(err, body) || (!lastSuccess && problemBox(err, now))
+      fill(error, replacement)
+      setFailure(replacement ? "" : errorMessage(err))
+    }
+    wait(id)
+  }
+  /** @param {string} message "" if the element does not show old data */
+  function setFailure(message) {
+    if (message) failures.set(element, { lastSuccess, message })
+    else failures.delete(element)
+    body.classList.toggle("outdated", Boolean(message))
+    showFailures()
+  }
+  /** @param {number} id */
+  function wait(id) {
+    setTimeout(() => {
+      if (!element.isConnected) showFailures()
+      else if (id === latest) document.hidden ? wait(id) : now()
+    }, ms)
+  }
+  now()
+  return { element, now }
+}
+
+/** Makes the children of an element match a list. An item whose key is already present keeps its element, so that the
+ * focus and clicks in progress are not disturbed.
+ * @type {Reconcile} */
+export function reconcile(parent, list, key, make, renew) {
+  const keys = new Set(list.map(key))
+  const before = new Map()
+  for (const e of /** @type {HTMLElement[]} */ ([...parent.children])) {
+    if (keys.has(e.dataset.key || "")) before.set(e.dataset.key, e)
+    else e.remove()
+  }
+  let next = parent.firstElementChild
+  for (const item of list) {
+    const k = key(item)
+    const e = before.get(k) || make(item)
+    if (before.has(k)) renew?.(e, item)
+    e.dataset.key = k
+    if (e === next) next = e.nextElementSibling
+    else parent.insertBefore(e, next)
+  }
+}
