@@ -208,7 +208,7 @@ func (a *API) postRevert(req *request) error {
 	if err != nil {
 		return err
 	}
-	if a.cfg.RequirePrecondition && !dryRun && want.UnchangedSince == nil {
+	if a.cfg.RequirePrecondition && !dryRun && want.UnchangedSince == nil && want.Transaction == 0 {
 		return newProblem(wire.PreconditionRequired, "this server requires unchanged_since on a revert; use the zxid of a dry run").about(want.Path)
 	}
 	if err := req.claim.Acquire(limits.TreeReads, 1); err != nil {
@@ -221,6 +221,9 @@ func (a *API) postRevert(req *request) error {
 	result, size := describeRevert(want.Path, plan, dryRun), 0
 	for _, change := range result.Changes {
 		size += len(change.Path) + revertedChangeBytes
+	}
+	for _, skipped := range result.Skipped {
+		size += len(skipped.Path) + len(skipped.Reason) + revertedChangeBytes
 	}
 	if err := req.reserveResponse(size); err != nil {
 		return err
@@ -244,7 +247,22 @@ func (req *request) revertRequest() (r service.RevertRequest, dryRun bool, err e
 	if r.Path, err = req.znodePath(); err != nil {
 		return r, false, err
 	}
-	if r.To, err = req.pastState("to"); err != nil {
+	_, hasTo := req.query.get("to")
+	switch text, hasTransaction := req.query.get("transaction"); {
+	case hasTo == hasTransaction:
+		return r, false, badArguments("a revert needs exactly one of the parameters to and transaction")
+	case hasTo:
+		if r.To, err = req.pastState("to"); err != nil {
+			return r, false, err
+		}
+	default:
+		z, err := strconv.ParseUint(text, 10, 63)
+		if err != nil || z == 0 {
+			return r, false, badArguments("transaction must be a zxid above 0, not " + quoted(text))
+		}
+		r.Transaction = znode.Zxid(z)
+	}
+	if r.Partial, err = req.query.flag("partial"); err != nil {
 		return r, false, err
 	}
 	if r.Recursive, err = req.query.flag("recursive"); err != nil {
@@ -282,7 +300,10 @@ func explainFailedRevert(p *problem, plan *service.Revert) *problem {
 func describeRevert(path znode.Path, plan *service.Revert, dryRun bool) *wire.Reverted {
 	r := &wire.Reverted{
 		Path: path.String(), DryRun: dryRun, Transactions: len(plan.Transactions),
-		Changes: make([]wire.RevertedChange, 0, plan.Changes),
+		Changes: make([]wire.RevertedChange, 0, plan.Changes), MoreSkipped: plan.MoreSkipped,
+	}
+	for _, skipped := range plan.Skipped {
+		r.Skipped = append(r.Skipped, wire.RevertSkipped{Path: skipped.Path.String(), Reason: string(skipped.Reason)})
 	}
 	for _, ops := range plan.Transactions {
 		for i, op := range ops {

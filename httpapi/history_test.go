@@ -353,3 +353,125 @@ func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 		t.Errorf("the tree is not restored after %d more updates", done.Updated)
 	}
 }
+
+// wantRevert runs a revert, and compares its changes and its skipped znodes.
+func (s *server) wantRevert(target, want string) {
+	s.t.Helper()
+	done := read[wire.Reverted](s.do("POST /v1/revert" + target).is(200))
+	if got := fmt.Sprint(done.Changes, done.Skipped); got != want {
+		s.t.Errorf("%s:\n got %s\nwant %s", target, got, want)
+	}
+}
+
+// commitWrites applies one transaction. It has a put for each word of the form PATH=DATA, and a delete for each plain path.
+func (s *server) commitWrites(words string) {
+	s.t.Helper()
+	var ops []znode.Op
+	for word := range strings.FieldsSeq(words) {
+		if path, data, isPut := strings.Cut(word, "="); isPut {
+			ops = append(ops, znode.PutOp(znode.MustPath(path), data))
+		} else {
+			ops = append(ops, znode.Op{Kind: znode.Delete, Path: znode.MustPath(path)})
+		}
+	}
+	s.applyOps(ops...)
+}
+
+func TestUndoKeepsOtherWrites(t *testing.T) {
+	s := startWithHistory(t, func(c *apitest.Config) { c.RequirePrecondition = true })
+	s.commitWrites("/a= /a/pool=10 /a/old=1 /a/old/x=2")
+	s.commitWrites("/a/pool=5 /a/pool=0 /a/old/x /a/old /a/new= /a/new/x= /a/jobs= /a/jobs/max=3 /outside=")
+	s.commitWrites("/a/pool=7")
+	s.commitWrites("/a/jobs/item= /a=mine")
+	s.wantRevert("/a/pool?transaction=3", "[{set /a/pool}] []")
+	s.wantRevert("/a?transaction=2&recursive=true",
+		"[{delete /a/jobs/max} {delete /a/new/x} {delete /a/new} {set /a/pool} {create /a/old} {create /a/old/x}] [{/a/jobs has_children}]")
+	s.wantRevert("/a?transaction=2&recursive=true", "[] [{/a/jobs has_children}]")
+	s.do("GET /v1/znodes/a/pool").says("10")
+	s.do("GET /v1/znodes/a/old/x").says("2")
+}
+
+func TestUndoWritesNothingAfterAConflict(t *testing.T) {
+	for later, want := range map[string]wire.Code{
+		"/set=3": wire.BadVersion, "/set=1": wire.BadVersion, "/set": wire.BadVersion, "/added=3": wire.BadVersion,
+		"/dir/removed=3": wire.BadVersion, "/dir": wire.NoNode,
+	} {
+		s := startWithHistory(t)
+		s.commitWrites("/set=1 /dir= /dir/removed=1")
+		s.commitWrites("/set=2 /added=2 /dir/removed")
+		s.commitWrites(later)
+		before := s.bytes()
+		if got := read[wire.Problem](s.do("POST /v1/revert?transaction=2&recursive=true")); got.Code != want || s.bytes() != before {
+			t.Errorf("after %s: got %+v, want %s and no change", later, got, want)
+		}
+	}
+}
+
+func TestUndoRejectsAWrongTransaction(t *testing.T) {
+	s := startWithHistory(t)
+	s.commitWrites("/a=")
+	s.commitWrites("/b=")
+	for _, query := range []string{"", "transaction=0", "transaction=x", "transaction=3", "transaction=1&to=0"} {
+		s.do("POST /v1/revert/a?"+query).fails(400, wire.BadArguments)
+	}
+	s.do("POST /v1/revert/a?transaction=2&recursive=true").fails(404, wire.NoNode)
+	s.do("POST /v1/revert?transaction=2").fails(404, wire.NoNode)
+	for _, budget := range []int64{0, 1 << 20} { // The history is discarded, and then starts again.
+		s.SetSettings(znode.Settings{HistoryBytes: budget})
+		s.do("POST /v1/revert/a?transaction=1").fails(410, wire.HistoryExpired)
+	}
+}
+
+func TestALargeUndoIsAtomic(t *testing.T) {
+	s := startWithHistory(t)
+	var writes strings.Builder
+	for i := range 2000 {
+		fmt.Fprintf(&writes, "/%d= ", i)
+	}
+	s.commitWrites(writes.String())
+	if done := read[wire.Reverted](s.do("POST /v1/revert?transaction=1&recursive=true").is(200)); done.Deleted != 2000 || done.Zxid != 2 {
+		t.Errorf("deleted %d znodes up to zxid %d, want 2000 at zxid 2", done.Deleted, done.Zxid)
+	}
+}
+
+func TestUndoNeedsPermissionsOnlyForItsOwnZnodes(t *testing.T) {
+	s, ann := startWithHistory(t), basic("ann")
+	s.commitWrites("/open=1 /closed=1 /closed/" + hush + "=1")
+	s.commitWrites("/open=2")
+	s.commitWrites("/closed/" + hush + "=2")
+	s.commitWrites("/closed=2")
+	s.setACL("/closed", onlyCaller, ann) // zxid 5
+	s.wantRevert("?transaction=2&recursive=true", "[{set /open}] []")
+	if p := s.do("POST /v1/revert?transaction=3&recursive=true").fails(403, wire.NoAuth); p.Path != "/closed" {
+		t.Errorf("the problem names %s, want /closed", p.Path)
+	}
+	s.wantRevert("/closed?transaction=4&dry_run=true"+ann, "[{set /closed}] []")
+	s.wantRevert("/closed?transaction=5"+ann, "[{set_acl /closed}] []") // zxid 7
+	s.do("POST /v1/revert/closed?transaction=7").fails(403, wire.NoAuth)
+}
+
+func TestRevertsWithGapsInTheHistory(t *testing.T) {
+	s := startWithHistory(t)
+	s.commitWrites("/busy=1 /key=1 /q= /q/lost= /q/reused=1 /q/kept=1 /dir=secret /dir/leaf=1 /erased=secret")
+	s.commitWrites("/added=")
+	s.commitWrites("/busy=2 /q/lost /q/reused /other=")
+	s.SetSettings(znode.Settings{HistoryBytes: 1}) // This evicts all previous versions.
+	s.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+	s.commitWrites("/key=2 /q/kept /q/reused=2 /q/reused/child= /dir/leaf /dir /erased")
+	s.do("DELETE /v1/history/dir").is(200)
+	s.do("DELETE /v1/history/erased").is(200)
+
+	for _, target := range []string{"?to=1", "/busy?transaction=3", "/q?transaction=3", "/erased?transaction=4"} {
+		if p := s.do("POST /v1/revert"+target+"&recursive=true").fails(410, wire.HistoryExpired); !strings.Contains(p.Detail, "--partial") {
+			t.Errorf("%s: got %q, want the offer of a partial revert", target, p.Detail)
+		}
+	}
+	const gaps = " [{/busy unknown_version} {/q unknown_children}]"
+	s.wantRevert("?transaction=2&recursive=true&dry_run=true", "[{delete /added}]"+gaps)
+	s.wantRevert("?transaction=3&recursive=true&partial=true", "[{delete /other}]"+gaps)
+	const reused = "{/q/reused unknown_version} {/q/reused/child unknown_version}]"
+	s.wantRevert("/q/reused?to=1&recursive=true&partial=true", "[] ["+reused)
+	s.wantRevert("?to=1&recursive=true&partial=true", "[{delete /added} {create /dir} {create /dir/leaf} {set /key} {create /q/kept}] "+
+		"[{/busy unknown_version} {/dir unknown_version} {/erased unknown_version} {/q unknown_children} "+reused)
+	s.do("GET /v1/znodes/dir").is(200).says("")
+}

@@ -1127,6 +1127,8 @@ paths:
         and repeating the request makes the remaining changes.
       parameters:
         - {$ref: "#/components/parameters/revertTo"}
+        - {$ref: "#/components/parameters/revertTransaction"}
+        - {$ref: "#/components/parameters/revertPartial"}
         - {$ref: "#/components/parameters/descendants"}
         - {$ref: "#/components/parameters/dryRun"}
         - {$ref: "#/components/parameters/unchangedSince"}
@@ -1173,6 +1175,8 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/revertTo"}
+        - {$ref: "#/components/parameters/revertTransaction"}
+        - {$ref: "#/components/parameters/revertPartial"}
         - {$ref: "#/components/parameters/descendants"}
         - {$ref: "#/components/parameters/dryRun"}
         - {$ref: "#/components/parameters/unchangedSince"}
@@ -3893,9 +3897,23 @@ components:
     revertTo:
       name: to
       in: query
-      required: true
-      description: The state to return to, as a zxid or an RFC 3339 time.
+      description: The state to return to, as a zxid or an RFC 3339 time. Exactly one of `to` and `transaction` is required.
       schema: {type: string}
+    revertTransaction:
+      name: transaction
+      in: query
+      description: |
+        Undoes only the writes of the transaction with this zxid, in one transaction. The error is `bad_version` if one of
+        those values has changed since, `history_expired` if its predecessor is gone, and `no_node` if the transaction
+        wrote nothing in the scope. A created znode that has gained other children stays, and is listed in `skipped`.
+        This parameter counts as a precondition.
+      schema: {type: integer, minimum: 1}
+    revertPartial:
+      name: partial
+      in: query
+      description: Restores the versions that the history still has, and lists the gaps in `skipped`. No znode whose past is unknown is deleted.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
     unchangedSince:
       name: unchanged_since
       in: query
@@ -4876,6 +4894,16 @@ components:
             properties:
               op: {$ref: "#/components/schemas/RevertedChangesOp"}
               path: {type: string}
+        skipped:
+          description: With `transaction` or `partial`, up to 1,000 znodes that may still differ from their past. It is absent if there are none.
+          type: array
+          items:
+            type: object
+            required: [path, reason]
+            properties:
+              path: {type: string}
+              reason: {$ref: "#/components/schemas/RevertedSkippedReason"}
+        more_skipped: {type: integer, minimum: 1, description: "The number of entries that did not fit in `skipped`."}
     Encoding:
       description: "The encoding of `data`: `utf8` if the bytes are valid UTF-8, and `base64` otherwise."
       type: string
@@ -5934,6 +5962,13 @@ components:
       type: string
       enum: &RevertedChangesOp [create, set, set_acl, delete]
       x-extensible-enum: *RevertedChangesOp
+    RevertedSkippedReason:
+      description: |
+        `unknown_version`: the history lacks the znode's version of that time. `unknown_children`: the history has forgotten
+        some of its deleted children. `has_children`: the undone transaction created it, but it has other children now.
+      type: string
+      enum: &RevertedSkippedReason [unknown_version, unknown_children, has_children]
+      x-extensible-enum: *RevertedSkippedReason
     FoundIn:
       description: The part of a znode that matches a search.
       type: string

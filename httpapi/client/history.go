@@ -81,13 +81,15 @@ func (c *Client) EraseHistory(ctx context.Context, path string, recursive bool) 
 
 const revertPrefix = "/v1/revert"
 
-// RevertOptions are the options of Revert.
+// RevertOptions are the options of Revert and RevertTransaction.
 type RevertOptions struct {
 	Recursive bool // also revert the descendants
 	DryRun    bool // only report the changes
 	// UnchangedSince, if not 0, makes the revert fail with BadVersion if it would write a znode that has changed after this
 	// zxid. Pass the zxid of a dry run to be sure that nothing newer is undone.
 	UnchangedSince uint64
+	// Partial lists the znodes whose past is unknown in Reverted.Skipped, instead of failing with HistoryExpired.
+	Partial bool
 }
 
 // Revert gives a znode the data and the ACL that it had at a moment, and creates or deletes it if necessary. A revert that
@@ -95,8 +97,18 @@ type RevertOptions struct {
 //
 // A revert takes no idempotency key. After OutcomeUnknown, calling Revert again makes whichever changes are still needed.
 func (c *Client) Revert(ctx context.Context, path string, to Moment, how RevertOptions) (*wire.Reverted, error) {
-	v := url.Values{"to": {string(to)}}
-	setFlags(v, map[string]bool{"recursive": how.Recursive, "dry_run": how.DryRun})
+	return c.revert(ctx, path, url.Values{"to": {string(to)}}, how)
+}
+
+// RevertTransaction atomically undoes the writes of one transaction at path and, with how.Recursive, below it. It fails with
+// BadVersion if one of those values has changed since, and with NoNode if there are none. A created znode that has gained
+// other children stays, and is listed in Reverted.Skipped. It is safe to repeat the call after OutcomeUnknown.
+func (c *Client) RevertTransaction(ctx context.Context, path string, zxid uint64, how RevertOptions) (*wire.Reverted, error) {
+	return c.revert(ctx, path, url.Values{"transaction": {strconv.FormatUint(zxid, 10)}}, how)
+}
+
+func (c *Client) revert(ctx context.Context, path string, v url.Values, how RevertOptions) (*wire.Reverted, error) {
+	setFlags(v, map[string]bool{"recursive": how.Recursive, "dry_run": how.DryRun, "partial": how.Partial})
 	if how.UnchangedSince != 0 {
 		v.Set("unchanged_since", strconv.FormatUint(how.UnchangedSince, 10))
 	}

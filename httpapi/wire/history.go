@@ -48,6 +48,16 @@ type Reverted struct {
 	Updated      int              `json:"updated"`
 	Deleted      int              `json:"deleted"`
 	Changes      []RevertedChange `json:"changes"` // in the order in which they are applied
+
+	// Skipped is set only by a partial revert and by that of a transaction. MoreSkipped counts the entries beyond its limit.
+	Skipped     []RevertSkipped `json:"skipped,omitempty"`
+	MoreSkipped int             `json:"more_skipped,omitempty"`
+}
+
+// RevertSkipped is a znode that a revert may have left different from its past.
+type RevertSkipped struct {
+	Path   string `json:"path"`
+	Reason string `json:"reason"` // unknown_version, unknown_children or has_children
 }
 
 // RevertedChange is one write of a revert.

@@ -107,6 +107,15 @@ func (t Timeline) Search(at At) int {
 	return sort.Search(t.Len(), func(i int) bool { return !at.Includes(t.Change(i).Moment) }) - 1
 }
 
+// Born returns the zxid that created the oldest znode in the timeline. The change itself may have been evicted.
+func (t Timeline) Born() Zxid {
+	_, born := t.latest.lastStamp(t.versions.since)
+	return born.Zxid
+}
+
+// LastForgottenChild returns the zxid of the newest deletion of a child that has been evicted, or 0.
+func (t Timeline) LastForgottenChild() Zxid { return t.latest.trail().forgot.Zxid }
+
 // HadChildren reports whether a znode at this path may ever have had a child. It lets a walk skip most leaves.
 func (t Timeline) HadChildren() bool { return t.Len() > 1 || t.latest.nextNumber() > 0 }
 
@@ -155,14 +164,27 @@ type Scope struct {
 	// Unreadable, if not nil, reports whether the ACL of a current znode hides it from the reader. The past znode at its
 	// path then gets that ACL, so that it is hidden too.
 	Unreadable func(current *Znode) bool
+	// Gaps, if not nil, receives the parts of the past that are unknown, which then do not fail the read.
+	Gaps map[Path]Gap
 }
+
+// Gap is a set of flags for the unknown parts of a znode's past.
+type Gap uint8
+
+const (
+	// VersionGap means that the znode's version is unknown, or even whether it existed. The result has its newest
+	// version instead, which has no data if the znode is deleted.
+	VersionGap Gap = 1 << iota
+	// ChildrenGap means that the znode may have had children that the result lacks.
+	ChildrenGap
+)
 
 // maxOldestAttempts limits the reads with which Past searches for the oldest readable state.
 const maxOldestAttempts = 8
 
 // Past returns a tree with the persistent znode at p and its persistent descendants as they were in the selected state,
 // which must not be later than s. The tree lacks p if p did not exist. It also contains a root, but no other ancestor.
-// The result is exact; otherwise the error is an *ExpiredError or an *UncertainTimeError.
+// The result is exact apart from Scope.Gaps; otherwise the error is an *ExpiredError or an *UncertainTimeError.
 //
 // Changes of the children are not recorded with their parent. In the stat of a past znode, Cversion and Pzxid are
 // therefore 0, and Created is an upper bound. NumChildren counts the persistent children. At the edge of the scope, it is
@@ -220,6 +242,16 @@ func (r *pastReader) require(m Moment) {
 	}
 }
 
+// tolerate turns a failure into a gap at p if the scope allows that, and reports whether it did.
+func (r *pastReader) tolerate(p Path, gap Gap) bool {
+	if !r.failed || r.scope.Gaps == nil || r.uncertain != nil {
+		return false
+	}
+	r.failed = false
+	r.scope.Gaps[p] |= gap
+	return true
+}
+
 // requireChildren fails the read if t may have had a child in its state that has been evicted.
 func (r *pastReader) requireChildren(t Timeline) {
 	trail := t.latest.trail()
@@ -237,8 +269,9 @@ func (r *pastReader) read(p Path) {
 	if r.require(s.Versions.since); r.failed {
 		return
 	}
-	if t, ok := s.Timeline(p); ok && r.covers(t) {
-		r.visit(t, r.scope.Depth, false)
+	top, remembered := s.Timeline(p)
+	if remembered && r.covers(top) {
+		r.visit(top, r.scope.Depth, false)
 		return
 	}
 	// Nothing is known about p at that time. It did not exist, unless an ancestor has forgotten one of its children.
@@ -247,6 +280,9 @@ func (r *pastReader) read(p Path) {
 		if t, ok := s.Timeline(p); ok && r.covers(t) { // This is always true for the root.
 			if i := r.search(t); i < 0 || !t.Change(i).Deleted {
 				r.requireChildren(t)
+			}
+			if remembered && r.tolerate(top.Path(), VersionGap) {
+				r.visit(top, r.scope.Depth, false)
 			}
 			return
 		}
@@ -272,6 +308,9 @@ func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
 		for i++; t.Change(i).Erased; i++ { // The last change is never erased.
 		}
 		r.require(t.Change(i).Moment)
+	}
+	if r.tolerate(t.Path(), VersionGap) {
+		c = t.Last()
 	}
 	children := int64(0)
 	if depth != 0 {
@@ -306,9 +345,12 @@ func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
 // visitChildren visits the children of t and returns how many existed.
 func (r *pastReader) visitChildren(t Timeline, depth int, nameOnly bool) (count int64) {
 	r.requireChildren(t)
-	if t.HadChildren() {
+	// If children have been forgotten, a newer child may have had a predecessor of the same name.
+	incomplete := r.scope.Gaps != nil && (r.tolerate(t.Path(), ChildrenGap) || !r.covers(t))
+	if incomplete || t.HadChildren() {
 		for child := range r.state.ChildTimelines(t.Path()) {
-			if r.covers(child) && r.visit(child, depth, nameOnly) {
+			mayHaveExisted := r.covers(child) || incomplete && !child.Last().Deleted
+			if mayHaveExisted && r.visit(child, depth, nameOnly) {
 				count++
 			}
 		}

@@ -13,15 +13,51 @@ import (
 // MaxRevertChanges limits the changes of one revert.
 const MaxRevertChanges = 100_000
 
+// maxSkippedPaths limits the list of the znodes that a revert skips.
+const maxSkippedPaths = 1000
+
 // RevertRequest describes a revert.
 type RevertRequest struct {
 	Path znode.Path
 	// To selects the state to return to.
 	To znode.At
+	// Transaction, if not 0, replaces To. Only the writes of the transaction with this zxid are undone, atomically.
+	Transaction znode.Zxid
+	// Partial skips the znodes whose past is unknown, instead of failing.
+	Partial bool
 	// Recursive also reverts the descendants.
 	Recursive bool
 	// UnchangedSince, if not nil, rejects the revert if it would write a znode that has changed after this zxid.
 	UnchangedSince *znode.Zxid
+}
+
+// scope returns the scope in which the revert reads the past.
+func (r RevertRequest) scope() (scope znode.Scope) {
+	if r.Recursive {
+		scope.Depth = AnyDepth
+	}
+	if r.Partial {
+		scope.Gaps = make(map[znode.Path]znode.Gap)
+	}
+	return scope
+}
+
+// SkipReason says why a revert may leave a znode different from its past.
+type SkipReason string
+
+const (
+	// UnknownVersion means that the history lacks the znode's version of that time.
+	UnknownVersion SkipReason = "unknown_version"
+	// UnknownChildren means that the history has forgotten some deleted children of the znode.
+	UnknownChildren SkipReason = "unknown_children"
+	// HasChildren means that the undone transaction created the znode, but not all of its children are deleted.
+	HasChildren SkipReason = "has_children"
+)
+
+// Skipped is a znode that a revert may leave different from its past.
+type Skipped struct {
+	Path   znode.Path
+	Reason SkipReason
 }
 
 // Revert is a plan for returning znodes to an earlier state with ordinary writes. Each write is conditional on the
@@ -34,6 +70,9 @@ type Revert struct {
 	Transactions [][]znode.Op
 	// Changes is the number of ops other than Raise, and Applied is how many of them have been applied.
 	Changes, Applied int
+	// Skipped has up to maxSkippedPaths entries, and MoreSkipped counts the rest.
+	Skipped     []Skipped
+	MoreSkipped int
 
 	lastBytes int // the bytes in the last transaction
 }
@@ -41,15 +80,20 @@ type Revert struct {
 // PlanRevert compares the present with the past, and checks that the caller may make every change. It writes nothing.
 // The caller must be able to read every persistent znode concerned, both now and in the past.
 func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*Revert, error) {
+	if r.Transaction != 0 {
+		r.To = znode.AtZxid(r.Transaction)
+	}
 	now, err := s.ReadIncluding(ctx, c, Linearizable, r.To)
 	if err != nil {
 		return nil, err
 	}
 	p := revertPlanner{RevertRequest: r, service: s, now: now, plan: &Revert{Zxid: now.Zxid}}
-	scope := znode.Scope{}
-	if r.Recursive {
-		scope.Depth = AnyDepth
+	if r.Transaction != 0 {
+		p.To = znode.AtZxid(r.Transaction - 1)
+		return p.plan, (&undoPlanner{revertPlanner: &p}).planUndo()
 	}
+	scope := r.scope()
+	p.gaps = scope.Gaps
 	if p.past, err = now.past(r.Path, r.To, scope); err != nil {
 		return nil, s.adviseOnExpiredRevert(err, now, r)
 	}
@@ -105,7 +149,16 @@ type revertPlanner struct {
 	RevertRequest
 	service   *Service
 	now, past View
+	gaps      map[znode.Path]znode.Gap // the unknown parts of past
 	plan      *Revert
+}
+
+func (p *revertPlanner) skip(path znode.Path, reason SkipReason) {
+	if len(p.plan.Skipped) == maxSkippedPaths {
+		p.plan.MoreSkipped++
+		return
+	}
+	p.plan.Skipped = append(p.plan.Skipped, Skipped{path, reason})
 }
 
 // deleteNewer plans to delete the znodes at and below n that did not exist in the past.
@@ -133,10 +186,14 @@ func (p *revertPlanner) deleteNewer(n, parent *znode.Znode) error {
 	if existed {
 		return nil
 	}
-	if err := p.require(path, parent, acl.Delete); err != nil {
+	return p.delete(n, parent)
+}
+
+func (p *revertPlanner) delete(n, parent *znode.Znode) error {
+	if err := p.require(n.Path(), parent, acl.Delete); err != nil {
 		return err
 	}
-	return p.add(znode.DeleteOp(path, znode.Tag{Version: n.Version(), Czxid: n.Czxid()}))
+	return p.add(znode.DeleteOp(n.Path(), znode.Tag{Version: n.Version(), Czxid: n.Czxid()}))
 }
 
 // restore plans to make the znode at the path of old, and its descendants, what they were. parent has the ACL that the
@@ -148,6 +205,15 @@ func (p *revertPlanner) restore(old, parent *znode.Znode) error {
 	}
 	if p.past.isClosedByFormerPolicy(path) {
 		return p.past.deniedByFormerPolicy(path)
+	}
+	if p.gaps[path]&znode.ChildrenGap != 0 {
+		p.skip(path, UnknownChildren)
+	}
+	if p.gaps[path]&znode.VersionGap != 0 {
+		p.skip(path, UnknownVersion)
+		if !p.Recursive || old.NumChildren() == 0 { // Otherwise its children need it, even if it must be recreated empty.
+			return nil
+		}
 	}
 	ops, err := p.opsToRestore(old, parent)
 	if err == nil {
@@ -189,12 +255,17 @@ func (p *revertPlanner) opsToUpdate(current, old *znode.Znode) (ops []znode.Op, 
 	if current.Data() == old.Data() && current.Null() == old.Null() {
 		return ops, nil
 	}
-	set := znode.SetOp(path, old.Data(), znode.Tag{Version: stat.Version, Czxid: stat.Czxid})
-	set.Null = old.Null()
+	set := restoreDataOp(current, old)
 	if p.now.Can(old, acl.Write) { // The old ACL is restored first, so that it protects the old data from the start.
 		return append(ops, set), nil
 	}
 	return append([]znode.Op{set}, ops...), p.require(path, current, acl.Write)
+}
+
+func restoreDataOp(current, old *znode.Znode) znode.Op {
+	set := znode.SetOp(current.Path(), old.Data(), znode.Tag{Version: current.Version(), Czxid: current.Czxid()})
+	set.Null = old.Null()
+	return set
 }
 
 // require checks a permission in the policy of path and in the ACL of n.
@@ -212,7 +283,7 @@ func (p *revertPlanner) add(ops ...znode.Op) error {
 	}
 	plan, path, bytes := p.plan, ops[0].Path, 0
 	if t, ok := p.now.state.Timeline(path); ok && p.UnchangedSince != nil && t.Last().Zxid > *p.UnchangedSince {
-		return p.conflict(znode.BadVersion, path, fmt.Sprintf("changed at zxid %d, which is after zxid %d", t.Last().Zxid, *p.UnchangedSince))
+		return p.changedSince(t, *p.UnchangedSince)
 	}
 	if plan.Changes += countChanges(ops); plan.Changes > MaxRevertChanges {
 		return p.conflict(znode.TooLarge, p.Path, fmt.Sprintf("needs more than %d changes; revert its children one by one", MaxRevertChanges))
@@ -224,13 +295,17 @@ func (p *revertPlanner) add(ops ...znode.Op) error {
 		bytes += ops[i].Bytes()
 	}
 	last := len(plan.Transactions) - 1
-	if last < 0 || len(plan.Transactions[last])+len(ops) > znode.MaxTxnOps || plan.lastBytes+bytes > znode.MaxTxnBytes {
+	if last < 0 || p.Transaction == 0 && (len(plan.Transactions[last])+len(ops) > znode.MaxTxnOps || plan.lastBytes+bytes > znode.MaxTxnBytes) {
 		plan.Transactions, plan.lastBytes = append(plan.Transactions, nil), 0
 		last++
 	}
 	plan.Transactions[last] = append(plan.Transactions[last], ops...)
 	plan.lastBytes += bytes
 	return nil
+}
+
+func (p *revertPlanner) changedSince(t znode.Timeline, z znode.Zxid) error {
+	return p.conflict(znode.BadVersion, t.Path(), fmt.Sprintf("changed at zxid %d, which is after zxid %d", t.Last().Zxid, z))
 }
 
 // conflict returns the error for a revert that Apply would reject with the given code.
@@ -243,6 +318,8 @@ const (
 	maxAdvisedPaths = 5
 	// maxAdviceReads limits the subtrees that are read in the past in order to find those.
 	maxAdviceReads = 1000
+
+	offerPartial = "; a partial revert (--partial, or partial=true) restores the versions that remain"
 )
 
 // adviseOnExpiredRevert adds the remaining options to the error of a revert whose history has expired. It returns any
@@ -254,6 +331,10 @@ func (s *Service) adviseOnExpiredRevert(err error, now View, r RevertRequest) er
 	}
 	if r.Recursive && e.Oldest != nil {
 		e.Detail += "; " + now.describeRevertibleParts(r)
+		r.Partial = true
+		if _, err := now.past(r.Path, r.To, r.scope()); err == nil {
+			e.Detail += offerPartial
+		}
 	}
 	e.Detail += s.describeNewestBackup(r.To)
 	return e
