@@ -41,6 +41,10 @@ func TestHistoryCommands(t *testing.T) {
 		{args: "diff /app --at 3"},
 		{args: "history erase /app/x", out: "old values erased: 5\n"},
 		{args: "history /app/x --diff --before 6 -n 1", out: "ZXID.*\n5 .*\n    \\(the value has been erased\\)\n", err: "only the newest"},
+		{args: "revert /app", exit: cli.ExitUsage, err: "exactly one of"},
+		{args: "revert /app --to 7 --transaction 8", exit: cli.ExitUsage, err: "exactly one of"},
+		{args: "revert /app -R --transaction 8", exit: cli.ExitRefused, err: "--partial"},
+		{args: "revert /app -R --transaction 8 --partial", out: "0 created, 0 updated, 1 deleted, at zxid 10\n", err: "warning: /app/x: its value is not reverted"},
 	} {
 		exit, out, err := holt(t.Context(), step.in, strings.Fields(step.args)...)
 		if exit != step.exit || !regexp.MustCompile(`\A(?:`+step.out+`)\z`).MatchString(out) || !strings.Contains(err, step.err) || step.err == "" && err != "" {

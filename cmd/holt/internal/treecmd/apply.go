@@ -1,6 +1,7 @@
 package treecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,10 +170,20 @@ func (cmd *Apply) undoCommand(ctx context.Context, c *client.Client, top znode.P
 		}
 		top = top.Parent()
 	}
-	undo := []string{fmt.Sprintf("holt revert %s --recursive --to %d --unchanged-since %d", shellwords.Quote(top.String()), zxid-1, zxid)}
-	// Without these flags, the command could reach another cluster.
+	target := fmt.Sprint("--transaction ", zxid)
+	// An older cluster rejects the parameter, and the removed values may not fit in one transaction.
+	_, err := c.RevertTransaction(ctx, top.String(), zxid, client.RevertOptions{Recursive: true, DryRun: true})
+	if errors.Is(err, client.BadArguments) || errors.Is(err, client.TooLarge) {
+		target = fmt.Sprintf("--to %d --unchanged-since %d", zxid-1, zxid)
+	}
+	undo := []string{"holt revert", shellwords.Quote(top.String()), "--recursive", target}
+	// The command may be pasted into another shell, where it must not reach another cluster.
+	endpoints := strings.Join(cmd.URLs(), ",")
+	if endpoints != cli.DefaultEndpoint || cmp.Or(os.Getenv("HOLT_ENDPOINTS"), endpoints) != endpoints {
+		undo = append(undo, "--endpoints", shellwords.Quote(endpoints))
+	}
 	for _, flag := range []struct{ name, variable, value string }{
-		{"--endpoints", "HOLT_ENDPOINTS", strings.Join(cmd.Endpoints, ",")}, {"--user", "HOLT_USER", cmd.User},
+		{"--user", "HOLT_USER", cmd.User},
 		{"--password-file", "HOLT_PASSWORD_FILE", cmd.PasswordFile}, {"--token-file", "HOLT_TOKEN_FILE", cmd.TokenFile},
 		{"--ca", "HOLT_CA", cmd.CA}, {"--cert", "HOLT_CERT", cmd.Cert}, {"--key", "HOLT_KEY", cmd.Key},
 	} {

@@ -1,6 +1,7 @@
 package znodecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,31 +16,30 @@ type Revert struct {
 	cli.ClientFlags
 	cli.SessionFlags
 	Path           string `arg:"" help:"The znode. It may have been deleted." completes:"znode"`
-	To             string `required:"" placeholder:"WHEN" help:"The state to return to: a zxid, an RFC 3339 time, or a duration ago, such as 10m or 2d."`
-	Recursive      bool   `short:"R" help:"Also revert all descendants, and delete those that were created later."`
+	To             string `placeholder:"WHEN" help:"The state to return to: a zxid, an RFC 3339 time, or a duration ago, such as 10m or 2d."`
+	Transaction    uint64 `placeholder:"ZXID" help:"Undo only the writes of this transaction, instead of returning to a state."`
+	Recursive      bool   `short:"R" help:"Also revert all descendants. With --to, delete those that were created later."`
+	Partial        bool   `help:"Restore the versions that the history still has, and report the gaps instead of failing."`
 	DryRun         bool   `help:"Only print the changes that the revert would make."`
 	UnchangedSince uint64 `placeholder:"ZXID" help:"Fail if a znode to be written has changed after this zxid, such as that of a dry run."`
 }
 
 // Help returns the detailed description for --help.
 func (cmd *Revert) Help() string {
-	return `Gives the znode the data and the ACL that it had, and creates or deletes it if necessary. To undo a change that
-'holt history' lists, revert to the zxid before it. The revert is a new change, so it can be reverted too.
+	return `Gives the znode the data and the ACL that it had, and creates or deletes it if necessary. To undo one change
+that 'holt history' lists, pass its zxid to --transaction. That is atomic, keeps all other writes, and fails if one of
+its values has changed since. The revert is a new change, so it can be reverted too.
 
-Each write is conditional, so a concurrent change makes the revert fail and is not overwritten. A revert of up to about
-1,000 znodes and 4 MiB is atomic. A larger one takes several transactions; if it fails halfway, run it again.`
+Each write is conditional, so a concurrent change makes the revert fail and is not overwritten. With --to, up to about
+1,000 znodes and 4 MiB are atomic. A larger revert takes several transactions; if it fails halfway, run it again.`
 }
 
 // Run reverts the znode and prints a summary.
 func (cmd *Revert) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
-	to, err := cli.ParseMoment("--to", cmd.To, time.Now())
-	if err != nil {
-		return err
-	}
-	done, err := c.Revert(ctx, cmd.Path, to, client.RevertOptions{Recursive: cmd.Recursive, DryRun: cmd.DryRun, UnchangedSince: cmd.UnchangedSince})
+	done, target, err := cmd.revert(ctx, c)
 	switch {
 	case errors.Is(err, client.OutcomeUnknown):
-		return cli.WithAdvice(err, "run the command again with --to "+string(to)+" to finish the revert")
+		return cli.WithAdvice(err, "run the command again with "+target+" to finish the revert")
 	case errors.Is(err, client.BadVersion), errors.Is(err, client.NodeExists):
 		return cli.WithAdvice(err, "check the znode with 'holt history' before retrying")
 	case errors.Is(err, client.PreconditionRequired):
@@ -52,6 +52,30 @@ func (cmd *Revert) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		return cli.WriteJSON(con.Out, done)
 	}
 	return printReverted(con, done)
+}
+
+// revert sends the request. target is a flag that selects the same past when the command is repeated later.
+func (cmd *Revert) revert(ctx context.Context, c *client.Client) (done *wire.Reverted, target string, err error) {
+	if (cmd.To == "") == (cmd.Transaction == 0) {
+		return nil, "", cli.Usagef("expected exactly one of --to WHEN and --transaction ZXID")
+	}
+	how := client.RevertOptions{Recursive: cmd.Recursive, DryRun: cmd.DryRun, UnchangedSince: cmd.UnchangedSince, Partial: cmd.Partial}
+	if cmd.Transaction != 0 {
+		done, err = c.RevertTransaction(ctx, cmd.Path, cmd.Transaction, how)
+		return done, fmt.Sprint("--transaction ", cmd.Transaction), err
+	}
+	to, err := cli.ParseMoment("--to", cmd.To, time.Now())
+	if err == nil {
+		done, err = c.Revert(ctx, cmd.Path, to, how)
+	}
+	return done, "--to " + string(to), err
+}
+
+// skipReasons explains the values of wire.RevertSkipped.Reason.
+var skipReasons = map[string]string{
+	"unknown_version":  "its value is not reverted, because the history lacks its version of that time",
+	"unknown_children": "the history has forgotten some of its deleted children, which are not restored",
+	"has_children":     "it stays, because it has children that the revert does not cover",
 }
 
 func printReverted(con *cli.Console, done *wire.Reverted) error {
@@ -70,6 +94,12 @@ func printReverted(con *cli.Console, done *wire.Reverted) error {
 		if err := con.PrintChange(change); err != nil {
 			return err
 		}
+	}
+	for _, skipped := range done.Skipped {
+		fmt.Fprintf(con.Err, "warning: %s\n", cli.Printable(skipped.Path+": "+cmp.Or(skipReasons[skipped.Reason], skipped.Reason)))
+	}
+	if done.MoreSkipped > 0 {
+		fmt.Fprintf(con.Err, "warning: and %d more\n", done.MoreSkipped)
 	}
 	summary := fmt.Sprintf("%d created, %d updated, %d deleted", done.Created, done.Updated, done.Deleted)
 	if done.Transactions > 1 {
