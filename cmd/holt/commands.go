@@ -122,7 +122,7 @@ func parseAndRun(ctx context.Context, grammar any, args []string, con *cli.Conso
 	case helped:
 		return "", nil // kong keeps parsing after it prints the help, and would report missing arguments
 	case errors.As(err, &wrong):
-		return subcommandName(wrong.Context), withSuggestion(err, parser.Model, args[0])
+		return subcommandName(wrong.Context), withSuggestion(err, parser.Model, args)
 	case err != nil:
 		return "", err
 	}

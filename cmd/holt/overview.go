@@ -65,9 +65,37 @@ var synonyms = map[string]string{
 	"user": "users auth", "policy": "role policies", "doctor": "diagnose debug",
 }
 
-// withSuggestion replaces a parse error if the first argument is a synonym of a subcommand, or the second word of one.
-// kong only suggests names that are spelled similarly.
-func withSuggestion(err error, program *kong.Application, word string) error {
+// workingForm returns advice for a command line that failed to parse because it follows the habits of another tool, or "".
+func workingForm(args []string) string {
+	hasFlag := func(names ...string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool {
+			name, _, _ := strings.Cut(arg, "=")
+			return slices.Contains(names, name)
+		})
+	}
+	switch {
+	case slices.Contains([]string{"ui", "web", "dashboard"}, args[0]):
+		return "the web UI needs no command: every member serves it, by default at " + cli.DefaultEndpoint + "/ui/ after 'holt serve'"
+	case args[0] == "get" && hasFlag("-r", "-R", "--recursive", "-recurse", "--prefix"):
+		return "get reads one znode; use 'holt export PATH --format yaml' for the values of a subtree, or 'holt ls -R PATH' for its paths"
+	case args[0] == "apply" && hasFlag("-f", "--file", "--filename", "-i", "--input"):
+		return "the file is the second argument: " + applyForm
+	}
+	return ""
+}
+
+const applyForm = "use 'holt apply PATH FILE', such as 'holt apply /app app.yaml'"
+
+// withSuggestion replaces a parse error if it can name the form that works. For example, the first argument may be a
+// synonym of a subcommand, or the second word of one. kong only suggests names that are spelled similarly.
+func withSuggestion(err error, program *kong.Application, args []string) error {
+	if advice := workingForm(args); advice != "" {
+		return cli.Usagef("%s", advice)
+	}
+	word := args[0]
+	if word == "apply" && strings.HasPrefix(err.Error(), "expected ") { // kong has no type for a missing argument.
+		return fmt.Errorf("%w; %s", err, applyForm)
+	}
 	if slices.ContainsFunc(program.Children, func(n *kong.Node) bool { return n.Name == word }) {
 		return err
 	}

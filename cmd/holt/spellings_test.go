@@ -67,6 +67,11 @@ func TestUnknownCommandsGetASuggestion(t *testing.T) {
 		{args: "diagnose", exit: cli.ExitUsage, err: "'holt doctor'"},
 		{args: "getAcl /app", exit: cli.ExitUsage, err: "'holt acl get'"},
 		{args: "transfer", exit: cli.ExitUsage, err: "'holt cluster transfer'"},
+		{args: "ui", exit: cli.ExitUsage, err: "http://127.0.0.1:7070/ui/"},
+		{args: "get -r /app", exit: cli.ExitUsage, err: "'holt export PATH --format yaml'"},
+		{args: "apply -f app.yaml", exit: cli.ExitUsage, err: "'holt apply PATH FILE'"},
+		{args: "apply /app --file=app.yaml", exit: cli.ExitUsage, err: "'holt apply PATH FILE'"},
+		{args: "apply app.yaml --prune", exit: cli.ExitUsage, err: "'holt apply PATH FILE'"},
 		{args: "stauts", exit: cli.ExitUsage, err: `"status"`},
 	})
 }
