@@ -5,14 +5,21 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/shellwords"
+	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )
@@ -104,9 +111,9 @@ func TestApplyWithAnUnreadableZnode(t *testing.T) {
 
 func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	prepareSubcommand(t)
-	endpoints := os.Getenv("HOLT_ENDPOINTS") + "/"
+	endpoints := os.Getenv("HOLT_ENDPOINTS")
 	apply := func(path string) (undo []string) {
-		out, _ := ends(t, 0, "{.: 1, a/b: 2}", "apply", path, "-", "--prune", "--endpoints", endpoints)
+		out, _ := ends(t, 0, "{.: 1, a/b: 2}", "apply", path, "-", "--prune")
 		_, line, _ := strings.Cut(out, "\nholt ")
 		undo, err := shellwords.Split(strings.TrimSpace(line))
 		if err != nil || !strings.Contains(line, endpoints) {
@@ -124,6 +131,132 @@ func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	undo := apply("/app")
 	succeed(t, "set /app later")
 	ends(t, cli.ExitPrecondition, "", undo...)
+}
+
+func TestApplyPrintsARevertToAZxidForAnOlderCluster(t *testing.T) {
+	s := serve(t)
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+	member, err := url.Parse(s.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := httptest.NewServer(&httputil.ReverseProxy{
+		Transport: &http.Transport{DisableKeepAlives: true},
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(member)
+			r.Out.URL.RawQuery = strings.Replace(r.Out.URL.RawQuery, "transaction=", "unknown=", 1)
+		},
+	})
+	defer older.Close()
+	const want = "holt revert /app --recursive --to 3 --unchanged-since 4 --endpoints "
+	if out, _ := ends(t, 0, "x: 1", "apply", "/app", "-", "--endpoints", older.URL); !strings.Contains(out, want) {
+		t.Errorf("got %q, want %q", out, want)
+	}
+}
+
+// treeValues returns the data of all znodes by their paths.
+func treeValues(s *clienttest.Server) map[string]string {
+	values := make(map[string]string)
+	for n := range s.State().Tree.All() {
+		values[n.Path().String()] = n.Data()
+	}
+	return values
+}
+
+// runApplication locks, registers, queues and counts below /app. It passes enough items through a queue, and rewrites its
+// counter often enough, that a small history forgets some of both.
+func runApplication(t *testing.T, s *clienttest.Server, random *rand.Rand) {
+	dir := func() string { return fmt.Sprint("/app/service", random.IntN(4)) }
+	lock, err := http.NewRequestWithContext(t.Context(), http.MethodPost, fmt.Sprint(s.URL, "/v1/locks", dir(), "/lock", random.Int()), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock.Header.Set("Holt-Session", os.Getenv("HOLT_SESSION"))
+	lock.Close = true
+	response, err := http.DefaultClient.Do(lock)
+	if err != nil || response.StatusCode/100 != 2 {
+		t.Fatalf("taking a lock: %v, %v", response, err)
+	}
+	response.Body.Close()
+	succeed(t, fmt.Sprintf(`txn [{"op":"create","path":"%s/member-","mode":"ephemeral_sequential","parents":true}]`, dir()))
+	succeed(t, "queue put "+dir()+"/jobs waiting")
+	const queue = "/app/mail"
+	succeed(t, "queue put "+queue+" waiting")
+	for range 20 {
+		s.Apply(znode.PutOp(znode.MustPath("/app/counter"), fmt.Sprint(random.Int())))
+		item := znode.MustPath(fmt.Sprintf("%s/item-%010d", queue, s.State().Tree.Get(znode.MustPath(queue)).Created()))
+		s.Apply(znode.PutOp(item, "done"))
+		s.Apply(znode.Op{Kind: znode.Delete, Path: item})
+	}
+}
+
+func TestUndoingRandomReleasesKeepsTheApplicationsData(t *testing.T) {
+	for _, seed := range tier.SeedRange(t, 5) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { undoRandomReleases(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
+}
+
+func undoRandomReleases(t *testing.T, random *rand.Rand) {
+	s := serve(t)
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20, SurplusBytes: 2048})
+	t.Setenv("HOLT_SESSION", succeed(t, "session open --session-timeout 10m"))
+	type release struct {
+		before, after map[string]string
+		undo          []string
+	}
+	var releases []release
+	for n := range 4 {
+		text := fmt.Sprintln("release:", n)
+		for _, key := range random.Perm(16)[:random.IntN(16)] {
+			text += fmt.Sprintf("service%d/key%d: %d\n", key/4, key%4, random.IntN(3))
+		}
+		before := treeValues(s)
+		// Only the first release prunes, because later ones would remove the application's queues.
+		out, _ := ends(t, 0, text, "apply", "/app", "-", fmt.Sprint("--prune=", n == 0))
+		_, undo, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "\nholt ")
+		releases = append(releases, release{before, treeValues(s), strings.Fields(undo)})
+		runApplication(t, s, random)
+	}
+	for n, r := range slices.Backward(releases) {
+		want := treeValues(s)
+		for path, old := range r.before {
+			if written, ok := r.after[path]; !ok || written != old {
+				want[path] = old
+			}
+		}
+		for _, path := range slices.Backward(slices.Sorted(maps.Keys(r.after))) {
+			_, existed := r.before[path]
+			isChild := func(other string) bool { return strings.HasPrefix(other, path+"/") }
+			if !existed && !slices.ContainsFunc(slices.Collect(maps.Keys(want)), isChild) {
+				delete(want, path)
+			}
+		}
+		_, warnings := ends(t, 0, "", r.undo...)
+		if got := treeValues(s); !maps.Equal(got, want) {
+			t.Fatalf("after the undo of release %d, the tree is\n%v\nwant\n%v", n, got, want)
+		}
+		if n == 1 && !strings.Contains(warnings, "forgotten") {
+			t.Errorf("got the warnings %q, want one about forgotten queue items", warnings)
+		}
+		runApplication(t, s, random)
+	}
+}
+
+func TestTreeCommandsRecognizeEachOthersFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var cases []verbCase
+	for _, text := range []string{"host: db1\n", "\n# comment\nhost=db1\n", `{"host":"db1"}`, "{\n  \"host\": 1\n}"} {
+		cases = append(cases,
+			verbCase{args: "import /new --dry-run", in: text, exit: cli.ExitUsage, err: "holt apply"},
+			verbCase{args: "diff /app -", in: text, exit: cli.ExitUsage, err: "holt apply"})
+	}
+	tryAll(t, cases)
+	serve(t)
+	for flags, want := range map[string]string{"-o app.yaml": "add --format yaml", "-o app.ndjson --format yaml": "omit --format"} {
+		if _, got := ends(t, 0, "", strings.Fields("export /app "+flags)...); !strings.Contains(got, want) {
+			t.Errorf("export %s printed %q, want %q", flags, got, want)
+		}
+	}
 }
 
 func TestApplyReadsBackRandomExports(t *testing.T) {

@@ -59,12 +59,17 @@ func fileSide(ctx context.Context, con *cli.Console, name string, keys *identity
 		return &treeSide{name: name, backup: state, close: func() {}}, err
 	}
 	lines := client.NewTreeLines(buffered)
+	first := true
 	next := func() ([]byte, error) {
 		text, err := lines.Next()
 		if err == nil { // files are checked strictly, whereas a newer member may send unknown fields
 			text = []byte(wire.WithoutMark(string(text)))
 			err = checkExportLine(string(text))
 		}
+		if first && err != nil && err != io.EOF {
+			err = fmt.Errorf("%w; if this is not an export but a configuration file or directory, use 'holt apply PATH FILE --dry-run --prune'", err)
+		}
+		first = false
 		return text, err
 	}
 	return &treeSide{name: name, next: next, close: func() { in.Close() }}, nil

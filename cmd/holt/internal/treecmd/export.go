@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/internal/source"
@@ -112,6 +114,13 @@ func (cmd *Export) printSummary(con *cli.Console, done *exportReport) (err error
 	if o := done.Omitted; o != (yamlOmissions{}) && !cmd.JSON {
 		fmt.Fprintf(con.Err, "warning: the YAML leaves out %s, %s and %s other than persistent\n",
 			plural.Count(o.Ephemerals, "ephemeral"), plural.Count(o.ACLs, "ACL"), plural.Count(o.Modes, "mode"))
+	}
+	switch extension := strings.ToLower(filepath.Ext(cmd.Output)); {
+	case cmd.JSON:
+	case done.yaml == nil && (extension == ".yaml" || extension == ".yml"):
+		fmt.Fprintln(con.Err, "warning: the file has JSON lines for 'holt import', despite its name; add --format yaml to get YAML for 'holt apply'")
+	case done.yaml != nil && strings.Contains(extension, "json"):
+		fmt.Fprintln(con.Err, "warning: the file has YAML for 'holt apply', despite its name; omit --format to get JSON lines for 'holt import'")
 	}
 	switch at := done.At; {
 	case cmd.JSON:

@@ -64,7 +64,7 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 			break
 		}
 		if problem, ok := httpapi.ProblemOf(err); ok {
-			return cli.WithAdvice(&client.Error{Op: "reading the export", Problem: problem}, "correct the export and run the import again")
+			return cli.WithAdvice(&client.Error{Op: "reading the export", Problem: problem}, adviseOnInvalidExport(&problem))
 		}
 		if err != nil {
 			return err
@@ -184,4 +184,13 @@ func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
 		}
 	}
 	return what
+}
+
+// adviseOnInvalidExport returns the advice for a line that an import has rejected.
+func adviseOnInvalidExport(p *wire.Problem) string {
+	const advice = "correct the export and run the import again"
+	if p.Code == wire.BadArguments && (p.Loaded == nil || p.Loaded.Lines == 0) {
+		return advice + ", or use 'holt apply PATH FILE' for a YAML, JSON or properties file"
+	}
+	return advice
 }
