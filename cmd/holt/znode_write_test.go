@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/processtest"
 	"holt/httpapi/apitest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/command"
@@ -308,5 +309,25 @@ func TestRmInStepsThatBreaksOff(t *testing.T) {
 	}
 	if dataAt(s, "/big") == "(none)" || bytes.Contains([]byte(err), []byte(" 0 znodes")) {
 		t.Error("it did not break off in the middle")
+	}
+}
+
+func TestAWriteDuringAnOutageReportsItsKey(t *testing.T) {
+	t.Setenv("HOLT_ENDPOINTS", processtest.RefusingAddr(t))
+	const op = `{"op":"create","path":"/a"}`
+	advice := regexp.MustCompile(`repeat the command with .*--idempotency-key (\S+)`)
+	for _, line := range []string{"queue put /jobs x", "set /a x", "rm /a", "txn [" + op + "]", "pipeline", "import /a"} {
+		args := append(strings.Fields(line), "--timeout=50ms")
+		exit, _, message := holt(t.Context(), op, args...)
+		key := advice.FindStringSubmatch(message)
+		if exit != cli.ExitUnreachable || key == nil {
+			t.Fatalf("%s exited with %d and %q, want status 6 and a key", line, exit, message)
+		}
+		if exit, _, message := holt(t.Context(), op, append(args, "--idempotency-key", key[1])...); exit != cli.ExitUnknown {
+			t.Errorf("the repeat of %s exited with %d and %q, want status 5", line, exit, message)
+		}
+	}
+	if exit, _, message := holt(t.Context(), `{"op":"create","path":"/a","idempotency_key":"k"}`, "pipeline", "--timeout=50ms"); exit != cli.ExitUnknown {
+		t.Errorf("a line with its own key exited with %d and %q, want status 5", exit, message)
 	}
 }

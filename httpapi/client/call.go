@@ -136,6 +136,9 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 		} else if end, ok := ctx.Deadline(); ok && time.Until(end) < maxBackoff && err.retryElsewhere && err.fromMember() {
 			err = err.withCause(context.DeadlineExceeded) // The refusal came too close to the deadline for another attempt.
 		}
+		if c.key != "" && q.reliesOnKey() {
+			err = err.forSuppliedKey()
+		}
 		err.Key = q.publicKey()
 		return nil, err
 	}

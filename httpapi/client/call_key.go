@@ -3,8 +3,11 @@ package client
 import (
 	"crypto/rand"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
+
+	"holt/httpapi/wire"
 )
 
 const (
@@ -28,8 +31,10 @@ const (
 // Use a key for one write only. That write is applied at most once, even if another program repeats it with the same
 // credentials. Servers store the outcome for 10 minutes, or less if there are too many, and return it with Replayed
 // set. If the write's session has expired in the meantime, the error is SessionExpired, and Problem.Done reports that
-// the write had been applied. A different write with the same key fails with IdempotencyMismatch. If c has reported the
-// outcome for a key as unknown, a repeat fails with OutcomeUnknown again unless a member settles it.
+// the write had been applied. A different write with the same key fails with IdempotencyMismatch.
+//
+// The key may have been used before, so a write that no member can serve fails with OutcomeUnknown. If c has reported the
+// outcome for a key as unknown, so does every other failure of a repeat, unless a member settles the outcome.
 func (c *Client) Keyed(key string) *Client {
 	d := *c
 	d.key, d.keyless = key, false
@@ -75,6 +80,22 @@ func (q *call) publicKey() string {
 		return ""
 	}
 	return q.key
+}
+
+// forSuppliedKey returns the final error of a write whose key the caller chose. Another process may have applied that
+// write, so an unavailable cluster leaves its outcome unknown.
+func (e *Error) forSuppliedKey() *Error {
+	status := e.Problem.Status
+	unavailable := e.Code() == Unreachable || status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
+	if !unavailable || e.Code() == OutcomeUnknown {
+		return e
+	}
+	unknown := *e
+	unknown.Problem.Code = wire.OutcomeUnknown
+	unknown.Problem.Title = "Outcome unknown"
+	unknown.Problem.Retryable = false
+	unknown.Problem.Detail = fmt.Sprintf("an earlier request with this key may have been applied, and this one failed: %s: %s", e.Code(), e.Problem.Detail)
+	return &unknown
 }
 
 // unsettledKeys remembers the writes whose outcome was reported as unknown. When the caller repeats one with its key, a

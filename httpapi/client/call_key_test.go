@@ -151,9 +151,10 @@ func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 		}{
 			{"no member is reachable", first.Key, step{err: errDial}, client.OutcomeUnknown},
 			{"there is no leader", first.Key, step{status: 503, code: wire.NoLeader}, client.OutcomeUnknown},
-			{"another write", "other", step{err: errDial}, client.Unreachable},
+			{"it is denied", first.Key, step{status: 403, code: wire.NoAuth}, client.OutcomeUnknown},
+			{"another write", "other", step{status: 403, code: wire.NoAuth}, client.NoAuth},
 			{"the state rejects it", first.Key, step{status: 404, code: wire.NoNode}, client.NoNode},
-			{"it has been settled", first.Key, step{err: errDial}, client.Unreachable},
+			{"it has been settled", first.Key, step{status: 403, code: wire.NoAuth}, client.NoAuth},
 		} {
 			if err := remove(cl.Keyed(c.key), c.response); client.CodeOf(err) != c.want {
 				t.Errorf("%s: got %v, want %s", c.name, err, c.want)
@@ -459,6 +460,30 @@ func TestARefusalOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
 			}
 			if _, err := writer.Put(t.Context(), "/a", nil, client.Any()); client.CodeOf(err) != c.want {
 				t.Errorf("got %v, want %s", err, c.want)
+			}
+		})
+	}
+}
+
+func TestASuppliedKeyMakesAnOutageAnUnknownOutcome(t *testing.T) {
+	for cause, response := range map[client.Code]step{
+		client.Unreachable: {err: errDial},
+		client.NoLeader:    {status: 503, code: wire.NoLeader},
+		client.Throttled:   {status: 429, code: wire.Throttled},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			net := &script{steps: map[string][]step{"a": {response}}}
+			c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}})
+			if _, err := c.Delete(t.Context(), "/a", client.Any()); client.CodeOf(err) != cause {
+				t.Errorf("with a generated key, Delete() = %v, want %s", err, cause)
+			}
+			_, err := c.Keyed("mine").Delete(t.Context(), "/a", client.Any())
+			if !errors.Is(err, client.OutcomeUnknown) || errors.Is(err, cause) || !strings.Contains(err.Error(), string(cause)) {
+				t.Errorf("with a supplied key, Delete() = %v, want an unknown outcome that quotes %s", err, cause)
+			}
+			net.steps["a"] = []step{{status: 403, code: wire.NoAuth}}
+			if _, err := c.Keyed("mine").Delete(t.Context(), "/a", client.Any()); client.CodeOf(err) != client.NoAuth {
+				t.Errorf("after the outage, Delete() = %v, want the rejection", err)
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,7 +107,8 @@ func (r *PipelineResult) Decode() (res wire.PipelineResult, err error) {
 
 // Pipeline starts a pipeline that lasts until ctx is done. It connects when the first line is sent. On a Keyed client,
 // the idempotency key of each line is the client's key followed by the line number. Sending the same lines again with
-// the same key, even from another program, therefore applies none of them twice.
+// the same key, even from another program, therefore applies none of them twice. Otherwise the pipeline chooses a random
+// key, which it reports in Error.Key if it fails.
 func (c *Client) Pipeline(ctx context.Context) *Pipeline {
 	p := &Pipeline{c: c, q: &call{method: "POST", prefix: "/v1/pipeline", write: true}, keyPrefix: rand.Text(), first: 1, plainOnly: map[string]bool{},
 		hasWork: make(chan struct{}, 1), hasSpace: make(chan struct{}, 1), results: make(chan PipelineResult, pipelineResults), done: make(chan struct{})}
@@ -339,5 +342,16 @@ func (p *Pipeline) fail(cause error) {
 	if errors.As(cause, &viaProxy) && viaProxy.Problem.Status < http.StatusInternalServerError {
 		failed.Intermediary = viaProxy.Intermediary
 	}
+	if !errors.Is(cause, context.Canceled) && slices.ContainsFunc(p.queue, p.hasSuppliedKey) {
+		failed = failed.forSuppliedKey()
+	}
+	if !p.c.keyless {
+		failed.Key = cmp.Or(p.c.key, p.keyPrefix)
+	}
 	p.err = failed
+}
+
+// hasSuppliedKey reports whether the caller chose the idempotency key of a line.
+func (p *Pipeline) hasSuppliedKey(line pendingLine) bool {
+	return p.c.key != "" || !bytes.Contains(line.text, []byte(p.keyPrefix)) && hasKey(line.text)
 }

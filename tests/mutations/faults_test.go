@@ -3,6 +3,19 @@ package mutations
 // faults lists the mutations by subject. Every section of docs/guarantees.md is a subject.
 var faults = map[string][]mutation{
 	"When to retry": {{
+		name:    "a transient error omits the key of its write",
+		pkg:     "cmd/holt/internal/cli",
+		old:     "case failed.Problem.Retryable:",
+		new:     "case false:",
+		test:    "TestAWriteDuringAnOutageReportsItsKey",
+		testPkg: "cmd/holt",
+	}, {
+		name: "the repeat of a write is reported as not applied during an outage",
+		pkg:  "httpapi/client",
+		old:  "err = err.forSuppliedKey()",
+		new:  "_ = err",
+		test: "TestASuppliedKeyMakesAnOutageAnUnknownOutcome",
+	}, {
 		name:    "an unknown outcome is reported as not applied",
 		pkg:     "sessions/service",
 		old:     "{command.ErrUnknown, OutcomeUnknown}",

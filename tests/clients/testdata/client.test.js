@@ -147,6 +147,15 @@ test("a write that was never sent is not unknown", async ({ client, path, connec
   assert.equal(await client.exists(path), undefined);
 });
 
+test("a refused write reports its key, and its repeat is unknown", async ({ path, connect, relay }) => {
+  const refusal = { status: 503, headers: { "Holt-Zxid": "1", "Retry-After": "60" }, body: '{"code":"no_leader"}' };
+  const client = connect({ endpoints: await relay(() => refusal) });
+  const { name, key } = await client.put(path, "x").catch((e) => e);
+  assert.equal(name, "Unavailable");
+  await assert.rejects(client.put(path, "x", { key }), { name: "OutcomeUnknown", key, message: /no_leader/ });
+  await assert.rejects(client.session(), (error) => error instanceof holt.Unavailable && !error.key);
+});
+
 test("the key settles the outcome of an aborted write", async ({ client, path, connect, relay }) => {
   const controller = new AbortController();
   const endpoints = await relay((request) => forward(request).then(() => controller.abort()));

@@ -173,6 +173,16 @@ class Outcomes(Case):
             client = self.connect(f"127.0.0.1:{unused.getsockname()[1]}", timeout=0.5)
             self.assertRaises(holt.Unavailable, client.put, self.path, "x")
 
+    def test_refused_write_reports_its_key_and_its_repeat_is_unknown(self):
+        refusal = 503, {"Holt-Zxid": "1", "Retry-After": "60"}, b'{"code":"no_leader"}'
+        client = self.connect(self.relay(lambda *request: refusal))
+        with self.assertRaises(holt.Unavailable) as caught:
+            client.put(self.path, "x")
+        self.assertRaisesRegex(holt.OutcomeUnknown, "no_leader", client.put, self.path, "x", key=caught.exception.key)
+        with self.assertRaises(holt.Unavailable) as caught:
+            client.session()
+        self.assertIsNone(caught.exception.key)
+
     def test_key_settles_an_unknown_outcome(self):
         client = self.connect(self.relay(lambda *request: forward(*request) and None), timeout=1)
         with self.assertRaises(holt.OutcomeUnknown) as caught:

@@ -226,7 +226,7 @@ func ExitCode(err error) int {
 // Problem is an error as --json prints it.
 type Problem struct {
 	wire.Problem
-	IdempotencyKey string `json:"idempotency_key,omitempty"` // the key to retry with after an unknown outcome
+	IdempotencyKey string `json:"idempotency_key,omitempty"` // the key to retry with after an unknown outcome or a transient error
 }
 
 // ProblemOf converts err for --json. Errors that do not come from the client library get the code "usage" or "failed".

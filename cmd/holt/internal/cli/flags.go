@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"holt/cmd/holt/setting"
@@ -76,15 +77,28 @@ func SuggestParents(err error) error {
 	return err
 }
 
-// Advise adds retry instructions to an error whose outcome is unknown.
+// Advise adds retry instructions to the error of a write that is worth repeating.
 func (f *KeyFlags) Advise(err error) error {
-	var failed *client.Error
-	if !errors.As(err, &failed) || failed.Code() != client.OutcomeUnknown {
+	return AdviseRepeat(err, f.IdempotencyKey, "to retry safely, repeat the command with --idempotency-key %s")
+}
+
+// AdviseRepeat adds advice, in which %s stands for the idempotency key, to an unknown outcome or a transient error. Even a
+// refused write needs its key, because a proxy may have resent it after it was applied. An empty key selects that of err.
+func AdviseRepeat(err error, key, advice string) error {
+	failed, ok := errors.AsType[*client.Error](err)
+	if !ok || key == "" && failed.Key == "" {
 		return err
 	}
-	key := cmp.Or(f.IdempotencyKey, failed.Key)
-	if key == "" {
+	key = cmp.Or(key, failed.Key)
+	advice = fmt.Sprintf(advice, key)
+	switch usual := remedyOf(failed.Code()); {
+	case usual.exit == ExitUnknown:
+	case usual.exit == ExitUnreachable && failed.Code() != client.Unreachable:
+		advice = "the request was not applied, unless a proxy resent it; " + advice
+	case failed.Problem.Retryable:
+		advice = usual.advice + "; " + advice
+	default:
 		return err
 	}
-	return WithRetryKey(err, "to retry safely, repeat the command with --idempotency-key "+key, key)
+	return WithRetryKey(err, advice, key)
 }

@@ -285,6 +285,8 @@ func (cmd *Import) explainFailure(con *cli.Console, err error) error {
 	switch {
 	case failed.Code() == client.OutcomeUnknown, d != nil && failed.Problem.Retryable:
 		return cli.WithRetryKey(err, "run the import again to load the remaining znodes", failed.Key)
+	case d == nil && !cmd.Exact && !cmd.DryRun:
+		return cmd.Advise(err)
 	case d == nil:
 	case failed.Code() == client.NoNode && d.Lines == 0:
 		return cli.WithAdvice(err, "use --parents to create the missing parents")

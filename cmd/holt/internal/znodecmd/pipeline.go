@@ -3,9 +3,7 @@ package znodecmd
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -58,7 +56,7 @@ func (cmd *Pipeline) Run(ctx context.Context, con *cli.Console, c *client.Client
 	}()
 	refused, err := printPipelineResults(p, con)
 	if err != nil {
-		return cmd.advise(err)
+		return cli.AdviseRepeat(err, "", "repeat the command with the same input and --idempotency-key %s (lines that were already applied are skipped)")
 	}
 	return errors.Join(<-reading, refused.error())
 }
@@ -71,18 +69,7 @@ func (cmd *Pipeline) client(c *client.Client) (*client.Client, error) {
 	case cmd.Keyless:
 		return c.Keyless(), nil
 	}
-	cmd.IdempotencyKey = cmp.Or(cmd.IdempotencyKey, rand.Text()) // chosen here so that an unknown outcome can report it
 	return c.Keyed(cmd.IdempotencyKey), nil
-}
-
-// advise adds retry instructions to an error whose outcome is unknown.
-func (cmd *Pipeline) advise(err error) error {
-	if cmd.Keyless || !errors.Is(err, client.OutcomeUnknown) {
-		return err
-	}
-	return cli.WithRetryKey(err, "repeat the command with the same input and --idempotency-key "+cmd.IdempotencyKey+
-		" (lines that were already applied are skipped)", cmd.IdempotencyKey)
-
 }
 
 // sendLines sends every line of in that is not blank.

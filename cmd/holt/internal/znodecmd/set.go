@@ -45,6 +45,9 @@ func (cmd *Set) Run(ctx context.Context, con *cli.Console, c *client.Client) err
 	if !cmd.Existing && cmd.Version == nil && cmd.Tag == "" {
 		err = cli.SuggestParents(err)
 	}
+	if err != nil && cmd.ACL != "" && only == client.Any() {
+		return err // This form accepts no --idempotency-key.
+	}
 	if err != nil || !cmd.JSON {
 		return cmd.Advise(err)
 	}

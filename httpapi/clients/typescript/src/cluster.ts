@@ -46,6 +46,8 @@ export interface Request {
   /** Only the idempotency key makes a repeat harmless. */
   write?: boolean;
   key?: string | undefined;
+  /** Keeps the key out of the error for a refusal. */
+  secretKey?: boolean;
   /** Cancels the request, except a write that has been sent. */
   lifetime?: Lifetime;
   /** Cancels any request. */
@@ -147,7 +149,8 @@ export class Cluster {
     // An unknown outcome is worth learning even after the session has ended.
     const [beforeSending, afterSending] = [new Lifetime(request.lifetime, request.signal), new Lifetime(request.signal)];
     let last: HoltError = new Unavailable("no time was left for the request", { cause: NO_TIME });
-    const repeated = request.write && request.key !== undefined && this.#unknownKeys.includes(key);
+    const supplied = request.write && request.key !== undefined;
+    const repeated = supplied && this.#unknownKeys.includes(key);
     let unknown: HoltError | undefined = repeated ? new Unavailable("an earlier call got no outcome") : undefined;
     const first = this.endpoints.afterPreferred(request.copy ?? 0);
     const queue = request.method === "GET" && !request.query?.consistency ? this.#localReads : this.#quorumCalls;
@@ -200,8 +203,11 @@ export class Cluster {
         (unknown ? afterSending : beforeSending).check();
       }
     } catch (cause) {
+      const unavailable = cause instanceof Unavailable;
+      if (unavailable && request.write && !request.secretKey) cause.key = key;
+      if (unknown && this.#unknownKeys.push(key) > MAX_UNKNOWN_KEYS) this.#unknownKeys.shift();
+      if (supplied && unavailable) unknown ??= new Unavailable("an earlier call may have used its key");
       if (!unknown) throw cause;
-      if (this.#unknownKeys.push(key) > MAX_UNKNOWN_KEYS) this.#unknownKeys.shift();
       const later = cause === unknown ? "" : `; the last error was: ${messageOf(cause)}`;
       const outcome = new OutcomeUnknown(`the write may or may not have been applied: ${unknown.message}${later}`, { cause });
       throw Object.assign(outcome, { key });

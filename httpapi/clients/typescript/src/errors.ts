@@ -15,6 +15,8 @@ export class HoltError extends Error {
   readonly code: string;
   /** The server's error response. It is empty if there was none. */
   readonly problem: Problem;
+  /** The idempotency key of a write that is worth retrying. Repeat the call with the option `key` within five minutes. */
+  declare key?: string | undefined;
 
   constructor(message: string, options: { problem?: Problem; cause?: unknown } = {}) {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
@@ -68,7 +70,7 @@ export class SessionExpired extends HoltError {
   readonly restored = this.problem.restored === true;
 }
 
-/** No member could serve the call in time. Nothing was changed, and the call may succeed later. */
+/** No member could serve the call in time. Repeat a write with its `key`, in case a proxy or a browser has resent it. */
 export class Unavailable extends HoltError {
   static override readonly code = "unreachable";
 }
@@ -77,7 +79,7 @@ export class Unavailable extends HoltError {
 export class OutcomeUnknown extends HoltError {
   static override readonly code = "outcome_unknown";
   /** The idempotency key. Repeat the call with the option `key` within five minutes to learn the outcome. */
-  key = "";
+  override key = "";
 }
 
 /** The lock was not free within the timeout. */

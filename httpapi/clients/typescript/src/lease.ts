@@ -41,7 +41,7 @@ export class Lease extends Lifetime {
     const patience = Math.min(PATIENCE, Math.max(timeout / 6, TICK));
     for (const began = new Stopwatch(); ; ) {
       try {
-        const request = { method: "POST", route: "/v1/sessions", query, write: true, patience, ...limits };
+        const request = { method: "POST", route: "/v1/sessions", query, write: true, secretKey: true, patience, ...limits };
         const { json, sent, http } = await cluster.call<Opened>(request);
         // A replayed response says nothing about when the session was opened.
         const fresh = !http.header("idempotent-replayed") && sent.elapsed <= json.timeout_ms / 3;

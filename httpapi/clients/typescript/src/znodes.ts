@@ -42,7 +42,7 @@ export interface ReadOptions extends Abortable {
 /** A write that is aborted after it was sent fails with OutcomeUnknown. */
 export interface WriteOptions extends Abortable {
   /** Replaces the random idempotency key; see OutcomeUnknown. */
-  key?: string;
+  key?: string | undefined;
 }
 
 export interface Condition {

@@ -56,6 +56,7 @@ class Request:
     body: bytes = b""
     write: bool = False  # Only the idempotency key makes a repeat harmless.
     key: str | None = None
+    secret_key: bool = False  # Keeps the key out of the error for a refusal.
     lifetime: Lifetime = field(default_factory=Lifetime)  # Cancels the request, except a write that has been sent.
     timeout: float | None = None  # Includes all retries. None selects the client's timeout.
     renewal_timeout: float | None = None  # Marks a keepalive, and limits each of its attempts.
@@ -123,13 +124,20 @@ class Cluster:
 
     def call(self, request: Request) -> Response:
         """Sends a request until it succeeds, is rejected, or runs out of time."""
+        supplied = request.write and request.key is not None
         with self._mutex.get():
-            repeated = request.write and request.key is not None and request.key in self._unknown_keys
+            repeated = supplied and request.key in self._unknown_keys
         try:
             return self._retry(request, Unavailable("an earlier call got no outcome") if repeated else None)
         except OutcomeUnknown:
             with self._mutex.get():
                 self._unknown_keys.append(request.key)
+            raise
+        except Unavailable as error:
+            if supplied:
+                raise _outcome(request, error, Unavailable("an earlier call may have used its key")) from error
+            if request.write and not request.secret_key:
+                error.key = request.key
             raise
 
     def _retry(self, request: Request, unknown: HoltError | None) -> Response:

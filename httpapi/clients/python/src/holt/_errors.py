@@ -8,6 +8,8 @@ class HoltError(Exception):
 
     code = "unexpected_response"
     """The error code of the HTTP API. A newer server may send codes that have no exception of their own."""
+    key: str | None = None
+    """The idempotency key of a write that is worth retrying. Repeat the call with `key=` within five minutes."""
     _endpoint = ""  # The URL at which an attempt failed.
 
     def __init__(self, message: str, problem: dict[str, Any] | None = None) -> None:
@@ -76,7 +78,7 @@ class SessionExpired(HoltError):
 
 
 class Unavailable(HoltError):
-    """No member could serve the call in time. Nothing was changed, and the call may succeed later."""
+    """No member could serve the call in time. Repeat a write with its `key`, in case a proxy has resent it."""
 
     code = "unreachable"
 
@@ -85,8 +87,6 @@ class OutcomeUnknown(HoltError):
     """The write may have been applied, may still be applied, or may never be."""
 
     code = "outcome_unknown"
-    key: str | None = None
-    """The idempotency key. Repeat the call with `key=` within five minutes to learn the outcome."""
 
 
 class LockTimeout(HoltError, TimeoutError):

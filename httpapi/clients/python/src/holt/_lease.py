@@ -38,6 +38,7 @@ class Lease(Lifetime):
         query = {"timeout": f"{math.ceil(timeout * 1000)}ms", "name": name}
         patience = min(PATIENCE, max(timeout / 6, TICK))
         request = Request("POST", "/v1/sessions", query=query, write=True, lifetime=parent, patience=patience)
+        request.secret_key = True
         try:
             response = self.cluster.call(request)
         except OutcomeUnknown as error:  # An unused session expires by itself, and its key is as secret as its ID.
