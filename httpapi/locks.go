@@ -407,7 +407,7 @@ func (req *request) releaseNow(lr *lockRequest, token znode.Zxid, s service.View
 			return res, err
 		}
 	}
-	s, err := req.api.service.Latest(req.r.Context(), &req.caller)
+	s, err := req.api.service.Latest(req.writeContext(), &req.caller)
 	if err != nil {
 		return nil, err
 	}
@@ -423,7 +423,7 @@ func (req *request) releaseNow(lr *lockRequest, token znode.Zxid, s service.View
 // The first outcome is final, so the entry is looked up in a linearizable state. An op is proposed even if it is certain
 // to fail, because a duplicate must get the same failure instead of releasing an entry that was created in the meantime.
 func (req *request) releaseOnce(lr *lockRequest, token znode.Zxid) (*znode.Result, error) {
-	s, err := req.api.service.Latest(req.r.Context(), &req.caller)
+	s, err := req.api.service.Latest(req.writeContext(), &req.caller)
 	if err != nil {
 		return nil, err
 	}
@@ -436,7 +436,7 @@ func (req *request) releaseOnce(lr *lockRequest, token znode.Zxid) (*znode.Resul
 		return nil, err
 	}
 	// An outcome can be replayed only for the same number of ops, so any further entries are deleted separately.
-	res, err := req.api.service.WriteDerived(req.r.Context(), &req.caller, req.key, description, ops[0])
+	res, err := req.api.service.WriteDerived(req.writeContext(), &req.caller, req.key, description, ops[0])
 	req.markReplayed(res, err)
 	req.key = ""
 	if err != nil || res.Code != znode.OK || res.Replayed || len(ops) == 1 {

@@ -89,7 +89,7 @@ func (req *request) changePolicy(op znode.Op) error {
 	if err := req.parseSeenZxid(); err != nil {
 		return err
 	}
-	res, err := req.api.service.ChangePolicy(req.r.Context(), &req.caller, req.key, op)
+	res, err := req.api.service.ChangePolicy(req.writeContext(), &req.caller, req.key, op)
 	req.markReplayed(res, err)
 	switch {
 	case err != nil:

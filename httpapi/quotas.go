@@ -71,7 +71,7 @@ func (a *API) putQuota(req *request) error {
 	if err := req.parseSeenZxid(); err != nil {
 		return err
 	}
-	res, err := a.service.SetQuota(req.r.Context(), &req.caller, req.key, path, q.QuotaLimits)
+	res, err := a.service.SetQuota(req.writeContext(), &req.caller, req.key, path, q.QuotaLimits)
 	req.markReplayed(res, err)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (a *API) deleteQuota(req *request) error {
 	if err := req.parseSeenZxid(); err != nil {
 		return err
 	}
-	res, err := a.service.RemoveQuota(req.r.Context(), &req.caller, req.key, path)
+	res, err := a.service.RemoveQuota(req.writeContext(), &req.caller, req.key, path)
 	req.markReplayed(res, err)
 	switch {
 	case err != nil:

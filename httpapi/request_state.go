@@ -67,6 +67,17 @@ func (req *request) leaderContext() (ctx context.Context, stop func()) {
 	}
 }
 
+// writeContext is like leaderContext for a write. If there is a leader now, the write gets all the time, because giving up
+// on it during an election would make its outcome unknown.
+func (req *request) writeContext() context.Context {
+	if req.caller.RefuseBy.IsZero() || req.api.cfg.Cluster.Status().Leader != "" {
+		return req.r.Context()
+	}
+	ctx, stop := req.leaderContext()
+	context.AfterFunc(ctx, stop) // at the latest when the request ends
+	return ctx
+}
+
 // current returns this member's state without waiting, for the later steps of a request.
 func (req *request) current() (service.View, error) { return req.api.service.Current(&req.caller) }
 
@@ -131,7 +142,7 @@ func (req *request) write(ops ...znode.Op) (*znode.Result, error) {
 	if err := req.parseSeenZxid(); err != nil {
 		return nil, err
 	}
-	res, err := req.api.service.Write(req.r.Context(), &req.caller, req.key, ops...)
+	res, err := req.api.service.Write(req.writeContext(), &req.caller, req.key, ops...)
 	req.markReplayed(res, err)
 	return res, err
 }

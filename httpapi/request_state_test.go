@@ -152,6 +152,29 @@ func TestRefusalArrivesBeforeTheClientsTimeout(t *testing.T) {
 	s.do(keepalive).is(200)
 }
 
+func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.WriteWait = time.Hour })
+	const hurried = "\nPrefer: timeout-ms=200"
+	s.Fail(apitest.Faults{Hold: true, NoLeader: true, Propose: command.ErrNoLeader})
+	// A write that keeps waiting succeeds after this recovery, which fails the test.
+	defer time.AfterFunc(10*time.Second, func() { s.Fail(apitest.Faults{}) }).Stop()
+	for _, request := range []string{"PUT /v1/znodes/a", "POST /v1/sessions"} {
+		s.do(request+hurried).has("Retry-After", "0").fails(503, wire.NoLeader)
+	}
+
+	// A write that is already in flight outlasts an election.
+	s.Fail(apitest.Faults{Hold: true})
+	before := s.Asked()
+	response := make(chan answer)
+	go func() { response <- s.do("PUT /v1/znodes/a" + hurried) }()
+	for s.Asked() == before {
+		time.Sleep(time.Millisecond)
+	}
+	s.Fail(apitest.Faults{Hold: true, NoLeader: true})
+	time.AfterFunc(300*time.Millisecond, func() { s.Fail(apitest.Faults{}) })
+	(<-response).is(201)
+}
+
 func TestConsistency(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201)

@@ -46,7 +46,7 @@ func (a *API) postSession(req *request) error {
 		return err
 	}
 	name, _ := req.query.get("name")
-	id, res, err := a.service.OpenSession(req.r.Context(), &req.caller, req.key, name, timeout)
+	id, res, err := a.service.OpenSession(req.writeContext(), &req.caller, req.key, name, timeout)
 	req.markReplayed(res, err)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (a *API) deleteSession(req *request) error {
 	if expire {
 		res, err = a.service.ExpireSession(req.r.Context(), &req.caller, sub, a.cfg.Cluster.Status().Term)
 	} else {
-		res, err = a.service.EndSession(req.r.Context(), &req.caller, req.key, sub)
+		res, err = a.service.EndSession(req.writeContext(), &req.caller, req.key, sub)
 	}
 	req.markReplayed(res, err)
 	switch {
@@ -188,7 +188,7 @@ func (a *API) deleteSessions(req *request) error {
 	if err := req.parseSeenZxid(); err != nil {
 		return err
 	}
-	killed, remaining, err := a.service.EndSessions(req.r.Context(), &req.caller, filter)
+	killed, remaining, err := a.service.EndSessions(req.writeContext(), &req.caller, filter)
 	if err != nil {
 		return err
 	}

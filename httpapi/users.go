@@ -106,7 +106,7 @@ func (a *API) putUser(req *request) error {
 	if update.MustBeNew, err = req.wildcardHeader("If-None-Match"); err != nil {
 		return err
 	}
-	res, err := a.service.SetUser(req.r.Context(), &req.caller, name, update)
+	res, err := a.service.SetUser(req.writeContext(), &req.caller, name, update)
 	if err != nil {
 		return accountFailure(err)
 	}
@@ -136,7 +136,7 @@ func (a *API) deleteUser(req *request) error {
 	if err != nil {
 		return err
 	}
-	return req.finishRemoval(a.service.RemoveUser(req.r.Context(), &req.caller, name))
+	return req.finishRemoval(a.service.RemoveUser(req.writeContext(), &req.caller, name))
 }
 
 // getTokens handles GET /v1/users/{name}/tokens.
@@ -191,7 +191,7 @@ func (a *API) postToken(req *request) error {
 			return badArguments("ttl must be a positive duration, such as 720h, not " + quoted(*body.TTL))
 		}
 	}
-	issued, err := a.service.CreateToken(req.r.Context(), &req.caller, user, body.Name, ttl)
+	issued, err := a.service.CreateToken(req.writeContext(), &req.caller, user, body.Name, ttl)
 	if err != nil {
 		return accountFailure(err)
 	}
@@ -206,7 +206,7 @@ func (a *API) deleteToken(req *request) error {
 		return err
 	}
 	id := req.path[strings.LastIndexByte(req.path, '/')+1:]
-	return req.finishRemoval(a.service.RevokeToken(req.r.Context(), &req.caller, user, id))
+	return req.finishRemoval(a.service.RevokeToken(req.writeContext(), &req.caller, user, id))
 }
 
 func (req *request) finishRemoval(res *znode.Result, err error) error {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"io"
+	"net/http"
 	"strings"
 	"syscall"
 	"testing"
@@ -217,4 +219,23 @@ func TestBarrierTogetherRejectsADifferentSize(t *testing.T) {
 	if status, out := e.run("holt barrier together /step 1 -- true"); status != cli.ExitDone {
 		t.Errorf("a later round cannot use another size: %q", out)
 	}
+}
+
+func TestQueueTakeReportsAnOutageInsteadOfAnEmptyQueue(t *testing.T) {
+	serve(t).Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/sync" {
+			refuseWithoutLeader(w)
+		}
+	})
+	exit, _, message := holt(t.Context(), "", "queue", "take", "/jobs", "--wait=300ms")
+	if exit != cli.ExitUnreachable || !strings.Contains(message, "no_leader") {
+		t.Errorf("queue take exited with %d and %q, want status 6 and no_leader", exit, message)
+	}
+}
+
+// refuseWithoutLeader responds with no_leader, and asks for a pause that makes the client give up at once.
+func refuseWithoutLeader(w http.ResponseWriter) {
+	w.Header().Set("Retry-After", "60")
+	w.WriteHeader(http.StatusServiceUnavailable)
+	_, _ = io.WriteString(w, `{"code":"no_leader"}`)
 }

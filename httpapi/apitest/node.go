@@ -150,9 +150,10 @@ func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 func (n *Node) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	n.mu.Lock()
 	n.asked++
+	abandoned := cmp.Or(n.faults.Propose, command.ErrUnknown)
 	n.mu.Unlock()
 	if !n.wait(ctx, timeUp, func() bool { return !n.faults.Hold }) {
-		return nil, command.ErrUnknown
+		return nil, abandoned
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

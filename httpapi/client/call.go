@@ -226,7 +226,11 @@ type attemptHistory struct {
 
 // record adds a failed attempt.
 func (p *attemptHistory) record(err *Error, took time.Duration) {
-	p.slowest = max(p.slowest, took)
+	if err.refusedEarly {
+		p.slowest = max(p.slowest, min(took, earlyRefusalTime))
+	} else {
+		p.slowest = max(p.slowest, took)
+	}
 	p.last = bestCause(p.last, err)
 	// The caller's cancellation is a cause of its own, and a poll that a member has held for long has outlived earlier ones.
 	if errors.Is(err, context.Canceled) || p.q.poll != nil && took > DefaultSilenceTimeout {

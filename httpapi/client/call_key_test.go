@@ -488,3 +488,14 @@ func TestASuppliedKeyMakesAnOutageAnUnknownOutcome(t *testing.T) {
 		})
 	}
 }
+
+func TestEarlyRefusalsDoNotShortenTheWaitForALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refusal := step{status: 503, code: wire.NoLeader, after: "0", slow: time.Second}
+		net := &script{steps: map[string][]step{"a": {refusal, refusal, {status: 200}}}}
+		c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}, Timeout: 3 * time.Second})
+		if _, err := c.Put(t.Context(), "/a", nil, client.Any()); err != nil {
+			t.Errorf("Put() = %v, want success in the last second", err)
+		}
+	})
+}

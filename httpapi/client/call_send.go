@@ -161,6 +161,9 @@ func (c *Client) newRequest(ctx context.Context, q *call, endpoint string, body 
 // refusalTime is long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds.
 const refusalTime = 5500 * time.Millisecond
 
+// earlyRefusalTime is long enough for another attempt after a member has refused a write within the announced timeout.
+const earlyRefusalTime = 500 * time.Millisecond
+
 // announceTimeout asks the member to explain a refusal before a short attempt ends.
 func (q *call) announceTimeout(req *http.Request) {
 	deadline, ok := req.Context().Deadline()

@@ -88,6 +88,7 @@ type Error struct {
 	retryElsewhere bool          // whether the request may be sent to another member
 	retryLater     bool          // whether it may also be sent to this member again after a pause
 	retryAfter     time.Duration // the pause that the server requested, if any
+	refusedEarly   bool          // whether the member stopped waiting for a leader because of the announced timeout
 	afterUnknown   bool          // whether an earlier attempt may have been applied
 }
 
@@ -219,6 +220,7 @@ func responseError(q *call, endpoint string, res *http.Response, body []byte) *E
 		e.Problem.Path = q.path
 	}
 	e.retryAfter = retryAfter(res.Header)
+	e.refusedEarly = e.Code() == NoLeader && res.Header.Get("Retry-After") == "0"
 	e.setRetryPolicy(q, res.StatusCode)
 	if q.write && e.mayBeApplied() && e.Code() != OutcomeUnknown {
 		e.Problem.Detail = fmt.Sprintf("the response had status %d, %s: %s", res.StatusCode, e.Problem.Code, e.Problem.Detail)

@@ -158,6 +158,19 @@ var faults = map[string][]mutation{
 		test: "TestTransactionsOfAnEndedSession",
 	}},
 	"Rules for clients": {{
+		name:    "an outage is reported as an empty queue",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "c.Sync(ctx); client.IsOutage(err)",
+		new:     "c.Sync(ctx); false",
+		test:    "TestQueueTakeReportsAnOutageInsteadOfAnEmptyQueue",
+		testPkg: "cmd/holt",
+	}, {
+		name: "a short write is not told that there is no leader",
+		pkg:  "httpapi",
+		old:  "service.Write(req.writeContext()",
+		new:  "service.Write(req.r.Context()",
+		test: "TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout",
+	}, {
 		name: "a new lease counts from the response",
 		pkg:  "httpapi/client",
 		old:  "a.sent.Add(s.Timeout)",

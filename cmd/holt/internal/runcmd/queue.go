@@ -65,7 +65,7 @@ type queueTakeCmd struct {
 // Help returns the detailed help text.
 func (cmd *queueTakeCmd) Help() string {
 	return `Without CMD, the item is removed from the queue and its data is printed unchanged. Delivery is at most once: the item
-is lost if the reader dies. The exit status is 3 if no item arrived within --wait.
+is lost if the reader dies. The exit status is 3 if no item arrived within --wait, and 6 if the wait ends in an outage.
 
 With CMD, the item is removed only if CMD exits with status 0, so delivery is at least once. If CMD fails, the item is
 held back for --backoff while later items are processed. If holt is killed, the item becomes available again after the
@@ -82,8 +82,8 @@ func (cmd *queueTakeCmd) Run(ctx context.Context, con *cli.Console, c *client.Cl
 	if len(cmd.Command) == 0 {
 		return cmd.takeAndPrint(ctx, con, c)
 	}
-	claim := func(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
-		return cmd.claimItem(ctx, s, con)
+	claim := func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
+		return cmd.claimItem(ctx, c, s, con)
 	}
 	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
 }
@@ -112,7 +112,7 @@ func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *cli.Console, c *
 		if errors.Is(err, client.OutcomeUnknown) {
 			return nil, finalError{err} // An item may have been removed.
 		}
-		return nil, cmd.explainEmpty(ctx, s, err)
+		return nil, cmd.explainEmpty(ctx, c, err)
 	}
 	s, _, err := cmd.acquireLease(ctx, c, leaseRequest{acquire: take, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
 	if err != nil {
@@ -150,11 +150,20 @@ func (cmd *queueTakeCmd) queue(s *client.Session) *recipes.Queue {
 }
 
 // explainEmpty replaces the error of a take that found no item within --wait.
-func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, s *client.Session, err error) error {
-	if errors.Is(err, recipes.ErrEmpty) || err != nil && waitElapsed(ctx) && !errors.Is(err, client.OutcomeUnknown) {
-		return cli.WithStatus(explainTimeout(fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), s), cli.ExitNotFound)
+func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, c *client.Client, err error) error {
+	switch {
+	case errors.Is(err, recipes.ErrEmpty):
+	case err == nil, !waitElapsed(ctx), errors.Is(err, client.OutcomeUnknown):
+		return err
+	default:
+		// An outage also makes the wait time out. Report an empty queue only if the cluster works.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), conflictCheckTimeout)
+		defer cancel()
+		if _, err := c.Sync(ctx); client.IsOutage(err) {
+			return finalError{err}
+		}
 	}
-	return err
+	return cli.WithStatus(fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), cli.ExitNotFound)
 }
 
 // print prints the item's data unchanged, or the item as JSON.
@@ -180,7 +189,7 @@ const (
 )
 
 // claimItem waits for an item and returns the claim on it as a lease.
-func (cmd *queueTakeCmd) claimItem(ctx context.Context, s *client.Session, con *cli.Console) (*lease, error) {
+func (cmd *queueTakeCmd) claimItem(ctx context.Context, c *client.Client, s *client.Session, con *cli.Console) (*lease, error) {
 	item, err := cmd.queue(s).Take(ctx, s.Timeout)
 	// An item can be out of attempts already, for example if it crashed the host of its last worker.
 	for err == nil && cmd.outOfAttempts(item.Attempt-1) {
@@ -192,7 +201,7 @@ func (cmd *queueTakeCmd) claimItem(ctx context.Context, s *client.Session, con *
 		err = awaitRenewal(ctx, s)
 	}
 	if err != nil {
-		return nil, cmd.explainEmpty(ctx, s, err)
+		return nil, cmd.explainEmpty(ctx, c, err)
 	}
 	claim := &itemClaim{item: item, session: s}
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))

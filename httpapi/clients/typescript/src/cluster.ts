@@ -13,6 +13,8 @@ const MAX_WRITE_RETRIES = 300_000;
 const MAX_UNKNOWN_KEYS = 10_000;
 /** Long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds. */
 const REFUSAL_TIME = 5500;
+/** Long enough for another attempt after a member has refused a write within the announced timeout. */
+const EARLY_REFUSAL_TIME = 500;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
 /** The most calls in flight that need a quorum. Half as many local reads are allowed in addition. */
@@ -183,7 +185,8 @@ export class Cluster {
             return result;
           }
           origins.set(result.error, endpoint);
-          slowest = Math.max(slowest, attempt.elapsed);
+          const refusedEarly = result.error.code === "no_leader" && !result.retryAfter;
+          slowest = Math.max(slowest, Math.min(attempt.elapsed, refusedEarly ? EARLY_REFUSAL_TIME : Infinity));
           if (request.write && result.maybeApplied) unknown = result.error;
           if (result.settles) unknown = undefined;
           if (result.retry === "never" || request.copy) throw result.error;

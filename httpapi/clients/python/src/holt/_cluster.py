@@ -28,6 +28,8 @@ MAX_UNKNOWN_KEYS = 10_000
 """How many of the latest writes with an unknown outcome are recognized when the caller repeats them."""
 REFUSAL_TIME = 5.5
 """Long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds."""
+EARLY_REFUSAL_TIME = 0.5
+"""Long enough for another attempt after a member has refused a write within the announced timeout."""
 PATIENCE = 2.0
 """How long a member may be silent before it gets a health check, and how long that check may take."""
 
@@ -168,7 +170,8 @@ class Cluster:
                 else:
                     self._preferred = endpoint
                     return response
-                slowest = max(slowest, attempt.elapsed())
+                refused_early = failure.error.code == "no_leader" and not failure.retry_after
+                slowest = max(slowest, min(attempt.elapsed(), EARLY_REFUSAL_TIME if refused_early else math.inf))
                 if request.write and failure.maybe_applied:
                     unknown = failure.error
                 if not failure.elsewhere or request.copy:
