@@ -431,6 +431,21 @@ test("late timers limit the copies of renewals but do not stop them", async ({ t
   assert.ok((await copiesAfter(timeout / 8)) > 0, "copies that have ended still count against the limit");
 });
 
+test("a browser reads two znodes at a time", async ({ relay }) => {
+  const web = await import(new URL("index.js", import.meta.resolve("holt-client")));
+  let [inFlight, most] = [0, 0];
+  const endpoints = await relay(async (request) => {
+    if (!request.url.startsWith("/v1/znodes")) return forward(request);
+    most = Math.max(most, ++inFlight);
+    await eventually(() => most > 1);
+    return forward(request).finally(() => inFlight--);
+  });
+  const client = new web.Client({ endpoints, timeout: 300_000 });
+  await Promise.all(Array.from({ length: 10 }, () => client.get("/")));
+  await client.close();
+  assert.equal(most, 2);
+});
+
 test("a burst is queued and does not delay renewals", async ({ t, path, connect, relay }) => {
   stopClocks(t);
   const inFlight = new Set();

@@ -131,9 +131,9 @@ export class Cluster {
     readonly timeout: number,
     readonly warn: (message: string) => void,
   ) {
-    const width = platform.maxCalls?.(endpoints.preferred.url) ?? MAX_CALLS;
-    this.#quorumCalls = new CallQueue(width);
-    this.#localReads = new CallQueue(Math.ceil(width / 2));
+    const width = platform.maxCalls?.(endpoints.preferred.url);
+    this.#quorumCalls = new CallQueue(width ?? MAX_CALLS);
+    this.#localReads = new CallQueue(width ?? MAX_CALLS / 2);
   }
 
   /** Makes later reads at least as recent as zxid. */

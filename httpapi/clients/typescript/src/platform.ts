@@ -25,7 +25,7 @@ export interface Platform {
    * the same URL. `sent` is the start of the request that has failed, so requests that fail together count once.
    */
   discard?(origin: string, sent: number): void;
-  /** The most calls in flight, if the platform has fewer connections to an origin than the client would use. */
+  /** The most local reads in flight, and the most other calls, if the platform has fewer connections to an origin than the client would use. */
   maxCalls?(origin: string): number | undefined;
   close?(): void;
 }
