@@ -132,7 +132,7 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 		return nil, fmt.Errorf("%s: %w", q.op(), context.Canceled) // The members are not at fault.
 	case err != nil:
 		if ctx.Err() != nil && err.retryElsewhere {
-			err = err.withCause(ctx.Err())
+			err = err.withCause(endOf(ctx))
 		} else if end, ok := ctx.Deadline(); ok && time.Until(end) < maxBackoff && err.retryElsewhere && err.fromMember() {
 			err = err.withCause(context.DeadlineExceeded) // The refusal came too close to the deadline for another attempt.
 		}
@@ -143,6 +143,14 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 		return nil, err
 	}
 	return a, nil
+}
+
+// endOf is like ctx.Err, but reports a timeout if that is why ctx was canceled, as the context of an upload is.
+func endOf(ctx context.Context) error {
+	if context.Cause(ctx) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
+	}
+	return ctx.Err()
 }
 
 // checkArguments rejects a relative path, and empty arguments that would remove a condition or make a write hit the root.
@@ -288,7 +296,7 @@ func (c *Client) round(ctx, callCtx context.Context, q *call, p *attemptHistory)
 	for _, endpoint := range q.rotation.order(&c.endpoints) {
 		if p.outOfTime(callCtx) || !q.upload.rewind() {
 			if p.last == nil {
-				p.last = noResponseError(q, endpoint, false, callCtx.Err())
+				p.last = noResponseError(q, endpoint, false, endOf(callCtx))
 			}
 			return roundResult{err: p.last}
 		}
