@@ -123,7 +123,7 @@ linters:
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/limits, holt/sessions/login]
+          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/document, holt/sessions/limits, holt/sessions/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
           files: ["**/sessions/**/*.go", "!**/sessions/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
@@ -169,6 +169,7 @@ linters:
             - holt/raftfsm/socket
             - holt/raftfsm/znode
             - holt/sessions/audit
+            - holt/sessions/document
             - holt/sessions/limits
             - holt/sessions/login
             - holt/sessions/service
@@ -206,11 +207,15 @@ linters:
         access:
           list-mode: strict
           files: ["**/cmd/holt/access/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/textfile, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, holt/cmd/holt/internal/yamlfile, go.yaml.in/yaml/v3]
+          allow: [$gostd, holt/raftfsm/textfile, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, holt/sessions/document/yamlfile, go.yaml.in/yaml/v3]
         source: # reads plain files for both the command line and a member
           list-mode: strict
-          files: ["**/cmd/holt/internal/source/*.go", "**/cmd/holt/internal/yamlfile/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/internal/yamlfile, holt/raftfsm/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3]
+          files: ["**/cmd/holt/internal/source/*.go", "!$test"]
+          allow: [$gostd, holt/sessions/document, holt/raftfsm/textfile, holt/raftfsm/znode]
+        document:
+          list-mode: strict
+          files: ["**/sessions/document/*.go", "**/sessions/document/yamlfile/*.go", "!$test"]
+          allow: [$gostd, holt/sessions/document/yamlfile, holt/raftfsm/acl, holt/raftfsm/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3]
         statefulset:
           list-mode: strict
           files: ["**/cmd/holt/statefulset/*.go", "!$test"]
@@ -275,7 +280,7 @@ linters:
           allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, github.com/alecthomas/kong]
         cmd: # client subcommands use only the HTTP API and the formats of exports and backups; no group imports another
           list-mode: strict
-          files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go", "!**/yamlfile/*.go"]
+          files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go"]
           allow:
             - $gostd
             - holt/raftfsm/background
@@ -299,8 +304,10 @@ linters:
             - holt/httpapi/wire
             - holt/raftfsm/acl
             - holt/raftfsm/certs
+            - holt/raftfsm/command
             - holt/raftfsm/textfile
             - holt/raftfsm/znode
+            - holt/sessions/document
             - github.com/alecthomas/kong
             - github.com/netresearch/go-cron
             - golang.org/x/sys/unix

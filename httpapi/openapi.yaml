@@ -960,6 +960,219 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         "507": {$ref: "#/components/responses/Full"}
+  /v1/documents:
+    description: The whole tree as one document. A trailing slash is allowed.
+    get:
+      operationId: getDocumentRoot
+      tags: [znodes]
+      summary: Read the whole tree as one document
+      description: |
+        Returns the znodes at one zxid as a nested mapping, without ephemerals. The key `.` holds the data of a mapping's
+        own znode. The caller must be allowed to read all of it. A document is limited to 20,000 znodes, counting
+        ephemerals, and to 4 MiB. Data that is not UTF-8 requires `format=yaml`.
+      parameters:
+        - {$ref: "#/components/parameters/documentFormat"}
+        - {$ref: "#/components/parameters/documentValues"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
+        - {$ref: "#/components/parameters/wait"}
+        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/IfNoneMatch"}
+      responses:
+        "200":
+          description: The document.
+          headers:
+            Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            ETag: {$ref: "#/components/headers/DocumentETag"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Document"}
+              example: {db: {host: db.internal, port: 5432}, debug: false, regions: [eu, us]}
+            application/yaml: {}
+        "304": {$ref: "#/components/responses/NotModified"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putDocumentRoot
+      tags: [znodes]
+      summary: Apply a document to the whole tree
+      description: |
+        Writes the znodes that differ from the body, in one transaction, and creates missing parents. The body is JSON or
+        YAML of at most 1 MiB, with any content type; `application/json` admits only JSON. `If-Match` takes the ETag of
+        the document, fails if any key has been added, changed or removed, and requires cluster version 12. Without it,
+        the write is planned up to eight times if other writes interfere, and then fails with `bad_version`.
+
+        A dry run returns the current ETag. A write returns the new ETag if it had an ETag in `If-Match`,
+        `If-None-Match: *` or `prune=true`. A replay has the original zxid, but neither an ETag nor the changes.
+      parameters:
+        - {$ref: "#/components/parameters/prune"}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/lists"}
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/IfMatch"}
+        - {$ref: "#/components/parameters/IfNoneMatchStar"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Document"}
+            example: {db: {host: db.internal, port: 5432}}
+          application/yaml:
+            schema: {$ref: "#/components/schemas/Document"}
+            example: {db: {host: db.internal, port: 5432}}
+      responses:
+        "200":
+          description: The subtree matches the document, or the changes of a dry run would make it match.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            ETag: {$ref: "#/components/headers/DocumentETag"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DocumentWritten"}
+              example: {zxid: 7, changes: [{action: change, path: /app/db/port}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "428": {$ref: "#/components/responses/PreconditionRequired"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/documents/{path}:
+    get:
+      operationId: getDocument
+      tags: [znodes]
+      summary: Read a subtree as one document
+      description: |
+        Returns the znodes at one zxid as a nested mapping, without ephemerals. The key `.` holds the data of a mapping's
+        own znode. The caller must be allowed to read all of it. A document is limited to 20,000 znodes, counting
+        ephemerals, and to 4 MiB. Data that is not UTF-8 requires `format=yaml`.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/documentFormat"}
+        - {$ref: "#/components/parameters/documentValues"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
+        - {$ref: "#/components/parameters/wait"}
+        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/IfNoneMatch"}
+      responses:
+        "200":
+          description: The document.
+          headers:
+            Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            ETag: {$ref: "#/components/headers/DocumentETag"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Document"}
+              example: {db: {host: db.internal, port: 5432}, debug: false, regions: [eu, us]}
+            application/yaml: {}
+        "304": {$ref: "#/components/responses/NotModified"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putDocument
+      tags: [znodes]
+      summary: Apply a document to a subtree
+      description: |
+        Writes the znodes that differ from the body, in one transaction, and creates missing parents. The body is JSON or
+        YAML of at most 1 MiB, with any content type; `application/json` admits only JSON. `If-Match` takes the ETag of
+        the document, fails if any key has been added, changed or removed, and requires cluster version 12. Without it,
+        the write is planned up to eight times if other writes interfere, and then fails with `bad_version`.
+
+        A dry run returns the current ETag. A write returns the new ETag if it had an ETag in `If-Match`,
+        `If-None-Match: *` or `prune=true`. A replay has the original zxid, but neither an ETag nor the changes.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/prune"}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/lists"}
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/IfMatch"}
+        - {$ref: "#/components/parameters/IfNoneMatchStar"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Document"}
+            example: {db: {host: db.internal, port: 5432}}
+          application/yaml:
+            schema: {$ref: "#/components/schemas/Document"}
+            example: {db: {host: db.internal, port: 5432}}
+      responses:
+        "200":
+          description: The subtree matches the document, or the changes of a dry run would make it match.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            ETag: {$ref: "#/components/headers/DocumentETag"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DocumentWritten"}
+              example: {zxid: 7, changes: [{action: change, path: /app/db/port}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "428": {$ref: "#/components/responses/PreconditionRequired"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
   /v1/history:
     get:
       operationId: getHistoryRoot
@@ -3925,6 +4138,29 @@ components:
       description: Reports the changes without making them.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
+    documentFormat:
+      name: format
+      in: query
+      description: The encoding of the document.
+      schema: {type: string, enum: [json, yaml], default: json}
+    documentValues:
+      name: values
+      in: query
+      description: |
+        With `text`, every value is a string. With `typed`, data becomes a boolean, a number or a list if the JSON parsers
+        of JavaScript and Python lose nothing of it, so `010`, `1.10` and numbers of more than 15 digits stay strings.
+      schema: {type: string, enum: [typed, text], default: typed}
+    prune:
+      name: prune
+      in: query
+      description: Also delete the znodes that the document lacks, except for ephemerals and their ancestors.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
+    lists:
+      name: lists
+      in: query
+      description: Store a list as JSON in one znode, or as the children `0`, `1` and so on, which replace the earlier items.
+      schema: {type: string, enum: [json, children], default: json}
     descendants:
       name: recursive
       in: query
@@ -4391,7 +4627,10 @@ components:
       schema: {type: string, pattern: '^"[0-9]+\.[0-9]+"$'}
     AnyETag:
       required: true
-      schema: {type: string, pattern: '^"[ac]?[0-9]+\.[0-9]+"$'}
+      schema: {type: string, pattern: '^"[acd]?[0-9]+\.[0-9]+"$'}
+    DocumentETag:
+      description: Identifies the keys and values of a document. Equal ETags mean equal documents, but ETags have no order.
+      schema: {type: string, pattern: '^"d[0-9]+\.[0-9]+"$'}
     ChildrenETag:
       description: |
         The ETag of the list of children, of the form `"c<cversion>.<czxid>"`. It is not sent with `include`.
@@ -4866,6 +5105,25 @@ components:
           description: The start of the cluster's history. A change up to this zxid describes the version that the znode had then.
         changes: {type: array, items: {$ref: "#/components/schemas/Change"}}
         next: {type: string, description: "The value of `before` for the next page, or empty on the last page."}
+    Document:
+      description: A subtree as a nested mapping.
+      type: object
+      additionalProperties: true
+    DocumentWritten:
+      type: object
+      required: [zxid]
+      properties:
+        zxid: {$ref: "#/components/schemas/Zxid"}
+        changes:
+          description: The changed paths, with parents before their children. A replay omits the field.
+          type: array
+          items:
+            type: object
+            required: [action, path]
+            properties:
+              action: {type: string, description: "`add`, `change` or `remove`."}
+              path: {type: string}
+        warnings: {type: array, items: {type: string}, description: "Messages for people about likely mistakes."}
     Erased:
       type: object
       required: [path, erased]
@@ -5041,7 +5299,7 @@ components:
         `create` accepts `data`, `encoding`, `mode`, `parents`, `acl` and, for a TTL mode, `ttl_ms`. `set` requires
         `data` and accepts `encoding`, `version` and `czxid`. `set_acl` requires `acl` and accepts `czxid` and
         `version`, which is compared with the aversion. `delete` accepts `version`, `czxid` and `recursive`. `check`
-        accepts either `version` and `czxid`, or `absent`. `get`, `children` and `exists` accept only `path`.
+        accepts either `version` and `czxid`, `absent`, or `document`. `get`, `children` and `exists` accept only `path`.
         `check_session` has no `path`; it accepts `owner`, which defaults to the request's session.
 
         `put` creates the znode or replaces its data. It requires `data`, and accepts the fields of `create` except for a
@@ -5062,6 +5320,7 @@ components:
         version: {type: integer, minimum: -1}
         czxid: {$ref: "#/components/schemas/Zxid"}
         absent: {type: boolean}
+        document: {type: string, description: "The ETag that the document at the path must have. The caller must be allowed to read all of it, and the checks of one transaction may visit 20,000 znodes. It requires cluster version 12."}
         recursive: {type: boolean}
         owner: {type: string, pattern: "^(s[1-9][0-9]*)?$"}
         acl: {type: array, items: {$ref: "#/components/schemas/ACLEntry"}}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"math"
 	"net/textproto"
 	"strconv"
 	"strings"
@@ -22,10 +23,11 @@ const (
 	dataAspect aspect = iota
 	childrenAspect
 	aclAspect
+	documentAspect // covers a subtree, so the methods that take one znode do not apply to it
 )
 
 // tagPrefixes holds the text with which the ETags of each aspect begin.
-var tagPrefixes = [...]string{dataAspect: "", childrenAspect: "c", aclAspect: "a"}
+var tagPrefixes = [...]string{dataAspect: "", childrenAspect: "c", aclAspect: "a", documentAspect: "d"}
 
 // version returns the number of changes to this aspect of a znode.
 func (of aspect) version(s *znode.Stat) int64 {
@@ -98,15 +100,20 @@ func preference(values []string, name string) (value string, ok bool) {
 // No change is missed, because the subscription starts at the zxid of the view that was examined and an ETag never
 // recurs. A znode that is created and deleted before it can be read does not end the wait.
 func (req *request) longPoll(path znode.Path, s service.View, of aspect) (service.View, error) {
-	wait, err := req.pollTime()
-	if err != nil {
-		return s, err
-	}
 	p, err := req.newPoll(path, of)
 	if err != nil {
 		return s, err
 	}
-	s, done, err := p.examine(s)
+	return p.run(s)
+}
+
+// run implements longPoll.
+func (p *poll) run(s service.View) (service.View, error) {
+	wait, err := p.req.pollTime()
+	if err != nil {
+		return s, err
+	}
+	s, done, err := p.examine(s, s.Zxid)
 	if done || err != nil || wait == 0 {
 		return s, err
 	}
@@ -122,7 +129,10 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 		return service.View{}, err
 	}
 	defer req.endWait(started)
-	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{p.path}, Data: true, Children: p.of == childrenAspect, ACL: p.of == aclAspect}, after)
+	sub, err := req.api.service.Observe(service.Filter{
+		Paths: []znode.Path{p.path}, Recursive: p.of == documentAspect,
+		Data: true, Children: p.of == childrenAspect, ACL: p.of == aclAspect || p.of == documentAspect,
+	}, after)
 	if err != nil {
 		return service.View{}, err
 	}
@@ -132,9 +142,10 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 	timeUp := time.NewTimer(wait)
 	defer timeUp.Stop()
 	for last := false; ; {
+		changedAt := unknownZxid
 		select {
 		case <-sub.Ready():
-			if !takeAll(sub) {
+			if changedAt = takeAll(sub); changedAt == 0 {
 				continue
 			}
 		case <-timeUp.C:
@@ -150,14 +161,14 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 		case <-sub.Done():
 			return service.View{}, command.ErrShuttingDown
 		}
-		if v, done, err := p.examineCurrent(); done || last || err != nil {
+		if v, done, err := p.examineCurrent(changedAt); done || last || err != nil {
 			return v, err
 		}
 	}
 }
 
 // examineCurrent is like examine for the current state. It first checks that the caller may still read.
-func (p *poll) examineCurrent() (v service.View, done bool, err error) {
+func (p *poll) examineCurrent(changedAt znode.Zxid) (v service.View, done bool, err error) {
 	if v, err = p.req.current(); err == nil {
 		err = p.req.checkLogin()
 	}
@@ -167,7 +178,7 @@ func (p *poll) examineCurrent() (v service.View, done bool, err error) {
 	if err != nil {
 		return v, true, err
 	}
-	return p.examine(v)
+	return p.examine(v, min(changedAt, v.Zxid))
 }
 
 // poll is the condition of a long poll.
@@ -178,6 +189,12 @@ type poll struct {
 	known knownVersions
 	// caughtUp means that this member is known to have reached the state from which the client has its ETag.
 	caughtUp bool
+
+	// The remaining fields are for documentAspect.
+	reader    *service.DocumentReader
+	since     znode.Zxid        // the oldest state that may still be examined
+	changed   *service.Document // the document that ends the poll, or nil
+	unchanged znode.DocumentTag // the tag of the last document that did not
 }
 
 // newPoll parses the condition. It rejects an ETag that can never match, with which every poll would return at once.
@@ -194,23 +211,17 @@ func (req *request) newPoll(path znode.Path, of aspect) (*poll, error) {
 // examine reports whether the poll ends, and returns the view that decided it. On a lagging member, an older version
 // looks like a change, and a znode that has yet to be created looks deleted. A difference that is not provably newer
 // than the client's ETag therefore counts only if it remains in a linearizable state.
-func (p *poll) examine(v service.View) (_ service.View, done bool, err error) {
-	n, err := p.of.get(v, p.path)
-	if err != nil && service.ErrorOf(err).Code != service.NoNode {
+func (p *poll) examine(v service.View, changedAt znode.Zxid) (_ service.View, done bool, err error) {
+	if p.of == documentAspect {
+		done, err = p.documentDiffers(v, changedAt)
+	} else {
+		done, err = p.znodeDiffers(v)
+	}
+	if err != nil {
 		return v, true, err // A caller that may not read the znode must not learn when it changes either.
 	}
-	if p.known.isEmpty() {
-		return v, n != nil, nil
-	}
-	if n != nil {
-		stat := n.Stat()
-		p.caughtUp = p.caughtUp || p.known.reachedBy(&stat)
-		if p.known.include(&stat) {
-			return v, false, nil
-		}
-	}
-	if p.caughtUp {
-		return v, true, nil
+	if !done || p.caughtUp || p.known.isEmpty() {
+		return v, done, nil
 	}
 	if v, err = p.req.api.service.Latest(p.req.r.Context(), &p.req.caller); err == nil {
 		err = p.req.checkLogin()
@@ -219,17 +230,54 @@ func (p *poll) examine(v service.View) (_ service.View, done bool, err error) {
 		return v, true, err
 	}
 	p.caughtUp = true
-	return p.examine(v)
+	return p.examine(v, v.Zxid)
 }
 
-// takeAll drains a feed and reports whether anything happened. The caller reads the change itself from the state.
-func takeAll(sub *service.Feed) (some bool) {
+func (p *poll) znodeDiffers(v service.View) (bool, error) {
+	n, err := p.of.get(v, p.path)
+	if err != nil && service.ErrorOf(err).Code != service.NoNode {
+		return false, err
+	}
+	if n == nil {
+		return !p.known.isEmpty(), nil
+	}
+	stat := n.Stat()
+	p.caughtUp = p.caughtUp || p.known.reachedBy(&stat)
+	return !p.known.include(&stat), nil
+}
+
+// documentDiffers accepts any state that has the last change of the subtree, so that the polls of a path share one walk
+// even while other subtrees are written.
+func (p *poll) documentDiffers(v service.View, changedAt znode.Zxid) (bool, error) {
+	p.since = max(p.since, changedAt)
+	d, err := p.reader.Read(v, p.since, p.known.includeDocument)
+	if err != nil {
+		return false, err
+	}
+	p.changed = d
+	if p.known.includeDocument(d.Tag) || p.known.isEmpty() && d.Tag.Znodes == 0 {
+		p.changed = nil
+		p.unchanged = d.Tag
+	}
+	return p.changed != nil, nil
+}
+
+// unknownZxid stands for a change that may be as recent as any state.
+const unknownZxid = znode.Zxid(math.MaxUint64)
+
+// takeAll drains a feed and returns the zxid of its last change, or 0 if nothing happened. The caller reads the change
+// itself from the state.
+func takeAll(sub *service.Feed) (changedAt znode.Zxid) {
 	var batch [16]*service.Message
 	for {
 		n, _, lost := sub.Take(batch[:])
-		some = some || n > 0 || lost
+		if lost {
+			changedAt = unknownZxid
+		} else if n > 0 {
+			changedAt = max(changedAt, batch[n-1].Zxid)
+		}
 		if n < len(batch) && !lost {
-			return some
+			return changedAt
 		}
 	}
 }

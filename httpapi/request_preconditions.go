@@ -27,6 +27,15 @@ var unmatchableTag = znode.Tag{Version: math.MaxInt64}
 
 // precondition parses the preconditions of a PUT or DELETE of path.
 func (req *request) precondition(path znode.Path) (precondition, error) {
+	p, err := req.unparsedPrecondition()
+	if err == nil && p.exists {
+		p.tags, err = matchTags(p.match, path)
+	}
+	return p, err
+}
+
+// unparsedPrecondition is like precondition, but leaves the ETags of If-Match to the caller.
+func (req *request) unparsedPrecondition() (precondition, error) {
 	var p precondition
 	match, none := req.r.Header["If-Match"], req.r.Header["If-None-Match"]
 	if len(match) == 0 && len(none) == 0 {
@@ -43,11 +52,12 @@ func (req *request) precondition(path znode.Path) (precondition, error) {
 			return p, badArguments("If-Match and If-None-Match: * contradict each other")
 		}
 		p.exists, p.match = true, match
-		var err error
-		p.tags, err = matchTags(match, path)
-		return p, err
 	}
 	return p, nil
+}
+
+func putNeedsPrecondition(path znode.Path) *problem {
+	return newProblem(wire.PreconditionRequired, "this server requires a precondition on a PUT: If-Match to update, or If-None-Match: * to create").about(path)
 }
 
 // matchTags converts If-Match to the tags of an op. It returns no tags for "*".
@@ -104,9 +114,13 @@ func (a *API) checkConditional(ops []znode.Op) (failed int, err error) {
 		return 0, nil
 	}
 	checked := make(map[znode.Path]bool)
+	documents := make(map[znode.Path]bool)
 	for i := range ops {
 		op := &ops[i]
 		switch {
+		case op.Kind == znode.CheckDocument:
+			documents[op.Path] = true
+		case len(documents) > 0 && isWithin(op.Path, documents):
 		case op.Kind == znode.Check:
 			checked[op.Path] = true
 		case op.Kind == znode.Put && !checked[op.Path]:
@@ -116,6 +130,11 @@ func (a *API) checkConditional(ops []znode.Op) (failed int, err error) {
 		}
 	}
 	return 0, nil
+}
+
+// isWithin reports whether path or one of its ancestors is among the roots.
+func isWithin(path znode.Path, roots map[znode.Path]bool) bool {
+	return roots[path] || !path.IsRoot() && isWithin(path.Parent(), roots)
 }
 
 // knownVersions holds the versions that a client already has, according to If-None-Match on a read.
@@ -130,7 +149,29 @@ type knownVersions struct {
 // knownVersions parses If-None-Match. The comparison is weak, so it disregards W/ and the suffix that a compressing proxy
 // adds, such as -gzip. An empty ETag, which curl sends until it has saved one, names no version.
 func (req *request) knownVersions(of aspect) (knownVersions, error) {
-	values := req.r.Header["If-None-Match"]
+	return parseVersions(req.r.Header["If-None-Match"], of)
+}
+
+// parseDocumentTags parses the ETags of a condition on a document, which has the given name. A document has the same ETag
+// in every encoding, so the marks of a compressing proxy do no harm. Any other ETag is an error, because a compare-and-swap
+// loop would retry forever.
+func parseDocumentTags(name string, values []string) (tags []znode.DocumentTag, _ error) {
+	k, err := parseVersions(values, documentAspect)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(k.exact) == 0:
+		return nil, badArguments(name + " must be the ETag of a document from /v1/documents, not " + quoted(k.foreign))
+	case len(k.exact) > znode.MaxTags:
+		return nil, badArguments(name + " has more than " + strconv.Itoa(znode.MaxTags) + " ETags")
+	}
+	for _, tag := range k.exact {
+		tags = append(tags, tag.DocumentTag())
+	}
+	return tags, nil
+}
+
+func parseVersions(values []string, of aspect) (knownVersions, error) {
 	k := knownVersions{of: of, all: len(values) == 1 && textproto.TrimString(values[0]) == "*"}
 	if k.all {
 		return k, nil
@@ -162,6 +203,11 @@ func (k *knownVersions) isEmpty() bool { return !k.all && len(k.exact) == 0 && l
 func (k *knownVersions) include(s *znode.Stat) bool {
 	version := k.of.version(s)
 	return k.all || slices.Contains(k.exact, znode.Tag{Version: version, Czxid: s.Czxid}) || slices.Contains(k.bare, version)
+}
+
+// includeDocument reports whether the client has the document with the given tag.
+func (k *knownVersions) includeDocument(tag znode.DocumentTag) bool {
+	return k.all && tag.Znodes > 0 || slices.Contains(k.exact, tag.Tag())
 }
 
 // reachedBy reports whether s is provably at least as recent as all of the versions. That needs their czxids, because

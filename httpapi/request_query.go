@@ -54,6 +54,15 @@ func (q *params) flag(name string) (bool, error) {
 	return set, nil
 }
 
+// either parses a parameter with two values, and reports whether it has the one that is not the default.
+func (q *params) either(name, byDefault, other string) (bool, error) {
+	value, ok := q.get(name)
+	if ok && value != byDefault && value != other {
+		return false, badArguments(name + " must be " + byDefault + " or " + other + ", not " + quoted(value))
+	}
+	return value == other, nil
+}
+
 // listParams holds the parameters whose values are separated by commas. Libraries send a list by repeating the name.
 var listParams = []string{"include", "events", "in"}
 

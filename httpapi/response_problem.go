@@ -160,6 +160,11 @@ func (req *request) detailedRejection(ops []znode.Op, hasKey bool, res *znode.Re
 		p := problemOf(req.api.service.SessionEnded(service.SessionRef{Owner: op.Session.Owner}, res.Zxid))
 		p.Detail = "session " + op.Session.Owner.String() + " has ended: " + p.Reason
 		return p
+	case res.Code == znode.BadVersion && op.Kind == znode.CheckDocument:
+		return newProblem(wire.BadVersion, "the document at "+op.Path.String()+" has changed").atPath(op.Path, res.Zxid)
+	case res.Code == znode.TooLarge && op.Kind == znode.CheckDocument:
+		detail := "one transaction can check documents with at most " + strconv.Itoa(znode.MaxDocumentZnodes) + " znodes; use 'holt apply'"
+		return tooLargeProblem(detail, znode.MaxDocumentZnodes, -1).atPath(op.Path, res.Zxid)
 	case res.Code == znode.TooLarge && op.Kind == znode.Delete:
 		return req.tooManyZnodes(op.Path, res)
 	case res.Code == znode.TooLarge && op.Kind == znode.SetACL:

@@ -37,6 +37,10 @@ func (a *API) route() {
 		params: []string{"consistency", "limit", "offset", "after", "prefix", "include", "wait", "at"}})
 	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count", "at"}})
 	a.on("PUT", "/v1/tree/*", endpoint{handle: a.putTree, takesBody: true, keyed: true, params: []string{"replace", "parents", "preserve"}})
+	a.on("GET", "/v1/documents/*", endpoint{handle: a.getDocument, preconditions: []string{"If-None-Match"},
+		params: []string{"consistency", "format", "values", "wait", "at"}})
+	a.on("PUT", "/v1/documents/*", endpoint{handle: a.putDocument, preconditions: preconditionHeaders, takesBody: true, keyed: true,
+		params: []string{"prune", "dry_run", "lists", "acl"}, repeats: "acl"})
 	a.on("GET", "/v1/find/*", endpoint{handle: a.getFind, params: []string{"consistency", "text", "in", "limit", "after"}})
 	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: preconditionHeaders, params: []string{"consistency", "wait", "at"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})

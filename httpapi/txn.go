@@ -168,7 +168,7 @@ var opFields = map[string][]string{
 	"put":           {"path", "data", "encoding", "mode", "ttl_ms", "parents", "acl"},
 	"set":           {"path", "data", "encoding", "version", "czxid"},
 	"delete":        {"path", "version", "czxid", "recursive"},
-	"check":         {"path", "version", "czxid", "absent"},
+	"check":         {"path", "version", "czxid", "absent", "document"},
 	"check_session": {"owner"},
 	"get":           {"path"},
 	"children":      {"path"},
@@ -203,6 +203,9 @@ func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	}
 	if o.Op == "set_acl" {
 		return req.parseSetACL(o, path)
+	}
+	if o.Document != nil {
+		return req.parseCheckDocument(o, path)
 	}
 	tags, err := opTags(o, path)
 	if err == nil && o.Czxid != nil && (o.Version == nil || *o.Version == znode.AnyVersion) {
@@ -293,6 +296,20 @@ func checkTTL(mode znode.Mode, ttl int64, given bool, name string) error {
 	return nil
 }
 
+func (req *request) parseCheckDocument(o *wire.Op, path znode.Path) (op znode.Op, err error) {
+	if o.Absent || o.Version != nil || o.Czxid != nil {
+		return op, badArguments("document cannot be combined with absent, version or czxid")
+	}
+	tags, err := parseDocumentTags("document", []string{*o.Document})
+	if err != nil {
+		return op, err
+	}
+	if len(tags) > 1 {
+		return op, badArguments("document must be one ETag")
+	}
+	return znode.CheckDocumentOp(path, tags[0]), req.api.service.RequireRules("a condition on a document", znode.DocumentRules)
+}
+
 func (req *request) parseCheckSession(o *wire.Op) (op znode.Op, err error) {
 	owner, ok := znode.ParseOwner(o.Owner)
 	switch {
@@ -319,7 +336,7 @@ func checkOpFields(o *wire.Op) error {
 	}{
 		{"path", o.Path != ""}, {"data", o.Data != nil}, {"encoding", o.Encoding != ""}, {"mode", o.Mode != ""}, {"ttl_ms", o.TTLMs != nil},
 		{"parents", o.Parents}, {"version", o.Version != nil}, {"czxid", o.Czxid != nil}, {"absent", o.Absent},
-		{"recursive", o.Recursive}, {"owner", o.Owner != ""}, {"acl", o.ACL != nil},
+		{"recursive", o.Recursive}, {"owner", o.Owner != ""}, {"acl", o.ACL != nil}, {"document", o.Document != nil},
 	} {
 		if f.given && !slices.Contains(takes, f.name) {
 			return badArguments(o.Op + " does not accept the field " + f.name)

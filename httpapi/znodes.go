@@ -76,7 +76,7 @@ func (a *API) putZnode(req *request) error {
 		return err
 	}
 	if a.cfg.RequirePrecondition && !pre.asks() {
-		return newProblem(wire.PreconditionRequired, "this server requires a precondition on a PUT: If-Match to update, or If-None-Match: * to create").about(path)
+		return putNeedsPrecondition(path)
 	}
 	options, err := req.createOptions(pre.exists)
 	if err == nil && options.mode.Sequential() {

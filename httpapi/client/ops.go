@@ -43,6 +43,11 @@ func CheckOp(path string, when Precondition) wire.Op {
 	return when.applyTo(wire.Op{Op: "check", Path: path})
 }
 
+// CheckDocumentOp returns an op that fails the whole transaction unless the document at path has the given ETag.
+func CheckDocumentOp(path, tag string) wire.Op {
+	return wire.Op{Op: "check", Path: path, Document: &tag}
+}
+
 // invalidVersion is a version that every server rejects. It cannot be -1, which matches any version.
 const invalidVersion = -2
 

@@ -237,6 +237,7 @@ type Op struct {
 	Version   *int64  `json:"version,omitempty"`
 	Czxid     *uint64 `json:"czxid,omitempty"`
 	Absent    bool    `json:"absent,omitempty"`
+	Document  *string `json:"document,omitempty"` // for check: the ETag of the document at the path
 	Recursive bool    `json:"recursive,omitempty"`
 	Owner     string  `json:"owner,omitempty"` // for check_session: a session's public name, or "" for the request's own session
 

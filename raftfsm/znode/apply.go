@@ -41,6 +41,8 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.delete(op, z)
 	case Check:
 		return m.check(op)
+	case CheckDocument:
+		return m.checkDocument(op)
 	case OpenSession:
 		return m.openSession(op, z)
 	case CloseSession:

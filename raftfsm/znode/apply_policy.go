@@ -70,7 +70,7 @@ func (m *Machine) checkPolicy(op *Op) (r OpResult, denied bool) {
 			return r, false // This op fails in the same way for every caller.
 		}
 		return m.denyByPolicy(op.Path, acl.Delete)
-	case Check, Get, Children, Exists, AddWatch:
+	case Check, CheckDocument, Get, Children, Exists, AddWatch:
 		return m.denyByPolicy(op.Path, acl.Read)
 	case Raise:
 		return m.denyByPolicy(op.Path, acl.Create)

@@ -545,5 +545,5 @@ func checkOutcome(b []byte, s *State) (one outcome, ok bool) {
 		return one, false
 	}
 	one.body = c.b
-	return one, c.outcome(&Result{}, one.zxid, -1)
+	return one, c.outcome(&Result{}, one.zxid)
 }

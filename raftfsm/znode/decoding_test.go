@@ -363,9 +363,9 @@ func (r raw) going(n ...uint64) raw {
 // An outcome can be any bytes: it is refused, or read; and what is read can be asked for everything.
 func FuzzOutcome(f *testing.F) {
 	for _, body := range outcomeBodies(f) {
-		f.Add(body, uint16(0))
+		f.Add(body)
 	}
-	f.Fuzz(func(_ *testing.T, body []byte, ops uint16) { lookInto(body, int(ops)-1) })
+	f.Fuzz(func(_ *testing.T, body []byte) { lookInto(body) })
 }
 
 func TestAnyBytesAsOutcome(t *testing.T) {
@@ -385,7 +385,7 @@ func TestAnyBytesAsOutcome(t *testing.T) {
 				body[i] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 			}
 		}
-		lookInto(body, rapid.IntRange(-1, 8).Draw(t, "ops"))
+		lookInto(body)
 	})
 }
 
@@ -398,13 +398,13 @@ func outcomeBodies(t testing.TB) (bodies [][]byte) {
 }
 
 // lookInto reads a body, and asks what was read for all there is.
-func lookInto(body []byte, ops int) {
+func lookInto(body []byte) {
 	r := newResult(1)
 	c := checkedReader{b: body}
-	if !c.outcome(r, 9, ops) {
+	if !c.outcome(r, 9) {
 		return
 	}
-	if len(r.Ops) > MaxKeyedTxnWork || ops >= 0 && len(r.Ops) != ops {
+	if len(r.Ops) > MaxKeyedTxnWork {
 		panic("it is read as too many ops")
 	}
 	for i := range r.Ops {

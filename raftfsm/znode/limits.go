@@ -49,6 +49,8 @@ const (
 	// MaxTreeDelete limits the znodes that recursive deletes remove in one transaction, which every member applies in a
 	// single step.
 	MaxTreeDelete = 10_000
+	// MaxDocumentZnodes limits the znodes that the CheckDocument ops of one transaction visit, including ephemerals.
+	MaxDocumentZnodes = 20_000
 	// MaxParents limits the missing parents that one transaction creates. Each parent stores its full path, so a small
 	// request could otherwise use a lot of memory. A parent counts once for each LegacyPathBytes of its path.
 	MaxParents = 10_000

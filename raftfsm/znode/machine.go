@@ -53,6 +53,7 @@ type Machine struct {
 	mergedTold   int          // notifications that were merged into others in record
 	body         []byte       // reusable buffer for the encoded outcome
 	deleted      int          // znodes removed by recursive deletes
+	checked      int          // znodes visited by checks of documents
 	parents      int          // missing parents created
 	readBytes    int          // bytes returned by reads
 	readLimit    int          // limit on readBytes
@@ -263,6 +264,7 @@ func (m *Machine) applyOps(txn *Txn, z Zxid) *Result {
 func (m *Machine) resetTxn() {
 	m.session, m.dirty, m.undo, m.events, m.endedSession = nil, false, m.undo[:0], m.events[:0], 0
 	m.deleted, m.parents, m.readBytes, m.aclChangeBytes = 0, 0, 0, 0
+	m.checked = 0
 	if len(m.childEvents) > maxRetainedChildEvents {
 		m.childEvents = nil
 	}

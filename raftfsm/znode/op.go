@@ -76,6 +76,8 @@ const (
 	RecordTokenUse
 	// SetLogin records the login of the transaction's session. It requires EighthRules. See SetLoginOp.
 	SetLogin
+	// CheckDocument changes nothing, but rejects the transaction unless a subtree has a DocumentTag. See CheckDocumentOp.
+	CheckDocument
 	kinds
 )
 
@@ -135,6 +137,7 @@ var opTable = [kinds]struct {
 	ChangeAccount:  {"change_account", AccountRules, exclusive | repeatable | growsState | takesData},
 	RecordTokenUse: {"record_token_use", TokenUseRules, exclusive | repeatable | takesData},
 	SetLogin:       {"set_login", SessionLoginRules, managesSession | needsSession | takesLogin},
+	CheckDocument:  {"check", DocumentRules, takesIf},
 }
 
 // has reports whether the op is of a known kind that has the trait.
@@ -333,7 +336,7 @@ func (op *Op) validatePrecondition() error {
 		return fmt.Errorf("the precondition has %d alternatives; the limit is %d", len(op.If), MaxTags)
 	case len(op.If) > 0 && (op.Absent || !op.has(takesIf)):
 		return fmt.Errorf("a version precondition is only allowed on an op that requires an existing znode")
-	case op.Kind == Reap && len(op.If) != 1:
+	case (op.Kind == Reap || op.Kind == CheckDocument) && len(op.If) != 1:
 		return fmt.Errorf("%s requires exactly one expected version", op.Kind)
 	case op.Absent && op.Kind != Check:
 		return fmt.Errorf("%s cannot require a znode to be absent", op.Kind)

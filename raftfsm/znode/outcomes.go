@@ -241,11 +241,14 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 	r := newResult(len(txn.Ops))
 	r.Zxid, r.Replayed = o.zxid, true
 	c := checkedReader{b: o.body}
-	if o.fingerprint != txn.Once.Print || !c.outcome(r, o.zxid, len(txn.Ops)) {
+	if o.fingerprint != txn.Once.Print || !c.outcome(r, o.zxid) {
 		r.Ops = append(r.Ops[:0], refused(IdempotencyMismatch, txn.Ops[0].Path, nil))
 		r.refuse(len(txn.Ops))
 		r.Zxid, r.Replayed = m.zxid, false
 		return r
+	}
+	if len(r.Ops) != len(txn.Ops) {
+		r.resize(len(txn.Ops))
 	}
 	// The outcome has an owner if the transaction's session was alive at the time.
 	r.SessionOver = r.Code == SessionExpired && txn.Session != nil && o.owner == 0
@@ -268,6 +271,17 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 	return r
 }
 
+// resize adapts a replayed result to a transaction of n ops, which was planned anew for the same request. The results of
+// the original ops do not correspond to them, so only the code and the zxid remain.
+func (r *Result) resize(n int) {
+	if r.Code == OK {
+		r.Ops = make([]OpResult, n)
+		return
+	}
+	r.Ops = []OpResult{r.Ops[r.Failed]}
+	r.refuse(n)
+}
+
 // endedWithSession reports whether the transaction had effects and all of them ended with the session: it opened the
 // session or wrote the session's ephemeral znodes. Parents that were created for those znodes are ignored, because the
 // client cares about the znodes that it asked for.
@@ -279,7 +293,7 @@ func endedWithSession(txn *Txn, r *Result, owner Owner) bool {
 		switch kind := txn.Ops[i].Kind; {
 		case kind == OpenSession, own && (kind == Create || kind == Put || kind == Set || kind == SetACL):
 			held = true
-		case kind == Check, kind == CheckSession, txn.Ops[i].Reads(), own && kind == Delete:
+		case kind == Check, kind == CheckDocument, kind == CheckSession, txn.Ops[i].Reads(), own && kind == Delete:
 		default:
 			return false
 		}

@@ -92,12 +92,11 @@ func appendKeptZnode(b []byte, n *Znode, z Zxid) []byte {
 		uint64(s.Cversion), uint64(s.Aversion), uint64(n.Owner()), uint64(s.DataLength), uint64(s.NumChildren), uint64(ttl-isContainer))
 }
 
-// outcome decodes an outcome body into r and reports whether it is valid. ops is the expected number of ops, or -1 to
-// accept any number. Omitted paths are left as the zero Path.
-func (c *checkedReader) outcome(r *Result, z Zxid, ops int) bool {
+// outcome decodes an outcome body into r and reports whether it is valid. Omitted paths are left as the zero Path.
+func (c *checkedReader) outcome(r *Result, z Zxid) bool {
 	r.Code = Code(c.byte())
 	n := c.num()
-	if c.bad || r.Code >= codes || r.Code == RolledBack || n == 0 || n > MaxKeyedTxnWork || ops >= 0 && n != uint64(ops) {
+	if c.bad || r.Code >= codes || r.Code == RolledBack || n == 0 || n > MaxKeyedTxnWork {
 		return false
 	}
 	if r.Code == OK {

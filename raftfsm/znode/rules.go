@@ -31,9 +31,11 @@ const (
 	Version10Rules
 	// Version11Rules are those of cluster version 11.
 	Version11Rules
+	// Version12Rules are those of cluster version 12.
+	Version12Rules
 
 	// NewestRules are the newest rules that this version of holt supports.
-	NewestRules = Version11Rules
+	NewestRules = Version12Rules
 )
 
 // The first rules that have each feature.
@@ -66,6 +68,8 @@ const (
 	SleepRules        = Version11Rules
 	ConsumedItemRules = Version11Rules
 	ImportedTimeRules = Version11Rules
+
+	DocumentRules = Version12Rules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a

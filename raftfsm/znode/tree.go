@@ -147,6 +147,25 @@ func (t *Tree) walk(n *Znode, yield func(*Znode) bool) bool {
 	return true
 }
 
+// ScanSubtree is like Subtree but does not allocate for each znode. See ScanChildren for how long a *Znode is valid.
+func (t *Tree) ScanSubtree(p Path) iter.Seq[*Znode] {
+	return func(yield func(*Znode) bool) {
+		if n := t.Get(p); n != nil && yield(n) {
+			t.scanDescendants(p, yield)
+		}
+	}
+}
+
+// scanDescendants returns false if yield stopped the iteration.
+func (t *Tree) scanDescendants(p Path, yield func(*Znode) bool) bool {
+	for n := range t.ScanChildren(p, "") {
+		if !yield(n) || n.NumChildren() != 0 && !t.scanDescendants(n.Path(), yield) {
+			return false
+		}
+	}
+	return true
+}
+
 // set stores n and returns the znode that it replaced, or nil.
 func (t *Tree) set(n *Znode) (old *Znode) {
 	old = t.znodes.set(n)

@@ -159,6 +159,8 @@ func (e *UncertainTimeError) Error() string {
 type Scope struct {
 	// Depth is the number of levels below the znode. A negative depth has no limit.
 	Depth int
+	// MaxZnodes, if not 0, lets the read end with an incomplete result once it has found more znodes than that.
+	MaxZnodes int
 	// NamesOnly means that only the names of the descendants are needed. Their other fields are then undefined.
 	NamesOnly bool
 	// Unreadable, if not nil, reports whether the ACL of a current znode hides it from the reader. The past znode at its
@@ -349,6 +351,9 @@ func (r *pastReader) visitChildren(t Timeline, depth int, nameOnly bool) (count 
 	incomplete := r.scope.Gaps != nil && (r.tolerate(t.Path(), ChildrenGap) || !r.covers(t))
 	if incomplete || t.HadChildren() {
 		for child := range r.state.ChildTimelines(t.Path()) {
+			if r.scope.MaxZnodes > 0 && r.tree != nil && r.tree.Len() > r.scope.MaxZnodes {
+				break
+			}
 			mayHaveExisted := r.covers(child) || incomplete && !child.Last().Deleted
 			if mayHaveExisted && r.visit(child, depth, nameOnly) {
 				count++

@@ -89,6 +89,9 @@ func (n *Znode) Version() int64 { return n.version }
 // Czxid returns the zxid that created the znode.
 func (n *Znode) Czxid() Zxid { return n.czxid }
 
+// Mzxid returns the zxid of the transaction that last wrote the data.
+func (n *Znode) Mzxid() Zxid { return n.mzxid }
+
 // Cversion returns the number of children ever created plus the number ever deleted.
 func (n *Znode) Cversion() int64 {
 	if n.extra == nil {

@@ -14,6 +14,8 @@ const (
 	// bytesPerWork and childrenPerWork are the data to replicate and the names to list that cost one unit.
 	bytesPerWork    = 1 << 10
 	childrenPerWork = 100
+	// checkedPerWork is the number of znodes that the check of a document visits for one unit.
+	checkedPerWork = 20
 	// policiesPerWork is the number of policies, and of KiB in them, that one unit copies.
 	policiesPerWork = 10
 	// maxProbedZnodes bounds the znodes that are counted to estimate the cost of recursive deletes. Beyond it, the
@@ -58,7 +60,7 @@ func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.T
 func (s *Service) estimateWork(txns []znode.Txn) int64 {
 	work, bytes, probed := 0, 0, 0
 	for i := range txns {
-		parents, listed, deleted := 0, 0, 0
+		parents, listed, deleted, checked := 0, 0, 0, 0
 		for k := range txns[i].Ops {
 			op := &txns[i].Ops[k]
 			bytes += op.Bytes() + len(op.Path.String())
@@ -69,12 +71,14 @@ func (s *Service) estimateWork(txns []znode.Txn) int64 {
 				listed += s.countChildren(op.Path)
 			case op.Kind == znode.SetPolicy || op.Kind == znode.RemovePolicy:
 				work += s.policyWork()
+			case op.Kind == znode.CheckDocument:
+				checked += s.countSubtree(op.Path, &probed)
 			case op.Recursive:
 				deleted += s.countSubtree(op.Path, &probed)
 			}
 		}
 		work += len(txns[i].Ops) + min(parents, znode.MaxParents) + min(listed, znode.MaxReadBytes)/childrenPerWork +
-			min(deleted, znode.MaxTreeDelete)
+			min(deleted, znode.MaxTreeDelete) + min(checked, znode.MaxDocumentZnodes)/checkedPerWork
 	}
 	return int64(work + bytes/bytesPerWork)
 }
@@ -104,7 +108,7 @@ func (s *Service) countSubtree(p znode.Path, probed *int) (size int) {
 	if err != nil {
 		return znode.MaxTreeDelete
 	}
-	for n := range state.Tree.Subtree(p) {
+	for n := range state.Tree.ScanSubtree(p) {
 		size++
 		if *probed++; *probed+int(n.NumChildren()) > maxProbedZnodes {
 			return znode.MaxTreeDelete

@@ -133,7 +133,7 @@ func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err e
 func anyWrite(ops []znode.Op) bool {
 	for i := range ops {
 		switch ops[i].Kind {
-		case znode.Check, znode.CheckSession, znode.Get, znode.Children, znode.Exists, znode.AddWatch, znode.RemoveWatch, znode.Heard:
+		case znode.Check, znode.CheckDocument, znode.CheckSession, znode.Get, znode.Children, znode.Exists, znode.AddWatch, znode.RemoveWatch, znode.Heard:
 		default:
 			return true
 		}

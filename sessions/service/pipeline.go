@@ -290,7 +290,7 @@ func workOf(t *znode.Txn) (work, data int) {
 		if op.Kind == znode.Children {
 			lists = listWork // The limit applies to all lists of a transaction together.
 		}
-		if op.Recursive {
+		if op.Recursive || op.Kind == znode.CheckDocument { // A check visits more znodes, but does less with each.
 			trees = znode.MaxTreeDelete
 		}
 	}

@@ -99,6 +99,7 @@ type Service struct {
 	census         sessionCensus
 	openLogins     loginWatcher
 	holds          holdSet
+	documents      documentReaders
 }
 
 // New returns a Service, or an error if cfg is invalid.

@@ -72,8 +72,14 @@ func (w *world) populate() *strings.Replacer {
 	w.apply(nil, (&znode.AccountChange{Action: znode.SetUser, User: "carl"}).Op())
 	w.apply(nil, (&znode.AccountChange{Action: znode.CreateToken, User: "carl", Token: znode.Token{Hash: token, Name: secret}}).Op())
 
+	var document znode.DocumentTag
+	for n := range w.state().Tree.Subtree(item) {
+		if n.Owner() == 0 {
+			document.Add(n.Mzxid())
+		}
+	}
 	return strings.NewReplacer("{data}", w.payload, "{past}", strconv.FormatUint(uint64(past), 10), "{backup}", backup.String(),
-		"{session}", sessionText(ownSession), "{other}", otherName.String(), "{token}", token.ID(), "{long}", longName)
+		"{session}", sessionText(ownSession), "{other}", otherName.String(), "{token}", token.ID(), "{long}", longName, "{document}", document.String())
 }
 
 // provoke makes the changes that a waiting request is waiting for.

@@ -11,11 +11,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"holt/cmd/holt/internal/yamlfile"
 	"holt/cmd/holt/setting"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/textfile"
 	"holt/raftfsm/znode"
+	"holt/sessions/document/yamlfile"
 )
 
 // MaxFileBytes limits an access file. It is enough for the largest rules that a cluster can have.

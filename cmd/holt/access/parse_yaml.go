@@ -3,7 +3,7 @@ package access
 import (
 	"go.yaml.in/yaml/v3"
 
-	"holt/cmd/holt/internal/yamlfile"
+	"holt/sessions/document/yamlfile"
 )
 
 // eachField calls visit with each key of a mapping and its value. A missing value is an empty mapping. what names the

@@ -11,6 +11,7 @@ import (
 	"holt/cmd/holt/setting"
 	"holt/raftfsm"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 // loadSeed gives a new cluster the data of HOLT_SEED. An error means that the member must stop.
@@ -81,10 +82,10 @@ func (c Config) readSeed() (*znode.State, error) {
 	return seed, nil
 }
 
-func (c Config) readSeedSource() (*source.Tree, error) {
+func (c Config) readSeedSource() (*document.Tree, error) {
 	if c.Seed == "-" {
-		return source.Parse(os.Stdin, "standard input", znode.Root)
+		return source.Parse(os.Stdin, "standard input", znode.Root, document.Options{})
 	}
 	// Docker cleans the target of a mount, so a directory before ".." may not exist in the container.
-	return source.Read(filepath.Clean(c.Seed), znode.Root)
+	return source.Read(filepath.Clean(c.Seed), znode.Root, document.Options{})
 }

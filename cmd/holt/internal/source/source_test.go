@@ -10,10 +10,11 @@ import (
 	"unicode/utf16"
 
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 // describe lists the znodes of a tree as "path" or "path=data", without a root that has no data.
-func describe(tree *Tree, err error) string {
+func describe(tree *document.Tree, err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -57,7 +58,7 @@ func TestParse(t *testing.T) {
 			"/tag= /notes /notes/shop.io /notes/shop.io/tier=web /hosts=[{\"path\":\"/\",\"port\":80}] /script=echo {{ .Name }}\nexit\n"},
 	} {
 		for encoding, text := range encodings(tt.text) {
-			if got := describe(Parse(strings.NewReader(text), "f", znode.Root)); got != tt.want {
+			if got := describe(Parse(strings.NewReader(text), "f", znode.Root, document.Options{})); got != tt.want {
 				t.Errorf("%s, %s: got %q, want %q", tt.name, encoding, got, tt.want)
 			}
 		}
@@ -104,7 +105,7 @@ func TestParseReportsMistakes(t *testing.T) {
 		{"f", bomb("{}", "{<<: [*a%[2]d, *a%[2]d]}"), "limit of 1000000 values"},
 		{"f", bomb(strings.Repeat("x", 1<<16), "{a: *a%[2]d, b: *a%[2]d}"), "limit of 67108864 bytes"},
 	} {
-		if _, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root, document.Options{}); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("Parse(%.60q) = %v, want %q", tt.text, err, tt.want)
 		}
 	}
@@ -124,13 +125,13 @@ func TestReadMountedConfigMap(t *testing.T) {
 	for link, target := range map[string]string{"..data": "..2026", "app.yml": "..data/app.yml", "sub": "..data/sub"} {
 		must(os.Symlink(target, filepath.Join(dir, link)))
 	}
-	if got, want := describe(Read(dir, znode.Root)), "/app.yml=\ufeffa: 1\r\n /sub /sub/key=\xff"; got != want {
+	if got, want := describe(Read(dir, znode.Root, document.Options{})), "/app.yml=\ufeffa: 1\r\n /sub /sub/key=\xff"; got != want {
 		t.Errorf("Read() = %q, want %q", got, want)
 	}
 	for target, want := range map[string]string{t.TempDir(): "outside", ".": "loop", "missing": "broken"} {
 		link := filepath.Join(dir, "link")
 		must(os.Symlink(target, link))
-		if _, err := Read(dir, znode.Root); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Read(dir, znode.Root, document.Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Read() with a link to %s = %v, want %q", target, err, want)
 		}
 		must(os.Remove(link))

@@ -15,14 +15,17 @@ import (
 	"holt/cmd/holt/shellwords"
 	"holt/httpapi/client"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 type Apply struct {
 	cli.ClientFlags
 	cli.SessionFlags
+	cli.ACLFlags
 	Path   string `arg:"" help:"The root of the subtree. It is created if necessary, with its parents." completes:"znode"`
 	Source string `arg:"" help:"A YAML or JSON file, a directory, or - for standard input." completes:"file"`
 	Prune  bool   `help:"Also delete the znodes that the source lacks, except for ephemerals and their ancestors."`
+	Lists  string `enum:"json,children" default:"json" help:"How to store a list: as json in one znode, or as the children 0, 1 and so on, which replace the earlier items."`
 	DryRun bool   `help:"Print the plan and change nothing. The exit status is 0 if the plan is empty, 1 if it is not, and 2 after any error."`
 }
 
@@ -62,19 +65,27 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	if err != nil {
 		return err
 	}
-	plan := &applyPlan{root: cmd.Path, source: tree, prune: cmd.Prune}
-	if err := plan.build(ctx, c); err != nil {
+	plan, err := cmd.plan(ctx, c, tree)
+	if err != nil {
 		return err
 	}
-	if err := cmd.printPlan(con, plan); err != nil || len(plan.steps) == 0 {
+	if err := cmd.printPlan(con, plan); err != nil || cmd.DryRun && len(plan.Steps) == 0 {
 		return err
 	}
 	if cmd.DryRun {
 		return cli.ErrDifferent
 	}
-	zxid, err := c.Commit(ctx, plan.ops())
-	if err != nil {
-		return explainApply(err)
+	var zxid uint64
+	if len(plan.Steps) > 0 {
+		if zxid, err = cmd.commit(ctx, con, c, tree, plan); err != nil {
+			return err
+		}
+	}
+	if err := cmd.raiseCounters(ctx, c, plan); err != nil {
+		cmd.warn(con, "new sequential znodes may collide with those of the source until this command is run again: %s", cli.Printable(err.Error()))
+	}
+	if len(plan.Steps) == 0 {
+		return nil
 	}
 	undo := cmd.undoCommand(ctx, c, root, zxid)
 	if cmd.JSON {
@@ -83,7 +94,7 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	if undo != "" {
 		undo = "; to undo, run:\n" + undo
 	}
-	_, err = fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(len(plan.steps), "change"), zxid, undo)
+	_, err = fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(len(plan.Steps), "change"), zxid, undo)
 	return err
 }
 
@@ -94,22 +105,23 @@ type applyReport struct {
 }
 
 // parseSource reads a source that may be a pipe through the console, so that an interrupt cannot truncate it.
-func (cmd *Apply) parseSource(ctx context.Context, con *cli.Console, root znode.Path) (*source.Tree, error) {
+func (cmd *Apply) parseSource(ctx context.Context, con *cli.Console, root znode.Path) (*document.Tree, error) {
+	options := document.Options{ListsAsChildren: cmd.Lists == "children"}
 	if cmd.Source == cli.Stdio {
-		return source.Parse(con.Input(ctx), "standard input", root)
+		return source.Parse(con.Input(ctx), "standard input", root, options)
 	}
 	if info, err := os.Stat(cmd.Source); err == nil && info.IsDir() {
-		return source.Read(cmd.Source, root)
+		return source.Read(cmd.Source, root, options)
 	}
 	in, err := con.Open(cmd.Source)
 	if err != nil {
 		return nil, err
 	}
 	defer in.Close()
-	return source.Parse(in, cmd.Source, root)
+	return source.Parse(in, cmd.Source, root, options)
 }
 
-func (cmd *Apply) readSource(ctx context.Context, con *cli.Console, root znode.Path) (*source.Tree, error) {
+func (cmd *Apply) readSource(ctx context.Context, con *cli.Console, root znode.Path) (*document.Tree, error) {
 	tree, err := cmd.parseSource(ctx, con, root)
 	switch {
 	case errors.As(err, new(*fs.PathError)):
@@ -120,22 +132,6 @@ func (cmd *Apply) readSource(ctx context.Context, con *cli.Console, root znode.P
 		return nil, cli.Usagef("the source is empty or has no keys, so --prune would delete everything below %s; use 'holt rm --recursive' for that", root)
 	}
 	return tree, nil
-}
-
-func (cmd *Apply) printPlan(con *cli.Console, plan *applyPlan) error {
-	if len(plan.steps) == 0 && !cmd.JSON {
-		fmt.Fprintln(con.Out, "no changes")
-	}
-	for _, step := range plan.steps {
-		if err := con.Report(step.Step, "%s\n", step.line(con)); err != nil {
-			return err
-		}
-	}
-	err := con.Flush()
-	if plan.unlisted != "" && !cmd.JSON {
-		fmt.Fprintf(con.Err, "warning: the znodes that are not in the source, such as %s, stay unless you add --prune\n", cli.Printable(plan.unlisted))
-	}
-	return err
 }
 
 // explainApply rewords the error of the transaction.

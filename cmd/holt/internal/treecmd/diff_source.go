@@ -16,6 +16,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 // treeSide is a cursor over one of the two subtrees being compared. Znodes arrive in export order, so the two sides can
@@ -25,8 +26,6 @@ type treeSide struct {
 	next  func() ([]byte, error) // returns io.EOF after the last line
 	close func()
 	skip  func(*client.TreeNode) bool // selects the znodes to skip; may be nil
-	// nextZnode, if not nil, replaces next for a side that has no lines.
-	nextZnode func() (*client.TreeNode, error)
 
 	allowLeftOut bool  // whether a cluster may leave out the znodes that the caller cannot read
 	leftOut      int64 // the number of those znodes, once the side has ended
@@ -129,9 +128,6 @@ func (s *treeSide) rootPath() string {
 }
 
 func (s *treeSide) read() (*client.TreeNode, error) {
-	if s.nextZnode != nil {
-		return s.nextZnode()
-	}
 	text, err := s.next()
 	if err != nil {
 		return nil, err
@@ -182,16 +178,8 @@ func (s *treeSide) setCurrent(n *client.TreeNode) error {
 	return nil
 }
 
-// treeLess reports whether path a precedes path b in export order: a parent, then its descendants, then its next
-// sibling. This is byte order with the slash sorted before every other byte.
-func treeLess(a, b string) bool {
-	for i := range min(len(a), len(b)) {
-		if x, y := a[i], b[i]; x != y {
-			return y != '/' && (x == '/' || x < y)
-		}
-	}
-	return len(a) < len(b)
-}
+// treeLess reports whether path a precedes path b in export order.
+func treeLess(a, b string) bool { return document.ComparePaths(a, b) < 0 }
 
 // treeDiff compares two trees.
 type treeDiff struct {

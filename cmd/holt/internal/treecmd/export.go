@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"holt/cmd/holt/internal/cli"
-	"holt/cmd/holt/internal/source"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 type Export struct {
@@ -61,8 +61,8 @@ type exportReport struct {
 	LeftOut int64 `json:"left_out,omitempty"` // unreadable znodes, not counting their descendants
 	Masked  int64 `json:"masked,omitempty"`   // znodes whose ACL was exported without its hashes
 
-	Omitted yamlOmissions  `json:"omitted,omitzero"`
-	yaml    *source.Writer // nil for the default format
+	Omitted yamlOmissions    `json:"omitted,omitzero"`
+	yaml    *document.Writer // nil for the default format
 }
 
 // yamlOmissions counts the parts of a subtree that YAML does not represent.
@@ -93,7 +93,7 @@ func (cmd *Export) Run(ctx context.Context, con *cli.Console) error {
 	query := client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
 	done := exportReport{Path: cmd.Path, At: at}
 	if cmd.Format == "yaml" {
-		done.yaml = new(source.Writer)
+		done.yaml = new(document.Writer)
 	}
 	switch {
 	case cmd.FromSnapshot == "":

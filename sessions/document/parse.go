@@ -1,23 +1,38 @@
-package source
+package document
 
 import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
-	"holt/cmd/holt/internal/yamlfile"
 	"holt/raftfsm/znode"
+	"holt/sessions/document/yamlfile"
 )
 
 // ownData is the key for the data of a mapping's own znode.
 const ownData = "."
 
-func (b *builder) addDocument(root znode.Path, contents []byte, onlyJSON bool) error {
-	top, err := yamlfile.Parse(contents, onlyJSON)
+// textPerValue is the length of text that counts as one more value, since each alias causes it to be read again.
+const textPerValue = 256
+
+// Parse reads a JSON or YAML document as the subtree at root. Errors name the line, and wrap a *LimitError if the document
+// is too large.
+func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
+	b := NewBuilder(root, options)
+	if err := b.addDocument(root, contents); err != nil {
+		return nil, err
+	}
+	return &b.Tree, nil
+}
+
+func (b *Builder) addDocument(root znode.Path, contents []byte) error {
+	top, err := yamlfile.Parse(contents, b.options.OnlyJSON)
 	switch {
 	case err != nil || top == nil:
 		return err
@@ -25,7 +40,8 @@ func (b *builder) addDocument(root znode.Path, contents []byte, onlyJSON bool) e
 		// YAML would fold a file in almost any other format, such as .properties, into one value.
 		return yamlfile.ErrorAt(top, "expected JSON, or YAML with lines of the form 'name: value'")
 	}
-	return b.addValue(root, top, top)
+	b.IsCollection = top.Kind != yaml.ScalarNode
+	return b.addValue(root, top, top, false)
 }
 
 // atLine adds the line of n to an error that may be nil.
@@ -33,11 +49,11 @@ func atLine(n *yaml.Node, err error) error {
 	if err == nil {
 		return nil
 	}
-	return yamlfile.ErrorAt(n, "%v", err)
+	return fmt.Errorf("line %d: %w", n.Line, err)
 }
 
 // visit resolves an alias, and checks the limits and the tag of the value.
-func (b *builder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
+func (b *Builder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
 	value := yamlfile.Resolve(n)
 	switch {
 	case depth > MaxDepth:
@@ -45,11 +61,11 @@ func (b *builder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
 	case value.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(value.Tag, "!!"):
 		return nil, yamlfile.ErrorAt(value, "unknown tag %.100q; quote a value that starts with !", value.Tag)
 	}
-	return value, atLine(n, b.charge(1, 0))
+	return value, atLine(n, b.charge(1+len(value.Value)/textPerValue, 0))
 }
 
 // addValue adds the value of a key as the data or the children of the znode at path.
-func (b *builder) addValue(path znode.Path, key, value *yaml.Node) error {
+func (b *Builder) addValue(path znode.Path, key, value *yaml.Node, onlyData bool) error {
 	value, err := b.visit(value, 0)
 	if err != nil {
 		return err
@@ -58,7 +74,10 @@ func (b *builder) addValue(path znode.Path, key, value *yaml.Node) error {
 	switch {
 	case value.Kind == yaml.MappingNode:
 		return b.addMapping(path, value)
+	case value.Kind == yaml.SequenceNode && b.options.ListsAsChildren && !onlyData:
+		return b.addItems(path, value)
 	case value.Kind == yaml.SequenceNode:
+		b.find(path).dataIsList = true
 		var list bytes.Buffer
 		if err := b.writeJSON(&list, value, 0); err != nil {
 			return err
@@ -73,21 +92,39 @@ func (b *builder) addValue(path znode.Path, key, value *yaml.Node) error {
 		}
 		data = string(decoded)
 	}
-	return atLine(key, b.setData(path, data, key.Line))
+	return atLine(key, b.SetData(path, data, key.Line))
 }
 
-func (b *builder) addMapping(at znode.Path, mapping *yaml.Node) error {
+// addItems adds the items of a list as numbered children.
+func (b *Builder) addItems(at znode.Path, list *yaml.Node) error {
+	b.find(at).hasListItems = true
+	for i, item := range list.Content {
+		b.HasKeys = true
+		path, err := b.child(at, strconv.Itoa(i))
+		if err != nil {
+			return atLine(item, err)
+		}
+		if err := b.addValue(path, item, item, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Builder) addMapping(at znode.Path, mapping *yaml.Node) error {
 	fields, err := b.fields(mapping, 0)
 	if err != nil {
 		return err
 	}
 	for _, f := range fields {
-		b.hasKeys = true
+		b.HasKeys = true
 		names := strings.Split(f.name, "/")
 		if slices.Contains(names, "") {
 			return yamlfile.ErrorAt(f.key, "invalid key %.200q: a name must not be empty, so a slash must be between two names", f.name)
 		}
-		if last := len(names) - 1; names[last] == ownData {
+		last := len(names) - 1
+		onlyData := names[last] == ownData
+		if onlyData {
 			if yamlfile.Resolve(f.value).Kind == yaml.MappingNode {
 				return yamlfile.ErrorAt(f.key, "the key %q holds data, so its value cannot be a mapping", ownData)
 			}
@@ -100,7 +137,7 @@ func (b *builder) addMapping(at znode.Path, mapping *yaml.Node) error {
 				return atLine(f.key, err)
 			}
 		}
-		if err := b.addValue(path, f.key, f.value); err != nil {
+		if err := b.addValue(path, f.key, f.value, onlyData); err != nil {
 			return err
 		}
 	}
@@ -115,7 +152,7 @@ type field struct {
 
 // fields returns the entries of a mapping, with << expanded in place. The mapping's own keys override merged ones, and
 // an earlier merge overrides a later one.
-func (b *builder) fields(mapping *yaml.Node, depth int) ([]field, error) {
+func (b *Builder) fields(mapping *yaml.Node, depth int) ([]field, error) {
 	lines := make(map[string]int, len(mapping.Content)/2)
 	for pair := range slices.Chunk(mapping.Content, 2) {
 		switch key := yamlfile.Resolve(pair[0]); {
@@ -126,6 +163,7 @@ func (b *builder) fields(mapping *yaml.Node, depth int) ([]field, error) {
 			return nil, yamlfile.ErrorAt(pair[0], "duplicate key: %.200q is already defined on line %d", key.Value, lines[key.Value])
 		default:
 			lines[key.Value] = pair[0].Line
+			b.values += len(key.Value) / textPerValue
 		}
 	}
 	fields := make([]field, 0, len(lines))
@@ -149,7 +187,7 @@ func (b *builder) fields(mapping *yaml.Node, depth int) ([]field, error) {
 }
 
 // mergedFields returns the entries of the value of <<, which is a mapping or a list of them.
-func (b *builder) mergedFields(n *yaml.Node, depth int) (all []field, _ error) {
+func (b *Builder) mergedFields(n *yaml.Node, depth int) (all []field, _ error) {
 	value, err := b.visit(n, depth)
 	switch {
 	case err != nil:
@@ -171,8 +209,8 @@ func (b *builder) mergedFields(n *yaml.Node, depth int) (all []field, _ error) {
 }
 
 // writeJSON writes a list, or a value within one, as compact JSON.
-func (b *builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
-	if w.Len() > MaxBytes {
+func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
+	if w.Len() > b.options.MaxBytes {
 		return atLine(n, b.charge(0, w.Len()))
 	}
 	n, err := b.visit(n, depth)
@@ -204,7 +242,7 @@ func (b *builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 	return nil
 }
 
-func (b *builder) writeJSONObject(w *bytes.Buffer, mapping *yaml.Node, depth int) error {
+func (b *Builder) writeJSONObject(w *bytes.Buffer, mapping *yaml.Node, depth int) error {
 	fields, err := b.fields(mapping, depth)
 	if err != nil {
 		return err
@@ -222,11 +260,4 @@ func (b *builder) writeJSONObject(w *bytes.Buffer, mapping *yaml.Node, depth int
 	}
 	w.WriteByte('}')
 	return nil
-}
-
-func writeJSONString(w *bytes.Buffer, s string) {
-	encoder := json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(s) // Encoding a string to memory cannot fail.
-	w.Truncate(w.Len() - len("\n"))
 }

@@ -37,7 +37,10 @@ var versionDirective = regexp.MustCompile(`^((?:\s|#.*\n)*)%YAML 1\.2`)
 // JSON is reported even if the result would be valid YAML.
 func Parse(contents []byte, onlyJSON bool) (*yaml.Node, error) {
 	text := strings.TrimRight(strings.TrimLeft(textfile.Decode(contents), "\ufeff"), "\x1a")
-	jsonErr := json.Unmarshal([]byte(text), new(json.RawMessage))
+	var jsonErr error
+	if !json.Valid([]byte(text)) {
+		jsonErr = json.Unmarshal([]byte(text), new(json.RawMessage))
+	}
 	for i, line := range strings.Split(text, "\n") { // The library reports these without a line.
 		if !utf8.ValidString(line) || jsonErr != nil && strings.ContainsFunc(line, isForbidden) {
 			return nil, &Error{i + 1, "the line is not UTF-8 text, or has a control character"}
@@ -48,9 +51,7 @@ func Parse(contents []byte, onlyJSON bool) (*yaml.Node, error) {
 	case trimmed == "" || trimmed == "null":
 		return nil, nil
 	case jsonErr == nil:
-		parser := jsonParser{decoder: json.NewDecoder(strings.NewReader(text)), text: text, line: 1}
-		parser.decoder.UseNumber()
-		return parser.value()
+		return (&JSONScanner{Rest: text}).node()
 	case onlyJSON && errors.As(jsonErr, &syntax):
 		return nil, &Error{1 + strings.Count(text[:max(syntax.Offset-1, 0)], "\n"), "invalid JSON: " + syntax.Error()}
 	}
@@ -74,57 +75,17 @@ func parseYAML(text string) (top *yaml.Node, _ error) {
 	}
 }
 
-// jsonParser converts valid JSON to nodes. The YAML library cannot, because it rejects surrogate pairs and long keys.
-type jsonParser struct {
-	decoder *json.Decoder
-	text    string
-	offset  int64 // the end of the last token
-	line    int   // the line at offset
-}
-
-func (p *jsonParser) value() (*yaml.Node, error) {
-	token, err := p.decoder.Token()
-	if err != nil {
-		return nil, err
-	}
-	consumed := p.text[p.offset:p.decoder.InputOffset()]
-	p.offset += int64(len(consumed))
-	p.line += strings.Count(consumed, "\n")
-	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line}
-	switch token := token.(type) {
-	case nil:
-		n.Value = "null"
-	case string:
-		n.Value = token
-		n.Style = yaml.DoubleQuotedStyle
-		replaced := strings.Count(token, "\ufffd") - strings.Count(consumed, "\ufffd")
-		if replaced > 0 && replaced > strings.Count(strings.ToLower(consumed), `\ufffd`) {
-			return nil, ErrorAt(n, "the string has half of a surrogate pair")
-		}
-	case json.Delim:
-		n.Kind = yaml.SequenceNode
-		if token == '{' {
-			n.Kind = yaml.MappingNode
-		}
-		for p.decoder.More() {
-			child, err := p.value()
-			if err != nil {
-				return nil, err
-			}
-			n.Content = append(n.Content, child)
-		}
-		_, err = p.decoder.Token()
-	default:
-		n.Value = fmt.Sprint(token)
-	}
-	return n, err
-}
-
 // libraryPrefix matches the start of the library's errors. Their line is often that of the enclosing mapping.
 var libraryPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
+// maxExplainedBytes limits the text in which a mistake is located, which takes one parse for each step of a bisection.
+const maxExplainedBytes = 128 << 10
+
 // explainSyntax gives an error of the library the line of the mistake, and its likely cause.
 func explainSyntax(text string, err error) error {
+	if len(text) > maxExplainedBytes {
+		return err
+	}
 	lines := strings.SplitAfter(text, "\n")
 	whole := syntaxError(lines)
 	// The mistake is on the first line up to which the text has the same error.

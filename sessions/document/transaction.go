@@ -1,0 +1,138 @@
+package document
+
+import (
+	"slices"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+const (
+	// MaxAttempts limits how often a write is planned, if other writes keep outdating its plan.
+	MaxAttempts = 8
+	// maxGuardedBytes is the size of a transaction's paths and data from which no more keys are checked. Even with every
+	// byte escaped, the checks cannot make its JSON exceed the limit of a request.
+	maxGuardedBytes = 3 << 19
+)
+
+// Plan holds the steps that make a subtree, as it was at one zxid, match a source.
+type Plan struct {
+	// Steps is in the order of an export.
+	Steps []Step
+	// Raises holds the ops that must follow the steps, so that the counters exceed the numbers of sequential children.
+	Raises []znode.Op
+	// Unlisted is a znode that only pruning would remove, or "".
+	Unlisted string
+	// Exposed is a new znode below one that has an ACL, or "". The Planner cannot see the ancestors of the subtree.
+	Exposed string
+
+	source *Tree
+	live   []match // parallel to source.Znodes
+	whole  region
+	lists  []region          // the outermost lists whose items are children
+	kept   znode.DocumentTag // the znodes that are not removed
+}
+
+// match is the znode at the path of one of the source's znodes.
+type match struct {
+	Live
+	exists  bool
+	decided bool // the source determines its data
+	changed bool
+}
+
+// region is a subtree whose contents a source may replace as a whole.
+type region struct {
+	path    znode.Path
+	tag     znode.DocumentTag
+	visited int // the cost of checking the tag
+}
+
+func (r *region) add(n *Live) {
+	r.visited++
+	if !n.Ephemeral {
+		r.tag.Add(n.Mzxid)
+	}
+}
+
+// CreatesRoot reports whether the subtree did not exist.
+func (p *Plan) CreatesRoot() bool { return !p.live[0].exists }
+
+// Tag returns the tag of the document that the Planner has visited.
+func (p *Plan) Tag() znode.DocumentTag { return p.whole.tag }
+
+// TagAfter returns the tag of that document once the transaction z has applied the steps to it.
+func (p *Plan) TagAfter(z znode.Zxid) znode.DocumentTag {
+	tag := p.kept
+	for _, step := range p.Steps {
+		switch step.Action {
+		case Add:
+			tag.Add(z)
+		case Change:
+			tag.Mzxid = z
+		}
+	}
+	return tag
+}
+
+// Ops returns an op for each step, which fails unless its znode is still as it was read. New znodes get the given ACL.
+// The deletes come first, so that they make room under a quota.
+func (p *Plan) Ops(l acl.List) []znode.Op {
+	ops := make([]znode.Op, 0, len(p.Steps))
+	for _, step := range slices.Backward(p.Steps) {
+		if step.Action == Remove {
+			ops = append(ops, znode.DeleteOp(step.Path, step.tag))
+		}
+	}
+	for _, step := range p.Steps {
+		switch step.Action {
+		case Add:
+			ops = append(ops, znode.Op{Kind: znode.Create, Path: step.Path, Data: step.New, ACL: l, Parents: step.Path == p.whole.path})
+		case Change:
+			ops = append(ops, znode.SetOp(step.Path, step.New, step.tag))
+		}
+	}
+	return ops
+}
+
+// GuardOptions says which checks a transaction needs and can have.
+type GuardOptions struct {
+	// Whole means that any change to the document outdates the plan.
+	Whole bool
+	// Documents means that the cluster supports znode.CheckDocument.
+	Documents bool
+	// MaxOps limits the ops of a transaction.
+	MaxOps int
+}
+
+// Guards returns the checks that must precede ops, so that two overlapping writes cannot leave a mixture of their sources.
+// If it cannot check the whole document, or need not, it checks the source's lists and unchanged keys as far as they fit.
+func (p *Plan) Guards(ops []znode.Op, o GuardOptions) (guards []znode.Op) {
+	size := znode.SizeOf(ops)
+	if o.Whole && o.Documents && p.whole.visited <= znode.MaxDocumentZnodes && size.Ops < o.MaxOps {
+		return []znode.Op{znode.CheckDocumentOp(p.whole.path, p.whole.tag)}
+	}
+	add := func(op znode.Op) {
+		size.Add(&op)
+		if size.Ops <= o.MaxOps && size.Bytes+size.PathBytes <= maxGuardedBytes {
+			guards = append(guards, op)
+		}
+	}
+	visited := 0
+	for _, list := range p.lists {
+		visited += list.visited
+		if o.Documents && visited <= znode.MaxDocumentZnodes {
+			add(znode.CheckDocumentOp(list.path, list.tag))
+		}
+	}
+	for i := range p.live {
+		switch live := &p.live[i]; {
+		case !live.exists || live.changed:
+		case live.decided:
+			add(znode.CheckOp(live.Path, live.Tag))
+		case !p.source.Znodes[i].hasChildren:
+			add(znode.CheckOp(live.Path))
+		}
+	}
+	return guards
+}

@@ -1,0 +1,168 @@
+// Package document maps between a subtree and one nested JSON or YAML mapping, and plans the transaction that makes a
+// subtree match such a mapping. The HTTP API, holt apply and the seed of a cluster share it.
+//
+// The package does no I/O. Values keep the text that was typed. It checks names and its own limits, and leaves
+// permissions and the limits of a cluster to the caller.
+package document
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+
+	"holt/raftfsm/znode"
+)
+
+const (
+	// MaxBytes and MaxValues are the defaults of the limits in Options.
+	MaxBytes  = 64 << 20
+	MaxValues = 1_000_000
+	// MaxDepth limits the nesting of lists and merges. The limit on a path does the same for mappings and directories.
+	MaxDepth = znode.MaxPathDepth
+)
+
+// Options says how a source becomes a Tree. The limits apply after aliases and links have been expanded.
+type Options struct {
+	// OnlyJSON rejects a source that is YAML but not JSON.
+	OnlyJSON bool
+	// ListsAsChildren stores the items of a list as the children 0, 1 and so on, instead of as JSON.
+	ListsAsChildren bool
+	// MaxBytes limits the paths and data.
+	MaxBytes int
+	// MaxValues limits the keys, list items and directory entries.
+	MaxValues int
+	// MaxZnodes, if not 0, limits the znodes.
+	MaxZnodes int
+}
+
+// LimitError reports that a source or a document is too large.
+type LimitError struct {
+	Limit int
+	Unit  string
+}
+
+func (e *LimitError) Error() string {
+	return fmt.Sprintf("the document expands to more than the limit of %d %s", e.Limit, e.Unit)
+}
+
+// Znode is a znode that a source describes.
+type Znode struct {
+	Path znode.Path
+	Data string
+	// HasData is false for a directory, and for a mapping without the key ".".
+	HasData bool
+	// Line is the line of a document that gave the data, or 0.
+	Line int
+
+	dataIsList   bool // the source had a list, and Data is its JSON
+	hasListItems bool // the source had a list, and the numbered children are its items
+	hasChildren  bool
+}
+
+// Tree is the contents of a source. Parse and Builder create it.
+type Tree struct {
+	// Znodes starts with the root and lists parents before their children.
+	Znodes []Znode
+	// FromDirectory means that the names which start with a dot were skipped.
+	FromDirectory bool
+	// HasKeys is false if the source is empty, or is only a scalar or a list.
+	HasKeys bool
+	// IsCollection reports whether the source is a mapping or a list, even an empty one.
+	IsCollection bool
+	// Bytes is the size of the paths and data.
+	Bytes int
+
+	index map[znode.Path]int // into Znodes
+}
+
+// IsEmpty reports whether the source has no keys, entries or data.
+func (t *Tree) IsEmpty() bool { return len(t.Znodes) == 1 && !t.Znodes[0].HasData }
+
+// Contains reports whether the source has a znode at path.
+func (t *Tree) Contains(path znode.Path) bool {
+	_, ok := t.index[path]
+	return ok
+}
+
+// find returns the znode at a path that is in the tree.
+func (t *Tree) find(path znode.Path) *Znode { return &t.Znodes[t.index[path]] }
+
+// sequenceDigits is the length of the number that a sequential create appends.
+const sequenceDigits = 10
+
+// Counters returns the next free sequence number of each znode whose children have zero-padded suffixes. With a lower
+// counter, a new sequential child would collide with those children or overtake them.
+func (t *Tree) Counters() map[znode.Path]uint64 {
+	counters := make(map[znode.Path]uint64)
+	for _, z := range t.Znodes[1:] {
+		name := z.Path.Name()
+		suffix := name[max(0, len(name)-sequenceDigits):]
+		if suffix[0] == '0' && znode.IsNumber(suffix) {
+			number, _ := strconv.ParseUint(suffix, 10, 64)
+			counters[z.Path.Parent()] = max(counters[z.Path.Parent()], number+1)
+		}
+	}
+	return counters
+}
+
+// Builder collects the znodes of a source within the limits.
+type Builder struct {
+	Tree
+	options Options
+	values  int
+}
+
+// NewBuilder returns a Builder whose tree has only the root, without data.
+func NewBuilder(root znode.Path, options Options) *Builder {
+	options.MaxBytes = cmp.Or(options.MaxBytes, MaxBytes)
+	options.MaxValues = cmp.Or(options.MaxValues, MaxValues)
+	return &Builder{Tree: Tree{Znodes: []Znode{{Path: root}}, index: map[znode.Path]int{root: 0}}, options: options}
+}
+
+// charge counts values and bytes against the limits.
+func (b *Builder) charge(values, bytes int) error {
+	b.values += values
+	b.Bytes += bytes
+	switch limits := &b.options; {
+	case b.values > limits.MaxValues:
+		return &LimitError{limits.MaxValues, "values"}
+	case b.Bytes > limits.MaxBytes:
+		return &LimitError{limits.MaxBytes, "bytes"}
+	case limits.MaxZnodes > 0 && len(b.Znodes) > limits.MaxZnodes:
+		return &LimitError{limits.MaxZnodes, "znodes"}
+	}
+	return nil
+}
+
+// AddEntry adds a child of a znode that has been added, and returns its path. The name must not contain a slash.
+func (b *Builder) AddEntry(parent znode.Path, name string) (znode.Path, error) {
+	b.values++
+	b.HasKeys = true
+	return b.child(parent, name)
+}
+
+// child returns the path of a child of parent, and adds its znode if it is new.
+func (b *Builder) child(parent znode.Path, name string) (znode.Path, error) {
+	path, err := znode.ParsePath(parent.Child(name).String())
+	if err != nil {
+		return path, fmt.Errorf("invalid %w", err)
+	}
+	if _, exists := b.index[path]; !exists {
+		b.find(parent).hasChildren = true
+		b.index[path] = len(b.Znodes)
+		b.Znodes = append(b.Znodes, Znode{Path: path})
+	}
+	return path, b.charge(0, len(path.String()))
+}
+
+// SetData gives data to a znode that has been added.
+func (b *Builder) SetData(path znode.Path, data string, line int) error {
+	z := b.find(path)
+	if z.HasData {
+		return fmt.Errorf("duplicate key: %.200q is already defined on line %d", path, z.Line)
+	}
+	z.Data = data
+	z.HasData = true
+	z.Line = line
+	return b.charge(0, len(data))
+}

@@ -1,0 +1,226 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"weak"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/document"
+	"holt/sessions/limits"
+)
+
+const (
+	// MaxDocumentBytes limits a document in a response, and one in a request after its aliases have been expanded.
+	MaxDocumentBytes = 4 << 20
+
+	// A walk needs a unit of limits.Compute once it has visited freeWalkBytes. Each znode counts as its data and
+	// walkedZnodeBytes.
+	freeWalkBytes    = 256 << 10
+	walkedZnodeBytes = 64
+)
+
+// Document is a subtree at one zxid. It is immutable, may be shared between callers, and keeps no state in memory.
+type Document struct {
+	Zxid znode.Zxid
+	// Tag is zero if the document does not exist.
+	Tag znode.DocumentTag
+	// Body may be nil if the caller already has a document with this tag.
+	Body []byte
+
+	// samples has a znode for each ACL and each policy in the document. A caller that may read them may read all of it.
+	samples  []*znode.Znode
+	policies *znode.Policies // those for which the samples were chosen
+}
+
+// DocumentReader reads one document in one format. Concurrent requests share it, so that one of them walks and encodes
+// the subtree after a change, and the others only check their permissions.
+type DocumentReader struct {
+	key   documentKey
+	set   *documentReaders // nil if the reader is not shared
+	users int              // guarded by set.mu
+
+	mu   sync.Mutex             // guards last, and is held during a walk
+	last weak.Pointer[Document] // weak, so that waiting requests keep no body in memory
+}
+
+type documentKey struct {
+	path   znode.Path
+	format document.Format
+}
+
+// documentReaders holds the readers that are in use. The limits on requests and streams bound their number.
+type documentReaders struct {
+	mu   sync.Mutex // guards open
+	open map[documentKey]*DocumentReader
+}
+
+// OpenDocument returns the reader of the document at path, which must be closed.
+func (s *Service) OpenDocument(path znode.Path, format document.Format) *DocumentReader {
+	set, key := &s.documents, documentKey{path, format}
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if set.open == nil {
+		set.open = make(map[documentKey]*DocumentReader)
+	}
+	r := set.open[key]
+	if r == nil {
+		r = &DocumentReader{key: key, set: set}
+		set.open[key] = r
+	}
+	r.users++
+	return r
+}
+
+// Close ends the caller's use of the reader.
+func (r *DocumentReader) Close() {
+	r.set.mu.Lock()
+	defer r.set.mu.Unlock()
+	r.users--
+	if r.users == 0 {
+		delete(r.set.open, r.key)
+	}
+}
+
+// Document is like DocumentReader.Read, but reads exactly the state of v, which may be a view of the past.
+func (v View) Document(path znode.Path, format document.Format, known func(znode.DocumentTag) bool) (*Document, error) {
+	return (&DocumentReader{key: documentKey{path, format}}).Read(v, v.Zxid, known)
+}
+
+// Read returns the document in the state of v, or in any other state of at least the zxid since. known reports whether
+// the caller needs no body for a tag. The errors are NoAuth, TooLarge, and BadArguments for data that the format cannot hold.
+func (r *DocumentReader) Read(v View, since znode.Zxid, known func(znode.DocumentTag) bool) (*Document, error) {
+	if err := v.RequirePolicy(r.key.path, acl.Read); err != nil {
+		return nil, err
+	}
+	isComplete := func(d *Document) bool { return d.Body != nil || d.Tag.Znodes == 0 || known(d.Tag) }
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last := r.last.Value()
+	if last != nil && last.Zxid >= since && last.policies == v.state.Policies && isComplete(last) {
+		return last, v.requireReadable(last.samples...)
+	}
+	walk := documentWalk{view: v}
+	defer walk.end()
+	d, err := walk.summarize(r.key.path)
+	if err != nil {
+		return nil, err
+	}
+	if last != nil && last.Tag == d.Tag && last.Zxid >= v.RestoredAt() {
+		d.Body = last.Body
+	}
+	if !isComplete(d) {
+		if d.Body, err = v.encodeDocument(r.key, d.Tag); err != nil {
+			return nil, err
+		}
+	}
+	r.last = weak.Make(d)
+	return d, nil
+}
+
+// requireReadable checks the ACLs of the given znodes and the policies of their paths.
+func (v View) requireReadable(znodes ...*znode.Znode) error {
+	i := slices.IndexFunc(znodes, func(n *znode.Znode) bool { return !v.Can(n, acl.Read) })
+	if i < 0 {
+		return nil
+	}
+	if err := v.RequirePolicy(znodes[i].Path(), acl.Read); err != nil {
+		return err
+	}
+	return v.requireACL(znodes[i], acl.Read)
+}
+
+// encodeDocument returns the body of a document that has been summarized.
+func (v View) encodeDocument(key documentKey, tag znode.DocumentTag) ([]byte, error) {
+	entries := make([]document.Entry, 0, tag.Znodes)
+	for n := range v.state.Tree.ScanSubtree(key.path) {
+		if n.Owner() == 0 {
+			entries = append(entries, document.Entry{Path: n.Path(), Data: n.Data()})
+		}
+	}
+	body, err := document.Encode(entries, key.format, MaxDocumentBytes)
+	if e, ok := errors.AsType[*document.NotTextError](err); ok {
+		return nil, v.errorAt(BadArguments, e.Path, e.Error()+"; read the document as YAML, with format=yaml")
+	}
+	if err != nil {
+		return nil, v.documentTooLarge(key.path, MaxDocumentBytes, "bytes")
+	}
+	return body, nil
+}
+
+func (v View) errorAt(code Code, path znode.Path, detail string) *Error {
+	return (&Error{Code: code, Path: path.String(), Detail: detail}).at(v.Zxid)
+}
+
+func (v View) documentTooLarge(path znode.Path, limit int, unit string) error {
+	e := v.errorAt(TooLarge, path, fmt.Sprintf("the document at %s has more than %d %s; read it from /v1/tree, and write it with 'holt apply'", path, limit, unit))
+	e.Limit = int64(limit)
+	return e
+}
+
+// documentWalk visits a subtree within the limit of a document. If the subtree is large, it waits for the caller's turn to
+// use a CPU, and keeps that turn until end is called.
+type documentWalk struct {
+	view      View
+	bytes     int
+	computing bool
+}
+
+// each calls visit for the znodes at and below path, including the ephemeral and the unreadable ones.
+func (w *documentWalk) each(path znode.Path, visit func(*znode.Znode) error) error {
+	visited := 0
+	for n := range w.view.state.Tree.ScanSubtree(path) {
+		visited++
+		if visited > znode.MaxDocumentZnodes {
+			return w.view.documentTooLarge(path, znode.MaxDocumentZnodes, "znodes")
+		}
+		w.count(walkedZnodeBytes + len(n.Data()))
+		if err := visit(n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *documentWalk) count(bytes int) {
+	w.bytes += bytes
+	if claim := w.view.caller.Claim; w.bytes > freeWalkBytes && !w.computing && claim != nil {
+		w.computing = true
+		if ticket := claim.Enqueue(limits.Compute, 1); ticket != nil {
+			<-ticket.Granted()
+		}
+	}
+}
+
+func (w *documentWalk) end() {
+	if w.computing {
+		w.view.caller.Claim.Release(limits.Compute, 1)
+	}
+}
+
+// summarize returns the document at path without its body, if the caller may read all of it.
+func (w *documentWalk) summarize(path znode.Path) (*Document, error) {
+	v := w.view
+	d := &Document{Zxid: v.Zxid, policies: v.state.Policies}
+	type protection struct{ own, policy acl.List }
+	sampled := make(map[protection]bool)
+	guarded := v.Guarded()
+	return d, w.each(path, func(n *znode.Znode) error {
+		if n.Owner() != 0 {
+			return nil
+		}
+		d.Tag.Add(n.Mzxid())
+		if !guarded {
+			return nil
+		}
+		policy, _ := d.policies.Nearest(n.Path())
+		if p := (protection{n.ACL(), policy.ACL}); !sampled[p] {
+			sampled[p] = true
+			d.samples = append(d.samples, v.state.Tree.Get(n.Path()))
+		}
+		return v.requireReadable(n)
+	})
+}

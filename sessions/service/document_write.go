@@ -1,0 +1,258 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/background"
+	"holt/raftfsm/znode"
+	"holt/sessions/document"
+)
+
+// The codes of a document's precondition that does not hold.
+const (
+	BadVersion Code = "bad_version"
+	NodeExists Code = "node_exists"
+)
+
+// replanPause is the longest pause before the second plan of a document. It doubles for each later plan.
+const replanPause = 5 * time.Millisecond
+
+// DocumentWrite describes a request to make the subtree at the root of Source match it.
+type DocumentWrite struct {
+	Source *document.Tree
+	Prune  bool
+	DryRun bool
+	// ACL is given to the new znodes.
+	ACL acl.List
+	// Match, unless it is empty, lists the tags of which the document must have one.
+	Match []znode.DocumentTag
+	// Exists and Absent require that the document exists, or that it does not.
+	Exists, Absent bool
+	// Key is the idempotency key, or "". It is bound to the fields above, with Text in the place of Source.
+	Key, Text string
+	// Reserve is called with the memory that a plan needs, before it is applied. An error ends the write.
+	Reserve func(bytes int) error
+}
+
+func (w *DocumentWrite) root() znode.Path { return w.Source.Znodes[0].Path }
+
+// needsWhole reports whether the write depends on the znodes that its source lacks.
+func (w *DocumentWrite) needsWhole() bool { return w.Prune || len(w.Match) > 0 }
+
+// DocumentResult is the outcome of a DocumentWrite.
+type DocumentResult struct {
+	// Result is that of the last transaction, which may have been rejected or replayed. If none was needed, it has only the
+	// zxid of the state that was read.
+	*znode.Result
+	// Plan is nil after a rejection or a replay.
+	Plan *document.Plan
+	// Tag is that of the document after the request, or nil if it is not known.
+	Tag *znode.DocumentTag
+}
+
+// WriteDocument plans a write from a linearizable state and applies it as one transaction. If other writes outdate the
+// plan, it starts again, unless they have changed a document whose tag must match.
+//
+// A rejection is stored under the idempotency key like any outcome, so each attempt has its own key, which is derived from
+// the caller's. A repeated request follows the same chain of stored conflicts, and thereby reaches the original outcome.
+func (s *Service) WriteDocument(ctx context.Context, c *Caller, w *DocumentWrite) (*DocumentResult, error) {
+	for attempt, key := 1, w.Key; ; attempt++ {
+		r, err := s.attemptDocument(ctx, c, w, key)
+		if err != nil || !slices.Contains([]znode.Code{znode.BadVersion, znode.NodeExists, znode.NoNode, znode.NotEmpty}, r.Code) {
+			return r, err
+		}
+		if len(w.Match) > 0 && r.Code == znode.BadVersion {
+			return nil, w.conflict(r.Result, "has changed")
+		}
+		if attempt == document.MaxAttempts {
+			return nil, w.conflict(r.Result, "kept changing while the write was planned, so nothing was applied")
+		}
+		background.Sleep(ctx, rand.N(replanPause<<(attempt-1)))
+		if key != "" {
+			key = fmt.Sprint(w.Key, " ", attempt) // No client's key has a space.
+		}
+	}
+}
+
+func (w *DocumentWrite) conflict(res *znode.Result, reason string) error {
+	root := w.root().String()
+	return (&Error{Code: BadVersion, Path: root, Detail: "the document at " + root + " " + reason, Replayed: res.Replayed}).at(res.Zxid)
+}
+
+// attemptDocument plans and applies a write once.
+func (s *Service) attemptDocument(ctx context.Context, c *Caller, w *DocumentWrite, key string) (*DocumentResult, error) {
+	reader := *c
+	if key != "" && !w.DryRun {
+		reader.Session = nil // The transaction checks the session, because it may have been applied before that ended.
+	}
+	v, err := s.Read(ctx, &reader, Linearizable)
+	if err == nil && len(w.Match) > 0 {
+		err = s.RequireRules("a condition on a document", znode.DocumentRules)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p, refusal := s.planDocument(v, w)
+	if refusal != nil {
+		if key == "" || w.DryRun || ErrorOf(refusal).Code == Behind {
+			return nil, refusal
+		}
+		p = &documentPlan{ops: []znode.Op{refusalOp(refusal)}}
+	}
+	r := &DocumentResult{Result: &znode.Result{Zxid: v.Zxid}, Plan: p.Plan}
+	if err := w.Reserve(p.bytes()); err != nil {
+		return nil, err
+	}
+	if !w.DryRun && (key != "" || len(p.Steps) > 0) {
+		request := []znode.Op{
+			{Kind: znode.CheckDocument, Path: w.root(), Data: fmt.Sprint(w.Prune, w.Match, w.Exists, w.Absent)},
+			{Kind: znode.Put, Data: w.Text, ACL: w.ACL},
+		}
+		if r.Result, err = s.write(ctx, c, key, p.ops, request, nil); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case r.Code == znode.SessionExpired && refusal != nil: // See refusalOp.
+		e := ErrorOf(refusal).at(r.Zxid)
+		e.Replayed = r.Replayed
+		return nil, e
+	case r.Code == znode.SessionExpired:
+		return nil, w.conflict(r.Result, "did not allow this request when it was first sent; use a new idempotency key")
+	case r.Code != znode.OK || r.Replayed:
+		r.Plan = nil
+	case w.DryRun && p.hidden == nil:
+		r.Tag = new(p.Tag())
+	case len(w.Match) > 0 || w.Absent || w.Prune && p.checksDocument:
+		r.Tag = new(p.TagAfter(r.Zxid))
+	}
+	return r, nil
+}
+
+// refusalOp returns an op that always fails, in place of a plan that was refused. The request may have been applied before,
+// or may still be in flight, so only a transaction with its key can settle the outcome. Its code is SessionExpired, which no
+// plan can cause. A denial is repeated instead, because denials are never stored.
+func refusalOp(refusal error) znode.Op {
+	if e := ErrorOf(refusal); e.Code == NoAuth {
+		return znode.CheckOp(znode.MustPath(e.Path), znode.Tag{Version: math.MaxInt64})
+	}
+	return znode.CheckSessionOp(math.MaxInt64)
+}
+
+// documentPlan is a plan with its transaction.
+type documentPlan struct {
+	*document.Plan
+	ops            []znode.Op
+	hidden         error // the denial of a znode that the plan has not seen, or nil
+	checksDocument bool  // whether the cluster can check the tag of a document
+}
+
+// plannedOpBytes is the memory of an op with its step and its result, besides its path and data.
+const plannedOpBytes = 512
+
+func (p *documentPlan) bytes() int {
+	size := znode.SizeOf(p.ops)
+	return size.Ops*plannedOpBytes + size.PathBytes + size.Bytes
+}
+
+// planDocument compares the source with the state of v.
+func (s *Service) planDocument(v View, w *DocumentWrite) (*documentPlan, error) {
+	walk := documentWalk{view: v}
+	defer walk.end()
+	walk.count(w.Source.Bytes + len(w.Source.Znodes)*walkedZnodeBytes)
+	p := &documentPlan{checksDocument: v.Rules() >= znode.DocumentRules}
+	planner := document.NewPlanner(w.Source, w.Prune)
+	err := p.visit(&walk, w, planner)
+	if err == nil {
+		err = v.checkDocumentPrecondition(w, planner.Tag())
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.Plan, err = planner.Finish()
+	switch ephemeral, isEphemeral := errors.AsType[*document.EphemeralError](err); {
+	case isEphemeral:
+		return nil, v.errorAt(BadArguments, ephemeral.Path, err.Error()+"; remove it from the document")
+	case errors.Is(err, document.ErrUnreadableList):
+		return nil, p.hidden
+	case err != nil:
+		return nil, v.errorAt(BadArguments, w.root(), err.Error()+"; use a recursive delete for that")
+	}
+	if p.CreatesRoot() && !v.nearestZnode(w.root()).ACL().IsOpen() {
+		p.Exposed = w.root().String()
+	}
+	p.ops = p.transaction(v, w)
+	for i := range p.ops {
+		if err := s.CheckOpData(&p.ops[i]); err != nil {
+			return nil, err
+		}
+	}
+	return p, s.CheckTxnSize(new(znode.SizeOf(p.ops)), true)
+}
+
+// visit shows the subtree to the planner. It leaves out the unreadable parts if the write does not depend on them.
+func (p *documentPlan) visit(walk *documentWalk, w *DocumentWrite, planner *document.Planner) error {
+	v := walk.view
+	if err := v.RequirePolicy(w.root(), acl.Read); err != nil {
+		return err
+	}
+	var skipped znode.Path
+	guarded := v.Guarded()
+	return walk.each(w.root(), func(n *znode.Znode) error {
+		path, ephemeral := n.Path(), n.Owner() != 0
+		switch {
+		case p.hidden != nil && skipped.Covers(path):
+			return nil
+		case !guarded || v.Can(n, acl.Read):
+		case w.Source.Contains(path) || w.needsWhole() && !ephemeral:
+			return v.requireReadable(n)
+		case !ephemeral:
+			p.hidden = v.requireReadable(n)
+			skipped = path
+			return nil
+		}
+		planner.Visit(document.Live{
+			Path: path, Data: n.Data(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
+			Children: n.NumChildren(), Created: n.Created(), Ephemeral: ephemeral, HasACL: !n.ACL().IsOpen(),
+		})
+		return nil
+	})
+}
+
+func (v View) checkDocumentPrecondition(w *DocumentWrite, tag znode.DocumentTag) error {
+	subject := "the document at " + w.root().String()
+	switch {
+	case w.Absent && tag.Znodes > 0:
+		return v.errorAt(NodeExists, w.root(), subject+" already exists")
+	case w.Exists && tag.Znodes == 0:
+		return v.errorAt(BadVersion, w.root(), subject+" does not exist")
+	case len(w.Match) > 0 && !slices.Contains(w.Match, tag):
+		return v.errorAt(BadVersion, w.root(), subject+" has changed")
+	}
+	return nil
+}
+
+// transaction returns the guards, the steps and the raises of the plan.
+func (p *documentPlan) transaction(v View, w *DocumentWrite) []znode.Op {
+	if len(p.Steps) == 0 {
+		return []znode.Op{znode.CheckOp(w.root())} // The write took effect at the read, and only its key needs to be stored.
+	}
+	ops := p.Ops(w.ACL)
+	for _, raise := range p.Raises {
+		if v.Require(raise.Path, acl.Create) == nil {
+			ops = append(ops, raise)
+		}
+	}
+	options := document.GuardOptions{Whole: w.needsWhole(), Documents: p.checksDocument, MaxOps: znode.MaxKeyedTxnWork}
+	if v.Rules() < znode.LargeTxnRules {
+		options.MaxOps = znode.LegacyTxnOps
+	}
+	return append(p.Guards(ops, options), ops...)
+}
