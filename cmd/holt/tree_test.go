@@ -49,6 +49,10 @@ func ends(t *testing.T, exit int, in string, args ...string) (out, err string) {
 	return out, err
 }
 
+func TestImportNamesApplyForYAML(t *testing.T) {
+	tryAll(t, []verbCase{{args: "import /new", in: "host: db1\n", exit: cli.ExitUsage, err: "holt apply", at: "/new=(none)"}})
+}
+
 // From one cluster to another through a file, and there is no difference.
 func TestExportImportDiff(t *testing.T) {
 	s := garden(t)

@@ -291,7 +291,7 @@ func (cmd *Import) explainFailure(con *cli.Console, err error) error {
 	case failed.Code() == client.NoNode && d.Lines == 0:
 		return cli.WithAdvice(err, "use --parents to create the missing parents")
 	case failed.Code() == client.BadArguments, failed.Code() == client.TooLarge, failed.Code() == client.InvalidACL:
-		return cli.WithAdvice(err, "correct the export and run the import again")
+		return cli.WithAdvice(err, adviseOnInvalidExport(&failed.Problem))
 	case failed.Code() == client.NoAuth:
 		return cli.WithAdvice(err, "run the import again as the superuser (HOLT_SUPER) to load the remaining znodes")
 	}
