@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,22 +31,34 @@ type supervisingCommand struct {
 	terminatedStatus int
 	// variables are the names of the variables that describe the program's work.
 	variables []string
+	// portable is set if holt has the supervisor of systems other than Linux.
+	portable bool
+}
+
+const onLinux = runtime.GOOS == "linux"
+
+// daemonize returns a command line that runs line as far from its parent as this system's supervisor can follow.
+func daemonize(line string) string {
+	if onLinux {
+		return "setsid " + line
+	}
+	return line
 }
 
 func supervisingCommands() []supervisingCommand {
 	lock, event := []string{"HOLT_LOCK", "HOLT_FENCING_TOKEN", "HOLT_SESSION"}, []string{"HOLT_EVENT", "HOLT_PATH", "HOLT_ZXID"}
 	session := []string{"HOLT_SESSION"}
 	return []supervisingCommand{
-		{"lock", "holt lock /x %s -- sh program", true, 7, lock},
-		{"elect", "holt elect /x %s -- sh program", true, 7, lock},
-		{"register", "holt register /x %s -- sh program", true, 7, session},
-		{"register --keep-running", "holt register /x --keep-running %s -- sh program", false, 7, nil},
-		{"queue take", "holt queue take /jobs %s -- sh program", true, 7, []string{"HOLT_DATA", "HOLT_PATH", "HOLT_ATTEMPT"}},
-		{"barrier together", "holt barrier together /x 1 %s -- sh program", true, 7, session},
-		{"once", "holt once /x --every 1h %s -- sh program", true, 7, session},
-		{"watch --exec", "holt watch /x --initial %s --exec 'sh program'", false, 0, event},
-		{"watch --restart", "holt watch /x --restart %s --exec 'sh program'", false, 0, event},
-		{"watch --signal", "holt watch /x --signal HUP %s --exec 'sh program'", false, 0, event},
+		{"lock", "holt lock /x %s -- sh program", true, 7, lock, !onLinux},
+		{"elect", "holt elect /x %s -- sh program", true, 7, lock, !onLinux},
+		{"register", "holt register /x %s -- sh program", true, 7, session, !onLinux},
+		{"register --keep-running", "holt register /x --keep-running %s -- sh program", false, 7, nil, !onLinux},
+		{"queue take", "holt queue take /jobs %s -- sh program", true, 7, []string{"HOLT_DATA", "HOLT_PATH", "HOLT_ATTEMPT"}, !onLinux},
+		{"barrier together", "holt barrier together /x 1 %s -- sh program", true, 7, session, !onLinux},
+		{"once", "holt once /x --every 1h %s -- sh program", true, 7, session, !onLinux},
+		{"watch --exec", "holt watch /x --initial %s --exec 'sh program'", false, 0, event, !onLinux},
+		{"watch --restart", "holt watch /x --restart %s --exec 'sh program'", false, 0, event, !onLinux},
+		{"watch --signal", "holt watch /x --signal HUP %s --exec 'sh program'", false, 0, event, !onLinux},
 	}
 }
 
@@ -130,8 +143,12 @@ func (e *scriptEnv) startOnTerminal(script string) *processtest.Terminal {
 	return processtest.StartOnTerminal(e.t, e.bash(script))
 }
 
-// processStat returns the fields of /proc/PID/stat that follow the name, or nothing if there is no such process.
+// processStat returns fields that begin with a process's state and its parent's ID, or nothing if there is no such process.
 func processStat(pid string) []string {
+	if _, err := os.Stat("/proc/self/stat"); err != nil {
+		out, _ := exec.Command("ps", "-o", "state=", "-o", "ppid=", "-p", pid).Output()
+		return strings.Fields(string(out))
+	}
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
 	return strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 }
@@ -141,7 +158,7 @@ func awaitDeath(t *testing.T, pids ...string) {
 	for _, pid := range pids {
 		processtest.Eventually(t, "process "+pid+" has exited", func() bool {
 			stat := processStat(pid)
-			return len(stat) == 0 || stat[0] == "Z"
+			return len(stat) == 0 || strings.HasPrefix(stat[0], "Z")
 		})
 	}
 }
@@ -195,20 +212,28 @@ func TestGuardianSkipsUnusedPackages(t *testing.T) {
 func TestSupervisor(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	for _, scenario := range []struct {
-		name string
-		test func(*testing.T, supervisingCommand)
-	}{
-		{"SIGTERM lets the program clean up", testTermination},
-		{"nothing outlives kill -9 of holt", testKilledHolt},
-		{"nothing outlives kill -9 of the guardian", testKilledGuardian},
-		{"the environment nests", testNestedEnvironment},
-		{"both ends of a pipeline can use the terminal", testTerminalInPipeline},
-		{"Ctrl-C aborts the calling script", testCtrlCAbortsScript},
-		{"each signal arrives once at a terminal", testSignalsArriveOnce},
-		{"Ctrl-Z suspends the job and fg resumes it", testSuspendAndResume},
-	} {
-		t.Run(scenario.name, func(t *testing.T) { runConcurrently(t, scenario.test) })
+	scenarios := terminalScenarios()
+	scenarios["SIGTERM lets the program clean up"] = testTermination
+	scenarios["the environment nests"] = testNestedEnvironment
+	if onLinux {
+		scenarios["nothing outlives kill -9 of holt"] = testKilledHolt
+		scenarios["nothing outlives kill -9 of the guardian"] = testKilledGuardian
+	}
+	for name, test := range scenarios {
+		t.Run(name, func(t *testing.T) { runConcurrently(t, test) })
+	}
+}
+
+func terminalScenarios() map[string]func(*testing.T, supervisingCommand) {
+	return map[string]func(*testing.T, supervisingCommand){
+		"both ends of a pipeline can use the terminal": testTerminalInPipeline,
+		"Ctrl-C aborts the calling script":             testCtrlCAbortsScript,
+		"Ctrl-C at a nested prompt aborts the script":  testCtrlCAtNestedPrompt,
+		"status 130 alone does not abort the script":   testStatus130,
+		"closing the terminal ends a prompt":           testHangUpAtPrompt,
+		"a background job waits for the terminal":      testPromptInBackground,
+		"each signal arrives once at a terminal":       testSignalsArriveOnce,
+		"Ctrl-Z suspends the job and fg resumes it":    testSuspendAndResume,
 	}
 }
 
@@ -292,6 +317,49 @@ func testCtrlCAbortsScript(t *testing.T, c supervisingCommand) {
 	}
 }
 
+// promptingProgram reads a line from the terminal, prints its process ID, and waits for another line.
+const promptingProgram = `read line </dev/tty; echo "program $$"; read line </dev/tty`
+
+func testCtrlCAtNestedPrompt(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, "holt lock /inner -- sh inner")
+	e.write("inner", "trap 'exit 130' INT; "+promptingProgram)
+	term := e.startOnTerminal("echo input | " + fmt.Sprintf(c.line, "") + "; exit 42")
+	term.Type("first\n")
+	pid := term.Await(`program (\d+)\s`)
+	processtest.Eventually(t, "the program waits for input", func() bool { return processStat(pid)[0] == "S" })
+	term.Type("\x03")
+	if status, sig := term.Exit(); sig != syscall.SIGINT {
+		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+	}
+}
+
+func testStatus130(t *testing.T, c supervisingCommand) {
+	if c.name == "watch --exec" {
+		t.Skip("holt keeps watching after the command has exited")
+	}
+	e := newScriptEnv(t, "read line </dev/tty; exit 130")
+	term := e.startOnTerminal(fmt.Sprintf(c.line, "") + `; read line; echo "script read $line"`)
+	term.Type("first\nsecond\n")
+	term.Await("script read second")
+}
+
+func testHangUpAtPrompt(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, promptingProgram+"; exec sleep 300")
+	term := e.startOnTerminal(`echo input | sh -c 'echo "holt $$"; exec "$@"' sh ` + fmt.Sprintf(c.line, "") + "; exit 42")
+	term.Type("first\n")
+	pids := []string{term.Await(`holt (\d+)\s`), term.Await(`program (\d+)\s`)}
+	term.HangUp()
+	awaitDeath(t, pids...)
+}
+
+func testPromptInBackground(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, "sleep 0.2; "+promptingProgram)
+	term := e.startOnTerminal("set -m; " + fmt.Sprintf(c.line, "") + ` & wait $!; echo "stopped with $?"; fg`)
+	term.Await("stopped with 149")
+	term.Type("first\n")
+	term.Await(`program \d+`)
+}
+
 func testSignalsArriveOnce(t *testing.T, c supervisingCommand) {
 	// The program handles the signals, and waits for half a second after each in case it is repeated.
 	e := newScriptEnv(t, `trap 'echo "(INT)"; got=1' INT; trap 'echo "(TERM)"; got=1' TERM; sleep 0.2
@@ -310,14 +378,19 @@ done 2>/dev/null; echo finished`)
 	} else {
 		term.Await(`\(TERM\)`) // holt watch stops its command after an interrupt
 	}
-	if out := term.Output(); strings.Count(out, "(INT)") != 1 || strings.Count(out, "(TERM)") != 1 {
-		t.Error("want one SIGINT and one SIGTERM")
+	interrupts := 1
+	if c.portable && c.terminatedStatus == 0 {
+		interrupts = 0 // The command has not used the terminal, and holt watch forwards no signals.
+	}
+	if out := term.Output(); strings.Count(out, "(INT)") != interrupts || strings.Count(out, "(TERM)") != 1 {
+		t.Errorf("want %d SIGINT and one SIGTERM", interrupts)
 	}
 }
 
 func testSuspendAndResume(t *testing.T, c supervisingCommand) {
-	e := newScriptEnv(t, `echo "program $$"; read line </dev/tty; echo "program read $line"`)
+	e := newScriptEnv(t, promptingProgram+`; echo "program read $line"`)
 	term := e.startOnTerminal("set -m; " + fmt.Sprintf(c.line, "") + `; echo "suspended with $?"; read line; fg`)
+	term.Type("first\n")
 	pid := term.Await(`program (\d+)\s`)
 	term.Type("\x1a")
 	term.Await("suspended with 148")
@@ -368,6 +441,9 @@ func TestTypedPasswordReachesNestedCommands(t *testing.T) {
 // The reload signal reaches the service, whatever surrounds it. The shell, the other commands of a pipeline and the
 // service's workers would all die from it.
 func TestWatchSignalReachesOnlyTheService(t *testing.T) {
+	if !onLinux {
+		t.Skip("other systems signal the whole process group")
+	}
 	t.Parallel()
 	for _, c := range []struct{ signal, exec string }{
 		{"HUP", "sh program"},
@@ -408,7 +484,7 @@ func TestWatchRestartGivesAGracePeriod(t *testing.T) {
 func TestWatchKeepsBackgroundProcessesUntilItExits(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		e := newScriptEnv(t, `setsid sleep 300 & echo "$HOLT_EVENT $!"`)
+		e := newScriptEnv(t, daemonize(`sleep 300 & echo "$HOLT_EVENT $!"`))
 		p := e.start("holt watch /x --initial --exec 'sh program'")
 		first := p.Await(`open (\d+)\n`)
 		put(e.server, "/x", "new")

@@ -41,16 +41,17 @@ type settings struct {
 	id          string        // identifies the command's processes by their environment
 	sharedGroup bool          // whether the command stays in the holder's process group
 	keepOrphans bool
+	jobControl  bool // whether the holder resumes a command that the terminal has stopped
 }
 
 func (s settings) String() string {
-	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans)
+	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans, " ", s.jobControl)
 }
 
 // parseSettings is the inverse of String. Only the first field is required.
 func parseSettings(text string) (s settings, err error) {
 	var length, grace string
-	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans)
+	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans, &s.jobControl)
 	s.grace, _ = time.ParseDuration(grace)
 	if s.length, err = time.ParseDuration(length); s.length > 0 {
 		s.grace = s.length / termDivisor
@@ -216,6 +217,9 @@ func (g *guardian) handleMessage(line string) {
 		g.leaseEnd = time.Now().Add(time.Duration(n) * time.Millisecond)
 	case word == "signal":
 		g.signalGroup(syscall.Signal(n))
+		if g.jobControl {
+			g.signalGroup(syscall.SIGCONT) // A process that waits for the terminal cannot act on the signal.
+		}
 	case word == "notify":
 		g.notification = syscall.Signal(n)
 	}
@@ -224,12 +228,14 @@ func (g *guardian) handleMessage(line string) {
 func (g *guardian) handleCommandEvent(status syscall.WaitStatus) {
 	switch {
 	case g.exited: // an orphan has been given the same process ID
-	case !status.Stopped():
+	case status.Exited() || status.Signaled(): // On macOS, Stopped is false after SIGSTOP.
 		g.exited, g.result = true, resultOf(status)
 		g.send("exited %d %d", g.result.Status, int(g.result.Signal))
 		if g.keepOrphans && g.hasProcesses() {
 			g.send("orphans")
 		}
+	case g.jobControl && status.Stopped() && status.StopSignal() != syscall.SIGSTOP:
+		g.send("stopped %d", int(status.StopSignal()))
 	case status.StopSignal() == syscall.SIGTSTP && !g.sharedGroup && g.length > 0:
 		// No shell knows this process group, so nothing else would resume it.
 		fmt.Fprintln(os.Stderr, "holt: the command cannot be suspended while it holds a lease")

@@ -37,13 +37,16 @@ type Process struct {
 	pid      int      // the command's process ID, or 0 before it has started
 	witness  witness
 	stopping atomic.Bool
+	// sentInterrupt records that the holder has sent SIGINT to the command, which is then no evidence of a Ctrl-C.
+	sentInterrupt atomic.Bool
 }
 
 // Start starts a command and returns once it is running. The error is a *NotRun if the command could not be executed.
 func Start(c *Command) (*Process, error) {
 	p := &Process{outcome: newOutcome(), command: *c}
+	atTerminal := !c.OwnGroup && hasTerminal()
 	p.settings = settings{grace: c.Grace, id: rand.Text(), keepOrphans: c.KeepOrphans,
-		sharedGroup: tracksDescendants && !c.OwnGroup && hasTerminal()}
+		sharedGroup: atTerminal && tracksDescendants, jobControl: atTerminal && !tracksDescendants}
 	if c.Left != nil {
 		p.settings.length = c.Length
 	}
@@ -85,7 +88,14 @@ func (p *Process) Detach() {
 // Notify sends a signal that asks a service to do something, such as to reload its configuration. On Linux the signal
 // is sent to the outermost processes that handle it, so that neither a shell around the service nor the service's
 // workers die from it. On other systems it is sent to the command's process group.
-func (p *Process) Notify(sig syscall.Signal) { p.send("notify", int64(sig)) }
+func (p *Process) Notify(sig syscall.Signal) { p.sendSignal("notify", sig) }
+
+func (p *Process) sendSignal(word string, sig syscall.Signal) {
+	if sig == syscall.SIGINT {
+		p.sentInterrupt.Store(true)
+	}
+	p.send(word, int64(sig))
+}
 
 // send writes one message to the guardian. A guardian that has exited is detected by readStatus.
 func (p *Process) send(word string, n int64) { fmt.Fprintf(p.control, "%s %d\n", word, n) }
@@ -184,7 +194,7 @@ func (p *Process) forwardSignals(started, finished <-chan struct{}) {
 		select {
 		case s := <-p.command.Signals:
 			if sig, ok := s.(syscall.Signal); ok && (!p.witness.groupWasSignalled() || early > 0) {
-				p.send("signal", int64(sig))
+				p.sendSignal("signal", sig)
 			}
 		case <-finished:
 			return
@@ -196,6 +206,13 @@ func (p *Process) forwardSignals(started, finished <-chan struct{}) {
 // processes behind that may keep running.
 func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEarly func(Result, error)) (Result, error) {
 	var r Result
+	var job sync.WaitGroup
+	stops := make(chan syscall.Signal)
+	endJob := sync.OnceFunc(func() {
+		close(stops)
+		job.Wait()
+	})
+	defer endJob()
 	for lines := bufio.NewScanner(status); lines.Scan(); {
 		word, rest, _ := strings.Cut(lines.Text(), " ")
 		first, second, _ := strings.Cut(rest, " ")
@@ -203,15 +220,18 @@ func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEar
 		switch word {
 		case "started":
 			p.pid = n
-			if !tracksDescendants && p.command.Stdin == nil {
-				defer lendTerminal(p.pid)()
+			if p.settings.jobControl {
+				job.Go(func() { p.controlJob(stops) })
 			}
 			close(started)
 		case "failed":
 			return r, &NotRun{Status: n, Why: second}
 		case "lost":
 			r.Lost = !p.stopping.Load()
+		case "stopped":
+			stops <- syscall.Signal(n)
 		case "exited":
+			endJob()
 			sig, _ := strconv.Atoi(second)
 			r.Status, r.Signal = n, syscall.Signal(sig)
 		case "orphans":

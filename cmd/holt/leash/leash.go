@@ -9,7 +9,8 @@
 // On Linux the guardian adopts orphans, so it finds descendants in any process group or session. That lets a command
 // which is started from a terminal stay in the holder's process group, where job control treats it like any other part
 // of the job. On other Unix systems the command always gets its own process group, and only that group is supervised.
-// On Windows there is no guardian, and only the command itself is stopped.
+// The holder then passes the terminal between the two groups. On Windows there is no guardian, and a job object
+// contains the descendants.
 //
 // The two processes exchange lines over a pair of pipes. A holder may start the guardian of a newer release, so
 // messages may be added but must keep their meaning. The holder sends:
@@ -23,6 +24,7 @@
 //
 //	started PID     the command is running
 //	failed N TEXT   the command could not be started; N is 126 or 127
+//	stopped SIG     the terminal has stopped the command; sent only if the holder has asked for it
 //	lost            the guardian has begun to stop the command
 //	exited N SIG    the command has exited with status N, from signal SIG if that is not 0
 //	orphans         the command left processes behind, and they may keep running

@@ -16,9 +16,13 @@ import (
 // witnessTimeout bounds the wait for a witness, which does not reply while it is stopped.
 const witnessTimeout = time.Second
 
+func openTerminal() (fd int, err error) {
+	return unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+}
+
 // foregroundGroup returns the foreground process group of the controlling terminal, if there is one.
 func foregroundGroup() (group int, ok bool) {
-	fd, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := openTerminal()
 	if err != nil {
 		return 0, false
 	}
@@ -39,18 +43,19 @@ func InForeground() bool {
 	return ok && group == syscall.Getpgrp()
 }
 
-// lendTerminal makes a process group the foreground job if standard input is a terminal and this process is in the
-// foreground. It returns a function that takes the terminal back.
-func lendTerminal(group int) (restore func()) {
-	fd := int(os.Stdin.Fd())
-	own, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
-	if err != nil || own != syscall.Getpgrp() {
-		return func() {}
+// setForegroundGroup gives the controlling terminal to a process group.
+func setForegroundGroup(group int) {
+	if fd, err := openTerminal(); err == nil {
+		defer unix.Close(fd)
+		signal.Ignore(syscall.SIGTTOU) // otherwise taking the terminal back would stop this process
+		_ = unix.IoctlSetPointerInt(fd, unix.TIOCSPGRP, group)
 	}
-	signal.Ignore(syscall.SIGTTOU) // otherwise taking the terminal back would stop this process
-	_ = unix.IoctlSetPointerInt(fd, unix.TIOCSPGRP, group)
-	_ = syscall.Kill(-group, syscall.SIGCONT) // the command may have tried to read the terminal already
-	return func() { _ = unix.IoctlSetPointerInt(fd, unix.TIOCSPGRP, own) }
+}
+
+// isTerminal reports whether a file descriptor refers to a terminal.
+func isTerminal(fd int) bool {
+	_, err := unix.IoctlGetWinsize(fd, unix.TIOCGWINSZ)
+	return err == nil
 }
 
 // A witness finds out whether a signal was sent to the holder alone or to its whole process group, as Ctrl-C is. A

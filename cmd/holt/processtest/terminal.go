@@ -46,3 +46,6 @@ func (t *Terminal) Type(text string) {
 		t.t.Fatal(err)
 	}
 }
+
+// HangUp closes the terminal, as closing its window does.
+func (t *Terminal) HangUp() { _ = t.master.Close() }
