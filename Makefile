@@ -34,7 +34,7 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-LONG_PARTS = $(addprefix long-,packages peers seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist clients mutations)
+LONG_PARTS = $(addprefix long-,packages peers seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist platforms clients mutations)
 
 .PHONY: $(LONG_PARTS) processes slow download
 .PHONY: help runner installed test-integration integration peers mutate
@@ -138,6 +138,13 @@ long-mutations: mutate
 long-dist:
 	@echo "$@: archives and packages for every system"
 	$(ALIKE) $(ROOMY) ./cmd/holt/dist/build .cache/dist
+
+# On Windows, holt is only a client, and its tests do not compile.
+long-platforms:
+	@echo "$@: go vet for macOS and Windows, and make test under the conditions of a Mac"
+	GOOS=darwin GOARCH=arm64 $(ALIKE) $(ROOMY) go vet ./...
+	GOOS=windows GOARCH=amd64 $(ALIKE) $(ROOMY) ./tests/vet-binary
+	./tests/notlinux
 
 long-clients:
 	@echo "$@: clients generated from openapi.yaml in Go, TypeScript and Python"

@@ -73,7 +73,9 @@ func TestVerbsSayWhatIsWrongWithACertificate(t *testing.T) {
 	secured := func(host string) (url string) {
 		server := httptest.NewUnstartedServer(s)
 		server.Listener.Close()
-		if server.Listener, err = net.Listen("tcp", host+":0"); err != nil {
+		if server.Listener, err = net.Listen("tcp", host+":0"); err != nil && !onLinux {
+			t.Skipf("this system lacks the loopback address %s: %v", host, err)
+		} else if err != nil {
 			t.Fatal(err)
 		}
 		server.Config.ErrorLog = log.New(io.Discard, "", 0)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holt/tests/needs"
+	"holt/tests/testutil"
 )
 
 // TestMain makes the test binary holt itself when it is started with a verb, as the program starts itself: what is
@@ -14,5 +15,6 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(run())
 	}
+	testutil.ClearSettings()
 	os.Exit(needs.Main(m))
 }

@@ -37,19 +37,19 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 		exit int
 		says string
 	}{
-		{"lock /a -- /bin/true", 0, ""},
+		{"lock /a -- true", 0, ""},
 		{"lock /a -- /bin/sh -c exit\t3", 3, ""},
 		{"lock /a -- /bin/sh -c kill\t-9\t$$", 137, ""},
 		{"lock /a -- /bin/echo $HOME;x *", 0, "$HOME;x *"}, // no shell is between
-		{"lock /a --limit 2 --data me -- /bin/true", 0, ""},
+		{"lock /a --limit 2 --data me -- true", 0, ""},
 		{"lock /pair --limit 3 -- /bin/echo ran", 125, "use the same --limit"},
-		{"lock /a --shared -- /bin/true", 0, ""},
+		{"lock /a --shared -- true", 0, ""},
 		{"elect /a -- /bin/sh -c exit\t4", 4, ""},
 		{"register /b --data me -- /bin/sh -c exit\t5", 5, ""},
 		{"lock /taken --wait 0s -- /bin/echo ran", 125, "(locked)"},
 		{"lock /taken --wait 0s --conflict-exit-code 75 -- /bin/echo ran", 75, ""},
 		{"lock /taken --wait 50ms --conflict-exit-code 0 -- /bin/echo ran", 0, ""},
-		{"lock /a --wait 0s --conflict-exit-code 75 -- /bin/true", 0, ""},
+		{"lock /a --wait 0s --conflict-exit-code 75 -- true", 0, ""},
 		{"lock /a --conflict-exit-code 75 --timeout 100ms --endpoints " + processtest.RefusingAddr(t) + " -- /bin/echo ran", 125, "(unreachable)"},
 		{"lock /a --conflict-exit-code 256 -- /bin/echo ran", 2, "between 0 and 255"},
 		{"lock /taken --wait 50ms -- /bin/echo ran", 125, "not free within 50ms"},
@@ -119,7 +119,7 @@ func TestAnElectionIsObserved(t *testing.T) {
 	o := startVerb(t, s, false, "elect", "/e", "--observe")
 	o.Await(`(^\n)`) // nobody leads
 	for _, name := range []string{"one", "two"} {
-		if code, _ := startVerb(t, s, false, "elect", "/e", "--data", name, "--", "/bin/true").Exit(); code != cli.ExitDone {
+		if code, _ := startVerb(t, s, false, "elect", "/e", "--data", name, "--", "true").Exit(); code != cli.ExitDone {
 			t.Errorf("exit code %d", code)
 		}
 	}

@@ -77,7 +77,7 @@ func TestRegisterToleratesFewerFailuresThanTheLimit(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
 	// Checks 2, 3, 5 and 6 fail, and so do all from 8 on. A failed check exits with its number.
-	e.write("check", `echo >>count; n=$(wc -l <count); case $n in 1|4|7) ;; *) exit $n;; esac`)
+	e.write("check", `echo >>count; n=$(($(wc -l <count))); case $n in 1|4|7) ;; *) exit $n;; esac`)
 	p := e.start("holt register /web/a --data up --check 'sh check' --check-every 500ms --check-failures 3 -- sh program")
 	e.awaitData("/web/a", "up")
 	if status := p.Await(`check failed: (.*)\n`); status != "exit status 10" {
@@ -89,7 +89,7 @@ func TestRegisterToleratesFewerFailuresThanTheLimit(t *testing.T) {
 func TestHealthCheckDoesNotOutliveHolt(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `until [ -s check.pid ]; do sleep 0.05; done; echo "check $(cat check.pid)"; exec sleep 300`)
-	p := e.start(`holt register /web/a --check 'setsid sleep 300 & echo $! >check.pid; wait' --check-every 5m -- sh program`)
+	p := e.start(`holt register /web/a --check '` + daemonize("sleep 300") + ` & echo $! >check.pid; wait' --check-every 5m -- sh program`)
 	pid := p.Await(`check (\d+)\n`)
 	p.Signal(syscall.SIGKILL)
 	awaitDeath(t, pid)

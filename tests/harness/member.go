@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -61,28 +62,51 @@ func (b *Binary) takeHost() string {
 	return fmt.Sprintf("127.%d.%d.%d", 64+(pid>>8)%128, pid%256, 1+n%254)
 }
 
-// freeAddrs returns two unused addresses on host, one for HTTP and one for Raft. It keeps the first listener open while
-// it creates the second, because the kernel could otherwise assign the same port twice.
+// freeAddrs returns two unused addresses for a member, one for HTTP and one for Raft.
 func freeAddrs(t testing.TB, host string) (httpAddr, raftAddr string) {
 	t.Helper()
-	var addrs [2]string
+	addrs := FreeAddrs(t, host, 2)
+	return addrs[0], addrs[1]
+}
+
+// FreeAddrs returns n unused addresses on a loopback host. It keeps each listener open while it creates the next,
+// because the kernel could otherwise assign the same port twice.
+func FreeAddrs(t testing.TB, host string, n int) []string {
+	t.Helper()
+	addrs := make([]string, n)
 	for i := range addrs {
-		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		l, err := listenOnFreePort(host)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Close()
 		addrs[i] = l.Addr().String()
 	}
-	return addrs[0], addrs[1]
+	return addrs
+}
+
+// portsTried counts the ports of 127.0.0.1 that listenOnFreePort has tried.
+var portsTried atomic.Int32
+
+// listenOnFreePort listens on host, except on systems that have only 127.0.0.1. There it chooses a port below the range
+// that the kernel assigns, so that no connection takes the port while its member is down.
+func listenOnFreePort(host string) (l net.Listener, err error) {
+	if runtime.GOOS == "linux" {
+		return net.Listen("tcp", net.JoinHostPort(host, "0"))
+	}
+	const firstPort, portCount, portsPerProcess = 10_000, 20_000, 499
+	for range portsPerProcess {
+		port := firstPort + (os.Getpid()*portsPerProcess+int(portsTried.Add(1)))%portCount
+		if l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			break
+		}
+	}
+	return l, err
 }
 
 // NewMember returns an unstarted member that is configured as a single-member cluster.
 func (b *Binary) NewMember(t testing.TB, name string) *Member {
 	t.Helper()
-	if runtime.GOOS != "linux" {
-		t.Skip("each member needs its own loopback address, which only Linux provides by default")
-	}
 	m := &Member{Name: name, Dir: filepath.Join(t.TempDir(), name), Log: NewLog(t, name), t: t, bin: b}
 	m.HTTPAddr, m.RaftAddr = freeAddrs(t, b.takeHost())
 	m.URL = "http://" + m.HTTPAddr

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -61,6 +62,9 @@ func TestMemberOutlivesItsAuditDestination(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if c.destination == "/dev/full" && runtime.GOOS != "linux" {
+				t.Skip("only Linux has /dev/full")
+			}
 			s := processtest.Serve(t, c.shell, "HOLT_AUDIT_LOG="+c.destination)
 			addr := s.Ready()
 			putZnode(t, addr, "/a")

@@ -8,6 +8,7 @@ import (
 
 	"holt/raftfsm/guard"
 	"holt/tests/needs"
+	"holt/tests/testutil"
 )
 
 // TestMain makes the test binary a member when it is started as one: what is tested then is a process of its own.
@@ -18,6 +19,9 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 		os.Exit(0)
+	}
+	if os.Getenv(benchZnodesVariable) == "" { // That benchmark passes settings to a copy of this program.
+		testutil.ClearSettings()
 	}
 	os.Exit(needs.Main(m))
 }

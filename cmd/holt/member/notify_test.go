@@ -2,12 +2,14 @@ package member
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +19,13 @@ import (
 	"holt/cmd/holt/processtest"
 	"holt/raftfsm/background"
 )
+
+// socketPath returns an unused path that fits the limit of about 100 bytes, which one in t.TempDir may exceed.
+func socketPath(t *testing.T) string {
+	path := filepath.Join("/tmp", "holt-test-"+rand.Text())
+	t.Cleanup(func() { os.Remove(path) })
+	return path
+}
 
 // manager is a service manager's socket.
 func listenAsManager(t *testing.T, name string) *net.UnixConn {
@@ -44,7 +53,11 @@ func told(t *testing.T, c *net.UnixConn) string {
 }
 
 func TestTheServiceManagerIsToldHowTheMemberIs(t *testing.T) {
-	for _, name := range []string{filepath.Join(t.TempDir(), "manager"), fmt.Sprintf("@holt-test-%d", os.Getpid())} {
+	names := []string{socketPath(t)}
+	if runtime.GOOS == "linux" { // Other systems have no abstract sockets.
+		names = append(names, fmt.Sprintf("@holt-test-%d", os.Getpid()))
+	}
+	for _, name := range names {
 		m := listenAsManager(t, name)
 		s := processtest.Serve(t, "", "NOTIFY_SOCKET="+name, "WATCHDOG_USEC=1000000")
 		var all []string
@@ -68,7 +81,7 @@ func TestTheServiceManagerIsToldHowTheMemberIs(t *testing.T) {
 
 // One that cannot serve yet is not ready, and says so.
 func TestAMemberWithoutALeaderIsNotAnnounced(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "manager")
+	name := socketPath(t)
 	m := listenAsManager(t, name)
 	var members []string
 	for _, id := range []string{"m1", "m2", "m3"} {
@@ -90,7 +103,7 @@ func TestAMemberWithoutALeaderIsNotAnnounced(t *testing.T) {
 }
 
 func TestAHungMemberIsNotCalledAlive(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "manager")
+	name := socketPath(t)
 	m := listenAsManager(t, name)
 	t.Setenv("NOTIFY_SOCKET", name)
 	t.Setenv("WATCHDOG_USEC", "400000")

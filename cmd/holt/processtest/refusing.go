@@ -1,29 +1,25 @@
 package processtest
 
 import (
-	"fmt"
-	"syscall"
+	"net"
 	"testing"
 )
 
-// RefusingAddr returns a loopback address that refuses connections until the test ends. The port is bound without
-// listening, because a port that merely seems free could be taken by another process.
+// RefusingAddr returns a loopback address that refuses connections until the test ends. It is the local end of an open
+// connection, because a port that merely seems free could be taken by another process, and macOS does not respond at
+// all on a port that is only bound.
 func RefusingAddr(t *testing.T) string {
 	t.Helper()
-	syscall.ForkLock.RLock()
-	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	syscall.CloseOnExec(s)
-	syscall.ForkLock.RUnlock()
+	loopback := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+	listener, err := net.ListenTCP("tcp", loopback)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = syscall.Close(s) })
-	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	at, err := syscall.Getsockname(s)
+	t.Cleanup(func() { listener.Close() })
+	conn, err := net.DialTCP("tcp", loopback, listener.Addr().(*net.TCPAddr))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("127.0.0.1:%d", at.(*syscall.SockaddrInet4).Port)
+	t.Cleanup(func() { conn.Close() })
+	return conn.LocalAddr().String()
 }

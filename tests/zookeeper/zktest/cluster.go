@@ -59,16 +59,7 @@ func New(t testing.TB, bin *harness.Binary, members *harness.Cluster) *Cluster {
 func FreeAddrs(t testing.TB, n int) []string {
 	t.Helper()
 	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(63), rand.IntN(256), 1+rand.IntN(254))
-	addrs := make([]string, n)
-	for i := range addrs {
-		l, err := net.Listen("tcp", host+":0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		addrs[i] = l.Addr().String()
-	}
-	return addrs
+	return harness.FreeAddrs(t, host, n)
 }
 
 // Addr returns the address of a member's ZooKeeper port.
