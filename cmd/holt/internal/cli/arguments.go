@@ -116,7 +116,7 @@ func Run(parsed *kong.Context, con *Console) error {
 		}
 		for i, path := range paths {
 			if !strings.HasPrefix(path, "/") {
-				return Usagef("path %q must begin with /", path)
+				return Usagef("path %q must begin with /%s", path, GitBashHint(path))
 			}
 			if v.Tag.Has("slash") {
 				paths[i] = TrimSlash(path)
@@ -128,6 +128,15 @@ func Run(parsed *kong.Context, con *Console) error {
 	}
 	con.warnOfIgnoredInput(parsed)
 	return parsed.Run()
+}
+
+// GitBashHint returns advice to append to an error if a path looks like C:/Program Files/Git/app, which Git Bash passes
+// in place of /app. That also happens to the arguments of "docker exec", so the hint is not limited to Windows.
+func GitBashHint(path string) string {
+	if strings.Index(path, ":/") != 1 {
+		return ""
+	}
+	return "; if Git Bash has rewritten the path, set MSYS_NO_PATHCONV=1"
 }
 
 // TrimSlash removes the trailing slash that completion leaves on a path. It is only for reads: a write must reject the

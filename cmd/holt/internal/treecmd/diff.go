@@ -3,7 +3,9 @@ package treecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"slices"
 	"strings"
@@ -115,6 +117,9 @@ func (cmd *Diff) openSides(ctx context.Context, con *cli.Console, at client.Mome
 			continue
 		}
 		side, err := fileSide(ctx, con, strings.TrimPrefix(arg, "@"), &cmd.identityFlags)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w%s", err, cli.GitBashHint(arg))
+		}
 		if err != nil {
 			return sides, err
 		}

@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"regexp"
-	"runtime"
 	"sync"
 
 	"holt/cmd/holt/internal/cli"
@@ -112,12 +110,7 @@ func withDraft(err error, file string) error {
 // runEditor opens a file in the user's editor and waits for it. The editor is not supervised like other commands, because
 // it may start a window or a server that should outlive holt.
 func runEditor(con *cli.Console, file string) error {
-	editor := cmp.Or(os.Getenv("EDITOR"), os.Getenv("VISUAL"))
-	// The trap leaves it to the editor to decide what an interrupt means.
-	process := exec.Command("/bin/sh", "-c", "trap : INT; "+cmp.Or(editor, "vi")+` "$1"`, "sh", file)
-	if runtime.GOOS == "windows" {
-		process = exec.Command(cmp.Or(editor, "notepad"), file)
-	}
+	process := editorCommand(cmp.Or(os.Getenv("EDITOR"), os.Getenv("VISUAL")), file)
 	process.Stdin, process.Stdout, process.Stderr = con.In, con.ChildOutput(), con.Err
 	if err := process.Run(); err != nil {
 		return fmt.Errorf("nothing was written, because the editor ($EDITOR) failed: %w", err)
