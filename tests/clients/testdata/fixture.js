@@ -6,6 +6,10 @@ import { startServer } from "holt-client/testing";
 
 await assert.rejects(startServer({ binary: "./missing" }), /PATH/);
 await assert.rejects(startServer({ seed: "missing.yaml" }), /missing\.yaml/);
+const { platform } = process;
+Object.defineProperty(process, "platform", { value: "win32" });
+await assert.rejects(startServer(), /WSL 2.*Docker/);
+Object.defineProperty(process, "platform", { value: platform });
 
 const survivor = await startServer();
 const server = await startServer({ seed: { app: { port: 8080 } } });

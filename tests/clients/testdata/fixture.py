@@ -2,7 +2,7 @@
 
 import socket
 import sys
-import unittest
+import unittest.mock
 
 import holt
 from holt.testing import Server
@@ -11,6 +11,8 @@ raises = unittest.TestCase().assertRaisesRegex
 
 with raises(FileNotFoundError, "PATH"):
     Server(binary="./missing")
+with unittest.mock.patch("platform.system", return_value="Windows"), raises(RuntimeError, "WSL 2.*Docker"):
+    Server()
 with raises(RuntimeError, "missing.yaml"):
     Server(seed="missing.yaml")
 

@@ -70,6 +70,10 @@ export interface Server extends AsyncDisposable {
 /** Starts a server and waits until it is ready. */
 export async function startServer(options: ServerOptions = {}): Promise<Server> {
   if (typeof options !== "object") throw new TypeError("expected options such as { seed }");
+  // Another binary may be a wrapper.
+  if (process.platform === "win32" && options.binary === undefined) {
+    throw new Error("holt's server does not run on Windows: run the tests in WSL 2, or start holt in Docker");
+  }
   const directory = mkdtempSync(join(tmpdir(), "holt-test-"));
   let server: SupervisedServer | undefined;
   try {

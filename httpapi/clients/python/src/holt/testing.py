@@ -11,6 +11,7 @@ import contextlib
 import http.client
 import json
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -73,6 +74,8 @@ class Server:
         env: Mapping[str, str] | None = None,
         timeout: float = 30,
     ) -> None:
+        if platform.system() == "Windows" and binary == "holt":  # Another binary may be a wrapper.
+            raise RuntimeError("holt's server does not run on Windows: run the tests in WSL 2, or start holt in Docker")
         program = shutil.which(os.fspath(binary))
         if program is None:
             raise FileNotFoundError(f"cannot run {os.fspath(binary)!r}: put holt on the PATH, or pass binary=")
