@@ -15,6 +15,8 @@ jobs:
     container:
       image: golang:1.26-bookworm
       options: --privileged --init # The tests create namespaces and start their own Docker engine.
+      volumes:
+        - /tmp # That engine keeps its data here, and overlay2 cannot use the container's own overlay file system.
     steps:
       - uses: actions/checkout@v4
         with:
@@ -25,3 +27,20 @@ jobs:
           node-version: 22
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: make test
