@@ -7,7 +7,8 @@
 #
 # ZooKeeper clients connect to 127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183. All ports are published on loopback only.
 #
-# HOLT_SEED=./FILE gives a new cluster its first data, and "docker compose down -v" wipes it. See docs/development.md.
+# HOLT_SEED=./FILE gives a new cluster its first data, and this command wipes it. See docs/development.md.
+#   docker compose --profile "*" down -v
 #
 # Warning: do not use this file in production. All members share one machine, and the default peer secret is public.
 # To use your own secret, set HOLT_PEER_SECRET_FILE to a file of at least 16 characters that user 65532 can read:
@@ -24,6 +25,8 @@ x-member: &member
   secrets:
     - source: peer
       target: /${HOLT_PEER_SECRET_FILE:-run/secrets/peer}
+  # This repeats the Dockerfile's check, which Podman leaves out of the images that it builds.
+  healthcheck: {test: [CMD, /holt, health], interval: 5s, timeout: 4s, start_period: 30s, retries: 3}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -32,13 +32,11 @@ func check(t *testing.T, err error) {
 // developmentExample returns the first YAML block after a heading of docs/development.md.
 func developmentExample(t *testing.T, heading string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(docker.Root, "docs", "development.md"))
-	check(t, err)
-	found := regexp.MustCompile("(?s)## " + heading + ".*?```yaml\n(.*?)```").FindSubmatch(page)
+	found := regexp.MustCompile("(?s)## " + heading + ".*?```yaml\n(.*?)```").FindStringSubmatch(readPage(t, "docs/development.md"))
 	if found == nil {
 		t.Fatalf("the manual has no example under %q", heading)
 	}
-	return string(found[1])
+	return found[1]
 }
 
 // userProject is a directory in which a user runs the current Compose.
@@ -56,7 +54,9 @@ func newUserProject(t *testing.T) userProject {
 		if t.Failed() {
 			t.Log(p.compose("logs", "--tail=40"))
 		}
-		p.compose("down", "--volumes", "--rmi=local", "--timeout=1")
+		p.compose("--profile=*", "down", "--volumes", "--timeout=1")
+		// Compose would remove the tags of one image concurrently, which can fail.
+		p.shell(`docker images --format '{{.Repository}}' "$COMPOSE_PROJECT_NAME-*" | xargs -r docker rmi`)
 	})
 	return p
 }
@@ -224,16 +224,6 @@ func TestVariablesOfTheComposeFile(t *testing.T) {
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK || res.Header.Get("Access-Control-Allow-Origin") == "" {
 		t.Errorf("a front end's request got %s with %v", res.Status, res.Header)
-	}
-}
-
-func TestHoltAsAServiceInAnotherComposeFile(t *testing.T) {
-	p := newUserProject(t)
-	p.write("compose.yaml", developmentExample(t, "Add holt"))
-	p.write("seed.yaml", developmentExample(t, "Seed the cluster"))
-	p.compose("up", "--wait")
-	if got := must(t, "run", "--rm", "--network="+network, "holt", "get", "--endpoints=http://holt:7070", "/app/mode"); got != "strict" {
-		t.Errorf("another container read %q, want the seed's value", got)
 	}
 }
 

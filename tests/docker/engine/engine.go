@@ -136,6 +136,11 @@ func (e *Engine) said() string {
 // command fails, the error includes all of its output.
 func (e *Engine) Docker(args ...string) (string, error) { return e.run(nil, "docker", args...) }
 
+// Shell is like Docker for a bash script that runs in dir.
+func (e *Engine) Shell(dir, script string) (string, error) {
+	return e.run(nil, "bash", "-c", `cd "$1" || exit; `+script, "bash", dir)
+}
+
 // run runs a command with the additional environment variables in env.
 func (e *Engine) run(env []string, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTime)
