@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -243,5 +245,29 @@ func TestWatchPassesTheDataToEveryStart(t *testing.T) {
 			put(e.server, "/config/child", "")
 			p.Await(`NodeChildrenChanged=v1\.`)
 		}
+	}
+}
+
+func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
+	s := serve(t)
+	backup := s.State()
+	w := start(t, "watch", "/app", "--since", "3", "--data", "--exec", `echo "$HOLT_EVENT=${HOLT_DATA-unset}."`)
+	s.Apply(znode.PutOp(znode.MustPath("/app"), "two"), znode.PutOp(znode.MustPath("/app/child"), ""))
+	w.until("NodeChildrenChanged=two.")
+
+	var refused atomic.Bool
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/znodes/app" && !refused.Swap(true) {
+			refuseWithoutLeader(w)
+		}
+	})
+	if _, err := s.Node.Restore(t.Context(), backup, true); err != nil {
+		t.Fatal(err)
+	}
+	w.until("reset=one.")
+	s.Apply(znode.DeleteTreeOp(znode.MustPath("/app")))
+	w.until("NodeDeleted=unset.")
+	if exit := w.interrupt(); exit != cli.ExitDone || strings.Count(w.out.String(), "unset") != 1 {
+		t.Errorf("watch exited with %d after the runs %q, want 0 and data in all but the last", exit, w.out.String())
 	}
 }

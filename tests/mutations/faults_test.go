@@ -190,6 +190,13 @@ var faults = map[string][]mutation{
 		test: "TestBatchedSessionsAreLostAtTheirOwnDeadlines",
 	}},
 	"Watches": {{
+		name:    "a handler gets the last event of a reset",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "case m.Kind == client.Reset, m.Kind",
+		new:     "case m.Kind == client.Reset && len(m.Events) == 0, m.Kind",
+		test:    "TestWatchExecAlwaysGetsTheCurrentData",
+		testPkg: "cmd/holt",
+	}, {
 		name: "a resumed stream drops its first event",
 		pkg:  "raftfsm/watch",
 		old:  "records, whole := now.History.After(from)",

@@ -36,7 +36,7 @@ Messages other than changes get an "event" field: open, bookmark, state or reset
 the last message to --since.
 
 CMD is run by /bin/sh -c, one run at a time. HOLT_EVENT (such as NodeDataChanged), HOLT_PATH and HOLT_ZXID describe the
-change. With --data, HOLT_DATA holds the data, unless it is no longer known, contains NUL bytes or is longer than 64 KiB.
+change. With --data, HOLT_DATA holds the data, unless the znode is gone or its data has NUL bytes or exceeds 64 KiB.
 If HOLT_EVENT is open or reset, HOLT_PATH is the first path and HOLT_DATA is its current data.
 Changes that arrive during a run cause one more run, for the last of them. With --initial, CMD first runs once for the
 current state (HOLT_EVENT is open). After a reset, HOLT_EVENT is reset. If CMD fails, the failure is reported and the

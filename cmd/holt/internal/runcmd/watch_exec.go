@@ -17,6 +17,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/leash"
 	"holt/httpapi/client"
+	"holt/raftfsm/background"
 )
 
 // maxDebouncePeriods bounds how long --debounce delays a run, so that continuous changes cannot delay it forever.
@@ -35,9 +36,19 @@ func (cmd *Watch) execOnChange(ctx context.Context, c *client.Client, con *cli.C
 	watchErr := make(chan error, 1)
 	go func() {
 		defer changes.close()
+		reader := &dataReader{client: c, con: con}
 		watchErr <- cmd.follow(watching, c, func(m client.Message) error {
-			if env := cmd.changeEnv(m); env != nil {
-				changes.set(append(env, cmd.currentData(watching, c, con, m)...), m.Kind == client.Open)
+			env := cmd.changeEnv(m)
+			if env == nil {
+				return nil
+			}
+			switch data, err := cmd.currentData(watching, reader, m); {
+			case err == nil:
+				changes.set(append(env, data...), m.Kind == client.Open)
+			case watching.Err() != nil, cmd.Once, m.Kind == client.Open:
+				return err
+			default: // CMD would take missing data for an empty znode.
+				fmt.Fprintln(con.Err, cli.FormatError("watch", err), "(the change is skipped)")
 			}
 			return nil
 		})
@@ -84,42 +95,69 @@ func (cmd *Watch) runEach(ctx context.Context, sh *shellRunner, changes *pending
 
 // changeEnv returns the variables that describe a message to CMD, or nil if the message does not call for a run.
 func (cmd *Watch) changeEnv(m client.Message) []string {
-	env := []string{"HOLT_ZXID=" + strconv.FormatUint(m.Zxid, 10)}
-	switch {
-	case len(m.Events) > 0:
-		e := m.Events[len(m.Events)-1]
-		if e.Data != nil {
-			env = append(env, dataVariable(e.Data)...)
-		}
-		return append(env, "HOLT_EVENT="+e.Type, "HOLT_PATH="+e.Path)
-	case m.Kind == client.Reset, m.Kind == client.Open && (cmd.Initial || cmd.isService()):
-		return append(env, "HOLT_EVENT="+string(m.Kind), "HOLT_PATH="+cmd.Paths[0])
-	}
-	return nil
-}
-
-// currentData returns the entry for HOLT_DATA if CMD needs it and the message carries no data. That is the case when the
-// watch opens or is reset, and when a service is restarted for an event such as NodeChildrenChanged.
-func (cmd *Watch) currentData(ctx context.Context, c *client.Client, con *cli.Console, m client.Message) []string {
-	if !cmd.Data {
+	e := cmd.eventOf(m)
+	if e.Type == "" {
 		return nil
 	}
-	path := cmd.Paths[0]
-	if len(m.Events) > 0 {
-		e := m.Events[len(m.Events)-1]
-		if e.Data != nil || e.Type == "NodeDeleted" || !cmd.Restart {
-			return nil
+	return []string{"HOLT_ZXID=" + strconv.FormatUint(m.Zxid, 10), "HOLT_EVENT=" + e.Type, "HOLT_PATH=" + e.Path}
+}
+
+// eventOf returns the event that stands for a message. It has no type if the message does not call for a run.
+func (cmd *Watch) eventOf(m client.Message) client.Event {
+	switch {
+	case m.Kind == client.Reset, m.Kind == client.Open && (cmd.Initial || cmd.isService()):
+		return client.Event{Type: string(m.Kind), Path: cmd.Paths[0]} // The events of a reset are incomplete.
+	case len(m.Events) > 0:
+		return m.Events[len(m.Events)-1]
+	}
+	return client.Event{}
+}
+
+// currentData returns the entry for HOLT_DATA. Every run needs it, because it may replace the run for an earlier change.
+func (cmd *Watch) currentData(ctx context.Context, reader *dataReader, m client.Message) ([]string, error) {
+	switch e := cmd.eventOf(m); {
+	case !cmd.Data, e.Type == "NodeDeleted":
+		return nil, nil
+	case e.Data != nil:
+		return dataVariable(e.Data), nil
+	default:
+		return reader.variable(ctx, e.Path, m)
+	}
+}
+
+// dataRetryPause is the pause between attempts to read a znode during an outage.
+const dataRetryPause = 500 * time.Millisecond
+
+// dataReader reads the data that a message does not carry.
+type dataReader struct {
+	client *client.Client
+	con    *cli.Console
+	last   client.Znode // the latest result, which serves a whole burst of events
+}
+
+// variable returns the entry for HOLT_DATA as of m or later, or nil if the znode does not exist. Like the watch, it
+// outlasts an outage.
+func (r *dataReader) variable(ctx context.Context, path string, m client.Message) ([]string, error) {
+	if m.Kind == client.Changed && r.last.Path == path && r.last.Zxid >= m.Zxid {
+		return dataVariable(r.last.Data), nil
+	}
+	for attempt := 0; ; attempt++ {
+		z, err := r.client.Get(ctx, path, client.Local)
+		switch {
+		case err == nil:
+			r.last = *z
+			return dataVariable(z.Data), nil
+		case errors.Is(err, client.NoNode):
+			return nil, nil
+		case !client.IsOutage(err):
+			return nil, err
+		case attempt == 0 && ctx.Err() == nil:
+			fmt.Fprintln(r.con.Err, cli.FormatError("watch", err), "(still trying)")
 		}
-		path = e.Path
+		if !background.Sleep(ctx, dataRetryPause) {
+			return nil, ctx.Err()
+		}
 	}
-	z, err := c.Get(ctx, path, client.Local) // at least as recent as the message
-	if err == nil {
-		return dataVariable(z.Data)
-	}
-	if !errors.Is(err, client.NoNode) && ctx.Err() == nil {
-		fmt.Fprintln(con.Err, cli.FormatError("watch", err), "(HOLT_DATA is not set)")
-	}
-	return nil
 }
 
 // pendingChange holds the latest change that CMD has not been told about. A newer change replaces an older one.
