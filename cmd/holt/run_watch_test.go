@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -269,5 +271,23 @@ func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
 	w.until("NodeDeleted=unset.")
 	if exit := w.interrupt(); exit != cli.ExitDone || strings.Count(w.out.String(), "unset") != 1 {
 		t.Errorf("watch exited with %d after the runs %q, want 0 and data in all but the last", exit, w.out.String())
+	}
+}
+
+func TestCtrlCOnAFollowingSubcommandEndsOnlyAScript(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"holt watch /x", "holt render program --watch -o out", "holt elect /x --observe"} {
+		for script, want := range map[string]bool{line + "; exit 42": true, "exec " + line: false} {
+			e := newScriptEnv(t, `{{get "/x"}}`)
+			put(e.server, "/x", "")
+			term := e.startOnTerminal(script)
+			processtest.Eventually(t, "holt is watching", func() bool {
+				return slices.ContainsFunc(e.server.Requests(), func(r *http.Request) bool { return r.URL.Path == "/v1/watch" })
+			})
+			term.Type("\x03")
+			if status, sig := term.Exit(); (sig == syscall.SIGINT) != want || !want && status != 0 {
+				t.Errorf("%q ended with status %d and signal %v, want SIGINT in a script and otherwise status 0", script, status, sig)
+			}
+		}
 	}
 }

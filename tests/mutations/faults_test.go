@@ -190,6 +190,13 @@ var faults = map[string][]mutation{
 		test: "TestBatchedSessionsAreLostAtTheirOwnDeadlines",
 	}},
 	"Watches": {{
+		name:    "a script continues after an interrupted watch",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "if !leadsProcessGroup() {",
+		new:     "if false {",
+		test:    "TestCtrlCOnAFollowingSubcommandEndsOnlyAScript",
+		testPkg: "cmd/holt",
+	}, {
 		name:    "a handler gets the last event of a reset",
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "case m.Kind == client.Reset, m.Kind",

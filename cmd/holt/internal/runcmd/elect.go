@@ -47,6 +47,7 @@ func (cmd *Elect) observe(ctx context.Context, con *cli.Console, c *client.Clien
 	if len(cmd.Command) > 0 || cmd.Data != "" || cmd.ACL != "" || cmd.Wait != nil {
 		return cli.Usagef("--observe cannot be used with a command or --data, --acl or --wait")
 	}
+	defer propagateCtrlCInScript(ctx)
 	for leader, err := range c.Leaders(ctx, cli.TrimSlash(cmd.Path)) {
 		switch {
 		case errors.Is(err, context.Canceled):

@@ -65,6 +65,7 @@ fails. With --watch, holt reports such a failure and keeps trying, and SIGHUP ma
 func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
 	hangups := make(chan os.Signal, 1)
 	if cmd.Watch {
+		defer propagateCtrlCInScript(ctx)
 		takeOverHangups(hangups)
 		defer signal.Stop(hangups)
 	}

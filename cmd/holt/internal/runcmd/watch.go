@@ -49,7 +49,7 @@ When holt restarts CMD, exits or is killed, CMD and every process that it starte
 later. Only background processes that a completed run of --once leaves behind keep running.
 
 An interrupt ends the watch with exit status 0, or 1 if --once is still waiting for a change. --timeout applies only to
-the first connection: after that, the watch reconnects until it is interrupted.`
+the first connection: after that, the watch reconnects until it is interrupted. Ctrl-C also ends a calling script.`
 }
 
 // Run reports changes until it is interrupted.
@@ -66,13 +66,19 @@ func (cmd *Watch) Run(ctx context.Context, con *cli.Console, c *client.Client) e
 	} else {
 		err = cmd.execOnChange(ctx, c, con)
 	}
-	if (cmd.Exec != "" || cmd.Once) && !leadsProcessGroup() {
-		propagateCtrlC(ctx) // abort a calling script; an interactive shell gets the usual exit status
-	}
+	propagateCtrlCInScript(ctx)
 	if errors.Is(err, context.Canceled) && !cmd.Once {
 		return nil
 	}
 	return err
+}
+
+// propagateCtrlCInScript is like propagateCtrlC, for a subcommand that normally ends with an interrupt. An interactive
+// shell gets the usual exit status.
+func propagateCtrlCInScript(ctx context.Context) {
+	if !leadsProcessGroup() {
+		propagateCtrlC(ctx)
+	}
 }
 
 // follow calls handle for each message of the watch.
