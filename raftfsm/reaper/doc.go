@@ -33,8 +33,10 @@
 // that are deleted up to d early. When d exceeds ContainerLinger, a container that was just emptied expires
 // immediately. A client that creates a child in a container must therefore be prepared to recreate the container.
 //
+// A TTL of at most a minute is the exception: after the time leaps forward, it is spared for one TTL of monotonic time.
+//
 // # Cost
 //
-// The reaper keeps no state that a new leader would need. It runs one goroutine, each check costs one search in the
+// A new leader needs nothing from its predecessor. The reaper runs one goroutine, each check costs one search in the
 // expiry index, and followers do not search at all.
 package reaper

@@ -65,6 +65,7 @@ type Reaper struct {
 	// The remaining fields are used only by the goroutine.
 	term  uint64 // the term in which this member leads, or 0
 	sweep sweep
+	leaps leaps
 }
 
 // Start starts a Reaper.
@@ -110,6 +111,7 @@ func (r *Reaper) tick() time.Duration {
 	switch {
 	case !leads:
 		r.term = 0
+		r.leaps.observe(r.cfg.Now().UnixMilli()) // This member may lead before the spared TTLs have passed.
 		return CheckEvery
 	case term != r.term:
 		r.term, r.sweep = term, sweep{}
@@ -121,7 +123,8 @@ func (r *Reaper) tick() time.Duration {
 	}
 	// Apply will use at least this time, unless the clock is set back first.
 	now := max(s.Time, r.cfg.Now().UnixMilli())
-	batch, next := r.sweep.next(s.Tree, now)
+	r.leaps.observe(now)
+	batch, next := r.sweep.next(s.Tree, now, r.leaps.spare)
 	if len(batch) == 0 {
 		return min(CheckEvery, max(batchPause, time.Duration(min(next-now, CheckEvery.Milliseconds()))*time.Millisecond))
 	}

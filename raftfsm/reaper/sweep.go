@@ -18,11 +18,11 @@ type sweep struct {
 }
 
 // next returns the next batch to propose and the expiry of the znode that follows it, in milliseconds since the Unix
-// epoch. If there is no such znode, due is math.MaxInt64.
-func (w *sweep) next(t *znode.Tree, now int64) (batch []*znode.Znode, due int64) {
-	if batch, due = w.collect(t, now); len(batch) == 0 && w.retryDue() {
+// epoch. If there is no such znode, due is math.MaxInt64. It skips the znodes for which spare returns true.
+func (w *sweep) next(t *znode.Tree, now int64, spare func(*znode.Znode) bool) (batch []*znode.Znode, due int64) {
+	if batch, due = w.collect(t, now, spare); len(batch) == 0 && w.retryDue() {
 		*w = sweep{}
-		batch, due = w.collect(t, now)
+		batch, due = w.collect(t, now, spare)
 	}
 	return batch, due
 }
@@ -31,14 +31,14 @@ func (w *sweep) next(t *znode.Tree, now int64) (batch []*znode.Znode, due int64)
 func (w *sweep) retryDue() bool { return w.refused && time.Since(w.began) >= RetryAfter }
 
 // collect is like next, but never restarts the pass.
-func (w *sweep) collect(t *znode.Tree, now int64) (batch []*znode.Znode, due int64) {
+func (w *sweep) collect(t *znode.Tree, now int64, spare func(*znode.Znode) bool) (batch []*znode.Znode, due int64) {
 	for n := range t.Due(math.MaxInt64) {
 		p := dueKeyOf(n)
 		switch {
 		case p.due > now:
 			return batch, p.due
-		case w.refused && !w.after.before(p):
-			continue // The cost is proportional to the number of rejected znodes.
+		case w.refused && !w.after.before(p), spare(n):
+			continue // The cost is proportional to the number of rejected and spared znodes.
 		case len(batch) == BatchSize:
 			return batch, p.due
 		}

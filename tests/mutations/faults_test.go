@@ -224,6 +224,12 @@ var faults = map[string][]mutation{
 		test: "TestReapHoldsToWhatWasSeen",
 	}},
 	"Clocks": {{
+		name: "a leap expires a claim that is being renewed",
+		pkg:  "raftfsm/reaper",
+		old:  "before(p), spare(n):",
+		new:  "before(p):",
+		test: "TestALeapSparesShortTTLsForOneTTL",
+	}, {
 		name: "the leader trusts its own clock",
 		pkg:  "raftfsm",
 		old:  "if clocksAgree(own.UnixMilli(), estimate) {",
