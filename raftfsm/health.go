@@ -83,19 +83,20 @@ type observedWait struct{ wait, at time.Duration }
 
 // observation is the state of a member at one moment.
 type observation struct {
-	role              role
-	ready             bool // it has caught up since it started
-	alone             bool // the cluster has no other member
-	applied           uint64
-	applying          bool
-	applySteps        uint64        // grows whenever Apply advances
-	storeSteps        uint64        // grows whenever entries or parts of a snapshot are stored
-	storeWait         time.Duration // the age of the oldest store call in flight
-	storeFailed       bool          // the latest append failed
-	committed, stored uint64        // the commit index and the last index of the log
-	commits           lateness      // see commitTimes.latest
-	pendingBytes      int           // see proposals.backlog
-	decided           uint64
+	role               role
+	ready              bool // it has caught up since it started
+	alone              bool // the cluster has no other member
+	disputed, outvoted bool // see lineages
+	applied            uint64
+	applying           bool
+	applySteps         uint64        // grows whenever Apply advances
+	storeSteps         uint64        // grows whenever entries or parts of a snapshot are stored
+	storeWait          time.Duration // the age of the oldest store call in flight
+	storeFailed        bool          // the latest append failed
+	committed, stored  uint64        // the commit index and the last index of the log
+	commits            lateness      // see commitTimes.latest
+	pendingBytes       int           // see proposals.backlog
+	decided            uint64
 }
 
 // peerProgress is the latest report of another member.
@@ -335,6 +336,12 @@ func (j *judge) stallLimit(pace time.Duration) time.Duration {
 
 // decide returns the verdict for the latest observation.
 func (j *judge) decide() verdict {
+	switch {
+	case j.last.outvoted:
+		return verdict{level: command.Sick, cause: command.CauseOtherCluster, since: j.now}
+	case j.last.disputed && j.last.role.leader == "" && j.quorumLost():
+		return verdict{level: command.Detached, cause: command.CauseLineageMismatch, since: j.now}
+	}
 	if j.last.ready {
 		pace, outpaced := j.betterPeer()
 		switch {
@@ -373,7 +380,7 @@ func (j *judge) recovering() bool {
 
 // fellBehind reports whether this member is sick because it stalled or lagged.
 func (j *judge) fellBehind() bool {
-	return j.verdict.level == command.Sick && j.verdict.cause != command.CauseLeaderUnreachable
+	return j.verdict.level == command.Sick && j.verdict.cause != command.CauseLeaderUnreachable && j.verdict.cause != command.CauseOtherCluster
 }
 
 // needsReports reports whether the next verdicts may depend on the progress of other members.

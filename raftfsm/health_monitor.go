@@ -162,6 +162,7 @@ func (m *monitor) observation(all []server) observation {
 	pendingBytes, decided := n.proposals.backlog()
 	return observation{
 		role: n.role(), ready: n.Ready(), alone: len(all) == 1, applied: applied,
+		disputed: n.lineages.disputed.Load(), outvoted: n.isOutvoted(),
 		applying: applying, applySteps: m.work.applySteps.Load(),
 		storeSteps: m.work.storeSteps.Load(), storeWait: n.cfg.Storage.Stall.Longest(), storeFailed: m.work.storeFailed.Load(),
 		committed: n.raft.CommitIndex(), stored: n.raft.LastIndex(),

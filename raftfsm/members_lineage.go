@@ -32,8 +32,8 @@ const lineageMark = " lineage="
 var errOtherLineage = errors.New("the members' data directories belong to different clusters")
 
 var strangersTask = background.Task{
-	Name: "lineage", Problem: "this member's data directory belongs to another cluster than those of other members", Severe: true,
-	Action: "find the members that have the current data with 'holt status'; if this one is from before a rebuild, stop it, " +
+	Name: "lineage", Problem: "the members' data directories belong to different clusters", Severe: true,
+	Action: "find the members that have the current data with 'holt status'; stop each member that is from before a wipe or a rebuild, " +
 		"move its data directory aside, and start it again",
 }
 
@@ -41,8 +41,14 @@ var strangersTask = background.Task{
 type lineages struct {
 	committed znode.Lineage // set before the member opens, like logged
 	logged    znode.Lineage // the first one in the log, which a leader may yet replace
-	estranged atomic.Bool   // the member has no leader, and another member has a different lineage
+
+	// These fields are set while the member has no leader, and cleared when one appears.
+	disputed atomic.Bool // a voter reports another lineage
+	outvoted atomic.Bool // a quorum of the voters has reported another lineage
 }
+
+// isOutvoted reports whether this member's state belongs to a cluster that no longer exists, and must not be served.
+func (n *Node) isOutvoted() bool { return n.lineages.outvoted.Load() && n.role().leader == "" }
 
 // lineage returns the lineage that this member knows to be committed, or 0.
 func (n *Node) lineage() znode.Lineage {
@@ -178,7 +184,16 @@ func (n *Node) findStrangers() error {
 		return errors.Is(err, errOtherLineage), nil
 	})
 	maps.DeleteFunc(strangers, func(_ string, differs bool) bool { return !differs })
-	n.lineages.estranged.Store(len(strangers) > 0)
+	voters, differing := n.voters(), 0
+	for _, s := range voters {
+		if strangers[s.Name] {
+			differing++
+		}
+	}
+	n.lineages.disputed.Store(differing > 0)
+	if differing > len(voters)/2 { // If those voters fall silent, the state is still that of the old cluster.
+		n.lineages.outvoted.Store(true)
+	}
 	if len(strangers) == 0 {
 		return nil
 	}

@@ -79,3 +79,50 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		observer := join(t, c, 0, false)
+		c.WaitReady()
+		awaitClusterVersion(c, command.LogVersion)
+		must(t, c, observer, plainPut("/old"))
+		expect := func(situation string, want error, cause command.HealthCause) {
+			t.Helper()
+			time.Sleep(20 * time.Second)
+			n := c.Node(observer)
+			_, err := n.State()
+			_, errAt := n.StateAt(t.Context(), 1)
+			if !errors.Is(err, want) || !errors.Is(errAt, want) || n.Health().Cause != cause {
+				t.Fatalf("%s: State() = %v, StateAt() = %v and Health() = %v, want %v and %q", situation, err, errAt, n.Health(), want, cause)
+			}
+		}
+		crashVoters := func() (volumes []int) {
+			for i := range 3 {
+				volumes = append(volumes, c.Copy(i))
+				c.Crash(i)
+			}
+			return volumes
+		}
+		startVoters := func(volumes ...int) {
+			for i, volume := range volumes {
+				c.CopyDisk(volume, i)
+				c.Start(i)
+			}
+		}
+
+		oldVolumes := crashVoters()
+		expect("during an outage", nil, command.CauseNoQuorum)
+		for i := range 3 {
+			c.Empty(i)
+			c.Start(i)
+		}
+		expect("after a wipe", command.ErrOtherCluster, command.CauseOtherCluster)
+		newVolumes := crashVoters()
+		expect("while the new voters are down", command.ErrOtherCluster, command.CauseOtherCluster)
+		startVoters(oldVolumes...)
+		expect("after the old voters have returned", nil, "")
+		crashVoters()
+		startVoters(newVolumes[0])
+		expect("beside one new voter", nil, command.CauseLineageMismatch)
+	})
+}

@@ -72,13 +72,15 @@ func (n *Node) watchRemoval() {
 		if n.role().leader != "" {
 			lastLeader = time.Now()
 			n.removed.Store(false)
+			n.lineages.disputed.Store(false)
+			n.lineages.outvoted.Store(false)
 			address.Report(nil)
 			strangers.Report(nil)
 		} else if time.Since(lastLeader) >= removalCheckPause {
 			lastLeader = time.Now()
 			err := n.findStrangers()
 			strangers.Report(err)
-			if err != nil {
+			if err != nil || n.isOutvoted() {
 				continue // The membership of another cluster says nothing about this one.
 			}
 			removed, otherAddr := n.askRemoved()

@@ -418,7 +418,7 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command, timeUp <-chan 
 
 // State returns this member's local state without blocking. The state may be stale.
 func (n *Node) State() (*znode.State, error) {
-	if !n.ready.Load() {
+	if !n.ready.Load() || n.isOutvoted() {
 		return nil, n.notReadyError()
 	}
 	return n.progress.latest.Load().state, nil
@@ -429,8 +429,10 @@ func (n *Node) notReadyError() error {
 	switch {
 	case n.role().leader != "":
 		return command.ErrBehind
-	case n.lineages.estranged.Load():
+	case n.isOutvoted():
 		return command.ErrOtherCluster
+	case n.lineages.disputed.Load():
+		return command.ErrLineageMismatch
 	case n.raft.LastIndex() <= emptyLogIndex:
 		return command.ErrEmpty
 	}
@@ -439,6 +441,9 @@ func (n *Node) notReadyError() error {
 
 // StateAt waits for a state whose zxid is at least z.
 func (n *Node) StateAt(ctx context.Context, z znode.Zxid) (*znode.State, error) {
+	if n.isOutvoted() {
+		return nil, command.ErrOtherCluster
+	}
 	if v := n.progress.atZxid(ctx, z); v != nil && n.ready.Load() {
 		return v.state, nil
 	}

@@ -226,6 +226,9 @@ func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 		if n.ctx.Err() != nil {
 			return nil, command.ErrShuttingDown
 		}
+		if n.isOutvoted() {
+			return nil, command.ErrOtherCluster
+		}
 		if n.isSick() {
 			return nil, command.ErrSick
 		}

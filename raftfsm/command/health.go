@@ -32,11 +32,19 @@ const (
 	CauseBehind            HealthCause = "behind"             // committed entries do not arrive, or arrive too slowly
 	CauseDiskStalled       HealthCause = "disk_stalled"       // writes to the disk hang or fail
 	CauseApplyStuck        HealthCause = "apply_stuck"        // applying an entry does not finish
+	CauseOtherCluster      HealthCause = "other_cluster"      // a quorum of the voters has another lineage
+	CauseLineageMismatch   HealthCause = "lineage_mismatch"   // there is no leader, and fewer voters have another lineage
+)
+
+// The remedies for CauseOtherCluster and CauseLineageMismatch.
+const (
+	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, move its data directory aside, and start it again"
+	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
 )
 
 // HealthCauses returns all causes.
 func HealthCauses() []HealthCause {
-	return []HealthCause{CauseNoQuorum, CauseLeaderUnreachable, CauseBehind, CauseDiskStalled, CauseApplyStuck}
+	return []HealthCause{CauseNoQuorum, CauseLeaderUnreachable, CauseBehind, CauseDiskStalled, CauseApplyStuck, CauseOtherCluster, CauseLineageMismatch}
 }
 
 // Health is a member's judgment of its own progress. The zero value is healthy.
@@ -60,6 +68,8 @@ func (h Health) String() string {
 		CauseBehind:            "this member has not kept up with the leader's log",
 		CauseDiskStalled:       "writes to this member's disk have been hanging or failing",
 		CauseApplyStuck:        "this member has been applying the same log entry",
+		CauseOtherCluster:      "this member has had the data of another cluster than a quorum of the voters",
+		CauseLineageMismatch:   "this member and a voter have had the data of different clusters, without a leader",
 	}[h.Cause]
 	return string(h.Cause) + ": " + explanation
 }

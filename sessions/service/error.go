@@ -75,9 +75,10 @@ var backendErrors = []struct {
 	{command.ErrUnknown, OutcomeUnknown}, // This must be first, so that it is never reported as "not applied".
 	{command.ErrNoLeader, NoLeader},
 	{command.ErrAlone, Behind}, // It wraps ErrBehind and has a more helpful message.
-	{command.ErrSick, Behind},  // So do these three.
+	{command.ErrSick, Behind},  // So do these four.
 	{command.ErrEmpty, Behind},
 	{command.ErrOtherCluster, Behind},
+	{command.ErrLineageMismatch, Behind},
 	{command.ErrBehind, Behind},
 	{command.ErrShuttingDown, ShuttingDown},
 	{command.ErrThrottled, Throttled},

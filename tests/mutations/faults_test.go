@@ -30,6 +30,12 @@ var faults = map[string][]mutation{
 		test: "TestRefusals",
 	}},
 	"503 `behind`": {{
+		name: "an observer serves the tree of a wiped cluster",
+		pkg:  "raftfsm",
+		old:  "if differing > len(voters)/2 {",
+		new:  "if false {",
+		test: "TestAnObserverThatOutlivesAWipeRefusesClients",
+	}, {
 		name: "a member serves a state before the requested zxid",
 		pkg:  "raftfsm",
 		old:  "&p.byZxid, uint64(z),",

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
 )
 
 // check examines one aspect of the cluster. docs/diagnosis.md describes each for operators.
@@ -82,6 +83,10 @@ func examine(e *Examination) []finding {
 	var r reporter
 	for _, c := range checks {
 		if e.Outside && c.name != "quorum" && c.name != "task_failing" { // The others would judge an outdated membership.
+			continue
+		}
+		// A member of another lineage would count as unreachable.
+		if cause := e.ownCause(); c.name != "quorum" && (cause == command.CauseOtherCluster || cause == command.CauseLineageMismatch && c.name != "task_failing") {
 			continue
 		}
 		r.check = c.name

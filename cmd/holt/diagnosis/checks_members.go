@@ -93,9 +93,23 @@ func (e *Examination) othersMayHaveLeader() bool {
 	})
 }
 
+// ownCause returns the cause for which the examining member is unhealthy, or "".
+func (e *Examination) ownCause() command.HealthCause {
+	if self := e.member(e.Status.Name); self != nil && self.Report != nil {
+		return self.health().Cause
+	}
+	return ""
+}
+
 func checkQuorum(e *Examination, r *reporter) {
 	all, silent, working := e.voters()
 	switch self, quorum := e.Status.Name, len(all)/2+1; {
+	case e.ownCause() == command.CauseOtherCluster:
+		r.add(wire.Critical, self, "%s serves no clients, because a quorum of its voters belongs to another cluster, with a different lineage", self).
+			advise(command.OtherClusterAdvice)
+	case e.ownCause() == command.CauseLineageMismatch:
+		r.add(wire.Critical, "", "%s has no leader, and the members' data directories belong to different clusters", self).
+			advise(command.LineageMismatchAdvice)
 	case e.onKubernetes() && (len(all) == 0 || e.Outside):
 		r.add(wire.Critical, self, "%s is not a member of the cluster, so it serves no clients and cannot diagnose the cluster", self).
 			advise("run 'helm upgrade' with the wanted replicas, which adds or deletes the pod; 'kubectl scale' does not change the membership")

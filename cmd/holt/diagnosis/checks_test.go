@@ -13,6 +13,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/background"
+	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"
 )
@@ -306,5 +307,17 @@ func TestAnonymousWritesAreANoteUntilAPolicyForbidsThem(t *testing.T) {
 	machine.Apply(&znode.Txn{Who: super, Ops: []znode.Op{znode.SetPolicyOp(znode.Root, readOnly)}})
 	if got := findings(); got != "" {
 		t.Errorf("with a read-only policy: %s", got)
+	}
+}
+
+func TestAnotherLineageIsTheOnlyFinding(t *testing.T) {
+	for cause, want := range map[command.HealthCause]string{command.CauseOtherCluster: "another cluster", command.CauseLineageMismatch: "different clusters"} {
+		e := healthy(znode.NewMachine())
+		e.Members[0].Report.Health = &command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
+		e.Members[1].Report = nil
+		e.Members[2].Report = nil
+		if got := describe(e, true); !strings.Contains(got, want) || strings.Contains(got, "\n") {
+			t.Errorf("with %s, the findings are %q, want only one with %q", cause, got, want)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
 )
 
 // farBehind is the lag, in transactions, above which a member is reported. Smaller lags are normal in a busy cluster.
@@ -37,8 +38,10 @@ func (cmd *Status) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 			HistoryBytes int64          `json:"history_bytes,omitempty"`
 			Findings     []wire.Finding `json:"findings,omitempty"`
 		}{report, report.HistoryBytes, statusFindings(ctx, c, report)})
-	} else if err = errors.Join(writeStatus(con, report, time.Now()), con.Flush()); err == nil {
-		printStatusFindings(con, statusFindings(ctx, c, report))
+	} else if ownCause(report) != command.CauseOtherCluster { // The table would show healthy voters as unreachable.
+		if err = errors.Join(writeStatus(con, report, time.Now()), con.Flush()); err == nil {
+			printStatusFindings(con, statusFindings(ctx, c, report))
+		}
 	}
 	if problems := clusterProblems(report); err == nil && problems != nil {
 		err = errors.New(strings.Join(problems, "; "))
@@ -126,8 +129,24 @@ func stateOf(m *wire.MemberReport) string {
 	return "ready"
 }
 
+// ownCause returns the cause for which the reporting member is unhealthy, or "".
+func ownCause(r *wire.ClusterReport) command.HealthCause {
+	for i := range r.Members {
+		if r.Members[i].ID == r.Name {
+			return command.HealthCause(r.Members[i].Unhealthy)
+		}
+	}
+	return ""
+}
+
 // clusterProblems describes each problem in the report. It returns nil if the cluster is healthy.
 func clusterProblems(r *wire.ClusterReport) (problems []string) {
+	switch ownCause(r) {
+	case command.CauseOtherCluster:
+		return []string{"member " + r.Name + " serves no clients, because a quorum of its voters belongs to another cluster, with a different lineage", command.OtherClusterAdvice}
+	case command.CauseLineageMismatch:
+		return []string{"member " + r.Name + " has no leader, and the members' data directories belong to different clusters", command.LineageMismatchAdvice}
+	}
 	if r.Leader == "" {
 		problems = append(problems, "there is no leader")
 	}

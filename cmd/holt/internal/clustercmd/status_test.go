@@ -56,3 +56,15 @@ func TestNumbersForPeople(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusDoesNotCallMembersOfAnotherLineageUnreachable(t *testing.T) {
+	for cause, want := range map[string]string{"other_cluster": "serves no clients", "lineage_mismatch": "different clusters"} {
+		report := &wire.ClusterReport{Name: "observer", Members: []wire.MemberReport{
+			{Member: wire.Member{ID: "voter", Voter: true}},
+			{Member: wire.Member{ID: "observer", Observer: true}, Reachable: true, Ready: true, Unhealthy: cause},
+		}}
+		if got := strings.Join(clusterProblems(report), "; "); !strings.Contains(got, want) || strings.Contains(got, "reach") {
+			t.Errorf("with %s, the problems are %q, want only one with %q", cause, got, want)
+		}
+	}
+}
