@@ -50,6 +50,8 @@ type inputLine struct {
 	cut      bool     // whether the line ends in the middle of a JSON value
 	reserved int      // the units of limits.Bytes that the line holds
 	refused  *problem // set if the line is invalid and is not proposed
+
+	options map[int]givenOptions // see putOptionsOf
 }
 
 // postPipeline handles POST /v1/pipeline. It reads lines and writes results concurrently.

@@ -71,6 +71,7 @@ func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine, w *lineW
 			return err
 		}
 		w.ops = []znode.Op{op}
+		l.options = putOptionsOf(line.Op)
 		if _, err := req.api.checkConditional(w.ops); err != nil {
 			return err
 		}
@@ -80,6 +81,7 @@ func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine, w *lineW
 		if w.ops, err = req.parseTxn(line.Txn); err != nil {
 			return err
 		}
+		l.options = putOptionsOf(line.Txn...)
 	}
 	if line.Key != nil {
 		w.key, err = parseKey(*line.Key)

@@ -191,14 +191,14 @@ func (p *pipeline) appendOutcome(b []byte, l *inputLine, txn *znode.Txn, r *znod
 		b = append(b, `,"replayed":true`...)
 	}
 	if !l.many {
-		return codec.AppendOpResult(append(b, `,"result":`...), &txn.Ops[0], &r.Ops[0])
+		return appendOpResult(append(b, `,"result":`...), &txn.Ops[0], &r.Ops[0], l.options[0])
 	}
 	b = append(b, `,"results":[`...)
 	for i := range r.Ops {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = codec.AppendOpResult(b, &txn.Ops[i], &r.Ops[i])
+		b = appendOpResult(b, &txn.Ops[i], &r.Ops[i], l.options[i])
 	}
 	return append(b, ']')
 }

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"mime"
 	"net/http"
@@ -30,6 +31,7 @@ func (a *API) postTxn(req *request) error {
 	if err != nil {
 		return err
 	}
+	options := putOptionsOf(body.Ops...)
 	res, err := req.write(ops...)
 	if err != nil {
 		return err
@@ -49,10 +51,40 @@ func (a *API) postTxn(req *request) error {
 		if ops[i].Reads() && req.responseMemory.Reserved() > computeBytes {
 			w.beginCompute()
 		}
-		w.b = codec.AppendOpResult(w.b, &ops[i], &res.Ops[i])
+		w.b = appendOpResult(w.b, &ops[i], &res.Ops[i], options[i])
 	}
 	w.b = append(w.b, ']', '}', '\n')
 	return w.end()
+}
+
+// givenOptions says which of the options that an existing znode ignores were given. A znode.Op cannot tell them from
+// their defaults.
+type givenOptions struct{ acl, mode bool }
+
+// putOptionsOf returns the options of each put that has any, by the index of the op.
+func putOptionsOf(ops ...wire.Op) (options map[int]givenOptions) {
+	for i := range ops {
+		if o := &ops[i]; o.Op == "put" && (o.ACL != nil || o.Mode != "") {
+			if options == nil {
+				options = make(map[int]givenOptions)
+			}
+			options[i] = givenOptions{acl: o.ACL != nil, mode: o.Mode != ""}
+		}
+	}
+	return options
+}
+
+// appendOpResult appends the result of an op, and says whether the given options are in effect.
+func appendOpResult(b []byte, op *znode.Op, r *znode.OpResult, given givenOptions) []byte {
+	b = codec.AppendOpResult(b, op, r)
+	if given.acl {
+		b = fmt.Appendf(b[:len(b)-len("}")], `,"acl_applied":%t}`, r.Created)
+	}
+	if given.mode {
+		mode, ttl := r.Mode()
+		b = fmt.Appendf(b[:len(b)-len("}")], `,"mode_applied":%t}`, mode == op.Mode && ttl == op.TTL)
+	}
+	return b
 }
 
 // opRejection is like detailedRejection, but also names the field with which the op would have succeeded.

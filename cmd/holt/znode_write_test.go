@@ -331,3 +331,28 @@ func TestAWriteDuringAnOutageReportsItsKey(t *testing.T) {
 		t.Errorf("a line with its own key exited with %d and %q, want status 5", exit, message)
 	}
 }
+
+func TestPutOpReportsTheOptionsThatItIgnores(t *testing.T) {
+	const options = `,"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}],"mode":"persistent_with_ttl","ttl_ms":60000`
+	for _, form := range []struct{ subcommand, input string }{{"txn", "[%s]"}, {"pipeline", "%s"}, {"pipeline", `{"txn":[{"op":"get","path":"/"},%s]}`}} {
+		serve(t)
+		for i, c := range []struct{ path, options, want string }{
+			{"/app", options, `"acl_applied":false,"mode_applied":false`},
+			{"/new", options, `"acl_applied":true,"mode_applied":true`},
+			{"/new", options, `"acl_applied":false,"mode_applied":true`},
+			{"/new", `,"mode":"persistent"`, `"mode_applied":false`},
+			{"/new", "", ""},
+		} {
+			input := fmt.Sprintf(form.input, `{"op":"put","data":"x","path":"`+c.path+`"`+c.options+"}")
+			for range 2 { // The second result is a replay.
+				exit, out, message := holt(t.Context(), input, form.subcommand, "--json", fmt.Sprint("--idempotency-key=", i))
+				if got := regexp.MustCompile(`"\w+_applied[^}]*`).FindString(out); exit != cli.ExitDone || got != c.want {
+					t.Errorf("%s printed %q and %q, want the fields %q", input, out, message, c.want)
+				}
+			}
+		}
+	}
+	if _, _, message := holt(t.Context(), `[{"op":"put","data":"x","path":"/app"`+options+"}]", "txn"); strings.Count(message, "not applied") != 2 {
+		t.Errorf("txn printed %q, want warnings about the ACL and the mode", message)
+	}
+}

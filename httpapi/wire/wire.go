@@ -273,6 +273,9 @@ type TxnResult struct {
 	TTLMs    *int64    `json:"ttl_ms,omitempty"`
 	Deleted  *int64    `json:"deleted,omitempty"` // the number of znodes deleted
 	Owner    *string   `json:"owner,omitempty"`
+	// ACLApplied and ModeApplied are set for a put with an ACL or a mode, as in Written.
+	ACLApplied  *bool `json:"acl_applied,omitempty"`
+	ModeApplied *bool `json:"mode_applied,omitempty"`
 }
 
 // Limits is the response to GET /v1/limits. It lists every limit of the responding member. Times are in milliseconds.

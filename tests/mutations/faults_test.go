@@ -243,6 +243,13 @@ var faults = map[string][]mutation{
 		test: "TestOneWrongClockDoesNotMoveTheTime",
 	}},
 	"Permissions": {{
+		name:    "the op put drops an ACL silently",
+		pkg:     "httpapi",
+		old:     "if given.acl {",
+		new:     "if false {",
+		test:    "TestPutOpReportsTheOptionsThatItIgnores",
+		testPkg: "cmd/holt",
+	}, {
 		name: "a delete ignores the ACL",
 		pkg:  "raftfsm/znode",
 		old:  "!m.allowedAt(op.Path.Parent(), acl.Delete)",

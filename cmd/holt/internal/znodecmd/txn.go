@@ -68,6 +68,12 @@ func (cmd *Txn) Run(ctx context.Context, con *cli.Console, c *client.Client) err
 		if err := printResult(con.Out, r); err != nil {
 			return err
 		}
+		if r.ACLApplied != nil && !*r.ACLApplied {
+			fmt.Fprintf(con.Err, "holt txn: %s exists, so the ACL was not applied; use the op set_acl to change it\n", cli.OneLine(r.Path))
+		}
+		if r.ModeApplied != nil && !*r.ModeApplied {
+			fmt.Fprintf(con.Err, "holt txn: %s exists, so the mode and the TTL were not applied\n", cli.OneLine(r.Path))
+		}
 	}
 	return nil
 }
