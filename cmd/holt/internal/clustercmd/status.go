@@ -98,7 +98,7 @@ func writeStatus(con *cli.Console, r *wire.ClusterReport, now time.Time) error {
 		footer += stateSizeLine(r.StateSize) + "\n"
 	}
 	if r.HistoryBytes > 0 {
-		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " in addition; a lower HOLT_HISTORY_BYTES frees it\n"
+		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " in addition; a HOLT_HISTORY_BYTES below that size frees the excess\n"
 	}
 	if r.Lineage != "" {
 		footer += "backups have the lineage " + cli.OneLine(r.Lineage) + "\n"
