@@ -39,7 +39,7 @@ func runGoDriver() {
 	d := &goDriver{Client: c, sessionTimeout: sessionTimeout}
 	commands := map[string]func(context.Context, string) error{
 		"session": d.session, "watch": d.watch, "append": d.appendChild, "get": d.get, "write": d.write,
-		"lock": d.lock, "held": d.held, "contend": d.contend, "stop": d.stop,
+		"lock": d.lock, "held": d.held, "contend": d.contend, "stop": d.stop, "submit": d.submit,
 		"live": d.live, "register": d.register, "elect": d.elect, "leader": d.leader, "members": d.members, "events": d.events,
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -92,6 +92,21 @@ func (d *goDriver) appendChild(ctx context.Context, path string) error {
 	created, err := d.Create(ctx, path+"/n-", nil, client.PersistentSequential)
 	if err == nil {
 		say("appended", created.Path)
+	}
+	return err
+}
+
+func (d *goDriver) submit(ctx context.Context, key string) error {
+	if key == "new" {
+		key = ""
+	}
+	_, err := d.Keyed(key).Create(ctx, "/submitted/n-", nil, client.PersistentSequential)
+	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code() == client.OutcomeUnknown {
+		say("unsettled", failed.Key)
+		return nil
+	}
+	if err == nil {
+		say("submitted")
 	}
 	return err
 }

@@ -25,6 +25,8 @@ import (
 //	session PATH   creates an ephemeral znode. Prints "session", and "expired" if the session is lost.
 //	watch PATH     watches a subtree. Prints "watching", "created PATH" for each new znode, and "reset".
 //	append PATH    creates a sequential child. Prints "appended PATH".
+//	submit KEY     creates a sequential child of /submitted, with a generated key if KEY is "new". Prints "submitted",
+//	               or "unsettled KEY" after an unknown outcome.
 //	get PATH       prints "got DATA".
 //	write PATH     appends children with the data 0, 1, 2 and so on until "stop", and reads each one back. Prints
 //	               "wrote N PATH" or "unknown N" for each, "stale N" if the read misses it, and finally "stopped".
@@ -42,6 +44,7 @@ import (
 //	events PATH    watches a subtree. Prints "subscribed", and then "event ZXID TYPE PATH DATA" or "event ZXID reset".
 //	               TYPE is created, changed or deleted, and DATA is "?" if the event has none.
 //	take PATH      waits for an item of a queue. Prints "took". Only the command line needs this command.
+//	handle PATH    prints "handled DATA" from a handler of holt watch. Only the command line needs this command.
 //	stop           ends write and contend.
 //
 // A command that fails prints "failed COMMAND CODE". Times are microseconds since the Unix epoch.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,7 @@ const (
 	valuePath    = "/data/value"
 	groupPath    = "/data/group"
 	electionPath = "/election"
+	handledPath  = "/handled"
 	// longOutage outlasts a session and the first attempt to open another.
 	longOutage = steadySession + callTimeout + 3*time.Second
 )
@@ -66,6 +68,7 @@ type trial struct {
 	written    map[string]bool   // each NAME=DATA that the group has had
 	candidates map[string]string // the data of the trial's own candidates, by fencing token
 	elections  int
+	handled    string // the current data at handledPath
 }
 
 type trueEvent struct {
@@ -87,6 +90,7 @@ func runTrial(t *testing.T, way access, seed uint64) {
 	}
 	r.start(way)
 	r.surviveSingleFailures()
+	r.repeatUnknownWrites()
 	r.fallBehind()
 	outages := shuffled(r.random, []trouble{
 		r.proxyOutage("responds with 502", badGateway), r.proxyOutage("responds with 404", unrouted),
@@ -126,6 +130,8 @@ func (r *trial) start(way access) {
 	r.t.Cleanup(r.direct.Close)
 	create(r.t, r.direct, "/log", "/log/go", "/log/python", "/log/typescript", "/data", groupPath, "/jobs", "/services")
 	put(r.t, r.direct, valuePath, "0")
+	r.handled = "0"
+	put(r.t, r.direct, handledPath, r.handled)
 	var backup bytes.Buffer
 	_, _, err = r.direct.Backup(r.t.Context(), &backup)
 	check(r.t, err)
@@ -139,6 +145,7 @@ func (r *trial) start(way access) {
 	}
 	r.awaitMembers()
 	commandLine.send("take", "/jobs")
+	commandLine.send("handle", handledPath)
 	for _, d := range r.drivers {
 		d.send("events", "/data")
 		d.send("live", valuePath)
@@ -225,6 +232,32 @@ func (r *trial) surviveSingleFailures() {
 	r.converge()
 }
 
+// repeatUnknownWrites loses a write or its response, and repeats the write with its key from a new process. The outcome
+// must stay unknown during the outage, and the write must be applied once in the end.
+func (r *trial) repeatUnknownWrites() {
+	create(r.t, r.direct, "/submitted")
+	submit := func(language, key string, forward bool, status int, code string) (*driver, string) {
+		d := startDriver(r.t, language, r.cluster.Members, harness.Patience, steadySession)
+		d.proxies.intercept(func(w http.ResponseWriter, req *http.Request, next http.Handler) {
+			if forward {
+				next.ServeHTTP(httptest.NewRecorder(), req)
+			}
+			w.Header().Set("Retry-After", "3600") // The client gives up after one round.
+			refuse(w, status, code, "")
+		})
+		d.send("submit", key)
+		return d, d.await("unsettled", 1)[0]
+	}
+	for _, language := range implementations {
+		_, key := submit(language, "new", r.random.IntN(4) > 0, http.StatusGatewayTimeout, "outcome_unknown")
+		d, key := submit(language, key, false, http.StatusServiceUnavailable, "no_leader")
+		d.proxies.intercept(nil)
+		d.send("submit", key)
+		d.await("submitted", 1)
+	}
+	r.awaitChildren("/submitted", len(implementations))
+}
+
 // fallBehind disconnects the applications briefly. Ephemeral znodes have no history, so their events then lack data.
 func (r *trial) fallBehind() {
 	r.setProxies(unrouted)
@@ -249,6 +282,7 @@ func (r *trial) electDespite(next trouble) {
 	r.awaitChildren(electionPath, 1+len(r.drivers))
 	r.t.Logf("%s: %s", time.Now().Format(time.TimeOnly), next.name)
 	r.write()
+	r.changeHandled()
 	end := next.begin()
 	r.write()
 	end()
@@ -331,6 +365,7 @@ func (r *trial) restore() {
 	check(r.t, err)
 	r.session = openSession(r.t, r.direct)
 	r.values = append(r.values, "0")
+	r.handled = "0"
 	r.group = map[string]string{}
 }
 
@@ -361,6 +396,13 @@ func (r *trial) write() {
 }
 
 func (r *trial) changeValue() { r.values = append(r.values, r.commit(valuePath, "changed")) }
+
+// changeHandled changes the data at handledPath and then its children, so that the last event carries no data.
+func (r *trial) changeHandled() {
+	r.handled = r.nextData()
+	put(r.t, r.direct, handledPath, r.handled)
+	create(r.t, r.direct, handledPath+"/"+r.handled)
+}
 
 func (r *trial) changeMember(name string, kinds ...string) {
 	data := r.commit(groupPath+"/"+name, kinds...)
@@ -421,6 +463,7 @@ func (r *trial) converge() {
 	r.t.Helper()
 	r.changeValue()
 	r.awaitValue()
+	r.drivers[len(r.libraries)].awaitLast("handled", r.handled)
 	var members []string
 	for _, name := range slices.Sorted(maps.Keys(r.group)) {
 		members = append(members, name+"="+r.group[name])

@@ -34,6 +34,16 @@ const commands = {
     say("appended", await client.create(`${path}/n-`, "", { sequential: true }));
   },
 
+  async submit(key) {
+    try {
+      await client.create("/submitted/n-", "", { sequential: true, key: key === "new" ? undefined : key });
+      say("submitted");
+    } catch (error) {
+      if (!(error instanceof OutcomeUnknown)) throw error;
+      say("unsettled", error.key);
+    }
+  },
+
   async get(path) {
     say("got", (await client.get(path)).text);
   },

@@ -44,6 +44,14 @@ def append(path):
     say("appended", client.create(path + "/n-", sequential=True))
 
 
+def submit(key):
+    try:
+        client.create("/submitted/n-", sequential=True, key=None if key == "new" else key)
+        say("submitted")
+    except holt.OutcomeUnknown as error:
+        say("unsettled", error.key)
+
+
 def get(path):
     say("got", client.get(path).text)
 

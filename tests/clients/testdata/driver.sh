@@ -52,6 +52,19 @@ get() { data=$("$HOLT" get "$1" "$timeout") && echo "got $data"; }
 
 append() { path=$("$HOLT" create "$1/n-" "$timeout" --sequential) && echo "appended $path"; }
 
+submit() {
+	local flags=() message status=0
+	[ "$1" = new ] || flags=(--idempotency-key "$1")
+	message=$("$HOLT" create /submitted/n- "$timeout" --sequential "${flags[@]}" 2>&1) || status=$?
+	case $status in
+	0) echo submitted ;;
+	5) echo "unsettled ${message##* }" ;;
+	*) return $status ;;
+	esac
+}
+
+handle() { "$HOLT" watch "$1" "$timeout" --data --since 0 --exec 'echo "handled $HOLT_DATA"'; }
+
 while read -r name path; do
 	{ "$name" "$path" || echo "failed $name $?"; } </dev/null &
 done
