@@ -215,7 +215,8 @@ linters:
         document:
           list-mode: strict
           files: ["**/sessions/document/*.go", "**/sessions/document/yamlfile/*.go", "!$test"]
-          allow: [$gostd, holt/sessions/document/yamlfile, holt/raftfsm/acl, holt/raftfsm/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3]
+          allow: [$gostd, holt/sessions/document/yamlfile, holt/raftfsm/acl, holt/raftfsm/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3,
+            github.com/magiconair/properties, github.com/tidwall/jsonc]
         statefulset:
           list-mode: strict
           files: ["**/cmd/holt/statefulset/*.go", "!$test"]

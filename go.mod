@@ -39,6 +39,7 @@ require (
 	github.com/netresearch/go-cron v0.19.0
 	github.com/oasdiff/yaml v0.1.3
 	github.com/r3labs/sse/v2 v2.10.0
+	github.com/tidwall/jsonc v0.3.3
 	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/crypto v0.62.0
 	golang.org/x/term v0.49.0

@@ -120,7 +120,7 @@ func (a *API) putDocument(req *request) error {
 	if r.Tag != nil {
 		req.Header()["ETag"] = []string{r.Tag.String()}
 	}
-	written := wire.DocumentWritten{Zxid: uint64(r.Zxid)}
+	written := wire.DocumentWritten{Zxid: uint64(r.Zxid), Warnings: w.Source.Warnings}
 	if r.Plan != nil {
 		written.Changes = make([]wire.DocumentChange, len(r.Plan.Steps))
 		for i, step := range r.Plan.Steps {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,7 +22,7 @@ const ownData = "."
 // textPerValue is the length of text that counts as one more value, since each alias causes it to be read again.
 const textPerValue = 256
 
-// Parse reads a JSON or YAML document as the subtree at root. Errors name the line, and wrap a *LimitError if the document
+// Parse reads a document as the subtree at root. Errors name the line, and wrap a *LimitError if the document
 // is too large.
 func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 	b := NewBuilder(root, options)
@@ -31,14 +32,32 @@ func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 	return &b.Tree, nil
 }
 
+func (b *Builder) parseYAML(contents []byte) (*yaml.Node, error) {
+	top, err := yamlfile.Parse(contents, b.options.OnlyJSON, b.options.MaxValues)
+	if top != nil && top.Kind == yaml.ScalarNode && top.Style == 0 && strings.ContainsAny(top.Value, "=: \n") {
+		// YAML would fold a file in almost any other format, such as .properties, into one value.
+		err = yamlfile.ErrorAt(top, "expected JSON, or YAML with lines of the form 'name: value'")
+	}
+	if err != nil {
+		return nil, adviseOnFormat(err, contents)
+	}
+	if top != nil {
+		b.warnOfMisreadings(top)
+	}
+	return top, nil
+}
+
 func (b *Builder) addDocument(root znode.Path, contents []byte) error {
-	top, err := yamlfile.Parse(contents, b.options.OnlyJSON)
+	parse := b.parseYAML
+	if b.options.Properties {
+		parse = b.parseProperties
+	}
+	top, err := parse(contents)
 	switch {
+	case errors.Is(err, yamlfile.ErrTooManyValues):
+		return adviseOnFormat(&LimitError{b.options.MaxValues, "values"}, contents)
 	case err != nil || top == nil:
 		return err
-	case top.Kind == yaml.ScalarNode && top.Style == 0 && strings.ContainsAny(top.Value, "=: \n"):
-		// YAML would fold a file in almost any other format, such as .properties, into one value.
-		return yamlfile.ErrorAt(top, "expected JSON, or YAML with lines of the form 'name: value'")
 	}
 	b.IsCollection = top.Kind != yaml.ScalarNode
 	return b.addValue(root, top, top, false)
@@ -208,6 +227,11 @@ func (b *Builder) mergedFields(n *yaml.Node, depth int) (all []field, _ error) {
 	return all, nil
 }
 
+// jsonLiterals translates the additional spellings that YAML 1.2 has for JSON's literals.
+var jsonLiterals = map[string]string{
+	"": "null", "~": "null", "Null": "null", "NULL": "null", "True": "true", "TRUE": "true", "False": "false", "FALSE": "false",
+}
+
 // writeJSON writes a list, or a value within one, as compact JSON.
 func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 	if w.Len() > b.options.MaxBytes {
@@ -232,11 +256,14 @@ func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 			}
 		}
 		w.WriteByte(']')
-	case isPlain && n.Value == "":
-		w.WriteString("null")
+	case isPlain && jsonLiterals[n.Value] != "":
+		w.WriteString(jsonLiterals[n.Value])
 	case isPlain && json.Valid([]byte(n.Value)):
 		w.WriteString(n.Value)
 	default:
+		if isPlain && (strings.EqualFold(n.Value, "no") || strings.EqualFold(n.Value, "off")) {
+			b.warn(n.Line, "within a list, no and off become strings, which a template treats as true; write false, or quote the word")
+		}
 		writeJSONString(w, n.Value)
 	}
 	return nil

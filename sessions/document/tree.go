@@ -25,6 +25,8 @@ const (
 type Options struct {
 	// OnlyJSON rejects a source that is YAML but not JSON.
 	OnlyJSON bool
+	// Properties reads the source as a Java properties file.
+	Properties bool
 	// ListsAsChildren stores the items of a list as the children 0, 1 and so on, instead of as JSON.
 	ListsAsChildren bool
 	// MaxBytes limits the paths and data.
@@ -71,6 +73,8 @@ type Tree struct {
 	IsCollection bool
 	// Bytes is the size of the paths and data.
 	Bytes int
+	// Warnings describes the first few places where the source may have been misread. Each names its line.
+	Warnings []string
 
 	index map[znode.Path]int // into Znodes
 }

@@ -39,7 +39,7 @@ func Parse(r io.Reader) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	top, err := yamlfile.Parse(b, false)
+	top, err := yamlfile.Parse(b, false, MaxFileBytes) // The size already limits the values.
 	if mistake := new(yamlfile.Error); errors.As(err, &mistake) {
 		return nil, (*Error)(mistake)
 	}

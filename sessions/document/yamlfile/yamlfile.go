@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tidwall/jsonc"
 	"go.yaml.in/yaml/v3"
 
 	"holt/raftfsm/textfile"
@@ -30,30 +31,43 @@ func ErrorAt(n *yaml.Node, format string, args ...any) error {
 	return &Error{n.Line, fmt.Sprintf(format, args...)}
 }
 
+// ErrTooManyValues means that a file was not parsed, because it has too many keys and list items.
+var ErrTooManyValues = errors.New("the file has too many values")
+
+// SplitDocuments is the advice for a file with several documents.
+const SplitDocuments = "split the file and apply each document separately, such as each Spring profile to its own path"
+
 // versionDirective matches the start of a file that declares YAML 1.2, which the library parses but does not admit.
 var versionDirective = regexp.MustCompile(`^((?:\s|#.*\n)*)%YAML 1\.2`)
 
 // Parse returns the top node of the only document in a file, or nil if the file is empty. With onlyJSON, a mistake in
-// JSON is reported even if the result would be valid YAML.
-func Parse(contents []byte, onlyJSON bool) (*yaml.Node, error) {
+// JSON is reported even if the result would be valid YAML. JSON may have comments and trailing commas.
+func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
 	text := strings.TrimRight(strings.TrimLeft(textfile.Decode(contents), "\ufeff"), "\x1a")
 	var jsonErr error
 	if !json.Valid([]byte(text)) {
-		jsonErr = json.Unmarshal([]byte(text), new(json.RawMessage))
+		stripped := jsonc.ToJSON([]byte(text)) // It keeps all offsets.
+		if jsonErr = json.Unmarshal(stripped, new(json.RawMessage)); jsonErr == nil {
+			text = string(stripped)
+		}
 	}
-	for i, line := range strings.Split(text, "\n") { // The library reports these without a line.
+	number := 0
+	for line := range strings.SplitSeq(text, "\n") { // The library reports these without a line.
+		number++
 		if !utf8.ValidString(line) || jsonErr != nil && strings.ContainsFunc(line, isForbidden) {
-			return nil, &Error{i + 1, "the line is not UTF-8 text, or has a control character"}
+			return nil, &Error{number, "the line is not UTF-8 text, or has a control character"}
 		}
 	}
 	var syntax *json.SyntaxError
 	switch trimmed := strings.TrimSpace(text); {
 	case trimmed == "" || trimmed == "null":
 		return nil, nil
+	case len(text) > maxValues && countValues(text) > maxValues:
+		return nil, ErrTooManyValues
 	case jsonErr == nil:
 		return (&JSONScanner{Rest: text}).node()
 	case onlyJSON && errors.As(jsonErr, &syntax):
-		return nil, &Error{1 + strings.Count(text[:max(syntax.Offset-1, 0)], "\n"), "invalid JSON: " + syntax.Error()}
+		return nil, &Error{1 + strings.Count(text[:min(max(int(syntax.Offset)-1, 0), len(text))], "\n"), "invalid JSON: " + syntax.Error()}
 	}
 	return parseYAML(versionDirective.ReplaceAllString(text, "$1"))
 }
@@ -68,7 +82,7 @@ func parseYAML(text string) (top *yaml.Node, _ error) {
 			return nil, explainSyntax(text, err)
 		case IsNull(document.Content[0]):
 		case top != nil:
-			return nil, ErrorAt(&document, "a second document begins here; the file must have only one")
+			return nil, ErrorAt(&document, "a second document begins here, but the file must have only one; %s", SplitDocuments)
 		default:
 			top = document.Content[0]
 		}

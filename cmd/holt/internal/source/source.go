@@ -40,16 +40,22 @@ func Read(name string, root znode.Path, options document.Options) (*document.Tre
 	return &b.Tree, nil
 }
 
-// Parse is like Read for an open document. If name ends in .json, the document must be JSON.
+// Parse is like Read for an open document. The endings .json and .properties of the name select those formats.
 func Parse(r io.Reader, name string, root znode.Path, options document.Options) (*document.Tree, error) {
 	contents, err := textfile.ReadAll(r, name, document.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
 	options.OnlyJSON = strings.EqualFold(filepath.Ext(name), ".json")
+	options.Properties = strings.EqualFold(filepath.Ext(name), ".properties")
 	tree, err := document.Parse(contents, root, options)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	// The export of a single znode is also a valid JSON document.
+	hasExportFields := tree.Contains(root.Child("path")) && tree.Contains(root.Child("ttl_ms")) && tree.Contains(root.Child("stat").Child("czxid"))
+	if hasExportFields && strings.HasPrefix(strings.TrimLeft(textfile.Decode(contents), "\ufeff \r\n"), "{") {
+		return nil, fmt.Errorf("%s: %s", name, document.ExportAdvice)
 	}
 	return tree, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -47,6 +48,9 @@ func TestParse(t *testing.T) {
 			"/a=no /b=010 /c=1.10 /d=2024-01-02 /e=123456789012345678901234 /010=0x1F /null=<<"},
 		{"null", "a:\nb: null\nc: ~\nd: 'null'\ne: {}", "/a= /b= /c= /d=null /e"},
 		{"list", "a: [1.10, 010, no, true, null, '5', !!str 6, a<b, {z: 1, y: }, []]", `/a=[1.10,"010","no",true,null,"5","6","a<b",{"z":1,"y":null},[]]`},
+		{"literals in a list", "a: [False, TRUE, ~, Null, 'False', !!str ~, fAlse, {b: False}]", `/a=[false,true,null,null,"False","~","fAlse",{"b":false}]`},
+		{"JSON with comments", "// top\n{\"a\": \"http://h/*\", /* b */ \"l\": [1,],\n\"n\": 5 // per host\n}", "/a=http://h/* /l=[1] /n=5"},
+		{"YAML with slashes", "{a: /*, b: x*/, c: //host\n}", "/a=/* /b=x*/ /c=//host"},
 		{"binary", "a: !!binary |\n  /w\n  A=\n", "/a=\xff\x00"},
 		{"own data and slashes", ".: r\ndb/host: h\ndb: {.: d, port: 1}\nx/.: y", "/=r /db=d /db/host=h /db/port=1 /x=y"},
 		{"merges", "a: &a {x: 1, y: 2}\nb: {<<: [*a, {x: 0, z: 4}], y: 3}\n'<<': [*a]", `/a /a/x=1 /a/y=2 /b /b/x=1 /b/z=4 /b/y=3 /<<=[{"x":1,"y":2}]`},
@@ -97,7 +101,15 @@ func TestParseReportsMistakes(t *testing.T) {
 		{"f", "a: !!binary '*'", "line 1: illegal base64"},
 		{"f", "a=1\nb=2", "line 1: expected JSON"},
 		{"f", `{"a": "\ud83d"}`, "surrogate"},
-		{"f.json", "{\"a\": 1\n// two\n}", "line 2: invalid JSON"},
+		{"f.json", "{\"a\": 1\n// two\n\"b\": 2}", "line 3: invalid JSON"},
+		{"f.json", "{} /*", "line 1: invalid JSON"},
+		{"f", "# note\n[server]\nport = 1\n", "TOML or INI: convert"},
+		{"f", "export A=1\nB='x: y'\n", "env or TOML"},
+		{"f", "<?xml version=\"1.0\"?>\n<a/>", "XML"},
+		{"f", "a: 1\n---\na: 2", "each Spring profile"},
+		{"f.properties", "a=1\n#---\nspring.config.activate.on-profile=dev\na=2", "line 3: the file has several documents"},
+		{"f.properties", "a=\\\n 1\nb=C:\\users", "line 3: the key is missing, or"},
+		{"f.properties", "=1", "line 1: the key is missing"},
 		{"f", "a: &a {b: *a}", "128 levels"},
 		{"f", "a: &a [*a]", "128 levels"},
 		{"f", "a: &a {<<: *a}", "128 levels"},
@@ -107,6 +119,65 @@ func TestParseReportsMistakes(t *testing.T) {
 	} {
 		if _, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root, document.Options{}); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("Parse(%.60q) = %v, want %q", tt.text, err, tt.want)
+		}
+	}
+}
+
+func TestParseProperties(t *testing.T) {
+	const text = `# a comment does not continue \
+db.url = jdbc:h2:${db.url}#x
+! comment
+a\ b\:c:null
+hosts[0] one, \
+    #two
+lo\
+  ng=\u00e9\uD83D\uDE00\\uD83D\t"é"
+dir=C:\\
+flag
+end=1\`
+	const want = "/db.url=jdbc:h2:${db.url}#x /a b:c=null /hosts[0]=one, #two /long=é😀\\uD83D\t\"é\" /dir=C:\\ /flag= /end=1"
+	files := encodings(text)
+	files["Latin-1"] = strings.ReplaceAll(text, "é", "\xe9")
+	for encoding, text := range files {
+		if got := describe(Parse(strings.NewReader(text), "f.properties", znode.Root, document.Options{})); got != want {
+			t.Errorf("%s: got %q, want %q", encoding, got, want)
+		}
+	}
+}
+
+func TestParseWarnsOfLikelyMisreadings(t *testing.T) {
+	for _, tt := range []struct{ file, text, want string }{
+		{"f", "a: 1\npassword: &s3cret\nb: 2", "line 2: the value is empty, because &"},
+		{"f", "a:\n- &s3cret\n", "line 2: the value is empty, because &"},
+		{"f", "password: !!s3cret\n", "because !"},
+		{"f", "password: #s3cret\nb: 2", "because #"},
+		{"f", "{pool: 5 // s3cret\n}", "not valid JSON"},
+		{"f", "MOTD=s3cret: hello", "equals sign"},
+		{"f", "a: [{admin: no}]", "write false"},
+		{"f.properties", "a=s3cret\na=2", "line 2: the key \"a\" is already defined on line 1"},
+		{"f", "a: &used\nb: *used\nc: &unused 1\nd: # later\ne: [http://h/*, 'no']\nf: x // y\ng: #note\n  h: ''", ""},
+		{"f", `{"a=b": "", "c": null, "d": ["no", " //"]}`, ""},
+	} {
+		tree, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root, document.Options{})
+		if err != nil {
+			t.Fatalf("Parse(%q) = %v", tt.text, err)
+		}
+		got := strings.Join(tree.Warnings, "\n")
+		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" || strings.Contains(got, "s3cret") {
+			t.Errorf("Parse(%q) warns %q, want %q and no value", tt.text, got, tt.want)
+		}
+	}
+}
+
+func TestALongListIsRefusedBeforeItIsParsed(t *testing.T) {
+	items := strings.Repeat("1,", 200_000)
+	for _, text := range []string{"[" + items + "1]", "a: [" + items + "]", strings.Repeat("- 1\n", 100_000)} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got := describe(Parse(strings.NewReader(text), "f", znode.Root, document.Options{MaxValues: 1000}))
+		runtime.ReadMemStats(&after)
+		if ratio := (after.TotalAlloc - before.TotalAlloc) / uint64(len(text)); !strings.Contains(got, "1000 values") || ratio > 20 {
+			t.Errorf("Parse(%.10q) = %.80q after allocating %d times its size, want the limit and at most 20", text, got, ratio)
 		}
 	}
 }

@@ -1,0 +1,103 @@
+package document
+
+import (
+	"iter"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/magiconair/properties"
+	"go.yaml.in/yaml/v3"
+
+	"holt/raftfsm/textfile"
+	"holt/sessions/document/yamlfile"
+)
+
+var (
+	// surrogatePair also matches an escaped backslash, so that the text after one is not taken for an escape.
+	surrogatePair = regexp.MustCompile(`\\\\|\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}`)
+	// springSeparator divides a properties file into documents. To Java, it is a comment.
+	springSeparator = regexp.MustCompile(`(?m)^[#!]---\s*$`)
+)
+
+// parseProperties converts a Java properties file in UTF-8, UTF-16 or Latin-1 to a mapping. It gives the library one
+// entry at a time, because the library reports neither lines nor repeated keys.
+func (b *Builder) parseProperties(contents []byte) (*yaml.Node, error) {
+	text := textfile.Decode(contents)
+	if !utf8.ValidString(text) {
+		var decoded strings.Builder
+		for _, latin1 := range contents {
+			decoded.WriteRune(rune(latin1))
+		}
+		text = decoded.String()
+	}
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.Trim(text, "\ufeff\x1a"))
+	hasDocuments := springSeparator.MatchString(text)
+	mapping := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
+	values := make(map[string]*yaml.Node)
+	for line, entry := range propertyEntries(text) {
+		value := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: line}
+		name, data, ok := parseProperty(entry)
+		switch {
+		case !ok:
+			return nil, yamlfile.ErrorAt(value, `the key is missing, or \u is not followed by four hexadecimal digits; write a backslash as \\`)
+		case hasDocuments && strings.HasPrefix(name, "spring.config.activate."):
+			return nil, yamlfile.ErrorAt(value, "the file has several documents, separated by #---; %s", yamlfile.SplitDocuments)
+		case values[name] != nil:
+			b.warn(line, "the key %.200q is already defined on line %d; the last value is used", name, values[name].Line)
+		case len(values) == b.options.MaxValues:
+			return nil, yamlfile.ErrTooManyValues
+		default:
+			values[name] = value
+			mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name, Line: line}, value)
+		}
+		values[name].Value = data
+	}
+	return mapping, nil
+}
+
+// propertyEntries yields each entry, joined with its continuation lines, and the number of its first line.
+func propertyEntries(text string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		var entry strings.Builder
+		var number, first int
+		for line := range strings.SplitSeq(text+"\n", "\n") {
+			number++
+			line = strings.TrimLeft(line, " \t\f")
+			if entry.Len() == 0 {
+				if line == "" || line[0] == '#' || line[0] == '!' {
+					continue
+				}
+				first = number
+			}
+			if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
+				entry.WriteString(line[:len(line)-1])
+				continue
+			}
+			if !yield(first, entry.String()+line) {
+				return
+			}
+			entry.Reset()
+		}
+	}
+}
+
+func parseProperty(entry string) (name, value string, ok bool) {
+	if entry[0] == '=' || entry[0] == ':' { // The library would leak a goroutine.
+		return "", "", false
+	}
+	entry = surrogatePair.ReplaceAllStringFunc(entry, func(escape string) string { // The library would replace both halves.
+		if escape != `\\` {
+			escape, _ = yamlfile.Unquote(`"` + escape + `"`)
+		}
+		return escape
+	})
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	parsed, err := loader.LoadBytes([]byte(entry))
+	if err != nil || parsed.Len() != 1 {
+		return "", "", false
+	}
+	name = parsed.Keys()[0]
+	value, ok = parsed.Get(name)
+	return name, value, ok
+}

@@ -1,0 +1,19 @@
+package yamlfile
+
+import "testing"
+
+func TestCountValues(t *testing.T) {
+	for text, want := range map[string]int{
+		"a: 1\nb:\n- x\n- - y\n- k: v":            7,
+		`{"a":"x,\"[","b":[1,[],{"c":null},-2]}`:  7,
+		"--- &list !!seq [a, b, # c, d\r e,]":     3,
+		"a: it's [1, 2] - x\nb: http://h#c":       2,
+		"a: 'it''s: [1,\n  - 2]'\nb: [\"#\", 1]":  4,
+		"- a: |\n    - [1, '\n\n    k: v\n  b: 2": 3,
+		"- >\n  k: v\n- 2":                        2,
+	} {
+		if got := countValues(text); got != want {
+			t.Errorf("countValues(%q) = %d, want %d", text, got, want)
+		}
+	}
+}
