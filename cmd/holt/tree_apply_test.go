@@ -34,7 +34,14 @@ func TestApply(t *testing.T) {
 		{args: "apply / - --prune", in: ".: root", out: "(?s).*" + applied, at: "/app=(none)"},
 		{args: "apply /a/b -", in: `c: "\e"`, out: `\+ /a/b\n\+ /a/b/c: \\x1b\n` + applied, at: "/a/b/c=\x1b"},
 		{args: "apply /app/x - --json", in: ".:", out: `{"action":"change","kind":"znode","name":"/app/x","old":"é","new":"\"\""}` + "\n", err: `{"zxid":4}`, at: "/app/x="},
-		{args: "apply /new - --dry-run", exit: 1, out: `\+ /new\n`, at: "/new=(none)"},
+		{args: "apply /new - --dry-run", exit: 1, out: `\+ /new\n`, err: "the source is empty", at: "/new=(none)"},
+		{args: "apply /app/x -", in: ".: !!binary /g==", out: ".*\n" + applied, at: "/app/x=\xfe"},
+		{args: "apply /new - --dry-run", in: "a: &x7", exit: 1, out: "(?s).*", err: "warning: line 1: the value is empty"},
+		{args: "apply /app - --prune --no-values", in: "{x: s, z: s}", out: `~ /app/x\n- /app/y\n\+ /app/z\n` + applied},
+		{args: "apply /app/x - --no-values --json --dry-run", in: ".: s", exit: 1, out: `{"action":"change","kind":"znode","name":"/app/x"}\n`},
+		{args: "apply /app - --diff", in: `{x: "é\n\e", y: a}`, out: `~ /app/x\n    @@.*\n     é\n    \+\\x1b\n~ /app/y: \(1 byte\) -> a\n` + applied},
+		{args: "apply /app/x - --diff --json --dry-run", in: `.: "é\n"`, exit: 1, out: `{.*"diff":\["@@.*","-é",".*No newline.*","\+é"\]}\n`},
+		{args: "apply /app - --diff --no-values", exit: 2, err: "can't be used together"},
 		{args: "apply /new missing --dry-run", exit: 2, err: "no such file"},
 		{args: "apply /new missing", exit: 1, err: "no such file"},
 		{args: "apply /app/ -", exit: 2, err: "must not end"},
@@ -98,6 +105,63 @@ func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
 	const want = ".: one\nbox: new\nlock:\n  a: \"\"\nsub:\n  \".git\":\n    HEAD: \"\"\n"
 	if got != want || !strings.Contains(stderr, "1 ephemeral, 1 ACL and 1 mode") {
 		t.Errorf("the export is %q with the message %q, want %q and one omission of each kind", got, stderr, want)
+	}
+}
+
+func TestApplyReplacesListsAndFormerValues(t *testing.T) {
+	for _, tt := range []struct{ name, before, source, flags, want string }{
+		{"a JSON list is cleared", "l: [a]", "l: [b, [c]]", "--lists children", "l: {0: b, 1: {0: c}}"},
+		{"items inherit nothing", "l: {0: {.: x, old: 1}, 1: {a: 1}, other: 1}", "l: [{new: 1}]", "--lists children", "l: {0: {new: 1}, other: 1}"},
+		{"an empty list", "l: {0: a}", "l: []", "--lists children", "l:"},
+		{"values became mappings", "{db: host, allowed: [ann]}", "{db: {host: h}, allowed: {}}", "--prune", "{db: {host: h}, allowed: }"},
+		{"without pruning", "db: host", "db: {}", "", "db: host"},
+		{"a parent keeps its data", "db: {.: own, a: 1}", "db: {b: 1}", "--prune", "db: {.: own, b: 1}"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			serve(t)
+			ends(t, 0, tt.before, "apply", "/got", "-")
+			ends(t, 0, tt.want, "apply", "/want", "-")
+			ends(t, 0, tt.source, strings.Fields("apply /got - "+tt.flags)...)
+			succeed(t, "diff /want /got")
+			ends(t, 0, tt.source, strings.Fields("apply /got - --dry-run "+tt.flags)...)
+		})
+	}
+}
+
+func TestADirectoryClearsNoData(t *testing.T) {
+	s, dir := serve(t), t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "x"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	ends(t, 0, "", "apply", "/app", dir, "--prune")
+	if got := dataAt(s, "/app/x"); got != "é" {
+		t.Errorf("/app/x has %q, want its earlier data", got)
+	}
+}
+
+func TestAnAppliedQueueTakesItems(t *testing.T) {
+	s := serve(t)
+	succeed(t, "create /box --mode container --acl world:anyone:cdrw")
+	for _, queue := range []string{"/new", "/app/x", "/box"} {
+		ends(t, 0, "{.: own, item-0000000002: a, item-0000000007: b}", "apply", queue, "-")
+		if got := succeed(t, "queue put "+queue+" c"); got != queue+"/item-0000000008" || dataAt(s, queue) != "own" {
+			t.Errorf("the next item is %s and the queue has the data %q, want number 8 and \"own\"", got, dataAt(s, queue))
+		}
+	}
+}
+
+func TestApplyBelowAnACL(t *testing.T) {
+	serve(t)
+	const entries = "world:anyone:crw"
+	succeed(t, "acl set /app/x "+entries)
+	for _, root := range []string{"/app/x", "/app/x/a/b"} {
+		if _, got := ends(t, 1, "key: 1", "apply", root, "-", "--dry-run"); !strings.Contains(got, "add --acl") {
+			t.Errorf("applying to %s printed %q, want a warning", root, got)
+		}
+	}
+	_, warnings := ends(t, 0, "db/key: 1", "apply", "/app/x", "-", "--acl", entries)
+	if got := succeed(t, "acl get /app/x/db/key"); got != entries || warnings != "" {
+		t.Errorf("got the ACL %q and the warnings %q, want %q and none", got, warnings, entries)
 	}
 }
 
@@ -252,6 +316,11 @@ func TestTreeCommandsRecognizeEachOthersFiles(t *testing.T) {
 	}
 	tryAll(t, cases)
 	serve(t)
+	for _, path := range []string{"/app", "/app/x", "/app --no-data"} {
+		if _, got := ends(t, cli.ExitUsage, succeed(t, "export "+path), "apply", "/new", "-"); !strings.Contains(got, "holt import") {
+			t.Errorf("applying the export of %s printed %q, want it to name holt import", path, got)
+		}
+	}
 	for flags, want := range map[string]string{"-o app.yaml": "add --format yaml", "-o app.ndjson --format yaml": "omit --format"} {
 		if _, got := ends(t, 0, "", strings.Fields("export /app "+flags)...); !strings.Contains(got, want) {
 			t.Errorf("export %s printed %q, want %q", flags, got, want)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/aymanbagabas/go-udiff"
 )
 
 // Printable returns a name with Go escapes in place of the characters that a terminal would interpret or hide.
@@ -67,6 +69,29 @@ func (con *Console) PrintChange(c TreeChange) error {
 		line = con.Painted(Yellow, fmt.Sprintf("~ %s (%s)", c.Path, strings.Join(c.What, ", ")))
 	}
 	return con.Report(c, "%s\n", line)
+}
+
+// DiffLines returns the hunks of a unified diff of two texts.
+func DiffLines(before, after string) []string {
+	lines := strings.Split(strings.TrimSuffix(udiff.Unified("old", "new", before, after), "\n"), "\n")
+	return lines[min(2, len(lines)):] // The first two lines name the files.
+}
+
+// PrintDiff prints the lines of a diff, indented and in colour. No line may be empty.
+func (con *Console) PrintDiff(lines []string) error {
+	for _, line := range lines {
+		line = OneLine(strings.ReplaceAll(line, "\t", "    "))
+		switch line[0] {
+		case '+':
+			line = con.Painted(Green, line)
+		case '-':
+			line = con.Painted(Red, line)
+		}
+		if _, err := fmt.Fprintln(con.Out, "    "+line); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // TreeChange is one difference between two subtrees.

@@ -23,19 +23,23 @@ type Apply struct {
 	cli.SessionFlags
 	cli.ACLFlags
 	Path   string `arg:"" help:"The root of the subtree. It is created if necessary, with its parents." completes:"znode"`
-	Source string `arg:"" help:"A YAML or JSON file, a directory, or - for standard input." completes:"file"`
+	Source string `arg:"" help:"A YAML, JSON or .properties file, a directory, or - for standard input." completes:"file"`
 	Prune  bool   `help:"Also delete the znodes that the source lacks, except for ephemerals and their ancestors."`
 	Lists  string `enum:"json,children" default:"json" help:"How to store a list: as json in one znode, or as the children 0, 1 and so on, which replace the earlier items."`
 	DryRun bool   `help:"Print the plan and change nothing. The exit status is 0 if the plan is empty, 1 if it is not, and 2 after any error."`
+
+	Diff     bool `xor:"values" help:"Show the changed lines of each value, however long it is."`
+	NoValues bool `xor:"values" help:"Show only paths, so that the plan reveals no stored or new secret."`
 }
 
 // Help returns the detailed description for --help.
 func (*Apply) Help() string {
-	return `Prints one line for each step: + adds, ~ changes and - removes. The lines include short values, so discard them if the
-source has secrets. All steps are one transaction, which fails with status 4 if one of its znodes has changed meanwhile.
+	return `Prints one line for each step: + adds, ~ changes and - removes. The lines include short values, unless you add
+--no-values. All steps are one transaction, which fails with status 4 if one of its znodes has changed meanwhile.
 
 A mapping becomes a znode with children, and the key "." holds its own data. Values keep their text, and a list becomes
-JSON. In a directory, each file becomes a znode; names that start with a dot are neither loaded nor pruned.
+JSON; Traefik and Spring need --lists children instead. In a directory, each file becomes a znode;
+names that start with a dot are neither loaded nor pruned.
 
 To start from a live subtree, run 'holt export PATH --format yaml'.`
 }
@@ -89,7 +93,7 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	}
 	undo := cmd.undoCommand(ctx, c, root, zxid)
 	if cmd.JSON {
-		return cli.WriteJSON(con.Err, applyReport{zxid, undo})
+		return cli.WriteJSON(con.Err, applyReport{zxid, undo, tree.Warnings})
 	}
 	if undo != "" {
 		undo = "; to undo, run:\n" + undo
@@ -100,8 +104,9 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 
 // applyReport is the summary that apply prints with --json.
 type applyReport struct {
-	Zxid uint64 `json:"zxid"`
-	Undo string `json:"undo,omitempty"`
+	Zxid     uint64   `json:"zxid"`
+	Undo     string   `json:"undo,omitempty"`
+	Warnings []string `json:"warnings,omitempty"` // about the source
 }
 
 // parseSource reads a source that may be a pipe through the console, so that an interrupt cannot truncate it.
@@ -130,6 +135,11 @@ func (cmd *Apply) readSource(ctx context.Context, con *cli.Console, root znode.P
 		return nil, cli.Usagef("%w; nothing was changed", err)
 	case cmd.Prune && !tree.HasKeys:
 		return nil, cli.Usagef("the source is empty or has no keys, so --prune would delete everything below %s; use 'holt rm --recursive' for that", root)
+	case tree.IsEmpty():
+		tree.Warnings = append(tree.Warnings, "the source is empty")
+	}
+	for _, warning := range tree.Warnings {
+		cmd.warn(con, "%s", warning)
 	}
 	return tree, nil
 }

@@ -2,6 +2,7 @@ package treecmd
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"holt/cmd/holt/access"
@@ -38,23 +39,60 @@ func (cmd *Apply) warn(con *cli.Console, format string, args ...any) {
 
 func (cmd *Apply) printSteps(con *cli.Console, steps []document.Step) error {
 	for _, step := range steps {
-		shown := access.Step{Action: string(step.Action), Kind: "znode", Name: step.Path.String()}
-		if step.Action != document.Add {
+		shown := shownStep{Step: access.Step{Action: string(step.Action), Kind: "znode", Name: step.Path.String()}}
+		if cmd.Diff {
+			shown.Diff = diffValues(step.Old, step.New)
+		}
+		if step.Action != document.Add && !cmd.NoValues {
 			shown.Old = describeValue(step.Old)
 		}
-		if step.Action != document.Remove {
+		if step.Action != document.Remove && !cmd.NoValues {
 			shown.New = describeValue(step.New)
 		}
 		if err := con.Report(shown, "%s\n", stepLine(con, shown)); err != nil {
 			return err
 		}
+		if !cmd.JSON {
+			if err := con.PrintDiff(shown.Diff); err != nil {
+				return err
+			}
+		}
 	}
 	return con.Flush()
 }
 
-func stepLine(con *cli.Console, s access.Step) string {
+// shownStep is a step as the plan prints it.
+type shownStep struct {
+	access.Step
+	Diff []string `json:"diff,omitempty"`
+}
+
+// diffValues returns the printable lines of a diff, or none if either value is not text.
+func diffValues(before, after string) []string {
+	// A missing final newline is worth a remark only if the other value has one.
+	terminate := !strings.HasSuffix(before, "\n") && !strings.HasSuffix(after, "\n")
+	for _, value := range []*string{&before, &after} {
+		if !utf8.ValidString(*value) || strings.Contains(*value, "\x00") {
+			return nil
+		}
+		if terminate && *value != "" {
+			*value += "\n"
+		}
+	}
+	lines := cli.DiffLines(before, after)
+	for i, line := range lines {
+		lines[i] = cli.Printable(line)
+	}
+	return lines
+}
+
+func stepLine(con *cli.Console, s shownStep) string {
 	name := cli.Printable(s.Name)
-	if value := s.Old + s.New; s.Action != access.Change && value != emptyValue {
+	switch value := s.Old + s.New; {
+	case value == "" || len(s.Diff) > 0:
+	case s.Action == access.Change:
+		name += ": " + s.Old + " -> " + s.New
+	case value != emptyValue:
 		name += ": " + value
 	}
 	switch s.Action {
@@ -63,7 +101,7 @@ func stepLine(con *cli.Console, s access.Step) string {
 	case access.Remove:
 		return con.Painted(cli.Red, "- "+name)
 	}
-	return con.Painted(cli.Yellow, "~ "+name+": "+s.Old+" -> "+s.New)
+	return con.Painted(cli.Yellow, "~ "+name)
 }
 
 // describeValue returns short text in a printable form, and otherwise the size.

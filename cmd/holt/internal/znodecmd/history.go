@@ -9,8 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/aymanbagabas/go-udiff"
-
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
@@ -180,24 +178,7 @@ func printDiff(con *cli.Console, previous, change *wire.Change) error {
 	default:
 		before, after = dataLines(previous), dataLines(change)
 	}
-	for i, line := range strings.Split(udiff.Unified("old", "new", before, after), "\n") {
-		if i >= 2 && line != "" { // The first two lines name the files.
-			lines = append(lines, line)
-		}
-	}
-	for _, line := range lines {
-		line = cli.OneLine(strings.ReplaceAll(line, "\t", "    "))
-		switch line[0] {
-		case '+':
-			line = con.Painted(cli.Green, line)
-		case '-':
-			line = con.Painted(cli.Red, line)
-		}
-		if _, err := fmt.Fprintln(con.Out, "    "+line); err != nil {
-			return err
-		}
-	}
-	return nil
+	return con.PrintDiff(append(lines, cli.DiffLines(before, after)...))
 }
 
 // dataLines returns the data after a change as complete lines of text, or a description if it is not text.
