@@ -104,6 +104,11 @@ var walks = map[string][]string{
 	"DELETE /v1/quotas/{path}": {"/v1/quotas/vault"},
 	"DELETE /v1/sessions":      {"/v1/sessions?name=none"},
 
+	"GET /v1/documents":        {"*/v1/documents", "*/v1/documents?at=3"},
+	"GET /v1/documents/{path}": {"*/v1/documents/vault?format=yaml"},
+	"PUT /v1/documents":        {"*/v1/documents?prune=true&dry_run=true\n\n" + `{"a":1}`},
+	"PUT /v1/documents/{path}": {"*/v1/documents/vault?prune=true&dry_run=true\n\n" + `{"a":1}`},
+
 	"GET /v1/history":           {"*/v1/history?recursive=true&include=data", "/v1/history?deleted=true"},
 	"GET /v1/history/{path}":    {"*/v1/history/vault?include=data", "*/v1/history/vault?recursive=true", "*/v1/znodes/vault?at=3", "*/v1/children/vault?at=3", "*/v1/tree?at=3"},
 	"DELETE /v1/history":        {"/v1/history?recursive=true"},

@@ -38,13 +38,14 @@ const (
 // a snapshot, and sessions, watches and idempotency keys both in the snapshot and in the log after it. That of e026988
 // also has ACLs, locks, and entries that exist only in the journal. That of 4e91114 also has accounts, policies, quotas,
 // previous versions and ZooKeeper sessions. That of cf2d33a also has used tokens, the users of sessions and former policies.
-// That of ac98da44 also has a setback of the time and consumed queue items.
+// That of ac98da44 also has a setback of the time and consumed queue items. That of 59831657 began with a seed.
 const (
 	folder83e1a06  = "testdata/folder-83e1a06.tar.gz"
 	folderE026988  = "testdata/folder-e026988.tar.gz"
 	folder4e91114  = "testdata/folder-4e91114.tar.gz"
 	folderCf2d33a  = "testdata/folder-cf2d33a.tar.gz"
 	folderAc98da44 = "testdata/folder-ac98da44.tar.gz"
+	folder59831657 = "testdata/folder-59831657.tar.gz"
 )
 
 // unpacked returns a data directory written by an older program, and its last state. The directory has a snapshot
@@ -117,7 +118,7 @@ func startFixture(t *testing.T, dir string, cfg raftfsm.Config) (*raftfsm.Node, 
 func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
 	for folder, zxid := range map[string]znode.Zxid{
 		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
-		folder4e91114: 53, folderCf2d33a: 61, folderAc98da44: 42,
+		folder4e91114: 53, folderCf2d33a: 61, folderAc98da44: 42, folder59831657: 1798514659708023,
 	} {
 		t.Run(filepath.Base(folder), func(t *testing.T) { takeOver(t, folder, zxid) })
 	}

@@ -38,6 +38,8 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 			switch {
 			case name == "tutorial.md":
 				setUp = afterTheTour(t)
+			case name == "documents.md":
+				setUp += startThreeMembers(t)
 			case !strings.HasPrefix(steps[0].Command, "holt serve"):
 				setUp += startMember(t, "holt serve")
 			}
@@ -66,6 +68,14 @@ func startMember(t *testing.T, serve string) string {
 	return fmt.Sprintf(`(HOLT_DATA_DIR=%[1]q/data %[2]s >%[1]q/log 2>&1 &)
 curl -sSf --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:7070/readyz || { cat %[1]q/log; exit 1; }
 `, t.TempDir(), serve)
+}
+
+// startThreeMembers is like startMember for a cluster, one of whose members has the default address.
+func startThreeMembers(t *testing.T) string {
+	return fmt.Sprintf(`export HOLT_CLUSTER=m7=127.0.0.1:7071=http://127.0.0.1:7070,m8=127.0.0.1:7081=http://127.0.0.1:7080,m9=127.0.0.1:7091=http://127.0.0.1:7090
+for n in 7 8 9; do (holt serve --name m$n --http-addr 127.0.0.1:70${n}0 --raft-addr 127.0.0.1:70${n}1 --data-dir %[1]q/$n 2>>%[1]q/log &); done
+for _ in $(seq 300); do curl -s http://127.0.0.1:7070/v1/cluster | grep -q '"cluster_version":[1-9][0-9]' && break; sleep 0.2; done
+`, t.TempDir())
 }
 
 // runExamples runs setUp and then the steps in dir, and reports every step whose output differs from the page.

@@ -114,7 +114,15 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	upgradeAndGoBack(t, startPreviousRelease, 10)
+	upgradeAndGoBack(t, startPreviousRelease, 11)
+}
+
+func TestAClusterGoesBackToVersion10(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion10, 9, env)
+	}, 10)
 }
 
 func TestAClusterGoesBackToVersion9(t *testing.T) {
@@ -222,6 +230,12 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	for _, w := range newWrites {
 		c.mustSend(c.Members[0], w.method, w.target, w.body)
 	}
+	// Version 12 would check the whole document.
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/document", "{a: 1, b: 1}")
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/document?prune=true", "{a: 1, c: 1}")
+	if status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/txn", `{"ops":[{"op":"check","path":"/none","document":"d0.0"}]}`); status != http.StatusServiceUnavailable {
+		t.Errorf("the check of a document returned %d %s before the version was raised", status, body)
+	}
 	// Version 11 would mark this item as consumed.
 	c.mustSend(c.Members[0], "PUT", "/v1/znodes/queue/item-0000000000?parents=true", "")
 	c.mustSend(c.Members[0], "DELETE", "/v1/znodes/queue/item-0000000000", "")
@@ -245,7 +259,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	for _, m := range c.Members {
 		c.restart(m, syscall.SIGKILL, bin)
 	}
-	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":11`) {
+	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":12`) {
 		t.Errorf("after the upgrade, the cluster is %s", body)
 	}
 	c.snapshot(c.Members...)

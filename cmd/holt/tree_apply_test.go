@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
@@ -82,6 +83,25 @@ func TestApplyChangesNothingAfterAConflict(t *testing.T) {
 				t.Errorf("got status %d (%s), want 4 and no change", status, &stderr)
 			}
 		})
+	}
+}
+
+// The rival changes a znode for which the printed plan has no step.
+func TestOverlappingAppliesDoNotMix(t *testing.T) {
+	for _, tt := range []struct{ flags, rival, path, want string }{
+		{"--prune", "create /app/added 1", "/app/added", "(none)"},
+		{"--prune", "set /app/x 2", "/app/x", "é"},
+		{"", "set /app/x 2", "/app/x", "é"},
+		{"", "create /app/own 1", "/app/own", "1"},
+	} {
+		s := serve(t)
+		afterPlan := writeHook(sync.OnceFunc(func() { succeed(t, tt.rival) }))
+		var stderr bytes.Buffer
+		con := &cli.Console{In: strings.NewReader("{a: 1, x: é}"), Out: afterPlan, Err: &stderr}
+		status := execute(t.Context(), &commands{}, strings.Fields("apply /app - "+tt.flags), con)
+		if got := dataAt(s, tt.path); status != 0 || got != tt.want || dataAt(s, "/app/a") != "1" {
+			t.Errorf("%+v: got status %d (%s) and the value %q", tt, status, &stderr, got)
+		}
 	}
 }
 

@@ -157,7 +157,7 @@ func endOf(ctx context.Context) error {
 func (c *Client) checkArguments(q *call) error {
 	needsPath := q.path != ""
 	switch q.prefix {
-	case znodesPrefix, treePrefix, aclPrefix, policiesPrefix, quotasPrefix, historyPrefix, revertPrefix, locksPrefix:
+	case znodesPrefix, treePrefix, documentsPrefix, aclPrefix, policiesPrefix, quotasPrefix, historyPrefix, revertPrefix, locksPrefix:
 		needsPath = needsPath || q.write
 	}
 	switch {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -200,6 +201,7 @@ func responseError(q *call, endpoint string, res *http.Response, body []byte) *E
 	e.Restored = res.Header.Get(restoredHeader) == "true"
 	if res.StatusCode == http.StatusNotModified {
 		e.Problem = wire.Problem{Code: wire.Code(NotModified), Title: "Not modified", Status: res.StatusCode, Path: q.path}
+		e.Problem.Zxid, _ = strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64)
 		return e
 	}
 	if json.Unmarshal(body, &e.Problem) != nil || e.Problem.Code == "" {

@@ -38,7 +38,7 @@ func (c *Client) selectPast(q *call) {
 		return
 	}
 	switch q.prefix {
-	case znodesPrefix, treePrefix, "/v1/children", "/v1/acl":
+	case znodesPrefix, treePrefix, documentsPrefix, "/v1/children", "/v1/acl":
 		if q.query == nil {
 			q.query = url.Values{}
 		}

@@ -52,7 +52,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 		"unknown", "create", "put", "set", "delete", "check", "open_session", "close_session", "add_watch", "remove_watch", "check_session",
 		"get", "children", "exists", "load", "raise", "reap", "heard", "set_acl",
 		"set_quota", "take_over", "lift_zxid", "erase_history", "set_policy", "remove_policy", "change_account", "record_token_use",
-		"set_login", "unknown",
+		"set_login", "check", "unknown",
 	} {
 		if got := Kind(i).String(); got != want {
 			t.Errorf("kind %d is called %s, want %s", i, got, want)

@@ -52,6 +52,10 @@ var opGenerators = map[Kind]opGenerator{
 		return op
 	}},
 	Check: {2, func(g *txnGenerator) Op { return CheckOp(g.path(), Tag{Version: g.rng.Int64N(3)}) }},
+	CheckDocument: {2, func(g *txnGenerator) Op {
+		n := g.existing()
+		return CheckDocumentOp(n.Path(), DocumentTag{Znodes: 1 + n.NumChildren(), Mzxid: n.mzxid})
+	}},
 	OpenSession: {6, func(g *txnGenerator) Op {
 		g.counter++
 		op := OpenSessionOp(key(fmt.Sprint(g.counter)), 5000)

@@ -95,7 +95,7 @@ func TestTheRulesAreInTheState(t *testing.T) {
 
 func TestEveryKindOfOpHasARowWithItsRules(t *testing.T) {
 	// The kinds are numbered in the order of their introduction. These are the first ones of their rules.
-	introduced := map[Kind]Rules{Heard: SecondRules, SetACL: FourthRules, SetQuota: SeventhRules, RecordTokenUse: EighthRules, SetLogin + 1: Version10Rules}
+	introduced := map[Kind]Rules{Heard: SecondRules, SetACL: FourthRules, SetQuota: SeventhRules, RecordTokenUse: EighthRules, CheckDocument: Version12Rules}
 	want := FirstRules
 	for kind := Create; kind < kinds; kind++ {
 		want = max(want, introduced[kind])

@@ -40,7 +40,7 @@ func runGoDriver() {
 	commands := map[string]func(context.Context, string) error{
 		"session": d.session, "watch": d.watch, "append": d.appendChild, "get": d.get, "write": d.write,
 		"lock": d.lock, "held": d.held, "contend": d.contend, "stop": d.stop, "submit": d.submit,
-		"live": d.live, "register": d.register, "elect": d.elect, "leader": d.leader, "members": d.members, "events": d.events,
+		"live": d.live, "document": d.document, "register": d.register, "elect": d.elect, "leader": d.leader, "members": d.members, "events": d.events,
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		name, path, _ := strings.Cut(lines.Text(), " ")
@@ -192,7 +192,18 @@ func (d *goDriver) stop(context.Context, string) error {
 }
 
 func (d *goDriver) live(ctx context.Context, path string) error {
-	value, err := recipes.FollowValue(ctx, d.Client, path, func(data []byte) (string, error) { return string(data), nil })
+	return showValue(recipes.FollowValue(ctx, d.Client, path, func(data []byte) (string, error) { return string(data), nil }))
+}
+
+func (d *goDriver) document(ctx context.Context, path string) error {
+	return showValue(recipes.LiveDocument(ctx, d.Client, path, func(release struct{ A, B string }) (string, error) {
+		say(map[bool]string{true: "parsed", false: "failed"}[release.A == release.B], release.A, release.B)
+		_, err := strconv.Atoi(release.A)
+		return release.A, err
+	}))
+}
+
+func showValue(value *recipes.Value[string], err error) error {
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ import (
 //	contend PATH   acquires and releases a lock until "stop". Prints "hold TOKEN START END" for each time in which it
 //	               believed that it held the lock, and finally "stopped".
 //	live PATH      follows a value. Prints "value DATA current" or "value DATA stale" whenever that changes.
+//	document PATH  is like live for the number under the key a. Its parser prints "parsed A B", or "failed A B" if a and b differ.
 //	many PATH      follows each child as a value. Prints "following", and "updated" once each has its path as its data.
 //	               Only clients that share streams need this command.
 //	register PATH  keeps a registration. Prints "registered".

@@ -110,7 +110,7 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	check(t, os.WriteFile(filepath.Join(project, "page.html"), []byte(html), 0o644))
 	setColour := func(colour string) {
 		t.Helper()
-		_, err := cluster.Client(1).Put(t.Context(), "/config", []byte(`{"colour": "`+colour+`"}`), client.Any())
+		_, err := cluster.Client(1).PutDocument(t.Context(), "/config", "colour: "+colour, client.DocumentOptions{})
 		check(t, err)
 	}
 	setColour("blue")

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 
 	"holt/tests/harness"
@@ -44,8 +43,7 @@ func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
 	check(t, os.WriteFile(filepath.Join(certs, "root.pw"), []byte(rootPassword), 0o600))
 	secure.Start().Ready()
 	plain.Ready()
-	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + server.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs,
-		"TEST_PREVIOUS_RELEASE=" + strconv.FormatBool(server != bin)}
+	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + server.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs}
 }
 
 func runSuite(t *testing.T, server *harness.Binary, name string, args ...string) {

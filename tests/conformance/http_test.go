@@ -37,7 +37,7 @@ func (r httpRequest) connect(w *world, user string) func(time.Time) response {
 	req, err := http.NewRequest(method, "http://"+httpAddr+w.placeholders.Replace(target), strings.NewReader(w.placeholders.Replace(body)))
 	w.check(err)
 	if name, value, found := strings.Cut(header, ": "); found {
-		req.Header.Set(name, value)
+		req.Header.Set(name, w.placeholders.Replace(value))
 	}
 	req.Header.Set("Holt-Session", sessionText(ownSession))
 	if user != "" {

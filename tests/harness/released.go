@@ -15,8 +15,10 @@ const (
 	Version8Commit = "4e91114"
 	// Version9Commit is the commit of the release of cluster version 9.
 	Version9Commit = "cf2d33a"
+	// Version10Commit is the commit of the release of cluster version 10.
+	Version10Commit = "ac98da44"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "ac98da44"
+	PreviousCommit = "59831657"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -31,6 +33,9 @@ func BuildVersion8() (*Binary, error) { return buildCommit(Version8Commit, "HOLT
 
 // BuildVersion9 is like BuildReleased for Version9Commit and the variable HOLT_TEST_VERSION9.
 func BuildVersion9() (*Binary, error) { return buildCommit(Version9Commit, "HOLT_TEST_VERSION9") }
+
+// BuildVersion10 is like BuildReleased for Version10Commit and the variable HOLT_TEST_VERSION10.
+func BuildVersion10() (*Binary, error) { return buildCommit(Version10Commit, "HOLT_TEST_VERSION10") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

@@ -22,7 +22,7 @@ const rewatchInterval = time.Second
 type Copy struct {
 	end      context.CancelFunc
 	stopped  chan struct{}
-	onChange func(*Copy) // called after each change, unless nil
+	onChange changeHandler // may be nil
 
 	mu      sync.RWMutex // guards the fields below
 	znodes  tree         // the state at zxid; replaced entirely if changes may have been missed
@@ -31,6 +31,10 @@ type Copy struct {
 	err     error         // why the watch has failed
 	stale   error         // why the running watch may be missing changes
 }
+
+// changeHandler is called after a message has changed a Copy, and reports whether to notify the waiters. An error makes the
+// Copy start over.
+type changeHandler func(context.Context, *Copy, *client.Message) (notify bool, err error)
 
 // tree maps paths to znodes.
 type tree map[string]*copiedZnode
@@ -46,7 +50,7 @@ func Follow(ctx context.Context, c *client.Client, path string) (*Copy, error) {
 	return follow(ctx, c, client.WatchOptions{Paths: []string{path}, Recursive: true}, nil)
 }
 
-func follow(ctx context.Context, c *client.Client, want client.WatchOptions, onChange func(*Copy)) (*Copy, error) {
+func follow(ctx context.Context, c *client.Client, want client.WatchOptions, onChange changeHandler) (*Copy, error) {
 	want.Initial, want.Data = true, true
 	following, end := context.WithCancel(context.WithoutCancel(ctx))
 	f := &Copy{end: end, stopped: make(chan struct{}), onChange: onChange, changed: make(chan struct{})}
@@ -125,14 +129,16 @@ func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptio
 	for ctx.Err() == nil {
 		next := tree{}
 		for m, err := range c.Watch(ctx, want) {
+			if err == nil && ctx.Err() == nil {
+				next, err = f.handle(ctx, next, &m)
+			}
 			if ctx.Err() != nil {
 				return
 			}
 			if err != nil {
-				f.failed(err)
+				f.notify(err)
 				break
 			}
-			next = f.handle(next, &m)
 		}
 		pause(ctx)
 	}
@@ -140,40 +146,45 @@ func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptio
 
 // handle applies a message. next collects the state that will replace the copy, and is nil while no state is being
 // read. handle returns the new value of next.
-func (f *Copy) handle(next tree, m *client.Message) tree {
+func (f *Copy) handle(ctx context.Context, next tree, m *client.Message) (tree, error) {
 	switch {
 	case m.Kind == client.Reset:
-		return tree{}
+		return tree{}, nil
 	case m.Kind == client.State && next != nil:
 		next.set(m.Znode.Path, m.Data)
 	case m.Kind == client.Open && next != nil:
-		f.change(m.Zxid, func() {
+		return nil, f.change(ctx, m, func() {
 			f.znodes = next
-			f.err = nil
 			f.stale = nil
 		})
-		return nil
 	case m.Kind == client.Changed:
-		f.change(m.Zxid, func() { f.znodes.apply(m.Events) })
+		return next, f.change(ctx, m, func() { f.znodes.apply(m.Events) })
 	}
-	return next
+	return next, nil
 }
 
-func (f *Copy) failed(err error) { f.change(f.Zxid(), func() { f.err = err }) }
-
 // change calls do to update the copy and then notifies waiters.
-func (f *Copy) change(zxid uint64, do func()) {
+func (f *Copy) change(ctx context.Context, m *client.Message, do func()) error {
 	f.mu.Lock()
 	do()
-	f.zxid = zxid
+	f.zxid = m.Zxid
 	f.mu.Unlock()
 	if f.onChange != nil {
-		f.onChange(f)
+		if notify, err := f.onChange(ctx, f, m); err != nil || !notify {
+			return err
+		}
 	}
+	f.notify(nil)
+	return nil
+}
+
+// notify records why the watch has failed, or that it works, and wakes the waiters.
+func (f *Copy) notify(err error) {
 	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err = err
 	close(f.changed)
 	f.changed = make(chan struct{})
-	f.mu.Unlock()
 }
 
 // children returns the sorted names of the children whose data is known.

@@ -174,3 +174,28 @@ func ExampleDoubleBarrier() {
 	// working
 	// working
 }
+
+func ExampleLiveDocument() {
+	ctx := context.Background()
+	holt, _, done := dial(ctx)
+	defer done()
+
+	type Database struct {
+		Host string `json:"host"`
+		Port int    `json:"port"`
+	}
+	if _, err := holt.PutDocument(ctx, "/app/db", Database{"db.internal", 6432}, client.DocumentOptions{}); err != nil {
+		log.Fatal(err)
+	}
+	var app struct{ DB Database }
+	if _, err := holt.Document(ctx, "/app", &app, client.Local); err != nil {
+		log.Fatal(err)
+	}
+	db, err := recipes.LiveDocument(ctx, holt, "/app/db", func(d Database) (Database, error) { return d, nil })
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(app.DB.Host, db.Get().Port)
+	db.Close()
+	// Output: db.internal 6432
+}

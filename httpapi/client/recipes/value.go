@@ -9,7 +9,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// Value is the parsed data of a znode, such as a configuration, kept up to date. It keeps its last value if the data
+// Value is the parsed data of a znode or a document, kept up to date. It keeps its last value if the data
 // cannot be parsed or the znode is deleted.
 type Value[T any] struct {
 	copy *Copy
@@ -24,18 +24,38 @@ type parsedValue[T any] struct {
 // FollowValue parses a znode's data with read and keeps the value up to date until Close. It returns client.NoNode if
 // the znode does not exist.
 func FollowValue[T any](ctx context.Context, c *client.Client, path string, read func([]byte) (T, error)) (*Value[T], error) {
+	v := newValue[T]()
+	return v.start(ctx, c, client.WatchOptions{Paths: []string{path}}, func(_ context.Context, f *Copy, _ *client.Message) (bool, error) {
+		var value T
+		var err error = client.NoNode
+		if data, ok := f.Get(path); ok {
+			value, err = read(data)
+		}
+		if err != nil {
+			err = fmt.Errorf("%s: %w", path, err)
+		}
+		v.store(value, err)
+		return true, nil
+	})
+}
+
+func newValue[T any]() *Value[T] {
 	v := &Value[T]{}
 	v.last.Store(&parsedValue[T]{})
-	followed, err := follow(ctx, c, client.WatchOptions{Paths: []string{path}}, func(f *Copy) {
-		now := &parsedValue[T]{err: client.NoNode}
-		if data, ok := f.Get(path); ok {
-			now.value, now.err = read(data)
-		}
-		if now.err != nil {
-			now.value, now.err = v.Get(), fmt.Errorf("%s: %w", path, now.err)
-		}
-		v.last.Store(now)
-	})
+	return v
+}
+
+// store records a new value, or the reason to keep the previous one.
+func (v *Value[T]) store(value T, err error) {
+	if err != nil {
+		value = v.Get()
+	}
+	v.last.Store(&parsedValue[T]{value, err})
+}
+
+// start returns v once update has stored its first value.
+func (v *Value[T]) start(ctx context.Context, c *client.Client, want client.WatchOptions, update changeHandler) (*Value[T], error) {
+	followed, err := follow(ctx, c, want, update)
 	if err != nil {
 		return nil, err
 	}

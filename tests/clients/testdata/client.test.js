@@ -114,8 +114,7 @@ test("a transaction is atomic", async ({ client, path }) => {
   assert.deepEqual(results.map(({ text }) => text), [undefined, undefined, undefined, "x", undefined]);
 });
 
-test("a transaction creates or replaces", async ({ t, client, path }) => {
-  if (process.env.TEST_PREVIOUS_RELEASE === "true") return t.skip("the op is new");
+test("a transaction creates or replaces", async ({ client, path }) => {
   const results = await client.transaction().put(`${path}/a`, "1", { parents: true }).put(`${path}/a`, "2").commit();
   assert.deepEqual(results.map(({ stat }) => stat.version), [0, 1]);
   assert.throws(() => client.transaction().put(path, "3", { ifMatch: 0 }), holt.BadArguments);

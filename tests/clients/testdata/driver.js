@@ -15,6 +15,14 @@ const now = () => Date.now() * 1000;
 let stopped = false;
 let latestLock;
 
+async function show(live) {
+  for (let printed; ; await sleep(PAUSE)) {
+    const state = `${live.value} ${live.error ? "stale" : "current"}`;
+    if (state !== printed) say("value", state);
+    printed = state;
+  }
+}
+
 const commands = {
   async session(path) {
     const session = await client.session();
@@ -89,12 +97,15 @@ const commands = {
   },
 
   async live(path) {
-    const live = await client.live(path, String);
-    for (let printed; ; await sleep(PAUSE)) {
-      const state = `${live.value} ${live.error ? "stale" : "current"}`;
-      if (state !== printed) say("value", state);
-      printed = state;
-    }
+    await show(await client.live(path, String));
+  },
+
+  async document(path) {
+    const parse = ({ a, b }) => {
+      say(a === b ? "parsed" : "failed", a, b);
+      return BigInt(a);
+    };
+    await show(await client.liveDocument(path, parse));
   },
 
   async many(path) {

@@ -99,7 +99,18 @@ def contend(path):
 
 
 def live(path):
-    value = client.live(path, bytes.decode)
+    show(client.live(path, bytes.decode))
+
+
+def document(path):
+    def parse(release):
+        say("parsed" if release["a"] == release["b"] else "failed", release["a"], release["b"])
+        return int(release["a"])
+
+    show(client.live_document(path, parse))
+
+
+def show(value):
     printed = None
     while True:
         state = (value.value, "stale" if value.error else "current")

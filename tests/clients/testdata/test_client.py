@@ -132,7 +132,6 @@ class Znodes(Case):
         results = transaction.set(self.path, "x", if_match=0).get(self.path).delete(self.path).commit()
         self.assertEqual([result.data for result in results], [None, None, None, b"x", None])
 
-    @unittest.skipIf(os.environ["TEST_PREVIOUS_RELEASE"] == "true", "the op is new")
     def test_transaction_creates_or_replaces(self):
         results = self.client.transaction().put(self.path + "/a", "1", parents=True).put(self.path + "/a", "2").commit()
         self.assertEqual([result.stat.version for result in results], [0, 1])

@@ -1,11 +1,12 @@
 import { Cluster, type Request } from "./cluster.js";
 import { Credentials, type Login } from "./credentials.js";
+import type { DocumentOptions } from "./documents.js";
 import { type Data, toBytes } from "./encoding.js";
 import { Endpoints } from "./endpoints.js";
 import { Closed, HoltError, SessionExpired, Unavailable } from "./errors.js";
 import { Lease } from "./lease.js";
 import { Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
-import { groupMembers, type Leader, leaders, Live, parsedValues, type Parser } from "./live.js";
+import { groupMembers, type Leader, leaders, Live, parsedDocuments, parsedValues, type Parser } from "./live.js";
 import { type Lock, type LockOptions, QueueEntry, runLocked } from "./lock.js";
 import { Hub } from "./mirror.js";
 import { type Platform, webPlatform } from "./platform.js";
@@ -136,6 +137,11 @@ export class Client extends Znodes implements AsyncDisposable {
   /** Follows the parsed text of an existing znode. The value stays if the znode is deleted or `parse` throws. */
   live<T>(path: string, parse: Parser<T>, { signal }: Abortable = {}): Promise<Live<T>> {
     return Live.start(this.#hub, path, parsedValues(path, parse), { signal, recursive: false });
+  }
+
+  /** Follows a subtree like `live`. `parse` gets the `value` of each document, and never part of a transaction. */
+  liveDocument<T, D = Record<string, unknown>>(path: string, parse: (document: D) => T, { values, signal }: DocumentOptions = {}): Promise<Live<T>> {
+    return Live.start(this.#hub, path, parsedDocuments(this.#cluster, path, parse, values), { signal, recursive: true });
   }
 
   /** Watches a znode, which need not exist. The watch reports every change from when the promise resolves. */

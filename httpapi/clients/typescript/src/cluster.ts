@@ -66,6 +66,8 @@ export interface Request {
   stream?: boolean;
   /** Bypasses the queue of calls, because the request must not be delayed or would block the queue. */
   unqueued?: boolean;
+  /** Receives the ETag of the successful response. */
+  onEtag?: (etag: string) => void;
   /** Receives the cause of each retry. */
   onRetry?: ((error: HoltError) => void) | undefined;
 }
@@ -262,7 +264,8 @@ export class Cluster {
       }
       streaming = fromHolt && request.stream === true && http.status === 200;
       const json = streaming ? {} : await readJson(http);
-      const complete = fromHolt && Math.floor(http.status / 100) === 2 && (json !== undefined || http.status === 204);
+      const complete = fromHolt && ([204, 304].includes(http.status) || (Math.floor(http.status / 100) === 2 && json !== undefined));
+      if (complete) request.onEtag?.(http.header("etag") ?? "");
       return complete ? { json: json as T, sent, endpoint, http, connection } : this.#classify(request, endpoint, http, fromHolt && json);
     };
     try {

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { Client, type ClientOptions } from "./client.js";
+export type { Document, DocumentOptions, DocumentWritten, PutDocumentOptions } from "./documents.js";
 export type { Data } from "./encoding.js";
 export * from "./errors.js";
 export type { Leader, Live } from "./live.js";

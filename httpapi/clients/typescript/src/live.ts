@@ -1,13 +1,13 @@
-import { type Cluster, messageOf } from "./cluster.js";
+import { type Cluster, messageOf, type Response } from "./cluster.js";
 import { type EncodedData, parseData, toText } from "./encoding.js";
-import { Closed, NoAuth, NoNode } from "./errors.js";
+import { Closed, HoltError, NoAuth, NoNode } from "./errors.js";
 import { Lifetime } from "./lifetime.js";
 import { type Content, type Contents, type Hub, Mirror, sameContent } from "./mirror.js";
 import { type Abortable, ignoreNoNode } from "./znodes.js";
 
 /** A new value, the error of contents that cannot be used, or undefined if the value stays the same. */
 type Update<T> = { value: T } | { error: unknown } | undefined;
-export type View<T> = (contents: Contents, lifetime: Lifetime) => Update<T> | Promise<Update<T>>;
+export type View<T> = (contents: Contents, lifetime: Lifetime, changedAt: number) => Update<T> | Promise<Update<T>>;
 
 /** The leader of an election, with the data that it passed to `elect` and its fencing token. */
 export interface Leader {
@@ -30,7 +30,9 @@ export class Live<T> implements AsyncIterable<T>, Disposable {
   /** @internal */
   static async start<T>(hub: Hub, path: string, view: View<T>, options: Abortable & { recursive: boolean }): Promise<Live<T>> {
     const lifetime = new Lifetime(hub.lifetime, options.signal);
-    const mirror = new Mirror(lifetime, path, options.recursive, async (contents) => live.#show(hub.cluster, await view(contents, lifetime)));
+    const mirror = new Mirror(lifetime, path, options.recursive, async (contents, changedAt) => {
+      live.#show(hub.cluster, await view(contents, lifetime, changedAt));
+    });
     const live: Live<T> = new Live(mirror);
     lifetime.onEnd(() => hub.remove(mirror));
     try {
@@ -107,6 +109,37 @@ export function parsedValues<T>(path: string, parse: Parser<T>): View<T> {
     parsed = { content };
     try {
       return content ? { value: parse(content.text) } : { error: new NoNode(`znode ${path} does not exist`) };
+    } catch (error) {
+      return { error };
+    }
+  };
+}
+
+/** Reads the document after each change. The mirror cannot supply it, because events may lack their data. */
+export function parsedDocuments<D, T>(cluster: Cluster, path: string, parse: (document: D) => T, values: string | undefined): View<T> {
+  let readAt = 0;
+  let etag: string | undefined;
+  let parsed: string | undefined; // The JSON that the parser last saw.
+  return async (_, lifetime, changedAt) => {
+    if (changedAt > 0 && changedAt <= readAt) return undefined;
+    const headers: Record<string, string> = etag && changedAt ? { "If-None-Match": etag } : {};
+    let response: Response<D>;
+    try {
+      response = await cluster.call({ method: "GET", route: "/v1/documents", path, query: { values }, headers, lifetime, unqueued: readAt > 0 });
+    } catch (error) {
+      // Any other error can end without a change of the subtree, so the mirror must try again.
+      if (!(error instanceof HoltError) || !["no_node", "too_large", "bad_arguments"].includes(error.code)) throw error;
+      readAt = Number(error.problem.zxid ?? 0);
+      etag = parsed = undefined;
+      return { error };
+    }
+    readAt = Number(response.http.header("holt-zxid"));
+    etag = response.http.header("etag");
+    const text = JSON.stringify(response.json);
+    if (response.http.status === 304 || text === parsed) return undefined;
+    parsed = text;
+    try {
+      return { value: parse(response.json) };
     } catch (error) {
       return { error };
     }

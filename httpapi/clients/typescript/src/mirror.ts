@@ -40,7 +40,8 @@ export class Mirror {
     readonly lifetime: Lifetime,
     readonly path: string,
     readonly recursive: boolean,
-    readonly show: (contents: Contents) => Promise<void>,
+    /** `changedAt` is the zxid of the change, or 0 if the contents have just been read anew. */
+    readonly show: (contents: Contents, changedAt: number) => Promise<void>,
   ) {}
 
   /**
@@ -60,7 +61,7 @@ export class Mirror {
         if (content) this.#contents.set(path, content);
       }
     }
-    await this.show(this.#contents);
+    await this.show(this.#contents, events[0]?.znodes ? 0 : (events[0]?.zxid ?? 0));
   }
 
   /** Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid. */

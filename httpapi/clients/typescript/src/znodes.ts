@@ -1,4 +1,5 @@
 import type { Cluster, Request } from "./cluster.js";
+import { type Document, type DocumentOptions, type DocumentWritten, encodeDocument, type PutDocumentOptions } from "./documents.js";
 import { type Data, type EncodedData, parseData, toBase64, toBytes, toText } from "./encoding.js";
 import { BadArguments, BadVersion, NoNode } from "./errors.js";
 import { backoff, Lifetime, Stopwatch } from "./lifetime.js";
@@ -155,6 +156,11 @@ export class Transaction {
     return this.#add("check", path, { absent: true });
   }
 
+  /** Fails the transaction unless the document at `path` still has the `etag` of a read. */
+  checkDocument(path: string, etag: string): this {
+    return this.#add("check", path, { document: etag || "" });
+  }
+
   /** Reads a znode. One transaction can read 64 KiB. */
   get(path: string): this {
     return this.#add("get", path);
@@ -242,6 +248,25 @@ export class Znodes {
     const { recursive, key, signal } = options;
     const request = { method: "DELETE", route: "/v1/znodes", path, query: { recursive }, headers: matchHeader(options) };
     await this.#send({ ...request, write: true, key, signal });
+  }
+
+  /** Returns a subtree without its ephemerals as nested objects, or fails with NoNode. The type T is not checked. */
+  async document<T = Record<string, unknown>>(path: string, options: DocumentOptions & ReadOptions = {}): Promise<Document<T>> {
+    const query = { consistency: options.linearizable && "linearizable", values: options.values };
+    let etag = "";
+    const request = { method: "GET", route: "/v1/documents", path, query, signal: options.signal };
+    const value = await this.#send<T>({ ...request, onEtag: (received) => (etag = received) });
+    return { value, etag };
+  }
+
+  /** Makes a subtree match an object, or the text of a JSON or YAML file, in one transaction. */
+  async putDocument(path: string, document: object | Data, options: PutDocumentOptions = {}): Promise<DocumentWritten> {
+    const { ifMatch, prune, dryRun, lists, acl, key, signal } = options;
+    if (ifMatch !== undefined && (typeof ifMatch !== "string" || !ifMatch)) throw new BadArguments("ifMatch must be the etag of a document");
+    acl?.forEach(parseAclEntry); // An empty entry would be dropped from the query.
+    const headers = { "Content-Type": "application/yaml", ...(ifMatch && { "If-Match": ifMatch }) };
+    const request = { method: "PUT", route: "/v1/documents", path, query: { prune, dry_run: dryRun, lists, acl }, headers };
+    return await this.#send({ ...request, body: encodeDocument(document), write: !dryRun, key, signal });
   }
 
   /** Returns an empty transaction. */

@@ -7,6 +7,9 @@
 Calls block, are safe to use from several threads, and fail over between the endpoints. Times are in seconds.
 """
 
+import importlib
+from typing import TYPE_CHECKING
+
 from ._client import Client
 from ._errors import (
     AuthFailed,
@@ -30,7 +33,7 @@ from ._lock import Lock
 from ._registration import Registration
 from ._session import Session
 from ._watch import Event, Watch
-from ._znodes import Result, Stat, Transaction, Znode
+from ._znodes import Document, DocumentWritten, Result, Stat, Transaction, Znode
 
 __all__ = [
     "AuthFailed",
@@ -39,6 +42,8 @@ __all__ = [
     "Cancelled",
     "Client",
     "Closed",
+    "Document",
+    "DocumentWritten",
     "Event",
     "HoltError",
     "Leader",
@@ -61,3 +66,13 @@ __all__ = [
     "Watch",
     "Znode",
 ]
+
+if TYPE_CHECKING:
+    from . import testing as testing
+else:
+
+    def __getattr__(name: str) -> object:
+        """Imports `holt.testing` on first use, so that applications do not pay for it."""
+        if name != "testing":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return importlib.import_module(".testing", __name__)

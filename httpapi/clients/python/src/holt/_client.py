@@ -7,7 +7,7 @@ import os
 import ssl
 import threading
 from collections.abc import Callable, Sequence
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ._cluster import Cluster
 from ._credentials import Credentials
@@ -15,13 +15,13 @@ from ._errors import Closed, HoltError, SessionExpired, Unavailable
 from ._http import Endpoint
 from ._lease import Lease
 from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, Stopwatch, log, wind_down
-from ._live import Leader, Live, group_members, leaders, parsed_values
+from ._live import Leader, Live, group_members, leaders, parsed_documents, parsed_values
 from ._lock import Lock, hold_async
 from ._mirror import Hub
 from ._registration import Registration
 from ._session import Session
 from ._watch import Watch
-from ._znodes import Data, Znodes, to_bytes
+from ._znodes import Data, Values, Znodes, to_bytes
 
 T = TypeVar("T")
 
@@ -185,6 +185,11 @@ class Client(Znodes, Closing):
     def live(self, path: str, parse: Callable[[bytes], T]) -> Live[T]:
         """Follows the parsed data of an existing znode. The value stays if the znode is deleted or `parse` raises."""
         return Live(self._hubs, path, parsed_values(path, parse), recursive=False)
+
+    def live_document(self, path: str, parse: Callable[[dict[str, Any]], T], *, values: Values = "typed") -> Live[T]:
+        """Follows a subtree like `live`. `parse` gets the `value` of each document, and never part of a transaction."""
+        view = parsed_documents(self._cluster, self._background, path, parse, values)
+        return Live(self._hubs, path, view, recursive=True)
 
     def watch(self, path: str, *, recursive: bool = False, initial: bool = False, since: int | None = None) -> Watch:
         """Watches a znode, which need not exist. It reports every change after this call, or after the zxid `since`.

@@ -258,7 +258,7 @@ class Cluster:
     def _decode(self, request: Request, endpoint: Endpoint, raw: http.client.HTTPResponse, body: bytes) -> Any:
         """Returns the JSON of a successful response, and raises _Failure for any other."""
         status, zxid = raw.status, raw.headers.get("Holt-Zxid", "")
-        document: dict[str, Any] = {}
+        document: dict[str, Any] | None = None
         if zxid.isdecimal():  # Every response of a member has this header, but a proxy's own response does not.
             endpoint.heard_at = time.monotonic()
             self.reached = True
@@ -266,10 +266,10 @@ class Cluster:
             self._credentials.observe(status)
             with contextlib.suppress(ValueError, TypeError):
                 document = dict(json.loads(body))
-            if status // 100 == 2 and (document or status == 204 or request.stream):
-                return document
+            if status in (204, 304) or (status // 100 == 2 and (document is not None or request.stream)):
+                return document or {}
         waiting = request.stream or request.wait is not None
-        if "code" not in document:
+        if not document or "code" not in document:
             message = f"{endpoint.url} responded with status {status}, but not with a complete response from holt"
             if status >= 500 or status // 100 == 2 or status == 429 or zxid:
                 raise _Failure(Unavailable(message), maybe_applied=True)

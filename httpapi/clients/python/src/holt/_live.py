@@ -1,16 +1,17 @@
 """Values that a watch keeps up to date."""
 
 import contextlib
+import json
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from ._cluster import Cluster, Request
-from ._errors import Closed, NoAuth, NoNode
+from ._errors import Closed, HoltError, NoAuth, NoNode
 from ._lifetime import TICK, Closing, Lifetime, PerProcess, log
 from ._mirror import Contents, Hub, Mirror
-from ._znodes import parse_data
+from ._znodes import Values, parse_data
 
 T = TypeVar("T")
 View = Callable[[Contents], Iterator[T | Exception]]
@@ -95,9 +96,46 @@ def parsed_values(path: str, parse: Callable[[bytes], T]) -> View[T]:
         nonlocal parsed
         if contents == parsed:
             return
-        parsed = dict(contents)
+        parsed = Contents(contents)
         try:
             yield parse(contents[path][0]) if path in contents else NoNode(f"znode {path} does not exist")
+        except Exception as error:  # noqa: BLE001 (The parser is the caller's and may raise anything.)
+            yield error
+
+    return view
+
+
+def parsed_documents(
+    cluster: Cluster, lifetime: Lifetime, path: str, parse: Callable[[dict[str, Any]], T], values: Values
+) -> View[T]:
+    """Reads the document after each change. The mirror cannot supply it, because events may lack their data."""
+    read_at = 0
+    etag = ""
+    parsed = ""  # The JSON that the parser last saw.
+
+    def view(contents: Contents) -> Iterator[T | Exception]:
+        nonlocal read_at, etag, parsed
+        if 0 < contents.changed_at <= read_at:
+            return
+        headers = {"If-None-Match": etag} if etag and contents.changed_at else {}
+        request = Request("GET", "/v1/documents", path, {"values": values}, headers, lifetime=lifetime)
+        try:
+            response = cluster.call(request)
+        except HoltError as error:
+            if error.code not in ("no_node", "too_large", "bad_arguments"):
+                raise  # It can end without a change of the subtree, so the mirror must try again.
+            read_at = error.problem.get("zxid", 0)
+            etag = parsed = ""
+            yield error
+            return
+        read_at = int(response.stream.headers["Holt-Zxid"])
+        etag = response.stream.headers.get("ETag", "")
+        text = json.dumps(response.json)
+        if response.stream.status == 304 or text == parsed:
+            return
+        parsed = text
+        try:
+            yield parse(response.json)
         except Exception as error:  # noqa: BLE001 (The parser is the caller's and may raise anything.)
             yield error
 

@@ -23,8 +23,11 @@ SHORT_STREAMS = 4
 MIN_WATCH_TIME = 0.2
 """How long an open watch runs before it makes way for new paths. Frequent additions must not starve it."""
 
-Contents = dict[str, tuple[bytes, int]]
-"""Maps the path of each znode to its data and the zxid that wrote the data."""
+
+class Contents(dict[str, tuple[bytes, int]]):
+    """Maps the path of each znode to its data and the zxid that wrote the data."""
+
+    changed_at = 0  # The zxid of the last change, or 0 if the contents have just been read anew.
 
 
 class Mirror:
@@ -43,7 +46,7 @@ class Mirror:
         self.position = Position()  # The state of the copy, not counting the watch that is running.
         self._hubs = hubs
         self._show = show
-        self._contents: Contents = {}
+        self._contents = Contents()
         self._process = os.getpid()
         self._resuming = PerProcess(threading.RLock)
 
@@ -81,10 +84,11 @@ class Mirror:
         If an event has no data, the one that superseded it follows. Until then, the path keeps the data that it had,
         even if the transaction has replaced its znode.
         """
-        deleted: Contents = {}
+        deleted = Contents()
         for event in events:
+            self._contents.changed_at = event.zxid
             if event.type == "reset":
-                self._contents = {znode.path: (znode.data, znode.stat.mzxid) for znode in event.znodes}
+                self._contents = Contents({znode.path: (znode.data, znode.stat.mzxid) for znode in event.znodes})
             elif event.type == "deleted" and event.path in self._contents:
                 deleted[event.path] = self._contents.pop(event.path)
             elif event.data is not None:

@@ -2,9 +2,9 @@
 
 import base64
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields
-from typing import Any
+from typing import Any, Literal
 
 from ._cluster import Cluster, Request, Response
 from ._errors import BadArguments, BadVersion, NoNode
@@ -12,6 +12,8 @@ from ._lifetime import Lifetime, Stopwatch, backoff
 
 Data = bytes | str
 """Data to write. A string is stored as UTF-8."""
+Values = Literal["typed", "text"]
+"""With "text", every value of a document is a string. Otherwise, booleans, numbers and lists are recognized."""
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,26 @@ class Result:
     path: str
     stat: Stat | None
     data: bytes | None
+
+
+@dataclass(frozen=True)
+class Document:
+    """A subtree as it was read. `etag` covers all keys and values."""
+
+    value: dict[str, Any]
+    etag: str
+
+
+@dataclass(frozen=True)
+class DocumentWritten:
+    """The result of `put_document`. `changes` maps paths to "add", "change" or "remove".
+
+    It is None if the first response was lost and the client had to ask again.
+    """
+
+    zxid: int
+    changes: dict[str, str] | None
+    warnings: list[str]
 
 
 def to_bytes(data: Data) -> bytes:
@@ -153,6 +175,10 @@ class Transaction:
     def check_absent(self, path: str) -> "Transaction":
         """Fails the transaction if the znode exists."""
         return self._add("check", path, absent=True)
+
+    def check_document(self, path: str, etag: str) -> "Transaction":
+        """Fails the transaction unless the document at `path` still has the `etag` of a read."""
+        return self._add("check", path, document=etag or "")
 
     def get(self, path: str) -> "Transaction":
         """Reads a znode. One transaction can read 64 KiB."""
@@ -264,6 +290,40 @@ class Znodes:
         """Deletes a znode, or with `recursive` a subtree."""
         query, headers = {"recursive": recursive}, _match_header(if_match)
         self._send(Request("DELETE", "/v1/znodes", path, query, headers, write=True, key=key))
+
+    def document(self, path: str, *, values: Values = "typed", linearizable: bool = False) -> Document:
+        """Returns a subtree without its ephemerals as nested dictionaries, or raises NoNode."""
+        query = {"consistency": linearizable and "linearizable", "values": values}
+        response = self._send(Request("GET", "/v1/documents", path, query))
+        return Document(response.json, response.stream.headers.get("ETag", ""))
+
+    def put_document(
+        self,
+        path: str,
+        document: Mapping[str, Any] | Data,
+        *,
+        if_match: str | None = None,
+        prune: bool = False,
+        dry_run: bool = False,
+        lists: Literal["json", "children"] = "json",
+        acl: str | Sequence[str] = (),
+        key: str | None = None,
+    ) -> DocumentWritten:
+        """Makes a subtree match a mapping, or the text of a JSON or YAML file, in one transaction.
+
+        With the `etag` of a read as `if_match`, it raises BadVersion if any key has been added, changed or removed
+        since. `prune` deletes the znodes that the document lacks, and `acl` protects the new ones.
+        """
+        if isinstance(document, Mapping):
+            document = json.dumps(dict(document), allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+        query = {"prune": prune, "dry_run": dry_run, "lists": lists, "acl": acl_entries(acl)}
+        headers = {"Content-Type": "application/yaml"}
+        if if_match is not None:
+            headers["If-Match"] = if_match
+        request = Request("PUT", "/v1/documents", path, query, headers, to_bytes(document), write=not dry_run, key=key)
+        result = self._send(request).json
+        changes = {change["path"]: change["action"] for change in result["changes"]} if "changes" in result else None
+        return DocumentWritten(result["zxid"], changes, result.get("warnings", []))
 
     def transaction(self) -> Transaction:
         """Returns an empty transaction."""

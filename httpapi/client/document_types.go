@@ -1,0 +1,149 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file converts between the text of a document's values and the types of a Go value. It only rewrites the JSON, and
+// leaves everything else, including the errors for text that does not fit its field, to encoding/json.
+
+func marshalDocument(v any) ([]byte, error) {
+	switch text := v.(type) {
+	case string:
+		return []byte(text), nil
+	case []byte:
+		return text, nil
+	}
+	body, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(rewrite(parseJSON(body), reflect.TypeOf(v), func(value any, t reflect.Type) any {
+		if number, ok := value.(json.Number); ok && t == reflect.TypeFor[time.Duration]() {
+			nanoseconds, _ := number.Int64()
+			return time.Duration(nanoseconds).String()
+		}
+		return value
+	}))
+}
+
+func unmarshalDocument(body []byte, v any) (err error) {
+	if json.Valid(body) {
+		body, err = json.Marshal(rewrite(parseJSON(body), reflect.TypeOf(v), convertValue))
+	}
+	return cmp.Or(err, json.Unmarshal(body, v))
+}
+
+// parseJSON decodes valid JSON without rounding its numbers.
+func parseJSON(text []byte) (value any) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	_ = decoder.Decode(&value)
+	return value
+}
+
+// rewrite applies convert to a parsed value that corresponds to the type t, and then to its elements. t is nil if the value
+// must stay as it is.
+func rewrite(value any, t reflect.Type, convert func(any, reflect.Type) any) any {
+	switch {
+	case value == nil || t == nil || t.Kind() == reflect.Interface:
+		return value
+	case t.Kind() == reflect.Pointer:
+		return rewrite(value, t.Elem(), convert)
+	}
+	value = convert(value, t)
+	switch elements := value.(type) {
+	case []any:
+		for i := range elements {
+			elements[i] = rewrite(elements[i], elementType(t, ""), convert)
+		}
+	case map[string]any:
+		for key := range elements {
+			elements[key] = rewrite(elements[key], elementType(t, key), convert)
+		}
+	}
+	return value
+}
+
+// elementType returns the type of the element or field with the given key, or nil if it needs no conversion.
+func elementType(t reflect.Type, key string) (found reflect.Type) {
+	switch t.Kind() {
+	case reflect.Map, reflect.Slice, reflect.Array:
+		if t != reflect.TypeFor[json.RawMessage]() {
+			return t.Elem()
+		}
+	case reflect.Struct:
+		for _, field := range reflect.VisibleFields(t) {
+			name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
+			switch name = cmp.Or(name, field.Name); {
+			case !field.IsExported() || strings.Contains(options, "string"):
+			case name == key:
+				return field.Type
+			case found == nil && strings.EqualFold(name, key):
+				found = field.Type
+			}
+		}
+	}
+	return found
+}
+
+// convertValue returns the JSON value that encoding/json expects for the type t.
+func convertValue(value any, t reflect.Type) any {
+	switch value := value.(type) {
+	case []any:
+		return value
+	case map[string]any:
+		if t.Kind() != reflect.Slice && t.Kind() != reflect.Array {
+			return value
+		}
+		items := make([]any, len(value))
+		for i := range items {
+			if items[i] = value[strconv.Itoa(i)]; items[i] == nil {
+				return value
+			}
+		}
+		return items
+	}
+	text := fmt.Sprint(value) // The items of a list may be numbers and booleans.
+	if converted, err := convertText(text, t); err == nil {
+		return converted
+	}
+	return text
+}
+
+func convertText(text string, t reflect.Type) (any, error) {
+	trimmed := strings.TrimSpace(text) // A value that was written from a file ends with a newline.
+	if trimmed == "" && t.Kind() != reflect.String {
+		return nil, nil
+	}
+	switch target := reflect.New(t).Interface().(type) {
+	case *time.Duration:
+		return time.ParseDuration(trimmed)
+	case json.Unmarshaler:
+		return json.RawMessage(text), json.Unmarshal([]byte(text), target)
+	case encoding.TextUnmarshaler, *[]byte:
+		return text, nil
+	}
+	switch zero := reflect.Zero(t); {
+	case t.Kind() == reflect.Bool:
+		words := map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
+		return strconv.ParseBool(cmp.Or(words[strings.ToLower(trimmed)], trimmed))
+	case zero.CanInt():
+		return strconv.ParseInt(trimmed, 10, 64)
+	case zero.CanUint():
+		return strconv.ParseUint(trimmed, 10, 64)
+	case zero.CanFloat():
+		return strconv.ParseFloat(trimmed, 64)
+	case t.Kind() != reflect.String && json.Valid([]byte(text)):
+		return parseJSON([]byte(text)), nil
+	}
+	return text, nil
+}

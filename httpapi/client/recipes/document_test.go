@@ -1,0 +1,55 @@
+package recipes
+
+import (
+	"errors"
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+)
+
+func TestDocumentConvertsByTheTypeOfEachField(t *testing.T) {
+	type Server struct {
+		Address netip.Addr    `json:"address"`
+		Timeout time.Duration `json:"timeout"`
+	}
+	type Config struct {
+		Server
+		PIN     string             `json:"pin"`
+		ID      uint64             `json:"id"`
+		Debug   *bool              `json:"debug"`
+		Unset   *int               `json:"unset"`
+		Since   time.Time          `json:"since"`
+		Zones   []string           `json:"zones"`
+		Servers []Server           `json:"servers"`
+		Weights map[string]float64 `json:"weights"`
+	}
+	const file = `{address: 10.0.0.1, timeout: 1m30s, pin: 1234, id: 18446744073709551615, debug: yes, unset: null,
+		since: 2030-01-02T00:00:00Z, zones: [1, b], servers: [{timeout: 5s}], weights: {a: 1.10}}`
+	want := Config{Server{netip.MustParseAddr("10.0.0.1"), 90 * time.Second}, "1234", 1<<64 - 1, new(true), nil,
+		time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC), []string{"1", "b"}, []Server{{Timeout: 5 * time.Second}}, map[string]float64{"a": 1.1}}
+	_, c := cluster(t)
+	for i, source := range []any{file, want, file, &want} {
+		_, err := c.PutDocument(t.Context(), "/app", source, client.DocumentOptions{Prune: true, ListsAsChildren: i >= 2})
+		must(t, err)
+		var got Config
+		if _, err := c.Document(t.Context(), "/app", &got, client.Local); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("source %d was read as %+v, %v, want %+v", i, got, err, want)
+		}
+	}
+	_, err := c.PutDocument(t.Context(), "/app", "timeout: 30", client.DocumentOptions{})
+	must(t, err)
+	if _, err := c.Document(t.Context(), "/app", new(Config), client.Local); err == nil || !strings.Contains(err.Error(), "timeout") {
+		t.Errorf("a duration without a unit returned %v, want an error that names the field", err)
+	}
+}
+
+func TestLiveDocumentNeedsAFirstValue(t *testing.T) {
+	_, c := cluster(t)
+	if _, err := LiveDocument(testContext(t), c, "/app", func(d any) (any, error) { return d, nil }); !errors.Is(err, client.NoNode) {
+		t.Errorf("LiveDocument() = %v, want no_node", err)
+	}
+}

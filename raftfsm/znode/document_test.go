@@ -1,0 +1,53 @@
+package znode
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// document returns the tag of the document at p, and its contents.
+func (r *rig) document(p string) (tag DocumentTag, contents string) {
+	for n := range r.tree.All() {
+		if strings.HasPrefix(n.Path().String()+"/", p+"/") && n.Owner() == 0 {
+			tag.Add(n.Stat().Mzxid)
+			contents += fmt.Sprintln(n.Path(), n.Data())
+		}
+	}
+	return tag, contents
+}
+
+func TestCheckDocumentPassesOnlyForEqualContents(t *testing.T) {
+	r, rng := newRigByNewRules(t), rand.New(rand.NewPCG(1, 2))
+	r.open("ann")
+	seen := map[DocumentTag]string{}
+	for i := range 400 {
+		p := pick(rng, "/a", "/a/x", "/a/y", "/a/x/z", "/a!", "/b")
+		write := put(p, fmt.Sprint(i))
+		r.Apply(&Txn{Session: new(key("ann")), Ops: []Op{pick(rng, write, write, DeleteOp(path(p)), fleeting(p))}})
+		current, contents := r.document("/a")
+		if earlier, ok := seen[current]; ok && earlier != contents {
+			t.Fatalf("the tag %s stands for both %q and %q", current, earlier, contents)
+		}
+		seen[current] = contents
+		for tag := range seen {
+			if code := r.try(CheckDocumentOp(path("/a"), tag)).Code; (code == OK) != (tag == current) {
+				t.Fatalf("the check of %s returned %v for a document with the tag %s", tag, code, current)
+			}
+		}
+	}
+}
+
+func TestChecksOfOneTransactionShareTheirLimit(t *testing.T) {
+	r := newRigByNewRules(t)
+	ops := []Op{create("/a")}
+	for i := range MaxDocumentZnodes/2 - 1 {
+		ops = append(ops, create(fmt.Sprint("/a/", i)))
+	}
+	check := CheckDocumentOp(path("/a"), DocumentTag{int64(len(ops)), r.do(ops...).Zxid})
+	if got := r.try(check, check, check); got.Code != TooLarge || got.Failed != 2 {
+		t.Errorf("three checks returned %v at op %d, want too_large at op 2", got.Code, got.Failed)
+	}
+	r.do(check, check)
+}

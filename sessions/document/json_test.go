@@ -1,0 +1,62 @@
+package document
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+var (
+	typedData = []string{"true", "false", "0", "-1", "5432", "0.25", "-0.0001", "999999999999999", "[]", `["a",1,null,{"b":[true]}]`}
+	textData  = []string{
+		"", "null", "True", "010", "1.10", "1.0", "-0", "+1", "1.", ".5", "1e3", "0.00001", "1234567890123456", " 1", "1\n", "{}",
+		"[1.0]", "[1e3]", "[12345678901234567890]", `[{"a":1,"a":2}]`, `["\ud800"]`, `["\ud800\\ufffd"]`, "[1,]",
+		strings.Repeat("[", MaxDepth+2) + strings.Repeat("]", MaxDepth+2),
+	}
+)
+
+func TestEncodeInfersOnlyExactTypes(t *testing.T) {
+	for _, data := range slices.Concat(typedData, textData) {
+		for _, text := range []bool{false, true} {
+			want := data
+			if text || slices.Contains(textData, data) {
+				want = strconv.Quote(data)
+			}
+			got, err := Encode([]Entry{{Path: top}, {top.Child("k"), data}}, Format{Text: text}, MaxBytes)
+			if want = `{"k":` + want + "}\n"; err != nil || string(got) != want {
+				t.Errorf("Encode(%q) with Text %t = %q, %v, want %q", data, text, got, err, want)
+			}
+		}
+	}
+}
+
+// wantRoundTrip checks that no encoding of the subtree at top would change it.
+func wantRoundTrip(t *testing.T, m *znode.Machine) {
+	t.Helper()
+	for _, format := range []Format{{}, {Text: true}, {YAML: true}, {YAML: true, Text: true}} {
+		text, err := Encode(entriesOf(m), format, MaxBytes)
+		if errors.As(err, new(*NotTextError)) && !format.YAML {
+			continue
+		}
+		if steps := mustPlan(t, m, "prune "+string(text)).Steps; err != nil || len(steps) > 0 {
+			t.Fatalf("writing back %q has the steps %+v (%v)", text, steps, err)
+		}
+	}
+}
+
+func FuzzEncode(f *testing.F) {
+	for _, data := range slices.Concat(typedData, textData, []string{"\xff", "a\n  b\n", "[\n 1\n]\n", `["\ud83d\ude00\/",{"<<":"~"}]`}) {
+		f.Add("<<", data)
+	}
+	f.Fuzz(func(t *testing.T, name, data string) {
+		if path, err := znode.ParsePath("/app/" + name); err == nil {
+			m := newMachine()
+			m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(top, data), {Kind: znode.Put, Path: path, Data: data, Parents: true}}})
+			wantRoundTrip(t, m)
+		}
+	})
+}

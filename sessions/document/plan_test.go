@@ -1,0 +1,137 @@
+package document
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+var top = znode.MustPath("/app")
+
+func newMachine() *znode.Machine {
+	m := znode.NewMachine()
+	m.SetRules(znode.NewestRules)
+	return m
+}
+
+func entriesOf(m *znode.Machine) (entries []Entry) {
+	for n := range m.State().Tree.Subtree(top) {
+		entries = append(entries, Entry{n.Path(), n.Data()})
+	}
+	return entries
+}
+
+// planFor plans a source, which may start with the options "prune " and "children ".
+func planFor(m *znode.Machine, source string) (*Plan, error) {
+	source, prune := strings.CutPrefix(source, "prune ")
+	source, children := strings.CutPrefix(source, "children ")
+	tree, err := Parse([]byte(source), top, Options{ListsAsChildren: children, MaxZnodes: 1000})
+	if err != nil {
+		return nil, err
+	}
+	planner := NewPlanner(tree, prune)
+	for n := range m.State().Tree.Subtree(top) {
+		planner.Visit(Live{
+			Path: n.Path(), Data: n.Data(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
+			Children: n.NumChildren(), Created: n.Created(),
+		})
+	}
+	return planner.Finish()
+}
+
+func mustPlan(t *testing.T, m *znode.Machine, source string) *Plan {
+	t.Helper()
+	plan, err := planFor(m, source)
+	if err != nil {
+		t.Fatalf("planning %q: %v", source, err)
+	}
+	return plan
+}
+
+func commit(m *znode.Machine, plan *Plan, options GuardOptions) *znode.Result {
+	ops := plan.Ops(acl.List{})
+	return m.Apply(&znode.Txn{Ops: slices.Concat(plan.Guards(ops, options), ops, plan.Raises)})
+}
+
+// apply applies a source, and checks the predicted tag and that a second plan is empty.
+func apply(t *testing.T, m *znode.Machine, source string) {
+	t.Helper()
+	plan := mustPlan(t, m, source)
+	r := commit(m, plan, GuardOptions{Whole: true, Documents: true, MaxOps: 10_000})
+	again := mustPlan(t, m, source)
+	if r.Code != znode.OK || len(again.Steps)+len(again.Raises) > 0 || again.Tag() != plan.TagAfter(r.Zxid) {
+		t.Fatalf("%q: got %v, the further steps %+v and the tag %s, want %s", source, r.Code, again.Steps, again.Tag(), plan.TagAfter(r.Zxid))
+	}
+}
+
+var planCases = []struct{ before, source, want string }{
+	{"{a: 1, b: 2}", "{a: 3}", `{"a":3,"b":2}`},
+	{"{a: 1, b: {c: 2}}", "prune {a: 1}", `{"a":1}`},
+	{"{a: [x]}", "prune {a: {}}", `{"a":""}`},
+	{"{a: x}", "{a: {b: 1}}", `{"a":{".":"x","b":1}}`},
+	{"{a: x}", "prune {a: {b: 1}}", `{"a":{"b":1}}`},
+	{"{a: {.: own, b: 1}}", "prune {a: {b: 2}}", `{"a":{".":"own","b":2}}`},
+	{"{a: {.: own, b: 1}}", "prune {a: {}}", `{"a":"own"}`},
+	{`{a: '[{"z": 1, "b": 2}]'}`, "{a: [{b: 2, z: 1}]}", `{"a":[{"z":1,"b":2}]}`},
+	{"{a: [1.0]}", "{a: [1]}", `{"a":[1]}`},
+	{"{a: [x, y]}", "children {a: [z]}", `{"a":{"0":"z"}}`},
+	{"children {a: [{u: 1, w: 2}, x, y], a/other: 1, a/007: 1}", "children {a: [{u: 3}, {v: 4}]}", `{"a":{"0":{"u":3},"007":1,"1":{"v":4},"other":1}}`},
+	{"{a: {.: own, 0: x}}", "children {a: []}", `{"a":"own"}`},
+	{"{a: 1}", "{q/item-0000000007: x}", `{"a":1,"q":{"item-0000000007":"x"}}`},
+}
+
+func TestPlan(t *testing.T) {
+	for _, tt := range planCases {
+		m := newMachine()
+		apply(t, m, tt.before)
+		apply(t, m, tt.source)
+		if got, _ := Encode(entriesOf(m), Format{}, MaxBytes); string(got) != tt.want+"\n" {
+			t.Errorf("%s after %s gives %s, want %s", tt.source, tt.before, got, tt.want)
+		}
+	}
+}
+
+func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
+	keys := GuardOptions{Documents: true, MaxOps: 100}
+	whole := GuardOptions{Whole: true, Documents: true, MaxOps: 100}
+	for _, tt := range []struct {
+		options GuardOptions
+		rival   string
+		want    znode.Code
+	}{
+		{keys, "{b: 2}", znode.BadVersion},
+		{keys, "{l/1: y}", znode.BadVersion},
+		{keys, "{.: own, new: 1}", znode.OK},
+		{whole, "{new: 1}", znode.BadVersion},
+		{GuardOptions{Whole: true, MaxOps: 100}, "{b: 2}", znode.BadVersion},
+		{GuardOptions{Whole: true, MaxOps: 100}, "{new: 1}", znode.OK},
+		{GuardOptions{MaxOps: 1}, "{b: 2}", znode.OK},
+	} {
+		m := newMachine()
+		apply(t, m, "children {a: 1, b: 1, l: [x]}")
+		plan := mustPlan(t, m, "children {a: 2, b: 1, l: [x]}")
+		apply(t, m, tt.rival)
+		if got := commit(m, plan, tt.options).Code; got != tt.want {
+			t.Errorf("a plan with %+v returned %v after %s, want %v", tt.options, got, tt.rival, tt.want)
+		}
+	}
+}
+
+func FuzzPlan(f *testing.F) {
+	for _, tt := range planCases {
+		f.Add(tt.before, tt.source)
+	}
+	f.Add("a: &a\n  b: !!binary /w==\nc: {<<: *a}", `prune {"a":["\u00e9"],"c/.":null}`)
+	f.Fuzz(func(t *testing.T, first, second string) {
+		m := newMachine()
+		for _, source := range []string{first, second} {
+			if _, err := planFor(m, source); err == nil {
+				apply(t, m, source)
+				wantRoundTrip(t, m)
+			}
+		}
+	})
+}

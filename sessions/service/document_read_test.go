@@ -1,0 +1,44 @@
+package service
+
+import (
+	"net/netip"
+	"testing"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/document"
+	"holt/sessions/login"
+)
+
+func TestReadersShareAWalkButNotItsPermissions(t *testing.T) {
+	app, key := znode.MustPath("/app"), znode.MustPath("/app/key")
+	entries, _ := acl.Parse("ip:10.0.0.1:cdrwa")
+	private, err := acl.NewList(entries)
+	if err != nil {
+		t.Fatal(err)
+	}
+	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	for _, protect := range []znode.Op{znode.SetACLOp(key, private), znode.SetPolicyOp(key, private)} {
+		m := znode.NewMachine()
+		m.SetRules(znode.NewestRules)
+		apply := func(op znode.Op) { m.Apply(&znode.Txn{Ops: []znode.Op{op}, Who: superuser}) }
+		apply(znode.PutOp(app, ""))
+		apply(znode.PutOp(key, ""))
+		apply(protect)
+		s, changedAt := new(Service), m.Zxid()
+		read := func(address string) (*Document, error) {
+			apply(znode.PutOp(znode.MustPath("/other"), ""))
+			reader := s.OpenDocument(app, document.Format{})
+			t.Cleanup(reader.Close)
+			c := &Caller{Identity: login.Identity{Peer: netip.MustParseAddr(address)}}
+			return reader.Read(newView(m.State(), c), changedAt, func(znode.DocumentTag) bool { return false })
+		}
+		first, _ := read("10.0.0.1")
+		if _, err := read("10.0.0.2"); ErrorOf(err).Code != NoAuth {
+			t.Errorf("after %v, a stranger's read returned %v, want no_auth", protect.Kind, err)
+		}
+		if second, err := read("10.0.0.1"); err != nil || second != first {
+			t.Errorf("the second read returned %+v, %v, want the document of the first", second, err)
+		}
+	}
+}
