@@ -22,10 +22,40 @@ func (m *member) loadSeed() error {
 		return m.seed()
 	})
 	if !wasRead && m.ctx.Err() == nil {
-		m.log.Info("HOLT_SEED is ignored, because the cluster is not new")
+		m.reportIgnoredSeed()
 	}
 	m.seed = nil // It holds a whole tree.
 	return m.cfg.seedError(err)
+}
+
+// reportIgnoredSeed logs that the seed is ignored. That is normal after a restart, so it warns only if the seed seems
+// never to have been loaded.
+func (m *member) reportIgnoredSeed() {
+	const ignored = "HOLT_SEED is ignored, because the cluster is not new"
+	if state, err := m.node.Linearizable(m.ctx); err != nil || !m.cfg.seedIsAbsentFrom(state) {
+		m.log.Info(ignored)
+		return
+	}
+	m.log.Warn(ignored+", and the tree has none of the seed's top-level keys; load it with 'holt apply / FILE', "+
+		"or delete all data with 'docker compose down -v' and start again", "seed", m.cfg.Seed)
+}
+
+// seedIsAbsentFrom reports whether the seed can be read and has top-level keys, none of which exists in the state.
+func (c Config) seedIsAbsentFrom(state *znode.State) bool {
+	info, err := os.Stat(filepath.Clean(c.Seed))
+	if c.Seed == "-" || err != nil || !info.Mode().IsRegular() && !info.IsDir() {
+		return false // Reading a pipe or a terminal could block the member's shutdown.
+	}
+	seed, err := c.readSeedSource()
+	if err != nil {
+		return false
+	}
+	for _, z := range seed.Znodes {
+		if !z.Path.IsRoot() && state.Tree.Get(z.Path) != nil {
+			return false
+		}
+	}
+	return len(seed.Znodes) > 1 // The first is the root.
 }
 
 // seedError turns an error about the seed into a configuration error with its remedy. It returns nil if err is nil.

@@ -2,8 +2,11 @@ package member
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"holt/cmd/holt/processtest"
 )
 
 func TestReadSeed(t *testing.T) {
@@ -37,5 +40,30 @@ func TestReadSeed(t *testing.T) {
 		case err == nil && seed.Tree.Len() != tc.znodes:
 			t.Errorf("%s: the seed has %d znodes, want %d", tc.name, seed.Tree.Len(), tc.znodes)
 		}
+	}
+}
+
+func TestIgnoredSeedWarnsOnlyIfTheTreeHasNoneOfItsKeys(t *testing.T) {
+	t.Parallel()
+	data := "HOLT_DATA_DIR=" + filepath.Join(t.TempDir(), "data")
+	first := processtest.Serve(t, "", data, "HOLT_SEED="+os.DevNull)
+	putZnode(t, first.Ready(), "/present")
+	first.Stop()
+	for create, want := range map[string]string{
+		"echo 'app: {present: 1}' >seed":        "WARN",
+		"mkdir seed && touch seed/app":          "WARN",
+		"echo '{app: 1, present/new: 2}' >seed": "INFO",
+		"echo '{invalid' >seed":                 "INFO",
+		"touch seed":                            "INFO",
+		"mkfifo seed":                           "INFO",
+	} {
+		s := processtest.Serve(t, create, data, "HOLT_SEED=seed")
+		if got := s.Await(`level=(\w+) msg="HOLT_SEED is ignored`); got != want {
+			t.Errorf("after %q, the level is %s, want %s", create, got, want)
+		} else if want == "WARN" {
+			s.Await("holt apply.*down -v")
+		}
+		s.Ready()
+		s.Stop()
 	}
 }
