@@ -12,6 +12,9 @@ import (
 	"holt/cmd/holt/setting"
 )
 
+// howToServe completes the advice "Start a member".
+const howToServe = "with 'holt serve'"
+
 // memberCommands run a member or repair its data directory.
 type memberCommands struct {
 	Serve membercmd.Serve `cmd:"" group:"cluster" exits:"8,9" empty:"ok" help:"Run a member. By default it forms a cluster of one."`

@@ -6,6 +6,8 @@ type (
 	unixCommands   struct{}
 )
 
+const howToServe = "in WSL 2 or Docker"
+
 func memberVariables() []string { return nil }
 
 func withMemberStatus(err error) error { return err }

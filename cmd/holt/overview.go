@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,7 +28,7 @@ func printOverview(w io.Writer, program *kong.Application) {
 		}
 	}
 	fmt.Fprint(w, `
-Start a member with 'holt serve', then try 'holt set /greeting hello'.
+Start a member `+howToServe+`, then try 'holt set /greeting hello'.
 Run 'holt help' for all commands and exit statuses, or 'holt help <command>'.
 `)
 }
@@ -96,7 +97,10 @@ func withSuggestion(err error, program *kong.Application, args []string) error {
 	if word == "apply" && strings.HasPrefix(err.Error(), "expected ") { // kong has no type for a missing argument.
 		return fmt.Errorf("%w; %s", err, applyForm)
 	}
-	if slices.ContainsFunc(program.Children, func(n *kong.Node) bool { return n.Name == word }) {
+	if hasSubcommand(program, word) {
+		return err
+	}
+	if err := checkAvailable(program, word); err != nil {
 		return err
 	}
 	var meant []string
@@ -115,5 +119,21 @@ func withSuggestion(err error, program *kong.Application, args []string) error {
 	if meant == nil {
 		return err
 	}
-	return cli.Usagef("unknown command %s (did you mean 'holt %s'?)", word, strings.Join(meant, "' or 'holt "))
+	return cmp.Or(checkAvailable(program, meant[0]),
+		cli.Usagef("unknown command %s (did you mean 'holt %s'?)", word, strings.Join(meant, "' or 'holt ")))
+}
+
+// unixOnly lists the subcommands that the Windows binary lacks.
+var unixOnly = strings.Fields("serve check recover readdress lock elect register once queue barrier demo")
+
+// checkAvailable returns an error if name is a subcommand that exists only on other systems.
+func checkAvailable(program *kong.Application, name string) error {
+	if slices.Contains(unixOnly, name) && !hasSubcommand(program, name) {
+		return cli.Usagef("'holt %s' is not available on Windows; run it in WSL 2 or Docker", name)
+	}
+	return nil
+}
+
+func hasSubcommand(program *kong.Application, name string) bool {
+	return slices.ContainsFunc(program.Children, func(n *kong.Node) bool { return n.Name == name })
 }
