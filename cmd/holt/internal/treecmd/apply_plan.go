@@ -152,7 +152,7 @@ func (cmd *Apply) commit(ctx context.Context, con *cli.Console, c *client.Client
 			return 0, err
 		}
 		additional := stepsWithout(next.Steps, plan.Steps)
-		if len(next.Steps) != len(plan.Steps)+len(additional) {
+		if len(next.Steps) != len(plan.Steps)+len(additional) || isBelowRemoval(additional, plan.Steps) {
 			return 0, explainApply(failure)
 		}
 		if err := cmd.printSteps(con, additional); err != nil {
@@ -175,6 +175,16 @@ func stepsWithout(steps, others []document.Step) []document.Step {
 		known[step] = true
 	}
 	return slices.DeleteFunc(slices.Clone(steps), func(s document.Step) bool { return known[s] })
+}
+
+// isBelowRemoval reports whether one of steps concerns a child of a znode that an earlier plan removes. That plan's delete
+// would have failed too, and not only its guards.
+func isBelowRemoval(steps, earlier []document.Step) bool {
+	parents := make(map[znode.Path]bool, len(steps))
+	for _, step := range steps {
+		parents[step.Path.Parent()] = true
+	}
+	return slices.ContainsFunc(earlier, func(s document.Step) bool { return s.Action == document.Remove && parents[s.Path] })
 }
 
 // wireOps converts the ops and guards of a plan for the client.
