@@ -3,13 +3,20 @@ package tests
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"holt/tests/harness"
+	"holt/tests/needs"
 	"holt/tests/tier"
+	"holt/tests/zookeeper/zktest"
 )
 
 // runWithInput runs a subcommand against the given members, and returns its standard output.
@@ -74,6 +81,70 @@ func TestReadersSeeWholeReleasesWhileTheLeaderIsKilled(t *testing.T) {
 		awaitReleases()
 		leader.Start().Ready()
 	}
+}
+
+// traefikRoutes is a dynamic configuration with lists of names and of mappings. It needs the URL of a backend.
+const traefikRoutes = `
+http:
+  routers:
+    shop:
+      rule: PathPrefix("/shop")
+      entryPoints: [web]
+      middlewares: [strip, version]
+      service: shop
+  middlewares:
+    strip:
+      stripPrefix:
+        prefixes: [/store, /shop]
+    version:
+      addPrefix: {prefix: /v2}
+  services:
+    shop:
+      loadBalancer:
+        servers:
+          - url: %s
+`
+
+func TestTraefikServesARouteFromAnAppliedFile(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	root, err := harness.FindRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(root, ".cache/traefik/bin/traefik")
+	if _, err := os.Stat(program); err != nil {
+		needs.Missing(t, "Traefik (tests/install-traefik installs it)")
+	}
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.Path) }))
+	defer backend.Close()
+	c := zktest.Start(t, bin, 1, nil)
+	apply := func(routes string) {
+		if out, err := runWithInput(t.Context(), c.URLs(0), routes, "apply", "/traefik", "-", "--lists", "children", "--prune"); err != nil {
+			t.Fatalf("holt apply: %v\n%s", err, out)
+		}
+	}
+	address := zktest.FreeAddrs(t, 1)[0]
+	browser := &http.Client{Timeout: harness.ReadyTime}
+	awaitPath := func(want string) {
+		harness.Eventually(t, harness.ReadyTime, "Traefik forwards to "+want, func() bool {
+			response, err := browser.Get("http://" + address + "/shop/cart")
+			if err != nil {
+				return false
+			}
+			defer response.Body.Close()
+			body, err := io.ReadAll(response.Body)
+			return err == nil && string(body) == want
+		})
+	}
+	routes := fmt.Sprintf(traefikRoutes, backend.URL)
+	apply(routes + "release-1:\n")
+	bin.StartProgram(t, nil, program, "--entrypoints.web.address="+address, "--providers.zookeeper.endpoints="+c.ConnectString(),
+		"--global.checknewversion=false", "--global.sendanonymoususage=false")
+	awaitPath("/v2/cart")
+	// Traefik watches only the children of its root, so each release renames one of them.
+	apply(strings.Replace(routes, "[strip, version]", "[strip]", 1) + "release-2:\n")
+	awaitPath("/cart")
 }
 
 // BenchmarkApply compares holt apply with an import of the same tree.
