@@ -196,6 +196,9 @@ func (c *contract) check(r *http.Request, res *http.Response, body []byte) error
 		if body := op.RequestBody; body != nil && body.Value.Content["*/*"] != nil {
 			r.Header.Set("Content-Type", "application/octet-stream") // kin-openapi must know one, the API does not care
 		}
+		if strings.HasPrefix(path, "/v1/documents") && r.Header.Get("Content-Type") == "" {
+			r.Header.Set("Content-Type", "application/yaml")
+		}
 		if err := openapi3filter.ValidateRequest(r.Context(), in); err != nil {
 			return fmt.Errorf("it was carried out, but openapi.yaml does not allow it: %w", err)
 		}
@@ -267,7 +270,7 @@ func (c *contract) find(u *url.URL) (path string, params map[string]string) {
 	if id, ok := strings.CutPrefix(escaped, "/v1/cluster/members/"); ok {
 		return "/v1/cluster/members/{id}", map[string]string{"id": id}
 	}
-	for _, prefix := range []string{"/v1/znodes", "/v1/children", "/v1/tree", "/v1/find", "/v1/history", "/v1/revert", "/v1/locks", "/v1/acl", "/v1/policies", "/v1/quotas", "/v1/watch", "/ui"} {
+	for _, prefix := range []string{"/v1/znodes", "/v1/children", "/v1/tree", "/v1/find", "/v1/documents", "/v1/history", "/v1/revert", "/v1/locks", "/v1/acl", "/v1/policies", "/v1/quotas", "/v1/watch", "/ui"} {
 		rest, ok := strings.CutPrefix(escaped, prefix)
 		switch {
 		case ok && (rest == "" || rest == "/"):
