@@ -243,6 +243,7 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	signals := make(chan os.Signal, maxPendingSignals)
 	signal.Notify(signals, append(cli.StopSignals(), syscall.SIGQUIT)...)
 	defer signal.Stop(signals)
+	awaitInterrupt(ctx, leash.Result{}) // An earlier signal is not forwarded, and may not have cancelled ctx yet.
 	if ctx.Err() != nil {
 		return true, notRun(fmt.Errorf("the command was not started: %w", ctx.Err()))
 	}

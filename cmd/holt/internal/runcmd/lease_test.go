@@ -4,9 +4,11 @@ package runcmd
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,6 +38,20 @@ func TestCtrlCIsNoticedWhenTheProgramDiesFromItFirst(t *testing.T) {
 	}
 	if ctx.Err() == nil {
 		t.Error("runProgram returned before holt's own signal arrived, so a calling script would continue")
+	}
+}
+
+func TestSignalJustBeforeTheStartIsNotLost(t *testing.T) {
+	signalled, stop := cli.NotifyContext(t.Context(), syscall.SIGUSR1)
+	defer stop()
+	if err := syscall.Kill(os.Getpid(), syscall.SIGUSR1); err != nil {
+		t.Fatal(err)
+	}
+	<-signalled.Done()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(signalled))
+	defer cancel()
+	if _, err := runProgram(lateInterrupt{ctx, cancel}, shellArgs("true"), os.Environ(), nil, 0); !errors.Is(err, context.Canceled) {
+		t.Errorf("runProgram() = %v, want the program not to start", err)
 	}
 }
 
