@@ -7,6 +7,8 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
+	"holt/tests/needs"
+	"holt/tests/tier"
 )
 
 func TestRenderWatchRereadsTheTemplateOnHangup(t *testing.T) {
@@ -49,6 +51,8 @@ func TestRenderCheckSeesTheOutputsExtension(t *testing.T) {
 }
 
 func TestRenderWritesAMountPointInPlaceAfterTheCheck(t *testing.T) {
+	tier.Integration(t)
+	needs.Program(t, "unshare")
 	t.Parallel()
 	e := newScriptEnv(t, `set -e
 mkdir etc; touch etc/out.conf

@@ -119,7 +119,7 @@ func (e *scriptEnv) createForBob(path, perms string) {
 
 func (e *scriptEnv) bash(script string) *exec.Cmd {
 	cmd := exec.Command("bash", "-c", script)
-	cmd.Dir, cmd.Env = e.dir, []string{"PATH=" + e.dir + ":" + os.Getenv("PATH"), "HOLT_ENDPOINTS=" + e.server.URL}
+	cmd.Dir, cmd.Env = e.dir, []string{"PWD=" + e.dir, "PATH=" + e.dir + ":" + os.Getenv("PATH"), "HOLT_ENDPOINTS=" + e.server.URL}
 	cmd.Env = append(cmd.Env, "GORACE=atexit_sleep_ms=0") // A race build would take a second to exit, which is too slow for a health check.
 	return cmd
 }
