@@ -24,7 +24,7 @@ import (
 
 // The size of one history. HOLT_TEST_SEEDS sets the number of seeds, and HOLT_TEST_SEED selects a single one.
 const (
-	historySeeds   = 4
+	historySeeds   = 3
 	historyClients = 6
 	historyKeys    = 4
 	historyLength  = 12 * time.Second
@@ -295,24 +295,29 @@ func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	for _, seed := range tier.Seeds(t, historySeeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			ops := run(t, seed, byReadIndex)
-			done, unknown := 0, 0
-			for _, op := range ops {
-				if op.Output.(output).unknown {
-					unknown++
-				} else {
-					done++
-				}
-			}
-			t.Logf("%d ops done, %d of unknown outcome", done, unknown)
-			if done < 50 {
-				t.Errorf("only %d ops were done", done)
-			}
-			if got := porcupine.CheckOperationsTimeout(model(), ops, checkTimeout); got != porcupine.Ok {
-				t.Errorf("linearizable: %v (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
-			}
-		})
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkHistoryWithFaults(t, seed) })
+	}
+}
+
+// This further seed keeps the guarantee among the quick tests.
+func TestOneHistoryWithFaultsIsLinearizable(t *testing.T) { checkHistoryWithFaults(t, historySeeds+1) }
+
+func checkHistoryWithFaults(t *testing.T, seed uint64) {
+	ops := run(t, seed, byReadIndex)
+	done, unknown := 0, 0
+	for _, op := range ops {
+		if op.Output.(output).unknown {
+			unknown++
+		} else {
+			done++
+		}
+	}
+	t.Logf("%d ops done, %d of unknown outcome", done, unknown)
+	if done < 50 {
+		t.Errorf("only %d ops were done", done)
+	}
+	if got := porcupine.CheckOperationsTimeout(model(), ops, checkTimeout); got != porcupine.Ok {
+		t.Errorf("linearizable: %v (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
 	}
 }
 

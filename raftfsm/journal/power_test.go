@@ -406,7 +406,6 @@ func TestAStartOnAFullDiskDoesNotCountOnMarksThatItHasRead(t *testing.T) {
 }
 
 func TestWhatWasAcknowledgedSurvivesKillsAndPowerLosses(t *testing.T) {
-	tier.Slow(t)
 	for _, seed := range tier.SeedRange(t, max(simSeeds, 1000*tier.SeedCount(t))) {
 		simulate(t, seed)
 	}
