@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"context"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
@@ -108,13 +110,19 @@ func TestTheEmbeddedContractIsTheProjects(t *testing.T) {
 	}
 }
 
-func loadSpec(t *testing.T) *openapi3.T {
-	t.Helper()
+// validSpec is shared by the tests, which must not modify it, because its validation takes seconds.
+var validSpec = sync.OnceValues(func() (*openapi3.T, error) {
 	doc, err := openapi3.NewLoader().LoadFromData(openAPI)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	if err := doc.Validate(t.Context()); err != nil {
+	return doc, doc.Validate(context.Background())
+})
+
+func loadSpec(t *testing.T) *openapi3.T {
+	t.Helper()
+	doc, err := validSpec()
+	if err != nil {
 		t.Fatal(err)
 	}
 	return doc
