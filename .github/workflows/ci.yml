@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     container:
       image: golang:1.26-bookworm
-      options: --privileged --init # The tests create namespaces and start their own Docker engine.
+      options: --privileged --init --cgroupns=host # The tests create namespaces and cgroups, and start their own Docker engine.
       volumes:
         - /tmp # That engine keeps its data here, and overlay2 cannot use the container's own overlay file system.
     steps:
