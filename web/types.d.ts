@@ -239,6 +239,7 @@ interface HistoryPage { since: { zxid: number; time: number }; changes: HistoryC
 interface RevertPlan {
   zxid: number; transactions: number; created: number; updated: number; deleted: number
   changes: { op: "create" | "set" | "set_acl" | "delete"; path: string }[]
+  skipped?: { path: string }[]
 }
 
 // Access.
@@ -309,4 +310,4 @@ interface ClientUsage {
 }
 interface Sample { name: string; labels: Record<string, string>; value: number }
 /** A line of the event log. n increases with each line. A line with a note is a remark, not an event. */
-interface EventLine { n: number; seen: number; zxid: number; type?: string; path?: string; cause?: string; note?: string }
+interface EventLine { n: number; seen: number; zxid: number; epoch?: number; type?: string; path?: string; cause?: string; note?: string }

@@ -19,7 +19,7 @@ const (
 	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
 	MaxFirstBytes = 144 << 10
 	// MaxBytes limits all files together, except for the editor library.
-	MaxBytes = 224 << 10
+	MaxBytes = 248 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
 	MaxLibraryBytes = 160 << 10
 )

@@ -102,7 +102,7 @@ func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
 	p.Until("the findings have arrived", `performance.getEntriesByType("resource").some((e) => e.name.endsWith("/v1/diagnosis"))`)
 	p.Until("all modules are loaded", `performance.getEntriesByName("whole").length > 0`)
 	p.Find("tree", "Znodes")
-	p.See("Live · zxid")
+	p.See("Live")
 	p.NotSee("Warning", "Degraded", "Critical")
 
 	id := container(t, leader.Name)

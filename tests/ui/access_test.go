@@ -172,7 +172,7 @@ func TestATeamMemberInAClosedCluster(t *testing.T) {
 	}
 
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	p.See("You have no permission to read this znode. The policy of / denies it", "no permission to list children", "Live · zxid")
+	p.See("You have no permission to read this znode. The policy of / denies it", "no permission to list children", "Live")
 	p.Within("region", "Znode").Click("button", "Sign in")
 	d := p.Within("dialog", "Sign in")
 	d.Fill("Token", "holt_wrong")
@@ -180,7 +180,7 @@ func TestATeamMemberInAClosedCluster(t *testing.T) {
 	d.See("This token is wrong, has expired or was revoked.")
 	d.Fill("Token", issued.Token)
 	p.Press("Enter")
-	p.See("Signed in as ann.", "Policies allow you to read these subtrees: /teams/pay", "Live · zxid")
+	p.See("Signed in as ann.", "Policies allow you to read these subtrees: /teams/pay", "Live")
 	p.DoubleClick("treeitem", "teams no access")
 	p.Find("treeitem", "pay")
 	p.AxeInBoth("a closed cluster")

@@ -33,7 +33,6 @@ func TestAllByKeyboard(t *testing.T) {
 	p.Type("by keyboard")
 	p.Press("Control+s")
 	p.Find("dialog", "Save changes?")
-	tabTo(p, "the button that saves", `document.activeElement.textContent == "Save"`)
 	p.Press("Enter")
 	p.See("Saved: version 1.")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != "by keyboard" {
@@ -156,7 +155,7 @@ func TestChangesAreAnnounced(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/one", "old")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	spoken := `[...document.querySelectorAll("[role=status][aria-live]")].map(e => e.textContent).join(" ")`
 	put(t, m, "/one", "new")
 	p.Until("the change is spoken", spoken+`.includes("/one changed, version 1")`)

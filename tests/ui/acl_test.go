@@ -28,7 +28,7 @@ func TestSignInAndEditACL(t *testing.T) {
 	}
 
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/open?open=/app", Options{})
-	p.See("for all", "Live · zxid")
+	p.See("for all", "Live")
 	p.Click("treeitem", "vault no access")
 	p.See("You have no permission to read this znode.")
 	p.AxeInBoth("what one may not read")
@@ -43,7 +43,7 @@ func TestSignInAndEditACL(t *testing.T) {
 	d.Fill("User", "ann")
 	d.Fill("Password", "pä:ss")
 	p.Press("Enter")
-	p.See("for ann alone", "Live · zxid")
+	p.See("for ann alone", "Live")
 	p.Gone("treeitem", "vault no access")
 	p.Reload()
 	p.See("for ann alone") // also from a link that is loaded again

@@ -203,7 +203,7 @@ func TestAnExportIsImported(t *testing.T) {
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
 	d.Click("button", "Import")
-	d.See("Choose a valid export file first.")
+	d.See("Choose a valid file first.")
 	choose(p, "dialog", "app.ndjson", string(exported))
 	d.See("1 new", "0 changed", "1 conflicting", "6 skipped", "unchanged", "/app/config/motd")
 	p.AxeInBoth("the preview of an import")
@@ -230,7 +230,7 @@ func TestReadOnly(t *testing.T) {
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
 	p.See("data", "This page is read-only.")
-	for _, name := range []string{"Edit", "Create child", "Create", "Import", "Delete"} {
+	for _, name := range []string{"Edit", "Create child", "Create a znode", "Import", "Delete"} {
 		p.Gone("button", name)
 	}
 	p.Click("button", "More actions")

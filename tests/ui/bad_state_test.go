@@ -46,7 +46,7 @@ func TestInvalidURLFragments(t *testing.T) {
 		}
 	}
 	p.Go(m.URL + "/ui/#/tree/app/one")
-	p.See("data", "Live · zxid")
+	p.See("data", "Live")
 }
 
 // A view that updates the URL does not cancel a pending navigation.

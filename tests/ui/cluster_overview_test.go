@@ -34,8 +34,12 @@ func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	c.Of(c.Members[:2]...).Leader()
 	p := chromium.Open(t, at.URL+"/ui/#/cluster", Options{Size: Phone})
 	findings, members, timeline := p.Within("region", "Findings"), p.Within("table", "Members"), p.Within("region", "Timeline")
-	findings.See("Warning c does not respond to a", "member_unreachable · since ", "Only 2 of 3 voters work")
-	findings.Find("button", "Copy holt cluster remove c")
+	p.See("Cluster Members Download a backup… c is unreachable. One more failure will lose quorum.")
+	findings.See("Warning c does not respond to a", "Only 2 of 3 voters work")
+	findings.NotSee("dial", "holt cluster remove")
+	findings.Click("DisclosureTriangle", "c does not respond to a")
+	findings.See("member_unreachable · since ", "holt cluster remove c")
+	findings.Gone("button", "Copy holt cluster remove c")
 	p.Until("the state of c is readable", `[...document.querySelectorAll(".state")].some((e) =>
 		e.textContent === "unreachable" && e.getClientRects().length === 1 && e.getBoundingClientRect().right <= innerWidth)`)
 	timeline.See("became the leader in term")
@@ -228,7 +232,7 @@ func TestARiskySettingNeitherDegradesTheClusterNorHidesTheTree(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 2, nil).Start()
 	p := chromium.Open(t, c.Leader().URL+"/ui/", Options{NoRoute: true})
-	p.See("Warning: The cluster has two voters", "Live · zxid")
+	p.See("Warning: The cluster has two voters", "Live")
 	p.NotSee("Degraded")
 	p.Find("tree", "Znodes")
 	if got := p.Within("banner", "").Names("button"); !slices.Equal(got, []string{"Sign in", "Options"}) {

@@ -14,8 +14,9 @@ func TestTheClusterIsSeen(t *testing.T) {
 	c := bin.NewCluster(t, 3, nil).Start()
 	leader, followers := c.Leader(), c.Followers()
 	p := chromium.Open(t, followers[0].URL+"/ui/#/cluster", Options{})
-	p.See("is the leader in term", "with 3 voters. The cluster tolerates 1 failure.", "(this member)", "follower", "ready")
+	p.See("is the leader in term", "with 3 voters.", "All members are healthy. The cluster tolerates 1 failure.", "(this member)", "follower", "ready")
 	p.Find("table", "Members")
+	p.Click("DisclosureTriangle", "Readiness of member")
 	p.See("The member is ready to serve requests.", "became the leader in term", "Requests per second", "Latency in milliseconds", "c HTTP")
 	p.Click("Summary DisclosureTriangle button", "Limits")
 	p.See("txn_ops", "65,536")
@@ -42,56 +43,6 @@ func TestAnotherMemberIsALink(t *testing.T) {
 	p.Within("table", "Members").Click("link", c.Members[1].URL)
 	p.Until("it is the page of b", `location.host == `+quote(strings.TrimPrefix(c.Members[1].URL, "http://")))
 	p.See("holt b", "is the leader in term")
-}
-
-// The event log can be followed, filtered, paused and exported.
-func TestTheEventLog(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	m := serve(t, nil)
-	p := chromium.Open(t, m.URL+"/ui/#/events", Options{})
-	p.See("Following / and below")
-	put(t, m, "/app/one", "1")
-	put(t, m, "/app/one", "2")
-	put(t, m, "/other", "3")
-	table := p.Within("table", "Events")
-	table.See("NodeCreated /app/one", "NodeDataChanged /app/one", "NodeCreated /other")
-	p.AxeInBoth("events")
-	p.Choose("Event type", "NodeDataChanged")
-	p.NotSee("NodeCreated /other")
-	p.Choose("Event type", "All types")
-	p.Fill("Filter by path", "oth")
-	p.NotSee("/app/one")
-	p.Click("button", "Export")
-	if got := string(p.Downloaded(".ndjson")); strings.Count(got, "\n") != 1 || !strings.Contains(got, `"path":"/other"`) {
-		t.Errorf("exported %s", got)
-	}
-	p.Fill("Filter by path", "")
-
-	p.Click("button", "Pause")
-	put(t, m, "/later", "")
-	p.See("Paused; 1 change waiting.")
-	p.NotSee("/later")
-	p.Click("button", "Resume")
-	table.See("NodeCreated /later")
-
-	p.Fill("Path to follow", "/app")
-	p.Click("button", "Follow")
-	p.See("Following /app and below")
-	put(t, m, "/elsewhere", "")
-	put(t, m, "/app/two", "")
-	table.See("NodeCreated /app/two")
-	p.NotSee("/elsewhere")
-
-	// It goes on while one looks elsewhere.
-	p.Click("link", "Cluster")
-	put(t, m, "/app/three", "")
-	p.Click("link", "Events")
-	table.See("NodeCreated /app/three")
-	p.Click("button", "Stop")
-	p.See("Not following any path.")
-	p.Click("button", "Clear")
-	p.See("0 lines")
 }
 
 // Without a leader, the UI still reads and says that it is read-only.

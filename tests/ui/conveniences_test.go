@@ -61,7 +61,7 @@ func TestLettersValuesAndImages(t *testing.T) {
 		put(t, m, "/menu", picture.String())
 		put(t, m, "/svg", `<svg xmlns="http://www.w3.org/2000/svg" width="40" height="30" onload="alert(1)"/>`)
 		p := chromium.Open(t, m.URL+"/ui/", o)
-		p.Choose("Sort by", "Size")
+		treeOption(p, "Sort by size")
 		p.Find("treeitem", "broken 10 bytes")
 		looksRight(p, "sorted rows")
 		p.Click("treeitem", "broken")

@@ -69,7 +69,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
-	p.See("data", "Live · zxid")
+	p.See("data", "Live")
 	block(p, "*://*:*/v1/sessions*")
 	p.Click("link", "Sessions")
 	p.See("The server is not responding.")

@@ -92,7 +92,7 @@ func TestRevertAValue(t *testing.T) {
 	created := header.Get("Znode-Czxid")
 	put(t, m, "/db", "host="+attack+"\nport=1")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/db?tab=history", Options{})
-	p.See("Data changed by an anonymous client from 127.", "- host=one", "+ host=", "Live · zxid")
+	p.See("Data changed by an anonymous client from 127.", "- host=one", "+ host=", "Live")
 	unharmed(p)
 	p.AxeInBoth("the history")
 	p.Option("Read-only")

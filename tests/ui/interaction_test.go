@@ -26,10 +26,10 @@ func TestTheFocusAfterActing(t *testing.T) {
 	d.Click("button", "Delete")
 	p.See("/app/config/new deleted.")
 	p.Focused("heading", "config")
-	p.Click("button", "Edit")
+	moreAction(p, "Edit data")
 	p.Focused("textbox", "Data of /app/config")
 	p.Press("Escape", "Escape")
-	p.Focused("button", "Edit")
+	p.Focused("button", "Edit as YAML")
 }
 
 // Going to a path and marking a row also work with the mouse.
@@ -69,7 +69,7 @@ func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
 		p.AwaitZnode()
 		// What a refused copy says stays long enough to be measured. The window need not have the focus for it.
 		Eval[bool](p, `navigator.clipboard.writeText = () => Promise.reject(new Error("no")), document.execCommand = () => false,
-			[...document.querySelectorAll("main button")].find((b) => b.textContent === "Copy path").click(), true`)
+			[...document.querySelectorAll("main button")].find((b) => b.ariaLabel === "Copy path").click(), true`)
 		p.See("The browser blocked copying")
 		const slack = "1" // pixels: browsers place things between them
 		p.Until("it lies above the footer", `(() => {
@@ -96,14 +96,14 @@ func TestTheStateLightHasAShape(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	shape := `(s => [s.borderRadius, s.borderWidth, s.clipPath].join(" "))(getComputedStyle(document.querySelector(".dot")))`
 	live := Eval[string](p, shape)
 	p.Option("Pause updates")
 	p.See("Paused: 0 changes waiting")
 	paused := Eval[string](p, shape)
 	p.Click("button", "Resume")
-	p.See("Live · zxid")
+	p.See("Live")
 	p.Expect("")
 	m.Kill()
 	p.See("Offline")
@@ -132,7 +132,7 @@ func TestTheStateMovesNothing(t *testing.T) {
 			began[size] = top
 		}
 	}
-	p.See("Live · zxid")
+	p.See("Live")
 	still("live")
 	p.Option("Pause updates")
 	p.See("Paused: 0 changes waiting")

@@ -21,7 +21,7 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 	put(t, m, "/app/one", "old")
 	ann := chromium.Open(t, m.URL+"/ui/#/tree/app/one?open=/app", Options{})
 	bob := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
-	ann.See("old", "Live · zxid")
+	ann.See("old", "Live")
 	ann.AwaitZnode()
 	bob.Find("treeitem", "one")
 
@@ -53,7 +53,7 @@ func TestTheLiveViewIsPaused(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/app/one", "")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	p.Find("treeitem", "one")
 	p.Option("Pause updates")
 	p.See("Paused: 0 changes waiting")
@@ -65,7 +65,7 @@ func TestTheLiveViewIsPaused(t *testing.T) {
 	}
 	recordRowLabels(p)
 	p.Press("p") // by key as by button
-	p.See("Live · zxid")
+	p.See("Live")
 	awaitRowLabel(p, "/app/two ● new")
 }
 
@@ -77,11 +77,11 @@ func TestTabsShareOneStream(t *testing.T) {
 	put(t, m, "/app/one", "")
 	streams := func() float64 { return m.Metric("holt_streams") }
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	var tabs []*Page
 	for range 6 { // with it more than a browser has connections to one host
 		tab := p.Tab(m.URL+"/ui/#/tree/app?open=/app", Options{})
-		tab.See("Live · zxid")
+		tab.See("Live")
 		tab.Find("treeitem", "one")
 		tabs = append(tabs, tab)
 	}
@@ -111,7 +111,7 @@ func awaitMembers(p *Page) {
 func awaitFailover(p *Page, gone string) {
 	p.t.Helper()
 	p.Until("another member than "+gone+" answers", `document.querySelector("header .member").textContent !== `+quote(gone))
-	p.See("Live · zxid")
+	p.See("Live")
 }
 
 // When its member is killed, the UI fails over, keeps the view and the typed text, and misses no change.
@@ -122,7 +122,7 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	at, other := c.Members[0], c.Members[1]
 	put(t, other, "/app/one", "before")
 	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", o)
-	p.See("before", "Live · zxid")
+	p.See("before", "Live")
 	p.Click("button", "Edit")
 	p.Fill("Data of /app/one", "typed before it died")
 	awaitMembers(p)
@@ -153,7 +153,7 @@ func TestTheMemberIsGone(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
-	p.See("data", "Live · zxid")
+	p.See("data", "Live")
 	awaitPreload(p)
 	m.Kill()
 	p.See("Offline: as of")
@@ -163,7 +163,7 @@ func TestTheMemberIsGone(t *testing.T) {
 	p.See("The server is not responding.")
 	p.AxeInBoth("a view that cannot be read")
 	m.Start().Ready()
-	p.See("Live · zxid", "No sessions, as of")
+	p.See("Live", "No sessions, as of")
 }
 
 // If the server's event history does not go back far enough, the UI reads everything again.
@@ -176,7 +176,7 @@ func TestMoreHappenedThanIsRemembered(t *testing.T) {
 	put(t, other, "/app/two", "")
 	put(t, other, "/counter", "")
 	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
-	p.See("before", "Live · zxid")
+	p.See("before", "Live")
 	p.Find("treeitem", "two")
 	Eval[bool](p, `window.fetch = (real => (url, ask) => String(url).startsWith(location.origin) ? real(url, ask) : Promise.reject(new TypeError("no way there")))(fetch), true`)
 	at.Kill() // and the browser reaches no other
@@ -186,7 +186,8 @@ func TestMoreHappenedThanIsRemembered(t *testing.T) {
 	}
 	count(t, other, "/counter", 110_000)
 	at.Start().Ready()
-	p.See("after", "Live · zxid 110,")
+	p.See("after")
+	awaitZxid(p, "110")
 	p.Gone("treeitem", "two")
 }
 
@@ -220,7 +221,7 @@ func TestManyChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/busy/c000003?open=/busy", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	p.Find("treeitem", "c000010")
 	c := m.Client()
 	begun := time.Now()
@@ -247,7 +248,8 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 		put(t, m, fmt.Sprintf("/old%02d", i), "of the first")
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/old03", Options{})
-	p.See("of the first", "Live · zxid 20")
+	p.See("of the first")
+	awaitZxid(p, "20")
 	m.Kill()
 	if err := os.RemoveAll(m.Dir); err != nil {
 		t.Fatal(err)
@@ -256,7 +258,8 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	put(t, m, "/new", "of the second")
 	p.Find("treeitem", "new")
 	p.Gone("treeitem", "old00")
-	p.See("Its last known value is shown", "Live · zxid 1")
+	p.See("Its last known value is shown")
+	awaitZxid(p, "1")
 	p.Click("treeitem", "new")
 	p.See("of the second")
 }
@@ -315,13 +318,13 @@ func TestTheUIRecoversWhenTheClusterIsWiped(t *testing.T) {
 			put(t, m, "/app/one", "before")
 		}
 		p := chromium.Open(t, m.URL+"/ui/#/tree/app/one?open=/app", o)
-		p.See("before", "Live · zxid")
+		p.See("before", "Live")
 		awaitPreload(p)
 		m.Kill()
 		if err := os.RemoveAll(m.Dir); err != nil {
 			t.Fatal(err)
 		}
 		put(t, m.Start().Ready(), "/app/one", "after the wipe")
-		p.See("after the wipe", "Live · zxid")
+		p.See("after the wipe", "Live")
 	})
 }

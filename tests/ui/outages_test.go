@@ -24,7 +24,7 @@ func TestAMemberThatHangs(t *testing.T) {
 	at := c.Followers()[0]
 	put(t, at, "/app/one", "before")
 	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
-	p.See("before", "Live · zxid")
+	p.See("before", "Live")
 	awaitMembers(p)
 	at.Signal(syscall.SIGSTOP)
 	put(t, c.Leader(), "/app/one", "after")
@@ -41,7 +41,7 @@ func TestAQuorumIsLost(t *testing.T) {
 	at := c.Followers()[0]
 	put(t, at, "/one", "before")
 	p := chromium.Open(t, at.URL+"/ui/#/tree/one", Options{})
-	p.See("before", "Live · zxid")
+	p.See("before", "Live")
 	for _, m := range c.Members {
 		if m != at {
 			m.Kill()
@@ -64,7 +64,7 @@ func TestALargeDirectoryIsRecreated(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/big?open=/big", Options{})
-	p.See("Live · zxid", "20,000")
+	p.See("Live", "20,000")
 	p.Click("treeitem", "big")
 	p.Press("End")
 	p.Find("treeitem", "c019999")
@@ -106,7 +106,7 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/storm/rows/c000002?open=/storm&open=/storm/rows", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	p.Find("treeitem", "c000010")
 	Eval[bool](p, `window.slowest = 0, window.last = performance.now(), setInterval(() => {
 		let now = performance.now(); slowest = Math.max(slowest, now - last); last = now }, 10), true`)
@@ -146,7 +146,7 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 		p.Option("Pause updates")
 		p.See("changes waiting")
 		p.Click("button", "Resume")
-		p.See("Live · zxid")
+		p.See("Live")
 	}
 	stop()
 	n := <-done
@@ -172,7 +172,7 @@ func TestTheWorkerDies(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/one", "before")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
-	p.See("before", "Live · zxid")
+	p.See("before", "Live")
 	Eval[bool](p, `window.said = "", new MutationObserver(() => { said += document.body.innerText }).observe(document.body, { childList: true, subtree: true, characterData: true }), true`)
 	n := 0
 	for _, info := range do(p, target.GetTargets, target.GetTargetsParams{Filter: target.Filter{{Type: "shared_worker"}}}).TargetInfos {
@@ -189,7 +189,7 @@ func TestTheWorkerDies(t *testing.T) {
 		t.Fatalf("%d workers, want 1", n)
 	}
 	put(t, m, "/one", "after")
-	p.See("after", "Live · zxid")
+	p.See("after", "Live")
 	for _, wanted := range []string{"Reconnecting", "No live updates"} { // which may have been over soon
 		if !Eval[bool](p, "said.includes("+quote(wanted)+")") {
 			t.Errorf("the page did not say %q", wanted)

@@ -26,7 +26,7 @@ func TestThePageBelowAPath(t *testing.T) {
 	m.Start().Ready()
 
 	p := chromium.Open(t, at+"/", Options{})
-	p.See("The tree is empty", "Live · zxid", at+"/v1/znodes/hello")
+	p.See("The tree is empty", "Live", at+"/v1/znodes/hello")
 	p.Within("region", "First steps").Click("button", "Create")
 	p.See("✓ Seen live.")
 	p.Click("treeitem", "hello")

@@ -142,7 +142,7 @@ func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	put(t, m, "/config", "old")
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/config", Options{})
-	p.See("old", "Live · zxid")
+	p.See("old", "Live")
 	var n atomic.Int64
 	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if !writes(r) {
@@ -181,7 +181,7 @@ func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 			put(t, m, "/config", c.old)
 			b := startProxy(t, m)
 			p := chromium.Open(t, b.URL+"/ui/#/tree/config", Options{})
-			p.See("Live · zxid")
+			p.See("Live")
 			p.Click("button", "Edit")
 			p.Fill("Data of /config", c.mine)
 			p.Press("Control+s")
@@ -254,7 +254,7 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	put(t, m, "/app/one", "before")
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app/one?open=/app", Options{})
-	p.See("before", "Live · zxid")
+	p.See("before", "Live")
 	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if !strings.HasPrefix(r.URL.Path, "/v1/") {
 			return false
@@ -266,10 +266,10 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	put(t, m, "/app/one", "after")
 	p.See("before", "Reconnecting", "No live updates")
 	p.Find("treeitem", "one")
-	p.Click("button", "Refresh")
+	treeOption(p, "Refresh")
 	p.See("The server is not responding.")
 	b.nothing()
-	p.See("after", "Live · zxid")
+	p.See("after", "Live")
 	unharmed(p)
 }
 
@@ -293,7 +293,7 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	p.See("data", "Connecting", "No live updates")
 	b.nothing()
 	b.CloseClientConnections()
-	p.See("Live · zxid")
+	p.See("Live")
 	p.AwaitZnode()
 }
 
@@ -339,11 +339,11 @@ func TestWhatCannotBeReadIsTriedNowAndThen(t *testing.T) {
 		return true
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/tree/busy", Options{})
-	p.See("The server is busy.", "Live · zxid")
+	p.See("The server is busy.", "Live")
 	begun := time.Now()
 	n := asked.Load()
 	count(t, m, "/busy", 3000)
-	p.See("Live · zxid 3,001")
+	awaitZxid(p, "3001")
 	n = asked.Load() - n
 	t.Logf("asked %d times in %v", n, time.Since(begun).Round(time.Millisecond))
 	if most := 5 + 2*int64(time.Since(begun)/(200*time.Millisecond)); n > most {

@@ -95,7 +95,7 @@ func TestSessionsOfAMemberThatIsGone(t *testing.T) {
 	s := hold(t, m)
 	p := chromium.Open(t, m.URL+"/ui/#/sessions", Options{})
 	p.Find("link", s.Owner)
-	p.See("Live · zxid") // its worker is here, too
+	p.See("Live") // its worker is here, too
 	m.Kill()
 	p.Click("button", "Refresh")
 	p.See("Not refreshed since", "The server is not responding.", "unknown")

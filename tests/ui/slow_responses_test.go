@@ -80,7 +80,7 @@ func TestWhatIsUnpackedLate(t *testing.T) {
 	put(t, m, "/before", "")
 	put(t, m, "/packed", packed("what is inside"))
 	p := chromium.Open(t, m.URL+"/ui/#/tree/before", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	Eval[bool](p, `{
 		const Real = DecompressionStream
 		const held = new Promise((go) => { window.letGo = go })
@@ -111,14 +111,15 @@ func TestAChangeWhoseReadingTakesLong(t *testing.T) {
 	put(t, m, "/one", "old")
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/one", Options{})
-	p.See("old", "Live · zxid 1")
+	p.See("old")
+	awaitZxid(p, "1")
 	p.AwaitZnode()
 	const height = `document.querySelector(".znode").offsetHeight`
 	before := Eval[int](p, height)
 	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Path == "/v1/znodes/one" })
 	put(t, m, "/one", "new")
 	<-come
-	p.See("Live · zxid 2")
+	awaitZxid(p, "2")
 	if after := Eval[int](p, height); after != before {
 		t.Errorf("the warning changed the pane's height from %d to %d, which moves scrolled content under the pointer", before, after)
 	}
@@ -138,7 +139,7 @@ func TestAnEditThatWasNotGoneTo(t *testing.T) {
 	put(t, m, "/one", "1")
 	put(t, m, "/two", "2")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
-	p.See("Live · zxid")
+	p.See("Live")
 	p.Click("button", "Edit")
 	p.Fill("Data of /one", "mine")
 	p.Answer(false)
@@ -185,13 +186,13 @@ func TestAZnodeIsMadeWhileItIsSaidToBeMissing(t *testing.T) {
 		return false
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/tree/before", Options{})
-	p.See("Live · zxid 1")
+	awaitZxid(p, "1")
 	Eval[bool](p, `window.said = "", new MutationObserver(() => { said += document.querySelector(".znode").textContent }).observe(document.body, { childList: true, subtree: true }),
 		location.hash = "#/tree/one", true`)
 	<-come // it asked, and will hear that there is none
 	harness.Eventually(t, Patience, "it is followed", func() bool { return followed.Load() == 1 && others.Load() == 0 })
 	put(t, m, "/one", "it is there")
-	p.See("Live · zxid 2") // it was told
+	awaitZxid(p, "2") // it was told
 	close(leave)
 	p.See("it is there")
 	if said := Eval[string](p, "said"); strings.Contains(said, "There is no znode at this path") {
@@ -208,7 +209,7 @@ func TestAReadThatIsRefusedIsTriedAgain(t *testing.T) {
 	put(t, m, "/one", "it is there")
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/before", Options{})
-	p.See("Live · zxid 2")
+	awaitZxid(p, "2")
 	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		refused := r.Method == http.MethodGet && r.URL.Path == "/v1/znodes/one"
 		if refused {

@@ -166,15 +166,15 @@ func TestTheTreeIsSorted(t *testing.T) {
 		{"Created", `b \d.*; a \d.*; c \d.*`}, {"Modified", `a \d.*; c \d.*; b \d.*`}, {"Size", "c 1 byte; b 5 bytes; a 20 bytes"},
 		{"Version", "a version 0; c version 0; b version 1"}, {"Name", "a; b; c"},
 	} {
-		p.Choose("Sort by", s.by)
+		treeOption(p, "Sort by "+strings.ToLower(s.by))
 		p.until("the rows are "+s.order, func() (bool, string) {
 			got := strings.Join(rows(p), "; ")
 			return regexp.MustCompile("^/ 3 children; " + s.order + "$").MatchString(got), got
 		})
 	}
-	p.Click("button", "Ascending")
+	treeOption(p, "Descending")
 	awaitRows(p, "/ 3 children", "c", "b", "a")
-	p.Choose("Sort by", "Size")
+	treeOption(p, "Sort by size")
 	p.Until("it is in the URL", `location.hash.includes("sort=size") && location.hash.includes("desc=1")`)
 	p.Reload()
 	awaitRows(p, "/ 3 children", "a 20 bytes", "b 5 bytes", "c 1 byte")
@@ -288,10 +288,8 @@ func TestALargeDirectory(t *testing.T) {
 	p.Type("/large/c077777")
 	p.Press("Enter")
 	p.Find("treeitem", "c077777")
-	if sorted := p.Has("combobox", "Sort by"); sorted {
-		p.Choose("Sort by", "Size")
-		p.See("is sorted by name")
-	}
+	treeOption(p, "Sort by size")
+	p.See("is sorted by name")
 }
 
 // firstView checks that opening the large directory takes about as much script time as opening a small one. It repeats

@@ -212,12 +212,12 @@ func TestAFloodDoesNotFillThePage(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/events", Options{})
 	p.See("Following /")
 	count(t, m, "/flood", 6000)
-	p.See("of at most 5,000", "older lines dropped")
+	p.See("older events dropped")
 	p.Click("button", "Pause")
 	count(t, m, "/flood", 12_000) // more than wait
 	p.See("waiting. Reloading the tree")
 	p.Click("button", "Resume")
-	p.Fill("Filter by path", "none of them")
+	p.Fill("Path", "none of them")
 	p.See("Events may be missing here")
 	if heap := p.Metric("JSHeapUsedSize"); heap > 50<<20 {
 		t.Errorf("%.1f MiB of heap", heap/(1<<20))

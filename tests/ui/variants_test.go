@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"holt/tests/harness"
 	"holt/tests/tier"
 )
 
@@ -79,4 +80,26 @@ func search(p *Page, text string) {
 func awaitPreload(p *Page) {
 	p.t.Helper()
 	p.Until("all sections are loaded", `performance.getEntriesByName("whole").length > 0`)
+}
+
+// treeOption chooses an item from the menu above the tree.
+func treeOption(p *Page, item string) {
+	p.t.Helper()
+	p.Click("button", "Sort and refresh")
+	p.Click("menuitem menuitemcheckbox", item)
+}
+
+// awaitZxid waits until the view is live at a zxid that begins with the digits.
+func awaitZxid(p *Page, digits string) {
+	p.t.Helper()
+	p.Until("the view is live at zxid "+digits, `document.querySelector(".light[data-state=live]").title.includes("zxid `+digits+`")`)
+}
+
+// byMouseAndKeyboard runs a scenario with a mouse on a desktop. The long tier also runs it with a keyboard on a phone.
+func byMouseAndKeyboard(t *testing.T, scenario func(t *testing.T, o Options)) {
+	t.Parallel()
+	t.Run("mouse", func(t *testing.T) { scenario(t, Options{}) })
+	if harness.Long() {
+		t.Run("keyboard", func(t *testing.T) { scenario(t, Options{Size: Phone, Keyboard: true, Dark: true}) })
+	}
 }

@@ -14,6 +14,8 @@ export interface Spec {
   selection?: { anchor: number; head?: number }
   effects?: Effect<any>
   annotations?: unknown
+  userEvent?: string
+  scrollIntoView?: boolean
 }
 
 export class Compartment { of(e: Extension): Extension; reconfigure(e: Extension): Effect<unknown> }
@@ -22,7 +24,7 @@ export class StateField<T> {
 }
 export const StateEffect: { define<T = any>(): EffectType<T> }
 export const Transaction: { addToHistory: { of(is: boolean): unknown } }
-export interface EditorState { doc: Doc; selection: { main: Range & { anchor: number; head: number } }; field<T>(field: StateField<T>): T; toText(text: string): unknown }
+export interface EditorState { doc: Doc; selection: { main: Range & { anchor: number; head: number } }; field<T>(field: StateField<T>): T; toText(text: string): unknown; replaceSelection(text: string): Spec }
 export const EditorState: { lineSeparator: Facet<string>; phrases: Facet<Record<string, string>> }
 
 export class EditorView {
@@ -40,7 +42,7 @@ export class EditorView {
   static clipboardInputFilter: Facet<(text: string) => string>
   static updateListener: Facet<(update: Changed) => void>
   static theme(rules: Record<string, Record<string, string | number>>): Extension
-  static domEventHandlers(on: { drop(e: DragEvent): boolean }): Extension
+  static domEventHandlers(on: { drop(e: DragEvent): boolean; beforeinput(e: InputEvent, view: EditorView): boolean }): Extension
   static scrollIntoView(at: number, how: { y: "center" }): Effect<unknown>
 }
 

@@ -7,7 +7,7 @@ import { makeShell } from "./shell/shell.js"
 import { asProblem, moduleLoadError, problemBox } from "./connection/problems.js"
 import { outdateDialogs } from "./widgets/dialog.js"
 import { fill, h } from "./widgets/dom.js"
-import { serverUrl, visible } from "./connection/path.js"
+import { serverUrl, visible, visiblePath } from "./connection/path.js"
 import { Live } from "./connection/live.js"
 import { Store } from "./connection/store.js"
 import { statusIndicator } from "./shell/status-indicator.js"
@@ -27,7 +27,7 @@ const sections = {
   locks: async () => (await import("./locks/locks.js")).locksView,
 }
 const lazyModules = [...Object.values(sections), () => import("./shell/login-dialog.js"), () => import("./tree/znode/acl-panel.js"), () => import("./locks/lock.js"), () => import("./tree/znode/history.js"),
-  () => import("./tree/actions/import-export.js")]
+  () => import("./tree/actions/import-export.js"), () => import("./tree/editor/document-editor.js")]
 const titles = { tree: "", sessions: "Sessions", locks: "Locks", watches: "Watches", events: "Events", cluster: "Cluster", access: "Access", compare: "Compare" }
 
 const RETRY_MS = 3000 // ms before a failed start is retried
@@ -119,7 +119,7 @@ async function start() {
       section = ""
       fill(shell.main, problemBox(err, () => location.reload()))
     }
-    document.title = [titles[address.section] || visible(address.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
+    document.title = [titles[address.section] || visiblePath(address.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
   }
   app.route.onChange(app.route.address)
   listenToKeys(app, shell)

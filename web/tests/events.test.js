@@ -4,7 +4,7 @@ import { EventLog, LOG_MAX, ndjson } from "../static/events/events.js"
 
 /** A live stream that says what it is told to. */
 function stream() {
-  const s = /** @type {any} */ ({ state: { zxid: 7 }, wanted: {}, subscribe: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
+  const s = /** @type {any} */ ({ api: { epoch: 0 }, state: { zxid: 7 }, wanted: {}, subscribe: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
   return s
 }
 const event = (/** @type {string} */ path, type = "NodeCreated") => ({ type, path })

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { ancestors, base, escape, isBelow, join, extractPath, pathError, parent, visible } from "../static/connection/path.js"
+import { ancestors, base, escape, extractPath, isBelow, join, parent, pathError, visible, visiblePath } from "../static/connection/path.js"
 
 test("what the server refuses as a path is a mistake, and its nearest neighbour is none", () => {
   for (const [refused, accepted] of [
@@ -39,4 +39,9 @@ test("a path is found in what people have", () => {
     ["%2Fapp%2Fa%20b", "/app/a b"], ["watches?path=%2fapp&limit=2", "/app"], ["/api/v1/locks/x", "/api/v1/locks/x"], ["100%", ""],
     ["curl -N 'http://h/v1/watch/a?recursive=true'", "/a"], ["db.example", ""], ["two words", ""], ["app/db", ""], ["10.0.0.1:5432", ""], ["", ""],
   ]) assert.equal(extractPath(text), path, text)
+})
+
+test("names that differ only in spaces look different", () => {
+  const names = ["mode", "mode ", " mode", "mode  ", "mode␣", "a b", "a  b", "a\u00a0b", "/a /b"]
+  assert.deepEqual(names.map(visiblePath), ["mode", "mode␣", "␣mode", "mode␣␣", "mode‹U+2423›", "a b", "a␣␣b", "a‹U+00A0›b", "/a␣/b"])
 })

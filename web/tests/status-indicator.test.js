@@ -8,12 +8,12 @@ test("a pause hides no trouble", () => {
   assert.equal(statusText(state("live"), true, 1), "Paused: 1 change waiting")
   assert.match(statusText(state("offline"), true, 2), /^Paused: 2 changes waiting\. Offline: as of /)
   assert.equal(statusText(state("signed_out"), true, 0), "Paused: 0 changes waiting. Signed out")
-  assert.equal(statusText({ ...state("live"), partial: true }, false, 0), "Live (partial) · zxid 1,234")
+  assert.equal(statusText({ ...state("live"), partial: true }, false, 0), "Live (partial)")
 })
 
 test("the severity is stated in words", () => {
-  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "risk" }, false, 0), "Live · zxid 1,234")
-  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "warning" }, false, 0), "Degraded · Live · zxid 1,234")
-  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "critical" }, false, 0), "Critical · Live · zxid 1,234")
+  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "risk" }, false, 0), "Live")
+  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "warning" }, false, 0), "Degraded · Live")
+  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "critical" }, false, 0), "Critical · Live")
   assert.equal(statusText({ ...state("live"), degraded: "x", severity: "critical" }, true, 0), "Paused: 0 changes waiting. Critical")
 })

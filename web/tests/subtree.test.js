@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { commonAncestor, previewImport, createOps, restoreCounters, pathMapper, ndjson, parseLines, splitEphemerals, readTree, topmost, copyTransaction } from "../static/connection/subtree.js"
+import { commonAncestor, copyTransaction, createOps, isExport, ndjson, parseLines, pathMapper, previewImport, readTree, restoreCounters, splitEphemerals, topmost } from "../static/connection/subtree.js"
 
 const line = (path, data = "", more = {}) => ({ path, mode: "persistent", ttl_ms: 0, created: 0, data, encoding: "utf8", ...more })
 const text = (...lines) => lines.map((l) => JSON.stringify(l) + "\n").join("")
@@ -135,4 +135,11 @@ test("numbers are kept where there were any", async () => {
 test("an import needs only paths and data, with parents first", () => {
   const paths = ["/a", "/a/b", "/a/c", "/a/b/d"]
   assert.deepEqual(parseLines(JSON.stringify(paths.map((path) => ({ path, data: "" })))), { trees: [paths.map((path) => line(path))], errors: [] })
+})
+
+test("an export is told from a document", () => {
+  const line = '{"path":"/a","data":""}'
+  for (const text of [line, `\n${line}\r\nbroken`, `[\n${line}]`, '{"path":"/a","stat":{}}']) assert.ok(isExport("tree.json", text), text)
+  for (const text of ["path: /a", '{"path":"/a"}', '{"path":"/a","data":"","port":1}', '{\n"a": 1}', "[1]", "null"]) assert.ok(!isExport("app.json", text), text)
+  assert.ok(isExport("tree.ndjson", "broken"))
 })

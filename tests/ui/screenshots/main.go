@@ -2,7 +2,7 @@
 //
 //	go run ./tests/ui/screenshots [directory [pattern ...]]
 //
-// Each view is shown in light mode, in dark mode and on a phone. The main views are shown again after one member has
+// Each view is shown light and dark, on a desktop and on a phone. The main views are shown again after one member has
 // failed, and again without a quorum. The files have names such as locks-light.png, locks-degraded-dark.png and
 // locks-noquorum-phone.png. Patterns such as tree-light or '*-phone' select some of them.
 //
@@ -50,7 +50,7 @@ type shot struct {
 }
 
 // The statuses that the header shows in each condition of the cluster.
-const healthy, degraded, noLeader = "Live · zxid", " · Live", "No leader"
+const healthy, degraded, noLeader = "Live", " · Live", "No leader"
 
 // tallWindow is the height in pixels at which the overview shows its charts.
 const tallWindow = 1400
@@ -59,7 +59,7 @@ const tallWindow = 1400
 var variants = []struct {
 	name    string
 	options ui.Options
-}{{"light", ui.Options{}}, {"dark", ui.Options{Dark: true}}, {"phone", ui.Options{Size: ui.Phone}}}
+}{{"light", ui.Options{}}, {"dark", ui.Options{Dark: true}}, {"phone", ui.Options{Size: ui.Phone}}, {"darkphone", ui.Options{Size: ui.Phone, Dark: true}}}
 
 // fixture holds the servers and data that the screenshots show.
 type fixture struct {

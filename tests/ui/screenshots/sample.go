@@ -42,8 +42,13 @@ var initialZnodes = []struct {
 	ttl        time.Duration
 }{
 	{"/shop/config/checkout", checkout, client.Persistent, 0},
-	{"/shop/config/database", `{"primary":"db-1.shop.internal","port":5432,"pool":{"min":4,"max":32,"idle":"30s"},"replicas":["db-2.shop.internal","db-3.shop.internal"],"tls":true,"note":null}`, client.Persistent, 0},
-	{"/shop/config/features", "# who sees what\nsearch:\n  enabled: true\n  share: 0.25\nwishlist:\n  enabled: false\n  regions:\n    - de\n    - fr\n", client.Persistent, 0},
+	{"/shop/config/database/host", "db-1.shop.internal", client.Persistent, 0},
+	{"/shop/config/database/port", "5432", client.Persistent, 0},
+	{"/shop/config/database/pool/idle", "30s", client.Persistent, 0},
+	{"/shop/config/database/pool/max", "32", client.Persistent, 0},
+	{"/shop/config/flags/new-checkout", "true", client.Persistent, 0},
+	{"/shop/config/flags/wishlist", "false", client.Persistent, 0},
+	{"/shop/config/regions", `["eu","us"]`, client.Persistent, 0},
 	{"/shop/config/gateway", "upstreams:\n  - web\n  - search\nlimits:\n  requests: 200\n", client.Persistent, 0},
 	{"/shop/config/logging", `<?xml version="1.0"?><configuration><appender name="stdout" class="Console"><pattern>%d %m</pattern></appender><root level="info"/></configuration>`, client.Persistent, 0},
 	{"/shop/config/motd", "Prices are frozen from Friday at noon.\n", client.Persistent, 0},

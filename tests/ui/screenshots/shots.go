@@ -43,6 +43,11 @@ func shots() []shot {
 		{name: "providers", url: providers, act: sees("empty")},
 		{name: "options", url: "#/tree/kafka/brokers/topics?" + names, act: func(_ *fixture, p *ui.Page) { p.See("partitions"); p.Click("button", "Options") }},
 		{name: "tree", url: "#/tree/shop/config?" + open, act: changes},
+		{name: "value", url: "#/tree/shop/config?" + open, act: editsInPlace},
+		{name: "flag", url: "#/tree/shop/config/flags/wishlist", act: sees("false")},
+		{name: "yaml", url: "#/tree/shop/config/database", act: editsYAML},
+		{name: "plan", url: "#/tree/shop/config/database", act: func(it *fixture, p *ui.Page) { editsYAML(it, p); p.Press("Control+s"); p.See("to remove") }},
+		{name: "transactions", url: "#/tree/shop/config?tab=history", act: sees("Undo…")},
 		{name: "browse", url: "#/tree?" + open + "&open=/shop/locks&open=/shop/locks/catalog", act: sees("__WRIT__")},
 		{name: "menu", url: tree, act: func(_ *fixture, p *ui.Page) { p.AwaitZnode(); p.Click("button", "More actions") }},
 		{name: "services", url: "#/tree/shop/services/web?" + open, act: sees("10.0.3.7")},
@@ -118,6 +123,16 @@ func edits(it *fixture, p *ui.Page) {
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"retries": 3,`, `"retries": 5`))
 	p.See("Line 5")
+}
+
+func editsInPlace(_ *fixture, p *ui.Page) {
+	p.Click("button", "Value of /shop/config/flags/wishlist:")
+	p.Type("true")
+}
+
+func editsYAML(_ *fixture, p *ui.Page) {
+	p.Click("button", "Edit as YAML")
+	p.Fill("YAML of /shop/config/database", "host: db-2.shop.internal\npool:\n  max: 32\nport: 5432\ntls: true\n")
 }
 
 func differs(it *fixture, p *ui.Page) {
@@ -200,7 +215,7 @@ func happens(it *fixture, p *ui.Page) {
 		}
 	}
 	it.put("/shop/config/motd", "Prices are frozen from Friday at noon.\n")
-	p.See("/shop/orders/order-", "10 lines")
+	p.See("/shop/orders/order-", "11 events", `{"cart":0}`)
 }
 
 // charted waits until the charts have enough points to show a trend. A member adds one every five seconds.

@@ -2,7 +2,7 @@
 
 import { curl } from "../connection/curl.js"
 import { field, fill, h } from "../widgets/dom.js"
-import { button, progress } from "../widgets/helpers.js"
+import { progress } from "../widgets/helpers.js"
 import { card, filterBar, page, searchInput } from "../widgets/layout.js"
 import { pathForm, quiet } from "../widgets/listing.js"
 import { pathError } from "../connection/path.js"
@@ -10,6 +10,7 @@ import { policyList } from "./policies.js"
 import { problemBox } from "../connection/problems.js"
 import { link } from "../shell/route.js"
 import { userList } from "./users.js"
+import { iconButton } from "../widgets/icons.js"
 
 /** Creates a card whose list is read on demand. It does not poll, because a denied request is logged as such.
  * @param {string} title @param {any[]} intro @param {(refresh: () => void) => Promise<any>} read */
@@ -44,7 +45,7 @@ export function accessView(app, address) {
   addEventListener("holt-login", refresh)
   refresh()
   return {
-    element: page("Access", { className: "access", actions: button("Refresh", refresh) }, policies.element, users.element),
+    element: page("Access", { className: "access", actions: iconButton("refresh", "Refresh", refresh) }, policies.element, users.element),
     update(to) {
       address = to
       refresh()

@@ -8,9 +8,10 @@ import { field, h } from "../widgets/dom.js"
 import { count, plural } from "../widgets/format.js"
 import { checkWritable, curlBox, input, pathText, rejectIf, toastSuccess, writeButton } from "../widgets/helpers.js"
 import { cell, PAGE, quiet, shortZnodeLink, wideTable } from "../widgets/listing.js"
-import { parent, pathError, visible } from "../connection/path.js"
+import { parent, pathError, visiblePath } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { localError } from "../connection/subtree.js"
+import { icon } from "../widgets/icons.js"
 
 /** Returns the policy that covers a path, or undefined if there is none.
  * @param {App} app @param {string} path @returns {Promise<Policy | undefined>} */
@@ -62,13 +63,13 @@ async function removePolicyDialog(app, path, onChange) {
 export async function policyList(app, path, onChange) {
   const { policies, left_out: hidden = 0 } = /** @type {{policies: Policy[], left_out?: number}} */ (await app.api.get("/v1/policies", path, { query: { all: true } }))
   const row = (/** @type {Policy} */ p) => h("tr", null, h("th", { scope: "row" }, shortZnodeLink(p.path)), cell(h("span", { class: "wraps" }, aclSummary(p.acl))), cell(h("code", null, p.may)),
-    h("td", { class: "actions" }, p.may.includes("a") && [writeButton("Edit", `Edit the policy of ${visible(p.path)}`, () => policyDialog(app, p.path, p, onChange)),
-      writeButton("Remove", `Remove the policy of ${visible(p.path)}`, () => removePolicyDialog(app, p.path, onChange).catch(app.shell.showError))]))
+    h("td", { class: "actions" }, p.may.includes("a") && [writeButton("Edit", `Edit the policy of ${visiblePath(p.path)}`, () => policyDialog(app, p.path, p, onChange)),
+      writeButton("Remove", `Remove the policy of ${visiblePath(p.path)}`, () => removePolicyDialog(app, p.path, onChange).catch(app.shell.showError))]))
   return [
     policies.length > 0 && h("div", { class: "scroll" }, wideTable("Policies", ["Path", "Grants", "Your access", "Actions"], policies.slice(0, PAGE).map(row))),
     quiet(policies.length > PAGE ? `Showing the first ${PAGE} of ${count(policies.length)} policies. Enter a path to narrow the list. ` : `${plural(policies.length, "policy", "policies")}. `,
       hidden > 0 && `You have no permission to read ${count(hidden)} more. `,
       policies.length > 0 && "The permissions are c (create), d (delete), r (read), w (write) and a (admin)."),
-    writeButton("New policy", "", () => policyDialog(app, "", undefined, onChange)),
+    h("button", { type: "button", class: "main new-item writes", onclick: () => policyDialog(app, "", undefined, onChange) }, icon("plus"), "New policy"),
   ]
 }

@@ -10,6 +10,7 @@ import { openLogin } from "../shell/login-button.js"
 import { visible } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { tokensDialog, userUrl } from "./tokens.js"
+import { icon } from "../widgets/icons.js"
 
 /** Returns all accounts if the caller may manage them, and otherwise the caller's own account, if any.
  * @param {App} app @returns {Promise<{accounts: Account[], managesAll: boolean}>} */
@@ -82,7 +83,7 @@ export async function userList(app, filter, onChange) {
   return [
     accounts.length > 0 && h("div", { class: "scroll" }, wideTable("Users", ["User", "Groups", "Password", "Tokens", "Actions"], accounts.slice(0, PAGE).map(row))),
     managesAll ? [quiet(accounts.length > PAGE ? `Showing the first ${PAGE} of ${count(accounts.length)} users. Use the filter to narrow the list.` : `${plural(accounts.length, "user")}. Users from a users file are not listed.`),
-      writeButton("New user", "", () => userDialog(app, null, true, onChange))]
+      h("button", { type: "button", class: "new-item writes", onclick: () => userDialog(app, null, true, onChange) }, icon("plus"), "New user")]
       : quiet("Only a superuser can list and manage other users. ", !app.api.login && h("button", { type: "button", class: "small", onclick: () => openLogin(app) }, "Sign in")),
   ]
 }

@@ -1,4 +1,4 @@
-// The Cluster view. It begins with the overview of the whole cluster: the findings, the members, the timeline and the load.
+// The Cluster view. It begins with the overview of the whole cluster: the members, the findings, the timeline and the load.
 // The clients, readiness and limits of the member that serves the UI follow.
 
 import { h, fill } from "../widgets/dom.js"
@@ -21,9 +21,14 @@ const LIMITS_EVERY = 60000 // ms
 
 await new Promise((done) => document.head.append(h("link", { rel: "stylesheet", href: String(new URL("./cluster.css", import.meta.url)), onload: done, onerror: done })))
 
-/** Creates a card that polls on its own, so that its errors do not affect the other cards.
+/** Creates a folded card, which polls while it is open.
  * @template T @param {string} title @param {() => Promise<T>} read @param {(got: T) => any} show */
-const pollingCard = (title, read, show) => card(title, {}, poll(POLL_MS, read, (got, body) => fill(body, show(got))).element)
+function foldedCard(title, read, show, ms = POLL_MS) {
+  const content = h("div")
+  const ontoggle = () => fill(content, element.open && poll(ms, read, (got, body) => fill(body, show(got))).element)
+  const element = h("details", { class: "card", ontoggle }, h("summary", null, title), content)
+  return element
+}
 
 /** @param {string} label @param {any[][]} rows the first cell of each row is its header */
 function table(label, rows) {
@@ -52,7 +57,7 @@ export function clusterView(app) {
   const { api } = app
   const name = `member ${app.config.member}`
   const verbose = { query: { verbose: true } }
-  const opened = h("div"), clients = h("div")
+  const clients = h("div")
   const diagnosis = diagnosisCards(app), members = membersCard(app, refresh)
   function refresh() {
     diagnosis.now()
@@ -68,15 +73,13 @@ export function clusterView(app) {
     if (err.body?.checks) return err.body
     throw err
   })
-  const folded = h("details", { class: "card", ontoggle: () => fill(opened, folded.open && poll(LIMITS_EVERY, () => fetchLimits(app), (all, body) =>
-    fill(body, table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), formatByUnit(name, n)])))).element) }, h("summary", null, "Limits"), opened)
+  const limits = foldedCard("Limits", () => fetchLimits(app), (all) => table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), formatByUnit(name, n)])), LIMITS_EVERY)
   app.shell.curl([api.url("/v1/diagnosis"), api.url("/v1/diagnosis/timeline"), api.url("/v1/cluster", undefined, verbose.query), api.url("/v1/cluster/samples"),
     api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits"), api.url("/v1/clients"),
     api.url("/v1/quotas", undefined, { all: true })].map((url) => curl("GET", url)))
   return {
-    element: page("Cluster", {}, diagnosis.findings, members.element, diagnosis.timeline, loadCharts(app), card("Heaviest clients", {}, clients),
-      h("div", { class: "pair member-details" }, pollingCard(`State of ${name}`, () => metrics(app), facts), pollingCard(`Readiness of ${name}`, readReadiness, checks)),
-      card("Subtree quotas", {}, quotaList(app, "")), folded),
+    element: page("Cluster", {}, members.element, diagnosis.findings, diagnosis.timeline, loadCharts(app), card("Heaviest clients", {}, clients),
+      card("Subtree quotas", {}, quotaList(app, "")), foldedCard(`State of ${name}`, () => metrics(app), facts), foldedCard(`Readiness of ${name}`, readReadiness, checks), limits),
     update() {},
     close: () => removeEventListener("holt-login", onLogin),
   }

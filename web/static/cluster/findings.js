@@ -1,7 +1,7 @@
 // The findings of the server's checks, as holt doctor prints them, and the timeline.
 
 import { h, fill } from "../widgets/dom.js"
-import { count, duration, plural } from "../widgets/format.js"
+import { count, duration } from "../widgets/format.js"
 import { sentence } from "../connection/health.js"
 import { button } from "../widgets/helpers.js"
 import { card } from "../widgets/layout.js"
@@ -9,6 +9,7 @@ import { POLL_MS, quiet } from "../widgets/listing.js"
 import { visible } from "../connection/path.js"
 import { poll, reconcile } from "../widgets/poll.js"
 import { moment } from "../tree/znode/stat.js"
+import { iconButton } from "../widgets/icons.js"
 
 const ENTRIES_SHOWN = 6 // until the user asks for the whole timeline
 
@@ -22,21 +23,25 @@ const kindNames = { election: "Election", membership: "Membership", start: "Star
  * @param {string} action */
 export const splitCommands = (action) => action.split(/(?<!\w)'([^']+)'(?!\w)/)
 
-/** @param {App} app @param {Finding} f */
+/** Creates a finding, folded to its headline. @param {App} app @param {Finding} f */
 function findingItem(app, f) {
+  // Removing a member is left to the Repair dialog, which explains the effect on the quorum.
   const command = (/** @type {string} */ text) => h("span", { class: "command" }, h("code", null, text),
-    h("button", { type: "button", class: "small", "aria-label": `Copy ${text}`, onclick: () => app.shell.copy(text) }, "Copy"))
-  return h("li", { class: `finding ${f.severity}` },
-    h("p", { class: "finding-title" }, h("strong", { class: "severity" }, severityNames[f.severity] || f.severity), " ", h("span", { class: "summary" })),
+    !text.startsWith("holt cluster remove") && iconButton("copy", `Copy ${text}`, () => app.shell.copy(text), "bare"))
+  return h("li", { class: `finding ${f.severity}` }, h("details", { open: f.severity === "critical" },
+    h("summary", null, h("strong", { class: "severity" }, severityNames[f.severity] || f.severity), " ", h("span", { class: "headline" })),
     h("p", null, h("strong", null, "Next: "), splitCommands(visible(f.action)).map((part, i) => (i % 2 ? command(part) : part))),
-    quiet(h("code", null, f.check), " · since ", moment(Date.parse(f.since))))
+    h("p", { class: "detail quiet" }), quiet(h("code", null, f.check), " · since ", moment(Date.parse(f.since)))))
 }
 
 /** The summary may contain a measurement. Updating it in place keeps the focus on the finding's buttons.
  * @param {HTMLElement} item @param {Finding} f */
 function updateFinding(item, f) {
-  const summary = /** @type {HTMLElement} */ (item.querySelector(".summary")), text = sentence(f)
-  if (summary.textContent !== text) summary.textContent = text
+  const [headline, detail = ""] = sentence(f).split(/: (.*)/s)
+  for (const [selector, text] of [[".headline", detail ? headline + "." : headline], [".detail", detail]]) {
+    const part = /** @type {HTMLElement} */ (item.querySelector(selector))
+    if (part.textContent !== text) part.textContent = text
+  }
   return item
 }
 
@@ -74,21 +79,23 @@ function timelineCard() {
 
 /** Creates the cards of the findings and the timeline. They refresh themselves, and the header with them. @param {App} app */
 export function diagnosisCards(app) {
-  const verdict = h("p", { class: "verdict" }), list = h("ul", { class: "findings" }), note = quiet(), timeline = timelineCard()
+  const notes = h("ul", { class: "findings" }), notesTitle = h("summary", { class: "quiet" }), folded = h("details", { class: "notes" }, notesTitle, notes)
+  const list = h("ul", { class: "findings" }), note = quiet(), timeline = timelineCard()
   async function read() {
     const findings = await app.live.checkHealth()
     return { findings, timeline: findings && await app.api.get("/v1/diagnosis/timeline") }
   }
   const { element, now } = poll(POLL_MS, read, (/** @type {{findings: Finding[] | null, timeline: Timeline | null}} */ result, body) => {
-    if (!list.isConnected) fill(body, verdict, list, note)
-    const { findings } = result, { degraded, severity } = app.live.state
-    const problems = findings?.filter((f) => f.severity !== "info").length
-    verdict.className = `verdict ${findings ? (problems ? "" : "healthy") : severity || "healthy"}`
-    if (!findings) fill(verdict, degraded || "All members are healthy.")
-    else fill(verdict, problems ? `${plural(problems, "problem needs", "problems need")} attention.` : "All is well.")
+    if (!list.isConnected) fill(body, list, note, folded)
+    const { findings } = result
+    const problems = findings?.filter((f) => f.severity !== "info") || [], remarks = findings?.filter((f) => f.severity === "info") || []
     const key = (/** @type {Finding} */ f) => JSON.stringify([f.check, f.member, f.severity, f.since, f.action, f.summary.replace(/[\d.]+(?= )/g, "")])
-    reconcile(list, findings || [], key, (f) => updateFinding(findingItem(app, f), f), updateFinding)
-    fill(note, !findings && "Sign in as a superuser or as a member of the monitor group to see all findings and the timeline.")
+    const make = (/** @type {Finding} */ f) => updateFinding(findingItem(app, f), f)
+    reconcile(list, problems, key, make, updateFinding)
+    reconcile(notes, remarks, key, make, updateFinding)
+    folded.hidden = !remarks.length
+    fill(notesTitle, `Notes and accepted findings (${count(remarks.length)})`)
+    fill(note, findings ? !problems.length && "Nothing needs attention." : "Sign in as a superuser or as a member of the monitor group to see all findings and the timeline.")
     timeline.show(result.timeline)
   })
   return { findings: card("Findings", {}, element), timeline: timeline.element, now }

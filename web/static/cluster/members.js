@@ -1,18 +1,18 @@
 // The table of the members.
 
 import { h, fill } from "../widgets/dom.js"
-import { count, duration, localTime, plural, size } from "../widgets/format.js"
-import { faultTolerance } from "../connection/health.js"
+import { count, duration, plural, size } from "../widgets/format.js"
+import { degradation, faultTolerance } from "../connection/health.js"
 import { button, writeButton } from "../widgets/helpers.js"
 import { card } from "../widgets/layout.js"
-import { cell, labelled, POLL_MS, quiet, tableHead } from "../widgets/listing.js"
+import { cell, labelled, POLL_MS, tableHead } from "../widgets/listing.js"
 import { backupDialog, backupWarning, fetchCluster, repairDialog, transferDialog } from "./member-actions.js"
 import { visible } from "../connection/path.js"
 import { poll, reconcile } from "../widgets/poll.js"
 import { stateSize } from "./quotas.js"
 import { age } from "../tree/znode/stat.js"
 
-const columns = ["Member", "State", "Role", "Address", "zxid", "Disk free", "Snapshot", "Version", "Uptime"]
+const columns = ["Member", "State", "Role", "Address", "Disk free", "Snapshot", "Version", "Uptime"]
 
 /** @param {Member} m */
 const role = (m) => (m.leader ? "leader" : m.observer ? "observer" : !m.voter ? "joining" : m.reachable ? "follower" : "voter")
@@ -32,10 +32,10 @@ export function actionFor(c, m) {
 
 /** Fills the cells that have no controls. @param {HTMLElement} row @param {Member} m */
 function updateRow(row, m) {
-  fill(row.children[1], state(m))
+  fill(row.children[1], state(m), m.reachable && m.lag > 0 && h("small", null, ` ${count(m.lag)} behind`))
   fill(row.children[2], role(m))
-  const reported = [count(m.zxid) + (m.lag ? `, ${count(m.lag)} behind` : ""), [size(m.disk_free_bytes), m.disk_full && h("strong", { class: "bad" }, " full")],
-    m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, age(m.snapshot_time)] : "none yet", visible(m.version), duration(m.uptime_ms)]
+  const reported = [[size(m.disk_free_bytes), m.disk_full && h("strong", { class: "bad" }, " full")],
+    m.snapshot_time ? age(m.snapshot_time) : "none yet", visible(m.version), duration(m.uptime_ms)]
   reported.forEach((value, i) => fill(row.children[4 + i], m.reachable && value))
   return row
 }
@@ -43,7 +43,7 @@ function updateRow(row, m) {
 /** Creates the card of the members. It refreshes itself.
  * @param {App} app @param {() => void} onChange called after the user has changed the cluster */
 export function membersCard(app, onChange) {
-  const summary = h("p"), rows = h("tbody"), table = h("table", { class: "wide members", "aria-label": "Members" }), footer = h("div")
+  const summary = h("p"), rows = h("tbody"), table = h("table", { class: "wide members", "aria-label": "Members" }), footer = h("div", { class: "title quiet" })
   let warning = ""
   const backup = button("Download a backup…", () => backupDialog(app, warning))
   backup.hidden = true
@@ -55,7 +55,7 @@ export function membersCard(app, onChange) {
       : action === "transfer" && writeButton("Make leader…", `Make leader: ${name}`, () => transferDialog(app, m.id, onChange))
     return updateRow(labelled(names, h("tr", null, h("th", { scope: "row" }, h("bdi", null, name), m.id === c.name && h("small", null, " (this member)")), cell(), cell(),
       cell(/^https?:/.test(m.url) && [h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br")], h("small", null, `Raft ${visible(m.raft_addr)}`)),
-      cell(), cell(), cell(), cell(), cell(), c.may_administer && cell(control))), m)
+      cell(), cell(), cell(), cell(), c.may_administer && cell(control))), m)
   }
   const { element, now } = poll(POLL_MS, () => fetchCluster(app), (/** @type {Cluster} */ c, body) => {
     if (!table.isConnected) {
@@ -68,10 +68,11 @@ export function membersCard(app, onChange) {
     warning = backupWarning(c)
     const key = (/** @type {Member} */ m) => JSON.stringify([m.id, m.url, m.raft_addr, c.name, c.may_administer, actionFor(c, m)])
     reconcile(rows, c.members, key, (m) => makeRow(c, m, names), updateRow)
-    fill(summary, c.leader
-      ? ["Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}. `, faultTolerance(c.members)]
-      : [h("strong", { class: "bad" }, "There is no leader. "), "Writes fail and sessions do not expire. Reads work, but may be stale."])
-    fill(footer, stateSize(c), quiet(`Reported by member ${visible(c.name)}, ${localTime(Date.now())}.`))
+    const problem = degradation(c.members, true)
+    summary.className = `verdict ${!c.leader ? "critical" : problem ? "warning" : "healthy"}`
+    fill(summary, c.leader ? problem || `All members are healthy. ${faultTolerance(c.members)}`
+      : "There is no leader. Writes fail and sessions do not expire. Reads work, but may be stale.")
+    fill(footer, c.leader && h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}.`), stateSize(c))
   })
   return { element: card("Members", { actions: backup }, element), now }
 }

@@ -6,7 +6,7 @@ import { openDialog } from "../widgets/dialog.js"
 import { differenceView } from "./compare-detail.js"
 import { fill, h, field } from "../widgets/dom.js"
 import { filterBar, searchInput } from "../widgets/layout.js"
-import { visible } from "../connection/path.js"
+import { visible, visiblePath } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { count, plural } from "../widgets/format.js"
 import { absolutePath } from "./tree-diff.js"
@@ -38,7 +38,7 @@ export function differenceList(app, c, onChange, compareAgain) {
 
   /** Creates a paginated list of all differences, or of those below top. @param {Difference | null} top */
   function rowsOf(top) {
-    const list = h("ul", { class: "differences", "aria-label": top ? `Below ${visible(nameOf(top))}` : "Differences" }), more = button(`Show ${PAGE} more`, () => { limit += PAGE; grow() })
+    const list = h("ul", { class: "differences", "aria-label": top ? `Below ${visiblePath(nameOf(top))}` : "Differences" }), more = button(`Show ${PAGE} more`, () => { limit += PAGE; grow() })
     let limit = PAGE, last = /** @type {{at: string, deep: boolean} | null} */ (null)
     /** Returns the index of the first difference without a row, even if earlier differences have changed. */
     function next() {
@@ -96,7 +96,7 @@ export function differenceList(app, c, onChange, compareAgain) {
     const buttons = to.filter((_, i) => !why[i]).map((w) => {
       const b = button(`${d[other(w)] ? "Copy to" : "Delete in"} ${w.toUpperCase()}`, () => run(w))
       b.title = visible(absolutePath(c.sides[w].root, d.at))
-      b.setAttribute("aria-label", `${b.textContent}: ${visible(nameOf(d))}`)
+      b.setAttribute("aria-label", `${b.textContent}: ${visiblePath(nameOf(d))}`)
       return b
     })
     return buttons.length ? buttons : h("small", null, why[0])
@@ -147,7 +147,7 @@ export function differenceList(app, c, onChange, compareAgain) {
       e.ariaBusy = "true"
       try {
         const undone = () => c.refresh(d, signal).then(draw, app.shell.showError)
-        if (!(await copyDifferences({ app, c, to, signal, undone }, [d]))) app.shell.toast(`${visible(path)} changed since it was compared, so nothing was done. The list shows how it differs now.`, { kind: "bad" })
+        if (!(await copyDifferences({ app, c, to, signal, undone }, [d]))) app.shell.toast(`${visiblePath(path)} changed since it was compared, so nothing was done. The list shows how it differs now.`, { kind: "bad" })
       } catch (err) {
         if (!signal.aborted) app.shell.showError(err)
       }

@@ -85,10 +85,21 @@ export function decodedName(name) {
 // Characters that are invisible or that change how adjacent characters are displayed.
 export const invisibleCharacters = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Bidi_Control}\u2028\u2029\ufff9-\ufffb]/gu
 
+/** @param {string} c one character */
+const codePoint = (c) => `\u2039U+${/** @type {number} */ (c.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0")}\u203a`
+
 /** Replaces invisible characters with their code points. @param {string} text */
 export function visible(text) {
-  return text.replace(invisibleCharacters, (c) => `\u2039U+${/** @type {number} */ (c.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0")}\u203a`)
+  return text.replace(invisibleCharacters, codePoint)
 }
+
+/** Like visible, and also marks the spaces that a reader would miss: those at either end, repeated ones, and those that
+ * only resemble the ASCII space.
+ * @param {string} name */
+export const visibleName = (name) => visible(name).replace(/[^\S ]|[␣\u2800]/g, codePoint).replace(/^ +| {2,}| $/g, (spaces) => "␣".repeat(spaces.length))
+
+/** Applies visibleName to each name in a path. Any other text is treated as one name. @param {string} path */
+export const visiblePath = (path) => (path.startsWith("/") ? path.split("/").map(visibleName).join("/") : visibleName(path))
 
 /** Returns the number at the end of a sequential znode's name, or -1. @param {string} name */
 export function sequence(name) {

@@ -1,6 +1,6 @@
 // Turns errors into messages that say what failed and what to do next.
 
-import { visible } from "./path.js"
+import { visible, visiblePath } from "./path.js"
 import { h } from "../widgets/dom.js"
 
 /** An error response from the server, a missing response, or a request that the UI itself rejected. */
@@ -76,7 +76,7 @@ export function problemBox(err, retry) {
   const p = asProblem(err)
   return h("div", { class: "problem", role: "alert" },
     h("p", null, errorMessage(p)),
-    h("p", { class: "quiet" }, p.status ? `${p.status} ` : "", h("code", null, p.code), p.path ? [" at ", h("bdi", null, visible(p.path))] : null),
+    h("p", { class: "quiet" }, p.status ? `${p.status} ` : "", h("code", null, p.code), p.path ? [" at ", h("bdi", null, visiblePath(p.path))] : null),
     retry && h("button", { type: "button", onclick: retry }, "Try again"))
 }
 

@@ -60,6 +60,20 @@ export function commonAncestor(paths) {
 /** Returns a function that maps paths below from to the corresponding paths below to. @type {Subtree["pathMapper"]} */
 export const pathMapper = (from, to) => (path) => (to === "/" ? "" : to) + path.slice(from === "/" && path !== "/" ? 0 : from.length) || "/"
 
+const LINE_FIELDS = ["path", "mode", "ttl_ms", "created", "stat", "data", "encoding", "acl"]
+
+/** Tells an export from a document, by the file's name or else by its first item. @param {string} name @param {string} text */
+export function isExport(name, text) {
+  if (/\.(ndjson|jsonl)$/i.test(name) || !text.trim()) return true
+  const content = text.trimStart()
+  try {
+    const first = content.startsWith("[") ? JSON.parse(content)[0] : JSON.parse(content.split("\n", 1)[0])
+    return first.path.startsWith("/") && ("stat" in first || ("data" in first && Object.keys(first).every((key) => LINE_FIELDS.includes(key))))
+  } catch {
+    return false
+  }
+}
+
 /** Parses an export, which is either JSON lines or a JSON array whose items count as lines. Throws if the array is
  * invalid JSON.
  * @type {Subtree["parseLines"]} */

@@ -1,14 +1,16 @@
 // The Events view: a log of the changes in a subtree since the user started following it.
 
-import { field, h } from "../widgets/dom.js"
-import { isBelow, visible } from "../connection/path.js"
+import { h } from "../widgets/dom.js"
+import { isBelow, visible, visiblePath } from "../connection/path.js"
 import { saveBlob } from "../widgets/download.js"
 import { button } from "../widgets/helpers.js"
 import { curl } from "../connection/curl.js"
-import { localTime, count, plural } from "../widgets/format.js"
-import { card, filterBar, page, searchInput } from "../widgets/layout.js"
+import { count, localTime, plural, timeOfDay } from "../widgets/format.js"
+import { page } from "../widgets/layout.js"
 import { reconcile } from "../widgets/poll.js"
-import { pathForm, cell, labelled, tableHead, PAGE, quiet, shortZnodeLink } from "../widgets/listing.js"
+import { pathForm, PAGE, quiet, shortZnodeLink } from "../widgets/listing.js"
+import { valueOf } from "./values.js"
+import { menuButton } from "../widgets/menu.js"
 
 // The maximum number of lines. The oldest are dropped in batches, because shifting the array for each line is slow.
 export const LOG_MAX = 5000
@@ -16,8 +18,12 @@ const DROP_BATCH = 250
 // The minimum interval between two redraws, in ms.
 const SHOW_EVERY = 200
 
-const columns = ["Seen at", "zxid", "Event", "Znode"]
-const types = ["NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged"]
+// The number of values that are read between two redraws, and the pause in ms after a failed read.
+const VALUE_BATCH = 20
+const RETRY_MS = 3000
+
+/** The label and the class of each type of event. @type {Record<string, [string, string]>} */
+const types = { NodeCreated: ["Created", "add"], NodeDataChanged: ["Changed", "change"], NodeDeleted: ["Deleted", "remove"] }
 const resetReasons = /** @type {Record<string, string>} */ ({
   access: "your permissions changed",
   history: "the server's history does not go back that far",
@@ -46,7 +52,7 @@ export class EventLog {
   /** Starts following a path, replacing the previous one. @param {string} path "" stops following */
   follow(path) {
     if (path === this.path) return
-    if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `Now following ${visible(path)} and below.` })
+    if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `Now following ${visiblePath(path)} and below.` })
     this.path = path
     this.since = Date.now()
     this.live.subscribe("events", path ? { paths: [path], recursive: true } : null)
@@ -61,14 +67,14 @@ export class EventLog {
 
   /** @param {LiveMessage} m */
   onMessage(m) {
-    if (this.path && m.kind === "events") for (const e of m.events) if (isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
+    if (this.path && m.kind === "events") for (const e of m.events) if (e.type in types && isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
     if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
     this.changed()
   }
 
   /** @param {Omit<EventLine, "n" | "seen">} line */
   add(line) {
-    this.lines.push({ n: ++this.n, seen: Date.now(), ...line })
+    this.lines.push({ n: ++this.n, seen: Date.now(), epoch: this.live.api.epoch, ...line })
     if (this.lines.length > LOG_MAX) this.dropped += this.lines.splice(0, DROP_BATCH).length
   }
 
@@ -81,12 +87,43 @@ export class EventLog {
 }
 
 /** Encodes lines for export. @param {EventLine[]} lines */
-export const ndjson = (lines) => lines.map(({ n, seen, ...l }) => JSON.stringify({ seen: new Date(seen).toISOString(), ...l }) + "\n").join("")
+export const ndjson = (lines) => lines.map(({ n, seen, epoch, ...l }) => JSON.stringify({ seen: new Date(seen).toISOString(), ...l }) + "\n").join("")
 
-/** @param {EventLine} l */
-const row = (l) => labelled(l.note ? columns.slice(0, 2) : columns, h("tr", null, cell(localTime(l.seen)), cell(count(l.zxid)),
-  l.note ? h("td", { colspan: 2, class: "bad" }, h("span", { class: "wraps" }, l.note))
-    : [cell(h("code", null, l.type), l.cause && ` ${visible(l.cause)}`), cell(shortZnodeLink(l.path || ""))]))
+/** Groups the lines of each transaction, with the newest transaction first. A note is a group of its own.
+ * @param {EventLine[]} lines */
+export function transactions(lines) {
+  const groups = /** @type {EventLine[][]} */ ([])
+  for (const line of lines) {
+    const last = groups.at(-1)
+    if (last?.[0].zxid === line.zxid && !line.note && !last[0].note) last.push(line)
+    else groups.push([line])
+  }
+  return groups.reverse()
+}
+
+/** The elements of the values that have been read. @type {WeakMap<EventLine, HTMLElement>} */
+const values = new WeakMap()
+
+/** @param {EventLine} line */
+function eventRow(line) {
+  if (line.note) return h("li", { class: "bad" }, line.note)
+  const [label, className] = types[line.type || ""]
+  return h("li", { class: "event" }, h("span", { class: `action ${className}` }, label), " ", shortZnodeLink(line.path || ""), " ",
+    h("div", { class: "preview" }, values.get(line), line.cause && h("small", null, visible(line.cause.replaceAll("_", " ")))))
+}
+
+/** @param {HTMLElement} group @param {EventLine[]} lines */
+function updateGroup(group, lines) {
+  reconcile(group.children[1], lines, (line) => String(line.n), eventRow, (row, line) => {
+    const value = values.get(line)
+    if (value && !row.contains(value)) row.lastElementChild?.append(value)
+  })
+  return group
+}
+
+/** @param {EventLine[]} lines */
+const createGroup = (lines) => updateGroup(h("li", null,
+  h("small", { title: localTime(lines[0].seen) }, timeOfDay(lines[0].seen)), h("ul"), h("small", null, `zxid ${lines[0].zxid}`)), lines)
 
 /** @type {WeakMap<App, EventLog>} */
 const logs = new WeakMap()
@@ -100,50 +137,73 @@ export function eventsView(app, address) {
   if (requested) log.follow(requested)
   let timer = 0
   let limit = PAGE
+  let shown = /** @type {EventLine[][]} */ ([]), reading = false, closed = false
 
-  const stop = h("button", { type: "button", onclick: () => log.follow("") }, "Stop")
-  const form = pathForm("Path to follow", "Follow", (path) => {
+  // Typing filters the recorded events, and submitting follows the path.
+  const pause = h("button", { type: "button", onclick: () => (live.paused ? live.resume() : live.pause()) })
+  const type = h("select", { "aria-label": "Event type", class: "push", onchange: show }, h("option", { value: "" }, "All types"),
+    Object.entries(types).map(([value, [label]]) => h("option", { value }, label)))
+  const form = pathForm("Path", "Follow", (path) => {
     app.route.updateQuery({ path: path || "/" })
     log.follow(path || "/")
-  }, stop)
+    show()
+  }, type)
   form.field.value = log.path
-  const type = h("select", { onchange: show }, h("option", { value: "" }, "All types"), types.map((t) => h("option", null, t)))
-  const text = searchInput("part of a path", show, 0)
-  const order = h("select", { onchange: show }, ["Newest first", "Newest last"].map((t) => h("option", null, t)))
-  const state = quiet()
-  const rows = h("tbody")
-  const table = h("table", { class: "wide", "aria-label": "Events" }, tableHead(columns), rows)
+  form.field.addEventListener("input", show)
+  form.element.querySelector("button")?.classList.add("main")
+  const menu = menuButton("more", "More actions", () => [
+    { label: "Export", run: save },
+    { label: "Clear", run: () => { limit = PAGE; log.clear() } },
+    ...(log.path ? [{ label: "Stop following", run: () => log.follow("") }] : []),
+  ])
+  const state = quiet(), empty = h("p", { class: "empty" })
+  const list = h("ol", { class: "transactions", "aria-label": "Transactions" })
   const more = button(`Show ${PAGE} more`, () => { limit += PAGE; show() })
 
-  const filtered = () => log.select(type.value, text.value)
+  const filtered = () => log.select(type.value, form.field.value)
   const save = () => saveBlob(new Blob([ndjson(filtered())], { type: "application/x-ndjson" }), "events.ndjson")
+  /** Reads the next missing values, one at a time, so that a flood of events causes no flood of requests. */
+  async function readValues() {
+    const missing = shown.flat().filter((line) => line.path && line.type !== "NodeDeleted" && !values.has(line)).slice(0, VALUE_BATCH)
+    if (reading || !missing.length) return
+    reading = true
+    try {
+      for (const line of missing) if (!closed) values.set(line, await valueOf(app.api, line))
+    } catch {
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
+    }
+    reading = false
+    log.changed()
+  }
   function show() {
+    clearTimeout(timer)
     timer = 0
     const all = filtered()
-    const shown = all.slice(-limit)
-    if (order.selectedIndex === 0) shown.reverse()
-    reconcile(rows, shown, (l) => String(l.n), row)
-    table.hidden = shown.length === 0
+    shown = transactions(all.slice(-limit))
+    reconcile(list, shown, (lines) => String(lines[0].n), createGroup, updateGroup)
+    void readValues()
     more.hidden = all.length <= limit
-    stop.hidden = !log.path
+    empty.hidden = all.length > 0
+    empty.textContent = log.lines.length ? "No recorded event matches." : "Changes appear here as they happen, also while you use other views."
+    const label = live.paused ? "Resume" : "Pause"
+    if (pause.textContent !== label) pause.textContent = label
     state.textContent = [
-      log.path ? `Following ${visible(log.path)} and below since ${localTime(log.since)}. Recording continues while you use other views.` : "Not following any path.",
+      log.path ? `Following ${visiblePath(log.path)} and below since ${timeOfDay(log.since)}.` : "Not following any path.",
       log.path && /^(conn|resu|off)/.test(live.state.name) && "Disconnected. Events will appear after reconnecting.",
       live.paused && `Paused; ${plural(live.waiting, "change")} waiting.`,
-      `${plural(log.lines.length, "line")} of at most ${count(LOG_MAX)}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
-      log.dropped > 0 && `${plural(log.dropped, "older line")} dropped.`].filter(Boolean).join(" ")
+      `${plural(log.lines.length, "event")}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
+      log.dropped > 0 && `${plural(log.dropped, "older event")} dropped.`].filter(Boolean).join(" ")
     app.shell.curl([curl("GET", app.api.url("/v1/watch", log.path || "/", { recursive: true }), { flags: ["-N"] })])
   }
   log.changed = () => { timer ||= window.setTimeout(show, SHOW_EVERY) }
   show()
   return {
-    element: page("Events", { intro: "This tab records the changes in a subtree as they happen." }, form.element,
-      card("Recorded events", { actions: [button("Export", save), button("Clear", () => { limit = PAGE; log.clear() })] },
-        filterBar(field("Filter by path", text), field("Event type", type), field("Order", order)), state, h("div", { class: "scroll" }, table), more)),
+    element: page("Events", { actions: [pause, menu] }, h("div", { class: "card" }, form.element, state, list, empty, more)),
     update(to) {
       log.follow(form.field.value = to.query.get("path") || log.path)
     },
     close() {
+      closed = true
       log.changed = () => {}
       clearTimeout(timer)
     },

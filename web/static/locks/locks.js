@@ -4,9 +4,9 @@ import { curl } from "../connection/curl.js"
 import { field, fill, h } from "../widgets/dom.js"
 import { count } from "../widgets/format.js"
 import { wrappedName } from "../widgets/helpers.js"
-import { card, filterBar, page, searchInput } from "../widgets/layout.js"
+import { filterBar, page, searchInput } from "../widgets/layout.js"
 import { cell, listing, lockLink, PAGE, shortZnodeLink } from "../widgets/listing.js"
-import { parent, visible } from "../connection/path.js"
+import { parent, visible, visiblePath } from "../connection/path.js"
 import { reconcile } from "../widgets/poll.js"
 import { link } from "../shell/route.js"
 import { age } from "../tree/znode/stat.js"
@@ -20,7 +20,7 @@ function entry(lock, e) {
   const client = [e.name, e.user && `user ${e.user}`, e.from].filter(Boolean).join(", ")
   const mode = lock.kind === "read_write" && h("span", { class: "badge" }, e.mode === "shared" ? "read" : "write")
   return h("div", { class: "entry" }, h("a", { href: link("sessions", e.owner) }, e.owner), " ", wrappedName(client), " ", mode,
-    h("div", { class: "quiet wraps" }, h("a", { href: link("tree", e.path), title: visible(e.path) }, "Joined"), " ", age(e.since),
+    h("div", { class: "quiet wraps" }, h("a", { href: link("tree", e.path), title: visiblePath(e.path) }, "Joined"), " ", age(e.since),
       e.data && e.encoding === "utf8" ? [": ", wrappedName(e.data)] : null))
 }
 
@@ -67,6 +67,6 @@ export function locksView(app, address) {
     app.shell.curl([curl("GET", url())])
   }
   update(address)
-  const intro = "The locks, elections and semaphores that you may read, including those of Curator and kazoo. The holder of an election is its leader."
-  return { element: page("Locks", { intro, className: "locks" }, card("In use", {}, filterBar(field("Filter by path", filter)), list)), update, close() {} }
+  const intro = "Locks, elections and semaphores. The holder of an election is its leader."
+  return { element: page("Locks", { intro, className: "locks" }, h("div", { class: "card" }, filterBar(field("Filter by path", filter)), list)), update, close() {} }
 }

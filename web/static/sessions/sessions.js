@@ -160,8 +160,8 @@ export function sessionsView(app, address) {
   })
   let list = make()
   const chosen = h("div"), rows = h("div", null, list.element)
-  const element = page("Sessions", { intro: "A session holds a client's locks, ephemeral znodes and watches. It ends when it is closed, or not renewed in time." },
-    chosen, card("Live sessions", {}, filterBar(field("Filter", filter), field("Sort by", sort)), rows))
+  const element = page("Sessions", { intro: "A session holds a client's locks, ephemeral znodes and watches." },
+    chosen, h("div", { class: "card" }, filterBar(field("Filter", filter), field("Sort by", sort)), rows))
   function applyFilter() {
     app.route.updateQuery({ text: filter.value.trim(), sort: sort.value, after: "" })
     update(app.route.address)

@@ -1,7 +1,7 @@
 // Notifies the user when a znode changes, in any view, until the tab is closed or reloaded.
 
 import { showZnode } from "../widgets/helpers.js"
-import { visible } from "../connection/path.js"
+import { visiblePath } from "../connection/path.js"
 import { localTime } from "../widgets/format.js"
 
 const NOTIFY_MAX = 20 // znodes
@@ -31,7 +31,7 @@ export function toggleNotify(app, path) {
   }
   const stop = app.store.follow(path, ({ type, zxid }) => {
     if (zxid <= since) return
-    text = `${visible(path)} ${descriptions[type]}, ${localTime(Date.now())}.`
+    text = `${visiblePath(path)} ${descriptions[type]}, ${localTime(Date.now())}.`
     if (!timer) flush()
   })
   notified.set(path, () => { stop(); clearTimeout(timer) })

@@ -18,12 +18,10 @@ export function optionsMenu(app, showKeys) {
     dispatchEvent(new Event("holt-readonly"))
   }
   document.documentElement.dataset.scheme = settings.get("scheme")
-  const button = menuButton("Options", "Options", () => [
+  return menuButton("options", "Options", () => [
     { label: "Pause updates", checked: live.paused, run: () => (live.paused ? live.resume() : live.pause()) },
     { label: "Read-only", checked: app.readOnly(), run: toggleReadOnly },
     ...Object.entries(schemes).map(([scheme, label]) => ({ label, startsGroup: !scheme, checked: settings.get("scheme") === scheme, run: () => chooseScheme(scheme) })),
     { label: "Keys and help", startsGroup: true, run: showKeys },
   ])
-  button.classList.add("small")
-  return button
 }

@@ -4,7 +4,7 @@ import { nearestExisting } from "../widgets/helpers.js"
 import { createDialog } from "../tree/actions/create.js"
 import { field, fill, uniqueId, h } from "../widgets/dom.js"
 import { openDialog } from "../widgets/dialog.js"
-import { base, join, extractPath, pathError, parent, percentDecoded, visible } from "../connection/path.js"
+import { base, extractPath, join, parent, pathError, percentDecoded, visible, visiblePath } from "../connection/path.js"
 import { notified } from "./notify.js"
 import { asProblem, errorMessage } from "../connection/problems.js"
 import { bookmarks, recent } from "./recent.js"
@@ -22,7 +22,7 @@ const DEBOUNCE = 50 // ms after a keystroke
 function knownPaths(app) {
   const lists = Object.entries({ bookmark: bookmarks(app), notifying: [...notified.keys()] })
   return [...new Set([...lists.flatMap(([, paths]) => paths), ...recent(app)])].map((path) =>
-    ({ path, text: visible(path), note: lists.filter(([, paths]) => paths.includes(path)).map(([name]) => name).join(", ") || "recent" }))
+    ({ path, text: visiblePath(path), note: lists.filter(([, paths]) => paths.includes(path)).map(([name]) => name).join(", ") || "recent" }))
 }
 
 /** Opens the dialog. A search covers the subtree at below. @param {App} app @param {string} [below] */
@@ -40,7 +40,7 @@ export function openPalette(app, below = "/") {
   const input = h("input", { class: "path", role: "combobox", autofocus: true, autocomplete: "off", spellcheck: "false", placeholder: "/path/of/a/znode, or words to find",
     "aria-autocomplete": "list", "aria-controls": list.id, oninput: () => lookUp(DEBOUNCE), onkeydown: pressed })
   const scopes = [...new Set(["/", below, app.route.address.section === "tree" ? app.route.address.path : "/"])]
-  const scope = h("select", { "aria-label": "Search below", onchange: () => lookUp(0) }, scopes.map((p) => h("option", { value: p }, p === "/" ? "everywhere" : "below " + visible(p))))
+  const scope = h("select", { "aria-label": "Search below", onchange: () => lookUp(0) }, scopes.map((p) => h("option", { value: p }, p === "/" ? "everywhere" : "below " + visiblePath(p))))
   scope.value = below
   const dialog = openDialog({ title: "Go to a path, or search", body: [field("Path or words", input), scopes.length > 1 && h("p", { class: "row quiet" }, "Search", scope),
     h("p", { class: "row quiet progress" }, stop, status), list], buttons: [{ label: "Go", kind: "main", run: enter }], closed: () => lookUp(-1) })
@@ -69,7 +69,7 @@ export function openPalette(app, below = "/") {
       const { children, next } = await app.api.get("/v1/children", dir, { query: { prefix, limit: MAX_SUGGESTIONS, include: "stat" }, signal })
       for (const { name, stat: { num_children: n } } of children) {
         const path = join(dir, name)
-        found.push({ path, text: visible(name), note: n ? `${count(n)} below` : "", next: n ? path + "/" : path })
+        found.push({ path, text: visiblePath(name), note: n ? `${count(n)} below` : "", next: n ? path + "/" : path })
       }
       if (prefix && children[0]?.name !== prefix) missing = text
       message = next ? `Showing the first ${MAX_SUGGESTIONS}.` : missing && !children.length ? `There is no znode at ${text}.` : ""
@@ -83,9 +83,9 @@ export function openPalette(app, below = "/") {
     if (!absent) dialog.showError("")
     found.forEach(addSuggestion)
     const decoded = near !== "" && near === percentDecoded(missing)
-    if (near) addSuggestion({ path: near, text: visible(near), note: decoded ? "decoded" : "nearest parent" })
+    if (near) addSuggestion({ path: near, text: visiblePath(near), note: decoded ? "decoded" : "nearest parent" })
     if (decoded) choose(0)
-    if (absent && !app.readOnly() && !pathError(absent)) addSuggestion({ path: absent, text: `Create ${visible(absent)}`, create: true, note: near && near !== dir && !decoded && "with its missing parents" })
+    if (absent && !app.readOnly() && !pathError(absent)) addSuggestion({ path: absent, text: `Create ${visiblePath(absent)}`, create: true, note: near && near !== dir && !decoded && "with its missing parents" })
     fill(status, visible(message))
   }
   /** Searches on the server and shows the matches as they arrive. @param {string} text @param {AbortSignal} signal */
@@ -100,7 +100,7 @@ export function openPalette(app, below = "/") {
       const more = await find(app, scope.value, text, signal, ({ path, excerpt }) => {
         if (signal.aborted) return
         begin()
-        addSuggestion({ path, text: highlightMatches(path, text), note: excerpt !== undefined && highlightMatches(excerpt.replace(/\s+/g, " ").trim(), text) })
+        addSuggestion({ path, text: highlightMatches(visiblePath(path), text), note: excerpt !== undefined && highlightMatches(excerpt.replace(/\s+/g, " ").trim(), text) })
       })
       begin()
       fill(status, suggestions.length ? `${matchCount()} found.${more ? " There may be more: narrow the search." : ""}` : "No matches.")

@@ -7,6 +7,7 @@ import { visible } from "../connection/path.js"
 import { errorMessage } from "../connection/problems.js"
 import { openDialog } from "../widgets/dialog.js"
 import { refreshNotice } from "../widgets/poll.js"
+import { iconButton } from "../widgets/icons.js"
 
 const TOASTS = 4 // the maximum number of toasts; the oldest is removed
 const TOAST_MS = 8000
@@ -17,9 +18,10 @@ const sections = /** @type {[ViewAddress["section"], string][]} */ ([
 /** The keyboard shortcuts that the help lists. */
 const keys = [
   ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s l w e c a", "Outside the tree: go to Tree, Sessions, Locks, Watches, Events, Cluster or Access"], ["p", "Outside the tree: pause or resume the live view"],
-  ["↑ ↓", "Move in the tree"], ["→ ←", "Expand, collapse"], ["Home End", "First, last row"],
+  ["↑ ↓", "Move in the tree, or between values"], ["→ ←", "Expand, collapse"], ["Home End", "First, last row"],
   ["letters", "Jump to a name by typing it"], ["/", "Search below the znode"], ["*", "Expand all siblings"], ["Enter", "Show the znode"],
-  ["Space", "Mark the znode for a bulk action"], ["Shift+F10", "Open the menu"], ["Alt+N", "Create child"], ["Ctrl+Enter", "Edit the data; Ctrl+S saves"], ["F2", "Move"], ["Delete", "Delete"],
+  ["Space", "Mark the znode for a bulk action"], ["Shift+F10", "Open the menu"], ["Alt+N", "Create child"], ["Ctrl+Enter", "Edit the data; Ctrl+S and then Enter saves"], ["F2", "Move"], ["Delete", "Delete"],
+  ["Enter, Escape, Ctrl+Z", "On a short value: edit and save, cancel, undo"],
   ["Ctrl+F", "In the editor: find and replace"], ["Escape", "In the editor: make Tab move the focus; press twice to stop editing"],
 ]
 
@@ -43,7 +45,7 @@ export function makeShell(config, settings) {
   function toast(text, options = {}) {
     const element = h("div", { class: `toast ${options.kind || ""}` }, h("span", null, text),
       options.action && h("button", { type: "button", class: "small", onclick: () => { close(); options.action?.run() } }, options.action.label),
-      h("button", { type: "button", class: "bare", "aria-label": "Dismiss", onclick: close }, "×"))
+      iconButton("close", "Dismiss", close, "bare"))
     toasts.append(element)
     while (toasts.childElementCount > TOASTS) toasts.firstElementChild?.remove()
     let timer = setTimeout(close, options.ms || TOAST_MS)
@@ -88,7 +90,7 @@ export function makeShell(config, settings) {
       const all = list.join("\n")
       if (lines.dataset.all === all) return
       lines.dataset.all = all
-      fill(lines, list.map((line) => h("div", null, h("pre", null, line), h("button", { type: "button", class: "small", "aria-label": "Copy " + line, onclick: () => copy(line) }, "Copy"))))
+      fill(lines, list.map((line) => h("div", null, h("pre", null, line), iconButton("copy", "Copy " + line, () => copy(line), "bare"))))
     },
     announce(text) {
       liveRegion.textContent = liveRegion.textContent === text ? text + "\u00a0" : text

@@ -2,9 +2,7 @@
 
 import { h, fill } from "../widgets/dom.js"
 import { link } from "./route.js"
-import { count, plural } from "../widgets/format.js"
-
-const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
+import { plural, timeOfDay } from "../widgets/format.js"
 
 /** @param {LiveState} s */
 const healthWord = (s) => ({ "": "", risk: "Warning", warning: "Degraded", critical: "Critical" })[s.severity]
@@ -15,8 +13,8 @@ const isFailing = (s) => s.severity === "warning" || s.severity === "critical"
 /** Describes the state of the live updates. @param {LiveState} s @param {boolean} paused @param {number} waiting */
 export function statusText(s, paused, waiting) {
   const word = {
-    connecting: "Connecting", live: `${isFailing(s) ? `${healthWord(s)} · ` : ""}Live${s.partial ? " (partial)" : ""} · zxid ${count(s.zxid)}`, resuming: "Reconnecting",
-    reset: "Reloading the tree", no_leader: "No leader: read-only", offline: `Offline: as of ${clock.format(s.lastResponseAt)}`, signed_out: "Signed out",
+    connecting: "Connecting", live: `${isFailing(s) ? `${healthWord(s)} · ` : ""}Live${s.partial ? " (partial)" : ""}`, resuming: "Reconnecting",
+    reset: "Reloading the tree", no_leader: "No leader: read-only", offline: `Offline: as of ${timeOfDay(s.lastResponseAt)}`, signed_out: "Signed out",
   }[s.name]
   return paused ? `Paused: ${plural(waiting, "change")} waiting${s.name !== "live" ? `. ${word}` : isFailing(s) ? `. ${healthWord(s)}` : ""}` : word
 }
@@ -26,8 +24,8 @@ export function statusIndicator(app, container) {
   const { live, shell } = app
   const text = h("span", null)
   const indicator = h("span", { class: "light" }, h("span", { class: "dot", "aria-hidden": "true" }), text)
-  // This button is visible only while the updates are paused, and in the Events view.
-  const pause = h("button", { type: "button", class: "small pause", onclick: () => (live.paused ? live.resume() : live.pause()) })
+  // This button is visible only while the updates are paused.
+  const resume = h("button", { type: "button", class: "small resume", onclick: () => live.resume() }, "Resume")
   const health = h("span"), severity = h("strong")
   const notice = h("p", { class: "notice degraded", hidden: true }, severity, health, " ", h("a", { href: link("cluster") }, "Show the overview"))
   let frame = 0
@@ -42,17 +40,16 @@ export function statusIndicator(app, container) {
     health.textContent = s.degraded
     fill(text, statusText(s, live.paused, live.waiting))
     indicator.dataset.state = name
-    indicator.title = `${text.textContent}. Member ${app.config.member}, ${s.leader === "?" ? "leader not known yet" : s.leader ? `leader ${s.leader}` : "no leader"}.` +
+    indicator.title = `${text.textContent}. Member ${app.config.member}, zxid ${s.zxid}, ${s.leader === "?" ? "leader not known yet" : s.leader ? `leader ${s.leader}` : "no leader"}.` +
       (s.partial ? " Too many znodes are expanded to keep all of them up to date. Collapse some of them." : "")
     if (s.name === "live" && !live.paused) delete document.body.dataset.stale
     else document.body.dataset.stale = "yes"
-    fill(pause, live.paused ? "Resume" : "Pause")
     const news = name === "degraded" ? s.severity : name
     if (announced && announced !== news) shell.announce(name === "degraded" ? `${healthWord(s)}: ${s.degraded}` : text.textContent || "")
     announced = news
   }
   live.listen(() => { frame ||= requestAnimationFrame(draw) })
   shell.notices.prepend(notice)
-  container.append(indicator, pause)
+  container.append(indicator, resume)
   draw()
 }

@@ -6,6 +6,7 @@ import { sequence } from "../connection/path.js"
 import { errorMessage } from "../connection/problems.js"
 import { link } from "../shell/route.js"
 import { shortTime, count, size, duration } from "../widgets/format.js"
+import { icon } from "../widgets/icons.js"
 
 export const ROW = 28 // the row height in px, as in style.css
 export const FLASH = 2500 // ms for which a change is highlighted
@@ -84,7 +85,7 @@ export class TreeRow {
     this.word = part("sr-only")
     this.tags = part("tags")
     this.changeLabel = part("changed")
-    this.more = h("button", { type: "button", class: "bare more", tabindex: -1, "aria-hidden": "true", title: "Actions" }, "…")
+    this.more = h("button", { type: "button", class: "bare more", tabindex: -1, "aria-hidden": "true", title: "Actions" }, icon("more"))
     this.element = h("div", { role: "treeitem", id: uniqueId("row") }, this.twisty, this.tick, this.name, " ", this.childCount, this.word, " ", this.tags, this.changeLabel, " ", this.value, this.more)
     this.key = ""
     this.at = 0 // the row index
@@ -122,7 +123,6 @@ export class TreeRow {
     set(e, "data-path", row ? row.path : null)
     const pad = Math.min(item.level - 1, MAX_INDENT) * 16 + 4 + "px"
     if (e.style.paddingInlineStart !== pad) e.style.paddingInlineStart = pad
-    write(this.twisty, isExpandable(item) ? (item.open ? "▾" : "▸") : "")
     write(this.tick, state.marked ? "✓" : "")
     const nameKey = row ? [row.name, ...state.siblings].join("/") : ""
     if (!row) write(this.name, note ? noteText(note) : "…")

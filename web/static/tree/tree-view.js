@@ -8,14 +8,15 @@ import { deleteDialog } from "./actions/delete.js"
 import { exportSelection, importDialog } from "./znode/znode-actions.js"
 import { fill, uniqueId, h } from "../widgets/dom.js"
 import { createTour } from "./tour.js"
-import { openMenu } from "../widgets/menu.js"
+import { menuButton, openMenu } from "../widgets/menu.js"
 import { openPalette } from "../shell/palette.js"
-import { ancestors, isLockEntry, parent, visible } from "../connection/path.js"
+import { ancestors, isLockEntry, parent, visiblePath } from "../connection/path.js"
 import { remember } from "../shell/recent.js"
 import { link } from "../shell/route.js"
 import { count, plural } from "../widgets/format.js"
 import { Tree } from "./tree.js"
 import { znodePane } from "./znode/znode.js"
+import { icon, iconButton } from "../widgets/icons.js"
 
 const WIDTH_MIN = 180 // px
 const STEP = 16 // px per arrow key press
@@ -49,16 +50,16 @@ export function treeView(app, address) {
 
   const status = h("p", { class: "status" })
   const marks = h("div", { class: "bar marks", role: "group", "aria-label": "Marked znodes" })
-  const by = h("select", { "aria-label": "Sort by", onchange: () => resort({ ...sort, by: /** @type {Sort["by"]} */ (by.value) }) },
-    sorts.map((value) => h("option", { value }, value[0].toUpperCase() + value.slice(1))))
-  const direction = button("", () => resort({ ...sort, descending: !sort.descending }))
-  const importButton = button("Import", () => importDialog(app, path()))
-  const refresh = button("↻", () => tree.flat.paths().forEach((p) => store.refresh(p))), goTo = button("Search", () => openPalette(app))
-  refresh.ariaLabel = refresh.title = "Refresh"
-  goTo.classList.add("search")
-  goTo.title = "Go to a path, or search: Ctrl+K or ⌘K"
+  const sortButton = menuButton("sort", "Sort and refresh", () => [
+    ...sorts.map((by) => ({ label: `Sort by ${by}`, checked: sort.by === by, run: () => resort({ ...sort, by }) })),
+    { label: "Descending", startsGroup: true, checked: sort.descending, run: () => resort({ ...sort, descending: !sort.descending }) },
+    { label: "Refresh", startsGroup: true, run: () => tree.flat.paths().forEach((p) => store.refresh(p)) },
+  ])
+  const goTo = h("button", { type: "button", class: "search", title: "Go to a path, or search: Ctrl+K or ⌘K", onclick: () => openPalette(app) }, icon("search"), "Search")
+  const createButton = h("button", { type: "button", class: "writes", "aria-label": "Create a znode", onclick: () => createDialog(app, path()) }, icon("plus"), "Create")
+  const importButton = iconButton("upload", "Import", () => importDialog(app, path()), "writes")
   const left = h("section", { class: "treepane", id: uniqueId("tree"), "aria-label": "Tree" }, h("h2", { class: "sr-only" }, "Tree"),
-    h("div", { class: "bar" }, goTo, by, direction, refresh, importButton), marks, tree.element, status)
+    h("div", { class: "bar" }, goTo, createButton, importButton, sortButton), marks, tree.element, status)
   const back = button("Back to the tree", () => { element.dataset.pane = "tree"; tree.element.focus() })
   const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
   const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" }, left, separator(settings, left), right)
@@ -88,7 +89,7 @@ export function treeView(app, address) {
   function showPosition(at, n, dir) {
     const d = store.directory(dir)
     const text = `${app.live.paused ? "Paused. " : app.live.state.name !== "live" ? "No live updates. " : ""}Row ${count(at + 1)} of ${count(n)}. ` +
-      (d?.status === "ready" && !d.denied ? `${visible(dir)} has ${plural(d.count, "child", "children")}.` : "")
+      (d?.status === "ready" && !d.denied ? `${visiblePath(dir)} has ${plural(d.count, "child", "children")}.` : "")
     if (status.textContent !== text) status.textContent = text
     showTour()
   }
@@ -101,9 +102,6 @@ export function treeView(app, address) {
   }
   /** Sorts the loaded directories. */
   function order() {
-    by.value = sort.by
-    direction.textContent = sort.descending ? "↓" : "↑"
-    direction.ariaLabel = direction.title = sort.descending ? "Descending" : "Ascending"
     for (const p of tree.flat.paths()) {
       const d = store.directory(p)
       if (d?.status !== "ready" || unsortable.has(p)) continue
@@ -114,7 +112,7 @@ export function treeView(app, address) {
       const reason = store.sortBy(p, { ...sort, by: key })
       if (!reason) continue
       unsortable.add(p)
-      shell.toast(`${visible(p)} is sorted by name. ${reason}`)
+      shell.toast(`${visiblePath(p)} is sorted by name. ${reason}`)
     }
   }
   function closeTour() {
@@ -140,7 +138,6 @@ export function treeView(app, address) {
   /** Updates the buttons for the current selection and read-only mode. */
   function updateActions() {
     const list = selection.list()
-    importButton.hidden = app.readOnly()
     marks.hidden = !list.length
     fill(marks, `${count(list.length)} marked`, !app.readOnly() && button("Delete", () => deleteDialog(app, list)), button("Export", () => exportSelection(app, list)),
       list.length === 2 && button("Compare", () => route.go(link("compare", "", { a: list[0], b: list[1] }))),
@@ -154,7 +151,7 @@ export function treeView(app, address) {
       ["m", "Move", () => moveDialog(app, p)], ["Delete", "Delete", () => deleteDialog(app, key === "Delete" && selection.list().length ? selection.list() : [p])],
       ["/", "Search below", () => openPalette(app, p)], ["x", "Compare with…", () => route.go(link("compare", "", { a: p }))], ["x", "Export", () => exportSelection(app, [p])], ["x", selection.has(p) ? "Unmark" : "Mark", () => tree.mark(p)], ["x", "Copy path", () => shell.copy(p)], ["x", "Copy curl", () => shell.copy(curl("GET", app.api.url("/v1/znodes", p)))],
     ]).filter(([k], i) => k === "x" || k === "/" || (!app.readOnly() && (i < 2 || p !== "/")))
-    if (key === "menu") openMenu("Actions for " + visible(p), all.map(([, label, run]) => ({ label, run })), tree.element, tree.active() || tree.element)
+    if (key === "menu") openMenu("Actions for " + visiblePath(p), all.map(([, label, run]) => ({ label, run })), tree.element, tree.active() || tree.element)
     else all.find(([k]) => k === key)?.[2]()
   }
   /** @param {ViewAddress} to */
@@ -186,7 +183,7 @@ export function treeView(app, address) {
     if (kind === "rows") return
     if (kind === "status" && p !== "/" && store.directory(p)?.status === "gone") {
       tree.collapse(p)
-      shell.announce(`${visible(p)} was deleted`)
+      shell.announce(`${visiblePath(p)} was deleted`)
     }
     order()
   }), app.live.listen((m) => {
@@ -195,7 +192,7 @@ export function treeView(app, address) {
   })]
   /** Reloads the znode for the new login, unless it is being edited. */
   function onLogin() {
-    if (pane.editing) return
+    if (pane.editing || pane.typing()) return
     pane.begin(path())
     update(route.address)
   }
@@ -243,6 +240,6 @@ function separator(settings, pane) {
     bar.ariaValueNow = String(width)
     settings.set("tree_width", String(width))
   }
-  size(Number(settings.get("tree_width")) || Math.min(440, innerWidth * 0.4))
+  size(Number(settings.get("tree_width")) || Math.min(400, innerWidth * 0.4))
   return bar
 }

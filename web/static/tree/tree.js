@@ -2,7 +2,7 @@
 
 import { h } from "../widgets/dom.js"
 import { FlatTree, OPEN_MAX } from "./flat-tree.js"
-import { isBelow, visible } from "../connection/path.js"
+import { isBelow, visiblePath } from "../connection/path.js"
 import { FLASH, isExpandable, ROW, SELECT_MAX, TreeRow } from "./tree-row.js"
 import { plural } from "../widgets/format.js"
 
@@ -93,7 +93,7 @@ export class Tree {
     spare.forEach((r) => this.rows.delete(r.key))
     /** The names of the rendered rows, by directory. @type {Record<string, string[]>} */
     const names = {}
-    for (const { dir, row } of items.values()) if (row) (names[dir] ||= []).push(visible(row.name))
+    for (const { dir, row } of items.values()) if (row) (names[dir] ||= []).push(visiblePath(row.name))
     let fading = false
     let after = null
     for (const [i, item] of [...items].reverse()) {

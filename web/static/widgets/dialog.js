@@ -7,6 +7,7 @@ import { asProblem, Problem, problemBox, errorMessage } from "../connection/prob
 /** @typedef {object} DialogButton
  * @property {string} label
  * @property {"main" | "danger" | "plain"} [kind]
+ * @property {boolean} [focused] whether the button has the focus when the dialog opens
  * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes afterwards, unless run returns
  *   false or throws an error, which is then shown */
 
@@ -48,15 +49,24 @@ export function openDialog(d) {
   }
   const first = d.buttons.find((b) => b.kind === "main" || b.kind === "danger")
   for (const b of d.buttons) {
-    buttons.push(h("button", { type: b === first ? "submit" : "button", class: b.kind || "plain", onclick: b === first ? null : () => press(b) }, b.label))
+    buttons.push(h("button", { type: b === first ? "submit" : "button", class: b.kind || "plain", autofocus: b.focused, onclick: b === first ? null : () => press(b) }, b.label))
   }
   const form = h("form", { method: "dialog", onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); if (first) press(first) } },
     heading, h("div", { class: "dialog-body" }, d.body), error,
     h("div", { class: "dialog-buttons" }, buttons,
       h("button", { type: "button", class: "plain", onclick: cancel }, d.closeLabel || (d.buttons.length ? "Cancel" : "Close"))))
   const element = h("dialog", { class: d.wide ? "wide" : null, "aria-labelledby": heading.id, oncancel: (/** @type {Event} */ e) => { e.preventDefault(); cancel() }, onclose: close,
+    onkeydown: onKey }, form)
+  /** @param {KeyboardEvent} e */
+  function onKey(e) {
+    // Holding the key that opened the dialog must not confirm it.
+    if (e.key === "Enter" && e.repeat && buttons.some((b) => b === e.target)) e.preventDefault()
     // Browsers fire the cancel event only for the first of two consecutive Escape presses.
-    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "Escape" && !e.isComposing) e.preventDefault(), cancel() } }, form)
+    if (e.key === "Escape" && !e.isComposing) {
+      e.preventDefault()
+      cancel()
+    }
+  }
   function cancel() {
     const lost = d.guard ? d.guard() : ""
     if (!lost || confirm(`${lost}\n\nClose anyway?`)) close()

@@ -3,6 +3,7 @@
 const relative = new Intl.RelativeTimeFormat("en", { numeric: "auto" })
 const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" })
 const day = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "short" })
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
 const numbers = new Intl.NumberFormat("en")
 const steps = /** @type {[Intl.RelativeTimeFormatUnit, number][]} */ ([
   ["second", 1e3], ["minute", 6e4], ["hour", 36e5], ["day", 864e5], ["month", 2592e6], ["year", 31536e6]])
@@ -19,6 +20,9 @@ export function ago(ms, now = Date.now()) {
 export function localTime(ms) {
   return local.format(ms)
 }
+
+/** Formats a time without its date. @param {number} ms */
+export const timeOfDay = (ms) => clock.format(ms)
 
 /** Formats a time in a short form. @param {number} ms */
 export const shortTime = (ms) => day.format(ms)

@@ -2,7 +2,7 @@
 
 import { fill, h } from "./dom.js"
 import { nameParts } from "./elision.js"
-import { ancestors, decodedName, pathError, percentDecoded, visible } from "../connection/path.js"
+import { ancestors, decodedName, pathError, percentDecoded, visible, visiblePath } from "../connection/path.js"
 import { link } from "../shell/route.js"
 import { localError } from "../connection/subtree.js"
 import { size } from "./format.js"
@@ -25,13 +25,13 @@ export function checkWritable(app) {
 }
 
 /** Renders a path, with invisible characters escaped. @param {string} path */
-export const pathText = (path) => h("bdi", { class: "mono" }, visible(path))
+export const pathText = (path) => h("bdi", { class: "mono" }, visiblePath(path))
 
 /** Renders a name on one line. If it does not fit, the parts that tell it from its siblings stay visible. Screen readers
  * and the clipboard get the full name.
- * @param {string} name @param {string[]} [siblings] their names, as visible() returns them */
+ * @param {string} name @param {string[]} [siblings] their names, as visibleName() returns them */
 export function elidedName(name, siblings = []) {
-  const text = visible(name)
+  const text = visiblePath(name)
   const decoded = decodedName(name)
   if (text.length <= SHORT_NAME) return h("bdi", { class: "short", title: decoded || null }, text)
   return h("bdi", { class: "short", title: decoded ? `${text}\n\nDecoded name: ${decoded}` : text }, h("span", { class: "sr-only" }, text),
@@ -46,7 +46,7 @@ export function showName(e, name, siblings) {
 }
 
 /** Renders a name in full, on several lines if necessary. Only a very long name is elided. @param {string} name */
-export const wrappedName = (name) => (name.length > WRAP_LIMIT ? elidedName(name) : h("bdi", { class: "wraps" }, visible(name)))
+export const wrappedName = (name) => (name.length > WRAP_LIMIT ? elidedName(name) : h("bdi", { class: "wraps" }, visiblePath(name)))
 
 /** Shows a success toast. @param {App} app @param {string} text @param {Parameters<Shell["toast"]>[1]} [options] */
 export const toastSuccess = (app, text, options) => app.shell.toast(visible(text), { kind: "good", ...options })

@@ -7,6 +7,7 @@ import { extractPath, pathError } from "../connection/path.js"
 import { link } from "../shell/route.js"
 import { localTime, plural } from "./format.js"
 import { reconcile, poll } from "./poll.js"
+import { iconButton } from "./icons.js"
 
 // Rows per page.
 export const PAGE = 200
@@ -78,6 +79,6 @@ export function listing(app, l) {
     fill(asOf, `${list.length ? plural(list.length, ...l.noun) : `No ${l.noun[1]}`}${after || result.next ? " on this page" : ""}, as of ${localTime(Date.now())}.`)
     fill(pages, after && h("a", { href: l.link() }, "First page"), result.next && h("a", { href: l.link(result.next) }, "Next page"))
   }, (_, body) => l.stale?.(body))
-  element.prepend(h("div", { class: "row as-of" }, asOf, h("button", { type: "button", class: "small push", onclick: now }, "Refresh")))
+  element.prepend(h("div", { class: "row as-of" }, asOf, iconButton("refresh", "Refresh", now, "bare push")))
   return { element, now }
 }

@@ -1,6 +1,7 @@
 // Pop-up menus that follow the WAI-ARIA menu and menu button patterns.
 
 import { h } from "./dom.js"
+import { icon } from "./icons.js"
 
 const MARGIN = 4 // px between a menu and the edges of the window
 
@@ -38,9 +39,9 @@ export function openMenu(label, items, owner, anchor) {
 }
 
 /** Creates a button that opens a menu.
- * @param {string} text @param {string} label the accessible name of the button and the menu
+ * @param {import("./icons.js").IconName} iconName @param {string} label the accessible name of the button and the menu
  * @param {() => MenuItem[]} items called each time the menu opens */
-export function menuButton(text, label, items) {
+export function menuButton(iconName, label, items) {
   // Clicking the button while the menu is open dismisses the menu before the click event, which must not reopen it.
   let dismissing = false
   function open() {
@@ -48,9 +49,9 @@ export function menuButton(text, label, items) {
     button.focus()
     openMenu(label, items(), button, button).addEventListener("beforetoggle", () => { button.ariaExpanded = "false" })
   }
-  const button = h("button", { type: "button", class: "menu-button", "aria-label": label, "aria-haspopup": "menu", "aria-expanded": "false",
+  const button = h("button", { type: "button", class: "icon-button menu-button", "aria-label": label, title: label, "aria-haspopup": "menu", "aria-expanded": "false",
     onpointerdown: () => { dismissing = button.ariaExpanded === "true" },
     onclick: (/** @type {MouseEvent} */ e) => { if (!dismissing || !e.detail) open() },
-    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "ArrowDown") e.preventDefault(), open() } }, text)
+    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "ArrowDown") e.preventDefault(), open() } }, icon(iconName))
   return button
 }

@@ -4,7 +4,7 @@ import { curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathTex
 import { curl, quote } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
-import { base, isBelow, parent, visible } from "../../connection/path.js"
+import { base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { asProblem, problemBox, errorMessage } from "../../connection/problems.js"
 import { subtreeSize, localError, topmost } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
@@ -76,7 +76,7 @@ export function deleteDialog(app, paths) {
     const huge = items.find((x) => x.descendants >= limits.tree_delete), owned = items.filter((x) => x.stat.ephemeral_owner)
     fits = n <= limits.tree_delete && items.length <= limits.txn_ops
     undoable = n <= UNDO_LIMITS.znodes && bytes <= UNDO_LIMITS.bytes
-    word = n === items.length ? "" : items.length === 1 && name === visible(name) && name.length <= NAME_LIMIT ? name : String(n)
+    word = n === items.length ? "" : items.length === 1 && name === visiblePath(name) && name.length <= NAME_LIMIT ? name : String(n)
     confirmation.value = ""
     const notes = [
       owned.length > 0 && `This deletes ${plural(owned.length, "ephemeral znode")} of a live session (${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and possibly others" : ""}). Its client may not expect that.`,

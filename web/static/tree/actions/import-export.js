@@ -9,11 +9,14 @@ import { download, saveBlob } from "../../widgets/download.js"
 import { linesOf } from "../../connection/search.js"
 import { base, isBelow, join, pathError, visible } from "../../connection/path.js"
 import { Problem, problemBox, errorMessage } from "../../connection/problems.js"
-import { subtreeSize, BYTES_LIMIT, commonAncestor, previewImport, pathMapper, ndjson, parseLines, readTree, localError, topmost, ZNODES_LIMIT } from "../../connection/subtree.js"
+import { BYTES_LIMIT, commonAncestor, isExport, localError, ndjson, parseLines, pathMapper, previewImport, readTree, subtreeSize, topmost, ZNODES_LIMIT } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
+import { applyDocument, documentCurl, planDocument, planView } from "./document.js"
 
 // Rows per page of the preview.
 const PAGE = 200
+// The pause in typing after which a document is planned again.
+const TYPING_MS = 200
 const PROGRESS_MS = 1500
 // How long the warning about an incomplete export is shown.
 const WARNING_MS = 60000
@@ -70,11 +73,13 @@ export function exportSelection(app, paths) {
   })
 }
 
-/** Reads and parses an export file. @param {File} file */
+/** Reads a file. It parses an export, and leaves a document to the server. @param {File} file */
 async function readFile(file) {
   const tooLarge = "The file is too large for the browser. Use holt import."
   if (file.size > BYTES_LIMIT) throw localError(tooLarge)
-  const { trees, errors } = parseLines(new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer()))
+  const bytes = new Uint8Array(await file.arrayBuffer())
+  if (!isExport(file.name, new TextDecoder().decode(bytes))) return { trees: [], errors: [], content: bytes }
+  const { trees, errors } = parseLines(new TextDecoder("utf-8", { fatal: true }).decode(bytes))
   const n = trees.flat().length
   if (!errors.length && (!n || n > ZNODES_LIMIT)) throw localError(n ? tooLarge : "The file is empty.")
   return { trees, errors }
@@ -129,6 +134,8 @@ export function importDialog(app, path) {
   let trees = /** @type {TreeLine[][]} */ ([]), from = "/", latest = 0, loading = false
   // The state that the visible preview is based on, or "" if there is no preview.
   let previewState = ""
+  // The content of the file if it is a document, and the plan that is shown for it.
+  let content = /** @type {Bytes | undefined} */ (undefined), shownPlan = ""
   let result = /** @type {any[] | null} */ (null)
   const move = (/** @type {string} */ p) => pathMapper(from, to.value)(p)
   const url = (/** @type {TreeLine[]} */ t) => app.api.url("/v1/tree", move(t[0].path), { parents: true, replace: replace.box.checked })
@@ -138,23 +145,58 @@ export function importDialog(app, path) {
     if (!f) return
     const id = ++latest
     trees = []
+    content = undefined
+    shownPlan = ""
     fill(view, progress())
     try {
       const read = await readFile(f)
       if (id !== latest) return // another file was chosen
       if (read.errors.length) {
-        return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.errors.map((m) => h("li", null, `Line ${m.line}: `, pathText(m.text))))))
+        return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.errors.map((m) => h("li", null, `Line ${m.line}: `, visible(m.text))))))
       }
       trees = read.trees
+      content = read.content
     } catch (err) {
       if (id !== latest) return
       return fill(view, problemBox(err instanceof Problem ? err : localError(`The file cannot be read: ${err instanceof Error ? err.message : ""}`)))
     }
+    replace.element.hidden = !!content
+    if (content) return preview()
     from = commonAncestor(trees.map((t) => t[0].path))
     to.value = from === "/" ? path : isBelow(path, from) || isBelow(from, path) ? from : join(path, base(from))
     await preview()
   }
+  /** Shows the plan of a document. Returns its write, or null if there is nothing to apply. @param {Bytes} body */
+  async function previewDocument(body) {
+    const id = ++latest, name = file.files?.[0]?.name || "FILE"
+    const write = { path: to.value, body, prune: false, json: /\.json$/i.test(name) }
+    box.say(documentCurl(app, write, name))
+    try {
+      if (pathError(write.path)) throw localError(pathError(write.path))
+      const plan = await planDocument(app, write)
+      if (id !== latest) return null
+      shownPlan = JSON.stringify([write.path, plan.changes])
+      fill(view, planView(plan), h("p", { class: "quiet" }, "Znodes that the file does not mention are kept."))
+      // A plan has no ETag if the server did not read the whole subtree.
+      return plan.changes.length ? { ...write, etag: plan.etag || "*" } : null
+    } catch (err) {
+      if (id !== latest) return null
+      shownPlan = ""
+      fill(view, problemBox(err, preview))
+      return null
+    }
+  }
+  /** Plans again, so that a change elsewhere in the subtree does not fail the import. @param {Bytes} body */
+  async function importDocument(body) {
+    clearTimeout(typingTimer)
+    const reviewed = shownPlan, write = await previewDocument(body)
+    if (!write || stop.signal.aborted) return false
+    if (shownPlan !== reviewed) throw localError("The plan has changed, so nothing was written. Check it and import again.")
+    await applyDocument(app, write)
+    return true
+  }
   async function preview() {
+    if (content) await previewDocument(content)
     if (!trees.length) return
     const id = ++latest
     previewState = ""
@@ -166,7 +208,7 @@ export function importDialog(app, path) {
   }
   const loadPreview = () => buildPreview(app, trees, move, replace.box.checked, stop.signal).catch((err) => ({ rows: problemBox(err, preview), state: "" }))
   async function run() {
-    rejectIf(file, !trees.length && "Choose a valid export file first.")
+    rejectIf(file, !trees.length && "Choose a valid file first.")
     rejectIf(to, pathError(to.value))
     const previewed = previewState
     // Later changes in the dialog do not affect this import.
@@ -187,15 +229,22 @@ export function importDialog(app, path) {
       loading = false
     }
   }
+  replace.element.hidden = true
+  // The plan follows the typing. Otherwise it would first appear during the click that applies it.
+  let typingTimer = 0
+  to.addEventListener("input", () => {
+    clearTimeout(typingTimer)
+    if (content) typingTimer = window.setTimeout(preview, TYPING_MS)
+  })
   const d = openDialog({
-    title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run }],
+    title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run: () => (content ? importDocument(content) : run()) }],
     guard: () => (loading ? "The import is running. Znodes already imported will stay." : ""),
     closed: () => {
       stop.abort()
       if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
     },
-    body: [field("File", file, "Choose an export file, or drop it here."),
-      h("div", { onchange: preview }, field("To", to, "The path for the top znode of the file, or for the common parent if there are several."), replace.element), view, box.element],
+    body: [field("File", file, "YAML, JSON or an export. Choose a file, or drop it here."),
+      h("div", { onchange: preview }, field("To", to, "The znode that receives the file's top level."), replace.element), view, box.element],
   })
 }
 

@@ -1,11 +1,11 @@
-// The dialog that reverts a znode or a subtree to an earlier state, or restores a deleted one. It previews the server's
-// dry run, and the revert fails if one of the previewed znodes has changed since.
+// The dialogs that revert a znode or a subtree to an earlier state, restore a deleted one, or undo one transaction. They
+// preview the server's dry run, and write nothing if one of the previewed znodes has changed since.
 
 import { curl } from "../../connection/curl.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
-import { checkbox, checkWritable, curlBox, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
+import { checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
 import { versionAt, versionDiff } from "../znode/history-diff.js"
 import { asProblem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
@@ -26,7 +26,7 @@ function describePlan(plan) {
     h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
       transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
     deleted > 0 && h("p", { class: "notice" }, `${plural(deleted, "znode")} that did not exist then will be deleted.`),
-    h("ul", { class: "paths", tabindex: 0, "aria-label": "Planned changes" }, changes.slice(0, LISTED_CHANGES).map((c) => h("li", null, verbs[c.op], " ", pathText(c.path))),
+    h("ul", { class: "plan", tabindex: 0, "aria-label": "Planned changes" }, changes.slice(0, LISTED_CHANGES).map((c) => h("li", null, h("span", { class: `action ${c.op}` }, verbs[c.op]), " ", pathText(c.path))),
       changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
   ]
 }
@@ -65,7 +65,7 @@ export function revertDialog(app, { path, to, recursive, label = "Revert" }, onD
     if (!shown?.plan.changes.length) throw localError(`Cannot ${label.toLowerCase()}: see the message above.`)
     try {
       const result = await (await app.api.writeOnce("POST", shown.url, { timeout: REVERT_TIMEOUT })).json()
-      toastSuccess(app, `${path} is back to its state at zxid ${count(to)}: ${summary(result)}.`)
+      toastSuccess(app, `${path} is back to its state at zxid ${to}: ${summary(result)}.`)
     } catch (err) {
       await refresh()
       const { code, body } = asProblem(err)
@@ -76,6 +76,35 @@ export function revertDialog(app, { path, to, recursive, label = "Revert" }, onD
   descendants.box.checked = recursive
   descendants.box.addEventListener("change", () => dialog.hold(refresh()))
   const dialog = openDialog({ title: `${label} a znode`, wide: true, buttons: [{ label, kind: "main", run }],
-    body: [h("p", null, pathText(path), ` will return to its state at zxid ${count(to)}.`), descendants.element, preview, box.element] })
+    body: [h("p", null, pathText(path), ` will return to its state at zxid ${to}.`), descendants.element, preview, box.element] })
   dialog.hold(refresh())
+}
+
+/** Opens the dialog that undoes what one transaction did at and below a path.
+ * @param {App} app @param {string} path @param {number} transaction its zxid @param {() => void} onDone */
+export function undoTransactionDialog(app, path, transaction, onDone) {
+  if (!checkWritable(app)) return
+  const url = (/** @type {boolean} */ dryRun) => app.api.url("/v1/revert", path, { transaction, recursive: true, dry_run: dryRun })
+  const preview = h("div", null, progress())
+  let possible = false
+  async function refresh() {
+    try {
+      const plan = /** @type {RevertPlan} */ (await (await app.api.request("POST", url(true), { timeout: REVERT_TIMEOUT })).json())
+      possible = plan.changes.length > 0
+      const skipped = (plan.skipped || []).map((z) => z.path)
+      fill(preview, (possible || !skipped.length) && describePlan(plan), skipped.length > 0 && h("div", { class: "notice" },
+        "These znodes are not fully restored, because they have new children or their history is incomplete:", pathList(skipped)))
+    } catch (err) {
+      fill(preview, problemBox(err, refresh))
+    }
+  }
+  async function run() {
+    if (!possible) throw localError("Cannot undo: see the message above.")
+    const result = await (await app.api.writeOnce("POST", url(false), { timeout: REVERT_TIMEOUT })).json()
+    toastSuccess(app, `The transaction was undone: ${summary(result)}.`)
+    onDone()
+  }
+  openDialog({ title: "Undo a transaction", wide: true, buttons: [{ label: "Undo", kind: "main", run }],
+    body: [h("p", null, `This undoes transaction ${transaction} at and below `, pathText(path), ". Other changes are kept."), preview, curlBox(curl("POST", url(false))).element],
+  }).hold(refresh())
 }

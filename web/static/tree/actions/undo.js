@@ -1,4 +1,4 @@
-// Undoes deletes, using copies that are kept in memory while the tab is open.
+// Undoes deletes and small changes, using copies that are kept in memory while the tab is open.
 
 import { Withheld } from "../../connection/acl.js"
 import { button, toastSuccess, pathList, readTxn, txn } from "../../widgets/helpers.js"
@@ -13,7 +13,7 @@ import { ago, plural } from "../../widgets/format.js"
 const UNDO_MAX = 10
 export const UNDO_LIMITS = { znodes: 1000, bytes: 1 << 20 }
 // How long a toast offers the undo.
-const UNDO_MS = 30000
+export const UNDO_MS = 30000
 // The number of ACLs that are read concurrently.
 const ACL_READS = 6
 
@@ -70,7 +70,7 @@ export function offerUndo(app, entry, text, unsure) {
 /** Recreates the deleted znodes and reverts the accompanying changes in one transaction. It fails if one of the znodes
  * exists again.
  * @param {App} app @param {UndoEntry} entry */
-async function undo(app, entry) {
+export async function undo(app, entry) {
   if (entry.ops?.length && entry.epoch !== app.api.epoch) throw new Problem({ code: "replaced" })
   const own = pageSession(app), { kept, lost } = splitEphemerals(entry.trees.flat(), own.owner)
   const ops = [...createOps(kept, (p) => p), ...(entry.ops || [])]

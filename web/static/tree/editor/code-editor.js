@@ -70,6 +70,15 @@ const marks = StateField.define({
   provide: (field) => [EditorView.decorations.from(field, (m) => m.text), gutterLineClass.from(field, (m) => m.lines)],
 })
 
+/** Replaces the selection with typed text. Chromium would copy the colour of the replaced text into a style attribute,
+ * which violates the content security policy.
+ * @param {InputEvent} e @param {EditorView} view */
+function typeOverSelection(e, view) {
+  if (e.inputType !== "insertText" || !e.cancelable || !e.data || view.state.selection.main.empty) return false
+  view.dispatch({ ...view.state.replaceSelection(e.data.replace(/\r\n?/g, "\n")), userEvent: "input.type", scrollIntoView: true })
+  return true
+}
+
 /** The extensions that do not depend on the text. */
 const common = [
   EditorState.lineSeparator.of("\n"), EditorState.phrases.of(phrases), EditorView.lineWrapping, EditorView.clipboardInputFilter.of((text) => text.replace(/\r\n?/g, "\n")),
@@ -77,7 +86,7 @@ const common = [
   highlightSpecialChars({ specialChars: new RegExp(`(?!\t)${invisibleCharacters.source}`, "gu"), render: (code) => h("span", { class: "cm-specialChar" }, visible(String.fromCodePoint(code))) }),
   keymap.of([...searchKeymap.filter((k) => !["Mod-d", "Mod-Shift-l"].includes(k.key || "")), ...historyKeymap, indentWithTab, ...standardKeymap]),
   // A dropped file replaces the whole text. The enclosing Editor handles that, so CodeMirror ignores it.
-  EditorView.domEventHandlers({ drop: (e) => !!e.dataTransfer?.files.length }),
+  EditorView.domEventHandlers({ drop: (e) => !!e.dataTransfer?.files.length, beforeinput: typeOverSelection }),
 ]
 
 /** Detects the unit of indentation in a text. @param {string} text */

@@ -7,7 +7,7 @@ import { bytesOf } from "../../connection/api.js"
 import { curl } from "../../connection/curl.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { withParents } from "../actions/create.js"
-import { visible } from "../../connection/path.js"
+import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
 import { count, size } from "../../widgets/format.js"
 import { check, detect, kinds, errorList } from "../../widgets/data/viewers.js"
@@ -17,6 +17,7 @@ import { toDraft, compress } from "../../widgets/data/gzip.js"
 import { hexLines, hexView } from "../../widgets/data/hex.js"
 import { lineEnd } from "../../widgets/data/text.js"
 import { plainTextArea } from "./text-area.js"
+import { iconButton } from "../../widgets/icons.js"
 
 // The delay in ms between the last keystroke and the syntax check.
 const CHECK_DELAY = 300
@@ -54,9 +55,9 @@ export class Editor {
      * @type {ZnodeSnapshot | null | undefined} */
     this.pendingRead = undefined
     this.timer = 0
-    this.title = h("p")
+    this.title = h("p", { class: "quiet" })
     this.notice = h("div", { role: "alert" })
-    this.area = plainTextArea(`Data of ${visible(path)}`, () => this.onInput())
+    this.area = plainTextArea(`Data of ${visiblePath(path)}`, () => this.onInput())
     this.areaBox = h("div", { class: "area" }, this.area.element)
     this.hex = h("div")
     this.errors = h("div", { "aria-live": "polite" })
@@ -65,13 +66,18 @@ export class Editor {
     this.formatter = h("button", { type: "button", onclick: () => {
       this.area.value = this.check().format?.(this.area.value) ?? this.area.value
     } }, "Format")
-    this.finder = h("button", { type: "button", hidden: true, title: "Ctrl+F", onclick: () => this.area.find() }, "Find")
-    this.fileInput = h("input", { type: "file", onchange: () => this.replace() })
+    this.finder = iconButton("search", "Find", () => this.area.find())
+    this.fileInput = h("input", { type: "file", hidden: true, onchange: () => this.replace() })
+    this.fileButton = iconButton("upload", "Load a file", () => {
+      this.fileInput.value = "" // otherwise choosing the same file again has no effect
+      this.fileInput.click()
+    })
     this.element = h("div", { onkeydown: (/** @type {KeyboardEvent} */ e) => this.key(e), ondrop: (/** @type {DragEvent} */ e) => this.drop(e) }, this.title, this.notice,
       h("div", { class: "row" }, h("button", { type: "button", class: "main", onclick: () => this.review() }, "Save…"),
-        h("button", { type: "button", onclick: () => this.leave() }, "Stop editing"), this.kinds, this.formatter, this.finder, h("label", null, "Replace with a file ", this.fileInput)),
+        h("button", { type: "button", onclick: () => this.leave() }, "Stop editing"),
+        h("div", { class: "row push" }, this.formatter, this.kinds, this.finder, this.fileButton, this.fileInput)),
       this.areaBox, this.hex, this.errors)
-    this.guard = () => (this.dirty() ? `The changes to ${visible(path)} are not saved.` : "")
+    this.guard = () => (this.dirty() ? `The changes to ${visiblePath(path)} are not saved.` : "")
     app.guards.add(this.guard)
     app.unsaved = () => (!this.stopped && this.dirty() ? this.mine().text : undefined)
     /** Handles Ctrl+S regardless of the focus. @param {KeyboardEvent} e */
@@ -86,11 +92,16 @@ export class Editor {
   /** Starts editing the given version. @param {ZnodeSnapshot} snapshot */
   async start(snapshot) {
     this.busy = true
-    const [draft, area] = await Promise.all([toDraft(snapshot.bytes || new Uint8Array()), loadCodeEditor(`Data of ${visible(this.path)}`, () => this.onInput())])
-    if (area) fill(this.areaBox, (this.area = area).element)
+    const [draft] = await Promise.all([toDraft(snapshot.bytes || new Uint8Array()), this.loadArea(`Data of ${visiblePath(this.path)}`)])
     this.rebase(snapshot, draft, draft)
     this.busy = false
     this.reportRead()
+  }
+
+  /** Replaces the plain text area with the code editor, if that can be loaded. @param {string} label */
+  async loadArea(label) {
+    const area = await loadCodeEditor(label, () => this.onInput())
+    if (area) fill(this.areaBox, (this.area = area).element)
   }
 
   /** Continues editing mine with theirs as the new base.
@@ -104,20 +115,26 @@ export class Editor {
   }
 
   /** Shows a draft in the editor. @param {Draft} draft */
-  showDraft({ text, bytes }) {
-    const { base } = this
+  showDraft(draft) {
+    const { text, bytes } = draft
     this.file = text === undefined ? bytes : null
     this.areaBox.hidden = this.kinds.hidden = this.file !== null
     this.finder.hidden = this.file !== null || !this.area.keepsLineEndings
     this.area.value = text || ""
     fill(this.hex, this.file?.length ? hexView(this.file) : null)
     fill(this.notice)
+    this.describe(draft)
+    this.check()
+  }
+
+  /** Chooses the syntax of a draft, and says what is being edited. @param {Draft} draft */
+  describe({ text, bytes }) {
+    const { base } = this
     this.kinds.value = detect(bytes).kind
     this.kind = this.kinds.value ||= "text"
     const end = lineEnd(text || "")
     this.title.textContent = `Editing version ${count(base.version)}${base.gzipped ? ", decompressed; it is compressed with gzip again when you save" : ""}. ` +
       (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.keepsLineEndings ? "are kept." : "become uniform if you edit."}`)
-    this.check()
   }
 
   /** Returns the data that would be saved, before compression. @returns {Draft} */
@@ -133,7 +150,7 @@ export class Editor {
   }
 
   focus() {
-    (this.file ? this.fileInput : this.area).focus()
+    (this.file ? this.fileButton : this.area).focus()
   }
 
   stop() {
@@ -180,8 +197,8 @@ export class Editor {
   }
 
   /** Accepts a file that was dropped anywhere on the editor. @param {DragEvent} e */
-  drop({ target, dataTransfer }) {
-    if (!dataTransfer?.files.length || target === this.fileInput) return
+  drop({ dataTransfer }) {
+    if (!dataTransfer?.files.length) return
     this.fileInput.files = dataTransfer.files
     this.replace()
   }
@@ -218,7 +235,8 @@ export class Editor {
       title: "Save changes?", wide: true, closed: () => this.dialogClosed(),
       body: [syntaxErrors.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", errorList(syntaxErrors)),
         h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(draftText(base), draftText(mine))],
-      buttons: [{ label: syntaxErrors.length ? "Save anyway" : "Save", kind: syntaxErrors.length ? "danger" : "main", run: () => this.save(false) }, { label: "Save and keep editing", run: () => this.save(true) }],
+      buttons: [{ label: syntaxErrors.length ? "Save anyway" : "Save", kind: syntaxErrors.length ? "danger" : "main", focused: !syntaxErrors.length, run: () => this.save(false) },
+        { label: "Save and keep editing", run: () => this.save(true) }],
     })
   }
 

@@ -31,7 +31,7 @@ export async function changeDiff(app, { path, zxid, op }) {
   const [before, after] = await Promise.all([op === "create" ? undefined : versionAt(app, path, zxid - 1), versionAt(app, path, zxid)])
   if (!after) return quiet("This version is no longer retained.")
   if (!before && op === "delete") return quiet("The deleted version is no longer retained.")
-  const note = before ? op !== "delete" && `Compared with version ${count(before.version)} at zxid ${count(before.zxid)}.`
+  const note = before ? op !== "delete" && `Compared with version ${count(before.version)} at zxid ${before.zxid}.`
     : op !== "create" && "The previous version is not available, so the whole value is shown."
   return [note && quiet(note), await versionDiff(before, after)]
 }

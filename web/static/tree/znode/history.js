@@ -7,11 +7,12 @@ import { count } from "../../widgets/format.js"
 import { button, checkbox, nearestExisting, progress, writeButton } from "../../widgets/helpers.js"
 import { changeDiff } from "./history-diff.js"
 import { POLL_MS, quiet, shortZnodeLink, znodeLink } from "../../widgets/listing.js"
-import { ancestors, base, isBelow, parent, visible } from "../../connection/path.js"
+import { ancestors, base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { poll, reconcile } from "../../widgets/poll.js"
 import { problemBox } from "../../connection/problems.js"
-import { restoreDialog, revertDialog } from "../actions/revert.js"
+import { restoreDialog, revertDialog, undoTransactionDialog } from "../actions/revert.js"
 import { age, moment } from "./stat.js"
+import { MAX_DESCENDANTS, readSmallSubtree } from "./children.js"
 
 const PAGE_SIZE = 20 // changes
 const REFRESH_DELAY = 500 // ms during which the changes of a busy znode are combined into one refresh
@@ -54,8 +55,8 @@ function changeList(app, path, { label, query, make, renew, show }) {
 function changes(app, path, recursive, onRevert) {
   let expandNext = !recursive // The newest change starts out expanded.
   /** @param {HistoryChange} c @param {HistoryPage} page */
-  function make(c, { since }) {
-    const diff = h("div", { hidden: true }), subject = `zxid ${c.zxid}${recursive ? ` of ${visible(c.path)}` : ""}`
+  function make(c, { since, changes: listed }) {
+    const diff = h("div", { hidden: true }), subject = `zxid ${c.zxid}${recursive ? ` of ${visiblePath(c.path)}` : ""}`
     function load() {
       fill(diff, progress())
       changeDiff(app, c).then((view) => fill(diff, view), (err) => fill(diff, problemBox(err, load)))
@@ -69,13 +70,21 @@ function changes(app, path, recursive, onRevert) {
     if (expandNext) toggle()
     expandNext = false
     // A version from before the history started can be read only from the start onwards.
-    const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visible(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert))
-      : writeButton("Revert…", `Revert to ${subject}`, () => revertDialog(app, { path, to: Math.max(c.zxid, since.zxid), recursive }, onRevert))
-    if (c.op !== "delete") action.classList.add("revert")
-    return h("li", null, h("div", { class: "row" },
-      h("div", null, recursive && [shortZnodeLink(c.path), h("br")], opLabels[c.op], byline(c), h("br"),
-        h("small", null, c.time > 0 && [moment(c.time), ", "], `version ${count(c.version)}, zxid ${count(c.zxid)}`)),
-      h("span", { class: "badge" }, "current"), action, diffButton), diff)
+    const revert = writeButton("Revert…", `Revert to zxid ${c.zxid}`, () => revertDialog(app, { path, to: Math.max(c.zxid, since.zxid), recursive }, onRevert))
+    revert.classList.add("revert")
+    revert.title = "Return to the state after this change"
+    const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visiblePath(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert)) : revert
+    const when = c.time > 0 && [moment(c.time), ", "], badge = h("span", { class: "badge" }, "current")
+    if (!recursive) {
+      return h("li", null, h("div", { class: "row" },
+        h("div", null, opLabels[c.op], byline(c), h("br"), h("small", null, when, `version ${count(c.version)}, zxid ${c.zxid}`)), badge, action, diffButton), diff)
+    }
+    // The first change of each transaction carries the heading and the actions of the whole transaction.
+    const heading = listed.find((other) => other.zxid === c.zxid) === c && h("div", { class: "row transaction" },
+      h("div", null, c.time > 0 && age(c.time), h("small", null, byline(c), ` · zxid ${c.zxid}`)), badge, revert,
+      c.zxid > since.zxid && writeButton("Undo…", `Undo transaction ${c.zxid}`, () => undoTransactionDialog(app, path, c.zxid, onRevert)))
+    return h("li", null, heading, h("div", { class: "row" },
+      h("div", null, h("span", { class: `action ${c.op}` }, opLabels[c.op]), " ", shortZnodeLink(c.path)), action !== revert && action, diffButton), diff)
   }
   return changeList(app, path, {
     label: "Changes of the znode", query: { recursive }, make, renew: (row, isNewest) => row.classList.toggle("current", isNewest),
@@ -89,7 +98,7 @@ const deletedChildren = (app, path, onRestore) => changeList(app, path, {
   label: "Recently deleted children", query: { deleted: true },
   show: (page, isFirst) => (page.changes.length > 0 || !isFirst) && h("h3", null, "Recently deleted children"),
   make: (c) => h("li", null, h("div", { class: "row" }, h("div", null, shortZnodeLink(c.path, base(c.path)), " was deleted ", age(c.time), byline(c)),
-    writeButton("Restore…", `Restore ${visible(base(c.path))}`, () => restoreDialog(app, c, onRestore)))),
+    writeButton("Restore…", `Restore ${visiblePath(base(c.path))}`, () => restoreDialog(app, c, onRestore)))),
 })
 
 /** Creates the content of the History tab. changed schedules a refresh. @param {App} app @param {Znode} znode */
@@ -97,14 +106,22 @@ export function historyPanel(app, { path, stat }) {
   if (stat.ephemeral_owner) return { element: quiet("Ephemeral znodes have no history."), changed() {} }
   const descendants = checkbox("Include descendants"), container = h("div")
   const deleted = deletedChildren(app, path, refresh)
-  let list = changes(app, path, false, refresh), timer = 0
-  descendants.box.addEventListener("change", () => fill(container, (list = changes(app, path, descendants.box.checked, refresh)).element))
-  fill(container, list.element)
-  const element = h("div", { class: "history" }, deleted.element, h("h3", null, "Changes"), descendants.element, container)
+  let list = /** @type {ReturnType<Poll> | null} */ (null), timer = 0
+  const showList = () => fill(container, (list = changes(app, path, descendants.box.checked, refresh)).element)
+  descendants.box.addEventListener("change", showList)
+  // The history of a small subtree includes its descendants, as its outline does.
+  if (stat.num_children > 0 && stat.num_children <= MAX_DESCENDANTS) {
+    readSmallSubtree(app.api, path).catch(() => null).then((small) => {
+      if (list) return
+      descendants.box.checked = !!small
+      showList()
+    })
+  } else showList()
+  const element = h("div", { class: "history" }, deleted.element, h("div", { class: "title" }, h("h3", null, "Changes"), descendants.element), container)
   function refresh() {
     timer = 0
     if (!element.isConnected) return
-    list.now()
+    list?.now()
     deleted.now()
   }
   return { element, changed() { timer ||= window.setTimeout(refresh, REFRESH_DELAY) } }

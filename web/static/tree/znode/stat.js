@@ -49,9 +49,9 @@ function lines(z) {
     ["num_children", "Children", count(s.num_children), ""],
     ["cversion", "Children version", count(s.cversion), s.cversion ? `Children were created or deleted ${times(s.cversion)}.` : "It never had children."],
     ["aversion", "ACL version", count(s.aversion), `Its ACL was ${set(s.aversion)}.`],
-    ["czxid, ctime", "Created", "zxid " + count(s.czxid), when(s.ctime)],
-    ["mzxid, mtime", "Modified", "zxid " + count(s.mzxid), s.mzxid === s.czxid ? "Never." : when(s.mtime)],
-    ["pzxid", "Children last changed", "zxid " + count(s.pzxid), s.pzxid === s.czxid ? "Never." : "A child was created or deleted."],
+    ["czxid, ctime", "Created", "zxid " + s.czxid, when(s.ctime)],
+    ["mzxid, mtime", "Modified", "zxid " + s.mzxid, s.mzxid === s.czxid ? "Never." : when(s.mtime)],
+    ["pzxid", "Children last changed", "zxid " + s.pzxid, s.pzxid === s.czxid ? "Never." : "A child was created or deleted."],
     ["ephemeral_owner", "Session", owner ? h("a", { href: link("sessions", owner) }, owner) : "none", owner ? "Deleted when that session ends." : "It belongs to no session."],
     ["ttl_ms", "TTL", z.ttl_ms ? duration(z.ttl_ms) : "none", expiry(z)],
   ]

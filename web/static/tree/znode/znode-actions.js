@@ -1,4 +1,4 @@
-// The actions above a znode: a button for each common one, and a menu with the rest.
+// The actions above a znode: one primary button, an icon for each common action, and a menu with the rest.
 
 import { createDialog } from "../actions/create.js"
 import { deleteDialog } from "../actions/delete.js"
@@ -10,6 +10,7 @@ import { notified, toggleNotify } from "../../shell/notify.js"
 import { base } from "../../connection/path.js"
 import { bookmarks, toggleBookmark } from "../../shell/recent.js"
 import { link } from "../../shell/route.js"
+import { icon, iconButton } from "../../widgets/icons.js"
 
 /** Loads the module for exports, and starts one. @param {App} app @param {string[]} paths */
 export const exportSelection = (app, paths) => import("../actions/import-export.js").then((m) => m.exportSelection(app, paths), app.shell.showError)
@@ -20,31 +21,35 @@ export const importDialog = (app, path) => import("../actions/import-export.js")
 /** Describes the action that each permission allows. */
 const permissionActions = Object.entries({ w: "edit its data", c: "create children", d: "delete children", a: "edit its ACL" })
 
-/** Returns the controls for a znode. edit is null while the znode is being edited.
+/** Returns the controls for a znode. The primary action of a directory is to edit its subtree, and that of any other
+ * znode is to edit its data. edit is null while an editor is open.
  * @param {App} app @param {string} path
- * @param {{exists: boolean, ephemeral: boolean, permissions: string, edit: (() => void) | null, showQueue: () => void}} znode */
-export function znodeActions(app, path, { exists, ephemeral, permissions, edit, showQueue }) {
+ * @param {{exists: boolean, ephemeral: boolean, directory: boolean, permissions: string, edit: ((subtree: boolean) => void) | null, showQueue: () => void}} znode */
+export function znodeActions(app, path, { exists, ephemeral, directory, permissions, edit, showQueue }) {
   const writable = exists && !app.readOnly(), movable = writable && path !== "/"
-  const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, kind = "plain") => h("button", { type: "button", class: kind, onclick }, text)
+  const editData = writable && edit && permissions.includes("w") && { label: directory ? "Edit data" : "Edit", run: () => edit(false) }
+  const editSubtree = writable && edit && !ephemeral && { label: "Edit as YAML", run: () => edit(true) }
+  const [primary, secondary] = directory ? [editSubtree, editData] : [editData, editSubtree]
   const items = () => [
+    ...(secondary ? [secondary] : []),
     ...(movable ? [{ label: "Move", run: () => moveDialog(app, path) }, { label: "Duplicate", run: () => duplicateDialog(app, path) }] : []),
     ...(exists ? [
-      { label: "Compare with…", run: () => app.route.go(link("compare", "", { a: path })) },
+      { label: "Compare with…", startsGroup: movable, run: () => app.route.go(link("compare", "", { a: path })) },
       { label: "Show lock queue", run: showQueue },
       { label: "Export", run: () => exportSelection(app, [path]) },
       { label: "Download raw", run: () => download(app, app.api.url("/v1/znodes", path), base(path).replace("/", "root")).catch(app.shell.showError) },
     ] : []),
-    { label: "Bookmark", checked: bookmarks(app).includes(path), run: () => toggleBookmark(app, path) },
+    { label: "Bookmark", startsGroup: exists, checked: bookmarks(app).includes(path), run: () => toggleBookmark(app, path) },
     { label: "Notify me", checked: notified.has(path), run: () => toggleNotify(app, path) },
   ]
   const forbidden = permissionActions.filter(([p]) => !permissions.includes(p)).map(([, text]) => text)
   const note = app.readOnly() ? "This page is read-only." : exists && forbidden.length > 0 && `You have no permission to ${new Intl.ListFormat("en", { type: "disjunction" }).format(forbidden)}.`
   return [
-    writable && edit && permissions.includes("w") && button("Edit", edit),
-    writable && !ephemeral && permissions.includes("c") && button("Create child", () => createDialog(app, path)),
-    movable && button("Delete", () => deleteDialog(app, [path]), "danger"),
-    button("Copy path", () => app.shell.copy(path)),
-    menuButton("More", "More actions", items),
     note && h("span", { class: "quiet" }, note),
+    primary && h("button", { type: "button", class: "main", onclick: primary.run }, icon("edit"), primary.label),
+    writable && !ephemeral && permissions.includes("c") && iconButton("plus", "Create child", () => createDialog(app, path)),
+    movable && iconButton("trash", "Delete", () => deleteDialog(app, [path])),
+    iconButton("copy", "Copy path", () => app.shell.copy(path)),
+    menuButton("more", "More actions", items),
   ]
 }

@@ -2,7 +2,7 @@
 // while it is shown.
 
 import { fill, h, tabs } from "../../widgets/dom.js"
-import { ancestors, base, decodedName, isLockEntry, join, parent, visible } from "../../connection/path.js"
+import { ancestors, base, decodedName, isLockEntry, join, parent, visiblePath } from "../../connection/path.js"
 import { bytesOf } from "../../connection/api.js"
 import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "../../connection/problems.js"
 import { lastAuthor } from "./author.js"
@@ -11,12 +11,13 @@ import { curl } from "../../connection/curl.js"
 import { link } from "../../shell/route.js"
 import { localTime, count, size, duration } from "../../widgets/format.js"
 import { viewer } from "../../widgets/data/viewers.js"
-import { Editor } from "../editor/editor.js"
 import { statTable } from "./stat.js"
 import { recreateZnode, substituteLink } from "./missing-znode.js"
-import { childrenTable, MAX_CHILDREN } from "./children.js"
+import { MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
 import { isEntryName } from "../../locks/lock-roles.js"
 import { znodeActions } from "./znode-actions.js"
+import { Outline } from "./outline.js"
+import { InlineValue, shortValue } from "../editor/inline-value.js"
 
 // Data larger than this many bytes is loaded only on request.
 const MAX_AUTO_LOAD = 256 << 10
@@ -70,10 +71,15 @@ class Pane {
     this.permissionsKey = ""
     /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
     this.acl = undefined
-    this.children = /** @type {ReturnType<typeof childrenTable> | null} */ (null)
+    this.children = /** @type {Outline | null} */ (null)
+    // Shows the data if it is short.
+    this.value = /** @type {InlineValue | null} */ (null)
+    this.editsInPlace = false
+    // The data from which the viewer was last rendered.
+    this.shownBytes = /** @type {Bytes | null} */ (null)
     // The inputs from which the header was last rendered.
     this.headKey = ""
-    this.editing = /** @type {Editor | null} */ (null)
+    this.editing = /** @type {import("../editor/editor.js").Editor | null} */ (null)
     /** The rendered content of each tab. @type {Record<string, HTMLElement>} */
     this.panels = {}
     this.queue = /** @type {ReturnType<Poll> | null} */ (null)
@@ -88,7 +94,7 @@ class Pane {
     this.tabs = tabs("Znode details", tabList, "data", (id) => this.pick(id))
     this.content = h("div", null, this.tabs.bar, this.tabs.panel)
     this.element = h("section", { class: "znode", "aria-label": "Znode" }, h("nav", { "aria-label": "Path", class: "crumbs" }, this.crumbs),
-      this.heading, this.badges, this.decoded, this.actions, this.note, this.content, this.asOf)
+      h("div", { class: "title" }, h("div", null, this.heading, " ", this.badges), this.actions), this.decoded, this.note, this.content, this.asOf)
     this.cleanups = /** @type {(() => void)[]} */ ([])
   }
 
@@ -105,6 +111,7 @@ class Pane {
     this.close()
     this.tabs.panel.classList.remove("flash")
     Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined })
+    this.value = new InlineValue(this.app, path, () => this.renderData())
     fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
       href: link("tree", p), "aria-current": p === path ? "page" : null,
       onclick: (/** @type {MouseEvent} */ e) => {
@@ -112,8 +119,8 @@ class Pane {
         // Keep the expanded directories expanded.
         e.preventDefault()
         this.app.route.go(link("tree", p, this.app.route.address.query))
-      } }, h("bdi", null, visible(base(p)))))))
-    fill(this.heading, h("bdi", null, visible(base(path))))
+      } }, h("bdi", null, visiblePath(base(p)))))))
+    fill(this.heading, h("bdi", null, visiblePath(base(path))))
     this.heading.classList.toggle("long", base(path).length > LONG_NAME)
     const decoded = decodedName(base(path))
     fill(this.decoded, decoded && [h("span", { class: "quiet" }, "Decoded name: "), h("bdi", { class: "mono" }, decoded)])
@@ -140,7 +147,9 @@ class Pane {
     for (const stop of this.cleanups.splice(0)) stop()
     this.stopReading()
     this.stopEditing()
-    this.showChildren(false)
+    this.value?.stop()
+    this.children?.close()
+    this.children = null
     this.path = ""
   }
 
@@ -156,7 +165,8 @@ class Pane {
     this.history?.changed()
     this.problem = null
     this.editing?.changed(null)
-    this.app.shell.announce(`${visible(this.path)} ${this.snapshot ? "was deleted" : "does not exist"}`)
+    if (this.value?.editing) this.value.show(null, this.app.api.epoch)
+    this.app.shell.announce(`${visiblePath(this.path)} ${this.snapshot ? "was deleted" : "does not exist"}`)
     this.render()
   }
 
@@ -222,13 +232,14 @@ class Pane {
   /** @param {ZnodeSnapshot} now */
   onRead(now) {
     const before = this.snapshot
-    if (!this.editing && (this.status !== "ready" || before?.etag !== now.etag || before.bytes !== now.bytes)) delete this.panels.data
+    if (!this.editing && !this.value?.editing && (this.status !== "ready" || before?.etag !== now.etag || before.bytes !== now.bytes)) delete this.panels.data
     Object.assign(this, { snapshot: now, status: "ready", problem: null })
     delete this.panels.stat
     if (before?.epoch !== now.epoch) for (const tab of ["history", "access"]) delete this.panels[tab]
     if (this.panels.lock) this.queue?.now()
     if (this.panels.history) this.history?.changed()
     this.editing?.changed(now)
+    this.value?.show(now.znode, now.epoch)
     this.render()
     this.fetchPermissions(now)
     if (!this.children && now.znode.stat.num_children && !before?.znode.stat.num_children) this.fetchChildren()
@@ -236,15 +247,15 @@ class Pane {
     if (!before || before.znode.stat.mzxid === now.znode.stat.mzxid) return
     this.tabs.panel.classList.add("flash")
     setTimeout(() => this.tabs.panel.classList.remove("flash"), FLASH)
-    this.app.shell.announce(`${visible(this.path)} changed, version ${now.znode.stat.version}`)
+    this.app.shell.announce(`${visiblePath(this.path)} changed, version ${now.znode.stat.version}`)
   }
 
-  /** Offers the Lock tab, until another znode is shown, if a child is a queue entry. @param {(Znode & {name: string})[]} children */
+  /** Offers the Lock tab, until another znode is shown, if a child is a queue entry. @param {Znode[]} children */
   detectLock(children) {
-    if (children.some((c) => c.stat.ephemeral_owner && isEntryName(join(this.path, c.name)))) this.tabs.offer("lock", true)
+    if (children.some((c) => c.stat.ephemeral_owner && isEntryName(c.name ? join(this.path, c.name) : c.path))) this.tabs.offer("lock", true)
   }
 
-  /** Calls detectLock on the tabs that have no table of the children. After a failure, the menu still leads to the queue. */
+  /** Calls detectLock on the tabs that have no outline. After a failure, the menu still leads to the queue. */
   async fetchChildren() {
     const { path } = this
     const { children = [] } = await this.app.api.get("/v1/children", path, { query: { limit: MAX_CHILDREN, include: "stat" } }).catch(() => ({}))
@@ -284,15 +295,25 @@ class Pane {
     this.render()
   }
 
-  /** Starts editing as soon as the data is loaded. */
-  async edit() {
-    const { path, app, snapshot } = this
-    if (this.editing || app.readOnly()) return
-    if (!this.permissions.includes("w")) return app.shell.toast("You have no permission to edit this znode.")
-    this.editWhenLoaded = !snapshot?.bytes
-    this.loadLarge = true
-    if (!snapshot?.bytes) return this.read()
-    if (this.status !== "ready") return
+  /** Reports whether a short value is being edited. */
+  typing() {
+    return !!this.value?.editing || !!this.children?.typing()
+  }
+
+  /** Opens an editor as soon as its content is loaded. @param {boolean} [subtree] whether to edit the subtree as YAML */
+  async edit(subtree) {
+    const { path, app } = this
+    const loading = subtree ? import("../editor/document-editor.js").then((m) => m.DocumentEditor) : import("../editor/editor.js").then((m) => m.Editor)
+    const Editor = await loading.catch(() => fill(this.note, moduleLoadError()))
+    const { snapshot } = this
+    if (!Editor || path !== this.path || this.editing || app.readOnly()) return
+    if (!subtree) {
+      if (!this.permissions.includes("w")) return app.shell.toast("You have no permission to edit this znode.")
+      this.editWhenLoaded = !snapshot?.bytes
+      this.loadLarge = true
+      if (this.editWhenLoaded) return this.read()
+    }
+    if (!snapshot || this.status !== "ready") return
     const editing = (this.editing = new Editor(app, path, () => {
       this.stopEditing()
       this.render()
@@ -325,15 +346,29 @@ class Pane {
     this.app.shell.curl(this.curl())
     this.showChildren(this.tab === "data" && this.status === "ready" && !this.editing && !!this.snapshot?.znode.stat.num_children)
     if (!this.snapshot) return
+    const focused = this.value?.element.contains(document.activeElement)
+    const editable = this.status === "ready" && !this.app.readOnly() && this.permissions.includes("w") && !!shortValue(this.snapshot.znode)
+    if (editable !== this.editsInPlace && !this.editing && !this.value?.editing) delete this.panels.data
+    this.editsInPlace = editable
     const element = (this.panels[this.tab] ||= this.createPanel(this.snapshot))
-    if (this.tabs.panel.firstChild !== element) fill(this.tabs.panel, element)
+    if (this.tabs.panel.firstChild === element) return
+    fill(this.tabs.panel, element)
+    if (focused) this.value?.focus()
   }
 
-  /** @param {boolean} shown */
+  /** Catches up with the changes that were held back while the user was typing. */
+  renderData() {
+    // Replacing an unchanged panel would lose the click that closed the text field.
+    if (!this.editing && (this.shownBytes !== this.snapshot?.bytes || !this.editsInPlace)) delete this.panels.data
+    this.render()
+  }
+
+  /** Shows or removes the outline. It survives while one of its values is being edited. @param {boolean} shown */
   showChildren(shown) {
-    if (shown === !!this.children) return
+    if (this.children) this.children.element.hidden = this.tab !== "data" || !!this.editing
+    if (shown === !!this.children || this.children?.typing()) return
     this.children?.close()
-    this.children = shown ? childrenTable(this.app, this.path, (children) => this.detectLock(children)) : null
+    this.children = shown ? new Outline(this.app, this.path, (children) => this.detectLock(children), () => this.render()) : null
     if (this.children) this.content.append(this.children.element)
   }
 
@@ -342,14 +377,16 @@ class Pane {
     const z = this.snapshot?.znode
     const owner = z?.stat.ephemeral_owner
     const ready = this.status === "ready"
-    const key = JSON.stringify([path, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
+    const directory = !!z && !z.stat.data_length && z.stat.num_children > 0 && z.stat.num_children <= MAX_DESCENDANTS
+    const key = JSON.stringify([path, directory, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
     // Do not render the same header again, because that would lose the focus.
     if (key === this.headKey) return
     this.headKey = key
     fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
       isLockEntry(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${duration(z.ttl_ms)}`)])
     const focused = this.actions.contains(document.activeElement)
-    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, permissions: this.permissions, edit: this.editing ? null : () => this.edit(), showQueue: () => this.pick("lock") }))
+    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, directory, permissions: this.permissions,
+      edit: this.editing ? null : (subtree) => this.edit(subtree), showQueue: () => this.pick("lock") }))
     if (focused) this.heading.focus()
   }
 
@@ -390,10 +427,13 @@ class Pane {
       this.panels.quotas ||= lazyPanel(import("../../cluster/quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
       return h("div", null, statTable(app, znode), this.panels.quotas)
     }
-    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], lastAuthor(app, znode), !data_length && ". No data.")
+    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], lastAuthor(app, znode), !data_length && !znode.stat.num_children && ". No data.")
+    this.shownBytes = this.value?.editing ? null : bytes
+    if (this.value?.editing) return h("div", null, summary, this.value.element)
+    this.value?.render()
     if (!data_length) return summary
     return h("div", null, summary,
-      bytes ? viewer(app, bytes) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
+      bytes ? viewer(app, bytes, { stored: this.editsInPlace ? this.value?.element : undefined }) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
         h("button", { type: "button", onclick: () => { this.loadLarge = true; this.read() } }, "Load it anyway")))
   }
 

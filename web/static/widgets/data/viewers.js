@@ -10,6 +10,7 @@ import { highlightYaml, MAX_YAML_LENGTH, yamlErrors } from "./yaml.js"
 import { hexView } from "./hex.js"
 import { imageType, imageView } from "./image.js"
 import { isGzip, decompress } from "./gzip.js"
+import { iconButton } from "../icons.js"
 
 // The number of characters that are examined to detect the kind of text.
 const SNIFF_LENGTH = 64 << 10
@@ -66,9 +67,10 @@ function kindOf(text) {
 
 /** Shows data, with buttons to switch the presentation. The choice is remembered for each kind.
  * @param {App} app @param {Bytes} bytes
- * @param {boolean} [decompressed] whether the bytes were decompressed
+ * @param {{decompressed?: boolean, stored?: HTMLElement}} [options] whether the bytes were decompressed, and an element
+ *   that shows the stored text
  * @returns {HTMLElement} */
-export function viewer(app, bytes, decompressed) {
+export function viewer(app, bytes, { decompressed, stored } = {}) {
   const { kind, text } = detect(bytes)
   if (kind === "empty") return h("p", { class: "quiet" }, "No data: 0 bytes.")
   const { found, format } = check(kind, text || "")
@@ -85,19 +87,19 @@ export function viewer(app, bytes, decompressed) {
     // Decompression gets its own element, because it may finish after the user has switched to another presentation.
     const container = h("div")
     if (mode === "Decompressed") showDecompressed(app, bytes, container)
-    fill(body, mode === "Decompressed" ? container : mode === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : mode === "As stored" ? textView(shown, kind === "yaml" ? highlightYaml : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
+    fill(body, mode === "Decompressed" ? container : mode === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : mode === "As stored" ? stored || textView(shown, kind === "yaml" ? highlightYaml : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
   }
   const chosen = app.settings.get(setting)
   show(modes.includes(chosen) ? chosen : modes[0])
-  return h("div", { class: "viewer" }, h("p", { class: "row" }, `${image?.replace("+xml", "").toUpperCase() || kinds[kind]}, ${size(bytes.length)}`, h("span", { role: "group", "aria-label": "View as", class: "row" }, buttons),
-      h("button", { type: "button", class: "small", title: "Exactly as it is stored", onclick: () => app.shell.copy(text ?? base64(bytes)) }, text === undefined ? "Copy as base64" : "Copy data")),
+  return h("div", { class: "viewer" }, h("p", { class: "row" }, `${image?.replace("+xml", "").toUpperCase() || kinds[kind]}, ${size(bytes.length)}`, h("span", { role: "group", "aria-label": "View as", class: "segments push" }, buttons),
+      iconButton("copy", text === undefined ? "Copy as base64" : "Copy data", () => app.shell.copy(text ?? base64(bytes)), "bare")),
     errorList(found), note, body)
 }
 
 /** Decompresses gzip data and shows it. @param {App} app @param {Bytes} bytes @param {HTMLElement} into */
 async function showDecompressed(app, bytes, into) {
   const { bytes: all, complete } = await decompress(bytes)
-  if (all.length) fill(into, h("p", { class: "quiet" }, complete ? "Decompressed from gzip." : `Only the first ${size(all.length)} were decompressed, because the data is too large or corrupt.`), viewer(app, all, true))
+  if (all.length) fill(into, h("p", { class: "quiet" }, complete ? "Decompressed from gzip." : `Only the first ${size(all.length)} were decompressed, because the data is too large or corrupt.`), viewer(app, all, { decompressed: true }))
   else fill(into, h("p", { class: "notice" }, "This looks like gzip, but cannot be decompressed: it is corrupt or incomplete."), hexView(bytes))
 }
 

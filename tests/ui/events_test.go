@@ -1,0 +1,77 @@
+package ui
+
+import (
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+func TestEventsShowTheValuesOfEachTransaction(t *testing.T) {
+	tier.Long(t)
+	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+		m := serveWithAccounts(t, harness.Env{"HOLT_UI_READ_ONLY": "true"})
+		p := chromium.Open(t, m.URL+"/ui/#/events", o)
+		p.See("Following / and below", "Live")
+
+		// The pause makes the page read each value only after it has been replaced.
+		p.Click("button", "Pause")
+		send(t, m, "", "POST", "/v1/txn", `{"ops":[{"op":"create","path":"/a","data":"first"},{"op":"create","path":"/a ","data":`+quote(attack)+`}]}`)
+		send(t, m, "root", "PUT", "/v1/znodes/secret?acl=group:pay:cdrwa", "hunter2")
+		put(t, m, "/a", "second")
+		put(t, m, "/a", strings.Repeat("x", 20<<10))
+		drop(t, m, "/a")
+		p.See("changes waiting.")
+		p.NotSee("Created /a")
+		p.Click("button", "Resume")
+		hold(t, m, "/worker")
+		p.See("Created /a first Created /a␣ <", "Changed /a second zxid", "Changed /a 20 KiB zxid", "Deleted /a zxid", "Created /worker empty")
+		p.NotSee("hunter2")
+		unharmed(p)
+		looksRight(p, "events")
+	})
+}
+
+func TestOnePathFieldFiltersAndFollowsEvents(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	p := chromium.Open(t, m.URL+"/ui/#/events", Options{})
+	action := func(item string) {
+		p.Click("button", "More actions")
+		p.Click("menuitem", item)
+	}
+	p.See("Following / and below")
+	put(t, m, "/app/one", "1")
+	put(t, m, "/app/one", "2")
+	put(t, m, "/other", "3")
+	p.See("Created /app/one", "Changed /app/one", "Created /other")
+	p.Choose("Event type", "Changed")
+	p.NotSee("Created /other")
+	p.Choose("Event type", "All types")
+	p.Fill("Path", "oth")
+	p.NotSee("/app/one")
+	action("Export")
+	if got := string(p.Downloaded(".ndjson")); strings.Count(got, "\n") != 1 || !strings.Contains(got, `"path":"/other"`) {
+		t.Errorf("the export is %s, want one line for /other", got)
+	}
+
+	p.Fill("Path", "/app")
+	p.Press("Enter")
+	p.See("Following /app and below")
+	p.Fill("Path", "")
+	put(t, m, "/elsewhere", "")
+	put(t, m, "/app/two", "")
+	p.See("Created /app/two")
+	p.NotSee("/elsewhere")
+
+	// Recording continues in other views.
+	p.Click("link", "Cluster")
+	put(t, m, "/app/three", "3")
+	p.Click("link", "Events")
+	p.See("Created /app/three 3")
+	action("Stop following")
+	action("Clear")
+	p.See("Not following any path. 0 events")
+}

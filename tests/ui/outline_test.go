@@ -1,0 +1,189 @@
+package ui
+
+import (
+	"net/http"
+	"net/url"
+	"testing"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// wantData fails the test unless the znode has the data.
+func wantData(t *testing.T, m *harness.Member, path, want string) {
+	t.Helper()
+	target := url.URL{Path: "/v1/znodes" + path}
+	if status, _, got := m.Get(target.EscapedPath()); status != http.StatusOK || got != want {
+		t.Fatalf("GET %s = %d %q, want %q", path, status, got, want)
+	}
+}
+
+// typeValue opens the text field of a short value and types over its content.
+func typeValue(p *Page, path, text string) {
+	p.t.Helper()
+	p.Click("button", "Value of "+path+":")
+	p.Type(text)
+}
+
+func TestAValueIsEditedInTheOutline(t *testing.T) {
+	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+		const flag = "/app/flags/search"
+		m := serve(t, nil)
+		put(t, m, flag, "false\n")
+		p := chromium.Open(t, m.URL+"/ui/#/tree/app", o)
+		typeValue(p, flag, "cancelled")
+		p.Press("Escape")
+		p.Focused("button", "Value of "+flag+": false")
+
+		typeValue(p, flag, "true")
+		p.Press("Enter")
+		p.Focused("button", "Value of "+flag+": true")
+		wantData(t, m, flag, "true\n")
+		if o.Keyboard {
+			p.Press("Control+z")
+		} else {
+			p.Click("button", "Undo")
+		}
+		awaitTable(p, "flags", "search false")
+
+		typeValue(p, flag, "mi")
+		put(t, m, "/app/db/port", "5432")
+		put(t, m, flag, "theirs\n")
+		p.See("port 5432", "Someone else changed it to theirs.")
+		p.Type("ne")
+		p.Press("Enter")
+		p.See("Not saved: someone else changed it to theirs.")
+		wantData(t, m, flag, "theirs\n")
+		looksRight(p, "a conflict in the outline")
+		p.Press("Enter")
+		p.Focused("button", "Value of "+flag+": mine")
+		wantData(t, m, flag, "mine\n")
+
+		// An undo does not overwrite a later change.
+		put(t, m, flag, "later")
+		p.Press("Control+z")
+		p.See("Someone else changed it in the meantime.")
+		wantData(t, m, flag, "later")
+		p.Press("ArrowUp")
+		p.Focused("button", "Value of /app/db/port: 5432")
+	})
+}
+
+func TestTypingSurvivesChangesAndDeletion(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	for _, shown := range []string{"/app", "/app/flag"} {
+		put(t, m, "/app/flag", "old")
+		p := chromium.Open(t, m.URL+"/ui/#/tree"+shown, Options{})
+		typeValue(p, "/app/flag", "a")
+		put(t, m, "/app/flag", "two\nlines")
+		p.See("Someone else changed it to two lines.")
+		p.Type("b")
+		drop(t, m, "/app/flag")
+		p.See("This znode was deleted or is no longer listed.")
+		p.Type("c")
+		p.Click("tab", "Stat")
+		p.Click("tab", "Data")
+		p.Value("Value of /app/flag", "abc")
+		p.Click("button", "Save")
+		p.See("There is no such znode.")
+		p.Click("button", "Cancel")
+		p.Gone("textbox", "Value of /app/flag")
+	}
+}
+
+func TestAClusterWithABannerAsksBeforeSavingAValue(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, harness.Env{"HOLT_UI_BANNER": "red:Production", "HOLT_REQUIRE_PRECONDITION": "true"})
+	send(t, m, "", "POST", "/v1/znodes/flag", "off")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/flag", Options{})
+	typeValue(p, "/flag", "on")
+	p.Press("Enter")
+	p.Within("dialog", "Save this change?").See("Production", "/flag changes from off to on.")
+	p.Press("Escape")
+	p.Focused("textbox", "Value of /flag")
+	wantData(t, m, "/flag", "off")
+	p.Press("Enter", "Enter")
+	p.See("Version 1")
+	p.Focused("button", "Value of /flag: on")
+	wantData(t, m, "/flag", "on")
+}
+
+func TestDeniedZnodesAreNeitherShownNorEdited(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	put(t, m, "/app/db", "")
+	send(t, m, "root", "PUT", "/v1/znodes/app/db/host?acl=world:anyone:r", "one")
+	send(t, m, "root", "PUT", "/v1/znodes/app/db/password?acl=group:pay:cdrwa", "hunter2")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	awaitTable(p, "db", "host one")
+	p.See("1 znode is not shown because you have no read permission.")
+	typeValue(p, "/app/db/host", "two")
+	p.Press("Enter")
+	p.Within("table", "Children").See("Permission denied.")
+	p.Value("Value of /app/db/host", "two")
+}
+
+func TestAReadOnlyOutlineHasNoControlsForChanges(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, harness.Env{"HOLT_UI_READ_ONLY": "true"})
+	put(t, m, "/app/db/port", "5432")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	for route, text := range map[string]string{"/app": "Name Value", "/app/db/port": "Text, 4 bytes", "/app?tab=history": "Created /app/db/port"} {
+		p.Go(m.URL + "/ui/#/tree" + route)
+		p.See(text)
+		for _, name := range []string{"Value of", "Edit", "Import", "Create a znode", "Undo"} {
+			if p.Has("button", name) {
+				t.Errorf("%s has the button %q", route, name)
+			}
+		}
+	}
+}
+
+func TestHostileNamesAndValuesAreEditedAsText(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	const value = "<img src=x onerror=window.attacked=1>"
+	names := map[string]string{"mode": "mode", "mode ": "mode␣", "__proto__": "__proto__", "a?b#c%20": "a?b#c%20", value: value}
+	for name := range names {
+		put(t, m, "/app/h/"+name, "old")
+	}
+	put(t, m, "/app/reversed", "a\u202eb")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app/h", Options{})
+	p.Find("treeitem", "mode␣")
+	for name, shown := range names {
+		typeValue(p, "/app/h/"+shown, "")
+		p.Paste(value + " ")
+		p.Press("Enter")
+		p.Focused("button", "Value of /app/h/"+shown+": "+value+"␣")
+		wantData(t, m, "/app/h/"+name, value+" ")
+	}
+	p.See("reversed a‹U+202E›b")
+	unharmed(p)
+}
+
+// A subtree with more znodes than a stream has paths stays live, and is paged once it has become large.
+func TestAGrowingOutlineStaysLive(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	if err := Children(t.Context(), m.Client(), "/app/a", 700); err != nil {
+		t.Fatal(err)
+	}
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	p.See("c000000 x", "Live")
+	put(t, m, "/app/a/c000699", "changed")
+	p.Until("the last row has changed", `document.querySelector(".children tr:nth-child(701)").textContent.includes("changed")`)
+	p.NotSee("partial")
+	if err := Children(t.Context(), m.Client(), "/app/b/deep", 1001); err != nil {
+		t.Fatal(err)
+	}
+	awaitTable(p, "a 700 children", "b 1 child")
+	p.Go(m.URL + "/ui/#/tree/app/b/deep")
+	p.See("Showing the first 50 of 1,001 children")
+}

@@ -1,0 +1,34 @@
+// Reads the values that events wrote. The shared stream carries no data, which would burden every tab with every
+// value in the cluster, so only the values of the rows on display are fetched.
+
+import { asProblem } from "../connection/problems.js"
+import { MAX_VALUE_BYTES, preview } from "../widgets/data/preview.js"
+import { h } from "../widgets/dom.js"
+import { size } from "../widgets/format.js"
+
+/** Renders the value that a transaction wrote. Returns null if the read finds no version or another one.
+ * @param {App["api"]} api @param {EventLine} line @param {number} [at] the zxid to read at; the default is the present */
+async function readVersion(api, { path, zxid }, at) {
+  const body = new AbortController()
+  try {
+    const response = await api.request("GET", api.url("/v1/znodes", path, { format: "json", at }), { signal: body.signal })
+    const bytes = Number(response.headers.get("Znode-Data-Length"))
+    const value = bytes > MAX_VALUE_BYTES ? h("small", null, size(bytes)) : preview(await response.json())
+    return Number(response.headers.get("Znode-Mzxid")) === zxid ? value : null
+  } catch (err) {
+    const { status } = asProblem(err)
+    if (!status || status === 429 || status >= 502) throw err
+    return null
+  } finally {
+    body.abort()
+  }
+}
+
+/** Renders the value that an event wrote, and never a later one. It throws if another attempt may succeed. The present
+ * is read first, because the history lacks ephemerals and may be turned off.
+ * @param {App["api"]} api @param {EventLine} line */
+export async function valueOf(api, line) {
+  // Zxids repeat after a wipe.
+  const value = line.epoch === api.epoch && (await readVersion(api, line) || await readVersion(api, line, line.zxid))
+  return value || h("small", null, "no longer available")
+}

@@ -1,0 +1,135 @@
+// The editor for a subtree as YAML. It shows the server's plan before saving, removes the keys that the text lacks,
+// and only replaces the state that it read.
+
+import { visiblePath } from "../../connection/path.js"
+import { asProblem, errorMessage, Problem } from "../../connection/problems.js"
+import { diffView } from "../../widgets/data/text-diff.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { fill, h } from "../../widgets/dom.js"
+import { checkWritable } from "../../widgets/helpers.js"
+import { applyDocument, documentCurl, planDocument, planView } from "../actions/document.js"
+import { conflictDialog } from "./conflict.js"
+import { Editor } from "./editor.js"
+
+/** @param {string} text @returns {Draft & {text: string}} */
+const draftOf = (text) => ({ text, bytes: new TextEncoder().encode(text), gzipped: false })
+
+/** Reports whether a write failed because the subtree has changed. @param {unknown} err */
+const isConflict = (err) => ["bad_version", "no_node", "node_exists"].includes(asProblem(err).code)
+
+export class DocumentEditor extends Editor {
+  /** Loads the document. If that fails, it shows the error and closes the editor. */
+  async start() {
+    this.busy = true
+    try {
+      const [base] = await Promise.all([this.read(), this.loadArea(`YAML of ${visiblePath(this.path)}`)])
+      this.continueFrom(base, base.text)
+    } catch (err) {
+      if (this.stopped) return
+      this.app.shell.showError(err)
+      this.close()
+    }
+    this.busy = false
+  }
+
+  /** Reads the current document. That of a deleted subtree is empty and has no ETag. */
+  async read() {
+    const { api } = this.app
+    const { epoch } = api
+    const response = await api.request("GET", api.url("/v1/documents", this.path, { format: "yaml" })).catch((err) => {
+      if (asProblem(err).code !== "no_node") throw err
+    })
+    return { ...draftOf(response ? await response.text() : ""), etag: response ? response.etag : "", version: 0, epoch }
+  }
+
+  /** Continues editing a text with a new base. @param {Editor["base"]} base @param {string} text */
+  continueFrom(base, text) {
+    this.base = base
+    this.showDraft(draftOf(text))
+  }
+
+  describe() {
+    this.kind = "yaml"
+    this.kinds.hidden = true
+    this.title.textContent = "Each key is a znode. Removing a key deletes its znode. Ephemerals are left alone, and comments are not stored."
+  }
+
+  /** Ignores the reads of the top znode. Saving detects a change anywhere in the subtree. */
+  changed() {}
+
+  /** Returns the write that saves the text. */
+  write() {
+    return { path: this.path, body: this.mine().bytes, prune: true, etag: this.base.etag }
+  }
+
+  curl() {
+    return [documentCurl(this.app, this.write(), "FILE")]
+  }
+
+  /** Shows the plan and offers to apply it. */
+  review() {
+    if (this.busy || !checkWritable(this.app)) return
+    if (!this.dirty()) return void this.app.shell.toast("No changes to save.")
+    this.busy = true
+    fill(this.notice)
+    const stop = new AbortController(), body = h("div", null, h("p", { role: "status" }, "Planning…"))
+    const write = this.write(), diff = diffView(this.base.text || "", this.area.value)
+    let planned = false
+    /** @param {unknown} err */
+    const fail = (err) => {
+      if (stop.signal.aborted || this.stopped) return
+      dialog.close()
+      if (isConflict(err)) void this.conflict()
+      else this.showError(err)
+    }
+    const apply = async () => {
+      if (!planned) return
+      const text = this.area.value
+      try {
+        await applyDocument(this.app, write)
+      } catch (err) {
+        if (!isConflict(err) || stop.signal.aborted) throw err
+        return fail(err)
+      }
+      // Keep any edits that were made during the write.
+      if (!this.stopped && text === this.area.value) this.close()
+    }
+    const dialog = openDialog({ title: "Apply changes?", wide: true, body: [body], buttons: [{ label: "Apply", kind: "main", focused: true, run: apply }],
+      closed: () => {
+        stop.abort()
+        this.dialogClosed()
+      } })
+    dialog.hold(this.plan(write).then((plan) => {
+      planned = plan.changes.length > 0
+      fill(body, planView(plan), planned && diff)
+    }, fail))
+  }
+
+  /** @param {ReturnType<DocumentEditor["write"]>} write */
+  async plan(write) {
+    // ETags repeat after a wipe.
+    if (this.base.epoch !== this.app.api.epoch) throw new Problem({ code: "bad_version" })
+    return planDocument(this.app, write)
+  }
+
+  /** @param {unknown} err */
+  showError(err) {
+    fill(this.notice, h("p", { class: "problem" }, errorMessage(err)))
+  }
+
+  /** Reads the current document and asks how to merge it with the text. */
+  async conflict() {
+    this.busy = true
+    try {
+      const theirs = await this.read()
+      if (this.stopped) return
+      conflictDialog({ base: this.base.text || "", mine: this.area.value, theirs: theirs.text, binary: false, closed: () => this.dialogClosed(),
+        about: theirs.etag ? "The subtree changed while you were editing. Merge the changes, and then save again."
+          : "The subtree was deleted while you were editing. Saving your version creates it again, without its ACLs.",
+        take: () => this.continueFrom(theirs, theirs.text), merge: (text) => this.continueFrom(theirs, text) })
+    } catch (err) {
+      this.showError(err)
+      this.dialogClosed()
+    }
+  }
+}

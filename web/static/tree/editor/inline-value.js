@@ -1,0 +1,210 @@
+// A value on one line, which is edited where it is shown if it is short.
+
+import { visible, visiblePath } from "../../connection/path.js"
+import { asProblem, errorMessage } from "../../connection/problems.js"
+import { preview, previewText } from "../../widgets/data/preview.js"
+import { openDialog } from "../../widgets/dialog.js"
+import { fill, h } from "../../widgets/dom.js"
+import { input, pathText } from "../../widgets/helpers.js"
+import { iconButton } from "../../widgets/icons.js"
+import { offerUndo, undo } from "../actions/undo.js"
+
+const MAX_LENGTH = 200 // characters of a short value
+
+/** Splits a short value into the text to edit and its final line ending, which an edit keeps. Returns null for a value
+ * that a text field would hide or alter.
+ * @param {Znode} z */
+export function shortValue({ data = "", encoding, stat }) {
+  if (stat.data_length > 0 && encoding !== "utf8") return null
+  if (data.length > MAX_LENGTH) return null
+  const text = data.replace(/\r?\n$/, "")
+  return visible(text) === text ? { text, ending: data.slice(text.length) } : null
+}
+
+/** A znode, and the epoch of the API in which it was read. @typedef {Znode & {epoch: number}} Version */
+
+/** An open text field. Saving replaces only the version base.
+ * @typedef {{field: HTMLInputElement, note: HTMLElement, base: Version, original: string, ending: string, busy: boolean}} Edit */
+
+/** @param {Version} a @param {Version} b */
+const sameVersion = (a, b) => a.epoch === b.epoch && a.stat.mzxid === b.stat.mzxid
+
+/** @param {Znode} z */
+const etagOf = ({ stat }) => `"${stat.version}.${stat.czxid}"`
+
+export class InlineValue {
+  /** @param {App} app @param {string} path @param {() => void} onClose called after the text field has closed */
+  constructor(app, path, onClose) {
+    this.app = app
+    this.path = path
+    this.onClose = onClose
+    this.element = h("div", { class: "inline-value" })
+    /** The latest known version, or null if the znode does not exist. @type {Version | null} */
+    this.current = null
+    this.editing = /** @type {Edit | null} */ (null)
+    this.lastSave = /** @type {UndoEntry | null} */ (null)
+    // The inputs from which the value was last rendered.
+    this.renderKey = ""
+    this.guard = () => (this.dirty() ? `The change to ${visiblePath(path)} is not saved.` : "")
+  }
+
+  /** Shows the result of a read. An open text field keeps its text.
+   * @param {Znode | null} znode null if it was deleted @param {number} epoch */
+  show(znode, epoch) {
+    const { current, editing } = this
+    // A read that began before a save may finish after it.
+    const stale = znode && current?.epoch === epoch && znode.stat.mzxid < current.stat.mzxid
+    if (!stale) this.current = znode && { ...znode, epoch }
+    if (!editing) this.render()
+    else if (editing.busy) return
+    else if (!this.current) fill(editing.note, "This znode was deleted or is no longer listed.")
+    else if (!sameVersion(this.current, editing.base)) fill(editing.note, "Someone else changed it to ", preview(this.current), ".")
+  }
+
+  render() {
+    const { current, element } = this
+    const editable = !!current && !this.app.readOnly() && !!shortValue(current)
+    const key = [current?.epoch, current?.stat.mzxid, current?.encoding, editable].join()
+    if (key === this.renderKey) return
+    this.renderKey = key
+    if (!editable) return fill(element, current && h("div", { class: "preview" }, preview(current)))
+    // Reusing the button keeps the focus, and a click in progress.
+    const button = element.querySelector("button.preview") ||
+      h("button", { type: "button", class: "preview", onclick: () => this.open(), onkeydown: (/** @type {KeyboardEvent} */ e) => this.onButtonKey(e) })
+    button.setAttribute("aria-label", `Value of ${visiblePath(this.path)}: ${previewText(current) || "empty"}`)
+    button.replaceChildren(preview(current))
+    if (!button.parentNode) element.replaceChildren(button)
+  }
+
+  focus() {
+    (this.editing?.field || this.element.querySelector("button"))?.focus()
+  }
+
+  dirty() {
+    return !!this.editing && this.editing.field.value !== this.editing.original
+  }
+
+  /** @param {KeyboardEvent} e */
+  async onButtonKey(e) {
+    const { app, lastSave } = this
+    if (!lastSave || !(e.ctrlKey || e.metaKey) || e.key !== "z" || e.repeat) return
+    e.preventDefault()
+    if (await this.confirm("Undo", "to its previous value")) await undo(app, lastSave).catch(app.shell.showError)
+  }
+
+  /** Replaces the value with a text field. */
+  open() {
+    const { app, current } = this
+    const value = current && shortValue(current)
+    if (!value) return
+    const note = h("p", { class: "error", role: "alert" })
+    const field = input(value.text, { "aria-label": `Value of ${visiblePath(this.path)}`, autocapitalize: "off", enterkeyhint: "done" })
+    field.addEventListener("paste", (e) => {
+      if (!/[\r\n]/.test(e.clipboardData?.getData("text").trimEnd() || "")) return
+      e.preventDefault()
+      fill(note, "Use the znode's editor for a value with several lines.")
+    })
+    const row = h("div", { class: "row" }, field, iconButton("check", "Save", () => this.save()), iconButton("close", "Cancel", () => this.close()))
+    row.addEventListener("keydown", (e) => {
+      if (e.isComposing) return
+      const saves = (e.key === "Enter" && e.target === field) || (e.key === "s" && (e.ctrlKey || e.metaKey))
+      if (saves) e.preventDefault()
+      if (saves && !e.repeat) void this.save()
+      else if (e.key === "Escape") this.close()
+    })
+    // The timeout lets the focus arrive at its destination.
+    row.addEventListener("focusout", () => setTimeout(() => {
+      if (this.editing?.field === field && !this.dirty() && !row.contains(document.activeElement)) this.close()
+    }))
+    this.editing = { field, note, base: current, original: value.text, ending: value.ending, busy: false }
+    this.renderKey = ""
+    app.guards.add(this.guard)
+    app.unsaved = () => (this.dirty() ? this.editing?.field.value : undefined)
+    fill(this.element, row, note)
+    field.focus()
+    field.select()
+  }
+
+  /** Discards the text field without rendering. The owner calls it before it removes the element. */
+  stop() {
+    this.editing = null
+    this.app.guards.delete(this.guard)
+  }
+
+  close() {
+    const focused = this.element.contains(document.activeElement)
+    this.stop()
+    this.render()
+    this.onClose()
+    if (focused) this.focus()
+  }
+
+  /** Asks before a write to a cluster with a banner. @param {string} label @param {any} change @returns {Promise<boolean>} */
+  async confirm(label, change) {
+    const { banner } = this.app.config
+    if (!banner) return true
+    let confirmed = false
+    return new Promise((resolve) => openDialog({
+      title: `${label} this change?`, closed: () => resolve(confirmed),
+      body: [h("p", { class: "notice" }, banner), h("p", { class: "wraps" }, pathText(this.path), " changes ", change, ".")],
+      buttons: [{ label, kind: "main", focused: true, run() { confirmed = true } }],
+    }))
+  }
+
+  async save() {
+    const edit = this.editing
+    if (!edit || edit.busy) return
+    if (!this.dirty()) return this.close()
+    const data = edit.field.value + edit.ending
+    /** @type {Znode} */
+    const next = { ...edit.base, data, encoding: "utf8", stat: { ...edit.base.stat, data_length: new Blob([data]).size } }
+    edit.busy = edit.field.readOnly = true
+    try {
+      if (!(await this.confirm("Save", ["from ", preview(edit.base), " to ", preview(next)]))) return
+      const saved = await this.write(edit.base, next) || await this.rebase(edit, data)
+      if (this.editing === edit && saved) this.close()
+      else if (this.editing !== edit && !saved) this.app.shell.toast(`${visiblePath(this.path)} was not saved, because someone else changed it.`, { kind: "bad" })
+    } catch (err) {
+      if (this.editing === edit) fill(edit.note, errorMessage(err))
+      else this.app.shell.showError(err)
+    } finally {
+      edit.busy = edit.field.readOnly = false
+    }
+  }
+
+  /** Replaces the version base. Returns false if that is no longer the current one. @param {Version} base @param {Znode} next */
+  async write(base, next) {
+    const { app, path } = this
+    if (base.epoch !== app.api.epoch) return false
+    try {
+      const response = await app.api.write("PUT", app.api.url("/v1/znodes", path), { body: next.data, headers: { "If-Match": etagOf(base) } })
+      const { stat } = await response.json()
+      this.show({ ...next, stat }, base.epoch)
+      const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, version: stat.version, czxid: stat.czxid }]
+      this.lastSave = { trees: [], ops, zxid: response.zxid, at: Date.now(), undone: () => { this.lastSave = null } }
+      offerUndo(app, this.lastSave, `${visiblePath(path)} saved.`)
+      return true
+    } catch (err) {
+      if (asProblem(err).code === "bad_version") return false
+      throw err
+    }
+  }
+
+  /** Shows the version that won a conflict, so that the next save may replace it. Returns true if it already has the data.
+   * @param {Edit} edit @param {string} data */
+  async rebase(edit, data) {
+    const { api } = this.app
+    const { epoch } = api
+    const theirs = /** @type {Znode} */ (await api.get("/v1/znodes", this.path, { query: { format: "json" } }))
+    const value = shortValue(theirs)
+    this.show(theirs, epoch)
+    if (theirs.encoding === "utf8" && theirs.data === data) return true
+    // A long value cannot be seen here, so it is not replaced from here.
+    if (value) {
+      edit.base = { ...theirs, epoch }
+      edit.original = value.text
+    }
+    fill(edit.note, "Not saved: someone else changed it to ", preview(theirs), value ? ". Save again to replace that." : ". Use the znode's editor to replace that.")
+    return false
+  }
+}
