@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -21,8 +22,8 @@ func quantile(times []float64, q float64) float64 {
 }
 
 // million starts a member with 1,000 directories of 1,000 znodes, each with about 100 bytes of JSON.
-func million(b *testing.B) *harness.Member {
-	m := bin.NewMember(b, "a").Start().Ready()
+func million(b *testing.B, binary *harness.Binary) *harness.Member {
+	m := binary.NewMember(b, "a").Start().Ready()
 	c := m.Client()
 	for dir := range 1000 {
 		ops := make([]wire.Op, 1000)
@@ -51,7 +52,7 @@ const timedSearch = `(text) => new Promise((done) => {
 
 // Measures a search of a million znodes in the UI, and its effect on concurrent writes.
 func BenchmarkSearch(b *testing.B) {
-	m := million(b)
+	m := million(b, bin)
 	p := chromium.Open(b, m.URL+"/ui/", Options{})
 	awaitPreload(p)
 	search(p, "")
@@ -120,6 +121,63 @@ func BenchmarkAKey(b *testing.B) {
 				Eval[bool](p, "new Promise(drawn => requestAnimationFrame(() => drawn(true)))")
 			}
 			b.ReportMetric((p.Metric("TaskDuration")-before)*1000/float64(b.N), "busy-ms/key")
+		})
+	}
+}
+
+// timedDirectory opens a directory. It returns the ms until its first rows are painted, and until all of them are.
+const timedDirectory = `async (path, rows) => {
+	const painted = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)))
+	const shown = () => document.querySelectorAll(".children tbody tr").length
+	location.hash = "#/tree/d000/item-000000"
+	await new Promise((done) => setTimeout(done, 700))
+	const began = performance.now()
+	const timeUntil = (n) => new Promise((done) => new MutationObserver((_, observer) => {
+		if (shown() < n) return
+		observer.disconnect()
+		painted().then(() => done(performance.now() - began))
+	}).observe(document.body, { subtree: true, childList: true }))
+	location.hash = "#/tree" + path
+	return Promise.all([timeUntil(1), timeUntil(rows)])
+}`
+
+// Compares the time to show a directory with the time to show a table of 50 children. HOLT_TEST_BASELINE may name
+// another binary that shows the table.
+func BenchmarkOutline(b *testing.B) {
+	binaries := []*harness.Binary{bin}
+	if path := os.Getenv("HOLT_TEST_BASELINE"); path != "" {
+		binaries = append(binaries, harness.Installed(path))
+	}
+	var pages []*Page
+	for _, binary := range binaries {
+		m := million(b, binary)
+		for path, n := range map[string]int{"/small": 500, "/large": 1001} {
+			if err := Children(b.Context(), m.Client(), path, n); err != nil {
+				b.Fatal(err)
+			}
+		}
+		p := chromium.Open(b, m.URL+"/ui/", Options{})
+		awaitPreload(p)
+		pages = append(pages, p)
+	}
+	for _, c := range []struct {
+		name, table, path string
+		rows              int
+	}{{"500 values", "/large", "/small", 500}, {"a million znodes", "/", "/", 50}} {
+		b.Run(c.name, func(b *testing.B) {
+			open := func(p *Page, path string, rows int) [2]float64 {
+				return Eval[[2]float64](p, fmt.Sprintf("(%s)(%q, %d)", timedDirectory, path, rows))
+			}
+			var before, first, all []float64
+			for b.Loop() {
+				before = append(before, open(pages[len(pages)-1], c.table, 50)[1])
+				ms := open(pages[0], c.path, c.rows)
+				first = append(first, ms[0])
+				all = append(all, ms[1])
+			}
+			b.ReportMetric(quantile(before, .5), "baseline-ms")
+			b.ReportMetric(quantile(first, .5)/quantile(before, .5), "first/baseline")
+			b.ReportMetric(quantile(all, .5)/quantile(before, .5), "all/baseline")
 		})
 	}
 }
