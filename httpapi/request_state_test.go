@@ -212,3 +212,13 @@ func TestASnapshotIsTheState(t *testing.T) {
 	}
 	s.do("HEAD /v1/snapshot").is(200).says("")
 }
+
+func TestAMemberOfAnotherClusterGivesThatCause(t *testing.T) {
+	s := start(t)
+	s.Fail(apitest.Faults{State: command.ErrOtherCluster})
+	for _, request := range []string{"GET /v1/znodes/a\nHolt-Zxid: 9", "GET /v1/watch/a"} {
+		if got := s.do(request).is(503).body; !strings.Contains(got, "another cluster") {
+			t.Errorf("%q returned %s, want the cause", request, got)
+		}
+	}
+}

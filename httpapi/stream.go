@@ -76,6 +76,9 @@ func (w *streamOptions) requireReadable(now service.View) error {
 // EventSource never reconnects after a status other than 200, so a transient error is waited out inside the stream.
 func (req *request) firstState() (service.View, error) {
 	now, err := req.read()
+	if errors.Is(err, command.ErrOtherCluster) && !req.isEventSource() { // Waiting does not help.
+		return now, err
+	}
 	if errors.Is(err, command.ErrBehind) || errors.Is(err, command.ErrShuttingDown) {
 		return service.View{}, nil
 	}

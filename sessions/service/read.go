@@ -100,7 +100,7 @@ func (s *Service) AwaitSeen(ctx context.Context, c *Caller) (err error) {
 // awaitZxid returns a state of at least z. Unless z is 0, it also waits for a member that has just started.
 func (s *Service) awaitZxid(ctx context.Context, z znode.Zxid, refuseBy time.Time) (*znode.State, error) {
 	state, err := s.reader.State()
-	if z == 0 || err == nil && state.Zxid >= z {
+	if z == 0 || err == nil && state.Zxid >= z || errors.Is(err, command.ErrOtherCluster) {
 		return state, err
 	}
 	wait := s.settings.ZxidWait
