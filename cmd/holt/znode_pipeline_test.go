@@ -15,6 +15,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 func TestPipelineVerb(t *testing.T) {
@@ -129,5 +130,21 @@ func TestPipelineVerbThatMustBeRunAgain(t *testing.T) {
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != 4 {
 		t.Errorf("%d children, want /app and three", n)
+	}
+}
+
+func TestAStalledPipelineNamesTheCause(t *testing.T) {
+	tier.Slow(t)
+	s := serve(t)
+	s.Node.Fail(apitest.Faults{Hold: true})
+	defer s.Node.Fail(apitest.Faults{})
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			refuseWithoutLeader(w)
+		}
+	})
+	exit, _, message := holt(t.Context(), `{"op":"create","path":"/a"}`, "pipeline", "--timeout=3s")
+	if exit != cli.ExitUnknown || !strings.Contains(message, "no_leader") {
+		t.Errorf("pipeline exited with %d and %q, want status 5 and no_leader", exit, message)
 	}
 }

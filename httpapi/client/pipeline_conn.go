@@ -62,7 +62,7 @@ func (p *Pipeline) connect() error {
 		return nil
 	}
 	if err != nil && errors.Is(cause, errFrozen) {
-		err = noResponseError(p.q, endpoint, true, cause)
+		err = p.stallError(endpoint)
 	}
 	var failed *Error
 	if err != nil && errors.Is(cause, errForgotten) {
@@ -74,6 +74,19 @@ func (p *Pipeline) connect() error {
 		c.avoid(endpoint, began)
 	}
 	return err
+}
+
+// stallError returns the error for a member that returns no results, with the reason if the member gives one. A short
+// timeout ends before the member stops waiting for a leader.
+func (p *Pipeline) stallError(endpoint string) *Error {
+	stalled := noResponseError(p.q, endpoint, true, errFrozen)
+	ctx, cancel := context.WithTimeout(p.ctx, min(p.c.timeout/4, time.Second))
+	defer cancel()
+	check := &call{method: http.MethodGet, prefix: "/readyz", allowStale: true, identity: p.q.identity, limit: maxProblem}
+	if _, err := p.c.send(ctx, check, endpoint); err != nil && err.fromMember() {
+		return stalled.withLastError(err)
+	}
+	return stalled
 }
 
 // body returns the request body and a function that ends it. The body streams lines as they are queued or, in buffered
