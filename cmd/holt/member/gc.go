@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	rtmetrics "runtime/metrics"
 	"time"
@@ -20,22 +21,43 @@ const (
 	headroomPerHistoryPath = 1 << 10
 	// heapPollInterval is how often the heap size is sampled.
 	heapPollInterval = time.Second
+
+	// A member is quiet once it has allocated at most quietBytes between any two samples for quietTime. It then returns its
+	// headroom to the system, except for quietHeadroom or heapHeadroomPercent.
+	quietBytes    = 1 << 20
+	quietTime     = 15 * time.Second
+	quietHeadroom = 2 << 20
+	// releaseRate is the bytes of live heap per second that may be collected only to return memory. It keeps a large heap under
+	// intermittent load from being collected in every pause.
+	releaseRate = 1 << 20
 )
 
 // paceGC adjusts the garbage collector to the heap size. A small heap is collected rarely, and a large heap is allowed
-// little garbage. Setting GOGC in the environment disables the adjustment.
+// little garbage, as is a quiet member. Setting GOGC in the environment disables the adjustment.
 func paceGC(ctx context.Context, extraHeadroom func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	live := []rtmetrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	samples := []rtmetrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	activity := heapActivity{busyAt: time.Now()}
+	var collected <-chan struct{}
 	set := 0
 	tick := time.NewTicker(heapPollInterval)
 	defer tick.Stop()
 	for {
-		rtmetrics.Read(live)
-		heap := live[0].Value.Uint64()
+		rtmetrics.Read(samples)
+		heap := samples[0].Value.Uint64()
+		if activity.observe(time.Now(), heap, samples[1].Value.Uint64()) {
+			debug.FreeOSMemory()
+			continue
+		}
 		pace := gcPercent(heap) + int(uint64(extraHeadroom())*100/max(heap, heapHeadroom))
+		if activity.quiet {
+			pace = max(int(quietHeadroom*100/max(heap, quietHeadroom)), heapHeadroomPercent)
+			if collected == nil {
+				collected = nextCollection() // A burst must not run with this pace until the next tick.
+			}
+		}
 		// Ignore changes of up to 10 percent, because SetGCPercent briefly stops the world.
 		if pace > set*11/10 || pace < set*9/10 {
 			debug.SetGCPercent(pace)
@@ -43,10 +65,42 @@ func paceGC(ctx context.Context, extraHeadroom func() int64) {
 		}
 		select {
 		case <-tick.C:
+		case <-collected:
+			collected = nil
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// nextCollection returns a channel that is closed after the next garbage collection.
+func nextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
+	return done
+}
+
+// heapActivity decides when a member is quiet.
+type heapActivity struct {
+	quiet       bool
+	allocated   uint64 // the total at the last sample
+	busyAt      time.Time
+	nextRelease time.Time
+}
+
+// observe takes a sample of the live and the total allocated bytes, and reports whether the member has just become quiet.
+func (a *heapActivity) observe(now time.Time, live, allocated uint64) (release bool) {
+	if allocated-a.allocated > quietBytes {
+		a.busyAt = now
+		a.quiet = false
+	}
+	a.allocated = allocated
+	if a.quiet || now.Sub(a.busyAt) < quietTime || now.Before(a.nextRelease) {
+		return false
+	}
+	a.quiet = true
+	a.nextRelease = now.Add(time.Duration(live/releaseRate) * time.Second)
+	return true
 }
 
 // historyHeadroom returns how many more bytes of garbage the history allows. Every collection has to mark the previous

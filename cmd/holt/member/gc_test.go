@@ -1,0 +1,40 @@
+package member
+
+import (
+	"testing"
+	"time"
+)
+
+func TestMemoryIsReleasedOnlyWhenItIsWorthACollection(t *testing.T) {
+	const hour = 3600
+	for _, tt := range []struct {
+		name       string
+		live       uint64
+		burstEvery int // seconds
+		want       int // releases in an hour
+	}{
+		{"idle", 4 << 20, hour, 1},
+		{"busy", 4 << 20, 10, 0},
+		{"a small heap with bursts", 4 << 20, 60, 60},
+		{"a large heap with bursts", 2 << 30, 60, 2},
+	} {
+		var activity heapActivity
+		allocated, releases := uint64(0), 0
+		for second := range hour {
+			allocated += quietBytes / 10
+			burst := second%tt.burstEvery == 0
+			if burst {
+				allocated += quietBytes
+			}
+			if activity.observe(time.Unix(int64(second), 0), tt.live, allocated) {
+				releases++
+			}
+			if burst && activity.quiet {
+				t.Fatalf("%s: the member is quiet during a burst", tt.name)
+			}
+		}
+		if releases != tt.want {
+			t.Errorf("%s: got %d releases, want %d", tt.name, releases, tt.want)
+		}
+	}
+}
