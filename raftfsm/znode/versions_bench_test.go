@@ -24,19 +24,21 @@ func BenchmarkFullHistory(b *testing.B) {
 		r.do(PutOp(paths[i], value))
 	}
 	ops := make([]Op, 2*long)
+	createAndDelete := func(prefix uint64) {
+		for i := range long {
+			p := Path{fmt.Sprintf("/long/%d-%d", prefix, i)}
+			ops[i], ops[long+i] = CreateOp(p, value, Persistent), DeleteOp(p)
+		}
+		apply(ops[:long])
+		apply(ops[long:])
+	}
 	for _, workload := range []struct {
 		name        string
 		ops, warmUp int
 		step        func()
 	}{
-		{"create and delete", 2 * long, 300, func() {
-			for i := range long {
-				p := Path{fmt.Sprintf("/long/%d-%d", r.Zxid(), i)}
-				ops[i], ops[long+i] = CreateOp(p, value, Persistent), DeleteOp(p)
-			}
-			apply(ops[:long])
-			apply(ops[long:])
-		}},
+		{"fresh names", 2 * long, 300, func() { createAndDelete(uint64(r.Zxid())) }},
+		{"reused names", 2 * long, 300, func() { createAndDelete(rand.Uint64N(8)) }},
 		{"scattered", scattered, 12_000, func() {
 			for i := range scattered {
 				ops[i] = SetOp(paths[rand.IntN(znodes)], value)
