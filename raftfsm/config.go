@@ -179,7 +179,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.HeartbeatTimeout = n.cfg.Heartbeat
 	c.ElectionTimeout = c.HeartbeatTimeout
 	c.LeaderLeaseTimeout = c.HeartbeatTimeout * 4 / 5
-	c.CommitTimeout = 50 * time.Millisecond // a commit notice usually informs followers sooner
+	c.CommitTimeout = 250 * time.Millisecond // Followers learn of commits from notices instead.
 	c.MaxAppendEntries = 64
 	c.BatchApplyCh = false
 	c.ShutdownOnRemove = false

@@ -16,6 +16,9 @@ import (
 //
 // During a burst of writes, the next entry soon carries the same information. The notice is then deferred, unless
 // clients are waiting for commits on that follower.
+//
+// A notice is lost if its connection breaks, and forgotten if the follower restarts. The leader therefore repeats the last one
+// after each heartbeat, as a call, until the follower has acknowledged it.
 
 const (
 	// burstGap is the longest time between one entry's commit and the next entry within a burst.
@@ -24,6 +27,8 @@ const (
 	maxNoticeDelay = 2 * time.Millisecond
 	// waitingMemory is for how long a follower gets every notice at once after it reported waiting clients.
 	waitingMemory = time.Second
+	// minRepeatDelay is the pause in the appends from which a notice is repeated, so that the call delays no burst.
+	minRepeatDelay = 10 * time.Millisecond
 )
 
 // announceCommit schedules notices for the entries that this leader has applied.
@@ -52,11 +57,32 @@ func (f *follower) appended(req *raft.AppendEntriesRequest, accepted bool) {
 	case req.Term < f.term:
 	case !accepted:
 		f.sent, f.notified = 0, 0
+		f.confirmed = 0
 	case req.Term > f.term:
 		f.term, f.sent, f.notified = req.Term, 0, 0
+		f.matched, f.confirmed = 0, 0
 		fallthrough
 	default:
+		f.matched = max(f.matched, req.PrevLogEntry+uint64(len(req.Entries)))
+		f.matchedAt = time.Now()
+		f.confirmed = max(f.confirmed, req.LeaderCommitIndex)
 		f.advance(req)
+	}
+}
+
+// heartbeatEnded has the last notice repeated if the member may not know of the last commit.
+func (f *follower) heartbeatEnded(accepted bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	reachable := accepted || f.confirmed != 0 // The first failure may only show that the member has restarted.
+	if !accepted {
+		f.confirmed = 0
+	}
+	if reachable && f.commitBetween(f.confirmed, f.matched) != nil && time.Since(f.matchedAt) >= minRepeatDelay {
+		select {
+		case f.repeat <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -69,10 +95,13 @@ func (f *follower) advance(req *raft.AppendEntriesRequest) {
 
 // unannounced returns the view whose commit the member should learn from a notice. It returns nil if there is no news,
 // if the member lacks the entry, or if a later entry will carry the commit index. The caller holds f.mu.
-func (f *follower) unannounced() *view {
+func (f *follower) unannounced() *view { return f.commitBetween(f.notified, f.sent) }
+
+// commitBetween is like unannounced, for a member that knows of the commits up to one index and has the entries up to another.
+func (f *follower) commitBetween(committed, stored uint64) *view {
 	n := f.node
 	v := n.progress.latest.Load()
-	if v.term != f.term || v.index <= f.notified || v.index > f.sent {
+	if v.term != f.term || v.index <= committed || v.index > stored {
 		return nil
 	}
 	if n.currentTerm() != v.term || !n.leads() || n.raft.LastIndex() != v.index {
@@ -121,8 +150,27 @@ func (f *follower) notifyCommits() {
 	}
 }
 
-// sendNotice sends one notice, as a one-way message if the member has a line. Raft makes up for a lost notice after
-// CommitTimeout.
+// repeatNotices has the last commit acknowledged. It is separate from notifyCommits, so that a call which hangs delays no
+// later notice.
+func (f *follower) repeatNotices() {
+	for {
+		select {
+		case <-f.repeat:
+		case <-f.ctx.Done():
+			return
+		}
+		for range 2 { // The first call may only discover a broken line.
+			f.mu.Lock()
+			v := f.commitBetween(f.confirmed, f.matched)
+			f.mu.Unlock()
+			if v != nil {
+				f.sendNotice(nil, v)
+			}
+		}
+	}
+}
+
+// sendNotice sends one notice, as a one-way message on line, or as a call if that is nil.
 func (f *follower) sendNotice(line *peer.Line, v *view) {
 	n := f.node
 	self := n.trans.EncodePeer(raft.ServerID(n.cfg.Name), n.trans.LocalAddr())

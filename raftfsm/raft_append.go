@@ -38,6 +38,7 @@ type follower struct {
 	ctx    context.Context // canceled when the member moves or leaves, or when this one stops
 	cancel context.CancelFunc
 	wake   chan struct{} // wakes notifyCommits; capacity 1
+	repeat chan struct{} // wakes repeatNotices; capacity 1
 
 	calling sync.Mutex // held during a call on the line, and never waited for; guards encoder
 	encoder appendEncoder
@@ -51,6 +52,10 @@ type follower struct {
 	notified uint64      // the highest commit index that was sent
 	waiting  time.Time   // when the member last reported that clients were waiting for commits
 	deferred *time.Timer // wakes notifyCommits for a deferred notice; nil until the first one
+
+	matched   uint64    // the highest index that the member has acknowledged in term
+	matchedAt time.Time // when it last acknowledged an append
+	confirmed uint64    // the highest commit index that it has acknowledged since a request to it last failed
 }
 
 // followers holds the replication state of the members to which this one has sent appends.
@@ -76,7 +81,7 @@ func (n *Node) follower(id raft.ServerID, at raft.ServerAddress) *follower {
 			return f
 		}
 	}
-	f := &follower{node: n, id: id, at: at, wake: make(chan struct{}, 1)}
+	f := &follower{node: n, id: id, at: at, wake: make(chan struct{}, 1), repeat: make(chan struct{}, 1)}
 	f.ctx, f.cancel = context.WithCancel(n.ctx)
 	all := []*follower{f}
 	for _, old := range fs.all {
@@ -88,6 +93,7 @@ func (n *Node) follower(id raft.ServerID, at raft.ServerAddress) *follower {
 	}
 	fs.all = all
 	n.wg.Go(f.notifyCommits)
+	n.wg.Go(f.repeatNotices)
 	return f
 }
 
@@ -105,7 +111,9 @@ func (f *follower) appendEntries(library *raft.NetworkTransport, req *raft.Appen
 	if err != nil {
 		f.setOlder(false) // The member may be restarting with a newer program.
 	}
-	if !isHeartbeat(req) {
+	if isHeartbeat(req) {
+		f.heartbeatEnded(err == nil && resp.Success)
+	} else {
 		f.appended(req, err == nil && resp.Success)
 	}
 	return err

@@ -364,9 +364,49 @@ func TestAWriteThroughAFollowerIsToldOfItsCommitAtOnce(t *testing.T) {
 			must(t, c, f, znode.PutOp(path("/a"), fmt.Sprint(i)))
 			sum += time.Since(start)
 		}
-		// Raft by itself would take half its CommitTimeout of 50 ms, on average.
+		// Raft by itself would take at least its CommitTimeout.
 		if mean := sum / writes; mean > 5*time.Millisecond {
 			t.Errorf("a write takes %v", mean)
 		}
 	})
+}
+
+// Raft's own timer would take at least 250 ms after the last append.
+func TestNoFollowerWaitsForTheCommitTimeout(t *testing.T) {
+	for name, disturb := range map[string]func(c *raftfsmtest.Cluster, follower int) error{
+		"a reconnection": func(c *raftfsmtest.Cluster, follower int) error {
+			c.HangUp(c.Leader(), follower)
+			return nil
+		},
+		"a restart": func(c *raftfsmtest.Cluster, follower int) error {
+			c.Crash(follower)
+			return c.TryStart(follower)
+		},
+		"an election": func(c *raftfsmtest.Cluster, _ int) error {
+			return c.Node(c.Leader()).Transfer(context.Background(), c.Name(c.Followers()[1]))
+		},
+		"a change of members": func(c *raftfsmtest.Cluster, _ int) error {
+			return c.Node(c.Leader()).RemoveMember(context.Background(), c.Name(c.Followers()[1]))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				time.Sleep(5 * time.Second)
+				follower := c.Followers()[0]
+				must(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
+				if err := disturb(c, follower); err != nil {
+					t.Fatal(err)
+				}
+				start := time.Now()
+				s, err := c.Node(follower).Linearizable(t.Context())
+				if err != nil || data(s, "/a") != "x" {
+					t.Fatalf("the read lacks the write: %v", err)
+				}
+				must(t, c, follower, znode.PutOp(path("/a"), "y"))
+				if took := time.Since(start); took > 230*time.Millisecond {
+					t.Errorf("a read and a write took %v of virtual time", took)
+				}
+			})
+		})
+	}
 }
