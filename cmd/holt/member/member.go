@@ -127,7 +127,7 @@ func open(cfg Config, p Process, logs *memberLog) (*member, error) {
 		return nil, err
 	}
 	m := &member{cfg: cfg, process: p, metrics: metrics, log: logs.logger, logs: logs}
-	m.seed = sync.OnceValues(cfg.readSeed)
+	m.seed = sync.OnceValues(func() (*znode.State, error) { return cfg.readSeed(m.log) })
 	m.recorder = diagnosis.NewRecorder(time.Now)
 	m.inspections = make(chan struct{}, maxInspections)
 	metrics.registerLog(logs)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -77,7 +78,7 @@ func (c Config) seedError(err error) error {
 }
 
 // readSeed returns a state whose tree has the contents of HOLT_SEED.
-func (c Config) readSeed() (*znode.State, error) {
+func (c Config) readSeed(log *slog.Logger) (*znode.State, error) {
 	tree, err := c.readSeedSource()
 	if err != nil {
 		return nil, err
@@ -85,6 +86,9 @@ func (c Config) readSeed() (*znode.State, error) {
 	if tree.FromDirectory && tree.IsEmpty() {
 		return nil, fmt.Errorf("%s is an empty directory, which Docker creates when the source of a bind mount does not exist; "+
 			"correct the path, or use %s for an empty seed", c.Seed, os.DevNull)
+	}
+	for _, warning := range tree.Warnings {
+		log.Warn("HOLT_SEED may have a mistake", "seed", c.Seed, "detail", warning)
 	}
 	machine := znode.NewMachine()
 	for _, z := range tree.Znodes {
@@ -100,6 +104,11 @@ func (c Config) readSeed() (*znode.State, error) {
 		}
 		if r := machine.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(z.Path, z.Data)}}); r.Code != znode.OK {
 			return nil, fmt.Errorf("%s: cannot create %q: %v", place, z.Path, r.Code)
+		}
+	}
+	for path, next := range tree.Counters() { // The order does not matter, because a seed gets new zxids.
+		if r := machine.Apply(&znode.Txn{Ops: []znode.Op{znode.RaiseOp(path, next)}}); r.Code != znode.OK {
+			return nil, fmt.Errorf("%s: cannot set the sequence counter of %q: %v", c.Seed, path, r.Code)
 		}
 	}
 	seed := machine.State()

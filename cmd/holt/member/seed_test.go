@@ -1,6 +1,7 @@
 package member
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,27 @@ import (
 
 	"holt/cmd/holt/processtest"
 )
+
+func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
+	c := defaults()
+	c.Seed = t.TempDir() + "/seed.yaml"
+	if err := os.WriteFile(c.Seed, []byte("jobs/item-0000000007: &x7\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	seed, err := c.readSeed(slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range seed.Tree.All() {
+		if n.Name() == "jobs" && n.Created() != 8 {
+			t.Errorf("the queue's counter is %d, want 8", n.Created())
+		}
+	}
+	if !strings.Contains(log.String(), "anchor") {
+		t.Errorf("the log is %q, want a warning about the anchor", &log)
+	}
+}
 
 func TestReadSeed(t *testing.T) {
 	t.Chdir(t.TempDir())
@@ -33,7 +55,7 @@ func TestReadSeed(t *testing.T) {
 		c := defaults()
 		c.Seed = "seed.yaml"
 		tc.change(&c)
-		seed, err := c.readSeed()
+		seed, err := c.readSeed(slog.New(slog.DiscardHandler))
 		switch err = c.seedError(err); {
 		case err != nil && (tc.wantErr == "" || !strings.Contains(err.Error(), tc.wantErr)):
 			t.Errorf("%s: the error is %q, want %q", tc.name, err, tc.wantErr)
