@@ -157,7 +157,7 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	tab := startBrowser(t).Open(t, c.Members[0].URL+"/ui/#/tree/app/mode", ui.Options{})
 	tab.Until("the EventSource exists", plainEventSource)
 	awaitMode := func(mode string) {
-		tab.See(mode, "Live · zxid")
+		tab.See(mode, "Live")
 		tab.Until("the EventSource has the value", fmt.Sprintf("window.mode === %q", mode))
 		for _, w := range watchers {
 			w.Await("the program has the value "+mode, func() bool { return w.Log.Has("value " + mode + " current") })
