@@ -214,7 +214,7 @@ func (a *API) postRevert(req *request) error {
 	if err := req.claim.Acquire(limits.TreeReads, 1); err != nil {
 		return err
 	}
-	plan, err := a.service.PlanRevert(req.r.Context(), &req.caller, want)
+	plan, err := a.service.PlanRevert(req.writeContext(), &req.caller, want)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ info:
     ephemeral znodes. Once the session has ended, the response is 410.
 
     `Prefer: timeout-ms=2000` says when the client will give up. It then gets 503 shortly before that time if the member
-    has not reached its `Holt-Zxid`, or has no leader for a keepalive or a linearizable read. Values below 200 are ignored.
+    has not reached its `Holt-Zxid`, or has no leader for a write, a keepalive or a linearizable read. Values below 200 are ignored.
 
     If a request has an `X-Request-Id` of 1 to 64 letters, digits, dots, underscores and hyphens, the member includes
     the ID in the response, whatever its status, and in the log. Any other value is ignored.
@@ -5405,12 +5405,14 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         results: {type: array, items: {$ref: "#/components/schemas/TxnResult"}}
     TxnResult:
-      description: The result of one op. Its fields depend only on the type of the op.
+      description: The result of one op. Its required fields depend only on the type of the op.
       oneOf:
         - type: object
           required: [op, path, stat]
           properties:
             op: {type: string, enum: [create, set, check, set_acl, put]}
+            acl_applied: {type: boolean, description: "Present if a put had the field `acl`. It is false if the znode already existed and kept its own ACL."}
+            mode_applied: {type: boolean, description: "Present if a put had the field `mode`. It is false if the znode already existed and kept a different mode or TTL."}
             path: {type: string, description: "The znode's path. For a sequential create, it includes the assigned sequence number."}
             stat: {$ref: "#/components/schemas/StatOrNull"}
         - type: object
