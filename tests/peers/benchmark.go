@@ -220,7 +220,7 @@ func (p probe) run() (report.Measurement, error) {
 // wakeup, and then sleeps until the next request. Real clients ping, but here all clients may be waiting. A new session
 // is a commit, which wakes every member. A slice that has not stalled ends before the first one.
 func (t *target) wakeRegularly() (stop func()) {
-	if t.server != zooKeeperServer {
+	if t.server != zooKeeperServer || t.undisturbed {
 		return func() {}
 	}
 	var waker sync.WaitGroup

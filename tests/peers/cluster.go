@@ -180,7 +180,17 @@ func (c *cluster) awaitIdle(limit time.Duration) {
 // residentBytes returns the resident memory of all members together.
 func (c *cluster) residentBytes() (total float64) {
 	for _, m := range c.members {
-		total += float64(residentBytes(m.process.Pid))
+		resident, _ := memoryBytes(m.process.Pid)
+		total += float64(resident)
+	}
+	return total
+}
+
+// privateBytes is like residentBytes, without the executables and the mapped files.
+func (c *cluster) privateBytes() (total float64) {
+	for _, m := range c.members {
+		_, private := memoryBytes(m.process.Pid)
+		total += float64(private)
 	}
 	return total
 }

@@ -95,10 +95,11 @@ func cpuTime(pid int) time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// residentBytes returns the resident set size of a process, or zero if the process does not exist.
-func residentBytes(pid int) int {
-	var totalPages, residentPages int
+// memoryBytes returns the resident memory of a process, and the part of it that no file backs. Both are zero if the process
+// does not exist.
+func memoryBytes(pid int) (resident, private int) {
+	var totalPages, residentPages, sharedPages int
 	statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
-	_, _ = fmt.Sscan(string(statm), &totalPages, &residentPages)
-	return residentPages * os.Getpagesize()
+	_, _ = fmt.Sscan(string(statm), &totalPages, &residentPages, &sharedPages)
+	return residentPages * os.Getpagesize(), (residentPages - sharedPages) * os.Getpagesize()
 }

@@ -49,6 +49,7 @@ const (
 
 // programGroups returns the programs that use ZooKeeper's protocol. Those in a group use the same code in the server, so
 // they share the JVM's warm-up. Single writes come late, because ZooKeeper needs minutes to reach its full speed in them.
+// Large writes come last, when holt's snapshots and collections have to cover everything that the others have left.
 func programGroups() [][]program {
 	small, kibibyte, large := randomValue(100), randomValue(1<<10), randomValue(256<<10)
 	var paper []program
@@ -78,6 +79,11 @@ func programGroups() [][]program {
 			{"writers-2", "two clients write 1 KiB", 2, 20, kibibyte, writeNextChild, 1},
 			{"writers-6", "six clients write 1 KiB", 6, 20, kibibyte, writeNextChild, 1},
 		},
+		{{"scattered-multi", "transactions of 50 writes among 50,000 znodes", 6, 50_000, randomValue(200), writeScattered, scatteredOps}},
+		{
+			{"long-multi", "transactions of 1,000 creates or deletes", 3, 0, small, createAndDeleteMany, 2 * longMultiOps},
+			{"reused-multi", "transactions of 1,000 creates or deletes of the same names", 3, 0, small, recreateMany, 2 * longMultiOps},
+		},
 		{
 			{"write-12k", "writes of 12 KiB", 24, 20, randomValue(12 << 10), writeNextChild, 1},
 			{"write-64k", "writes of 64 KiB", 12, 20, randomValue(64 << 10), writeNextChild, 1},
@@ -85,8 +91,6 @@ func programGroups() [][]program {
 			{"write-900k", "writes of 900 KiB", 3, 20, randomValue(900 << 10), writeNextChild, 1},
 			{"write-beside", "five clients write 100 bytes beside one that writes 300 KiB", 6, 6, randomValue(300 << 10), writeBesideLargeValues, 1},
 		},
-		{{"scattered-multi", "transactions of 50 writes among 50,000 znodes", 6, 50_000, randomValue(200), writeScattered, scatteredOps}},
-		{{"long-multi", "transactions of 1,000 creates or deletes", 3, 0, small, createAndDeleteMany, 2 * longMultiOps}},
 	}
 }
 
@@ -179,9 +183,12 @@ func alternateWith(read client.Op) func(*worker) error {
 	}
 }
 
-func createAndDeleteMany(w *worker) error {
+func createAndDeleteMany(w *worker) error { return w.createAndDeleteAll(w.uniquePath(w.root) + "-") }
+
+func recreateMany(w *worker) error { return w.createAndDeleteAll(fmt.Sprintf("%s/%d-", w.root, w.id)) }
+
+func (w *worker) createAndDeleteAll(prefix string) error {
 	creates, deletes := make([]client.Request, longMultiOps), make([]client.Request, longMultiOps)
-	prefix := w.uniquePath(w.root) + "-"
 	for i := range creates {
 		own := fmt.Sprint(prefix, i)
 		creates[i], deletes[i] = w.create(own, 0), remove(own)

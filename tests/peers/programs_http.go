@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"runtime"
 	"sync"
 
@@ -16,6 +17,8 @@ func httpPrograms() []program {
 		{"http-swap", "compare-and-swap with 12 contenders", 12, 1, small, swapUntilDone, 1},
 		{"http-txn", "transactions of 100 writes", 6, 100, small, writeAllChildren, 1},
 		{"http-event", "a write and its event on another member", 1, 1, small, writeAndAwaitEvent, 1},
+		{"document-read", "reads of 1,000 keys", 6, 1000, small, readDocument, 1},
+		{"document-swap", "compare-and-swap of ten among 1,000 keys", 1, 1000, small, swapDocument, 1},
 	}
 }
 
@@ -68,4 +71,25 @@ func writeAndAwaitEvent(w *worker) (err error) {
 		return err
 	}
 	return w.watcher.AwaitValue(value)
+}
+
+func readDocument(w *worker) error {
+	keys, err := w.conn.(client.Documents).ReadDocument(w.root)
+	if err == nil && keys != len(w.children) {
+		return fmt.Errorf("a document has %d keys instead of %d", keys, len(w.children))
+	}
+	return err
+}
+
+func swapDocument(w *worker) error {
+	if w.steps == 1 {
+		if err := readDocument(w); err != nil {
+			return err
+		}
+	}
+	znodes := make([]client.Znode, 10)
+	for i := range znodes {
+		znodes[i] = client.Znode{Path: w.children[(w.steps*len(znodes)+i)%len(w.children)], Value: w.distinctValue()}
+	}
+	return w.conn.(client.Documents).SwapDocument(w.root, znodes)
 }

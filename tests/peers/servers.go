@@ -33,6 +33,16 @@ var holtServer = &server{
 	},
 }
 
+// noHistoryServer keeps no previous versions, like ZooKeeper.
+var noHistoryServer = &server{
+	name: "holt-no-history", program: holtServer.program, version: holtServer.version,
+	configure: func(o *options, members []*member, i int) error {
+		err := holtServer.configure(o, members, i)
+		members[i].env = append(members[i].env, "HOLT_HISTORY_BYTES=0")
+		return err
+	},
+}
+
 var baselineServer = &server{
 	name:    "baseline",
 	program: func(o *options) string { return o.baseline },

@@ -19,6 +19,7 @@ type service struct {
 var (
 	holtService              = &service{name: "holt", server: holtServer, dial: client.DialHolt}
 	holtZooKeeperService     = &service{name: "holt-zk", server: holtServer, dial: client.DialZooKeeper, secondPort: true}
+	noHistoryService         = &service{name: "no-history", server: noHistoryServer, dial: client.DialZooKeeper, secondPort: true}
 	baselineService          = &service{name: "baseline", server: baselineServer, dial: client.DialHolt}
 	baselineZooKeeperService = &service{name: "baseline-zk", server: baselineServer, dial: client.DialZooKeeper, secondPort: true}
 	zooKeeperService         = &service{name: "zookeeper", server: zooKeeperServer, dial: client.DialZooKeeper}
@@ -26,7 +27,7 @@ var (
 	bareHTTPService          = &service{name: "nethttp", server: bareHTTPServer, dial: client.DialHolt}
 
 	// services has the order of the columns.
-	services = []*service{holtService, holtZooKeeperService, baselineService, baselineZooKeeperService, zooKeeperService, etcdService, bareHTTPService}
+	services = []*service{holtService, holtZooKeeperService, noHistoryService, baselineService, baselineZooKeeperService, zooKeeperService, etcdService, bareHTTPService}
 	// The next lists have the order of measurement, which puts the services of a ratio next to each other. The bare
 	// HTTP server serves only local reads.
 	localReadServices    = []*service{zooKeeperService, holtZooKeeperService, baselineZooKeeperService, baselineService, holtService, bareHTTPService, etcdService}
@@ -40,6 +41,7 @@ var (
 		{Numerator: holtService.name, Denominator: bareHTTPService.name},
 		{Numerator: holtZooKeeperService.name, Denominator: baselineZooKeeperService.name},
 		{Numerator: holtZooKeeperService.name, Denominator: zooKeeperService.name},
+		{Numerator: noHistoryService.name, Denominator: zooKeeperService.name},
 	}
 )
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,12 +26,20 @@ var programMetrics = []string{"operations/s", "p50 of a step (ms)", "p99 of a st
 func (b *benchmark) programsSuite() {
 	table := b.report.AddTable("Workloads of HTTP programs")
 	for _, p := range httpPrograms() {
-		b.measurePrograms(table, []program{p}, etcdService, holtService, baselineService)
+		candidates := []*service{etcdService, holtService}
+		if !strings.HasPrefix(p.name, "document-") { // A baseline may lack documents.
+			candidates = append(candidates, baselineService)
+		}
+		b.measurePrograms(table, []program{p}, candidates...)
 	}
 	b.stopClusters()
 	table = b.report.AddTable("Workloads of ZooKeeper programs")
 	for _, group := range programGroups() {
-		b.measurePrograms(table, group, zooKeeperService, holtZooKeeperService, baselineZooKeeperService)
+		candidates := []*service{zooKeeperService, holtZooKeeperService, baselineZooKeeperService}
+		if strings.HasSuffix(group[0].name, "multi") {
+			candidates = append(candidates, noHistoryService)
+		}
+		b.measurePrograms(table, group, candidates...)
 	}
 }
 

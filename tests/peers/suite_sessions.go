@@ -15,32 +15,42 @@ const (
 	renewalPeriod = sessionTimeout / 3
 	// bulkSessions is the number of sessions that share a connection and are renewed together.
 	bulkSessions = 100
-	// noSessionsWindow is the length of a measurement without sessions.
-	noSessionsWindow = 500 * time.Millisecond
+	// The suite idle lets its clusters settle, and then measures each for several windows.
+	idleSettleTime = 40 * time.Second
+	idleWindow     = 3 * time.Second
 )
 
-var sessionMetrics = []string{"CPU of all members (% of one CPU)", "resident memory of all members (MB)"}
+var sessionMetrics = []string{"CPU of all members (% of one CPU)", "resident memory of all members (MB)", "private memory of all members (MB)"}
+
+// idleSuite measures new clusters that have no clients.
+func (b *benchmark) idleSuite() {
+	w := b.report.AddTable("An idle cluster").AddWorkload("no sessions", sessionMetrics...)
+	settle := sync.OnceFunc(func() { time.Sleep(idleSettleTime) })
+	probes := b.probes(w, setup{}, []*service{zooKeeperService, baselineService, holtService, etcdService}, func(t *target) (report.Measurement, error) {
+		settle()
+		return measured(t.cpuPercent(idleWindow), t.residentBytes()/1e6, t.privateBytes()/1e6), nil
+	})
+	for _, p := range probes {
+		p.target.undisturbed = true
+	}
+	b.alternateFor(probes, b.repeats, 2*idleSettleTime)
+}
 
 // sessionsSuite measures the cost of sessions that do nothing except stay alive.
 func (b *benchmark) sessionsSuite() {
 	table := b.report.AddTable("Idle sessions")
 	count := report.Count(b.sessions)
-	none := table.AddWorkload("no sessions", sessionMetrics...)
 	separate := table.AddWorkload(count+" sessions, one connection each", sessionMetrics...)
 	bulk := table.AddWorkload(fmt.Sprintf("%s sessions, renewed in groups of %d", count, bulkSessions), sessionMetrics...)
 
 	// A process keeps memory that it has used, so each way to hold sessions gets a cluster of its own.
-	var idleProbes, probes []probe
+	var probes []probe
 	for _, s := range servicesWithBothBaselines {
-		idleProbes = append(idleProbes, b.probes(none, setup{name: s.name}, []*service{s}, func(t *target) (report.Measurement, error) {
-			return measured(t.cpuPercent(noSessionsWindow), t.residentBytes()/1e6), nil
-		})...)
 		probes = append(probes, b.probes(separate, setup{name: s.name}, []*service{s}, b.idleSessions(1))...)
 	}
 	probes = append(probes, b.probes(bulk, setup{name: "bulk"}, []*service{holtService, baselineService, etcdService},
 		b.idleSessions(bulkSessions))...)
 	b.warmUpFor(probes, b.jvmWarmUp/2) // The code for opening and renewing sessions is small.
-	b.alternate(idleProbes, (b.repeats+1)/2)
 	b.alternate(probes, b.repeats)
 }
 
@@ -74,7 +84,7 @@ func (b *benchmark) idleSessions(perConnection int) measureFunc {
 			return failures.measured(), err
 		}
 		time.Sleep(renewalPeriod / 4) // The servers finish the work of opening the sessions.
-		return failures.measured(t.cpuPercent(renewalPeriod), t.residentBytes()/1e6), nil
+		return failures.measured(t.cpuPercent(renewalPeriod), t.residentBytes()/1e6, t.privateBytes()/1e6), nil
 	}
 }
 

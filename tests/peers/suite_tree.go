@@ -24,7 +24,7 @@ func (b *benchmark) treeSuite() {
 	table := b.report.AddTable(report.Count(b.znodes) + " znodes on one member")
 	candidates, single := []*service{holtService, baselineService, zooKeeperService, etcdService}, setup{single: true}
 	loading := table.AddWorkload("load", "znodes/s", "growth of resident memory (bytes/znode)", "disk (bytes/znode)")
-	restart := table.AddWorkload("restart after SIGKILL", "time to the first read (s)", "resident memory (bytes/znode)")
+	restart := table.AddWorkload("restart after SIGKILL", "time to the first read (s)", "resident memory (bytes/znode)", "private memory (bytes/znode)")
 	b.alternate(b.probes(loading, single, candidates, b.measureTreeLoad), 1)
 	b.alternate(b.probes(restart, single, candidates, func(t *target) (report.Measurement, error) {
 		if loading.Results[t.name] == nil || loading.Failed(t.name) {
@@ -92,5 +92,5 @@ func (b *benchmark) measureRestart(t *target) (report.Measurement, error) {
 	err := t.retry(func() error {
 		return t.withConn(0, pollOptions, func(c client.Conn) error { return localRead(c, treePath(b.znodes-1)) })
 	})
-	return measured(time.Since(start).Seconds(), t.residentBytes()/float64(b.znodes)), err
+	return measured(time.Since(start).Seconds(), t.residentBytes()/float64(b.znodes), t.privateBytes()/float64(b.znodes)), err
 }

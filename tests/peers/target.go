@@ -59,6 +59,8 @@ type target struct {
 	// ready waits until the cluster has started and has the workloads' znodes. If it fails, so do all measurements of the
 	// target, and the cluster may be nil.
 	ready func() error
+	// undisturbed turns wakeRegularly off.
+	undisturbed bool
 }
 
 // connect opens a connection to member i. The index wraps around, so that consecutive indexes use all members.

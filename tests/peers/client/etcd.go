@@ -38,6 +38,12 @@ const (
 	lockRequestName          = 1
 	lockRequestLease         = 2
 	lockResponseKey          = 2
+	rangeRequestEnd          = 2
+	rangeResponseCount       = 4
+	responseHeader           = 1
+	responseHeaderRevision   = 3
+	compareResult            = 1
+	compareRangeEnd          = 64
 	unlockRequestKey         = 1
 )
 
@@ -47,8 +53,9 @@ const maxEtcdTxnOps = 128
 // etcdConn is a client of etcd's gRPC API.
 type etcdConn struct {
 	*grpcConn
-	request message  // a buffer for the requests of reads and writes
-	leases  []uint64 // lease IDs
+	request  message  // a buffer for the requests of reads and writes
+	leases   []uint64 // lease IDs
+	revision uint64   // of the last call of Documents
 }
 
 // DialEtcd connects to etcd's gRPC API.
