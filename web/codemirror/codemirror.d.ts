@@ -24,7 +24,7 @@ export class StateField<T> {
 }
 export const StateEffect: { define<T = any>(): EffectType<T> }
 export const Transaction: { addToHistory: { of(is: boolean): unknown } }
-export interface EditorState { doc: Doc; selection: { main: Range & { anchor: number; head: number } }; field<T>(field: StateField<T>): T; toText(text: string): unknown; replaceSelection(text: string): Spec }
+export interface EditorState { doc: Doc; selection: { main: Range & { anchor: number; head: number; empty: boolean } }; field<T>(field: StateField<T>): T; toText(text: string): unknown; replaceSelection(text: string): Spec }
 export const EditorState: { lineSeparator: Facet<string>; phrases: Facet<Record<string, string>> }
 
 export class EditorView {
