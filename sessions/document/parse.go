@@ -58,9 +58,29 @@ func (b *Builder) addDocument(root znode.Path, contents []byte) error {
 		return adviseOnFormat(&LimitError{b.options.MaxValues, "values"}, contents)
 	case err != nil || top == nil:
 		return err
+	case b.countExpanded(top, make(map[*yaml.Node]int)) > b.options.MaxValues:
+		return &LimitError{b.options.MaxValues, "values"}
 	}
 	b.IsCollection = top.Kind != yaml.ScalarNode
 	return b.addValue(root, top, top, false)
+}
+
+// countExpanded returns the number of values that n would have with its aliases expanded, up to one more than the limit.
+// It visits each node once, because anchored holds the counts of the nodes that aliases can refer to.
+func (b *Builder) countExpanded(n *yaml.Node, anchored map[*yaml.Node]int) int {
+	if n.Kind == yaml.AliasNode {
+		return anchored[n.Alias] // This is 0 for a cycle, which the expansion reports.
+	}
+	count := 1
+	for i, child := range n.Content {
+		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; !isKey {
+			count = min(count+b.countExpanded(child, anchored), b.options.MaxValues+1)
+		}
+	}
+	if n.Anchor != "" {
+		anchored[n] = count
+	}
+	return count
 }
 
 // atLine adds the line of n to an error that may be nil.

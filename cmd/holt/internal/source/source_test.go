@@ -115,7 +115,7 @@ func TestParseReportsMistakes(t *testing.T) {
 		{"f", "a: &a {<<: *a}", "128 levels"},
 		{"f", bomb("[]", "[*a%[2]d, *a%[2]d]"), "limit of 1000000 values"},
 		{"f", bomb("{}", "{<<: [*a%[2]d, *a%[2]d]}"), "limit of 1000000 values"},
-		{"f", bomb(strings.Repeat("x", 1<<16), "{a: *a%[2]d, b: *a%[2]d}"), "limit of 67108864 bytes"},
+		{"f", bomb(strings.Repeat("x", 1<<16), "{a: *a%[2]d, b: *a0, c: *a0}"), "limit of 67108864 bytes"},
 	} {
 		if _, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root, document.Options{}); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("Parse(%.60q) = %v, want %q", tt.text, err, tt.want)

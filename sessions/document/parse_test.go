@@ -1,0 +1,21 @@
+package document
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+)
+
+func TestAliasBombIsRefusedBeforeItIsExpanded(t *testing.T) {
+	for _, level := range []string{"[*a%[1]d, *a%[1]d]", "{x: *a%[1]d, y: *a%[1]d}", "{<<: [*a%[1]d, *a%[1]d]}"} {
+		text := "a0: &a0 {k: v}\n"
+		for i := range 70 { // The number of values exceeds 64 bits.
+			text += fmt.Sprintf("a%[2]d: &a%[2]d "+level+"\n", i, i+1)
+		}
+		var err error
+		allocations := testing.AllocsPerRun(1, func() { _, err = Parse([]byte(text), top, Options{MaxValues: 100_000}) })
+		if !errors.As(err, new(*LimitError)) || allocations > 10_000 {
+			t.Errorf("%s: Parse() = %v after %.0f allocations, want a LimitError after at most 10,000", level, err, allocations)
+		}
+	}
+}
