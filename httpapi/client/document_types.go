@@ -26,13 +26,31 @@ func marshalDocument(v any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(rewrite(parseJSON(body), reflect.TypeOf(v), func(value any, t reflect.Type) any {
+	return json.Marshal(formatDurations(parseJSON(body), v))
+}
+
+// formatDurations replaces the nanoseconds of each time.Duration in parsed, which is the JSON of source, with its text.
+func formatDurations(parsed, source any) any {
+	// The type of an untyped collection says nothing about its elements.
+	switch source := source.(type) {
+	case map[string]any:
+		elements, _ := parsed.(map[string]any)
+		for key := range elements {
+			elements[key] = formatDurations(elements[key], source[key])
+		}
+	case []any:
+		elements, _ := parsed.([]any)
+		for i := range elements {
+			elements[i] = formatDurations(elements[i], source[i])
+		}
+	}
+	return rewrite(parsed, reflect.TypeOf(source), func(value any, t reflect.Type) any {
 		if number, ok := value.(json.Number); ok && t == reflect.TypeFor[time.Duration]() {
 			nanoseconds, _ := number.Int64()
 			return time.Duration(nanoseconds).String()
 		}
 		return value
-	}))
+	})
 }
 
 func unmarshalDocument(body []byte, v any) (err error) {

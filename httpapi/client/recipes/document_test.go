@@ -47,6 +47,24 @@ func TestDocumentConvertsByTheTypeOfEachField(t *testing.T) {
 	}
 }
 
+func TestPutDocumentFormatsDurationsInUntypedValues(t *testing.T) {
+	type Pool struct{ Idle time.Duration }
+	type Config struct {
+		Timeout time.Duration
+		Retries []time.Duration
+		Pool    Pool
+	}
+	_, c := cluster(t)
+	source := map[string]any{"timeout": time.Second, "retries": []any{time.Minute}, "pool": &Pool{time.Hour}, "unset": nil}
+	_, err := c.PutDocument(t.Context(), "/app", source, client.DocumentOptions{})
+	must(t, err)
+	var got Config
+	want := Config{time.Second, []time.Duration{time.Minute}, Pool{time.Hour}}
+	if _, err := c.Document(t.Context(), "/app", &got, client.Local); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("Document() = %+v, %v, want %+v", got, err, want)
+	}
+}
+
 func TestLiveDocumentNeedsAFirstValue(t *testing.T) {
 	_, c := cluster(t)
 	if _, err := LiveDocument(testContext(t), c, "/app", func(d any) (any, error) { return d, nil }); !errors.Is(err, client.NoNode) {
