@@ -193,10 +193,11 @@ func (req *request) documentBody(path znode.Path) (tree *document.Tree, text str
 		return nil, "", err
 	}
 	// A parse takes up to two hundred times the memory of its text, and aliases can make even a small text expensive.
-	req.beginCompute()
-	if err = req.r.Context().Err(); err == nil {
-		tree, err = document.Parse([]byte(body), path, options)
+	// It can last a second, so unlike in beginCompute, the wait for a turn has a limit.
+	if err := req.claim.Wait(req.r.Context(), limits.Compute, 1); err != nil {
+		return nil, "", err
 	}
+	tree, err = document.Parse([]byte(body), path, options)
 	req.endCompute()
 	mayBeJoined := media == "application/x-www-form-urlencoded" && !strings.Contains(body, "\n") && !json.Valid([]byte(body))
 	switch limit, exceeded := errors.AsType[*document.LimitError](err); {

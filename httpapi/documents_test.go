@@ -12,12 +12,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 	"weak"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/sessions/service"
 	"holt/tests/tier"
 )
@@ -82,6 +85,26 @@ func TestDocumentRefusalsChangeNothing(t *testing.T) {
 	if s.bytes() != before {
 		t.Error("the state has changed")
 	}
+}
+
+func TestDocumentWaitsOnlyBrieflyToBeParsed(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		table := httpapi.LimitsOf(c.api)
+		for range table.Limit(limits.Compute) {
+			if err := table.Acquire(limits.Compute); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const request = putApp + "\nIdempotency-Key: k\n\na: 1"
+		waiting := c.begin(hog, request, nil)
+		time.Sleep(2 * limits.MaxQueueWait)
+		for range table.Limit(limits.Compute) {
+			table.Release(limits.Compute)
+		}
+		waiting.wait().is(429)
+		c.do(hog, getApp).is(404)
+		c.do(hog, request).is(200)
+	})
 }
 
 func flatDocument(keys, value int) string {
