@@ -167,7 +167,7 @@ var faults = map[string][]mutation{
 		name:    "an outage is reported as an empty queue",
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "c.Sync(ctx); client.IsOutage(err)",
-		new:     "c.Sync(ctx); false",
+		new:     "c.Sync(ctx); client.IsOutage(err) && false",
 		test:    "TestQueueTakeReportsAnOutageInsteadOfAnEmptyQueue",
 		testPkg: "cmd/holt",
 	}, {
