@@ -240,7 +240,7 @@ func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 
 	// An anonymous user cannot read /team/key at all.
 	p = v.open("", "/team")
-	p.See("1 child is not shown because you have no read permission.")
+	p.See("1 znode is not shown because you have no read permission.")
 	moreAction(p, "Export")
 	p.See("It lacks 1 znode that you have no permission to read")
 	moreAction(p, "Move")

@@ -45,6 +45,8 @@ func TestThePageBelowAPath(t *testing.T) {
 		t.Errorf("exported %s", got)
 	}
 	p.Go(at + "/ui/#/cluster")
+	p.Click("DisclosureTriangle", "Readiness of member")
+	p.Click("DisclosureTriangle", "State of member")
 	p.See("is the leader in term", "The member is ready to serve requests.")
 	p.Find("table", "This member")
 	if to := Of[string](p.Within("table", "Members"), "link", at, "function() { return this.href }"); to != at+"/ui/#/cluster" {
