@@ -377,6 +377,19 @@ func (s *server) commitWrites(words string) {
 	s.applyOps(ops...)
 }
 
+func TestUndoAcceptsARecreatedParent(t *testing.T) {
+	s := startWithHistory(t)
+	s.commitWrites("/a=old /a/locks= /a/q= /a/q/0000000000= /a/q/0000000001= /a/q/0000000002= /a/q/0000000003=waiting")
+	s.commitWrites("/a/q/0000000000 /a/q/0000000001 /a/q/0000000002")
+	s.commitWrites("/a=new /a/locks /a/q/0000000003 /a/q")
+	s.commitWrites("/a/locks= /a/locks/mine= /a/q= /a/q/0000000000=later")
+	s.wantRevert("/a?transaction=3&recursive=true", "[{set /a} {create /a/q/0000000003}] []")
+	s.wantRevert("/a?transaction=3&recursive=true", "[] []")
+	if next := read[wire.Written](s.do("POST /v1/znodes/a/q/n?mode=persistent_sequential").is(201)).Path; next <= "/a/q/n0000000003" {
+		t.Errorf("the next item is %s, which does not follow the restored one", next)
+	}
+}
+
 func TestUndoKeepsOtherWrites(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.commitWrites("/a= /a/pool=10 /a/old=1 /a/old/x=2")

@@ -45,6 +45,7 @@ func (p *undoPlanner) planUndo() error {
 		}
 	}
 	if p.plan.Changes == 0 {
+		p.plan.Transactions = nil // Without restored children, no counter needs to be raised.
 		return nil
 	}
 	if p.undone != nil {
@@ -138,6 +139,8 @@ func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *zno
 		return current, nil
 	case current != nil && current.Owner() != 0:
 		return nil, p.conflict(znode.NodeExists, path, "is now an ephemeral znode")
+	case written == nil && sameValue(current, old, true) && old.Data() == "":
+		// An application recreates the parent of its locks or items on demand. Only the counter is left to restore.
 	case sameValue(current, old, withACL):
 		p.undone = p.changedSince(t, p.Transaction)
 		return current, nil
