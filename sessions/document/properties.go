@@ -18,6 +18,8 @@ var (
 	surrogatePair = regexp.MustCompile(`\\\\|\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}`)
 	// springSeparator divides a properties file into documents. To Java, it is a comment.
 	springSeparator = regexp.MustCompile(`(?m)^[#!]---\s*$`)
+	// foreignEntry matches the lines of env, INI and TOML files to which Java gives another meaning.
+	foreignEntry = regexp.MustCompile(`^(export\s+\w+=|[A-Z][A-Z\d_]*=["']|\[[^=]+\]\s*$)`)
 )
 
 // parseProperties converts a Java properties file in UTF-8, UTF-16 or Latin-1 to a mapping. It gives the library one
@@ -52,6 +54,9 @@ func (b *Builder) parseProperties(contents []byte) (*yaml.Node, error) {
 			mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name, Line: line}, value)
 		}
 		values[name].Value = data
+		if foreignEntry.MatchString(entry) {
+			b.warn(line, "in a properties file, 'export' and a [section] are keys, and quotes are part of the value")
+		}
 	}
 	return mapping, nil
 }

@@ -155,6 +155,10 @@ func TestParseWarnsOfLikelyMisreadings(t *testing.T) {
 		{"f", "MOTD=s3cret: hello", "equals sign"},
 		{"f", "a: [{admin: no}]", "write false"},
 		{"f.properties", "a=s3cret\na=2", "line 2: the key \"a\" is already defined on line 1"},
+		{"f.properties", "export A=s3cret", "'export'"},
+		{"f.properties", "A=1\nDB_PASSWORD='s3cret'", "line 2: in a properties file"},
+		{"f.properties", "[db]\nhost=a", "[section]"},
+		{"f.properties", "export = a=b\n[a.b]=[1]\ntitle=\"A\" or B", ""},
 		{"f", "a: &used\nb: *used\nc: &unused 1\nd: # later\ne: [http://h/*, 'no']\nf: x // y\ng: #note\n  h: ''", ""},
 		{"f", `{"a=b": "", "c": null, "d": ["no", " //"]}`, ""},
 	} {
