@@ -49,7 +49,7 @@ func (c *valueCounter) addLine(line string) {
 			inPlain = false
 			c.addEntry(start)
 		case inPlain:
-		case char == '-' && isSpace(i+1):
+		case (char == '-' || char == '?') && isSpace(i+1):
 			c.addEntry(i)
 		case char == '&' || char == '!': // An anchor or a tag precedes its value.
 			for !isSpace(i+1) && line[i+1] != ',' {

@@ -10,7 +10,8 @@ func TestCountValues(t *testing.T) {
 		"a: it's [1, 2] - x\nb: http://h#c":       2,
 		"a: 'it''s: [1,\n  - 2]'\nb: [\"#\", 1]":  4,
 		"- a: |\n    - [1, '\n\n    k: v\n  b: 2": 3,
-		"- >\n  k: v\n- 2":                        2,
+		"? a\n? b ? c":     2,
+		"- >\n  k: v\n- 2": 2,
 	} {
 		if got := countValues(text); got != want {
 			t.Errorf("countValues(%q) = %d, want %d", text, got, want)
