@@ -18,6 +18,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
@@ -70,6 +71,7 @@ func TestDocumentRefusalsChangeNothing(t *testing.T) {
 		{form + "a: 2b: 3", 400, "-T"},
 		{"\n\na: 1\na: 2", 400, "line 2"},
 		{"?prune=true\n\n{}", 400, "delete everything"},
+		{"\n\n" + `{"path":"/a","mode":"persistent","ttl_ms":0,"stat":{"czxid":1},"data":"x"}`, 400, "holt import"},
 		{"\n\nworker: x", 400, "ephemeral"},
 		{"\nIf-Match: \"0.1\"\n\na: 2", 400, "ETag of a document"},
 		{"\nIf-None-Match: *\n\na: 2", 412, "exists"},
@@ -220,6 +222,38 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	s.do(putApp + "\n\na: 2").is(200)
 	if got := read[wire.DocumentWritten](s.do(putApp + basic("ann") + "\n\nsecret/deep: x")); len(got.Warnings) != 1 {
 		t.Errorf("got the warnings %q, want one about the open znode", got.Warnings)
+	}
+}
+
+func TestDocumentUnderAPolicy(t *testing.T) {
+	s, ann := start(t), basic("ann")
+	s.do(putApp + "\n\n{a: 1, secret/key: x}").is(200)
+	tag := s.documentTag()
+	root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	policy, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.Read}})
+	txn := &znode.Txn{Who: root, Ops: []znode.Op{znode.SetPolicyOp(znode.MustPath("/app/secret"), policy)}}
+	if res, err := s.Propose(t.Context(), txn); err != nil || res.Code != znode.OK {
+		t.Fatalf("setting the policy: %+v, %v", res, err)
+	}
+	for _, request := range []string{
+		getApp, getApp + "/secret/missing", getApp + "\nIf-None-Match: " + tag, checkApp(tag),
+		putApp + "?dry_run=true\n\nsecret/key: x", putApp + "\nIdempotency-Key: k\n\nsecret/key: x",
+		putApp + ann + "\n\n{a: 2, secret/key: y}", putApp + "?prune=true" + ann + "\n\na: 2",
+	} {
+		s.do(request).fails(403, wire.NoAuth)
+	}
+	s.do(getApp+ann).is(200).has("ETag", tag)
+	s.do(putApp + "\n\na: 2").is(200)
+	s.do(putApp + ann + "\n\n{a: 3, secret/key: x}").is(200)
+}
+
+func TestDocumentWriteReturnsWarnings(t *testing.T) {
+	s := start(t)
+	for _, query := range []string{"?dry_run=true", ""} {
+		got := read[wire.DocumentWritten](s.do(putApp + query + "\n\na: 1\npassword: &x7").is(200)).Warnings
+		if len(got) != 1 || !strings.HasPrefix(got[0], "line 2: ") {
+			t.Errorf("%q: got the warnings %q, want one about line 2", query, got)
+		}
 	}
 }
 

@@ -16,8 +16,8 @@ const (
 	// maxSniffedBytes limits the text from which the format of a file is guessed.
 	maxSniffedBytes = 64 << 10
 
-	// ExportAdvice is the message for a source that is in the format of holt import.
-	ExportAdvice = "this looks like an export in JSON lines: load it with 'holt import', or export it again with --format yaml"
+	// exportAdvice is the message for a source that is in the format of holt import.
+	exportAdvice = "this looks like an export in JSON lines: load it with 'holt import', or export it again with --format yaml"
 
 	convertAdvice = "convert it to JSON or YAML, for example with yq, or store it as one value with 'holt set PATH - <FILE'"
 )
@@ -27,7 +27,7 @@ var otherFormats = []struct {
 	firstLine *regexp.Regexp
 	advice    string
 }{
-	{regexp.MustCompile(`^\{\s*"path":\s*"/.*"(data|mode)":`), ExportAdvice},
+	{regexp.MustCompile(`^\{\s*"path":\s*"/.*"(data|mode)":`), exportAdvice},
 	{regexp.MustCompile(`^\[+[\w."' :-]+\]+\s*(#|$)`), "this looks like TOML or INI: " + convertAdvice},
 	{regexp.MustCompile(`^<[?!\w]`), "this looks like XML: " + convertAdvice},
 	{assignment, "this looks like a properties, env or TOML file: 'holt apply' reads plain name=value lines, without quotes, sections " +
@@ -55,6 +55,13 @@ func adviseOnFormat(err error, contents []byte) error {
 		break
 	}
 	return err
+}
+
+// isExport reports whether the tree was parsed from the export of a single znode, which is also a valid JSON document.
+func (t *Tree) isExport(contents []byte) bool {
+	root := t.Znodes[0].Path
+	hasFields := t.Contains(root.Child("path")) && t.Contains(root.Child("ttl_ms")) && t.Contains(root.Child("stat").Child("czxid"))
+	return hasFields && strings.HasPrefix(strings.TrimLeft(textfile.Decode(contents), "\ufeff \r\n"), "{")
 }
 
 // warn adds a warning. It must not quote a value, which may be a secret.

@@ -29,6 +29,9 @@ func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 	if err := b.addDocument(root, contents); err != nil {
 		return nil, err
 	}
+	if b.isExport(contents) {
+		return nil, errors.New(exportAdvice)
+	}
 	return &b.Tree, nil
 }
 

@@ -52,11 +52,6 @@ func Parse(r io.Reader, name string, root znode.Path, options document.Options) 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	// The export of a single znode is also a valid JSON document.
-	hasExportFields := tree.Contains(root.Child("path")) && tree.Contains(root.Child("ttl_ms")) && tree.Contains(root.Child("stat").Child("czxid"))
-	if hasExportFields && strings.HasPrefix(strings.TrimLeft(textfile.Decode(contents), "\ufeff \r\n"), "{") {
-		return nil, fmt.Errorf("%s: %s", name, document.ExportAdvice)
-	}
 	return tree, nil
 }
 
