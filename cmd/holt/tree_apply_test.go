@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
@@ -38,6 +40,8 @@ func TestApply(t *testing.T) {
 		{args: "apply /new - --dry-run", exit: 1, out: `\+ /new\n`, err: "the source is empty", at: "/new=(none)"},
 		{args: "apply /app/x -", in: ".: !!binary /g==", out: ".*\n" + applied, at: "/app/x=\xfe"},
 		{args: "apply /new - --dry-run", in: "a: &x7", exit: 1, out: "(?s).*", err: "warning: line 1: the value is empty"},
+		{args: "apply /new - --dry-run --json", in: "a: &x7", exit: 1, out: "(?s).*", err: `{"warnings":["line 1: `},
+		{args: "apply /app - --json", err: `{"warnings":["the source is empty"]}`},
 		{args: "apply /app - --prune --no-values", in: "{x: s, z: s}", out: `~ /app/x\n- /app/y\n\+ /app/z\n` + applied},
 		{args: "apply /app/x - --no-values --json --dry-run", in: ".: s", exit: 1, out: `{"action":"change","kind":"znode","name":"/app/x"}\n`},
 		{args: "apply /app - --diff", in: `{x: "é\n\e", y: a}`, out: `~ /app/x\n    @@.*\n     é\n    \+\\x1b\n~ /app/y: \(1 byte\) -> a\n` + applied},
@@ -178,6 +182,9 @@ func TestApplyBelowAnACL(t *testing.T) {
 		if _, got := ends(t, 1, "key: 1", "apply", root, "-", "--dry-run"); !strings.Contains(got, "add --acl") {
 			t.Errorf("applying to %s printed %q, want a warning", root, got)
 		}
+	}
+	if _, got := ends(t, 0, "db:", "apply", "/app/x", "-", "--json"); !strings.Contains(got, "add --acl") {
+		t.Errorf("got the summary %q, want a warning", got)
 	}
 	_, warnings := ends(t, 0, "db/key: 1", "apply", "/app/x", "-", "--acl", entries)
 	if got := succeed(t, "acl get /app/x/db/key"); got != entries || warnings != "" {
@@ -323,6 +330,65 @@ func undoRandomReleases(t *testing.T, random *rand.Rand) {
 			t.Errorf("got the warnings %q, want one about forgotten queue items", warnings)
 		}
 		runApplication(t, s, random)
+	}
+}
+
+// startApplication repeatedly locks, registers and queues below /app. The returned function stops it, and returns the
+// znodes that it has left there.
+func startApplication(t *testing.T) (stop func() []string) {
+	const maxRounds = 500
+	session := succeed(t, "session open --session-timeout 10m")
+	var created []string
+	var stopping atomic.Bool
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for round := 0; round == 0 || round < maxRounds && !stopping.Load(); round++ {
+			for _, line := range []string{
+				"lock /app/service%d/lock -- true",
+				"create /app/service%d/member- --ephemeral --sequential --session " + session,
+				"queue put /app/service%d/jobs waiting",
+			} {
+				status, out, stderr := holt(t.Context(), "", strings.Fields(fmt.Sprintf(line, round%4))...)
+				if status != 0 {
+					t.Errorf("%s: got status %d: %s", line, status, stderr)
+				}
+				created = append(created, strings.Fields(out)...)
+			}
+		}
+	})
+	return func() []string {
+		stopping.Store(true)
+		wg.Wait()
+		return created
+	}
+}
+
+func TestReleasesAreUndoneWhileTheApplicationRuns(t *testing.T) {
+	for _, seed := range tier.SeedRange(t, 1) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { undoConcurrently(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
+}
+
+func undoConcurrently(t *testing.T, random *rand.Rand) {
+	s := serve(t)
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
+	ends(t, 0, "{service0/key0: old, service1/key0: old, service2: , service3: }", "apply", "/app", "-")
+	before := treeValues(s)
+	stop := startApplication(t)
+	defer stop()
+	for n := range 10 {
+		key := fmt.Sprintf("service%d/key%d", random.IntN(4), random.IntN(2))
+		out, _ := ends(t, 0, fmt.Sprint(key, ": ", n), "apply", "/app", "-")
+		_, undo, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "\nholt ")
+		succeed(t, undo)
+		if got, want := dataAt(s, "/app/"+key), cmp.Or(before["/app/"+key], "(none)"); got != want {
+			t.Errorf("after the undo of release %d, %s is %q, want %q", n, key, got, want)
+		}
+	}
+	for _, path := range stop() {
+		if dataAt(s, path) == "(none)" {
+			t.Errorf("the application has lost %s", path)
+		}
 	}
 }
 

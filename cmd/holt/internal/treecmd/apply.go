@@ -11,7 +11,6 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/internal/source"
-	"holt/cmd/holt/plural"
 	"holt/cmd/holt/shellwords"
 	"holt/httpapi/client"
 	"holt/raftfsm/znode"
@@ -30,6 +29,8 @@ type Apply struct {
 
 	Diff     bool `xor:"values" help:"Show the changed lines of each value, however long it is."`
 	NoValues bool `xor:"values" help:"Show only paths, so that the plan reveals no stored or new secret."`
+
+	report applyReport
 }
 
 // Help returns the detailed description for --help.
@@ -73,40 +74,35 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	if err != nil {
 		return err
 	}
-	if err := cmd.printPlan(con, plan); err != nil || cmd.DryRun && len(plan.Steps) == 0 {
+	if err := cmd.printPlan(con, plan); err != nil {
 		return err
 	}
-	if cmd.DryRun {
+	if !cmd.DryRun {
+		if err := cmd.applyPlan(ctx, con, c, tree, plan); err != nil {
+			return err
+		}
+	}
+	err = cmd.printReport(con, len(plan.Steps))
+	if err == nil && cmd.DryRun && len(plan.Steps) > 0 {
 		return cli.ErrDifferent
 	}
-	var zxid uint64
+	return err
+}
+
+// applyPlan commits the steps, if there are any, and raises the counters.
+func (cmd *Apply) applyPlan(ctx context.Context, con *cli.Console, c *client.Client, tree *document.Tree, plan *applyPlan) (err error) {
 	if len(plan.Steps) > 0 {
-		if zxid, err = cmd.commit(ctx, con, c, tree, plan); err != nil {
+		if cmd.report.Zxid, err = cmd.commit(ctx, con, c, tree, plan); err != nil {
 			return err
 		}
 	}
 	if err := cmd.raiseCounters(ctx, c, plan); err != nil {
 		cmd.warn(con, "new sequential znodes may collide with those of the source until this command is run again: %s", cli.Printable(err.Error()))
 	}
-	if len(plan.Steps) == 0 {
-		return nil
+	if len(plan.Steps) > 0 {
+		cmd.report.Undo = cmd.undoCommand(ctx, c, tree.Znodes[0].Path, cmd.report.Zxid)
 	}
-	undo := cmd.undoCommand(ctx, c, root, zxid)
-	if cmd.JSON {
-		return cli.WriteJSON(con.Err, applyReport{zxid, undo, tree.Warnings})
-	}
-	if undo != "" {
-		undo = "; to undo, run:\n" + undo
-	}
-	_, err = fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(len(plan.Steps), "change"), zxid, undo)
-	return err
-}
-
-// applyReport is the summary that apply prints with --json.
-type applyReport struct {
-	Zxid     uint64   `json:"zxid"`
-	Undo     string   `json:"undo,omitempty"`
-	Warnings []string `json:"warnings,omitempty"` // about the source
+	return nil
 }
 
 // parseSource reads a source that may be a pipe through the console, so that an interrupt cannot truncate it.

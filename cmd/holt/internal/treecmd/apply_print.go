@@ -21,7 +21,7 @@ func (cmd *Apply) printPlan(con *cli.Console, plan *applyPlan) error {
 		fmt.Fprintln(con.Out, "no changes")
 	}
 	err := cmd.printSteps(con, plan.Steps)
-	if plan.Unlisted != "" {
+	if plan.Unlisted != "" && !cmd.JSON { // This is routine, so it must not alarm a script.
 		cmd.warn(con, "the znodes that are not in the source, such as %s, stay unless you add --prune", cli.Printable(plan.Unlisted))
 	}
 	if plan.Exposed != "" && cmd.ACL == "" {
@@ -30,11 +30,34 @@ func (cmd *Apply) printPlan(con *cli.Console, plan *applyPlan) error {
 	return err
 }
 
-// warn prints a warning, unless standard error is reserved for JSON.
-func (cmd *Apply) warn(con *cli.Console, format string, args ...any) {
-	if !cmd.JSON {
-		fmt.Fprintf(con.Err, "warning: "+format+"\n", args...)
+// applyReport is the summary of the command. Zxid is 0 if there was no transaction.
+type applyReport struct {
+	Zxid     uint64   `json:"zxid,omitempty"`
+	Undo     string   `json:"undo,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func (cmd *Apply) printReport(con *cli.Console, changes int) error {
+	report := cmd.report
+	switch {
+	case report.Zxid == 0 && len(report.Warnings) == 0:
+		return nil
+	case cmd.JSON:
+		return cli.WriteJSON(con.Err, report)
+	case report.Undo != "":
+		report.Undo = "; to undo, run:\n" + report.Undo
 	}
+	_, err := fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(changes, "change"), report.Zxid, report.Undo)
+	return err
+}
+
+// warn prints a warning or, with --json, adds it to the report.
+func (cmd *Apply) warn(con *cli.Console, format string, args ...any) {
+	if cmd.JSON {
+		cmd.report.Warnings = append(cmd.report.Warnings, fmt.Sprintf(format, args...))
+		return
+	}
+	fmt.Fprintf(con.Err, "warning: "+format+"\n", args...)
 }
 
 func (cmd *Apply) printSteps(con *cli.Console, steps []document.Step) error {
