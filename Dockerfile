@@ -48,6 +48,7 @@ USER 65532:65532
 VOLUME /data
 EXPOSE 7070 7071
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=5s --timeout=4s --start-period=30s --retries=3 CMD ["/holt", "health"]
+# Each check starts a process, which is expensive for an idle member. Docker checks every 5 s until the first success.
+HEALTHCHECK --interval=15s --timeout=4s --start-period=30s --retries=2 CMD ["/holt", "health"]
 ENTRYPOINT ["/holt"]
 CMD ["serve"]

@@ -26,7 +26,7 @@ x-member: &member
     - source: peer
       target: /${HOLT_PEER_SECRET_FILE:-run/secrets/peer}
   # This repeats the Dockerfile's check, which Podman leaves out of the images that it builds.
-  healthcheck: {test: [CMD, /holt, health], interval: 5s, timeout: 4s, start_period: 30s, retries: 3}
+  healthcheck: {test: [CMD, /holt, health], interval: 15s, timeout: 4s, start_period: 30s, retries: 2}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
