@@ -140,3 +140,17 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 		t.Errorf("the script returned %q, want %q", got, want)
 	}
 }
+
+func TestExamplesOfTheReadmes(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	example := func(directory, language string) string {
+		code := codeBlocks(readPage(t, "../httpapi/clients/"+directory+"/README.md"), language)[0]
+		return strings.ReplaceAll(code, "http://127.0.0.1:7070", m.URL)
+	}
+	for _, args := range [][]string{{python(), "-c", example("python", "python")}, {"node", "--input-type=module", "-e", example("typescript", "ts")}} {
+		if out, err := command(t, nil, args[0], args[1:]...).CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "blue ") {
+			t.Errorf("%s ended with %v and printed:\n%s", args[0], err, out)
+		}
+	}
+}

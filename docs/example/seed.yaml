@@ -1,0 +1,4 @@
+shop:
+  config:
+    greeting: Hello
+    report_seconds: 10

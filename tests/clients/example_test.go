@@ -1,0 +1,121 @@
+package clients
+
+import (
+	"bufio"
+	"encoding/json"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+)
+
+func exampleFile(name string) string { return filepath.Join(bin.Root, "docs", "example", name) }
+
+func TestExamplePassesItsOwnTests(t *testing.T) {
+	t.Parallel()
+	out, err := command(t, []string{pathWithHolt()}, python(), "-B", "-m", "unittest", "discover", exampleFile("")).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "Ran 2 tests") {
+		t.Errorf("the tests ended with %v:\n%s", err, out)
+	}
+}
+
+func TestExampleStartsWithOneCommand(t *testing.T) {
+	t.Parallel()
+	log := harness.NewLog(t, "example")
+	script := `export "` + pathWithHolt() + `" TMPDIR=$PWD
+		"` + exampleFile("run") + `" &
+		curl -sf --retry 60 --retry-delay 1 --retry-all-errors localhost:8080 | grep Hello || exit 1
+		curl -sf "localhost:7070/v1/znodes/shop/last/report?wait=1m" || exit 1
+		kill $!; wait
+		! holt health && ! curl -s localhost:8080 && [ -z "$(ls -d tmp.*)" ]`
+	if status := bin.Shell(t, log, t.TempDir(), script).Exit(3 * time.Minute); status != 0 {
+		t.Errorf("the script exited with status %d", status)
+	}
+}
+
+func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
+	t.Parallel()
+	cluster := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": exampleFile("seed.yaml")}).Start()
+	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + strings.Join(cluster.URLs(0), ",")}
+	start := func(name string, args ...string) (cmd *exec.Cmd, firstLine string) {
+		cmd = command(t, env, name, args...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+		cmd.Stderr = harness.NewLog(t, filepath.Base(name))
+		out, err := cmd.StdoutPipe()
+		check(t, err)
+		check(t, cmd.Start())
+		t.Cleanup(func() { cmd.Wait() })
+		firstLine, err = bufio.NewReader(out).ReadString('\n')
+		check(t, err)
+		return cmd, strings.TrimSpace(firstLine)
+	}
+	first, _ := start(python(), exampleFile("app.py"), "0")
+	start(exampleFile("worker")) // Its first line shows that the first instance leads.
+	_, url := start(python(), exampleFile("app.py"), "0")
+
+	type response struct {
+		Greeting, Leader, Job string
+		Instances             []string
+	}
+	decode := func(res *http.Response, err error) (r response) {
+		check(t, err)
+		defer res.Body.Close()
+		check(t, json.NewDecoder(res.Body).Decode(&r))
+		return r
+	}
+	c := harness.NewClient(t, cluster.URLs(0)...)
+	awaitJob := func(kind, atLeast string) {
+		t.Helper()
+		harness.Eventually(t, 2*time.Minute, "the worker has processed the "+kind, func() bool {
+			last, err := c.Get(t.Context(), "/shop/last/"+kind, client.Local)
+			return err == nil && string(last.Data) >= atLeast
+		})
+	}
+	wantWorking := func(greeting string, instances int) {
+		t.Helper()
+		var job string
+		harness.Eventually(t, 2*time.Minute, "the shop says "+greeting+" and takes an order", func() bool {
+			if status := decode(http.Get(url)); status.Greeting == greeting && len(status.Instances) == instances && slices.Contains(status.Instances, status.Leader) {
+				job = decode(http.Post(url, "", nil)).Job
+			}
+			return job != ""
+		})
+		awaitJob("order", job)
+	}
+	run := func(script string) (lastLine string) {
+		out, err := command(t, env, "sh", "-c", script).Output()
+		check(t, err)
+		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+		return lines[len(lines)-1]
+	}
+
+	wantWorking("Hello", 2)
+	undo := run("echo 'config/greeting: Welcome' | holt apply /shop -")
+	wantWorking("Welcome", 2)
+	run(undo)
+	wantWorking("Hello", 2)
+
+	survivors := cluster.Followers()
+	cluster.Leader().Kill()
+	check(t, first.Process.Kill())
+	run("echo 'greeting: Again' | holt apply /shop/config -")
+	wantWorking("Again", 1)
+
+	for _, m := range survivors {
+		m.Kill()
+	}
+	for _, m := range cluster.Members {
+		m.Wipe()
+	}
+	cluster.Start()
+	wantWorking("Hello", 1)
+	awaitJob("report", "")
+}
