@@ -54,6 +54,11 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 		"Policies":                                                  {znode.MaxPolicies, znode.MaxPolicyBytes},
 		"Quotas":                                                    {znode.MaxQuotas},
 		"Records of ended sessions":                                 {znode.MaxTombstones, znode.TombstoneTime},
+
+		"Znodes of a [document](documents.md), or of all that a transaction checks, counting ephemerals": {znode.MaxDocumentZnodes},
+
+		"Document in a request":  {MaxDocumentBodyBytes, service.MaxDocumentBytes},
+		"Document in a response": {service.MaxDocumentBytes},
 	}
 	for _, row := range manualRows(t, "limits.md", "| limit | value | field |") {
 		if row[2] != "" {

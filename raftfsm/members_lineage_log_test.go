@@ -41,3 +41,23 @@ func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryKindOfRequestFromAStrangerIsRefused(t *testing.T) {
+	member := func(l znode.Lineage) *Node {
+		n := &Node{progress: new(progress), opened: make(chan struct{})}
+		n.progress.latest.Store(&view{state: &znode.State{Lineage: l}})
+		close(n.opened)
+		return n
+	}
+	for sender, want := range map[znode.Lineage]bool{7: false, 8: true} {
+		h := member(sender).withLineage(raft.RPCHeader{Addr: []byte("a:1")})
+		for _, request := range []any{
+			&raft.AppendEntriesRequest{RPCHeader: h}, &raft.InstallSnapshotRequest{RPCHeader: h}, &raft.RequestVoteRequest{RPCHeader: h},
+			&raft.RequestPreVoteRequest{RPCHeader: h}, &raft.TimeoutNowRequest{RPCHeader: h},
+		} {
+			if got := member(7).refuseStranger(raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}); got != want {
+				t.Errorf("refuseStranger(%T of the lineage %d) = %t, want %t", request, sender, got, want)
+			}
+		}
+	}
+}

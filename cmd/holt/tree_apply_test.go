@@ -22,6 +22,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/shellwords"
+	"holt/httpapi/apitest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
@@ -106,6 +107,16 @@ func TestOverlappingAppliesDoNotMix(t *testing.T) {
 		if got := dataAt(s, tt.path); status != 0 || got != tt.want || dataAt(s, "/app/a") != "1" {
 			t.Errorf("%+v: got status %d (%s) and the value %q", tt, status, &stderr, got)
 		}
+	}
+}
+
+func TestApplyIsNotMisledByALaggingMember(t *testing.T) {
+	s := serve(t)
+	old := s.State()
+	succeed(t, "set /app/x newer")
+	s.Node.Fail(apitest.Faults{Old: old})
+	if status, out, _ := holt(t.Context(), "x: é", "apply", "/app", "-", "--dry-run"); status != 1 {
+		t.Errorf("got status %d and %q, want a change", status, out)
 	}
 }
 

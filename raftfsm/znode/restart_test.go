@@ -243,6 +243,15 @@ func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 		m.SetSettings(Settings{HistoryBytes: 20_000})
 		m.Advance(r.now, 1)
 	})
+	if rules >= SeedRules && seed%2 == 0 {
+		r.restart()
+		r.both(func(m *Machine) {
+			m.Advance(r.now, 1)
+			m.Seed(newestMachine(1, put("/seeded", "x"), put("/seeded/key", "y")).State())
+		})
+		r.restart()
+	}
+	r.note("a seed", r.machine.tree.Len() > 1)
 	stepsPerRestart := pick(rng, 10, 30, 100)
 	if seed%10 == 9 {
 		r.growUntilPacked()

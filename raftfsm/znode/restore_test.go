@@ -354,6 +354,14 @@ func newestMachine(now int64, ops ...Op) *Machine {
 	return m
 }
 
+func TestSeedKeepsTheACLOfTheRoot(t *testing.T) {
+	readOnly, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
+	m := newestMachine(1, SetACLOp(Root, readOnly))
+	if _, ok := m.Seed(newestMachine(1, put("/a", "first")).State()); !ok || m.Apply(transaction([]Op{create("/b")})).Code != NoAuth {
+		t.Errorf("Seed() returned %t, and left the root with the ACL %v", ok, m.tree.Get(Root).ACL())
+	}
+}
+
 func TestSeedAppliesOnlyToANewState(t *testing.T) {
 	p := MustPath("/a")
 	seed := newestMachine(1, PutOp(Root, "top"), PutOp(p, "first")).State()

@@ -28,6 +28,7 @@ type pastModel struct {
 	backup                  []byte
 	lossless                bool // whether nothing has been evicted or erased since the history started
 	exact, rejected         int
+	consumed                int // the steps after which the history held consumed items
 }
 
 // pastState describes every persistent znode after one transaction.
@@ -109,12 +110,33 @@ func (m *pastModel) remember(author Author) {
 func (m *pastModel) configure(historyBytes int64) {
 	m.lossless = historyBytes == MaxSettingBytes && (m.lossless || m.settings.HistoryBytes == 0)
 	m.settings.HistoryBytes = historyBytes
+	if m.subject.rules >= ConsumedItemRules {
+		m.settings.SurplusBytes = historyBytes / 8
+	}
 	m.subject.SetSettings(m.settings)
 	m.reloaded.SetSettings(m.settings)
 }
 
-func (m *pastModel) step() {
+// useQueue adds an item, and then takes some of the waiting ones, with or without a claim.
+func (m *pastModel) useQueue() {
+	enqueue := CreateSequentialOp(prefix("/b/q-"), "job", PersistentSequential)
+	enqueue.Parents = true
+	m.apply(transaction([]Op{enqueue}))
+	for item := range m.bare.State().Tree.Children(path("/b"), "q-") {
+		switch claim := item.Path().Child("taken"); m.rng.IntN(3) {
+		case 0:
+			m.apply(transaction([]Op{DeleteOp(item.Path())}))
+		case 1:
+			m.apply(transaction([]Op{{Kind: Create, Path: claim, Mode: PersistentWithTTL, TTL: 1000}}))
+			m.apply(transaction([]Op{DeleteOp(claim), DeleteOp(item.Path())}))
+		}
+	}
+	if m.subject.versions.bytes[consumedPool] > 0 {
+		m.consumed++
+	}
+}
 
+func (m *pastModel) step() {
 	switch n := m.rng.IntN(400); {
 	case n < 20:
 		m.reloaded = FromState(decode(m, encode(m, m.reloaded.State())))
@@ -138,6 +160,8 @@ func (m *pastModel) step() {
 		m.configure(pick[int64](m.rng, 0, 3000, 8000, 40_000, 200_000, MaxSettingBytes))
 	case n < 38:
 		m.apply(&Txn{Ops: []Op{EraseHistoryOp(path(pick(m.rng, modelPaths...)), m.rng.IntN(2) == 0)}})
+	case n < 100:
+		m.useQueue()
 	default:
 		txn := &Txn{Author: NewAuthor(pick(m.rng, "", "ann", "bob"), true, pick(m.rng, netip.Addr{}, netip.IPv6Loopback()))}
 		if m.bare.sessions.Len() == 0 {
@@ -230,7 +254,7 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 	if tier.LongEnabled() {
 		seeds = 200
 	}
-	exact, rejected := 0, 0
+	exact, rejected, consumed := 0, 0, 0
 	for _, seed := range tier.SeedRange(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &pastModel{T: t, rng: rand.New(rand.NewPCG(seed, 40)), subject: NewMachine(), reloaded: NewMachine(), bare: NewMachine(), now: 1000}
@@ -271,7 +295,11 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 				t.Error("later transactions modified an earlier state")
 			}
 			exact, rejected = exact+m.exact, rejected+m.rejected
+			consumed += m.consumed
 		})
+	}
+	if consumed == 0 {
+		t.Error("no queue item was consumed")
 	}
 	if t.Logf("%d reads were exact and %d were rejected", exact, rejected); exact < rejected/2 || rejected == 0 {
 		t.Error("the test does not exercise both outcomes")
