@@ -40,13 +40,16 @@ const SplitDocuments = "split the file and apply each document separately, such 
 // versionDirective matches the start of a file that declares YAML 1.2, which the library parses but does not admit.
 var versionDirective = regexp.MustCompile(`^((?:\s|#.*\n)*)%YAML 1\.2`)
 
+// lineFeeds replaces the lone carriage returns of a text, at which jsonc would not end a comment.
+var lineFeeds = strings.NewReplacer("\r\n", "\r\n", "\r", "\n")
+
 // Parse returns the top node of the only document in a file, or nil if the file is empty. With onlyJSON, a mistake in
 // JSON is reported even if the result would be valid YAML. JSON may have comments and trailing commas.
 func Parse(contents []byte, onlyJSON bool, maxValues int) (*yaml.Node, error) {
 	text := strings.TrimRight(strings.TrimLeft(textfile.Decode(contents), "\ufeff"), "\x1a")
 	var jsonErr error
 	if !json.Valid([]byte(text)) {
-		stripped := jsonc.ToJSON([]byte(text)) // It keeps all offsets.
+		stripped := jsonc.ToJSON([]byte(lineFeeds.Replace(text))) // Both keep all offsets.
 		if jsonErr = json.Unmarshal(stripped, new(json.RawMessage)); jsonErr == nil {
 			text = string(stripped)
 		}
