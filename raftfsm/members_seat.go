@@ -148,6 +148,8 @@ func (n *Node) reaches(ctx context.Context, to peer.Target) bool {
 // watchSeat looks for another holder of this member's seat while the seat is in doubt. Finding one is final for this process.
 // Otherwise a copy would take the seat as soon as the original was stopped for maintenance.
 func (n *Node) watchSeat() {
+	tick := time.NewTicker(seatCheckPause) // Unlike a sleep, it shares its wake-ups with the other tickers of the node.
+	defer tick.Stop()
 	for {
 		if addr, inDoubt := n.seatInDoubt(); inDoubt {
 			taken := n.findSeatHolder(addr)
@@ -161,7 +163,9 @@ func (n *Node) watchSeat() {
 			}
 			n.electOnlyVoter()
 		}
-		if !n.sleep(seatCheckPause) {
+		select {
+		case <-tick.C:
+		case <-n.stop:
 			return
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holt/raftfsm/command"
@@ -13,6 +14,9 @@ import (
 const (
 	// tick is the interval at which deadlines are checked.
 	tick = 100 * time.Millisecond
+	// followerTick replaces tick on a member that is known to follow another. It is only a safeguard, because
+	// Leases.Elected wakes the loop.
+	followerTick = 2 * time.Second
 	// stallLimit is the longest gap between two steps of the loop, and the longest wait for a quorum, that does not
 	// count as a stall.
 	stallLimit = 500 * time.Millisecond
@@ -33,6 +37,7 @@ type tracker struct {
 	wake     chan struct{}   // buffered, with capacity 1; runs the loop before its next tick
 	wg       sync.WaitGroup  // counts the proposals in flight
 	counters counters
+	follows  atomic.Bool // see Leases.Elected
 
 	// These fields are used only by the loop.
 	lastClock  time.Duration // when the loop last read the clock
@@ -104,8 +109,16 @@ func (t *tracker) run() {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	t.lastClock = t.now()
-	for {
+	for interval := tick; ; {
 		t.step()
+		next := tick
+		if t.follows.Load() && t.tracked() == nil {
+			next = followerTick
+		}
+		if next != interval {
+			interval = next
+			ticker.Reset(interval)
+		}
 		select {
 		case <-t.ctx.Done():
 			t.stopTracking()

@@ -170,6 +170,32 @@ func TestNewLeaderGrantsTheTimeoutOnce(t *testing.T) {
 	}
 }
 
+func TestARestingFollowerTakesOverWithoutDelay(t *testing.T) {
+	const timeout = 4 * time.Second
+	for told, delay := range map[bool]time.Duration{true: tick, false: followerTick} {
+		story(t, func(t *testing.T) {
+			f := led(t, 3)
+			defer f.close()
+			f.open(1, timeout)
+			leases := f.members[1].leases
+			leases.Elected(false)
+			time.Sleep(tick)
+			if told {
+				leases.Elected(true)
+			}
+			time.Sleep(tick / 2) // A leader must first apply an entry of its term.
+			f.lead(1)
+			elected := time.Now()
+			time.Sleep(delay)
+			if leases.tracker.tracked() == nil {
+				t.Errorf("told=%v: the leases were not taken over within %v", told, delay)
+			}
+			time.Sleep(2 * timeout)
+			within(t, "the expiry", f.endOf(1), elected, timeout+delay-2*tick, timeout+delay+time.Second)
+		})
+	}
+}
+
 // Sessions that come and go while a new leader reads the state are neither lost nor brought back.
 func TestChangesWhileTheLeaderTakesOver(t *testing.T) {
 	story(t, func(t *testing.T) {

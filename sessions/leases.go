@@ -104,6 +104,13 @@ func (l *Leases) Close() error {
 // does not block and does not retain the slice.
 func (l *Leases) Applied(changes []command.SessionChange) { l.tracker.applied(changes) }
 
+// Elected reports that a leader has been elected, and whether it is this member. The call is optional: it spares a
+// follower from checking often whether it has become the leader.
+func (l *Leases) Elected(self bool) {
+	l.tracker.follows.Store(!self)
+	l.tracker.signal()
+}
+
 // OnAsk handles a request that another member sent with AskLeader. An error means that this member cannot respond now.
 func (l *Leases) OnAsk(ctx context.Context, payload []byte) ([]byte, error) {
 	q, err := decodeRequest(payload)

@@ -18,6 +18,11 @@ import (
 // loop.
 func (t *Transport) heartbeat(rpc raft.RPC) {
 	rpc.Command = withSenderIdentity(rpc.Command)
+	select {
+	case t.consumer <- rpc: // An idle main loop needs no timer, whose start would wake another thread.
+		return
+	default:
+	}
 	busy := time.NewTicker(t.patience)
 	defer busy.Stop()
 	for {

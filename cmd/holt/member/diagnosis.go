@@ -175,6 +175,7 @@ func (c Config) checkAcceptedFindings() error {
 
 // onElected implements raftfsm.Config.Elected.
 func (m *member) onElected(leader string, term uint64) {
+	m.leases.Elected(leader == m.folder.Name)
 	m.recorder.Elected(leader, term)
 	m.memory.Elected(leader, term)
 }
