@@ -516,12 +516,16 @@ func (l *treeLine) preserve(in *wire.TreeLine) error {
 // so that no znode gets a lower zxid than it had in the source.
 func (l *treeLoad) applyBatch(b *treeBatch, n int) (*znode.Result, error) {
 	req := l.req
+	ctx := req.r.Context()
+	if n == 0 && time.Now().Before(req.caller.RefuseBy) { // The client's timeout covers only the start of a load.
+		ctx = req.writeContext()
+	}
 	write := func(step string, ops []znode.Op) (*znode.Result, error) {
 		key := l.key
 		if key != "" {
 			key += "\x00" + step + " " + strconv.Itoa(n) // No client's key contains a NUL.
 		}
-		return req.api.service.WriteRetrying(req.r.Context(), &req.caller, key, ops, MaxLoadWait, req.api.ending)
+		return req.api.service.WriteRetrying(ctx, &req.caller, key, ops, MaxLoadWait, req.api.ending)
 	}
 	if b.sourceZxid > 0 {
 		if now, err := req.api.service.Current(nil); err != nil || now.Zxid <= b.sourceZxid {

@@ -60,6 +60,7 @@ type call struct {
 	poll     *poll     // nil unless the call is a long poll
 	rotation *rotation // nil unless the call renews or ends a session
 	upload   *upload   // nil unless the body is read from an input
+	headerBy time.Time // when the current attempt to read a subtree gives up on the response's header
 	unready  int       // the number of members that were skipped because they were not ready
 }
 

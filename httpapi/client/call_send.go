@@ -51,6 +51,9 @@ func (c *Client) attempt(ctx, callCtx context.Context, q *call, endpoint string)
 		return c.send(bound, q, endpoint)
 	}
 	// The limit applies only to the response headers of a stream, not to its body.
+	if q.prefix == treePrefix || q.prefix == findPrefix { // A stream of events would be opened early instead of refused.
+		q.headerBy, _ = bound.Deadline()
+	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer context.AfterFunc(bound, func() { end(context.Cause(bound)) })()
 	a, err := c.send(ctx, q, endpoint)
@@ -166,15 +169,19 @@ const earlyRefusalTime = 500 * time.Millisecond
 
 // announceTimeout asks the member to explain a refusal before a short attempt ends.
 func (q *call) announceTimeout(req *http.Request) {
-	deadline, ok := req.Context().Deadline()
-	if !ok {
+	deadline, bounded := req.Context().Deadline()
+	left, enough := time.Until(deadline), refusalTime
+	switch {
+	case q.upload != nil && !q.upload.atomic: // It announces all of its time, because its input may allow only one attempt.
+		left, enough = max(time.Until(q.upload.deadline), earlyRefusalTime), 2*refusalTime
+	case !q.headerBy.IsZero():
+		left = time.Until(q.headerBy)
+	case !bounded:
 		return
-	}
-	left := time.Until(deadline)
-	if q.write && q.rotation == nil {
+	case q.write && q.rotation == nil:
 		left /= 2 // A refused write is retried only if as much time is left as it took.
 	}
-	if left < refusalTime {
+	if left < enough {
 		req.Header.Add("Prefer", "timeout-ms="+strconv.FormatInt(left.Milliseconds(), 10))
 	}
 }

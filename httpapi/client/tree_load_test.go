@@ -8,9 +8,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"holt/httpapi/apitest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/command"
 	"holt/tests/tier"
 )
 
@@ -101,4 +104,33 @@ func TestLoadPassesAProxyThatDoesNotForwardHealthChecks(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALoadWithAShortTimeoutReportsTheMissingLeader(t *testing.T) {
+	t.Parallel()
+	s, _ := serve(t)
+	s.Node.Fail(apitest.Faults{Hold: true, NoLeader: true, Propose: command.ErrNoLeader})
+	c := connect(t, client.Config{Endpoints: []string{s.URL}, Timeout: 2 * time.Second})
+	// A load that ignores its timeout succeeds after this recovery, which fails the test.
+	defer time.AfterFunc(9*time.Second, func() { s.Node.Fail(apitest.Faults{}) }).Stop()
+	if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); !errors.Is(err, client.NoLeader) {
+		t.Errorf("LoadTree() = %v, want no_leader", err)
+	}
+}
+
+func TestAReadOfATreeAnnouncesAShortTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got string
+		proxy := scriptedProxy(func(_ http.ResponseWriter, r *http.Request) error {
+			got = r.Header.Get("Prefer")
+			return nil
+		})
+		c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: proxy}, Timeout: 3 * time.Second})
+		if tree, err := c.Tree(t.Context(), "/", client.TreeQuery{}); err == nil {
+			tree.Close()
+		}
+		if want := "timeout-ms=1500"; got != want {
+			t.Errorf("Prefer = %q, want %q", got, want)
+		}
+	})
 }
