@@ -102,7 +102,7 @@ func (a *API) putDocument(req *request) error {
 	if err != nil {
 		return err
 	}
-	r, err := a.service.WriteDocument(req.r.Context(), &req.caller, w)
+	r, err := a.service.WriteDocument(req.writeContext(), &req.caller, w)
 	if err != nil {
 		req.markReplayed(nil, err)
 		if service.ErrorOf(err).Code == service.NodeExists {
@@ -129,6 +129,9 @@ func (a *API) putDocument(req *request) error {
 		if _, hasACL := req.query.get("acl"); r.Plan.Exposed != "" && !hasACL {
 			written.Warnings = append(written.Warnings, "ACLs are not inherited, so new znodes such as "+r.Plan.Exposed+
 				" are open to everybody unless a policy protects them")
+		} else if r.Plan.StaysOpen != "" && hasACL {
+			written.Warnings = append(written.Warnings, "acl applies only to new znodes, so existing ones such as "+r.Plan.StaysOpen+
+				" keep their open ACL")
 		}
 	}
 	return req.writeValue(http.StatusOK, &written)

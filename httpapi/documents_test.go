@@ -365,3 +365,14 @@ func BenchmarkDocument(b *testing.B) {
 		run("txn", "POST", "/v1/txn", `{"ops":[`+strings.Join(ops, ",")+`]}`)
 	}
 }
+
+func TestADocumentReportsAnACLThatItIgnores(t *testing.T) {
+	s := start(t)
+	s.do(putApp + "\n\nold: x").is(200)
+	for key, want := range map[string]bool{"old": true, "new": false} {
+		got := s.do(putApp + "?acl=world:anyone:rw\n\n" + key + ": secret").is(200).body
+		if strings.Contains(got, "keep their open ACL") != want {
+			t.Errorf("writing the key %s returned %s, want a warning: %t", key, got, want)
+		}
+	}
+}

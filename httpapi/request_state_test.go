@@ -153,7 +153,7 @@ func TestRefusalArrivesBeforeTheClientsTimeout(t *testing.T) {
 }
 
 func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
-	s := start(t, func(c *apitest.Config) { c.WriteWait = time.Hour })
+	s := start(t, func(c *apitest.Config) { c.WriteWait, c.LinearWait = time.Hour, time.Hour })
 	const hurried = "\nPrefer: timeout-ms=200"
 	s.Fail(apitest.Faults{Hold: true, NoLeader: true, Propose: command.ErrNoLeader})
 	// A write that keeps waiting succeeds after this recovery, which fails the test.
@@ -161,6 +161,7 @@ func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
 	for _, request := range []string{"PUT /v1/znodes/a", "POST /v1/sessions"} {
 		s.do(request+hurried).has("Retry-After", "0").fails(503, wire.NoLeader)
 	}
+	s.do("PUT /v1/documents/a"+hurried+"\n\nb: 1").fails(503, wire.NoLeader)
 
 	// A write that is already in flight outlasts an election.
 	s.Fail(apitest.Faults{Hold: true})

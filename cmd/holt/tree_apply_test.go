@@ -201,6 +201,9 @@ func TestApplyBelowAnACL(t *testing.T) {
 	if got := succeed(t, "acl get /app/x/db/key"); got != entries || warnings != "" {
 		t.Errorf("got the ACL %q and the warnings %q, want %q and none", got, warnings, entries)
 	}
+	if _, got := ends(t, 0, "y: secret", "apply", "/app", "-", "--acl", entries); !strings.Contains(got, "/app/y keep their open ACL") {
+		t.Errorf("applying to an existing znode printed %q, want a warning that it stays open", got)
+	}
 }
 
 func TestApplyWithAnUnreadableZnode(t *testing.T) {

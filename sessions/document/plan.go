@@ -81,6 +81,9 @@ func (p *Planner) Visit(n Live) {
 	switch {
 	case wanted:
 		p.plan.live[i] = match{Live: n, exists: true}
+		if !n.HasACL && source.Znodes[i].HasData {
+			p.plan.StaysOpen = n.Path.String()
+		}
 	case n.Ephemeral || source.FromDirectory && p.isBelowDotName(n.Path):
 		for at := n.Path.Parent(); !p.spared[at]; at = at.Parent() {
 			p.spared[at] = true

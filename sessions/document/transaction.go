@@ -25,6 +25,8 @@ type Plan struct {
 	Unlisted string
 	// Exposed is a new znode below one that has an ACL, or "". The Planner cannot see the ancestors of the subtree.
 	Exposed string
+	// StaysOpen is an existing znode without an ACL for which the source has data, or "". Only new znodes get a given ACL.
+	StaysOpen string
 
 	source *Tree
 	live   []match // parallel to source.Znodes
