@@ -127,7 +127,7 @@ func BenchmarkAKey(b *testing.B) {
 
 // timedDirectory opens a directory. It returns the ms until its first rows are painted, and until all of them are.
 const timedDirectory = `async (path, rows) => {
-	const painted = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)))
+	const painted = () => new Promise((done) => requestAnimationFrame(() => scheduler.postTask(done, { priority: "user-blocking" })))
 	const shown = () => document.querySelectorAll(".children tbody tr").length
 	location.hash = "#/tree/d000/item-000000"
 	await new Promise((done) => setTimeout(done, 700))

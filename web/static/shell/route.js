@@ -24,12 +24,13 @@ export function parse(hash) {
 /** Builds the link to a view, as in link("tree", "/app", {tab: "stat", open: ["/a", "/b"]}).
  * @param {ViewAddress["section"]} section @param {string} [path]
  * @param {Record<string, string | string[] | undefined> | URLSearchParams} [query] */
-export function link(section, path = "", query = {}) {
+export function link(section, path = "", query) {
+  const where = `#/${section}${section === "tree" ? escape(path || "/") : path && "/" + encodeURIComponent(path)}`
+  if (!query) return where
   const q = query instanceof URLSearchParams ? new URLSearchParams(query) : new URLSearchParams()
   if (!(query instanceof URLSearchParams)) {
     for (const [k, v] of Object.entries(query)) for (const one of [v].flat()) if (one) q.append(k, one)
   }
-  const where = `#/${section}${section === "tree" ? escape(path || "/") : path && "/" + encodeURIComponent(path)}`
   let tail = q.toString().replaceAll("%2F", "/")
   while (tail.length > URL_LIMIT && q.has("open")) {
     const open = q.getAll("open")

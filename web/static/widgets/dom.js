@@ -3,6 +3,16 @@
 const SVG = "http://www.w3.org/2000/svg"
 const svgTags = new Set(["svg", "path", "polyline", "line", "rect", "circle", "g", "title"])
 
+/** Flattens nested children and drops the omitted ones. It runs for every element, and Array.flat is much slower.
+ * @param {any[]} children @param {any[]} [flat] */
+function flatten(children, flat = []) {
+  for (const child of children) {
+    if (Array.isArray(child)) flatten(child, flat)
+    else if (child !== null && child !== undefined && child !== false) flat.push(child)
+  }
+  return flat
+}
+
 /** Creates an element, as in h("button", {class: "go", onclick: f, disabled: false}, "text", child). Props that start
  * with "on" are event listeners, and true sets an empty attribute. Props and children that are false, null or
  * undefined are omitted.
@@ -10,19 +20,20 @@ const svgTags = new Set(["svg", "path", "polyline", "line", "rect", "circle", "g
  * @returns {T extends keyof HTMLElementTagNameMap ? HTMLElementTagNameMap[T] : HTMLElement} */
 export function h(tag, props, ...children) {
   const e = /** @type {any} */ (svgTags.has(tag) ? document.createElementNS(SVG, tag) : document.createElement(tag))
-  for (const [name, value] of Object.entries(props || {})) {
+  for (const name in props) {
+    const value = props[name]
     if (value === false || value === null || value === undefined) continue
     if (name.startsWith("on")) e.addEventListener(name.slice(2), value)
     else if (name === "value" || name === "checked" || name === "indeterminate") e[name] = value
     else e.setAttribute(name, value === true ? "" : String(value))
   }
-  e.append(...children.flat(Infinity).filter((c) => c !== null && c !== undefined && c !== false))
+  if (children.length) e.append(...flatten(children))
   return e
 }
 
 /** Replaces the children of an element. @param {Element} e @param {...any} children */
 export function fill(e, ...children) {
-  e.replaceChildren(...children.flat(Infinity).filter((c) => c !== null && c !== undefined && c !== false))
+  e.replaceChildren(...flatten(children))
 }
 
 let ids = 0

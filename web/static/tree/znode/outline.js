@@ -19,7 +19,7 @@ const MAX_WATCHED_BYTES = 4 << 10 // of the stream's URL; proxies commonly accep
 const MAX_INDENT = 8 // levels
 const INDENT_LENGTH = 2.5 // characters per level, as in style.css
 const MIN_PREVIEW_LENGTH = 24 // characters of a value that long names must leave visible
-const FIRST_ROWS = 40 // drawn at once; the rows below the window follow in the next frame
+const FIRST_ROWS = 30 // drawn at once; the rows below the window follow in the next frame
 
 /** @typedef {import("./children.js").Listing} Listing */
 

@@ -16,7 +16,9 @@ export function age(ms) {
   ticking ||= window.setInterval(() => {
     for (const e of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("time[data-ms]"))) e.textContent = ago(Number(e.dataset.ms))
   }, REFRESH_MS)
-  return h("time", { datetime: new Date(ms).toISOString(), title: localTime(ms), "data-ms": ms }, ago(ms))
+  // Formatting the tooltip is the most expensive part of a table row, so it waits until it is needed.
+  const element = h("time", { datetime: new Date(ms).toISOString(), "data-ms": ms, onpointerenter: () => { element.title = localTime(ms) } }, ago(ms))
+  return element
 }
 
 /** @param {number} n */
