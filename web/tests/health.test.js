@@ -52,3 +52,13 @@ test("the header follows the worst finding, and repeats nothing", () => {
     ["vvv", "", null, "critical", "There is no leader."],
   ]) assert.deepEqual(assess({ leader, members: members(letters) }, findings), { degraded, severity })
 })
+
+test("voters of another lineage are not reported as unreachable", () => {
+  for (const [unhealthy, want] of [
+    ["other_cluster", "m1 serves no clients, because a quorum of its voters belongs to another cluster."],
+    ["lineage_mismatch", "There is no leader, and the members' data directories belong to different clusters."],
+  ]) {
+    const [self, ...voters] = members("oxxx")
+    assert.equal(degradation([{ ...self, unhealthy }, ...voters], false), want)
+  }
+})

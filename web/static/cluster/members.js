@@ -2,7 +2,7 @@
 
 import { h, fill } from "../widgets/dom.js"
 import { count, duration, plural, size } from "../widgets/format.js"
-import { degradation, faultTolerance } from "../connection/health.js"
+import { degradation, faultTolerance, lineageProblem } from "../connection/health.js"
 import { button, writeButton } from "../widgets/helpers.js"
 import { card } from "../widgets/layout.js"
 import { cell, labelled, POLL_MS, tableHead } from "../widgets/listing.js"
@@ -71,7 +71,7 @@ export function membersCard(app, onChange) {
     const problem = degradation(c.members, true)
     summary.className = `verdict ${!c.leader ? "critical" : problem ? "warning" : "healthy"}`
     fill(summary, c.leader ? problem || `All members are healthy. ${faultTolerance(c.members)}`
-      : "There is no leader. Writes fail and sessions do not expire. Reads work, but may be stale.")
+      : lineageProblem(c.members) || "There is no leader. Writes fail and sessions do not expire. Reads work, but may be stale.")
     fill(footer, c.leader && h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}.`), stateSize(c))
   })
   return { element: card("Members", { actions: backup }, element), now }

@@ -16,6 +16,14 @@ export function faultTolerance(members) {
   return `The cluster tolerates ${plural(spare, down ? "more failure" : "failure")}.`
 }
 
+/** Describes a disagreement about the lineage, or returns "". Members of another lineage only seem to be unreachable.
+ * @param {MemberHealth[]} members */
+export function lineageProblem(members) {
+  const outvoted = members.find((m) => m.unhealthy === "other_cluster")
+  if (outvoted) return `${visible(outvoted.id)} serves no clients, because a quorum of its voters belongs to another cluster.`
+  return members.some((m) => m.unhealthy === "lineage_mismatch") ? "There is no leader, and the members' data directories belong to different clusters." : ""
+}
+
 /** Describes what is wrong with the members, or returns "" if all of them are healthy.
  * @param {MemberHealth[]} members
  * @param {boolean} hasLeader without a leader no member is ready, so that is not reported for each of them */
@@ -25,7 +33,7 @@ export function degradation(members, hasLeader) {
     const names = members.filter(matches).map((m) => visible(m.id))
     return names.length ? `${list.format(names)} ${names.length === 1 ? singular : pluralForm}.` : ""
   }
-  return [
+  return (!hasLeader && lineageProblem(members)) || [
     describe((m) => !m.reachable, "is unreachable", "are unreachable"),
     describe((m) => m.reachable && m.disk_full, "has a full disk", "have full disks"),
     describe((m) => hasLeader && m.reachable && !m.ready && !m.disk_full, "is not ready", "are not ready"),
