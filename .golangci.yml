@@ -340,7 +340,7 @@ linters:
           allow: [$gostd]
         black-box: # these tests reach real processes only over HTTP; they may use znode's types to describe results
           list-mode: strict
-          files: ["**/tests/**/*.go", "**/tests/*.go", "!**/tests/peers/**", "!**/tests/conformance/**"]
+          files: ["**/tests/**/*.go", "!**/tests/peers/**", "!**/tests/conformance/**"]
           allow:
             - $gostd
             - holt/httpapi/client

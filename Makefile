@@ -78,14 +78,14 @@ steady: ## Repeat the test RUN of the package IN under load
 # expire on an overloaded machine. With CI=true, a part that leaves a test out does not count as passed.
 test-long: installed ## Run all tests at full size, or those parts that have not passed on this commit
 	./tests/zookeeper/install --check
-	@CI=true FIRST_SEED=$(FIRST_SEED) ./tests/long $(LONG_PARTS)
+	@CI=true FIRST_SEED=$(FIRST_SEED) ./tests/scripts/long $(LONG_PARTS)
 
 # Each mutation must be caught by the fixed seeds.
 $(filter-out long-mutations,$(LONG_PARTS)): export HOLT_TEST_FIRST_SEED = $(FIRST_SEED)
 
 long-processes:
 	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, go install"
-	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests
+	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests/process
 
 long-containers:
 	@echo "$@: each fault on each container, the development guide, helm install"
@@ -98,7 +98,7 @@ long-libraries:
 # Covers every package that no other long target runs in full, so that a new package needs no entry here.
 long-packages:
 	@echo "$@: all tests of the remaining packages, at full size"
-	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -p=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/clients|/docker|/kubelet|/mutations|/overload|/ui|/zookeeper)?$$')
+	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -p=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests/(chart|clients|docker|kubelet|mutations|overload|process|ui|zookeeper)$$')
 
 long-peers:
 	@echo "$@: the benchmark's own tests"
@@ -143,8 +143,8 @@ long-dist:
 long-platforms:
 	@echo "$@: go vet for macOS and Windows, and make test under the conditions of a Mac"
 	GOOS=darwin GOARCH=arm64 $(ALIKE) $(ROOMY) go vet ./...
-	GOOS=windows GOARCH=amd64 $(ALIKE) $(ROOMY) ./tests/vet-binary
-	./tests/notlinux
+	GOOS=windows GOARCH=amd64 $(ALIKE) $(ROOMY) ./tests/scripts/vet-binary
+	./tests/scripts/notlinux
 
 long-clients:
 	@echo "$@: clients generated from openapi.yaml in Go, TypeScript and Python"
@@ -160,26 +160,26 @@ long-zookeeper:
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=2h ./tests/zookeeper
 
 install: ## Install what test-integration needs, or with LONG=1 what test-long needs
-	./tests/install
+	./tests/scripts/install
 ifdef LONG
-	./tests/install-minio
-	./tests/install-kubernetes
-	./tests/install-compose
-	./tests/install-traefik
-	./tests/install-browsers
+	./tests/scripts/install-minio
+	./tests/scripts/install-kubernetes
+	./tests/scripts/install-compose
+	./tests/scripts/install-traefik
+	./tests/scripts/install-browsers
 	./tests/zookeeper/install
-	./tests/install-packages python3-certifi python3-dateutil python3-six python3-urllib3
+	./tests/scripts/install-packages python3-certifi python3-dateutil python3-six python3-urllib3
 endif
 
 installed:
-	@./tests/install --check
+	@./tests/scripts/install --check
 
 format: ## Check the formatting of the Go files
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
 
 # The linter includes go vet's checks, so the tests run with -vet=off.
 lint: ## Run golangci-lint
-	$(ALIKE) ./tests/lint
+	$(ALIKE) ./tests/scripts/lint
 
 # Type-checks the web UI, runs its tests that need no browser, and verifies that the editor bundle matches its sources.
 page: ## Type-check the web UI and run its unit tests

@@ -9,7 +9,7 @@ import (
 )
 
 // Each test here is called after a bug that lock recipes of ZooKeeper, etcd or Consul had. More are in locks_test.go, in package client and, over
-// processes, in tests/locks_test.go.
+// processes, in tests/process/locks_test.go.
 
 // Whoever never heard that they stand in the queue asked again and waited behind themselves, for ever.
 func TestTheWaiterBehindItself(t *testing.T) {

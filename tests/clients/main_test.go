@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// python returns the interpreter that tests/install provides.
+// python returns the interpreter that tests/scripts/install provides.
 func python() string { return filepath.Join(bin.Root, ".cache", "python", "bin", "python") }
 
 // shell runs a script in dir, with the repository in $ROOT and the interpreter in $PYTHON.
@@ -76,7 +76,7 @@ func requirePackages(t *testing.T) {
 	t.Helper()
 	needs.Program(t, "npm")
 	if _, err := os.Stat(python()); err != nil {
-		needs.Missing(t, "Python and its tools (tests/install installs them)")
+		needs.Missing(t, "Python and its tools (tests/scripts/install installs them)")
 	}
 	check(t, installPackages())
 }

@@ -70,7 +70,7 @@ func TestTheCurrentComposeStartsTheCluster(t *testing.T) {
 func useCurrentCompose(t *testing.T) {
 	program := filepath.Join(docker.Root, ".cache/compose/bin/docker-compose")
 	if _, err := os.Stat(program); err != nil {
-		needs.Missing(t, "the current Compose (tests/install-compose installs it)")
+		needs.Missing(t, "the current Compose (tests/scripts/install-compose installs it)")
 	}
 	plugin := filepath.Join(docker.PluginDir(), "docker-compose")
 	if err := errors.Join(os.MkdirAll(docker.PluginDir(), 0o700), os.Symlink(program, plugin)); err != nil {
@@ -82,7 +82,7 @@ func useCurrentCompose(t *testing.T) {
 func startBrowser(t *testing.T) *ui.Browser {
 	browser, err := ui.Start()
 	if errors.Is(err, exec.ErrNotFound) {
-		needs.Missing(t, "Chromium (tests/install installs it)")
+		needs.Missing(t, "Chromium (tests/scripts/install installs it)")
 	} else if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package ensemble runs real ZooKeeper servers, alone or as a Quorum, for tests that compare holt with ZooKeeper or migrate a tree
-// between them. It requires Java and the jar from Debian's zookeeper package, which tests/install installs. Without them,
+// between them. It requires Java and the jar from Debian's zookeeper package, which tests/scripts/install installs. Without them,
 // the test is skipped (see package needs). The server stores its files in the test's temporary directory, listens on
 // loopback and is killed when the test ends.
 package ensemble
@@ -120,7 +120,7 @@ func (s *Server) launch() {
 	s.Kill()
 	needs.Program(s.t, "java")
 	if _, err := os.Stat(Jar); err != nil {
-		needs.Missing(s.t, "ZooKeeper (tests/install installs it)")
+		needs.Missing(s.t, "ZooKeeper (tests/scripts/install installs it)")
 	}
 	host, port, _ := net.SplitHostPort(s.Addr)
 	text := fmt.Sprintf("dataDir=%s\nclientPort=%s\nclientPortAddress=%s\ntickTime=1000\nmaxClientCnxns=0\nmaxSessionTimeout=%d\n",

@@ -56,7 +56,7 @@ func New(t *testing.T, bin *harness.Binary) *Server {
 	s.Issuer, s.Kubeconfig = s.URL, s.file("kubeconfig")
 	etcd, peer := prefix+"/debian/usr/bin/etcd", "http://"+addresses[2]
 	if _, err := os.Stat(etcd); err != nil {
-		needs.Missing(t, "kube-apiserver and etcd (tests/install-kubernetes installs them)")
+		needs.Missing(t, "kube-apiserver and etcd (tests/scripts/install-kubernetes installs them)")
 	}
 	bin.StartProgram(t, nil, etcd, "--listen-client-urls="+s.etcd, "--advertise-client-urls="+s.etcd, "--listen-peer-urls="+peer,
 		"--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer, "--data-dir="+s.file("etcd"))

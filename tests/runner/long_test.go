@@ -12,7 +12,7 @@ import (
 
 func TestTheLongTierContinuesWithThePartsThatHaveNotPassed(t *testing.T) {
 	tier.Integration(t)
-	script, err := filepath.Abs("../long")
+	script, err := filepath.Abs("../scripts/long")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"holt/tests/needs"
 )
 
-// axeFile is the path of axe-core relative to the repository root. tests/install installs it.
+// axeFile is the path of axe-core relative to the repository root. tests/scripts/install installs it.
 const axeFile = "tests/npm/node_modules/axe-core/axe.min.js"
 
 // violation is an axe-core rule that the page violates, with the offending elements.
@@ -34,7 +34,7 @@ func (p *Page) axe(view, options string) {
 	if !Eval[bool](p, "!!window.axe") {
 		source, err := os.ReadFile(filepath.Join(root(p), axeFile))
 		if err != nil {
-			needs.Missing(p.t, "axe-core (tests/install installs it)")
+			needs.Missing(p.t, "axe-core (tests/scripts/install installs it)")
 		}
 		Eval[bool](p, string(source)+"; !!window.axe")
 	}

@@ -31,7 +31,7 @@ func Program() []chromedp.ExecAllocatorOption {
 }
 
 // Start starts the headless shell, or Chromium if the shell is not installed, with a temporary profile that Close
-// removes. tests/install installs a browser.
+// removes. tests/scripts/install installs a browser.
 func Start() (*Browser, error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.DisableGPU,

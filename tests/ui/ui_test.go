@@ -44,7 +44,7 @@ func run(m *testing.M) (code int) {
 		}
 	}()
 	if chromium, err = Start(); errors.Is(err, exec.ErrNotFound) {
-		return needs.Whole("Chromium (tests/install installs it)")
+		return needs.Whole("Chromium (tests/scripts/install installs it)")
 	} else if err != nil {
 		fmt.Fprintln(os.Stderr, "the browser does not start:", err)
 		return 1

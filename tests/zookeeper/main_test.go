@@ -69,7 +69,7 @@ func testdata(name string) string {
 func requireFile(t *testing.T, path, pkg string) string {
 	t.Helper()
 	if _, err := os.Stat(path); err != nil {
-		needs.Missing(t, pkg+" (tests/install or tests/zookeeper/install installs it)")
+		needs.Missing(t, pkg+" (tests/scripts/install or tests/zookeeper/install installs it)")
 	}
 	return path
 }

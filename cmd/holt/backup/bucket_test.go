@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// openTestBucket returns a store whose requests go to handler. The tests in tests/backup_s3_test.go use a real server.
+// openTestBucket returns a store whose requests go to handler. The tests in tests/process/backup_s3_test.go use a real server.
 func openTestBucket(t *testing.T, handler http.HandlerFunc) Store {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)

@@ -53,7 +53,7 @@ func possible() error {
 		}
 	}
 	if missing != nil {
-		return fmt.Errorf("%s (tests/install installs them)", strings.Join(missing, ", "))
+		return fmt.Errorf("%s (tests/scripts/install installs them)", strings.Join(missing, ", "))
 	}
 	cmd := exec.Command("true")
 	cmd.SysProcAttr = harness.Namespaces(namespaces)

@@ -85,7 +85,7 @@ func take(s *runner, folder string, patterns []string) {
 	s.Cleanup(func() { _ = bin.Close() }) // only removes a temporary directory
 	it := &fixture{runner: s, folder: folder, patterns: patterns}
 	if it.browser, err = ui.Start(); err != nil {
-		s.Fatal("no browser; tests/install installs one: ", err)
+		s.Fatal("no browser; tests/scripts/install installs one: ", err)
 	}
 	s.Cleanup(it.browser.Close)
 

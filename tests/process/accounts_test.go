@@ -1,0 +1,80 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+	"holt/tests/harness"
+)
+
+// rootDigest is the output of 'holt digest root' for the password "root".
+const rootDigest = "root:hQGiqqixK7L/dR10Eg82ID1r0ekqL0aINabgHUTzfCE="
+
+func TestAccountsTakeEffectOnEveryMemberAtOnce(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest, "HOLT_REQUIRE_LOGIN": "true"}).Start()
+	connect := func(cfg client.Config, urls ...string) *client.Client {
+		cfg.Endpoints, cfg.Timeout = urls, harness.Patience
+		connected, err := client.New(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(connected.Close)
+		return connected
+	}
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Each read uses a new client, which has seen no zxid that a member would wait for.
+	everywhere := func(cfg client.Config, want error, members ...*harness.Member) {
+		t.Helper()
+		for _, m := range members {
+			if _, err := connect(cfg, m.URL).Get(ctx, "/", client.Local); !errors.Is(err, want) {
+				t.Fatalf("on member %s: got %v, want %v", m.Name, err, want)
+			}
+		}
+	}
+	root := connect(client.Config{User: "root", Password: "root"}, c.URLs(0)...)
+	ann := client.Config{User: "ann", Password: "secret"}
+	_, err := root.SetUser(ctx, "ann", wire.UserUpdate{Password: &ann.Password}, client.CreateOnly())
+	check(err)
+	everywhere(ann, nil, c.Members...)
+
+	// A long-lived client keeps working while its token is replaced and revoked.
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	var service *client.Client
+	var previous *wire.IssuedToken
+	for i := range 10 {
+		token, err := root.CreateToken(ctx, "ann", "", 0)
+		check(err)
+		everywhere(client.Config{Token: token.Secret}, nil, c.Members...)
+		check(os.WriteFile(tokenFile, []byte(token.Secret+"\n"), 0o600))
+		if previous == nil {
+			service = connect(client.Config{TokenFile: tokenFile}, c.URLs(1)...)
+		} else {
+			check(root.RevokeToken(ctx, "ann", previous.ID))
+			everywhere(client.Config{Token: previous.Secret}, client.AuthFailed, c.Members...)
+		}
+		_, err = service.Put(ctx, fmt.Sprint("/written", i), nil, client.CreateOnly())
+		check(err)
+		previous = token
+	}
+
+	// A member that was down during a removal does not accept the user when it returns.
+	down := c.Members[2]
+	down.Kill()
+	check(root.RemoveUser(ctx, "ann"))
+	everywhere(ann, client.AuthFailed, c.Members[:2]...)
+	down.Start().Ready()
+	everywhere(ann, client.AuthFailed, down)
+	everywhere(client.Config{Token: previous.Secret}, client.AuthFailed, down)
+}

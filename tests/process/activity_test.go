@@ -1,0 +1,104 @@
+package process
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holt/httpapi/wire"
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// awaitTimeline waits until a member's timeline has an entry that contains each of the texts, and returns it.
+func awaitTimeline(t *testing.T, m *harness.Member, texts ...string) (timeline wire.Timeline) {
+	t.Helper()
+	harness.Eventually(t, harness.SettleTime, "the timeline has "+strings.Join(texts, ", "), func() bool {
+		status, body := sendAsUser(t, m, "root", "root", "GET", "/v1/diagnosis/timeline", "")
+		missing := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(body, text) })
+		return status == http.StatusOK && !missing && json.Unmarshal([]byte(body), &timeline) == nil
+	})
+	return timeline
+}
+
+func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
+	t.Parallel()
+	backups := filepath.Join(t.TempDir(), "payroll-backups")
+	c := bin.NewCluster(t, 1, harness.Env{"HOLT_SUPER": rootDigest, "HOLT_MONITOR_GROUP": "oncall", "HOLT_BACKUP_DIR": backups, "HOLT_BACKUP_EVERY": "1s"}).Start()
+	m := c.Members[0]
+	o := newOnCall(t, m)
+	o.awaitSuccess("echo secret >team.pw && holt user add searcher --group search --new-password-file team.pw")
+	o.awaitSuccess("holt user add pager --group oncall --new-password-file team.pw")
+	o.awaitSuccess("holt set --parents /payroll/key value && holt policy set /payroll group:pay:cdrwa")
+	if status, body := sendAsUser(t, m, "root", "root", "POST", "/v1/sessions?timeout=2s&name=payroll-job", ""); status != http.StatusCreated {
+		t.Fatalf("opening a session: %d %s", status, body)
+	}
+	awaitTimeline(t, m, "a started", "a became the leader", "scheduled backup", "payroll-backups", "1 session expired")
+
+	for _, tc := range []struct {
+		user, target string
+		status       int
+		mentions     bool // whether the response names anything of the other team
+	}{
+		{"pager", "/v1/diagnosis/timeline", http.StatusOK, true},
+		{"searcher", "/v1/diagnosis/timeline", http.StatusForbidden, false},
+		{"searcher", "/v1/cluster/samples", http.StatusOK, false},
+	} {
+		status, body := sendAsUser(t, m, tc.user, "secret", "GET", tc.target, "")
+		if status != tc.status || strings.Contains(body, "pay") != tc.mentions {
+			t.Errorf("%s gives %s the status %d, want %d: %.500s", tc.target, tc.user, status, tc.status, body)
+		}
+	}
+	if status := m.Status("/v1/diagnosis/timeline"); status == http.StatusOK {
+		t.Error("an anonymous caller gets the timeline")
+	}
+	for user, password := range map[string]string{"root": "root", "pager": "secret", "searcher": "secret"} {
+		if _, body := sendAsUser(t, m, user, password, "GET", "/v1/cluster?verbose=true", ""); strings.Contains(body, "may_administer") != (user == "root") {
+			t.Errorf("the report for %s is %s", user, body)
+		}
+	}
+}
+
+func TestWithoutASuperuserTheTimelineNamesNoFile(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	backups := filepath.Join(t.TempDir(), "payroll-backups")
+	m := bin.NewCluster(t, 1, harness.Env{"HOLT_BACKUP_DIR": backups, "HOLT_BACKUP_EVERY": "1s"}).Start().Members[0]
+	o := newOnCall(t, m)
+	awaitTimeline(t, m, "payroll-backups")
+	if err := os.Rename(backups, backups+".gone"); err != nil {
+		t.Fatal(err)
+	}
+	write(t, backups, nil) // A file takes the place of the directory.
+	o.must("holt set --acl digest:" + rootDigest + ":cdrwa /payroll x")
+	for _, e := range awaitTimeline(t, m, "failed on a").Entries {
+		if strings.Contains(e.Summary, "payroll") {
+			t.Errorf("the entry %q names a file", e.Summary)
+		}
+	}
+}
+
+func TestTheTimelineAndTheSamplesWorkBesideThePreviousRelease(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startVersion8Release(t, harness.Env{"HOLT_UPGRADE": "manual"})
+	upgraded := c.Members[0]
+	c.restart(upgraded, syscall.SIGTERM, bin)
+	o := newOnCall(t, upgraded)
+	o.awaitSuccess("holt cluster remove c")
+	timeline := awaitTimeline(t, upgraded, "a started", "c was removed from the cluster")
+	if !slices.Equal(timeline.Silent, []string{"b"}) {
+		t.Errorf("the silent members are %q, want b", timeline.Silent)
+	}
+	measured := func(s wire.Series) bool { return slices.ContainsFunc(s, func(v *float64) bool { return v != nil }) }
+	harness.Eventually(t, harness.SettleTime, "only the upgraded member has samples", func() bool {
+		var s wire.Samples
+		_, _, body := upgraded.Get("/v1/cluster/samples")
+		return json.Unmarshal([]byte(body), &s) == nil && len(s.Members) == 2 && measured(s.Members[0].HTTP.Requests) && !measured(s.Members[1].HTTP.Requests)
+	})
+}

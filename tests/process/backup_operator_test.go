@@ -1,0 +1,102 @@
+package process
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+	"holt/tests/needs"
+)
+
+// operator runs subcommands in a directory of its own, with the given environment and no other.
+type operator struct {
+	t   *testing.T
+	dir string
+	env harness.Env
+}
+
+func newOperator(t *testing.T, env harness.Env) *operator {
+	o := &operator{t, t.TempDir(), harness.Env{"PATH": filepath.Dir(bin.Path) + ":" + os.Getenv("PATH")}}
+	maps.Copy(o.env, env)
+	return o
+}
+
+// run runs a shell command, and returns its exit status and its combined output.
+func (o *operator) run(command string) (int, string) {
+	o.t.Helper()
+	cmd := exec.CommandContext(o.t.Context(), "bash", "-o", "pipefail", "-c", command)
+	cmd.Dir, cmd.Env = o.dir, []string{"HOME=" + o.dir}
+	for name, value := range o.env {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	out, err := cmd.CombinedOutput()
+	if err != nil && !errors.As(err, new(*exec.ExitError)) {
+		o.t.Fatal(err)
+	}
+	return cmd.ProcessState.ExitCode(), strings.TrimSpace(string(out))
+}
+
+func (o *operator) must(command string) string {
+	o.t.Helper()
+	status, out := o.run(command)
+	if status != 0 {
+		o.t.Fatalf("%s: exit status %d\n%s", command, status, out)
+	}
+	return out
+}
+
+func (o *operator) wantFailure(command, message string) {
+	o.t.Helper()
+	if status, out := o.run(command); status == 0 || !strings.Contains(out, message) {
+		o.t.Errorf("%s: exit status %d, want a failure with %q\n%s", command, status, message, out)
+	}
+}
+
+// newKey creates the file key.txt with the age program, and returns the public key.
+func (o *operator) newKey() string {
+	needs.Program(o.t, "age")
+	return o.must("age-keygen -o key.txt 2>/dev/null && age-keygen -y key.txt")
+}
+
+type listedBackup struct {
+	File, Lineage string
+	Zxid          uint64
+}
+
+func (o *operator) list(location string) (backups []listedBackup) {
+	o.t.Helper()
+	for line := range strings.Lines(o.must("holt snapshot ls --json " + location)) {
+		var b listedBackup
+		if err := json.Unmarshal([]byte(line), &b); err != nil {
+			o.t.Fatal(err)
+		}
+		backups = append(backups, b)
+	}
+	return backups
+}
+
+// awaitBackup waits until the location has a backup of the cluster's current state, and returns it.
+func (o *operator) awaitBackup(location string) (found listedBackup) {
+	o.t.Helper()
+	var cluster listedBackup
+	if err := json.Unmarshal([]byte(o.must("holt stat / --consistency linearizable >/dev/null; holt cluster --json")), &cluster); err != nil {
+		o.t.Fatal(err)
+	}
+	harness.Eventually(o.t, harness.SettleTime, "the current state is backed up", func() bool {
+		for _, found = range o.list(location) {
+			if found.Lineage == cluster.Lineage && found.Zxid >= cluster.Zxid {
+				return true
+			}
+		}
+		time.Sleep(200 * time.Millisecond)
+		return false
+	})
+	return found
+}

@@ -1,0 +1,60 @@
+package process
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/testutil"
+)
+
+// flippingWriter changes one bit in the first write that contains "limit=100", unless flipped is already set.
+type flippingWriter struct {
+	io.Writer
+	flipped *atomic.Bool
+}
+
+func (w flippingWriter) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte("limit=100")) && !w.flipped.Swap(true) {
+		b = bytes.Replace(b, []byte("limit=100"), []byte("limit=900"), 1)
+	}
+	return w.Writer.Write(b)
+}
+
+// proxyPeers puts a proxy before the Raft port of each member of an unstarted cluster.
+func proxyPeers(t *testing.T, c *harness.Cluster, faultFor func(*harness.Member) func(io.Writer) io.Writer) {
+	t.Helper()
+	var list []string
+	for _, m := range c.Members {
+		target := m.RaftAddr
+		relay := testutil.Relay{Target: func() string { return target }, Fault: faultFor(m)}
+		list = append(list, m.Name+"="+relay.Start(t, "127.0.0.1:0")+"="+m.URL)
+	}
+	for _, m := range c.Members {
+		m.Env["HOLT_CLUSTER"] = strings.Join(list, ",")
+	}
+}
+
+// The write is damaged once on its way to each member: as a forwarded command, and in an append to each follower.
+func TestABitThatFlipsBetweenMembersIsNotStored(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil)
+	proxyPeers(t, c, func(*harness.Member) func(io.Writer) io.Writer {
+		flipped := new(atomic.Bool)
+		return func(w io.Writer) io.Writer { return flippingWriter{w, flipped} }
+	})
+	follower := c.Start().Followers()[0]
+	if _, err := follower.Alone().Client(0).Put(t.Context(), "/quota", []byte("limit=100"), client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range c.Members {
+		if status, out := holt(t, "get", "/quota", "--consistency=linearizable", "--endpoints", m.URL); status != 0 || strings.TrimSpace(out) != "limit=100" {
+			t.Errorf("member %s has %q (status %d), want limit=100", m.Name, out, status)
+		}
+	}
+	harness.Eventually(t, harness.ReadyTime, "the follower reports the damage", func() bool { return follower.Log.Has("damaged in the network", "task=peer_messages") })
+}

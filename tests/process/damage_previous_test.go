@@ -1,0 +1,80 @@
+package process
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// The release of version 8 keeps checksums that it does not understand, and invalidates some of them when it readdresses a
+// directory. Nothing that it does may look like damage afterwards. One member runs that release until the end, which keeps
+// the cluster version from being raised.
+func TestChecksumsSurviveAReturnToThePreviousRelease(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	previous, err := harness.BuildVersion8()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = previous.Close() })
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"})
+	rounds := 0
+	runWith := func(programs ...*harness.Binary) {
+		for i, m := range c.Members {
+			m.StartAs(nil, programs[i].Path, "serve")
+		}
+		for _, m := range c.Members {
+			m.Ready()
+		}
+		rounds++
+		putValues(t, c.Client(0), fmt.Sprintf("round%d-", rounds), 30+rounds%2*200)
+		c.Equal()
+	}
+	stopAndCheck := func() {
+		for _, m := range c.Members {
+			m.Kill()
+			if status, out := holt(t, "check", m.Dir); status != 0 {
+				t.Fatalf("after round %d, holt check exits with status %d: %s", rounds, status, out)
+			}
+		}
+	}
+	readdress := func(program *harness.Binary) {
+		var list []string
+		for _, m := range c.Members {
+			m.Move()
+			list = append(list, m.Name+"="+m.RaftAddr+"="+m.URL)
+		}
+		for _, m := range c.Members {
+			if out, err := program.Command(t.Context(), "readdress", "--data-dir", m.Dir, strings.Join(list, ",")).CombinedOutput(); err != nil {
+				t.Fatalf("holt readdress: %v: %s", err, out)
+			}
+		}
+	}
+	for _, readdresser := range []*harness.Binary{previous, bin} {
+		runWith(bin, bin, previous)
+		stopAndCheck()
+		readdress(readdresser)
+		runWith(bin, previous, bin)
+		stopAndCheck()
+		runWith(previous, previous, previous)
+		stopAndCheck()
+	}
+
+	runWith(bin, bin, bin)
+	m := c.Members[0]
+	harness.Eventually(t, harness.SettleTime, "the data directory is upgraded", func() bool {
+		return bytes.Contains(readBytes(t, filepath.Join(m.Dir, identityFile)), []byte("cluster version 9"))
+	})
+	m.Kill()
+	status := m.StartAs(nil, previous.Path, "serve").Exit(endTime)
+	if status != exitStorage || !m.Log.Has("DO NOT DELETE: upgraded to cluster version 9") {
+		t.Errorf("the previous release exits with status %d, want %d and a message about the cluster version", status, exitStorage)
+	}
+	m.Start().Ready()
+	c.Equal()
+}

@@ -1,0 +1,61 @@
+package process
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// demoTime bounds the demonstration for each round of kills.
+const demoTime = 5 * time.Minute
+
+// A master, a worker and a member are killed in turn, and one is cut off, each with tasks under way. What the tasks change tells that each was done
+// once, to whoever asks.
+func TestTheMasterWorkerSystemDoesEachTaskOnce(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	const script = `
+holt demo master-worker --pause 0s --keep --rounds "$ROUNDS" >told 2>&1 & demo=$!
+until grep -q 'keeps running until' told || ! kill -0 $demo; do sleep 0.1; done
+cat told
+member=$(sed -n 's|.*\(http://.*\)/ui/.*|\1|p' told)
+curl -s "$member/v1/children/ledger?include=data&limit=10000&consistency=linearizable"
+echo
+kill -INT $demo; wait $demo
+echo "ended with $?, left $(ls "$TMPDIR" | wc -l)"
+`
+	log := harness.NewLog(t, "the demonstration")
+	folder := t.TempDir()
+	rounds := kills(t) / defaultKills
+	before := "PATH=" + filepath.Dir(bin.Path) + ":$PATH ROUNDS=" + strconv.Itoa(rounds) + "\nexport TMPDIR=$PWD/tmp; mkdir tmp\n"
+	shell := bin.Shell(t, log, folder, before+script)
+	shell.Exit(time.Duration(rounds) * demoTime)
+	for _, told := range []string{"each was done once", "refused by the fencing token", "refused by its completion mark", "ended with 0, left 0"} {
+		if !log.Has(told) {
+			t.Errorf("it does not say: %s", told)
+		}
+	}
+	var ledger struct{ Children []struct{ Data string } }
+	for line := range strings.Lines(log.String()) {
+		if strings.HasPrefix(line, "{") {
+			if err := json.Unmarshal([]byte(line), &ledger); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	times := map[string]int{}
+	for _, line := range ledger.Children {
+		if times[line.Data]++; times[line.Data] > 1 {
+			t.Errorf("%s was done again", line.Data)
+		}
+	}
+	if !log.Has(strconv.Itoa(len(times))+" tasks, and", "each was done once") || len(times) < 3 {
+		t.Errorf("the ledger has %d tasks", len(times))
+	}
+}

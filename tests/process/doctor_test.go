@@ -1,0 +1,308 @@
+package process
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"holt/httpapi/wire"
+	"holt/tests/harness"
+	"holt/tests/tier"
+	"holt/tests/zookeeper/zktest"
+)
+
+// findingsStatus is the exit status of holt doctor when it has printed a warning.
+const findingsStatus = 11
+
+// onCall diagnoses a cluster through one member, as the superuser root.
+type onCall struct {
+	*operator
+	member *harness.Member
+}
+
+func newOnCall(t *testing.T, m *harness.Member) *onCall {
+	o := newOperator(t, harness.Env{"HOLT_ENDPOINTS": m.URL, "HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
+	o.must("echo root >root.pw")
+	return &onCall{o, m}
+}
+
+// findings returns the response of the route.
+func (o *onCall) findings() []wire.Finding {
+	o.t.Helper()
+	var d wire.Diagnosis
+	harness.Eventually(o.t, harness.SettleTime, "GET /v1/diagnosis succeeds", func() bool {
+		status, body := sendAsUser(o.t, o.member, "root", "root", "GET", "/v1/diagnosis", "")
+		return status == http.StatusOK && json.Unmarshal([]byte(body), &d) == nil
+	})
+	return d.Findings
+}
+
+// awaitFinding waits until both the route and holt doctor report a finding of the check whose summary contains text.
+func (o *onCall) awaitFinding(severity wire.Severity, check, text string) (found wire.Finding) {
+	o.t.Helper()
+	harness.Eventually(o.t, harness.SettleTime, fmt.Sprintf("the %s finding %s with %q is reported", severity, check, text), func() bool {
+		all := o.findings()
+		i := slices.IndexFunc(all, func(f wire.Finding) bool {
+			return f.Severity == severity && f.Check == check && strings.Contains(f.Summary, text)
+		})
+		if i < 0 {
+			return false
+		}
+		found = all[i]
+		status, out := o.run("holt doctor")
+		return status == findingsStatus && strings.Contains(out, strings.ToUpper(string(severity))+" "+check+", since ") &&
+			strings.Contains(out, text) && strings.Contains(out, "next: "+found.Action)
+	})
+	if found.Action == "" || found.Since.IsZero() || found.Since.After(time.Now()) {
+		o.t.Errorf("the finding lacks an action or a beginning: %+v", found)
+	}
+	return found
+}
+
+// awaitCleared waits until neither the route nor holt doctor warns of any of the checks. It ignores the other checks, because a
+// busy machine can have a slow disk or frequent elections.
+func (o *onCall) awaitCleared(checks ...string) {
+	o.t.Helper()
+	harness.Eventually(o.t, harness.SettleTime, fmt.Sprint(checks, " are no longer reported"), func() bool {
+		if slices.ContainsFunc(o.findings(), func(f wire.Finding) bool { return f.Severity != wire.Info && slices.Contains(checks, f.Check) }) {
+			return false
+		}
+		status, out := o.run("holt doctor")
+		return (status == 0 || status == findingsStatus) && !slices.ContainsFunc(checks, func(c string) bool { return strings.Contains(out, " "+c+", since ") })
+	})
+}
+
+// advised returns the quoted command in the finding's action that begins with prefix.
+func (o *onCall) advised(f wire.Finding, prefix string) string {
+	o.t.Helper()
+	_, rest, ok := strings.Cut(f.Action, "'"+prefix)
+	if !ok {
+		o.t.Fatalf("the action %q has no command that begins with %q", f.Action, prefix)
+	}
+	rest, _, _ = strings.Cut(rest, "'")
+	return prefix + rest
+}
+
+// awaitSuccess repeats a command until it succeeds, and returns its output.
+func (o *onCall) awaitSuccess(command string) (out string) {
+	o.t.Helper()
+	harness.Eventually(o.t, harness.SettleTime, command+" succeeds", func() bool {
+		var status int
+		status, out = o.run(command)
+		return status == 0
+	})
+	return out
+}
+
+func TestDoctorGuidesThroughTheLossOfAMember(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	o, dead := newOnCall(t, c.Members[0]), c.Members[2]
+	dead.Kill()
+	o.awaitFinding(wire.Warning, "fault_tolerance", "only 2 of 3 voters work")
+	var unreachable wire.Finding
+	harness.Eventually(t, harness.SettleTime, "the advice names the replacement", func() bool { // It does not during an election.
+		unreachable = o.awaitFinding(wire.Warning, "member_unreachable", "c does not respond to a")
+		return unreachable.Member == "c" && strings.Contains(unreachable.Action, "HOLT_REPLACE=true")
+	})
+
+	o.awaitSuccess(o.advised(unreachable, "holt cluster remove") + " || [ $? = 3 ]") // An attempt that timed out may have removed it.
+	o.awaitCleared("member_unreachable")
+	o.awaitFinding(wire.Warning, "fault_tolerance", "two voters")
+	harness.Eventually(t, harness.SettleTime, "holt status succeeds and prints the warning", func() bool {
+		status, out := o.run("holt status")
+		return status == 0 && strings.Contains(out, "warning: the cluster has two voters")
+	})
+
+	dead.Wipe()
+	dead.Env["HOLT_JOIN"] = c.Members[0].URL // HOLT_CLUSTER stays set.
+	dead.Start()
+	o.awaitCleared("fault_tolerance", "member_unreachable", "member_lagging", "quorum")
+}
+
+func TestARemovedMemberDoesNotReportALostLeader(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	o := newOnCall(t, c.Members[2])
+	o.must("holt cluster remove c --endpoints " + c.Members[0].URL)
+	o.awaitFinding(wire.Critical, "quorum", "c has been removed")
+	if all := o.findings(); len(all) != 1 {
+		t.Errorf("got further findings: %+v", all)
+	}
+}
+
+func TestDoctorWorksWithoutAQuorum(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for name, env := range map[string]harness.Env{
+		"open":   {},
+		"logins": {"HOLT_SUPER": rootDigest, "HOLT_REQUIRE_LOGIN": "true", "HOLT_MONITOR_GROUP": "oncall"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := bin.NewCluster(t, 3, env).Start()
+			o := newOnCall(t, c.Members[0])
+			o.env["HOLT_ENDPOINTS"] = strings.Join(c.URLs(1), ",") // The dead members come first.
+			if name == "logins" {
+				o.awaitSuccess("holt user add pager --group oncall --no-password && holt token create pager >pager.token")
+				o.awaitSuccess("env -u HOLT_USER -u HOLT_PASSWORD_FILE holt status --token-file pager.token --endpoints " + c.Members[0].URL)
+			}
+			c.Members[1].Kill()
+			c.Members[2].Kill()
+			o.awaitFinding(wire.Critical, "quorum", "b and c cannot be reached")
+			if name == "logins" {
+				o.wantFailure("env -u HOLT_USER -u HOLT_PASSWORD_FILE holt doctor --token-file pager.token", "CRITICAL quorum")
+			}
+
+			c.Members[0].Restart().Listening()
+			f := o.awaitFinding(wire.Critical, "quorum", "b and c cannot be reached")
+			o.must(o.advised(f, "holt recover") + " && " + o.advised(f, "holt readdress"))
+			if first := o.findings()[0]; first.Check != "quorum" {
+				t.Errorf("the first finding is %+v", first)
+			}
+			if _, out := o.run("holt doctor --bundle b.tar.gz >/dev/null; tar tzf b.tar.gz"); !strings.Contains(out, "member-a/recent.log") || !strings.Contains(out, "member-b/errors.txt") {
+				t.Errorf("the bundle contains:\n%s", out)
+			}
+			if name == "logins" {
+				o.wantFailure("env -u HOLT_USER -u HOLT_PASSWORD_FILE holt doctor --token-file pager.token", "superuser")
+				if status := c.Members[0].Status("/v1/diagnosis"); status != http.StatusUnauthorized {
+					t.Errorf("an anonymous caller gets status %d", status)
+				}
+			}
+
+			c.Members[1].Start()
+			c.Members[2].Start()
+			o.awaitCleared("quorum", "member_unreachable", "member_lagging", "member_sick", "fault_tolerance")
+		})
+	}
+}
+
+// The test does not run in parallel, because the others would make the disk slow.
+func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
+	tier.Long(t)
+	c := zktest.Start(t, bin, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144", "HOLT_DIGEST_EVERY": "1s"})
+	o := newOnCall(t, c.Members[0])
+	l := startLoad(t, c.Cluster)
+	lock := zk.NewLock(zktest.Connect(t, time.Minute, c.Addrs()...), "/locks/zookeeper", zk.WorldACL(zk.PermAll))
+	o.awaitSuccess("holt doctor")
+	for began := time.Now(); time.Since(began) < 15*time.Second; { // This is three times the lag that is reported.
+		l.goOn(50)
+		for range 20 {
+			if err := errors.Join(lock.Lock(), lock.Unlock()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, m := range c.Members {
+			if status, out := o.run("holt doctor --endpoints " + m.URL); status != 0 || out != "all is well (--all shows 1 note)" {
+				t.Fatalf("member %s: exit status %d\n%s", m.Name, status, out)
+			}
+		}
+	}
+	l.end()
+	const failures = `holt_zookeeper_(?:errors_total\{class="(?:client|server)".*|disconnects_total.*)`
+	var expected float64
+	for _, m := range c.Members {
+		expected += m.Sum(`holt_zookeeper_errors_total\{class="expected".*`)
+		if n := m.Sum(failures); n != 0 {
+			t.Errorf("member %s has counted %v failures of ZooKeeper clients", m.Name, n)
+		}
+	}
+	if expected == 0 {
+		t.Error("no expected result was counted, although the lock's parent was missing at first")
+	}
+}
+
+func TestDoctorGuidesThroughAnUpgrade(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startVersion8Release(t, harness.Env{"HOLT_UPGRADE": "manual"})
+	o := newOnCall(t, c.Members[0])
+	o.env["HOLT_ENDPOINTS"] = strings.Join(c.URLs(1), ",") // The members of the old release come first.
+	o.wantFailure("holt doctor", "older than this client")
+
+	c.restart(c.Members[0], syscall.SIGTERM, bin)
+	o.awaitFinding(wire.Warning, "mixed_versions", "on b and c")
+	if _, out := o.run("holt doctor --bundle b.tar.gz >/dev/null; tar xzOf b.tar.gz holt-bundle/member-b/errors.txt"); !strings.Contains(out, "runs a release that does not report this") {
+		t.Errorf("the bundle says about b:\n%s", out)
+	}
+	o.awaitCleared("settings", "member_unreachable", "upgrade_held")
+
+	c.restart(c.Members[1], syscall.SIGTERM, bin)
+	c.restart(c.Members[2], syscall.SIGTERM, bin)
+	o.awaitCleared("mixed_versions")
+	o.awaitSuccess(o.advised(o.awaitFinding(wire.Warning, "upgrade_held", "at version 8"), "holt cluster upgrade"))
+	o.awaitCleared("upgrade_held")
+}
+
+func TestDoctorReportsDifferingSettings(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	jaas := t.TempDir() + "/jaas.conf"
+	write(t, jaas, []byte(`Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="secret"; };`))
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest, "HOLT_SASL_JAAS_FILE": jaas, "HOLT_ZOOKEEPER_ADDR": "127.0.0.1:0"})
+	odd := c.Members[2]
+	differences := harness.Env{
+		"HOLT_MAX_DATA_BYTES": "4096", "HOLT_SASL_SUPERUSERS": "ann", "HOLT_KERBEROS_REMOVE_HOST": "true", "HOLT_KERBEROS_REMOVE_REALM": "true",
+		"HOLT_KERBEROS_RULES": "RULE:[1:$1]\nDEFAULT", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "40s",
+	}
+	for variable, value := range differences {
+		odd.Env[variable] = value
+	}
+	c.Start()
+	o := newOnCall(t, c.Members[0])
+	for variable := range differences {
+		if f := o.awaitFinding(wire.Warning, "settings", variable); !strings.Contains(f.Summary, "on a and b") {
+			t.Errorf("the summary does not group the members: %s", f.Summary)
+		}
+		delete(odd.Env, variable)
+	}
+	restartInOrder(odd)
+	o.awaitCleared("settings", "member_unreachable")
+}
+
+func TestDoctorComparesTheEndpoints(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	odd := c.Members[0]
+	o := newOnCall(t, odd)
+	await := func(urls []string, texts ...string) (out string) {
+		t.Helper()
+		harness.Eventually(t, harness.SettleTime, fmt.Sprintf("holt doctor prints %q", texts), func() bool {
+			var status int
+			status, out = o.run("holt doctor --endpoints " + strings.Join(urls, ","))
+			return status == findingsStatus && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		})
+		t.Log(out)
+		if strings.Contains(out, "holt recover") {
+			t.Error("holt doctor suggests a recovery")
+		}
+		return out
+	}
+
+	odd.Env["HOLT_PEER_SECRET"] = "another secret of the tests"
+	odd.Restart().Listening()
+	await([]string{odd.URL}, "the same secret")
+	if out := await(c.URLs(0), "a is running", "the same secret", "only 2 of 3 voters work"); strings.Contains(out, "start holt") {
+		t.Error("holt doctor takes a running member for dead")
+	}
+	harness.Eventually(t, harness.SettleTime, "the timeline has the loss of the quorum", func() bool {
+		_, _, timeline := odd.Get("/v1/diagnosis/timeline")
+		return strings.Contains(timeline, "a was without a quorum for")
+	})
+
+	odd.Kill()
+	odd.Wipe()
+	delete(odd.Env, "HOLT_CLUSTER")
+	odd.Start().Ready()
+	await(c.URLs(0), "CRITICAL endpoints", "different clusters")
+}

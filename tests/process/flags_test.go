@@ -1,0 +1,56 @@
+package process
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	called = regexp.MustCompile(`\bholt ([a-z]+(?: [a-z]+)?)\b`)
+	given  = regexp.MustCompile("\\bholt ([a-z]+(?: [a-z]+)?)\\b([^|&;`\n]* --[^|&;`\n]*)") // up to the end of the command
+	flag   = regexp.MustCompile(`--[a-z][a-z-]+`)
+)
+
+// Every flag that the manual mentions for a subcommand must exist. The test checks the example invocations on all pages
+// and the subcommand's row in docs/cli.md.
+func TestTheFlagsInTheManualAreThePrograms(t *testing.T) {
+	checked := 0
+	helps := map[string]string{}
+	check := func(page string, subcommands []string, text string) {
+		help := ""
+		for _, subcommand := range subcommands {
+			if helps[subcommand] == "" {
+				helps[subcommand] = helpOf(t, strings.Fields(subcommand)...)
+			}
+			help += helps[subcommand]
+		}
+		for _, f := range flag.FindAllString(text, -1) {
+			checked++
+			if !regexp.MustCompile(f + `\b`).MatchString(help) {
+				t.Errorf("%s: holt %s has no %s", page, strings.Join(subcommands, ", "), f)
+			}
+		}
+	}
+	pages, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		page = filepath.Join("docs", filepath.Base(page))
+		for _, m := range given.FindAllStringSubmatch(readFile(t, page), -1) {
+			check(page, m[1:2], m[2])
+		}
+	}
+	for _, row := range subcommandRows(t) {
+		var subcommands []string
+		for _, m := range called.FindAllStringSubmatch(row[0], -1) {
+			subcommands = append(subcommands, m[1])
+		}
+		check("docs/cli.md", subcommands, row[1])
+	}
+	if checked < 50 {
+		t.Errorf("only %d flags", checked)
+	}
+}

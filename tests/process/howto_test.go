@@ -1,0 +1,76 @@
+package process
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// codeBlock returns the first code block of a language below a heading.
+func codeBlock(t *testing.T, page, heading, language string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(readFile(t, page), "# "+heading+"\n")
+	_, code, ok := strings.Cut(section, "\n```"+language+"\n")
+	if !ok {
+		t.Fatalf("%s has no %s block below %q", page, language, heading)
+	}
+	code, _, _ = strings.Cut(code, "\n```")
+	return code
+}
+
+// The EventSource page in docs/clients.md follows the configuration from an allowed origin, also across a restart of the member.
+// From another origin, the same page can neither read nor write.
+func TestTheBrowserHowTo(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	m := bin.NewMember(t, "a")
+	html := strings.ReplaceAll(codeBlock(t, "docs/clients.md", "Without a library", "html"), "http://127.0.0.1:7070", m.URL)
+	serve := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, html) })
+	allowed, foreign := httptest.NewServer(serve), httptest.NewServer(serve)
+	t.Cleanup(allowed.Close)
+	t.Cleanup(foreign.Close)
+	m.Env["HOLT_CORS_ORIGINS"] = allowed.URL
+	m.Start().Ready()
+	set := func(path, data string) {
+		t.Helper()
+		if _, err := m.Client().Put(t.Context(), path, []byte(data), client.Any()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set("/config", "blue")
+
+	p := openPage(t, allowed.URL)
+	shows := func(want string) {
+		t.Helper()
+		harness.Eventually(t, harness.SettleTime, "the page shows "+want, func() bool {
+			return run[string](p, `document.getElementById("config")?.textContent ?? ""`) == want
+		})
+	}
+	// write sends a request that needs a preflight, and shows a response header that must be exposed.
+	const write = `fetch(holt + "/v1/znodes/written", {method: "PUT", headers: {"Idempotency-Key": location.port}, body: location.origin})
+		.then(r => r.status + " " + r.headers.get("Znode-Version"), () => "blocked")
+		.then(text => document.getElementById("config").textContent = text); true`
+	shows(`{"/config":"blue"}`)
+	restartInOrder(m)
+	set("/config/size", "9")
+	shows(`{"/config":"blue","/config/size":"9"}`)
+	run[bool](p, write)
+	shows("201 0")
+
+	run[bool](p, `location.href = "`+foreign.URL+`"; true`)
+	shows("Disconnected")
+	run[bool](p, write)
+	shows("blocked")
+	run[bool](p, `fetch(holt + "/v1/znodes/forged", {method: "POST", mode: "no-cors"}).finally(() => document.getElementById("config").textContent = "sent"); true`)
+	shows("sent")
+	if _, err := m.Client().Get(t.Context(), "/forged", client.Linearizable); !errors.Is(err, client.NoNode) {
+		t.Errorf("a foreign page created a znode: %v", err)
+	}
+}

@@ -1,0 +1,116 @@
+package process
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oasdiff/yaml"
+
+	"holt/tests/harness"
+)
+
+// statefulSet is what of docs/kubernetes.yaml a process can have without Kubernetes.
+type statefulSet struct {
+	Kind string
+	Spec struct {
+		Replicas int
+		Template struct {
+			Spec struct {
+				Containers []struct {
+					Env []struct {
+						Name, Value string
+						ValueFrom   struct {
+							FieldRef struct{ FieldPath string }
+						}
+					}
+					ReadinessProbe, LivenessProbe struct{ HTTPGet struct{ Path string } }
+				}
+			}
+		}
+	}
+}
+
+// The members of the Kubernetes page are a cluster, once the names of its pods lead to addresses of this machine.
+func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
+	t.Parallel()
+	var set statefulSet
+	for _, doc := range strings.Split(readFile(t, "docs/kubernetes.yaml"), "\n---\n") {
+		var s statefulSet
+		if _, err := yaml.Unmarshal([]byte(doc), &s, yaml.DecodeOpts{}); err != nil {
+			t.Fatal(err)
+		}
+		if s.Kind == "StatefulSet" {
+			set = s
+		}
+	}
+	var members []*harness.Member
+	var names []string
+	for i := range set.Spec.Replicas {
+		pod := "holt-" + string(rune('0'+i))
+		m := bin.NewMember(t, pod)
+		members = append(members, m)
+		names = append(names, pod+".holt:7071", m.RaftAddr, pod+".holt:7070", m.HTTPAddr)
+	}
+	pod := set.Spec.Template.Spec.Containers[0]
+	for _, m := range members {
+		addresses := strings.NewReplacer(append(names, "0.0.0.0:7071", m.RaftAddr, "$(NAMESPACE)", "infra")...)
+		for _, v := range pod.Env {
+			switch {
+			case v.ValueFrom.FieldRef.FieldPath == "metadata.name":
+				m.Env[v.Name] = m.Name
+			case v.ValueFrom.FieldRef.FieldPath == "metadata.namespace":
+			case v.Value == "":
+				m.Env[v.Name] = "a secret of the tests"
+			default:
+				m.Env[v.Name] = addresses.Replace(v.Value)
+			}
+		}
+		m.Start()
+	}
+	for _, m := range members {
+		m.Ready()
+		for _, path := range []string{pod.ReadinessProbe.HTTPGet.Path, pod.LivenessProbe.HTTPGet.Path, "/v1/znodes/"} {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, m.URL+path, http.NoBody)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Host = "holt-client:7070" // as clients in the cluster ask
+			resp, err := http.DefaultClient.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp.Body.Close()
+			if resp.StatusCode != http.StatusOK {
+				t.Errorf("%s: %s", path, resp.Status)
+			}
+		}
+	}
+	for _, host := range []string{"holt-client.infra", "holt-client.infra.svc", "holt-client.infra.svc.cluster.local"} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, members[0].URL+"/v1/znodes/", http.NoBody)
+		r.Host = host + ":7070"
+		resp, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+			t.Errorf("a client in another namespace, using %s: %s", host, resp.Status)
+		}
+	}
+
+	// A pod listens on all interfaces, so it can join only if the page gives it addresses to advertise.
+	_, block, _ := strings.Cut(readFile(t, "docs/kubernetes.md"), "```yaml\n")
+	block, _, _ = strings.Cut(block, "```")
+	var variables []struct{ Name, Value string }
+	if _, err := yaml.Unmarshal([]byte(block), &variables, yaml.DecodeOpts{}); err != nil || len(variables) != 3 {
+		t.Fatalf("the page must set HOLT_JOIN, HOLT_RAFT_ADVERTISE and HOLT_URL: %v, %v", variables, err)
+	}
+	added := bin.NewMember(t, "more-0")
+	added.Env["HOLT_PEER_SECRET"] = members[0].Env["HOLT_PEER_SECRET"]
+	addresses := strings.NewReplacer("holt-client:7070", members[0].HTTPAddr, "$(HOLT_NAME).holt:7071", added.RaftAddr, "$(HOLT_NAME).holt:7070", added.HTTPAddr)
+	for _, v := range variables {
+		added.Env[v.Name] = addresses.Replace(v.Value)
+	}
+	added.Start()
+	added.Ready()
+}

@@ -1,0 +1,97 @@
+package process
+
+import (
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/needs"
+	"holt/tests/tier"
+)
+
+// blackHole discards the rest of a connection from its first large write on, if one of its ends is the faulty member.
+type blackHole struct {
+	io.Writer
+	faulty           *atomic.Value // the member's name
+	listener, dialer string
+	clogged          bool
+}
+
+func (h *blackHole) Write(b []byte) (int, error) {
+	const mtu, dialerInHello = 8900, 41
+	if h.dialer == "" && len(b) > dialerInHello {
+		h.dialer = string(b[dialerInHello]) // The names have one letter.
+	}
+	faulty := h.faulty.Load()
+	if h.clogged || len(b) > mtu && (faulty == h.dialer || faulty == h.listener) {
+		h.clogged = true
+		return len(b), nil
+	}
+	return h.Writer.Write(b)
+}
+
+// awaitHandover writes through a follower until another member than old leads.
+func awaitHandover(t *testing.T, old, follower *harness.Member) {
+	t.Helper()
+	start, c := time.Now(), follower.Client()
+	harness.Eventually(t, harness.SettleTime, "another member leads", func() bool {
+		awaitWrite(t, follower, "/small")
+		now, err := c.Cluster(t.Context())
+		return err == nil && now.Leader != "" && now.Leader != old.Name
+	})
+	t.Logf("another member committed a write after %v", time.Since(start))
+}
+
+func TestALeaderWhoseLargePacketsAreLostHandsOver(t *testing.T) {
+	t.Parallel()
+	var faulty atomic.Value
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_WRITE_WAIT": "2s"})
+	proxyPeers(t, c, func(m *harness.Member) func(io.Writer) io.Writer {
+		return func(w io.Writer) io.Writer { return &blackHole{Writer: w, faulty: &faulty, listener: m.Name} }
+	})
+	leader, follower := c.Start().Leader(), c.Followers()[0]
+	faulty.Store(leader.Name)
+	writer := leader.Client()
+	go func() { _, _ = writer.Put(t.Context(), "/large", make([]byte, 30_000), client.Any()) }()
+	awaitHandover(t, leader, follower)
+}
+
+// The handover needs followers that are measurably fast, and therefore a machine that is not overloaded.
+func TestALeaderWithTheOnlySlowDiskHandsOver(t *testing.T) {
+	tier.Long(t)
+	needs.Program(t, "strace")
+	c := bin.NewCluster(t, 3, nil).Start()
+	leader, follower := c.Leader(), c.Followers()[0]
+	strace := exec.CommandContext(t.Context(), "strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
+		"-e", "inject=fsync,fdatasync:delay_enter=400ms", "-p", strconv.Itoa(leader.Pid))
+	if err := strace.Start(); err != nil {
+		t.Fatal(err)
+	}
+	awaitHandover(t, leader, follower)
+	leader.Kill()
+	_ = strace.Wait()
+}
+
+func TestALargeWriteOnEquallySlowDisksKeepsTheLeader(t *testing.T) {
+	tier.Long(t)
+	needs.Program(t, "strace")
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_MAX_DATA_BYTES": "16777216", "HOLT_WRITE_WAIT": "20s"})
+	for _, m := range c.Members {
+		startWithSlowSyncs(m, bin, 300*time.Millisecond)
+	}
+	awaitWrite(t, c.Members[0].Ready(), "/small")
+	time.Sleep(12 * time.Second) // The members forget how slow their last writes were.
+	leader := c.Leader()
+	if _, err := leader.Client().Put(t.Context(), "/large", make([]byte, 5<<20), client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	if now := c.Leader(); now != leader || leader.Log.Has("giving up leadership") || leader.Log.Has("withheld") {
+		t.Errorf("%s gave up its leadership, and %s leads now", leader.Name, now.Name)
+	}
+}

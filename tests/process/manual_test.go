@@ -1,0 +1,224 @@
+package process
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/tests/tour"
+)
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(bin.Root, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// helpOf returns the output of holt help with the given arguments.
+func helpOf(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := bin.Command(t.Context(), append([]string{"help"}, args...)...).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
+
+// variable is one row of the configuration.
+type variable struct{ preset, meaning string }
+
+func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
+	help := helpOf(t, "serve")
+	_, help, _ = strings.Cut(help, "--help")
+	help, _, _ = strings.Cut(help, "\nExit status")
+	flag := regexp.MustCompile(`(?m)^ +--([a-z-]+)(?:=\S+)?\s`)
+	starts := flag.FindAllStringSubmatchIndex(help, -1)
+	says := map[string]variable{}
+	for i, at := range starts {
+		end := len(help)
+		if i+1 < len(starts) {
+			end = starts[i+1][0]
+		}
+		name := "HOLT_" + strings.ToUpper(strings.ReplaceAll(help[at[2]:at[3]], "-", "_"))
+		text := strings.Join(strings.Fields(help[at[1]:end]), " ")
+		meaning, preset, _ := strings.Cut(text, " [")
+		says[name] = variable{strings.TrimSuffix(preset, "]"), meaning}
+	}
+	if len(says) < 10 {
+		t.Fatalf("only %d flags in the help:\n%s", len(says), help)
+	}
+	withoutLinks := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`).ReplaceAllString(readFile(t, "docs/configuration.md"), "$1")
+	for _, row := range tour.Rows(t, withoutLinks, "| variable | default | meaning |") {
+		want, ok := says[row[0]]
+		if got := (variable{row[1], row[2]}); !ok || got != want {
+			t.Errorf("%s: the manual says %+v, the program %+v", row[0], got, want)
+		}
+		delete(says, row[0])
+	}
+	for name := range says {
+		t.Errorf("%s is not in the manual", name)
+	}
+}
+
+func TestTheExitStatusesInTheManualAreThePrograms(t *testing.T) {
+	_, help, ok := strings.Cut(helpOf(t), "\nExit status:\n")
+	if !ok {
+		t.Fatal("holt help lists no exit statuses")
+	}
+	says := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?m)^  (\d+) +(.*(?:\n   .*)*)`).FindAllStringSubmatch(help, -1) {
+		says[m[1]] = strings.Join(strings.Fields(m[2]), " ")
+	}
+	for _, row := range tour.Rows(t, readFile(t, "docs/cli.md"), "| status | meaning |") {
+		if says[row[0]] != row[1] {
+			t.Errorf("%s: the manual says %q, the program %q", row[0], row[1], says[row[0]])
+		}
+		delete(says, row[0])
+	}
+	for code, meaning := range says {
+		t.Errorf("%s, %s, is not in the manual", code, meaning)
+	}
+}
+
+func TestManualHasTheLimitsOfAMember(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	_, _, body := m.Get("/v1/limits")
+	var limits map[string]int64
+	if err := json.Unmarshal([]byte(body), &limits); err != nil {
+		t.Fatal(err)
+	}
+	limits["ttl_ms"] /= 365 * 24 * 3600 * 1000 // The manual gives whole years.
+	for _, row := range tour.Rows(t, readFile(t, "docs/limits.md"), "| limit | value | field |") {
+		if row[2] == "" {
+			continue // See TestManualHasTheUnreportedLimits in package httpapi.
+		}
+		var want []int64
+		for field := range strings.SplitSeq(row[2], ", ") {
+			want = append(want, limits[field])
+		}
+		if got := tour.Quantities(t, row[1]); !slices.Equal(got, want) {
+			t.Errorf("%s: docs/limits.md has %d, but the member reports %d for %s", row[0], got, want, row[2])
+		}
+	}
+	fixed := regexp.MustCompile(`^\d`) // The other limits depend on the machine or the load.
+	for _, row := range tour.Rows(t, readFile(t, "docs/design/service.md"), "| Pool | What it counts | Limit | When it is full |") {
+		if !fixed.MatchString(row[2]) {
+			continue
+		}
+		if got, want := tour.Quantities(t, row[2])[0], int64(m.Metric(`holt_pool_limit{pool="`+row[0]+`"}`)); got != want {
+			t.Errorf("pool %s: docs/design/service.md has %d, but the member reports %d", row[0], got, want)
+		}
+	}
+}
+
+// subcommandRows returns the rows of all the tables of subcommands in docs/cli.md.
+func subcommandRows(t *testing.T) [][]string {
+	t.Helper()
+	return tour.Rows(t, readFile(t, "docs/cli.md"), "| subcommand | description |")
+}
+
+func TestTheSubcommandsInTheManualAreThePrograms(t *testing.T) {
+	help := helpOf(t)
+	says := map[string]bool{}
+	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z-]+)?)  `).FindAllStringSubmatch(help, -1) {
+		says[m[1]] = true
+	}
+	if len(says) < 10 {
+		t.Fatalf("only %d commands in the help:\n%s", len(says), help)
+	}
+	for _, row := range subcommandRows(t) {
+		for _, m := range regexp.MustCompile(`\bholt ([a-z]+(?: [a-z][a-z-]+)?)`).FindAllStringSubmatch(row[0], -1) {
+			if !says[m[1]] {
+				t.Errorf("holt help does not list %s, or the manual lists it twice", m[1])
+			}
+			delete(says, m[1])
+		}
+	}
+	for name := range says {
+		t.Errorf("holt %s is not in docs/cli.md", name)
+	}
+}
+
+// contract returns the set of routes in openapi.yaml, each in the form "METHOD /path".
+func contract(t *testing.T) map[string]bool {
+	t.Helper()
+	routes, path := map[string]bool{}, ""
+	_, paths, ok := strings.Cut(readFile(t, "openapi.yaml"), "\npaths:\n")
+	if !ok {
+		t.Fatal("openapi.yaml has no paths")
+	}
+	line := regexp.MustCompile(`^(?:  (/\S*)|    (get|head|put|post|delete)):`)
+	for l := range strings.Lines(paths) {
+		if l[0] != ' ' && l[0] != '\n' && l[0] != '#' {
+			break // the next section
+		}
+		switch m := line.FindStringSubmatch(l); {
+		case m == nil:
+		case m[1] != "":
+			path = m[1]
+		default:
+			routes[strings.ToUpper(m[2])+" "+path] = true
+		}
+	}
+	return routes
+}
+
+func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
+	routes := contract(t)
+	named := map[string]bool{}
+	for _, m := range regexp.MustCompile("`(GET|HEAD|PUT|POST|DELETE) (/[^`?]*)[^`]*`").FindAllStringSubmatch(readFile(t, "docs/http.md"), -1) {
+		route, takesPath := strings.CutSuffix(m[2], "{path}")
+		if takesPath {
+			named[m[1]+" "+route+"/{path}"] = true
+		}
+		if !takesPath || routes[m[1]+" "+route] { // some routes also exist for the root znode
+			named[m[1]+" "+route] = true
+		}
+	}
+	if len(named) < 10 {
+		t.Fatalf("the manual names only %d routes", len(named))
+	}
+	for route := range named {
+		if !routes[route] {
+			t.Errorf("%s is in the manual, not in openapi.yaml", route)
+		}
+	}
+	for route := range routes {
+		if !named[route] && !strings.HasPrefix(route, "HEAD ") {
+			t.Errorf("%s is in openapi.yaml, not in the manual", route)
+		}
+	}
+}
+
+// Every relative link in the manual points to an existing file.
+func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
+	code := regexp.MustCompile("`[^`\n]*`") // Code may look like a link.
+	design := readFile(t, "raftfsm/DESIGN.md")
+	for _, page := range allPages(t) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(string(text), ""), -1) {
+			if strings.Contains(m[1], "://") {
+				continue
+			}
+			if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+				t.Errorf("%s links to %s: %v", filepath.Base(page), m[1], err)
+			}
+		}
+		name := filepath.Base(page)
+		if filepath.Dir(page) == filepath.Join(bin.Root, "docs", "design") && !strings.Contains(design, "(../docs/design/"+name+")") {
+			t.Errorf("DESIGN.md does not link to docs/design/%s", name)
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package process
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"strings"
+	"testing"
+
+	"holt/httpapi/wire"
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// Two operators, or an operator and a script, replace the same member on different machines.
+func TestOnlyOneOfTwoReplacementsTakesTheName(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	c.Members[2].Kill()
+	winner, loser := newReplacement(t, c.Members[2]).Start(), newReplacement(t, c.Members[2]).Start()
+	harness.Eventually(t, harness.ReadyTime, "one replacement exits", func() bool { return winner.Ended() || loser.Ended() })
+	if winner.Ended() {
+		winner, loser = loser, winner
+	}
+	if status := loser.Exit(endTime); status != 2 || !loser.Log.Has("is still running at "+winner.URL) {
+		t.Errorf("exit status %d, want 2 and the URL of the other replacement", status)
+	}
+	wantNoDataDirectory(t, loser)
+	now := c.Of(c.Members[0], c.Members[1], winner.Ready())
+	now.Votes(harness.SettleTime, winner)
+	if known := now.Known("c"); known.RaftAddr != winner.RaftAddr {
+		t.Errorf("the member is %+v, want the address %s", known, winner.RaftAddr)
+	}
+}
+
+// The service manager of the old machine starts holt again, with the old data directory and the old addresses.
+func TestAReplacedMemberThatRestartsDoesNotTakeItsNameBack(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	old := c.Members[2]
+	awaitWrite(t, old, "/before")
+	old.Kill()
+	m := newReplacement(t, old).Start().Ready()
+	now := c.Of(c.Members[0], c.Members[1], m)
+	now.Votes(harness.SettleTime, m)
+
+	old.Start().Listening()
+	harness.Eventually(t, harness.ReadyTime, "the old member says that it must be stopped", func() bool { return old.Log.Has("has been replaced, stop it", m.RaftAddr) })
+	if status := old.Status("/readyz"); status != 503 {
+		t.Errorf("/readyz of the old member = %d, want 503", status)
+	}
+	o := newOnCall(t, old)
+	f := o.awaitFinding(wire.Critical, "quorum", "c hears from no leader")
+	o.awaitSuccess(o.advised(f, "holt cluster") + " --endpoints " + c.Members[0].URL + " | grep -F " + m.URL)
+	restartInOrder(m) // HOLT_REPLACE is still set.
+	awaitWrite(t, m, "/after")
+	if known := now.Known("c"); known.RaftAddr != m.RaftAddr || !known.Voter {
+		t.Errorf("the member is %+v, want a voter at %s", known, m.RaftAddr)
+	}
+}
+
+func TestTwoDeadMembersOfFiveAreReplacedAtOnce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 5, nil).Start()
+	awaitWrite(t, c.Members[0], "/before")
+	leader, followers := c.Leader(), c.Followers()
+	leader.Kill()
+	followers[0].Kill()
+	first, second := newReplacement(t, leader).Start(), newReplacement(t, followers[0]).Start()
+	c.Of(followers[1], first.Ready(), second.Ready()).Votes(harness.SettleTime, first, second)
+
+	followers[1].Kill()
+	followers[2].Kill()
+	awaitWrite(t, first, "/after") // This needs the votes of both replacements.
+	restartInOrder(second)
+	c.Of(followers[3], first, second).Equal()
+	if status := second.Status("/v1/znodes/before"); status != 200 {
+		t.Errorf("reading an earlier write: status %d", status)
+	}
+}
+
+// Without a quorum, a replacement waits. It continues when one of the two members comes back.
+func TestAReplacementWaitsWhileTwoOfThreeMembersAreDead(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	c.Members[1].Kill()
+	c.Members[2].Kill()
+	m := newReplacement(t, c.Members[2]).Start()
+	harness.Eventually(t, harness.SettleTime, "it waits for a leader", func() bool { return m.Log.Has("no leader responds") })
+	wantNoDataDirectory(t, m)
+	c.Members[1].Start()
+	c.Of(c.Members[0], m.Ready()).Votes(harness.SettleTime, m)
+}
+
+func TestAMemberOfAClosedClusterWithTLSIsReplaced(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c, dir := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest, "HOLT_REQUIRE_LOGIN": "true"}), t.TempDir()
+	secure := func(m *harness.Member, dir string) *harness.Member {
+		host, _, _ := net.SplitHostPort(m.HTTPAddr)
+		certificates(t, dir, m.Name+"="+host)
+		delete(m.Env, "HOLT_PEER_SECRET")
+		cert, key := fmt.Sprintf("%s/%s.crt", dir, m.Name), fmt.Sprintf("%s/%s.key", dir, m.Name)
+		m.URL, m.TLS = "https://"+m.HTTPAddr, trusting(t, dir)
+		maps.Copy(m.Env, harness.Env{
+			"HOLT_TLS_CERT": cert, "HOLT_TLS_KEY": key, "HOLT_TLS_CLIENT_CA": dir + "/ca.crt", "HOLT_URL": m.URL,
+			"HOLT_PEER_TLS_CERT": cert, "HOLT_PEER_TLS_KEY": key, "HOLT_PEER_TLS_CA": dir + "/ca.crt",
+			"HOLT_CLUSTER": strings.ReplaceAll(m.Env["HOLT_CLUSTER"], "http://", "https://"),
+		})
+		return m
+	}
+	for _, m := range c.Members {
+		secure(m, dir)
+	}
+	c.Start().Members[2].Kill()
+	o := newOnCall(t, c.Members[0])
+	o.env["HOLT_CA"] = dir + "/ca.crt"
+
+	foreign := secure(newReplacement(t, c.Members[2]), t.TempDir()) // Its certificate is from another CA.
+	foreign.Env["HOLT_CA"] = dir + "/ca.crt"
+	foreign.Start()
+	harness.Eventually(t, harness.SettleTime, "the cluster rejects it", func() bool { return foreign.Log.Has("peer certificate was not accepted") })
+	wantNoDataDirectory(t, foreign)
+
+	m := secure(newReplacement(t, c.Members[2]), dir).Start().Ready()
+	o.awaitSuccess("holt cluster | grep -F " + m.URL + " | grep -E 'follower|leader'")
+	c.Members[1].Kill()
+	o.awaitSuccess("holt set /after yes")
+}
+
+// The new machine has the addresses of the dead member, but another name.
+func TestAReplacementWithANewNameChangesNothing(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	dead := c.Members[2]
+	dead.Kill()
+	dead.Wipe()
+	maps.Copy(dead.Env, harness.Env{"HOLT_REPLACE": "true", "HOLT_NAME": "d"})
+	if status := dead.Start().Exit(harness.SettleTime); status != 2 || !dead.Log.Has(`has no member "d"`) {
+		t.Errorf("exit status %d, want 2 and the unknown name", status)
+	}
+	wantNoDataDirectory(t, dead)
+	if known := c.Known("c"); !known.Voter {
+		t.Errorf("the dead member is now %+v", known)
+	}
+}

@@ -1,0 +1,228 @@
+package process
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
+)
+
+// newWrites holds one request for each kind of write that the released version cannot apply.
+var newWrites = []struct{ method, target, body string }{
+	{"PUT", "/v1/users/ann", `{"password":"a long password","groups":["pay"]}`},
+	{"POST", "/v1/users/ann/tokens", `{}`},
+	{"PUT", "/v1/policies/pay", `{"acl":[{"scheme":"ip","id":"192.0.2.1","perms":"r"}]}`},
+	{"DELETE", "/v1/policies/pay", ""},
+	{"PUT", "/v1/policies/pay", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`},
+	{"PUT", "/v1/znodes/pay/secret?parents=true&acl=user:ann:cdrwa", "x"},
+	{"DELETE", "/v1/history/pay/secret", ""},
+	{"PUT", "/v1/quotas/pay", `{"count":100}`},
+	{"PUT", "/v1/tree/imported?preserve=true", `{"path":"/imported","mode":"persistent","data":"","null":true,"stat":{"version":3,"czxid":5,"mzxid":9000,"ctime":1,"mtime":2}}`},
+}
+
+// sendAsUser sends one request with a password and returns the status and the body.
+func sendAsUser(t *testing.T, m *harness.Member, user, password, method, target, body string) (int, string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, m.URL+target, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Close = true
+	r.SetBasicAuth(user, password)
+	r.Header.Set("Content-Type", "application/json")
+	if strings.HasPrefix(target, "/v1/tree") {
+		r.Header.Set("Content-Type", "application/x-ndjson")
+	}
+	res, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return res.StatusCode, string(text)
+}
+
+// The members are replaced one at a time under writes, and no acknowledged write is lost. The long variant starts from the
+// released binary, and checks that no new kind of write reaches an old member. The short variant starts from this binary.
+func TestRollingUpgradeUnderWrites(t *testing.T) {
+	t.Parallel()
+	from := bin
+	if harness.Long() {
+		var err error
+		if from, err = harness.BuildReleased(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = from.Close() })
+	}
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest})
+	for _, m := range c.Members {
+		m.StartAs(nil, from.Path, "serve")
+	}
+	for _, m := range c.Members {
+		m.Ready()
+	}
+	asRoot := func(m *harness.Member, method, target, body string) (int, string) {
+		return sendAsUser(t, m, "root", "root", method, target, body)
+	}
+	var oldBackup string
+	harness.Eventually(t, harness.SettleTime, "the cluster has saved a backup", func() bool {
+		status, body := asRoot(c.Members[0], "GET", "/v1/snapshot", "")
+		oldBackup = body
+		return status == http.StatusOK
+	})
+
+	writer := c.Client(0)
+	var acknowledged atomic.Int64
+	writing, stop := context.WithCancel(t.Context())
+	defer stop()
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for writing.Err() == nil { // A failed write is repeated, so that the acknowledged znodes have no gaps.
+			if _, err := writer.Put(writing, fmt.Sprintf("/w%d", acknowledged.Load()), []byte("x"), client.Any()); err == nil {
+				acknowledged.Add(1)
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+	}()
+	awaitWrites := func() {
+		goal := acknowledged.Load() + 20
+		harness.Eventually(t, harness.SettleTime, "writes continue", func() bool { return acknowledged.Load() >= goal })
+	}
+
+	for i, m := range c.Members {
+		awaitWrites()
+		m.Signal(syscall.SIGTERM)
+		m.Exit(time.Minute)
+		m.Env["HOLT_ZOOKEEPER_ADDR"] = zktest.FreeAddrs(t, 1)[0]
+		m.Start().Ready()
+		if from == bin || i == len(c.Members)-1 {
+			continue
+		}
+		leader := c.Members[len(c.Members)-1-2*i] // First an old member leads, and then a new one.
+		harness.Eventually(t, harness.SettleTime, "member "+leader.Name+" leads", func() bool {
+			asRoot(m, "POST", "/v1/cluster/leader", `{"id":"`+leader.Name+`"}`)
+			return c.Leader() == leader
+		})
+		for _, w := range newWrites {
+			if status, body := asRoot(m, w.method, w.target, w.body); status != http.StatusServiceUnavailable && !strings.Contains(body, "no_user") {
+				t.Errorf("%s %s in a mixed cluster: %d %s", w.method, w.target, status, body)
+			}
+		}
+		if status, body := asRoot(m, "PUT", "/v1/snapshot?replace=true&with_access=true", oldBackup); status != http.StatusNotImplemented {
+			t.Errorf("a restore with access in a mixed cluster: %d %s", status, body)
+		}
+		if status, body := asRoot(m, "PUT", fmt.Sprintf("/v1/znodes/own%d?acl=auth::cdrwa", i), "x"); status != http.StatusCreated {
+			t.Errorf("a write with a login in a mixed cluster: %d %s", status, body)
+		}
+		if zktest.Word(zktest.Addr(m), "isro") == "rw" {
+			t.Error("the ZooKeeper port serves sessions in a mixed cluster")
+		}
+		awaitWrites()
+		for _, old := range c.Members[i+1:] {
+			goal := float64(c.Zxid())
+			harness.Eventually(t, harness.SettleTime, "old member "+old.Name+" keeps applying the log", func() bool { return old.Metric("holt_zxid") >= goal })
+		}
+	}
+	for _, w := range newWrites {
+		harness.Eventually(t, harness.SettleTime, w.method+" "+w.target+" is available", func() bool {
+			status, body := asRoot(c.Members[0], w.method, w.target, w.body)
+			if status >= 300 && status != http.StatusServiceUnavailable {
+				t.Fatalf("%s %s: %d %s", w.method, w.target, status, body)
+			}
+			return status < 300
+		})
+	}
+	awaitWrites()
+	stop()
+	<-stopped
+	for i := range acknowledged.Load() {
+		if _, err := writer.Get(t.Context(), fmt.Sprintf("/w%d", i), client.Local); err != nil {
+			t.Fatalf("acknowledged write %d: %v", i, err)
+		}
+	}
+
+	// The backup carries the policy and the account, and an older backup removes them only on request.
+	_, backup := asRoot(c.Members[0], "GET", "/v1/snapshot?consistency=linearizable", "")
+	for _, step := range []struct {
+		query, backup  string
+		owner, visitor int
+	}{{"", oldBackup, 404, 403}, {"&with_access=true", oldBackup, 404, 404}, {"", backup, 200, 403}} {
+		if status, body := asRoot(c.Members[1], "PUT", "/v1/snapshot?replace=true"+step.query, step.backup); status != http.StatusOK {
+			t.Fatalf("restore: %d %s", status, body)
+		}
+		for _, m := range c.Members {
+			const secret = "/v1/znodes/pay/secret?consistency=linearizable"
+			visitor := m.Status(secret)
+			if owner, _ := sendAsUser(t, m, "ann", "a long password", "GET", secret, ""); owner != step.owner || visitor != step.visitor {
+				t.Errorf("member %s responds with %d and %d, want %d and %d", m.Name, owner, visitor, step.owner, step.visitor)
+			}
+		}
+	}
+}
+
+func TestPoliciesOnTheCommandLine(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "m1")
+	m.Env["HOLT_SUPER"] = rootDigest
+	m.Start().Ready()
+	password := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(password, []byte("root\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(line string) (int, string) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		cmd := bin.Command(ctx, strings.Fields(strings.Replace(line, "ROOT", "--user root --password-file "+password, 1))...)
+		cmd.Env = []string{"HOLT_ENDPOINTS=" + m.URL}
+		out, err := cmd.CombinedOutput()
+		if err != nil && !errors.As(err, new(*exec.ExitError)) {
+			t.Fatal(err)
+		}
+		return cmd.ProcessState.ExitCode(), string(bytes.TrimSpace(out))
+	}
+	for _, step := range []struct {
+		line string
+		exit int
+		want string
+	}{
+		{"policy set /pay group:pay:cdrwa ROOT", 0, "/pay  group:pay:cdrwa"},
+		{"set /pay/db secret --parents ROOT", 0, ""},
+		{"policy get /pay/db ROOT", 0, "/pay  group:pay:cdrwa"},
+		{"policy get /open", 3, "no policy covers /open"},
+		{"policy ls", 10, "you may not read 1 of the policies"},
+		{"whoami /pay/db", 0, "permissions on /pay/db: none\n  the policy of /pay grants: none"},
+		{"ls -R /", 10, "omitted 1 of the children of /"},
+		{"watch /pay", 7, "according to the policy of /pay"},
+		{"elect --observe /pay/leader", 7, "according to the policy of /pay"},
+		{"mv /pay/db /open ROOT", 7, "/pay/db is under the policy of /pay, but /open would be under no policy"},
+		{"cp /pay/db /pay/copy ROOT", 0, ""},
+		{"cp /pay/db /open --force ROOT", 0, ""},
+		{"create /open/x-lock-0000000000 --acl user:ann:r", 0, ""},
+		{"elect --observe /open", 7, "according to the ACL of /open/x-lock-0000000000"},
+		{"policy rm /pay", 7, "no admin permission"},
+		{"policy rm /pay ROOT", 0, ""},
+		{"get /pay/db", 0, "secret"},
+	} {
+		if exit, out := run(step.line); exit != step.exit || !strings.Contains(out, step.want) {
+			t.Errorf("holt %s: exit %d, want %d\n%s", step.line, exit, step.exit, out)
+		}
+	}
+}

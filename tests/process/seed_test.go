@@ -1,0 +1,76 @@
+package process
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+func TestCorrectedSeedWorksOnTheSameDirectories(t *testing.T) {
+	t.Parallel()
+	seed := filepath.Join(t.TempDir(), "seed.yaml")
+	writeSeed := func(text string) {
+		if err := os.WriteFile(seed, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	writeSeed("mode: lax\nmode: strict\n")
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": seed})
+	for _, m := range c.Members {
+		m.Start()
+	}
+	for _, m := range c.Members {
+		if status := m.Exit(harness.ReadyTime); status != 2 || !m.Log.Has(seed, "line 2") {
+			t.Fatalf("%s exited with status %d, want 2 and the place of the mistake", m.Name, status)
+		}
+	}
+
+	wantMode := func(want string) {
+		t.Helper()
+		for _, m := range c.Members {
+			m.Restart()
+		}
+		for _, m := range c.Members {
+			if _, _, got := m.Ready().Get("/v1/znodes/mode"); got != want {
+				t.Errorf("the first read from %s = %q, want %q", m.Name, got, want)
+			}
+		}
+	}
+	writeSeed("mode: strict\n")
+	wantMode("strict")
+	if _, err := c.Client(0).Put(t.Context(), "/mode", []byte("changed"), client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(seed); err != nil {
+		t.Fatal(err)
+	}
+	wantMode("changed")
+}
+
+func TestStatusShowsNoReadyMemberBeforeTheSeed(t *testing.T) {
+	tier.Long(t) // Two members wait ten seconds for the third.
+	t.Parallel()
+	seed := filepath.Join(t.TempDir(), "seed.yaml")
+	if err := os.WriteFile(seed, []byte("mode: strict"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": seed})
+	c.Members[0].Start()
+	c.Members[1].Start()
+	first := c.Members[0].Client()
+	harness.Eventually(t, harness.ReadyTime, "the first member logs the missing one", func() bool {
+		return c.Members[0].Log.Has("these are missing", c.Members[2].Name)
+	})
+	if report, err := first.ClusterReport(t.Context()); err != nil || report.Members[0].Ready {
+		t.Errorf("ClusterReport() = %+v, %v, want a member that is not ready", report, err)
+	}
+	c.Members[2].Start()
+	harness.Eventually(t, harness.ReadyTime, "the first member is reported as ready", func() bool {
+		report, err := first.ClusterReport(t.Context())
+		return err == nil && report.Members[0].Ready
+	})
+}

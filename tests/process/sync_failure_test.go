@@ -1,0 +1,135 @@
+package process
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/needs"
+	"holt/tests/tier"
+)
+
+// A write or a sync of the disk fails under a member, be it of the journal or of what lies behind it. It ends, and what it had acknowledged is
+// there when it starts again.
+func TestADiskThatFailsEndsTheMemberAndTakesNothing(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	needs.Program(t, "strace")
+	for round := range max(1, kills(t)/defaultKills) {
+		for _, call := range []string{"fdatasync", "pwrite64"} {
+			at := 40 + 25*round // of those of one thread; a start has fewer
+			t.Run(fmt.Sprint(call, " ", at), func(t *testing.T) { failAt(t, call, at) })
+		}
+	}
+}
+
+// Each case leaves two members of three, so the cluster depends on the one whose sync fails. The sync takes a while first,
+// which gives a premature response the time to arrive.
+func TestAMemberSyncsItsFilesBeforeItAcknowledgesOrVotes(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	failSyncs := func(m *harness.Member, file string) {
+		m.InjectIntoCalls("fdatasync,fsync", "error=EIO:delay_enter=1s", filepath.Join(m.Dir, file))
+	}
+	t.Run("acknowledgment", func(t *testing.T) {
+		t.Parallel()
+		c := bin.NewCluster(t, 3, nil).Start()
+		leader, followers := c.Leader(), c.Followers()
+		followers[1].Kill()
+		failSyncs(followers[0], "raft.journal")
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			<-followers[0].Done()
+			cancel()
+		}()
+		if _, err := leader.Client().Put(ctx, "/a", nil, client.Any()); err == nil {
+			t.Fatal("a write was acknowledged although only one member of three had synced it")
+		}
+		if status := followers[0].Exit(endTime); status != exitStorage {
+			t.Errorf("the exit status is %d, want %d", status, exitStorage)
+		}
+	})
+	t.Run("vote", func(t *testing.T) {
+		t.Parallel()
+		c := bin.NewCluster(t, 3, nil).Start()
+		leader, followers := c.Leader(), c.Followers()
+		failing, healthy := followers[0], followers[1]
+		wins := func(m *harness.Member) int { return strings.Count(m.Log.String(), " leader="+m.Name+" term=") }
+		harness.Eventually(t, harness.SettleTime, "the leader has logged its election", func() bool { return wins(leader) > 0 })
+		failSyncs(failing, "raft.db")
+		leader.Signal(syscall.SIGSTOP)
+		before := wins(failing) + wins(healthy)
+		leader.Kill()
+		harness.Eventually(t, harness.SettleTime, "the member has exited", func() bool {
+			exited := failing.Ended()
+			if wins(failing)+wins(healthy) > before {
+				t.Fatal("a leader was elected although only one member of three had synced its vote")
+			}
+			return exited
+		})
+	})
+}
+
+// failAt has a system call fail from one on, counted for each thread.
+func failAt(t *testing.T, call string, at int) {
+	t.Helper()
+	m := bin.NewMember(t, "failing")
+	m.StartAs(nil, "strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace="+call,
+		"-e", fmt.Sprintf("inject=%s:error=EIO:when=%d+", call, at), bin.Path, "serve").Ready()
+	c, err := client.New(client.Config{Endpoints: []string{m.URL}, Timeout: 2 * time.Second, Unreachable: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	n, data := 0, bytes.Repeat([]byte{'x'}, 40_000) // the journal is full now and then
+	for ; err == nil && n < 10_000; n++ {
+		_, err = c.Put(t.Context(), fmt.Sprintf("/n%d", n), data, client.Any())
+	}
+	n-- // the last was not acknowledged
+	if code := m.Exit(endTime); code != exitStorage || !m.Log.Has("input/output error") {
+		t.Errorf("after %d writes it ended with code %d, want %d and the reason", n, code, exitStorage)
+	}
+	again := m.Start().Ready().Client()
+	for i := range n {
+		if _, err := again.Get(t.Context(), fmt.Sprintf("/n%d", i), client.Local); err != nil {
+			t.Fatalf("write %d of %d was acknowledged and is lost: %v", i, n, err)
+		}
+	}
+	t.Logf("%d writes, all there", n)
+	m.Kill()
+}
+
+// What was acknowledged a moment ago lies in the journal alone.
+func TestAFlippedByteInTheJournalIsFound(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "flipped").Start().Ready()
+	for _, data := range []string{marker, "more"} {
+		if _, err := m.Client().Put(t.Context(), "/marked", []byte(data), client.Any()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.Signal(syscall.SIGTERM)
+	m.Exit(endTime)
+	path := filepath.Join(m.Dir, journalFile)
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := bytes.Index(b, []byte(marker))
+	if at < 0 {
+		t.Fatal("the data is not in the journal: nothing to damage")
+	}
+	b[at] ^= 1
+	write(t, path, b)
+	if code := m.Start().Exit(endTime); code != exitStorage || !m.Log.Has(path, "cannot be read", "what to do: ") {
+		t.Errorf("exit code %d, want %d, and what to do:\n%s", code, exitStorage, m.Log)
+	}
+}

@@ -1,0 +1,338 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/needs"
+	"holt/tests/tier"
+)
+
+// mixedCluster is a cluster whose members run either an earlier release or this binary.
+type mixedCluster struct {
+	*harness.Cluster
+	t        *testing.T
+	previous *harness.Binary
+}
+
+// startPreviousRelease starts three members of the previous release, which compare their digests every second.
+func startPreviousRelease(t *testing.T, env harness.Env) *mixedCluster {
+	return startRelease(t, harness.BuildPrevious, 9, env)
+}
+
+// startVersion8Release is like startPreviousRelease for the release of cluster version 8.
+func startVersion8Release(t *testing.T, env harness.Env) *mixedCluster {
+	return startRelease(t, harness.BuildVersion8, 8, env)
+}
+
+func startRelease(t *testing.T, build func() (*harness.Binary, error), stateFormat byte, env harness.Env) *mixedCluster {
+	previous, err := build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = previous.Close() })
+	env["HOLT_SUPER"], env["HOLT_DIGEST_EVERY"] = rootDigest, "1s"
+	c := &mixedCluster{bin.NewCluster(t, 3, env), t, previous}
+	for _, m := range c.Members {
+		m.StartAs(nil, previous.Path, "serve")
+	}
+	for _, m := range c.Members {
+		harness.Eventually(t, harness.ReadyTime, "member "+m.Name+" is at its newest version", func() bool { return c.stateFormat(m) == stateFormat })
+	}
+	return c
+}
+
+// stateFormat returns the format of the member's backups, or 0 if it serves none.
+func (c *mixedCluster) stateFormat(m *harness.Member) byte {
+	if m.Status("/readyz") != http.StatusOK {
+		return 0
+	}
+	status, body := sendAsUser(c.t, m, "root", "root", "GET", "/v1/snapshot", "")
+	if status != http.StatusOK {
+		return 0
+	}
+	return body[len("holtstate")]
+}
+
+func (c *mixedCluster) restart(m *harness.Member, signal syscall.Signal, binary *harness.Binary) {
+	m.Signal(signal)
+	m.Exit(time.Minute)
+	m.StartAs(nil, binary.Path, "serve").Ready()
+}
+
+func (c *mixedCluster) mustSend(m *harness.Member, method, target, body string) string {
+	c.t.Helper()
+	status, response := sendAsUser(c.t, m, "root", "root", method, target, body)
+	if status >= http.StatusMultipleChoices {
+		c.t.Fatalf("%s %s: %d %s", method, target, status, response)
+	}
+	return response
+}
+
+func (c *mixedCluster) lead(m *harness.Member) {
+	harness.Eventually(c.t, harness.SettleTime, "member "+m.Name+" leads", func() bool {
+		sendAsUser(c.t, m, "root", "root", "POST", "/v1/cluster/leader", `{"id":"`+m.Name+`"}`)
+		return c.Leader() == m
+	})
+}
+
+// snapshot writes until each of the members has taken a new snapshot.
+func (c *mixedCluster) snapshot(members ...*harness.Member) {
+	zxid, filler := float64(c.Zxid()), strings.Repeat("x", 100_000)
+	for _, m := range members {
+		harness.Eventually(c.t, harness.SettleTime, "member "+m.Name+" takes a snapshot", func() bool {
+			sendAsUser(c.t, m, "root", "root", "PUT", "/v1/znodes/filler", filler)
+			return m.Metric("holt_snapshot_zxid") > zxid
+		})
+	}
+}
+
+// awaitComparison waits until the members have passed a comparison of digests that covers a new write, and all members
+// have applied its verdict.
+func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
+	c.mustSend(c.Leader(), "PUT", "/v1/znodes/compared", "x")
+	zxid := float64(c.Zxid())
+	for _, m := range members {
+		harness.Eventually(c.t, harness.SettleTime, "member "+m.Name+" passes a comparison", func() bool { return m.Metric("holt_digest_zxid") >= zxid })
+	}
+	c.mustSend(c.Leader(), "PUT", "/v1/znodes/compared", "y")
+	for _, m := range c.Members {
+		c.mustSend(m, "POST", "/v1/sync", "")
+	}
+}
+
+func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	upgradeAndGoBack(t, startPreviousRelease, 11)
+}
+
+func TestAClusterGoesBackToVersion10(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion10, 9, env)
+	}, 10)
+}
+
+func TestAClusterGoesBackToVersion9(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion9, 9, env)
+	}, 9)
+}
+
+// keepLockAndStream takes a lock and follows a znode that curl keeps overwriting. The returned function checks that the lock is
+// still held, and that the stream has delivered every version.
+func (c *mixedCluster) keepLockAndStream() (verify func()) {
+	t, holder := c.t, c.Client(1)
+	needs.Program(t, "curl")
+	session, err := holder.OpenSession(t.Context(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock, err := session.Mutex("/upgrade-lock").Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	var changes atomic.Int64
+	since := c.Zxid()
+	running.Go(func() {
+		for message := range holder.Watch(t.Context(), client.WatchOptions{Paths: []string{"/curl"}, Since: &since}) {
+			if message.Kind == client.Changed {
+				changes.Add(1)
+			}
+		}
+	})
+	writing, stop := context.WithCancel(t.Context())
+	running.Go(func() {
+		for i := 0; writing.Err() == nil; i++ { // A member that is restarting refuses the write.
+			_ = exec.CommandContext(writing, "curl", "-s", "-X", "PUT", c.Members[i%3].URL+"/v1/znodes/curl").Run()
+			time.Sleep(200 * time.Millisecond)
+		}
+	})
+	return func() {
+		stop()
+		harness.Eventually(t, harness.SettleTime, "the stream has delivered every version", func() bool {
+			z, err := holder.Get(t.Context(), "/curl", client.Linearizable)
+			return err == nil && z.Stat.Version+1 == changes.Load()
+		})
+		if entries := c.mustSend(c.Leader(), "GET", "/v1/children/upgrade-lock", ""); !strings.Contains(entries, "-lock-") {
+			t.Errorf("the lock was lost: %s", entries)
+		}
+		if err := lock.Unlock(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestAClusterGoesBackToVersion8(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, startVersion8Release, 8)
+}
+
+// upgradeAndGoBack upgrades the members of a release with HOLT_UPGRADE=manual under writes. They take snapshots and go
+// back with their own data directories. They then upgrade for good.
+func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCluster, version int) {
+	c := start(t, harness.Env{"HOLT_UPGRADE": "manual", "HOLT_SNAPSHOT_BYTES": "500000"})
+	defer c.keepLockAndStream()()
+	writer := c.Client(0)
+	var acknowledged atomic.Int64
+	var writers sync.WaitGroup
+	writing, stop := context.WithCancel(t.Context())
+	defer writers.Wait()
+	defer stop()
+	writers.Go(func() {
+		for writing.Err() == nil { // A failed write is repeated, so that the acknowledged znodes have no gaps.
+			if _, err := writer.Put(writing, fmt.Sprintf("/w%d", acknowledged.Load()), []byte("x"), client.Any()); err == nil {
+				acknowledged.Add(1)
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+	})
+	wantAllWrites := func() {
+		t.Helper()
+		count := acknowledged.Load()
+		for _, m := range c.Members {
+			children := c.mustSend(m, "GET", "/v1/tree/?consistency=linearizable", "")
+			for i := range count {
+				if !strings.Contains(children, fmt.Sprintf(`"/w%d"`, i)) {
+					t.Fatalf("member %s lacks acknowledged write %d of %d", m.Name, i, count)
+				}
+			}
+		}
+	}
+
+	for i, m := range c.Members {
+		if i > 0 {
+			status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/cluster/upgrade", "")
+			if status != http.StatusConflict || !strings.Contains(body, fmt.Sprintf("member %s supports only version %d", m.Name, version)) {
+				t.Errorf("an upgrade in a mixed cluster: %d %s", status, body)
+			}
+		}
+		c.restart(m, syscall.SIGTERM, bin)
+		c.lead(m)
+	}
+	for _, w := range newWrites {
+		c.mustSend(c.Members[0], w.method, w.target, w.body)
+	}
+	// Version 12 would check the whole document.
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/document", "{a: 1, b: 1}")
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/document?prune=true", "{a: 1, c: 1}")
+	if status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/txn", `{"ops":[{"op":"check","path":"/none","document":"d0.0"}]}`); status != http.StatusServiceUnavailable {
+		t.Errorf("the check of a document returned %d %s before the version was raised", status, body)
+	}
+	// Version 11 would mark this item as consumed.
+	c.mustSend(c.Members[0], "PUT", "/v1/znodes/queue/item-0000000000?parents=true", "")
+	c.mustSend(c.Members[0], "DELETE", "/v1/znodes/queue/item-0000000000", "")
+	c.snapshot(c.Members...)
+	c.awaitComparison(c.Members...)
+	c.mustSend(c.Members[0], "PUT", "/v1/znodes/pay/secret", "after the snapshots")
+
+	for i, m := range c.Members {
+		c.restart(m, []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM}[i%2], c.previous)
+		c.lead(m)
+	}
+	wantAllWrites()
+	for _, m := range c.Members {
+		if status, body := sendAsUser(t, m, "ann", "a long password", "GET", "/v1/znodes/pay/secret", ""); body != "after the snapshots" {
+			t.Errorf("back on the previous release, member %s responds with %d %s", m.Name, status, body)
+		}
+	}
+	c.snapshot(c.Members...)
+	c.awaitComparison(c.Members...)
+
+	for _, m := range c.Members {
+		c.restart(m, syscall.SIGKILL, bin)
+	}
+	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":12`) {
+		t.Errorf("after the upgrade, the cluster is %s", body)
+	}
+	c.snapshot(c.Members...)
+	for _, m := range c.Members {
+		c.restart(m, syscall.SIGKILL, bin)
+	}
+	c.awaitComparison(c.Members...)
+	stop()
+	writers.Wait()
+	wantAllWrites()
+
+	last := c.Members[2]
+	last.Signal(syscall.SIGTERM)
+	last.Exit(time.Minute)
+	if status := last.StartAs(nil, c.previous.Path, "serve").Exit(time.Minute); status != 8 {
+		t.Errorf("after the upgrade, the previous release exits with status %d, want 8", status)
+	}
+	last.Start().Ready()
+}
+
+// After loading a snapshot, the release of version 8 misses a value in a recursive erasure. An upgraded member finds that
+// value when it replays its log, so the histories differ throughout the rolling upgrade.
+func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := startVersion8Release(t, harness.Env{"HOLT_SNAPSHOT_BYTES": "500000"})
+	first, second, last := c.Members[0], c.Members[1], c.Members[2]
+	var tree strings.Builder
+	for _, p := range []string{"/app", "/app/a", "/app/b"} {
+		fmt.Fprintf(&tree, `{"path":%q,"mode":"persistent","data":"secret","stat":{"version":3,"czxid":5,"mzxid":9,"ctime":1,"mtime":2}}`+"\n", p)
+	}
+	c.mustSend(first, "PUT", "/v1/tree/app?preserve=true", tree.String())
+	c.snapshot(c.Members...)
+	for _, m := range c.Members {
+		if m != last { // Only the last member saves its faulty history in a snapshot.
+			m.Env["HOLT_SNAPSHOT_BYTES"] = "100000000"
+		}
+		c.restart(m, syscall.SIGTERM, c.previous)
+	}
+	c.mustSend(first, "PUT", "/v1/znodes/app/b", "rotated")
+	superuser, err := client.New(client.Config{Endpoints: c.URLs(0), User: "root", Password: "root", Timeout: harness.Patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer superuser.Close()
+	if _, err := superuser.EraseHistory(t.Context(), "/app/b", true); err != nil {
+		t.Fatal(err)
+	}
+	c.snapshot(last)
+	c.awaitComparison(c.Members...)
+	hasSecret := func(m *harness.Member) bool {
+		return strings.Contains(c.mustSend(m, "GET", "/v1/history/app/b?include=data&consistency=linearizable", ""), "secret")
+	}
+
+	c.restart(first, syscall.SIGTERM, bin)
+	if hasSecret(first) || !hasSecret(last) {
+		t.Fatal("the histories do not differ")
+	}
+	c.lead(last)
+	c.awaitComparison(second, last)
+	c.restart(second, syscall.SIGTERM, bin)
+	c.lead(last)
+	c.mustSend(last, "PUT", "/v1/znodes/compared", "x")
+	time.Sleep(3 * time.Second) // The old leader asks for digests, and must not get a majority against itself.
+	c.lead(first)
+	c.awaitComparison(first, second)
+	c.restart(last, syscall.SIGTERM, bin)
+
+	for _, m := range c.Members {
+		harness.Eventually(t, harness.SettleTime, "member "+m.Name+" is at version 9", func() bool { return c.stateFormat(m) == 9 })
+	}
+	c.awaitComparison(c.Members...)
+	if hasSecret(last) {
+		t.Error("the erased value is still in the history")
+	}
+}

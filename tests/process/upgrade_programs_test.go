@@ -1,0 +1,59 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// delegateServe is a file for the main package of a release. It leaves "holt serve" to another executable.
+const delegateServe = `package main
+
+import ("os"; "syscall")
+
+func init() {
+	if len(os.Args) > 1 && os.Args[1] == "serve" {
+		panic(syscall.Exec(%q, os.Args, os.Environ()))
+	}
+}
+`
+
+// The previous release tests its own clients, command line and manual, but every member that it starts is today's.
+func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
+	tier.Long(t)
+	dir := t.TempDir()
+	run := func(script string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "ROOT="+bin.Root, "HOLT_TEST_LONG=1")
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Errorf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
+	}
+	run(`git -C "$ROOT" archive ` + harness.PreviousCommit + ` | tar -x
+		for tools in .cache tests/npm/node_modules httpapi/clients/typescript/node_modules; do ln -s "$ROOT/$tools" $tools; done`)
+	if err := os.WriteFile(filepath.Join(dir, "cmd/holt/delegate.go"), fmt.Appendf(nil, delegateServe, bin.Path), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for suite, tests := range map[string][]string{
+		"./tests":         {"TestTheExamplesOfTheManual", "TestShellRecipesFailSafely"},
+		"./tests/clients": {"TestPythonPackage", "TestTypeScriptPackage", "TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts"},
+	} {
+		// An older release cannot read the backups of a newer cluster version.
+		out := run("go test -vet=off -count=1 -v -skip TestTheExamplesOfTheManual/backups.md -run '^(" + strings.Join(tests, "|") + ")$' " + suite)
+		for _, test := range tests {
+			if !strings.Contains(out, "--- PASS: "+test+" ") {
+				t.Errorf("%s of the previous release did not pass", test)
+			}
+		}
+	}
+}
