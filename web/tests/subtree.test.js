@@ -137,9 +137,9 @@ test("an import needs only paths and data, with parents first", () => {
   assert.deepEqual(parseLines(JSON.stringify(paths.map((path) => ({ path, data: "" })))), { trees: [paths.map((path) => line(path))], errors: [] })
 })
 
-test("an export is told from a document", () => {
+test("isExport distinguishes exports from documents", () => {
   const line = '{"path":"/a","data":""}'
-  for (const text of [line, `\n${line}\r\nbroken`, `[\n${line}]`, '{"path":"/a","stat":{}}']) assert.ok(isExport("tree.json", text), text)
+  for (const text of [line, `\n${line}\r\nbroken`, `[\n${line}]`, `[${line},]`, '{"path":"/a","stat":{}}']) assert.ok(isExport("tree.json", text), text)
   for (const text of ["path: /a", '{"path":"/a"}', '{"path":"/a","data":"","port":1}', '{\n"a": 1}', "[1]", "null"]) assert.ok(!isExport("app.json", text), text)
   assert.ok(isExport("tree.ndjson", "broken"))
 })

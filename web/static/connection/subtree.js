@@ -66,8 +66,10 @@ const LINE_FIELDS = ["path", "mode", "ttl_ms", "created", "stat", "data", "encod
 export function isExport(name, text) {
   if (/\.(ndjson|jsonl)$/i.test(name) || !text.trim()) return true
   const content = text.trimStart()
+  // A document is a mapping, so a list with paths is an export even if it has a syntax error.
+  if (content.startsWith("[")) return content.includes('"path"')
   try {
-    const first = content.startsWith("[") ? JSON.parse(content)[0] : JSON.parse(content.split("\n", 1)[0])
+    const first = JSON.parse(content.split("\n", 1)[0])
     return first.path.startsWith("/") && ("stat" in first || ("data" in first && Object.keys(first).every((key) => LINE_FIELDS.includes(key))))
   } catch {
     return false
