@@ -232,6 +232,8 @@ func terminalScenarios() map[string]func(*testing.T, supervisingCommand) {
 		"status 130 alone does not abort the script":   testStatus130,
 		"closing the terminal ends a prompt":           testHangUpAtPrompt,
 		"a background job waits for the terminal":      testPromptInBackground,
+		"kill ends a job that waits for the terminal":  testKillInBackground,
+		"a program can prompt behind a wrapper":        testPromptBehindWrapper,
 		"each signal arrives once at a terminal":       testSignalsArriveOnce,
 		"Ctrl-Z suspends the job and fg resumes it":    testSuspendAndResume,
 	}
@@ -356,6 +358,21 @@ func testPromptInBackground(t *testing.T, c supervisingCommand) {
 	e := newScriptEnv(t, "sleep 0.2; "+promptingProgram)
 	term := e.startOnTerminal("set -m; " + fmt.Sprintf(c.line, "") + ` & wait $!; echo "stopped with $?"; fg`)
 	term.Await("stopped with 149")
+	term.Type("first\n")
+	term.Await(`program \d+`)
+}
+
+func testKillInBackground(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, "sleep 0.2; "+promptingProgram)
+	term := e.startOnTerminal("set -m; " + fmt.Sprintf(c.line, "") + ` & wait $!; sleep 0.2; kill %1; echo "killed $!"; read line`)
+	awaitDeath(t, term.Await(`killed (\d+)\s`))
+}
+
+// Like su and timeout, the wrapper keeps running when the terminal stops its child.
+func testPromptBehindWrapper(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, "trap : TTIN; sh inner")
+	e.write("inner", promptingProgram)
+	term := e.startOnTerminal(fmt.Sprintf(c.line, "") + " | cat")
 	term.Type("first\n")
 	term.Await(`program \d+`)
 }

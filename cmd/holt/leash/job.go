@@ -12,62 +12,94 @@ import (
 	"time"
 )
 
-// suspendDelay is how long a job waits for a stop signal that it has sent to the holder to take effect.
-const suspendDelay = 100 * time.Millisecond
+// signalDelay is how long a job waits for a signal to the holder to take effect.
+const signalDelay = 100 * time.Millisecond
 
 // A job lets a command in a separate process group behave like a part of the holder's job. Only one group can use the
 // terminal, and the kernel stops another that tries, so the job passes the terminal to whichever group was stopped.
 type job struct {
-	group      int            // the command's process group
-	holderRead chan os.Signal // receives SIGTTIN when a process of the holder's group, such as a pager, reads the terminal
+	group       int              // the command's process group
+	hadTerminal bool             // whether that group has ever been given the terminal
+	holderRead  chan os.Signal   // receives SIGTTIN when a process of the holder's group, such as a pager, reads the terminal
+	resumeDue   <-chan time.Time // not nil while the command waits to be resumed after the holder
 
-	// The sentinel joins the command's group when that first gets the terminal. It dies from a Ctrl-C that the holder's
-	// group misses, whatever the command does about the signal. Otherwise it exits when its input is closed.
-	sentinel      *exec.Cmd
-	sentinelInput io.Closer
+	// The sentinel is a member of the command's group that reveals the terminal's signals, whatever the command does about
+	// them. It stops when any member needs the terminal, and dies from Ctrl-C. Otherwise it exits when its input is closed.
+	sentinel       *os.Process // nil unless it is running
+	sentinelInput  io.Closer
+	sentinelEvents chan syscall.WaitStatus
+	missed         syscall.Signal // SIGINT or SIGHUP if that has killed a sentinel
 }
 
 // controlJob shares the terminal with the command until stops is closed, which delivers the signals that have stopped
 // the command. It then passes a missed Ctrl-C or hangup on to the holder's group, which includes a calling script.
 func (p *Process) controlJob(stops <-chan syscall.Signal) {
-	j := &job{group: p.pid, holderRead: make(chan os.Signal, 1)}
+	j := &job{group: p.pid, holderRead: make(chan os.Signal, 1), sentinelEvents: make(chan syscall.WaitStatus)}
 	defer signal.Stop(j.holderRead)
-	if p.command.Stdin == nil && isTerminal(syscall.Stdin) && isTerminal(syscall.Stdout) {
-		j.resume()
-	}
+	j.resume(p.command.Stdin == nil && isTerminal(syscall.Stdin) && isTerminal(syscall.Stdout))
 	for {
 		select {
 		case sig, ok := <-stops:
 			if !ok {
-				if sig := j.finish(); sig == syscall.SIGINT && !p.sentInterrupt.Load() || sig == syscall.SIGHUP && !hasTerminal() {
-					_ = syscall.Kill(0, sig)
+				j.finish()
+				if j.missed == syscall.SIGINT && !p.sentInterrupt.Load() || j.missed == syscall.SIGHUP && !hasTerminal() {
+					_ = syscall.Kill(0, j.missed)
 				}
 				return
 			}
-			// After Ctrl-Z, and in the background, the holder's group stops too, until the shell resumes it.
-			j.reclaim()
-			if sig == syscall.SIGTSTP || hasTerminal() && !InForeground() {
-				_ = syscall.Kill(0, sig)
-				time.Sleep(suspendDelay)
+			j.handleStop(sig)
+		case status := <-j.sentinelEvents:
+			if sig := status.StopSignal(); sig == syscall.SIGTTIN || sig == syscall.SIGTTOU {
+				j.handleStop(sig)
 			}
-			j.resume()
+			j.recordSentinelExit(status)
+		case <-j.resumeDue:
+			j.resumeDue = nil
+			j.resume(true)
 		case <-j.holderRead:
 			j.reclaim()
 			if !InForeground() {
-				_ = syscall.Kill(os.Getpid(), syscall.SIGTSTP) // SIGTTIN would have stopped a process without a handler.
+				j.suspend(os.Getpid(), syscall.SIGTSTP) // SIGTTIN would have stopped a process without a handler.
 			}
 		}
 	}
 }
 
-// resume continues the command, and gives it the terminal if the holder has it.
-func (j *job) resume() {
-	if InForeground() {
-		if j.sentinel == nil {
-			j.startSentinel()
-		}
+// handleStop responds to a stop signal in the command's group. The guardian and the sentinel may both report it.
+func (j *job) handleStop(sig syscall.Signal) {
+	if j.resumeDue != nil {
+		return
+	}
+	if group, _ := foregroundGroup(); group == j.group && sig != syscall.SIGTSTP {
+		j.resume(false)
+		return
+	}
+	j.reclaim()
+	if sig != syscall.SIGTSTP && (InForeground() || !hasTerminal()) {
+		j.resume(true)
+		return
+	}
+	// After Ctrl-Z, and in the background, the holder's group stops too, until the shell resumes it.
+	j.suspend(0, sig)
+}
+
+// suspend sends a stop signal to the holder or its group. The command is resumed shortly after the holder.
+func (j *job) suspend(pid int, sig syscall.Signal) {
+	_ = syscall.Kill(pid, sig)
+	time.Sleep(signalDelay)
+	// After "kill %1", the holder must forward SIGTERM before the command can stop it again.
+	j.resumeDue = time.After(signalDelay)
+}
+
+// resume continues the command. If withTerminal is set and the holder has the terminal, the command gets it first.
+func (j *job) resume(withTerminal bool) {
+	if j.sentinel == nil {
+		j.startSentinel()
+	}
+	if withTerminal && InForeground() {
 		signal.Notify(j.holderRead, syscall.SIGTTIN)
 		setForegroundGroup(j.group)
+		j.hadTerminal = true
 	}
 	_ = syscall.Kill(-j.group, syscall.SIGCONT)
 }
@@ -76,33 +108,62 @@ func (j *job) resume() {
 // sentinel between fork and exec, which would block the holder.
 func (j *job) startSentinel() {
 	_ = syscall.Kill(-j.group, syscall.SIGSTOP)
-	j.sentinel = exec.Command("/bin/cat")
-	j.sentinel.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group}
-	j.sentinelInput, _ = j.sentinel.StdinPipe()
-	if j.sentinelInput != nil {
-		_ = j.sentinel.Start() // This fails if the command has exited already.
+	cmd := exec.Command("/bin/cat")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group}
+	input, err := cmd.StdinPipe()
+	if err != nil || cmd.Start() != nil { // Start fails if the command has exited already.
+		return
 	}
+	j.sentinel, j.sentinelInput = cmd.Process, input
+	go watchChild(cmd.Process.Pid, j.sentinelEvents)
+}
+
+// watchChild reports each stop of a child process, and finally its exit.
+func watchChild(pid int, events chan<- syscall.WaitStatus) {
+	for {
+		var status syscall.WaitStatus // An error leaves the status of a normal exit.
+		if _, err := syscall.Wait4(pid, &status, syscall.WUNTRACED, nil); errors.Is(err, syscall.EINTR) {
+			continue
+		}
+		events <- status
+		if status.Exited() || status.Signaled() {
+			return
+		}
+	}
+}
+
+// recordSentinelExit releases the sentinel if status says that it has exited.
+func (j *job) recordSentinelExit(status syscall.WaitStatus) {
+	if !status.Exited() && !status.Signaled() {
+		return
+	}
+	if sig := status.Signal(); sig == syscall.SIGINT || sig == syscall.SIGHUP {
+		j.missed = sig
+	}
+	_ = j.sentinelInput.Close()
+	_ = j.sentinel.Release()
+	j.sentinel = nil
 }
 
 // reclaim takes the terminal back from the command, and continues the processes that were waiting for it.
 func (j *job) reclaim() {
 	group, ok := foregroundGroup()
-	if ok && j.sentinel != nil && (group == j.group || errors.Is(syscall.Kill(-group, 0), syscall.ESRCH)) {
+	if ok && j.hadTerminal && (group == j.group || errors.Is(syscall.Kill(-group, 0), syscall.ESRCH)) {
 		setForegroundGroup(syscall.Getpgrp())
 		_ = syscall.Kill(0, syscall.SIGCONT)
 	}
 }
 
-// finish takes the terminal back, and returns the signal that has killed the sentinel, or 0.
-func (j *job) finish() syscall.Signal {
+// finish takes the terminal back and waits for the sentinel to exit.
+func (j *job) finish() {
 	j.reclaim()
-	if j.sentinel == nil || j.sentinel.Process == nil {
-		return 0
+	for j.sentinel != nil {
+		_ = j.sentinelInput.Close()
+		select {
+		case status := <-j.sentinelEvents:
+			j.recordSentinelExit(status)
+		case <-time.After(witnessTimeout):
+			_ = j.sentinel.Kill()
+		}
 	}
-	_ = j.sentinelInput.Close()
-	defer time.AfterFunc(witnessTimeout, func() { _ = j.sentinel.Process.Kill() }).Stop()
-	if exit, ok := errors.AsType[*exec.ExitError](j.sentinel.Wait()); ok {
-		return resultOf(exit.Sys().(syscall.WaitStatus)).Signal
-	}
-	return 0
 }
