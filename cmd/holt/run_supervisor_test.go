@@ -12,6 +12,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"holt/cmd/holt/processtest"
 	"holt/httpapi/client"
@@ -409,6 +410,9 @@ func testSuspendAndResume(t *testing.T, c supervisingCommand) {
 	term := e.startOnTerminal("set -m; " + fmt.Sprintf(c.line, "") + `; echo "suspended with $?"; read line; fg`)
 	term.Type("first\n")
 	pid := term.Await(`program (\d+)\s`)
+	if c.portable {
+		time.Sleep(500 * time.Millisecond) // The SIGCONT that comes with the terminal would cancel a simultaneous Ctrl-Z.
+	}
 	term.Type("\x1a")
 	term.Await("suspended with 148")
 	processtest.Eventually(t, "the program is stopped", func() bool { return processStat(pid)[0] == "T" })

@@ -104,10 +104,22 @@ func (j *job) resume(withTerminal bool) {
 	_ = syscall.Kill(-j.group, syscall.SIGCONT)
 }
 
-// startSentinel leaves the command stopped. If the command read the terminal meanwhile, the kernel could stop the
-// sentinel between fork and exec, which would block the holder.
+// startSentinel adds a sentinel to the command's group. If the command uses the terminal meanwhile, the kernel may stop
+// the sentinel between fork and exec, so the group is continued until it has started. Stopping the group beforehand
+// would not be safe: a child that is being forked can receive SIGSTOP and miss SIGCONT.
 func (j *job) startSentinel() {
-	_ = syscall.Kill(-j.group, syscall.SIGSTOP)
+	started := make(chan struct{})
+	defer close(started)
+	go func() {
+		for {
+			select {
+			case <-started:
+				return
+			case <-time.After(pollInterval):
+				_ = syscall.Kill(-j.group, syscall.SIGCONT)
+			}
+		}
+	}()
 	cmd := exec.Command("/bin/cat")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group}
 	input, err := cmd.StdinPipe()
