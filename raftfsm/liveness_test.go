@@ -121,7 +121,7 @@ func TestMemberThatDiedDuringASnapshotTransferReplicatesWithinOneHeartbeat(t *te
 		c.Crash(returning)
 		time.Sleep(22 * time.Second)
 		c.Start(returning)
-		requireCatchUp(t, c, returning, leader, heartbeat)
+		requireCatchUp(t, c, returning, leader, heartbeat*3/5) // This allows for one retry, but not for CommitTimeout too.
 	})
 }
 

@@ -200,15 +200,26 @@ func (t retryingTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress
 // InstallSnapshot sends a snapshot. The data can be read only once, so a failed transfer cannot be repeated here.
 // Instead, the error is held back until the member answers a heartbeat. The library therefore backs off only from a
 // member that is reachable and keeps failing to install snapshots.
+//
+// After an error, the library waits for CommitTimeout, but it repeats a rejected transfer by itself. A member that was away
+// is therefore reported to have rejected the snapshot. For any other member, that loop could block a leadership transfer.
 func (t retryingTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.Transport.InstallSnapshot(id, at, req, resp, data)
-	if err != nil {
-		heartbeat := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}
-		_ = t.retry(id, at, req.Term, err, func() error {
-			return t.Transport.AppendEntries(id, at, heartbeat, &raft.AppendEntriesResponse{})
-		})
+	if err == nil {
+		return nil
 	}
-	return err
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}
+	var answer raft.AppendEntriesResponse
+	attempts := 0
+	unreachable := t.retry(id, at, req.Term, err, func() error {
+		attempts++
+		return t.Transport.AppendEntries(id, at, heartbeat, &answer)
+	})
+	if unreachable != nil || !answer.Success || attempts == 1 {
+		return err
+	}
+	*resp = raft.InstallSnapshotResponse{Term: answer.Term, Success: false}
+	return nil
 }
 
 // retry calls send until it succeeds. It gives up and returns the last error, which is err at first, when this member
