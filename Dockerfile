@@ -48,7 +48,7 @@ USER 65532:65532
 VOLUME /data
 EXPOSE 7070 7071
 STOPSIGNAL SIGTERM
-# Each check starts a process, which is expensive for an idle member. Docker checks every 5 s until the first success.
+# Each check starts a process, which is expensive for an idle member. Docker 25 and later check every 5 s until the first success.
 HEALTHCHECK --interval=15s --timeout=4s --start-period=30s --retries=2 CMD ["/holt", "health"]
 ENTRYPOINT ["/holt"]
 CMD ["serve"]

@@ -128,7 +128,7 @@ func (a *API) putDocument(req *request) error {
 		}
 		if _, hasACL := req.query.get("acl"); r.Plan.Exposed != "" && !hasACL {
 			written.Warnings = append(written.Warnings, "ACLs are not inherited, so new znodes such as "+r.Plan.Exposed+
-				" are open to everybody unless a policy protects them")
+				" are open to everyone unless a policy protects them")
 		} else if r.Plan.StaysOpen != "" && hasACL {
 			written.Warnings = append(written.Warnings, "acl applies only to new znodes, so existing ones such as "+r.Plan.StaysOpen+
 				" keep their open ACL")
