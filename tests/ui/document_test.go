@@ -63,7 +63,7 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 		looksRight(p, "the import of a document")
 		send(t, m, "", "POST", "/v1/znodes/app/host", "theirs")
 		d.Click("button", "Import")
-		d.See("The plan has changed, so nothing was written.", "Change /app/host")
+		d.See("has changed, so nothing was written.", "Change /app/host")
 		wantData(t, m, "/app/host", "theirs")
 		d.Click("button", "Import")
 		p.See("/app updated in one transaction.")
@@ -86,6 +86,31 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 			t.Errorf("after the undo, GET /new = %d, want 404", status)
 		}
 	})
+}
+
+func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/app/host", "old")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	p.Click("button", "Import")
+	d := p.Within("dialog", "Import")
+	choose(p, "dialog", "app.yaml", "host: mine\n")
+	d.See("Change /app/host")
+	put(t, m, "/app/host", "theirs")
+	d.Click("button", "Import")
+	d.See("nothing was written")
+	wantData(t, m, "/app/host", "theirs")
+
+	put(t, m, "/app/unrelated", "x")
+	d.Click("button", "Import")
+	p.See("/app updated")
+	wantData(t, m, "/app/host", "mine")
+
+	put(t, m, "/app/host", "later")
+	p.Click("button", "Undo…")
+	p.See("It cannot be undone, because /app/host has changed since.")
 }
 
 func TestARefusedDocumentKeepsItsText(t *testing.T) {

@@ -69,6 +69,57 @@ func TestAValueIsEditedInTheOutline(t *testing.T) {
 	})
 }
 
+func TestALikelyMistakeTakesASecondEnter(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/app", "")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	for _, tt := range []struct{ path, before, after, warning string }{
+		{"/app/flag", "true", "False", "Did you mean false?"},
+		{"/app/list", `["eu"]`, `["eu",us]`, "not valid JSON"},
+		{"/app/port", "80", "81 ", "Did you mean 81?"},
+	} {
+		put(t, m, tt.path, tt.before)
+		typeValue(p, tt.path, tt.after)
+		p.Press("Enter")
+		p.See(tt.warning)
+		wantData(t, m, tt.path, tt.before)
+		p.Press("Enter")
+		p.See(tt.path + " saved.")
+		wantData(t, m, tt.path, tt.after)
+	}
+}
+
+func TestRepeatedEditsOfOneValue(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/mode", "old\n")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/mode", Options{})
+
+	// A final newline that someone else has removed does not come back.
+	typeValue(p, "/mode", "mine")
+	put(t, m, "/mode", "theirs")
+	p.Press("Enter")
+	p.See("Not saved")
+	p.Press("Enter")
+	p.See("Version 2")
+	p.Focused("button", "Value of /mode: mine")
+	wantData(t, m, "/mode", "mine")
+
+	// Clearing the value can be undone from the keyboard, and the earlier save no longer offers an undo.
+	p.Press("Enter", "Backspace", "Enter")
+	p.See("No data.")
+	p.Focused("button", "Value of /mode: empty")
+	p.Press("Control+z")
+	p.See("Undone.")
+	wantData(t, m, "/mode", "mine")
+	if p.Has("button", "Undo") {
+		t.Error("the page offers to undo a save that a later one replaced")
+	}
+}
+
 func TestTypingSurvivesChangesAndDeletion(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -1,7 +1,7 @@
 // Exports subtrees to files, and imports files after showing a preview.
 
 import { Withheld } from "../../connection/acl.js"
-import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "../../widgets/helpers.js"
+import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress, readTxn } from "../../widgets/helpers.js"
 import { curl, quote } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
@@ -102,6 +102,13 @@ async function buildPreview(app, trees, move, replace, signal) {
   return { rows: list(all.flat()), state: JSON.stringify([replace, state]) }
 }
 
+/** Identifies the versions of the values that a plan replaces. The plan itself stays the same when one of them changes.
+ * @param {App} app @param {import("./document.js").DocumentPlan} plan */
+async function replacedVersions(app, { changes }) {
+  const ops = changes.filter((c) => c.action === "change").map(({ path }) => ({ op: "exists", path }))
+  return ops.length ? (await readTxn(app, ops)).results.map((z) => z.stat?.mzxid) : []
+}
+
 /** Imports each subtree at its path and returns a summary.
  * @param {App} app @param {{tree: TreeLine[], path: string, url: string}[]} plan
  * @param {(text: string) => void} onProgress @param {AbortSignal} signal */
@@ -174,8 +181,9 @@ export function importDialog(app, path) {
     try {
       if (pathError(write.path)) throw localError(pathError(write.path))
       const plan = await planDocument(app, write)
+      const versions = await replacedVersions(app, plan)
       if (id !== latest) return null
-      shownPlan = JSON.stringify([write.path, plan.changes])
+      shownPlan = JSON.stringify([write.path, plan.changes, versions])
       fill(view, planView(plan), h("p", { class: "quiet" }, "Znodes that the file does not mention are kept."))
       // A plan has no ETag if the server did not read the whole subtree.
       return plan.changes.length ? { ...write, etag: plan.etag || "*" } : null
@@ -191,7 +199,7 @@ export function importDialog(app, path) {
     clearTimeout(typingTimer)
     const reviewed = shownPlan, write = await previewDocument(body)
     if (!write || stop.signal.aborted) return false
-    if (shownPlan !== reviewed) throw localError("The plan has changed, so nothing was written. Check it and import again.")
+    if (shownPlan !== reviewed) throw localError("The plan or a value that it replaces has changed, so nothing was written. Check it and import again.")
     await applyDocument(app, write)
     return true
   }

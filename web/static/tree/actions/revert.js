@@ -95,7 +95,10 @@ export function undoTransactionDialog(app, path, transaction, onDone) {
       fill(preview, (possible || !skipped.length) && describePlan(plan), skipped.length > 0 && h("div", { class: "notice" },
         "These znodes are not fully restored, because they have new children or their history is incomplete:", pathList(skipped)))
     } catch (err) {
-      fill(preview, problemBox(err, refresh))
+      const { code, path: changed } = asProblem(err)
+      if (code !== "bad_version" || !changed) return void fill(preview, problemBox(err, refresh))
+      fill(preview, h("p", { class: "notice" }, "It cannot be undone, because ", pathText(changed),
+        " has changed since. Use Revert in the History tab to discard the later changes too."))
     }
   }
   async function run() {

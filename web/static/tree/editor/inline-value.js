@@ -2,7 +2,8 @@
 
 import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem, errorMessage } from "../../connection/problems.js"
-import { preview, previewText } from "../../widgets/data/preview.js"
+import { isLiteral, preview, previewText } from "../../widgets/data/preview.js"
+import { check, detect, kinds } from "../../widgets/data/viewers.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { input, pathText } from "../../widgets/helpers.js"
@@ -21,10 +22,21 @@ export function shortValue({ data = "", encoding, stat }) {
   return visible(text) === text ? { text, ending: data.slice(text.length) } : null
 }
 
+/** Describes how an edit seems to break the type of a value by accident, or returns "".
+ * @param {string} before @param {string} after */
+function likelyMistake(before, after) {
+  const intended = after.trim().toLowerCase()
+  if (isLiteral(before) && isLiteral(intended) && after !== intended) return `applications may read this as text. Did you mean ${intended}?`
+  const { kind } = detect(new TextEncoder().encode(before))
+  const errorIn = (/** @type {string} */ text) => check(kind, text).found.find((m) => !m.warning)
+  const error = !errorIn(before) && errorIn(after)
+  return error ? `this is not valid ${kinds[kind]}. ${visible(error.message)}` : ""
+}
+
 /** A znode, and the epoch of the API in which it was read. @typedef {Znode & {epoch: number}} Version */
 
-/** An open text field. Saving replaces only the version base.
- * @typedef {{field: HTMLInputElement, note: HTMLElement, base: Version, original: string, ending: string, busy: boolean}} Edit */
+/** An open text field. Saving replaces only the version base. warned is the text that was last reported as a likely mistake.
+ * @typedef {{field: HTMLInputElement, note: HTMLElement, base: Version, original: string, ending: string, busy: boolean, warned?: string}} Edit */
 
 /** @param {Version} a @param {Version} b */
 const sameVersion = (a, b) => a.epoch === b.epoch && a.stat.mzxid === b.stat.mzxid
@@ -155,6 +167,11 @@ export class InlineValue {
     const edit = this.editing
     if (!edit || edit.busy) return
     if (!this.dirty()) return this.close()
+    const mistake = likelyMistake(edit.original, edit.field.value)
+    if (mistake && edit.warned !== edit.field.value) {
+      edit.warned = edit.field.value
+      return void fill(edit.note, `Not saved: ${mistake} Save again to store it as it is.`)
+    }
     const data = edit.field.value + edit.ending
     /** @type {Znode} */
     const next = { ...edit.base, data, encoding: "utf8", stat: { ...edit.base.stat, data_length: new Blob([data]).size } }
@@ -181,6 +198,7 @@ export class InlineValue {
       const { stat } = await response.json()
       this.show({ ...next, stat }, base.epoch)
       const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, version: stat.version, czxid: stat.czxid }]
+      this.lastSave?.toast?.close() // its undo can no longer succeed
       this.lastSave = { trees: [], ops, zxid: response.zxid, at: Date.now(), undone: () => { this.lastSave = null } }
       offerUndo(app, this.lastSave, `${visiblePath(path)} saved.`)
       return true
@@ -203,6 +221,7 @@ export class InlineValue {
     if (value) {
       edit.base = { ...theirs, epoch }
       edit.original = value.text
+      edit.ending = value.ending
     }
     fill(edit.note, "Not saved: someone else changed it to ", preview(theirs), value ? ". Save again to replace that." : ". Use the znode's editor to replace that.")
     return false

@@ -431,7 +431,8 @@ class Pane {
     this.shownBytes = this.value?.editing ? null : bytes
     if (this.value?.editing) return h("div", null, summary, this.value.element)
     this.value?.render()
-    if (!data_length) return summary
+    // A value that the user has just cleared stays on the page, which keeps the focus and Ctrl+Z.
+    if (!data_length) return this.editsInPlace && this.value?.lastSave ? h("div", null, summary, this.value.element) : summary
     return h("div", null, summary,
       bytes ? viewer(app, bytes, { stored: this.editsInPlace ? this.value?.element : undefined }) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
         h("button", { type: "button", onclick: () => { this.loadLarge = true; this.read() } }, "Load it anyway")))

@@ -7,6 +7,9 @@ import { size } from "../format.js"
 export const MAX_VALUE_BYTES = 16 << 10 // of a larger value, only the size is shown
 const PREVIEW_LENGTH = 200 // characters
 
+/** Reports whether a text is a boolean or a number. @param {string} text */
+export const isLiteral = (text) => /^(true|false|-?\d+(\.\d+)?)$/.test(text)
+
 /** Returns the beginning of the data as one line, or "" if the data is empty, binary, large or not loaded. @param {Znode} z */
 export function previewText({ data = "", encoding, stat }) {
   if (encoding !== "utf8" || stat.data_length > MAX_VALUE_BYTES || data.includes("\0")) return ""
@@ -19,5 +22,5 @@ export function previewText({ data = "", encoding, stat }) {
 export function preview(z) {
   const text = previewText(z)
   if (!text) return h("small", null, z.stat.data_length ? size(z.stat.data_length) : "empty")
-  return h("bdi", { class: /^(true|false|-?\d+(\.\d+)?)$/.test(text) ? "mono num" : "mono" }, text)
+  return h("bdi", { class: isLiteral(text) ? "mono num" : "mono" }, text)
 }
