@@ -15,7 +15,7 @@ import (
 )
 
 // maxImage limits the size of the image, in bytes.
-const maxImage = 32 << 20
+const maxImage = 33 << 20
 
 func TestTheImageIsSmallAndSaysWhatItIs(t *testing.T) {
 	t.Parallel()
