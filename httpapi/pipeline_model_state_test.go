@@ -250,6 +250,9 @@ func (y *try) differsPlain(a answer) string {
 		return differ(y.plain, v, want)
 	}
 	got.Op = o.Op
+	if o.Op == "create" {
+		got.ModeApplied = nil // Every PUT reports it, but among the ops only a put does.
+	}
 	switch o.Op {
 	case "delete":
 		return differ(y.plain, v, verdict{Code: want.Code, Zxid: want.Zxid, Replayed: want.Replayed, Failed: -1, Version: -1})

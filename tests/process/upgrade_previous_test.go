@@ -231,8 +231,8 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 		c.mustSend(c.Members[0], w.method, w.target, w.body)
 	}
 	// Version 12 would check the whole document.
-	c.mustSend(c.Members[0], "PUT", "/v1/documents/document", "{a: 1, b: 1}")
-	c.mustSend(c.Members[0], "PUT", "/v1/documents/document?prune=true", "{a: 1, c: 1}")
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/document", `{"a":1,"b":1}`)
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/document?prune=true", `{"a":1,"c":1}`)
 	if status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/txn", `{"ops":[{"op":"check","path":"/none","document":"d0.0"}]}`); status != http.StatusServiceUnavailable {
 		t.Errorf("the check of a document returned %d %s before the version was raised", status, body)
 	}

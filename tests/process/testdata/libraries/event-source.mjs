@@ -3,7 +3,7 @@
 import { createRequire } from "node:module"
 
 const [name, api, path] = process.argv.slice(2)
-const library = createRequire(new URL("../../npm/", import.meta.url))(name)
+const library = createRequire(new URL("../../../npm/", import.meta.url))(name)
 /** @param {string} body */
 const put = (body) => fetch(`${api}/znodes${path}?parents=true`, { method: "PUT", body })
 const since = (await put("")).headers.get("Holt-Zxid")
