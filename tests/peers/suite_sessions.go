@@ -16,7 +16,7 @@ const (
 	// bulkSessions is the number of sessions that share a connection and are renewed together.
 	bulkSessions = 100
 	// The suite idle lets its clusters settle, and then measures each for several windows.
-	idleSettleTime = 40 * time.Second
+	idleSettleTime = 85 * time.Second
 	idleWindow     = 3 * time.Second
 )
 

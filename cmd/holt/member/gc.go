@@ -23,9 +23,10 @@ const (
 	heapPollInterval = time.Second
 
 	// A member is quiet once it has allocated at most quietBytes between any two samples for quietTime. It then returns its
-	// headroom to the system, except for quietHeadroom or heapHeadroomPercent.
+	// headroom to the system, except for quietHeadroom or heapHeadroomPercent. The next burst has to fault that memory in again,
+	// so a short pause does not count.
 	quietBytes    = 1 << 20
-	quietTime     = 15 * time.Second
+	quietTime     = time.Minute
 	quietHeadroom = 2 << 20
 	// releaseRate is the bytes of live heap per second that may be collected only to return memory. It keeps a large heap under
 	// intermittent load from being collected in every pause.

@@ -14,9 +14,9 @@ func TestMemoryIsReleasedOnlyWhenItIsWorthACollection(t *testing.T) {
 		want       int // releases in an hour
 	}{
 		{"idle", 4 << 20, hour, 1},
-		{"busy", 4 << 20, 10, 0},
-		{"a small heap with bursts", 4 << 20, 60, 60},
-		{"a large heap with bursts", 2 << 30, 60, 2},
+		{"short pauses", 4 << 20, 45, 0},
+		{"a small heap with bursts", 4 << 20, 120, 30},
+		{"a large heap with bursts", 2 << 30, 120, 2},
 	} {
 		var activity heapActivity
 		allocated, releases := uint64(0), 0
