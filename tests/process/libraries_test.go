@@ -35,11 +35,11 @@ func TestCommonHTTPLibraries(t *testing.T) {
 		{"fetch", "node -v", `node "$DIR/fetch.mjs"`, all},
 		{"HttpClient", "java -d jdk.compiler", `java -XX:TieredStopAtLevel=1 "$DIR/Scenarios.java"`, all},
 		{
-			"event-source-polyfill", "ls npm/node_modules/event-source-polyfill",
+			"event-source-polyfill", "ls ../npm/node_modules/event-source-polyfill",
 			`node "$DIR/event-source.mjs" event-source-polyfill`, stream,
 		},
 		{
-			"fetch-event-source", "ls npm/node_modules/@microsoft/fetch-event-source",
+			"fetch-event-source", "ls ../npm/node_modules/@microsoft/fetch-event-source",
 			`node "$DIR/event-source.mjs" @microsoft/fetch-event-source`, stream,
 		},
 	} {
