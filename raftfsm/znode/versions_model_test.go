@@ -250,12 +250,13 @@ func (m *pastModel) checkTimeline(s *State) {
 }
 
 func TestReadsInThePastAreExactOrRejected(t *testing.T) {
-	seeds := uint64(10)
+	count := uint64(10)
 	if tier.LongEnabled() {
-		seeds = 200
+		count = 200
 	}
+	seeds := tier.SeedRange(t, count)
 	exact, rejected, consumed := 0, 0, 0
-	for _, seed := range tier.SeedRange(t, seeds) {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &pastModel{T: t, rng: rand.New(rand.NewPCG(seed, 40)), subject: NewMachine(), reloaded: NewMachine(), bare: NewMachine(), now: 1000}
 			for _, machine := range m.all() {
@@ -297,6 +298,9 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 			exact, rejected = exact+m.exact, rejected+m.rejected
 			consumed += m.consumed
 		})
+	}
+	if len(seeds) == 1 {
+		return // One seed need not reach every situation.
 	}
 	if consumed == 0 {
 		t.Error("no queue item was consumed")
