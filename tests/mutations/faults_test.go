@@ -241,6 +241,12 @@ var faults = map[string][]mutation{
 		old:  "if clocksAgree(own.UnixMilli(), estimate) {",
 		new:  "if true {",
 		test: "TestOneWrongClockDoesNotMoveTheTime",
+	}, {
+		name: "each further leap spares an abandoned claim again",
+		pkg:  "raftfsm/reaper",
+		old:  "time.Since(leap.at).Milliseconds() < n.TTL()",
+		new:  "time.Since(l.recent[len(l.recent)-1].at).Milliseconds() < n.TTL()",
+		test: "TestFurtherLeapsSpareOnlyARenewedZnode",
 	}},
 	"Permissions": {{
 		name:    "the op put drops an ACL silently",
@@ -325,6 +331,24 @@ var faults = map[string][]mutation{
 		old:  " && !strings.HasSuffix(fraction, \"0\")",
 		new:  "",
 		test: "TestEncodeInfersOnlyExactTypes",
+	}, {
+		name: "a live value is lost after a rejected release",
+		pkg:  "httpapi/client/recipes",
+		old:  "value = v.Get()",
+		new:  "",
+		test: "TestValueIgnoresInvalidData",
+	}, {
+		name: "the checks of a transaction have no limit",
+		pkg:  "raftfsm/znode",
+		old:  "m.checked > MaxDocumentZnodes",
+		new:  "false",
+		test: "TestChecksOfOneTransactionShareTheirLimit",
+	}, {
+		name: "an alias bomb is expanded",
+		pkg:  "sessions/document",
+		old:  "return anchored[n.Alias]",
+		new:  "return 1",
+		test: "TestAliasBombIsRefusedBeforeItIsExpanded",
 	}},
 	"Applying and undoing": {{
 		name:    "a plan is made from a local read",
@@ -367,6 +391,32 @@ var faults = map[string][]mutation{
 		new:     "",
 		test:    "TestRevertsWithGapsInTheHistory",
 		testPkg: "httpapi",
+	}, {
+		name:    "a likely misreading causes no warning",
+		pkg:     "sessions/document",
+		old:     "b.warnOfMisreadings(top)",
+		new:     "",
+		test:    "TestParseWarnsOfLikelyMisreadings",
+		testPkg: "cmd/holt/internal/source",
+	}, {
+		name: "pruning keeps a value that became a mapping",
+		pkg:  "sessions/document",
+		old:  "wanted.HasData || wasValue",
+		new:  "wanted.HasData || wasValue && false",
+		test: "TestPlan",
+	}, {
+		name:    "the counter of an applied queue stays behind its items",
+		pkg:     "sessions/document",
+		old:     ".Created < counters[path]",
+		new:     ".Created < counters[path] && false",
+		test:    "TestAnAppliedQueueTakesItems",
+		testPkg: "cmd/holt",
+	}, {
+		name: "a read in the past omits an evicted queue item",
+		pkg:  "raftfsm/znode",
+		old:  "life.from = t.born",
+		new:  "life.from = life.to",
+		test: "TestReadsInThePastAreExactOrRejected",
 	}},
 	"Members": {{
 		name: "a stranger's snapshot is installed",
@@ -392,6 +442,18 @@ var faults = map[string][]mutation{
 		old:  "created.acl = m.tree.Get(Root).acl",
 		new:  "",
 		test: "TestSeedKeepsTheACLOfTheRoot",
+	}, {
+		name: "a large heap is collected in every pause",
+		pkg:  "cmd/holt/member",
+		old:  " || now.Before(a.nextRelease)",
+		new:  "",
+		test: "TestMemoryIsReleasedOnlyWhenItIsWorthACollection",
+	}, {
+		name: "a new leader takes over the leases late",
+		pkg:  "sessions",
+		old:  "follows.Store(!self)",
+		new:  "follows.Store(true)",
+		test: "TestARestingFollowerTakesOverWithoutDelay",
 	}},
 	"Backups": {{
 		name: "the newest backups are pruned",
