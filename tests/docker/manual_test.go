@@ -99,6 +99,9 @@ func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 			p.shell("curl -si -H 'Origin: http://localhost:5173' localhost:7070/v1/znodes/app | grep ^Access-Control-Allow-Origin")
 		case "Add holt to your own compose file or CI job":
 			inClone, inProject, _ := strings.Cut(section, "```yaml")
+			// The guide's build takes the tag of the image that the other tests share.
+			shared := must(t, "image", "inspect", "--format={{.Id}}", "holt")
+			t.Cleanup(func() { must(t, "tag", shared, "holt") })
 			p.follow(inClone)
 			own := userProject{t, t.TempDir()}
 			own.write("compose.yaml", developmentExample(t, heading))
