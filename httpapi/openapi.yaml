@@ -993,7 +993,8 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Document"}
               example: {db: {host: db.internal, port: 5432}, debug: false, regions: [eu, us]}
-            application/yaml: {}
+            application/yaml:
+              schema: {$ref: "#/components/schemas/Document"}
         "304": {$ref: "#/components/responses/NotModified"}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
@@ -1099,7 +1100,8 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Document"}
               example: {db: {host: db.internal, port: 5432}, debug: false, regions: [eu, us]}
-            application/yaml: {}
+            application/yaml:
+              schema: {$ref: "#/components/schemas/Document"}
         "304": {$ref: "#/components/responses/NotModified"}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
@@ -4120,7 +4122,7 @@ components:
         those values has changed since, `history_expired` if its predecessor is gone, and `no_node` if the transaction
         wrote nothing in the scope. A created znode that has gained other children stays, and is listed in `skipped`.
         This parameter counts as a precondition.
-      schema: {type: integer, minimum: 1}
+      schema: {type: integer, format: int64, minimum: 1}
     revertPartial:
       name: partial
       in: query
@@ -4131,7 +4133,7 @@ components:
       name: unchanged_since
       in: query
       description: Rejects the revert with `bad_version` if it would write a znode that has changed after this zxid.
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     dryRun:
       name: dry_run
       in: query
@@ -4254,14 +4256,14 @@ components:
       name: limit
       in: query
       description: The maximum number of children to return. By default, all are returned.
-      schema: {type: integer, minimum: 1}
+      schema: {type: integer, format: int64, minimum: 1}
     offset:
       name: offset
       in: query
       description: |
         The number of children to skip. It cannot be combined with `after` or `prefix`. Request the following pages with
         `after`.
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     after:
       name: after
       in: query
@@ -4516,7 +4518,7 @@ components:
       in: query
       description: |
         Starts the stream after this zxid. If the history does not reach back that far, the stream sends a `reset`.
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     HoltLineage:
       name: Holt-Lineage
       in: header
@@ -4554,7 +4556,7 @@ components:
       description: |
         The latest zxid that the client has seen. The member responds from a state that is at least as recent, or with
         503 `behind` if it does not catch up in time. A write waits for that state before it is proposed.
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     IfMatch:
       name: If-Match
       in: header
@@ -4585,7 +4587,7 @@ components:
         The zxid of the transaction that the request committed, or of the state in which the request was served or
         rejected.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     CacheControl:
       description: Forbids caches and proxies to store or transform the response.
       required: true
@@ -4615,7 +4617,7 @@ components:
       description: Prevents browsers from executing a znode's raw data.
       schema: {type: string, const: sandbox}
     ContentLength:
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ContentDisposition:
       required: true
       schema: {type: string, pattern: '^attachment; filename="holt-[0-9]+\.snapshot"$'}
@@ -4653,16 +4655,16 @@ components:
       description: |
         The number of znodes that were omitted, along with their descendants, because the caller cannot read them. This
         trailer is sent if the tree has ACLs.
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     HoltMasked:
       description: |
         The number of lines whose ACL lacks its `digest` hashes because the caller has no admin permission. Such lines
         cannot be imported. This trailer is sent if the tree has ACLs.
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     HoltZnodes:
       description: |
         The number of lines in an exported tree, sent as a trailer after the last line. It is not sent with `count`.
-      schema: {type: integer, minimum: 1}
+      schema: {type: integer, format: int64, minimum: 1}
     IdempotentReplayed:
       description: |
         Indicates that the request was already processed with the same `Idempotency-Key`, and that the response is based
@@ -4694,42 +4696,42 @@ components:
       description: |
         The number of changes to the znode's data. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeCversion:
       description: |
         The number of changes to the znode's children. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeAversion:
       description: |
         The number of changes to the znode's ACL. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeCzxid:
       description: |
         The zxid that created the znode. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeMzxid:
       description: |
         The zxid that last changed the data. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodePzxid:
       description: |
         The zxid that last changed the children. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeCtime:
       description: |
         The creation time, in Unix milliseconds. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeMtime:
       description: |
         The time at which the data last changed, in Unix milliseconds. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeEphemeralOwner:
       description: |
         The public name of the session that owns the znode, or empty if the znode is not ephemeral. It is omitted
@@ -4740,12 +4742,12 @@ components:
       description: |
         The length of the data in bytes. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, format: int64, minimum: 0}
     ZnodeNumChildren:
       description: |
         The number of children. It is omitted only with `Prefer: return=minimal`.
       required: true
-      schema: {type: integer, minimum: -1}
+      schema: {type: integer, format: int64, minimum: -1}
   responses:
     NotModified:
       description: |
@@ -5054,40 +5056,41 @@ components:
     Zxid:
       description: A transaction ID, which gives the transaction's position in the total order of writes.
       type: integer
+      format: int64
       minimum: 0
     Stat:
       description: The metadata of a znode. Times are in milliseconds since the Unix epoch.
       type: object
       required: [version, cversion, aversion, czxid, mzxid, pzxid, ctime, mtime, ephemeral_owner, data_length, num_children]
       properties:
-        version: {type: integer, minimum: 0, description: "The number of changes to the znode's data."}
-        cversion: {type: integer, minimum: 0, description: "The number of times that a child was created or deleted."}
-        aversion: {type: integer, minimum: 0, description: "The number of changes to the znode's ACL."}
+        version: {type: integer, format: int64, minimum: 0, description: "The number of changes to the znode's data."}
+        cversion: {type: integer, format: int64, minimum: 0, description: "The number of times that a child was created or deleted."}
+        aversion: {type: integer, format: int64, minimum: 0, description: "The number of changes to the znode's ACL."}
         czxid: {$ref: "#/components/schemas/Zxid"}
         mzxid: {$ref: "#/components/schemas/Zxid"}
         pzxid: {$ref: "#/components/schemas/Zxid"}
-        ctime: {type: integer, minimum: 0}
-        mtime: {type: integer, minimum: 0}
+        ctime: {type: integer, format: int64, minimum: 0}
+        mtime: {type: integer, format: int64, minimum: 0}
         ephemeral_owner: {type: string, description: "The public name of the session that owns the znode, or empty if the znode is not ephemeral."}
-        data_length: {type: integer, minimum: 0}
-        num_children: {type: integer, minimum: -1, description: "The number of children. In a read with `at`, it is -1 if it is no longer known."}
+        data_length: {type: integer, format: int64, minimum: 0}
+        num_children: {type: integer, format: int64, minimum: -1, description: "The number of children. In a read with `at`, it is -1 if it is no longer known."}
     Moment:
       description: The position of a transaction.
       type: object
       required: [zxid, time]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
-        time: {type: integer, description: "The time of the transaction, in milliseconds since the Unix epoch."}
+        time: {type: integer, format: int64, description: "The time of the transaction, in milliseconds since the Unix epoch."}
     Change:
       description: One change of a persistent znode.
       type: object
       required: [zxid, time, path, op, version, user, address]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
-        time: {type: integer, description: "The time of the change, in milliseconds since the Unix epoch."}
+        time: {type: integer, format: int64, description: "The time of the change, in milliseconds since the Unix epoch."}
         path: {type: string}
         op: {$ref: "#/components/schemas/ChangeOp"}
-        version: {type: integer, minimum: 0, description: "The data version after the change. For a delete, it is the last version."}
+        version: {type: integer, format: int64, minimum: 0, description: "The data version after the change. For a delete, it is the last version."}
         user: {type: string, description: "The author's user name or certificate subject. It is empty if the author was anonymous or is unknown."}
         address: {type: string, description: "The author's IP address, or empty if it is unknown."}
         unverified: {type: boolean, const: true, description: "The client claimed the user name, and its password was not verified."}
@@ -5129,7 +5132,7 @@ components:
       required: [path, erased]
       properties:
         path: {type: string}
-        erased: {type: integer, minimum: 0, description: "The number of old values that were erased."}
+        erased: {type: integer, format: int64, minimum: 0, description: "The number of old values that were erased."}
     Reverted:
       type: object
       required: [path, zxid, dry_run, transactions, created, updated, deleted, changes]
@@ -5139,10 +5142,10 @@ components:
           $ref: "#/components/schemas/Zxid"
           description: The zxid of the revert's last transaction, or of the current state if nothing was written.
         dry_run: {type: boolean}
-        transactions: {type: integer, minimum: 0, description: "The number of transactions. The revert is atomic if there is at most one."}
-        created: {type: integer, minimum: 0, description: "The number of znodes created."}
-        updated: {type: integer, minimum: 0, description: "The number of znodes whose data or ACL was set."}
-        deleted: {type: integer, minimum: 0, description: "The number of znodes deleted."}
+        transactions: {type: integer, format: int64, minimum: 0, description: "The number of transactions. The revert is atomic if there is at most one."}
+        created: {type: integer, format: int64, minimum: 0, description: "The number of znodes created."}
+        updated: {type: integer, format: int64, minimum: 0, description: "The number of znodes whose data or ACL was set."}
+        deleted: {type: integer, format: int64, minimum: 0, description: "The number of znodes deleted."}
         changes:
           description: The writes, in the order in which they are applied.
           type: array
@@ -5161,7 +5164,7 @@ components:
             properties:
               path: {type: string}
               reason: {$ref: "#/components/schemas/RevertedSkippedReason"}
-        more_skipped: {type: integer, minimum: 1, description: "The number of entries that did not fit in `skipped`."}
+        more_skipped: {type: integer, format: int64, minimum: 1, description: "The number of entries that did not fit in `skipped`."}
     Encoding:
       description: "The encoding of `data`: `utf8` if the bytes are valid UTF-8, and `base64` otherwise."
       type: string
@@ -5187,14 +5190,15 @@ components:
     TTL:
       description: The znode's time to live in milliseconds, or 0 if it has none.
       type: integer
+      format: int64
       minimum: 0
     TreeCount:
       type: object
       required: [path, descendants, bytes]
       properties:
         path: {type: string}
-        descendants: {type: integer, minimum: 0, description: "The number of descendants of the znode."}
-        bytes: {type: integer, minimum: 0, description: "The total size in bytes of the data of the znode and its descendants."}
+        descendants: {type: integer, format: int64, minimum: 0, description: "The number of descendants of the znode."}
+        bytes: {type: integer, format: int64, minimum: 0, description: "The total size in bytes of the data of the znode and its descendants."}
     TreeLine:
       description: |
         One znode of an exported tree. An export includes `data` and `encoding` with `include=data`, and `acl` with
@@ -5206,14 +5210,14 @@ components:
       properties:
         path: {type: string}
         mode: {$ref: "#/components/schemas/Mode"}
-        ttl_ms: {type: integer, minimum: 0, description: "The znode's time to live in milliseconds, or 0 if it has none."}
-        created: {type: integer, minimum: 0, description: "The number of children ever created under the znode, which determines the next sequence number."}
+        ttl_ms: {type: integer, format: int64, minimum: 0, description: "The znode's time to live in milliseconds, or 0 if it has none."}
+        created: {type: integer, format: int64, minimum: 0, description: "The number of children ever created under the znode, which determines the next sequence number."}
         stat: {$ref: "#/components/schemas/Stat"}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
         "null": {type: boolean, description: "Marks empty data as null for ZooKeeper clients. Only an import with `preserve` uses it."}
-        source_zxid: {type: integer, minimum: 0, description: "A zxid that the cluster must exceed. Only an import with `preserve` uses it."}
+        source_zxid: {type: integer, format: int64, minimum: 0, description: "A zxid that the cluster must exceed. Only an import with `preserve` uses it."}
     Found:
       description: A znode that matches the search. `offset` and `excerpt` are present if the match is in the data.
       type: object
@@ -5221,28 +5225,28 @@ components:
       properties:
         path: {type: string}
         in: {$ref: "#/components/schemas/FoundIn"}
-        offset: {type: integer, minimum: 0, description: "The byte offset of the match in the data."}
+        offset: {type: integer, format: int64, minimum: 0, description: "The byte offset of the match in the data."}
         excerpt: {type: string, description: "The data around the match, as text."}
     FindEnd:
       type: object
       required: [looked, found, next]
       properties:
-        looked: {type: integer, minimum: 0, description: "The number of znodes that were searched."}
-        found: {type: integer, minimum: 0}
+        looked: {type: integer, format: int64, minimum: 0, description: "The number of znodes that were searched."}
+        found: {type: integer, format: int64, minimum: 0}
         next: {type: string, description: "The value to pass as `after` to continue the search, or empty if the search is complete."}
     TreeLoaded:
       description: A summary of the imported lines that have been processed.
       type: object
       required: [zxid, made, changed, same, kept, skipped, skipped_paths, lines]
       properties:
-        zxid: {type: integer, minimum: 0, description: "The zxid of the import's last transaction, or 0 if there was none."}
-        made: {type: integer, minimum: 0}
-        changed: {type: integer, minimum: 0, description: "The number of existing znodes whose data or ACL was replaced."}
-        same: {type: integer, minimum: 0, description: "The number of znodes that already existed and matched their lines."}
-        kept: {type: integer, minimum: 0, description: "The number of existing znodes that differed from their lines and were left unchanged."}
-        skipped: {type: integer, minimum: 0, description: "The number of lines skipped because the znode is ephemeral or could not have a parent."}
+        zxid: {type: integer, format: int64, minimum: 0, description: "The zxid of the import's last transaction, or 0 if there was none."}
+        made: {type: integer, format: int64, minimum: 0}
+        changed: {type: integer, format: int64, minimum: 0, description: "The number of existing znodes whose data or ACL was replaced."}
+        same: {type: integer, format: int64, minimum: 0, description: "The number of znodes that already existed and matched their lines."}
+        kept: {type: integer, format: int64, minimum: 0, description: "The number of existing znodes that differed from their lines and were left unchanged."}
+        skipped: {type: integer, format: int64, minimum: 0, description: "The number of lines skipped because the znode is ephemeral or could not have a parent."}
         skipped_paths: {type: array, maxItems: 100, items: {type: string}, description: "The paths of the first skipped znodes."}
-        lines: {type: integer, minimum: 0}
+        lines: {type: integer, format: int64, minimum: 0}
     Written:
       type: object
       required: [path, stat]
@@ -5263,8 +5267,8 @@ components:
         children: {type: array, items: {type: string, minLength: 1}}
         stat: {$ref: "#/components/schemas/Stat"}
         next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
-        offset: {type: integer, minimum: 0, description: "The number of children that sort before the first requested child."}
-        left_out: {type: integer, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
+        offset: {type: integer, format: int64, minimum: 0, description: "The number of children that sort before the first requested child."}
+        left_out: {type: integer, format: int64, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
     ChildrenWith:
       type: object
       required: [path, children, stat, next, offset]
@@ -5273,8 +5277,8 @@ components:
         children: {type: array, minItems: 1, items: {$ref: "#/components/schemas/Child"}}
         stat: {$ref: "#/components/schemas/Stat"}
         next: {type: string}
-        offset: {type: integer, minimum: 0}
-        left_out: {type: integer, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
+        offset: {type: integer, format: int64, minimum: 0}
+        left_out: {type: integer, format: int64, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
     Child:
       type: object
       required: [name, mode, ttl_ms]
@@ -5315,9 +5319,9 @@ components:
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         mode: {$ref: "#/components/schemas/CreateMode"}
-        ttl_ms: {type: integer, minimum: 1}
+        ttl_ms: {type: integer, format: int64, minimum: 1}
         parents: {type: boolean}
-        version: {type: integer, minimum: -1}
+        version: {type: integer, format: int64, minimum: -1}
         czxid: {$ref: "#/components/schemas/Zxid"}
         absent: {type: boolean}
         document: {type: string, description: "The ETag that the document at the path must have. The caller must be allowed to read all of it, and the checks of one transaction may visit 20,000 znodes. It requires cluster version 12."}
@@ -5357,7 +5361,7 @@ components:
       required: [policies, left_out]
       properties:
         policies: {type: array, description: "The policies, sorted by path.", items: {$ref: "#/components/schemas/Policy"}}
-        left_out: {type: integer, minimum: 0, description: "The number of policies that the caller may not read."}
+        left_out: {type: integer, format: int64, minimum: 0, description: "The number of policies that the caller may not read."}
     Access:
       type: object
       description: |
@@ -5421,7 +5425,7 @@ components:
             op: {type: string, const: delete}
             path: {type: string}
             stat: {type: "null"}
-            deleted: {type: integer, minimum: 1, description: "The number of znodes that were deleted."}
+            deleted: {type: integer, format: int64, minimum: 1, description: "The number of znodes that were deleted."}
         - type: object
           required: [op, path, data, encoding, stat, mode, ttl_ms]
           properties:
@@ -5466,7 +5470,7 @@ components:
       type: object
       required: [line, zxid, code]
       properties:
-        line: {type: integer, minimum: 1, description: "The number of the request line. Empty lines are counted."}
+        line: {type: integer, format: int64, minimum: 1, description: "The number of the request line. Empty lines are counted."}
         id: {description: "The `id` of the request line, exactly as it was written. It is absent if the line had no readable `id`."}
         zxid: {$ref: "#/components/schemas/Zxid"}
         code: {type: string, description: "Either `ok` or an error code (see Code)."}
@@ -5481,25 +5485,25 @@ components:
                 required: [code]
                 properties:
                   code: {type: string}
-        status: {type: integer, description: "The HTTP status that the line would have received as a separate request."}
+        status: {type: integer, format: int64, description: "The HTTP status that the line would have received as a separate request."}
         detail: {type: string, description: "A human-readable explanation."}
         path: {type: string}
         retryable: {type: boolean}
-        current_version: {type: integer, minimum: 0}
+        current_version: {type: integer, format: int64, minimum: 0}
         reason: {$ref: "#/components/schemas/ProblemReason"}
         done: {type: boolean, enum: [true]}
-        limit: {type: integer, minimum: 0}
-        size: {type: integer, minimum: 0}
-        failed: {type: integer, minimum: 0, description: "For a transaction, the index of the op that failed."}
+        limit: {type: integer, format: int64, minimum: 0}
+        size: {type: integer, format: int64, minimum: 0}
+        failed: {type: integer, format: int64, minimum: 0, description: "For a transaction, the index of the op that failed."}
     PipelineEnd:
       description: The last line of the response if the pipeline ended before the request did.
       type: object
       required: [ended, answered, code, status, detail]
       properties:
         ended: {type: boolean, const: true}
-        answered: {type: integer, minimum: 0, description: "The number of the last line that has a result. All earlier lines have results too, and no later line was or will be applied."}
+        answered: {type: integer, format: int64, minimum: 0, description: "The number of the last line that has a result. All earlier lines have results too, and no later line was or will be applied."}
         code: {$ref: "#/components/schemas/Code"}
-        status: {type: integer}
+        status: {type: integer, format: int64}
         detail: {type: string, description: "A human-readable explanation."}
         reason: {$ref: "#/components/schemas/PipelineEndReason", description: "Present if a line was lost or corrupted in transit (`gap`), or ended in the middle of a JSON value (`cut`)."}
     StatOrNull:
@@ -5538,7 +5542,7 @@ components:
         The time in milliseconds for which the session is certain to stay alive without a renewal, or null if no leader
         responded.
       oneOf:
-        - {type: integer, minimum: 0}
+        - {type: integer, format: int64, minimum: 0}
         - {type: "null"}
     SessionOpened:
       type: object
@@ -5546,23 +5550,23 @@ components:
       properties:
         id: {$ref: "#/components/schemas/SessionID"}
         owner: {$ref: "#/components/schemas/Owner"}
-        timeout_ms: {type: integer, minimum: 100}
+        timeout_ms: {type: integer, format: int64, minimum: 100}
     Kept:
       type: object
       required: [timeout_ms, expires_in_ms, next_keepalive_ms]
       properties:
-        timeout_ms: {type: integer, minimum: 100}
-        expires_in_ms: {type: integer, minimum: 0}
-        next_keepalive_ms: {type: integer, minimum: 0, description: "The recommended delay in milliseconds before the next keepalive. It is at most a third of the timeout, and is reduced by random jitter."}
+        timeout_ms: {type: integer, format: int64, minimum: 100}
+        expires_in_ms: {type: integer, format: int64, minimum: 0}
+        next_keepalive_ms: {type: integer, format: int64, minimum: 0, description: "The recommended delay in milliseconds before the next keepalive. It is at most a third of the timeout, and is reduced by random jitter."}
     KeepaliveResult:
       oneOf:
         - type: object
           required: [id, timeout_ms, expires_in_ms, next_keepalive_ms]
           properties:
             id: {$ref: "#/components/schemas/SessionID"}
-            timeout_ms: {type: integer, minimum: 100}
-            expires_in_ms: {type: integer, minimum: 0}
-            next_keepalive_ms: {type: integer, minimum: 0}
+            timeout_ms: {type: integer, format: int64, minimum: 100}
+            expires_in_ms: {type: integer, format: int64, minimum: 0}
+            next_keepalive_ms: {type: integer, format: int64, minimum: 0}
         - type: object
           required: [id, code, reason]
           properties:
@@ -5580,9 +5584,9 @@ components:
       required: [owner, timeout_ms, expires_in_ms, opened, ephemerals, watches]
       properties:
         owner: {$ref: "#/components/schemas/Owner"}
-        timeout_ms: {type: integer, minimum: 100}
+        timeout_ms: {type: integer, format: int64, minimum: 100}
         expires_in_ms: {$ref: "#/components/schemas/ExpiresIn"}
-        opened: {type: integer, minimum: 0, description: "When the session was opened, in milliseconds since the Unix epoch."}
+        opened: {type: integer, format: int64, minimum: 0, description: "When the session was opened, in milliseconds since the Unix epoch."}
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
         user: {$ref: "#/components/schemas/SessionUser"}
@@ -5602,8 +5606,8 @@ components:
         member: {type: string, description: "The name of the member that the client is connected to."}
         protocol: {type: string, description: "The protocol of the connection, which is `zookeeper`."}
         address: {type: string, description: "The IP address and port of the client."}
-        opened: {type: integer, minimum: 0, description: "When the connection was opened, in milliseconds since the Unix epoch."}
-        watches: {type: integer, minimum: 0, description: "The number of watches that the connection has."}
+        opened: {type: integer, format: int64, minimum: 0, description: "When the connection was opened, in milliseconds since the Unix epoch."}
+        watches: {type: integer, format: int64, minimum: 0, description: "The number of watches that the connection has."}
     Sessions:
       type: object
       required: [sessions, next]
@@ -5615,9 +5619,9 @@ components:
             required: [owner, timeout_ms, expires_in_ms, opened]
             properties:
               owner: {$ref: "#/components/schemas/Owner"}
-              timeout_ms: {type: integer, minimum: 100}
+              timeout_ms: {type: integer, format: int64, minimum: 100}
               expires_in_ms: {$ref: "#/components/schemas/ExpiresIn"}
-              opened: {type: integer, minimum: 0}
+              opened: {type: integer, format: int64, minimum: 0}
               name: {$ref: "#/components/schemas/SessionLabel"}
               from: {$ref: "#/components/schemas/SessionFrom"}
               user: {$ref: "#/components/schemas/SessionUser"}
@@ -5626,7 +5630,7 @@ components:
                 type: object
                 required: [ephemerals, first]
                 properties:
-                  ephemerals: {type: integer, minimum: 0, description: "The number of ephemeral znodes that the session owns."}
+                  ephemerals: {type: integer, format: int64, minimum: 0, description: "The number of ephemeral znodes that the session owns."}
                   first: {type: array, maxItems: 3, items: {type: string}, description: "The paths of the session's first few ephemeral znodes."}
         next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
     LockHeld:
@@ -5635,16 +5639,16 @@ components:
       properties:
         path: {type: string, description: "The path of the session's queue entry."}
         held: {type: boolean, const: true}
-        fencing_token: {type: integer, minimum: 1, description: "The fencing token. For an exclusive lock, it is greater than the token of every earlier holder. A resource that rejects tokens lower than the highest it has seen is safe from a holder that was paused and resumes after losing the lock."}
-        expires_in_ms: {type: integer, minimum: 0, description: "The time in milliseconds for which the session, and therefore the lock, is certain to last without a renewal, counted from when the member sent the response. A client cannot know that moment, so it should count from when it sent the request. After a long poll, send a keepalive and count from that instead."}
-        position: {type: integer, minimum: 0, description: "The number of other holders that are ahead of this entry in the queue."}
+        fencing_token: {type: integer, format: int64, minimum: 1, description: "The fencing token. For an exclusive lock, it is greater than the token of every earlier holder. A resource that rejects tokens lower than the highest it has seen is safe from a holder that was paused and resumes after losing the lock."}
+        expires_in_ms: {type: integer, format: int64, minimum: 0, description: "The time in milliseconds for which the session, and therefore the lock, is certain to last without a renewal, counted from when the member sent the response. A client cannot know that moment, so it should count from when it sent the request. After a long poll, send a keepalive and count from that instead."}
+        position: {type: integer, format: int64, minimum: 0, description: "The number of other holders that are ahead of this entry in the queue."}
     LockWaiting:
       type: object
       required: [path, held, position]
       properties:
         path: {type: string, description: "The path of the session's queue entry."}
         held: {type: boolean, const: false}
-        position: {type: integer, minimum: 0, description: "The number of entries ahead of this one, including the holders."}
+        position: {type: integer, format: int64, minimum: 0, description: "The number of entries ahead of this one, including the holders."}
     Lock:
       type: object
       required: [path, holders, waiting, places, stat]
@@ -5652,7 +5656,7 @@ components:
         path: {type: string}
         holders: {type: array, items: {$ref: "#/components/schemas/LockPlace"}}
         waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "The waiting entries in queue order. The first is the next to acquire the lock."}
-        places: {type: integer, minimum: 0, description: "The total number of queue entries, including any that `limit` omitted."}
+        places: {type: integer, format: int64, minimum: 0, description: "The total number of queue entries, including any that `limit` omitted."}
         stat: {$ref: "#/components/schemas/Stat"}
     Locks:
       type: object
@@ -5667,9 +5671,9 @@ components:
       properties:
         path: {type: string}
         kind: {$ref: "#/components/schemas/LockKind"}
-        limit: {type: integer, minimum: 1, description: "The maximum number of holders of a semaphore. It is absent for Curator, which does not store it."}
-        holder_count: {type: integer, minimum: 0, description: "The number of holders, including those that are not listed."}
-        waiter_count: {type: integer, minimum: 0, description: "The number of waiters, including those that are not listed."}
+        limit: {type: integer, format: int64, minimum: 1, description: "The maximum number of holders of a semaphore. It is absent for Curator, which does not store it."}
+        holder_count: {type: integer, format: int64, minimum: 0, description: "The number of holders, including those that are not listed."}
+        waiter_count: {type: integer, format: int64, minimum: 0, description: "The number of waiters, including those that are not listed."}
         holders: {type: array, items: {$ref: "#/components/schemas/LockPlace"}}
         waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "The first waiters, in queue order."}
     LockPlace:
@@ -5683,9 +5687,9 @@ components:
         from: {$ref: "#/components/schemas/SessionFrom"}
         user: {$ref: "#/components/schemas/SessionUser"}
         mode: {$ref: "#/components/schemas/LockPlaceMode"}
-        limit: {type: integer, minimum: 1}
+        limit: {type: integer, format: int64, minimum: 1}
         fencing_token: {$ref: "#/components/schemas/Zxid"}
-        since: {type: integer, description: "When the entry was created, in milliseconds since the Unix epoch."}
+        since: {type: integer, format: int64, description: "When the entry was created, in milliseconds since the Unix epoch."}
         data: {type: string, description: "The entry's data. Both `data` and `encoding` are absent if the caller cannot read the entry."}
         encoding: {$ref: "#/components/schemas/Encoding"}
     Watch:
@@ -5718,7 +5722,7 @@ components:
       required: [member, count, streams]
       properties:
         member: {type: string, description: The name of the member that responded.}
-        count: {type: integer, description: "The number of open streams, including those that are not listed."}
+        count: {type: integer, format: int64, description: "The number of open streams, including those that are not listed."}
         streams:
           type: array
           items:
@@ -5735,7 +5739,7 @@ components:
       required: [member, count, clients, pools]
       properties:
         member: {type: string, description: The name of the member that responded.}
-        count: {type: integer, description: "The number of clients that the member knows, including those that are not listed."}
+        count: {type: integer, format: int64, description: "The number of clients that the member knows, including those that are not listed."}
         clients:
           type: array
           items:
@@ -5747,19 +5751,19 @@ components:
               address: {type: string, description: "The IP address. For a user, it is the address of the latest request."}
               load: {type: number, description: The largest fraction of a pool's limit that the client holds.}
               pool: {type: string, description: The name of the pool that determines the load.}
-              requests: {type: integer, description: The number of requests and pipeline lines since the member first saw the client.}
-              bytes: {type: integer, description: The total size of the bodies of those requests and of their responses.}
-              rejections: {type: integer, description: The number of those requests that a pool or a quota has rejected.}
+              requests: {type: integer, format: int64, description: The number of requests and pipeline lines since the member first saw the client.}
+              bytes: {type: integer, format: int64, description: The total size of the bodies of those requests and of their responses.}
+              rejections: {type: integer, format: int64, description: The number of those requests that a pool or a quota has rejected.}
               request_rate: {type: number, description: "Requests per second, averaged over about ten seconds."}
               byte_rate: {type: number, description: "Bytes per second, averaged over about ten seconds."}
               rejection_rate: {type: number, description: "Rejections per second, averaged over about ten seconds."}
-              requests_in_flight: {type: integer, description: The number of requests that are being served.}
-              bytes_in_flight: {type: integer, description: "The memory that is reserved for the client's large bodies and responses, in bytes."}
-              connections: {type: integer, description: The number of open connections to this member.}
-              streams: {type: integer, description: "The number of event streams, long polls and lock waiters on this member."}
-              pipelines: {type: integer, description: The number of open pipelines on this member.}
-              sessions: {type: integer, description: The number of sessions in the whole cluster.}
-              watches: {type: integer, description: "The number of watches of those sessions, plus the watches of connections to this member."}
+              requests_in_flight: {type: integer, format: int64, description: The number of requests that are being served.}
+              bytes_in_flight: {type: integer, format: int64, description: "The memory that is reserved for the client's large bodies and responses, in bytes."}
+              connections: {type: integer, format: int64, description: The number of open connections to this member.}
+              streams: {type: integer, format: int64, description: "The number of event streams, long polls and lock waiters on this member."}
+              pipelines: {type: integer, format: int64, description: The number of open pipelines on this member.}
+              sessions: {type: integer, format: int64, description: The number of sessions in the whole cluster.}
+              watches: {type: integer, format: int64, description: "The number of watches of those sessions, plus the watches of connections to this member."}
         pools:
           type: array
           items:
@@ -5767,10 +5771,10 @@ components:
             required: [name, in_use, limit, waiting, rejections]
             properties:
               name: {type: string, description: "The name of the pool, such as `requests` or `bytes`."}
-              in_use: {type: integer, description: The units that clients hold. It exceeds the limit while light clients use the headroom.}
-              limit: {type: integer, description: The units above which the heaviest clients are rejected.}
-              waiting: {type: integer, description: The number of requests that wait for the pool.}
-              rejections: {type: integer, description: The number of rejections since the member started.}
+              in_use: {type: integer, format: int64, description: The units that clients hold. It exceeds the limit while light clients use the headroom.}
+              limit: {type: integer, format: int64, description: The units above which the heaviest clients are rejected.}
+              waiting: {type: integer, format: int64, description: The number of requests that wait for the pool.}
+              rejections: {type: integer, format: int64, description: The number of rejections since the member started.}
     DataWatchSet:
       type: object
       required: [path, mode, zxid, data, encoding, stat]
@@ -5817,7 +5821,7 @@ components:
         watch: {$ref: "#/components/schemas/EventWatch", description: "In a `reset` on a session's stream, the one-time watch that this event fired and thereby removed."}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
-        version: {type: integer, minimum: 0}
+        version: {type: integer, format: int64, minimum: 0}
         superseded: {type: boolean, const: true}
     StreamMessage:
       description: "The data of an unnamed message: the events of one transaction."
@@ -5885,11 +5889,11 @@ components:
         name: {type: string, description: "The name of the member that sent the response."}
         cluster_id: {type: string, description: "The cluster's unique ID in hexadecimal, which all of its members share."}
         leader: {type: string, description: "The name of the leader, or empty if there is none."}
-        term: {type: integer, minimum: 0}
+        term: {type: integer, format: int64, minimum: 0}
         zxid: {$ref: "#/components/schemas/Zxid"}
-        state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
-        quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
-        cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
+        state_bytes: {type: integer, format: int64, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
+        quota_bytes: {type: integer, format: int64, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
+        cluster_version: {type: integer, format: int64, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
         lineage: {type: string, description: "A random value that identifies the cluster in its backups. It is absent before cluster version 9."}
         awaiting_data: {type: boolean, description: "Present and true while the cluster awaits a seed, a restore or an exact import. Requests for znodes and sessions then get 503 `behind`."}
         members:
@@ -5910,8 +5914,8 @@ components:
       type: object
       additionalProperties: false
       properties:
-        count: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
-        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes. If absent, the size is unlimited."}
+        count: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
+        bytes: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes. If absent, the size is unlimited."}
         hard: {type: boolean, description: "Whether writes that would exceed a limit are rejected. Otherwise the quota is soft."}
     Quota:
       description: The quota of a subtree, with its usage.
@@ -5919,11 +5923,11 @@ components:
       required: [path, hard, used_count, used_bytes, exceeded]
       properties:
         path: {type: string, description: "The path to which the quota is attached."}
-        count: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
-        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes. If absent, the size is unlimited."}
+        count: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
+        bytes: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes. If absent, the size is unlimited."}
         hard: {type: boolean, description: "Whether writes that would exceed a limit are rejected. Otherwise the quota is soft."}
-        used_count: {type: integer, minimum: 0, description: "The number of znodes in the subtree."}
-        used_bytes: {type: integer, minimum: 0, description: "The total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes."}
+        used_count: {type: integer, format: int64, minimum: 0, description: "The number of znodes in the subtree."}
+        used_bytes: {type: integer, format: int64, minimum: 0, description: "The total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes."}
         exceeded: {type: boolean, description: "Whether the usage is above a limit."}
     Quotas:
       description: A list of quotas, sorted by path.
@@ -5936,8 +5940,8 @@ components:
       type: object
       required: [killed, remaining]
       properties:
-        killed: {type: integer, minimum: 0, description: "The number of sessions that this request killed."}
-        remaining: {type: integer, minimum: 0, description: "The number of matching sessions that the request did not reach within its time limit."}
+        killed: {type: integer, format: int64, minimum: 0, description: "The number of sessions that this request killed."}
+        remaining: {type: integer, format: int64, minimum: 0, description: "The number of matching sessions that the request did not reach within its time limit."}
     NewMember:
       type: object
       additionalProperties: false
@@ -5954,7 +5958,7 @@ components:
         name: {type: string, description: "The user name, which ACLs refer to as `user:NAME`."}
         groups: {type: array, items: {type: string}, description: "The account's groups, sorted by name. ACLs refer to them as `group:NAME`."}
         has_password: {type: boolean, description: "False if the account can log in only with tokens."}
-        tokens: {type: integer, description: "The number of tokens that have not expired."}
+        tokens: {type: integer, format: int64, description: "The number of tokens that have not expired."}
     Users:
       type: object
       required: [users]
@@ -6058,7 +6062,7 @@ components:
         kind: {$ref: "#/components/schemas/TimelineKind"}
         time: {type: string, format: date-time, description: "The time of the latest occurrence."}
         first: {type: string, format: date-time, description: "The time of the first occurrence."}
-        count: {type: integer, minimum: 1, description: "The number of occurrences."}
+        count: {type: integer, format: int64, minimum: 1, description: "The number of occurrences."}
         member: {type: string, description: "The member that the entry concerns, or empty for the whole cluster."}
         summary: {type: string, description: "A description of the entry for people."}
     Samples:
@@ -6066,7 +6070,7 @@ components:
       required: [end, interval_ms, members, silent]
       properties:
         end: {type: string, format: date-time, description: "The end of the last interval, by the clock of the responding member."}
-        interval_ms: {type: integer, minimum: 1, description: "The length of each interval."}
+        interval_ms: {type: integer, format: int64, minimum: 1, description: "The length of each interval."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberSamples"}}
         silent: {$ref: "#/components/schemas/SilentMembers"}
     MemberSamples:
@@ -6099,11 +6103,11 @@ components:
         name: {type: string, description: "The name of the member that sent the response."}
         cluster_id: {type: string, description: "The cluster's unique ID in hexadecimal, which all of its members share."}
         leader: {type: string, description: "The name of the leader, or empty if there is none."}
-        term: {type: integer, minimum: 0}
+        term: {type: integer, format: int64, minimum: 0}
         zxid: {$ref: "#/components/schemas/Zxid"}
-        state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
-        quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
-        cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
+        state_bytes: {type: integer, format: int64, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
+        quota_bytes: {type: integer, format: int64, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
+        cluster_version: {type: integer, format: int64, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
         lineage: {type: string, description: "A random value that identifies the cluster in its backups. It is absent before cluster version 9."}
         awaiting_data: {type: boolean, description: "Present and true while the cluster awaits a seed, a restore or an exact import. Requests for znodes and sessions then get 503 `behind`."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
@@ -6123,34 +6127,34 @@ components:
         reachable: {type: boolean, description: "Whether the member reported its status within a second."}
         ready: {type: boolean, description: "Whether the member has caught up since it started."}
         zxid: {$ref: "#/components/schemas/Zxid"}
-        lag: {type: integer, minimum: 0, description: "The number of transactions by which the member trails the most up-to-date member that reported."}
-        applied_index: {type: integer, minimum: 0, description: "The index of the last Raft log entry that the member has applied."}
-        snapshot_zxid: {type: integer, minimum: 0, description: "The zxid of the newest snapshot on the member's disk, or 0 if it has none."}
-        snapshot_time: {type: integer, minimum: 0, description: "When the newest snapshot was written, in milliseconds since the Unix epoch. For a snapshot from before the member started, this is the time of the snapshot's last transaction."}
-        znodes: {type: integer, minimum: 0}
-        data_bytes: {type: integer, minimum: 0}
-        disk_free_bytes: {type: integer, minimum: 0, description: "The free space on the file system of the member's data directory, or 0 if the member does not monitor it."}
+        lag: {type: integer, format: int64, minimum: 0, description: "The number of transactions by which the member trails the most up-to-date member that reported."}
+        applied_index: {type: integer, format: int64, minimum: 0, description: "The index of the last Raft log entry that the member has applied."}
+        snapshot_zxid: {type: integer, format: int64, minimum: 0, description: "The zxid of the newest snapshot on the member's disk, or 0 if it has none."}
+        snapshot_time: {type: integer, format: int64, minimum: 0, description: "When the newest snapshot was written, in milliseconds since the Unix epoch. For a snapshot from before the member started, this is the time of the snapshot's last transaction."}
+        znodes: {type: integer, format: int64, minimum: 0}
+        data_bytes: {type: integer, format: int64, minimum: 0}
+        disk_free_bytes: {type: integer, format: int64, minimum: 0, description: "The free space on the file system of the member's data directory, or 0 if the member does not monitor it."}
         disk_full: {type: boolean, description: "Whether the member accepts only deletions because it is low on disk space."}
-        sessions: {type: integer, minimum: 0, description: "The number of live sessions in the member's state."}
-        streams: {type: integer, minimum: 0, description: "The number of event streams and long polls that are open on the member."}
+        sessions: {type: integer, format: int64, minimum: 0, description: "The number of live sessions in the member's state."}
+        streams: {type: integer, format: int64, minimum: 0, description: "The number of event streams and long polls that are open on the member."}
         version: {type: string, description: "The version of holt that the member runs."}
-        uptime_ms: {type: integer, minimum: 0}
-        max_cluster_version: {type: integer, minimum: 1, description: "The newest cluster version that the member supports. It is absent while the member is unreachable."}
+        uptime_ms: {type: integer, format: int64, minimum: 0}
+        max_cluster_version: {type: integer, format: int64, minimum: 1, description: "The newest cluster version that the member supports. It is absent while the member is unreachable."}
         manual_upgrade: {type: boolean, description: "Whether the member runs with `HOLT_UPGRADE=manual`. It is absent if it does not."}
         unhealthy: {type: string, description: "The cause for which the member makes no progress, such as `disk_stalled`, as in its `/readyz`. It is absent while the member is healthy."}
     Limits:
       description: The member's limits. Sizes are in bytes, and times are in milliseconds. Only a member with a ZooKeeper port reports zookeeper_session_timeout_max_ms.
       type: object
-      additionalProperties: {type: integer, minimum: 0}
+      additionalProperties: {type: integer, format: int64, minimum: 0}
       required: [path_bytes, path_depth, data_bytes, txn_ops, txn_bytes, txn_body_bytes, precondition_tags, header_bytes, requests, concurrent_streams, drain_bytes, waiting_writes, waiting_write_bytes, disk_reserve_bytes, header_timeout_ms, idle_timeout_ms, body_timeout_ms, answer_timeout_ms, write_wait_ms, zxid_wait_ms, linearizable_wait_ms, sessions, session_ephemerals, session_name_bytes, session_watches, watches, keepalives, page_rows, streams, stream_paths, all_stream_paths, initial_streams, stream_bytes, history_records, history_bytes, session_timeout_min_ms, session_timeout_max_ms, session_timeout_default_ms, ended_session_ms, poll_wait_ms, stream_bookmark_ms, stream_life_ms, stream_write_timeout_ms, idempotency_key_bytes, outcomes, outcome_bytes, outcome_ms, tree_delete, missing_parents, txn_read_bytes, kept_read_bytes, ttl_ms, container_grace_ms, container_linger_ms, tree_reads, tree_rate, tree_line_bytes, tree_load_ops, tree_load_bytes, tree_load_min_bytes, tree_load_wait_ms, finds, find_text_bytes, find_ms, batch_txns, batch_ops, restore_bytes, restore_wait_ms, members, voters, failed_logins, failed_login_ms, failed_user_logins, failed_user_login_ms, password_checks]
     Restored:
       type: object
       description: The result of a restore.
       required: [zxid, from, znodes]
       properties:
-        zxid: {type: integer, minimum: 0, description: "The zxid of the restored state, which is greater than all earlier zxids."}
-        from: {type: integer, minimum: 0, description: "The zxid at which the backup was taken."}
-        znodes: {type: integer, minimum: 1, description: "The number of znodes after the restore, including the root."}
+        zxid: {type: integer, format: int64, minimum: 0, description: "The zxid of the restored state, which is greater than all earlier zxids."}
+        from: {type: integer, format: int64, minimum: 0, description: "The zxid at which the backup was taken."}
+        znodes: {type: integer, format: int64, minimum: 1, description: "The number of znodes after the restore, including the root."}
         kept_access: {type: string, description: "The parts of the cluster's state that the backup did not replace, separated by commas: `policies`, `accounts` or `quotas`."}
         policies:
           type: object
@@ -6158,7 +6162,7 @@ components:
           properties:
             returned: {type: array, maxItems: 1000, items: {type: string}, description: "The subtrees that got their policy back."}
             differing: {type: array, maxItems: 1000, items: {type: string}, description: "The subtrees that returned without their policy, or that are more open than in the backup."}
-            more_differing: {type: integer, minimum: 1, description: "The number of paths that `differing` omits."}
+            more_differing: {type: integer, format: int64, minimum: 1, description: "The number of paths that `differing` omits."}
     Health:
       type: object
       required: [ok, checks]
@@ -6181,20 +6185,20 @@ components:
       properties:
         type: {type: string, pattern: "^urn:holt:problem:[a-z_]+$"}
         title: {type: string}
-        status: {type: integer}
+        status: {type: integer, format: int64}
         detail: {type: string, description: "A human-readable explanation."}
         code: {$ref: "#/components/schemas/Code"}
         path: {type: string, description: "The path of the znode that the error concerns, or empty if it concerns none."}
         zxid: {$ref: "#/components/schemas/Zxid"}
         retryable: {type: boolean, description: "Whether nothing was applied and the same request is likely to succeed a little later."}
         denial: {$ref: "#/components/schemas/Denial"}
-        current_version: {type: integer, minimum: 0, description: "For `bad_version`, the znode's current version."}
+        current_version: {type: integer, format: int64, minimum: 0, description: "For `bad_version`, the znode's current version."}
         reason: {$ref: "#/components/schemas/ProblemReason", description: "For `session_expired`, why the session ended. The value is `unknown` if the session ended long ago or never existed."}
         done: {type: boolean, enum: [true], description: "For `session_expired` in response to a write that was repeated with its idempotency key: the write was applied at `zxid`, and its effects were removed when the session ended."}
         ephemeral_owner: {type: string, description: "For `node_exists` in response to a PUT of an ephemeral znode: the session that owns the existing znode, or empty if that znode is not ephemeral."}
-        limit: {type: integer, minimum: 0, description: "For `too_large`, the limit that was exceeded."}
-        size: {type: integer, minimum: 0, description: "For `too_large`, the actual size, if it is known."}
-        failed: {type: integer, minimum: 0, description: "For a transaction, the index of the op that failed."}
+        limit: {type: integer, format: int64, minimum: 0, description: "For `too_large`, the limit that was exceeded."}
+        size: {type: integer, format: int64, minimum: 0, description: "For `too_large`, the actual size, if it is known."}
+        failed: {type: integer, format: int64, minimum: 0, description: "For a transaction, the index of the op that failed."}
         results:
           description: For a transaction, the outcome of each op.
           type: array
@@ -6203,14 +6207,14 @@ components:
             required: [code]
             properties:
               code: {type: string, description: "The op's outcome: `ok`, `rolled_back`, or the error code of the op that failed."}
-        line: {type: integer, minimum: 1, description: "For a tree import, the number of the line at which it stopped, starting at 1."}
+        line: {type: integer, format: int64, minimum: 1, description: "For a tree import, the number of the line at which it stopped, starting at 1."}
         loaded:
           $ref: "#/components/schemas/TreeLoaded"
           description: For a tree import, a summary of the work completed before the error.
         oldest:
           $ref: "#/components/schemas/Moment"
           description: For `history_expired`, a later state in which the same read succeeds. It is absent if the cluster keeps no history.
-        applied: {type: integer, minimum: 0, description: "For a revert, the number of changes that were applied before the error."}
+        applied: {type: integer, format: int64, minimum: 0, description: "For a revert, the number of changes that were applied before the error."}
         checks: {type: array, items: {$ref: "#/components/schemas/Check"}, description: "For /livez and /readyz, the results of the individual checks."}
     # Extensible enums are named schemas, because generators validate inline enums. Generated code uses these names.
     ChangeOp:

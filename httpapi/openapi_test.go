@@ -8,6 +8,7 @@ import (
 	"go/token"
 	"io/fs"
 	"log/slog"
+	"math"
 	"net/http"
 	"os"
 	"slices"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/go-chi/chi/v5"
+	"go.yaml.in/yaml/v3"
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/watch"
@@ -126,6 +128,40 @@ func loadSpec(t *testing.T) *openapi3.T {
 		t.Fatal(err)
 	}
 	return doc
+}
+
+// walkSpec calls visit for every mapping in a decoded part of the spec.
+func walkSpec(path string, value any, visit func(path string, mapping map[string]any)) {
+	switch value := value.(type) {
+	case map[string]any:
+		visit(path, value)
+		for key, child := range value {
+			walkSpec(path+"."+key, child, visit)
+		}
+	case []any:
+		for i, child := range value {
+			walkSpec(path+"."+strconv.Itoa(i), child, visit)
+		}
+	}
+}
+
+// Generators for Java, C# and Rust give 32 bits to an integer without a format. In TypeScript, a body is the union of its
+// media types, so one without a schema hides the types of the others.
+func TestSpecGivesGeneratorsUsableTypes(t *testing.T) {
+	var spec any
+	if err := yaml.Unmarshal(openAPI, &spec); err != nil {
+		t.Fatal(err)
+	}
+	walkSpec("", spec, func(path string, mapping map[string]any) {
+		maximum, bounded := mapping["maximum"].(int)
+		fits32Bits := bounded && maximum <= math.MaxInt32
+		if mapping["type"] == "integer" && mapping["format"] != "int64" && !fits32Bits {
+			t.Errorf("%s needs format: int64, or a maximum that fits in 32 bits", path)
+		}
+		if strings.HasSuffix(path, ".content.application/yaml") && mapping["schema"] == nil {
+			t.Errorf("%s needs a schema", path)
+		}
+	})
 }
 
 func TestEveryRouteIsInTheContractAndTheReverse(t *testing.T) {
