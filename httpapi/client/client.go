@@ -83,7 +83,7 @@ type Config struct {
 	// reached a member.
 	Unreachable time.Duration
 	// Logger receives failovers at debug level, credential reloads at info level, and a warning when a watch has
-	// reached no member for Timeout. Nil discards the messages.
+	// reached no member for Timeout. It also receives the warnings of PutDocument. Nil discards the messages.
 	Logger *slog.Logger
 
 	// PasswordFile names a file whose first line is the password of User, as an alternative to Password. The client
@@ -145,6 +145,7 @@ type Client struct {
 	key     string      // the idempotency key of every write; empty selects a random key for each
 	keyless bool        // whether writes are sent without a key
 	at      Moment      // the past state that reads return; empty selects the present
+	slashes Slashes     // how documents treat a slash in a key
 }
 
 // sessionRef is the part of a session that its requests need.
@@ -174,6 +175,7 @@ type shared struct {
 	monitors    monitors
 	renewals    renewalSchedule
 	unsettled   unsettledKeys
+	warned      warnedPaths
 	discovery   *discovery // nil without Config.DiscoverMembers
 	timeout     time.Duration
 	unreachable time.Duration

@@ -1,14 +1,49 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
+	"sync"
 
 	"holt/httpapi/wire"
 )
 
 const documentsPrefix = "/v1/documents"
+
+// Values specifies how PutDocument treats a string that looks like another type, such as "1234". The zero value is like
+// TextValues, but gives a warning for such a string.
+type Values string
+
+const (
+	// TypedValues keeps every string a string. Do not use it for a document that was read into interfaces, in which numbers
+	// and booleans are strings too.
+	TypedValues Values = "typed"
+	// TextValues treats a string as text, which is read with the recorded type if it fits, or else with the inferred one.
+	TextValues Values = "text"
+)
+
+// Slashes specifies how a document treats a key such as "text/html". The zero value is like SplitSlashes, but gives a
+// warning for such a key.
+type Slashes string
+
+const (
+	// SplitSlashes stores the key as several levels.
+	SplitSlashes Slashes = "split"
+	// EscapeSlashes stores the key as one znode, with %2F for each slash. Reads need the option too.
+	EscapeSlashes Slashes = "escape"
+)
+
+// WithSlashes returns a Client that reads and writes documents with the given option. It shares its connections and its
+// latest zxid with c.
+func (c *Client) WithSlashes(slashes Slashes) *Client {
+	d := *c
+	d.slashes = slashes
+	return &d
+}
 
 // Document describes the subtree that a read has decoded.
 type Document struct {
@@ -28,18 +63,36 @@ func (c *Client) Document(ctx context.Context, path string, v any, how Consisten
 
 // DocumentIfChanged is like Document, but returns NotModified if the document still has the given ETag.
 func (c *Client) DocumentIfChanged(ctx context.Context, path, tag string, v any, how Consistency) (*Document, error) {
-	q := &call{method: http.MethodGet, prefix: documentsPrefix, path: path, query: how.queryWith("values", "text"), limit: MaxJSONAnswer}
+	body, read, err := c.readDocument(ctx, path, tag, TextValues, how)
+	if err != nil {
+		return nil, err
+	}
+	if err := unmarshalDocument(body, v); err != nil {
+		return nil, fmt.Errorf("the document at %s: %w", path, err)
+	}
+	return read, nil
+}
+
+// DocumentJSON is like DocumentIfChanged, but returns JSON with typed values, as the other languages read it. An empty tag
+// makes the read unconditional.
+func (c *Client) DocumentJSON(ctx context.Context, path, tag string, how Consistency) (json.RawMessage, *Document, error) {
+	return c.readDocument(ctx, path, tag, TypedValues, how)
+}
+
+func (c *Client) readDocument(ctx context.Context, path, tag string, values Values, how Consistency) ([]byte, *Document, error) {
+	query := how.queryWith("values", string(values))
+	if c.slashes != "" {
+		query.Set("slashes", string(c.slashes))
+	}
+	q := &call{method: http.MethodGet, prefix: documentsPrefix, path: path, query: query, limit: MaxJSONAnswer}
 	if tag != "" {
 		q.header = map[string]string{"If-None-Match": tag}
 	}
 	a, err := c.do(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if err := unmarshalDocument(a.body, v); err != nil {
-		return nil, fmt.Errorf("the document at %s: %w", path, err)
-	}
-	return &Document{Tag: tagOf(a.header), Zxid: a.zxid}, nil
+	return a.body, &Document{Tag: tagOf(a.header), Zxid: a.zxid}, nil
 }
 
 // DocumentOptions holds the options of PutDocument.
@@ -55,10 +108,16 @@ type DocumentOptions struct {
 	ListsAsChildren bool
 	// ACL is the ACL of the new znodes, as in Making.
 	ACL string
+	// Values says whether a string such as "1234" stays a string for the readers of typed values.
+	Values Values
+	// Slashes overrides the option of WithSlashes.
+	Slashes Slashes
 }
 
-// PutDocument makes the subtree at path match v, in one transaction. A string or a []byte is the text of a JSON or YAML file.
+// PutDocument merges v into the subtree at path, in one transaction. A string or a []byte is the text of a JSON or YAML file.
 // Any other value is encoded as by encoding/json, except that a time.Duration is written as in "1m30s".
+//
+// The first warnings for each of up to 100 paths also go to Config.Logger.
 func (c *Client) PutDocument(ctx context.Context, path string, v any, how DocumentOptions) (*wire.DocumentWritten, error) {
 	body, err := marshalDocument(v)
 	if err != nil {
@@ -70,5 +129,37 @@ func (c *Client) PutDocument(ctx context.Context, path string, v any, how Docume
 	if how.ListsAsChildren {
 		q.query.Set("lists", "children")
 	}
-	return doJSON[wire.DocumentWritten](ctx, c, q)
+	if how.Values != "" {
+		q.query.Set("values", string(how.Values))
+	}
+	if slashes := cmp.Or(how.Slashes, c.slashes); slashes != "" {
+		q.query.Set("slashes", string(slashes))
+	}
+	written, err := doJSON[wire.DocumentWritten](ctx, c, q)
+	if err == nil && len(written.Warnings) > 0 && c.warned.add(path) {
+		for _, warning := range written.Warnings {
+			c.log.Warn("a document has a likely mistake", "path", path, "warning", warning)
+		}
+	}
+	return written, err
+}
+
+// maxWarnedPaths limits the documents whose warnings a client logs.
+const maxWarnedPaths = 100
+
+// warnedPaths is the set of documents whose warnings have been logged.
+type warnedPaths struct {
+	mu    sync.Mutex // guards paths
+	paths []string
+}
+
+// add reports whether the path is new and fits in the set.
+func (w *warnedPaths) add(path string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.paths) >= maxWarnedPaths || slices.Contains(w.paths, path) {
+		return false
+	}
+	w.paths = append(w.paths, path)
+	return true
 }

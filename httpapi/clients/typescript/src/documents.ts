@@ -1,5 +1,6 @@
 // The types and the encoding of documents, which are subtrees as nested objects.
 
+import type { Cluster } from "./cluster.js";
 import { type Data, toBytes } from "./encoding.js";
 import { BadArguments } from "./errors.js";
 import type { Abortable, AclOptions, WriteOptions } from "./znodes.js";
@@ -12,8 +13,10 @@ export interface Document<T = Record<string, unknown>> {
 }
 
 export interface DocumentOptions extends Abortable {
-  /** With "text", every value is a string. By default, text that looks like a boolean, a number or a list becomes one. */
+  /** With "text", every value is a string. By default, each value has its recorded or inferred type. */
   values?: "typed" | "text";
+  /** With "escape", restores the slashes in the keys that were written with that option. */
+  slashes?: "split" | "escape";
 }
 
 export interface PutDocumentOptions extends AclOptions, WriteOptions {
@@ -25,6 +28,10 @@ export interface PutDocumentOptions extends AclOptions, WriteOptions {
   dryRun?: boolean;
   /** Stores a list as JSON in one znode, or as the children 0, 1 and so on. */
   lists?: "json" | "children";
+  /** With "typed", a string such as "1234" stays a string. Use "text" to write back a document that was read as text. */
+  values?: "typed" | "text";
+  /** Stores a key such as "text/html" as several levels, or as one znode. Reads need "escape" too. */
+  slashes?: "split" | "escape";
 }
 
 /** The result of `putDocument`. */
@@ -32,7 +39,26 @@ export interface DocumentWritten {
   zxid: number;
   /** Missing if the first response was lost and the client had to ask again. */
   changes?: { action: "add" | "change" | "remove"; path: string }[];
+  /** The first warnings for each of up to 100 paths also go to `onWarning`. */
   warnings?: string[];
+  /** The zxid to undo. Missing if nothing was written. */
+  transaction?: number;
+}
+
+/** For how many documents a client logs warnings. */
+const MAX_WARNED_PATHS = 100;
+const warnedPaths = new WeakMap<Cluster, Set<string>>();
+
+/** @internal Logs the first warnings about a document. A client and its sessions share one cluster. */
+export function warnOnce(cluster: Cluster, path: string, warnings: string[] = []): void {
+  const paths = warnedPaths.get(cluster) ?? new Set();
+  if (warnings.length === 0 || paths.has(path) || paths.size >= MAX_WARNED_PATHS) return;
+  warnedPaths.set(cluster, paths.add(path));
+  try {
+    for (const warning of warnings) cluster.warn(`the document at ${path}: ${warning}`);
+  } catch {
+    // A failing logger must not make an applied write look rejected.
+  }
 }
 
 export function encodeDocument(document: object | Data): Uint8Array {

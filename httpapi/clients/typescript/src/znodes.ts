@@ -1,5 +1,5 @@
 import type { Cluster, Request } from "./cluster.js";
-import { type Document, type DocumentOptions, type DocumentWritten, encodeDocument, type PutDocumentOptions } from "./documents.js";
+import { type Document, type DocumentOptions, type DocumentWritten, encodeDocument, type PutDocumentOptions, warnOnce } from "./documents.js";
 import { type Data, type EncodedData, parseData, toBase64, toBytes, toText } from "./encoding.js";
 import { BadArguments, BadVersion, NoNode } from "./errors.js";
 import { backoff, Lifetime, Stopwatch } from "./lifetime.js";
@@ -54,6 +54,11 @@ export interface Condition {
 export interface AclOptions {
   /** Entries such as "user:ann:cdrwa" that protect the new znodes. */
   acl?: readonly string[] | undefined;
+}
+
+export interface TypeOptions {
+  /** The type with which documents read the znode. By default, it keeps its type; "inferred" removes that. */
+  type?: "string" | "number" | "boolean" | "null" | "list" | "mapping" | "inferred";
 }
 
 export interface CreateOptions extends AclOptions {
@@ -123,22 +128,22 @@ export class Transaction {
   }
 
   /** Creates a znode. */
-  create(path: string, data: Data = "", { ephemeral, sequential, ttl, parents, acl }: CreateOptions = {}): this {
+  create(path: string, data: Data = "", { ephemeral, sequential, ttl, parents, acl, type }: CreateOptions & TypeOptions = {}): this {
     if (ephemeral && ttl !== undefined) throw new BadArguments("an ephemeral znode cannot have a TTL");
     const mode = (ephemeral ? "ephemeral" : "persistent") + (sequential ? "_sequential" : "") + (ttl === undefined ? "" : "_with_ttl");
     const entries = acl?.length ? acl.map(parseAclEntry) : undefined;
-    return this.#add("create", path, { data: toBase64(data), encoding: "base64", mode, ttl_ms: ttl, parents, acl: entries });
+    return this.#add("create", path, { data: toBase64(data), encoding: "base64", mode, ttl_ms: ttl, parents, acl: entries, type });
   }
 
   /** Creates a znode or replaces its data. To add a condition, use `create` or `set` instead. */
-  put(path: string, data: Data, options: { parents?: boolean } = {}): this {
+  put(path: string, data: Data, options: TypeOptions & { parents?: boolean } = {}): this {
     if ("ifMatch" in options) throw new BadArguments("put has no condition in a transaction; use set");
-    return this.#add("put", path, { data: toBase64(data), encoding: "base64", parents: options.parents });
+    return this.#add("put", path, { data: toBase64(data), encoding: "base64", parents: options.parents, type: options.type });
   }
 
   /** Replaces the data of an existing znode. */
-  set(path: string, data: Data, options: Condition = {}): this {
-    return this.#add("set", path, { data: toBase64(data), encoding: "base64", ...matchFields(options) });
+  set(path: string, data: Data, options: Condition & TypeOptions = {}): this {
+    return this.#add("set", path, { data: toBase64(data), encoding: "base64", type: options.type, ...matchFields(options) });
   }
 
   /** Deletes a znode. */
@@ -252,21 +257,23 @@ export class Znodes {
 
   /** Returns a subtree without its ephemerals as nested objects, or fails with NoNode. The type T is not checked. */
   async document<T = Record<string, unknown>>(path: string, options: DocumentOptions & ReadOptions = {}): Promise<Document<T>> {
-    const query = { consistency: options.linearizable && "linearizable", values: options.values };
+    const query = { consistency: options.linearizable && "linearizable", values: options.values, slashes: options.slashes };
     let etag = "";
     const request = { method: "GET", route: "/v1/documents", path, query, signal: options.signal };
     const value = await this.#send<T>({ ...request, onEtag: (received) => (etag = received) });
     return { value, etag };
   }
 
-  /** Makes a subtree match an object, or the text of a JSON or YAML file, in one transaction. */
+  /** Merges an object, or the text of a JSON or YAML file, into a subtree in one transaction. */
   async putDocument(path: string, document: object | Data, options: PutDocumentOptions = {}): Promise<DocumentWritten> {
-    const { ifMatch, prune, dryRun, lists, acl, key, signal } = options;
+    const { ifMatch, prune, dryRun, lists, values, slashes, acl, key, signal } = options;
     if (ifMatch !== undefined && (typeof ifMatch !== "string" || !ifMatch)) throw new BadArguments("ifMatch must be the etag of a document");
     acl?.forEach(parseAclEntry); // An empty entry would be dropped from the query.
     const headers = { "Content-Type": "application/yaml", ...(ifMatch && { "If-Match": ifMatch }) };
-    const request = { method: "PUT", route: "/v1/documents", path, query: { prune, dry_run: dryRun, lists, acl }, headers };
-    return await this.#send({ ...request, body: encodeDocument(document), write: !dryRun, key, signal });
+    const request = { method: "PUT", route: "/v1/documents", path, query: { prune, dry_run: dryRun, lists, values, slashes, acl }, headers };
+    const written = await this.#send<DocumentWritten>({ ...request, body: encodeDocument(document), write: !dryRun, key, signal });
+    warnOnce(this.#cluster, path, written.warnings);
+    return written;
   }
 
   /** Returns an empty transaction. */

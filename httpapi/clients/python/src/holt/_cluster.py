@@ -26,6 +26,8 @@ MAX_WRITE_RETRIES = 300.0
 """How long a write may be retried. It is half of the time for which the servers store its outcome."""
 MAX_UNKNOWN_KEYS = 10_000
 """How many of the latest writes with an unknown outcome are recognized when the caller repeats them."""
+MAX_WARNED_PATHS = 100
+"""For how many documents a client logs warnings."""
 REFUSAL_TIME = 5.5
 """Long enough for a member to say that it lacks a zxid or a leader, for which it waits five seconds."""
 EARLY_REFUSAL_TIME = 0.5
@@ -104,9 +106,19 @@ class Cluster:
         self._credentials = credentials
         self._preferred = endpoints[0]
         self.reached = False  # Whether a member has ever responded, which shows that the endpoints are right.
-        self._mutex = PerProcess(threading.Lock)  # Guards the two fields below.
+        self._mutex = PerProcess(threading.Lock)  # Guards the fields below.
         self.zxid = 0
         self._unknown_keys: deque[str | None] = deque(maxlen=MAX_UNKNOWN_KEYS)
+        self._warned_paths: set[str] = set()
+
+    def warn_once(self, path: str, warnings: list[str]) -> None:
+        """Logs the first warnings about a document."""
+        with self._mutex.get():
+            if not warnings or path in self._warned_paths or len(self._warned_paths) >= MAX_WARNED_PATHS:
+                return
+            self._warned_paths.add(path)
+        for warning in warnings:
+            log.warning("the document at %s: %s", path, warning)
 
     def saw(self, zxid: int) -> None:
         """Makes later reads at least as recent as zxid."""

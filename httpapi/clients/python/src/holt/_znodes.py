@@ -13,7 +13,11 @@ from ._lifetime import Lifetime, Stopwatch, backoff
 Data = bytes | str
 """Data to write. A string is stored as UTF-8."""
 Values = Literal["typed", "text"]
-"""With "text", every value of a document is a string. Otherwise, booleans, numbers and lists are recognized."""
+"""With "text", every value of a document is a string. With "typed", each value has its JSON type."""
+Slashes = Literal["split", "escape"]
+"""Stores a key such as "text/html" as several levels, or as one znode. Use "escape" for both writes and reads."""
+ValueType = Literal["string", "number", "boolean", "null", "list", "mapping", "inferred"]
+"""The type with which documents read a znode. "inferred" removes the recorded type."""
 
 
 @dataclass(frozen=True)
@@ -68,12 +72,14 @@ class Document:
 class DocumentWritten:
     """The result of `put_document`. `changes` maps paths to "add", "change" or "remove".
 
-    It is None if the first response was lost and the client had to ask again.
+    It is None if the first response was lost and the client had to ask again. `transaction` is the zxid to undo, or
+    None if nothing was written.
     """
 
     zxid: int
     changes: dict[str, str] | None
     warnings: list[str]
+    transaction: int | None = None
 
 
 def to_bytes(data: Data) -> bytes:
@@ -108,8 +114,9 @@ def _parse_acl_entry(text: str) -> dict[str, str]:
     return {"scheme": scheme, "id": identity, "perms": permissions}
 
 
-def _data_fields(data: Data) -> dict[str, str]:
-    return {"data": base64.b64encode(to_bytes(data)).decode(), "encoding": "base64"}
+def _data_fields(data: Data, value_type: ValueType | None) -> dict[str, str]:
+    encoded = {"data": base64.b64encode(to_bytes(data)).decode(), "encoding": "base64"}
+    return encoded if value_type is None else {**encoded, "type": value_type}
 
 
 def _match_fields(if_match: Stat | int | None) -> dict[str, int]:
@@ -125,7 +132,10 @@ def _match_header(if_match: Stat | int | None) -> dict[str, str]:
 
 
 class Transaction:
-    """A list of ops that `commit` applies atomically. Each op sees the effects of the ops before it."""
+    """A list of ops that `commit` applies atomically. Each op sees the effects of the ops before it.
+
+    The `type` of a write sets the type with which documents read the znode. Without it, the znode keeps its type.
+    """
 
     def __init__(self, send: Callable[[Request], Response], ops: Sequence[dict[str, Any]] = ()) -> None:
         self._send, self._ops = send, list(ops)
@@ -144,10 +154,11 @@ class Transaction:
         ttl: float | None = None,
         parents: bool = False,
         acl: str | Sequence[str] = (),
+        type: ValueType | None = None,
     ) -> "Transaction":
         """Creates a znode. The arguments are those of Client.create."""
         mode = ("ephemeral" if ephemeral else "persistent") + ("_sequential" if sequential else "")
-        arguments: dict[str, Any] = {"mode": mode, "parents": parents, **_data_fields(data)}
+        arguments: dict[str, Any] = {"mode": mode, "parents": parents, **_data_fields(data, type)}
         if ttl is not None:
             if ephemeral:
                 raise BadArguments("an ephemeral znode cannot have a TTL")
@@ -156,13 +167,15 @@ class Transaction:
             arguments["acl"] = [_parse_acl_entry(entry) for entry in acl_entries(acl)]
         return self._add("create", path, **arguments)
 
-    def put(self, path: str, data: Data, *, parents: bool = False) -> "Transaction":
+    def put(self, path: str, data: Data, *, parents: bool = False, type: ValueType | None = None) -> "Transaction":
         """Creates a znode or replaces its data. To add a condition, use `create` or `set` instead."""
-        return self._add("put", path, parents=parents, **_data_fields(data))
+        return self._add("put", path, parents=parents, **_data_fields(data, type))
 
-    def set(self, path: str, data: Data, *, if_match: Stat | int | None = None) -> "Transaction":
+    def set(
+        self, path: str, data: Data, *, if_match: Stat | int | None = None, type: ValueType | None = None
+    ) -> "Transaction":
         """Replaces the data of an existing znode."""
-        return self._add("set", path, **_data_fields(data), **_match_fields(if_match))
+        return self._add("set", path, **_data_fields(data, type), **_match_fields(if_match))
 
     def delete(self, path: str, *, if_match: Stat | int | None = None, recursive: bool = False) -> "Transaction":
         """Deletes a znode."""
@@ -291,9 +304,11 @@ class Znodes:
         query, headers = {"recursive": recursive}, _match_header(if_match)
         self._send(Request("DELETE", "/v1/znodes", path, query, headers, write=True, key=key))
 
-    def document(self, path: str, *, values: Values = "typed", linearizable: bool = False) -> Document:
+    def document(
+        self, path: str, *, values: Values = "typed", slashes: Slashes | None = None, linearizable: bool = False
+    ) -> Document:
         """Returns a subtree without its ephemerals as nested dictionaries, or raises NoNode."""
-        query = {"consistency": linearizable and "linearizable", "values": values}
+        query = {"consistency": linearizable and "linearizable", "values": values, "slashes": slashes}
         response = self._send(Request("GET", "/v1/documents", path, query))
         return Document(response.json, response.stream.headers.get("ETag", ""))
 
@@ -306,24 +321,30 @@ class Znodes:
         prune: bool = False,
         dry_run: bool = False,
         lists: Literal["json", "children"] = "json",
+        values: Values | None = None,
+        slashes: Slashes | None = None,
         acl: str | Sequence[str] = (),
         key: str | None = None,
     ) -> DocumentWritten:
-        """Makes a subtree match a mapping, or the text of a JSON or YAML file, in one transaction.
+        """Merges a mapping, or the text of a JSON or YAML file, into a subtree in one transaction.
 
         With the `etag` of a read as `if_match`, it raises BadVersion if any key has been added, changed or removed
-        since. `prune` deletes the znodes that the document lacks, and `acl` protects the new ones.
+        since. `prune` deletes the znodes that the document lacks, and `acl` protects the new ones. A string such as
+        "1234" stays a string with values="typed". The first warnings for each of up to 100 paths are also logged.
         """
         if isinstance(document, Mapping):
             document = json.dumps(dict(document), allow_nan=False, ensure_ascii=False, separators=(",", ":"))
-        query = {"prune": prune, "dry_run": dry_run, "lists": lists, "acl": acl_entries(acl)}
+        query: dict[str, Any] = {"prune": prune, "dry_run": dry_run, "lists": lists, "acl": acl_entries(acl)}
+        query.update(values=values, slashes=slashes)
         headers = {"Content-Type": "application/yaml"}
         if if_match is not None:
             headers["If-Match"] = if_match
         request = Request("PUT", "/v1/documents", path, query, headers, to_bytes(document), write=not dry_run, key=key)
         result = self._send(request).json
         changes = {change["path"]: change["action"] for change in result["changes"]} if "changes" in result else None
-        return DocumentWritten(result["zxid"], changes, result.get("warnings", []))
+        warnings = result.get("warnings", [])
+        self._cluster.warn_once(path, warnings)
+        return DocumentWritten(result["zxid"], changes, warnings, result.get("transaction"))
 
     def transaction(self) -> Transaction:
         """Returns an empty transaction."""
