@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -137,4 +138,13 @@ func TestRenderWatch(t *testing.T) {
 	await("(unreachable)", "first;20;retried;")
 	s.Before(nil)
 	await("", "first;20;retried;during the outage;")
+}
+
+func TestShellReadsAQuotedValueUnchanged(t *testing.T) {
+	const value = "pa$$w0rd 'a' \"b\" `echo c` $(echo d) \\ ~ * é\t\n#\n"
+	put(serve(t), "/secret", value)
+	_, script, _ := holt(t.Context(), `V={{get "/secret" | shellQuote}}; printf %s "$V"`, "render", "-")
+	if got, err := exec.Command("sh", "-c", script).Output(); err != nil || string(got) != value {
+		t.Errorf("%s printed %q, %v, want %q", script, got, err, value)
+	}
 }

@@ -291,3 +291,52 @@ func TestCtrlCOnAFollowingSubcommandEndsOnlyAScript(t *testing.T) {
 		}
 	}
 }
+
+func TestWatchExecRunsForEachPathAfterAReset(t *testing.T) {
+	s := serve(t)
+	put(s, "/routes", "old")
+	backup := s.State()
+	put(s, "/routes", "new")
+	if _, err := s.Node.Restore(t.Context(), backup, true); err != nil {
+		t.Fatal(err)
+	}
+	exit, out, _ := holt(t.Context(), "", "watch", "/app", "/routes", "--since", "5", "--once", "--data",
+		"--exec", `echo $HOLT_EVENT $HOLT_PATH $HOLT_DATA; [ $HOLT_PATH = /routes ]`)
+	if want := "reset /app one\nreset /routes old\n"; out != want || exit != cli.ExitFailed {
+		t.Errorf("watch printed %q and exited with %d, want %q and the failure of the first run", out, exit, want)
+	}
+}
+
+func TestWatchDocumentPrintsEachRelease(t *testing.T) {
+	s := serve(t)
+	put(s, "/shop", "")
+	put(s, "/shop/a", "1")
+	w := start(t, "watch", "--document", "/shop", "--once")
+	w.until("\n")
+	put(s, "/shop/a", "1")
+	s.Apply(znode.PutOp(znode.MustPath("/shop/a"), "2"), znode.PutOp(znode.MustPath("/shop/b"), "true"))
+	w.until(`{"a":1}` + "\n" + `{"a":2,"b":true}` + "\n")
+	if exit := w.interrupt(); exit != cli.ExitDone {
+		t.Errorf("watch --once exited with %d: %s", exit, w.err.String())
+	}
+	tryAll(t, []verbCase{
+		{args: "watch --document /a /b", exit: cli.ExitUsage, err: "one path"},
+		{args: "watch --document /a --since 1", exit: cli.ExitUsage, err: "--since"},
+		{args: "watch --document /a//b", exit: cli.ExitUsage, err: "(bad_arguments)"},
+	})
+}
+
+func TestWatchDocumentKeepsItsServiceWithoutAUsableDocument(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `echo "$HOLT_EVENT=${HOLT_DATA-unset}" >>starts; echo "starts:" $(cat starts); exec sleep 300`)
+	p := e.start("holt watch --document /shop --restart --exec 'sh program'")
+	p.Await("does not exist")
+	e.server.Apply(znode.PutOp(znode.MustPath("/shop"), ""), znode.PutOp(znode.MustPath("/shop/a"), "1"))
+	p.Await("starts: open")
+	put(e.server, "/shop/a", strings.Repeat("x", 64<<10))
+	p.Await("too large for HOLT_DATA")
+	put(e.server, "/shop/a", "\xff")
+	p.Await("UTF-8")
+	put(e.server, "/shop/a", "2")
+	p.Await(`starts: open=\{"a":1\} DocumentChanged=\{"a":2\}`)
+}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"holt/httpapi/wire"
 )
@@ -38,7 +40,7 @@ const (
 )
 
 // WithSlashes returns a Client that reads and writes documents with the given option. It shares its connections and its
-// latest zxid with c.
+// latest zxid with c. The Client of a new Session does not inherit the option.
 func (c *Client) WithSlashes(slashes Slashes) *Client {
 	d := *c
 	d.slashes = slashes
@@ -63,7 +65,11 @@ func (c *Client) Document(ctx context.Context, path string, v any, how Consisten
 
 // DocumentIfChanged is like Document, but returns NotModified if the document still has the given ETag.
 func (c *Client) DocumentIfChanged(ctx context.Context, path, tag string, v any, how Consistency) (*Document, error) {
-	body, read, err := c.readDocument(ctx, path, tag, TextValues, how)
+	q := c.documentRead(path, TextValues, how)
+	if tag != "" {
+		q.header = map[string]string{"If-None-Match": tag}
+	}
+	body, read, err := documentOf(c.do(ctx, q))
 	if err != nil {
 		return nil, err
 	}
@@ -73,26 +79,29 @@ func (c *Client) DocumentIfChanged(ctx context.Context, path, tag string, v any,
 	return read, nil
 }
 
-// DocumentJSON is like DocumentIfChanged, but returns JSON with typed values, as the other languages read it. An empty tag
-// makes the read unconditional.
-func (c *Client) DocumentJSON(ctx context.Context, path, tag string, how Consistency) (json.RawMessage, *Document, error) {
-	return c.readDocument(ctx, path, tag, TypedValues, how)
+// DocumentJSON is like Document, but returns JSON with typed values, as the other languages read it.
+func (c *Client) DocumentJSON(ctx context.Context, path string, how Consistency) (json.RawMessage, *Document, error) {
+	return documentOf(c.do(ctx, c.documentRead(path, TypedValues, how)))
 }
 
-func (c *Client) readDocument(ctx context.Context, path, tag string, values Values, how Consistency) ([]byte, *Document, error) {
+// AwaitDocumentJSON is like Await for the result of DocumentJSON.
+func (c *Client) AwaitDocumentJSON(ctx context.Context, path, tag string, wait time.Duration) (json.RawMessage, *Document, error) {
+	return documentOf(c.await(ctx, c.documentRead(path, TypedValues, Local), tag, wait))
+}
+
+func (c *Client) documentRead(path string, values Values, how Consistency) *call {
 	query := how.queryWith("values", string(values))
 	if c.slashes != "" {
 		query.Set("slashes", string(c.slashes))
 	}
-	q := &call{method: http.MethodGet, prefix: documentsPrefix, path: path, query: query, limit: MaxJSONAnswer}
-	if tag != "" {
-		q.header = map[string]string{"If-None-Match": tag}
-	}
-	a, err := c.do(ctx, q)
+	return &call{method: http.MethodGet, prefix: documentsPrefix, path: path, query: query, limit: MaxJSONAnswer}
+}
+
+func documentOf(a *response, err error) (json.RawMessage, *Document, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return a.body, &Document{Tag: tagOf(a.header), Zxid: a.zxid}, nil
+	return bytes.TrimSpace(a.body), &Document{Tag: tagOf(a.header), Zxid: a.zxid}, nil
 }
 
 // DocumentOptions holds the options of PutDocument.

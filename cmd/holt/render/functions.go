@@ -16,6 +16,9 @@ import (
 // errNotInSnapshot aborts an execution that needs a larger snapshot.
 var errNotInSnapshot = errors.New("the path is not in the snapshot")
 
+// errOutdatedSnapshot aborts an execution that needs a newer snapshot.
+var errOutdatedSnapshot = errors.New("the document keeps changing, and the history does not have its earlier state")
+
 // znodeError is a missing or unreadable znode.
 type znodeError struct{ problem wire.Problem }
 
@@ -45,6 +48,13 @@ type execution struct {
 	client *client.Client
 	snap   *snapshot
 	used   dependencies
+
+	documents map[documentKey]any // saves a request for each repeated call
+}
+
+type documentKey struct {
+	path    string
+	slashes client.Slashes
 }
 
 func (e *execution) functions() template.FuncMap {
@@ -53,6 +63,8 @@ func (e *execution) functions() template.FuncMap {
 		"exists": func(p string) (bool, error) { return e.lookUp(p, znodeOnly) },
 		"ls":     func(p string) ([]Entry, error) { return e.list(p, withChildren) },
 		"tree":   func(p string) ([]Entry, error) { return e.list(p, withDescendants) },
+
+		"document": e.document,
 	}
 }
 
@@ -126,4 +138,45 @@ func (e *execution) list(root string, at depth) ([]Entry, error) {
 	}
 	err := visit(root)
 	return entries, err
+}
+
+// document returns the subtree at p as typed values.
+func (e *execution) document(p string, options ...string) (any, error) {
+	key := documentKey{path: p}
+	for _, option := range options {
+		if option != "slashes=escape" {
+			return nil, errors.New(`the only option is "slashes=escape"`)
+		}
+		key.slashes = client.EscapeSlashes
+	}
+	if exists, err := e.lookUp(p, withDescendants); err != nil {
+		return nil, err
+	} else if !exists {
+		return nil, missing(p)
+	}
+	if value, ok := e.documents[key]; ok {
+		return value, nil
+	}
+	body, err := e.readDocument(e.client.WithSlashes(key.slashes), p)
+	if err != nil {
+		return nil, err
+	}
+	e.documents[key], err = parseJSON(string(body))
+	return e.documents[key], err
+}
+
+// readDocument returns a document as it was in the snapshot, which itself lacks the types. It needs the history only if
+// the document has changed since.
+func (e *execution) readDocument(c *client.Client, p string) ([]byte, error) {
+	var tag znode.DocumentTag
+	e.snap.addToTag(&tag, p)
+	body, read, err := c.DocumentJSON(e.ctx, p, client.Local)
+	if err != nil || read.Tag == tag.String() {
+		return body, err
+	}
+	body, read, err = c.At(client.AtZxid(e.snap.zxid)).DocumentJSON(e.ctx, p, client.Local)
+	if err != nil || read.Tag != tag.String() {
+		return nil, errOutdatedSnapshot
+	}
+	return body, nil
 }

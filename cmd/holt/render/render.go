@@ -21,6 +21,9 @@ import (
 // MaxOutputBytes limits the size of a rendered template.
 const MaxOutputBytes = 64 << 20
 
+// maxOutdatedSnapshots limits how often one Render starts over because a document has changed.
+const maxOutdatedSnapshots = 8
+
 // Template is a parsed template. It remembers the znodes that the last Render used. It is not safe for concurrent use.
 type Template struct {
 	parsed *template.Template
@@ -49,19 +52,24 @@ func (t *Template) Render(ctx context.Context, c *client.Client, consistency cli
 			return nil, err
 		}
 	}
-	// Each round adds to wanted, and takeSnapshot limits its size.
+	// Each round adds to outdated or to wanted, whose size takeSnapshot limits.
+	outdated := 0
 	for {
 		snap, err := takeSnapshot(ctx, c, wanted)
 		if err != nil {
 			return nil, err
 		}
-		e := &execution{ctx: ctx, client: c, snap: snap, used: dependencies{}}
+		e := &execution{ctx: ctx, client: c, snap: snap, used: dependencies{}, documents: map[documentKey]any{}}
 		var out limitedBuffer
 		err = t.parsed.Funcs(e.functions()).Execute(&out, nil)
 		if errors.Is(err, errNotInSnapshot) {
 			for path, depth := range e.used {
 				wanted.add(path, depth)
 			}
+			continue
+		}
+		if errors.Is(err, errOutdatedSnapshot) && outdated < maxOutdatedSnapshots {
+			outdated++
 			continue
 		}
 		t.used, t.zxid, t.skipUnreadable = e.used, snap.zxid, snap.skipUnreadable

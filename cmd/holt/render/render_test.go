@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -65,6 +66,8 @@ func TestFunctions(t *testing.T) {
 	_, c := newServer(t, "/s=root", "/s/b=2", "/s/a=1", "/s/a/x= deep\n", "/s/a-=3", "/empty=", "/active=/s/b", "/raw=\xff{{.}}",
 		`/db={"port":5432,"big":12345678901234567890,"ratio":0.10,"none":null,"hosts":["<a>"]}`, `/two={} {}`)
 	for source, want := range map[string]string{
+		`{{with document "/s"}}{{add .b 1}} {{toJSON .a}}{{end}}`:           `3 {".":1,"x":" deep\n"}`,
+		`{{shellQuote 1}} {{json "[true]" | shellQuote}} {{shellQuote ""}}`: `'1' '[true]' ''`,
 		`no znodes`: "no znodes",
 		`{{get "/s"}} {{get "/raw"}} {{get (get "/active")}}`:                  "root \xff{{.}} 2",
 		`{{get "/none" "default"}}/{{get "/empty" "default"}}/`:                "default//",
@@ -86,6 +89,11 @@ func TestFunctions(t *testing.T) {
 	for source, want := range map[string]string{
 		"\n" + `{{get "/none"}}`:                       "t:2:2",
 		`{{ls "/none"}}`:                               "/none does not exist",
+		`{{document "/none"}}`:                         "/none does not exist",
+		`{{document "/raw"}}`:                          "UTF-8",
+		`{{document "/s" "escape"}}`:                   "slashes=escape",
+		`{{index (document "/s") "z" | shellQuote}}`:   "is missing",
+		`{{shellQuote "\x00"}}`:                        "NUL",
 		`{{get "s"}}`:                                  "invalid path",
 		`{{get "/s" "a" "b"}}`:                         "at most one default",
 		`{{(get "/db" | json).typo}}`:                  `no entry for key "typo"`,
@@ -201,5 +209,39 @@ func TestConstantChangesDoNotPostponeARenderForever(t *testing.T) {
 	defer cancel()
 	if err := tmpl.Wait(ctx, c, WaitOptions{Quiet: time.Hour, MaxDelay: time.Millisecond}); err != nil {
 		t.Errorf("Wait ignored MaxDelay: %v", err)
+	}
+}
+
+func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
+	for _, c := range []struct {
+		history bool
+		writes  int64 // one before each read of the document
+		want    string
+	}{
+		{true, 100, "0 0"},
+		{false, 2, "2 2"},
+		{false, 100, errOutdatedSnapshot.Error()},
+	} {
+		s, reader := newServer(t)
+		var reads atomic.Int64
+		release := func() {
+			values := map[string]any{"app": map[string]any{"n": reads.Load()}, "copy": reads.Load()}
+			if _, err := reader.PutDocument(t.Context(), "/", values, client.DocumentOptions{}); err != nil {
+				t.Error(err)
+			}
+		}
+		release()
+		s.Before(func(w http.ResponseWriter, r *http.Request) {
+			past := r.URL.Query().Has("at")
+			switch {
+			case past && !c.history:
+				w.WriteHeader(http.StatusGone)
+			case !past && r.URL.Path == "/v1/documents/app" && reads.Add(1) <= c.writes:
+				release()
+			}
+		})
+		if got := textOf(t, reader, mustParse(t, `{{get "/copy"}} {{(document "/app").n}}`)); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%+v: rendered %q", c, got)
+		}
 	}
 }

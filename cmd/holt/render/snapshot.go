@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"holt/httpapi/client"
+	"holt/raftfsm/znode"
 )
 
 const (
@@ -81,6 +82,8 @@ type snapshot struct {
 type snapshotZnode struct {
 	data        string
 	numChildren int64 // including unreadable ones
+	mzxid       znode.Zxid
+	ephemeral   bool
 }
 
 // takeSnapshot reads the initial state of a watch, which is the one request that returns many subtrees at the same zxid.
@@ -118,7 +121,8 @@ func readInitialState(ctx context.Context, c *client.Client, scope dependencies,
 			if size += len(m.Znode.Path) + len(m.Data); size > MaxSnapshotBytes {
 				return nil, fmt.Errorf("the subtrees that the template reads are larger than %d MiB", MaxSnapshotBytes>>20)
 			}
-			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), m.Znode.Stat.NumChildren}
+			stat := m.Znode.Stat
+			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), stat.NumChildren, znode.Zxid(stat.Mzxid), stat.EphemeralOwner != ""}
 		}
 	}
 	return nil, fmt.Errorf("the watch of %s ended before its initial state was complete", options.Paths[0])
@@ -139,4 +143,14 @@ func (s *snapshot) indexChildren() {
 func (s *snapshot) hasAllChildren(p string) bool {
 	n, ok := s.znodes[p]
 	return ok && int64(len(s.children[p])) == n.numChildren
+}
+
+// addToTag adds the znodes of the document at p to its ETag.
+func (s *snapshot) addToTag(tag *znode.DocumentTag, p string) {
+	if n := s.znodes[p]; !n.ephemeral {
+		tag.Add(n.mzxid)
+	}
+	for _, child := range s.children[p] {
+		s.addToTag(tag, child)
+	}
 }

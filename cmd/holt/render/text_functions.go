@@ -45,6 +45,7 @@ func textFunctions() template.FuncMap {
 		"split":      split,
 		"join":       join,
 		"indent":     indent,
+		"shellQuote": shellQuote,
 
 		"match":           matchWhole,
 		"regexReplaceAll": regexReplaceAll,
@@ -81,6 +82,25 @@ func lookUpEnv(name string) any {
 		return value
 	}
 	return unsetVariable("")
+}
+
+// shellQuote returns a value as one word of a POSIX shell. A value other than text is written as JSON.
+func shellQuote(value any) (quoted string, err error) {
+	var text string
+	switch value.(type) {
+	case nil, unsetVariable:
+		return "", errMissingValue
+	case string, Entry:
+		text = fmt.Sprint(value)
+	default:
+		if text, err = formatJSON(value, ""); err != nil {
+			return "", err
+		}
+	}
+	if strings.ContainsRune(text, 0) {
+		return "", errors.New("a shell cannot hold a NUL byte; encode the value with base64Encode")
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'", nil
 }
 
 // split is strings.Split, except that an empty text has no parts.

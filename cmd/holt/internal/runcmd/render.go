@@ -47,10 +47,12 @@ func (*Render) Help() string {
   exists PATH          whether a znode exists
   ls PATH              its children, each with .Name, .Path and .Data
   tree PATH            all its descendants, with the same fields
+  document PATH        its subtree as typed values: {{(document "/app").db.port}}
   json TEXT            the parsed value: {{(get "/db" | json).port}}
   default X VALUE      X if VALUE is missing or null: {{index . "tls" | default true}}
   env NAME             an environment variable, which is missing if it is not set
   toJSON VALUE         the value encoded as JSON
+  shellQuote VALUE     the value as one word for a shell
   match REGEXP TEXT    whether the whole text matches
 
 These take the text last, as in {{get "/hosts" | split ","}}: trim, trimPrefix, trimSuffix, hasPrefix, hasSuffix, contains,

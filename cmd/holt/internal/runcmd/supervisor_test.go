@@ -29,7 +29,7 @@ func TestProgramExitDoesNotOvertakeInterrupt(t *testing.T) {
 		"command": func(ctx context.Context, sh *shellRunner, line string) { _ = sh.run(ctx, line) },
 		"service": func(ctx context.Context, sh *shellRunner, line string) {
 			changes := newPendingChange(0)
-			changes.set([]string{"HOLT_EVENT=open"}, true)
+			changes.add(pendingRun{env: []string{"HOLT_EVENT=open"}})
 			_, _ = (&Watch{Exec: line, Restart: true}).runService(ctx, sh, changes)
 		},
 	}

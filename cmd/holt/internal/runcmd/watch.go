@@ -2,6 +2,7 @@ package runcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 type Watch struct {
 	cli.ClientFlags
+	cli.DocumentFlags
 	Paths     []string      `arg:"" name:"path" help:"The znodes to watch. They do not have to exist." completes:"znode" slash:"ok"`
 	Recursive bool          `help:"Also watch all descendants."`
 	Events    string        `enum:"all,data,children" default:"all" help:"Events to report: all (default), data (created, deleted, data changed) or children (children changed; not with --recursive)."`
@@ -37,10 +39,13 @@ the last message to --since.
 
 CMD is run by /bin/sh -c, one run at a time. HOLT_EVENT (such as NodeDataChanged), HOLT_PATH and HOLT_ZXID describe the
 change. With --data, HOLT_DATA holds the data, unless the znode is gone or its data has NUL bytes or exceeds 64 KiB.
-If HOLT_EVENT is open or reset, HOLT_PATH is the first path and HOLT_DATA is its current data.
 Changes that arrive during a run cause one more run, for the last of them. With --initial, CMD first runs once for the
-current state (HOLT_EVENT is open). After a reset, HOLT_EVENT is reset. If CMD fails, the failure is reported and the
-watch continues; with --once, the exit status is 1.
+current state of the first path (HOLT_EVENT is open). After a reset, it runs for each path (HOLT_EVENT is reset).
+If CMD fails, the failure is reported and the watch continues; with --once, the exit status is 1.
+
+With --document, holt prints the subtree as one line of JSON, or passes it to CMD as HOLT_DATA, at the start and after
+each change (HOLT_EVENT is DocumentChanged). If the document is deleted, becomes unreadable or outgrows HOLT_DATA, holt
+reports that, leaves CMD as it is and keeps watching.
 
 With --restart or --signal, CMD is a service that must stay in the foreground. It is started at once (HOLT_EVENT is
 open), and restarted or signalled after each change. If it exits on its own, holt exits with the same status.
@@ -57,14 +62,22 @@ func (cmd *Watch) Run(ctx context.Context, con *cli.Console, c *client.Client) e
 	if cmd.Recursive && cmd.Events == "children" {
 		return cli.Usagef("--events children cannot be used with --recursive, which reports the creation and deletion of each child")
 	}
-	if err := cmd.checkExecFlags(); err != nil {
+	if err := cmp.Or(cmd.checkExecFlags(), cmd.checkDocumentFlags()); err != nil {
 		return err
 	}
-	var err error
-	if cmd.Exec == "" {
-		err = cmd.follow(ctx, c, func(m client.Message) error { return errors.Join(cmd.print(con, m), con.Flush()) })
-	} else {
+	c, err := cmd.DocumentClient(c)
+	switch {
+	case err != nil:
+		return err
+	case cmd.Exec != "":
 		err = cmd.execOnChange(ctx, c, con)
+	case cmd.Document:
+		err = cmd.followDocument(ctx, c, con, func(_ uint64, e client.Event) error {
+			_, err := fmt.Fprintf(con.Out, "%s\n", e.Data)
+			return errors.Join(err, con.Flush())
+		})
+	default:
+		err = cmd.follow(ctx, c, func(m client.Message) error { return errors.Join(cmd.print(con, m), con.Flush()) })
 	}
 	propagateCtrlCInScript(ctx)
 	if errors.Is(err, context.Canceled) && !cmd.Once {

@@ -36,22 +36,7 @@ func (cmd *Watch) execOnChange(ctx context.Context, c *client.Client, con *cli.C
 	watchErr := make(chan error, 1)
 	go func() {
 		defer changes.close()
-		reader := &dataReader{client: c, con: con}
-		watchErr <- cmd.follow(watching, c, func(m client.Message) error {
-			env := cmd.changeEnv(m)
-			if env == nil {
-				return nil
-			}
-			switch data, err := cmd.currentData(watching, reader, m); {
-			case err == nil:
-				changes.set(append(env, data...), m.Kind == client.Open)
-			case watching.Err() != nil, cmd.Once, m.Kind == client.Open:
-				return err
-			default: // CMD would take missing data for an empty znode.
-				fmt.Fprintln(con.Err, cli.FormatError("watch", err), "(the change is skipped)")
-			}
-			return nil
-		})
+		watchErr <- cmd.collectChanges(watching, c, con, changes)
 	}()
 
 	if cmd.isService() {
@@ -72,50 +57,86 @@ func (cmd *Watch) execOnChange(ctx context.Context, c *client.Client, con *cli.C
 	return lastErr
 }
 
-// runEach runs CMD for one change at a time until the watch ends, and returns the error of the last run.
-func (cmd *Watch) runEach(ctx context.Context, sh *shellRunner, changes *pendingChange) (err error) {
+// collectChanges adds a run for each change until the watch ends.
+func (cmd *Watch) collectChanges(ctx context.Context, c *client.Client, con *cli.Console, changes *pendingChange) error {
+	if cmd.Document {
+		return cmd.followDocument(ctx, c, con, func(zxid uint64, e client.Event) error {
+			changes.add(cmd.runFor(zxid, e, dataVariable(e.Data)))
+			return nil
+		})
+	}
+	reader := &dataReader{client: c, con: con}
+	return cmd.follow(ctx, c, func(m client.Message) error {
+		for _, e := range cmd.eventsOf(m) {
+			switch data, err := cmd.currentData(ctx, reader, m, e); {
+			case err == nil:
+				changes.add(cmd.runFor(m.Zxid, e, data))
+			case ctx.Err() != nil, cmd.Once, m.Kind == client.Open:
+				return err
+			default: // CMD would take missing data for an empty znode.
+				fmt.Fprintln(con.Err, cli.FormatError("watch", err), "(the change is skipped)")
+			}
+		}
+		return nil
+	})
+}
+
+// runEach runs CMD for one change at a time until the watch ends, and returns the error of the last change.
+func (cmd *Watch) runEach(ctx context.Context, sh *shellRunner, changes *pendingChange) (lastErr error) {
+	var previous pendingRun
 	for range changes.ready {
-		env, closed := changes.take()
-		if env != nil {
-			if err = ctx.Err(); err == nil {
-				err = sh.run(ctx, cmd.Exec, env...)
+		run, closed := changes.take()
+		if run.env != nil {
+			err := ctx.Err()
+			if err == nil {
+				err = sh.run(ctx, cmd.Exec, run.env...)
 			}
 			if err != nil && ctx.Err() == nil {
 				if err = fmt.Errorf("--exec: %w", err); !cmd.Once {
 					fmt.Fprintln(sh.con.Err, cli.FormatError("watch", err))
 				}
 			}
+			if err != nil || !previous.required { // The runs of a reset count as one change.
+				lastErr = err
+			}
+			previous = run
 		}
 		if closed {
 			break
 		}
 	}
-	return err
+	return lastErr
 }
 
-// changeEnv returns the variables that describe a message to CMD, or nil if the message does not call for a run.
-func (cmd *Watch) changeEnv(m client.Message) []string {
-	e := cmd.eventOf(m)
-	if e.Type == "" {
-		return nil
+// runFor returns the run that describes an event to CMD.
+func (cmd *Watch) runFor(zxid uint64, e client.Event, data []string) pendingRun {
+	env := []string{"HOLT_ZXID=" + strconv.FormatUint(zxid, 10), "HOLT_EVENT=" + e.Type, "HOLT_PATH=" + e.Path}
+	return pendingRun{
+		path:     e.Path,
+		env:      append(env, data...),
+		urgent:   e.Type == string(client.Open),
+		required: e.Type == string(client.Reset) && !cmd.isService(),
 	}
-	return []string{"HOLT_ZXID=" + strconv.FormatUint(m.Zxid, 10), "HOLT_EVENT=" + e.Type, "HOLT_PATH=" + e.Path}
 }
 
-// eventOf returns the event that stands for a message. It has no type if the message does not call for a run.
-func (cmd *Watch) eventOf(m client.Message) client.Event {
+// eventsOf returns one event for each run that a message calls for.
+func (cmd *Watch) eventsOf(m client.Message) (events []client.Event) {
 	switch {
+	case m.Kind == client.Reset && !cmd.isService(): // The events of a reset are incomplete, so any path may have changed.
+		for _, path := range cmd.Paths {
+			events = append(events, client.Event{Type: string(m.Kind), Path: path})
+		}
 	case m.Kind == client.Reset, m.Kind == client.Open && (cmd.Initial || cmd.isService()):
-		return client.Event{Type: string(m.Kind), Path: cmd.Paths[0]} // The events of a reset are incomplete.
+		events = []client.Event{{Type: string(m.Kind), Path: cmd.Paths[0]}}
 	case len(m.Events) > 0:
-		return m.Events[len(m.Events)-1]
+		events = m.Events[len(m.Events)-1:]
 	}
-	return client.Event{}
+	return events
 }
 
 // currentData returns the entry for HOLT_DATA. Every run needs it, because it may replace the run for an earlier change.
-func (cmd *Watch) currentData(ctx context.Context, reader *dataReader, m client.Message) ([]string, error) {
-	switch e := cmd.eventOf(m); {
+func (cmd *Watch) currentData(ctx context.Context, reader *dataReader, m client.Message, e client.Event) ([]string, error) {
+	switch {
 	case !cmd.Data, e.Type == "NodeDeleted":
 		return nil, nil
 	case e.Data != nil:
@@ -160,36 +181,49 @@ func (r *dataReader) variable(ctx context.Context, path string, m client.Message
 	}
 }
 
-// pendingChange holds the latest change that CMD has not been told about. A newer change replaces an older one.
+// pendingRun is a run of CMD that has not started.
+type pendingRun struct {
+	path     string
+	env      []string // the variables that describe the change, or nil if there is none
+	urgent   bool     // whether --debounce does not delay the run
+	required bool     // whether only a run for the same path may replace it
+}
+
+// pendingChange holds the changes that CMD has not been told about: the latest one, and at most one required run for each
+// watched path.
 type pendingChange struct {
 	debounce time.Duration
 	ready    chan struct{} // receives a value when take may have something to return
 
-	mu       sync.Mutex  // guards the fields below
-	env      []string    // the variables that describe the change, or nil if there is none
-	due      bool        // whether the change has been delayed for long enough
-	deadline time.Time   // the latest time at which the change becomes due
-	timer    *time.Timer // makes the change due; nil before the first delayed change
-	closed   bool        // whether the watch has ended
+	mu       sync.Mutex   // guards the fields below
+	runs     []pendingRun // oldest first
+	due      bool         // whether the change has been delayed for long enough
+	deadline time.Time    // the latest time at which the change becomes due
+	timer    *time.Timer  // makes the change due; nil before the first delayed change
+	closed   bool         // whether the watch has ended
 }
 
 func newPendingChange(debounce time.Duration) *pendingChange {
 	return &pendingChange{debounce: debounce, ready: make(chan struct{}, 1)}
 }
 
-// set records a change. Unless it is urgent, it becomes due when no other change has arrived for the debounce time.
-func (p *pendingChange) set(env []string, urgent bool) {
+// add records a change. Unless it is urgent, it becomes due when no other change has arrived for the debounce time.
+func (p *pendingChange) add(run pendingRun) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.env == nil {
+	if len(p.runs) == 0 {
 		p.deadline = time.Now().Add(maxDebouncePeriods * p.debounce)
 	}
-	p.env = env
+	if slices.ContainsFunc(p.runs, func(old pendingRun) bool { return old.required && old.path == run.path }) {
+		run.required = true
+	}
+	p.runs = slices.DeleteFunc(p.runs, func(old pendingRun) bool { return !old.required || old.path == run.path })
+	p.runs = append(p.runs, run)
 	if p.timer != nil {
 		p.timer.Stop()
 	}
 	delay := min(p.debounce, time.Until(p.deadline))
-	if p.due = urgent || delay <= 0; p.due {
+	if p.due = run.urgent || delay <= 0; p.due {
 		p.wake()
 		return
 	}
@@ -212,14 +246,18 @@ func (p *pendingChange) close() {
 	p.wake()
 }
 
-// take removes and returns the change if one is due, and reports whether the watch has ended.
-func (p *pendingChange) take() (env []string, closed bool) {
+// take removes and returns the next run if one is due, and reports whether no other will follow.
+func (p *pendingChange) take() (run pendingRun, closed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.due {
-		env, p.env = p.env, nil
+	if p.due && len(p.runs) > 0 {
+		run = p.runs[0]
+		p.runs = slices.Delete(p.runs, 0, 1)
+		if len(p.runs) > 0 {
+			p.wake()
+		}
 	}
-	return env, p.closed
+	return run, p.closed && len(p.runs) == 0
 }
 
 func (p *pendingChange) wake() {
@@ -273,11 +311,11 @@ func (cmd *Watch) runService(ctx context.Context, sh *shellRunner, changes *pend
 			return true, err
 		case <-changes.ready:
 		}
-		env, closed := changes.take()
+		run, closed := changes.take()
 		switch {
 		case closed:
 			return false, nil
-		case env == nil:
+		case run.env == nil:
 		case service != nil && cmd.Signal != "":
 			service.Notify(serviceSignals[cmd.signalName()])
 		default:
@@ -285,10 +323,10 @@ func (cmd *Watch) runService(ctx context.Context, sh *shellRunner, changes *pend
 			// The new instance also covers the changes that arrived while the old one was shutting down.
 			if newer, closed := changes.take(); closed || ctx.Err() != nil {
 				return false, nil
-			} else if newer != nil {
-				env = newer
+			} else if newer.env != nil {
+				run = newer
 			}
-			if service, err = cmd.startService(sh, env); err != nil {
+			if service, err = cmd.startService(sh, run.env); err != nil {
 				return true, err
 			}
 			serviceExited = service.Exited()

@@ -27,9 +27,9 @@ func TestDebounceDelaysUntilChangesPause(t *testing.T) {
 			go func() {
 				runs := ""
 				for range changes.ready {
-					env, closed := changes.take()
-					if env != nil {
-						runs += fmt.Sprintf("%s at %v;", env[0], time.Since(began))
+					run, closed := changes.take()
+					if run.env != nil {
+						runs += fmt.Sprintf("%s at %v;", run.env[0], time.Since(began))
 					}
 					if closed {
 						break
@@ -38,7 +38,7 @@ func TestDebounceDelaysUntilChangesPause(t *testing.T) {
 				result <- runs
 			}()
 			for n := range c.changes {
-				changes.set([]string{fmt.Sprint(n + 1)}, false)
+				changes.add(pendingRun{env: []string{fmt.Sprint(n + 1)}})
 				time.Sleep(600 * time.Millisecond)
 			}
 			time.Sleep(time.Minute)
@@ -74,7 +74,7 @@ func TestWatchExecGathersChanges(t *testing.T) {
 	changes, finished := newPendingChange(0), make(chan error)
 	go func() { finished <- cmd.runEach(t.Context(), sh, changes) }()
 	change := func(z uint64) {
-		changes.set(cmd.changeEnv(client.Message{Zxid: z, Events: []client.Event{{Type: "NodeDataChanged", Path: "/a"}}}), false)
+		changes.add(cmd.runFor(z, client.Event{Type: "NodeDataChanged", Path: "/a"}, nil))
 	}
 	change(1)
 	for deadline := time.Now().Add(time.Minute); printed() == "" && time.Now().Before(deadline); {
@@ -89,5 +89,25 @@ func TestWatchExecGathersChanges(t *testing.T) {
 	changes.close()
 	if err := <-finished; err != nil || printed() != "begin 1\nend 1\nbegin 4\nend 4\n" {
 		t.Errorf("%v, %q", err, printed())
+	}
+}
+
+func TestLaterChangesHideNoPathOfAReset(t *testing.T) {
+	for restart, want := range map[bool]string{false: "/c HOLT_ZXID=0;/b HOLT_ZXID=1;/a HOLT_ZXID=3;", true: "/a HOLT_ZXID=3;"} {
+		cmd := &Watch{Paths: []string{"/a", "/b", "/c"}, Restart: restart}
+		changes := newPendingChange(0)
+		for _, e := range cmd.eventsOf(client.Message{Kind: client.Reset}) {
+			changes.add(cmd.runFor(0, e, nil))
+		}
+		for i, path := range []string{"/b", "/a/child", "/a"} {
+			changes.add(cmd.runFor(uint64(i+1), client.Event{Type: "NodeDataChanged", Path: path}, nil))
+		}
+		got := ""
+		for run, _ := changes.take(); run.env != nil; run, _ = changes.take() {
+			got += run.path + " " + run.env[0] + ";"
+		}
+		if got != want {
+			t.Errorf("with --restart=%t, the runs are %q, want %q", restart, got, want)
+		}
 	}
 }
