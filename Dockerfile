@@ -19,6 +19,7 @@ COPY httpapi httpapi
 COPY raftfsm raftfsm
 COPY sessions sessions
 COPY web web
+COPY LICENSE ./
 # The version that "holt version" and the metrics report. It is optional.
 ARG VERSION=
 # The modification time of all files in the image, in seconds since 1970.
@@ -26,7 +27,9 @@ ARG SOURCE_DATE_EPOCH=0
 # Go's build cache is deleted because no later build reuses it.
 RUN go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=${VERSION}" -o /image/holt ./cmd/holt \
  && go clean -cache \
- && mkdir -p /image/etc/ssl/certs /volume/data \
+ && mkdir -p /image/etc/ssl/certs /image/licenses /volume/data \
+ && cat LICENSE >/image/licenses/LICENSE \
+ && sh cmd/holt/dist/licenses >/image/licenses/THIRD_PARTY_LICENSES \
  && cp /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ \
  && chmod 700 /volume/data \
  && find /image /volume -exec touch -h -d "@${SOURCE_DATE_EPOCH}" {} +
@@ -48,7 +51,7 @@ USER 65532:65532
 VOLUME /data
 EXPOSE 7070 7071
 STOPSIGNAL SIGTERM
-# Each check starts a process, which is expensive for an idle member. Docker 25 and later check every 5 s until the first success.
+# Each check starts a process, which is expensive for an idle member. Docker 26.1 and later check every 5 s until the first success.
 HEALTHCHECK --interval=15s --timeout=4s --start-period=30s --retries=2 CMD ["/holt", "health"]
 ENTRYPOINT ["/holt"]
 CMD ["serve"]

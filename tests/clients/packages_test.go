@@ -124,3 +124,26 @@ func TestPackagesInstallFromAGitURL(t *testing.T) {
 		script='import { Client } from "holt-client"; console.log((await new Client().get("/greeting")).text)'
 		[ "$(node --input-type=module --eval "$script")" = hello ]`))
 }
+
+// pip keeps the installed package if the new commit declares the same version.
+func TestPipUpgradesThePreviousReleaseFromGit(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	requirePackages(t)
+	check(t, shell(t.TempDir(), `
+		sources=httpapi/clients/python
+		export PYTHONPATH=$("$PYTHON" -c 'import site; print(site.getsitepackages()[0])') # for pip and setuptools
+		"$PYTHON" -m venv --without-pip venv
+		git init --quiet repository
+		install() {
+			git -C repository add .
+			git -C repository -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty --message copy
+			venv/bin/python -m pip install --quiet --no-index --no-build-isolation --upgrade "git+file://$PWD/repository#subdirectory=$sources"
+		}
+		git -C "$ROOT" archive `+harness.PreviousCommit+` .gitignore $sources | tar -x -C repository
+		install
+		rm -r repository/$sources
+		cp -r "$ROOT/$sources" repository/$sources
+		install
+		diff -r --exclude=__pycache__ "$ROOT/$sources/src/holt" venv/lib/python*/site-packages/holt`))
+}

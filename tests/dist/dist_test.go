@@ -2,14 +2,18 @@
 package dist
 
 import (
+	"debug/buildinfo"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
@@ -76,8 +80,56 @@ func TestInstalledFromTheArchive(t *testing.T) {
 	to := t.TempDir()
 	run(t, nil, "tar", "-C", to, "--strip-components=1", "-xzf", one(t, dist, "*.tar.gz"))
 	checkLinks(t, to)
+	checkLicences(t, filepath.Join(to, "holt"), to)
+	t.Run("example", func(t *testing.T) { runExample(t, to) })
 	use(t, filepath.Join(to, "holt"), filepath.Join(to, "completion", "holt.bash"), filepath.Join(to, "completion", "holt.zsh"),
 		filepath.Join(to, "completion", "holt.fish"))
+}
+
+// checkLicences verifies that dir has the licence of every module that is linked into the binary.
+func checkLicences(t *testing.T, binary, dir string) {
+	t.Helper()
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wanted := []string{"Mozilla Public License", "The Go Authors", "CodeMirror"}
+	for _, module := range info.Deps {
+		wanted = append(wanted, module.Path+"@"+module.Version)
+	}
+	text := run(t, nil, "cat", filepath.Join(dir, "THIRD_PARTY_LICENSES"))
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			t.Errorf("THIRD_PARTY_LICENSES lacks %s", want)
+		}
+	}
+}
+
+// runExample starts the example application of an unpacked archive, and waits until its worker has finished a job.
+func runExample(t *testing.T, dir string) {
+	needs.Program(t, "python3")
+	needs.Program(t, "curl")
+	const script = `docs/example/run &
+		curl -sf --retry 60 --retry-delay 1 --retry-all-errors localhost:8080 && ./holt get --wait 1m /shop/last/report || exit 1
+		kill $!; wait`
+	bin := harness.Installed(filepath.Join(dir, "holt"))
+	if status := bin.Shell(t, harness.NewLog(t, "example"), dir, script).Exit(3 * time.Minute); status != 0 {
+		t.Errorf("the script exited with status %d", status)
+	}
+}
+
+func TestClientsDeclareOneVersion(t *testing.T) {
+	declaration := regexp.MustCompile(`"holt-client",?\s+"?version"? ?[:=] "([^"]+)"`)
+	const clients = "httpapi/clients/"
+	versions := map[string]int{}
+	for _, name := range []string{"package.json", clients + "typescript/package.json", clients + "typescript/package-lock.json", clients + "python/pyproject.toml"} {
+		for _, match := range declaration.FindAllStringSubmatch(run(t, nil, "cat", repository(t, name)), -1) {
+			versions[match[1]]++
+		}
+	}
+	if got := slices.Collect(maps.Values(versions)); !slices.Equal(got, []int{5}) {
+		t.Errorf("the versions and their counts are %v, want one version in five places", versions)
+	}
 }
 
 // checkChart verifies that the packaged chart has the release's version, the alert rules and the dashboard.
@@ -101,7 +153,10 @@ func TestInstalledFromThePackage(t *testing.T) {
 		needs.Program(t, "dpkg-deb")
 		root := t.TempDir() // dpkg itself may be configured to leave out /usr/share/doc
 		run(t, nil, "dpkg-deb", "--extract", one(t, dist, "*.deb"), root)
-		checkLinks(t, filepath.Join(root, "usr", "share", "doc", "holt"))
+		manual := filepath.Join(root, "usr", "share", "doc", "holt")
+		checkLinks(t, manual)
+		checkLicences(t, filepath.Join(root, "usr", "bin", "holt"), manual)
+		run(t, nil, "test", "-x", filepath.Join(manual, "docs", "example", "run"))
 	})
 	t.Run("from the package", func(t *testing.T) {
 		needs.Program(t, "dpkg")

@@ -15,7 +15,7 @@ import (
 )
 
 // maxImage limits the size of the image, in bytes.
-const maxImage = 33 << 20
+const maxImage = 35 << 20
 
 func TestTheImageIsSmallAndSaysWhatItIs(t *testing.T) {
 	t.Parallel()
@@ -46,6 +46,18 @@ func TestTheImageIsSmallAndSaysWhatItIs(t *testing.T) {
 	}
 }
 
+func TestImageHasItsLicences(t *testing.T) {
+	t.Parallel()
+	build(t)
+	id := must(t, "create", "holt")
+	t.Cleanup(func() { must(t, "rm", "--volumes", id) })
+	for file, want := range map[string]string{"LICENSE": "Apache License", "THIRD_PARTY_LICENSES": "Mozilla Public License"} {
+		if !strings.Contains(must(t, "cp", id+":/licenses/"+file, "-"), want) {
+			t.Errorf("%s lacks the %s", file, want)
+		}
+	}
+}
+
 func TestTheSameSourcesGiveTheSameBytes(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -53,7 +65,7 @@ func TestTheSameSourcesGiveTheSameBytes(t *testing.T) {
 	first := inspect(t, "holt")
 	// The copy has another path and other modification times, and lacks all files that the build must not depend on.
 	sources := t.TempDir()
-	for _, part := range []string{"Dockerfile", ".dockerignore", "go.mod", "go.sum", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
+	for _, part := range []string{"Dockerfile", ".dockerignore", "LICENSE", "go.mod", "go.sum", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
 		copyAll(t, filepath.Join(docker.Root, part), filepath.Join(sources, part))
 	}
 	must(t, "build", "--no-cache", "--build-arg=VERSION="+version, "--tag", "holt:again", sources)

@@ -28,11 +28,11 @@ func (p userProject) shell(script string) string {
 	return out
 }
 
-// follow runs the indented Docker commands in a part of a page, and returns the output of the last. Where a reader
+// follow runs the indented commands in a part of a page, and returns the output of the last. Where a reader
 // would leave the cluster running in a terminal, it detaches and waits until the members are ready.
 func (p userProject) follow(text string) (output string) {
 	p.t.Helper()
-	for _, command := range regexp.MustCompile(`(?m)^    (\w+=\S+ )*docker .*`).FindAllString(text, -1) {
+	for _, command := range regexp.MustCompile(`(?m)^    (docker|echo) .*`).FindAllString(text, -1) {
 		if !strings.HasSuffix(command, " up") {
 			output = p.shell(command)
 			continue
@@ -96,6 +96,7 @@ func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 		case "Serve a front end on another port":
 			p.follow(section)
 			wantOnlyTheSeed(t, first)
+			p.compose("run", "--rm", "app", "get", "/app/mode") // It must not recreate the members without their variables.
 			p.shell("curl -si -H 'Origin: http://localhost:5173' localhost:7070/v1/znodes/app | grep ^Access-Control-Allow-Origin")
 		case "Add holt to your own compose file or CI job":
 			inClone, inProject, _ := strings.Cut(section, "```yaml")

@@ -37,6 +37,8 @@ contents:
     dst: /usr/share/fish/vendor_completions.d/holt.fish
   - src: LICENSE
     dst: /usr/share/doc/holt/copyright
+  - src: THIRD_PARTY_LICENSES
+    dst: /usr/share/doc/holt/THIRD_PARTY_LICENSES
   - src: manual
     dst: /usr/share/doc/holt
     type: tree

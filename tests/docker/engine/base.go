@@ -19,7 +19,7 @@ import (
 const certificates = "/etc/ssl/certs/ca-certificates.crt"
 
 // programs lists the commands other than go that the Dockerfile's build stage runs.
-var programs = []string{"sh", "mkdir", "cp", "chmod", "find", "touch"}
+var programs = []string{"sh", "mkdir", "cp", "chmod", "find", "touch", "cat", "sed", "sort"}
 
 // importBase creates a substitute for the Dockerfile's base image.
 func (e *Engine) importBase() error {
