@@ -22,6 +22,8 @@ export const DEFAULT_ENDPOINT = "127.0.0.1:7070";
 export interface ClientOptions extends Login {
   /** The URLs of all members, as a list or separated by commas. The default is http://127.0.0.1:7070. */
   endpoints?: string | readonly string[] | undefined;
+  /** Tries the endpoints in a random order, which spreads a fleet of clients over the members. */
+  shuffle?: boolean;
   /** The time limit of a call, including its retries. The default is 15 s. */
   timeout?: number;
   /** How long the locks and registrations of a dead process outlive it. The default is 30 s. */
@@ -50,7 +52,7 @@ export class Client extends Znodes implements AsyncDisposable {
     if (platform === webPlatform && ("tls" in options || "tokenFile" in options)) {
       throw new TypeError('tls and tokenFile require the client from "holt-client/node"');
     }
-    const endpoints = new Endpoints(options.endpoints ?? DEFAULT_ENDPOINT, platform);
+    const endpoints = new Endpoints(options.endpoints ?? DEFAULT_ENDPOINT, platform, options.shuffle);
     const cluster = new Cluster(endpoints, new Credentials(options, timeout), platform, timeout, onWarning);
     const lifetime = new Lifetime();
     super(cluster, async <T>(request: Request) => (await cluster.call<T>({ ...request, lifetime })).json);
@@ -120,7 +122,7 @@ export class Client extends Znodes implements AsyncDisposable {
 
   /** Follows the leader of an election. */
   leader(path: string, { signal }: Abortable = {}): Promise<Live<Leader | undefined>> {
-    return Live.start(this.#hub, path, leaders(this.#cluster, path), { signal, recursive: true });
+    return Live.start(this.#hub, path, leaders(this.#cluster, path), { signal, scope: "subtree" });
   }
 
   /** Keeps an ephemeral znode at `path`, replacing one that an earlier process has left there. */
@@ -131,17 +133,17 @@ export class Client extends Znodes implements AsyncDisposable {
 
   /** Follows the names and text of a znode's children, such as registrations. The znode need not exist. */
   members(path: string, { signal }: Abortable = {}): Promise<Live<ReadonlyMap<string, string>>> {
-    return Live.start(this.#hub, path, groupMembers(path), { signal, recursive: true });
+    return Live.start(this.#hub, path, groupMembers(path), { signal, scope: "subtree" });
   }
 
   /** Follows the parsed text of an existing znode. The value stays if the znode is deleted or `parse` throws. */
   live<T>(path: string, parse: Parser<T>, { signal }: Abortable = {}): Promise<Live<T>> {
-    return Live.start(this.#hub, path, parsedValues(path, parse), { signal, recursive: false });
+    return Live.start(this.#hub, path, parsedValues(path, parse), { signal, scope: "znode" });
   }
 
   /** Follows a subtree like `live`. `parse` gets the `value` of each document, and never part of a transaction. */
-  liveDocument<T, D = Record<string, unknown>>(path: string, parse: (document: D) => T, { values, signal }: DocumentOptions = {}): Promise<Live<T>> {
-    return Live.start(this.#hub, path, parsedDocuments(this.#cluster, path, parse, values), { signal, recursive: true });
+  liveDocument<T, D = Record<string, unknown>>(path: string, parse: (document: D) => T, { values, slashes, signal }: DocumentOptions = {}): Promise<Live<T>> {
+    return Live.start(this.#hub, path, parsedDocuments(this.#cluster, path, parse, { values, slashes }), { signal, scope: "document" });
   }
 
   /** Watches a znode, which need not exist. The watch reports every change from when the promise resolves. */

@@ -244,7 +244,7 @@ export class Cluster {
     if (login) headers.Authorization = login;
     // A refused write is retried only if as much time is left as it took.
     const announced = request.write ? allowed / 2 : allowed;
-    if (announced < REFUSAL_TIME) headers.Prefer = `timeout-ms=${Math.floor(announced)}`;
+    if (announced < REFUSAL_TIME) headers.Prefer = [request.headers?.Prefer, `timeout-ms=${Math.floor(announced)}`].filter(Boolean).join(", ");
 
     const connection = new Lifetime(request.write ? undefined : request.lifetime, request.signal);
     const sent = new Stopwatch();

@@ -27,14 +27,21 @@ export function splitEndpoints(endpoints: string | readonly string[]): string[] 
   return (typeof endpoints === "string" ? endpoints.split(",") : endpoints).map((url) => url.trim()).filter(Boolean);
 }
 
+function shuffled<T>(items: readonly T[]): T[] {
+  const result: T[] = [];
+  for (const item of items) result.splice(Math.floor(Math.random() * (result.length + 1)), 0, item);
+  return result;
+}
+
 /** The members, the one that requests try first, and their health. */
 export class Endpoints {
   readonly #all: Endpoint[];
   readonly #platform: Platform;
   preferred: Endpoint;
 
-  constructor(endpoints: string | readonly string[], platform: Platform) {
-    this.#all = splitEndpoints(endpoints).map(parseEndpoint);
+  constructor(endpoints: string | readonly string[], platform: Platform, shuffle = false) {
+    const listed = splitEndpoints(endpoints).map(parseEndpoint);
+    this.#all = shuffle ? shuffled(listed) : listed;
     this.#platform = platform;
     if (!this.#all[0]) throw new TypeError("at least one endpoint is required");
     this.preferred = this.#all[0];

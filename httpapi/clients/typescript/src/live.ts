@@ -2,7 +2,7 @@ import { type Cluster, messageOf, type Response } from "./cluster.js";
 import { type EncodedData, parseData, toText } from "./encoding.js";
 import { Closed, HoltError, NoAuth, NoNode } from "./errors.js";
 import { Lifetime } from "./lifetime.js";
-import { type Content, type Contents, type Hub, Mirror, sameContent } from "./mirror.js";
+import { type Content, type Contents, type Hub, Mirror, sameContent, type Scope } from "./mirror.js";
 import { type Abortable, ignoreNoNode } from "./znodes.js";
 
 /** A new value, the error of contents that cannot be used, or undefined if the value stays the same. */
@@ -28,9 +28,9 @@ export class Live<T> implements AsyncIterable<T>, Disposable {
   #unchanged: Lifetime;
 
   /** @internal */
-  static async start<T>(hub: Hub, path: string, view: View<T>, options: Abortable & { recursive: boolean }): Promise<Live<T>> {
+  static async start<T>(hub: Hub, path: string, view: View<T>, options: Abortable & { scope: Scope }): Promise<Live<T>> {
     const lifetime = new Lifetime(hub.lifetime, options.signal);
-    const mirror = new Mirror(lifetime, path, options.recursive, async (contents, changedAt) => {
+    const mirror = new Mirror(lifetime, path, options.scope, async (contents, changedAt) => {
       live.#show(hub.cluster, await view(contents, lifetime, changedAt));
     });
     const live: Live<T> = new Live(mirror);
@@ -52,6 +52,7 @@ export class Live<T> implements AsyncIterable<T>, Disposable {
 
   #show(cluster: Cluster, update: Update<T>): void {
     if (!update) return;
+    this.#mirror.tooLarge = "error" in update && update.error instanceof HoltError && update.error.code === "too_large";
     if ("error" in update) {
       if (!this.#started) throw update.error;
       this.#unusable = update.error;
@@ -116,7 +117,7 @@ export function parsedValues<T>(path: string, parse: Parser<T>): View<T> {
 }
 
 /** Reads the document after each change. The mirror cannot supply it, because events may lack their data. */
-export function parsedDocuments<D, T>(cluster: Cluster, path: string, parse: (document: D) => T, values: string | undefined): View<T> {
+export function parsedDocuments<D, T>(cluster: Cluster, path: string, parse: (document: D) => T, query: Record<string, string | undefined>): View<T> {
   let readAt = 0;
   let etag: string | undefined;
   let parsed: string | undefined; // The JSON that the parser last saw.
@@ -125,7 +126,7 @@ export function parsedDocuments<D, T>(cluster: Cluster, path: string, parse: (do
     const headers: Record<string, string> = etag && changedAt ? { "If-None-Match": etag } : {};
     let response: Response<D>;
     try {
-      response = await cluster.call({ method: "GET", route: "/v1/documents", path, query: { values }, headers, lifetime, unqueued: readAt > 0 });
+      response = await cluster.call({ method: "GET", route: "/v1/documents", path, query, headers, lifetime, unqueued: readAt > 0 });
     } catch (error) {
       // Any other error can end without a change of the subtree, so the mirror must try again.
       if (!(error instanceof HoltError) || !["no_node", "too_large", "bad_arguments"].includes(error.code)) throw error;

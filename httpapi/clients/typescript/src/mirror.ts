@@ -16,6 +16,13 @@ const SHORT_STREAMS = 4;
 /** How long an open watch runs before it makes way for new paths. Frequent additions must not keep it from delivering. */
 const MIN_WATCH_TIME = 200;
 
+/** What a mirror follows. That of a document has no contents, and only knows when they have changed. */
+export type Scope = "znode" | "subtree" | "document";
+
+function watchOptions(scope: Scope) {
+  return { recursive: scope !== "znode", documents: scope === "document", initial: true };
+}
+
 export interface Content {
   text: string;
   /** The transaction that wrote the text. */
@@ -34,12 +41,14 @@ export class Mirror {
   error: unknown;
   /** The state of the copy, not counting the watch that is running. */
   position: Position = {};
+  /** Ephemerals count toward the limit of a document, but leave without an event. */
+  tooLarge = false;
   #contents = new Map<string, Content>();
 
   constructor(
     readonly lifetime: Lifetime,
     readonly path: string,
-    readonly recursive: boolean,
+    readonly scope: Scope,
     /** `changedAt` is the zxid of the change, or 0 if the contents have just been read anew. */
     readonly show: (contents: Contents, changedAt: number) => Promise<void>,
   ) {}
@@ -85,8 +94,8 @@ export class Hub {
   /** Reads a mirror's state alone, so that its errors are its own, and then adds it to a shared stream. */
   async start(mirror: Mirror): Promise<void> {
     mirror.position = {};
-    const { lifetime, path, recursive, position } = mirror;
-    const batches = follow(this.cluster, lifetime, [path], { recursive, position, initial: true, queued: true });
+    const { lifetime, path, scope, position } = mirror;
+    const batches = follow(this.cluster, lifetime, [path], { ...watchOptions(scope), position, queued: true });
     const first = await batches.next();
     await batches.return();
     await mirror.apply(first.value ?? []);
@@ -97,7 +106,7 @@ export class Hub {
 
   #add(mirror: Mirror): void {
     const existing = [...this.#streams].find((stream) => stream.accepts(mirror));
-    const stream = existing ?? new Stream(this, mirror.recursive, this.#streams.size < SHORT_STREAMS ? SHORT_QUERY : this.#longQuery);
+    const stream = existing ?? new Stream(this, mirror.scope, this.#streams.size < SHORT_STREAMS ? SHORT_QUERY : this.#longQuery);
     this.#streams.add(stream);
     stream.add(mirror);
     if (!existing) void stream.run();
@@ -171,7 +180,7 @@ class Stream {
 
   constructor(
     readonly hub: Hub,
-    readonly recursive: boolean,
+    readonly scope: Scope,
     readonly capacity: number,
   ) {}
 
@@ -179,12 +188,12 @@ class Stream {
     return [...this.mirrors.values()].flatMap((mirrors) => [...mirrors]);
   }
 
-  accepts({ path, recursive }: Mirror): boolean {
-    if (recursive !== this.recursive) return false;
+  accepts({ path, scope }: Mirror): boolean {
+    if (scope !== this.scope) return false;
     if (this.mirrors.has(path)) return true;
     if (this.mirrors.size >= MAX_PATHS || this.#bytes + queryBytes(path) > this.capacity) return false;
     // A member would omit the state of the inner subtree if a znode between the two were unreadable.
-    return !(recursive && [...this.mirrors.keys()].some((other) => contains(path, other) || contains(other, path)));
+    return !(scope !== "znode" && [...this.mirrors.keys()].some((other) => contains(path, other) || contains(other, path)));
   }
 
   add(mirror: Mirror): void {
@@ -228,11 +237,16 @@ class Stream {
 
   async #follow(paths: string[]): Promise<void> {
     const position = this.#oldestPosition();
-    const options = { recursive: this.recursive, initial: true, position, report: (error: unknown) => this.#report(error) };
+    const options = { ...watchOptions(this.scope), position, report: (error: unknown) => this.#report(error) };
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       for await (const batch of follow(this.hub.cluster, this.#watch, paths, options)) {
         for (const [path, events] of this.#split(batch, paths)) await this.#deliver(path, events);
+        if (batch.length === 0) {
+          for (const { path } of this.allMirrors().filter((mirror) => mirror.tooLarge)) {
+            await this.#deliver(path, [{ type: "reset", path, zxid: position.zxid ?? 0, znodes: [] }]);
+          }
+        }
         timer ??= setTimeout(() => {
           this.#replaceable = true;
           if (this.#added.size > 0) this.#watch.end();
@@ -271,7 +285,7 @@ class Stream {
   }
 
   #rootOf(path: string): string {
-    while (this.recursive && path !== "/" && !this.mirrors.has(path)) path = path.slice(0, path.lastIndexOf("/")) || "/";
+    while (this.scope !== "znode" && path !== "/" && !this.mirrors.has(path)) path = path.slice(0, path.lastIndexOf("/")) || "/";
     return path;
   }
 
@@ -282,8 +296,10 @@ class Stream {
 
   /** Handles the failure of a watch, and returns the pause before the next. */
   #recover(paths: string[], error: unknown): number {
-    if (error instanceof NoAuth && error.problem.path && paths.includes(error.problem.path)) {
-      for (const mirror of this.mirrors.get(error.problem.path) ?? []) this.hub.suspend(mirror, error);
+    const denied = error instanceof NoAuth ? error.problem.path : undefined;
+    const root = denied && paths.find((path) => path === denied || (this.scope === "document" && contains(path, denied)));
+    if (root) {
+      for (const mirror of this.mirrors.get(root) ?? []) this.hub.suspend(mirror, error);
       return 0;
     }
     if (error instanceof HoltError && [HoltError.code, "too_large"].includes(error.code) && this.capacity > SHORT_QUERY) {

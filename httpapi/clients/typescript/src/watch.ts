@@ -43,6 +43,8 @@ export interface WatchOptions extends Abortable {
 interface FollowOptions extends WatchOptions {
   /** Replaces `since`, and is advanced before each yield. */
   position?: Position;
+  /** Events and resets carry no data, and only signal that a document must be read again. */
+  documents?: boolean;
   /** Opens the stream through the queue of calls. */
   queued?: boolean;
   /** Receives the reason whenever the watch may be missing changes, and undefined when it is known to be current. */
@@ -66,7 +68,7 @@ interface Message extends EncodedZnode {
 /** Yields the events of each transaction. The first list, which may be empty, means that the watch has started. */
 export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: string[], options: FollowOptions) {
   const [path = "/"] = paths;
-  const query = { path: paths.map(checkPath), recursive: options.recursive, initial: options.initial, include: "data" };
+  const query = { path: paths.map(checkPath), recursive: options.recursive, ...(!options.documents && { initial: options.initial, include: "data" }) };
   const began = new Stopwatch();
   const position = options.position ?? { zxid: options.since };
   let started = false;
@@ -74,6 +76,7 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
   for (let failures = 0; ; ) {
     const headers: Record<string, string> = position.zxid === undefined ? {} : { "Last-Event-ID": String(position.zxid) };
     if (position.lineage) headers["Holt-Lineage"] = position.lineage;
+    if (options.documents) headers.Prefer = "documents";
     const connected = new Stopwatch();
     const seen = position.zxid ?? cluster.zxid;
     let response: Response<unknown>;

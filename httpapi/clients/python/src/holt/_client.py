@@ -4,6 +4,7 @@ import contextlib
 import functools
 import math
 import os
+import random
 import ssl
 import threading
 from collections.abc import Callable, Sequence
@@ -21,7 +22,7 @@ from ._mirror import Hub
 from ._registration import Registration
 from ._session import Session
 from ._watch import Watch
-from ._znodes import Data, Values, Znodes, to_bytes
+from ._znodes import Data, Slashes, Values, Znodes, to_bytes
 
 T = TypeVar("T")
 
@@ -32,6 +33,7 @@ class Client(Znodes, Closing):
     Args:
         endpoints: The URLs of all members, as a list or separated by commas. The default is the variable
             HOLT_ENDPOINTS, or else http://127.0.0.1:7070.
+        shuffle: Tries the endpoints in a random order, which spreads a fleet of clients over the members.
         user, password: A login.
         token: A token, instead of a login.
         token_file: A file whose first line is a token. It is read again when a member rejects the token.
@@ -45,6 +47,7 @@ class Client(Znodes, Closing):
         self,
         endpoints: str | Sequence[str] | None = None,
         *,
+        shuffle: bool = False,
         user: str | None = None,
         password: str | None = None,
         token: str | None = None,
@@ -60,6 +63,8 @@ class Client(Znodes, Closing):
         members = [Endpoint(url.strip(), tls) for url in urls if url.strip()]
         if not members:
             raise ValueError("at least one endpoint is required")
+        if shuffle:
+            random.SystemRandom().shuffle(members)  # Every instance may have called random.seed with the same value.
         if not (0 < timeout < math.inf and 0 < session_timeout < math.inf):
             raise ValueError("timeout and session_timeout must be positive numbers of seconds")
         super().__init__(Cluster(members, Credentials(user, password, token, token_file), timeout), Lifetime())
@@ -172,7 +177,7 @@ class Client(Znodes, Closing):
 
     def leader(self, path: str) -> Live[Leader | None]:
         """Follows the leader of an election."""
-        return Live(self._hubs, path, leaders(self._cluster, self._background, path), recursive=True)
+        return Live(self._hubs, path, leaders(self._cluster, self._background, path), "subtree")
 
     def register(self, path: str, data: Data = b"", *, acl: str | Sequence[str] = ()) -> Registration:
         """Keeps an ephemeral znode at `path`, replacing one that an earlier process has left there."""
@@ -180,16 +185,23 @@ class Client(Znodes, Closing):
 
     def members(self, path: str) -> Live[dict[str, bytes]]:
         """Follows the names and data of a znode's children, such as registrations. The znode need not exist."""
-        return Live(self._hubs, path, group_members(path), recursive=True)
+        return Live(self._hubs, path, group_members(path), "subtree")
 
     def live(self, path: str, parse: Callable[[bytes], T]) -> Live[T]:
         """Follows the parsed data of an existing znode. The value stays if the znode is deleted or `parse` raises."""
-        return Live(self._hubs, path, parsed_values(path, parse), recursive=False)
+        return Live(self._hubs, path, parsed_values(path, parse), "znode")
 
-    def live_document(self, path: str, parse: Callable[[dict[str, Any]], T], *, values: Values = "typed") -> Live[T]:
+    def live_document(
+        self,
+        path: str,
+        parse: Callable[[dict[str, Any]], T],
+        *,
+        values: Values = "typed",
+        slashes: Slashes | None = None,
+    ) -> Live[T]:
         """Follows a subtree like `live`. `parse` gets the `value` of each document, and never part of a transaction."""
-        view = parsed_documents(self._cluster, self._background, path, parse, values)
-        return Live(self._hubs, path, view, recursive=True)
+        view = parsed_documents(self._cluster, self._background, path, parse, {"values": values, "slashes": slashes})
+        return Live(self._hubs, path, view, "document")
 
     def watch(self, path: str, *, recursive: bool = False, initial: bool = False, since: int | None = None) -> Watch:
         """Watches a znode, which need not exist. It reports every change after this call, or after the zxid `since`.

@@ -258,7 +258,8 @@ class Cluster:
         # A refused write is retried only if as much time is left as it took.
         announced = allowed / 2 if request.write else allowed
         if announced < REFUSAL_TIME:
-            headers["Prefer"] = f"timeout-ms={int(announced * 1000)}"
+            preferences = (request.headers.get("Prefer"), f"timeout-ms={int(announced * 1000)}")
+            headers["Prefer"] = ", ".join(filter(None, preferences))
         if self.zxid and not request.renewal_timeout and "Last-Event-ID" not in headers:
             headers["Holt-Zxid"] = str(self.zxid)
         if request.key:

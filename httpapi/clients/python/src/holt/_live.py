@@ -10,8 +10,8 @@ from typing import Any, Generic, TypeVar
 from ._cluster import Cluster, Request
 from ._errors import Closed, HoltError, NoAuth, NoNode
 from ._lifetime import TICK, Closing, Lifetime, PerProcess, log
-from ._mirror import Contents, Hub, Mirror
-from ._znodes import Values, parse_data
+from ._mirror import Contents, Hub, Mirror, Scope
+from ._znodes import parse_data
 
 T = TypeVar("T")
 View = Callable[[Contents], Iterator[T | Exception]]
@@ -32,12 +32,12 @@ class Live(Closing, Generic[T]):
 
     _value: T
 
-    def __init__(self, hubs: PerProcess[Hub], path: str, view: View[T], *, recursive: bool) -> None:
+    def __init__(self, hubs: PerProcess[Hub], path: str, view: View[T], scope: Scope) -> None:
         self._view = view
         self._changed = PerProcess(threading.Condition)  # Guards _value and _revision.
         self._revision = 0
         self._unusable: Exception | None = None
-        self._mirror = Mirror(hubs, Lifetime(hubs.get().lifetime), path, recursive, self._show)
+        self._mirror = Mirror(hubs, Lifetime(hubs.get().lifetime), path, scope, self._show)
         try:
             self._mirror.start()
         except BaseException:
@@ -46,6 +46,7 @@ class Live(Closing, Generic[T]):
 
     def _show(self, contents: Contents) -> None:
         for update in self._view(contents):
+            self._mirror.too_large = isinstance(update, HoltError) and update.code == "too_large"
             if isinstance(update, Exception):
                 if self._revision == 0:
                     raise update
@@ -106,7 +107,7 @@ def parsed_values(path: str, parse: Callable[[bytes], T]) -> View[T]:
 
 
 def parsed_documents(
-    cluster: Cluster, lifetime: Lifetime, path: str, parse: Callable[[dict[str, Any]], T], values: Values
+    cluster: Cluster, lifetime: Lifetime, path: str, parse: Callable[[dict[str, Any]], T], query: dict[str, Any]
 ) -> View[T]:
     """Reads the document after each change. The mirror cannot supply it, because events may lack their data."""
     read_at = 0
@@ -118,7 +119,7 @@ def parsed_documents(
         if 0 < contents.changed_at <= read_at:
             return
         headers = {"If-None-Match": etag} if etag and contents.changed_at else {}
-        request = Request("GET", "/v1/documents", path, {"values": values}, headers, lifetime=lifetime)
+        request = Request("GET", "/v1/documents", path, query, headers, lifetime=lifetime)
         try:
             response = cluster.call(request)
         except HoltError as error:

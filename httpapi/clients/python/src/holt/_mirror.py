@@ -5,6 +5,7 @@ import os
 import threading
 import urllib.parse
 from collections.abc import Callable
+from typing import Literal
 
 from ._cluster import PATIENCE, Cluster
 from ._errors import Closed, HoltError, NoAuth
@@ -23,6 +24,9 @@ SHORT_STREAMS = 4
 MIN_WATCH_TIME = 0.2
 """How long an open watch runs before it makes way for new paths. Frequent additions must not starve it."""
 
+Scope = Literal["znode", "subtree", "document"]
+"""What a mirror follows. That of a document has no contents, and only knows when they have changed."""
+
 
 class Contents(dict[str, tuple[bytes, int]]):
     """Maps the path of each znode to its data and the zxid that wrote the data."""
@@ -37,11 +41,12 @@ class Mirror:
     """
 
     def __init__(
-        self, hubs: "PerProcess[Hub]", lifetime: Lifetime, path: str, recursive: bool, show: Callable[[Contents], None]
+        self, hubs: "PerProcess[Hub]", lifetime: Lifetime, path: str, scope: Scope, show: Callable[[Contents], None]
     ) -> None:
         self.lifetime = lifetime
         self.path = path
-        self.recursive = recursive
+        self.scope = scope
+        self.too_large = False  # Ephemerals count toward the limit of a document, but leave without an event.
         self.error: HoltError | None = None  # Why the copy may be out of date.
         self.position = Position()  # The state of the copy, not counting the watch that is running.
         self._hubs = hubs
@@ -57,7 +62,8 @@ class Mirror:
             hub.cluster,
             self.lifetime,
             self.path,
-            recursive=self.recursive,
+            recursive=self.scope != "znode",
+            documents=self.scope == "document",
             initial=True,
             position=self.position,
             timeout=timeout,
@@ -125,7 +131,7 @@ class Hub:
             stream = next((stream for stream in self._streams if stream.accepts(mirror)), None)
             if not stream:
                 capacity = SHORT_QUERY if len(self._streams) < SHORT_STREAMS else self._long_query
-                stream = _Stream(self, mirror.recursive, capacity)
+                stream = _Stream(self, mirror.scope, capacity)
                 spawn("live values", stream.run)
                 self._streams.append(stream)
             stream.add(mirror)
@@ -201,10 +207,11 @@ class _WatchLifetime(Lifetime):
 class _Stream:
     """One watch and its thread. When mirrors have been added, it resumes from the one that is furthest behind."""
 
-    def __init__(self, hub: Hub, recursive: bool, capacity: int) -> None:
+    def __init__(self, hub: Hub, scope: Scope, capacity: int) -> None:
         self.mirrors: dict[str, set[Mirror]] = {}
         self._hub = hub
-        self._recursive = recursive
+        self._scope = scope
+        self._recursive = scope != "znode"
         self._capacity = capacity
         self._bytes = 0
         self._watch = _WatchLifetime()
@@ -216,7 +223,7 @@ class _Stream:
 
     def accepts(self, mirror: Mirror) -> bool:
         path = mirror.path
-        if mirror.recursive != self._recursive:
+        if mirror.scope != self._scope:
             return False
         if path in self.mirrors:
             return True
@@ -272,6 +279,7 @@ class _Stream:
             self._watch,
             *paths,
             recursive=self._recursive,
+            documents=self._scope == "document",
             initial=True,
             position=position,
             report=self._report,
@@ -280,6 +288,9 @@ class _Stream:
             for batch in batches:
                 for path, events in self._split(batch, paths).items():
                     self._deliver(path, events)
+                if not batch:
+                    for path in {mirror.path for mirror in self.all_mirrors() if mirror.too_large}:
+                        self._deliver(path, [Event("reset", path, position.zxid or 0)])
                 self._watch.opened = self._watch.opened or Stopwatch()
         finally:
             batches.close()
@@ -325,9 +336,11 @@ class _Stream:
 
     def _recover(self, paths: list[str], error: HoltError) -> float:
         """Handles the failure of a watch, and returns the pause before the next."""
-        if isinstance(error, NoAuth) and error.problem.get("path") in paths:
+        denied = error.problem.get("path") if isinstance(error, NoAuth) else None
+        root = denied if not denied or denied in paths else self._root_of(denied)
+        if root in paths:
             for mirror in self.all_mirrors():
-                if mirror.path == error.problem["path"]:
+                if mirror.path == root:
                     self._hub.suspend(mirror, error)
             return 0
         if error.code in (HoltError.code, "too_large") and self._capacity > SHORT_QUERY:

@@ -62,6 +62,7 @@ def follow(
     *paths: str,
     recursive: bool,
     initial: bool,
+    documents: bool = False,
     position: Position | None = None,
     timeout: float | None = None,
     report: Callable[[HoltError | None], None] = lambda error: None,
@@ -70,9 +71,12 @@ def follow(
 
     The watch starts after `position`, and advances it before each yield.
     `report` receives the reason whenever the watch may be missing changes, and None when it is known to be current.
+    With `documents`, events and resets carry no data, and only signal that a document must be read again.
     """
     path = paths[0]
-    query = {"path": [check_path(p) for p in paths], "recursive": recursive, "initial": initial, "include": "data"}
+    query: dict[str, Any] = {"path": [check_path(p) for p in paths], "recursive": recursive}
+    if not documents:
+        query.update(initial=initial, include="data")
     position = position or Position()
     started, failures, began = False, 0, Stopwatch()
     warned = False
@@ -80,6 +84,8 @@ def follow(
         headers = {} if position.zxid is None else {"Last-Event-ID": f"{position.zxid:d}"}
         if position.lineage:
             headers["Holt-Lineage"] = position.lineage
+        if documents:
+            headers["Prefer"] = "documents"
         connected = Stopwatch()
         request = Request("GET", "/v1/watch", None, query, headers, lifetime=lifetime, timeout=timeout, stream=True)
         request.on_retry = report
