@@ -223,6 +223,9 @@ func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
 		{false, 100, errOutdatedSnapshot.Error()},
 	} {
 		s, reader := newServer(t)
+		if c.history {
+			s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+		}
 		var reads atomic.Int64
 		release := func() {
 			values := map[string]any{"app": map[string]any{"n": reads.Load()}, "copy": reads.Load()}
@@ -231,12 +234,8 @@ func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
 			}
 		}
 		release()
-		s.Before(func(w http.ResponseWriter, r *http.Request) {
-			past := r.URL.Query().Has("at")
-			switch {
-			case past && !c.history:
-				w.WriteHeader(http.StatusGone)
-			case !past && r.URL.Path == "/v1/documents/app" && reads.Add(1) <= c.writes:
+		s.Before(func(_ http.ResponseWriter, r *http.Request) {
+			if !r.URL.Query().Has("at") && r.URL.Path == "/v1/documents/app" && reads.Add(1) <= c.writes {
 				release()
 			}
 		})
