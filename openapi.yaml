@@ -973,6 +973,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/documentFormat"}
         - {$ref: "#/components/parameters/documentValues"}
+        - {$ref: "#/components/parameters/slashes"}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/wait"}
@@ -1017,12 +1018,19 @@ paths:
         the document, fails if any key has been added, changed or removed, and requires cluster version 12. Without it,
         the write is planned up to eight times if other writes interfere, and then fails with `bad_version`.
 
+        The write merges: keys that the body lacks stay unless it has `prune=true`, and a parent keeps its own data. It
+        refuses a body that is an error response of holt and, without a YAML content type, a mapping in braces with a key that
+        has no value. To prune the whole tree, use `/v1/documents` without a trailing slash.
+
         A dry run returns the current ETag. A write returns the new ETag if it had an ETag in `If-Match`,
         `If-None-Match: *` or `prune=true`. A replay has the original zxid, but neither an ETag nor the changes.
       parameters:
         - {$ref: "#/components/parameters/prune"}
         - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/includeInPlan"}
         - {$ref: "#/components/parameters/lists"}
+        - {$ref: "#/components/parameters/writtenValues"}
+        - {$ref: "#/components/parameters/slashes"}
         - {$ref: "#/components/parameters/acl"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -1040,7 +1048,7 @@ paths:
             example: {db: {host: db.internal, port: 5432}}
       responses:
         "200":
-          description: The subtree matches the document, or the changes of a dry run would make it match.
+          description: The changes were applied, or only listed in a dry run. The warnings say where a read will contradict the document.
           headers:
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -1050,7 +1058,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/DocumentWritten"}
-              example: {zxid: 7, changes: [{action: change, path: /app/db/port}]}
+              example: {zxid: 7, transaction: 7, changes: [{action: change, path: /app/db/port}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1061,6 +1069,57 @@ paths:
         "421": {$ref: "#/components/responses/WrongHost"}
         "422": {$ref: "#/components/responses/IdempotencyMismatch"}
         "428": {$ref: "#/components/responses/PreconditionRequired"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    patch:
+      operationId: patchDocumentRoot
+      tags: [znodes]
+      summary: Apply the differences between two documents to the whole tree
+      description: |
+        Writes only the keys in which `document` differs from `base`, including removals, in one transaction. Each of those
+        keys must still have the base's value, or the error is `bad_version` with their `paths`. Other keys cause no
+        conflict and need no permission. A removal is not recursive, so it conflicts with a child that the base lacks.
+      parameters:
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/includeInPlan"}
+        - {$ref: "#/components/parameters/lists"}
+        - {$ref: "#/components/parameters/writtenValues"}
+        - {$ref: "#/components/parameters/slashes"}
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/DocumentPatch"}
+            example: {base: {}, document: {cache: {size: 100}}}
+      responses:
+        "200":
+          description: The changes were applied, or only listed in a dry run. The warnings say where a read will contradict the document.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DocumentWritten"}
+              example: {zxid: 7, transaction: 7, changes: [{action: add, path: /app/cache}, {action: add, path: /app/cache/size}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
@@ -1080,6 +1139,7 @@ paths:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/documentFormat"}
         - {$ref: "#/components/parameters/documentValues"}
+        - {$ref: "#/components/parameters/slashes"}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/wait"}
@@ -1124,13 +1184,20 @@ paths:
         the document, fails if any key has been added, changed or removed, and requires cluster version 12. Without it,
         the write is planned up to eight times if other writes interfere, and then fails with `bad_version`.
 
+        The write merges: keys that the body lacks stay unless it has `prune=true`, and a parent keeps its own data. It
+        refuses a body that is an error response of holt and, without a YAML content type, a mapping in braces with a key that
+        has no value. To prune the whole tree, use `/v1/documents` without a trailing slash.
+
         A dry run returns the current ETag. A write returns the new ETag if it had an ETag in `If-Match`,
         `If-None-Match: *` or `prune=true`. A replay has the original zxid, but neither an ETag nor the changes.
       parameters:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/prune"}
         - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/includeInPlan"}
         - {$ref: "#/components/parameters/lists"}
+        - {$ref: "#/components/parameters/writtenValues"}
+        - {$ref: "#/components/parameters/slashes"}
         - {$ref: "#/components/parameters/acl"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -1148,7 +1215,7 @@ paths:
             example: {db: {host: db.internal, port: 5432}}
       responses:
         "200":
-          description: The subtree matches the document, or the changes of a dry run would make it match.
+          description: The changes were applied, or only listed in a dry run. The warnings say where a read will contradict the document.
           headers:
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -1158,7 +1225,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/DocumentWritten"}
-              example: {zxid: 7, changes: [{action: change, path: /app/db/port}]}
+              example: {zxid: 7, transaction: 7, changes: [{action: change, path: /app/db/port}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1169,6 +1236,58 @@ paths:
         "421": {$ref: "#/components/responses/WrongHost"}
         "422": {$ref: "#/components/responses/IdempotencyMismatch"}
         "428": {$ref: "#/components/responses/PreconditionRequired"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    patch:
+      operationId: patchDocument
+      tags: [znodes]
+      summary: Apply the differences between two documents to a subtree
+      description: |
+        Writes only the keys in which `document` differs from `base`, including removals, in one transaction. Each of those
+        keys must still have the base's value, or the error is `bad_version` with their `paths`. Other keys cause no
+        conflict and need no permission. A removal is not recursive, so it conflicts with a child that the base lacks.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/includeInPlan"}
+        - {$ref: "#/components/parameters/lists"}
+        - {$ref: "#/components/parameters/writtenValues"}
+        - {$ref: "#/components/parameters/slashes"}
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/DocumentPatch"}
+            example: {base: {}, document: {cache: {size: 100}}}
+      responses:
+        "200":
+          description: The changes were applied, or only listed in a dry run. The warnings say where a read will contradict the document.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DocumentWritten"}
+              example: {zxid: 7, transaction: 7, changes: [{action: add, path: /app/cache}, {action: add, path: /app/cache/size}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
@@ -4149,9 +4268,28 @@ components:
       name: values
       in: query
       description: |
-        With `text`, every value is a string. With `typed`, data becomes a boolean, a number or a list if the JSON parsers
-        of JavaScript and Python lose nothing of it, so `010`, `1.10` and numbers of more than 15 digits stay strings.
+        With `text`, every value is a string. With `typed`, data has its recorded type if it fits that. Otherwise it becomes a
+        boolean, a number or a list if JavaScript and Python would write it back unchanged, and else a string.
       schema: {type: string, enum: [typed, text], default: typed}
+    writtenValues:
+      name: values
+      in: query
+      description: |
+        With `typed`, a string is read back as a string, even `"1234"`. Otherwise it is text, which is read with the recorded
+        or the inferred type. There is a warning if that is not a string, except with `text`. Types require cluster version 13.
+      schema: {type: string, enum: [typed, text]}
+    slashes:
+      name: slashes
+      in: query
+      description: |
+        With `escape`, a slash in a key corresponds to `%2F` in the name of its znode, and a write refuses a key that contains
+        `%2F`. Otherwise a write splits such a key into levels, with a warning unless it has `split`.
+      schema: {type: string, enum: [split, escape]}
+    includeInPlan:
+      name: include
+      in: query
+      description: Adds the old and new values to the changes of a dry run, and the `base` to that of a `PUT`.
+      schema: {type: string, enum: [data]}
     prune:
       name: prune
       in: query
@@ -5074,6 +5212,7 @@ components:
         ephemeral_owner: {type: string, description: "The public name of the session that owns the znode, or empty if the znode is not ephemeral."}
         data_length: {type: integer, format: int64, minimum: 0}
         num_children: {type: integer, format: int64, minimum: -1, description: "The number of children. In a read with `at`, it is -1 if it is no longer known."}
+        type: {type: string, description: "The recorded type of the data, if there is one: `string`, `number`, `boolean`, `null`, `list` or `mapping`. It appears only in the lines of a tree with data, and an import restores it."}
     Moment:
       description: The position of a transaction.
       type: object
@@ -5112,6 +5251,13 @@ components:
       description: A subtree as a nested mapping.
       type: object
       additionalProperties: true
+    DocumentPatch:
+      type: object
+      additionalProperties: false
+      required: [base, document]
+      properties:
+        base: {description: "The keys as the caller has read them: a mapping or a string of YAML, of at most 1 MiB."}
+        document: {description: "The same keys after the caller's changes, in either form."}
     DocumentWritten:
       type: object
       required: [zxid]
@@ -5126,6 +5272,13 @@ components:
             properties:
               action: {type: string, description: "`add`, `change` or `remove`."}
               path: {type: string}
+              old: {type: string, description: "With `include=data`, the stored data, unless the znode is added."}
+              old_type: {type: string, description: "The type with which `old` is read: `string`, `number`, `boolean`, `null`, `list` or `mapping`."}
+              new: {type: string, description: "With `include=data`, the data that will be stored, unless the znode is removed."}
+              new_type: {type: string, description: "The type with which `new` will be read."}
+              encoding: {type: string, description: "`base64` if both values are encoded, because one is not UTF-8."}
+        transaction: {type: integer, format: int64, minimum: 1, description: "The zxid to undo. It is absent if nothing was written, and `zxid` is then that of another write."}
+        base: {description: "For the dry run of a `PUT` with `include=data`, the base with which a `PATCH` makes the same changes. It is a mapping, or a string of YAML if JSON cannot hold the values."}
         warnings: {type: array, items: {type: string}, description: "Messages for people about likely mistakes."}
     Erased:
       type: object
@@ -5247,6 +5400,7 @@ components:
         skipped: {type: integer, format: int64, minimum: 0, description: "The number of lines skipped because the znode is ephemeral or could not have a parent."}
         skipped_paths: {type: array, maxItems: 100, items: {type: string}, description: "The paths of the first skipped znodes."}
         lines: {type: integer, format: int64, minimum: 0}
+        warnings: {type: array, items: {type: string}, description: "Present only if the lines have types that the cluster cannot store yet."}
     Written:
       type: object
       required: [path, stat]
@@ -5324,6 +5478,7 @@ components:
         version: {type: integer, format: int64, minimum: -1}
         czxid: {$ref: "#/components/schemas/Zxid"}
         absent: {type: boolean}
+        type: {type: string, enum: [string, number, boolean, "null", list, mapping, inferred], description: "For `create`, `put` and `set`, the type with which documents read the data while it fits. `inferred` removes the type, and without the field it stays. It is ignored before cluster version 13."}
         document: {type: string, description: "The ETag that the document at the path must have. The caller must be allowed to read all of it, and the checks of one transaction may visit 20,000 znodes. It requires cluster version 12."}
         recursive: {type: boolean}
         owner: {type: string, pattern: "^(s[1-9][0-9]*)?$"}
@@ -6216,6 +6371,7 @@ components:
           description: For `history_expired`, a later state in which the same read succeeds. It is absent if the cluster keeps no history.
         applied: {type: integer, format: int64, minimum: 0, description: "For a revert, the number of changes that were applied before the error."}
         checks: {type: array, items: {$ref: "#/components/schemas/Check"}, description: "For /livez and /readyz, the results of the individual checks."}
+        paths: {type: array, maxItems: 100, items: {type: string}, description: "For a `PATCH` of a document, the first keys that no longer have the base's value."}
     # Extensible enums are named schemas, because generators validate inline enums. Generated code uses these names.
     ChangeOp:
       description: The kind of a change in the history.

@@ -107,7 +107,10 @@ var walks = map[string][]string{
 	"GET /v1/documents":        {"*/v1/documents", "*/v1/documents?at=3"},
 	"GET /v1/documents/{path}": {"*/v1/documents/vault?format=yaml"},
 	"PUT /v1/documents":        {"*/v1/documents?prune=true&dry_run=true\n\n" + `{"a":1}`},
-	"PUT /v1/documents/{path}": {"*/v1/documents/vault?prune=true&dry_run=true\n\n" + `{"a":1}`},
+	"PUT /v1/documents/{path}": {"*/v1/documents/vault?prune=true&dry_run=true&include=data\n\n" + `{"a":1}`},
+
+	"PATCH /v1/documents":        {"/v1/documents?dry_run=true&include=data\n\n" + `{"base":{"vault":{}},"document":{}}`},
+	"PATCH /v1/documents/{path}": {"/v1/documents/vault?dry_run=true&include=data\n\n" + `{"base":{},"document":{".":1}}`},
 
 	"GET /v1/history":           {"*/v1/history?recursive=true&include=data", "/v1/history?deleted=true"},
 	"GET /v1/history/{path}":    {"*/v1/history/vault?include=data", "*/v1/history/vault?recursive=true", "*/v1/znodes/vault?at=3", "*/v1/children/vault?at=3", "*/v1/tree?at=3"},

@@ -20,7 +20,7 @@
 //	response*.go    problems, stat headers and paged lists
 //
 //	znodes.go children.go txn*.go tree*.go pipeline*.go    the tree
-//	documents.go                                           a subtree as one JSON or YAML mapping
+//	documents*.go                                          a subtree as one JSON or YAML mapping
 //	find*.go                                               searches
 //	acl.go policies.go                                     ACLs and policies
 //	history*.go                                            previous versions, reads in the past and reverts

@@ -72,6 +72,12 @@ func TestDocumentRefusalsChangeNothing(t *testing.T) {
 		{"\n\na: 1\na: 2", 400, "line 2"},
 		{"?prune=true\n\n{}", 400, "delete everything"},
 		{"\n\n" + `{"path":"/a","mode":"persistent","ttl_ms":0,"stat":{"czxid":1},"data":"x"}`, 400, "holt import"},
+		{"?prune=true\n\n" + s.do(getApp+"/missing").body, 400, "error responses"},
+		{form + `{"a": }`, 400, "no value"},
+		{"\n\n{db: {host:h2}}", 400, "no value"},
+		{"\n\n/fonts: x", 400, `"/fonts"`},
+		{"?slashes=escape\n\na%2Fb: x", 400, "a%2Fb"},
+		{"?include=data\n\na: 2", 400, "dry_run"},
 		{"\n\nworker: x", 400, "ephemeral"},
 		{"\nIf-Match: \"0.1\"\n\na: 2", 400, "ETag of a document"},
 		{"\nIf-None-Match: *\n\na: 2", 412, "exists"},
@@ -172,8 +178,11 @@ func TestDocumentCompareAndSwapCoversEveryKey(t *testing.T) {
 
 func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 	s, rivals := startWithRivals(t)
-	wantReplay := func(request, zxid string) {
+	wantReplay := func(request, zxid string, wrote bool) {
 		t.Helper()
+		if wrote {
+			zxid += `,"transaction":` + zxid
+		}
 		s.do(putApp + "?prune=true\n\n{a: later, x: 1, y: 1}").is(200)
 		before := s.bytes()
 		s.do(request).is(200).has("Idempotent-Replayed", "true").says(`{"zxid":` + zxid + "}\n")
@@ -186,18 +195,23 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 	s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	s.do(swap).fails(504, wire.OutcomeUnknown)
 	s.Fail(apitest.Faults{})
-	wantReplay(swap, "2")
+	wantReplay(swap, "2", true)
 
 	rivals <- znode.PutOp(znode.MustPath("/app/c"), "")
 	rivals <- znode.PutOp(znode.MustPath("/app/d"), "")
 	replanned := putApp + "?prune=true\nIdempotency-Key: replanned\n\na: 3"
 	zxid := s.do(replanned).is(200).header.Get("Holt-Zxid")
 	s.do(getApp).says(`{"a":3}` + "\n")
-	wantReplay(replanned, zxid)
+	wantReplay(replanned, zxid, true)
 
 	s.do(putApp + "\n\na: 4").is(200)
 	unchanged := putApp + "\nIdempotency-Key: unchanged\n\na: 4"
-	wantReplay(unchanged, s.do(unchanged).is(200).header.Get("Holt-Zxid"))
+	wantReplay(unchanged, s.do(unchanged).is(200).header.Get("Holt-Zxid"), false)
+	single := putApp + "\nIdempotency-Key: single\n\na: 5"
+	wantReplay(single, s.do(single).is(200).header.Get("Holt-Zxid"), true)
+	for _, option := range []string{"prune=true", "values=typed", "slashes=escape", "lists=children"} {
+		s.do(strings.Replace(single, "\n", "?"+option+"\n", 1)).fails(422, wire.IdempotencyMismatch)
+	}
 
 	// A refusal is final too, even if the ETag returns.
 	refused := putApp + "\nIdempotency-Key: refused\nIf-Match: " + s.documentTag() + "\n\na: 5"
@@ -220,7 +234,7 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	}
 	s.do(putApp+"?dry_run=true\n\na: 2").is(200).has("ETag", "")
 	s.do(putApp + "\n\na: 2").is(200)
-	if got := read[wire.DocumentWritten](s.do(putApp + basic("ann") + "\n\nsecret/deep: x")); len(got.Warnings) != 1 {
+	if got := read[wire.DocumentWritten](s.do(putApp + basic("ann") + "\n\nsecret: {.: x, deep: x}")); len(got.Warnings) != 1 {
 		t.Errorf("got the warnings %q, want one about the open znode", got.Warnings)
 	}
 }

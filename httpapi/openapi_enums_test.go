@@ -11,7 +11,7 @@ import (
 // unknown value of an inline enum.
 func TestEnumsOfResponsesAreExtensible(t *testing.T) {
 	// These appear only in requests, select one of several schemas, or cannot gain a value that old clients could use.
-	closed := map[string]bool{"CreateMode": true, "Op.op": true, "TxnResult.op": true, "ExistsWatchSet.mode": true, "Encoding": true}
+	closed := map[string]bool{"CreateMode": true, "Op.op": true, "Op.type": true, "TxnResult.op": true, "ExistsWatchSet.mode": true, "Encoding": true}
 	var walk func(name string, inline bool, ref *openapi3.SchemaRef)
 	walk = func(name string, inline bool, ref *openapi3.SchemaRef) {
 		if ref == nil || ref.Ref != "" {

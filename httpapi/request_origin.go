@@ -183,7 +183,7 @@ const (
 // Header values for CORS. The response headers are listed by name, because browsers ignore a wildcard for a request
 // with credentials.
 var (
-	corsMethods        = []string{"GET, HEAD, PUT, POST, DELETE"}
+	corsMethods        = []string{"GET, HEAD, PUT, POST, PATCH, DELETE"}
 	corsReadMethods    = []string{"GET, HEAD"}
 	corsReadHeaders    = "Cache-Control, Holt-Zxid, Holt-Lineage, If-None-Match, Last-Event-ID, Prefer, X-Request-Id, X-Requested-With"
 	corsHeaders        = corsReadHeaders + ", Authorization, Content-Type, Holt-Session, Idempotency-Key, If-Match"

@@ -38,9 +38,11 @@ func (a *API) route() {
 	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count", "at"}})
 	a.on("PUT", "/v1/tree/*", endpoint{handle: a.putTree, takesBody: true, keyed: true, params: []string{"replace", "parents", "preserve"}})
 	a.on("GET", "/v1/documents/*", endpoint{handle: a.getDocument, preconditions: []string{"If-None-Match"},
-		params: []string{"consistency", "format", "values", "wait", "at"}})
-	a.on("PUT", "/v1/documents/*", endpoint{handle: a.putDocument, preconditions: preconditionHeaders, takesBody: true, keyed: true,
-		params: []string{"prune", "dry_run", "lists", "acl"}, repeats: "acl"})
+		params: []string{"consistency", "format", "values", "slashes", "wait", "at"}})
+	a.on("PUT", "/v1/documents/*", endpoint{handle: a.writeDocument, preconditions: preconditionHeaders, takesBody: true, keyed: true,
+		params: []string{"prune", "dry_run", "include", "lists", "values", "slashes", "acl"}, repeats: "acl"})
+	a.on("PATCH", "/v1/documents/*", endpoint{handle: a.writeDocument, takesBody: true, keyed: true,
+		params: []string{"dry_run", "include", "lists", "values", "slashes", "acl"}, repeats: "acl"})
 	a.on("GET", "/v1/find/*", endpoint{handle: a.getFind, params: []string{"consistency", "text", "in", "limit", "after"}})
 	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: preconditionHeaders, params: []string{"consistency", "wait", "at"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})
@@ -206,7 +208,7 @@ func (a *API) shortcut(r *http.Request) *endpoint {
 // unroutable responds with 404, or with 405 if the path exists for other methods.
 func (a *API) unroutable(req *request) error {
 	var allowed []string
-	for _, m := range []string{"GET", "HEAD", "PUT", "POST", "DELETE"} {
+	for _, m := range []string{"GET", "HEAD", "PUT", "POST", "PATCH", "DELETE"} {
 		if a.mux.Find(chi.NewRouteContext(), m, req.path) != "" {
 			allowed = append(allowed, m)
 		}

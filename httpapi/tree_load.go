@@ -14,6 +14,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 // treeLoad imports a tree. The request's goroutine reads lines into one batch while the previous batch is applied, so a
@@ -185,6 +186,9 @@ func (l *treeLoad) load(in treeLine, at treePosition) error {
 	if err := l.checkACL(&op); err != nil {
 		return err
 	}
+	if err := l.warnOfLostType(&in); err != nil {
+		return err
+	}
 	if err := l.add(op); err != nil {
 		return err
 	}
@@ -194,6 +198,21 @@ func (l *treeLoad) load(in treeLine, at treePosition) error {
 	l.batch.count(l.lines.n)
 	l.batch.sourceZxid = max(l.batch.sourceZxid, in.sourceZxid)
 	return l.trackCounters(at, in.created)
+}
+
+// warnOfLostType reports the first line whose value will be read differently, because the cluster cannot store its type.
+func (l *treeLoad) warnOfLostType(in *treeLine) error {
+	if in.op.Type == znode.NoType || l.done.Warnings != nil || in.isParent && in.op.Data == "" {
+		return nil
+	}
+	if document.TypeOf(in.op.Data, in.op.Type) == document.TypeOf(in.op.Data, znode.NoType) {
+		return nil
+	}
+	stored, err := l.req.api.service.StoresTypes(l.req.r.Context())
+	if err == nil && !stored {
+		l.done.Warnings = []string{fmt.Sprintf("line %d: %s", l.lines.n, document.TypeNotStored)}
+	}
+	return err
 }
 
 // checkACL rejects an ACL until every member supports ACLs in a load. An open ACL is dropped instead, because it is the

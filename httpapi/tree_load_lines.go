@@ -141,7 +141,7 @@ func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeL
 		return l, err
 	}
 	var in wire.TreeLine
-	if preserve || !codec.ScanTreeLine(text, &in) { // The scanner discards the stat.
+	if preserve || !codec.ScanTreeLine(text, &in) { // The scanner discards most of the stat.
 		switch in, err = codec.DecodeTreeLine(text); {
 		case errors.Is(err, wire.ErrCut):
 			return l, badArguments(err.Error() + ": write each znode on one line with path, mode and data, as jq -c . does")
@@ -174,6 +174,12 @@ func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeL
 		return l, nil
 	}
 	l.op = znode.LoadOp(path, data, mode, in.TTLMs, false)
+	if in.Stat != nil {
+		l.isParent = in.Stat.NumChildren > 0
+		if l.op.Type, err = parseType(in.Stat.Type); err != nil {
+			return l, err
+		}
+	}
 	if in.ACL != nil {
 		if l.op.ACL, err = parseLineACL(*in.ACL); err != nil {
 			return l, err
@@ -210,6 +216,7 @@ type treeLine struct {
 	path       znode.Path // the path in the line, before it is moved to the target
 	op         znode.Op   // zero for an ephemeral znode
 	ephemeral  bool
+	isParent   bool // known only if the line has a type
 	created    uint64
 	sourceZxid znode.Zxid // 0 unless the op preserves metadata
 }
@@ -295,6 +302,7 @@ type TreeZnode struct {
 	Mode    znode.Mode
 	TTL     int64 // in milliseconds
 	Data    string
+	Type    znode.Type
 	ACL     []wire.ACLEntry // nil if the line has none
 	Skipped bool            // the znode is ephemeral or below one; only Path is set then
 	// Preserved is nil unless TreeReader.Preserve is set.
@@ -337,7 +345,7 @@ func (t *TreeReader) take(in *treeLine) (*TreeZnode, error) {
 	if at.skipped {
 		return &TreeZnode{Path: at.to, Skipped: true}, nil
 	}
-	out := &TreeZnode{Path: at.to, Mode: in.op.Mode, TTL: in.op.TTL, Data: in.op.Data, Preserved: in.op.Preserved}
+	out := &TreeZnode{Path: at.to, Mode: in.op.Mode, TTL: in.op.TTL, Data: in.op.Data, Type: in.op.Type, Preserved: in.op.Preserved}
 	if in.op.WithACL {
 		for e := range in.op.ACL.Entries() {
 			out.ACL = append(out.ACL, wire.ACLEntry{Scheme: e.Scheme.String(), ID: e.Name, Perms: e.Perms.String()})

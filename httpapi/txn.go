@@ -196,9 +196,9 @@ func (a *API) checkOpSize(op *znode.Op, size *znode.TxnSize) error {
 
 // opFields lists the JSON fields that each op accepts.
 var opFields = map[string][]string{
-	"create":        {"path", "data", "encoding", "mode", "ttl_ms", "parents", "acl"},
-	"put":           {"path", "data", "encoding", "mode", "ttl_ms", "parents", "acl"},
-	"set":           {"path", "data", "encoding", "version", "czxid"},
+	"create":        {"path", "data", "encoding", "type", "mode", "ttl_ms", "parents", "acl"},
+	"put":           {"path", "data", "encoding", "type", "mode", "ttl_ms", "parents", "acl"},
+	"set":           {"path", "data", "encoding", "type", "version", "czxid"},
 	"delete":        {"path", "version", "czxid", "recursive"},
 	"check":         {"path", "version", "czxid", "absent", "document"},
 	"check_session": {"owner"},
@@ -213,6 +213,21 @@ func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	if err := checkOpFields(o); err != nil {
 		return op, err
 	}
+	if op, err = req.parseUntypedOp(o); err == nil {
+		op.Type, err = parseType(o.Type)
+	}
+	return op, err
+}
+
+func parseType(name string) (znode.Type, error) {
+	t, ok := znode.ParseType(name)
+	if !ok {
+		return t, badArguments("type must be string, number, boolean, null, list, mapping or inferred, not " + quoted(name))
+	}
+	return t, nil
+}
+
+func (req *request) parseUntypedOp(o *wire.Op) (op znode.Op, err error) {
 	switch o.Op {
 	case "create":
 		return req.parseCreate(o)
@@ -368,7 +383,7 @@ func checkOpFields(o *wire.Op) error {
 	}{
 		{"path", o.Path != ""}, {"data", o.Data != nil}, {"encoding", o.Encoding != ""}, {"mode", o.Mode != ""}, {"ttl_ms", o.TTLMs != nil},
 		{"parents", o.Parents}, {"version", o.Version != nil}, {"czxid", o.Czxid != nil}, {"absent", o.Absent},
-		{"recursive", o.Recursive}, {"owner", o.Owner != ""}, {"acl", o.ACL != nil}, {"document", o.Document != nil},
+		{"recursive", o.Recursive}, {"owner", o.Owner != ""}, {"acl", o.ACL != nil}, {"document", o.Document != nil}, {"type", o.Type != ""},
 	} {
 		if f.given && !slices.Contains(takes, f.name) {
 			return badArguments(o.Op + " does not accept the field " + f.name)

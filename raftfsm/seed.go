@@ -127,6 +127,10 @@ func (s *seeding) try(ctx context.Context, state *znode.State) (done bool, err e
 	}
 	// The leader is preferred, because the pieces of a follower that dies block other attempts for stagingTimeoutMillis.
 	if role := n.role(); role.leads || !reports[role.leader].RequiresSeed {
+		if state.Rules < znode.TypeRules && seed.Tree.HasTypes() {
+			n.log.Warn("the seed loses its types, so documents will infer them", "reason", "a type "+command.NeedsVersion(znode.TypeRules, state.Rules))
+			seed = seed.WithoutTypes()
+		}
 		_, err := n.restoreState(ctx, seed, command.RestoreStep{Kind: command.RestoreEnd, Seed: true})
 		s.status.Report(err)
 	}

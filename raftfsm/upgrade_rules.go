@@ -18,6 +18,10 @@ import (
 // Members that start together are usually up within the first delay.
 const minRulesPause, maxRulesPause = 25 * time.Millisecond, 8 * time.Second
 
+// maxNewClusterPause replaces maxRulesPause in a cluster that began without some of its members, because its first clients
+// may be waiting for the newest rules.
+const maxNewClusterPause = time.Second
+
 // firstEntryIndex is the index of the first entry that holt writes in a new cluster. The initial configuration and the
 // first leader's no-op precede it.
 const firstEntryIndex = emptyLogIndex + 2
@@ -111,6 +115,9 @@ func (n *Node) upgradeRules() {
 				n.log.Debug("cannot raise the cluster version yet", "error", err)
 			}
 		}
+		if n.voting.absentAtBootstrap.Load() != nil {
+			pause = min(pause, maxNewClusterPause)
+		}
 		again := time.NewTimer(pause)
 		select {
 		case <-again.C:
@@ -140,6 +147,10 @@ func (n *Node) proposeSupportedRules(term uint64) (err error) {
 		if err = n.checkReadByAll(n.ctx, command.VersionOf(r)); err != nil && !n.mayAssumeSupport(r) {
 			continue
 		}
+		// The last member may have reported during this loop. A new cluster must not stop at a version in between.
+		for r < newest && n.checkReadByAll(n.ctx, command.VersionOf(r+1)) == nil {
+			r++
+		}
 		if n.upgradeIsHeld() {
 			return errUpgradeHeld
 		}
@@ -154,7 +165,7 @@ func (n *Node) proposeSupportedRules(term uint64) (err error) {
 // is assumed to support version 8, so it can still join with a program of that version.
 func (n *Node) mayAssumeSupport(r znode.Rules) bool {
 	absent := n.voting.absentAtBootstrap.Load()
-	if absent == nil || r > znode.SeventhRules {
+	if absent == nil || r > znode.BootstrapRules {
 		return false
 	}
 	n.reports.mu.Lock()

@@ -34,6 +34,7 @@ func TestProposeRejectsWhatTheClusterVersionLacks(t *testing.T) {
 		{"an imported ACL", 6, znode.Txn{Ops: only(znode.LoadACLOp(p, "", znode.Persistent, 0, acl.List{}, false))}},
 		{"a session name", 7, znode.Txn{Ops: open(znode.SessionOp{Label: znode.Label{Name: "worker"}})}},
 		{"a user", 8, znode.Txn{Ops: only(znode.PutOp(p, "")), Who: user}},
+		{"a type", 13, znode.Txn{Ops: only(znode.Op{Kind: znode.Put, Path: p, Type: znode.NullType})}},
 		{"null data", 8, znode.Txn{Ops: only(znode.Op{Kind: znode.Put, Path: p, Null: true})}},
 		{"a login", 9, znode.Txn{Ops: only(znode.SetLoginOp(znode.Login{})), Session: session}},
 		{"a provisional session", 9, znode.Txn{Ops: open(znode.SessionOp{Login: znode.Login{Await: true}})}},

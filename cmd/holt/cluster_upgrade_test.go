@@ -11,7 +11,7 @@ import (
 
 func TestClusterUpgradeReportsTheVersionOrTheObstacle(t *testing.T) {
 	s := serve(t)
-	if exit, out, err := holt(t.Context(), "", "cluster", "upgrade"); exit != 0 || out != "the cluster is at version 12\n" {
+	if exit, out, err := holt(t.Context(), "", "cluster", "upgrade"); exit != 0 || out != "the cluster is at version 13\n" {
 		t.Errorf("exit status %d, output %q, error %q", exit, out, err)
 	}
 	s.Node.Fail(apitest.Faults{Change: command.Refuse(command.ChangeUpgradeBlocked, "member n2 supports only version 8")})

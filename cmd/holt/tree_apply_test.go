@@ -33,8 +33,8 @@ func TestApply(t *testing.T) {
 	large := "a: &a " + strings.Repeat("x", 1<<20)
 	tryAll(t, []verbCase{
 		{args: "apply /app -", in: "x: é\ny: !!binary /w==", out: "no changes\n", at: "/app=one"},
-		{args: "apply /app -", in: "x: 010", out: "~ /app/x: é -> 010\n" + applied, err: "--prune", at: "/app/y=\xff"},
-		{args: "apply /app - --prune", in: "x: é", out: `- /app/y: \(1 byte\)\n` + applied, at: "/app/y=(none)"},
+		{args: "apply /app -", in: "x: '010'", out: "~ /app/x: é -> 010\n" + applied, err: "--prune", at: "/app/y=\xff"},
+		{args: "apply /app - --prune", in: "{.: one, x: é}", out: `- /app/y: \(1 byte\)\n` + applied, at: "/app/y=(none)"},
 		{args: "apply / - --prune", in: ".: root", out: "(?s).*" + applied, at: "/app=(none)"},
 		{args: "apply /a/b -", in: `c: "\e"`, out: `\+ /a/b\n\+ /a/b/c: \\x1b\n` + applied, at: "/a/b/c=\x1b"},
 		{args: "apply /app/x - --json", in: ".:", out: `{"action":"change","kind":"znode","name":"/app/x","old":"é","new":"\"\""}` + "\n", err: `{"zxid":4}`, at: "/app/x="},
@@ -43,7 +43,7 @@ func TestApply(t *testing.T) {
 		{args: "apply /new - --dry-run", in: "a: &x7", exit: 1, out: "(?s).*", err: "warning: line 1: the value is empty"},
 		{args: "apply /new - --dry-run --json", in: "a: &x7", exit: 1, out: "(?s).*", err: `{"warnings":["line 1: `},
 		{args: "apply /app - --json", err: `{"warnings":["the source is empty"]}`},
-		{args: "apply /app - --prune --no-values", in: "{x: s, z: s}", out: `~ /app/x\n- /app/y\n\+ /app/z\n` + applied},
+		{args: "apply /app - --prune --no-values", in: "{x: s, z: s}", out: `~ /app/x\n- /app/y\n\+ /app/z\n` + applied, err: "/app keeps its own data"},
 		{args: "apply /app/x - --no-values --json --dry-run", in: ".: s", exit: 1, out: `{"action":"change","kind":"znode","name":"/app/x"}\n`},
 		{args: "apply /app - --diff", in: `{x: "é\n\e", y: a}`, out: `~ /app/x\n    @@.*\n     é\n    \+\\x1b\n~ /app/y: \(1 byte\) -> a\n` + applied},
 		{args: "apply /app/x - --diff --json --dry-run", in: `.: "é\n"`, exit: 1, out: `{.*"diff":\["@@.*","-é",".*No newline.*","\+é"\]}\n`},
@@ -110,6 +110,53 @@ func TestOverlappingAppliesDoNotMix(t *testing.T) {
 	}
 }
 
+func TestPruningToleratesALock(t *testing.T) {
+	const take = "create /app/locks/a/me --mode ephemeral"
+	for _, rival := range []string{take, "rm /app/locks/a", "rm /app/locks/a;create /app/locks/a --mode container", "create /app/locks/b --mode container"} {
+		t.Run(rival, func(t *testing.T) {
+			s := serve(t)
+			t.Setenv("HOLT_SESSION", succeed(t, "session open --session-timeout 10m"))
+			succeed(t, "create /app/locks/a --mode container --parents")
+			afterPlan := writeHook(sync.OnceFunc(func() {
+				for line := range strings.SplitSeq(rival, ";") {
+					succeed(t, line)
+				}
+			}))
+			var stderr bytes.Buffer
+			con := &cli.Console{In: strings.NewReader("x: 1"), Out: afterPlan, Err: &stderr}
+			status := execute(t.Context(), &commands{}, strings.Fields("apply /app - --prune"), con)
+			if status != 0 || dataAt(s, "/app/x") != "1" || dataAt(s, "/app/y") != "(none)" || !strings.Contains(stderr.String(), "skipping the removal") {
+				t.Errorf("got status %d (%s), want the release without some removals", status, &stderr)
+			}
+		})
+	}
+}
+
+func TestTreeCommandsKeepTypes(t *testing.T) {
+	serve(t)
+	const file = "\"%2Ffonts\": {}\ndebug: False\nnone: null\npin: !!str \"1234\"\n"
+	ends(t, 0, "{/fonts: {}, debug: False, none: ~, pin: '1234'}", "apply", "/a", "-", "--values", "typed", "--slashes", "escape")
+	succeed(t, "cp --recursive /a /b")
+	succeed(t, "mv /b /c")
+	export := succeed(t, "export /c")
+	ends(t, 0, export, "import", "/d")
+	if got, _ := ends(t, 0, "", "export", "/d", "--format", "yaml"); got != file {
+		t.Errorf("got the export %q, want %q", got, file)
+	}
+	plan, _ := ends(t, 0, "pin: 1234", "apply", "/d", "-", "--no-values")
+	diff, _ := ends(t, 1, "", "diff", "/a", "/d")
+	dryRun, _ := ends(t, 0, export, "import", "/d", "--replace", "--dry-run")
+	for _, got := range []string{plan, diff, dryRun} {
+		if !strings.HasPrefix(got, "~ /d/pin (type") {
+			t.Errorf("got %q, want a change of type", got)
+		}
+	}
+	succeed(t, "acl set /d/pin world:anyone:rw")
+	if _, got := ends(t, 1, "code: 1234", "apply", "/d", "-", "--prune", "--dry-run"); !strings.Contains(got, "loses that protection") {
+		t.Errorf("a rename printed %q, want a warning", got)
+	}
+}
+
 func TestApplyIsNotMisledByALaggingMember(t *testing.T) {
 	s := serve(t)
 	old := s.State()
@@ -147,8 +194,8 @@ func TestApplyReplacesListsAndFormerValues(t *testing.T) {
 	for _, tt := range []struct{ name, before, source, flags, want string }{
 		{"a JSON list is cleared", "l: [a]", "l: [b, [c]]", "--lists children", "l: {0: b, 1: {0: c}}"},
 		{"items inherit nothing", "l: {0: {.: x, old: 1}, 1: {a: 1}, other: 1}", "l: [{new: 1}]", "--lists children", "l: {0: {new: 1}, other: 1}"},
-		{"an empty list", "l: {0: a}", "l: []", "--lists children", "l:"},
-		{"values became mappings", "{db: host, allowed: [ann]}", "{db: {host: h}, allowed: {}}", "--prune", "{db: {host: h}, allowed: }"},
+		{"an empty list", "l: {0: a}", "l: []", "--lists children", "l: {}"},
+		{"values became mappings", "{db: host, allowed: [ann]}", "{db: {host: h}, allowed: {}}", "--prune", "{db: {host: h}, allowed: {}}"},
 		{"without pruning", "db: host", "db: {}", "", "db: host"},
 		{"a parent keeps its data", "db: {.: own, a: 1}", "db: {b: 1}", "--prune", "db: {.: own, b: 1}"},
 	} {
@@ -197,7 +244,7 @@ func TestApplyBelowAnACL(t *testing.T) {
 	if _, got := ends(t, 0, "db:", "apply", "/app/x", "-", "--json"); !strings.Contains(got, "add --acl") {
 		t.Errorf("got the summary %q, want a warning", got)
 	}
-	_, warnings := ends(t, 0, "db/key: 1", "apply", "/app/x", "-", "--acl", entries)
+	_, warnings := ends(t, 0, "db: {key: 1}", "apply", "/app/x", "-", "--acl", entries)
 	if got := succeed(t, "acl get /app/x/db/key"); got != entries || warnings != "" {
 		t.Errorf("got the ACL %q and the warnings %q, want %q and none", got, warnings, entries)
 	}

@@ -107,6 +107,9 @@ func (s *scanner) opField(name string, op *wire.Op, seen *fieldSet) (ok bool) {
 	case "owner":
 		number = 11
 		op.Owner, ok = s.str()
+	case "type":
+		number = 12
+		op.Type, ok = s.str()
 	default:
 		return false
 	}

@@ -24,8 +24,8 @@ func DecodeTreeLine(text string) (wire.TreeLine, error) {
 	return in.TreeLine, nil
 }
 
-// ScanTreeLine is like ScanPipelineLine, for a line of a tree import. It validates the stat but does not store it,
-// because an import ignores it.
+// ScanTreeLine is like ScanPipelineLine, for a line of a tree import. It validates the stat, but stores only its type and
+// its number of children, and only if it has a type. An import ignores the rest.
 func ScanTreeLine(text string, line *wire.TreeLine) bool {
 	s := scanner{s: text}
 	if !utf8.ValidString(text) {
@@ -61,7 +61,11 @@ func (s *scanner) treeField(name string, line *wire.TreeLine, seen *fieldSet) (o
 	case "stat":
 		number = 4
 		var statSeen fieldSet
-		ok = s.object(func(name string) bool { return s.statField(name, &statSeen) })
+		var stat wire.Stat
+		ok = s.object(func(name string) bool { return s.statField(name, &stat, &statSeen) })
+		if stat.Type != "" {
+			line.Stat = new(stat)
+		}
 	case "data":
 		number = 5
 		var data string
@@ -125,8 +129,12 @@ var statFields = map[string]struct {
 	"ctime": {6, false}, "mtime": {7, false}, "data_length": {8, false}, "num_children": {9, false},
 }
 
-func (s *scanner) statField(name string, seen *fieldSet) (ok bool) {
-	if name == "ephemeral_owner" {
+func (s *scanner) statField(name string, stat *wire.Stat, seen *fieldSet) (ok bool) {
+	switch name {
+	case "type":
+		stat.Type, ok = s.str()
+		return ok && seen.add(len(statFields)+1)
+	case "ephemeral_owner":
 		_, ok = s.str()
 		return ok && seen.add(len(statFields))
 	}
@@ -136,8 +144,11 @@ func (s *scanner) statField(name string, seen *fieldSet) (ok bool) {
 	}
 	if field.unsigned {
 		_, ok = s.unsigned()
-	} else {
-		_, ok = s.integer()
+		return ok && seen.add(field.number)
+	}
+	n, ok := s.integer()
+	if ok && name == "num_children" {
+		stat.NumChildren = *n
 	}
 	return ok && seen.add(field.number)
 }

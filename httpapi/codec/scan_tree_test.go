@@ -36,7 +36,11 @@ func FuzzTreeLine(f *testing.F) {
 		if err := wire.Decode(text, &strict); err != nil {
 			t.Fatalf("%q is taken, and is %v", text, err)
 		}
+		stat := strict.Stat
 		strict.Stat = nil
+		if stat != nil && stat.Type != "" {
+			strict.Stat = &wire.Stat{Type: stat.Type, NumChildren: stat.NumChildren}
+		}
 		a, _ := json.Marshal(fast)
 		b, _ := json.Marshal(strict)
 		if !bytes.Equal(a, b) {

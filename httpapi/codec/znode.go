@@ -94,6 +94,9 @@ func AppendTreeLine(b []byte, n *znode.Znode, with Include) []byte {
 	b = strconv.AppendInt(append(b, `","ttl_ms":`...), n.TTL(), 10)
 	b = strconv.AppendUint(append(b, `,"created":`...), n.Created(), 10)
 	b = AppendStat(append(b, `,"stat":`...), &stat)
+	if with.Data && n.Type() != znode.NoType { // It goes into the stat, because older imports reject other unknown fields.
+		b = append(AppendString(append(b[:len(b)-1], `,"type":`...), n.Type().String()), '}')
+	}
 	if with.Data {
 		b = AppendValue(append(b, ','), n.Data())
 	}

@@ -49,4 +49,6 @@ type TreeLoaded struct {
 	SkippedPaths []string `json:"skipped_paths"` // the paths of the first 100 skipped znodes
 	// Lines is the number of lines that were processed.
 	Lines int64 `json:"lines"`
+	// Warnings is present only if the lines have types that the cluster cannot store yet.
+	Warnings []string `json:"warnings,omitempty"`
 }

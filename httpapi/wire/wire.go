@@ -21,6 +21,9 @@ type Stat struct {
 	EphemeralOwner string `json:"ephemeral_owner"`
 	DataLength     int64  `json:"data_length"`
 	NumChildren    int64  `json:"num_children"`
+
+	// Type is the recorded type of the data, if there is one. It appears only in the lines of a tree with data.
+	Type string `json:"type,omitempty"`
 }
 
 // Tag returns the ETag of the znode's data, including the quotes. A combination of version and czxid is never reused.
@@ -212,6 +215,7 @@ type Problem struct {
 	Oldest         *Moment     `json:"oldest,omitempty"`          // for history_expired: a state from which the read succeeds
 	Applied        *int        `json:"applied,omitempty"`         // for a revert: the changes that were applied before the error
 	Checks         []Check     `json:"checks,omitempty"`          // for /livez and /readyz: the results of all checks
+	Paths          []string    `json:"paths,omitempty"`           // for a PATCH of a document: the first keys that no longer have the base's value
 }
 
 // TxnError is the outcome of one op of a failed transaction: ok, rolled_back or an error code.
@@ -238,6 +242,7 @@ type Op struct {
 	Czxid     *uint64 `json:"czxid,omitempty"`
 	Absent    bool    `json:"absent,omitempty"`
 	Document  *string `json:"document,omitempty"` // for check: the ETag of the document at the path
+	Type      string  `json:"type,omitempty"`     // for create, put and set: the type to record, or "inferred" to remove it
 	Recursive bool    `json:"recursive,omitempty"`
 	Owner     string  `json:"owner,omitempty"` // for check_session: a session's public name, or "" for the request's own session
 

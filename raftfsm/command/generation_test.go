@@ -9,6 +9,7 @@ import (
 
 func TestGenerationsNullDataAndPreservedStatsInTheLog(t *testing.T) {
 	load := znode.LoadOp(znode.MustPath("/a"), "", znode.Container, 0, true)
+	load.Type = znode.MappingType
 	load.Null, load.Preserved = true, &znode.Preserved{Version: 1, Aversion: 2, Ctime: 3 << 40, Mtime: znode.MaxPreserved}
 	takeOver, lift := znode.TakeOverOp(700), znode.LiftZxidOp(1<<40)
 	takeOver.Path, lift.Path = znode.Root, znode.Root

@@ -26,6 +26,9 @@ const opACL = 0x80
 // opLabel indicates that the label of a new session follows. It is also stored in the mode byte.
 const opLabel = 0x40
 
+// opTypeShift is the position of the znode.Type in the byte of the kind, so a type does not make an op longer.
+const opTypeShift = 5
+
 // Further flags in the mode byte.
 const (
 	opNull      = 0x20 // the data is null
@@ -87,7 +90,7 @@ func appendOp(b []byte, op *znode.Op) []byte {
 	if op.Preserved != nil {
 		mode |= opPreserved
 	}
-	b = append(b, byte(op.Kind), mode, flags)
+	b = append(b, byte(op.Kind)|byte(op.Type)<<opTypeShift, mode, flags)
 	b = appendString(b, op.Path.String())
 	b = appendString(b, op.Data)
 	if len(op.If) > 0 {
@@ -166,7 +169,9 @@ func (r *reader) ops(t *znode.Txn) error {
 }
 
 func (r *reader) op(op *znode.Op) error {
-	op.Kind = znode.Kind(r.byte())
+	kind := r.byte()
+	op.Kind = znode.Kind(kind & (1<<opTypeShift - 1))
+	op.Type = znode.Type(kind >> opTypeShift)
 	mode, flags := r.byte(), r.byte()
 	op.Mode, op.Null = znode.Mode(mode&^(opACL|opLabel|opNull|opPreserved)), mode&opNull != 0
 	path := r.str()

@@ -9,7 +9,7 @@ import (
 // applyOp applies one op at zxid z. It checks for failures in the same order as ZooKeeper's PrepRequestProcessor:
 // arguments, parent, permission, path, existence, version, children.
 func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
-	if (op.Null || op.Preserved != nil) && m.rules < SeventhRules {
+	if (op.Null || op.Preserved != nil) && m.rules < SeventhRules || op.Type != NoType && m.rules < TypeRules {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
 	if m.policies != nil {
@@ -116,6 +116,7 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 	}
 	n := m.makeZnode(p, op.Data, z)
 	n.acl, n.null = op.ACL, op.Null
+	n.valueType = op.typeAfter(NoType)
 	switch {
 	case op.Mode.Ephemeral():
 		if m.usageOf(m.session.Owner).ephemerals >= m.rules.SessionEphemerals() {
@@ -241,6 +242,7 @@ func (m *Machine) setData(op *Op, n *Znode, z Zxid) OpResult {
 	next, space := n.allocateSuccessor()
 	*next = n.withData(op.Data, z, m.now)
 	next.null = op.Null
+	next.valueType = op.typeAfter(n.valueType)
 	m.put(next)
 	m.undo[len(m.undo)-1].space = space
 	m.emit(NodeDataChanged, next)
@@ -388,7 +390,7 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 	switch {
 	case !m.allowed(n, acl.Read):
 		return m.deniedByACL(n, acl.Read)
-	case sameKind && n.Data() == op.Data && (!op.WithACL || n.acl == op.ACL) && n.hasPreserved(op):
+	case sameKind && n.hasValueOf(op) && (!op.WithACL || n.acl == op.ACL) && n.hasPreserved(op):
 		return OpResult{Znode: n, Loaded: LoadedSame}
 	case sameKind && op.Replace && op.Preserved != nil:
 		return loaded(LoadedOver, m.overwritePreserving(op, n, z))
@@ -402,7 +404,7 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 // changes.
 func (m *Machine) overwrite(op *Op, n *Znode, z Zxid) OpResult {
 	r := OpResult{Znode: n}
-	if n.Data() != op.Data {
+	if !n.hasValueOf(op) {
 		if r, denied := m.denyByPolicy(op.Path, acl.Write); denied {
 			return r
 		}

@@ -26,11 +26,13 @@ type Preserved struct {
 // its transaction, and requires SeventhRules.
 func LiftZxidOp(z Zxid) Op { return Op{Kind: LiftZxid, Created: uint64(z)} }
 
-// validatePreserved checks the parts of an op that exist for compatibility with ZooKeeper.
+// validatePreserved checks the type of an op, and the parts that exist for compatibility with ZooKeeper.
 func (op *Op) validatePreserved() error {
 	p := op.Preserved
 	switch {
-	case op.Null && !op.has(createsZnode) && op.Kind != Set:
+	case op.Type > InferredType:
+		return errors.New("unknown type")
+	case (op.Null || op.Type != NoType) && !op.has(createsZnode) && op.Kind != Set:
 		return fmt.Errorf("%s takes no data", op.Kind)
 	case op.Null && op.Data != "":
 		return errors.New("null data must be empty")
@@ -117,6 +119,7 @@ func (m *Machine) overwritePreserving(op *Op, n *Znode, z Zxid) OpResult {
 	}
 	next := new(n.withData(op.Data, z, m.now))
 	next.null = op.Null
+	next.valueType = op.typeAfter(n.valueType)
 	if op.Preserved.Version <= n.version || op.Preserved.Aversion < n.Stat().Aversion {
 		next.czxid, next.ctime = z, m.now
 	}

@@ -70,6 +70,7 @@ func (l *btreeLeaf) appendRecord(i int, n *Znode) {
 	if n.null {
 		head[40] = 1
 	}
+	head[40] |= byte(n.valueType) << 1
 	if !n.acl.IsOpen() {
 		if !slices.Contains(l.acls, n.acl) {
 			l.acls = append(l.acls, n.acl)
@@ -108,7 +109,7 @@ func (l *btreeLeaf) at(i int, scratch *Znode) *Znode {
 		text: unsafe.String(&r[packedHeadBytes], le.Uint16(r[42:])), extra: (*znodeExtra)(l.pointers[i]),
 		czxid: Zxid(le.Uint64(r[0:])), mzxid: Zxid(le.Uint64(r[8:])),
 		ctime: int64(le.Uint64(r[16:])), mtime: int64(le.Uint64(r[24:])), version: int64(le.Uint64(r[32:])),
-		pathLen: le.Uint16(r[44:]), nameAt: le.Uint16(r[46:]), null: r[40] != 0, borrowed: true,
+		pathLen: le.Uint16(r[44:]), nameAt: le.Uint16(r[46:]), null: r[40]&1 != 0, valueType: Type(r[40] >> 1), borrowed: true,
 	}
 	if r[41] != 0 {
 		scratch.acl = l.acls[r[41]-1]

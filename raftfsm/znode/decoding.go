@@ -205,15 +205,30 @@ func (d *decoder) end() error {
 	return nil
 }
 
+// znodeFlags reads the flags of a znode, and the further byte that they may announce.
+func (d *decoder) znodeFlags() (flag byte, _ Type, err error) {
+	flag, err = d.r.ReadByte()
+	switch {
+	case err != nil:
+		return 0, NoType, err
+	case flag >= flagExpires && d.version < formatOutcomes, flag >= flagACL && d.version < formatACLs,
+		flag >= flagNull && d.version < formatOptional, flag >= flagMore && d.version < formatTypes:
+		return 0, NoType, corrupt("invalid znode flags %#x", flag)
+	case flag&flagMore == 0:
+		return flag, NoType, nil
+	}
+	more, err := d.r.ReadByte()
+	if err == nil && (Type(more) == NoType || Type(more) >= InferredType) {
+		err = corrupt("invalid znode type %#x", more)
+	}
+	return flag, Type(more), err
+}
+
 // node reads one znode and appends it to the tree.
 func (d *decoder) node(newest Zxid) error {
-	flag, err := d.r.ReadByte()
+	flag, valueType, err := d.znodeFlags()
 	if err != nil {
 		return err
-	}
-	if flag >= flags || flag >= flagExpires && d.version < formatOutcomes || flag >= flagACL && d.version < formatACLs ||
-		flag >= flagNull && d.version < formatOptional {
-		return corrupt("invalid znode flags %#x", flag)
 	}
 	dir := d.dir
 	if flag&flagSameDir == 0 {
@@ -225,7 +240,7 @@ func (d *decoder) node(newest Zxid) error {
 	}
 	scratch := &d.scratch[d.tree.Len()%2]
 	n := &scratch.znode
-	*n = Znode{nameAt: uint16(len(dir) + 1), null: flag&flagNull != 0, borrowed: true}
+	*n = Znode{nameAt: uint16(len(dir) + 1), null: flag&flagNull != 0, valueType: valueType, borrowed: true}
 	if err := d.text(n, dir, &scratch.text); err != nil {
 		return err
 	}
@@ -438,7 +453,7 @@ func (d *decoder) rules(s *State) error {
 	case rules > uint64(NewestRules):
 		return fmt.Errorf("%w: rules version %d is newer than the supported version %d", ErrLaterFormat, rules, NewestRules)
 	case (rules >= uint64(SixthRules)) != (d.version >= formatLabels), (rules >= uint64(SeventhRules)) != (d.version >= formatOptional),
-		(rules >= uint64(EighthRules)) != (d.version >= formatDigest):
+		(rules >= uint64(EighthRules)) != (d.version >= formatDigest), (rules >= uint64(TypeRules)) != (d.version >= formatTypes):
 		return corrupt("rules version %d does not match format version %d", rules, d.version)
 	}
 	s.Rules = Rules(rules)

@@ -120,7 +120,7 @@ func TestCraftedStates(t *testing.T) {
 
 		{"an ACL was set", true, crafted(9, 2, root(1), a().more(1, 0, 0).acl(3))},
 
-		{"an unknown flag", false, crafted(9, 1, append(raw{flags | flagSameDir}, leaf("=", "", "", 0)[1:]...))},
+		{"an unknown flag", false, crafted(9, 1, append(raw{flagMore | flagSameDir}, leaf("=", "", "", 0)[1:]...))},
 		{"a zxid out of range", false, crafted(1<<63, 1, leaf("=", "", "", 0))},
 		{"a number too large", false, crafted(9, 1, append(raw{flagSameDir, 0, 0, 0}, bytes.Repeat([]byte{0x80}, 9)...), raw{2})},
 		{"a number of eleven bytes", false, crafted(9, 1, append(raw{flagSameDir, 0, 0, 0}, bytes.Repeat([]byte{0x80}, 10)...), raw{0})},

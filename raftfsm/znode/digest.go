@@ -102,6 +102,7 @@ func (n *Znode) hashWith(cache *hashCache) uint64 {
 	if n.null {
 		b[15] = 1 // pathLen does not reach this byte.
 	}
+	b[14] = byte(n.valueType)
 	le.PutUint64(b[16:], uint64(n.czxid))
 	le.PutUint64(b[24:], uint64(n.mzxid))
 	le.PutUint64(b[32:], uint64(n.ctime))

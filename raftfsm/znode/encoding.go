@@ -24,11 +24,12 @@ import (
 //	end        the little-endian CRC32C of all preceding bytes
 //
 // Numbers are uvarints. Equal states encode to equal bytes on every member. Version 3 also added containers and TTLs,
-// version 6 added ACLs, and version 7 added session labels. The decoder reads every version. The encoder writes the
+// version 6 ACLs, version 7 session labels, and version 10 types. The decoder reads every version. The encoder writes the
 // lowest version from 3 upwards that can represent the state; see formatVersion.
 const (
 	stateMagic     = "holtstate"
-	stateVersion   = 9
+	stateVersion   = 10
+	formatTypes    = 10
 	formatDigest   = 9
 	formatOptional = 8
 	formatLabels   = 7
@@ -64,7 +65,7 @@ const (
 	flagExpires              // the znode has a TTL or is a container
 	flagACL                  // the ACL is not open
 	flagNull                 // the data is null
-	flags                    // the first unused bit
+	flagMore                 // a further byte follows, with the Type in its low three bits and zeros in the others
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -126,6 +127,8 @@ func (s *State) Encode(w io.Writer) error {
 // upgrade.
 func (s *State) formatVersion() byte {
 	switch {
+	case s.Rules >= TypeRules:
+		return formatTypes
 	case s.Rules >= EighthRules:
 		return formatDigest
 	case s.Rules >= SeventhRules:
@@ -194,6 +197,9 @@ func (n *Znode) flags() (flag byte) {
 	if n.null {
 		flag |= flagNull
 	}
+	if n.valueType != NoType {
+		flag |= flagMore
+	}
 	return flag
 }
 
@@ -203,6 +209,9 @@ func (e *encoder) node(n *Znode) {
 		flag |= flagSameDir
 	}
 	b := append(e.buf[:0], flag)
+	if flag&flagMore != 0 {
+		b = append(b, byte(n.valueType))
+	}
 	if flag&flagSameDir == 0 {
 		b = appendString(b, dir)
 	}

@@ -87,11 +87,11 @@ func (t *twin) guarded() bool {
 	return false
 }
 
-func (t *twin) setIfAllowed(p, data string) twinResult {
+func (t *twin) setIfAllowed(p string, op Op) twinResult {
 	if !t.may(p, "w") {
 		return twinResult{code: "no_auth", at: p}
 	}
-	return t.set(p, data)
+	return t.set(p, op)
 }
 
 func (t *twin) setACL(op Op) twinResult {

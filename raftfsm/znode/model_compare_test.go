@@ -116,7 +116,7 @@ func compareTree(t *rapid.T, s *State, tw *twin) {
 	compareGoing(t, s.Tree, tw)
 	for _, p := range all {
 		n := s.Tree.Get(path(p))
-		if n == nil || n.Data() != tw.nodes[p].data || n.Stat() != tw.stat(p) || twinACL(n.ACL()) != tw.nodes[p].acl {
+		if n == nil || n.Data() != tw.nodes[p].data || n.Type().String() != tw.nodes[p].valueType || n.Stat() != tw.stat(p) || twinACL(n.ACL()) != tw.nodes[p].acl {
 			t.Fatalf("%s is %+v, with the twin %+v", p, n, tw.stat(p))
 		}
 		want := tw.children(p)

@@ -51,12 +51,13 @@ func (t *twin) load(op Op) twinResult {
 	r := t.show("ok", p)
 	r.loaded = LoadedKept
 	guarded := !op.WithACL || n.acl == twinACL(op.ACL)
+	same := n.data == op.Data && (n.valueType == twinType(op) || n.valueType+twinType(op) == "mapping" && len(t.children(p)) > 0)
 	switch {
-	case alike && n.data == op.Data && guarded:
+	case alike && same && guarded:
 		r.loaded = LoadedSame
 	case alike && op.Replace:
-		if n.data != op.Data {
-			r = t.setIfAllowed(p, op.Data)
+		if !same {
+			r = t.setIfAllowed(p, op)
 		}
 		if r.code == "ok" && !guarded {
 			r = t.setACL(SetACLOp(op.Path, op.ACL))
@@ -82,7 +83,7 @@ func (t *twin) queue(op Op) twinResult {
 		if t.nodes[q].data == op.Data {
 			return t.show("ok", q)
 		}
-		return t.setIfAllowed(q, op.Data)
+		return t.setIfAllowed(q, op)
 	}
 	return t.create(op)
 }

@@ -149,3 +149,10 @@ func drawOnce(t *rapid.T, past []*Txn, txn *Txn) *Txn {
 	}
 	return txn
 }
+
+func drawType(t *rapid.T, tw *twin, op Op) Op {
+	if tw.renewed && (op.has(createsZnode) || op.Kind == Set) {
+		op.Type = Type(rapid.IntRange(0, int(InferredType)).Draw(t, "type"))
+	}
+	return op
+}

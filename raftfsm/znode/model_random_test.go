@@ -50,9 +50,9 @@ func drawOp(t *rapid.T, tw *twin, session bool) Op {
 		"reads", "reads", "check session", "load", "load", "raise", "reap", "set acl",
 	}).Draw(t, "op") {
 	case "create", "sequential", "put":
-		return drawMaking(t, tw, p, data, session)
+		return drawType(t, tw, drawMaking(t, tw, p, data, session))
 	case "set":
-		return set(p, data, drawTags(t, tw, p)...)
+		return drawType(t, tw, set(p, data, drawTags(t, tw, p)...))
 	case "delete":
 		return remove(p, drawTags(t, tw, p)...)
 	case "delete tree":
@@ -64,7 +64,7 @@ func drawOp(t *rapid.T, tw *twin, session bool) Op {
 	case "check session":
 		return drawCheckSession(t, tw, session)
 	case "load":
-		return drawLoad(t, tw, p, data)
+		return drawType(t, tw, drawLoad(t, tw, p, data))
 	case "raise":
 		return RaiseOp(path(p), uint64(rapid.IntRange(0, 12).Draw(t, "created")))
 	case "reap":

@@ -35,7 +35,7 @@ type twin struct {
 }
 
 type twinNode struct {
-	data                string
+	data, valueType     string
 	czxid, mzxid, pzxid int64
 	ctime, mtime        int64
 	version             int64
@@ -229,7 +229,7 @@ func (t *twin) step(op Op) twinResult {
 		case t.renewed && op.Mode == Ephemeral && n.owner != t.session:
 			return t.show("node_exists", p)
 		}
-		return t.setIfAllowed(p, op.Data)
+		return t.setIfAllowed(p, op)
 	case Set:
 		if !exists {
 			return twinResult{code: "no_node", at: p}
@@ -240,7 +240,7 @@ func (t *twin) step(op Op) twinResult {
 		if !n.matches(op.If) {
 			return t.show("bad_version", p)
 		}
-		return t.set(p, op.Data)
+		return t.set(p, op)
 	case Delete:
 		return t.delete(op)
 	case SetACL:
@@ -327,7 +327,7 @@ func (t *twin) create(op Op) twinResult {
 	if parent.owner != 0 {
 		return t.show("no_children_for_ephemerals", above)
 	}
-	n := twinNode{data: op.Data, acl: twinACL(op.ACL)}
+	n := twinNode{data: op.Data, valueType: twinType(op), acl: twinACL(op.ACL)}
 	switch mode := op.Mode.String(); {
 	case strings.HasPrefix(mode, "ephemeral"):
 		n.owner = t.session
@@ -373,9 +373,14 @@ func (t *twin) link(p string, n twinNode) twinResult {
 	return r
 }
 
-func (t *twin) set(p, data string) twinResult {
+func twinType(op Op) string { return strings.TrimPrefix(op.Type.String(), "inferred") }
+
+func (t *twin) set(p string, op Op) twinResult {
 	n := t.nodes[p]
-	n.data, n.mzxid, n.mtime, n.version = data, t.zxid, t.time, n.version+1
+	n.data, n.mzxid, n.mtime, n.version = op.Data, t.zxid, t.time, n.version+1
+	if op.Type != NoType || op.Kind == Load {
+		n.valueType = twinType(op)
+	}
 	t.nodes[p] = n
 	t.happened("NodeDataChanged", p, "")
 	return t.show("ok", p)

@@ -148,7 +148,7 @@ func (p *fingerprinter) str(s string) {
 }
 
 func (p *fingerprinter) op(op *Op) {
-	var flags uint64
+	flags := uint64(op.Type) << 32
 	for i, is := range []bool{op.Absent, op.Parents, op.Recursive, op.Replace, op.Session != nil, !op.ACL.IsOpen(), op.WithACL, op.Null, op.Preserved != nil} {
 		if is {
 			flags |= 1 << i
@@ -247,6 +247,7 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 		r.Zxid, r.Replayed = m.zxid, false
 		return r
 	}
+	r.HadSeveralOps = len(r.Ops) > 1
 	if len(r.Ops) != len(txn.Ops) {
 		r.resize(len(txn.Ops))
 	}

@@ -206,7 +206,11 @@ func (g *txnGenerator) op() Op {
 	n := g.rng.IntN(total)
 	for kind := range kinds {
 		if n -= opGenerators[kind].weight; n < 0 {
-			return opGenerators[kind].draw(g)
+			op := opGenerators[kind].draw(g)
+			if g.machine.rules >= TypeRules && (op.has(createsZnode) || kind == Set) && g.rng.IntN(3) == 0 {
+				op.Type = Type(1 + g.rng.IntN(int(InferredType)))
+			}
+			return op
 		}
 	}
 	panic("the weights do not add up")

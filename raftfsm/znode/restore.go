@@ -361,7 +361,7 @@ func (s *State) Lift(z Zxid) *State {
 }
 
 // Plain returns a copy of s reduced to the parts that Restore needs: it has no history and uses FirstRules. Members
-// that only know FirstRules can decode it, unless the tree has ACLs or null data, or s has any accessParts.
+// that only know FirstRules can decode it, unless the tree has ACLs, null data or types, or s has any accessParts.
 func (s *State) Plain() *State {
 	plain := *s
 	plain.forgetImport()
@@ -372,6 +372,9 @@ func (s *State) Plain() *State {
 	}
 	if s.namesExternal() || s.Accounts.hasUsedTokens() || s.exceedsLegacyLimits() {
 		plain.Rules = EighthRules
+	}
+	if s.Tree.HasTypes() {
+		plain.Rules = TypeRules
 	}
 	plain.Versions = Versions{}
 	plain.TimeCeiling, plain.setBackBy = 0, 0

@@ -68,6 +68,8 @@ type Result struct {
 	SessionOver bool
 	// Replayed reports that the transaction was applied earlier and this is its stored outcome.
 	Replayed bool
+	// HadSeveralOps reports, for a replayed result, that the original transaction had more than one op.
+	HadSeveralOps bool
 	// Gone reports, for a replayed result, that the session has since ended and all effects of the transaction ended
 	// with it.
 	Gone bool

@@ -33,9 +33,13 @@ const (
 	Version11Rules
 	// Version12Rules are those of cluster version 12.
 	Version12Rules
+	// Version13Rules are those of cluster version 13.
+	Version13Rules
 
 	// NewestRules are the newest rules that this version of holt supports.
-	NewestRules = Version12Rules
+	NewestRules = Version13Rules
+	// BootstrapRules are the newest rules of a new cluster until all its initial members have started.
+	BootstrapRules = SeventhRules
 )
 
 // The first rules that have each feature.
@@ -70,6 +74,8 @@ const (
 	ImportedTimeRules = Version11Rules
 
 	DocumentRules = Version12Rules
+
+	TypeRules = Version13Rules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a
@@ -122,6 +128,7 @@ func (op *Op) requiredRules() Rules {
 		AccountRules.when(op.ACL.NamesUsers()),
 		ZooKeeperRules.when(op.Null || op.Preserved != nil),
 		SessionLoginRules.when(op.Session != nil && op.Session.Login != Login{}),
+		TypeRules.when(op.Type != NoType),
 	)
 }
 

@@ -23,6 +23,7 @@ type Tree struct {
 	size    int64            // contribution to the size of the state
 	guarded int              // number of znodes whose ACL is not open
 	nulls   int              // number of znodes whose data is null
+	typed   int              // number of znodes that record a type
 	sum     uint64           // sum of the hashes of all znodes
 	due     sortedSet[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
 
@@ -95,7 +96,7 @@ func (t *Tree) HasNullData() bool { return t.nulls > 0 }
 
 // Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
-	c := &Tree{znodes: t.znodes.copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, sum: t.sum}
+	c := &Tree{znodes: t.znodes.copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, typed: t.typed, sum: t.sum}
 	if t.due != nil {
 		c.due = treeOf(t.due).Copy()
 	}
@@ -197,6 +198,9 @@ func (t *Tree) updateTotals(n *Znode, sign int, cache *hashCache) {
 	}
 	if n.null {
 		t.nulls += sign
+	}
+	if n.valueType != NoType {
+		t.typed += sign
 	}
 }
 

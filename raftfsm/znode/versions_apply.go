@@ -130,6 +130,7 @@ func (m *Machine) recordChange(c change, s stamp) {
 		remains, c.space = newZnodeWithSpace()
 		*remains = old.retained()
 		remains.text, remains.null, remains.borrowed = old.trail().path, false, false
+		remains.valueType = NoType
 		if remains.text == "" {
 			remains.text = strings.Clone(old.Path().String())
 		}
@@ -137,7 +138,8 @@ func (m *Machine) recordChange(c change, s stamp) {
 		_, born := old.lastStamp(m.versions.since)
 		s.consumed = c.consumed && born.Zxid == old.czxid // An earlier znode of this name may have been part of a backlog.
 		m.versions.deleted.znodes.set(n)
-	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null:
+	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null,
+		n.valueType != old.valueType:
 		s.kind = Set
 	case (n.ctime != old.ctime || n.mtime != old.mtime) && m.rules >= ImportedTimeRules:
 		s.kind = Set // An import replaced the times of a znode of this transaction, so they no longer imply its stamp.

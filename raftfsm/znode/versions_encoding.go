@@ -45,7 +45,7 @@ const (
 const (
 	retainedACL = 1 << iota
 	retainedNull
-	retainedFlags // the first unused bit
+	retainedType // the lowest bit of the Type
 )
 
 func (s *stamp) flags() (flags byte) {
@@ -128,7 +128,7 @@ func (e *versionsEncoder) appendRetained(b []byte, n *Znode) []byte {
 	if n.extra != nil {
 		m = *n.extra
 	}
-	var flags uint64
+	flags := uint64(n.valueType) * retainedType
 	if !n.acl.IsOpen() {
 		flags |= retainedACL
 	}
@@ -255,7 +255,9 @@ func (d *versionsDecoder) author(index uint64) Author {
 
 func (d *versionsDecoder) retained(p Path) Znode {
 	n := newZnode(p, d.string(MaxDataBytes))
-	flags := d.count(retainedFlags - 1)
+	flags := d.count(uint64(InferredType)*retainedType - 1)
+	n.valueType = Type(flags / retainedType)
+	d.check(n.valueType == NoType || d.state.Rules >= TypeRules, p, "has a type, which its rules do not support")
 	n.czxid, n.ctime = Zxid(d.count(uint64(d.state.Zxid))), int64(d.count(math.MaxInt64))
 	n.mzxid, n.mtime = Zxid(d.count(uint64(d.state.Zxid))), int64(d.count(math.MaxInt64))
 	n.version, n.null = int64(d.count(math.MaxInt64)), flags&retainedNull != 0

@@ -59,6 +59,7 @@ const (
 const (
 	recordNull = stampFlags << iota
 	recordExtra
+	recordType // the lowest bit of the Type
 )
 
 // revisionRecord is an encoded revision, possibly followed by others.
@@ -80,7 +81,7 @@ func (l *revisionList) push(r *revision, hashes *hashCache) {
 	var buf [recordPrefixBytes + maxRecordNumbers*binary.MaxVarintLen64]byte
 	head := appendNums(buf[:recordPrefixBytes], uint64(r.at.Zxid), uint64(r.at.Time), uint64(n.czxid), uint64(n.ctime),
 		uint64(n.mzxid), uint64(n.mtime), uint64(n.version), uint64(n.pathLen), uint64(n.nameAt), uint64(len(r.author)), uint64(len(list)))
-	flags := r.flags()
+	flags := r.flags() | byte(n.valueType)*recordType
 	if n.null {
 		flags |= recordNull
 	}
@@ -144,7 +145,7 @@ func (r revisionRecord) decode(large string) revision {
 	s.consumed = flags&stampConsumed != 0
 	n := Znode{
 		czxid: Zxid(d.num()), ctime: int64(d.num()), mzxid: Zxid(d.num()), mtime: int64(d.num()), version: int64(d.num()),
-		pathLen: uint16(d.num()), nameAt: uint16(d.num()), null: flags&recordNull != 0,
+		pathLen: uint16(d.num()), nameAt: uint16(d.num()), null: flags&recordNull != 0, valueType: Type(flags / recordType),
 	}
 	authorBytes, listBytes := d.num(), d.num()
 	if flags&recordExtra != 0 {

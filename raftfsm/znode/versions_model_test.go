@@ -43,7 +43,7 @@ var modelPaths = []string{"/a", "/b", "/a/a", "/a/b", "/b/a", "/a/a/a", "/a/a/b"
 func describeVersion(n *Znode) string {
 	s := n.Stat()
 	s.Cversion, s.Pzxid, s.NumChildren = 0, 0, 0
-	return fmt.Sprintf("%q %v %q %v %d %+v", n.Data(), n.Null(), n.ACL().Encoded(), n.Mode(), n.TTL(), s)
+	return fmt.Sprintf("%q %q %v %q %v %d %+v", n.Data(), n.Type(), n.Null(), n.ACL().Encoded(), n.Mode(), n.TTL(), s)
 }
 
 func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
@@ -75,7 +75,11 @@ func (m *pastModel) randomOp() Op {
 		}
 		return op
 	}
-	return Op{Kind: Put, Path: p, Data: data, Null: data == "" && m.rng.IntN(2) == 0, Parents: true}
+	valueType := NoType
+	if m.subject.rules >= TypeRules {
+		valueType = Type(m.rng.IntN(int(InferredType) + 1))
+	}
+	return Op{Kind: Put, Path: p, Data: data, Type: valueType, Null: data == "" && m.rng.IntN(2) == 0, Parents: true}
 }
 
 func (m *pastModel) apply(txn *Txn) {

@@ -24,7 +24,8 @@ type Znode struct {
 	null    bool   // the data is null rather than empty
 	past    bool   // the znode was read from the history; see State.Past
 	// borrowed means that text is part of a larger buffer, so a tree must copy it before it keeps the znode.
-	borrowed bool
+	borrowed  bool
+	valueType Type
 }
 
 // znodeExtra holds the fields that plain leaves do not need. Like Znode, it is immutable.

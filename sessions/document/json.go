@@ -4,26 +4,43 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"strings"
 	"unicode/utf8"
 
 	"holt/raftfsm/znode"
-	"holt/sessions/document/yamlfile"
 )
 
-// Format selects the encoding of a document. The zero value is JSON with inferred types.
+// Format selects the encoding of a document. The zero value is JSON with types.
 type Format struct {
 	YAML bool
-	// Text makes every value a string. Otherwise, data becomes a boolean, a number or a list if the parsers of JavaScript
-	// and Python lose nothing of it.
+	// Text makes every value a string. Otherwise, TypeOf decides.
 	Text bool
+	// EscapedSlashes reads %2F in a name as a slash.
+	EscapedSlashes bool
+}
+
+// escapedSlash stands for a slash in the name of a znode.
+const escapedSlash = "%2F"
+
+func (f Format) key(path znode.Path) string {
+	if f.EscapedSlashes {
+		return strings.ReplaceAll(path.Name(), escapedSlash, "/")
+	}
+	return path.Name()
+}
+
+func (f Format) typeOf(e Entry) znode.Type {
+	if f.Text {
+		return znode.StringType
+	}
+	return TypeOf(e.Data, e.Type)
 }
 
 // Entry is a znode of a document.
 type Entry struct {
 	Path znode.Path
 	Data string
+	Type znode.Type // as recorded
 }
 
 // NotTextError reports a znode that JSON cannot represent.
@@ -44,9 +61,9 @@ func Encode(entries []Entry, format Format, limit int) ([]byte, error) {
 		return nil, &LimitError{limit, "bytes"}
 	}
 	if format.YAML {
-		return encodeYAML(entries, format.yamlScalar, limit)
+		return (&yamlEncoder{Format: format, limit: limit}).encode(entries)
 	}
-	e := jsonEncoder{rest: entries, text: format.Text}
+	e := jsonEncoder{rest: entries, format: format}
 	e.out.Grow(size + len(entries)*len(`"":"",`))
 	err := e.writeZnode(true)
 	e.out.WriteByte('\n')
@@ -60,9 +77,9 @@ func Encode(entries []Entry, format Format, limit int) ([]byte, error) {
 }
 
 type jsonEncoder struct {
-	out  bytes.Buffer
-	rest []Entry // the znodes that have not been written
-	text bool
+	out    bytes.Buffer
+	rest   []Entry // the znodes that have not been written
+	format Format
 }
 
 // writeZnode writes the next znode with its descendants.
@@ -74,20 +91,20 @@ func (e *jsonEncoder) writeZnode(isTop bool) error {
 	}
 	childFollows := func() bool { return len(e.rest) > 0 && e.rest[0].Path.Parent() == z.Path }
 	if !isTop && !childFollows() {
-		e.writeData(z.Data)
+		e.writeData(z)
 		return nil
 	}
 	e.out.WriteByte('{')
 	start := e.out.Len()
 	if z.Data != "" {
 		e.out.WriteString(`"` + ownData + `":`)
-		e.writeData(z.Data)
+		e.writeData(z)
 	}
 	for childFollows() {
 		if e.out.Len() > start {
 			e.out.WriteByte(',')
 		}
-		writeJSONString(&e.out, e.rest[0].Path.Name())
+		writeJSONString(&e.out, e.format.key(e.rest[0].Path))
 		e.out.WriteByte(':')
 		if err := e.writeZnode(false); err != nil {
 			return err
@@ -97,14 +114,20 @@ func (e *jsonEncoder) writeZnode(isTop bool) error {
 	return nil
 }
 
-func (e *jsonEncoder) writeData(data string) {
-	switch {
-	case !e.text && isExactScalar(data):
-		e.out.WriteString(data)
-	case !e.text && isExactList(data):
-		e.out.WriteString(compact(data))
+func (e *jsonEncoder) writeData(z Entry) {
+	switch e.format.typeOf(z) {
+	case znode.NumberType:
+		e.out.WriteString(z.Data)
+	case znode.BooleanType:
+		e.out.WriteString(strings.ToLower(z.Data))
+	case znode.ListType:
+		e.out.WriteString(compact(z.Data))
+	case znode.NullType:
+		e.out.WriteString("null")
+	case znode.MappingType:
+		e.out.WriteString("{}")
 	default:
-		writeJSONString(&e.out, data)
+		writeJSONString(&e.out, z.Data)
 	}
 }
 
@@ -128,87 +151,4 @@ func compact(text string) string {
 	var out bytes.Buffer
 	_ = json.Compact(&out, []byte(text))
 	return out.String()
-}
-
-// maxExactDigits is the number of decimal digits that always survive a conversion to a float64 and back.
-const maxExactDigits = 15
-
-// isExactScalar reports whether text is a boolean or a number that JavaScript and Python would write back unchanged.
-func isExactScalar(text string) bool {
-	if text == "true" || text == "false" || text == "0" {
-		return true
-	}
-	if len(text) > maxExactDigits+len("-.") {
-		return false
-	}
-	whole, fraction, hasPoint := strings.Cut(strings.TrimPrefix(text, "-"), ".")
-	switch {
-	case !isIndex(whole) || len(whole)+len(fraction) > maxExactDigits:
-		return false
-	case !hasPoint:
-		return whole != "0"
-	}
-	needsExponent := whole == "0" && strings.HasPrefix(fraction, "0000")
-	return isDigits(fraction) && !strings.HasSuffix(fraction, "0") && !needsExponent
-}
-
-func isDigits(text string) bool {
-	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
-}
-
-// isIndex reports whether text is a whole number without a sign or leading zeros.
-func isIndex(text string) bool { return isDigits(text) && (text[0] != '0' || text == "0") }
-
-// isList reports whether data is a JSON list.
-func isList(data string) bool {
-	return strings.HasPrefix(strings.TrimSpace(data), "[") && utf8.ValidString(data) && json.Valid([]byte(data))
-}
-
-// isExactList reports whether data is a JSON list that loses nothing when it is parsed, and that Parse accepts.
-func isExactList(data string) bool {
-	return isList(data) && isExactValue(&yamlfile.JSONScanner{Rest: data}, 0)
-}
-
-// isExactValue examines the next value of a scanner.
-func isExactValue(s *yamlfile.JSONScanner, depth int) bool {
-	switch token := s.Next(); {
-	case depth > MaxDepth:
-		return false
-	case token[0] == '"':
-		_, ok := yamlfile.Unquote(token)
-		return ok
-	case token == "[" || token == "{":
-		keys := make(map[string]bool)
-		for s.More() {
-			if token == "{" {
-				key, ok := yamlfile.Unquote(s.Next())
-				if !ok || keys[key] {
-					return false
-				}
-				keys[key] = true
-			}
-			if !isExactValue(s, depth+1) {
-				return false
-			}
-		}
-		return true
-	default:
-		return token == "null" || isExactScalar(token)
-	}
-}
-
-// equalLists reports whether stored data equals the compact JSON of a list, apart from white space, escapes and the order
-// of keys.
-func equalLists(stored, list string) bool {
-	// The comparison of the lengths keeps a small list from causing a large one to be decoded.
-	if !isList(stored) || len(compact(stored)) > len(`\u0000`)*len(list) {
-		return false
-	}
-	decode := func(text string) (value any) {
-		decoder := json.NewDecoder(strings.NewReader(text))
-		decoder.UseNumber()
-		_ = decoder.Decode(&value) // Both are valid.
-		return value
-	}
-	return reflect.DeepEqual(decode(stored), decode(list))
 }

@@ -26,7 +26,7 @@ func TestEncodeInfersOnlyExactTypes(t *testing.T) {
 			if text || slices.Contains(textData, data) {
 				want = strconv.Quote(data)
 			}
-			got, err := Encode([]Entry{{Path: top}, {top.Child("k"), data}}, Format{Text: text}, MaxBytes)
+			got, err := Encode([]Entry{{Path: top}, {Path: top.Child("k"), Data: data}}, Format{Text: text}, MaxBytes)
 			if want = `{"k":` + want + "}\n"; err != nil || string(got) != want {
 				t.Errorf("Encode(%q) with Text %t = %q, %v, want %q", data, text, got, err, want)
 			}
@@ -42,20 +42,38 @@ func wantRoundTrip(t *testing.T, m *znode.Machine) {
 		if errors.As(err, new(*NotTextError)) && !format.YAML {
 			continue
 		}
-		if steps := mustPlan(t, m, "prune "+string(text)).Steps; err != nil || len(steps) > 0 {
-			t.Fatalf("writing back %q has the steps %+v (%v)", text, steps, err)
+		for _, options := range map[bool][]string{false: {"", "typed "}, true: {"", "text "}}[format.Text] {
+			plan := mustPlan(t, m, "prune "+options+string(text))
+			if err != nil || len(plan.Steps) > 0 || options != "" && warningsOf(plan) != nil {
+				t.Fatalf("writing back %s%q has the steps %+v and the warnings %q (%v)", options, text, plan.Steps, warningsOf(plan), err)
+			}
+		}
+	}
+	var export Writer
+	for _, e := range entriesOf(m) {
+		export.AddEntry(e)
+	}
+	text, _ := export.YAML()
+	for _, options := range []string{"", "typed "} {
+		copied := newMachine()
+		apply(t, copied, options+string(text))
+		sameData := slices.EqualFunc(entriesOf(copied), entriesOf(m), func(a, b Entry) bool { return a.Data == b.Data })
+		if !sameData || readJSON(copied) != readJSON(m) {
+			t.Fatalf("the export %s%q gives %+v, want %+v", options, text, entriesOf(copied), entriesOf(m))
 		}
 	}
 }
 
 func FuzzEncode(f *testing.F) {
-	for _, data := range slices.Concat(typedData, textData, []string{"\xff", "a\n  b\n", "[\n 1\n]\n", `["\ud83d\ude00\/",{"<<":"~"}]`}) {
-		f.Add("<<", data)
+	for _, data := range slices.Concat(typedData, textData, []string{"\xff", "a\n  b\n", "[1.0, 2]", "[\n 1\n]\n", `["\ud83d\ude00\/",{"<<":"~"}]`}) {
+		for recorded := range znode.InferredType {
+			f.Add("<<", data, uint8(recorded))
+		}
 	}
-	f.Fuzz(func(t *testing.T, name, data string) {
+	f.Fuzz(func(t *testing.T, name, data string, recorded uint8) {
 		if path, err := znode.ParsePath("/app/" + name); err == nil {
 			m := newMachine()
-			m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(top, data), {Kind: znode.Put, Path: path, Data: data, Parents: true}}})
+			m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(top, data), {Kind: znode.Put, Path: path, Data: data, Type: znode.Type(recorded) % znode.InferredType, Parents: true}}})
 			wantRoundTrip(t, m)
 		}
 	})

@@ -3,22 +3,23 @@ package document
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"holt/raftfsm/textfile"
+	"holt/sessions/document/yamlfile"
 )
 
 const (
-	// maxWarnings limits Tree.Warnings.
-	maxWarnings = 10
 	// maxSniffedBytes limits the text from which the format of a file is guessed.
 	maxSniffedBytes = 64 << 10
 
 	// exportAdvice is the message for a source that is in the format of holt import.
 	exportAdvice = "this looks like an export in JSON lines: load it with 'holt import', or export it again with --format yaml"
 
+	escapeAdvice  = "to keep it as one key, write and read with slashes=escape (--slashes escape)"
 	convertAdvice = "convert it to JSON or YAML, for example with yq, or store it as one value with 'holt set PATH - <FILE'"
 )
 
@@ -37,7 +38,11 @@ var otherFormats = []struct {
 var (
 	assignment  = regexp.MustCompile(`^(export )?\w[\w.\[\]-]*\s*=`)
 	jsonComment = regexp.MustCompile(`\s/[/*]|^/[/*]\s|^(true|false|null|-?[\d.]+)/[/*]`)
-	hashValue   = regexp.MustCompile(`^#[^\s#]+\s*$`)
+	// oldBoolean and oldLiteral match the words, numbers and dates of YAML 1.1 that the library may take for strings.
+	oldBoolean = regexp.MustCompile(`^([Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF)$`)
+	oldLiteral = regexp.MustCompile(`^([-+]?(0x[[:xdigit:]_]+|0b[01_]+|\d[\d_]*(\.[\d_]*)?|[1-9][\d_]*(:[0-5]?\d)+|\d[\d_]*(:[0-5]?\d)+\.[\d_]*)|` +
+		`\d{4}-\d\d?-\d\d?[Tt \t]+\d\d?:\d\d:\d\d(\.\d*)?\s*(Z|[-+]\d\d?(:\d\d)?)?)$`)
+	hashValue = regexp.MustCompile(`^#[^\s#]+\s*$`)
 )
 
 // adviseOnFormat adds a way forward to the error for a file that seems to be neither JSON nor YAML.
@@ -64,11 +69,79 @@ func (t *Tree) isExport(contents []byte) bool {
 	return hasFields && strings.HasPrefix(strings.TrimLeft(textfile.Decode(contents), "\ufeff \r\n"), "{")
 }
 
-// warn adds a warning. It must not quote a value, which may be a secret.
-func (b *Builder) warn(line int, format string, args ...any) {
-	if len(b.Warnings) < maxWarnings {
-		b.Warnings = append(b.Warnings, fmt.Sprintf("line %d: ", line)+fmt.Sprintf(format, args...))
+// isProblem reports whether the tree was parsed from an error response of the HTTP API.
+func (t *Tree) isProblem() bool {
+	lacks := func(name string) bool { return !t.Contains(t.Znodes[0].Path.Child(name)) }
+	return !slices.ContainsFunc([]string{"title", "status", "detail", "code", "zxid", "retryable"}, lacks)
+}
+
+// warning counts the places that have one kind of fault, and describes the first.
+type warning struct {
+	format, text string
+	line, count  int
+}
+
+// warnings has one entry for each format, so the number of formats bounds it.
+type warnings []warning
+
+// add notes a place, whose line is 0 if it has none. It must not quote a value, which may be a secret.
+func (all *warnings) add(line int, format string, args ...any) {
+	i := slices.IndexFunc(*all, func(w warning) bool { return w.format == format })
+	if i < 0 {
+		i = len(*all)
+		*all = append(*all, warning{format: format})
 	}
+	w := &(*all)[i]
+	if w.count == 0 || line < w.line {
+		w.line = line
+		w.text = fmt.Sprintf(format, args...)
+	}
+	w.count++
+}
+
+func (all *warnings) list() (texts []string) {
+	for _, w := range *all {
+		if w.line > 0 {
+			w.text = fmt.Sprintf("line %d: %s", w.line, w.text)
+		}
+		if w.count == 1 {
+			texts = append(texts, w.text+" (1 place)")
+		} else {
+			texts = append(texts, fmt.Sprintf("%s (%d places)", w.text, w.count))
+		}
+	}
+	return texts
+}
+
+func (b *Builder) warn(line int, format string, args ...any) { b.warnings.add(line, format, args...) }
+
+// warnIfDisputed examines a scalar that becomes a string.
+func (b *Builder) warnIfDisputed(n *yaml.Node) {
+	switch {
+	case n.Value == "":
+	case n.Style == 0 && oldBoolean.MatchString(n.Value):
+		b.warn(n.Line, "yes, no, on and off are read as strings, which most programs treat as true; write false or true, or quote the word")
+	case n.ShortTag() != "!!str" || n.Style == 0 && oldLiteral.MatchString(n.Value):
+		b.warn(n.Line, "a date, or a number in a notation that JSON lacks, is read as a string; spell it as in JSON, or quote it")
+	}
+}
+
+// checkFlowMappings looks for a key without a value between braces. That is valid YAML, but is also what remains of JSON after a
+// shell has removed its quotes or expanded an unset variable.
+func (b *Builder) checkFlowMappings(top *yaml.Node) (err error) {
+	const fault = "a key between braces has no value, as if a shell had removed quotes or expanded an empty variable; correct it, or write null"
+	eachNode(top, func(parent *yaml.Node, i int) {
+		n := parent.Content[i]
+		isMissing := n.Kind == yaml.ScalarNode && n.Style == 0 && n.Value == ""
+		switch {
+		case parent.Kind != yaml.MappingNode || parent.Style&yaml.FlowStyle == 0 || i%2 == 0 || !isMissing:
+		case !b.options.MayBeJSON || top.Kind != yaml.MappingNode || top.Style&yaml.FlowStyle == 0:
+			b.warn(parent.Content[i-1].Line, fault)
+		case err == nil:
+			err = yamlfile.ErrorAt(parent.Content[i-1], "invalid JSON: "+fault)
+		}
+	})
+	return err
 }
 
 // warnOfMisreadings looks for valid YAML that probably means something other than its author intended.
@@ -83,9 +156,13 @@ func (b *Builder) warnOfMisreadings(top *yaml.Node) {
 		n := parent.Content[i]
 		isValueOfKey := parent.Kind == yaml.MappingNode && i%2 == 1
 		switch {
+		case n.Tag == "!!set" || n.Tag == "!!omap" || n.Tag == "!!pairs" || strings.HasPrefix(n.Tag, "!!python/"):
+			b.warn(n.Line, "the tag is ignored, because JSON has no such type")
 		case n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0:
 		case parent.Style&yaml.FlowStyle != 0 && jsonComment.MatchString(n.Value):
 			b.warn(n.Line, "the source is not valid JSON, so it is read as YAML, in which // and /* are part of the value")
+		case top.Style&yaml.FlowStyle != 0 && isValueOfKey && parent.Content[i-1].Style != 0 && n.Style == 0 && n.Tag == "!!str":
+			b.warn(n.Line, "the source is not valid JSON, so it is read as YAML, in which a word without quotes is a string")
 		case parent == top && top.Kind == yaml.MappingNode && i == 0 && assignment.MatchString(n.Value):
 			b.warn(n.Line, "the source is read as YAML, so the key ends at the colon and not at the equals sign")
 		case n.Value != "":

@@ -2,6 +2,7 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -29,9 +30,15 @@ func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 	if err := b.addDocument(root, contents); err != nil {
 		return nil, err
 	}
-	if b.isExport(contents) {
+	switch {
+	case options.IsBase:
+	case b.isExport(contents):
 		return nil, errors.New(exportAdvice)
+	case b.isProblem():
+		return nil, errors.New("this is one of holt's error responses, so the request that should have read the document has failed; " +
+			"check its URL, and give curl the flag --fail")
 	}
+	b.Warnings = b.warnings.list()
 	return &b.Tree, nil
 }
 
@@ -44,10 +51,18 @@ func (b *Builder) parseYAML(contents []byte) (*yaml.Node, error) {
 	if err != nil {
 		return nil, adviseOnFormat(err, contents)
 	}
-	if top != nil {
-		b.warnOfMisreadings(top)
+	if top == nil {
+		return nil, nil
 	}
-	return top, nil
+	b.isJSON = yamlfile.IsJSON(top)
+	if top.Kind == yaml.SequenceNode && !b.options.ListsAsChildren {
+		b.warn(top.Line, `a document is a mapping, so a list at the top is read as the value of the key "."`)
+	}
+	if b.isJSON {
+		return top, nil
+	}
+	b.warnOfMisreadings(top)
+	return top, b.checkFlowMappings(top)
 }
 
 func (b *Builder) addDocument(root znode.Path, contents []byte) error {
@@ -101,7 +116,7 @@ func (b *Builder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
 	case depth > MaxDepth:
 		return nil, yamlfile.ErrorAt(n, "the value has more than %d levels, or an alias refers to itself", MaxDepth)
 	case value.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(value.Tag, "!!"):
-		return nil, yamlfile.ErrorAt(value, "unknown tag %.100q; quote a value that starts with !", value.Tag)
+		return nil, yamlfile.ErrorAt(value, "unknown tag; quote a value that starts with !")
 	}
 	return value, atLine(n, b.charge(1+len(value.Value)/textPerValue, 0))
 }
@@ -115,8 +130,10 @@ func (b *Builder) addValue(path znode.Path, key, value *yaml.Node, onlyData bool
 	data := value.Value
 	switch {
 	case value.Kind == yaml.MappingNode:
+		b.markMapping(path, key.Line)
 		return b.addMapping(path, value)
 	case value.Kind == yaml.SequenceNode && b.options.ListsAsChildren && !onlyData:
+		b.markMapping(path, key.Line)
 		return b.addItems(path, value)
 	case value.Kind == yaml.SequenceNode:
 		b.find(path).dataIsList = true
@@ -134,7 +151,67 @@ func (b *Builder) addValue(path znode.Path, key, value *yaml.Node, onlyData bool
 		}
 		data = string(decoded)
 	}
+	z := b.find(path)
+	z.hasOwnKey = onlyData
+	z.meant, z.imposed = b.typesOf(value)
 	return atLine(key, b.SetData(path, data, key.Line))
+}
+
+func (b *Builder) markMapping(path znode.Path, line int) {
+	z := b.find(path)
+	z.isMapping = true
+	z.Line = cmp.Or(z.Line, line)
+}
+
+// typesOf returns Znode.meant and Znode.imposed for a scalar or a list.
+func (b *Builder) typesOf(n *yaml.Node) (meant, imposed znode.Type) {
+	isTagged := n.Style&yaml.TaggedStyle != 0
+	isPlain := n.Style == 0 || isTagged
+	switch {
+	case b.options.Properties || n.Tag == "!!binary":
+		return znode.NoType, znode.NoType
+	case n.Kind == yaml.SequenceNode || strings.TrimSpace(n.LineComment) == verbatimList && isList(n.Value):
+		meant = znode.ListType
+	case yamlfile.IsNull(n):
+		meant = znode.NullType
+	case isTagged && n.Tag == "!!str":
+		meant = znode.StringType
+	case isPlain && isBoolean(n.Value):
+		meant = znode.BooleanType
+	case isPlain && isNumber(n.Value):
+		meant = znode.NumberType
+		if !isTagged && b.options.Values != TypedValues && strings.HasSuffix(n.Value, "0") && versionLike.MatchString(n.Value) {
+			return meant, znode.StringType
+		}
+	default:
+		b.warnIfDisputed(n)
+		switch b.options.Values {
+		case TextValues:
+			return znode.NoType, znode.NoType
+		case TypedValues:
+			return znode.StringType, znode.StringType
+		}
+		return znode.StringType, znode.NoType
+	}
+	return meant, meant
+}
+
+// splitKey returns the names of the znodes that a key stands for.
+func (b *Builder) splitKey(f field) ([]string, error) {
+	names := strings.Split(f.name, "/")
+	switch escape := b.options.Slashes == EscapeSlashes; {
+	case f.name == "":
+		return nil, yamlfile.ErrorAt(f.key, `invalid key "": a name must not be empty; store such a file as one value`)
+	case escape && strings.Contains(f.name, escapedSlash):
+		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: with slashes=escape, its %s would be read as a slash", f.name, escapedSlash)
+	case escape:
+		return []string{strings.Join(names, escapedSlash)}, nil
+	case slices.Contains(names, "") || len(names) > 1 && (names[0] == "." || names[0] == ".."):
+		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: a slash must be between two names; %s", f.name, escapeAdvice)
+	case len(names) > 1 && b.options.Slashes != SplitSlashes:
+		b.warn(f.key.Line, "a slash splits a key into two levels, which slashes=split confirms; "+escapeAdvice)
+	}
+	return names, nil
 }
 
 // addItems adds the items of a list as numbered children.
@@ -160,9 +237,9 @@ func (b *Builder) addMapping(at znode.Path, mapping *yaml.Node) error {
 	}
 	for _, f := range fields {
 		b.HasKeys = true
-		names := strings.Split(f.name, "/")
-		if slices.Contains(names, "") {
-			return yamlfile.ErrorAt(f.key, "invalid key %.200q: a name must not be empty, so a slash must be between two names", f.name)
+		names, err := b.splitKey(f)
+		if err != nil {
+			return err
 		}
 		last := len(names) - 1
 		onlyData := names[last] == ownData
@@ -284,9 +361,7 @@ func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 	case isPlain && json.Valid([]byte(n.Value)):
 		w.WriteString(n.Value)
 	default:
-		if isPlain && (strings.EqualFold(n.Value, "no") || strings.EqualFold(n.Value, "off")) {
-			b.warn(n.Line, "within a list, no and off become strings, which a template treats as true; write false, or quote the word")
-		}
+		b.warnIfDisputed(n)
 		writeJSONString(w, n.Value)
 	}
 	return nil

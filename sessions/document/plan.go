@@ -19,6 +19,10 @@ type Live struct {
 	Created   uint64 // the next sequence number
 	Ephemeral bool
 	HasACL    bool
+	Type      znode.Type // as recorded
+	// HasOtherACL means that it has an ACL which the new znodes will not get.
+	HasOtherACL bool
+	Container   bool
 }
 
 // Action is the effect of a step.
@@ -36,9 +40,19 @@ type Step struct {
 	Action   Action
 	Path     znode.Path
 	Old, New string
+	// OldType and NewType are the recorded types.
+	OldType, NewType znode.Type
 
-	tag   znode.Tag
-	mzxid znode.Zxid
+	tag         znode.Tag
+	mzxid       znode.Zxid
+	hasOtherACL bool
+}
+
+func removal(n *Live) Step {
+	return Step{
+		Action: Remove, Path: n.Path, Old: n.Data, OldType: n.Type,
+		tag: n.Tag, mzxid: n.Mzxid, hasOtherACL: n.HasOtherACL,
+	}
 }
 
 // The reasons for which a Planner refuses a source.
@@ -57,19 +71,28 @@ func (e *EphemeralError) Error() string {
 // Planner compares a source with a subtree at one zxid. Its memory grows with the source and the steps, and not with the
 // subtree.
 type Planner struct {
-	plan   Plan
-	prune  bool
-	spared map[znode.Path]bool // the znodes that must stay for the sake of a descendant
+	// WithoutTypes means that the cluster cannot record types. It may be set until Finish is called.
+	WithoutTypes bool
+	// Swaps means that the write is a compare-and-swap, whose author has read the keys that the source omits.
+	Swaps bool
+	// SparesContainers keeps the containers without data, such as the parents of locks, which the cluster deletes by itself.
+	SparesContainers bool
+
+	plan  Plan
+	prune bool
 	// item is the last znode that was found to be a numbered child of a list, unless it is within another. It is nil before that.
 	item *znode.Path
 	// unseen counts the znodes below lists that their parents have announced, but that have not been visited.
 	unseen int64
+	// folded lists the source's znodes by their parent and their name in lower case. It is nil until it is needed.
+	folded map[znode.Path][]int
 }
 
 // NewPlanner returns a Planner. With prune, it removes the znodes that the source lacks, and must visit all of them.
 func NewPlanner(source *Tree, prune bool) *Planner {
 	plan := Plan{source: source, live: make([]match, len(source.Znodes)), whole: region{path: source.Znodes[0].Path}}
-	return &Planner{plan: plan, prune: prune, spared: make(map[znode.Path]bool)}
+	plan.spared = make(map[znode.Path]bool)
+	return &Planner{plan: plan, prune: prune}
 }
 
 // Visit takes the next znode of the subtree, in the order of an export.
@@ -78,27 +101,38 @@ func (p *Planner) Visit(n Live) {
 	i, wanted := source.index[n.Path]
 	p.plan.whole.add(&n)
 	inItem := p.trackLists(&n, wanted && source.Znodes[i].hasListItems)
+	if n.Ephemeral {
+		p.plan.parentOf(n.Path).ephemerals++
+	}
 	switch {
 	case wanted:
-		p.plan.live[i] = match{Live: n, exists: true}
+		p.plan.live[i] = match{Live: n, exists: true, inItem: inItem}
 		if !n.HasACL && source.Znodes[i].HasData {
 			p.plan.StaysOpen = n.Path.String()
 		}
 	case n.Ephemeral || source.FromDirectory && p.isBelowDotName(n.Path):
-		for at := n.Path.Parent(); !p.spared[at]; at = at.Parent() {
-			p.spared[at] = true
-		}
+		p.spare(n.Path.Parent())
 	case p.prune || inItem:
-		p.plan.Steps = append(p.plan.Steps, Step{Action: Remove, Path: n.Path, Old: n.Data, tag: n.Tag, mzxid: n.Mzxid})
+		p.plan.Steps = append(p.plan.Steps, removal(&n))
+		if p.SparesContainers && n.Container && n.Data == "" {
+			p.spare(n.Path)
+		}
 		return
-	case n.Children == 0:
-		p.plan.Unlisted = n.Path.String()
-	}
-	if wanted {
-		p.compare(&p.plan.live[i], &source.Znodes[i], inItem)
+	default:
+		p.noteOmitted(n.Path)
+		if n.Children == 0 {
+			p.plan.Unlisted = n.Path.String()
+		}
 	}
 	if !n.Ephemeral {
 		p.plan.kept.Add(n.Mzxid)
+	}
+}
+
+// spare keeps a znode and its ancestors from being removed.
+func (p *Planner) spare(path znode.Path) {
+	for ; !p.plan.spared[path]; path = path.Parent() {
+		p.plan.spared[path] = true
 	}
 }
 
@@ -132,16 +166,66 @@ func (p *Planner) trackLists(n *Live, isList bool) (inItem bool) {
 	return true
 }
 
-// compare plans the step for a znode that is both in the subtree and in the source.
-func (p *Planner) compare(live *match, wanted *Znode, inItem bool) {
+// compare determines the value that one of the source's znodes will have, and plans its change if it exists.
+func (p *Planner) compare(live *match, wanted *Znode) {
 	// A mapping leaves the data of a parent alone, because programs keep their own data there.
 	wasValue := p.prune && live.Children == 0 && !p.plan.source.FromDirectory && !live.Ephemeral
-	live.decided = wanted.HasData || wasValue || inItem || wanted.hasListItems && isList(live.Data)
-	if !live.decided || live.Data == wanted.Data || wanted.dataIsList && equalLists(live.Data, wanted.Data) {
-		return
+	live.decided = live.decided || wanted.HasData || wasValue || live.inItem || wanted.hasListItems && isList(live.Data)
+	data, recorded := p.resolve(live, wanted)
+	live.nextType = recorded
+	if p.WithoutTypes || live.Ephemeral {
+		live.nextType = live.Type
 	}
-	live.changed = true
-	p.plan.Steps = append(p.plan.Steps, Step{Action: Change, Path: live.Path, Old: live.Data, New: wanted.Data, tag: live.Tag})
+	p.warnOfShape(live, wanted, data)
+	p.warnOfType(live, wanted, data, recorded)
+	if live.exists && (data != live.Data || live.nextType != live.Type) {
+		live.changed = true
+		p.plan.Steps = append(p.plan.Steps, Step{
+			Action: Change, Path: live.Path, Old: live.Data, New: data, OldType: live.Type, NewType: live.nextType, tag: live.Tag,
+		})
+	}
+}
+
+// hidesEmptyData reports whether a znode without data will be read as a mapping, whatever its type is.
+func (p *Planner) hidesEmptyData(live *match, wanted *Znode) bool {
+	return wanted.hasChildren || live.omitted > 0 || wanted == &p.plan.source.Znodes[0]
+}
+
+// resolve returns the data and the recorded type that a znode needs in order to be read as the source describes it. It keeps
+// the present ones wherever they are read in that way.
+func (p *Planner) resolve(live *match, wanted *Znode) (string, znode.Type) {
+	data := wanted.Data
+	if !wanted.HasData {
+		isAlreadyMapping := live.exists && live.Data == "" && p.hidesEmptyData(live, wanted) &&
+			(live.Type == znode.NoType || live.isParent() || !wanted.hasChildren)
+		switch {
+		case isAlreadyMapping || live.Data != "" && !live.decided:
+			return live.Data, live.Type
+		case wanted.isMapping || wanted.hasChildren:
+			return "", znode.MappingType
+		}
+		return "", live.Type
+	}
+	if data != live.Data && (wanted.dataIsList && equalLists(live.Data, data, sameText) || p.isRespelled(live, wanted)) {
+		data = live.Data
+	}
+	isHidden := data == "" && wanted.hasOwnKey && p.hidesEmptyData(live, wanted)
+	switch {
+	case isHidden && !live.exists && wanted.meant != znode.NullType && wanted.hasChildren:
+		return "", znode.MappingType
+	case wanted.imposed == znode.NoType, isHidden && live.exists:
+		return data, live.Type
+	case data == live.Data && TypeOf(data, live.Type) == wanted.meant:
+		return data, live.Type
+	}
+	return data, typeToRecord(data, wanted.imposed)
+}
+
+// isRespelled reports whether the source may be a program's JSON for the very value that it has read, such as 3 for 3.0. An
+// inferred value has only one spelling.
+func (p *Planner) isRespelled(live *match, wanted *Znode) bool {
+	return p.plan.source.isJSON && live.Type == wanted.meant && typeToRecord(live.Data, live.Type) != znode.NoType &&
+		sameValue(live.Data, wanted.Data, wanted.meant)
 }
 
 // Tag returns the tag of the znodes that have been visited.
@@ -151,12 +235,16 @@ func (p *Planner) Tag() znode.DocumentTag { return p.plan.Tag() }
 func (p *Planner) Finish() (*Plan, error) {
 	plan, source := &p.plan, p.plan.source
 	plan.Steps = slices.DeleteFunc(plan.Steps, func(s Step) bool {
-		stays := s.Action == Remove && p.spared[s.Path]
+		stays := s.Action == Remove && p.plan.spared[s.Path]
 		if stays {
 			plan.kept.Add(s.mzxid)
+			p.noteOmitted(s.Path)
 		}
 		return stays
 	})
+	for i := range source.Znodes {
+		p.compare(&plan.live[i], &source.Znodes[i])
+	}
 	// The document of an empty znode has no keys either, and must still apply to its origin.
 	isBlank := !source.HasKeys || len(source.Znodes) == 1 && source.Znodes[0].Data == ""
 	switch {
@@ -168,7 +256,7 @@ func (p *Planner) Finish() (*Plan, error) {
 	if err := p.addMissing(); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(plan.Steps, func(a, b Step) int { return ComparePaths(a.Path.String(), b.Path.String()) })
+	slices.SortFunc(plan.Steps, compareSteps)
 	counters := source.Counters()
 	for _, path := range slices.SortedFunc(maps.Keys(counters), func(a, b znode.Path) int { return source.index[a] - source.index[b] }) {
 		if plan.live[source.index[path]].Created < counters[path] {
@@ -189,7 +277,7 @@ func (p *Planner) addMissing() error {
 		if live.exists {
 			continue
 		}
-		plan.Steps = append(plan.Steps, Step{Action: Add, Path: wanted.Path, New: wanted.Data})
+		plan.Steps = append(plan.Steps, Step{Action: Add, Path: wanted.Path, New: wanted.Data, NewType: live.nextType})
 		if i == 0 {
 			continue
 		}

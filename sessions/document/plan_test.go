@@ -19,25 +19,56 @@ func newMachine() *znode.Machine {
 
 func entriesOf(m *znode.Machine) (entries []Entry) {
 	for n := range m.State().Tree.Subtree(top) {
-		entries = append(entries, Entry{n.Path(), n.Data()})
+		entries = append(entries, Entry{n.Path(), n.Data(), n.Type()})
 	}
 	return entries
 }
 
-// planFor plans a source, which may start with the options "prune " and "children ".
+func readJSON(m *znode.Machine) string {
+	text, _ := Encode(entriesOf(m), Format{}, MaxBytes)
+	return strings.TrimSpace(string(text))
+}
+
+// cutOptions splits off the words with which a source of these tests may begin.
+func cutOptions(source string) (text string, options Options, words map[string]bool) {
+	options.MaxZnodes = 1000
+	words = make(map[string]bool)
+	for {
+		word, rest, _ := strings.Cut(source, " ")
+		switch word {
+		case "children":
+			options.ListsAsChildren = true
+		case "typed", "text":
+			options.Values = Values(word)
+		case "split", "escape":
+			options.Slashes = Slashes(word)
+		case "prune", "swap", "version12":
+			words[word] = true
+		default:
+			return source, options, words
+		}
+		source = rest
+	}
+}
+
+func liveOf(n *znode.Znode) Live {
+	return Live{
+		Path: n.Path(), Data: n.Data(), Type: n.Type(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
+		Children: n.NumChildren(), Created: n.Created(),
+	}
+}
+
 func planFor(m *znode.Machine, source string) (*Plan, error) {
-	source, prune := strings.CutPrefix(source, "prune ")
-	source, children := strings.CutPrefix(source, "children ")
-	tree, err := Parse([]byte(source), top, Options{ListsAsChildren: children, MaxZnodes: 1000})
+	text, options, words := cutOptions(source)
+	tree, err := Parse([]byte(text), top, options)
 	if err != nil {
 		return nil, err
 	}
-	planner := NewPlanner(tree, prune)
+	planner := NewPlanner(tree, words["prune"])
+	planner.Swaps = words["swap"]
+	planner.WithoutTypes = words["version12"]
 	for n := range m.State().Tree.Subtree(top) {
-		planner.Visit(Live{
-			Path: n.Path(), Data: n.Data(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
-			Children: n.NumChildren(), Created: n.Created(),
-		})
+		planner.Visit(liveOf(n))
 	}
 	return planner.Finish()
 }
@@ -74,13 +105,22 @@ func apply(t *testing.T, m *znode.Machine, source string) {
 var planCases = []struct{ before, source, want string }{
 	{"{a: 1, b: 2}", "{a: 3}", `{"a":3,"b":2}`},
 	{"{a: 1, b: {c: 2}}", "prune {a: 1}", `{"a":1}`},
-	{"{a: [x]}", "prune {a: {}}", `{"a":""}`},
+	{"{a: [x]}", "prune {a: {}}", `{"a":{}}`},
 	{"{a: x}", "{a: {b: 1}}", `{"a":{".":"x","b":1}}`},
 	{"{a: x}", "prune {a: {b: 1}}", `{"a":{"b":1}}`},
 	{"{a: {.: own, b: 1}}", "prune {a: {b: 2}}", `{"a":{".":"own","b":2}}`},
 	{"{a: {.: own, b: 1}}", "prune {a: {}}", `{"a":"own"}`},
 	{`{a: '[{"z": 1, "b": 2}]'}`, "{a: [{b: 2, z: 1}]}", `{"a":[{"z":1,"b":2}]}`},
 	{"{a: [1.0]}", "{a: [1]}", `{"a":[1]}`},
+	{"{a: [1.0], b: 1e3, c: 3, d: 1e20}", `{"a":[1],"b":1000,"c":3.0,"d":100000000000000000000}`, `{"a":[1.0],"b":1e3,"c":3.0,"d":1e20}`},
+	{"{}", "{a: False, b: 3.0, c: ~, d: {}, e: '', f: !!str 1}", `{"a":false,"b":3.0,"c":null,"d":{},"e":"","f":"1"}`},
+	{"{a: 3.0, b: !!str 1, c: ~, d: True}", "{a: '4.0', b: '2', c: '7', d: x}", `{"a":4.0,"b":"2","c":7,"d":"x"}`},
+	{"{a: 1, b: ~, c: !!str 1, d: 1.10}", "typed {a: '1', b: '', c: 1, d: 1.10}", `{"a":"1","b":"","c":1,"d":1.10}`},
+	{"{a: 1.0}", "{a: 1.10}", `{"a":"1.10"}`},
+	{"{a: {b: 1}, c: ~, d: ''}", "prune {a: {}, c: {}, d: {}}", `{"a":{},"c":{},"d":{}}`},
+	{"{a: {b: 1}, c: ~, d: 1}", "prune {a: ~, c: {x: 1}, d: {x: 1}}", `{"a":null,"c":{"x":1},"d":{"x":1}}`},
+	{"{a: !!binary /w==, b: 1}", "prune {b: 2}", `{"b":2}`},
+	{"escape {/f: 1, a/b: 1}", "escape {/f: 2}", `{"%2Ff":2,"a%2Fb":1}`},
 	{"{a: [x, y]}", "children {a: [z]}", `{"a":{"0":"z"}}`},
 	{"children {a: [{u: 1, w: 2}, x, y], a/other: 1, a/007: 1}", "children {a: [{u: 3}, {v: 4}]}", `{"a":{"0":{"u":3},"007":1,"1":{"v":4},"other":1}}`},
 	{"{a: {.: own, 0: x}}", "children {a: []}", `{"a":"own"}`},
@@ -133,6 +173,7 @@ func FuzzPlan(f *testing.F) {
 		m := newMachine()
 		for _, source := range []string{first, second} {
 			if _, err := planFor(m, source); err == nil {
+				wantEquivalentPatch(t, m, source)
 				apply(t, m, source)
 				wantRoundTrip(t, m)
 			}

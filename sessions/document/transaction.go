@@ -28,20 +28,59 @@ type Plan struct {
 	// StaysOpen is an existing znode without an ACL for which the source has data, or "". Only new znodes get a given ACL.
 	StaysOpen string
 
-	source *Tree
-	live   []match // parallel to source.Znodes
-	whole  region
-	lists  []region          // the outermost lists whose items are children
-	kept   znode.DocumentTag // the znodes that are not removed
+	source   *Tree
+	live     []match // parallel to source.Znodes
+	whole    region
+	lists    []region            // the outermost lists whose items are children
+	kept     znode.DocumentTag   // the znodes that are not removed
+	spared   map[znode.Path]bool // the znodes that must stay although the source may lack them
+	warnings warnings
 }
 
 // match is the znode at the path of one of the source's znodes.
 type match struct {
 	Live
-	exists  bool
-	decided bool // the source determines its data
-	changed bool
+	exists     bool
+	decided    bool // the source determines its data
+	changed    bool
+	inItem     bool       // it is at or below an item of a list that the source replaces
+	nextType   znode.Type // the recorded type after the write
+	ephemerals int64      // the number of its ephemeral children
+	omitted    int64      // the number of its other children that stay although the source lacks them
+	twin       string     // a sibling that the source lacks, and whose name differs only in case
 }
+
+// isParent reports whether a document shows children of the znode.
+func (m *match) isParent() bool { return m.Children > m.ephemerals }
+
+// parentOf returns the match for the parent of path, or an empty one if the source lacks that parent.
+func (p *Plan) parentOf(path znode.Path) *match {
+	if i, ok := p.source.index[path.Parent()]; ok {
+		return &p.live[i]
+	}
+	return new(match)
+}
+
+// TypesOf returns the types with which the znode of a step is read before and after it. One is NoType for an Add or a Remove.
+func (p *Plan) TypesOf(s Step) (before, after znode.Type) {
+	typeOf := func(data string, recorded znode.Type, isParent bool) znode.Type {
+		if isParent && data == "" {
+			return znode.MappingType
+		}
+		return TypeOf(data, recorded)
+	}
+	if s.Action == Remove {
+		i, _ := slices.BinarySearchFunc(p.Steps, s, compareSteps)
+		return typeOf(s.Old, s.OldType, i+1 < len(p.Steps) && s.Path.Covers(p.Steps[i+1].Path)), znode.NoType
+	}
+	i := p.source.index[s.Path]
+	if s.Action == Change {
+		before = typeOf(s.Old, s.OldType, p.live[i].isParent())
+	}
+	return before, typeOf(s.New, s.NewType, p.source.Znodes[i].hasChildren || p.live[i].omitted > 0)
+}
+
+func compareSteps(a, b Step) int { return ComparePaths(a.Path.String(), b.Path.String()) }
 
 // region is a subtree whose contents a source may replace as a whole.
 type region struct {
@@ -89,12 +128,38 @@ func (p *Plan) Ops(l acl.List) []znode.Op {
 	for _, step := range p.Steps {
 		switch step.Action {
 		case Add:
-			ops = append(ops, znode.Op{Kind: znode.Create, Path: step.Path, Data: step.New, ACL: l, Parents: step.Path == p.whole.path})
+			ops = append(ops, znode.Op{Kind: znode.Create, Path: step.Path, Data: step.New, Type: step.NewType, ACL: l, Parents: step.Path == p.whole.path})
 		case Change:
-			ops = append(ops, znode.SetOp(step.Path, step.New, step.tag))
+			set := znode.SetOp(step.Path, step.New, step.tag)
+			set.Type = step.OldType.To(step.NewType)
+			ops = append(ops, set)
 		}
 	}
 	return ops
+}
+
+// StepsNotIn returns the steps that another plan lacks.
+func (p *Plan) StepsNotIn(other *Plan) []Step {
+	return slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool { return other.StepAt(s.Path) == s })
+}
+
+// StepAt returns the step for a path, or the zero value.
+func (p *Plan) StepAt(path znode.Path) Step {
+	if i, found := slices.BinarySearchFunc(p.Steps, Step{Path: path}, compareSteps); found {
+		return p.Steps[i]
+	}
+	return Step{}
+}
+
+// Continues reports whether p can replace an earlier plan without overwriting a change to one of that plan's znodes. It may
+// leave out the removal of a znode that must now stay, or of one without data that is already gone.
+func (p *Plan) Continues(earlier *Plan) bool {
+	hasChanged := func(s Step) bool {
+		isNeedless := s.Action == Remove && (p.spared[s.Path] || s.Old == "") && p.StepAt(s.Path) == Step{}
+		return !isNeedless
+	}
+	isBelowRemoval := func(s Step) bool { return earlier.StepAt(s.Path.Parent()).Action == Remove }
+	return !slices.ContainsFunc(earlier.StepsNotIn(p), hasChanged) && !slices.ContainsFunc(p.StepsNotIn(earlier), isBelowRemoval)
 }
 
 // GuardOptions says which checks a transaction needs and can have.

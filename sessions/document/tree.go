@@ -21,6 +21,25 @@ const (
 	MaxDepth = znode.MaxPathDepth
 )
 
+// Values says what the strings of a source mean. By default they are text, whose type is the recorded or the inferred one, and
+// there is a warning if that is not a string.
+type Values string
+
+// The other meanings of strings.
+const (
+	TypedValues Values = "typed" // they are strings
+	TextValues  Values = "text"  // they are text, without the warning
+)
+
+// Slashes says what a slash in a key means. By default it separates two levels, with a warning.
+type Slashes string
+
+// The other meanings of slashes.
+const (
+	SplitSlashes  Slashes = "split"  // it separates two levels, without the warning
+	EscapeSlashes Slashes = "escape" // it is part of one name, as %2F
+)
+
 // Options says how a source becomes a Tree. The limits apply after aliases and links have been expanded.
 type Options struct {
 	// OnlyJSON rejects a source that is YAML but not JSON.
@@ -29,6 +48,12 @@ type Options struct {
 	Properties bool
 	// ListsAsChildren stores the items of a list as the children 0, 1 and so on, instead of as JSON.
 	ListsAsChildren bool
+	Values          Values
+	Slashes         Slashes
+	// MayBeJSON means that nothing declares the source to be YAML, so that it is rejected if it looks like damaged JSON.
+	MayBeJSON bool
+	// IsBase means that the source describes stored data, so that no contents are rejected as implausible.
+	IsBase bool
 	// MaxBytes limits the paths and data.
 	MaxBytes int
 	// MaxValues limits the keys, list items and directory entries.
@@ -53,10 +78,17 @@ type Znode struct {
 	Data string
 	// HasData is false for a directory, and for a mapping without the key ".".
 	HasData bool
-	// Line is the line of a document that gave the data, or 0.
+	// Line is the line of a document that gave the data or the mapping, or 0.
 	Line int
 
+	// meant is the type that the author expects to read, or NoType for mere text.
+	meant znode.Type
+	// imposed is the type that the write gives to the data. With NoType, the znode keeps its recorded type.
+	imposed znode.Type
+
 	dataIsList   bool // the source had a list, and Data is its JSON
+	isMapping    bool // the source had a mapping, or a list that is stored as one
+	hasOwnKey    bool // the data is that of the key "."
 	hasListItems bool // the source had a list, and the numbered children are its items
 	hasChildren  bool
 }
@@ -73,10 +105,14 @@ type Tree struct {
 	IsCollection bool
 	// Bytes is the size of the paths and data.
 	Bytes int
-	// Warnings describes the first few places where the source may have been misread. Each names its line.
+	// Warnings describes the ways in which the source may have been misread. Each has a count, and names its first line.
+	// Plan.Warnings has those that depend on the stored data.
 	Warnings []string
 
-	index map[znode.Path]int // into Znodes
+	index           map[znode.Path]int // into Znodes
+	isJSON          bool
+	slashes         Slashes
+	listsAsChildren bool
 }
 
 // IsEmpty reports whether the source has no keys, entries or data.
@@ -112,15 +148,17 @@ func (t *Tree) Counters() map[znode.Path]uint64 {
 // Builder collects the znodes of a source within the limits.
 type Builder struct {
 	Tree
-	options Options
-	values  int
+	options  Options
+	values   int
+	warnings warnings
 }
 
 // NewBuilder returns a Builder whose tree has only the root, without data.
 func NewBuilder(root znode.Path, options Options) *Builder {
 	options.MaxBytes = cmp.Or(options.MaxBytes, MaxBytes)
 	options.MaxValues = cmp.Or(options.MaxValues, MaxValues)
-	return &Builder{Tree: Tree{Znodes: []Znode{{Path: root}}, index: map[znode.Path]int{root: 0}}, options: options}
+	tree := Tree{Znodes: []Znode{{Path: root}}, index: map[znode.Path]int{root: 0}, slashes: options.Slashes, listsAsChildren: options.ListsAsChildren}
+	return &Builder{Tree: tree, options: options}
 }
 
 // charge counts values and bytes against the limits.

@@ -19,138 +19,231 @@ const maxImplicitKeyBytes = 1000
 // maxBlockGrowth limits the indentation of a block, as a multiple of its text.
 const maxBlockGrowth = 8
 
+// maxBlockLevels limits the levels of a list that are shown as blocks. Deeper ones have the flow style, which needs no
+// indentation.
+const maxBlockLevels = 8
+
+// verbatimList is the comment after a string that is the JSON of a list. An export writes a list in that way if YAML's own
+// syntax would lose some of its bytes, such as white space. A tag would make other parsers reject the file.
+const verbatimList = "# holt: list"
+
 var (
-	// plainText matches the words and small integers that need no quotes in any version of YAML, unless they are keywords.
-	plainText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Za-z/]([ :]?[\w./@=+-])*|0|[1-9][0-9]{0,14})$`) })
-	keyword   = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^((?i:null|y|n|yes|no|on|off)|True|TRUE|False|FALSE)$`)
-	})
+	// plainText matches the words that need no quotes in any version of YAML, unless they are keywords.
+	plainText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z/]([ :]?[\w./@=+-])*$`) })
+	keyword   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?i:null|y|n|yes|no|on|off|true|false)$`) })
+	// portableExponent matches the only spelling of an exponent that YAML 1.1 accepts.
+	portableExponent = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\.\d+[eE][-+]`) })
 )
 
-// Writer collects a subtree and formats it as YAML from which Parse reads back exactly the same data. The zero value is ready
-// to use.
+// Writer collects a subtree and formats it as YAML from which Parse reads back exactly the same data and types. The zero
+// value is ready to use.
 type Writer struct {
-	entries []Entry
-	limits  *Builder // counts as Parse will
+	entries   []Entry
+	limits    *Builder // counts as Parse will, if every list is verbatim
+	listItems int      // an upper bound on the values within lists
 }
 
-// Add adds the next znode, in the order of an export. It fails if the subtree exceeds the default limits of a source.
+// Add is AddEntry for a znode without a recorded type.
 func (w *Writer) Add(path znode.Path, data string) error {
+	return w.AddEntry(Entry{Path: path, Data: data})
+}
+
+// AddEntry adds the next znode, in the order of an export. It fails if the subtree exceeds the default limits of a source.
+func (w *Writer) AddEntry(e Entry) error {
 	if w.limits == nil {
-		w.limits = NewBuilder(path, Options{})
+		w.limits = NewBuilder(e.Path, Options{})
 	}
-	values := 1 + (len(path.Name())+2*len(data))/textPerValue // Base64 makes the text longer than the data.
-	if n := len(w.entries); n == 0 || w.entries[n-1].Path == path.Parent() {
+	values := 1 + (len(e.Path.Name())+2*len(e.Data))/textPerValue // Base64 makes the text longer than the data.
+	if n := len(w.entries); n == 0 || w.entries[n-1].Path == e.Path.Parent() {
 		values++ // The parent may need a key for its own data.
 	}
-	w.entries = append(w.entries, Entry{path, data})
-	return w.limits.charge(values, len(path.String())+len(data))
+	if strings.HasPrefix(e.Data, "[") {
+		w.listItems += len(e.Data)
+	}
+	w.entries = append(w.entries, e)
+	return w.limits.charge(values, len(e.Path.String())+len(e.Data))
 }
 
 // YAML returns the document, or an error if it is too large for Parse.
-func (w *Writer) YAML() ([]byte, error) { return encodeYAML(w.entries, quote, MaxBytes) }
+func (w *Writer) YAML() ([]byte, error) {
+	e := yamlEncoder{limit: MaxBytes, exact: true, allVerbatim: w.limits != nil && w.limits.values+w.listItems > MaxValues}
+	return e.encode(w.entries)
+}
 
-// yamlScalar returns valid UTF-8 as a value on one line, with the type that it has in JSON.
-func (f Format) yamlScalar(data string) string {
-	switch {
-	case f.Text && isExactScalar(data):
-		return strconv.Quote(data)
-	case isExactScalar(data):
-		return data
-	case !f.Text && isExactList(data):
-		var list strings.Builder
-		writeFlow(&list, &yamlfile.JSONScanner{Rest: data})
-		return list.String()
+type yamlEncoder struct {
+	Format
+	out         bytes.Buffer
+	limit       int
+	exact       bool // every byte must be kept
+	allVerbatim bool // every list is written as a verbatimList
+}
+
+// encode is Encode for YAML.
+func (e *yamlEncoder) encode(znodes []Entry) ([]byte, error) {
+	for i := 0; i < len(znodes) && e.out.Len() <= e.limit; i++ {
+		z := znodes[i]
+		level := z.Path.Depth() - znodes[0].Path.Depth()
+		hasChildren := i+1 < len(znodes) && znodes[i+1].Path.Depth() > z.Path.Depth()
+		switch {
+		case level > 0:
+			e.writeKey(indent(level-1), quote(e.key(z.Path)))
+			if !hasChildren {
+				e.writeValue(level, z)
+				continue
+			}
+			e.out.WriteByte('\n')
+		case hasChildren || e.typeOf(z) != znode.MappingType:
+		case !e.exact:
+			return []byte("{}\n"), nil
+		default:
+			z.Type = znode.NoType // An export needs a key, because holt apply does not prune with a source that has none.
+		}
+		if z.Data != "" || !hasChildren {
+			e.writeKey(indent(level), ownData)
+			e.writeValue(level+1, z)
+		}
 	}
-	return quote(data)
+	if e.out.Len() > e.limit {
+		return nil, &LimitError{e.limit, "bytes"}
+	}
+	return e.out.Bytes(), nil
+}
+
+func indent(level int) string { return strings.Repeat("  ", level) }
+
+// writeKey begins a line. The margin is its indentation, which may include the dash of an item.
+func (e *yamlEncoder) writeKey(margin, key string) {
+	if len(key) > maxImplicitKeyBytes {
+		key = "? " + key + "\n" + strings.Repeat(" ", len(margin))
+	}
+	e.out.WriteString(margin + key + ":")
+}
+
+// writeValue completes the line of a key. level is the indentation of any further lines.
+func (e *yamlEncoder) writeValue(level int, z Entry) {
+	switch t := e.typeOf(z); {
+	case !utf8.ValidString(z.Data):
+		e.out.WriteString(" !!binary " + base64.StdEncoding.EncodeToString([]byte(z.Data)) + "\n")
+	case t == znode.StringType:
+		if !e.Text && TypeOf(z.Data, znode.NoType) != t {
+			e.out.WriteString(" !!str")
+		}
+		e.writeString(level, z.Data, "")
+	case t == znode.NullType:
+		e.out.WriteString(" null\n")
+	case t == znode.MappingType:
+		e.out.WriteString(" {}\n")
+	case t == znode.NumberType && strings.HasSuffix(z.Data, "0") && versionLike.MatchString(z.Data):
+		e.out.WriteString(" !!float " + z.Data + "\n")
+	case t != znode.ListType:
+		e.out.WriteString(" " + yamlLiteral(z.Data) + "\n")
+	case e.allVerbatim || e.exact && !isCanonicalList(z.Data):
+		e.writeString(level, z.Data, " "+verbatimList)
+	default:
+		e.writeBlock(&yamlfile.JSONScanner{Rest: compact(z.Data)}, level, level+maxBlockLevels)
+	}
+}
+
+// isCanonicalList reports whether a list is spelled as Parse would store it.
+func isCanonicalList(data string) bool {
+	tree, err := Parse([]byte(data), znode.Root, Options{OnlyJSON: true})
+	return err == nil && tree.Znodes[0].Data == data
+}
+
+// yamlLiteral converts a number, a boolean or null.
+func yamlLiteral(token string) string {
+	if strings.ContainsAny(token, "eE") && isNumber(token) && !portableExponent().MatchString(token) {
+		return "!!float " + token
+	}
+	return token
+}
+
+// writeString completes a line with valid UTF-8 and a comment, which may be "".
+func (e *yamlEncoder) writeString(level int, text, comment string) {
+	body, endsLine := strings.CutSuffix(text, "\n")
+	fitsBlock := strings.Contains(text, "\n") && body != "" && body == strings.TrimSpace(body) && isPrintable(body, "\n\t")
+	if !fitsBlock || len(indent(level))*strings.Count(text, "\n") > maxBlockGrowth*len(text) {
+		e.out.WriteString(" " + quote(text) + comment + "\n")
+		return
+	}
+	e.out.WriteString(" |")
+	if !endsLine {
+		e.out.WriteByte('-')
+	}
+	e.out.WriteString(comment + "\n")
+	for line := range strings.SplitSeq(body, "\n") {
+		if line != "" {
+			e.out.WriteString(indent(level) + line)
+		}
+		e.out.WriteByte('\n')
+	}
+}
+
+// writeBlock completes a line with the next value of compact JSON. Mappings, and lists that begin with one, become blocks at
+// the given level, unless that has reached maxLevel.
+func (e *yamlEncoder) writeBlock(s *yamlfile.JSONScanner, level, maxLevel int) {
+	rest := strings.TrimLeft(s.Rest, ",:")
+	mayIndent := level < maxLevel
+	switch {
+	case rest[0] == '"':
+		e.writeString(level, nextString(s), "")
+	case mayIndent && strings.HasPrefix(rest, `{"`):
+		e.out.WriteByte('\n')
+		e.writeFields(s, indent(level), level, maxLevel)
+	case mayIndent && strings.HasPrefix(rest, "[{"):
+		e.out.WriteByte('\n')
+		for s.Next(); e.out.Len() <= e.limit && s.More(); {
+			if strings.HasPrefix(s.Rest, `{"`) {
+				e.writeFields(s, indent(level)+"- ", level+1, maxLevel)
+			} else {
+				e.out.WriteString(indent(level) + "-")
+				e.writeBlock(s, level+1, maxLevel)
+			}
+		}
+	default:
+		e.out.WriteByte(' ')
+		e.writeFlow(s)
+		e.out.WriteByte('\n')
+	}
+}
+
+// writeFields writes the next value, which is a mapping with keys, as a block whose first line has the given margin.
+func (e *yamlEncoder) writeFields(s *yamlfile.JSONScanner, margin string, level, maxLevel int) {
+	for s.Next(); e.out.Len() <= e.limit && s.More(); margin = indent(level) {
+		e.writeKey(margin, quote(nextString(s)))
+		e.writeBlock(s, level+1, maxLevel)
+	}
+}
+
+func nextString(s *yamlfile.JSONScanner) string {
+	text, _ := yamlfile.Unquote(s.Next())
+	return text
 }
 
 // writeFlow converts the next value of a scanner to YAML's flow style, which has other escapes than JSON.
-func writeFlow(out *strings.Builder, s *yamlfile.JSONScanner) {
-	requote := func(token string) string {
-		text, _ := yamlfile.Unquote(token)
-		return strconv.Quote(text)
-	}
+func (e *yamlEncoder) writeFlow(s *yamlfile.JSONScanner) {
 	token := s.Next()
 	if token[0] == '"' {
-		token = requote(token)
+		text, _ := yamlfile.Unquote(token)
+		token = strconv.Quote(text)
 	}
-	out.WriteString(token)
+	e.out.WriteString(yamlLiteral(token))
 	kind := strings.IndexByte("[{", token[0])
 	if kind < 0 {
 		return
 	}
 	for separator := ""; s.More(); separator = ", " {
-		out.WriteString(separator)
+		e.out.WriteString(separator)
 		if token == "{" {
-			key := requote(s.Next())
+			key := strconv.Quote(nextString(s))
 			if len(key) > maxImplicitKeyBytes {
-				out.WriteString("? ")
+				e.out.WriteString("? ")
 			}
-			out.WriteString(key + ": ")
+			e.out.WriteString(key + ": ")
 		}
-		writeFlow(out, s)
+		e.writeFlow(s)
 	}
-	out.WriteByte("]}"[kind])
-}
-
-// encodeYAML is Encode for YAML. scalar formats the values that are neither binary nor blocks of text.
-func encodeYAML(znodes []Entry, scalar func(string) string, limit int) ([]byte, error) {
-	var out bytes.Buffer
-	for i := 0; i < len(znodes) && out.Len() <= limit; i++ {
-		z := znodes[i]
-		level := z.Path.Depth() - znodes[0].Path.Depth()
-		hasChildren := i+1 < len(znodes) && znodes[i+1].Path.Depth() > z.Path.Depth()
-		if level > 0 {
-			writeKey(&out, level-1, quote(z.Path.Name()))
-			if !hasChildren {
-				writeValue(&out, level, z.Data, scalar)
-				continue
-			}
-			out.WriteByte('\n')
-		}
-		if z.Data != "" || !hasChildren {
-			writeKey(&out, level, ownData)
-			writeValue(&out, level+1, z.Data, scalar)
-		}
-	}
-	if out.Len() > limit {
-		return nil, &LimitError{limit, "bytes"}
-	}
-	return out.Bytes(), nil
-}
-
-func indent(level int) string { return strings.Repeat("  ", level) }
-
-func writeKey(out *bytes.Buffer, level int, key string) {
-	if len(key) > maxImplicitKeyBytes {
-		key = "? " + key + "\n" + indent(level)
-	}
-	out.WriteString(indent(level) + key + ":")
-}
-
-// writeValue completes the line of a key. level is the indentation of any further lines.
-func writeValue(out *bytes.Buffer, level int, data string, scalar func(string) string) {
-	body, endsLine := strings.CutSuffix(data, "\n")
-	fitsBlock := strings.Contains(data, "\n") && body != "" && body == strings.TrimSpace(body) && isPrintable(body, "\n\t")
-	switch {
-	case !utf8.ValidString(data):
-		out.WriteString(" !!binary " + base64.StdEncoding.EncodeToString([]byte(data)))
-	case fitsBlock && len(indent(level))*strings.Count(data, "\n") <= maxBlockGrowth*len(data):
-		out.WriteString(" |")
-		if !endsLine {
-			out.WriteByte('-')
-		}
-		for line := range strings.SplitSeq(body, "\n") {
-			out.WriteByte('\n')
-			if line != "" {
-				out.WriteString(indent(level) + line)
-			}
-		}
-	default:
-		out.WriteString(" " + scalar(data))
-	}
-	out.WriteByte('\n')
+	e.out.WriteByte("]}"[kind])
 }
 
 // quote returns valid UTF-8 as a scalar on one line.

@@ -106,7 +106,11 @@ func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err e
 	if !anyWrite(ops) && r.Result != string(NoAuth) {
 		return
 	}
+	omitChecks := countChecks(ops) > maxAuditedChecks
 	for i := range ops {
+		if omitChecks && isCheck(&ops[i]) {
+			continue
+		}
 		var applied *znode.OpResult
 		if r.Result == audit.ResultOK {
 			applied = &res.Ops[i]
@@ -127,6 +131,21 @@ func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err e
 		r.Change = describeChange(&ops[0], replaced) // These ops are alone in their transactions.
 	}
 	s.Audit(c, r)
+}
+
+// maxAuditedChecks is the number of checks above which a record lists none of them. The write of a document checks all its
+// unchanged keys, which would bury the changed ones.
+const maxAuditedChecks = 8
+
+func isCheck(op *znode.Op) bool { return op.Kind == znode.Check || op.Kind == znode.CheckDocument }
+
+func countChecks(ops []znode.Op) (n int) {
+	for i := range ops {
+		if isCheck(&ops[i]) {
+			n++
+		}
+	}
+	return n
 }
 
 // anyWrite reports whether any op is a write. It lists the kinds that are not, so that a new kind is audited by default.

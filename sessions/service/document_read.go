@@ -138,7 +138,7 @@ func (v View) encodeDocument(key documentKey, tag znode.DocumentTag) ([]byte, er
 	entries := make([]document.Entry, 0, tag.Znodes)
 	for n := range v.state.Tree.ScanSubtree(key.path) {
 		if n.Owner() == 0 {
-			entries = append(entries, document.Entry{Path: n.Path(), Data: n.Data()})
+			entries = append(entries, document.Entry{Path: n.Path(), Data: n.Data(), Type: n.Type()})
 		}
 	}
 	body, err := document.Encode(entries, key.format, MaxDocumentBytes)

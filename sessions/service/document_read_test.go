@@ -2,6 +2,7 @@ package service
 
 import (
 	"net/netip"
+	"runtime"
 	"testing"
 
 	"holt/raftfsm/acl"
@@ -24,6 +25,8 @@ func TestReadersShareAWalkButNotItsPermissions(t *testing.T) {
 		apply := func(op znode.Op) { m.Apply(&znode.Txn{Ops: []znode.Op{op}, Who: superuser}) }
 		apply(znode.PutOp(app, ""))
 		apply(znode.PutOp(key, ""))
+		last := app.Child("last") // It is like its parent, so the first read does not sample it.
+		apply(znode.PutOp(last, ""))
 		apply(protect)
 		s, changedAt := new(Service), m.Zxid()
 		read := func(address string) (*Document, error) {
@@ -40,5 +43,12 @@ func TestReadersShareAWalkButNotItsPermissions(t *testing.T) {
 		if second, err := read("10.0.0.1"); err != nil || second != first {
 			t.Errorf("the second read returned %+v, %v, want the document of the first", second, err)
 		}
+		entries, _ := acl.Parse("ip:10.0.0.2:r")
+		other, _ := acl.NewList(entries)
+		apply(znode.SetPolicyOp(last, other))
+		if _, err := read("10.0.0.1"); ErrorOf(err).Code != NoAuth {
+			t.Errorf("after a new policy, the read returned %v, want no_auth", err)
+		}
+		runtime.KeepAlive(first)
 	}
 }

@@ -24,18 +24,22 @@ const (
 // replanPause is the longest pause before the second plan of a document. It doubles for each later plan.
 const replanPause = 5 * time.Millisecond
 
-// DocumentWrite describes a request to make the subtree at the root of Source match it.
+// DocumentWrite describes a request to write Source to the subtree at its root.
 type DocumentWrite struct {
 	Source *document.Tree
-	Prune  bool
-	DryRun bool
+	// Base, unless it is nil, restricts the write to the keys in which Source differs from it. It excludes Prune and the preconditions.
+	Base *document.Tree
+	// RemovalRefusal, unless it is nil, is the error for a plan that removes a znode.
+	RemovalRefusal error
+	Prune          bool
+	DryRun         bool
 	// ACL is given to the new znodes.
 	ACL acl.List
 	// Match, unless it is empty, lists the tags of which the document must have one.
 	Match []znode.DocumentTag
 	// Exists and Absent require that the document exists, or that it does not.
 	Exists, Absent bool
-	// Key is the idempotency key, or "". It is bound to the fields above, with Text in the place of Source.
+	// Key is the idempotency key, or "". It is bound to the fields above, with Text in the place of Source and Base.
 	Key, Text string
 	// Reserve is called with the memory that a plan needs, before it is applied. An error ends the write.
 	Reserve func(bytes int) error
@@ -55,16 +59,21 @@ type DocumentResult struct {
 	Plan *document.Plan
 	// Tag is that of the document after the request, or nil if it is not known.
 	Tag *znode.DocumentTag
+	// Wrote reports whether Zxid is that of this request's own transaction.
+	Wrote bool
+	// Warnings are those of the plan. After a replay, they describe the present state.
+	Warnings []string
 }
 
 // WriteDocument plans a write from a linearizable state and applies it as one transaction. If other writes outdate the
-// plan, it starts again, unless they have changed a document whose tag must match.
+// plan, it starts again, unless they have changed a document whose tag must match. If the keys of a patch have changed, the
+// error also wraps a *document.ConflictError.
 //
 // A rejection is stored under the idempotency key like any outcome, so each attempt has its own key, which is derived from
 // the caller's. A repeated request follows the same chain of stored conflicts, and thereby reaches the original outcome.
 func (s *Service) WriteDocument(ctx context.Context, c *Caller, w *DocumentWrite) (*DocumentResult, error) {
 	for attempt, key := 1, w.Key; ; attempt++ {
-		r, err := s.attemptDocument(ctx, c, w, key)
+		r, err := s.attemptDocument(ctx, c, w, key, attempt > 1)
 		if err != nil || !slices.Contains([]znode.Code{znode.BadVersion, znode.NodeExists, znode.NoNode, znode.NotEmpty}, r.Code) {
 			return r, err
 		}
@@ -87,26 +96,31 @@ func (w *DocumentWrite) conflict(res *znode.Result, reason string) error {
 }
 
 // attemptDocument plans and applies a write once.
-func (s *Service) attemptDocument(ctx context.Context, c *Caller, w *DocumentWrite, key string) (*DocumentResult, error) {
+func (s *Service) attemptDocument(ctx context.Context, c *Caller, w *DocumentWrite, key string, isRetry bool) (*DocumentResult, error) {
 	reader := *c
 	if key != "" && !w.DryRun {
 		reader.Session = nil // The transaction checks the session, because it may have been applied before that ended.
 	}
 	v, err := s.Read(ctx, &reader, Linearizable)
+	if err == nil && v.Rules() <= znode.BootstrapRules {
+		if _, err = s.StoresTypes(ctx); err == nil {
+			v, err = s.Read(ctx, &reader, Linearizable)
+		}
+	}
 	if err == nil && len(w.Match) > 0 {
 		err = s.RequireRules("a condition on a document", znode.DocumentRules)
 	}
 	if err != nil {
 		return nil, err
 	}
-	p, refusal := s.planDocument(v, w)
+	p, refusal := s.planDocument(v, w, isRetry)
 	if refusal != nil {
 		if key == "" || w.DryRun || ErrorOf(refusal).Code == Behind {
 			return nil, refusal
 		}
 		p = &documentPlan{ops: []znode.Op{refusalOp(refusal)}}
 	}
-	r := &DocumentResult{Result: &znode.Result{Zxid: v.Zxid}, Plan: p.Plan}
+	r := &DocumentResult{Result: &znode.Result{Zxid: v.Zxid}, Plan: p.Plan, Warnings: p.warnings}
 	if err := w.Reserve(p.bytes()); err != nil {
 		return nil, err
 	}
@@ -118,17 +132,21 @@ func (s *Service) attemptDocument(ctx context.Context, c *Caller, w *DocumentWri
 		if r.Result, err = s.write(ctx, c, key, p.ops, request, nil); err != nil {
 			return nil, err
 		}
+		r.Wrote = r.Code == znode.OK && (r.HadSeveralOps || !r.Replayed && len(p.Steps) > 0)
 	}
 	switch {
 	case r.Code == znode.SessionExpired && refusal != nil: // See refusalOp.
 		e := ErrorOf(refusal).at(r.Zxid)
 		e.Replayed = r.Replayed
+		if conflict, ok := errors.AsType[*document.ConflictError](refusal); ok {
+			return nil, errors.Join(e, conflict)
+		}
 		return nil, e
 	case r.Code == znode.SessionExpired:
 		return nil, w.conflict(r.Result, "did not allow this request when it was first sent; use a new idempotency key")
 	case r.Code != znode.OK || r.Replayed:
 		r.Plan = nil
-	case w.DryRun && p.hidden == nil:
+	case w.DryRun && p.hidden == nil && w.Base == nil:
 		r.Tag = new(p.Tag())
 	case len(w.Match) > 0 || w.Absent || w.Prune && p.checksDocument:
 		r.Tag = new(p.TagAfter(r.Zxid))
@@ -150,6 +168,7 @@ func refusalOp(refusal error) znode.Op {
 type documentPlan struct {
 	*document.Plan
 	ops            []znode.Op
+	warnings       []string
 	hidden         error // the denial of a znode that the plan has not seen, or nil
 	checksDocument bool  // whether the cluster can check the tag of a document
 }
@@ -163,28 +182,37 @@ func (p *documentPlan) bytes() int {
 }
 
 // planDocument compares the source with the state of v.
-func (s *Service) planDocument(v View, w *DocumentWrite) (*documentPlan, error) {
+func (s *Service) planDocument(v View, w *DocumentWrite, isRetry bool) (*documentPlan, error) {
 	walk := documentWalk{view: v}
 	defer walk.end()
 	walk.count(w.Source.Bytes + len(w.Source.Znodes)*walkedZnodeBytes)
 	p := &documentPlan{checksDocument: v.Rules() >= znode.DocumentRules}
-	planner := document.NewPlanner(w.Source, w.Prune)
-	err := p.visit(&walk, w, planner)
-	if err == nil {
-		err = v.checkDocumentPrecondition(w, planner.Tag())
+	var err error
+	if w.Base != nil {
+		p.Plan, err = planPatch(&walk, w)
+	} else {
+		p.Plan, err = p.planMerge(&walk, w, isRetry)
 	}
-	if err != nil {
-		return nil, err
-	}
-	p.Plan, err = planner.Finish()
 	switch ephemeral, isEphemeral := errors.AsType[*document.EphemeralError](err); {
 	case isEphemeral:
 		return nil, v.errorAt(BadArguments, ephemeral.Path, err.Error()+"; remove it from the document")
 	case errors.Is(err, document.ErrUnreadableList):
 		return nil, p.hidden
-	case err != nil:
+	case errors.Is(err, document.ErrPrunesEverything):
 		return nil, v.errorAt(BadArguments, w.root(), err.Error()+"; use a recursive delete for that")
+	case errors.As(err, new(*document.ConflictError)):
+		return nil, errors.Join(v.errorAt(BadVersion, w.root(), err.Error()), err)
+	case err != nil:
+		return nil, err
+	case w.RemovalRefusal != nil && p.Has(document.Remove):
+		return nil, w.RemovalRefusal
 	}
+	p.warnings = p.Warnings(func(path znode.Path) string {
+		if policy, ok := v.state.Policies.Nearest(path); ok {
+			return policy.Path.String()
+		}
+		return ""
+	})
 	if p.CreatesRoot() && !v.nearestZnode(w.root()).ACL().IsOpen() {
 		p.Exposed = w.root().String()
 	}
@@ -195,6 +223,46 @@ func (s *Service) planDocument(v View, w *DocumentWrite) (*documentPlan, error) 
 		}
 	}
 	return p, s.CheckTxnSize(new(znode.SizeOf(p.ops)), true)
+}
+
+func planPatch(walk *documentWalk, w *DocumentWrite) (*document.Plan, error) {
+	v := walk.view
+	walk.count(w.Base.Bytes + len(w.Base.Znodes)*walkedZnodeBytes)
+	read := func(path znode.Path) (*document.Live, error) {
+		n := v.state.Tree.Get(path)
+		if n == nil {
+			return nil, v.RequirePolicy(path, acl.Read)
+		}
+		if err := v.requireReadable(n); err != nil {
+			return nil, err
+		}
+		walk.count(len(n.Data()))
+		return new(w.describe(n)), nil
+	}
+	return document.Patch{Base: w.Base, Document: w.Source, WithoutTypes: v.Rules() < znode.TypeRules, Read: read}.Plan()
+}
+
+func (p *documentPlan) planMerge(walk *documentWalk, w *DocumentWrite, isRetry bool) (*document.Plan, error) {
+	planner := document.NewPlanner(w.Source, w.Prune)
+	planner.WithoutTypes = walk.view.Rules() < znode.TypeRules
+	planner.SparesContainers = isRetry
+	planner.Swaps = len(w.Match) > 0
+	if err := p.visit(walk, w, planner); err != nil {
+		return nil, err
+	}
+	if err := walk.view.checkDocumentPrecondition(w, planner.Tag()); err != nil {
+		return nil, err
+	}
+	return planner.Finish()
+}
+
+func (w *DocumentWrite) describe(n *znode.Znode) document.Live {
+	hasACL := !n.ACL().IsOpen()
+	return document.Live{
+		Path: n.Path(), Data: n.Data(), Type: n.Type(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
+		Children: n.NumChildren(), Created: n.Created(), Ephemeral: n.Owner() != 0, Container: n.Mode() == znode.Container,
+		HasACL: hasACL, HasOtherACL: hasACL && n.ACL() != w.ACL,
+	}
 }
 
 // visit shows the subtree to the planner. It leaves out the unreadable parts if the write does not depend on them.
@@ -218,10 +286,7 @@ func (p *documentPlan) visit(walk *documentWalk, w *DocumentWrite, planner *docu
 			skipped = path
 			return nil
 		}
-		planner.Visit(document.Live{
-			Path: path, Data: n.Data(), Tag: znode.Tag{Version: n.Version(), Czxid: n.Czxid()}, Mzxid: n.Mzxid(),
-			Children: n.NumChildren(), Created: n.Created(), Ephemeral: ephemeral, HasACL: !n.ACL().IsOpen(),
-		})
+		planner.Visit(w.describe(n))
 		return nil
 	})
 }
@@ -239,10 +304,11 @@ func (v View) checkDocumentPrecondition(w *DocumentWrite, tag znode.DocumentTag)
 	return nil
 }
 
-// transaction returns the guards, the steps and the raises of the plan.
+// transaction returns the guards, the steps and the raises of the plan. With an idempotency key, it has several ops exactly if it
+// writes, because a replay reveals nothing else about the original.
 func (p *documentPlan) transaction(v View, w *DocumentWrite) []znode.Op {
-	if len(p.Steps) == 0 {
-		return []znode.Op{znode.CheckOp(w.root())} // The write took effect at the read, and only its key needs to be stored.
+	if len(p.Steps) == 0 { // The write took effect at the read, and only its key needs to be stored.
+		return []znode.Op{{Kind: znode.Check, Path: w.root(), Absent: v.state.Tree.Get(w.root()) == nil}}
 	}
 	ops := p.Ops(w.ACL)
 	for _, raise := range p.Raises {
@@ -254,5 +320,9 @@ func (p *documentPlan) transaction(v View, w *DocumentWrite) []znode.Op {
 	if v.Rules() < znode.LargeTxnRules {
 		options.MaxOps = znode.LegacyTxnOps
 	}
-	return append(p.Guards(ops, options), ops...)
+	guards := p.Guards(ops, options)
+	if w.Key != "" && len(guards)+len(ops) == 1 {
+		guards = []znode.Op{{Kind: znode.Check, Path: ops[0].Path, Absent: ops[0].Kind == znode.Create}}
+	}
+	return append(guards, ops...)
 }

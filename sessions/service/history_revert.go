@@ -234,7 +234,7 @@ func (p *revertPlanner) opsToRestore(old, parent *znode.Znode) (ops []znode.Op, 
 		ops, err = p.opsToUpdate(current, old)
 		created = current.Created()
 	} else {
-		ops = []znode.Op{{Kind: znode.Create, Path: path, Data: old.Data(), Null: old.Null(), Mode: old.Mode(), TTL: old.TTL(), ACL: old.ACL()}}
+		ops = []znode.Op{{Kind: znode.Create, Path: path, Data: old.Data(), Null: old.Null(), Type: old.Type(), Mode: old.Mode(), TTL: old.TTL(), ACL: old.ACL()}}
 		err = p.require(path, parent, acl.Create)
 	}
 	// Without its counter, the znode would give new sequential children the names of restored ones.
@@ -252,7 +252,7 @@ func (p *revertPlanner) opsToUpdate(current, old *znode.Znode) (ops []znode.Op, 
 		}
 		ops = append(ops, znode.SetACLOp(path, old.ACL(), znode.Tag{Version: stat.Aversion, Czxid: stat.Czxid}))
 	}
-	if current.Data() == old.Data() && current.Null() == old.Null() {
+	if sameValue(current, old, false) {
 		return ops, nil
 	}
 	set := restoreDataOp(current, old)
@@ -265,6 +265,7 @@ func (p *revertPlanner) opsToUpdate(current, old *znode.Znode) (ops []znode.Op, 
 func restoreDataOp(current, old *znode.Znode) znode.Op {
 	set := znode.SetOp(current.Path(), old.Data(), znode.Tag{Version: current.Version(), Czxid: current.Czxid()})
 	set.Null = old.Null()
+	set.Type = current.Type().To(old.Type())
 	return set
 }
 

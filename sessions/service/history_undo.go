@@ -139,7 +139,7 @@ func (p *undoPlanner) undoWrite(t znode.Timeline, before, after int, parent *zno
 		return current, nil
 	case current != nil && current.Owner() != 0:
 		return nil, p.conflict(znode.NodeExists, path, "is now an ephemeral znode")
-	case written == nil && sameValue(current, old, true) && old.Data() == "":
+	case written == nil && sameBytes(current, old, true) && old.Data() == "":
 		// An application recreates the parent of its locks or items on demand. Only the counter is left to restore.
 	case sameValue(current, old, withACL):
 		p.undone = p.changedSince(t, p.Transaction)
@@ -173,8 +173,13 @@ func versionOf(t znode.Timeline, i int) *znode.Znode {
 	return t.Change(i).Znode
 }
 
-// sameValue reports whether a and b are both nil, or have the same data and, if withACL is set, the same ACL.
+// sameValue is like sameBytes, but also compares the types.
 func sameValue(a, b *znode.Znode, withACL bool) bool {
+	return sameBytes(a, b, withACL) && (a == nil || a.Type() == b.Type())
+}
+
+// sameBytes reports whether a and b are both nil, or have the same data and, if withACL is set, the same ACL.
+func sameBytes(a, b *znode.Znode, withACL bool) bool {
 	if a == nil || b == nil {
 		return a == b
 	}

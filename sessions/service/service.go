@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"holt/raftfsm/watch"
@@ -100,6 +101,7 @@ type Service struct {
 	openLogins     loginWatcher
 	holds          holdSet
 	documents      documentReaders
+	typesDue       atomic.Pointer[time.Time] // the end of newClusterWait, or nil before it has begun
 }
 
 // New returns a Service, or an error if cfg is invalid.

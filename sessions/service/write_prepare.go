@@ -47,6 +47,11 @@ func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repe
 	if err := s.requireWritable(state, c, &txns[0].Ops[0]); err != nil {
 		return err
 	}
+	if state.Rules < znode.TypeRules && slices.ContainsFunc(txns, hasTypes) {
+		if err := s.dropUnsupportedTypes(ctx, txns); err != nil {
+			return err
+		}
+	}
 	c.setAuthor(state, txns)
 	if state.Guarded() || !repeatable && state.Rules >= znode.FourthRules {
 		for i := range txns {

@@ -66,6 +66,8 @@ func httpRows() []row {
 		{request: h(`PUT /v1/documents/app/new {"key":"{data}"}`), access: denied, audit: "txn"},
 		{request: h("Idempotency-Key: 0123456789abcdef\nPUT /v1/documents/app/leaf?prune=true .: {data}"), access: denied, audit: "txn"},
 		{request: h("PUT /v1/documents/app/item?dry_run=true&prune=true key: value"), access: denied},
+		{request: h("PUT /v1/documents/app/item?dry_run=true&include=data .: value"), access: denied},
+		{request: h(`PATCH /v1/documents/app/new {"base":{},"document":{"key":"{data}"}}`), access: denied, audit: "txn"},
 		{request: h("GET /v1/find/app?text=cove"), access: denied},
 		{request: h("GET /v1/find?text=cove"), access: filtered},
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"holt/cmd/holt/internal/source"
 	"holt/cmd/holt/setting"
@@ -87,10 +88,15 @@ func (c Config) readSeed(log *slog.Logger) (*znode.State, error) {
 		return nil, fmt.Errorf("%s is an empty directory, which Docker creates when the source of a bind mount does not exist; "+
 			"correct the path, or use %s for an empty seed", c.Seed, os.DevNull)
 	}
-	for _, warning := range tree.Warnings {
+	plan, err := document.NewPlanner(tree, false).Finish()
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range slices.Concat(tree.Warnings, plan.Warnings(nil)) {
 		log.Warn("HOLT_SEED may have a mistake", "seed", c.Seed, "detail", warning)
 	}
 	machine := znode.NewMachine()
+	machine.SetRules(znode.TypeRules)
 	for _, z := range tree.Znodes {
 		place := c.Seed
 		if z.Line > 0 {
@@ -102,7 +108,8 @@ func (c Config) readSeed(log *slog.Logger) (*znode.State, error) {
 		if z.Path.IsRoot() && z.Data == "" {
 			continue
 		}
-		if r := machine.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(z.Path, z.Data)}}); r.Code != znode.OK {
+		put := znode.Op{Kind: znode.Put, Path: z.Path, Data: z.Data, Type: plan.StepAt(z.Path).NewType}
+		if r := machine.Apply(&znode.Txn{Ops: []znode.Op{put}}); r.Code != znode.OK {
 			return nil, fmt.Errorf("%s: cannot create %q: %v", place, z.Path, r.Code)
 		}
 	}

@@ -107,6 +107,9 @@ func NewExport(s *znode.State, opt ExportOptions) (*Export, error) {
 	e.surveyTree()
 	e.surveyAccess()
 	e.surveyQuotas()
+	if s.Tree.HasTypes() {
+		r.Notes = append(r.Notes, "WARNING: the types of documents are not exported, because ZooKeeper stores only bytes; keep the output of 'holt export' if you may return")
+	}
 	return e, nil
 }
 

@@ -66,6 +66,9 @@ func Unquote(token string) (text string, ok bool) {
 	return decoded, replaced == 0 || replaced == strings.Count(strings.ToLower(strings.ReplaceAll(token, `\\`, "")), `\ufffd`)
 }
 
+// IsJSON reports whether Parse has read n as JSON. Only the YAML library records columns.
+func IsJSON(n *yaml.Node) bool { return n.Column == 0 }
+
 // node converts the next value to a node. The YAML library cannot, because it rejects surrogate pairs and long keys.
 func (s *JSONScanner) node() (*yaml.Node, error) {
 	token := s.Next()

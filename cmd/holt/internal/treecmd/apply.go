@@ -21,16 +21,19 @@ type Apply struct {
 	cli.ClientFlags
 	cli.SessionFlags
 	cli.ACLFlags
-	Path   string `arg:"" help:"The root of the subtree. It is created if necessary, with its parents." completes:"znode"`
-	Source string `arg:"" help:"A YAML, JSON or .properties file, a directory, or - for standard input." completes:"file"`
-	Prune  bool   `help:"Also delete the znodes that the source lacks, except for ephemerals and their ancestors."`
-	Lists  string `enum:"json,children" default:"json" help:"How to store a list: as json in one znode, or as the children 0, 1 and so on, which replace the earlier items."`
-	DryRun bool   `help:"Print the plan and change nothing. The exit status is 0 if the plan is empty, 1 if it is not, and 2 after any error."`
+	Path    string            `arg:"" help:"The root of the subtree. It is created if necessary, with its parents." completes:"znode"`
+	Source  string            `arg:"" help:"A YAML, JSON or .properties file, a directory, or - for standard input." completes:"file"`
+	Prune   bool              `help:"Also delete the znodes that the source lacks, except for ephemerals and their ancestors."`
+	Lists   string            `enum:"json,children" default:"json" help:"How to store a list: as json in one znode, or as the children 0, 1 and so on, which replace the earlier items."`
+	Values  *document.Values  `enum:"typed,text" placeholder:"typed|text" help:"With typed, a string stays a string even if it looks like a number. Otherwise its type is inferred, with a warning unless you choose text."`
+	Slashes *document.Slashes `enum:"split,escape" placeholder:"split|escape" help:"With escape, a slash in a key is stored as %2F. Otherwise it separates two levels, with a warning unless you choose split."`
+	DryRun  bool              `help:"Print the plan and change nothing. The exit status is 0 if the plan is empty, 1 if it is not, and 2 after any error."`
 
 	Diff     bool `xor:"values" help:"Show the changed lines of each value, however long it is."`
 	NoValues bool `xor:"values" help:"Show only paths, so that the plan reveals no stored or new secret."`
 
 	report applyReport
+	rules  znode.Rules // those that the cluster is known to have
 }
 
 // Help returns the detailed description for --help.
@@ -70,7 +73,7 @@ func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
 	if err != nil {
 		return err
 	}
-	plan, err := cmd.plan(ctx, c, tree)
+	plan, err := cmd.plan(ctx, c, tree, false)
 	if err != nil {
 		return err
 	}
@@ -108,6 +111,12 @@ func (cmd *Apply) applyPlan(ctx context.Context, con *cli.Console, c *client.Cli
 // parseSource reads a source that may be a pipe through the console, so that an interrupt cannot truncate it.
 func (cmd *Apply) parseSource(ctx context.Context, con *cli.Console, root znode.Path) (*document.Tree, error) {
 	options := document.Options{ListsAsChildren: cmd.Lists == "children"}
+	if cmd.Values != nil {
+		options.Values = *cmd.Values
+	}
+	if cmd.Slashes != nil {
+		options.Slashes = *cmd.Slashes
+	}
 	if cmd.Source == cli.Stdio {
 		return source.Parse(con.Input(ctx), "standard input", root, options)
 	}

@@ -2,15 +2,19 @@ package treecmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/document"
@@ -22,23 +26,30 @@ const applyInParts = "nothing was changed; apply smaller subtrees one at a time,
 // applyPlan is a plan that fits within the limits of a cluster.
 type applyPlan struct {
 	*document.Plan
-	maxOps int
+	maxOps   int
+	warnings []string
 }
 
 // plan compares the source with a linearizable read of the subtree.
-func (cmd *Apply) plan(ctx context.Context, c *client.Client, tree *document.Tree) (*applyPlan, error) {
+func (cmd *Apply) plan(ctx context.Context, c *client.Client, tree *document.Tree, isRetry bool) (*applyPlan, error) {
 	planner := document.NewPlanner(tree, cmd.Prune)
-	leftOut, err := visitSubtree(ctx, c, cmd.Path, planner)
+	planner.SparesContainers = isRetry // An application is at work, and may take a lock at any moment.
+	leftOut, err := cmd.visitSubtree(ctx, c, planner)
 	if err != nil {
 		return nil, err
 	}
 	if cmd.Prune && leftOut > 0 {
 		return nil, cli.LocalProblem(wire.NoAuth, cmd.Path, "nothing was changed, because --prune must read all of %s, and you lack read permission on %d of its znodes", cmd.Path, leftOut)
 	}
+	if cmd.rules == znode.FirstRules { // Only the read above has made sure that the member has caught up.
+		cmd.rules = clusterRules(ctx, c)
+	}
+	planner.WithoutTypes = cmd.rules < znode.TypeRules
 	p := new(applyPlan)
 	if p.Plan, err = planner.Finish(); err != nil {
 		return nil, explainRefusal(cmd.Path, err)
 	}
+	p.warnings = p.Warnings(policyFinder(ctx, c, cmd.Path))
 	if len(p.Steps) == 0 {
 		return p, nil
 	}
@@ -52,13 +63,15 @@ func (cmd *Apply) plan(ctx context.Context, c *client.Client, tree *document.Tre
 }
 
 // visitSubtree shows a subtree to a planner, and returns the number of znodes that the caller may not read.
-func visitSubtree(ctx context.Context, c *client.Client, root string, planner *document.Planner) (leftOut int64, _ error) {
-	live, err := liveSide(ctx, c, root, client.TreeQuery{WithData: true, WithACL: true, Consistency: client.Linearizable}, true)
+func (cmd *Apply) visitSubtree(ctx context.Context, c *client.Client, planner *document.Planner) (leftOut int64, _ error) {
+	live, err := liveSide(ctx, c, cmd.Path, client.TreeQuery{WithData: true, WithACL: true, Consistency: client.Linearizable}, true)
 	if err != nil {
 		return 0, err
 	}
 	defer live.close()
 	live.allowLeftOut = true
+	newACL := []wire.ACLEntry{} // It stays empty without --acl, and then equals no ACL.
+	_ = json.Unmarshal(client.CreateOp(cmd.Path, nil, client.Making{ACL: string(cmd.ACL)}).ACL, &newACL)
 	for {
 		if err := live.advance(); err != nil || live.node == nil {
 			return live.leftOut, err
@@ -68,11 +81,37 @@ func visitSubtree(ctx context.Context, c *client.Client, root string, planner *d
 		if err != nil {
 			return 0, err
 		}
+		hasACL := !sameACL(n.ACL, openACL)
 		planner.Visit(document.Live{
-			Path: path, Data: string(n.Data), Tag: znode.Tag{Version: n.Stat.Version, Czxid: znode.Zxid(n.Stat.Czxid)},
+			Path: path, Data: string(n.Data), Type: recordedType(n), Tag: znode.Tag{Version: n.Stat.Version, Czxid: znode.Zxid(n.Stat.Czxid)},
 			Mzxid: znode.Zxid(n.Stat.Mzxid), Children: n.Stat.NumChildren, Created: n.Created,
-			Ephemeral: isEphemeral(n), HasACL: !sameACL(n.ACL, openACL),
+			Ephemeral: isEphemeral(n), Container: n.Mode == client.Container, HasACL: hasACL, HasOtherACL: hasACL && !sameACL(n.ACL, newACL),
 		})
+	}
+}
+
+// policyFinder returns a function that gives the path of the nearest policy of a znode in the subtree at root, or "". It reads the
+// policies when it is first called. They only serve a warning, so those that cannot be read are ignored.
+func policyFinder(ctx context.Context, c *client.Client, root string) func(znode.Path) string {
+	paths := sync.OnceValue(func() map[string]bool {
+		found := make(map[string]bool)
+		if above, err := c.Policy(ctx, root, client.Local); err == nil {
+			found[above.Path] = true
+		}
+		if within, err := c.Policies(ctx, root, client.Local); err == nil {
+			for _, policy := range within.Policies {
+				found[policy.Path] = true
+			}
+		}
+		return found
+	})
+	return func(path znode.Path) string {
+		for ; !paths()[path.String()]; path = path.Parent() {
+			if path.IsRoot() {
+				return ""
+			}
+		}
+		return path.String()
 	}
 }
 
@@ -134,57 +173,57 @@ func (p *applyPlan) checkAbsent(ctx context.Context, c *client.Client) error {
 	return explainApply(err)
 }
 
-// commit applies a plan that has been printed. If only its guards fail, it replaces the plan with a new one, and prints
-// the additional steps. It never overwrites a change to a znode whose step has been printed.
+// commit applies a plan that has been printed. If other writes have outdated it, it replaces the plan with a new one, and prints
+// the differences. It never overwrites a change to a znode whose step has been printed. The zxid is 0 if no step is left.
 func (cmd *Apply) commit(ctx context.Context, con *cli.Console, c *client.Client, tree *document.Tree, plan *applyPlan) (zxid uint64, _ error) {
-	options := document.GuardOptions{Whole: cmd.Prune, Documents: supportsDocuments(ctx, c), MaxOps: plan.maxOps}
-	for attempt := 1; ; attempt++ {
+	options := document.GuardOptions{Whole: cmd.Prune, Documents: cmd.rules >= znode.DocumentRules, MaxOps: plan.maxOps}
+	for attempt := 1; len(plan.Steps) > 0; attempt++ {
 		ops := plan.Ops(acl.List{})
-		guards := plan.Guards(ops, options)
-		zxid, failure := c.Commit(ctx, cmd.wireOps(slices.Concat(guards, ops)))
-		e, ok := errors.AsType[*client.Error](failure)
-		guardFailed := ok && e.Problem.Failed != nil && *e.Problem.Failed < len(guards)
-		if !guardFailed || attempt == document.MaxAttempts {
+		zxid, failure := c.Commit(ctx, cmd.wireOps(slices.Concat(plan.Guards(ops, options), ops)))
+		if !isOutdated(failure) || attempt == document.MaxAttempts {
 			return zxid, explainApply(failure)
 		}
-		next, err := cmd.plan(ctx, c, tree)
+		next, err := cmd.plan(ctx, c, tree, true)
 		if err != nil {
 			return 0, err
 		}
-		additional := stepsWithout(next.Steps, plan.Steps)
-		if len(next.Steps) != len(plan.Steps)+len(additional) || isBelowRemoval(additional, plan.Steps) {
+		if !next.Continues(plan.Plan) {
 			return 0, explainApply(failure)
 		}
-		if err := cmd.printSteps(con, additional); err != nil {
+		if err := cmd.printNewPlan(con, plan, next); err != nil {
 			return 0, err
 		}
+		// New containers change the document's tag but not the plan. If they keep doing so, the keys are checked one by one.
+		options.Whole = cmd.Prune && (attempt < document.MaxAttempts/2 || len(next.StepsNotIn(plan.Plan)) > 0)
 		*plan = *next
 	}
+	return 0, nil
 }
 
-// supportsDocuments reports whether the cluster is known to be at version 12 or later.
-func supportsDocuments(ctx context.Context, c *client.Client) bool {
-	cluster, err := c.Cluster(ctx)
-	return err == nil && cluster.ClusterVersion >= int(command.VersionOf(znode.DocumentRules))
+func isOutdated(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && slices.Contains([]client.Code{client.BadVersion, client.NodeExists, client.NoNode, client.NotEmpty}, e.Code())
 }
 
-// stepsWithout returns the steps that are not among the others.
-func stepsWithout(steps, others []document.Step) []document.Step {
-	known := make(map[document.Step]bool, len(others))
-	for _, step := range others {
-		known[step] = true
+// A new cluster gets newClusterReads chances to reach its version, so that the first apply does not lose its types.
+const (
+	newClusterReads = 30
+	newClusterPause = 100 * time.Millisecond
+)
+
+// clusterRules returns the rules that the cluster is known to have. It leaves it to later requests to report an outage.
+func clusterRules(ctx context.Context, c *client.Client) (rules znode.Rules) {
+	for range newClusterReads {
+		cluster, err := c.Cluster(ctx)
+		if err != nil {
+			break
+		}
+		rules = command.RulesOf(uint8(cluster.ClusterVersion))
+		if rules > znode.BootstrapRules || !background.Sleep(ctx, newClusterPause) {
+			break
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(steps), func(s document.Step) bool { return known[s] })
-}
-
-// isBelowRemoval reports whether one of steps concerns a child of a znode that an earlier plan removes. That plan's delete
-// would have failed too, and not only its guards.
-func isBelowRemoval(steps, earlier []document.Step) bool {
-	parents := make(map[znode.Path]bool, len(steps))
-	for _, step := range steps {
-		parents[step.Path.Parent()] = true
-	}
-	return slices.ContainsFunc(earlier, func(s document.Step) bool { return s.Action == document.Remove && parents[s.Path] })
+	return rules
 }
 
 // wireOps converts the ops and guards of a plan for the client.
@@ -204,6 +243,7 @@ func (cmd *Apply) wireOps(ops []znode.Op) []wire.Op {
 		if op.Kind == znode.Set {
 			w.Data = new(op.Data)
 		}
+		w.Type = op.Type.String()
 		converted[i] = w
 	}
 	return converted

@@ -2,6 +2,7 @@ package treecmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -20,7 +21,10 @@ func (cmd *Apply) printPlan(con *cli.Console, plan *applyPlan) error {
 	if len(plan.Steps) == 0 && !cmd.JSON {
 		fmt.Fprintln(con.Out, "no changes")
 	}
-	err := cmd.printSteps(con, plan.Steps)
+	err := cmd.printSteps(con, plan, plan.Steps)
+	for _, warning := range plan.warnings {
+		cmd.warn(con, "%s", cli.Printable(warning))
+	}
 	if plan.Unlisted != "" && !cmd.JSON { // This is routine, so it must not alarm a script.
 		cmd.warn(con, "the znodes that are not in the source, such as %s, stay unless you add --prune", cli.Printable(plan.Unlisted))
 	}
@@ -31,6 +35,20 @@ func (cmd *Apply) printPlan(con *cli.Console, plan *applyPlan) error {
 		cmd.warn(con, "--acl applies only to new znodes, so existing ones such as %s keep their open ACL; use 'holt acl set'", cli.Printable(plan.StaysOpen))
 	}
 	return err
+}
+
+// printNewPlan prints the differences between a plan that has been printed and its replacement.
+func (cmd *Apply) printNewPlan(con *cli.Console, printed, next *applyPlan) error {
+	if dropped := printed.StepsNotIn(next.Plan); len(dropped) > 0 {
+		cmd.warn(con, "skipping the removal of %s, such as %s, which an application has used or deleted meanwhile",
+			plural.Count(len(dropped), "znode"), cli.Printable(dropped[0].Path.String()))
+	}
+	for _, warning := range next.warnings {
+		if !slices.Contains(printed.warnings, warning) {
+			cmd.warn(con, "%s", cli.Printable(warning))
+		}
+	}
+	return cmd.printSteps(con, next, next.StepsNotIn(printed.Plan))
 }
 
 // applyReport is the summary of the command. Zxid is 0 if there was no transaction.
@@ -63,9 +81,14 @@ func (cmd *Apply) warn(con *cli.Console, format string, args ...any) {
 	fmt.Fprintf(con.Err, "warning: "+format+"\n", args...)
 }
 
-func (cmd *Apply) printSteps(con *cli.Console, steps []document.Step) error {
+func (cmd *Apply) printSteps(con *cli.Console, plan *applyPlan, steps []document.Step) error {
 	for _, step := range steps {
 		shown := shownStep{Step: access.Step{Action: string(step.Action), Kind: "znode", Name: step.Path.String()}}
+		if step.Action == document.Change && step.OldType != step.NewType {
+			before, after := plan.TypesOf(step)
+			shown.OldType = before.String()
+			shown.NewType = after.String()
+		}
 		if cmd.Diff {
 			shown.Diff = diffValues(step.Old, step.New)
 		}
@@ -91,6 +114,9 @@ func (cmd *Apply) printSteps(con *cli.Console, steps []document.Step) error {
 type shownStep struct {
 	access.Step
 	Diff []string `json:"diff,omitempty"`
+	// The types, as they are read, are present if the step changes the recorded type.
+	OldType string `json:"old_type,omitempty"`
+	NewType string `json:"new_type,omitempty"`
 }
 
 // diffValues returns the printable lines of a diff, or none if either value is not text.
@@ -120,6 +146,11 @@ func stepLine(con *cli.Console, s shownStep) string {
 		name += ": " + s.Old + " -> " + s.New
 	case value != emptyValue:
 		name += ": " + value
+	}
+	if s.OldType != s.NewType {
+		name += " (type: " + s.OldType + " -> " + s.NewType + ")"
+	} else if s.NewType != "" && s.Old == s.New {
+		name += " (type: " + s.NewType + ")"
 	}
 	switch s.Action {
 	case access.Add:

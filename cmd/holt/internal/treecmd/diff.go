@@ -12,6 +12,7 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
+	"holt/raftfsm/znode"
 )
 
 type Diff struct {
@@ -35,7 +36,7 @@ type Diff struct {
 // Help returns the detailed description for --help.
 func (cmd *Diff) Help() string {
 	return `Prints the changes that turn A into B, one per line, using the paths in B: + for an added znode, - for a removed one,
-and ~ for one whose data, mode, TTL or ACL differs. Versions and times are compared only with --stats, and ACLs are not
+and ~ for one whose data, type, mode, TTL or ACL differs. Versions and times are compared only with --stats, and ACLs are not
 compared if an export has none. Only a backup is held in memory.
 
 A running ZooKeeper does not reveal containers and TTLs, so they count as persistent znodes when a side is zk://. Its
@@ -103,6 +104,13 @@ func (cmd *Diff) compare(ctx context.Context, con *cli.Console) (different bool,
 }
 
 func isEphemeral(n *client.TreeNode) bool { return n.Mode == client.Ephemeral }
+
+func recordedType(n *client.TreeNode) (t znode.Type) {
+	if n.Stat != nil {
+		t, _ = znode.ParseType(n.Stat.Type)
+	}
+	return t
+}
 
 // openSides opens both subtrees. The caller must close those that are not nil, even after an error.
 func (cmd *Diff) openSides(ctx context.Context, con *cli.Console, at client.Moment) (sides [2]*treeSide, err error) {

@@ -245,6 +245,8 @@ func (d *treeDiff) compareZnode(a, b *treeSide) error {
 		}
 		if string(a.node.Data) != string(b.node.Data) {
 			what = append(what, "data")
+		} else if !a.zookeeper && !b.zookeeper && !sameType(a.node, b.node) {
+			what = append(what, "type")
 		}
 	}
 	hidden := a.zookeeper || b.zookeeper // whether containers and TTLs are hidden
@@ -273,6 +275,13 @@ func (d *treeDiff) compareZnode(a, b *treeSide) error {
 	}
 	d.changed++
 	return d.found(cli.TreeChange{Change: "changed", Path: d.path(b.at), What: what})
+}
+
+// sameType reports whether documents read the equal data of two znodes alike. They do not show the empty data of a parent.
+func sameType(a, b *client.TreeNode) bool {
+	isHidden := func(n *client.TreeNode) bool { return len(n.Data) == 0 && n.Stat != nil && n.Stat.NumChildren > 0 }
+	x, y := recordedType(a), recordedType(b)
+	return x == y || isHidden(a) || isHidden(b) || document.TypeOf(string(a.Data), x) == document.TypeOf(string(b.Data), y)
 }
 
 // openACL is the effective ACL of a znode that has none.

@@ -229,7 +229,7 @@ func (e *exportReport) addToYAML(line []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := e.yaml.Add(path, string(n.Data)); err != nil {
+	if err := e.yaml.AddEntry(document.Entry{Path: path, Data: string(n.Data), Type: recordedType(n)}); err != nil {
 		return tooLargeForYAML(err)
 	}
 	return nil

@@ -229,6 +229,9 @@ func (cmd *Import) printSummary(con *cli.Console, done *client.Loaded, from *zoo
 			ZooKeeper *zookeeperSummary `json:"zookeeper,omitempty"`
 		}{done.TreeLoaded, summarizeZookeeper(from)})
 	}
+	for _, warning := range done.Warnings {
+		fmt.Fprintf(con.Err, "warning: %s\n", cli.Printable(warning))
+	}
 	for _, path := range done.SkippedPaths {
 		fmt.Fprintf(con.Out, "skipped %s\n", path)
 	}

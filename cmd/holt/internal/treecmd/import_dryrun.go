@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi"
@@ -27,6 +28,9 @@ type existingZnode struct {
 	data [sha256.Size]byte
 	acl  []wire.ACLEntry
 	stat znode.Preserved
+
+	recorded    znode.Type
+	hasChildren bool
 }
 
 // compare implements --dry-run. It parses the export with the server's own reader and prints the changes that an import
@@ -58,6 +62,7 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 	}
 	export := httpapi.NewTreeReader(in, into, int(limits.DataBytes))
 	export.Preserve = cmd.Preserve
+	rules := sync.OnceValue(func() znode.Rules { return clusterRules(ctx, c) })
 	for {
 		n, err := export.Next()
 		if err == io.EOF {
@@ -68,6 +73,9 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 		}
 		if err != nil {
 			return err
+		}
+		if n.Type == znode.InferredType || n.Type != znode.NoType && rules() < znode.TypeRules {
+			n.Type = znode.NoType
 		}
 		change := cli.TreeChange{Path: n.Path.String(), What: []string{}}
 		old, is := live[change.Path]
@@ -153,6 +161,8 @@ func (cmd *Import) existingZnodes(ctx context.Context, c *client.Client, into zn
 		}
 		existing := existingZnode{mode: n.Mode, ttl: n.TTL.Milliseconds(), data: sha256.Sum256(n.Data), acl: n.ACL}
 		if s := n.Stat; s != nil {
+			existing.recorded = recordedType(n)
+			existing.hasChildren = s.NumChildren > 0
 			existing.stat = znode.Preserved{Version: s.Version, Aversion: s.Aversion, Ctime: s.Ctime, Mtime: s.Mtime}
 		}
 		all[strings.Clone(n.Path)] = existing
@@ -164,6 +174,8 @@ func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
 	what := []string{}
 	if t.data != sha256.Sum256([]byte(n.Data)) {
 		what = append(what, "data")
+	} else if !t.recorded.Matches(n.Type, t.hasChildren) {
+		what = append(what, "type")
 	}
 	if !n.Path.IsRoot() && string(t.mode) != n.Mode.String() {
 		what = append(what, "mode")

@@ -1,0 +1,133 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+func patchApp(options, base, document string) string {
+	return "PATCH /v1/documents/app" + options + "\nContent-Type: application/json\n\n" + `{"base":` + base + `,"document":` + document + "}"
+}
+
+func TestTypesGoWhereverValuesGo(t *testing.T) {
+	const document = `{"empty":{},"flags":{"beta":true},"none":null,"pin":"1234","ratio":3.0}` + "\n"
+	s := startWithHistory(t)
+	first := read[wire.DocumentWritten](s.do(putApp + "?values=typed\n\n" + document))
+	export := "\nContent-Type: application/x-ndjson\n\n" + s.do("GET /v1/tree/app?include=data").body
+	s.do("PUT /v1/tree/copy" + export).is(200)
+	s.do("GET /v1/documents/copy").says(document)
+	s.do("GET /v1/znodes/app/pin").says("1234")
+	for _, undo := range []string{"POST /v1/revert/app?recursive=true&transaction=LAST", fmt.Sprint("POST /v1/revert/app?recursive=true&to=", first.Zxid),
+		"PUT /v1/tree/app?replace=true" + export} {
+		last := read[wire.DocumentWritten](s.do(putApp + "?prune=true\n\n{none: {}, pin: 1234, flags: {beta: !!str true}}"))
+		s.do(getApp).says(`{"flags":{"beta":"true"},"none":{},"pin":1234}` + "\n")
+		s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).says(document)
+		s.do(strings.Replace(undo, "LAST", fmt.Sprint(last.Transaction), 1)).is(200)
+		s.do(getApp).says(document)
+	}
+	if again := read[wire.DocumentWritten](s.do(putApp + "\n\n" + document)); again.Transaction != 0 {
+		t.Errorf("a write without changes offers to undo the transaction %d", again.Transaction)
+	}
+
+	const txn = "POST /v1/txn\nContent-Type: application/json\n\n"
+	s.do(txn + `{"ops":[{"op":"set","path":"/app/pin","data":"5"},{"op":"set","path":"/app/ratio","data":"3.0","type":"inferred"},` +
+		`{"op":"put","path":"/app/none","data":"True","type":"boolean"},{"op":"delete","path":"/app/flags/beta"}]}`).is(200)
+	s.do(getApp).says(`{"empty":{},"flags":{},"none":true,"pin":"5","ratio":"3.0"}` + "\n")
+	s.do(txn+`{"ops":[{"op":"set","path":"/app/pin","data":"5","type":"int"}]}`).fails(400, wire.BadArguments)
+	s.do(txn+`{"ops":[{"op":"delete","path":"/app/pin","type":"null"}]}`).fails(400, wire.BadArguments)
+}
+
+func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
+	s := startWithHistory(t)
+	s.do(putApp + "\n\n{a: 1, locks: {}}").is(200)
+	pruned := read[wire.DocumentWritten](s.do(putApp + "?prune=true\n\na: 2"))
+	s.do("PUT /v1/znodes/app/locks").is(201)
+	s.do(fmt.Sprint("POST /v1/revert/app?recursive=true&transaction=", pruned.Transaction)).is(200)
+}
+
+func TestAnEmptyNameDoesNotPruneTheTree(t *testing.T) {
+	s := start(t)
+	const slash = "PUT /v1/documents/?prune=true"
+	for _, meant := range []string{"PUT /v1/documents?prune=true", slash + "\nIdempotency-Key: k", slash + "\nContent-Type: application/yaml"} {
+		s.do(slash + "\n\n{a: 1, b: 1}").is(200)
+		s.do(slash+"\n\na: 1").fails(400, wire.BadArguments)
+		s.do("GET /v1/znodes/b").is(200)
+		s.do(meant + "\n\na: 1").is(200)
+		s.do("GET /v1/znodes/b").is(404)
+	}
+}
+
+func TestARenameWarnsOfLostProtection(t *testing.T) {
+	s := start(t)
+	const protected = "&acl=world:anyone:cdrw"
+	s.do(putApp + "\n\n{policy: {a: x}, open: x}").is(200)
+	s.do(putApp + "?lists=json" + protected + "\n\nacl: x").is(200)
+	root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	policy, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
+	s.Propose(t.Context(), &znode.Txn{Who: root, Ops: []znode.Op{znode.SetPolicyOp(znode.MustPath("/app/policy"), policy)}})
+	for _, tt := range []struct {
+		query, document string
+		want            bool
+	}{
+		{"", "{policy: {a: x}, open: x, new: x}", true},
+		{protected, "{policy: {a: x}, open: x, new: x}", false},
+		{"", "{new: {a: x}, open: x, acl: x}", true},
+		{"", "{policy: {b: x}, open: x, acl: x}", false},
+		{"", "{policy: {a: x}, new: x, acl: x}", false},
+		{"", "{open: x}", false},
+	} {
+		got := s.do(putApp + "?prune=true&dry_run=true" + tt.query + basic("ann") + "\n\n" + tt.document).is(200).body
+		if strings.Contains(got, "loses that protection") != tt.want {
+			t.Errorf("%s%s: got %s, want a warning: %t", tt.document, tt.query, got, tt.want)
+		}
+	}
+}
+
+func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
+	s, rivals := startWithRivals(t)
+	rivals <- znode.PutOp(znode.MustPath("/app/b"), "9")
+	patch := patchApp("\nIdempotency-Key: lost", `{"a":1,"b":1}`, `"a: 2\nb: 1\nC: null"`)
+	s.do(patch).is(200)
+	s.do(patch).is(200).has("Idempotent-Replayed", "true")
+	s.do(getApp).says(`{"C":null,"a":2,"b":9}` + "\n")
+
+	rivals <- znode.PutOp(znode.MustPath("/app/a"), "3")
+	for _, key := range []string{"", "\nIdempotency-Key: k", "\nIdempotency-Key: k"} {
+		if p := s.do(patchApp(key, `{"a":2}`, `{"a":3,"d":1}`)).fails(412, wire.BadVersion); !slices.Equal(p.Paths, []string{"/app/a"}) {
+			t.Errorf("got the paths %q, want /app/a", p.Paths)
+		}
+	}
+	s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
+	patch = patchApp("\nIdempotency-Key: unknown", `{"C":null}`, `{}`)
+	s.do(patch).fails(504, wire.OutcomeUnknown)
+	s.Fail(apitest.Faults{})
+	if got := read[wire.DocumentWritten](s.do(patch).is(200)); got.Transaction == 0 {
+		t.Error("the replay has no transaction")
+	}
+	for _, document := range []string{`""`, "null", "[1]", "1", `{},"prune":true`, "{a:1}", s.do(getApp + "/missing").body} {
+		s.do(patchApp("", `{"a":3}`, document)).fails(400, wire.BadArguments)
+	}
+	s.do(getApp).says(`{"a":3,"b":9}` + "\n")
+}
+
+func TestPatchAndPlanRevealNoUnreadableValue(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
+	s.do(patchApp("", "{}", `{"a":1,"b":1}`)).is(200)
+	s.do(patchApp("?acl=auth::cdrwa"+basic("ann"), "{}", `{"secret":"x"}`)).is(200)
+	for _, guess := range []string{`{"secret":"x"}`, `{"secret":"y"}`, "{}"} {
+		s.do(patchApp("?dry_run=true", guess, `{"secret":"z"}`)).fails(403, wire.NoAuth)
+	}
+	const plan = putApp + "?dry_run=true&include=data\n\n"
+	s.do(plan+"secret: z").fails(403, wire.NoAuth)
+	s.do(plan + "a: 'Order' #1").says(`{"zxid":2,"changes":[{"action":"change","path":"/app/a","old":"1","old_type":"number",` +
+		`"new":"Order","new_type":"string"}],"base":{"a":1}}` + "\n")
+	s.do(patchApp("", `{"a":1,"secret":"y"}`, `{"a":2,"secret":"y"}`)).is(200)
+}

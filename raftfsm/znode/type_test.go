@@ -1,0 +1,54 @@
+package znode
+
+import (
+	"testing"
+	"unsafe"
+)
+
+func withType(op Op, t Type) Op {
+	op.Type = t
+	return op
+}
+
+func TestATypeNeedsNoSpace(t *testing.T) {
+	if size := unsafe.Sizeof(Znode{}); size > 80 {
+		t.Errorf("a Znode has %d bytes, want at most 80", size)
+	}
+	if kinds > 1<<5 || InferredType >= 1<<3 {
+		t.Error("a kind and a type no longer fit in one byte of the log")
+	}
+}
+
+func TestATypeIsPartOfTheState(t *testing.T) {
+	typed, other := newRigByNewRules(t), newRigByNewRules(t)
+	op := withType(create("/a"), NullType)
+	typed.do(op)
+	other.do(create("/a"))
+	if typed.Digest() == other.Digest() || transaction([]Op{op}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
+		t.Error("the digest or the fingerprint does not cover the type")
+	}
+	if typed.State().WithoutTypes().Plain().Rules != FirstRules {
+		t.Error("a seed without its types still needs newer rules")
+	}
+	typed.do(set("/a", "a plain write"))
+	typed.refuses(NoNode, "/missing", withType(set("/a", ""), StringType), check("/missing"))
+	other.Restore(decode(t, encode(t, typed.State().Plain())))
+	if got := other.tree.Get(path("/a")).Type(); got != NullType {
+		t.Errorf("the restored type is %q, want null", got)
+	}
+	damage(t, typed.encoded())
+
+	typed.do(withType(set("/a", ""), InferredType))
+	if rules := typed.State().Plain().Rules; rules != FirstRules {
+		t.Errorf("a backup without types needs the rules %d", rules)
+	}
+}
+
+func TestATypeWaitsForItsRules(t *testing.T) {
+	m := NewMachine()
+	m.SetRules(TypeRules - 1)
+	txn := transaction([]Op{withType(create("/a"), NullType)})
+	if code := m.Apply(txn).Code; code != BadArguments || txn.RequiredRules() != TypeRules || m.State().Format() != formatDigest {
+		t.Errorf("got %v, the required rules %d and the format %d", code, txn.RequiredRules(), m.State().Format())
+	}
+}

@@ -1,0 +1,123 @@
+package document
+
+import (
+	"slices"
+	"strings"
+
+	"holt/raftfsm/znode"
+)
+
+// TypeNotStored is the warning for a value that needs a recorded type in a cluster that has none yet.
+const TypeNotStored = "the value will be read with another type, because types are stored only from cluster version 13; " +
+	"write it again after the upgrade"
+
+const pruneAdvice = "add prune=true (--prune)"
+
+// Warnings describes the ways in which the next read will contradict the source, or in which a value may lose its protection.
+// policyAt returns the path of the nearest policy, or "". It is called only if the plan both adds and removes znodes.
+func (p *Plan) Warnings(policyAt func(znode.Path) string) []string {
+	all := slices.Clone(p.warnings)
+	if !p.Has(Add) || !p.Has(Remove) {
+		return all.list()
+	}
+	// Of two new znodes with different policies, at least one lacks any given policy.
+	var added []znode.Path
+	for _, s := range p.Steps {
+		if s.Action == Add && (added == nil || len(added) == 1 && policyAt(s.Path) != policyAt(added[0])) {
+			added = append(added, s.Path)
+		}
+	}
+	const renamed = "if this is a rename, the value loses that protection"
+	for _, s := range p.Steps {
+		if s.Action != Remove {
+			continue
+		}
+		if s.hasOtherACL {
+			all.add(0, "%s is removed, and new znodes such as %s do not get its ACL; "+renamed, s.Path, added[0])
+		}
+		policy := policyAt(s.Path)
+		if i := slices.IndexFunc(added, func(a znode.Path) bool { return policyAt(a) != policy }); policy != "" && i >= 0 {
+			all.add(0, "%s is removed, and its policy at %s does not apply to new znodes such as %s; "+renamed, s.Path, policy, added[i])
+		}
+	}
+	return all.list()
+}
+
+// Has reports whether a step has the given action.
+func (p *Plan) Has(a Action) bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Action == a })
+}
+
+// noteOmitted records a persistent znode that stays although the source lacks it.
+func (p *Planner) noteOmitted(path znode.Path) {
+	plan := &p.plan
+	if !plan.source.Contains(path.Parent()) {
+		return
+	}
+	plan.parentOf(path).omitted++
+	switch {
+	case p.Swaps && p.prune:
+		plan.warnings.add(0, "%s stays although the document lacks it, because there are ephemeral znodes below it", path)
+	case p.Swaps:
+		plan.warnings.add(0, "%s stays although the document lacks it; to remove it, "+pruneAdvice, path)
+	}
+	p.noteTwins(path)
+}
+
+// noteTwins marks the source's znodes whose names differ only in case from that of a sibling which stays.
+func (p *Planner) noteTwins(sibling znode.Path) {
+	fold := func(path znode.Path) znode.Path { return path.Parent().Child(strings.ToLower(path.Name())) }
+	if p.folded == nil {
+		p.folded = make(map[znode.Path][]int)
+		for i, z := range p.plan.source.Znodes[1:] {
+			p.folded[fold(z.Path)] = append(p.folded[fold(z.Path)], i+1)
+		}
+	}
+	key := fold(sibling)
+	for _, i := range p.folded[key] {
+		p.plan.live[i].twin = sibling.String()
+	}
+	delete(p.folded, key)
+}
+
+// warnOfShape reports a znode that will have both data and children although the source has only one of them, or the reverse.
+func (p *Planner) warnOfShape(live *match, wanted *Znode, data string) {
+	warn := func(format string, args ...any) { p.plan.warnings.add(wanted.Line, format, args...) }
+	source := p.plan.source
+	isTop := wanted == &source.Znodes[0]
+	isWhole := (p.Swaps || p.prune || !wanted.hasChildren) && !source.FromDirectory
+	isValue := wanted.HasData && !wanted.hasOwnKey
+	isEmptyMapping := wanted.isMapping && !wanted.HasData && !wanted.hasChildren && !isTop
+	switch {
+	case live.twin != "" && !live.exists:
+		warn("%s is added beside %s, which differs only in case and keeps its value", wanted.Path, live.twin)
+	case isTop && source.IsEmpty():
+	case !wanted.HasData && data != "" && (isWhole || !live.isParent()):
+		warn(`%s keeps its own data, so it is not read as this mapping; to clear the data, give the key "." an empty string`, wanted.Path)
+	case live.omitted > 0 && (isValue || isEmptyMapping || wanted.hasListItems):
+		warn("%s keeps children that the document lacks, so it is not read as written; to remove them, "+pruneAdvice, wanted.Path)
+	case wanted.hasOwnKey && !p.hidesEmptyData(live, wanted), wanted.hasOwnKey && wanted.hasChildren && data+live.Data == "":
+		warn(`the key "." stands for the data of %s, so it is not read as a key if it is empty or has no siblings`, wanted.Path)
+	}
+}
+
+// warnOfType reports a value that will be read with another type than its author meant. needed is the type that it should record.
+func (p *Planner) warnOfType(live *match, wanted *Znode, data string, needed znode.Type) {
+	if live.Ephemeral || data == "" && p.hidesEmptyData(live, wanted) {
+		return
+	}
+	all := &p.plan.warnings
+	switch read := TypeOf(data, live.nextType); {
+	case needed != live.nextType && read != TypeOf(data, needed):
+		all.add(wanted.Line, TypeNotStored)
+	case wanted.meant == znode.NoType || wanted.meant == read:
+	case wanted.meant == znode.StringType:
+		all.add(wanted.Line, "the string at %s is read with the type %s; to keep it a string, tag it with !!str or add values=typed "+
+			"(--values typed), and otherwise add values=text", wanted.Path, read)
+	case fits(data, wanted.meant):
+		all.add(wanted.Line, "the number at %s is read as a string, because its final zero suggests a version; "+
+			"quote it, remove the zero, or add values=typed (--values typed)", wanted.Path)
+	default:
+		all.add(wanted.Line, "the %s at %s is read as a string, because JavaScript would round a number in it; quote that number", wanted.meant, wanted.Path)
+	}
+}

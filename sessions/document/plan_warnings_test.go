@@ -1,0 +1,63 @@
+package document
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+func warningsOf(plan *Plan) []string {
+	return slices.Concat(plan.source.Warnings, plan.Warnings(func(znode.Path) string { return "" }))
+}
+
+func TestWarningsNameWhatAReadWillContradict(t *testing.T) {
+	for _, tt := range []struct{ before, source, want string }{ // want matches the only warning, or is "" if there is none
+		{"{}", "{a: False, b: [3.0, ~], c: {}, d: 'no', e: 1.2.3, f: y, g: 1e3, h: 10s, i: 80:80, 404: x}", ""},
+		{"{}", "a: 1\nb: no\nc: [On, {d: yes}]", `^line 2: yes, no.*\(3 places\)$`},
+		{"{}", "{a: 010, b: [2024-01-02], c: 0x1F, d: .5, e: 1_000, f: '22:22', g: +1, h: .inf, i: 22:22}", `notation.*\(8 places\)`},
+		{"{}", "typed {a: 12345678901234567890, b: [1e999], c: 1e-999}", `round.*\(3 places\)`},
+		{"{}", "a: 1.10", "version"},
+		{"{}", "typed a: 1.10", ""},
+		{"{}", "{a: '77', b: 'true', c: '[]'}", `/app/a .* number.*\(3 places\)`},
+		{"a: ~", "a: ''", "type null"},
+		{"{}", "text a: '77'", ""},
+		{"a: !!str 1", "a: '77'", ""},
+		{"{}", "a/b: 1", "slash"},
+		{"{}", "split a/b: 1", ""},
+		{"{}", "[1]", "list at the top"},
+		{"{}", "a: {.: x}", "not read as a key"},
+		{"{}", "{a: }", "no value"},
+		{"{}", `{"a": None}`, "without quotes"},
+		{"{}", "version12 typed {a: ~, b: {}, c: '77', d: {e: 1}}", `version 13.*\(3 places\)`},
+		{"{}", "version12 {a: {b: [1]}}", ""},
+
+		{"{a: 1, b: {c: 1}}", "a: 2", ""},
+		{"{a: 1, b: {c: 1}}", "swap a: 2", `/app/b stays.*\(1 place\)`},
+		{"{a: 1, b: {c: 1}}", "swap prune a: 2", ""},
+		{"a: {.: 77, b: 1}", "a: {b: 2}", ""},
+		{"a: {.: 77, b: 1}", "swap a: {b: 2}", "/app/a keeps its own data"},
+		{"a: {.: 77, b: 1}", "prune a: {b: 2}", "/app/a keeps its own data"},
+		{"a: {.: 77, b: 1}", "a: {.: '', b: 2}", ""},
+		{"a: 77", "a: {b: 1}", "/app/a keeps its own data"},
+		{"a: 77", "prune a: {b: 1}", ""},
+		{"a: {b: 1}", "a: false", "/app/a keeps children"},
+		{"a: {b: 1}", "a: {}", "/app/a keeps children"},
+		{"a: {b: 1}", "a: ~", "/app/a keeps children"},
+		{"children a: [x]", "a: [y]", "/app/a keeps children"},
+		{"a: {b: 1}", "a: {.: x}", ""},
+		{"db: {port: 1}", "DB: {port: 2}", "/app/DB is added beside /app/db"},
+		{"db: 1", "{DB: 2, db: 1}", ""},
+		{"db: 1", "prune DB: 2", ""},
+	} {
+		m := newMachine()
+		apply(t, m, tt.before)
+		got := warningsOf(mustPlan(t, m, tt.source))
+		all := strings.Join(got, "\n")
+		if len(got) != min(len(tt.want), 1) || !regexp.MustCompile(tt.want).MatchString(all) || strings.Contains(all, "77") {
+			t.Errorf("%q after %q has the warnings %q, want %q and no value", tt.source, tt.before, got, tt.want)
+		}
+	}
+}

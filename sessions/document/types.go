@@ -1,0 +1,216 @@
+package document
+
+import (
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/document/yamlfile"
+)
+
+// TypeOf returns the type with which the data of a leaf is read: the recorded type if the data fits it, and otherwise the
+// inferred one.
+func TypeOf(data string, recorded znode.Type) znode.Type {
+	switch {
+	case recorded != znode.NoType && fits(data, recorded):
+		return recorded
+	case data == "true" || data == "false":
+		return znode.BooleanType
+	case isExactScalar(data):
+		return znode.NumberType
+	case isListOf(data, isExactScalar):
+		return znode.ListType
+	}
+	return znode.StringType
+}
+
+func fits(data string, t znode.Type) bool {
+	switch t {
+	case znode.NumberType:
+		return isSafeNumber(data)
+	case znode.BooleanType:
+		return isBoolean(data)
+	case znode.NullType, znode.MappingType:
+		return data == ""
+	case znode.ListType:
+		return isListOf(data, func(token string) bool { return isExactScalar(token) || isSafeNumber(token) })
+	}
+	return t == znode.StringType
+}
+
+// typeToRecord returns t if data needs it in order to be read as that type, and otherwise NoType.
+func typeToRecord(data string, t znode.Type) znode.Type {
+	if TypeOf(data, znode.NoType) == t || !fits(data, t) {
+		return znode.NoType
+	}
+	return t
+}
+
+func isBoolean(text string) bool {
+	return slices.Contains([]string{"true", "True", "TRUE", "false", "False", "FALSE"}, text)
+}
+
+// isNumber reports whether text is a number in JSON.
+func isNumber(text string) bool {
+	return text != "" && (text[0] == '-' || isDigits(text[:1])) && isDigits(text[len(text)-1:]) && json.Valid([]byte(text))
+}
+
+// versionLike matches a number such as 1.10, which may be a version that its author forgot to quote.
+var versionLike = regexp.MustCompile(`^\d+\.\d*[1-9]0+$`)
+
+// maxNumberBytes limits the text of a number that is examined. No float64 needs more, even without an exponent.
+const maxNumberBytes = 400
+
+// isSafeNumber reports whether text is a number in JSON whose value JavaScript would not change.
+func isSafeNumber(text string) bool {
+	if len(text) > maxNumberBytes || !isNumber(text) {
+		return false
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil || !sameNumber(text, strconv.FormatFloat(f, 'e', -1, 64)) {
+		return false
+	}
+	return strings.ContainsAny(text, ".eE") || text == strconv.FormatFloat(f, 'f', 0, 64) // Python keeps an integer exact.
+}
+
+// sameNumber reports whether two numbers in JSON have the same value.
+func sameNumber(a, b string) bool {
+	type decimal struct {
+		digits   string // with the sign, but without leading and trailing zeros
+		exponent int64
+	}
+	normalize := func(text string) decimal {
+		mantissa, power, _ := strings.Cut(strings.ToLower(text), "e")
+		unsigned := strings.TrimPrefix(mantissa, "-")
+		whole, fraction, _ := strings.Cut(unsigned, ".")
+		digits := strings.TrimLeft(whole+fraction, "0")
+		if digits == "" {
+			return decimal{}
+		}
+		exponent, _ := strconv.ParseInt(power, 10, 32) // A missing exponent gives 0, and a huge one is clamped.
+		return decimal{strings.TrimSuffix(mantissa, unsigned) + strings.TrimRight(digits, "0"), exponent + int64(len(digits)-len(fraction))}
+	}
+	return normalize(a) == normalize(b)
+}
+
+// sameValue reports whether two texts of the type t are spellings of one value.
+func sameValue(a, b string, t znode.Type) bool {
+	switch {
+	case a == b:
+		return true
+	case t == znode.BooleanType:
+		return strings.EqualFold(a, b)
+	case t == znode.NumberType:
+		return sameNumber(a, b)
+	}
+	return t == znode.ListType && equalLists(a, b, sameNumber)
+}
+
+func sameText(a, b string) bool { return a == b }
+
+// maxRespelledGrowth is the factor by which the spelling of a list may plausibly be longer than another one.
+const maxRespelledGrowth = 16
+
+// equalLists reports whether stored data equals the compact JSON of a list, apart from white space, escapes and the order
+// of keys.
+func equalLists(stored, list string, equalNumbers func(a, b string) bool) bool {
+	// The comparison of the lengths keeps a small list from causing a large one to be decoded.
+	if !isList(stored) || len(compact(stored)) > maxRespelledGrowth*len(list) {
+		return false
+	}
+	decode := func(text string) (value any) {
+		decoder := json.NewDecoder(strings.NewReader(text))
+		decoder.UseNumber()
+		_ = decoder.Decode(&value) // Both are valid.
+		return value
+	}
+	var equal func(a, b any) bool
+	equal = func(a, b any) bool {
+		switch a := a.(type) {
+		case json.Number:
+			b, ok := b.(json.Number)
+			return ok && equalNumbers(string(a), string(b))
+		case []any:
+			b, ok := b.([]any)
+			return ok && slices.EqualFunc(a, b, equal)
+		case map[string]any:
+			b, ok := b.(map[string]any)
+			return ok && maps.EqualFunc(a, b, equal)
+		}
+		return a == b
+	}
+	return equal(decode(stored), decode(list))
+}
+
+// maxExactDigits is the number of decimal digits that always survive a conversion to a float64 and back.
+const maxExactDigits = 15
+
+// isExactScalar reports whether text is a boolean or a number that JavaScript and Python would write back unchanged.
+func isExactScalar(text string) bool {
+	if text == "true" || text == "false" || text == "0" {
+		return true
+	}
+	if len(text) > maxExactDigits+len("-.") {
+		return false
+	}
+	whole, fraction, hasPoint := strings.Cut(strings.TrimPrefix(text, "-"), ".")
+	switch {
+	case !isIndex(whole) || len(whole)+len(fraction) > maxExactDigits:
+		return false
+	case !hasPoint:
+		return whole != "0"
+	}
+	needsExponent := whole == "0" && strings.HasPrefix(fraction, "0000")
+	return isDigits(fraction) && !strings.HasSuffix(fraction, "0") && !needsExponent
+}
+
+func isDigits(text string) bool {
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
+}
+
+// isIndex reports whether text is a whole number without a sign or leading zeros.
+func isIndex(text string) bool { return isDigits(text) && (text[0] != '0' || text == "0") }
+
+// isList reports whether data is a JSON list.
+func isList(data string) bool {
+	return strings.HasPrefix(strings.TrimSpace(data), "[") && utf8.ValidString(data) && json.Valid([]byte(data))
+}
+
+// isListOf reports whether data is a JSON list that loses nothing when it is parsed, and that Parse accepts. isExact judges its
+// numbers and booleans.
+func isListOf(data string, isExact func(string) bool) bool {
+	return isList(data) && isExactValue(&yamlfile.JSONScanner{Rest: data}, 0, isExact)
+}
+
+// isExactValue examines the next value of a scanner.
+func isExactValue(s *yamlfile.JSONScanner, depth int, isExact func(string) bool) bool {
+	switch token := s.Next(); {
+	case depth > MaxDepth:
+		return false
+	case token[0] == '"':
+		_, ok := yamlfile.Unquote(token)
+		return ok
+	case token == "[" || token == "{":
+		keys := make(map[string]bool)
+		for s.More() {
+			if token == "{" {
+				key, ok := yamlfile.Unquote(s.Next())
+				if !ok || keys[key] {
+					return false
+				}
+				keys[key] = true
+			}
+			if !isExactValue(s, depth+1, isExact) {
+				return false
+			}
+		}
+		return true
+	default:
+		return token == "null" || isExact(token)
+	}
+}

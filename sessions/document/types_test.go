@@ -1,0 +1,100 @@
+package document
+
+import (
+	"encoding/json"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+func randomValue(rng *rand.Rand, depth int) any {
+	texts := slices.Concat(typedData, textData, []string{"no", "a\n  b\n", "a: #b", "é\u2028"})
+	numbers := []json.Number{"0", "-0", "3.0", "1.10", "1e3", "1.5E-7", "1e20", "9007199254740991", "5432"}
+	switch rng.IntN(4 + 3*min(depth, 1)) {
+	case 0:
+		return []any{nil, true, false}[rng.IntN(3)]
+	case 1:
+		return texts[rng.IntN(len(texts))]
+	case 2:
+		return numbers[rng.IntN(len(numbers))]
+	case 3:
+		return rng.NormFloat64()
+	case 4:
+		list := []any{}
+		for range rng.IntN(4) {
+			list = append(list, randomValue(rng, depth-1))
+		}
+		return list
+	}
+	return randomMapping(rng, depth-1)
+}
+
+func randomMapping(rng *rand.Rand, depth int) map[string]any {
+	keys := []string{"a", "b", "404", "true", "/fonts", "10.0.0.0/8", "<<", "- ?"}
+	mapping := make(map[string]any)
+	for range rng.IntN(6) {
+		mapping[keys[rng.IntN(len(keys))]] = randomValue(rng, depth)
+	}
+	return mapping
+}
+
+func TestRandomJSONIsReadAsItWasWritten(t *testing.T) {
+	decode := func(text []byte) (value any) {
+		json.Unmarshal(text, &value)
+		return value
+	}
+	rng := rand.New(rand.NewPCG(1, 2))
+	m := newMachine()
+	for range 300 {
+		written, _ := json.Marshal(map[string]any{"top": randomMapping(rng, 4)})
+		source := "prune typed escape " + string(written)
+		if warnings := warningsOf(mustPlan(t, m, source)); warnings != nil {
+			t.Fatalf("%s has the warnings %q", written, warnings)
+		}
+		wantEquivalentPatch(t, m, source)
+		wantEquivalentPatch(t, m, "escape "+string(written))
+		apply(t, m, source)
+		wantRoundTrip(t, m)
+
+		read, _ := Encode(entriesOf(m), Format{EscapedSlashes: true}, MaxBytes)
+		asYAML, _ := Encode(entriesOf(m), Format{EscapedSlashes: true, YAML: true}, MaxBytes)
+		var parsed any
+		yaml.Unmarshal(asYAML, &parsed)
+		converted, _ := json.Marshal(parsed)
+		if !reflect.DeepEqual(decode(read), decode(written)) || !reflect.DeepEqual(decode(converted), decode(written)) {
+			t.Fatalf("%s is read as %s and as\n%s", written, read, asYAML)
+		}
+		respelled, _ := json.Marshal(decode(read)) // Go, like JavaScript, writes 3.0 as 3.
+		if steps := mustPlan(t, m, "prune typed escape "+string(respelled)).Steps; len(steps) > 0 {
+			t.Fatalf("writing back %s has the steps %+v", respelled, steps)
+		}
+	}
+}
+
+func TestYAMLIsShownAsPeopleWriteIt(t *testing.T) {
+	const file = `"404": !!str "1"
+routes:
+  - host: a
+    ports: [80, 443]
+    tls:
+      "on": true
+  - {}
+`
+	m := newMachine()
+	apply(t, m, file)
+	if got, _ := Encode(entriesOf(m), Format{YAML: true}, MaxBytes); string(got) != file {
+		t.Errorf("got\n%swant\n%s", got, file)
+	}
+}
+
+func TestParseErrorsQuoteNoValue(t *testing.T) {
+	for _, value := range []string{"!hunter2", "*hunter2", "[*hunter2]", "@hunter2", "!a!hunter2", "!!binary hunter2", "hunter2: x", "'hunter2"} {
+		if _, err := Parse([]byte("password: "+value), top, Options{}); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: Parse() = %v, want an error without the value", value, err)
+		}
+	}
+}
