@@ -36,7 +36,7 @@ func TestASubtreeIsEditedAsYAML(t *testing.T) {
 		_, header, _ := m.Get("/v1/znodes/app/db/host")
 		put(t, m, "/app/mode", "later")
 		p.Click("tab", "History")
-		p.Click("button", "Undo transaction "+header.Get("Znode-Mzxid"))
+		p.Click("button", "Undo this change, zxid "+header.Get("Znode-Mzxid"))
 		d := p.Within("dialog", "Undo a transaction")
 		d.See("1 znode created, 1 updated, 1 deleted")
 		d.Click("button", "Undo")

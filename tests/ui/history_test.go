@@ -96,19 +96,19 @@ func TestRevertAValue(t *testing.T) {
 	unharmed(p)
 	p.AxeInBoth("the history")
 	p.Option("Read-only")
-	p.Gone("button", "Revert to zxid "+created)
+	p.Gone("button", "Return to this state, zxid "+created)
 	p.Option("Read-only")
-	p.Click("button", "Revert to zxid "+created)
-	d := p.Within("dialog", "Revert a znode")
+	p.Click("button", "Return to this state, zxid "+created)
+	d := p.Within("dialog", "Return to an earlier state")
 	d.See("0 znodes created, 1 updated, 0 deleted.", "+ host=one")
 
 	put(t, m, "/db", "host=three\nport=1")
-	d.Click("button", "Revert")
+	d.Click("button", "Return to this state")
 	d.See("A znode changed after the preview, so nothing was written.", "- host=three")
 	if _, _, data := m.Get("/v1/znodes/db"); data != "host=three\nport=1" {
 		t.Errorf("the rejected revert left %q", data)
 	}
-	d.Click("button", "Revert")
+	d.Click("button", "Return to this state")
 	p.See("/db is back to its state", "version 3, zxid")
 	if _, _, data := m.Get("/v1/znodes/db"); data != "host=one\nport=1" {
 		t.Errorf("the revert left %q", data)

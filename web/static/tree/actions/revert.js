@@ -33,12 +33,13 @@ function describePlan(plan) {
 
 /** Opens the dialog that restores a deleted znode with its descendants.
  * @param {App} app @param {HistoryChange} deletion @param {() => void} onDone */
-export const restoreDialog = (app, { path, zxid }, onDone) => revertDialog(app, { path, to: zxid - 1, recursive: true, label: "Restore" }, onDone)
+export const restoreDialog = (app, { path, zxid }, onDone) => revertDialog(app, { path, to: zxid - 1, recursive: true, restores: true }, onDone)
 
 /** Opens the dialog that reverts a path to its state at the zxid to.
- * @param {App} app @param {{path: string, to: number, recursive: boolean, label?: string}} target @param {() => void} onDone */
-export function revertDialog(app, { path, to, recursive, label = "Revert" }, onDone) {
+ * @param {App} app @param {{path: string, to: number, recursive: boolean, restores?: boolean}} target @param {() => void} onDone */
+export function revertDialog(app, { path, to, recursive, restores }, onDone) {
   if (!checkWritable(app)) return
+  const [title, label] = restores ? ["Restore a znode", "Restore"] : ["Return to an earlier state", "Return to this state"]
   const preview = h("div"), box = curlBox(), descendants = checkbox("Include descendants")
   const url = (/** @type {RequestOptions["query"]} */ query) => app.api.url("/v1/revert", path, { to, recursive: descendants.box.checked, ...query })
   // The plan that the dialog shows, and the request that applies it. It is null while the preview is loading.
@@ -55,7 +56,9 @@ export function revertDialog(app, { path, to, recursive, label = "Revert" }, onD
       const diff = plan.changes.some((c) => c.path === path) && await versionDiff(await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
       if (id !== latest) return
       shown = { plan, url: url({ unchanged_since: plan.zxid }) }
-      fill(preview, describePlan(plan), diff && [h("h3", null, "Changes to ", pathText(path)), diff])
+      fill(preview, describePlan(plan),
+        !descendants.box.checked && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
+        diff && [h("h3", null, "Changes to ", pathText(path)), diff])
       box.say(curl("POST", shown.url))
     } catch (err) {
       if (id === latest) fill(preview, problemBox(err, refresh))
@@ -75,8 +78,9 @@ export function revertDialog(app, { path, to, recursive, label = "Revert" }, onD
   }
   descendants.box.checked = recursive
   descendants.box.addEventListener("change", () => dialog.hold(refresh()))
-  const dialog = openDialog({ title: `${label} a znode`, wide: true, buttons: [{ label, kind: "main", run }],
-    body: [h("p", null, pathText(path), ` will return to its state at zxid ${to}.`), descendants.element, preview, box.element] })
+  const dialog = openDialog({ title, wide: true, buttons: [{ label, kind: "main", run }],
+    body: [h("p", null, pathText(path), ` will return to its state at zxid ${to}.`, !restores && " The change at that zxid is kept, and later ones are discarded."),
+      descendants.element, preview, box.element] })
   dialog.hold(refresh())
 }
 
@@ -98,7 +102,7 @@ export function undoTransactionDialog(app, path, transaction, onDone) {
       const { code, path: changed } = asProblem(err)
       if (code !== "bad_version" || !changed) return void fill(preview, problemBox(err, refresh))
       fill(preview, h("p", { class: "notice" }, "It cannot be undone, because ", pathText(changed),
-        " has changed since. Use Revert in the History tab to discard the later changes too."))
+        " has changed since. To discard the later changes too, return to an earlier state in the History tab."))
     }
   }
   async function run() {

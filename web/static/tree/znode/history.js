@@ -70,9 +70,10 @@ function changes(app, path, recursive, onRevert) {
     if (expandNext) toggle()
     expandNext = false
     // A version from before the history started can be read only from the start onwards.
-    const revert = writeButton("Revert…", `Revert to zxid ${c.zxid}`, () => revertDialog(app, { path, to: Math.max(c.zxid, since.zxid), recursive }, onRevert))
+    const target = { path, to: Math.max(c.zxid, since.zxid), recursive: false }
+    const revert = writeButton("Return to this state…", `Return to this state, zxid ${c.zxid}`, () => revertDialog(app, target, onRevert))
     revert.classList.add("revert")
-    revert.title = "Return to the state after this change"
+    revert.title = "Keep this change, and discard the later ones"
     const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visiblePath(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert)) : revert
     const when = c.time > 0 && [moment(c.time), ", "], badge = h("span", { class: "badge" }, "current")
     if (!recursive) {
@@ -82,7 +83,7 @@ function changes(app, path, recursive, onRevert) {
     // The first change of each transaction carries the heading and the actions of the whole transaction.
     const heading = listed.find((other) => other.zxid === c.zxid) === c && h("div", { class: "row transaction" },
       h("div", null, c.time > 0 && age(c.time), h("small", null, byline(c), ` · zxid ${c.zxid}`)), badge, revert,
-      c.zxid > since.zxid && writeButton("Undo…", `Undo transaction ${c.zxid}`, () => undoTransactionDialog(app, path, c.zxid, onRevert)))
+      c.zxid > since.zxid && writeButton("Undo this change…", `Undo this change, zxid ${c.zxid}`, () => undoTransactionDialog(app, path, c.zxid, onRevert)))
     return h("li", null, heading, h("div", { class: "row" },
       h("div", null, h("span", { class: `action ${c.op}` }, opLabels[c.op]), " ", shortZnodeLink(c.path)), action !== revert && action, diffButton), diff)
   }
@@ -104,7 +105,7 @@ const deletedChildren = (app, path, onRestore) => changeList(app, path, {
 /** Creates the content of the History tab. changed schedules a refresh. @param {App} app @param {Znode} znode */
 export function historyPanel(app, { path, stat }) {
   if (stat.ephemeral_owner) return { element: quiet("Ephemeral znodes have no history."), changed() {} }
-  const descendants = checkbox("Include descendants"), container = h("div")
+  const descendants = checkbox("Show descendants"), container = h("div")
   const deleted = deletedChildren(app, path, refresh)
   let list = /** @type {ReturnType<Poll> | null} */ (null), timer = 0
   const showList = () => fill(container, (list = changes(app, path, descendants.box.checked, refresh)).element)
