@@ -11,8 +11,8 @@ import { serverUrl, visible, visiblePath } from "./connection/path.js"
 import { Live } from "./connection/live.js"
 import { Store } from "./connection/store.js"
 import { statusIndicator } from "./shell/status-indicator.js"
-import { savedLogin } from "./connection/login.js"
-import { loginButton } from "./shell/login-button.js"
+import { savedLogin, signIn } from "./connection/login.js"
+import { loginButton, openLogin, signInView } from "./shell/login-button.js"
 import { optionsMenu } from "./shell/options.js"
 import { openPalette } from "./shell/palette.js"
 import { makeSelection } from "./tree/tree-row.js"
@@ -32,6 +32,7 @@ const titles = { tree: "", sessions: "Sessions", locks: "Locks", watches: "Watch
 
 const RETRY_MS = 3000 // ms before a failed start is retried
 const FAILOVER_TOAST_MS = 20000 // ms for which a failover is announced
+const SIGNED_OUT_TOAST_MS = 60000
 const PRELOAD_DELAY = 1500 // ms until the remaining modules are preloaded, so that they are available if the server fails
 
 /** @param {unknown} err @param {() => void} retry */
@@ -100,20 +101,31 @@ async function start() {
   shell.tools.append(loginButton(app), optionsMenu(app, shell.help))
   shell.notices.prepend(failoverNotice(app))
   addEventListener("holt-reload", () => (api.server === serverUrl() ? location.reload() : location.assign(viewUrlAt(api.server))))
+  showViews(app, shell)
+  listenToKeys(app, shell)
+  setTimeout(preloadModules, PRELOAD_DELAY, app)
+}
 
+/** Shows the view that the URL names, or asks for a login. @param {App} app @param {ReturnType<typeof makeShell>} shell */
+function showViews(app, shell) {
+  const { api, config } = app
   /** @type {View | null} */
   let view = null
   let section = ""
+  let needsLogin = false
+  const redraw = () => app.route.onChange(app.route.address)
   app.route.onChange = (address) => {
+    const wanted = needsLogin && !app.route.unsavedWork() ? "login" : address.section
     try {
-      if (section !== address.section) {
+      if (section !== wanted) {
         view?.close()
         view = null
-        section = address.section
-        shell.at(section)
+        section = wanted
+        shell.at(address.section)
         shell.curl([])
       }
       if (view) view.update(address)
+      else if (wanted === "login") fill(shell.main, (view = signInView(app)).element)
       else fill(shell.main, (view = address.section === "tree" ? treeView(app, address) : lazyView(app, sections[address.section]())).element)
     } catch (err) {
       section = ""
@@ -121,9 +133,24 @@ async function start() {
     }
     document.title = [titles[address.section] || visiblePath(address.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
   }
-  app.route.onChange(app.route.address)
-  listenToKeys(app, shell)
-  setTimeout(preloadModules, PRELOAD_DELAY, app)
+  let signedOutToast = /** @type {Toast | null} */ (null)
+  api.onLoginResult = (accepted) => {
+    if (!accepted && api.login) {
+      signIn(app, "") // repeating a rejected password would run into the limit on failed logins
+      signedOutToast = shell.toast("You were signed out, because your login is no longer valid.",
+        { kind: "bad", ms: SIGNED_OUT_TOAST_MS, action: { label: "Sign in again", run: () => openLogin(app) } })
+    } else if (needsLogin === accepted) {
+      needsLogin = !accepted
+      redraw()
+    }
+  }
+  addEventListener("holt-login", () => {
+    signedOutToast?.close()
+    if (api.login) needsLogin = false
+    else if (!app.route.unsavedWork()) section = "" // a new view shows nothing that the previous user has read
+    redraw()
+  })
+  redraw()
 }
 
 /** Preloads the remaining modules. It waits until the server responds, because browsers never retry a failed module.

@@ -1,6 +1,7 @@
 // The HTTP client. Reads never return an older state than one already seen. A write is applied at most once, and its
 // outcome is reported as unknown if it cannot be determined.
 
+import { loginHeaders } from "./login.js"
 import { escape, serverUrl } from "./path.js"
 import { Problem } from "./problems.js"
 
@@ -21,6 +22,8 @@ export class Api {
     this.epoch = 0 // counts the wipes and restores, after which equal ETags no longer mean equal data
     /** Called with each error, and with null after each success. @type {(problem: Problem | null) => void} */
     this.onResult = () => {}
+    /** Called when a response shows whether the server accepts the current login, or its absence. @type {(accepted: boolean) => void} */
+    this.onLoginResult = () => {}
     this.readOnly = () => false
   }
 
@@ -54,11 +57,9 @@ export class Api {
    * @param {string} method @param {string} url @param {RequestOptions} [options] @returns {Promise<ApiResponse>} */
   async request(method, url, options = {}) {
     url = this.rebaseUrl(url)
-    const headers = new Headers(options.headers)
+    const headers = new Headers({ ...loginHeaders(this.login), ...options.headers })
     const v1 = url.startsWith(this.server + "/v1/") // every response under /v1/ carries a zxid
     if (this.zxid > 0 && v1 && !headers.has("Holt-Zxid")) headers.set("Holt-Zxid", String(this.zxid))
-    if (this.login && !headers.has("Authorization")) headers.set("Authorization", this.login)
-    if (headers.has("Authorization")) headers.set("X-Requested-With", "holt") // suppresses the browser's own password prompt
     let body = options.body
     if (options.json !== undefined) {
       headers.set("Content-Type", "application/json")
@@ -76,6 +77,8 @@ export class Api {
     }
     if (v1 && !r.headers.has("Holt-Zxid")) throw this.reportFailure(proxyProblem(r, method))
     this.observeZxid(Number(r.headers.get("Holt-Zxid") || 0))
+    const usedCurrentLogin = v1 && (headers.get("Authorization") || "") === this.login
+    if (usedCurrentLogin && (r.ok || r.status === 401)) this.onLoginResult(r.ok)
     if (r.status >= 400) throw this.reportFailure(await problemOf(r, method))
     this.onResult(null)
     return {

@@ -1,6 +1,7 @@
 // Live updates: delivers the server's events to the views, and tracks the state of the connection.
 
 import { assess } from "./health.js"
+import { loginHeaders } from "./login.js"
 import { isBelow, parent } from "./path.js"
 
 const DEBOUNCE = 150 // ms during which subscription changes are batched
@@ -141,6 +142,7 @@ export class Live {
     this.port = this.join(this.shared())
     this.link = "connecting"
     this.denied = this.opened = false
+    this.polled = 0
     this.since = this.api.zxid
     this.reset(this.api.zxid, "login")
     this.send()
@@ -182,7 +184,7 @@ export class Live {
     if (m.link) {
       this.link = m.link
       this.opened ||= m.link === "open"
-      if (m.link === "retry") this.polled = 0 // check whether only the stream is affected
+      if (m.link === "retry" || (m.link === "denied" && !this.denied)) this.polled = 0 // check whether only the stream is affected
       if (m.whole) this.pendingSince = Infinity
       const { leader } = this.state // this is more recent than the hub's value
       return this.setState({ partial: m.partial, leader: leader === "?" ? m.leader : leader })
@@ -340,15 +342,17 @@ export class Live {
     if (this.failingOver) return
     this.failingOver = true
     const { server } = this.api
-    const probe = async (/** @type {string} */ url) => {
-      const r = await fetch(url + "/v1/cluster", { signal: AbortSignal.timeout(POLL_TIMEOUT), cache: "no-store" })
+    // A probe sends no password, because even a 401 shows that the member responds.
+    const probe = async (/** @type {{id: string, url: string}} */ { id, url }) => {
+      const r = await fetch(url + "/v1/cluster", { headers: loginHeaders(""), signal: AbortSignal.timeout(POLL_TIMEOUT), cache: "no-store" })
       if (!r.headers.has("Holt-Zxid")) throw new Error("the response did not come from holt")
-      return { url, name: String((await r.json()).name) }
+      return { url, name: String((await r.json()).name ?? id) }
     }
     try {
-      const responds = await probe(server).then(() => true, () => false)
+      const responds = await probe({ id: "", url: server }).then(() => true, () => false)
+      const others = this.members.map(({ id, url }) => ({ id, url: url.replace(/\/+$/, "") })).filter(({ url }) => url && url !== server)
       if (responds) this.markResponsive()
-      else this.switchMember(await Promise.any(this.members.map((m) => m.url.replace(/\/+$/, "")).filter((url) => url && url !== server).map(probe)))
+      else this.switchMember(await Promise.any(others.map(probe)))
     } catch {
       // No member responded. The next tick will retry.
     }

@@ -5,6 +5,11 @@ import { prefix } from "../shell/settings.js"
 /** Returns the Authorization header for a user and a password. @param {string} user @param {string} password */
 export const basicAuth = (user, password) => "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
 
+/** Returns the headers that every request needs. X-Requested-With keeps a 401 from raising the browser's own password
+ * prompt. Omitting the browser's credentials would do that too, but would break a login at a proxy.
+ * @param {string} login the Authorization header, or "" @returns {Record<string, string>} */
+export const loginHeaders = (login) => ({ "X-Requested-With": "holt", ...(login && { Authorization: login }) })
+
 /** Returns the user name in a Basic Authorization header, or "". Before a JWT, it may contain colons. @param {string} login */
 export function userOf(login) {
   const bytes = Uint8Array.from(atob(login.replace("Basic ", "")), (c) => c.charCodeAt(0))
@@ -33,3 +38,7 @@ export function signIn(app, login) {
   app.live.reconnect()
   dispatchEvent(new Event("holt-login"))
 }
+
+/** Returns the verified user among a caller's identities, or "". @param {Pick<WhoAmI, "identities">} whoAmI */
+export const verifiedUser = ({ identities }) => identities.find((i) => i.scheme === "user")?.id ||
+  (identities.some((i) => i.scheme === "super") ? "Superuser" : "")

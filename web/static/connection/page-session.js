@@ -4,6 +4,7 @@ import { newIdempotencyKey } from "./api.js"
 import { button } from "../widgets/helpers.js"
 import { h } from "../widgets/dom.js"
 import { openDialog } from "../widgets/dialog.js"
+import { loginHeaders } from "./login.js"
 import { Problem } from "./problems.js"
 import { link } from "../shell/route.js"
 
@@ -80,7 +81,7 @@ function make(app) {
   }
   addEventListener("pagehide", () => {
     if (!s.id) return
-    fetch(url(), { method: "DELETE", keepalive: true, headers: { "Idempotency-Key": newIdempotencyKey() } }).catch(() => {})
+    fetch(url(), { method: "DELETE", keepalive: true, headers: { ...loginHeaders(app.api.login), "Idempotency-Key": newIdempotencyKey() } }).catch(() => {})
     ended("You left the page.")
   })
   return s

@@ -1,5 +1,6 @@
 // An event stream from the server that reconnects automatically and resumes where it left off.
 
+import { loginHeaders } from "./login.js"
 import { escape, serverUrl } from "./path.js"
 
 const LINE_LIMIT = 1 << 20 // characters per message; a longer message is replaced by a reset
@@ -105,9 +106,8 @@ export class Stream {
     let wait = 0
     let retry = 0
     let denied = false
-    const headers = /** @type {HeadersInit} */ (this.login ? { Authorization: this.login, "X-Requested-With": "holt" } : {})
     try {
-      const r = await fetch(url, { headers, signal: c.signal, cache: "no-store", redirect: "error" })
+      const r = await fetch(url, { headers: loginHeaders(this.login), signal: c.signal, cache: "no-store", redirect: "error" })
       denied = r.status === 401 || r.status === 403
       wait = Number(r.headers.get("Retry-After") || 0) * 1000
       if (r.status === 503) this.refused(c, await r.json())

@@ -1,15 +1,24 @@
-// The login button in the header.
+// The login button in the header, and the view that asks for a login.
 
 import { h } from "../widgets/dom.js"
-import { userOf } from "../connection/login.js"
+import { page } from "../widgets/layout.js"
+import { userOf, verifiedUser } from "../connection/login.js"
 import { visible } from "../connection/path.js"
 
 /** Creates the header button that shows the user and opens the login dialog. @param {App} app */
 export function loginButton(app) {
   const button = h("button", { type: "button", class: "small", onclick: () => openLogin(app) })
-  const draw = () => {
-    button.textContent = visible(userOf(app.api.login)) || "Sign in"
-    button.title = app.api.login ? "Show your identity, or sign out" : "Not signed in"
+  /** @param {string} user */
+  function show(user) {
+    button.textContent = visible(user) || "Sign in"
+    button.title = app.api.login ? "Show your identity, or sign out" : user ? "Show your identity" : "Not signed in"
+  }
+  async function draw() {
+    show(userOf(app.api.login))
+    if (app.api.login) return
+    // A proxy or the browser may add a login of its own.
+    const user = await app.api.get("/v1/whoami").then(verifiedUser, () => "")
+    if (!app.api.login) show(user)
   }
   addEventListener("holt-login", draw)
   draw()
@@ -18,3 +27,11 @@ export function loginButton(app) {
 
 /** Loads and opens the login dialog. @param {App} app */
 export const openLogin = (app) => import("./login-dialog.js").then(({ loginDialog }) => loginDialog(app), app.shell.showError)
+
+/** Replaces every other view while the server requires a login. @param {App} app @returns {View} */
+export const signInView = (app) => ({
+  element: page("This cluster requires a login", { intro: "Use your password or a token.", className: "sign-in" },
+    h("p", null, h("button", { type: "button", class: "main", onclick: () => openLogin(app) }, "Sign in"))),
+  update() {},
+  close() {},
+})

@@ -4,7 +4,7 @@ import { input, rejectIf } from "../widgets/helpers.js"
 import { curl } from "../connection/curl.js"
 import { openDialog } from "../widgets/dialog.js"
 import { field, fill, h } from "../widgets/dom.js"
-import { basicAuth, signIn, userOf } from "../connection/login.js"
+import { basicAuth, signIn, userOf, verifiedUser } from "../connection/login.js"
 import { visible } from "../connection/path.js"
 import { asProblem, errorMessage } from "../connection/problems.js"
 
@@ -25,8 +25,10 @@ export function loginDialog(app) {
     h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login).replace(/:.*/s, "")] : [] }))] })
   app.api.get("/v1/whoami").then(({ identities }) => {
     fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
-      h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))))
-  }, (err) => fill(identityList, h("p", { class: "error" }, errorMessage(err))))
+      h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))),
+    !app.api.login && !!verifiedUser({ identities }) &&
+      h("p", { class: "notice" }, "This login comes from a proxy or from the browser. To end it, sign out at the proxy or quit the browser."))
+  }, (err) => fill(identityList, asProblem(err).code === "auth_failed" ? h("p", null, "You are not signed in.") : h("p", { class: "error" }, errorMessage(err))))
 
   /** A token is also accepted as its user's password, so it is stored like any other login once that user is known. */
   async function submitToken() {

@@ -18,7 +18,8 @@ export function saveBlob(blob, name) {
  * goes through a blob if the request needs the user's login, or goes to another member after a failover.
  * @param {App} app @param {string} url @param {string} name */
 export async function download(app, url, name) {
-  if (!app.api.login && !app.api.previousServers.length) return h("a", { href: url, download: name }).click()
+  const needsLogin = app.api.login || app.live.state.name === "signed_out" // a link would raise the browser's password prompt
+  if (!needsLogin && !app.api.previousServers.length) return h("a", { href: url, download: name }).click()
   const stalled = new AbortController()
   const startTimer = () => setTimeout(() => stalled.abort(), STALL_TIMEOUT)
   let timer = startTimer()
