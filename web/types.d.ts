@@ -6,6 +6,7 @@ interface Stat {
   ctime: number; mtime: number // ms since the Unix epoch
   ephemeral_owner: string
   data_length: number; num_children: number
+  type?: string // the recorded type; only an export with data has it
 }
 
 type Mode = "persistent" | "persistent_sequential" | "ephemeral" | "ephemeral_sequential" | "container" |
@@ -225,6 +226,12 @@ interface Subtree {
   copyTransaction(lines: TreeLine[], from: string, to: string, moves: boolean, parents: boolean): { ops: any[] }
   commonAncestor(paths: string[]): string
 }
+
+// Queues.
+
+interface QueueItem { path: string; state: "ready" | "running" | "delayed" | "held"; attempt: number; worker?: string; owner?: string; reason?: string; expires_in_ms?: number }
+/** The response of GET /v1/queues. */
+interface QueueStatus { ready: number; running: number; delayed: number; held: number; lower_bounds: boolean; oldest_ready_age_ms: number; items: QueueItem[] }
 
 // History.
 

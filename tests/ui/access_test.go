@@ -17,12 +17,16 @@ import (
 // "secret-of-" followed by the name.
 func serveWithAccounts(t *testing.T, more harness.Env) *harness.Member {
 	t.Helper()
-	hash := sha256.Sum256([]byte("root:secret-of-root"))
-	env := harness.Env{"HOLT_SUPER": "root:" + base64.StdEncoding.EncodeToString(hash[:])}
+	env := harness.Env{"HOLT_SUPER": rootDigest()}
 	for name, value := range more {
 		env[name] = value
 	}
 	return serve(t, env)
+}
+
+func rootDigest() string {
+	hash := sha256.Sum256([]byte("root:secret-of-root"))
+	return "root:" + base64.StdEncoding.EncodeToString(hash[:])
 }
 
 // request sends a request, anonymously if user is "", and returns the status and body of the response.

@@ -132,3 +132,31 @@ func TestTheHistoryIsOff(t *testing.T) {
 	put(t, m, "/db", "value")
 	chromium.Open(t, m.URL+"/ui/#/tree/db?tab=history", Options{}).See("No history is available.")
 }
+
+func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/jobs/finished", "1")
+	s.put("/app", "good")
+	action := "Return to this state, zxid " + s.mzxid("/app")
+	s.put("/app", "bad")
+	s.send("DELETE", "/v1/znodes/app/jobs/finished", "")
+	s.put("/app/jobs/waiting", "2")
+	p := s.open("/app?tab=history", Options{})
+	p.Click("button", action)
+	d := p.Within("dialog", "Return to an earlier state")
+	d.See("0 znodes created, 1 updated, 0 deleted.")
+	looksRight(p, "the preview of a revert")
+	d.Click("button", "Return to this state")
+	p.See("/app is back to its state")
+	s.wantDocument("/app", `{".":"good","jobs":{"waiting":2}}`)
+
+	p.See("· zxid " + s.mzxid("/app")) // The new row moves the others.
+	p.Click("button", action)
+	d.See("There is nothing to change")
+	d.Click("checkbox", "Include descendants")
+	d.See("1 znode created, 0 updated, 1 deleted.")
+	d.Click("button", "Return to this state")
+	p.Gone("dialog", "Return to an earlier state")
+	s.wantDocument("/app", `{".":"good","jobs":{"finished":1}}`)
+}

@@ -26,11 +26,10 @@ func typeValue(p *Page, path, text string) {
 }
 
 func TestAValueIsEditedInTheOutline(t *testing.T) {
-	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+	onEachSite(t, func(t *testing.T, s site, o Options) {
 		const flag = "/app/flags/search"
-		m := serve(t, nil)
-		put(t, m, flag, "false\n")
-		p := chromium.Open(t, m.URL+"/ui/#/tree/app", o)
+		s.put(flag, "false\n")
+		p := s.open("/app", o)
 		typeValue(p, flag, "cancelled")
 		p.Press("Escape")
 		p.Focused("button", "Value of "+flag+": false")
@@ -38,32 +37,33 @@ func TestAValueIsEditedInTheOutline(t *testing.T) {
 		typeValue(p, flag, "true")
 		p.Press("Enter")
 		p.Focused("button", "Value of "+flag+": true")
-		wantData(t, m, flag, "true\n")
+		s.wantData(flag, "true\n")
 		if o.Keyboard {
 			p.Press("Control+z")
 		} else {
 			p.Click("button", "Undo")
 		}
-		awaitTable(p, "flags", "search false")
+		p.See("search false")
 
 		typeValue(p, flag, "mi")
-		put(t, m, "/app/db/port", "5432")
-		put(t, m, flag, "theirs\n")
+		s.put("/app/db/port", "5432")
+		s.put(flag, "theirs\n")
 		p.See("port 5432", "Someone else changed it to theirs.")
+		s.awaitJob()
 		p.Type("ne")
 		p.Press("Enter")
 		p.See("Not saved: someone else changed it to theirs.")
-		wantData(t, m, flag, "theirs\n")
+		s.wantData(flag, "theirs\n")
 		looksRight(p, "a conflict in the outline")
 		p.Press("Enter")
 		p.Focused("button", "Value of "+flag+": mine")
-		wantData(t, m, flag, "mine\n")
+		s.wantData(flag, "mine\n")
 
 		// An undo does not overwrite a later change.
-		put(t, m, flag, "later")
+		s.put(flag, "later")
 		p.Press("Control+z")
 		p.See("Someone else changed it in the meantime.")
-		wantData(t, m, flag, "later")
+		s.wantData(flag, "later")
 		p.Press("ArrowUp")
 		p.Focused("button", "Value of /app/db/port: 5432")
 	})
@@ -237,4 +237,55 @@ func TestAGrowingOutlineStaysLive(t *testing.T) {
 	awaitTable(p, "a 700 children", "b 1 child")
 	p.Go(m.URL + "/ui/#/tree/app/b/deep")
 	p.See("Showing the first 50 of 1,001 children")
+}
+
+func TestTheStartPageIsFolded(t *testing.T) {
+	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+		m := serve(t, nil)
+		put(t, m, "/app/db/password", "hunter2")
+		put(t, m, "/app/mode", "fast")
+		o.Size = Desktop // A phone starts with the tree.
+		p := chromium.Open(t, m.URL+"/ui/", o)
+		awaitTable(p, "app 2 children")
+		p.Click("button", "Children of /app")
+		awaitTable(p, "app", "db 1 child", "mode fast")
+		looksRight(p, "the start page")
+		p.Press("ArrowDown", "ArrowRight")
+		awaitTable(p, "app", "db", "password hunter2", "mode fast")
+		put(t, m, "/app/db/user", "ann")
+		awaitTable(p, "app", "db", "password", "user ann", "mode")
+		p.Press("ArrowLeft")
+		drop(t, m, "/app/db/password")
+		awaitTable(p, "app", "db 1 child", "mode")
+		p.Click("tab", "Stat")
+		p.Click("tab", "Data")
+		awaitTable(p, "app", "db 1 child", "mode")
+	})
+}
+
+func TestAWriteCostsTheSameInALargeOutline(t *testing.T) {
+	t.Parallel()
+	download := func(children int) int {
+		m := serve(t, nil)
+		if err := Children(t.Context(), m.Client(), "/app/all", children); err != nil {
+			t.Fatal(err)
+		}
+		p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+		p.See("c000001 x", "Live")
+		Eval[bool](p, "performance.clearResourceTimings(), true")
+		put(t, m, "/app/all/c000001", "changed")
+		p.See("c000001 changed")
+		put(t, m, "/app/all/added", "new")
+		p.See("added new")
+		drop(t, m, "/app/all/added")
+		p.NotSee("added new")
+		// The polls of the cluster's health depend only on the time.
+		return Eval[int](p, `performance.getEntriesByType("resource").filter((r) => /\/v1\/(?!cluster|diagnosis)/.test(r.name))
+			.reduce((sum, r) => sum + r.decodedBodySize, 0)`)
+	}
+	small, large := download(10), download(900)
+	t.Logf("three writes cost %d bytes beside 10 znodes, and %d beside 900", small, large)
+	if small == 0 || large > 2*small {
+		t.Error("the download grows with the outline")
+	}
 }

@@ -1,27 +1,136 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { MAX_VALUE_BYTES, previewText } from "../static/widgets/data/preview.js"
-import { listZnodes, MAX_DESCENDANTS, MAX_SUBTREE_BYTES, readSmallSubtree } from "../static/tree/znode/children.js"
-import { page, told } from "./fake-app.js"
+import { base, parent } from "../static/connection/path.js"
+import { Descendants, MAX_CHILDREN, MAX_DESCENDANTS, MAX_SUBTREE_BYTES, readSmallSubtree } from "../static/tree/znode/children.js"
+import { page, refused, told } from "./fake-app.js"
 
-test("only small values that changed are fetched, one request per run", async (t) => {
-  const tree = { a: "one", b: " two\n lines ", big: "x".repeat(MAX_VALUE_BYTES + 1), bin: "\0", empty: "", long: "é".repeat(500) }
-  const mzxids = {}, fetched = []
-  const { app } = page(t, (_, { searchParams: q }) => {
-    const names = Object.keys(tree).filter((name) => name > (q.get("after") || "")).slice(0, Number(q.get("limit")))
-    const withData = q.get("include").includes("data")
-    if (withData) fetched.push(names)
-    const children = names.map((name) => ({ name, stat: { mzxid: mzxids[name] || 1, data_length: tree[name].length }, ...(withData && { data: tree[name], encoding: "utf8" }) }))
-    return told(5, { children, stat: { num_children: 7 }, left_out: 1 })
+/** Serves a tree to the descendants of a path. Names that end in ! are unreadable. A recursive stream reports the path of a
+ * new or deleted znode, and any other stream only its parent. */
+function serve(t, top, values, recursive = true) {
+  const tree = new Map([["/", { data: "", mzxid: 0 }]]), names = new Map([["/", new Set()]])
+  const s = { downloaded: "", onRequest() {}, tree, put, remove, update }
+  let zxid = 0
+  const readable = (path) => !path.includes("!")
+  const childrenOf = (path) => [...names.get(path)].sort()
+  const below = (path) => childrenOf(path).filter(readable).flatMap((p) => [p, ...below(p)])
+  function describe(path, withData) {
+    const { data, mzxid } = tree.get(path)
+    return { path, name: base(path), stat: { mzxid, data_length: data.length, num_children: names.get(path).size }, ...(withData && { data, encoding: "utf8" }) }
+  }
+  function listing(path, q) {
+    const all = childrenOf(path).filter((p) => base(p) > (q.after || "") && base(p).startsWith(q.prefix || "")).slice(0, Number(q.limit))
+    const children = q.include ? all.filter(readable).map((p) => describe(p, q.include.includes("data"))) : all.map(base)
+    return { children, stat: describe(path).stat, left_out: all.length - children.length }
+  }
+  const { app } = page(t, (_, url) => {
+    s.onRequest()
+    const [, route, path = "/"] = /^\/v1\/(\w+)(\/.+)?/.exec(decodeURIComponent(url.pathname))
+    if (!tree.has(path)) return refused(zxid, 404, "no_node")
+    const lines = route === "tree" ? [path, ...below(path)].map((p) => describe(p, true)) : [listing(path, Object.fromEntries(url.searchParams))]
+    const body = lines.map((line) => JSON.stringify(line) + "\n").join("")
+    s.downloaded += body
+    return told(zxid, body)
   })
-  const first = await listZnodes(app.api, "/d", [])
-  assert.deepEqual(first.znodes.map(previewText), ["one", "two lines", "", "", "", "é".repeat(200) + "…"])
-  assert.deepEqual([fetched.splice(0), first.more, first.unreadable], [[["a", "b"], ["bin"], ["long"]], 0, 1])
+  const d = new Descendants(app.api, top, new Map())
+  function report(type, path) {
+    d.record({ type, path })
+    if (!recursive && type !== "NodeDataChanged") d.record({ type: "NodeChildrenChanged", path: parent(path) })
+  }
+  function put(path, data) {
+    if (!tree.has(parent(path))) put(parent(path), "")
+    if (tree.has(path)) report("NodeDataChanged", path)
+    else if (recursive) report("NodeCreated", path)
+    else d.record({ type: "NodeChildrenChanged", path: parent(path) })
+    tree.set(path, { data, mzxid: ++zxid })
+    names.set(path, names.get(path) || new Set())
+    names.get(parent(path)).add(path)
+  }
+  function remove(path) {
+    childrenOf(path).forEach(remove)
+    tree.delete(path)
+    names.get(parent(path)).delete(path)
+    report("NodeDeleted", path)
+  }
+  async function update() {
+    s.downloaded = ""
+    await d.update()
+    return d.znodes().map((z) => `${z.path}=${previewText(z)}`)
+  }
+  for (const [path, data] of Object.entries(values)) put(path, data)
+  return Object.assign(s, { d, expected: () => below(top).map((p) => `${p}=${tree.get(p).data}`) })
+}
 
-  tree.b = "new"
-  mzxids.b = 2
-  const second = await listZnodes(app.api, "/d", first.znodes)
-  assert.deepEqual([fetched, previewText(second.znodes[0]), previewText(second.znodes[1])], [[["b"]], "one", "new"])
+const many = (prefix, n) => Object.fromEntries(Array.from({ length: n }, (_, i) => [prefix + String(i).padStart(10, "0"), "value"]))
+
+test("only small values that changed are fetched", async (t) => {
+  const s = serve(t, "/d", { "/d/a": "one", "/d/b": " two\n lines ", "/d/big": "x".repeat(MAX_VALUE_BYTES + 1), "/d/bin": "\0", "/d/long": "é".repeat(500) })
+  assert.deepEqual(await s.update(), ["/d/a=one", "/d/b=two lines", "/d/big=", "/d/bin=", `/d/long=${"é".repeat(200)}…`])
+  assert.doesNotMatch(s.downloaded, /xxx/)
+  s.put("/d/b", "new")
+  assert.deepEqual((await s.update()).slice(0, 2), ["/d/a=one", "/d/b=new"])
+  assert.doesNotMatch(s.downloaded, /one|é/)
+})
+
+test("the root starts folded, and folded values are not downloaded", async (t) => {
+  const s = serve(t, "/", { "/app/db/password": "secret", "/app/mode": "fast" })
+  assert.deepEqual(await s.update(), ["/app="])
+  assert.doesNotMatch(s.downloaded, /secret|fast/)
+  s.d.choices.set("/app", true)
+  assert.deepEqual(await s.update(), ["/app=", "/app/db=", "/app/mode=fast"])
+  s.d.choices.set("/app", false)
+  s.put("/app/mode", "slow")
+  assert.deepEqual([await s.update(), s.downloaded], [["/app="], ""])
+  s.d.choices.set("/app", true)
+  assert.equal((await s.update()).at(-1), "/app/mode=slow")
+})
+
+test("a change, a create and a delete cost the same in a small and a large outline", async (t) => {
+  const costs = []
+  for (const n of [20, 900]) {
+    const s = serve(t, "/d", { ...many("/d/all/k", n), "/d/all/hidden!": "" })
+    await s.update()
+    s.put("/d/all/k0000000001", "changed")
+    s.put("/d/all/added", "new")
+    s.remove("/d/all/k0000000002")
+    assert.deepEqual(await s.update(), s.expected())
+    costs.push(s.downloaded.length)
+  }
+  assert.ok(costs[1] < 1.1 * costs[0], `the downloads have ${costs} bytes`)
+})
+
+test("a growing queue is paged, and leaves the rest unfolded", async (t) => {
+  const s = serve(t, "/d", { "/d/db/port": "1", "/d/jobs/item-0000000000/taken": "" })
+  assert.deepEqual(await s.update(), ["/d/db=", "/d/db/port=1", "/d/jobs=", "/d/jobs/item-0000000000="])
+  for (const path in many("/d/jobs/item-", 2 * MAX_DESCENDANTS)) s.put(path, "job")
+  assert.equal((await s.update()).length, 3 + MAX_CHILDREN)
+  s.remove("/d/jobs/item-0000000000")
+  assert.equal((await s.update()).at(-1), "/d/jobs/item-0000000050=job")
+})
+
+test("the outline converges although writes and failures interleave with its reads", async (t) => {
+  for (let seed = 1; seed <= 20; seed++) {
+    let state = seed
+    const random = (n) => (state = (state * 48271) % 2147483647) % n
+    const name = () => "/" + ["a", "a!", "ab", "b", "c", "d", "e", "f", "g"][random(9)]
+    const s = serve(t, "/d", { "/d/a/b": "first" }, seed % 2 === 0)
+    function write() {
+      const path = "/d" + Array.from({ length: 1 + random(3) }, name).join("")
+      if (s.tree.has(path) && random(2)) s.remove(path)
+      else s.put(path, `v${state}`)
+    }
+    await s.update()
+    for (let round = 0; round < 20; round++) {
+      write()
+      s.onRequest = () => {
+        if (random(3) === 0) write()
+        if (random(30) === 0) throw new Error("the connection broke")
+      }
+      await s.update().catch((err) => assert.equal(err.code, "unreachable"))
+      s.onRequest = () => {}
+      assert.deepEqual(await s.update(), s.expected(), `seed ${seed}, round ${round}`)
+    }
+  }
 })
 
 test("the download of a large subtree is abandoned at the first line that reveals its size", async (t) => {

@@ -23,6 +23,21 @@ export function ancestors(path) {
   return all
 }
 
+/** Reports whether a precedes b in tree order: a parent, then its descendants, then its next sibling. This is the order
+ * of their UTF-8 bytes, with the slash sorted first.
+ * @param {string} a @param {string} b */
+export function precedes(a, b) {
+  const n = Math.min(a.length, b.length)
+  for (let i = 0; i < n; i++) {
+    const x = a.charCodeAt(i), y = b.charCodeAt(i)
+    if (x !== y) return rank(x) < rank(y)
+  }
+  return a.length < b.length
+}
+
+/** Maps UTF-16 code units to UTF-8 order, in which surrogates sort last. @param {number} c */
+const rank = (c) => c === 47 ? -1 : c < 0xd800 ? c : c < 0xe000 ? c + 0x2000 : c - 0x800
+
 /** Reports whether path is dir or one of its descendants. @param {string} path @param {string} dir */
 export function isBelow(path, dir) {
   return path === dir || path.startsWith(dir === "/" ? "/" : dir + "/")

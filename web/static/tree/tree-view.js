@@ -53,7 +53,7 @@ export function treeView(app, address) {
   const sortButton = menuButton("sort", "Sort and refresh", () => [
     ...sorts.map((by) => ({ label: `Sort by ${by}`, checked: sort.by === by, run: () => resort({ ...sort, by }) })),
     { label: "Descending", startsGroup: true, checked: sort.descending, run: () => resort({ ...sort, descending: !sort.descending }) },
-    { label: "Refresh", startsGroup: true, run: () => tree.flat.paths().forEach((p) => store.refresh(p)) },
+    { label: "Refresh", startsGroup: true, run: refresh },
   ])
   const goTo = h("button", { type: "button", class: "search", title: "Go to a path, or search: Ctrl+K or ⌘K", onclick: () => openPalette(app) }, icon("search"), "Search")
   const createButton = h("button", { type: "button", class: "writes", "aria-label": "Create a znode", onclick: () => createDialog(app, path()) }, icon("plus"), "Create")
@@ -64,6 +64,10 @@ export function treeView(app, address) {
   const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
   const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" }, left, separator(settings, left), right)
 
+  function refresh() {
+    for (const p of tree.flat.paths()) store.refresh(p)
+    pane.children?.reload()
+  }
   /** @param {string} p */
   function show(p) {
     element.dataset.pane = "znode"

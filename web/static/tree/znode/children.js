@@ -1,21 +1,38 @@
-// Reads the znodes that the outline shows: all descendants of a small subtree, or the first children of a large one.
+// Reads the znodes that the outline shows, and afterwards only those that change.
 
 import { Withheld } from "../../connection/acl.js"
-import { join } from "../../connection/path.js"
+import { base, isBelow, join, parent, precedes } from "../../connection/path.js"
+import { Problem } from "../../connection/problems.js"
 import { linesOf } from "../../connection/search.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
+import { isItem } from "./queue.js"
 
-export const MAX_CHILDREN = 50
+export const MAX_CHILDREN = 50 // of a queue, or of a directory in a large subtree
 // The limits of a small subtree.
 export const MAX_DESCENDANTS = 1000
 export const MAX_SUBTREE_BYTES = 1 << 20
 
-/** The znodes are in depth-first order. more counts the children that did not fit, and nested is set for a whole subtree.
- * @typedef {{znodes: Znode[], nested: boolean, more: number, unreadable: number, zxid: number}} Listing */
+const MAX_STALE = 10000 // changed paths that are remembered; beyond that, everything is read again
+const MAX_READS = 4 // concurrent requests
+const RELIST_SHARE = 1 / 4 // if more of a directory's children have changed, one listing replaces their single reads
 
-/** Reads all descendants at one zxid, or returns null if the subtree is not small. Counting would make the server walk all
+/** The first children of a znode, by path and in order. An unreadable one is null. more counts the remaining children.
+ * @typedef {{children: Map<string, Znode | null>, more: number}} Listing */
+
+/** The paths of the znodes that have changed, and of those whose children have changed in an unknown way.
+ * @typedef {{znodes: Set<string>, lists: Set<string>}} Stale */
+
+/** @returns {Stale} */
+const nothingStale = () => ({ znodes: new Set(), lists: new Set() })
+
+/** @template T @param {T[]} items @param {(item: T) => Promise<unknown>} read */
+async function readEach(items, read) {
+  for (let i = 0; i < items.length; i += MAX_READS) await Promise.all(items.slice(i, i + MAX_READS).map(read))
+}
+
+/** Reads a subtree at one zxid, or returns null if it is not small. Counting would make the server walk all
  * of a large subtree, so the download is abandoned instead, as soon as a stat reveals too many children.
- * @param {App["api"]} api @param {string} path @returns {Promise<Listing | null>} */
+ * @param {App["api"]} api @param {string} path @returns {Promise<Znode[] | null>} */
 export async function readSmallSubtree(api, path) {
   const response = await api.request("GET", api.url("/v1/tree", path, { include: "data" }))
   const withheld = new Withheld(), znodes = []
@@ -27,43 +44,167 @@ export async function readSmallSubtree(api, path) {
     bytes += znode.stat.data_length
     if (withheld.children > MAX_DESCENDANTS || bytes > MAX_SUBTREE_BYTES) return null
   }
-  return { znodes: znodes.slice(1), nested: true, more: 0, unreadable: withheld.unreadable, zxid: response.zxid }
+  return znodes
+}
+
+/** Lists children with their stats. @param {App["api"]} api @param {string} path @param {RequestOptions["query"]} query
+ * @returns {Promise<Listing>} */
+async function list(api, path, query) {
+  const page = /** @type {{children: Znode[], stat: Stat, left_out?: number}} */ (await api.get("/v1/children", path, { query: { include: "stat", ...query } }))
+  const readable = new Map(page.children.map((c) => [c.name || "", { ...c, path: join(path, c.name || "") }]))
+  /** @type {string[]} */
+  const names = page.left_out ? (await api.get("/v1/children", path, { query: { ...query, include: "" } })).children : [...readable.keys()]
+  return { children: new Map(names.map((name) => [join(path, name), readable.get(name) || null])), more: Math.max(0, page.stat.num_children - names.length) }
 }
 
 /** Adds the data to the small children. It is fetched only if it has changed, with one request for each run of adjacent
  * children.
- * @param {App["api"]} api @param {string} path @param {Znode[]} children @param {Znode[]} previous */
-async function withData(api, path, children, previous) {
-  const known = new Map(previous.map((c) => [c.name, c]))
-  const runs = /** @type {{after?: string, limit: number}[]} */ ([])
-  let inRun = false
-  children.forEach((c, i) => {
-    const old = known.get(c.name)
-    // The time is compared too, because zxids repeat after a wipe.
-    if (old?.stat.mzxid === c.stat.mzxid && old.stat.mtime === c.stat.mtime) Object.assign(c, { data: old.data, encoding: old.encoding })
-    const needed = c.data === undefined && c.stat.data_length > 0 && c.stat.data_length <= MAX_VALUE_BYTES
+ * @param {App["api"]} api @param {string} path @param {Listing} listing @param {Listing} [previous] */
+async function addData(api, path, { children }, previous) {
+  const runs = /** @type {{after: string, limit: number}[]} */ ([])
+  let inRun = false, after = ""
+  for (const [childPath, c] of children) {
+    const old = previous?.children.get(childPath)
+    if (c && old?.stat.mzxid === c.stat.mzxid) Object.assign(c, { data: old.data, encoding: old.encoding })
+    const needed = !!c && c.data === undefined && c.stat.data_length > 0 && c.stat.data_length <= MAX_VALUE_BYTES
     if (needed && inRun) runs[runs.length - 1].limit++
-    else if (needed) runs.push({ after: children[i - 1]?.name, limit: 1 })
+    else if (needed) runs.push({ after, limit: 1 })
     inRun = needed
+    after = base(childPath)
+  }
+  // A concurrent create can shift a run. Its event causes another update, which fetches the missing data.
+  await readEach(runs, async (run) => {
+    for (const [childPath, c] of (await list(api, path, { ...run, include: "stat,data" })).children) if (children.has(childPath)) children.set(childPath, c)
   })
-  const pages = await Promise.all(runs.map((run) => api.get("/v1/children", path, { query: { ...run, include: "stat,data" } })))
-  const fetched = new Map(pages.flatMap((page) => page.children).map((c) => [c.name, c]))
-  return children.map((c) => ({ ...(fetched.get(c.name) || c), path: join(path, c.name || "") }))
 }
 
-/** Lists the znodes below a path with their data.
- * @param {App["api"]} api @param {string} path @param {Znode[]} previous the znodes of the previous listing
- * @param {boolean} mayBeSmall false if the subtree is known to be large @returns {Promise<Listing>} */
-export async function listZnodes(api, path, previous, mayBeSmall) {
-  const response = await api.request("GET", api.url("/v1/children", path, { limit: MAX_CHILDREN, include: "stat" }))
-  const { children, stat, left_out: unreadable = 0 } = /** @type {{children: Znode[], stat: Stat, left_out?: number}} */ (await response.json())
-  const more = Math.max(0, stat.num_children - children.length - unreadable)
-  const grandchildren = children.reduce((n, c) => n + c.stat.num_children, 0)
-  const complete = !more && !grandchildren
-  if (mayBeSmall && !complete && stat.num_children + grandchildren <= MAX_DESCENDANTS) {
+/** Applies changes to a copy of a listing, apart from the data.
+ * @param {App["api"]} api @param {string} path @param {Listing} old @param {Stale} stale @param {number} limit */
+async function updateListing(api, path, old, stale, limit) {
+  let paths = [...old.children.keys()], { more } = old
+  const changed = new Set([...stale.znodes].filter((p) => parent(p) === path && p !== path))
+  if (stale.lists.has(path) || (more > 0 && (paths.length < limit || stale.znodes.has(path)))) {
+    const page = await api.get("/v1/children", path, { query: { limit } })
+    paths = page.children.map((/** @type {string} */ name) => join(path, name))
+    more = page.stat.num_children - paths.length
+  } else if (!more) paths = [...new Set([...paths, ...changed])].sort((a, b) => (precedes(a, b) ? -1 : 1))
+  const unknown = paths.filter((p) => changed.has(p) || !old.children.has(p))
+  if (paths.length > limit || unknown.length > Math.max(1, paths.length * RELIST_SHARE)) return list(api, path, { limit })
+  const children = new Map(paths.map((p) => [p, old.children.get(p) || null]))
+  await readEach(unknown, async (p) => {
+    const child = (await list(api, path, { prefix: base(p), limit: 1 })).children.get(p)
+    if (child === undefined) children.delete(p)
+    else children.set(p, child)
+  })
+  return { children, more }
+}
+
+/** @param {Listing} listing */
+const readableChildren = ({ children }) => [...children.values()].filter((c) => c !== null)
+
+/** @param {Listing | undefined} listing */
+export const isQueue = (listing) => !!listing && [...listing.children.keys()].some(isItem)
+
+/** The unfolded part of a subtree. A small subtree starts unfolded, except at the root, where it would reveal every value
+ * in the cluster. */
+export class Descendants {
+  /** @param {App["api"]} api @param {string} path @param {Map<string, boolean>} choices whether the user has unfolded or folded a path */
+  constructor(api, path, choices) {
+    this.api = api
+    this.path = path
+    this.choices = choices
+    this.listings = /** @type {Map<string, Listing>} */ (new Map())
+    this.small = false
+    this.topLimit = MAX_CHILDREN // the children of path that are listed, if not all of them are
+    /** The changes since the last update began, or null if everything must be read. @type {Stale | null} */
+    this.stale = null
+  }
+
+  /** @param {Znode} znode */
+  isUnfolded({ path, stat }, small = this.small) {
+    return stat.num_children > 0 && (this.choices.get(path) ?? (small && !isItem(path)))
+  }
+
+  /** Returns the visible znodes in depth-first order. @returns {Znode[]} */
+  znodes(path = this.path) {
+    const listing = this.listings.get(path)
+    return listing ? readableChildren(listing).flatMap((c) => [c, ...(this.isUnfolded(c) ? this.znodes(c.path) : [])]) : []
+  }
+
+  /** Records an event, and reports whether it concerns the subtree. @param {ZnodeEvent} event */
+  record({ type, path }) {
+    const { stale } = this
+    if (!isBelow(path, this.path)) return false
+    if (!stale) return true
+    stale.znodes.add(path)
+    if (type === "NodeChildrenChanged") stale.lists.add(path)
+    else if (type !== "NodeDataChanged") stale.znodes.add(parent(path))
+    if (stale.znodes.size > MAX_STALE) this.stale = null
+    return true
+  }
+
+  /** Reads what has changed or was unfolded. Calls must not overlap. */
+  async update() {
+    const { stale } = this
+    this.stale = nothingStale()
+    try {
+      const { listings, small } = stale ? this : await this.readAll()
+      const unfolded = small && await this.walk(listings, stale || nothingStale(), true)
+      this.listings = unfolded || await this.walk(listings, stale || nothingStale(), false) || listings
+      this.small = !!unfolded
+    } catch (err) {
+      if (!stale) this.stale = null
+      stale?.znodes.forEach((path) => this.stale?.znodes.add(path))
+      stale?.lists.forEach((path) => this.stale?.lists.add(path))
+      throw err
+    }
+  }
+
+  /** Lists the children, and all other descendants if the subtree is small. */
+  async readAll() {
+    const { api, path } = this
+    const top = await list(api, path, { limit: this.topLimit })
+    const listings = new Map([[path, top]])
+    const unlisted = readableChildren(top).reduce((n, c) => n + c.stat.num_children, top.more)
+    if (path === "/" || top.children.size + unlisted > MAX_DESCENDANTS) return { listings, small: false }
+    if (!unlisted) return { listings, small: true }
     // The server limits concurrent exports and refuses them over HTTP/1.0. The children can still be shown then.
     const subtree = await readSmallSubtree(api, path).catch(() => null)
-    if (subtree) return subtree
+    for (const znode of subtree || []) {
+      listings.set(znode.path, { children: new Map(), more: znode.stat.num_children })
+      const siblings = listings.get(parent(znode.path))
+      if (!siblings) continue
+      siblings.children.set(znode.path, znode)
+      siblings.more--
+    }
+    return { listings, small: !!subtree }
   }
-  return { znodes: await withData(api, path, children, previous), nested: complete, more, unreadable, zxid: response.zxid }
+
+  /** Returns the current listings of the unfolded znodes, or null if the subtree is no longer small.
+   * @param {Map<string, Listing>} known @param {Stale} stale @param {boolean} small */
+  async walk(known, stale, small) {
+    const { api } = this
+    const listings = /** @type {Map<string, Listing>} */ (new Map())
+    const pending = [this.path]
+    let count = 0, bytes = 0
+    for (const path of pending) {
+      const old = known.get(path), complete = small && !isQueue(old)
+      const limit = complete ? MAX_DESCENDANTS : path === this.path ? this.topLimit : MAX_CHILDREN
+      try {
+        const listing = await (old ? updateListing(api, path, old, stale, limit) : list(api, path, { limit }))
+        const children = readableChildren(listing)
+        count += listing.children.size + (complete ? listing.more : 0)
+        bytes += children.reduce((n, c) => n + c.stat.data_length, 0)
+        if (small && (count > MAX_DESCENDANTS || bytes > MAX_SUBTREE_BYTES)) return null
+        await addData(api, path, listing, old)
+        listings.set(path, listing)
+        pending.push(...children.filter((c) => this.isUnfolded(c, small)).map((c) => c.path))
+      } catch (err) {
+        const isGone = err instanceof Problem && ["no_node", "no_auth"].includes(err.code)
+        if (!isGone || path === this.path) throw err
+        this.stale?.znodes.add(path)
+      }
+    }
+    return listings
+  }
 }

@@ -1,31 +1,29 @@
 // The live outline below a directory's data, which shows its descendants with their values.
 
-import { base, escape, isBelow, parent, visibleName } from "../../connection/path.js"
+import { base, escape, parent, visibleName, visiblePath } from "../../connection/path.js"
 import { errorMessage } from "../../connection/problems.js"
 import { link } from "../../shell/route.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
-import { showName } from "../../widgets/helpers.js"
+import { button, showName } from "../../widgets/helpers.js"
 import { quiet, tableHead } from "../../widgets/listing.js"
 import { reconcile } from "../../widgets/poll.js"
 import { InlineValue } from "../editor/inline-value.js"
-import { listZnodes, MAX_CHILDREN } from "./children.js"
+import { Descendants, isQueue, MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
+import { itemState, queueDepth, Queues } from "./queue.js"
 import { age } from "./stat.js"
 
 const READ_INTERVAL = 500 // minimum ms between two reads
 const RETRY_MS = 3000
-const LARGE_MS = 30000 // how long a subtree that was too large is assumed to remain so
 const MAX_WATCHED_BYTES = 4 << 10 // of the stream's URL; proxies commonly accept 8 KiB
 const MAX_INDENT = 8 // levels
 const INDENT_LENGTH = 2.5 // characters per level, as in style.css
 const MIN_PREVIEW_LENGTH = 24 // characters of a value that long names must leave visible
 const FIRST_ROWS = 30 // drawn at once; the rows below the window follow in the next frame
 
-/** @typedef {import("./children.js").Listing} Listing */
-
 /** Chooses the paths to watch. A recursive watch makes the whole shared stream recursive, so it is the last resort.
- * @param {string} path @param {Listing} listing @returns {Subscription} */
-export function subscriptionFor(path, { znodes }) {
+ * @param {string} path @param {Znode[]} znodes @returns {Subscription} */
+export function subscriptionFor(path, znodes) {
   const paths = znodes.map((z) => z.path)
   const fits = paths.length <= MAX_CHILDREN || paths.map(escape).join("&path=").length <= MAX_WATCHED_BYTES
   return fits ? { paths } : { paths: [path], recursive: true }
@@ -34,10 +32,12 @@ export function subscriptionFor(path, { znodes }) {
 class OutlineRow {
   /** @param {Outline} outline @param {string} path */
   constructor(outline, path) {
+    this.outline = outline
     this.path = path
     this.depth = Math.min(path.slice(outline.path.length + 1).split("/").length - 1, MAX_INDENT)
     this.value = new InlineValue(outline.app, path, () => outline.onEditClosed())
     this.name = h("a", { class: "mono", href: link("tree", path) })
+    this.fold = /** @type {HTMLButtonElement | null} */ (null)
     this.remark = h("small")
     this.modified = h("td")
     this.element = h("tr", null, h("th", { scope: "row" }, this.name), h("td", null, this.value.element, this.remark), this.modified)
@@ -46,25 +46,44 @@ class OutlineRow {
     this.renderKey = this.siblingsKey = ""
   }
 
-  /** @param {Znode} znode @param {number} epoch @param {boolean} nested whether its children have rows */
-  show(znode, epoch, nested) {
+  /** @param {Znode} znode @param {number} epoch */
+  show(znode, epoch) {
+    const { path, outline: { descendants, queues } } = this
     const { mtime, num_children: children, data_length: bytes, ephemeral_owner: owner } = znode.stat
-    const heading = children > 0 && !bytes && !this.value.editing
-    this.value.show(heading ? null : znode, epoch)
-    const key = [mtime, children, owner, nested].join()
+    const unfolded = descendants.isUnfolded(znode), listing = descendants.listings.get(path)
+    const item = queues.items.get(path), depth = unfolded && queueDepth(queues.statuses.get(path))
+    const directory = children > 0 && !item
+    this.value.show(directory && !bytes && !this.value.editing ? null : znode, epoch)
+    const key = JSON.stringify([mtime, children, owner, unfolded, listing?.more, item, depth])
     if (key === this.renderKey) return
     this.renderKey = key
-    this.element.classList.toggle("directory", children > 0)
-    fill(this.remark, children > 0 && !nested && plural(children, "child", "children"),
+    this.element.classList.toggle("directory", directory)
+    this.element.classList.toggle("item", !!item)
+    this.showFold(children > 0, unfolded)
+    fill(this.remark, item && itemState(item), depth, directory && !unfolded && plural(children, "child", "children"),
+      unfolded && !!listing?.more && ` Showing ${count(listing.children.size)} of ${count(children)} children.`,
       !!owner && h("a", { href: link("sessions", owner), title: "The session that owns this ephemeral znode" }, owner))
     fill(this.modified, age(mtime))
+  }
+
+  /** @param {boolean} foldable @param {boolean} unfolded */
+  showFold(foldable, unfolded) {
+    if (foldable && !this.fold) {
+      const onclick = () => this.outline.unfold(this.path, this.fold?.ariaExpanded !== "true")
+      this.fold = h("button", { type: "button", class: "fold", "aria-label": `Children of ${visiblePath(this.path)}`, onclick })
+      this.name.before(this.fold)
+    }
+    if (!this.fold) return
+    this.fold.hidden = !foldable
+    this.fold.ariaExpanded = String(unfolded)
   }
 }
 
 /** The outline keeps itself up to date until close is called. */
 export class Outline {
-  /** @param {App} app @param {string} path @param {(children: Znode[]) => void} onRead @param {() => void} onEditClosed */
-  constructor(app, path, onRead, onEditClosed) {
+  /** @param {App} app @param {string} path @param {Map<string, boolean>} choices whether the user has unfolded or folded a path
+   * @param {(children: Znode[]) => void} onRead @param {() => void} onEditClosed */
+  constructor(app, path, choices, onRead, onEditClosed) {
     this.app = app
     this.path = path
     this.onRead = onRead
@@ -72,31 +91,54 @@ export class Outline {
       this.draw()
       onEditClosed()
     }
-    this.listing = /** @type {Listing} */ ({ znodes: [], nested: false, more: 0, unreadable: 0, zxid: 0 })
-    this.epoch = app.api.epoch // of the listing
+    this.descendants = new Descendants(app.api, path, choices)
+    this.queues = new Queues(app, () => this.draw())
+    this.epoch = app.api.epoch // of the descendants
     this.rows = /** @type {OutlineRow[]} */ ([])
-    this.largeUntil = 0
     this.subscriptionKey = ""
-    this.timer = 0
+    this.timer = 0 // of the pause after a read
     // busy is set during a read and the pause after it. dirty means that another read must follow.
     this.busy = this.dirty = this.closed = false
     this.body = h("tbody", { onclick: (/** @type {MouseEvent} */ e) => this.onClick(e), onkeydown: (/** @type {KeyboardEvent} */ e) => this.onKey(e) })
     this.table = h("table", { "aria-label": "Children", hidden: true }, tableHead(["Name", "Value", "Modified"]), this.body)
     this.note = quiet("Loading…")
-    this.element = h("div", { class: "children" }, this.table, this.note)
+    this.depth = h("p", { hidden: true })
+    this.more = button("Show more", () => {
+      this.descendants.topLimit += MAX_CHILDREN
+      this.readNow()
+    })
+    this.more.hidden = true
+    this.element = h("div", { class: "children" }, this.depth, this.table, this.note, this.more)
     this.redraw = () => this.draw()
     addEventListener("holt-readonly", this.redraw)
     this.unlisten = app.live.listen((m) => {
-      if (m.kind === "state" || (m.kind === "events" && !m.events.some((e) => this.shows(e.path)))) return
+      if (m.kind === "reset") this.reload()
+      if (m.kind !== "events" || !m.events.filter((e) => this.descendants.record(e)).length) return
+      this.queues.record(m.events)
       if (this.busy) this.dirty = true
       else void this.read()
     })
     void this.read()
   }
 
-  /** Reports whether a change at a path can affect the rows. @param {string} path */
-  shows(path) {
-    return Date.now() < this.largeUntil ? [path, parent(path)].includes(this.path) : isBelow(path, this.path)
+  /** Reads everything again. */
+  reload() {
+    this.descendants.stale = null
+    this.readNow()
+  }
+
+  /** Reads without waiting for the end of a pause. */
+  readNow() {
+    if (this.busy && !this.timer) this.dirty = true
+    else void this.read()
+  }
+
+  /** @param {string} path @param {boolean} unfolded */
+  unfold(path, unfolded) {
+    if (unfolded && this.rows.length >= MAX_DESCENDANTS) return void this.app.shell.toast("The outline is full. Fold another row first.")
+    this.descendants.choices.set(path, unfolded)
+    this.draw()
+    this.readNow()
   }
 
   /** Reports whether a value is being edited. */
@@ -113,11 +155,14 @@ export class Outline {
     this.app.route.go(link("tree", row.path, this.app.route.address.query)) // keeps the expanded directories and the sort order
   }
 
-  /** Moves the focus within a column. @param {KeyboardEvent} e */
+  /** Moves the focus within a column, and folds or unfolds a row. @param {KeyboardEvent} e */
   onKey(e) {
     const step = { ArrowDown: 1, ArrowUp: -1 }[e.key]
     const target = /** @type {HTMLElement} */ (e.target)
-    const selector = ["th a", "button.preview"].find((s) => target.matches(s))
+    const unfolded = { ArrowRight: true, ArrowLeft: false }[e.key]
+    const row = this.rows.find((r) => r.fold && (r.name === target || r.fold === target))
+    if (row && unfolded !== undefined && !e.altKey && !e.metaKey) return this.unfold(row.path, unfolded)
+    const selector = ["th a", ".fold:not([hidden])", "button.preview"].find((s) => target.matches(s))
     if (!step || !selector) return
     e.preventDefault()
     const column = /** @type {HTMLElement[]} */ ([...this.body.querySelectorAll(selector)])
@@ -125,18 +170,18 @@ export class Outline {
   }
 
   async read() {
-    const { api } = this.app
-    const { epoch } = api
-    const mayBeSmall = Date.now() >= this.largeUntil
+    const { epoch, zxid } = this.app.api // the reads are at least this recent
+    if (epoch !== this.epoch) this.descendants.stale = null
+    clearTimeout(this.timer)
+    this.timer = 0
     this.busy = true
     this.dirty = false
     let delay = READ_INTERVAL
     try {
-      const listing = await listZnodes(api, this.path, this.listing.znodes, mayBeSmall)
+      await this.descendants.update()
       if (this.closed) return
-      if (listing.nested) this.largeUntil = 0
-      else if (mayBeSmall) this.largeUntil = Date.now() + LARGE_MS
-      this.show(listing, epoch)
+      this.epoch = epoch
+      this.show(zxid)
     } catch (err) {
       fill(this.note, `The children could not be read. ${errorMessage(err)}`)
       this.dirty = true
@@ -149,12 +194,12 @@ export class Outline {
     }, delay)
   }
 
-  /** @param {Listing} listing @param {number} epoch */
-  show(listing, epoch) {
-    const { znodes, more, unreadable, zxid } = listing
-    this.listing = listing
-    this.epoch = epoch
-    const subscription = subscriptionFor(this.path, listing), key = JSON.stringify(subscription)
+  /** Shows the result of a read, and watches it. @param {number} zxid */
+  show(zxid) {
+    const { listings } = this.descendants
+    const znodes = this.descendants.znodes()
+    this.queues.follow(new Map([...listings].filter(([, l]) => isQueue(l)).map(([path, l]) => [path, l.children.size])))
+    const subscription = subscriptionFor(this.path, znodes), key = JSON.stringify(subscription)
     if (key !== this.subscriptionKey) this.app.live.subscribe("outline", { ...subscription, since: zxid })
     this.subscriptionKey = key
     if (this.rows.length || znodes.length <= MAX_CHILDREN) this.draw()
@@ -163,19 +208,22 @@ export class Outline {
       requestAnimationFrame(() => setTimeout(this.redraw))
     }
     this.onRead(znodes.filter((z) => parent(z.path) === this.path))
-    fill(this.note, more > 0 && `Showing the first ${znodes.length} of ${count(znodes.length + unreadable + more)} children by name. The tree lists all of them. `,
+    const { children, more } = /** @type {import("./children.js").Listing} */ (listings.get(this.path))
+    const unreadable = [...listings.values()].flatMap((l) => [...l.children.values()]).filter((c) => !c).length
+    this.more.hidden = !more || Math.max(znodes.length, children.size) >= MAX_DESCENDANTS
+    fill(this.note, more > 0 && `Showing the first ${count(children.size)} of ${count(children.size + more)} children by name. The tree lists all of them. `,
       unreadable > 0 && `${plural(unreadable, "znode is", "znodes are")} not shown because you have no read permission.`)
   }
 
-  /** Makes the rows match the listing. @param {number} [limit] the number of rows to draw */
+  /** Makes the rows match the descendants. @param {number} [limit] the number of rows to draw */
   draw(limit) {
     if (this.closed) return
-    const { znodes, nested } = this.listing
+    const znodes = this.descendants.znodes()
     const unlisted = new Map(this.rows.map((row) => [row.path, row]))
     const rows = znodes.slice(0, limit).map((znode) => {
       const row = unlisted.get(znode.path) || new OutlineRow(this, znode.path)
       unlisted.delete(znode.path)
-      row.show(znode, this.epoch, nested)
+      row.show(znode, this.epoch)
       return row
     })
     // A row that is being edited stays after its predecessor, because moving its element would lose the focus.
@@ -186,13 +234,16 @@ export class Outline {
       row.value.show(null, this.epoch)
     }
     this.rows = rows
-    this.drawNames()
+    this.drawNames(znodes)
     reconcile(this.body, rows, (row) => row.path, (row) => row.element)
     this.table.hidden = !rows.length
+    this.table.classList.toggle("foldable", rows.some((row) => row.fold))
+    this.depth.textContent = queueDepth(this.queues.statuses.get(this.path))
+    this.depth.hidden = !this.depth.textContent
   }
 
-  /** Draws the names, and gives them the width that the values do not need. */
-  drawNames() {
+  /** Draws the names, and gives them the width that the values do not need. @param {Znode[]} znodes */
+  drawNames(znodes) {
     const families = /** @type {Map<string, OutlineRow[]>} */ (new Map())
     for (const row of this.rows) {
       const family = families.get(parent(row.path)) || []
@@ -209,7 +260,7 @@ export class Outline {
         nameLength = Math.max(nameLength, names[i].length + row.depth * INDENT_LENGTH)
       })
     }
-    const valueLength = Math.max(0, ...this.listing.znodes.map(({ stat }) => (stat.ephemeral_owner ? MIN_PREVIEW_LENGTH : stat.data_length)))
+    const valueLength = Math.max(0, ...znodes.map(({ stat }) => (stat.ephemeral_owner ? MIN_PREVIEW_LENGTH : stat.data_length)))
     this.table.style.setProperty("--name-length", String(nameLength))
     this.table.style.setProperty("--value-length", String(Math.min(valueLength, MIN_PREVIEW_LENGTH)))
     this.table.classList.toggle("long-names", nameLength > MIN_PREVIEW_LENGTH)
@@ -219,6 +270,7 @@ export class Outline {
     this.closed = true
     clearTimeout(this.timer)
     this.unlisten()
+    this.queues.close()
     removeEventListener("holt-readonly", this.redraw)
     for (const row of this.rows) row.value.stop()
     this.app.live.subscribe("outline", null)

@@ -72,6 +72,8 @@ class Pane {
     /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
     this.acl = undefined
     this.children = /** @type {Outline | null} */ (null)
+    /** Whether the user has unfolded or folded each path in the outline. @type {Map<string, boolean>} */
+    this.folds = new Map()
     // Shows the data if it is short.
     this.value = /** @type {InlineValue | null} */ (null)
     this.editsInPlace = false
@@ -111,6 +113,7 @@ class Pane {
     this.close()
     this.tabs.panel.classList.remove("flash")
     Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined })
+    this.folds = new Map()
     this.value = new InlineValue(this.app, path, () => this.renderData())
     fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
       href: link("tree", p), "aria-current": p === path ? "page" : null,
@@ -368,7 +371,7 @@ class Pane {
     if (this.children) this.children.element.hidden = this.tab !== "data" || !!this.editing
     if (shown === !!this.children || this.children?.typing()) return
     this.children?.close()
-    this.children = shown ? new Outline(this.app, this.path, (children) => this.detectLock(children), () => this.render()) : null
+    this.children = shown ? new Outline(this.app, this.path, this.folds, (children) => this.detectLock(children), () => this.render()) : null
     if (this.children) this.content.append(this.children.element)
   }
 

@@ -1,0 +1,111 @@
+package ui
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+	"holt/tests/tier"
+)
+
+// forbidPrompts starts a proxy that fails the test if a response would raise the browser's password prompt. It also sees
+// the requests of the shared worker.
+func forbidPrompts(t *testing.T, m *harness.Member) *proxy {
+	t.Helper()
+	b := startProxy(t, m)
+	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+		next.ServeHTTP(w, r)
+		if challenge := w.Header().Get("WWW-Authenticate"); strings.HasPrefix(challenge, "Basic") {
+			t.Errorf("%s %s got the challenge %s", r.Method, r.URL, challenge)
+		}
+		return true
+	})
+	return b
+}
+
+func TestOnlyTheDialogAsksForARequiredLogin(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/password", "hunter2")
+	url := forbidPrompts(t, s.Member).URL + "/ui/#/tree/app"
+	p := chromium.Open(t, url, Options{})
+	p.See("This cluster requires a login", "Signed out")
+	looksRight(p, "a required login")
+	p.Within("main", "").Click("button", "Sign in")
+	p.See("You are not signed in.")
+	p.Fill("User", "ann")
+	p.Fill("Password", "wrong")
+	p.Press("Enter")
+	p.See("Wrong user name or password.")
+	p.Press("Escape")
+	signInAs(p, "ann")
+	p.See("hunter2", "Live")
+	p.Reload()
+	p.See("hunter2")
+
+	// A login that becomes invalid does not take unsaved text with it.
+	typeValue(p, "/app/password", "unsaved")
+	send(t, s.Member, "root", "DELETE", "/v1/users/ann", "")
+	p.See("your login is no longer valid", "Signed out")
+	send(t, s.Member, "root", "PUT", "/v1/users/ann", `{"password":"secret-of-ann","groups":["pay"]}`)
+	signInAs(p, "ann")
+	p.See("Live")
+	p.NotSee("could not be refreshed")
+	p.Click("button", "Save")
+	p.See("/app/password saved.")
+	s.wantData("/app/password", "unsaved")
+
+	p.Tab(url, Options{}).See("This cluster requires a login")
+	p.Click("button", "ann")
+	p.See("Group pay")
+	p.Click("button", "Sign out")
+	p.See("This cluster requires a login")
+	p.NotSee("unsaved")
+	p.Reload()
+	p.See("This cluster requires a login")
+}
+
+// The proxy asks the browser for a password and passes it on, as nginx does with auth_basic.
+func TestALoginAtAProxy(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/mode", "fast")
+	b := startProxy(t, s.Member)
+	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		if _, _, ok := r.BasicAuth(); ok {
+			return false
+		}
+		w.Header().Set("WWW-Authenticate", `Basic realm="proxy"`)
+		w.WriteHeader(http.StatusUnauthorized)
+		return true
+	})
+	// A password in a URL answers the browser's prompt.
+	p := chromium.Open(t, strings.Replace(b.URL, "//", "//ann:secret-of-ann@", 1)+"/livez", Options{})
+	p.Go(b.URL + "/ui/#/tree/app")
+	p.See("mode fast", "Live")
+	s.put("/app/mode", "slow")
+	p.See("mode slow")
+	p.Click("button", "ann")
+	p.See("This login comes from a proxy or from the browser.")
+}
+
+func TestFailoverWithARequiredLogin(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest(), "HOLT_REQUIRE_LOGIN": "true"}).Start()
+	first, other := site{Member: c.Members[0], t: t, user: "root"}, site{Member: c.Members[1], t: t, user: "root"}
+	first.put("/app/mode", "fast")
+	p := first.open("/app", Options{})
+	p.Click("button", "Edit as YAML")
+	p.Fill("YAML of /app", "mode: slow\n")
+	p.Until("the page knows the members", `performance.getEntriesByType("resource").some((r) => r.name.includes("/v1/diagnosis"))`)
+	first.Kill()
+	p.Until("the header names another member", `["b", "c"].includes(document.querySelector("header .member").textContent)`)
+	p.See("Live", "a is unreachable")
+	p.Press("Control+s")
+	p.See("1 to change")
+	p.Click("button", "Apply")
+	p.See("/app updated")
+	other.wantData("/app/mode?consistency=linearizable", "slow")
+}
