@@ -55,6 +55,7 @@ security: [{}, {login: []}, {token: []}]
 tags:
   - {name: znodes, description: "Read and write the tree of znodes."}
   - {name: locks, description: "Locks and leader election."}
+  - {name: queues, description: "Queues of jobs, and the claims of their workers."}
   - {name: sessions, description: "Sessions, watches and event streams."}
   - {name: users, description: "Accounts, groups and tokens."}
   - {name: operating, description: "Cluster membership, health and limits."}
@@ -2612,6 +2613,269 @@ paths:
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/queues/{path}:
+    parameters:
+      - {$ref: "#/components/parameters/path"}
+    post:
+      operationId: postItem
+      tags: [queues]
+      summary: Add an item to a queue
+      description: |
+        Creates a sequential child named `item-NNNNNNNNNN`, and the queue and its parents if they are missing. `acl`
+        applies to all znodes that the request creates.
+      parameters:
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        description: The data of the item. The Content-Type is ignored.
+        content:
+          "*/*":
+            schema: {}
+            example: sweep
+      responses:
+        "201":
+          description: The item was added.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Location: {$ref: "#/components/headers/Location"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Enqueued"}
+              example: {path: /jobs/item-0000000000, id: 7}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    get:
+      operationId: getQueue
+      tags: [queues]
+      summary: Show a queue, or wait for an item
+      description: |
+        Counts the items that the caller may read, and lists a page of them. A queue that does not exist is empty.
+
+        With `wait`, the response has only `path` and `ready`, which is 1 as soon as an item is ready, or 0 at the end
+        of the wait. Waiting writes nothing. Each item wakes one waiting request on each member, and more after every
+        second for which it stays unclaimed.
+      parameters:
+        - {$ref: "#/components/parameters/itemWait"}
+        - {$ref: "#/components/parameters/itemLimit"}
+        - {$ref: "#/components/parameters/after"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The state of the queue.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
+            Link: {$ref: "#/components/headers/Link"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Queue"}
+              example: {path: /jobs, ready: 0, running: 1, delayed: 0, held: 0, lower_bounds: false, oldest_ready_age_ms: 0, items: [{path: /jobs/item-0000000000, id: 7, state: running, attempt: 1, since: 1795301423000, worker: host-1, expires_in_ms: 52000}], next: ""}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      operationId: deleteItem
+      tags: [queues]
+      summary: Finish an item
+      description: |
+        Deletes the item at the path, its claim and its other children in one transaction. The response is 404 or 412 if
+        the claim has been lost.
+      parameters:
+        - {$ref: "#/components/parameters/claimToken"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The item was finished.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/claims/{path}:
+    parameters:
+      - {$ref: "#/components/parameters/path"}
+    post:
+      operationId: postClaim
+      tags: [queues]
+      summary: Claim an item of a queue
+      description: |
+        Creates the child `taken` below one of the first ready items that the caller may read. With `ttl`, the claim
+        expires unless it is renewed. Without `ttl`, it lasts as long as the session, and the request needs both
+        `Holt-Session` and `Idempotency-Key`.
+
+        A request that is repeated with its key gets the same claim or the same 204, and 404 `no_node` once that claim
+        has ended. `wait` cannot be combined with a key, so a lost response then costs one TTL and one attempt. To avoid
+        that, wait with `GET /v1/queues/{path}`.
+      parameters:
+        - {$ref: "#/components/parameters/itemWait"}
+        - {$ref: "#/components/parameters/claimTTL"}
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        description: A label for the worker. It is cut at 256 bytes, and dropped if a quota is full. The Content-Type is ignored.
+        content:
+          "*/*":
+            schema: {}
+            example: host-1
+      responses:
+        "200":
+          description: The item was claimed.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Claim"}
+              example: {path: /jobs/item-0000000000, id: 7, data: sweep, encoding: utf8, attempt: 1, fencing_token: 8, expires_in_ms: 60000}
+        "204":
+          description: No item is ready.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    put:
+      operationId: putClaim
+      tags: [queues]
+      summary: Renew a claim
+      description: |
+        Restarts the TTL of the claim on the item at the path, and keeps its label. It never creates a claim, and is
+        harmless to repeat. The response is 404 or 412 if the claim has been lost.
+      parameters:
+        - {$ref: "#/components/parameters/claimToken"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The claim was renewed.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClaimRenewed"}
+              example: {path: /jobs/item-0000000000, fencing_token: 8, expires_in_ms: 60000}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    delete:
+      operationId: deleteClaim
+      tags: [queues]
+      summary: Return an item to its queue
+      description: |
+        Ends the claim on the item at the path. The item keeps its position, and is ready at once or after `delay`. The
+        response is 404 or 412 if the claim has been lost.
+      parameters:
+        - {$ref: "#/components/parameters/claimToken"}
+        - {$ref: "#/components/parameters/delay"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        description: The reason, which is shown during the delay. It is cut at 256 bytes, and dropped if a quota is full. The Content-Type is ignored.
+        content:
+          "*/*":
+            schema: {}
+            example: the database is down
+      responses:
+        "204":
+          description: The item was returned.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
   /v1/sessions:
     post:
       operationId: postSession
@@ -4483,6 +4747,32 @@ components:
         Overwrites the data and ACL of existing znodes that differ from their lines. By default, such znodes are kept. A
         znode that has a different mode is always kept.
       schema: {type: boolean}
+    itemWait:
+      name: wait
+      in: query
+      description: "How long to wait for a ready item (at most 5m). It takes precedence over the Prefer header. Example: `30s`."
+      schema: {type: string, minLength: 1}
+    itemLimit:
+      name: limit
+      in: query
+      description: "The maximum number of items to list. The default is 100."
+      schema: {type: integer, minimum: 1, maximum: 1000}
+    claimTTL:
+      name: ttl
+      in: query
+      description: "How long the claim lasts without a renewal, in whole milliseconds. Example: `1m`."
+      schema: {type: string, minLength: 1}
+    claimToken:
+      name: fencing_token
+      in: query
+      required: true
+      description: "The fencing token of the claim."
+      schema: {type: integer, format: int64, minimum: 1}
+    delay:
+      name: delay
+      in: query
+      description: "How long the item waits before it is ready again. Example: `30s`."
+      schema: {type: string, minLength: 1}
     lockWait:
       name: wait
       in: query
@@ -5788,6 +6078,56 @@ components:
                   ephemerals: {type: integer, format: int64, minimum: 0, description: "The number of ephemeral znodes that the session owns."}
                   first: {type: array, maxItems: 3, items: {type: string}, description: "The paths of the session's first few ephemeral znodes."}
         next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
+    Enqueued:
+      type: object
+      required: [path, id]
+      properties:
+        path: {type: string, description: "The path of the item."}
+        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Unlike its path, it is never used again, so name a result after it."}
+    Claim:
+      type: object
+      required: [path, id, data, encoding, attempt, fencing_token, expires_in_ms]
+      properties:
+        path: {type: string, description: "The path of the item."}
+        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Unlike its path, it is never used again, so name a result after it."}
+        data: {type: string, description: "The data of the item."}
+        encoding: {$ref: "#/components/schemas/Encoding"}
+        attempt: {type: integer, format: int64, minimum: 0, description: "The number of this attempt, from 1. It is an estimate if the caller may not write the item."}
+        fencing_token: {type: integer, format: int64, minimum: 0, description: "The claim's czxid, which is greater than that of every earlier claim."}
+        expires_in_ms: {type: integer, format: int64, minimum: 0, description: "The time in milliseconds for which the claim lasts without a renewal, counted from when the member sent the response."}
+    ClaimRenewed:
+      type: object
+      required: [path, fencing_token, expires_in_ms]
+      properties:
+        path: {type: string, description: "The path of the item."}
+        fencing_token: {type: integer, format: int64, minimum: 0, description: "The claim's czxid, which is greater than that of every earlier claim."}
+        expires_in_ms: {type: integer, format: int64, minimum: 0, description: "The time in milliseconds for which the claim lasts without a renewal, counted from when the member sent the response."}
+    Queue:
+      type: object
+      required: [path, ready]
+      properties:
+        path: {type: string, description: "The path of the queue."}
+        ready: {type: integer, format: int64, minimum: 0, description: "The number of items that can be claimed. With `wait`, it is 0 or 1, and the following fields are absent."}
+        running: {type: integer, format: int64, minimum: 0, description: "The number of items that workers have claimed."}
+        delayed: {type: integer, format: int64, minimum: 0, description: "The number of items that were returned with a delay."}
+        held: {type: integer, format: int64, minimum: 0, description: "The number of items whose claim or delay is unmarked or unreadable."}
+        lower_bounds: {type: boolean, description: "Whether the queue is so long that only its first items were counted."}
+        oldest_ready_age_ms: {type: integer, format: int64, minimum: 0, description: "The time in milliseconds since the oldest ready item was added, or 0 if there is none."}
+        items: {type: array, items: {$ref: "#/components/schemas/QueueItem"}}
+        next: {type: string, description: "The value of `after` for the next page. It is empty on the last page."}
+    QueueItem:
+      type: object
+      required: [path, id, state, attempt, since]
+      properties:
+        path: {type: string, description: "The path of the item."}
+        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Unlike its path, it is never used again, so name a result after it."}
+        state: {$ref: "#/components/schemas/QueueItemState"}
+        attempt: {type: integer, format: int64, minimum: 0, description: "The number of attempts that have begun, according to the item's version."}
+        since: {type: integer, format: int64, minimum: 0, description: "When the claim or the delay began, or else when the item was added, in milliseconds since the Unix epoch."}
+        worker: {type: string, description: "The label of the worker that runs the item."}
+        owner: {type: string, description: "The public name of the session, if the claim is ephemeral."}
+        reason: {type: string, description: "The reason for the delay."}
+        expires_in_ms: {type: integer, format: int64, minimum: 0, description: "The time in milliseconds that is left of the delay, or of a claim with a TTL."}
     LockHeld:
       type: object
       required: [path, held, fencing_token, expires_in_ms, position]
@@ -6435,6 +6775,11 @@ components:
       type: string
       enum: &LockPlaceMode [exclusive, shared]
       x-extensible-enum: *LockPlaceMode
+    QueueItemState:
+      description: The state of an item in a queue.
+      type: string
+      enum: &QueueItemState [ready, running, delayed, held]
+      x-extensible-enum: *QueueItemState
     EventType:
       description: The kind of change that an event reports.
       type: string

@@ -96,6 +96,13 @@ var walks = map[string][]string{
 	"POST /v1/users/{name}/tokens":        {"/v1/users/ann/tokens"},
 	"DELETE /v1/users/{name}/tokens/{id}": {"/v1/users/ann/tokens/0123456789abcdef"},
 
+	"POST /v1/queues/{path}":   {"/v1/queues/vault"},
+	"GET /v1/queues/{path}":    {"/v1/queues/vault", "/v1/queues/vault?wait=1ms"},
+	"DELETE /v1/queues/{path}": {"/v1/queues/vault/item-0?fencing_token=1"},
+	"POST /v1/claims/{path}":   {"/v1/claims/vault?ttl=1m"},
+	"PUT /v1/claims/{path}":    {"/v1/claims/vault/item-0?fencing_token=1"},
+	"DELETE /v1/claims/{path}": {"/v1/claims/vault/item-0?fencing_token=1&delay=1s"},
+
 	"GET /v1/quotas":           {"/v1/quotas", "/v1/quotas?all=true"},
 	"PUT /v1/quotas":           {"/v1/quotas\n\n" + `{"count":1000}`},
 	"DELETE /v1/quotas":        {"/v1/quotas"},

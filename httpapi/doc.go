@@ -22,6 +22,7 @@
 //	znodes.go children.go txn*.go tree*.go pipeline*.go    the tree
 //	documents*.go                                          a subtree as one JSON or YAML mapping
 //	find*.go                                               searches
+//	queues.go                                              the items of queues, and the claims on them
 //	acl.go policies.go                                     ACLs and policies
 //	history*.go                                            previous versions, reads in the past and reverts
 //	users.go                                               accounts and tokens

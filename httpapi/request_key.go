@@ -39,6 +39,8 @@ func (req *request) isHarmlessToRepeat() bool {
 	switch req.endpoint.route {
 	case "/v1/sessions/{id}/keepalive", "/v1/keepalive", "/v1/sync", "/v1/cluster/upgrade":
 		return true
+	case "/v1/claims/*":
+		return req.r.Method == http.MethodPut
 	case "/v1/sessions/{id}/watches":
 		return req.r.Method != http.MethodDelete // A late duplicate would remove a newer watch.
 	}

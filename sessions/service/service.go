@@ -100,6 +100,7 @@ type Service struct {
 	census         sessionCensus
 	openLogins     loginWatcher
 	holds          holdSet
+	queues         queueTable
 	documents      documentReaders
 	typesDue       atomic.Pointer[time.Time] // the end of newClusterWait, or nil before it has begun
 }

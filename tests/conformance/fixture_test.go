@@ -42,6 +42,7 @@ var (
 //	/app/gone   had the data {data} at the zxid {past}, and has been deleted
 //	/app/lock   is a lock that the other session holds
 //	/app/held   is a lock that the caller's session holds
+//	/app/jobs   is a queue whose first item has the claim {claim}, and whose second item is ready
 //	/app/ruled  has a policy that allows everything, and a quota; so does a secret path below it
 //	carl        is an account with the token {token}
 //
@@ -68,6 +69,8 @@ func (w *world) populate() *strings.Replacer {
 		w.apply(nil, znode.SetQuotaOp(znode.MustPath(path), znode.QuotaLimits{Count: 100, Bytes: znode.Unlimited}))
 		w.apply(nil, znode.SetPolicyOp(znode.MustPath(path), w.aclFor(ordinary)))
 	}
+	claim := znode.Op{Kind: znode.Create, Mode: znode.PersistentWithTTL, TTL: 60_000, Path: znode.MustPath("/app/jobs/item-0/taken")}
+	claimed := w.apply(nil, create("/app/jobs", ""), create("/app/jobs/item-0", ""), claim, create("/app/jobs/item-1", innerSecret)).Zxid
 	_, token := login.NewToken()
 	w.apply(nil, (&znode.AccountChange{Action: znode.SetUser, User: "carl"}).Op())
 	w.apply(nil, (&znode.AccountChange{Action: znode.CreateToken, User: "carl", Token: znode.Token{Hash: token, Name: secret}}).Op())
@@ -79,6 +82,7 @@ func (w *world) populate() *strings.Replacer {
 		}
 	}
 	return strings.NewReplacer("{data}", w.payload, "{past}", strconv.FormatUint(uint64(past), 10), "{backup}", backup.String(),
+		"{claim}", strconv.FormatUint(uint64(claimed), 10),
 		"{session}", sessionText(ownSession), "{other}", otherName.String(), "{token}", token.ID(), "{long}", longName, "{document}", document.String())
 }
 

@@ -98,6 +98,18 @@ func httpRows() []row {
 		{request: h("GET /v1/locks/app/lock"), access: denied},
 		{request: h("DELETE /v1/locks/app/held"), access: denied, audit: "delete"},
 
+		{request: h("POST /v1/queues/app/jobs {data}"), access: denied, audit: "create"},
+		{request: h("GET /v1/queues/app/jobs"), access: denied},
+		{request: h("GET /v1/queues/app/jobs?wait=1m"), access: denied},
+		{request: h("DELETE /v1/queues/app/jobs/item-0?fencing_token={claim}"), access: denied, audit: "txn"},
+		{request: h("POST /v1/claims/app/jobs?ttl=1m"), access: denied, audit: "txn"},
+		{request: h("Idempotency-Key: 0123456789abcdef\nPOST /v1/claims/app/jobs"), access: denied, audit: "txn"},
+		{request: h("PUT /v1/claims/app/jobs/item-0?fencing_token={claim}"), access: denied, audit: "set"},
+		{request: h("DELETE /v1/claims/app/jobs/item-0?fencing_token={claim}"), access: denied, audit: "delete"},
+		{request: h("DELETE /v1/claims/app/jobs/item-0?fencing_token={claim}&delay=1s"), access: denied, audit: "txn", exempt: exemptions{
+			quotaRule: "the delay replaces the claim, and loses its reason if that does not fit",
+		}},
+
 		{request: h("POST /v1/sessions"), access: unaffected, audit: "open_session"},
 		{request: h("GET /v1/sessions?include=holds"), access: filtered},
 		{request: h("DELETE /v1/sessions?name=unused"), access: superuserOnly},
