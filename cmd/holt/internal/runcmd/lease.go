@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -46,6 +47,8 @@ type lease struct {
 	env   []string             // variables that describe the lease to the program
 	// finish, if not nil, is called with the program's error after it has exited, and returns the subcommand's error.
 	finish func(ctx context.Context, runErr error) error
+	// beforeTerm, if not nil, delays the first SIGTERM for the program. See delayTerm.
+	beforeTerm func(context.Context)
 }
 
 // errLeaseLost means that the program was stopped before its lease could expire.
@@ -66,7 +69,7 @@ func (l *lease) run(ctx context.Context, s *client.Session, args, env []string) 
 		}
 		return remaining
 	}
-	interrupted, err = runProgram(ctx, args, env, left, s.Timeout)
+	interrupted, err = runDraining(ctx, args, env, left, s.Timeout, l.beforeTerm)
 	if errors.Is(err, errLeaseLost) {
 		left() // holt may have been suspended since the last call.
 		if why := cause.Load(); why != nil {
@@ -235,6 +238,12 @@ func whileAlive(ctx context.Context, s *client.Session) (context.Context, contex
 // before the lease expires; length is the lease's full duration. The error is nil only if the exit status is 0.
 // interrupted reports whether the program died from SIGINT, or an interrupt kept it from starting.
 func runProgram(ctx context.Context, args, env []string, left func() time.Duration, length time.Duration) (interrupted bool, err error) {
+	return runDraining(ctx, args, env, left, length, nil)
+}
+
+// runDraining is like runProgram, but calls beforeTerm, unless it is nil, before it forwards the first SIGTERM.
+func runDraining(ctx context.Context, args, env []string, left func() time.Duration, length time.Duration,
+	beforeTerm func(context.Context)) (interrupted bool, err error) {
 	c, err := supervisedCommand(args, env)
 	if err != nil {
 		return false, notRun(err)
@@ -248,6 +257,11 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 		return true, notRun(fmt.Errorf("the command was not started: %w", ctx.Err()))
 	}
 	c.Left, c.Length, c.Signals = left, length, signals
+	if beforeTerm != nil {
+		var stop func()
+		c.Signals, stop = delayTerm(ctx, signals, beforeTerm)
+		defer stop()
+	}
 	r, err := leash.Run(c)
 	var notStarted *leash.NotRun
 	switch {
@@ -262,6 +276,48 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	}
 	awaitInterrupt(ctx, r)
 	return r.Status == interruptedStatus, err
+}
+
+// delayTerm relays signals until stop is called, but holds the first SIGTERM back while before runs. A second SIGTERM
+// cancels before and is relayed in place of the first.
+func delayTerm(ctx context.Context, in <-chan os.Signal, before func(context.Context)) (_ <-chan os.Signal, stop func()) {
+	out := make(chan os.Signal, cap(in))
+	relaying, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	relay := func(s os.Signal) {
+		select {
+		case out <- s:
+		case <-relaying.Done():
+		}
+	}
+	var running sync.WaitGroup
+	running.Go(func() {
+		delay, endDelay := context.WithCancel(relaying)
+		defer endDelay()
+		for first := true; ; {
+			select {
+			case s := <-in:
+				switch {
+				case s != syscall.SIGTERM || delay.Err() != nil:
+					relay(s)
+				case first:
+					first = false
+					running.Go(func() {
+						before(delay)
+						endDelay()
+						relay(s)
+					})
+				default:
+					endDelay()
+				}
+			case <-relaying.Done():
+				return
+			}
+		}
+	})
+	return out, func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // notRun gives exit status 125 to an error that kept the program from running or its result from being recorded.

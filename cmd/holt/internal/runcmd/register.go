@@ -21,13 +21,14 @@ type Register struct {
 	cli.ClientFlags
 	cli.ACLFlags
 	runFlags
-	Data          string        `placeholder:"TEXT" empty:"ok" help:"The data of the znode, such as an address."`
-	Check         string        `placeholder:"CHECK" help:"A shell command that checks the server's health. The znode exists only while it succeeds."`
-	CheckEvery    time.Duration `default:"5s" placeholder:"TIME" help:"How often to run the check, and how long it may take (default 5s)."`
-	CheckFailures int           `default:"1" placeholder:"N" help:"Delete the znode only after N consecutive failed checks (default 1)."`
-	KeepRunning   bool          `help:"Keep CMD running when the session is lost or holt is unreachable, and register again when holt is back."`
-	Path          string        `arg:"" help:"The znode to create. Missing parents are created too." completes:"znode"`
-	Command       cli.Program   `arg:"" name:"cmd" help:"The command to run, after --."`
+	Data          string         `placeholder:"TEXT" empty:"ok" help:"The data of the znode, such as an address."`
+	Check         string         `placeholder:"CHECK" help:"A shell command that checks the server's health. The znode exists only while it succeeds."`
+	CheckEvery    time.Duration  `default:"5s" placeholder:"TIME" help:"How often to run the check, and how long it may take (default 5s)."`
+	CheckFailures int            `default:"1" placeholder:"N" help:"Delete the znode only after N consecutive failed checks (default 1)."`
+	KeepRunning   bool           `help:"Keep CMD running when the session is lost or holt is unreachable, and register again when holt is back."`
+	Drain         *time.Duration `placeholder:"TIME" help:"After SIGTERM, delete the znode and wait this long before forwarding the signal to CMD."`
+	Path          string         `arg:"" help:"The znode to create. Missing parents are created too." completes:"znode"`
+	Command       cli.Program    `arg:"" name:"cmd" help:"The command to run, after --."`
 }
 
 // Help returns the detailed help text.
@@ -37,6 +38,9 @@ is created again. A new instance replaces the ephemeral znode of an earlier one,
 
 Use --keep-running for service discovery, so that an outage of holt does not stop your servers. CMD is then started even
 if holt is unreachable, does not get HOLT_SESSION, and is never stopped because of the session.
+
+Use --drain so that clients stop choosing the server before it shuts down. A second SIGTERM ends the wait. Under systemd,
+set KillMode=mixed, or CMD gets SIGTERM at the same time as holt.
 ` + runHelp
 }
 
@@ -47,6 +51,8 @@ func (cmd *Register) Run(ctx context.Context, con *cli.Console, c *client.Client
 		return cli.Usagef("--check-every must be more than 0")
 	case cmd.CheckFailures < 1:
 		return cli.Usagef("--check-failures must be at least 1")
+	case cmd.Drain != nil && *cmd.Drain < 0:
+		return cli.Usagef("--drain cannot be negative")
 	case cmd.KeepRunning:
 		return cmd.runIndependently(ctx, con, c)
 	}
@@ -57,7 +63,7 @@ func (cmd *Register) Run(ctx context.Context, con *cli.Console, c *client.Client
 			return nil, err
 		}
 		stop := cmd.maintain(ctx, r)
-		return &lease{left: s.Left, finish: func(_ context.Context, runErr error) error {
+		return &lease{left: s.Left, beforeTerm: cmd.drain(r), finish: func(_ context.Context, runErr error) error {
 			stop()
 			return runErr
 		}}, nil
@@ -75,7 +81,7 @@ func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *
 	wrongAddress := errors.Is(err, client.Unexpected) && r.session == nil
 	if err == nil || client.IsOutage(err) && !wrongAddress {
 		stop := cmd.maintain(ctx, r)
-		interrupted, err = runProgram(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0)
+		interrupted, err = runDraining(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0, cmd.drain(r))
 		stop()
 	} else {
 		err = notRun(err)
@@ -96,8 +102,20 @@ func (cmd *Register) newRegistration(c *client.Client, con *cli.Console) *regist
 		defer mu.Unlock()
 		fmt.Fprintln(con.Err, cli.FormatError("register", err))
 	}}
+	r.withdrawn = make(chan struct{}, 1)
 	r.healthy.Store(cmd.Check == "")
 	return r
+}
+
+// drain returns the function that runs before SIGTERM is forwarded, or nil without --drain.
+func (cmd *Register) drain(r *registration) func(context.Context) {
+	if cmd.Drain == nil {
+		return nil
+	}
+	return func(ctx context.Context) {
+		r.withdraw(ctx)
+		background.Sleep(ctx, *cmd.Drain)
+	}
 }
 
 // maintain keeps the registration up to date in the background until stop is called. An interrupt does not end it,
@@ -126,7 +144,7 @@ func (cmd *Register) checkHealth(ctx context.Context, r *registration) {
 		case ctx.Err() != nil:
 			return
 		case err == nil:
-			if reported {
+			if reported && !r.draining.Load() {
 				r.log(fmt.Errorf("registering %s because the check succeeded", cmd.Path))
 			}
 			failures, reported = 0, false

@@ -20,6 +20,8 @@ const (
 	maxRegisterConflicts = 10
 	// rewatchInterval is the pause before a watch that has failed is opened again.
 	rewatchInterval = 5 * time.Second
+	// maxWithdrawalWait bounds the time by which an outage can prolong --drain.
+	maxWithdrawalWait = 2 * time.Second
 )
 
 // A registration keeps an ephemeral znode in existence while a server is healthy.
@@ -39,6 +41,9 @@ type registration struct {
 	healthy atomic.Bool
 	changed chan struct{} // receives a value when the health or the znode may have changed
 
+	draining  atomic.Bool   // whether the znode must stay away regardless of the health
+	withdrawn chan struct{} // receives a value when a draining registration has no znode
+
 	// The remaining fields are used by one goroutine at a time.
 	session   *client.Session // nil while there is none
 	lastOwner string          // the session that last registered, or "" before the first registration
@@ -49,6 +54,17 @@ type registration struct {
 func (r *registration) setHealthy(healthy bool) {
 	if r.healthy.Swap(healthy) != healthy {
 		r.wake()
+	}
+}
+
+// withdraw ends the registration for good, and waits briefly for the deletion. The attempts continue in the background.
+func (r *registration) withdraw(ctx context.Context) {
+	r.draining.Store(true)
+	r.wake()
+	select {
+	case <-r.withdrawn:
+	case <-time.After(maxWithdrawalWait):
+	case <-ctx.Done():
 	}
 }
 
@@ -78,7 +94,11 @@ func (r *registration) watchZnode(ctx context.Context) {
 func (r *registration) reconcileOnChange(ctx context.Context) {
 	var lastErr error
 	for {
+		draining := r.draining.Load()
 		err := r.reconcile(ctx)
+		if draining && err == nil && len(r.withdrawn) == 0 {
+			r.withdrawn <- struct{}{}
+		}
 		if ctx.Err() != nil || r.openSession == nil && r.session.Err() != nil {
 			return
 		}
@@ -134,7 +154,7 @@ func (r *registration) ensureSession(ctx context.Context) (err error) {
 
 // updateZnode reads the znode and makes at most one write, which is conditional on what it read.
 func (r *registration) updateZnode(ctx context.Context) error {
-	c, healthy := r.session.Client(), r.healthy.Load()
+	c, healthy := r.session.Client(), r.healthy.Load() && !r.draining.Load()
 	var ops []wire.Op
 	switch z, err := c.Stat(ctx, r.path, client.Local); {
 	case errors.Is(err, client.NoNode):
