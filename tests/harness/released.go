@@ -17,8 +17,10 @@ const (
 	Version9Commit = "cf2d33a"
 	// Version10Commit is the commit of the release of cluster version 10.
 	Version10Commit = "ac98da44"
+	// Version11Commit is the commit of the release of cluster version 11.
+	Version11Commit = "59831657"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "59831657"
+	PreviousCommit = "c4638f5e"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -36,6 +38,9 @@ func BuildVersion9() (*Binary, error) { return buildCommit(Version9Commit, "HOLT
 
 // BuildVersion10 is like BuildReleased for Version10Commit and the variable HOLT_TEST_VERSION10.
 func BuildVersion10() (*Binary, error) { return buildCommit(Version10Commit, "HOLT_TEST_VERSION10") }
+
+// BuildVersion11 is like BuildReleased for Version11Commit and the variable HOLT_TEST_VERSION11.
+func BuildVersion11() (*Binary, error) { return buildCommit(Version11Commit, "HOLT_TEST_VERSION11") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

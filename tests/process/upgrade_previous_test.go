@@ -114,7 +114,15 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	upgradeAndGoBack(t, startPreviousRelease, 11)
+	upgradeAndGoBack(t, startPreviousRelease, 12)
+}
+
+func TestAClusterGoesBackToVersion11(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion11, 9, env)
+	}, 11)
 }
 
 func TestAClusterGoesBackToVersion10(t *testing.T) {

@@ -45,7 +45,7 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 		t.Fatal(err)
 	}
 	for suite, tests := range map[string][]string{
-		"./tests":         {"TestTheExamplesOfTheManual", "TestShellRecipesFailSafely"},
+		"./tests/process": {"TestTheExamplesOfTheManual", "TestShellRecipesFailSafely"},
 		"./tests/clients": {"TestPythonPackage", "TestTypeScriptPackage", "TestOutcomesAreDistinct", "TestHolderLearnsOfALossBeforeTheNextHolderStarts"},
 	} {
 		// An older release cannot read the backups of a newer cluster version.
