@@ -126,7 +126,8 @@ func TestRandomDocumentsAreWrittenBackUnchanged(t *testing.T) {
 			}
 		}
 	}
-	const inPython = `import holt
+	const inPython = `import holt, logging
+logging.disable() # Text that is written back without values=text gets warnings.
 client = holt.Client()
 for name in client.children("/"):
     for values in "typed", "text":
@@ -138,7 +139,7 @@ try:
 except holt.BadVersion:
     print("done")`
 	const inJavaScript = `import { Client } from "holt-client";
-const client = new Client();
+const client = new Client({ onWarning() {} });
 let read;
 for (const name of await client.children("/")) {
   for (const values of ["typed", "text"]) {
