@@ -42,6 +42,17 @@ sessions.delete_session(session.id)
 refused(404, znodes.get_znode, "python/me")
 refused(410, sessions.post_session_keepalive, session.id)
 
+applied = znodes.put_document("python/config", {"pin": "1234", "debug": False}, values="typed")
+assert applied.transaction == applied.zxid > 2**32, applied
+assert znodes.get_document("python/config") == {"pin": "1234", "debug": False}
+
+queues = holt_client.QueuesApi(api)
+added = queues.post_item("python/jobs", body="sweep")
+claim = queues.post_claim("python/jobs", ttl="1m")
+assert (claim.id, claim.data) == (added.id, '"sweep"'), claim
+queues.delete_item(claim.path[1:], fencing_token=claim.fencing_token)
+refused(404, znodes.get_znode, claim.path[1:])
+
 znodes.delete_znode("python", recursive="true")
 refused(404, znodes.get_znode, "python/greeting")
 

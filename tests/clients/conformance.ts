@@ -32,6 +32,21 @@ async function main(): Promise<void> {
 	const gone = await holt.GET("/v1/znodes/{path}", { params: { path: { path: "typescript/me" } } });
 	is("it is gone", gone.error?.code, "no_node");
 
+	const config = { path: "typescript/config" };
+	const applied = await holt.PUT("/v1/documents/{path}", { params: { path: config, query: { values: "typed" } }, body: { pin: "1234", port: 1 } });
+	is("the transaction of a document", applied.data?.transaction, applied.data!.zxid);
+	await holt.PATCH("/v1/documents/{path}", { params: { path: config }, body: { base: { port: 1 }, document: { port: 2 } } });
+	const document = await holt.GET("/v1/documents/{path}", { params: { path: config } });
+	is("a document", [document.data?.pin, document.data?.port], ["1234", 2]);
+
+	const jobs = { path: "typescript/jobs" };
+	const added = await holt.POST("/v1/queues/{path}", { params: { path: jobs }, body: "sweep" as never, ...raw });
+	const claim = (await holt.POST("/v1/claims/{path}", { params: { path: jobs, query: { ttl: "1m" } } })).data!;
+	is("a claim", [claim.id, claim.data], [added.data?.id, "sweep"]);
+	const item = { path: claim.path.slice(1) };
+	const finished = await holt.DELETE("/v1/queues/{path}", { params: { path: item, query: { fencing_token: claim.fencing_token } } });
+	is("a finished item", finished.response.status, 204);
+
 	const txn = await holt.POST("/v1/txn", { body: { ops: [{ op: "delete", path: "/typescript", recursive: true }] } });
 	is("a transaction", txn.data?.results[0].op, "delete");
 	console.log("typescript: as the contract says");

@@ -1,9 +1,11 @@
-// Command client writes and reads a znode by a client that oapi-codegen made of openapi.yaml.
+// Command client uses a znode, a document and a queue through a client that oapi-codegen generated from openapi.yaml.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 
@@ -37,6 +39,35 @@ func run(ctx context.Context, url string) error {
 	none, err := c.GetZnodeWithResponse(ctx, "none", &api.GetZnodeParams{})
 	if err != nil || none.ApplicationproblemJSON404 == nil || none.ApplicationproblemJSON404.Code != api.CodeNoNode {
 		return fmt.Errorf("reading what is not there: %v, %+v", err, none)
+	}
+	return errors.Join(useDocument(ctx, c), useQueue(ctx, c))
+}
+
+func useDocument(ctx context.Context, c *api.ClientWithResponses) error {
+	params := &api.PutDocumentParams{Values: new(api.PutDocumentParamsValues("typed"))}
+	applied, err := c.PutDocumentWithResponse(ctx, "app/login", params, api.Document{"pin": "1234"})
+	if err != nil || applied.JSON200 == nil || applied.JSON200.Transaction == nil {
+		return fmt.Errorf("writing a document: %v, %+v", err, applied)
+	}
+	read, err := c.GetDocumentWithResponse(ctx, "app/login", &api.GetDocumentParams{})
+	if err != nil || read.JSON200 == nil || (*read.JSON200)["pin"] != "1234" {
+		return fmt.Errorf("reading a document: %v, %+v", err, read)
+	}
+	return nil
+}
+
+func useQueue(ctx context.Context, c *api.ClientWithResponses) error {
+	added, err := c.PostItemWithBodyWithResponse(ctx, "app/jobs", &api.PostItemParams{}, "application/octet-stream", strings.NewReader("sweep"))
+	if err != nil || added.JSON201 == nil {
+		return fmt.Errorf("adding an item: %v, %+v", err, added)
+	}
+	claim, err := c.PostClaimWithBodyWithResponse(ctx, "app/jobs", &api.PostClaimParams{Ttl: new("1m")}, "application/octet-stream", http.NoBody)
+	if err != nil || claim.JSON200 == nil || claim.JSON200.Id != added.JSON201.Id {
+		return fmt.Errorf("claiming an item: %v, %+v", err, claim)
+	}
+	finished, err := c.DeleteItemWithResponse(ctx, claim.JSON200.Path[1:], &api.DeleteItemParams{FencingToken: claim.JSON200.FencingToken})
+	if err != nil || finished.StatusCode() != http.StatusNoContent {
+		return fmt.Errorf("finishing an item: %v, %+v", err, finished)
 	}
 	return nil
 }

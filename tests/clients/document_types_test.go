@@ -1,0 +1,134 @@
+package clients
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"strings"
+	"testing"
+
+	"holt/tests/needs"
+	"holt/tests/tier"
+)
+
+func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
+	t.Parallel()
+	const systemPython = "/usr/bin/python3"
+	needs.Program(t, "curl")
+	if exec.Command(systemPython, "-c", "import yaml").Run() != nil {
+		needs.Missing(t, "PyYAML (Debian's package python3-yaml)")
+	}
+	output := func(name string, args ...string) string {
+		out, err := command(t, nil, name, args...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", name, err, out)
+		}
+		return string(out)
+	}
+	file := filepath.Join(bin.Root, "tests/clients/testdata/every-type.yaml")
+	want := parseDocument(t, output(systemPython, "-c", "import json, sys, yaml; print(json.dumps(yaml.safe_load(open(sys.argv[1], 'rb'))))", file))
+	fromNode := parseDocument(t, output(filepath.Join(bin.Root, "tests/npm/node_modules/.bin/js-yaml"), file))
+
+	members := bin.NewCluster(t, 3, nil).Start().Members
+	output("curl", "-sS", "--fail-with-body", "-T", file, members[0].URL+"/v1/documents/curl?values=typed&slashes=escape")
+	output(bin.Path, "apply", "/apply", file, "--values=typed", "--slashes=escape", "--endpoints", members[1].URL)
+	forEachLanguage(t, func(t *testing.T, language string) {
+		call := startDocumentClient(t, language, members[2].URL)
+		for _, path := range []string{"/curl", "/apply"} {
+			got := call(documentCall{Method: "read", Path: path, Slashes: "escape", Linearizable: true})
+			if len(got.Value) != len(want) {
+				t.Fatalf("reading %s returned %+v, want %d keys", path, got, len(want))
+			}
+			for key := range want {
+				agree := reflect.DeepEqual(want[key], fromNode[key])
+				if agree == strings.HasPrefix(key, "disputed") || agree && !reflect.DeepEqual(got.Value[key], want[key]) {
+					t.Errorf("%s/%s = %#v\nPyYAML: %#v\njs-yaml: %#v", path, key, got.Value[key], want[key], fromNode[key])
+				}
+			}
+		}
+	})
+	printed := parseDocument(t, output(bin.Path, "get", "--document", "/apply", "--slashes=escape", "--consistency=linearizable", "--endpoints", members[2].URL))
+	if !reflect.DeepEqual(printed["keys"], want["keys"]) {
+		t.Errorf("holt get --document printed the keys %v, want %v", printed["keys"], want["keys"])
+	}
+}
+
+// randomMapping returns a JSON object whose keys and strings resemble other things.
+func randomMapping(rng *rand.Rand, depth int) map[string]any {
+	keys := []string{"a", "b ", "0", "1", "404", "1.0", "true", "no", "null", "~", "<<", "__proto__", "toJSON", "/", "/fonts", "text/html", "a//", "../a", "100%", "%25", "é😀", `"\`, "a: #b", "-"}
+	mapping := map[string]any{}
+	for range rng.IntN(5) {
+		mapping[keys[rng.IntN(len(keys))]] = randomValue(rng, depth-1)
+	}
+	return mapping
+}
+
+func randomValue(rng *rand.Rand, depth int) any {
+	pick := func(choices ...string) string { return choices[rng.IntN(len(choices))] }
+	switch kind := rng.IntN(10); {
+	case kind < 2 && depth > 0:
+		return randomMapping(rng, depth)
+	case kind < 4 && depth > 0:
+		list := make([]any, rng.IntN(4))
+		for i := range list {
+			list[i] = randomValue(rng, depth-1)
+		}
+		return list
+	case kind == 4:
+		return json.Number(strconv.FormatInt(rng.Int64N(1<<53)>>rng.IntN(53), 10))
+	case kind == 5:
+		return json.Number(strconv.FormatFloat(rng.NormFloat64()*[]float64{1e-30, 1e-6, 1, 1e9, 1e30}[rng.IntN(5)], 'g', -1, 64))
+	case kind == 6:
+		return pick("False", "no", "010", "0x1F", "1.10", "1e3", "{}", "[]", `{"a":1}`, "2026-01-02", "12:30", ".inf", " 1", "1\n", "!!str", "*a")
+	case kind == 7:
+		return randomJSON(rng, 1)
+	}
+	return json.RawMessage(pick("true", "false", "null", `""`, "0", "0.0", "-0.0", "3.0", "1.10", "1e3", "1E+2", "-2.50e-7", "1e16", "1e21"))
+}
+
+func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	seeds := tier.Seeds(t, 10)
+	forEachLanguage(t, func(t *testing.T, language string) {
+		call := startDocumentClient(t, language, m.URL)
+		for _, seed := range seeds {
+			rng, path := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("/", language, seed)
+			for range 2 { // The second document changes the types of the first.
+				source := map[string]any{}
+				for i := range 40 {
+					source[fmt.Sprint("key", i)] = randomValue(rng, 3)
+				}
+				body, err := json.Marshal(source)
+				check(t, err)
+				written := call(documentCall{Method: "write", Path: path, Body: string(body), Values: "typed", Slashes: "escape", Prune: true})
+				if written.Message != "" || len(written.Warnings) > 0 {
+					t.Errorf("writing %s: %s %q", path, written.Message, written.Warnings)
+				}
+				read := call(documentCall{Method: "read", Path: path, Slashes: "escape"})
+				for key, want := range parseDocument(t, string(body)) {
+					if got, ok := read.Value[key]; !ok || !reflect.DeepEqual(got, want) {
+						t.Errorf("%s/%s = %#v, want %#v", path, key, got, want)
+					}
+				}
+				_, _, yaml := m.Get("/v1/documents" + path + "?format=yaml&slashes=escape")
+				for form, back := range map[string]documentCall{
+					"the value":                      {Method: "writeBack", Values: "typed"},
+					"the value without values=typed": {Method: "writeBack"},
+					"text":                           {Method: "writeBack", Values: "text"},
+					"YAML":                           {Method: "write", Body: yaml, Values: "typed"},
+					"YAML without values=typed":      {Method: "write", Body: yaml},
+				} {
+					back.Path, back.Slashes, back.Prune = path, "escape", true
+					if got := call(back); got.Message != "" || got.Transaction != 0 || len(got.Changed) > 0 {
+						t.Fatalf("writing %s back as %s returned %+v; its source is %s", path, form, got, body)
+					}
+				}
+			}
+		}
+	})
+}
