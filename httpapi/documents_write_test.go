@@ -131,3 +131,25 @@ func TestPatchAndPlanRevealNoUnreadableValue(t *testing.T) {
 		`"new":"Order","new_type":"string"}],"base":{"a":1}}` + "\n")
 	s.do(patchApp("", `{"a":1,"secret":"y"}`, `{"a":2,"secret":"y"}`)).is(200)
 }
+
+func TestTheAuditRecordOfADocumentNamesOnlyItsChanges(t *testing.T) {
+	s := startAudited(t)
+	document := flatDocument(100, 0)
+	s.do(putApp + "\n\n" + document).is(200)
+	s.next()
+	s.do(putApp + "\n\n" + strings.Replace(document, "value-0", "new", 1)).is(200)
+	if r := s.next(); !slices.Equal(r.Paths, []string{"/app/key-0"}) || !slices.Equal(r.Ops, []string{"set"}) {
+		t.Errorf("the record has the ops %q on %q, want one", r.Ops, r.Paths)
+	}
+}
+
+func TestAnOutsiderCannotUndoAWriteUnderAFormerPolicy(t *testing.T) {
+	s := startWithHistory(t, withSuperuser)
+	s.setPolicy("/app", modelGrants{"ann": "cdrwa"})
+	s.do(putApp + basic("ann") + "\n\npassword: secret").is(200)
+	cleared := read[wire.DocumentWritten](s.do(putApp + basic("ann") + "\n\npassword: none"))
+	s.do("DELETE /v1/policies/app" + basic("root")).is(204)
+	undo := fmt.Sprint("POST /v1/revert/app?recursive=true&transaction=", cleared.Transaction)
+	s.do(undo).fails(403, wire.NoAuth)
+	s.do(undo + basic("ann")).is(200)
+}

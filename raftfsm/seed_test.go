@@ -201,3 +201,20 @@ func TestSeedIsNotSentToAnOlderMember(t *testing.T) {
 		}
 	})
 }
+
+func TestSeedKeepsItsTypesOnlyIfEveryMemberReadsThem(t *testing.T) {
+	for _, version := range []uint8{12, 13} {
+		withSeed(t, 0, func(t *testing.T, c *seededCluster) {
+			machine := znode.NewMachine()
+			machine.SetRules(znode.TypeRules)
+			machine.Apply(&znode.Txn{Ops: []znode.Op{{Kind: znode.Put, Path: path("/none"), Type: znode.NullType}}})
+			c.seed = machine.State()
+			c.members[2].LogVersion = version
+			c.run(0, 1, 2)
+			c.wantSeeded(t)
+			if got := c.Converge().Tree.HasTypes(); got != (version == 13) {
+				t.Errorf("with a member of version %d, HasTypes() = %t", version, got)
+			}
+		})
+	}
+}

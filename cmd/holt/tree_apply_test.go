@@ -111,7 +111,7 @@ func TestOverlappingAppliesDoNotMix(t *testing.T) {
 }
 
 func TestPruningToleratesALock(t *testing.T) {
-	const take = "create /app/locks/a/me --mode ephemeral"
+	const take = "create /app/locks/a/me --ephemeral"
 	for _, rival := range []string{take, "rm /app/locks/a", "rm /app/locks/a;create /app/locks/a --mode container", "create /app/locks/b --mode container"} {
 		t.Run(rival, func(t *testing.T) {
 			s := serve(t)

@@ -40,8 +40,11 @@ func TestCorrectedSeedWorksOnTheSameDirectories(t *testing.T) {
 			}
 		}
 	}
-	writeSeed("mode: strict\n")
+	writeSeed("mode: strict\napp: {debug: False}\n")
 	wantMode("strict")
+	if _, _, got := c.Members[0].Get("/v1/documents/app"); got != `{"debug":false}`+"\n" {
+		t.Errorf("the seeded document is %s, want its type", got)
+	}
 	if _, err := c.Client(0).Put(t.Context(), "/mode", []byte("changed"), client.Any()); err != nil {
 		t.Fatal(err)
 	}

@@ -241,9 +241,17 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	// Version 12 would check the whole document.
 	c.mustSend(c.Members[0], "PUT", "/v1/documents/document", `{"a":1,"b":1}`)
 	c.mustSend(c.Members[0], "PUT", "/v1/documents/document?prune=true", `{"a":1,"c":1}`)
-	if status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/txn", `{"ops":[{"op":"check","path":"/none","document":"d0.0"}]}`); status != http.StatusServiceUnavailable {
+	if status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/txn", `{"ops":[{"op":"check","path":"/none","document":"d0.0"}]}`); version < 12 && status != http.StatusServiceUnavailable {
 		t.Errorf("the check of a document returned %d %s before the version was raised", status, body)
 	}
+	// Version 13 would record types.
+	const typed = `{"empty":{},"none":null}`
+	for target, body := range map[string]string{"/v1/documents/typed": typed, "/v1/tree/imported": `{"path":"/","data":"1","stat":{"type":"string"}}`} {
+		if got := c.mustSend(c.Members[0], "PUT", target, body); !strings.Contains(got, "cluster version 13") {
+			t.Errorf("PUT %s returned %s, want a warning about the types", target, got)
+		}
+	}
+	c.mustSend(c.Members[0], "POST", "/v1/txn", `{"ops":[{"op":"put","path":"/pin","data":"1","type":"string"}]}`)
 	// Version 11 would mark this item as consumed.
 	c.mustSend(c.Members[0], "PUT", "/v1/znodes/queue/item-0000000000?parents=true", "")
 	c.mustSend(c.Members[0], "DELETE", "/v1/znodes/queue/item-0000000000", "")
@@ -267,9 +275,10 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	for _, m := range c.Members {
 		c.restart(m, syscall.SIGKILL, bin)
 	}
-	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":12`) {
+	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":13`) {
 		t.Errorf("after the upgrade, the cluster is %s", body)
 	}
+	c.mustSend(c.Members[0], "PUT", "/v1/documents/typed", typed)
 	c.snapshot(c.Members...)
 	for _, m := range c.Members {
 		c.restart(m, syscall.SIGKILL, bin)
@@ -278,6 +287,9 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	stop()
 	writers.Wait()
 	wantAllWrites()
+	if got := c.mustSend(c.Members[1], "GET", "/v1/documents/typed", ""); got != typed+"\n" {
+		t.Errorf("after the upgrade and a restart, the document is %s, want %s", got, typed)
+	}
 
 	last := c.Members[2]
 	last.Signal(syscall.SIGTERM)
