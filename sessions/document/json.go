@@ -117,6 +117,9 @@ func (e *jsonEncoder) writeZnode(isTop bool) error {
 func (e *jsonEncoder) writeData(z Entry) {
 	switch e.format.typeOf(z) {
 	case znode.NumberType:
+		if z.Type == znode.NumberType {
+			z.Data = toJSONNumber(z.Data)
+		}
 		e.out.WriteString(z.Data)
 	case znode.BooleanType:
 		e.out.WriteString(strings.ToLower(z.Data))

@@ -178,6 +178,8 @@ func (b *Builder) typesOf(n *yaml.Node) (meant, imposed znode.Type) {
 		meant = znode.StringType
 	case isPlain && isBoolean(n.Value):
 		meant = znode.BooleanType
+	case b.isOtherNumber(n):
+		meant = znode.NumberType
 	case isPlain && isNumber(n.Value):
 		meant = znode.NumberType
 		if !isTagged && b.options.Values != TypedValues && strings.HasSuffix(n.Value, "0") && versionLike.MatchString(n.Value) {
@@ -194,6 +196,13 @@ func (b *Builder) typesOf(n *yaml.Node) (meant, imposed znode.Type) {
 		return znode.StringType, znode.NoType
 	}
 	return meant, meant
+}
+
+// isOtherNumber reports whether a scalar is meant as a number although JSON lacks its notation. That takes a tag or TypedValues,
+// because +4930123 may as well be a telephone number.
+func (b *Builder) isOtherNumber(n *yaml.Node) bool {
+	isAllowed := n.Style == yaml.TaggedStyle || n.Style == 0 && b.options.Values == TypedValues
+	return isAllowed && (n.Tag == "!!int" || n.Tag == "!!float") && !isNumber(n.Value) && fits(n.Value, znode.NumberType)
 }
 
 // splitKey returns the names of the znodes that a key stands for.
@@ -360,6 +369,8 @@ func (b *Builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
 		w.WriteString(jsonLiterals[n.Value])
 	case isPlain && json.Valid([]byte(n.Value)):
 		w.WriteString(n.Value)
+	case b.options.Values == TypedValues && b.isOtherNumber(n):
+		w.WriteString(toJSONNumber(n.Value))
 	default:
 		b.warnIfDisputed(n)
 		writeJSONString(w, n.Value)

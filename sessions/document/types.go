@@ -1,8 +1,10 @@
 package document
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
+	"math/big"
 	"regexp"
 	"slices"
 	"strconv"
@@ -32,7 +34,7 @@ func TypeOf(data string, recorded znode.Type) znode.Type {
 func fits(data string, t znode.Type) bool {
 	switch t {
 	case znode.NumberType:
-		return isSafeNumber(data)
+		return isSafeNumber(toJSONNumber(data))
 	case znode.BooleanType:
 		return isBoolean(data)
 	case znode.NullType, znode.MappingType:
@@ -58,6 +60,24 @@ func isBoolean(text string) bool {
 // isNumber reports whether text is a number in JSON.
 func isNumber(text string) bool {
 	return text != "" && (text[0] == '-' || isDigits(text[:1])) && isDigits(text[len(text)-1:]) && json.Valid([]byte(text))
+}
+
+// yamlNumber matches the notations of a number on whose value the parsers of YAML agree. They do not agree on 010.
+var yamlNumber = regexp.MustCompile(`^([-+]?(0x[[:xdigit:]]+|0b[01]+|(0|[1-9](_?\d)*)(\.\d*([eE][-+]\d+)?)?)|\.\d+([eE][-+]\d+)?)$`)
+
+// toJSONNumber respells a number such as 0x1F, +1 or .5 for JSON. It returns any other text unchanged.
+func toJSONNumber(text string) string {
+	if len(text) > maxNumberBytes || isNumber(text) || !yamlNumber.MatchString(text) {
+		return text
+	}
+	if n, ok := new(big.Int).SetString(text, 0); ok {
+		return n.String()
+	}
+	whole, rest, _ := strings.Cut(strings.TrimPrefix(strings.ReplaceAll(text, "_", ""), "+"), ".")
+	if rest == "" || !isDigits(rest[:1]) {
+		rest = "0" + rest
+	}
+	return cmp.Or(whole, "0") + "." + rest
 }
 
 // versionLike matches a number such as 1.10, which may be a version that its author forgot to quote.
@@ -106,7 +126,7 @@ func sameValue(a, b string, t znode.Type) bool {
 	case t == znode.BooleanType:
 		return strings.EqualFold(a, b)
 	case t == znode.NumberType:
-		return sameNumber(a, b)
+		return sameNumber(toJSONNumber(a), toJSONNumber(b))
 	}
 	return t == znode.ListType && equalLists(a, b, sameNumber)
 }

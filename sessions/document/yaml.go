@@ -133,8 +133,12 @@ func (e *yamlEncoder) writeValue(level int, z Entry) {
 		e.out.WriteString(" null\n")
 	case t == znode.MappingType:
 		e.out.WriteString(" {}\n")
-	case t == znode.NumberType && strings.HasSuffix(z.Data, "0") && versionLike.MatchString(z.Data):
-		e.out.WriteString(" !!float " + z.Data + "\n")
+	case t == znode.NumberType && z.Type == t && (versionLike.MatchString(z.Data) || !isNumber(z.Data)):
+		tag := " !!int " // Without a tag, Parse takes these for numbers only with TypedValues.
+		if strings.Contains(z.Data, ".") {
+			tag = " !!float "
+		}
+		e.out.WriteString(tag + z.Data + "\n")
 	case t != znode.ListType:
 		e.out.WriteString(" " + yamlLiteral(z.Data) + "\n")
 	case e.allVerbatim || e.exact && !isCanonicalList(z.Data):
