@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { gzipSync } from "node:zlib"
 import "./polyfills.js"
 import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
-import { precedes } from "../static/compare/tree-diff.js"
+import { precedes } from "../static/connection/path.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const all = { ephemerals: true, counters: false }

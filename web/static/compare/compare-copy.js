@@ -4,7 +4,7 @@
 import { isMasked } from "../connection/acl.js"
 import { fetchLimits, txn } from "../widgets/helpers.js"
 import { asProblem, Problem } from "../connection/problems.js"
-import { dataSize, createOps, restoreCounters, pathMapper, ndjson, splitEphemerals, localError } from "../connection/subtree.js"
+import { dataSize, createOps, recordedType, restoreCounters, pathMapper, ndjson, splitEphemerals, localError } from "../connection/subtree.js"
 import { count, plural } from "../widgets/format.js"
 import { absolutePath } from "./tree-diff.js"
 import { offerUndo, UNDO_LIMITS } from "../tree/actions/undo.js"
@@ -87,7 +87,10 @@ function step({ c, to }, d, source, target) {
   const ops = (z, stat) => {
     const one = { path, version: stat?.version, czxid: stat?.czxid }
     if (needsRecreate(d)) return [{ op: "delete", ...one }, ...createOps([{ ...z, acl: z.acl || target[0].acl }], () => path)]
-    return [d.what.includes("data") && { op: "set", ...one, data: z.data, encoding: z.encoding }, d.what.includes("acl") && { op: "set_acl", ...one, acl: z.acl, version: stat?.aversion }].filter(Boolean)
+    const type = recordedType(source[0]) === recordedType(target[0]) ? undefined : recordedType(z)
+    const valueDiffers = d.what.includes("data") || d.what.includes("type")
+    return [valueDiffers && { op: "set", ...one, data: z.data, encoding: z.encoding, type },
+      d.what.includes("acl") && { op: "set_acl", ...one, acl: z.acl, version: stat?.aversion }].filter(Boolean)
   }
   return { path, ops: ops(source[0], target[0].stat), reverse: (stats) => ops(target[0], stats.at(-1)), deleted: [], created: [] }
 }

@@ -35,6 +35,7 @@ function formatted(texts) {
  * @type {Record<string, [string, (z: TreeLine) => any]>} */
 const attributes = {
   mode: ["Mode", (z) => z.mode.replaceAll("_", " ")], ttl: ["TTL", (z) => z.ttl_ms ? duration(z.ttl_ms) : "none"], counter: ["Children ever created", (z) => count(z.created)],
+  type: ["Recorded type", (z) => z.stat?.type || "none"],
   acl: ["ACL", (z) => h("ul", null, (z.acl || []).map((e) => h("li", { title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(identityLabel(e))), ` ${e.perms}`)))],
 }
 

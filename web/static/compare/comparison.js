@@ -1,11 +1,11 @@
 // A comparison of two trees: their sources, their differences, and refreshing a part of the result.
 
 import { isGzip } from "../widgets/data/gzip.js"
-import { isBelow } from "../connection/path.js"
+import { isBelow, precedes } from "../connection/path.js"
 import { asProblem, Problem } from "../connection/problems.js"
 import { linesOf } from "../connection/search.js"
 import { localError } from "../connection/subtree.js"
-import { precedes, compareTrees, absolutePath, Side } from "./tree-diff.js"
+import { compareTrees, absolutePath, Side } from "./tree-diff.js"
 
 /** @typedef {import("./tree-diff.js").Difference} Difference */
 /** @typedef {import("./tree-diff.js").CompareOptions} CompareOptions */

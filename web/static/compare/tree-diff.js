@@ -1,35 +1,20 @@
 // Compares two trees as holt diff does. Both are streamed line by line in export order, and neither is held in memory.
 
 import { sameAcl } from "../connection/acl.js"
-import { isBelow } from "../connection/path.js"
-import { sameData, validateLine, localError } from "../connection/subtree.js"
+import { isBelow, precedes } from "../connection/path.js"
+import { sameData, sameType, validateLine, localError } from "../connection/subtree.js"
 
 /** The summary of a differing znode: enough to find it again and to detect later changes. An export file may lack
  * versions.
  * @typedef {{line: number, mode: string, children: number, version?: number, czxid?: number, aversion?: number, mtime?: number}} ZnodeSummary */
 /** A difference. at is the path relative to the roots, or "" for the roots themselves. what lists the attributes that
- * differ: data, mode, ttl, acl or counter.
+ * differ: data, type, mode, ttl, acl or counter.
  * @typedef {{change: "added" | "removed" | "changed", at: string, what: string[], a: ZnodeSummary | null, b: ZnodeSummary | null}} Difference */
 /** A single znode or its whole subtree. @typedef {{at: string, alone: boolean}} Part */
 /** Whether to compare ephemerals and sequence counters. @typedef {{ephemerals: boolean, counters: boolean}} CompareOptions */
 
 /** Joins a root and a relative path. @param {string} root @param {string} at */
 export const absolutePath = (root, at) => (root === "/" ? "" : root) + at || "/"
-
-/** Reports whether a precedes b in tree order: a parent, then its descendants, then its next sibling. This is the order
- * of their UTF-8 bytes, with the slash sorted first.
- * @param {string} a @param {string} b */
-export function precedes(a, b) {
-  const n = Math.min(a.length, b.length)
-  for (let i = 0; i < n; i++) {
-    const x = a.charCodeAt(i), y = b.charCodeAt(i)
-    if (x !== y) return rank(x) < rank(y)
-  }
-  return a.length < b.length
-}
-
-/** Maps UTF-16 code units to UTF-8 order, in which surrogates sort last. @param {number} c */
-const rank = (c) => c === 47 ? -1 : c < 0xd800 ? c : c < 0xe000 ? c + 0x2000 : c - 0x800
 
 /** Reads one of the two trees sequentially. */
 export class Side {
@@ -153,6 +138,7 @@ export async function compareTrees(a, b, report, yieldIfDue) {
 function differingAttributes(a, b, options) {
   const what = []
   if (!sameData(a, b)) what.push("data")
+  else if (!sameType(a, b)) what.push("type")
   if (a.mode !== b.mode) what.push("mode")
   if ((a.ttl_ms || 0) !== (b.ttl_ms || 0)) what.push("ttl")
   if (!sameAcl(a.acl, b.acl)) what.push("acl")

@@ -21,13 +21,13 @@ export function sameAcl(a, b) {
   })
 }
 
-/** Returns the acl query parameter for recreating a deleted znode with the ACL that it had. If that ACL is unknown or
- * masked, asks whether to create an open znode instead, and returns null if the user declines.
+/** Returns the ACL for recreating a deleted znode, or undefined for the open one. If its ACL is unknown or masked, asks
+ * whether to create an open znode instead, and returns null if the user declines.
  * @param {Acl | undefined} acl */
 export function aclForRecreate(acl) {
-  if (acl && !isMasked(acl)) return isOpen(acl) ? "" : acl.map((e) => `${e.scheme}:${e.id}:${e.perms}`).join(",")
+  if (acl && !isMasked(acl)) return isOpen(acl) ? undefined : acl
   const reason = acl ? "you had no admin permission on it" : "it could not be read in time"
-  return confirm(`The ACL of the deleted znode cannot be restored, because ${reason}. Everyone will be able to read and change the new znode.\n\nCreate it anyway?`) ? "" : null
+  return confirm(`The ACL of the deleted znode cannot be restored, because ${reason}. Everyone will be able to read and change the new znode.\n\nCreate it anyway?`) ? undefined : null
 }
 
 /** Finds what the server withheld from a subtree that is passed to add() line by line: znodes that the caller may not

@@ -173,6 +173,9 @@ export function newIdempotencyKey() {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, "0")).join("")
 }
 
+/** @param {{stat: Stat}} znode */
+export const etagOf = ({ stat }) => `"${stat.version}.${stat.czxid}"`
+
 /** Decodes the data of a znode. @param {{data?: string, encoding?: string}} z */
 export function bytesOf(z) {
   if (z.encoding === "base64") return Uint8Array.from(atob(z.data || ""), (c) => c.charCodeAt(0))

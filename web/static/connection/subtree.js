@@ -35,6 +35,18 @@ export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES
   return { lines: (await response.text()).split("\n").filter(Boolean).map((l) => JSON.parse(l)), zxid: response.zxid }
 }
 
+/** Reads the recorded type of a znode, now or at an earlier zxid. Only an export has it, so it is undefined if the
+ * server cannot export that state, as behind an HTTP/1.0 proxy.
+ * @param {App} app @param {string} path @param {number} [at] @returns {Promise<string | undefined>} */
+export async function readType(app, path, at) {
+  try {
+    return recordedType(await app.api.get("/v1/tree", path, { query: { include: "data", depth: 0, at } }))
+  } catch (err) {
+    if (err instanceof Problem && (err.body.retryable || err.code === "unreachable")) throw err
+    return undefined
+  }
+}
+
 /** Encodes lines as the body of PUT /v1/tree. @type {Subtree["ndjson"]} */
 export const ndjson = (lines) => new Blob(lines.map((l) => JSON.stringify(l) + "\n"), { type: "application/x-ndjson" })
 
@@ -60,6 +72,7 @@ export function commonAncestor(paths) {
 /** Returns a function that maps paths below from to the corresponding paths below to. @type {Subtree["pathMapper"]} */
 export const pathMapper = (from, to) => (path) => (to === "/" ? "" : to) + path.slice(from === "/" && path !== "/" ? 0 : from.length) || "/"
 
+const TYPES = ["string", "number", "boolean", "null", "list", "mapping"]
 const LINE_FIELDS = ["path", "mode", "ttl_ms", "created", "stat", "data", "encoding", "acl"]
 
 /** Tells an export from a document, by the file's name or else by its first item. @param {string} name @param {string} text */
@@ -95,7 +108,8 @@ export function parseLines(text) {
     const tree = treeOf.get(parent(v.path)) ?? []
     if (!tree.length) trees.push(tree)
     treeOf.set(v.path, tree)
-    tree.push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding, ...(v.acl && { acl: v.acl }) })
+    tree.push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding,
+      ...(v.acl && { acl: v.acl }), ...(v.stat?.type && { stat: v.stat }) })
   }
   return { trees, errors }
 }
@@ -123,12 +137,22 @@ export function validateLine(v) {
   if (v.ttl_ms !== undefined && !Number.isInteger(v.ttl_ms)) return "ttl_ms must be a whole number."
   if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "The data is missing. Export with include=data."
   if (v.encoding === "base64") bytesOf(v)
+  if (v.stat?.type && !TYPES.includes(v.stat.type)) return `stat.type must be one of ${TYPES.join(", ")}.`
   if (v.acl !== undefined && !isAcl(v.acl)) return "acl must be a list of entries with scheme, id and perms."
   return ""
 }
 
 /** @param {TreeLine} a @param {TreeLine} b */
 export const sameData = (a, b) => a.encoding === b.encoding ? a.data === b.data : String(bytesOf(a)) === String(bytesOf(b))
+
+/** Returns the recorded type of a znode, as the field type of an op names it. @param {TreeLine} line */
+export const recordedType = (line) => line.stat?.type || "inferred"
+
+/** Compares recorded types. A znode with children is a mapping whether or not it records that. @param {TreeLine} a @param {TreeLine} b */
+export function sameType(a, b) {
+  const types = [a, b].map(recordedType), isParent = [a, b].some((l) => l.stat?.num_children)
+  return types[0] === types[1] || (isParent && types.every((type) => type === "mapping" || type === "inferred"))
+}
 
 /** Predicts the effect of an import on each znode. @type {Subtree["previewImport"]} */
 export function previewImport(lines, move, existing, replace) {
@@ -142,15 +166,17 @@ export function previewImport(lines, move, existing, replace) {
     if (!current) return { ...outcome("new", size(dataSize([l]))), ...(!l.acl && { acl: "missing" }) }
     if (path !== "/" && (l.mode !== current.mode || l.ttl_ms !== current.ttl_ms)) return outcome("conflict", "exists with a different mode or TTL")
     const dataDiffers = !sameData(l, current), aclDiffers = !sameAcl(l.acl, current.acl)
-    if (!dataDiffers && !aclDiffers) return outcome("same")
-    const why = [dataDiffers && `${size(dataSize([current]))} now, ${size(dataSize([l]))} in the file`, aclDiffers && "the ACL differs"].filter(Boolean).join("; ")
+    const typeDiffers = !sameType(l, current)
+    if (!dataDiffers && !aclDiffers && !typeDiffers) return outcome("same")
+    const why = [dataDiffers && `${size(dataSize([current]))} now, ${size(dataSize([l]))} in the file`,
+      typeDiffers && `the type is ${recordedType(current)} now, ${recordedType(l)} in the file`, aclDiffers && "the ACL differs"].filter(Boolean).join("; ")
     return { ...outcome(replace ? "changed" : "conflict", why), ...(replace && aclDiffers && { acl: "replaced" }) }
   })
 }
 
-/** Returns the ops that create the znodes with their ACLs, parents first. @type {Subtree["createOps"]} */
-export const createOps = (lines, move) => lines.map(({ path, mode, ttl_ms, data, encoding, acl }) =>
-  ({ op: "create", path: move(path), mode, ...(ttl_ms && { ttl_ms }), data, encoding, ...(acl && !isOpen(acl) && { acl }) }))
+/** Returns the ops that create the znodes with their types and ACLs, parents first. @type {Subtree["createOps"]} */
+export const createOps = (lines, move) => lines.map(({ path, mode, ttl_ms, data, encoding, acl, stat }) =>
+  ({ op: "create", path: move(path), mode, ...(ttl_ms && { ttl_ms }), data, encoding, ...(stat?.type && { type: stat.type }), ...(acl && !isOpen(acl) && { acl }) }))
 
 /** Builds the transaction that creates the znodes at a new path. It then deletes the originals, children first, or
  * checks that they are unchanged. A child that was created in the meantime makes its parent's delete fail.
@@ -161,7 +187,7 @@ export function copyTransaction(lines, from, to, moves, parents) {
   return { ops: [{ ...first, ...(parents && { parents }) }, ...rest, ...originals.reverse()] }
 }
 
-/** Names the first few paths. @param {TreeLine[]} lines */
+/** Names the first few paths. @param {{path: string}[]} lines */
 export const samplePaths = (lines) => lines.slice(0, SAMPLE_SIZE).map((l) => l.path).join(", ") + (lines[SAMPLE_SIZE] ? " …" : "")
 
 /** Separates the znodes that can be recreated from the ephemerals of sessions other than owner.

@@ -57,7 +57,7 @@ function copyDialog(app, path, moves) {
     const { kept, lost } = splitEphemerals(tree.lines, own.owner)
     if (lost.length && (moves || !kept.length)) throw localError(`Ephemerals of other sessions cannot be moved: ${samplePaths(lost)}`)
     lines = kept
-    fill(notes, h("p", null, `${plural(kept.length, "znode")} with ${size(dataSize(kept))} of data. ACLs are kept; versions and timestamps are reset. If any znode changes in the meantime, nothing is done.`),
+    fill(notes, h("p", null, `${plural(kept.length, "znode")} with ${size(dataSize(kept))} of data. Types and ACLs are kept; versions and timestamps are reset. If any znode changes in the meantime, nothing is done.`),
       unreadable > 0 && h("p", { class: "notice" }, `${plural(unreadable, "znode")} and any descendants will not be copied, because you have no read permission.`),
       lost.length > 0 && h("p", { class: "notice" }, `${plural(lost.length, "ephemeral")} of other sessions will not be copied.`),
       kept.some((l) => sequence(l.path) >= 0) && h("p", { class: "notice" }, "Sequential names and their counters are kept."))

@@ -53,7 +53,7 @@ export function revertDialog(app, { path, to, recursive, restores }, onDone) {
     box.say()
     try {
       const plan = /** @type {RevertPlan} */ (await (await app.api.request("POST", url({ dry_run: true }), { timeout: REVERT_TIMEOUT })).json())
-      const diff = plan.changes.some((c) => c.path === path) && await versionDiff(await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
+      const diff = plan.changes.some((c) => c.path === path) && await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
       if (id !== latest) return
       shown = { plan, url: url({ unchanged_since: plan.zxid }) }
       fill(preview, describePlan(plan),

@@ -6,7 +6,7 @@ import { h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
 import { errorMessage, Problem } from "../../connection/problems.js"
-import { createOps, restoreCounters, splitEphemerals, readTree, samplePaths } from "../../connection/subtree.js"
+import { createOps, restoreCounters, splitEphemerals, readTree, readType, samplePaths } from "../../connection/subtree.js"
 import { ago, plural } from "../../widgets/format.js"
 
 // The maximum number of copies, and the maximum size of each.
@@ -14,8 +14,8 @@ const UNDO_MAX = 10
 export const UNDO_LIMITS = { znodes: 1000, bytes: 1 << 20 }
 // How long a toast offers the undo.
 export const UNDO_MS = 30000
-// The number of ACLs that are read concurrently.
-const ACL_READS = 6
+// The number of znodes whose ACL and type are read concurrently.
+const MAX_READS = 4
 
 /** @type {WeakMap<App, {copies: UndoEntry[], chip: HTMLElement}>} */
 const all = new WeakMap()
@@ -33,10 +33,12 @@ export async function readUndoEntry(app, items) {
   if (!ops.length) return entry
   const { zxid, results } = await readTxn(app, ops)
   entry.zxid = zxid
-  // A transaction cannot read ACLs, so each takes a request of its own.
-  for (let i = 0; i < results.length; i += ACL_READS) {
-    entry.trees.push(...await Promise.all(results.slice(i, i + ACL_READS).map(async (z) =>
-      [{ ...z, op: undefined, created: (z.stat.cversion + z.stat.num_children) / 2, acl: (await app.api.get("/v1/acl", z.path)).acl }])))
+  // A transaction reads neither ACLs nor types, so each takes a request of its own.
+  for (let i = 0; i < results.length; i += MAX_READS) {
+    entry.trees.push(...await Promise.all(results.slice(i, i + MAX_READS).map(async (z) => {
+      const [{ acl }, type] = await Promise.all([app.api.get("/v1/acl", z.path), readType(app, z.path)])
+      return [{ ...z, op: undefined, created: (z.stat.cversion + z.stat.num_children) / 2, acl, stat: { ...z.stat, type: type === "inferred" ? undefined : type } }]
+    })))
   }
   return entry
 }

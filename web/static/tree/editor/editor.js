@@ -3,10 +3,11 @@
 import { fill, h } from "../../widgets/dom.js"
 import { aclForRecreate } from "../../connection/acl.js"
 import { checkWritable } from "../../widgets/helpers.js"
-import { bytesOf } from "../../connection/api.js"
+import { bytesOf, etagOf } from "../../connection/api.js"
 import { curl } from "../../connection/curl.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { withParents } from "../actions/create.js"
+import { createAgain } from "../znode/missing-znode.js"
 import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
 import { count, size } from "../../widgets/format.js"
@@ -39,7 +40,7 @@ export class Editor {
     this.saved = saved
     this.path = path
     this.url = app.api.url("/v1/znodes", path)
-    /** The znode as it was last read. @type {Znode | null} */
+    /** The znode as it was last read. @type {ZnodeSnapshot | null} */
     this.lastRead = null
     /** The version that the edits are based on. @type {Draft & {etag: string, version: number, epoch: number}} */
     this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0, epoch: 0 }
@@ -108,7 +109,7 @@ export class Editor {
    * @param {ZnodeSnapshot} snapshot @param {Draft} theirs @param {Draft} mine */
   rebase(snapshot, theirs, mine) {
     this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version, epoch: snapshot.epoch }
-    this.lastRead = snapshot.znode
+    this.lastRead = snapshot
     // A later read still has to be reported.
     if (this.pendingRead === snapshot) this.pendingRead = undefined
     this.showDraft(mine)
@@ -249,17 +250,15 @@ export class Editor {
 
   /** Writes the data.
    * @param {boolean} keepEditing whether to continue editing
-   * @param {{acl: string, parents: boolean}} [recreate] the query parameters for recreating the deleted znode */
+   * @param {{acl?: Acl, parents: boolean}} [recreate] the options for recreating the deleted znode */
   async save(keepEditing, recreate) {
     const mine = this.mine()
     const { epoch } = this.app.api
     try {
       const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
-      const { mode = "persistent", ttl_ms = 0 } = (recreate && this.lastRead) || {}
-      const url = this.app.api.url("/v1/znodes", this.path, recreate ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", ...recreate } : {})
-      const response = await this.app.api.write("PUT", url, { body, headers: recreate ? { "If-None-Match": "*" } : { "If-Match": this.base.etag } })
-      const { stat } = await response.json()
-      this.base = { ...mine, etag: response.etag, version: stat.version, epoch }
+      const stat = recreate && this.lastRead ? await createAgain(this.app, this.path, this.lastRead, body, recreate)
+        : (await (await this.app.api.write("PUT", this.url, { body, headers: { "If-Match": this.base.etag } })).json()).stat
+      this.base = { ...mine, etag: etagOf({ stat }), version: stat.version, epoch }
       if (recreate) this.pendingRead = undefined
       this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
       if (this.stopped) return
@@ -300,7 +299,7 @@ export class Editor {
     const { pendingRead } = this
     /** @param {string} text @param {string} [label] @param {() => void} [onclick] */
     const showNotice = (text, label, onclick) => fill(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
-    if (pendingRead === null) return showNotice(`This znode was deleted while you were editing.${this.lastRead?.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.recreate())
+    if (pendingRead === null) return showNotice(`This znode was deleted while you were editing.${this.lastRead?.znode.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.recreate())
     if (!pendingRead) return
     const { version } = pendingRead.znode.stat
     if (pendingRead.etag === this.base.etag && pendingRead.epoch === this.base.epoch) {

@@ -1,5 +1,6 @@
 // A value on one line, which is edited where it is shown if it is short.
 
+import { etagOf } from "../../connection/api.js"
 import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem, errorMessage } from "../../connection/problems.js"
 import { isLiteral, preview, previewText } from "../../widgets/data/preview.js"
@@ -40,9 +41,6 @@ function likelyMistake(before, after) {
 
 /** @param {Version} a @param {Version} b */
 const sameVersion = (a, b) => a.epoch === b.epoch && a.stat.mzxid === b.stat.mzxid
-
-/** @param {Znode} z */
-const etagOf = ({ stat }) => `"${stat.version}.${stat.czxid}"`
 
 export class InlineValue {
   /** @param {App} app @param {string} path @param {() => void} onClose called after the text field has closed */

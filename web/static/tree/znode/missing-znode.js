@@ -1,7 +1,9 @@
 // The actions that are offered for a znode that does not exist or was deleted.
 
 import { aclForRecreate } from "../../connection/acl.js"
-import { nearestExisting } from "../../widgets/helpers.js"
+import { dataOf } from "../../connection/api.js"
+import { readType } from "../../connection/subtree.js"
+import { nearestExisting, txn } from "../../widgets/helpers.js"
 import { createDialog, withParents } from "../actions/create.js"
 import { fill, h } from "../../widgets/dom.js"
 import { znodeLink } from "../../widgets/listing.js"
@@ -14,18 +16,34 @@ export function substituteLink(app, path) {
   return e
 }
 
+/** Creates a deleted znode with its previous mode, and with its type if the history still has that. An ephemeral becomes
+ * persistent.
+ * @param {App} app @param {string} path @param {ZnodeSnapshot} last @param {Bytes} bytes @param {{acl?: Acl, parents: boolean}} options
+ * @returns {Promise<Stat>} */
+export async function createAgain(app, path, last, bytes, { acl, parents }) {
+  const { api } = app
+  const { mode: lastMode = "", ttl_ms } = last.znode
+  const mode = lastMode.replace(/ephemeral.*|_sequential/, "") || "persistent"
+  const type = last.epoch === api.epoch && await readType(app, path, last.zxid)
+  if (type && type !== "inferred") { // only a transaction can set it
+    const op = { op: "create", path, mode, type, parents, acl, ...dataOf(bytes), ...(ttl_ms && { ttl_ms }) }
+    return (await (await txn(app, [op])).json()).results[0].stat
+  }
+  const url = api.url("/v1/znodes", path, { mode, ttl: ttl_ms ? `${ttl_ms}ms` : "", parents, acl: acl?.map((e) => `${e.scheme}:${e.id}:${e.perms}`).join(",") })
+  return (await (await api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })).json()).stat
+}
+
 /** Recreates a znode with the data and ACL that were last seen. Opens the create dialog if its data is unknown or it
  * was ephemeral.
  * @param {App} app @param {string} path @param {ZnodeSnapshot | null} snapshot @param {Acl | undefined} lastAcl
  * @param {() => void} onCreated */
 export async function recreateZnode(app, path, snapshot, lastAcl, onCreated) {
   if (!snapshot?.bytes || snapshot.znode.stat.ephemeral_owner) return createDialog(app, parent(path), { name: base(path), mode: snapshot?.znode.mode, parents: true })
-  const { bytes, znode: { mode, ttl_ms } } = snapshot
+  const { bytes } = snapshot
   const acl = aclForRecreate(lastAcl)
   if (acl === null) return
   await withParents(path, async (parents) => {
-    const url = app.api.url("/v1/znodes", path, { mode: mode.replace("_sequential", ""), ttl: ttl_ms ? `${ttl_ms}ms` : "", parents, acl })
-    await app.api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })
+    await createAgain(app, path, snapshot, bytes, { acl, parents })
     onCreated()
   }).catch(app.shell.showError)
 }
