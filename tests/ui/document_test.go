@@ -2,48 +2,59 @@ package ui
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"holt/tests/harness"
 	"holt/tests/tier"
 )
 
+// editYAML replaces parts of the text in the editor of /app. The arguments are pairs of an old and a new text.
+func editYAML(p *Page, oldAndNew ...string) {
+	p.t.Helper()
+	text := Of[string](p, "textbox", "YAML of /app", contents)
+	p.Fill("YAML of /app", strings.NewReplacer(oldAndNew...).Replace(text))
+}
+
 func TestASubtreeIsEditedAsYAML(t *testing.T) {
-	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
-		m := serve(t, nil)
-		const before = "db:\n  host: one\n  old: x\n  port: 5432\nmode: fast\n"
-		send(t, m, "", "PUT", "/v1/documents/app", before)
-		p := chromium.Open(t, m.URL+"/ui/#/tree/app", o)
+	onEachSite(t, func(t *testing.T, s site, o Options) {
+		s.send("PUT", "/v1/documents/app", "db:\n  host: one\n  old: x\n  port: 5432\nmode: fast\n")
+		p := s.open("/app", o)
 		p.Click("button", "Edit as YAML")
-		p.Value("YAML of /app", before)
-		p.Fill("YAML of /app", "db:\n  host: two\n  new: y\n  port: 5432\nmode: fast\n")
+		editYAML(p, "host: one", "host: Order #1 is here", "old: x", "tls: no", "5432", `"5432"`)
+		s.awaitJob()
 		p.Press("Control+s")
-		const plan = "1 to remove, 1 to change, 1 to add, in one transaction. Remove /app/db/old Change /app/db/host Add /app/db/new"
-		p.See(plan)
+		p.See("1 to remove, 2 to change, 1 to add, in one transaction.", "Remove /app/db/old x string",
+			"Change /app/db/host one string → Order string", "Change /app/db/port 5432 number → 5432 string", "Add /app/db/tls no string")
+		p.Until("the plan has the server's warning", `/line \d/.test(document.querySelector("dialog .notice")?.textContent)`)
 		looksRight(p, "the plan of a document")
 
-		// A key that another client adds is not pruned.
-		put(t, m, "/app/zone", "theirs")
+		// Only a change to an edited key conflicts.
+		s.put("/app/db/host", "theirs")
 		p.Click("button", "Apply")
-		p.See("The subtree changed while you were editing.", "No conflicts.")
-		wantData(t, m, "/app/db/host", "one")
+		p.See("Someone else changed /app/db/host, so nothing was written.", "1 conflict")
+		s.wantData("/app/db/old", "x")
+		p.Click("radio", "Mine")
 		p.Click("button", "Merge")
 		p.Press("Control+s")
-		p.See(plan)
+		p.See("1 to remove, 2 to change, 1 to add", "theirs string → Order string")
+		s.put("/app/db/zone", "eu")
+		s.put("/app/mode", "slow")
+		s.awaitJob()
 		p.Press("Enter")
-		awaitTable(p, "db", "host two", "new y", "port 5432", "mode fast", "zone theirs")
+		p.See("/app updated in one transaction.", "host Order")
+		s.wantDocument("/app/db", `{"host":"Order","port":"5432","tls":"no","zone":"eu"}`)
+		s.wantData("/app/mode", "slow")
 
-		_, header, _ := m.Get("/v1/znodes/app/db/host")
-		put(t, m, "/app/mode", "later")
-		p.Click("tab", "History")
-		p.Click("button", "Undo this change, zxid "+header.Get("Znode-Mzxid"))
+		p.Go(s.URL + "/ui/#/tree/app/db?tab=history")
+		p.Click("button", "Undo this change, zxid "+s.mzxid("/app/db/host"))
 		d := p.Within("dialog", "Undo a transaction")
-		d.See("1 znode created, 1 updated, 1 deleted")
+		d.See("1 znode created, 2 updated, 1 deleted")
+		s.put("/app/db/zone", "later")
 		d.Click("button", "Undo")
 		p.See("The transaction was undone")
 		looksRight(p, "the history of a subtree")
-		p.Click("tab", "Data")
-		awaitTable(p, "db", "host one", "old x", "port 5432", "mode later", "zone theirs")
+		s.wantDocument("/app/db", `{"host":"theirs","old":"x","port":5432,"zone":"later"}`)
 	})
 }
 
@@ -63,7 +74,7 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 		looksRight(p, "the import of a document")
 		send(t, m, "", "POST", "/v1/znodes/app/host", "theirs")
 		d.Click("button", "Import")
-		d.See("has changed, so nothing was written.", "Change /app/host")
+		d.See("Someone else changed /app/host, so nothing was written.", "Change /app/host")
 		wantData(t, m, "/app/host", "theirs")
 		d.Click("button", "Import")
 		p.See("/app updated in one transaction.")
@@ -89,28 +100,69 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 }
 
 func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
+	onEachSite(t, func(t *testing.T, s site, o Options) {
+		s.put("/app/db/host", "old")
+		p := s.open("/app", o)
+		toTree(p)
+		p.Click("button", "Import")
+		d := p.Within("dialog", "Import")
+		choose(p, "dialog", "app.yaml", "db: {host: mine, pin: '1234'}\n")
+		d.See("Change /app/db/host old string → mine string")
+		s.put("/app/db/host", "theirs")
+		d.Click("button", "Import")
+		d.See("nothing was written", "theirs string → mine string")
+		s.wantDocument("/app/db", `{"host":"theirs"}`)
+
+		s.put("/app/db/zone", "eu")
+		s.awaitJob()
+		d.Click("button", "Import")
+		p.See("/app updated")
+		s.wantDocument("/app/db", `{"host":"mine","pin":"1234","zone":"eu"}`)
+		p.Click("button", "Undo…")
+		p.See("0 znodes created, 1 updated, 1 deleted")
+		s.awaitJob()
+		p.Within("dialog", "Undo a transaction").Click("button", "Undo")
+		p.See("The transaction was undone")
+		s.wantDocument("/app/db", `{"host":"theirs","zone":"eu"}`)
+
+		p.Click("button", "Import")
+		choose(p, "dialog", "app.json", `{"db":{"host":"again"}}`)
+		d.See("1 to change")
+		d.Click("button", "Import")
+		p.See("/app updated")
+		s.put("/app/db/host", "later")
+		p.Click("button", "Undo…")
+		p.See("It cannot be undone, because /app/db/host has changed since.")
+	})
+}
+
+func TestAnImportStoresWhatItsPlanShows(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := serve(t, nil)
-	put(t, m, "/app/host", "old")
-	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	s := site{Member: serve(t, nil), t: t}
+	long := strings.Repeat("word ", 40)
+	s.send("PUT", "/v1/documents/app?values=typed", `{"limits":"none","ratio":3.0,"text":"`+long+`before"}`)
+	p := s.open("/app", Options{})
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
-	choose(p, "dialog", "app.yaml", "host: mine\n")
-	d.See("Change /app/host")
-	put(t, m, "/app/host", "theirs")
-	d.Click("button", "Import")
-	d.See("nothing was written")
-	wantData(t, m, "/app/host", "theirs")
-
-	put(t, m, "/app/unrelated", "x")
+	choose(p, "dialog", "app.yaml", "/fonts: cached\nkey: !!binary AP8=\nlimits: {\"max\": 1}\nratio: 3\ntext: "+long+"after\n")
+	d.See("bad_arguments")
+	d.Click("checkbox", "Keep a key")
+	d.See("Add /app/%2Ffonts cached string", "Add /app/key 2 bytes", "Add /app/limits/max 1 number", "3.0 number → 3 number")
+	Eval[bool](p, `document.querySelector(".plan details").open = true`)
+	d.See("word before", "word after")
+	looksRight(p, "a plan with long values")
 	d.Click("button", "Import")
 	p.See("/app updated")
-	wantData(t, m, "/app/host", "mine")
+	for path, want := range map[string]string{"%252Ffonts": "cached", "key": "\x00\xff", "limits": "none", "ratio": "3", "text": long + "after"} {
+		s.wantData("/app/"+path, want)
+	}
 
-	put(t, m, "/app/host", "later")
-	p.Click("button", "Undo…")
-	p.See("It cannot be undone, because /app/host has changed since.")
+	// JSON that is pasted over a value becomes a mapping.
+	p.Click("button", "Edit as YAML")
+	editYAML(p, "ratio: 3", `ratio: {"a": 1}`)
+	p.Press("Control+s")
+	p.See("1 to change, 1 to add", "Change /app/ratio 3 number → mapping")
 }
 
 func TestARefusedDocumentKeepsItsText(t *testing.T) {
@@ -157,4 +209,29 @@ func TestEditingYAMLLeavesHostileZnodesUnchanged(t *testing.T) {
 	p.Press("Control+s")
 	p.See("Apply changes? 1 to add, in one transaction.")
 	unharmed(p)
+}
+
+func TestYAMLConflictsWithAnEphemeralAndADeletion(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/app/mode", "fast")
+	joinLockQueue(t, s.Member, "web", "/app/lock/lock-")
+	p := s.open("/app", Options{})
+	p.Click("button", "Edit as YAML")
+	p.Fill("YAML of /app", "mode: slow\n")
+	p.Press("Control+s")
+	p.See("/app/lock has changed, or cannot be removed because it has ephemeral children.")
+	p.Click("button", "Keep editing")
+
+	s.send("DELETE", "/v1/znodes/app?recursive=true", "")
+	p.Press("Control+s")
+	p.See("The subtree was deleted while you were editing.")
+	p.Click("radio", "Mine")
+	p.Click("button", "Merge")
+	p.Press("Control+s")
+	p.See("2 to add")
+	p.Press("Enter")
+	p.See("/app updated")
+	s.wantDocument("/app", `{"mode":"slow"}`)
 }

@@ -17,7 +17,11 @@ func (p *Page) Click(role, name string) {
 	p.t.Helper()
 	if p.keyboard {
 		p.reach(query{role, name})
-		p.Press("Enter")
+		if role == "radio" { // Enter would submit the form.
+			p.Type(" ")
+		} else {
+			p.Press("Enter")
+		}
 		return
 	}
 	p.clicks(query{role, name}, input.MouseButtonLeft, 1, 0)

@@ -1,62 +1,108 @@
 // Plans and applies a document, which is a subtree written as one YAML or JSON mapping.
 
+import { dataDiff } from "../../compare/compare-detail.js"
+import { bytesOf } from "../../connection/api.js"
 import { curl } from "../../connection/curl.js"
-import { visible, visiblePath } from "../../connection/path.js"
-import { h } from "../../widgets/dom.js"
-import { count } from "../../widgets/format.js"
+import { visible, visibleName, visiblePath } from "../../connection/path.js"
+import { asProblem } from "../../connection/problems.js"
+import { samplePaths } from "../../connection/subtree.js"
+import { fill, h } from "../../widgets/dom.js"
+import { count, size } from "../../widgets/format.js"
 import { pathText, toastSuccess } from "../../widgets/helpers.js"
 import { undoTransactionDialog } from "./revert.js"
 import { UNDO_MS } from "./undo.js"
 
 const LISTED_CHANGES = 200 // of each action
+const SHOWN_LENGTH = 120 // characters of a value that a plan shows without a click
 const TIMEOUT = 60000 // ms
 
 // Removals come first, so that a long plan does not hide them.
 const actions = { remove: "Remove", change: "Change", add: "Add" }
 
-/** A document to write at a path. With an etag, only that state of the subtree is replaced.
- * @typedef {{path: string, body: BodyInit, prune: boolean, etag?: string, json?: boolean}} DocumentWrite */
+/** A document to write at a path. With a base, only the keys in which the two differ are written or removed, and they must
+ * still have the base's values. Without one, the document can only be planned, as a merge.
+ * @typedef {{path: string, document: string, base?: unknown, json?: boolean, slashes?: string}} DocumentWrite */
 
-/** The result of a dry run. The etag identifies the state that it saw.
- * @typedef {{changes: {action: keyof typeof actions, path: string}[], warnings?: string[], etag: string}} DocumentPlan */
+/** @typedef {{action: keyof typeof actions, path: string, old?: string, new?: string, old_type?: string, new_type?: string,
+ *   encoding?: "base64"}} DocumentChange */
 
-/** @param {App} app @param {DocumentWrite} write @param {boolean} [dryRun] */
-const urlOf = (app, { path, prune }, dryRun) => app.api.url("/v1/documents", path, { prune, dry_run: dryRun })
+/** The result of a dry run. That of a merge has the base that applies it.
+ * @typedef {{changes: DocumentChange[], warnings?: string[], base?: unknown}} DocumentPlan */
 
-/** An empty ETag stands for a subtree that does not exist. @param {DocumentWrite} write @returns {Record<string, string>} */
-function condition({ etag }) {
-  if (etag === undefined) return {}
-  return etag ? { "If-Match": etag } : { "If-None-Match": "*" }
-}
+/** @param {App} app @param {DocumentWrite} write @param {RequestOptions["query"]} [query] */
+const urlOf = (app, { path, slashes }, query) => app.api.url("/v1/documents", path, { values: "typed", slashes, ...query })
 
-/** @param {App} app @param {DocumentWrite} write @param {boolean} dryRun */
-const send = (app, write, dryRun) => app.api[dryRun ? "request" : "write"]("PUT", urlOf(app, write, dryRun),
-  { body: write.body, headers: { "Content-Type": write.json ? "application/json" : "application/yaml", ...condition(write) }, timeout: TIMEOUT })
+/** @param {App} app @param {DocumentWrite} write @param {string} file has the document, or the body of the PATCH if there is a base */
+export const documentCurl = (app, write, file) => curl(write.base === undefined ? "PUT" : "PATCH", urlOf(app, write), { file })
 
-/** @param {App} app @param {DocumentWrite} write @param {string} file */
-export const documentCurl = (app, write, file) => curl("PUT", urlOf(app, write), { headers: condition(write), file })
+/** A reviver for JSON.parse that keeps 3.0 from becoming 3, if the browser can.
+ * @param {string} _key @param {unknown} value @param {{source: string}} [context] */
+const keepSpelling = (_key, value, context) => (typeof value === "number" && context ? /** @type {any} */ (JSON).rawJSON(context.source) : value)
 
 /** @param {App} app @param {DocumentWrite} write @returns {Promise<DocumentPlan>} */
 export async function planDocument(app, write) {
-  const response = await send(app, write, true)
-  return { ...await response.json(), etag: response.etag }
+  const { base, document, json } = write
+  const url = urlOf(app, write, { dry_run: true, include: "data" })
+  const response = base === undefined
+    ? await app.api.request("PUT", url, { body: document, headers: { "Content-Type": json ? "application/json" : "application/yaml" }, timeout: TIMEOUT })
+    : await app.api.request("PATCH", url, { json: { base, document }, timeout: TIMEOUT })
+  return JSON.parse(await response.text(), keepSpelling)
 }
 
-/** Applies a document in one transaction, and offers to undo it. @param {App} app @param {DocumentWrite} write */
+/** Applies a document that has a base in one transaction, and offers to undo it. @param {App} app @param {DocumentWrite} write */
 export async function applyDocument(app, write) {
-  const { zxid } = await (await send(app, write, false)).json()
-  toastSuccess(app, `${visiblePath(write.path)} updated in one transaction.`,
-    { ms: UNDO_MS, action: { label: "Undo…", run: () => undoTransactionDialog(app, write.path, zxid, () => {}) } })
+  const { path, base, document } = write
+  const { transaction } = await (await app.api.write("PATCH", urlOf(app, write), { json: { base, document }, timeout: TIMEOUT })).json()
+  if (!transaction) return void toastSuccess(app, `${visiblePath(path)} already has these values.`)
+  toastSuccess(app, `${visiblePath(path)} updated in one transaction.`,
+    { ms: UNDO_MS, action: { label: "Undo…", run: () => undoTransactionDialog(app, path, transaction, () => {}) } })
+}
+
+/** Says which keys made a write fail because they had changed, or returns "" for any other error. @param {unknown} err */
+export function describeConflict(err) {
+  const { code, body: { paths = [] } } = asProblem(err)
+  if (!["bad_version", "no_node", "node_exists", "not_empty"].includes(code)) return ""
+  return visible(`Someone else changed ${samplePaths(paths.map((/** @type {string} */ path) => ({ path }))) || "the subtree"}, so nothing was written.`)
+}
+
+/** Shows the beginning of a stored value, and the type with which it is read.
+ * @param {"del" | "ins"} tag @param {string} data @param {string | undefined} type @param {string} [encoding] */
+function valueView(tag, data, type, encoding) {
+  const text = visibleName(data.slice(0, SHOWN_LENGTH).replaceAll("\n", "↵") + (data.length > SHOWN_LENGTH ? "…" : ""))
+  return [
+    data && h(tag, null, encoding ? size(bytesOf({ data, encoding }).length) : h("bdi", { class: "mono" }, text)),
+    " ",
+    h("small", null, !data && type === "string" ? "empty string" : type),
+  ]
+}
+
+/** @param {DocumentChange} change */
+function changeView({ action, path, old, new: next, old_type, new_type, encoding }) {
+  const values = [old, next].filter((data) => data !== undefined)
+  const isAbridged = !!encoding || values.some((data) => data.length > SHOWN_LENGTH || data.includes("\n"))
+  const diff = h("div")
+  const showDiff = async () => fill(diff, await dataDiff(values.map((data) => ({ data, encoding })), action === "add" ? "+" : "-"))
+  return h("li", null,
+    h("span", { class: `action ${action}` }, actions[action]),
+    " ",
+    h("div", { class: "values" },
+      pathText(path),
+      " ",
+      h("span", null,
+        old !== undefined && valueView("del", old, old_type, encoding),
+        values.length > 1 && " → ",
+        next !== undefined && valueView("ins", next, new_type, encoding)),
+      isAbridged && h("details", { ontoggle: showDiff }, h("summary", { class: "quiet" }, "Show in full"), diff)))
 }
 
 /** @param {DocumentPlan} plan */
 export function planView({ changes, warnings }) {
   const notices = warnings?.map((text) => h("p", { class: "notice" }, visible(text)))
   if (!changes.length) return [notices, h("p", { class: "notice" }, "There is nothing to change, because the subtree already has these values.")]
-  const groups = Object.entries(actions).map(([action, label]) => ({ action, label, list: changes.filter((c) => c.action === action) })).filter((g) => g.list.length)
+  const groups = Object.keys(actions).map((action) => ({ action, list: changes.filter((c) => c.action === action) })).filter((g) => g.list.length)
   return [notices,
     h("p", null, h("strong", null, groups.map((g) => `${count(g.list.length)} to ${g.action}`).join(", ")), ", in one transaction."),
-    h("ul", { class: "plan", tabindex: 0, "aria-label": "Planned changes" }, groups.map(({ action, label, list }) => [
-      list.slice(0, LISTED_CHANGES).map((c) => h("li", null, h("span", { class: `action ${action}` }, label), " ", pathText(c.path))),
+    h("ul", { class: "plan", tabindex: 0, "aria-label": "Planned changes" }, groups.map(({ action, list }) => [
+      list.slice(0, LISTED_CHANGES).map(changeView),
       list.length > LISTED_CHANGES && h("li", null, `and ${count(list.length - LISTED_CHANGES)} more to ${action}`)]))]
 }

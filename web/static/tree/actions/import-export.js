@@ -1,7 +1,7 @@
 // Exports subtrees to files, and imports files after showing a preview.
 
 import { Withheld } from "../../connection/acl.js"
-import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress, readTxn } from "../../widgets/helpers.js"
+import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "../../widgets/helpers.js"
 import { curl, quote } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
@@ -11,7 +11,7 @@ import { base, isBelow, join, pathError, visible } from "../../connection/path.j
 import { Problem, problemBox, errorMessage } from "../../connection/problems.js"
 import { BYTES_LIMIT, commonAncestor, isExport, localError, ndjson, parseLines, pathMapper, previewImport, readTree, subtreeSize, topmost, ZNODES_LIMIT } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
-import { applyDocument, documentCurl, planDocument, planView } from "./document.js"
+import { applyDocument, describeConflict, documentCurl, planDocument, planView } from "./document.js"
 
 // Rows per page of the preview.
 const PAGE = 200
@@ -78,8 +78,10 @@ async function readFile(file) {
   const tooLarge = "The file is too large for the browser. Use holt import."
   if (file.size > BYTES_LIMIT) throw localError(tooLarge)
   const bytes = new Uint8Array(await file.arrayBuffer())
-  if (!isExport(file.name, new TextDecoder().decode(bytes))) return { trees: [], errors: [], content: bytes }
-  const { trees, errors } = parseLines(new TextDecoder("utf-8", { fatal: true }).decode(bytes))
+  const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.subarray(0, 2).join()] || "utf-8"
+  const text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
+  if (!isExport(file.name, text)) return { trees: [], errors: [], content: text }
+  const { trees, errors } = parseLines(text)
   const n = trees.flat().length
   if (!errors.length && (!n || n > ZNODES_LIMIT)) throw localError(n ? tooLarge : "The file is empty.")
   return { trees, errors }
@@ -102,29 +104,25 @@ async function buildPreview(app, trees, move, replace, signal) {
   return { rows: list(all.flat()), state: JSON.stringify([replace, state]) }
 }
 
-/** Identifies the versions of the values that a plan replaces. The plan itself stays the same when one of them changes.
- * @param {App} app @param {import("./document.js").DocumentPlan} plan */
-async function replacedVersions(app, { changes }) {
-  const ops = changes.filter((c) => c.action === "change").map(({ path }) => ({ op: "exists", path }))
-  return ops.length ? (await readTxn(app, ops)).results.map((z) => z.stat?.mzxid) : []
-}
-
-/** Imports each subtree at its path and returns a summary.
+/** Imports each subtree at its path and returns a summary with the server's warnings.
  * @param {App} app @param {{tree: TreeLine[], path: string, url: string}[]} plan
  * @param {(text: string) => void} onProgress @param {AbortSignal} signal */
 async function load(app, plan, onProgress, signal) {
   const sum = /** @type {ImportCounts} */ ({ made: 0, changed: 0, same: 0, kept: 0, skipped: 0 })
   const add = (/** @type {any} */ counts) => { for (const k in sum) sum[k] += counts?.[k] || 0 }
   const summary = () => Object.entries(sum).map(([name, n]) => `${count(n)} ${COUNT_LABELS[name] || name}`).join(", ") + ". "
+  const warnings = []
   let at = "/"
   const timer = setInterval(() => subtreeSize(app, at).then((n) => onProgress(`Importing… ${at} has ${plural(n.znodes, "znode")} so far.`), () => {}), PROGRESS_MS)
   try {
     onProgress("Loading…")
     for (const { tree, path, url } of plan) {
       at = path
-      add(await (await app.api.write("PUT", url, { body: ndjson(tree), timeout: LOAD_MS, signal })).json())
+      const result = await (await app.api.write("PUT", url, { body: ndjson(tree), timeout: LOAD_MS, signal })).json()
+      add(result)
+      warnings.push(...result.warnings || [])
     }
-    return summary()
+    return [h("p", null, summary()), warnings.map((text) => h("p", { class: "notice" }, visible(text)))]
   } catch (err) {
     add(err instanceof Problem && err.body.loaded)
     throw localError(`${errorMessage(err)} Imported so far: ${summary()}Import again to continue.`)
@@ -138,11 +136,12 @@ export function importDialog(app, path) {
   if (!checkWritable(app)) return
   const box = curlBox(), view = h("div", null), stop = new AbortController()
   const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = checkbox("Replace data and ACLs that differ")
+  const slashes = checkbox("Keep a key such as text/html in one znode (slashes=escape)")
   let trees = /** @type {TreeLine[][]} */ ([]), from = "/", latest = 0, loading = false
   // The state that the visible preview is based on, or "" if there is no preview.
   let previewState = ""
-  // The content of the file if it is a document, and the plan that is shown for it.
-  let content = /** @type {Bytes | undefined} */ (undefined), shownPlan = ""
+  // The content of the file if it is a document, and the write that applies the plan that is shown for it.
+  let content = "", planned = /** @type {import("./document.js").DocumentWrite | null} */ (null)
   let result = /** @type {any[] | null} */ (null)
   const move = (/** @type {string} */ p) => pathMapper(from, to.value)(p)
   const url = (/** @type {TreeLine[]} */ t) => app.api.url("/v1/tree", move(t[0].path), { parents: true, replace: replace.box.checked })
@@ -152,8 +151,10 @@ export function importDialog(app, path) {
     if (!f) return
     const id = ++latest
     trees = []
-    content = undefined
-    shownPlan = ""
+    content = ""
+    planned = null
+    slashes.box.checked = false
+    slashes.element.hidden = true
     fill(view, progress())
     try {
       const read = await readFile(f)
@@ -162,49 +163,49 @@ export function importDialog(app, path) {
         return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.errors.map((m) => h("li", null, `Line ${m.line}: `, visible(m.text))))))
       }
       trees = read.trees
-      content = read.content
+      content = read.content || ""
     } catch (err) {
       if (id !== latest) return
       return fill(view, problemBox(err instanceof Problem ? err : localError(`The file cannot be read: ${err instanceof Error ? err.message : ""}`)))
     }
     replace.element.hidden = !!content
+    slashes.element.hidden = !content.includes("/")
     if (content) return preview()
     from = commonAncestor(trees.map((t) => t[0].path))
     to.value = from === "/" ? path : isBelow(path, from) || isBelow(from, path) ? from : join(path, base(from))
     await preview()
   }
-  /** Shows the plan of a document. Returns its write, or null if there is nothing to apply. @param {Bytes} body */
-  async function previewDocument(body) {
+  async function previewDocument() {
     const id = ++latest, name = file.files?.[0]?.name || "FILE"
-    const write = { path: to.value, body, prune: false, json: /\.json$/i.test(name) }
+    const write = { path: to.value, document: content, json: /\.json$/i.test(name), slashes: slashes.box.checked ? "escape" : "" }
+    clearTimeout(typingTimer)
+    planned = null
     box.say(documentCurl(app, write, name))
     try {
       if (pathError(write.path)) throw localError(pathError(write.path))
       const plan = await planDocument(app, write)
-      const versions = await replacedVersions(app, plan)
-      if (id !== latest) return null
-      shownPlan = JSON.stringify([write.path, plan.changes, versions])
+      if (id !== latest) return
+      if (plan.changes.length) planned = { ...write, base: plan.base }
       fill(view, planView(plan), h("p", { class: "quiet" }, "Znodes that the file does not mention are kept."))
-      // A plan has no ETag if the server did not read the whole subtree.
-      return plan.changes.length ? { ...write, etag: plan.etag || "*" } : null
     } catch (err) {
-      if (id !== latest) return null
-      shownPlan = ""
-      fill(view, problemBox(err, preview))
-      return null
+      if (id === latest) fill(view, problemBox(err, preview))
     }
   }
-  /** Plans again, so that a change elsewhere in the subtree does not fail the import. @param {Bytes} body */
-  async function importDocument(body) {
-    clearTimeout(typingTimer)
-    const reviewed = shownPlan, write = await previewDocument(body)
-    if (!write || stop.signal.aborted) return false
-    if (shownPlan !== reviewed) throw localError("The plan or a value that it replaces has changed, so nothing was written. Check it and import again.")
-    await applyDocument(app, write)
-    return true
+  async function importDocument() {
+    if (!planned) {
+      await previewDocument()
+      throw localError(planned ? "Check the plan, and then import again." : "Cannot import: see the message above.")
+    }
+    try {
+      await applyDocument(app, planned)
+    } catch (err) {
+      if (!describeConflict(err)) throw err
+      await previewDocument()
+      throw localError(`${describeConflict(err)} Check the new plan and import again.`)
+    }
   }
   async function preview() {
-    if (content) await previewDocument(content)
+    if (content && !planned) await previewDocument()
     if (!trees.length) return
     const id = ++latest
     previewState = ""
@@ -228,7 +229,7 @@ export function importDialog(app, path) {
     }
     loading = true
     try {
-      result = [h("p", null, await load(app, plan, (t) => { if (loading) d.showError(t) }, stop.signal))]
+      result = await load(app, plan, (t) => { if (loading) d.showError(t) }, stop.signal)
       result.push(h("p", null, "The file compared with the current tree:"), (await loadPreview()).rows)
     } catch (err) {
       await preview()
@@ -237,22 +238,26 @@ export function importDialog(app, path) {
       loading = false
     }
   }
-  replace.element.hidden = true
+  replace.element.hidden = slashes.element.hidden = true
+  slashes.box.addEventListener("change", previewDocument)
   // The plan follows the typing. Otherwise it would first appear during the click that applies it.
   let typingTimer = 0
   to.addEventListener("input", () => {
     clearTimeout(typingTimer)
-    if (content) typingTimer = window.setTimeout(preview, TYPING_MS)
+    if (!content) return
+    latest++ // a plan in flight is for the previous path
+    planned = null
+    typingTimer = window.setTimeout(preview, TYPING_MS)
   })
   const d = openDialog({
-    title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run: () => (content ? importDocument(content) : run()) }],
+    title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run: () => (content ? importDocument() : run()) }],
     guard: () => (loading ? "The import is running. Znodes already imported will stay." : ""),
     closed: () => {
       stop.abort()
       if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
     },
     body: [field("File", file, "YAML, JSON or an export. Choose a file, or drop it here."),
-      h("div", { onchange: preview }, field("To", to, "The znode that receives the file's top level."), replace.element), view, box.element],
+      h("div", { onchange: preview }, field("To", to, "The znode that receives the file's top level."), replace.element), slashes.element, view, box.element],
   })
 }
 

@@ -1,5 +1,5 @@
-// The editor for a subtree as YAML. It shows the server's plan before saving, removes the keys that the text lacks,
-// and only replaces the state that it read.
+// The editor for a subtree as YAML. It shows the server's plan before saving, and writes only the keys that the user
+// changed or removed.
 
 import { visiblePath } from "../../connection/path.js"
 import { asProblem, errorMessage, Problem } from "../../connection/problems.js"
@@ -7,15 +7,13 @@ import { diffView } from "../../widgets/data/text-diff.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { checkWritable } from "../../widgets/helpers.js"
-import { applyDocument, documentCurl, planDocument, planView } from "../actions/document.js"
+import { applyDocument, describeConflict, documentCurl, planDocument, planView } from "../actions/document.js"
+import { MAX_CHILDREN } from "../znode/children.js"
 import { conflictDialog } from "./conflict.js"
 import { Editor } from "./editor.js"
 
 /** @param {string} text @returns {Draft & {text: string}} */
 const draftOf = (text) => ({ text, bytes: new TextEncoder().encode(text), gzipped: false })
-
-/** Reports whether a write failed because the subtree has changed. @param {unknown} err */
-const isConflict = (err) => ["bad_version", "no_node", "node_exists"].includes(asProblem(err).code)
 
 export class DocumentEditor extends Editor {
   /** Loads the document. If that fails, it shows the error and closes the editor. */
@@ -54,16 +52,17 @@ export class DocumentEditor extends Editor {
     this.title.textContent = "Each key is a znode. Removing a key deletes its znode. Ephemerals are left alone, and comments are not stored."
   }
 
-  /** Ignores the reads of the top znode. Saving detects a change anywhere in the subtree. */
+  /** Ignores the reads of the top znode. Saving detects a change to any edited key. */
   changed() {}
 
   /** Returns the write that saves the text. */
   write() {
-    return { path: this.path, body: this.mine().bytes, prune: true, etag: this.base.etag }
+    return { path: this.path, base: this.base.text || {}, document: this.area.value }
   }
 
   curl() {
-    return [documentCurl(this.app, this.write(), "FILE")]
+    const body = "jq -n --rawfile base OLD.yaml --rawfile document NEW.yaml '{$base, $document}'"
+    return [`${body} | ${documentCurl(this.app, this.write(), "-")}`]
   }
 
   /** Shows the plan and offers to apply it. */
@@ -79,20 +78,20 @@ export class DocumentEditor extends Editor {
     const fail = (err) => {
       if (stop.signal.aborted || this.stopped) return
       dialog.close()
-      if (isConflict(err)) void this.conflict()
+      if (describeConflict(err)) void this.conflict(err)
       else this.showError(err)
     }
     const apply = async () => {
       if (!planned) return
-      const text = this.area.value
       try {
         await applyDocument(this.app, write)
       } catch (err) {
-        if (!isConflict(err) || stop.signal.aborted) throw err
+        if (!describeConflict(err) || stop.signal.aborted) throw err
         return fail(err)
       }
       // Keep any edits that were made during the write.
-      if (!this.stopped && text === this.area.value) this.close()
+      this.base = { ...this.base, ...draftOf(write.document) }
+      if (!this.stopped && write.document === this.area.value) this.close()
     }
     const dialog = openDialog({ title: "Apply changes?", wide: true, body: [body], buttons: [{ label: "Apply", kind: "main", focused: true, run: apply }],
       closed: () => {
@@ -101,13 +100,13 @@ export class DocumentEditor extends Editor {
       } })
     dialog.hold(this.plan(write).then((plan) => {
       planned = plan.changes.length > 0
-      fill(body, planView(plan), planned && diff)
+      fill(body, planView(plan), h("details", null, h("summary", { class: "quiet" }, "Your edits to the text"), diff))
     }, fail))
   }
 
   /** @param {ReturnType<DocumentEditor["write"]>} write */
   async plan(write) {
-    // ETags repeat after a wipe.
+    // The user must see that the cluster was wiped, even if the edited keys look the same.
     if (this.base.epoch !== this.app.api.epoch) throw new Problem({ code: "bad_version" })
     return planDocument(this.app, write)
   }
@@ -117,14 +116,23 @@ export class DocumentEditor extends Editor {
     fill(this.notice, h("p", { class: "problem" }, errorMessage(err)))
   }
 
-  /** Reads the current document and asks how to merge it with the text. */
-  async conflict() {
+  /** Explains a conflict. An ephemeral can cause one, although no version of the text shows it. @param {unknown} err */
+  async explain(err) {
+    const [path] = asProblem(err).body.paths || []
+    const page = path && await this.app.api.get("/v1/children", path, { query: { limit: MAX_CHILDREN, include: "stat" } }).catch(() => null)
+    return page?.children.some((/** @type {Znode} */ c) => c.stat.ephemeral_owner)
+      ? `Nothing was written: ${visiblePath(path)} has changed, or cannot be removed because it has ephemeral children.`
+      : describeConflict(err)
+  }
+
+  /** Reads the current document and asks how to merge it with the text. @param {unknown} [cause] */
+  async conflict(cause) {
     this.busy = true
     try {
-      const theirs = await this.read()
+      const [theirs, reason] = await Promise.all([this.read(), this.explain(cause)])
       if (this.stopped) return
       conflictDialog({ base: this.base.text || "", mine: this.area.value, theirs: theirs.text, binary: false, closed: () => this.dialogClosed(),
-        about: theirs.etag ? "The subtree changed while you were editing. Merge the changes, and then save again."
+        about: theirs.etag ? `${reason} Merge the changes, and then save again.`
           : "The subtree was deleted while you were editing. Saving your version creates it again, without its ACLs.",
         take: () => this.continueFrom(theirs, theirs.text), merge: (text) => this.continueFrom(theirs, text) })
     } catch (err) {
