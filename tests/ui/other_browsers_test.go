@@ -8,7 +8,7 @@ import (
 )
 
 // WebDriver's codes for special keys.
-const enterKey, escapeKey = "\ue006", "\ue00c"
+const tabKey, enterKey, escapeKey = "\ue004", "\ue006", "\ue00c"
 
 // visitor uses the UI with real mouse and key events.
 type visitor struct {
@@ -67,18 +67,25 @@ func TestAJourneyInOtherBrowsers(t *testing.T) {
 	tier.Long(t)
 	for name, start := range map[string]func(*testing.T) webDriver{"Firefox": startFirefox, "WebKit": startWebKit} {
 		t.Run(name, func(t *testing.T) {
-			m := serve(t, nil)
-			put(t, m, "/app/flags/search", "false")
+			s := securedSite(t)
+			s.put("/app/flags/search", "false")
+			url := forbidPrompts(t, s.Member).URL + "/ui/"
 			v := visitor{t, start(t)}
-			v.run(navigate, object{"url": m.URL + "/ui/#/tree/app"})
+			v.run(navigate, object{"url": url + "#/tree/app"})
+			v.see("This cluster requires a login")
+			v.click("Sign in")
+			v.see("You are not signed in.")
+			v.press("root" + tabKey + "secret-of-roo" + enterKey)
+			v.see("Wrong user name or password.")
+			v.press("t" + enterKey)
 			v.see("Live")
 			v.click("Value of /app/flags/search: false")
 			v.press("tr")
-			put(t, m, "/app/db/port", "5432")
+			s.put("/app/db/port", "5432")
 			v.see("5432")
 			v.press("ue" + enterKey)
 			v.see("/app/flags/search saved.")
-			wantData(t, m, "/app/flags/search", "true")
+			s.wantData("/app/flags/search", "true")
 
 			// A menu is only as high as its items.
 			v.click("Options")
@@ -93,14 +100,21 @@ func TestAJourneyInOtherBrowsers(t *testing.T) {
 			v.see("2 to remove, 2 to add")
 			v.press(enterKey)
 			v.see("/app updated in one transaction.")
-			wantData(t, m, "/app/mydb/port", "5432")
+			s.wantData("/app/mydb/port", "5432")
 
 			v.click("Events")
 			v.see("Following /")
-			put(t, m, "/app/mydb/port", "6543")
+			s.put("/app/mydb/port", "6543")
 			v.see("6543")
 			v.click("Cluster")
 			v.see("All members are healthy.")
+
+			v.click("root")
+			v.see("Everyone")
+			v.click("Sign out")
+			v.see("This cluster requires a login")
+			v.run(navigate, object{"url": url + "?again#/tree/app"})
+			v.see("This cluster requires a login")
 		})
 	}
 }

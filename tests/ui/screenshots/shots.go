@@ -47,7 +47,7 @@ func shots() []shot {
 		{name: "flag", url: "#/tree/shop/config/flags/wishlist", act: sees("false")},
 		{name: "yaml", url: "#/tree/shop/config/database", act: editsYAML},
 		{name: "plan", url: "#/tree/shop/config/database", act: func(it *fixture, p *ui.Page) { editsYAML(it, p); p.Press("Control+s"); p.See("to remove") }},
-		{name: "transactions", url: "#/tree/shop/config?tab=history", act: sees("Undo…")},
+		{name: "transactions", url: "#/tree/shop/config?tab=history", act: sees("Undo this change…")},
 		{name: "browse", url: "#/tree?" + open + "&open=/shop/locks&open=/shop/locks/catalog", act: sees("__WRIT__")},
 		{name: "menu", url: tree, act: func(_ *fixture, p *ui.Page) { p.AwaitZnode(); p.Click("button", "More actions") }},
 		{name: "services", url: "#/tree/shop/services/web?" + open, act: sees("10.0.3.7")},

@@ -1,0 +1,50 @@
+package ui
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+)
+
+func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
+	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
+		s := securedSite(t)
+		s.put("/app/greeting", "hello")
+		for _, job := range []string{"sweep", "mail", "report"} {
+			s.send("POST", "/v1/queues/app/jobs", job)
+		}
+		// claim returns the path of an item with the token of its claim.
+		claim := func(worker string) string {
+			var c struct {
+				Path  string
+				Token int64 `json:"fencing_token"`
+			}
+			if err := json.Unmarshal([]byte(s.send("POST", "/v1/claims/app/jobs?ttl=10m", worker)), &c); err != nil {
+				t.Fatal(err)
+			}
+			return fmt.Sprint(c.Path, "?fencing_token=", c.Token)
+		}
+		p := s.open("/app", o)
+		p.See("Queue: 3 ready, 0 running, 0 delayed.")
+		s.send("DELETE", "/v1/claims"+claim("web-1"), "")
+		running := claim("<b>web-2")
+		s.send("DELETE", "/v1/claims"+claim("web-3")+"&delay=1h", "exit status 3")
+		p.See("Queue: 1 ready, 1 running, 1 delayed.", "sweep Running attempt 2 by <b>web-2", "mail Delayed for",
+			"after attempt 1: exit status 3", "report Ready")
+		p.Find("button", "Children of /app/jobs/item-0000000001")
+		p.NotSee("taken")
+		looksRight(p, "a queue in an outline")
+
+		p.Click("link", "jobs")
+		s.send("DELETE", "/v1/queues"+running, "")
+		for i := range 50 {
+			s.send("POST", "/v1/queues/app/jobs", fmt.Sprint("job ", i))
+		}
+		p.See("jobs persistent", "Queue: 51 ready, 0 running, 1 delayed.", "Showing the first 50 of 52")
+		looksRight(p, "a queue")
+		if !o.Keyboard {
+			p.Click("button", "Show more")
+			p.Until("the last item has a state", `/job 49\s*Ready/.test(document.querySelector(".children").textContent)`)
+		}
+	})
+}
