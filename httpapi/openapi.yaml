@@ -4547,7 +4547,8 @@ components:
       in: query
       description: |
         With `escape`, a slash in a key corresponds to `%2F` in the name of its znode, and a write refuses a key that contains
-        `%2F`. Otherwise a write splits such a key into levels, with a warning unless it has `split`.
+        `%2F`. Otherwise a write splits such a key into levels, with a warning unless it has `split`. `escape` also allows
+        the empty key, `..`, and `.` with a mapping.
       schema: {type: string, enum: [split, escape]}
     includeInPlan:
       name: include

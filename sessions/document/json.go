@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -22,11 +23,23 @@ type Format struct {
 // escapedSlash stands for a slash in the name of a znode.
 const escapedSlash = "%2F"
 
-func (f Format) key(path znode.Path) string {
-	if f.EscapedSlashes {
-		return strings.ReplaceAll(path.Name(), escapedSlash, "/")
+// reservedKeys cannot be the names of znodes. Where slashes are escaped, they have the corresponding escapedKeys as names. That
+// applies to "." only if its value is a mapping, which cannot be data.
+var (
+	reservedKeys = []string{ownData, "..", ""}
+	escapedKeys  = []string{"%2E", "%2E%2E", "%00"}
+)
+
+// key returns the key of a znode. If its parent has data, the key "." is taken.
+func (f Format) key(path znode.Path, parentHasData bool) string {
+	name := path.Name()
+	if !f.EscapedSlashes {
+		return name
 	}
-	return path.Name()
+	if i := slices.Index(escapedKeys, name); i >= 0 && (reservedKeys[i] != ownData || !parentHasData) {
+		return reservedKeys[i]
+	}
+	return strings.ReplaceAll(name, escapedSlash, "/")
 }
 
 func (f Format) typeOf(e Entry) znode.Type {
@@ -104,7 +117,7 @@ func (e *jsonEncoder) writeZnode(isTop bool) error {
 		if e.out.Len() > start {
 			e.out.WriteByte(',')
 		}
-		writeJSONString(&e.out, e.format.key(e.rest[0].Path))
+		writeJSONString(&e.out, e.format.key(e.rest[0].Path, z.Data != ""))
 		e.out.WriteByte(':')
 		if err := e.writeZnode(false); err != nil {
 			return err

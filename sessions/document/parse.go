@@ -208,15 +208,17 @@ func (b *Builder) isOtherNumber(n *yaml.Node) bool {
 // splitKey returns the names of the znodes that a key stands for.
 func (b *Builder) splitKey(f field) ([]string, error) {
 	names := strings.Split(f.name, "/")
+	reserved := slices.Index(reservedKeys, f.name)
 	switch escape := b.options.Slashes == EscapeSlashes; {
-	case f.name == "":
-		return nil, yamlfile.ErrorAt(f.key, `invalid key "": a name must not be empty; store such a file as one value`)
-	case escape && strings.Contains(f.name, escapedSlash):
-		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: with slashes=escape, its %s would be read as a slash", f.name, escapedSlash)
+	case f.name == ownData && yamlfile.Resolve(f.value).Kind != yaml.MappingNode:
+	case escape && reserved >= 0:
+		return []string{escapedKeys[reserved]}, nil
+	case escape && (strings.Contains(f.name, escapedSlash) || slices.Contains(escapedKeys, f.name)):
+		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: it is already escaped, so with slashes=escape it would be read as another key", f.name)
 	case escape:
 		return []string{strings.Join(names, escapedSlash)}, nil
-	case slices.Contains(names, "") || len(names) > 1 && (names[0] == "." || names[0] == ".."):
-		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: a slash must be between two names; %s", f.name, escapeAdvice)
+	case slices.Contains(names, "") || slices.Contains(names, "..") || len(names) > 1 && names[0] == ownData:
+		return nil, yamlfile.ErrorAt(f.key, `invalid key %.200q: a slash separates names, which must not be empty, "." or ".."; %s`, f.name, escapeAdvice)
 	case len(names) > 1 && b.options.Slashes != SplitSlashes:
 		b.warn(f.key.Line, "a slash splits a key into two levels, which slashes=split confirms; "+escapeAdvice)
 	}
@@ -254,7 +256,7 @@ func (b *Builder) addMapping(at znode.Path, mapping *yaml.Node) error {
 		onlyData := names[last] == ownData
 		if onlyData {
 			if yamlfile.Resolve(f.value).Kind == yaml.MappingNode {
-				return yamlfile.ErrorAt(f.key, "the key %q holds data, so its value cannot be a mapping", ownData)
+				return yamlfile.ErrorAt(f.key, "the key %q holds data, so its value cannot be a mapping; %s", ownData, escapeAdvice)
 			}
 			names = names[:last]
 		}

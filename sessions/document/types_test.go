@@ -34,10 +34,13 @@ func randomValue(rng *rand.Rand, depth int) any {
 }
 
 func randomMapping(rng *rand.Rand, depth int) map[string]any {
-	keys := []string{"a", "b", "404", "true", "/fonts", "10.0.0.0/8", "<<", "- ?"}
+	keys := []string{"a", "b", "404", "true", "/fonts", "10.0.0.0/8", "<<", "- ?", "", ".."}
 	mapping := make(map[string]any)
 	for range rng.IntN(6) {
 		mapping[keys[rng.IntN(len(keys))]] = randomValue(rng, depth)
+	}
+	if rng.IntN(8) == 0 {
+		mapping["."] = map[string]any{"import": "index.js"}
 	}
 	return mapping
 }

@@ -80,13 +80,15 @@ type yamlEncoder struct {
 
 // encode is Encode for YAML.
 func (e *yamlEncoder) encode(znodes []Entry) ([]byte, error) {
+	var hasData []bool // for the current znode and its ancestors, by level
 	for i := 0; i < len(znodes) && e.out.Len() <= e.limit; i++ {
 		z := znodes[i]
 		level := z.Path.Depth() - znodes[0].Path.Depth()
+		hasData = append(hasData[:level], z.Data != "")
 		hasChildren := i+1 < len(znodes) && znodes[i+1].Path.Depth() > z.Path.Depth()
 		switch {
 		case level > 0:
-			e.writeKey(indent(level-1), quote(e.key(z.Path)))
+			e.writeKey(indent(level-1), quote(e.key(z.Path, hasData[level-1])))
 			if !hasChildren {
 				e.writeValue(level, z)
 				continue

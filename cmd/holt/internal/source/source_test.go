@@ -82,7 +82,7 @@ func TestParseReportsMistakes(t *testing.T) {
 		{"f", "a/b: 1\na:\n  b: 2", "line 3: duplicate key"},
 		{"f", "a:\n- x: 1\n  x: 2", "line 3: duplicate key"},
 		{"f", "{\"a\": {\n},\n\"a\": 2}", "line 3: duplicate key"},
-		{"f", "a: 1\n..: 2", "line 2: invalid path"},
+		{"f", "a: 1\n..: 2", "line 2: invalid key"},
 		{"f", "holt: 1", "reserved"},
 		{"f", "'': 1", "line 1: invalid key"},
 		{"f", ".: {a: 1}", "cannot be a mapping"},
