@@ -3414,6 +3414,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/lastEventId"}
+        - {$ref: "#/components/parameters/WatchPrefer"}
       responses:
         "200":
           description: |
@@ -3474,6 +3475,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/lastEventId"}
+        - {$ref: "#/components/parameters/WatchPrefer"}
       responses:
         "200":
           description: |
@@ -4815,6 +4817,14 @@ components:
       in: header
       description: |
         `wait=<seconds>` is equivalent to the `wait` parameter, and is shortened to at most 300. Other preferences are ignored.
+      schema: {type: string}
+    WatchPrefer:
+      name: Prefer
+      in: header
+      description: |
+        `documents` is for a client that reads the documents at the watched paths again after each message. The stream may
+        then omit transactions that change only ephemeral znodes. It gets 403 if any key is unreadable, and ends when one
+        becomes unreadable. The preference is ignored without `recursive`, with `skip_unreadable`, and by older members.
       schema: {type: string}
     ZnodeReadPrefer:
       name: Prefer
