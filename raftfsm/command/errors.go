@@ -26,7 +26,8 @@ var (
 	ErrEmpty = fmt.Errorf("%w, because its data directory is new and there is no leader: a majority of the members must be running. "+
 		"Start the others; %s", ErrBehind, BootstrapAdvice)
 	// ErrOtherCluster means that this member has no leader, and that a quorum of the voters has another lineage. It wraps ErrBehind.
-	ErrOtherCluster = fmt.Errorf("%w, because its data directory belongs to another cluster than those of a quorum of the voters; see its log", ErrBehind)
+	ErrOtherCluster = fmt.Errorf("%w, because its data directory belongs to another cluster than those of a quorum of the voters; %s",
+		ErrBehind, LastCopyAdvice)
 	// ErrLineageMismatch takes the place of ErrAlone if fewer voters have another lineage. It wraps ErrBehind.
 	ErrLineageMismatch = fmt.Errorf("%w, because there is no leader and the members' data directories belong to different clusters; see its log", ErrBehind)
 	// ErrShuttingDown means that this member is stopping.

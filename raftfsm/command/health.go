@@ -36,9 +36,13 @@ const (
 	CauseLineageMismatch   HealthCause = "lineage_mismatch"   // there is no leader, and fewer voters have another lineage
 )
 
+// LastCopyAdvice says how to save the tree of a member that has outlived its cluster.
+const LastCopyAdvice = "that directory may hold the last copy of the old data: to export it, stop the member, run 'holt recover' on a " +
+	"copy of the directory, start the member on that copy, and run 'holt export' (see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster)"
+
 // The remedies for CauseOtherCluster and CauseLineageMismatch.
 const (
-	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, move its data directory aside, and start it again"
+	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, move its data directory aside, and start it again; " + LastCopyAdvice
 	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
 )
 

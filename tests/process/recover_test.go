@@ -298,3 +298,35 @@ func TestOfflineSubcommandsKeepTheOwnerOfTheDataDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDataOfAWipedClusterIsExportedFromItsObserver(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	if _, err := c.Client(0).Put(t.Context(), "/app", []byte("last copy"), client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	observer := c.NewJoiner(bin, "observer", harness.Env{"HOLT_VOTER": "false"}).Start().Ready()
+	for _, m := range c.Members {
+		m.Kill()
+		m.Wipe()
+	}
+	c.Start()
+	harness.Eventually(t, time.Minute, "the observer's refusal explains the export", func() bool {
+		_, _, body := observer.Get("/v1/znodes/app")
+		return strings.Contains(body, "holt recover") && strings.Contains(body, "holt export")
+	})
+	observer.Kill()
+	rescued := t.TempDir()
+	if err := os.CopyFS(rescued, os.DirFS(observer.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	observer.Dir = rescued
+	recoverFolder(t, observer)
+	observer.Env["HOLT_DATA_DIR"] = rescued
+	delete(observer.Env, "HOLT_JOIN")
+	delete(observer.Env, "HOLT_VOTER")
+	observer.Start().Ready()
+	if code, out := holt(t, "export", "--endpoints", observer.URL); code != 0 || !strings.Contains(out, "last copy") {
+		t.Errorf("holt export exited with %d and printed %q, want the old data", code, out)
+	}
+}
