@@ -5078,7 +5078,7 @@ components:
       schema: {type: string, pattern: '^"c[0-9]+\.[0-9]+"$'}
     Link:
       description: The URL of the next page, if there is one.
-      schema: {type: string, pattern: '^</v1/(children|locks|sessions|watches)[^>]*>; rel="next"$'}
+      schema: {type: string, pattern: '^</v1/(children|locks|queues|sessions|watches)[^>]*>; rel="next"$'}
     Location:
       description: The URL of the znode that was created.
       required: true

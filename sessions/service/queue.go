@@ -138,7 +138,7 @@ func (s *Service) ClaimItem(ctx context.Context, c *Caller, r *ClaimRequest) (*C
 	mark := s.mark(runningMark, r.Label)
 	for n, conflicts := 0, 0; conflicts < maxClaimConflicts; n++ {
 		began := time.Now()
-		res, err := s.attemptClaim(ctx, c, q, r, chainedKey(r.Key, n), mark)
+		res, err := s.attemptClaim(ctx, c, q, r, chainedKey(r.Key, n), mark, conflicts)
 		switch {
 		case err != nil:
 			return nil, err
@@ -170,14 +170,14 @@ func lostRace(res *znode.Result) bool {
 	return res.Code == znode.NoNode || res.Code == znode.NodeExists || res.Code == znode.BadVersion
 }
 
-// attemptClaim selects an item and proposes the claim on it.
-func (s *Service) attemptClaim(ctx context.Context, c *Caller, q *localQueue, r *ClaimRequest, key, mark string) (res *znode.Result, err error) {
-	v, item, _ := s.reserveItem(c, q, false) // An error recurs below, unless this member was only behind.
+// attemptClaim selects an item and proposes the claim on it. conflicts counts the races that the request has lost.
+func (s *Service) attemptClaim(ctx context.Context, c *Caller, q *localQueue, r *ClaimRequest, key, mark string, conflicts int) (res *znode.Result, err error) {
+	v, item, _ := s.reserveItem(c, q, conflicts, false) // An error recurs below, unless this member was only behind.
 	if item == nil {
 		if _, err := s.Latest(ctx, c); err != nil {
 			return nil, err
 		}
-		if v, item, err = s.reserveItem(c, q, true); err != nil {
+		if v, item, err = s.reserveItem(c, q, conflicts, true); err != nil {
 			return nil, err
 		}
 	}

@@ -177,11 +177,11 @@ func (s *Service) findReady(c *Caller, q *localQueue, skip int, contend bool) (v
 }
 
 // reserveItem returns an item for a claim, or nil. Other requests avoid that item until release is called.
-func (s *Service) reserveItem(c *Caller, q *localQueue, contend bool) (View, *znode.Znode, error) {
+func (s *Service) reserveItem(c *Caller, q *localQueue, conflicts int, contend bool) (View, *znode.Znode, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// The only worker of a member takes the items in order.
-	skip := rand.IntN(1 + min(q.spread, spreadPerConflict*len(q.reserved)))
+	// The only worker of a member takes the items in order, until it loses a race.
+	skip := rand.IntN(1 + min(q.spread, spreadPerConflict*(len(q.reserved)+conflicts)))
 	v, name, err := s.findReady(c, q, skip, contend)
 	if name == "" {
 		return v, nil, err

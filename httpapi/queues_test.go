@@ -1,0 +1,302 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+const claimJob = "POST /v1/claims/jobs?ttl=1m"
+
+func claimTarget(c wire.Claim) string {
+	return fmt.Sprintf("%s?fencing_token=%d", c.Path, c.FencingToken)
+}
+
+func (s *server) addJobs(n int) {
+	for i := range n {
+		s.do(fmt.Sprint("POST /v1/queues/jobs\n\n", i)).is(201)
+	}
+}
+
+func (s *server) claim(rest string) wire.Claim {
+	s.t.Helper()
+	return read[wire.Claim](s.do(claimJob + rest).is(200))
+}
+
+func (s *server) jobs() wire.Queue { return read[wire.Queue](s.do("GET /v1/queues/jobs").is(200)) }
+
+// lag makes local reads return the current state from now on.
+func (s *server) lag() {
+	state, _ := s.State()
+	s.Fail(apitest.Faults{Old: state})
+}
+
+func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
+	s.do(claimJob).is(204)
+	added := read[wire.Enqueued](s.do("POST /v1/queues/jobs\n\nsweep").is(201))
+	s.do("POST /v1/znodes" + added.Path + "/input/a?parents=true").is(201)
+	first := s.claim("\n\nhost-1")
+	if first.Path != added.Path || first.ID != added.ID || first.Data != "sweep" || first.Attempt != 1 {
+		t.Fatalf("claim = %+v, want the first attempt of %+v", first, added)
+	}
+	s.do(claimJob).is(204)
+	for range 2 {
+		s.Advance(40 * time.Second)
+		s.do("PUT /v1/claims" + claimTarget(first) + "\nIdempotency-Key: same").is(200)
+	}
+	if q := s.jobs(); q.Running != 1 || q.Items[0].Worker != "host-1" {
+		t.Errorf("after renewals, the queue is %+v, want host-1 to run the item", q)
+	}
+	s.do("DELETE /v1/claims" + claimTarget(first) + "&delay=10s\n\n" + strings.Repeat("€", 100)).is(204)
+	if q := s.jobs(); q.Delayed != 1 || q.Items[0].Reason != strings.Repeat("€", 85) || q.Items[0].Attempt != 1 {
+		t.Errorf("after the return, the queue is %+v, want a delay with a shortened reason", q)
+	}
+	s.do("GET /v1/queues/jobs?wait=1ms").says(`{"path":"/jobs","ready":0}` + "\n")
+	s.Advance(11 * time.Second)
+	second := s.claim("")
+	if second.Attempt != 2 {
+		t.Errorf("attempt = %d, want 2", second.Attempt)
+	}
+	s.do("DELETE /v1/queues" + claimTarget(second)).is(204)
+	s.do("GET /v1/znodes" + added.Path).is(404)
+}
+
+func TestALostClaimChangesNothing(t *testing.T) {
+	s := start(t)
+	s.addJobs(1)
+	lost := claimTarget(s.claim(""))
+	s.Advance(2 * time.Minute)
+	requests := []string{"PUT /v1/claims" + lost, "DELETE /v1/claims" + lost, "DELETE /v1/claims" + lost + "&delay=1s", "DELETE /v1/queues" + lost}
+	for _, request := range requests {
+		s.do(request).fails(404, wire.NoNode)
+	}
+	s.claim("")
+	for _, request := range requests {
+		s.do(request).fails(412, wire.BadVersion)
+	}
+}
+
+func TestInvalidQueueRequestsChangeNothing(t *testing.T) {
+	s := start(t)
+	s.addJobs(1)
+	session := "\nHolt-Session: " + s.open().ID
+	deep := strings.Repeat("/a", znode.MaxPathDepth-1)
+	proposed := s.Proposed()
+	for _, request := range []string{
+		"POST /v1/claims/jobs", "POST /v1/claims/jobs" + session, "POST /v1/claims/jobs?ttl=0s", claimJob + "&wait=1s\nIdempotency-Key: k",
+		"DELETE /v1/queues/jobs/item-0000000000", "DELETE /v1/queues/jobs?fencing_token=1", "GET /v1/queues/jobs?limit=1001",
+		"DELETE /v1/claims/jobs/item-0000000000?fencing_token=1&delay=-1s", "POST /v1/queues" + deep, "PUT /v1/claims" + deep + "/item-0?fencing_token=1",
+	} {
+		s.do(request).fails(400, wire.BadArguments)
+	}
+	if n := s.Proposed() - proposed; n != 0 {
+		t.Errorf("%d transactions were proposed, want none", n)
+	}
+}
+
+func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
+	s := start(t)
+	s.do(claimJob + "\nIdempotency-Key: early").is(204)
+	s.addJobs(3)
+	s.do(claimJob+"\nIdempotency-Key: early").is(204).has("Idempotent-Replayed", "true")
+	s.claim("")
+	const keyed = "\nIdempotency-Key: k"
+	first := s.claim(keyed)
+	for _, status := range []int{200, 204} { // The repeat is planned with another item, and then with none.
+		again := s.claim(keyed)
+		again.ExpiresInMs = first.ExpiresInMs
+		if again != first {
+			t.Errorf("the repeat got %+v, want %+v", again, first)
+		}
+		s.do(claimJob).is(status)
+	}
+	s.do(claimJob+keyed+"\n\nanother label").fails(422, wire.IdempotencyMismatch)
+	s.do("DELETE /v1/claims" + claimTarget(first)).is(204)
+	s.do(claimJob+keyed).fails(404, wire.NoNode)
+	s.claim("")
+}
+
+func TestAClaimContinuesAfterLostRaces(t *testing.T) {
+	s := start(t)
+	s.addJobs(1)
+	s.lag()
+	s.claim("")
+	s.do(claimJob+"\nIdempotency-Key: k").fails(429, wire.Throttled)
+	s.Fail(apitest.Faults{})
+	s.addJobs(2)
+	for range 2 {
+		if c := s.claim("\nIdempotency-Key: k"); c.Path != "/jobs/item-0000000001" {
+			t.Errorf("claim = %+v, want the second item", c)
+		}
+	}
+}
+
+func TestAnEmptyQueueIsConfirmedByAQuorum(t *testing.T) {
+	s := start(t)
+	s.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
+	s.do(claimJob).fails(503, wire.NoLeader)
+}
+
+func TestAClaimWithoutTTLEndsWithItsSession(t *testing.T) {
+	s := start(t)
+	s.addJobs(1)
+	session := s.open()
+	request := "POST /v1/claims/jobs\nIdempotency-Key: k\nHolt-Session: " + session.ID
+	s.do(request).is(200)
+	if q := s.jobs(); q.Running != 1 || q.Items[0].Owner != session.Owner {
+		t.Errorf("queue = %+v, want %s to run the item", q, session.Owner)
+	}
+	s.do("DELETE /v1/sessions/" + session.ID).is(204)
+	s.do(request).fails(410, wire.SessionExpired)
+	s.claim("")
+}
+
+func TestAFullQueueDrainsWithoutLabels(t *testing.T) {
+	s := start(t)
+	s.addJobs(1)
+	s.do("PUT /v1/quotas/jobs\nContent-Type: application/json\n\n" + `{"count":2,"bytes":1,"hard":true}`)
+	s.do("POST /v1/queues/jobs").fails(507, wire.QuotaExceeded)
+	s.claim("\nIdempotency-Key: k\n\nhost-1")
+	c := s.claim("\nIdempotency-Key: k\n\nhost-1")
+	s.do("PUT /v1/claims" + claimTarget(c)).is(200)
+	for range 2 {
+		s.do("DELETE /v1/claims" + claimTarget(c) + "&delay=1s\nIdempotency-Key: r\n\nreason").is(204)
+	}
+	if q := s.jobs(); q.Held != 1 {
+		t.Errorf("queue = %+v, want one held item", q)
+	}
+	s.Advance(2 * time.Second)
+	s.do("DELETE /v1/queues" + claimTarget(s.claim(""))).is(204)
+}
+
+func TestAWorkerSkipsUnreadableItemsAndNeedsNoWritePermission(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/jobs").is(201)
+	s.do("POST /v1/queues/jobs?acl=world:anyone:cdw\n\nhidden").is(201)
+	s.do("POST /v1/queues/jobs?acl=world:anyone:cdr\n\nshown").is(201)
+	if q := s.jobs(); q.Ready != 1 || len(q.Items) != 1 {
+		t.Errorf("queue = %+v, want one item", q)
+	}
+	for attempt := range int64(3) {
+		c := s.claim("")
+		if c.Data != "shown" || c.Attempt != attempt+1 {
+			t.Errorf("claim = %+v, want attempt %d of the readable item", c, attempt+1)
+		}
+		s.do("DELETE /v1/claims" + claimTarget(c) + "&delay=1s").is(204)
+		s.Advance(2 * time.Second)
+	}
+}
+
+// The member's index of ready items must agree with the scan of the status, whatever other clients write.
+func TestAClaimGetsTheFirstReadyItem(t *testing.T) {
+	s := start(t)
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 300 {
+		item := fmt.Sprintf(" /v1/znodes/jobs/item-%02d", random.IntN(30))
+		writes := []string{"PUT" + item + "?parents=true", "PUT" + item + "/taken", "PUT" + item + "/progress", "DELETE" + item + "/taken", "DELETE" + item + "?recursive=true"}
+		s.do(writes[random.IntN(len(writes))])
+		if random.IntN(2) == 0 {
+			continue
+		}
+		items := s.jobs().Items
+		first := slices.IndexFunc(items, func(i wire.QueueItem) bool { return i.State == "ready" })
+		if first < 0 {
+			s.do(claimJob).is(204)
+		} else if got := s.claim("").Path; got != items[first].Path {
+			t.Fatalf("claimed %s, want %s", got, items[first].Path)
+		}
+	}
+}
+
+func TestTheStatusOfALongQueueHasLowerBoundsAndPages(t *testing.T) {
+	s := start(t)
+	for batch := range 41 {
+		var txn znode.Txn
+		for i := range 500 {
+			path := znode.MustPath(fmt.Sprintf("/jobs/item-%02d%03d/taken", batch, i))
+			txn.Ops = append(txn.Ops, znode.Op{Kind: znode.Create, Path: path, Parents: true})
+		}
+		if res, err := s.Propose(t.Context(), &txn); err != nil || res.Code != znode.OK {
+			t.Fatalf("Propose() = %v, %v", res, err)
+		}
+	}
+	q := read[wire.Queue](s.do("GET /v1/queues/jobs?limit=2&after=item-40000").is(200))
+	if !q.LowerBounds || q.Held != 20_000 || len(q.Items) != 2 || q.Next != "item-40002" {
+		t.Errorf("queue = %+v, want at least 20,000 held items and a page of two", q)
+	}
+}
+
+// waitForItems sends n requests, one after the other, and counts those that get 200.
+func (w *world) waitForItems(ctx context.Context, n int, method, target string) *atomic.Int64 {
+	var answered atomic.Int64
+	for range n {
+		r, err := http.NewRequestWithContext(ctx, method, "http://localhost"+target, nil)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		go func() {
+			if res, err := w.clients.Do(r); err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK {
+				answered.Add(1)
+			}
+		}()
+		synctest.Wait()
+	}
+	return &answered
+}
+
+func TestAnItemWakesFewOfAThousandWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newPipes())
+		w.do("create /jobs")
+		proposed := w.Proposed()
+		doomed, kill := context.WithCancel(t.Context())
+		w.waitForItems(doomed, 1, "GET", "/v1/queues/jobs?wait=5m")
+		woken := w.waitForItems(t.Context(), 1000, "GET", "/v1/queues/jobs?wait=5m")
+		kill()
+		time.Sleep(time.Minute + time.Second/3)
+		if n := w.Proposed() - proposed; n != 0 {
+			t.Errorf("idle workers proposed %d transactions, want none", n)
+		}
+		expect := func(after time.Duration, want int64, why string) {
+			t.Helper()
+			time.Sleep(after)
+			synctest.Wait()
+			if got := woken.Swap(0); got != want {
+				t.Errorf("%s: %d workers were woken, want %d", why, got, want)
+			}
+		}
+		w.do("create /jobs/item-0")
+		expect(0, 1, "the first worker was killed")
+		expect(time.Second, 4, "the second is frozen")
+		w.do("create /jobs/item-0/taken")
+		expect(time.Minute, 0, "the item is claimed")
+		w.do("delete /jobs/item-0/taken", "create /jobs/item-1", "create /jobs/other")
+		expect(0, 2, "one item was returned and one added")
+	})
+}
+
+func TestWaitingClaimsGetOneItemEach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newPipes())
+		claimed := w.waitForItems(t.Context(), 10, "POST", "/v1/claims/jobs?wait=30s&ttl=1m")
+		proposed := w.Proposed()
+		w.do("create /jobs", "create /jobs/item-0", "create /jobs/item-1")
+		synctest.Wait()
+		if writes := w.Proposed() - proposed - 3; claimed.Load() != 2 || writes != 2 {
+			t.Errorf("%d claims took %d writes, want 2 and 2", claimed.Load(), writes)
+		}
+	})
+}
