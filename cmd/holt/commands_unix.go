@@ -30,7 +30,7 @@ type unixCommands struct {
 	Elect    runcmd.Elect    `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command while elected leader, or observe an election."`
 	Register runcmd.Register `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Keep an ephemeral znode while a command runs."`
 	Once     runcmd.Once     `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command on at most one host per period, as for a cron job."`
-	Queue    runcmd.Queue    `cmd:"" group:"coordination" help:"Add items to a queue and take them."`
+	Queue    runcmd.Queue    `cmd:"" group:"coordination" help:"Add items to a queue, work on them, and show its state."`
 	Barrier  runcmd.Barrier  `cmd:"" group:"coordination" help:"Wait until a barrier is lifted, or until all participants arrive."`
 
 	Demo demoCmd `cmd:"" group:"tools" help:"Run a demonstration on a temporary cluster."`

@@ -3,19 +3,22 @@ package main
 import (
 	"io"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
+	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
 )
 
 func TestQueueVerbs(t *testing.T) {
 	tryAll(t, []verbCase{
 		{args: "queue put /jobs sweep", out: "/jobs/item-0000000000\n", at: "/jobs/item-0000000000=sweep"},
-		{args: "queue put /jobs - --json", in: "sweep", out: `{"path":"/jobs/item-0000000000"}` + "\n", at: "/jobs/item-0000000000=sweep"},
+		{args: "queue put /jobs - --json", in: "sweep", out: `{"path":"/jobs/item-0000000000","id":4}` + "\n", at: "/jobs/item-0000000000=sweep"},
 		{args: "queue put jobs sweep", exit: cli.ExitUsage, err: "must begin with /"},
 		{args: "queue take /jobs --wait 0s", exit: cli.ExitNotFound, err: "/jobs had no item within 0s"},
 		{args: "queue take /jobs --wait 20ms", exit: cli.ExitNotFound, err: "/jobs had no item within 20ms"},
@@ -238,4 +241,88 @@ func refuseWithoutLeader(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "60")
 	w.WriteHeader(http.StatusServiceUnavailable)
 	_, _ = io.WriteString(w, `{"code":"no_leader"}`)
+}
+
+// awaitIdleWorker waits until a worker has found its queue empty.
+func awaitIdleWorker(t *testing.T, s *clienttest.Server) {
+	t.Helper()
+	processtest.Eventually(t, "the worker waits", func() bool {
+		return slices.ContainsFunc(s.Requests(), func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/queues/") })
+	})
+}
+
+func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `echo "job $(cat) $HOLT_ITEM_ID"; holt set "$HOLT_PATH/progress" half; [ "$HOLT_DATA" = water ]`)
+	_, added := e.run("holt queue put /jobs water --json")
+	_, id, _ := strings.Cut(strings.TrimSuffix(added, "}\n"), `"id":`)
+	status, out := e.run("holt queue work /jobs --wait 0s -- sh program")
+	if status != cli.ExitDone || !strings.Contains(out, "attempt 1 of /jobs/item-0000000000: exit status 1\njob water "+id+"\n") {
+		t.Errorf("got status %d and %q, want 0, a failure and the job %s", status, out, id)
+	}
+	e.run("holt queue put /jobs dust")
+	_, out = e.run("holt queue work /jobs --wait 0s --session-name host-1 -- holt queue status /jobs")
+	if !regexp.MustCompile(`^0 ready, 1 running, 1 delayed, 0 held\n.*\n.*delayed.*exit status 1\n.*running.*host-1\n$`).MatchString(out) {
+		t.Errorf("the status is %q, want the reason of one item and the worker of another", out)
+	}
+}
+
+func TestQueueWorkStopsInOrder(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, program string
+		status        int
+		queue         string
+	}{
+		{"the job succeeds", "kill $worker; sleep 0.3", 0, "1 ready, 0 running, 0 delayed"},
+		{"the job fails", "kill $worker; sleep 0.3; exit 3", 0, "1 ready, 0 running, 1 delayed"},
+		{"a second SIGTERM", "while kill $worker; do sleep 0.1; done", 143, "2 ready, 0 running, 0 delayed"},
+		{"SIGQUIT", "trap 'exit 9' QUIT; kill -QUIT $worker; while :; do sleep 0.1; done", 9, "2 ready, 0 running, 0 delayed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			e := newScriptEnv(t, c.program)
+			e.run("holt queue put /jobs water")
+			status, _ := e.start("env worker=$$ holt queue work /jobs -- sh program").Exit()
+			if _, queue := e.run("holt queue status /jobs"); status != c.status || !strings.HasPrefix(queue, c.queue) {
+				t.Errorf("got status %d and the queue %q, want %d and %q", status, queue, c.status, c.queue)
+			}
+		})
+	}
+}
+
+func TestQueueWorkOutlivesAnOutageAndStopsWhileIdle(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	e.run("holt queue put /jobs water")
+	e.server.Before(func(w http.ResponseWriter, _ *http.Request) {
+		if countChildren(e.server, "/jobs") == 1 {
+			refuseWithoutLeader(w)
+		}
+	})
+	p := e.start("holt queue work /jobs -- cat")
+	p.Await(`(?s)no_leader.*\n.*no_leader`)
+	e.server.Before(nil)
+	p.Await("water")
+	awaitIdleWorker(t, e.server)
+	p.Signal(syscall.SIGTERM)
+	if status, _ := p.Exit(); status != cli.ExitDone {
+		t.Errorf("got status %d and %q, want 0", status, p.Output())
+	}
+}
+
+func TestAProgramThatCannotStartClaimsNothing(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	for name, text := range map[string]string{"bare": "echo\n", "crlf": "#!/bin/sh\r\n", "misspelt": "#!/usr/bin/env pyhton\n"} {
+		e.write(name, text)
+		e.run("chmod +x " + name)
+	}
+	before := e.server.State().Zxid
+	for program, want := range map[string]int{"./missing": 127, "./program": 126, "./bare": 126, "./crlf": 127, "./misspelt": 127} {
+		for _, subcommand := range []string{"take", "work"} {
+			if status, out := e.run("holt queue " + subcommand + " /jobs --wait 0s -- " + program); status != want || e.server.State().Zxid != before {
+				t.Fatalf("%s %s: got status %d and %q, want %d and no write", subcommand, program, status, out, want)
+			}
+		}
+	}
 }

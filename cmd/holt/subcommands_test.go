@@ -75,6 +75,8 @@ var subcommandRows = map[string]subcommandRow{
 	"register":          {args: "/new -- true", session: ignoresSession},
 	"once":              {args: "/new --every 1h -- true", session: ignoresSession},
 	"queue put":         {args: "/jobs second", input: "/jobs -"},
+	"queue work":        {args: "/jobs --wait 0s -- true"},
+	"queue status":      {args: "/jobs", session: ignoresSession},
 	"queue take":        {args: "/jobs --wait 0s"},
 	"barrier raise":     {args: "/new"},
 	"barrier lift":      {args: "/app"},
@@ -573,7 +575,7 @@ func TestWaitingTakeLeavesTheItemOnceTheInheritedSessionHasEnded(t *testing.T) {
 				exit, _, _ := holt(t.Context(), "", strings.Fields("queue take /jobs --session "+id+" "+program)...)
 				status <- exit
 			}()
-			succeed(t, "watch /jobs/line --since 0 --once") // The worker has found the queue empty.
+			awaitIdleWorker(t, s)
 			succeed(t, "session close "+id)
 			item := succeed(t, "queue put /jobs first")
 			if got := <-status; got != want || dataAt(s, item) != "first" || succeed(t, "ls "+item) != "" {

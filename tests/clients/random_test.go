@@ -106,9 +106,7 @@ func runTrial(t *testing.T, way access, seed uint64) {
 
 	create(t, r.direct, "/jobs/item-0000000000")
 	r.drivers[len(r.libraries)].await("took", 1)
-	for _, path := range []string{electionPath, "/jobs/line"} {
-		r.awaitChildren(path, 0)
-	}
+	r.awaitChildren(electionPath, 0)
 	checkOneHolder(t, r.drivers, "elected")
 	for _, d := range r.drivers {
 		r.checkEvents(d)
@@ -153,7 +151,9 @@ func (r *trial) start(way access) {
 		d.send("register", "/services/"+d.language)
 		d.await("subscribed", 1)
 	}
-	r.awaitChildren("/jobs/line", 1)
+	commandLine.eventually("has asked for an item", func() bool {
+		return slices.ContainsFunc(r.cluster.Members, func(m *harness.Member) bool { return m.Sum(`holt_http_requests_total.*/v1/claims.*`) > 0 })
+	})
 	r.converge()
 }
 

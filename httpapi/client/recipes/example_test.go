@@ -47,7 +47,8 @@ func ExampleQueue() {
 			log.Fatal(err)
 		}
 		fmt.Printf("%s\n", job.Data)
-		if err := job.Done(ctx); err != nil {
+		result := client.CreateOp(fmt.Sprint("/results/", job.ID), []byte("done"), client.Making{Parents: true})
+		if err := job.DoneWith(ctx, result); err != nil {
 			log.Fatal(err)
 		}
 	}

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"holt/httpapi/client"
@@ -18,16 +21,18 @@ import (
 const (
 	itemPrefix    = "item-"  // begins the name of every item
 	claimSuffix   = "/taken" // the child of an item that is claimed or held back
-	waitersSuffix = "/line"  // the lock at which workers wait for an item
+	waitersSuffix = "/line"  // the lock at which workers wait if their member does not serve queues
 	// itemPageSize is how many items are listed per request.
 	itemPageSize = 100
+	// itemWait is how long one call waits for an item, before the next takes its place.
+	itemWait = time.Hour
 )
 
 // Queue delivers each item to one worker, roughly in the order in which the items were added.
 //
 // An item is a znode named item-NNNNNNNNNN below the queue's path. A worker claims it by creating the child "taken" with
-// a TTL. When that child expires, the item becomes available again. Idle workers wait at the lock "line", so a new item
-// wakes only the first of them. The version of an item's znode counts its earlier attempts.
+// a TTL. When that child expires, the item becomes available again. A new item wakes one idle worker on each member.
+// The version of an item's znode counts its earlier attempts.
 type Queue struct {
 	// Try makes Take and TakeOnce return ErrEmpty instead of waiting.
 	Try bool
@@ -36,14 +41,22 @@ type Queue struct {
 	// RequiredSession, if not empty, is the public name of another session, such as one that holds a lock. Once it has
 	// ended, Take and TakeOnce fail with SessionExpired instead of taking an item.
 	RequiredSession string
+	// Worker is the label that operators see on the claims of Take. The default is the host name and the process ID.
+	Worker string
 
 	session *client.Session
 	path    string
+	idle    *atomic.Bool // whether the last claim found no item; the next take then begins with a wait, which writes nothing
 }
+
+var defaultWorker = sync.OnceValue(func() string {
+	host, _ := os.Hostname() // The label is only for display.
+	return fmt.Sprintf("%s:%d", host, os.Getpid())
+})
 
 // NewQueue returns the queue at a path, to be used through the given session.
 func NewQueue(s *client.Session, path string) *Queue {
-	return &Queue{session: s, path: strings.TrimSuffix(path, "/")}
+	return &Queue{session: s, path: strings.TrimSuffix(path, "/"), idle: new(atomic.Bool)}
 }
 
 // ErrEmpty means that the queue has no item that is available.
@@ -61,22 +74,34 @@ func Put(ctx context.Context, c *client.Client, path string, data []byte) (strin
 
 // PutWithACL is like Put, and protects the item and any missing parents with an ACL in the format of client.Making.ACL.
 func PutWithACL(ctx context.Context, c *client.Client, path string, data []byte, acl string) (string, error) {
+	item, err := Enqueue(ctx, c, path, data, acl)
+	return item.Path, err
+}
+
+// Enqueue is like PutWithACL, and also returns the item's ID, after which its result can be named. acl may be empty.
+func Enqueue(ctx context.Context, c *client.Client, path string, data []byte, acl string) (wire.Enqueued, error) {
 	how := client.Making{Mode: client.PersistentSequential, Parents: true, ACL: acl}
 	w, err := c.CreateAs(ctx, strings.TrimSuffix(path, "/")+"/"+itemPrefix, data, how)
 	if err != nil {
-		return "", err
+		return wire.Enqueued{}, err
 	}
-	return w.Path, nil
+	return wire.Enqueued{Path: w.Path, ID: w.Stat.Czxid}, nil
 }
 
 // Take waits for an item and claims it for the given time. Unless Item.Done or Item.Extend is called within that time,
 // another worker can take the item, so each item is processed at least once.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
+	if q.RequiredSession == "" {
+		i, err := q.takeWhenReady(ctx, q.idle.Load(), func() (*Item, error) { return q.requestClaim(ctx, within) })
+		if client.CodeOf(err) != client.NoRoute {
+			return i, err
+		}
+	}
 	return q.take(ctx, func(i *Item) error {
 		// If this were cancelled halfway, the item would be blocked until the claim expires.
 		ctx, c := context.WithoutCancel(ctx), q.session.Client()
 		var err error
-		if i.claimTag, err = q.createClaim(ctx, i.Path+claimSuffix, within); err != nil {
+		if i.Token, err = q.createClaim(ctx, i.Path+claimSuffix, within); err != nil {
 			return err
 		}
 		z, err := c.Get(ctx, i.Path, client.Local)
@@ -84,15 +109,98 @@ func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 			return err
 		}
 		i.Data = z.Data
+		i.ID = z.Stat.Czxid
 		i.Attempt = countAttempt(ctx, c, z)
 		return nil
 	})
 }
 
+// takeWhenReady calls claim, and again whenever an item is ready, until it returns an item. With idle, it waits first.
+func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func() (*Item, error)) (*Item, error) {
+	for ; ctx.Err() == nil; idle = true {
+		if idle {
+			if err := q.awaitReady(ctx); err != nil {
+				return nil, err
+			}
+		}
+		i, err := claim()
+		q.idle.Store(i == nil && err == nil)
+		if i != nil || err != nil {
+			return i, err
+		}
+		if q.Try {
+			return nil, q.emptyError()
+		}
+	}
+	return nil, context.Cause(ctx)
+}
+
+func (q *Queue) emptyError() error { return fmt.Errorf("%s: %w", q.path, ErrEmpty) }
+
+// awaitReady waits until an item is ready, or until the session is lost. With Try, it returns ErrEmpty instead of waiting.
+func (q *Queue) awaitReady(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-q.session.Lost():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	wait := itemWait
+	if q.Try {
+		wait = 0
+	}
+	for {
+		switch ready, err := q.session.Client().AwaitItem(ctx, q.path, wait); {
+		case err != nil:
+			return cmp.Or(q.session.Err(), context.Cause(ctx), err)
+		case ready:
+			return nil
+		case q.Try:
+			return q.emptyError()
+		}
+	}
+}
+
+// requestClaim asks a member for an item, and returns nil if there is none. The request is never cancelled, because its item
+// would be blocked until the claim expires. If it outlasts ctx by more than a moment, its item is returned in the background.
+func (q *Queue) requestClaim(ctx context.Context, ttl time.Duration) (*Item, error) {
+	var item *Item
+	done := make(chan error, 1)
+	how := client.ClaimOptions{TTL: ttl, Worker: cmp.Or(q.Worker, defaultWorker()), ACL: q.ACL}
+	go func() {
+		claim, err := q.session.Client().ClaimItem(context.WithoutCancel(ctx), q.path, how)
+		if claim != nil {
+			item = &Item{Path: claim.Path, ID: claim.ID, Data: claim.Data, Attempt: claim.Attempt, Token: claim.Token, queue: q}
+		}
+		done <- ignoreCode(err, client.NoNode) // The claim expired before its response was repeated.
+	}()
+	select {
+	case err := <-done:
+		return item, err
+	case <-ctx.Done():
+	}
+	grace, cancel := cleanup.Context(ctx)
+	defer cancel()
+	select {
+	case err := <-done:
+		return item, err
+	case <-grace.Done():
+	}
+	go func() {
+		if <-done == nil && item != nil {
+			_ = item.Return(context.WithoutCancel(ctx)) // Otherwise the claim expires.
+		}
+	}()
+	return nil, context.Cause(ctx)
+}
+
 // countAttempt returns the number of the attempt for an item that has just been claimed. From the second attempt on, it
 // rewrites the item to increase its version. Counting at the start includes attempts whose worker crashed.
 func countAttempt(ctx context.Context, c *client.Client, item *client.Znode) int {
-	if item.Stat.Cversion <= 1 { // this claim is the first child that the item has had
+	if item.Stat.Cversion <= item.Stat.NumChildren { // no earlier claim has been deleted
 		return 1
 	}
 	// An attempt changes the item's children at most four times. That gives a lower bound for workers without
@@ -100,7 +208,7 @@ func countAttempt(ctx context.Context, c *client.Client, item *client.Znode) int
 	const maxChildChanges = 4
 	earlier := max(1, item.Stat.Cversion/maxChildChanges)
 	if w, err := c.Put(ctx, item.Path, item.Data, client.Tag(item.Tag)); err == nil {
-		earlier = max(earlier, w.Stat.Version)
+		earlier = w.Stat.Version
 	}
 	return int(earlier) + 1
 }
@@ -114,35 +222,36 @@ func (q *Queue) TakeOnce(ctx context.Context) (*Item, error) {
 			return err
 		}
 		i.Data = z.Data
-		if q.RequiredSession == "" {
+		i.ID = z.Stat.Czxid
+		remove := client.DeleteOp(i.Path, client.Tag(z.Tag))
+		switch {
+		case z.Stat.NumChildren > 0:
+			remove.Recursive = true
+			_, err = q.applyIfAlive(ctx, client.CheckOp(i.Path+claimSuffix, client.CreateOnly()), remove)
+		case q.RequiredSession != "":
+			_, err = q.applyIfAlive(ctx, remove)
+		default:
 			_, err = q.session.Client().Delete(ctx, i.Path, client.Tag(z.Tag))
-		} else {
-			_, err = q.applyIfAlive(ctx, client.DeleteOp(i.Path, client.Tag(z.Tag)))
 		}
 		return err
 	})
 }
 
-// createClaim creates the znode that claims an item, and returns its ETag.
-func (q *Queue) createClaim(ctx context.Context, path string, ttl time.Duration) (string, error) {
-	how := client.Making{Mode: client.PersistentWithTTL, TTL: ttl, ACL: q.ACL}
-	if q.RequiredSession == "" {
-		w, err := q.session.Client().CreateAs(ctx, path, nil, how)
-		if err != nil {
-			return "", err
-		}
-		return w.Tag, nil
-	}
-	done, err := q.applyIfAlive(ctx, client.CreateOp(path, nil, how))
+// createClaim creates the znode that claims an item, and returns its fencing token.
+func (q *Queue) createClaim(ctx context.Context, path string, ttl time.Duration) (uint64, error) {
+	done, err := q.applyIfAlive(ctx, client.CreateOp(path, nil, client.Making{Mode: client.PersistentWithTTL, TTL: ttl, ACL: q.ACL}))
 	if err != nil {
-		return "", err
+		return 0, err
 	}
-	return (&wire.Stat{Czxid: done.Zxid}).Tag(), nil
+	return done.Zxid, nil
 }
 
-// applyIfAlive applies op in one transaction with the check of RequiredSession.
-func (q *Queue) applyIfAlive(ctx context.Context, op wire.Op) (*client.TxnDone, error) {
-	return q.session.Client().Txn(ctx, []wire.Op{op, {Op: "check_session", Owner: q.RequiredSession}})
+// applyIfAlive applies ops in one transaction with the check of RequiredSession, if there is one.
+func (q *Queue) applyIfAlive(ctx context.Context, ops ...wire.Op) (*client.TxnDone, error) {
+	if q.RequiredSession != "" {
+		ops = append(ops, wire.Op{Op: "check_session", Owner: q.RequiredSession})
+	}
+	return q.session.Client().Txn(ctx, ops)
 }
 
 // isConflict reports whether a request failed because another worker changed the item first.
@@ -153,17 +262,18 @@ func isConflict(err error) bool {
 
 // take returns the first item for which claim succeeds, and waits if there is none.
 func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error) {
-	i, _, err := q.claimFirst(ctx, claim)
-	if i != nil || err != nil {
+	i, err := q.takeWhenReady(ctx, false, func() (*Item, error) {
+		i, _, err := q.claimFirst(ctx, claim)
+		return i, err
+	})
+	if client.CodeOf(err) != client.NoRoute {
 		return i, err
 	}
-	if q.Try {
-		return nil, fmt.Errorf("%s: %w", q.path, ErrEmpty)
+	for {
+		if i, err := q.takeInTurn(ctx, claim); i != nil || err != nil {
+			return i, err
+		}
 	}
-	for i == nil && err == nil {
-		i, err = q.takeInTurn(ctx, claim)
-	}
-	return i, err
 }
 
 // takeInTurn waits behind the other workers and then for an item. It returns neither an item nor an error if it loses its
@@ -206,11 +316,14 @@ func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item,
 		case zxid == 0:
 			zxid = page.Zxid
 		}
-		free := slices.DeleteFunc(page.Children, func(c client.Child) bool { return c.Stat.NumChildren > 0 })
+		free, next, err := q.readyItems(ctx, page, query.After)
+		if err != nil {
+			return nil, 0, err
+		}
 		for len(free) > 0 {
 			// Workers that lost a race spread out, so that they do not collide again at the next item.
 			n := rand.IntN(min(len(free), 1+2*conflicts))
-			i := &Item{Path: q.path + "/" + free[n].Name, queue: q}
+			i := &Item{Path: free[n], queue: q}
 			if ctx.Err() != nil {
 				return nil, 0, context.Cause(ctx)
 			}
@@ -223,10 +336,34 @@ func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item,
 			conflicts++
 			free = slices.Delete(free, n, n+1)
 		}
-		if query.After = page.Next; page.Next == "" {
+		if query.After = next; next == "" {
 			return nil, zxid, nil
 		}
 	}
+}
+
+// readyItems returns the paths of the unclaimed items in a page that follows after, and the name that the next page follows.
+// Only a member that serves queues can tell a claim from the other children of an item without a request for each.
+func (q *Queue) readyItems(ctx context.Context, page *client.Page, after string) (paths []string, next string, err error) {
+	for _, child := range page.Children {
+		if child.Stat != nil && child.Stat.NumChildren == 0 {
+			paths = append(paths, q.path+"/"+child.Name)
+		}
+	}
+	if len(paths) == len(page.Children) {
+		return paths, page.Next, nil
+	}
+	status, err := q.session.Client().QueueStatus(ctx, q.path, after, client.Local)
+	if err != nil {
+		return paths, page.Next, ignoreCode(err, client.NoRoute)
+	}
+	paths = nil
+	for _, item := range status.Items {
+		if item.State == "ready" {
+			paths = append(paths, item.Path)
+		}
+	}
+	return paths, status.Next, nil
 }
 
 // awaitItem waits until an item may have become available after the given zxid, or until the turn is lost.

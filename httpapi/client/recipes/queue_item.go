@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,53 +21,85 @@ type Item struct {
 	Data []byte
 	// Attempt counts how often Queue.Take has delivered the item, including this time. It is 0 after Queue.TakeOnce.
 	Attempt int
+	// ID is the item's czxid. Unlike its path, it is never used again, so it can name a result.
+	ID uint64
+	// Token is the fencing token of the claim. It is 0 after Queue.TakeOnce.
+	Token uint64
 
-	queue    *Queue
-	claimTag string // the ETag of the znode that holds this worker's claim
+	queue *Queue
+}
+
+// maxBackoff is the time at which Item.Backoff stops doubling.
+const maxBackoff = 5 * time.Minute
+
+// Backoff returns a delay for an item that has failed. It starts at initial and doubles with each attempt, up to 5 minutes.
+func (i *Item) Backoff(initial time.Duration) time.Duration {
+	delay := initial
+	for n := i.Attempt; n > 1 && delay > 0 && delay < maxBackoff; n-- {
+		delay = min(2*delay, maxBackoff)
+	}
+	return delay
 }
 
 // ErrTaken means that the claim on an item has expired, so another worker may be processing it or may have done so.
 var ErrTaken = errors.New("the claim on this item has expired")
 
-// Done removes the item from its queue. If the claim has expired, it returns ErrTaken and leaves the item alone.
+// Done removes the item and its children. If the claim has expired, it returns ErrTaken and leaves the item alone.
 func (i *Item) Done(ctx context.Context) error {
-	_, err := i.releaseWith(ctx, client.DeleteOp(i.Path, client.Any()))
+	_, err := i.removeWith(ctx)
+	return err
+}
+
+// DoneWith is like Done, and applies ops in the same transaction, so that a result is recorded exactly once. If that
+// transaction is rejected, the item is delayed by Backoff(time.Second). In Problem.Failed, the ops are counted from 1.
+func (i *Item) DoneWith(ctx context.Context, ops ...wire.Op) error {
+	_, err := i.removeWith(ctx, ops...)
+	if client.CodeOf(err) != "" && !client.IsOutage(err) {
+		_ = i.Fail(ctx, i.Backoff(time.Second), err.Error()) // Otherwise the claim expires.
+	}
 	return err
 }
 
 // Extend renews the claim for the time that was passed to Queue.Take.
 func (i *Item) Extend(ctx context.Context) error {
-	w, err := i.queue.session.Client().Put(ctx, i.Path+claimSuffix, nil, client.Tag(i.claimTag))
-	if err == nil {
-		i.claimTag = w.Tag
+	c := i.queue.session.Client()
+	err := c.RenewClaim(ctx, i.Path, i.Token)
+	if client.CodeOf(err) == client.NoRoute {
+		_, err = c.Txn(ctx, []wire.Op{{Op: "set", Path: i.Path + claimSuffix, Czxid: &i.Token, Data: new("")}})
 	}
 	return i.claimError(err)
 }
 
 // Return makes the item available again at once, at its old position. For an item that failed, use ReturnAfter.
-func (i *Item) Return(ctx context.Context) error {
-	ctx, cancel := cleanup.Context(ctx)
-	defer cancel()
-	_, err := i.queue.session.Client().Delete(ctx, i.Path+claimSuffix, client.Tag(i.claimTag))
-	return i.claimError(err)
-}
+func (i *Item) Return(ctx context.Context) error { return i.Fail(ctx, 0, "") }
 
 // ReturnAfter gives up the claim and makes the item available again after a delay. Workers take later items in the
 // meantime, so an item that keeps failing does not block the queue.
 func (i *Item) ReturnAfter(ctx context.Context, delay time.Duration) error {
-	if delay < time.Millisecond {
-		return i.Return(ctx)
-	}
+	return i.Fail(ctx, delay, "")
+}
+
+// Fail is like ReturnAfter, with a reason that operators see during the delay.
+func (i *Item) Fail(ctx context.Context, delay time.Duration, reason string) error {
 	ctx, cancel := cleanup.Context(ctx)
 	defer cancel()
-	hold := client.Making{Mode: client.PersistentWithTTL, TTL: delay.Truncate(time.Millisecond), ACL: i.queue.ACL}
-	_, err := i.releaseWith(ctx, client.CreateOp(i.Path+claimSuffix, nil, hold))
+	delay = max(0, delay.Truncate(time.Millisecond))
+	err := i.queue.session.Client().ReturnItem(ctx, i.Path, i.Token, delay, reason)
+	if client.CodeOf(err) != client.NoRoute {
+		return i.claimError(err)
+	}
+	var ops []wire.Op
+	if delay > 0 {
+		hold := client.Making{Mode: client.PersistentWithTTL, TTL: delay, ACL: i.queue.ACL}
+		ops = append(ops, client.CreateOp(i.Path+claimSuffix, nil, hold))
+	}
+	_, err = i.releaseWith(ctx, ops...)
 	return err
 }
 
 // MoveTo atomically moves the item to the end of another queue, such as a dead-letter queue, and returns its new path.
-// Its attempts are counted from 1 again. The item keeps its ACL. If the caller cannot copy the ACL, because password
-// hashes are hidden from callers without admin permission, the item becomes accessible only to the caller.
+// Its attempts are counted from 1 again. It loses its children and keeps its ACL. If the caller cannot copy the ACL, because
+// password hashes are hidden from callers without admin permission, the item becomes accessible only to the caller.
 func (i *Item) MoveTo(ctx context.Context, queue string) (string, error) {
 	c, queue := i.queue.session.Client(), strings.TrimSuffix(queue, "/")
 	acl, err := c.ACL(ctx, i.Path, client.Local)
@@ -77,20 +110,19 @@ func (i *Item) MoveTo(ctx context.Context, queue string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	ops = append(ops, client.DeleteOp(i.Path, client.Any()))
 	create := client.CreateOp(queue+"/"+itemPrefix, i.Data, client.Making{Mode: client.PersistentSequential})
 	if create.ACL, err = json.Marshal(acl.ACL); err != nil {
 		return "", err
 	}
-	done, err := i.releaseWith(ctx, append(ops, create)...)
+	done, err := i.removeWith(ctx, append(ops, create)...)
 	if errors.Is(err, client.InvalidACL) {
 		create.ACL = json.RawMessage(`[{"scheme":"auth","id":"","perms":"cdrwa"}]`)
-		done, err = i.releaseWith(ctx, append(ops, create)...)
+		done, err = i.removeWith(ctx, append(ops, create)...)
 	}
 	if err != nil {
 		return "", err
 	}
-	return done.Results[len(done.Results)-1].Path, nil
+	return done.Results[1+len(ops)].Path, nil
 }
 
 // ensureQueue creates a queue unless it exists. The queue has an op of its own, so that it does not get the item's ACL. If
@@ -107,11 +139,46 @@ func (i *Item) ensureQueue(ctx context.Context, queue string) (deferred []wire.O
 	return nil, ignoreCode(err, client.NodeExists)
 }
 
+// removeWith deletes the claim, applies ops, and deletes the item with its children, in one transaction. The history counts
+// an item as consumed only if its delete is not recursive, so that is the last resort.
+func (i *Item) removeWith(ctx context.Context, ops ...wire.Op) (*client.TxnDone, error) {
+	remove := []wire.Op{{Op: "delete", Path: i.Path, Czxid: &i.ID}}
+	blockedByChildren := func(err error) bool { return isConflict(err) && failedOp(err) > len(ops) }
+	done, err := i.releaseWith(ctx, slices.Concat(ops, remove)...)
+	if !blockedByChildren(err) {
+		return done, err
+	}
+	if page, err := i.queue.session.Client().Children(ctx, i.Path, client.ChildrenQuery{Limit: itemPageSize}); err == nil {
+		var children []wire.Op
+		for _, child := range page.Children {
+			if path := i.Path + "/" + child.Name; path != i.Path+claimSuffix { // The check is for members that require a precondition.
+				children = append(children, client.CheckOp(path, client.Exists()), wire.Op{Op: "delete", Path: path, Recursive: true})
+			}
+		}
+		if done, err := i.releaseWith(ctx, slices.Concat(ops, children, remove)...); !blockedByChildren(err) {
+			return done, err
+		}
+	}
+	remove[0].Recursive = true
+	return i.releaseWith(ctx, slices.Concat(ops, remove)...)
+}
+
 // releaseWith deletes the claim and applies ops in the same transaction.
 func (i *Item) releaseWith(ctx context.Context, ops ...wire.Op) (*client.TxnDone, error) {
-	release := client.DeleteOp(i.Path+claimSuffix, client.Tag(i.claimTag))
+	release := wire.Op{Op: "delete", Path: i.Path + claimSuffix, Czxid: &i.Token}
 	done, err := i.queue.session.Client().Txn(ctx, append([]wire.Op{release}, ops...))
-	return done, i.claimError(err)
+	if failedOp(err) == 0 {
+		err = i.claimError(err)
+	}
+	return done, err
+}
+
+// failedOp returns the index of the op that caused the rejection of a transaction, or -1.
+func failedOp(err error) int {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Problem.Failed != nil {
+		return *e.Problem.Failed
+	}
+	return -1
 }
 
 // claimError turns a conflict into ErrTaken.

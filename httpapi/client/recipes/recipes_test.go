@@ -396,9 +396,10 @@ func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	must(t, i.Done(ctx))
 }
 
-// A new item must not wake every waiter.
+// A new item must not wake every waiter, even if the member does not serve queues.
 func TestNewItemWakesOneWaiter(t *testing.T) {
 	s, c := cluster(t)
+	s.Before(withoutQueueRoutes)
 	ctx := testContext(t)
 	const waiting = 20
 	got := make(chan string, waiting)
@@ -454,7 +455,7 @@ func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 		}
 		ctx, giveUp := context.WithCancel(testContext(t))
 		s.Before(func(_ http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodDelete || strings.HasSuffix(r.URL.Path, claimSuffix) {
+			if r.Method == http.MethodDelete || r.URL.Path == "/v1/claims/jobs" {
 				giveUp()
 			}
 		})
@@ -548,7 +549,7 @@ func TestWaitingWorkerLearnsThatItsSessionWasKilled(t *testing.T) {
 	var killer sync.WaitGroup
 	defer killer.Wait()
 	killer.Go(func() {
-		isWatch := func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/znodes/queue/line/") }
+		isWatch := func(r *http.Request) bool { return r.URL.Path == "/v1/queues/queue" }
 		for !slices.ContainsFunc(server.Requests(), isWatch) && ctx.Err() == nil {
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -566,7 +567,8 @@ func TestCanceledWorkerDoesNotWaitForAnOutageToEnd(t *testing.T) {
 	defer cancel()
 	outage, endOutage := context.WithTimeout(t.Context(), 20*time.Second)
 	defer endOutage()
-	server.Before(func(_ http.ResponseWriter, r *http.Request) {
+	server.Before(func(w http.ResponseWriter, r *http.Request) {
+		withoutQueueRoutes(w, r)
 		switch {
 		case r.URL.Path == "/v1/watch":
 			cancel()

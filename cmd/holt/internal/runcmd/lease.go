@@ -47,6 +47,8 @@ type lease struct {
 	env   []string             // variables that describe the lease to the program
 	// finish, if not nil, is called with the program's error after it has exited, and returns the subcommand's error.
 	finish func(ctx context.Context, runErr error) error
+	// options change how the program is started.
+	options []func(*leash.Command)
 	// beforeTerm, if not nil, delays the first SIGTERM for the program. See delayTerm.
 	beforeTerm func(context.Context)
 }
@@ -69,7 +71,7 @@ func (l *lease) run(ctx context.Context, s *client.Session, args, env []string) 
 		}
 		return remaining
 	}
-	interrupted, err = runDraining(ctx, args, env, left, s.Timeout, l.beforeTerm)
+	interrupted, err = runDraining(ctx, args, env, left, s.Timeout, l.beforeTerm, l.options...)
 	if errors.Is(err, errLeaseLost) {
 		left() // holt may have been suspended since the last call.
 		if why := cause.Load(); why != nil {
@@ -243,7 +245,7 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 
 // runDraining is like runProgram, but calls beforeTerm, unless it is nil, before it forwards the first SIGTERM.
 func runDraining(ctx context.Context, args, env []string, left func() time.Duration, length time.Duration,
-	beforeTerm func(context.Context)) (interrupted bool, err error) {
+	beforeTerm func(context.Context), options ...func(*leash.Command)) (interrupted bool, err error) {
 	c, err := supervisedCommand(args, env)
 	if err != nil {
 		return false, notRun(err)
@@ -261,6 +263,9 @@ func runDraining(ctx context.Context, args, env []string, left func() time.Durat
 		var stop func()
 		c.Signals, stop = delayTerm(ctx, signals, beforeTerm)
 		defer stop()
+	}
+	for _, option := range options {
+		option(c)
 	}
 	r, err := leash.Run(c)
 	var notStarted *leash.NotRun

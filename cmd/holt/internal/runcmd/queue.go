@@ -21,8 +21,10 @@ import (
 )
 
 type Queue struct {
-	Put  queuePutCmd  `cmd:"" help:"Add an item to the end of a queue and print its path."`
-	Take queueTakeCmd `cmd:"" help:"Wait for an item and print it, or run a command for it."`
+	Put    queuePutCmd    `cmd:"" help:"Add an item to the end of a queue and print its path."`
+	Take   queueTakeCmd   `cmd:"" help:"Wait for an item and print it, or run a command for it."`
+	Work   queueWorkCmd   `cmd:"" exits:"124,125,126,127" help:"Run a command for one item after another."`
+	Status queueStatusCmd `cmd:"" help:"Show how many items are waiting, which workers run which, and why items are delayed."`
 }
 
 type queuePutCmd struct {
@@ -40,14 +42,15 @@ func (cmd *queuePutCmd) Run(ctx context.Context, con *cli.Console, c *client.Cli
 	if err != nil {
 		return err
 	}
-	path, err := recipes.PutWithACL(ctx, cmd.Keyed(c), cmd.Path, data, string(cmd.ACL))
+	item, err := recipes.Enqueue(ctx, cmd.Keyed(c), cmd.Path, data, string(cmd.ACL))
 	if err != nil {
 		return cmd.Advise(err)
 	}
-	return con.Report(map[string]string{"path": path}, "%s\n", path)
+	return con.Report(item, "%s\n", item.Path)
 }
 
-type queueTakeCmd struct {
+// takeFlags are the flags and the steps that take and work share.
+type takeFlags struct {
 	cli.ClientFlags
 	cli.SessionFlags
 	cli.ACLFlags
@@ -57,9 +60,14 @@ type queueTakeCmd struct {
 	DeadLetter  string         `placeholder:"PATH" completes:"znode" help:"Move an item to this queue after its last attempt. By default an item is retried forever."`
 	MaxAttempts *int           `placeholder:"N" help:"With --dead-letter: the number of attempts for each item (default 5)."`
 	Path        string         `arg:"" help:"The znode of the queue. It does not have to exist." completes:"znode"`
-	Command     cli.Program    `arg:"" optional:"" name:"cmd" help:"The command to run for the item, after --."`
 
-	inherited string // the public name of the session in --session
+	inherited  string // the public name of the session in --session
+	subcommand string // for messages
+}
+
+type queueTakeCmd struct {
+	takeFlags
+	Command cli.Program `arg:"" optional:"" name:"cmd" help:"The command to run for the item, after --."`
 }
 
 // Help returns the detailed help text.
@@ -69,26 +77,42 @@ is lost if the reader dies. The exit status is 3 if no item arrived within --wai
 
 With CMD, the item is removed only if CMD exits with status 0, so delivery is at least once. If CMD fails, the item is
 held back for --backoff while later items are processed. If holt is killed, the item becomes available again after the
-session timeout. HOLT_PATH holds the item's path and HOLT_ATTEMPT the number of this attempt, starting at 1. HOLT_DATA
-holds the data, unless it contains NUL bytes or is longer than 64 KiB.
+session timeout. HOLT_PATH holds the item's path, HOLT_ITEM_ID its ID, and HOLT_ATTEMPT the number of this attempt,
+starting at 1. HOLT_DATA holds the data, unless it contains NUL bytes or is longer than 64 KiB.
 ` + runHelp
 }
 
 // Run takes an item.
 func (cmd *queueTakeCmd) Run(ctx context.Context, con *cli.Console, c *client.Client) error {
+	cmd.subcommand = "queue take"
 	if err := cmd.checkFlags(); err != nil {
 		return err
 	}
 	if len(cmd.Command) == 0 {
+		if cmd.DeadLetter != "" {
+			return cli.Usagef("--dead-letter requires a command")
+		}
 		return cmd.takeAndPrint(ctx, con, c)
 	}
-	claim := func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
-		return cmd.claimItem(ctx, c, s, con)
-	}
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
+	return cmd.runWithItem(ctx, cmd.Command, func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
+		l, _, err := cmd.claimItem(ctx, c, s, con, func(ctx context.Context) bool { return ctx.Err() != nil })
+		return l, err
+	})
 }
 
-func (cmd *queueTakeCmd) checkFlags() error {
+// runWithItem checks a program, and then runs it with the lease that claim returns.
+func (cmd *takeFlags) runWithItem(ctx context.Context, args []string, claim func(context.Context, *client.Client, *client.Session) (*lease, error)) error {
+	if err := checkProgram(args); err != nil {
+		return err
+	}
+	return cmd.runWithLease(ctx, &cmd.ClientFlags, args, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
+}
+
+func (cmd *takeFlags) warn(con *cli.Console, err error) {
+	fmt.Fprintln(con.Err, cli.FormatError(cmd.subcommand, err))
+}
+
+func (cmd *takeFlags) checkFlags() error {
 	switch {
 	case cmd.Backoff < 0:
 		return cli.Usagef("--backoff cannot be negative")
@@ -96,8 +120,8 @@ func (cmd *queueTakeCmd) checkFlags() error {
 		return cli.Usagef("--max-attempts must be at least 1 and requires --dead-letter")
 	case cmd.DeadLetter == "":
 		return nil
-	case len(cmd.Command) == 0:
-		return cli.Usagef("--dead-letter requires a command")
+	case !strings.HasPrefix(cmd.DeadLetter, "/"):
+		return cli.Usagef("--dead-letter must begin with /")
 	case strings.TrimSuffix(cmd.DeadLetter, "/") == strings.TrimSuffix(cmd.Path, "/"):
 		return cli.Usagef("--dead-letter must name a different queue")
 	}
@@ -126,7 +150,7 @@ func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *cli.Console, c *
 
 // findInherited looks up the session in --session. The subcommand waits and runs its program with a session of its own,
 // but takes an item only while both are alive.
-func (cmd *queueTakeCmd) findInherited(ctx context.Context, c *client.Client) error {
+func (cmd *takeFlags) findInherited(ctx context.Context, c *client.Client) error {
 	if cmd.Session == "" {
 		return nil
 	}
@@ -141,16 +165,19 @@ func (cmd *queueTakeCmd) findInherited(ctx context.Context, c *client.Client) er
 	return nil
 }
 
-func (cmd *queueTakeCmd) queue(s *client.Session) *recipes.Queue {
+func (cmd *takeFlags) queue(s *client.Session) *recipes.Queue {
 	q := recipes.NewQueue(s, cmd.Path)
 	q.ACL = string(cmd.ACL)
+	q.Worker = cmd.SessionName
 	q.RequiredSession = cmd.inherited
 	q.Try = cmd.Wait != nil && *cmd.Wait == 0
 	return q
 }
 
+var errNoItem = errors.New("no item")
+
 // explainEmpty replaces the error of a take that found no item within --wait.
-func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, c *client.Client, err error) error {
+func (cmd *takeFlags) explainEmpty(ctx context.Context, c *client.Client, err error) error {
 	switch {
 	case errors.Is(err, recipes.ErrEmpty):
 	case err == nil, !waitElapsed(ctx), errors.Is(err, client.OutcomeUnknown):
@@ -163,7 +190,7 @@ func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, c *client.Client, err
 			return finalError{err}
 		}
 	}
-	return cli.WithStatus(fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), cli.ExitNotFound)
+	return cli.WithStatus(fmt.Errorf("%s had %w within %s", cmd.Path, errNoItem, *cmd.Wait), cli.ExitNotFound)
 }
 
 // print prints the item's data unchanged, or the item as JSON.
@@ -182,14 +209,13 @@ func (cmd *queueTakeCmd) print(con *cli.Console, i *recipes.Item) error {
 const (
 	// defaultMaxAttempts is the number of attempts before an item is moved to the dead-letter queue.
 	defaultMaxAttempts = 5
-	// maxBackoff is the time at which the backoff stops doubling.
-	maxBackoff = 5 * time.Minute
 	// claimRenewals is how often a claim is renewed within one session timeout.
 	claimRenewals = 4
 )
 
-// claimItem waits for an item and returns the claim on it as a lease.
-func (cmd *queueTakeCmd) claimItem(ctx context.Context, c *client.Client, s *client.Session, con *cli.Console) (*lease, error) {
+// claimItem waits for an item and returns the claim on it as a lease. After a failure, interrupted reports whether the
+// worker was stopped.
+func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client.Session, con *cli.Console, interrupted func(context.Context) bool) (*lease, *recipes.Item, error) {
 	item, err := cmd.queue(s).Take(ctx, s.Timeout)
 	// An item can be out of attempts already, for example if it crashed the host of its last worker.
 	for err == nil && cmd.outOfAttempts(item.Attempt-1) {
@@ -201,28 +227,27 @@ func (cmd *queueTakeCmd) claimItem(ctx context.Context, c *client.Client, s *cli
 		err = awaitRenewal(ctx, s)
 	}
 	if err != nil {
-		return nil, cmd.explainEmpty(ctx, c, err)
+		return nil, nil, cmd.explainEmpty(ctx, c, err)
 	}
 	claim := &itemClaim{item: item, session: s}
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	if err := claim.renew(renewing); err != nil {
 		stopRenewing()
-		return nil, err
+		return nil, nil, err
 	}
 	var renewer sync.WaitGroup
 	renewer.Go(func() { claim.keepRenewing(renewing) })
-	env := append(dataVariable(item.Data), "HOLT_PATH="+item.Path, "HOLT_ATTEMPT="+strconv.Itoa(item.Attempt))
+	env := append(dataVariable(item.Data), "HOLT_PATH="+item.Path, "HOLT_ATTEMPT="+strconv.Itoa(item.Attempt), "HOLT_ITEM_ID="+strconv.FormatUint(item.ID, 10))
 	return &lease{left: claim.left, cause: claim.cause, env: env, finish: func(ctx context.Context, runErr error) error {
 		stopRenewing()
 		renewer.Wait()
-		return cmd.settleItem(ctx, item, runErr, con)
-	}}, nil
+		return cmd.settleItem(ctx, item, runErr, interrupted(ctx), con)
+	}}, item, nil
 }
 
 // settleItem removes the item if the command succeeded, and otherwise returns it to the queue or moves it to the
 // dead-letter queue. If that fails, the item becomes available when its claim expires.
-func (cmd *queueTakeCmd) settleItem(ctx context.Context, item *recipes.Item, runErr error, con *cli.Console) error {
-	interrupted := ctx.Err() != nil
+func (cmd *takeFlags) settleItem(ctx context.Context, item *recipes.Item, runErr error, interrupted bool, con *cli.Console) error {
 	ctx = context.WithoutCancel(ctx)
 	switch {
 	case runErr == nil:
@@ -230,22 +255,25 @@ func (cmd *queueTakeCmd) settleItem(ctx context.Context, item *recipes.Item, run
 		case errors.Is(err, recipes.ErrTaken):
 			return cli.WithStatus(err, cli.ExitLost)
 		case err != nil:
+			if !client.IsOutage(err) {
+				cmd.delay(ctx, item, err)
+			}
 			return notRun(err)
 		}
-	case interrupted: // the worker is shutting down, which is not the item's fault
+	case interrupted, neverStarted(runErr): // Neither is the item's fault.
 		_ = item.Return(ctx)
 	case cmd.outOfAttempts(item.Attempt):
 		if err := cmd.moveToDeadLetter(ctx, item, item.Attempt, con); err != nil {
-			fmt.Fprintln(con.Err, cli.FormatError("queue take", err))
+			cmd.warn(con, err)
 		}
 	default:
-		_ = item.ReturnAfter(ctx, backoffAfter(item.Attempt, cmd.Backoff))
+		cmd.delay(ctx, item, runErr)
 	}
 	return runErr
 }
 
 // outOfAttempts reports whether an item that has failed this many times belongs in the dead-letter queue.
-func (cmd *queueTakeCmd) outOfAttempts(failures int) bool {
+func (cmd *takeFlags) outOfAttempts(failures int) bool {
 	limit := defaultMaxAttempts
 	if cmd.MaxAttempts != nil {
 		limit = *cmd.MaxAttempts
@@ -254,24 +282,20 @@ func (cmd *queueTakeCmd) outOfAttempts(failures int) bool {
 }
 
 // moveToDeadLetter moves an item to the dead-letter queue. If it cannot, it holds the item back as after any failure.
-func (cmd *queueTakeCmd) moveToDeadLetter(ctx context.Context, item *recipes.Item, failures int, con *cli.Console) error {
+func (cmd *takeFlags) moveToDeadLetter(ctx context.Context, item *recipes.Item, failures int, con *cli.Console) error {
 	ctx = context.WithoutCancel(ctx)
 	path, err := item.MoveTo(ctx, cmd.DeadLetter)
 	if err != nil {
-		_ = item.ReturnAfter(ctx, backoffAfter(item.Attempt, cmd.Backoff))
+		cmd.delay(ctx, item, err)
 		return err
 	}
-	fmt.Fprintln(con.Err, cli.FormatError("queue take", fmt.Errorf("moved %s to %s after attempt %d failed", item.Path, path, failures)))
+	cmd.warn(con, fmt.Errorf("moved %s to %s after attempt %d failed", item.Path, path, failures))
 	return nil
 }
 
-// backoffAfter returns how long an item is held back after the given attempt has failed.
-func backoffAfter(attempt int, initial time.Duration) time.Duration {
-	delay := initial
-	for ; attempt > 1 && delay > 0 && delay < maxBackoff; attempt-- {
-		delay = min(2*delay, maxBackoff)
-	}
-	return delay
+// delay holds an item back after a failure. If it cannot, the claim expires.
+func (cmd *takeFlags) delay(ctx context.Context, item *recipes.Item, reason error) {
+	_ = item.Fail(ctx, item.Backoff(cmd.Backoff), reason.Error())
 }
 
 // itemClaim keeps an item claimed while its command runs.
@@ -284,11 +308,10 @@ type itemClaim struct {
 	validUntil time.Time  // no other worker can take the item before this time
 }
 
-// keepRenewing renews the claim until ctx is done or the claim is lost. A renewal in flight is not cancelled, because
-// its response carries the ETag that is needed to settle the item.
+// keepRenewing renews the claim until ctx is done or the claim is lost.
 func (c *itemClaim) keepRenewing(ctx context.Context) {
 	for background.Sleep(ctx, c.session.Timeout/claimRenewals) {
-		if err := c.renew(context.WithoutCancel(ctx)); errors.Is(err, recipes.ErrTaken) {
+		if err := c.renew(ctx); errors.Is(err, recipes.ErrTaken) {
 			return
 		}
 	}

@@ -1,0 +1,190 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/znode"
+)
+
+// queueWith returns the queue /jobs with n items.
+func queueWith(t *testing.T, n int) (*clienttest.Server, *client.Client, *Queue) {
+	s, c := cluster(t)
+	q := NewQueue(session(t, c), "/jobs")
+	for range n {
+		_, err := q.Put(t.Context(), []byte("sweep"))
+		must(t, err)
+	}
+	return s, c, q
+}
+
+func exists(s *clienttest.Server, path string) bool {
+	return s.State().Tree.Get(znode.MustPath(path)) != nil
+}
+
+func poll(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for ctx := testContext(t); !done(); time.Sleep(time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatal("timed out waiting until", what)
+		}
+	}
+}
+
+// withoutQueueRoutes imitates a member that does not serve queues.
+func withoutQueueRoutes(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/v1/queues") || strings.HasPrefix(r.URL.Path, "/v1/claims") {
+		w.WriteHeader(http.StatusNotFound)
+		_, _ = io.WriteString(w, `{"code":"no_route"}`)
+	}
+}
+
+func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
+	s, c, q := queueWith(t, 1)
+	ctx := testContext(t)
+	s.Lose(1)
+	item, err := q.Take(ctx, time.Minute)
+	must(t, err)
+	if err := item.DoneWith(ctx, client.CreateOp("/missing/result", nil, client.Making{})); !errors.Is(err, client.NoNode) {
+		t.Fatalf("DoneWith() = %v, want the op's own error", err)
+	}
+	status, err := c.QueueStatus(ctx, "/jobs", "", client.Local)
+	if err != nil || status.Delayed != 1 || !strings.Contains(status.Items[0].Reason, "/missing") {
+		t.Fatalf("QueueStatus() = %+v, %v, want a delay with the reason", status, err)
+	}
+	s.Advance(2 * time.Second)
+	next, err := q.Take(ctx, time.Minute)
+	must(t, err)
+	result := client.CreateOp("/result", nil, client.Making{})
+	if err := item.DoneWith(ctx, result); !errors.Is(err, ErrTaken) {
+		t.Errorf("DoneWith() of the earlier attempt = %v, want ErrTaken", err)
+	}
+	s.Lose(1)
+	must(t, next.DoneWith(ctx, result))
+	if exists(s, item.Path) || !exists(s, "/result") {
+		t.Error("the result has not replaced the item")
+	}
+}
+
+func TestChildrenDoNotStrandAnItem(t *testing.T) {
+	for _, children := range []int{1, itemPageSize + 1} {
+		s, _, q := queueWith(t, 3)
+		ctx := testContext(t)
+		for _, n := range "012" {
+			for range children {
+				s.Apply(znode.CreateOp(znode.MustPath("/jobs/item-000000000"+string(n)+"/step-"), "", znode.PersistentSequential))
+			}
+		}
+		first, err := q.Take(ctx, time.Minute)
+		must(t, err)
+		_, err = q.TakeOnce(ctx)
+		must(t, err)
+		must(t, first.Done(ctx))
+		q.RequiredSession = q.session.Owner
+		last, err := q.Take(ctx, time.Minute)
+		must(t, err)
+		moved, err := last.MoveTo(ctx, "/failed")
+		if left := s.State().Tree.Get(znode.MustPath("/jobs")).NumChildren(); err != nil || moved != "/failed/item-0000000000" || left != 0 {
+			t.Errorf("MoveTo() = %q, %v with %d items left, want a dead letter and none", moved, err, left)
+		}
+	}
+}
+
+func TestAnItemCostsTwoRequestsBehindDelayedOnes(t *testing.T) {
+	s, _, q := queueWith(t, itemPageSize+1)
+	ctx := testContext(t)
+	for range itemPageSize {
+		item, err := q.Take(ctx, time.Minute)
+		must(t, err)
+		must(t, item.ReturnAfter(ctx, time.Hour))
+	}
+	before := len(s.Requests())
+	item, err := q.Take(ctx, time.Minute)
+	must(t, err)
+	must(t, item.Done(ctx))
+	requests := slices.DeleteFunc(s.Requests()[before:], func(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/keepalive") })
+	if len(requests) != 2 {
+		t.Errorf("the item took %d requests, want 2", len(requests))
+	}
+}
+
+func TestPollingAnEmptyQueueWritesOnlyOnce(t *testing.T) {
+	s, _, q := queueWith(t, 0)
+	q.Try = true
+	before := s.State().Zxid
+	for range 5 {
+		if _, err := q.Take(testContext(t), time.Minute); !errors.Is(err, ErrEmpty) {
+			t.Fatalf("Take() = %v, want ErrEmpty", err)
+		}
+	}
+	if writes := s.State().Zxid - before; writes > 1 {
+		t.Errorf("the polls wrote %d times, want at most once", writes)
+	}
+}
+
+func TestAQueueWorksOnAMemberWithoutItsRoutes(t *testing.T) {
+	s, _, q := queueWith(t, 1)
+	ctx := testContext(t)
+	s.Before(withoutQueueRoutes)
+	item, err := q.Take(ctx, time.Minute)
+	must(t, err)
+	must(t, item.Extend(ctx))
+	must(t, item.ReturnAfter(ctx, time.Second))
+	taken := make(chan error)
+	go func() {
+		item, err = q.Take(ctx, time.Minute)
+		taken <- err
+	}()
+	poll(t, "the worker waits", func() bool { return exists(s, "/jobs/line") })
+	s.Advance(2 * time.Second)
+	must(t, <-taken)
+	must(t, item.Done(ctx))
+}
+
+func TestTakeDoesNotFallBackAfterAnUnknownOutcome(t *testing.T) {
+	s, _, q := queueWith(t, 2)
+	s.Lose(1)
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if exists(s, "/jobs/item-0000000000/taken") {
+			withoutQueueRoutes(w, r)
+		}
+	})
+	if item, err := q.Take(testContext(t), time.Minute); !errors.Is(err, client.OutcomeUnknown) {
+		t.Errorf("Take() = %+v, %v, want an unknown outcome", item, err)
+	}
+}
+
+func TestAClaimThatOutlastsItsCallerIsReturned(t *testing.T) {
+	t.Parallel()
+	s, _, q := queueWith(t, 1)
+	ctx, cancel := context.WithCancel(testContext(t))
+	returned := make(chan struct{})
+	s.Before(func(http.ResponseWriter, *http.Request) {
+		cancel()
+		<-returned
+	})
+	if _, err := q.Take(ctx, time.Hour); !errors.Is(err, context.Canceled) {
+		t.Errorf("Take() = %v, want it to be canceled", err)
+	}
+	close(returned)
+	poll(t, "the claim has come and gone", func() bool { return s.State().Tree.Get(znode.MustPath("/jobs/item-0000000000")).Cversion() == 2 })
+}
+
+func TestBackoffDoublesUpToItsLimit(t *testing.T) {
+	for _, c := range []struct {
+		attempt       int
+		initial, want time.Duration
+	}{{1, time.Second, time.Second}, {4, time.Second, 8 * time.Second}, {1e9, time.Second, maxBackoff}, {1e9, 0, 0}, {3, time.Hour, time.Hour}} {
+		if got := (&Item{Attempt: c.attempt}).Backoff(c.initial); got != c.want {
+			t.Errorf("Backoff(%v) after attempt %d = %v, want %v", c.initial, c.attempt, got, c.want)
+		}
+	}
+}
