@@ -4,6 +4,7 @@ import type { DocumentOptions } from "./documents.js";
 import { type Data, toBytes } from "./encoding.js";
 import { Endpoints } from "./endpoints.js";
 import { Closed, HoltError, SessionExpired, Unavailable } from "./errors.js";
+import { type Enqueued, type Job, queuePath, type TakeOptions, Worker } from "./jobs.js";
 import { Lease } from "./lease.js";
 import { Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
 import { groupMembers, type Leader, leaders, Live, parsedDocuments, parsedValues, type Parser } from "./live.js";
@@ -12,8 +13,9 @@ import { Hub } from "./mirror.js";
 import { type Platform, webPlatform } from "./platform.js";
 import { Registration } from "./registration.js";
 import { Session } from "./session.js";
+import { Wait, waitForZnode, type WaitOptions } from "./wait.js";
 import { follow, Watch, type WatchOptions } from "./watch.js";
-import { type Abortable, type AclOptions, Znodes } from "./znodes.js";
+import { type Abortable, type AclOptions, type WriteOptions, type Znode, Znodes } from "./znodes.js";
 
 const MAX_TIMEOUT = 24 * 60 * 60 * 1000;
 export const DEFAULT_ENDPOINT = "127.0.0.1:7070";
@@ -28,7 +30,7 @@ export interface ClientOptions extends Login {
   timeout?: number;
   /** How long the locks and registrations of a dead process outlive it. The default is 30 s. */
   sessionTimeout?: number;
-  /** A label for this client's sessions, which operators see. */
+  /** A label for this client's sessions and jobs, which operators see. */
   name?: string;
   /** Receives problems that the client handles in the background. The default is console.warn. */
   onWarning?: (message: string) => void;
@@ -39,6 +41,7 @@ export class Client extends Znodes implements AsyncDisposable {
   readonly #cluster: Cluster;
   readonly #lifetime: Lifetime;
   readonly #hub: Hub;
+  readonly #worker: Worker;
   readonly #sessionTimeout: number;
   readonly #name: string | undefined;
   readonly #leases = new Set<Lease>();
@@ -61,6 +64,7 @@ export class Client extends Znodes implements AsyncDisposable {
     this.#hub = new Hub(cluster, lifetime);
     this.#sessionTimeout = sessionTimeout;
     this.#name = options.name;
+    this.#worker = new Worker(() => this.#openLease(), options.name ?? platform.processName ?? "");
   }
 
   async #openLease(signal?: AbortSignal, timeout = this.#sessionTimeout): Promise<Lease> {
@@ -118,6 +122,28 @@ export class Client extends Znodes implements AsyncDisposable {
    */
   elect(path: string, data: Data, options: Pick<LockOptions, "timeout" | "signal" | "acl"> = {}): Promise<Lock> {
     return this.#acquire(undefined, path, { ...options, data });
+  }
+
+  /** Adds an item to the end of a queue, which need not exist. */
+  async enqueue(queue: string, data: Data, options: AclOptions & WriteOptions = {}): Promise<Enqueued> {
+    const create = { sequential: true, parents: true, acl: options.acl };
+    const [{ path, stat }] = (await this.transaction().create(`${queuePath(queue)}/item-`, data, create).commit(options)) as [Znode];
+    return { path, id: stat.czxid };
+  }
+
+  /**
+   * Waits for an item, runs `work` for it, and finishes it together with the ops in `job.onFinish`. If `work` throws, the
+   * item is delayed or moved to the dead letters, and the error is passed on. The wait outlasts outages.
+   */
+  take<T>(queue: string, work: (job: Job) => T | Promise<T>, options: TakeOptions = {}): Promise<T> {
+    return this.#worker.take(queue, work, options, new Wait(this.#cluster, this.#lifetime, options));
+  }
+
+  /** Returns a znode as soon as it exists, or with `absent` waits until it does not. The wait outlasts outages. */
+  waitFor(path: string, options?: WaitOptions & { absent?: false }): Promise<Znode>;
+  waitFor(path: string, options: WaitOptions & { absent: boolean }): Promise<Znode | undefined>;
+  waitFor(path: string, options: WaitOptions & { absent?: boolean } = {}): Promise<Znode | undefined> {
+    return waitForZnode(new Wait(this.#cluster, this.#lifetime, options), path, Boolean(options.absent));
   }
 
   /** Follows the leader of an election. */

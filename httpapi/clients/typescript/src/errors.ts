@@ -92,6 +92,16 @@ export class LockLost extends HoltError {
   static override readonly code = "lock_lost";
 }
 
+/** The claim on an item has ended, and another worker may have the item. */
+export class ClaimLost extends HoltError {
+  static override readonly code = "claim_lost";
+}
+
+/** No item was ready within the timeout, or the znode did not appear or disappear. */
+export class WaitTimeout extends HoltError {
+  static override readonly code = "timeout";
+}
+
 /** The client, or the object that the call belongs to, has been closed. */
 export class Closed extends HoltError {
   static override readonly code = "closed";

@@ -7,9 +7,9 @@ import { follow } from "./watch.js";
 import { type Abortable, type AclOptions, Transaction } from "./znodes.js";
 
 /** The longest that a member is asked to hold one request. A longer wait takes several requests. */
-const MAX_WAIT = 30_000;
+export const MAX_WAIT = 30_000;
 /** Replaces MAX_WAIT if there is one endpoint, because health checks may then reach another member. */
-const MAX_BALANCED_WAIT = 12_000;
+export const MAX_BALANCED_WAIT = 12_000;
 /** How long a lock is held before its queue entry is watched. Most locks are released sooner. */
 const ENTRY_WATCH_DELAY = 1000;
 
@@ -128,25 +128,11 @@ export class Lock implements AsyncDisposable {
     this.#lifetime = new Lifetime(entry.lease);
     this.#lifetime.inherit = (cause) => this.#lost(messageOf(cause), cause);
     this.signal = this.#lifetime.signal;
-    void this.#watchEntry();
+    void watchDeletion(entry.lease, this.#lifetime, path, token, (how) => this.#lost(`its queue entry ${how}`));
   }
 
   #lost(why: string, cause?: unknown): LockLost {
     return new LockLost(`lock ${this.#entry.lockPath} is no longer held: ${why}`, { cause });
-  }
-
-  /** Ends the hold if another client deletes the queue entry or kills the session. */
-  async #watchEntry(): Promise<void> {
-    for (let pause = ENTRY_WATCH_DELAY; await this.#lifetime.sleep(pause); ) {
-      try {
-        for await (const batch of follow(this.#entry.lease.cluster, this.#lifetime, [this.path], { initial: true })) {
-          const gone = batch.find(({ type, znodes }) => type === "deleted" || (type === "reset" && znodes?.[0]?.stat.czxid !== this.token));
-          if (gone) this.#lifetime.end(this.#lost(`its queue entry was deleted${gone.cause ? ` (${gone.cause})` : ""}`));
-        }
-      } catch (error) {
-        pause = error instanceof Unavailable ? MAX_BACKOFF : this.#entry.lease.timeout;
-      }
-    }
   }
 
   /** Whether the lock is still held. It reads the clocks, so it is accurate even if timers have not run yet. */
@@ -189,6 +175,20 @@ export class Lock implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
+  }
+}
+
+/** Ends a hold if another client deletes its znode or kills the session. */
+export async function watchDeletion(lease: Lease, hold: Lifetime, path: string, token: number, lost: (how: string) => Error): Promise<void> {
+  for (let pause = ENTRY_WATCH_DELAY; await hold.sleep(pause); ) {
+    try {
+      for await (const batch of follow(lease.cluster, hold, [path], { initial: true })) {
+        const gone = batch.find(({ type, znodes }) => type === "deleted" || (type === "reset" && znodes?.[0]?.stat.czxid !== token));
+        if (gone) hold.end(lost(`was deleted${gone.cause ? ` (${gone.cause})` : ""}`));
+      }
+    } catch (error) {
+      pause = error instanceof Unavailable ? MAX_BACKOFF : lease.timeout;
+    }
   }
 }
 

@@ -5,6 +5,7 @@ import { readFileSync, statSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import type { LookupFunction, Socket } from "node:net";
+import { hostname } from "node:os";
 import nodeTls, { type TLSSocket } from "node:tls";
 
 import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
@@ -66,6 +67,7 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
     }
   };
   return {
+    processName: `${hostname()}:${process.pid}`,
     send(url, request) {
       const { origin } = new URL(url);
       const pool = pools.get(origin) ?? new Pool(origin.startsWith("https:") ? tlsOptions() : undefined);
@@ -141,7 +143,8 @@ function send(url: string, { method, headers, body, signal, last, detour }: Http
   return new Promise((resolve, reject) => {
     const secure = pool.tls !== undefined;
     const agent = detour ? pool.detour(detour) : pool.agent;
-    const request = (secure ? https : http).request(url, { method, headers, agent });
+    const length = body && { "Content-Length": body.length }; // Node would send the body of a DELETE without it.
+    const request = (secure ? https : http).request(url, { method, headers: { ...headers, ...length }, agent });
     if (last) request.setHeader("Connection", "close");
     let connected = false;
     let socket: Socket | undefined;

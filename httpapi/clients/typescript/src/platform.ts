@@ -18,6 +18,8 @@ export interface HttpResponse {
 
 /** The parts of the client that differ between Node and browsers. */
 export interface Platform {
+  /** The label of a worker whose client has no name. */
+  readonly processName?: string;
   /** Sends one request, without following redirects. Aborting the signal closes the connection. */
   send(url: string, request: HttpRequest): Promise<HttpResponse>;
   /**

@@ -30,8 +30,10 @@ from ._errors import (
 )
 from ._live import Leader, Live
 from ._lock import Lock
+from ._queue import ClaimLost, Enqueued, Job
 from ._registration import Registration
 from ._session import Session
+from ._wait import WaitTimeout
 from ._watch import Event, Watch
 from ._znodes import Document, DocumentWritten, Result, Stat, Transaction, Znode
 
@@ -40,12 +42,15 @@ __all__ = [
     "BadArguments",
     "BadVersion",
     "Cancelled",
+    "ClaimLost",
     "Client",
     "Closed",
     "Document",
     "DocumentWritten",
+    "Enqueued",
     "Event",
     "HoltError",
+    "Job",
     "Leader",
     "Live",
     "Lock",
@@ -63,6 +68,7 @@ __all__ = [
     "Stat",
     "Transaction",
     "Unavailable",
+    "WaitTimeout",
     "Watch",
     "Znode",
 ]

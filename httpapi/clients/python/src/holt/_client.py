@@ -8,7 +8,7 @@ import random
 import ssl
 import threading
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar, overload
 
 from ._cluster import Cluster
 from ._credentials import Credentials
@@ -19,10 +19,12 @@ from ._lifetime import MAX_BACKOFF, Cancellable, Closing, Lifetime, PerProcess, 
 from ._live import Leader, Live, group_members, leaders, parsed_documents, parsed_values
 from ._lock import Lock, hold_async
 from ._mirror import Hub
+from ._queue import Enqueued, Job, Rules, Worker, queue_path, work_async
 from ._registration import Registration
 from ._session import Session
+from ._wait import Wait, wait_async, wait_for_znode
 from ._watch import Watch
-from ._znodes import Data, Slashes, Values, Znodes, to_bytes
+from ._znodes import Data, Slashes, Values, Znode, Znodes, to_bytes
 
 T = TypeVar("T")
 
@@ -40,7 +42,7 @@ class Client(Znodes, Closing):
         tls: The CAs to trust and the client certificate. The default trusts the system's CAs.
         timeout: The time limit of a call, including its retries.
         session_timeout: How long the locks and registrations of a dead process outlive it.
-        name: A label for this client's sessions, which operators see.
+        name: A label for this client's sessions and jobs, which operators see.
     """
 
     def __init__(
@@ -73,6 +75,7 @@ class Client(Znodes, Closing):
         self._leases: list[Lease] = []
         self._background = Lifetime()  # Ends before the sessions do, so that no registration opens a new one.
         self._hubs = PerProcess(functools.partial(Hub, self._cluster, self._background))
+        self._workers = PerProcess(functools.partial(Worker, self.session, name))
 
     def session(self, timeout: float | None = None) -> Session:
         """Opens a session. The server adjusts the timeout to its limits."""
@@ -174,6 +177,82 @@ class Client(Znodes, Closing):
             session = None
             with contextlib.closing(Cancellable(self._background, cancel)) as waiting:
                 waiting.sleep(MAX_BACKOFF)
+
+    def enqueue(self, queue: str, data: Data, *, acl: str | Sequence[str] = (), key: str | None = None) -> Enqueued:
+        """Adds an item to the end of a queue, which need not exist."""
+        transaction = self.transaction()
+        transaction.create(f"{queue_path(queue)}/item-", data, sequential=True, parents=True, acl=acl)
+        created = transaction.commit(key=key)[0]
+        return Enqueued(created.path, created.stat.czxid if created.stat else 0)
+
+    def take(
+        self,
+        queue: str,
+        *,
+        timeout: float | None = None,
+        backoff: float = 1,
+        dead_letter: str | None = None,
+        max_attempts: int | None = None,
+        acl: str | Sequence[str] = (),
+        cancel: threading.Event | None = None,
+    ) -> Job:
+        """Waits for an item and claims it. Use the result in a `with` block, which finishes the item.
+
+        An exception in the block delays the item by `backoff`, which doubles with each attempt up to 5 minutes. With
+        `dead_letter`, the item moves to that queue after `max_attempts`, or 5. The wait outlasts outages. It raises
+        WaitTimeout after `timeout`, which may be 0, and Cancelled once `cancel` is set.
+        """
+        rules = Rules(queue, backoff, dead_letter, max_attempts, acl)
+        return self._workers.get().take(rules, Wait(self._cluster, self._background, timeout, cancel))
+
+    def take_async(
+        self,
+        queue: str,
+        *,
+        timeout: float | None = None,
+        backoff: float = 1,
+        dead_letter: str | None = None,
+        max_attempts: int | None = None,
+        acl: str | Sequence[str] = (),
+    ) -> contextlib.AbstractAsyncContextManager[Job]:
+        """Like `take`, for `async with`. A task that is cancelled stops waiting, or returns its item at once."""
+        rules = Rules(queue, backoff, dead_letter, max_attempts, acl)
+        return work_async(
+            lambda cancel: self._workers.get().take(rules, Wait(self._cluster, self._background, timeout, cancel))
+        )
+
+    @overload
+    def wait_for(
+        self,
+        path: str,
+        *,
+        absent: Literal[False] = False,
+        timeout: float | None = None,
+        cancel: threading.Event | None = None,
+    ) -> Znode: ...
+
+    @overload
+    def wait_for(
+        self, path: str, *, absent: bool, timeout: float | None = None, cancel: threading.Event | None = None
+    ) -> Znode | None: ...
+
+    def wait_for(
+        self, path: str, *, absent: bool = False, timeout: float | None = None, cancel: threading.Event | None = None
+    ) -> Znode | None:
+        """Returns a znode as soon as it exists, or with `absent` waits until it does not. It ends like `take`."""
+        return wait_for_znode(Wait(self._cluster, self._background, timeout, cancel), path, absent)
+
+    @overload
+    async def wait_for_async(
+        self, path: str, *, absent: Literal[False] = False, timeout: float | None = None
+    ) -> Znode: ...
+
+    @overload
+    async def wait_for_async(self, path: str, *, absent: bool, timeout: float | None = None) -> Znode | None: ...
+
+    async def wait_for_async(self, path: str, *, absent: bool = False, timeout: float | None = None) -> Znode | None:
+        """Like `wait_for`, for asyncio."""
+        return await wait_async(lambda cancel: self.wait_for(path, absent=absent, timeout=timeout, cancel=cancel))
 
     def leader(self, path: str) -> Live[Leader | None]:
         """Follows the leader of an election."""

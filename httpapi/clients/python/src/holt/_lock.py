@@ -68,7 +68,7 @@ class Lock:
         self.path, self.token = turn["path"], turn["fencing_token"]
         self._lifetime = Lifetime(lease)
         self._entered = threading.Lock()  # The first `with` takes it for good.
-        spawn("lock", self._watch_entry)
+        spawn("lock", lambda: end_when_deleted(lease, self._lifetime, self.path, self.token, "queue entry"))
 
     def _enqueue(self, wait: float, waiting: Lifetime | None = None) -> Any:
         headers = {"Content-Type": "application/octet-stream"}
@@ -124,20 +124,6 @@ class Lock:
                     return
                 self._in_doubt = self._in_doubt and error.code == "auth_failed"
                 self._lease.ended.wait(MAX_BACKOFF)
-
-    def _watch_entry(self) -> None:
-        """Ends the hold if another client deletes the queue entry or kills the session."""
-        pause = ENTRY_WATCH_DELAY
-        while not self.lost.wait(pause):
-            batches = follow(self._lease.cluster, self._lifetime, self.path, recursive=False, initial=True)
-            try:
-                for event in (event for batch in batches for event in batch):
-                    missing = event.type == "reset" and all(z.stat.czxid != self.token for z in event.znodes)
-                    if missing or event.type == "deleted":
-                        why = f" ({event.cause})" if event.cause else ""
-                        self._lifetime.end(NoNode(f"its queue entry was deleted{why}"))
-            except HoltError as error:
-                pause = MAX_BACKOFF if isinstance(error, Unavailable) else self._lease.timeout
 
     @property
     def lost(self) -> threading.Event:
@@ -198,6 +184,21 @@ class Lock:
     def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:
         with contextlib.suppress(HoltError) if kind else contextlib.nullcontext():  # Do not hide the block's exception.
             self.release()
+
+
+def end_when_deleted(lease: Lease, hold: Lifetime, path: str, token: int, noun: str) -> None:
+    """Ends a hold if another client deletes its znode or kills the session."""
+    pause = ENTRY_WATCH_DELAY
+    while not hold.ended.wait(pause):
+        batches = follow(lease.cluster, hold, path, recursive=False, initial=True)
+        try:
+            for event in (event for batch in batches for event in batch):
+                missing = event.type == "reset" and all(z.stat.czxid != token for z in event.znodes)
+                if missing or event.type == "deleted":
+                    why = f" ({event.cause})" if event.cause else ""
+                    hold.end(NoNode(f"its {noun} was deleted{why}"))
+        except HoltError as error:
+            pause = MAX_BACKOFF if isinstance(error, Unavailable) else lease.timeout
 
 
 @contextlib.asynccontextmanager
