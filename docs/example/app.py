@@ -14,7 +14,7 @@ from typing import Any
 
 import holt
 
-JOBS = "/shop/jobs/item-"  # holt queue take looks for sequential children with this name.
+JOBS = "/shop/jobs"
 log = logging.getLogger("shop")
 
 
@@ -57,7 +57,8 @@ class Shop:
                 with self.client.elect("/shop/leader", address, cancel=stopping) as leadership:
                     while leadership.held and not stopping.is_set():
                         # The transaction fails if the leadership has ended, even if this process has not noticed.
-                        leadership.transaction().create(JOBS, "report", sequential=True, parents=True).commit()
+                        fenced = leadership.transaction()
+                        fenced.create(f"{JOBS}/item-", "report", sequential=True, parents=True).commit()
                         stopping.wait(self.config.value.report_seconds)
             except holt.HoltError as error:
                 if not stopping.wait(1):
@@ -76,7 +77,7 @@ class Handler(BaseHTTPRequestHandler):
         """Queues an order. A caller that sends an Idempotency-Key can repeat the request without ordering twice."""
         key = self.headers["Idempotency-Key"]
         try:
-            self.respond(202, {"job": self.shop.client.create(JOBS, "order", sequential=True, parents=True, key=key)})
+            self.respond(202, {"job": self.shop.client.enqueue(JOBS, "order", key=key).path})
         except holt.HoltError as error:
             status = {"bad_arguments": 400, "outcome_unknown": 504}.get(error.code, 503)
             self.respond(status, {"error": str(error)})

@@ -58,7 +58,7 @@ func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 		return cmd, strings.TrimSpace(firstLine)
 	}
 	first, _ := start(python(), exampleFile("app.py"), "0")
-	start(exampleFile("worker")) // Its first line shows that the first instance leads.
+	worker, _ := start(exampleFile("worker")) // Its first line shows that the first instance leads.
 	_, url := start(python(), exampleFile("app.py"), "0")
 
 	type response struct {
@@ -118,4 +118,7 @@ func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 	cluster.Start()
 	wantWorking("Hello", 1)
 	awaitJob("report", "")
+
+	check(t, worker.Process.Signal(syscall.SIGTERM))
+	check(t, worker.Wait())
 }

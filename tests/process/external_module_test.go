@@ -110,7 +110,7 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 func TestTheGoOfTheManualIsInTheExamples(t *testing.T) {
 	examples := unindented(readFile(t, "httpapi/client/example_test.go") + readFile(t, "httpapi/client/recipes/example_test.go") +
 		readFile(t, "cmd/holt/demo/worker.go") + readFile(t, "cmd/holt/demo/master.go")) // which the demonstration runs
-	pages := readFile(t, "docs/go-client.md") + readFile(t, "docs/locks.md") + readFile(t, "docs/recipes.md")
+	pages := readFile(t, "docs/go-client.md") + readFile(t, "docs/locks.md") + readFile(t, "docs/recipes.md") + readFile(t, "docs/queues.md")
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages, -1)
 	if len(blocks) < 5 {
 		t.Fatalf("only %d pieces of Go", len(blocks))
