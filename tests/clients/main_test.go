@@ -31,6 +31,9 @@ func TestMain(m *testing.M) {
 		runGoDriver()
 		return
 	}
+	if os.Getenv(goWorkerVariable) != "" {
+		runGoWorker()
+	}
 	tier.IntegrationPackage()
 	harness.SideBySide()
 	var err error

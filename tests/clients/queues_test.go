@@ -1,0 +1,288 @@
+package clients
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/cmd/holt/processtest"
+	"holt/httpapi/client"
+	"holt/httpapi/client/recipes"
+	"holt/tests/harness"
+	"holt/tests/needs"
+	"holt/tests/tier"
+)
+
+func TestPythonQueues(t *testing.T) {
+	t.Parallel()
+	runSuite(t, bin, python(), "-X", "dev", "test_queues.py")
+}
+
+func TestTypeScriptQueues(t *testing.T) {
+	t.Parallel()
+	runSuite(t, bin, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "queues.test.js")
+}
+
+// shellRecipes returns the definitions of the manual's shell functions.
+func shellRecipes(t *testing.T) (script string) {
+	needs.Program(t, "curl")
+	needs.Program(t, "jq")
+	for _, match := range regexp.MustCompile(`(?m)^\$ (\w+\(\) \{(?: .*|\n(?:.*\n)*?)\}\n)`).FindAllStringSubmatch(readPage(t, "recipes.md"), -1) {
+		script += match[1]
+	}
+	return script + "H=${HOLT_ENDPOINTS%%,*}/v1\n"
+}
+
+func TestExamplesOfTheQueuesPage(t *testing.T) {
+	t.Parallel()
+	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + bin.NewMember(t, "a").Start().Ready().URL}
+	examples := func(language string) string { return strings.Join(codeBlocks(readPage(t, "queues.md"), language), "") }
+	for want, args := range map[string][]string{
+		"SWEEP\n3\n": {python(), "-c", "import holt, time\nclient, me = holt.Client(), 'a'\n" + examples("python") +
+			"def process_batch(partition, token): raise SystemExit(print(partition))\nserve(3)"},
+		"SWEEP\n": {"node", "--input-type=module", "-e", `import { Client } from "holt-client"; const holt = new Client();` + examples("ts")},
+		// The job lasts until its claim has been renewed.
+		"renewed\n": {"sh", "-c", shellRecipes(t) + `claim_seconds=15
+			job() { request -H 'If-None-Match: "0"' "$H/znodes/long/item-0000000000/taken?wait=40s" && [ $code = 200 ] && echo renewed; }
+			put /long a && take /long job`},
+		"a\nb": {"sh", "-c", shellRecipes(t) + `put /full a && put /full b && request -X PUT --json '{"count":3,"bytes":2,"hard":true}' $H/quotas/full &&
+			! put /full c && take /full echo && holt queue work /full --wait 0s -- cat && holt ls /full`},
+	} {
+		if out, err := command(t, env, args[0], args[1:]...).CombinedOutput(); err != nil || string(out) != want {
+			t.Errorf("%s ended with %v and printed %q, want %q", args[0], err, out, want)
+		}
+	}
+}
+
+const (
+	// goWorkerVariable is the environment variable that turns the test binary into a worker.
+	goWorkerVariable = "HOLT_TEST_WORKER"
+	// The workers in all languages use these times, except that curl's claims last longer.
+	claimTime = 3 * time.Second
+	jobTime   = 300 * time.Millisecond
+)
+
+// runGoWorker works on /jobs until it is killed.
+func runGoWorker() {
+	ctx := context.Background()
+	c, err := client.New(client.Config{Endpoints: strings.Split(os.Getenv("HOLT_ENDPOINTS"), ","), Timeout: 5 * time.Second})
+	if err != nil {
+		panic(err)
+	}
+	for {
+		s, err := c.OpenSession(ctx, time.Minute) // The session outlasts a freeze, so only the token protects an item.
+		for err == nil {
+			var job *recipes.Item
+			if job, err = recipes.NewQueue(s, "/jobs").Take(ctx, claimTime); err == nil {
+				time.Sleep(jobTime)
+				err = job.DoneWith(ctx, client.CreateOp(fmt.Sprintf("/results/%d-%d", job.ID, job.Token), nil, client.Making{}))
+			}
+		}
+		say(err)
+	}
+}
+
+// queueWorker is a worker process behind its own proxies, which note its writes and lose some responses.
+type queueWorker struct {
+	name    string
+	library bool // whether it writes the result /results/ID-TOKEN
+	args    []string
+
+	endpoints []string
+	log       *harness.Log
+	cmd       *exec.Cmd
+	claims    atomic.Int64 // the claims that it has been told of
+	finishes  atomic.Int64
+	writes    sync.Map // has the zxid of each successful claim and finish
+}
+
+var (
+	claimRequest  = regexp.MustCompile(`^POST (/v1/claims/jobs 200|/v1/znodes/.*/taken 201)$`)
+	finishRequest = regexp.MustCompile(`^(POST /v1/txn 200|DELETE /v1/queues/.* 204)$`)
+)
+
+func (w *queueWorker) relay(out http.ResponseWriter, r *http.Request, next http.Handler) {
+	if r.Method == http.MethodGet {
+		next.ServeHTTP(out, r)
+		return
+	}
+	res := httptest.NewRecorder()
+	next.ServeHTTP(res, r)
+	exchange := fmt.Sprintf("%s %s %d", r.Method, r.URL.Path, res.Code)
+	if claimRequest.MatchString(exchange) || finishRequest.MatchString(exchange) {
+		w.writes.Store(res.Header().Get("Holt-Zxid"), true)
+	}
+	if rand.N(10) == 0 {
+		panic(http.ErrAbortHandler)
+	}
+	if claimRequest.MatchString(exchange) {
+		w.claims.Add(1)
+	} else if finishRequest.MatchString(exchange) {
+		w.finishes.Add(1)
+	}
+	maps.Copy(out.Header(), res.Header())
+	out.WriteHeader(res.Code)
+	out.Write(res.Body.Bytes())
+}
+
+func (w *queueWorker) wrote(zxid uint64) bool {
+	_, ok := w.writes.Load(strconv.FormatUint(zxid, 10))
+	return ok
+}
+
+func (w *queueWorker) start(t *testing.T) {
+	cmd := command(t, []string{goWorkerVariable + "=1", "HOLT_ENDPOINTS=" + strings.Join(w.endpoints, ",")}, w.args[0], w.args[1:]...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	processtest.KillWithParent(cmd.SysProcAttr)
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.Stdout, cmd.Stderr = w.log, w.log
+	check(t, cmd.Start())
+	t.Cleanup(func() { cmd.Wait() })
+	w.cmd = cmd
+}
+
+func (w *queueWorker) signal(t *testing.T, s syscall.Signal) {
+	check(t, syscall.Kill(-w.cmd.Process.Pid, s))
+}
+
+// HOLT_TEST_SEED selects the faults, although the timing still varies.
+func TestWorkersUnderRandomFaults(t *testing.T) {
+	t.Parallel()
+	self, err := os.Executable()
+	check(t, err)
+	const job = " /jobs --session-timeout 3s -- sleep 0.3"
+	for _, seed := range tier.SeedRange(t, harness.Size[uint64](1, 3)) {
+		workers := []*queueWorker{
+			{name: "curl", args: []string{"sh", "-c", shellRecipes(t) + "claim_seconds=5; while :; do take /jobs sleep; done"}},
+			{name: "command", args: append([]string{bin.Path}, strings.Fields("queue work"+job)...)},
+			{name: "go", library: true, args: []string{self}},
+			{name: "python", library: true, args: []string{python(), "worker.py"}},
+			{name: "typescript", library: true, args: []string{"node", "worker.js"}},
+		}
+		if harness.Long() {
+			previous, err := harness.BuildPrevious()
+			check(t, err)
+			t.Cleanup(func() { previous.Close() })
+			workers = append(workers, &queueWorker{name: "previous", args: []string{"sh", "-c", `while :; do "$0" queue take` + job + "; done", previous.Path}})
+		}
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runWorkers(t, rand.New(rand.NewPCG(seed, 0)), workers) })
+	}
+}
+
+func runWorkers(t *testing.T, random *rand.Rand, workers []*queueWorker) {
+	cluster := bin.NewSplit(t, 3, nil).Start()
+	c := cluster.Client(0)
+	create(t, c, "/jobs", "/results")
+	since := c.Zxid()
+	for _, w := range workers {
+		for _, m := range shuffled(random, slices.Clone(cluster.Members)) {
+			p := newProxy(t, m)
+			proxies{p}.intercept(w.relay)
+			w.endpoints = append(w.endpoints, p.url)
+		}
+		w.log = harness.NewLog(t, w.name)
+		w.start(t)
+	}
+	ids := map[string]uint64{}
+	// feedUntil keeps a small backlog until a condition holds.
+	feedUntil := func(what string, done func() bool) {
+		harness.Eventually(t, 2*time.Minute, what, func() bool {
+			q, err := c.QueueStatus(t.Context(), "/jobs", "", client.Local)
+			for ; err == nil && q.Ready < int64(len(workers)); q.Ready++ {
+				item, err := recipes.Enqueue(t.Context(), c, "/jobs", fmt.Append(nil, jobTime.Seconds()), "")
+				check(t, err)
+				ids[item.Path] = item.ID
+			}
+			return done()
+		})
+	}
+	awaitClaim := func(w *queueWorker) {
+		before := w.claims.Load()
+		feedUntil(w.name+" claims an item", func() bool { return w.claims.Load() > before })
+	}
+	order := shuffled(random, slices.Clone(workers))
+	for round, disrupt := range shuffled(random, []disruption{kill, freeze}) {
+		for i, w := range order { // Each worker is frozen in one round and killed in the other, during a job.
+			awaitClaim(w)
+			if (i+round)%2 == 0 {
+				w.signal(t, syscall.SIGSTOP)
+			} else {
+				w.signal(t, syscall.SIGKILL)
+				w.start(t)
+				awaitClaim(w)
+			}
+		}
+		end := disrupt.begin(cluster, cluster.Leader())
+		began := time.Now()
+		feedUntil("the claims have expired", func() bool { return time.Since(began) > 2*claimTime })
+		end()
+		for _, w := range order {
+			w.signal(t, syscall.SIGCONT)
+		}
+	}
+	for _, w := range order {
+		before := w.finishes.Load()
+		feedUntil(w.name+" works again", func() bool { return w.finishes.Load() > before })
+	}
+	checkJobs(t, c, since, ids, workers)
+}
+
+// checkJobs follows the events until every item has been finished, and compares them with the writes of the workers.
+func checkJobs(t *testing.T, c *client.Client, since uint64, ids map[string]uint64, workers []*queueWorker) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	tokens := map[string]uint64{} // of the current claims
+	finished := map[string]int{}
+	claims, jobs := 0, len(ids)
+	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: []string{"/jobs", "/results"}, Recursive: true, Since: &since}) {
+		check(t, err)
+		var results, want, released []string
+		for _, e := range m.Events {
+			switch item, isClaim := strings.CutSuffix(e.Path, "/taken"); {
+			case strings.HasPrefix(e.Path, "/results/"):
+				results = append(results, filepath.Base(e.Path))
+			case isClaim && e.Type == "NodeCreated":
+				tokens[item] = m.Zxid
+				claims++
+			case isClaim && e.Type == "NodeDeleted":
+				released = append(released, item)
+			case strings.HasPrefix(item, "/jobs/item-") && e.Type == "NodeDeleted":
+				holder := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(tokens[item]) })
+				finisher := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(m.Zxid) }) // It may be unknown.
+				if ids[item] == 0 || holder < 0 || !slices.Contains(released, item) || finisher >= 0 && finisher != holder {
+					t.Fatalf("%s with ID %d was finished by worker %d with %v, but last claimed by worker %d", item, ids[item], finisher, m.Events, holder)
+				}
+				if workers[holder].library {
+					want = append(want, fmt.Sprintf("%d-%d", ids[item], tokens[item]))
+				}
+				finished[workers[holder].name]++
+				delete(ids, item)
+			}
+		}
+		if !slices.Equal(results, want) {
+			t.Errorf("transaction %d has the results %v, want %v", m.Zxid, results, want)
+		}
+		if len(ids) == 0 {
+			break
+		}
+	}
+	t.Logf("%d jobs had %d claims and delays, and were finished by %v", jobs, claims, finished)
+	if len(ids) > 0 || claims == jobs || len(finished) < len(workers) {
+		t.Errorf("%d jobs are left; want none, some repeated attempts, and jobs for every worker", len(ids))
+	}
+}

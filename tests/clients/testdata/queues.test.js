@@ -1,0 +1,83 @@
+// Tests the queues of the installed TypeScript package. queues_test.go provides the members.
+
+import assert from "node:assert/strict";
+import { subscribe } from "node:diagnostics_channel";
+import { once } from "node:events";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import * as holt from "holt-client";
+
+const API = `${process.env.HOLT_ENDPOINTS}/v1`;
+const status = async (queue) => (await fetch(`${API}/queues${queue}`)).json();
+const text = (job) => job.text;
+// The client is never closed, so the tests also show that it lets a program exit.
+const client = new holt.Client({ onWarning() {} });
+let onResponse;
+subscribe("http.client.response.finish", ({ request }) => onResponse?.(request));
+
+test("an item costs three requests, and polls write nothing", async () => {
+  const methods = [];
+  onResponse = ({ method, path }) => /keepalive|watch|readyz/.test(path) || methods.push(method);
+  for (let i = 0; i < 5; i++) await client.enqueue("/cost", "sweep");
+  for (let i = 0; i < 5; i++) await client.take("/cost", (job) => job.onFinish.create(`/cost/result-${job.id}`));
+  for (let i = 0; i < 3; i++) await assert.rejects(client.take("/cost", text, { timeout: 0 }), holt.WaitTimeout);
+  assert.deepEqual(methods, [...Array(1 + 5 * 3 + 1).fill("POST"), "GET", "GET"]);
+});
+
+test("a rejected result delays the item", async () => {
+  await client.enqueue("/rejected", "sweep");
+  await assert.rejects(client.take("/rejected", (job) => job.onFinish.create("/missing/result"), { backoff: 300_000 }), holt.NoNode);
+  assert.match((await status("/rejected")).items[0].reason, /missing/);
+});
+
+test("a lost claim writes no result", async () => {
+  await client.enqueue("/lost", "sweep");
+  const work = async (job) => {
+    job.onFinish.create("/lost/result");
+    await Promise.all([once(job.signal, "abort"), client.transaction().delete(`${job.path}/taken`).create(`${job.path}/taken`).commit()]);
+  };
+  await assert.rejects(client.take("/lost", work), holt.ClaimLost);
+  assert.deepEqual(await client.children("/lost"), ["item-0000000000"]);
+});
+
+test("a full queue drains with children and dead letters", async () => {
+  for (const data of ["bad", "abandoned", "good"]) await client.create(`${(await client.enqueue("/full/jobs", data)).path}/progress`);
+  await fetch(`${API}/quotas/full`, { method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"count":8,"bytes":16,"hard":true}' });
+  await assert.rejects(client.enqueue("/full/jobs", ""), { code: "quota_exceeded" });
+  const take = (work) => client.take("/full/jobs", work, { backoff: 0, deadLetter: "/full/failed", maxAttempts: 2 });
+  for (let i = 0; i < 2; i++) await assert.rejects(take((job) => JSON.parse(job.text)), SyntaxError);
+  for (let i = 0; i < 2; i++) await assert.rejects(take((job) => client.delete(`${job.path}/taken`)), holt.ClaimLost);
+  assert.equal(await take(text), "good");
+  assert.deepEqual(await client.children("/full/jobs"), []);
+  for (const data of ["bad", "abandoned"]) assert.equal(await client.take("/full/failed", text), data);
+});
+
+test("an abandoned claim is returned", async () => {
+  for (const data of "ab") await client.enqueue("/abandoned", data);
+  const other = client.take("/other", text); // It keeps the session open.
+  const controller = new AbortController();
+  onResponse = ({ path }) => path === "/v1/claims/abandoned" && controller.abort();
+  await assert.rejects(client.take("/abandoned", text, { signal: controller.signal }), { name: "AbortError" });
+  while ((await status("/abandoned")).ready < 2) await sleep(20);
+  assert.deepEqual((await status("/abandoned")).items.map((item) => item.attempt), [1, 0]);
+  await Promise.all([other, client.enqueue("/other", "")]);
+});
+
+test("many waits block no other call", async () => {
+  const names = Array.from({ length: 40 }, (_, i) => `/many/${i}`);
+  const waits = names.flatMap((name) => [client.waitFor(name), client.take("/many", (job) => job.onFinish.create(job.text))]);
+  await sleep(100);
+  await Promise.all([...waits, ...names.map((name) => client.enqueue("/many", name))]);
+});
+
+test("waits end", async () => {
+  await assert.rejects(client.waitFor("/awaited", { timeout: 50 }), holt.WaitTimeout);
+  await client.create("/awaited");
+  await assert.rejects(client.waitFor("/awaited", { absent: true, timeout: 50 }), holt.WaitTimeout);
+  await Promise.all([client.waitFor("/awaited", { absent: true }), sleep(100).then(() => client.delete("/awaited"))]);
+  await assert.rejects(client.take("/empty", text, { signal: AbortSignal.timeout(100) }), { name: "TimeoutError" });
+  for (const rules of [{ backoff: -1 }, { maxAttempts: 2 }, { deadLetter: "/empty/" }, { acl: [""] }]) {
+    await assert.rejects(client.take("/empty", text, rules), holt.BadArguments);
+  }
+});

@@ -1,0 +1,120 @@
+"""Tests the queues of the installed Python package. queues_test.go provides the members."""
+
+import asyncio
+import json
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import holt
+from test_client import Case, eventually, forward, run_holt
+
+
+class Queues(Case):
+    def status(self):
+        return json.loads(forward("GET", f"/v1/queues{self.path}", {}, b"")[2])
+
+    def test_an_item_costs_three_requests_and_polls_write_nothing(self):
+        methods = []
+
+        def count(method, target, *rest):
+            if target.startswith("/v1/") and not target.startswith("/v1/watch") and "keepalive" not in target:
+                methods.append(method)
+            return forward(method, target, *rest)
+
+        client = self.connect(self.relay(count))
+        for _ in range(5):
+            item = client.enqueue(self.path, b"\xff")
+            with client.take(self.path) as job:
+                job.on_finish.create(f"{self.path}/result-{job.id}", job.data)
+            self.assertEqual(self.client.wait_for(f"{self.path}/result-{item.id}", timeout=0).data, b"\xff")
+        for _ in range(3):
+            self.assertRaises(holt.WaitTimeout, client.take, self.path, timeout=0)
+        self.assertEqual(methods, ["POST"] * (1 + 5 * 3 + 1) + ["GET"] * 2)
+
+    def test_a_rejected_result_delays_the_item(self):
+        self.client.enqueue(self.path, "sweep")
+        with self.assertRaises(holt.NoNode), self.client.take(self.path, backoff=300) as job:
+            job.on_finish.create("/missing/result")
+        self.assertIn("/missing", self.status()["items"][0]["reason"])
+
+    def test_a_lost_claim_writes_no_result(self):
+        self.client.enqueue(self.path, "sweep")
+        with self.assertRaises(holt.ClaimLost), self.client.take(self.path) as job:
+            job.on_finish.create(f"{self.path}/result")
+            self.client.delete(f"{job.path}/taken")
+            successor = self.client.take(self.path)
+            self.assertTrue(job.lost.wait(60))
+        successor.finish()
+        self.assertEqual(self.client.children(self.path), [])
+
+    def test_a_full_queue_drains_with_children_and_dead_letters(self):
+        queue, failed = f"{self.path}/jobs", f"{self.path}/failed"
+        for data in ["bad", "abandoned", "good"]:
+            self.client.create(self.client.enqueue(queue, data).path + "/progress")
+        quota = b'{"count":8,"bytes":16,"hard":true}'
+        forward("PUT", f"/v1/quotas{self.path}", {"Content-Type": "application/json"}, quota)
+        self.assertRaisesRegex(holt.HoltError, "quota_exceeded", self.client.enqueue, queue, "")
+        rules = {"backoff": 0, "dead_letter": failed, "max_attempts": 2}
+        for _ in range(2):
+            with self.assertRaises(ValueError), self.client.take(queue, **rules) as job:
+                int(job.text)
+        for _ in range(2):
+            self.client.take(queue, **rules).release()
+        with self.client.take(queue, **rules) as job:
+            self.assertEqual((job.text, job.attempt), ("good", 1))
+        self.assertEqual(self.client.children(queue), [])
+        self.assertEqual([run_holt("queue", "take", failed) for _ in range(2)], ["bad", "abandoned"])
+
+    def test_an_abandoned_claim_is_returned(self):
+        dropping = threading.Event()
+        dropping.set()
+
+        def drop(method, target, *rest):
+            response = forward(method, target, *rest)
+            refusal = (504, {"Holt-Zxid": "0", "Retry-After": "3600"}, b'{"code":"outcome_unknown"}')
+            return refusal if dropping.is_set() and "/claims" in target else response
+
+        for data in "ab":
+            self.client.enqueue(self.path, data)
+        self.assertRaises(holt.Unavailable, self.connect(self.relay(drop)).take, self.path, timeout=0)
+        dropping.clear()
+        eventually(lambda: self.status()["ready"] == 2)
+        self.assertEqual([item["attempt"] for item in self.status()["items"]], [1, 0])
+
+    def test_waits_end(self):
+        self.assertRaises(holt.WaitTimeout, self.client.wait_for, self.path, timeout=0.05)
+        self.client.create(self.path)
+        self.assertRaises(holt.WaitTimeout, self.client.wait_for, self.path, absent=True, timeout=0.05)
+        threading.Timer(0.1, self.client.delete, [self.path]).start()
+        self.assertIsNone(self.client.wait_for(self.path, absent=True))
+        cancel = threading.Event()
+        threading.Timer(0.1, cancel.set).start()
+        self.assertRaises(holt.Cancelled, self.client.take, self.path, cancel=cancel)
+        for rules in [{"backoff": -1}, {"max_attempts": 2}, {"dead_letter": self.path + "/"}, {"acl": ""}]:
+            self.assertRaises(holt.BadArguments, self.client.take, self.path, **rules)
+
+    def test_tasks_wait_outside_the_default_pool_and_can_be_cancelled(self):
+        async def work():
+            async with self.client.take_async(self.path) as job:
+                job.on_finish.create(f"{self.path}/{job.text}")
+                await asyncio.sleep(3600 if job.text == "endless" else 0)
+
+        async def main():
+            asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+            workers = [asyncio.create_task(work()) for _ in range(6)]
+            results = asyncio.gather(*(self.client.wait_for_async(f"{self.path}/{name}") for name in "abcde"))
+            await asyncio.sleep(0.1)
+            for name in [*"abcde", "endless"]:
+                await asyncio.to_thread(self.client.enqueue, self.path, name)
+            await results
+            await asyncio.to_thread(eventually, lambda: self.status()["running"] == 1)
+            for worker in workers:
+                worker.cancel()
+
+        asyncio.run(main())
+        eventually(lambda: self.status()["ready"] == 1)
+
+
+if __name__ == "__main__":
+    unittest.main()

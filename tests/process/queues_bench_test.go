@@ -1,0 +1,118 @@
+package process
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/recipes"
+	"holt/httpapi/wire"
+	"holt/tests/harness"
+)
+
+// queueLoad is one case of BenchmarkQueue.
+type queueLoad struct {
+	members, workers, items, delayed int
+	// recipe makes the workers list and claim the items themselves, as they do if a member does not serve queues.
+	recipe bool
+}
+
+// maxMeasuredItems bounds the part of a backlog that is worked off.
+const maxMeasuredItems = 10_000
+
+// BenchmarkQueue works off a backlog with the Go client. The figures leave out the request that adds an item.
+func BenchmarkQueue(b *testing.B) {
+	for _, load := range []queueLoad{
+		{1, 1, 100, 0, false}, {1, 100, 100, 0, false}, {1, 1, 100_000, 0, false}, {1, 100, 100_000, 0, false}, {1, 100, 10_000, 10_000, false},
+		{1, 100, 10_000, 0, false}, {1, 100, 10_000, 0, true}, {3, 100, 10_000, 0, false}, {3, 100, 10_000, 0, true},
+	} {
+		b.Run(strings.Trim(fmt.Sprintf("%+v", load), "{}"), load.run)
+	}
+}
+
+// queueTransport counts requests, and can refuse the routes of queues without sending them.
+type queueTransport struct {
+	http.Transport
+	refuse   bool
+	requests atomic.Int64
+}
+
+func (t *queueTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.refuse && (strings.HasPrefix(r.URL.Path, "/v1/claims") || strings.HasPrefix(r.URL.Path, "/v1/queues")) {
+		return &http.Response{StatusCode: http.StatusNotFound, Body: io.NopCloser(strings.NewReader(`{"code":"no_route"}`))}, nil
+	}
+	t.requests.Add(1)
+	return t.Transport.RoundTrip(r)
+}
+
+func (load queueLoad) fill(b *testing.B, c *client.Client) {
+	var ops []wire.Op
+	for i := range load.delayed + load.items {
+		ops = append(ops, client.CreateOp("/jobs/item-", []byte("sweep"), client.Making{Mode: client.PersistentSequential, Parents: true}))
+		if i < load.delayed {
+			ops = append(ops, client.CreateOp(fmt.Sprintf("/jobs/item-%010d/taken", i), nil, client.Making{Mode: client.PersistentWithTTL, TTL: time.Hour}))
+		}
+	}
+	for batch := range slices.Chunk(ops, 1000) {
+		if _, err := c.Commit(b.Context(), batch); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+func (load queueLoad) run(b *testing.B) {
+	cluster := bin.NewCluster(b, load.members, nil).Start()
+	load.fill(b, cluster.Client(0))
+	transport := &queueTransport{Transport: http.Transport{MaxIdleConnsPerHost: load.workers}, refuse: load.recipe}
+	defer transport.CloseIdleConnections()
+	var queues []*recipes.Queue
+	for i := range load.workers {
+		c, err := client.New(client.Config{Endpoints: cluster.URLs(i % load.members), HTTP: &http.Client{Transport: transport}, Timeout: harness.Patience})
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(c.Close)
+		s, err := c.OpenSession(b.Context(), time.Hour)
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(s.Leave)
+		queues = append(queues, recipes.NewQueue(s, "/jobs"))
+	}
+	serverCPU := func() (seconds float64) {
+		for _, m := range cluster.Members {
+			seconds += m.Metric("process_cpu_seconds_total")
+		}
+		return seconds
+	}
+	items := int64(min(load.items, maxMeasuredItems))
+	var taken atomic.Int64
+	var workers sync.WaitGroup
+	transport.requests.Store(0)
+	cpu, began := serverCPU(), time.Now()
+	for _, q := range queues {
+		workers.Go(func() {
+			for taken.Add(1) <= items && !b.Failed() {
+				item, err := q.Take(b.Context(), time.Hour)
+				if err == nil {
+					err = item.Done(b.Context())
+				}
+				if err != nil {
+					b.Error(err)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(items)/time.Since(began).Seconds(), "items/s")
+	b.ReportMetric(float64(transport.requests.Load())/float64(items), "requests/item")
+	b.ReportMetric((serverCPU()-cpu)*1e6/float64(items), "server-µs/item")
+}
