@@ -32,6 +32,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -106,6 +107,8 @@ type Config struct {
 	// while the client is in use. The client then survives the replacement of every member. Leave it off if the members
 	// must be reached through a proxy.
 	DiscoverMembers bool
+	// Shuffle tries Endpoints in a random order, which spreads a fleet of clients over the members.
+	Shuffle bool
 }
 
 func (cfg Config) tlsFiles() certs.Files {
@@ -202,6 +205,9 @@ func New(cfg Config) (*Client, error) {
 	endpoints := make([]string, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
 		endpoints[i], _ = parseEndpoint(e) // Validate has checked it.
+	}
+	if cfg.Shuffle {
+		rand.Shuffle(len(endpoints), func(i, j int) { endpoints[i], endpoints[j] = endpoints[j], endpoints[i] })
 	}
 	c.endpoints.replace(endpoints)
 	if cfg.DiscoverMembers {

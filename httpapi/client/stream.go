@@ -24,6 +24,8 @@ const (
 	maxReconnectPause = time.Minute
 	// stableConnection is how long a connection must last to reset the backoff.
 	stableConnection = time.Second
+	// maxFailoverPause bounds the random pause before a stream moves from a stable connection to another member.
+	maxFailoverPause = 100 * time.Millisecond
 	// maxMessage is the maximum size of a message in bytes. It fits one transaction with all its data escaped.
 	maxMessage = 64 << 20
 	// lineageHeader names the cluster to which the positions of a stream belong.
@@ -157,11 +159,14 @@ func (s *stream) openTimedOut(err *Error, tried time.Duration) bool {
 	return tried >= s.timeout || isDial(err.Cause) && tried >= s.unreachable
 }
 
-// pause waits before the next connection, unless members remain to be tried in this round. It waits at least as long as
-// a server requested, and adds jitter because all clients of a failed member reconnect at once. It returns false if ctx
-// is done.
+// pause waits before the next connection, unless members remain to be tried in this round. Before it returns to a member,
+// it waits at least as long as a server requested. It adds jitter because all clients of a failed member reconnect at
+// once. It returns false if ctx is done.
 func (s *stream) pause(ctx context.Context, failed int, asked time.Duration) bool {
 	members := len(s.endpoints.list())
+	if failed == 0 && members > 1 {
+		return background.Sleep(ctx, rand.N(maxFailoverPause))
+	}
 	if failed%members != 0 {
 		return ctx.Err() == nil
 	}

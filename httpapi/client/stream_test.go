@@ -271,7 +271,8 @@ func TestWatchHeedsRetry(t *testing.T) {
 				cut = time.Now().Add(2 * time.Second)
 				return streamOf(r, "retry: 8000\n\n", open(3), 2*time.Second)
 			}
-			if _, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 2); err != nil {
+			c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: n}})
+			if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 2); err != nil {
 				t.Error(err)
 			}
 		})
@@ -310,4 +311,40 @@ func TestWatchOutlivesALongAbsence(t *testing.T) {
 			t.Errorf("asked %d times in an hour", n.count())
 		}
 	})
+}
+
+func TestWatchLeavesAStoppedMemberPromptly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const connected = 2 * time.Second
+		n := &network{}
+		n.answer = func(host string, r *http.Request) (*http.Response, error) {
+			switch host {
+			case "a":
+				return streamOf(r, "retry: 5000\n\n", open(3), connected)
+			case "b":
+				return nil, errDial
+			}
+			return streamOf(r, open(3), change(4), hang{})
+		}
+		stopped := time.Now().Add(connected)
+		_, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 2)
+		if took := time.Since(stopped); err != nil || took > 250*time.Millisecond {
+			t.Errorf("the watch resumed after %v with %v, want at most 250ms", took, err)
+		}
+	})
+}
+
+func TestShuffleSpreadsClientsOverTheMembers(t *testing.T) {
+	for shuffle, want := range map[bool][]string{false: {"a"}, true: {"a", "b", "c"}} {
+		n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) { return streamOf(r, open(3)) }}
+		for range 100 {
+			c := connect(t, client.Config{Endpoints: []string{"a", "b", "c"}, Shuffle: shuffle, HTTP: &http.Client{Transport: n}})
+			if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := slices.Compact(slices.Sorted(slices.Values(n.hosts()))); !slices.Equal(got, want) {
+			t.Errorf("with Shuffle = %t, the clients used %q, want %q", shuffle, got, want)
+		}
+	}
 }
