@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"strings"
 
 	"holt/httpapi/queue"
@@ -50,12 +49,13 @@ func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, err
 				yield(Leader{}, err)
 				return
 			}
-			o.dropPersistent(ctx, c, &m)
 			if err := o.requireReadable(ctx, c, &m); err != nil {
 				yield(Leader{}, err)
 				return
 			}
-			if now, changed := o.update(&m); changed && !yield(now, nil) {
+			o.update(&m)
+			o.dropPersistent(ctx, c)
+			if now, changed := o.leader(); changed && !yield(now, nil) {
 				return
 			}
 		}
@@ -67,6 +67,7 @@ type electionObserver struct {
 	lock         string
 	queue        *queue.Queue
 	entries      map[string]Leader // by znode name
+	unchecked    map[string]bool   // the entries that may be persistent
 	known        bool              // whether last has been yielded
 	loadingState bool
 	unseen       int64 // children of the lock that the initial state has not included
@@ -75,10 +76,11 @@ type electionObserver struct {
 
 func (o *electionObserver) clear() {
 	o.queue, o.entries, o.loadingState = queue.New(), map[string]Leader{}, true
+	o.unchecked = map[string]bool{}
 }
 
-// update applies a message and returns the current leader and whether the leader has changed.
-func (o *electionObserver) update(m *Message) (Leader, bool) {
+// update applies a message.
+func (o *electionObserver) update(m *Message) {
 	switch m.Kind {
 	case Reset:
 		o.clear()
@@ -93,14 +95,22 @@ func (o *electionObserver) update(m *Message) (Leader, bool) {
 			o.apply(&m.Events[i], m.Zxid)
 		}
 	}
+}
+
+// head returns the name of the first entry, or "" if the queue is empty.
+func (o *electionObserver) head() string {
+	for p := range o.queue.Holders {
+		return p.Name
+	}
+	return ""
+}
+
+// leader returns the current leader, and whether it has changed since the last call.
+func (o *electionObserver) leader() (Leader, bool) {
 	if o.loadingState {
 		return Leader{}, false
 	}
-	var now Leader
-	for p := range o.queue.Holders {
-		now = o.entries[p.Name]
-		break
-	}
+	now := o.entries[o.head()]
 	// A superseded event has no data. The change or deletion that superseded it follows.
 	dataUnknown := now.Path != "" && now.Data == nil
 	if dataUnknown || o.known && now.Path == o.last.Path {
@@ -111,16 +121,18 @@ func (o *electionObserver) update(m *Message) (Leader, bool) {
 }
 
 func (o *electionObserver) apply(e *Event, zxid uint64) {
+	name, isChild := o.entryName(e.Path)
+	if !isChild {
+		return
+	}
 	switch e.Type {
 	case "NodeCreated":
 		o.add(e.Path, e.Data, zxid)
+		o.unchecked[name] = true
 	case "NodeDeleted":
-		if name, ok := o.entryName(e.Path); ok {
-			o.queue.Remove(name)
-			delete(o.entries, name)
-		}
+		o.remove(name)
 	case "NodeDataChanged":
-		if name, ok := o.entryName(e.Path); ok && o.entries[name].Path != "" {
+		if o.entries[name].Path != "" {
 			o.entries[name] = Leader{e.Path, e.Data, o.entries[name].Token}
 		}
 	}
@@ -131,6 +143,12 @@ func (o *electionObserver) add(path string, data []byte, zxid uint64) {
 		o.queue.Add(name)
 		o.entries[name] = Leader{path, data, zxid}
 	}
+}
+
+func (o *electionObserver) remove(name string) {
+	o.queue.Remove(name)
+	delete(o.entries, name)
+	delete(o.unchecked, name)
 }
 
 // entryName returns the name of the queue entry at path, and whether path is a direct child of the lock.
@@ -163,16 +181,16 @@ func (o *electionObserver) requireReadable(ctx context.Context, c *Client, m *Me
 	return nil
 }
 
-// dropPersistent removes from m the creation of children that are not ephemeral, because they are not candidates. An
-// event does not include the znode's mode, so each new child is read. A child that cannot be read, usually because it
-// has been deleted already, is kept: its deletion removes it from the queue.
-func (o *electionObserver) dropPersistent(ctx context.Context, c *Client, m *Message) {
-	m.Events = slices.DeleteFunc(m.Events, func(e Event) bool {
-		name, isChild := o.entryName(e.Path)
-		if _, numbered := queue.Parse(name); e.Type != "NodeCreated" || !isChild || !numbered {
-			return false
+// dropPersistent removes the children that are not ephemeral from the head of the queue, because they are not candidates.
+// An event does not include the znode's mode, so a new child is read once it would lead. A child that cannot be read,
+// usually because it has been deleted already, is kept: its deletion removes it from the queue.
+func (o *electionObserver) dropPersistent(ctx context.Context, c *Client) {
+	for name := o.head(); o.unchecked[name]; name = o.head() {
+		delete(o.unchecked, name)
+		entry := o.entries[name]
+		z, err := c.Stat(ctx, entry.Path, Local)
+		if err == nil && z.Stat.Czxid == entry.Token && z.Stat.EphemeralOwner == "" {
+			o.remove(name)
 		}
-		z, err := c.Stat(ctx, e.Path, Local)
-		return err == nil && z.Stat.Czxid == m.Zxid && z.Stat.EphemeralOwner == ""
-	})
+	}
 }

@@ -1,9 +1,11 @@
 package client_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"holt/httpapi/client"
 	"holt/raftfsm/znode"
 )
 
@@ -29,5 +31,46 @@ func TestLeadersIgnoresPersistentChildren(t *testing.T) {
 			t.Fatal(err)
 		}
 		want = held.Path
+	}
+}
+
+func TestLeadersReadsOnlyTheCandidateThatWouldLead(t *testing.T) {
+	s, c := serve(t)
+	session, err := c.OpenSession(t.Context(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer session.Leave()
+	stand := func(mode client.Mode) string {
+		w, err := session.Client().CreateAs(t.Context(), "/a/n-", nil, client.Making{Mode: mode, Parents: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return w.Path
+	}
+	first := stand(client.EphemeralSequential)
+	want := first
+	for leader, err := range c.Leaders(t.Context(), "/a") {
+		if err != nil || leader.Path != want {
+			t.Fatalf("the leader is %+v, %v; want %q", leader, err, want)
+		}
+		if want != first {
+			break
+		}
+		stand("persistent_sequential")
+		want = stand(client.EphemeralSequential)
+		for range 20 {
+			stand(client.EphemeralSequential)
+		}
+		s.Apply(znode.Op{Kind: znode.Delete, Path: znode.MustPath(first)})
+	}
+	reads := 0
+	for _, r := range s.Requests() {
+		if strings.HasPrefix(r.URL.Path, "/v1/znodes/a/n-0") {
+			reads++
+		}
+	}
+	if reads != 2 {
+		t.Errorf("the observer read %d children, want the persistent one and the new leader", reads)
 	}
 }
