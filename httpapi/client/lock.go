@@ -20,6 +20,9 @@ const (
 	locksPrefix = "/v1/locks"
 	// maxRequestDelay exceeds the time for which a member keeps a write in flight.
 	maxRequestDelay = 15 * time.Second
+	// removalGrace is how long the removal of a queue entry may stay in flight after its session has ended. A member
+	// counts an aborted request as a write with an unknown outcome.
+	removalGrace = time.Second
 	// entryWatchTime is the duration of one wait for a change to the holder's queue entry.
 	entryWatchTime = 4 * time.Minute
 	// entryWatchDelay is how long a lock is held before its queue entry is watched. Most locks are released sooner.
@@ -85,7 +88,7 @@ func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held
 		case IsOutage(err) && CodeOf(err) != SessionExpired && !how.Try && s.Err() == nil && background.Sleep(ctx, maxBackoff):
 			continue // Renewals get through although this request does not.
 		}
-		go h.abandonEntry(context.WithoutCancel(ctx), err == nil)
+		h.session.cleanUp(func() { h.abandonEntry(context.WithoutCancel(ctx), err == nil) })
 		failed, _ := errors.AsType[*Error](err)
 		switch {
 		case ctx.Err() != nil && failed != nil && failed.Cause != context.Cause(ctx) && failed.Cause != ctx.Err():
@@ -184,7 +187,7 @@ func (h *Held) Unlock(ctx context.Context) error {
 		return nil
 	}
 	if !gone && !h.abandoned.Swap(true) {
-		go h.abandonEntry(context.WithoutCancel(ctx), true)
+		h.session.cleanUp(func() { h.abandonEntry(context.WithoutCancel(ctx), true) })
 	}
 	return err
 }
@@ -193,12 +196,16 @@ func (h *Held) Unlock(ctx context.Context) error {
 // may still be in flight and create the entry later, so the removal is repeated for maxRequestDelay. An entry that
 // cannot be removed is deleted with the session.
 func (h *Held) abandonEntry(ctx context.Context, answered bool) {
+	inFlight, abort := context.WithCancel(ctx)
+	defer abort()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		select {
 		case <-h.session.ended:
 			cancel()
+			background.Sleep(inFlight, removalGrace)
+			abort()
 		case <-ctx.Done():
 		}
 	}()
@@ -211,7 +218,7 @@ func (h *Held) abandonEntry(ctx context.Context, answered bool) {
 			return
 		}
 		for round := 0; h.session.Err() == nil; round++ {
-			_, err := h.session.client.do(ctx, h.newCall(http.MethodDelete))
+			_, err := h.session.client.do(inFlight, h.newCall(http.MethodDelete))
 			if err == nil || errors.Is(err, NoNode) || !pause(ctx, round, 0) {
 				break
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
 )
 
@@ -196,5 +198,50 @@ func TestLocksThatAreShared(t *testing.T) {
 			t.Error(err)
 		}
 		becomes(t, s, 0)
+	}
+}
+
+func TestClosingASessionDoesNotAbortTheRemovalOfAQueueEntry(t *testing.T) {
+	for delay, wantAborted := range map[time.Duration]bool{100 * time.Millisecond: false, time.Hour: true} {
+		synctest.Test(t, func(t *testing.T) {
+			aborted := make(chan bool, 1)
+			n := &network{answer: func(_ string, r *http.Request) (*http.Response, error) {
+				w := httptest.NewRecorder()
+				w.Header().Set("Holt-Zxid", "1")
+				w.Header().Set("Content-Type", "application/json")
+				switch r.Method + " " + r.URL.Path {
+				case "POST /v1/sessions":
+					w.WriteString(`{"id":"s","owner":"o","timeout_ms":60000}`)
+				case "POST /v1/locks/a":
+					<-r.Context().Done()
+				case "DELETE /v1/locks/a":
+					aborted <- !background.Sleep(r.Context(), delay)
+				}
+				if err := r.Context().Err(); err != nil {
+					return nil, err
+				}
+				res := w.Result()
+				res.Request = r
+				return res, nil
+			}}
+			s, err := watching(t, n).OpenSession(t.Context(), time.Minute)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Second, cancel)
+			if _, err := s.Lock(ctx, "/a", client.LockOptions{}); !errors.Is(err, context.Canceled) {
+				t.Fatalf("Lock() = %v, want it to be canceled", err)
+			}
+			synctest.Wait()
+			began := time.Now()
+			err = s.Close(t.Context())
+			if took, want := time.Since(began), min(delay, time.Second); err != nil || took != want {
+				t.Errorf("Close() = %v after %v, want nil after %v", err, took, want)
+			}
+			if got := <-aborted; got != wantAborted {
+				t.Errorf("a removal that takes %v: aborted = %t, want %t", delay, got, wantAborted)
+			}
+		})
 	}
 }

@@ -51,9 +51,10 @@ type Session struct {
 	base        *Client // sends requests that do not belong to the session
 	client      *Client // sends requests that belong to the session
 	stop        context.CancelFunc
-	ended       chan struct{} // closed when the renewal goroutine has exited
-	lost        chan struct{} // closed when the session is lost
-	expiryTimer *time.Timer   // checks for expiry at the deadline, even while a renewal hangs
+	ended       chan struct{}  // closed when the renewal goroutine has exited
+	lost        chan struct{}  // closed when the session is lost
+	expiryTimer *time.Timer    // checks for expiry at the deadline, even while a renewal hangs
+	cleanups    sync.WaitGroup // see cleanUp
 
 	// renewalSchedule.mu guards these fields. It is locked before mu.
 	due   time.Time     // when the next renewal is due
@@ -172,7 +173,17 @@ func (s *Session) leftLocked() time.Duration {
 // the session expire. If ctx is already done, Close still tries for two seconds.
 func (s *Session) Close(ctx context.Context) error {
 	s.Leave()
+	defer s.cleanups.Wait() // The process may exit next, which would abort their requests.
 	return s.base.CloseSession(ctx, s.ID)
+}
+
+// cleanUp runs f in the background, unless the session has ended. f must return soon after the session's end.
+func (s *Session) cleanUp(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil {
+		s.cleanups.Go(f)
+	}
 }
 
 // Leave stops renewing the session without closing it. The session expires unless another holder of its ID renews it.
