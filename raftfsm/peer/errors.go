@@ -1,8 +1,11 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 )
 
 var (
@@ -26,6 +29,23 @@ var (
 	// ErrFrame means that the received bytes are not a valid frame. The connection is unusable afterwards.
 	ErrFrame = errors.New("peer: malformed frame")
 )
+
+// interruptedError is a handshake that ended because the connection broke or timed out. It matches ErrAuth, because the
+// peer has proved nothing, but its text does not blame the credentials: usually the peer has stopped or is slow.
+type interruptedError struct{ cause error }
+
+func (e interruptedError) Error() string   { return "the connection was interrupted: " + e.cause.Error() }
+func (e interruptedError) Unwrap() []error { return []error{ErrAuth, e.cause} }
+
+// handshakeError returns the error for a step of a handshake that has failed.
+func handshakeError(step string, err error) error {
+	broken := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.Canceled) ||
+		errors.As(err, new(net.Error))
+	if broken && causeOf(err) == CauseOther {
+		return interruptedError{fmt.Errorf("%s: %w", step, err)}
+	}
+	return fmt.Errorf("%w: %s: %w", ErrAuth, step, err)
+}
 
 // Refusal is the reason that an authenticated listener refused a connection.
 type Refusal byte

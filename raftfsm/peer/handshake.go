@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"os"
 	"slices"
 )
 
@@ -60,6 +62,10 @@ var errHello = errors.New("the client does not speak the holt peer protocol")
 // errSecret means that the dialer sent a well-formed handshake with an invalid proof. Either it has a different secret,
 // or the handshake is a replay.
 var errSecret = errors.New("the dialer does not know the shared secret")
+
+// tlsRequiredAlert is the response to a plaintext hello where TLS is required: TLS's fatal alert "protocol_version".
+// Without it, the dialer could not tell that refusal from a crash.
+const tlsRequiredAlert = "\x15\x03\x03\x00\x02\x02\x46"
 
 // hello is the dialer's first message.
 type hello struct {
@@ -129,7 +135,10 @@ func newChallenge() []byte {
 // readChallenge reads the listener's first message.
 func readChallenge(r io.Reader) ([]byte, error) {
 	b := make([]byte, challengeSize)
-	if _, err := io.ReadFull(r, b); err != nil {
+	if n, err := io.ReadFull(r, b); err != nil {
+		if string(b[:n]) == tlsRequiredAlert {
+			return nil, errors.New("the peer requires TLS, which is not configured on this member")
+		}
 		return nil, err
 	}
 	if string(b[:len(magic)]) != magic || b[len(magic)] != handshakeVersion {
@@ -202,16 +211,19 @@ func clientHandshake(rw io.ReadWriter, secret []byte, h hello) (verdict, error) 
 	}
 	rawHello := h.append(nil)
 	if _, err := rw.Write(rawHello); err != nil {
-		return verdict{}, fmt.Errorf("%w: sending the hello: %w", ErrAuth, err)
+		return verdict{}, handshakeError("sending the hello", err)
 	}
 	challenge, err := readChallenge(rw)
 	if err != nil {
-		return verdict{}, fmt.Errorf("%w: reading the challenge (does the peer require TLS?): %w", ErrAuth, err)
+		return verdict{}, handshakeError("reading the challenge", err)
 	}
 	if _, err := rw.Write(proofOf(secret, roleDialer, rawHello, challenge)); err != nil {
-		return verdict{}, fmt.Errorf("%w: sending the proof: %w", ErrAuth, err)
+		return verdict{}, handshakeError("sending the proof", err)
 	}
 	v, covered, proof, err := readVerdict(rw)
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) { // A peer rejects a proof by hanging up.
+		return verdict{}, handshakeError("reading the verdict", err)
+	}
 	if err != nil {
 		return verdict{}, fmt.Errorf("%w: the peer did not accept this member's proof (do both use the same secret?): %w", ErrAuth, err)
 	}
@@ -230,15 +242,15 @@ func clientHandshake(rw io.ReadWriter, secret []byte, h hello) (verdict, error) 
 func serverHandshake(rw io.ReadWriter, forms [][]byte, decide func(hello) verdict) (hello, verdict, error) {
 	h, rawHello, err := readHello(rw)
 	if err != nil {
-		return h, verdict{}, fmt.Errorf("%w: reading the hello: %w", ErrAuth, err)
+		return h, verdict{}, handshakeError("reading the hello", err)
 	}
 	challenge := newChallenge()
 	if _, err := rw.Write(challenge); err != nil {
-		return h, verdict{}, fmt.Errorf("%w: sending the challenge: %w", ErrAuth, err)
+		return h, verdict{}, handshakeError("sending the challenge", err)
 	}
 	var proof [proofSize]byte
 	if _, err := io.ReadFull(rw, proof[:]); err != nil {
-		return h, verdict{}, fmt.Errorf("%w: reading the proof: %w", ErrAuth, err)
+		return h, verdict{}, handshakeError("reading the proof", err)
 	}
 	match := slices.IndexFunc(forms, func(secret []byte) bool {
 		return hmac.Equal(proof[:], proofOf(secret, roleDialer, rawHello, challenge))
@@ -250,7 +262,7 @@ func serverHandshake(rw io.ReadWriter, forms [][]byte, decide func(hello) verdic
 	b := v.append(nil)
 	b = append(b, proofOf(forms[match], roleListener, rawHello, challenge, b)...)
 	if _, err := rw.Write(b); err != nil {
-		return h, v, fmt.Errorf("%w: sending the verdict: %w", ErrAuth, err)
+		return h, v, handshakeError("sending the verdict", err)
 	}
 	return h, v, nil
 }

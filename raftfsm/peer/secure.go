@@ -52,7 +52,7 @@ const (
 var (
 	errPlain      = errors.New("the peer connected without TLS, and HOLT_PEER_TLS_OPTIONAL is not set on this member")
 	errTLS        = errors.New("the peer connected with TLS, but this member has no certificate (HOLT_PEER_TLS_CERT)")
-	errNoTLS      = errors.New("the peer does not support TLS or closed the connection")
+	errNoTLS      = errors.New("the peer closed the connection; if it is running, its log has the reason")
 	errForeignTLS = errors.New("the TLS handshake does not follow the holt peer protocol")
 
 	errCertificate = errors.New("certificate")
@@ -123,13 +123,16 @@ func (t *TLS) serverLink(ctx context.Context, c net.Conn) (*link, error) {
 	}
 	b := &prefixConn{Conn: c, prefix: make([]byte, len(magic))}
 	if _, err := io.ReadFull(c, b.prefix); err != nil {
-		return nil, fmt.Errorf("%w: reading the hello: %w", ErrAuth, err)
+		return nil, handshakeError("reading the hello", err)
 	}
 	switch {
 	case b.prefix[0] == tlsRecord:
 	case string(b.prefix) != magic:
 		return nil, fmt.Errorf("%w: %w", ErrAuth, errHello)
 	case !t.Optional:
+		if _, _, err := readHello(b); err == nil {
+			_, _ = io.WriteString(c, tlsRequiredAlert) // The connection is refused either way.
+		}
 		return nil, fmt.Errorf("%w: %w", ErrAuth, errPlain)
 	default:
 		return &link{Conn: b}, nil
@@ -149,7 +152,7 @@ func (t *TLS) serverLink(ctx context.Context, c net.Conn) (*link, error) {
 		_, err = l.Write([]byte{certAccepted})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, classifyTLSError(err))
+		return nil, handshakeError("TLS", classifyTLSError(err))
 	}
 	return l, nil
 }
@@ -194,9 +197,9 @@ func (t *TLS) clientLink(ctx context.Context, c net.Conn) (*link, error) {
 	case err == nil:
 		return l, nil
 	case !tracker.received && ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, fmt.Errorf("%w: %w: %w", ErrAuth, errNoTLS, err)
+		return nil, interruptedError{fmt.Errorf("%w: %w", errNoTLS, err)}
 	}
-	return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, classifyTLSError(err))
+	return nil, handshakeError("TLS", classifyTLSError(err))
 }
 
 // readTracker is a connection that records whether the peer has sent any bytes.

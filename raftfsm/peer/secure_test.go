@@ -407,3 +407,32 @@ func TestARotatedCertificateCounts(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyARefusalIsReportedAsFailedAuthentication(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, oak := peertest.New(), ca(t, "oak")
+		secure, _ := encrypted(t, n, "secure", always(cert(t, oak.IssueMember, certs.For{Name: "secure"}, oak)))
+		plaintext := member(t, n, "plaintext", nil)
+		frozen, _ := n.Listen("frozen:7")
+		defer frozen.Close()
+		killed, _ := n.Listen("killed:7")
+		defer killed.Close()
+		go func() {
+			for c, err := killed.Accept(); err == nil; c, err = killed.Accept() {
+				c.Read(make([]byte, 1<<16))
+				c.Close()
+			}
+		}()
+		for _, dialer := range []*Mux{plaintext, secure} {
+			for _, name := range []string{"frozen", "killed"} {
+				_, err := dialer.Dial(t.Context(), at(name), nil)
+				if err == nil || strings.Contains(err.Error(), "authentication") || strings.Contains(err.Error(), "?") {
+					t.Errorf("Dial(%s) = %v, want an interrupted connection", name, err)
+				}
+			}
+		}
+		if _, err := plaintext.Dial(t.Context(), at("secure"), nil); !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "requires TLS") {
+			t.Errorf("Dial(secure) = %v, want an error that says that TLS is required", err)
+		}
+	})
+}
