@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -92,6 +93,8 @@ func AdviseRepeat(err error, key, advice string) error {
 	key = cmp.Or(key, failed.Key)
 	advice = fmt.Sprintf(advice, key)
 	switch usual := remedyOf(failed.Code()); {
+	case usual.exit == ExitUnknown && failed.Problem.Status == 0 && !errors.Is(err, context.Canceled): // No member responded.
+		advice = remedyOf(client.Unreachable).advice + "; " + advice
 	case usual.exit == ExitUnknown:
 	case usual.exit == ExitUnreachable && failed.Code() != client.Unreachable:
 		advice = "the request was not applied, unless a proxy resent it; " + advice

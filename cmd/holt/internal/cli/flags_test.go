@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,5 +18,20 @@ func TestParseMoment(t *testing.T) {
 		if got, err := ParseMoment("--at", text, now); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q gives %q, %v; want %q", text, got, err, want)
 		}
+	}
+}
+
+func TestAWrongAddressNamesTheEndpointsDespiteASuppliedKey(t *testing.T) {
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	c, err := client.New(client.Config{Endpoints: []string{closed.URL}, Unreachable: time.Millisecond})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, err = c.Keyed("k").Put(t.Context(), "/a", nil, client.Any())
+	err = AdviseRepeat(err, "k", "repeat with %s")
+	if text := FormatError("set", err); ExitCode(err) != ExitUnknown || !strings.Contains(text, "--endpoints") || !strings.Contains(text, "repeat with k") {
+		t.Errorf("got status %d and %q, want an unknown outcome that names --endpoints and the key", ExitCode(err), text)
 	}
 }
