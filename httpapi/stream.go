@@ -42,6 +42,9 @@ type streamOptions struct {
 	once    bool // end after the first change or reset
 	// skipUnreadable accepts paths that the caller may not read. They produce no events.
 	skipUnreadable bool
+	// documents means that the client uses the stream only as a signal to read the documents at its paths again.
+	documents       bool
+	checkedPolicies *znode.Policies // those with which the documents were last found readable
 
 	resumes bool       // start after since instead of at the current state
 	since   znode.Zxid // the client has received everything up to this zxid
@@ -60,6 +63,12 @@ func (a *API) getWatch(req *request) error {
 	}
 	if err := w.requireReadable(now); err != nil {
 		return err
+	}
+	if w.documents && now.HasState() {
+		if _, err := now.RequireReadableDocuments(w.filter.Paths); err != nil {
+			return err
+		}
+		w.checkedPolicies = now.Unchecked().Policies
 	}
 	return req.stream(w, now)
 }
@@ -101,6 +110,8 @@ func (req *request) watchOptions() (*streamOptions, error) {
 	if w.skipUnreadable, err = req.query.flag("skip_unreadable"); err != nil {
 		return nil, err
 	}
+	_, preferred := preference(req.r.Header["Prefer"], "documents")
+	w.documents = preferred && w.filter.Recursive && !w.skipUnreadable
 	if v, ok := req.query.get("events"); ok {
 		kinds := strings.Split(v, ",")
 		w.filter.Data, w.filter.Children = slices.Contains(kinds, "data"), slices.Contains(kinds, "children")

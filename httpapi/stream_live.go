@@ -229,6 +229,9 @@ func (s *stream) sendBatch(taken takenBatch) error {
 	if (n == 0 || s.sub.Filtered()) && s.lostPermission() {
 		return errEnding // The position has not passed any hidden event, and the client gets the denial when it reconnects.
 	}
+	if err := s.checkDocuments(); err != nil {
+		return err
+	}
 	if lost && upTo > s.position {
 		if err := s.restartLagged(); err != nil {
 			return err
@@ -290,6 +293,32 @@ func (s *stream) resetForAccess(next znode.Zxid) error {
 func (s *stream) lostPermission() bool {
 	now, err := s.req.current()
 	return err == nil && s.options.requireReadable(now) != nil
+}
+
+// checkDocuments ends a stream of documents if one of their keys has become unreadable, so that the client gets the denial
+// when it reconnects. If events were hidden but all keys are readable now, it sends a reset, because a hidden key may have
+// been deleted.
+func (s *stream) checkDocuments() error {
+	w := s.options
+	if !w.documents {
+		return nil
+	}
+	now, err := s.req.current()
+	if err != nil {
+		return errEnding
+	}
+	if !s.sub.Filtered() && w.checkedPolicies == now.Unchecked().Policies {
+		return nil
+	}
+	w.checkedPolicies = now.Unchecked().Policies
+	complete, err := now.RequireReadableDocuments(w.filter.Paths)
+	switch {
+	case err != nil:
+		return errEnding
+	case complete && s.sub.Filtered() && now.Zxid > s.position:
+		return s.startFrom(now, resetAccess)
+	}
+	return nil
 }
 
 // restartLagged resets a stream that has fallen behind the history.

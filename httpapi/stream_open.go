@@ -184,6 +184,9 @@ func (s *stream) subscribe(after znode.Zxid) error {
 	case err != nil:
 		return errEnding // The client reconnects later, or to another member.
 	}
+	if s.options.documents {
+		sub.SkipEphemerals()
+	}
 	if s.sub = sub; s.socket != nil {
 		sub.SetPush(s.push)
 	}

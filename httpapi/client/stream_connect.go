@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"strconv"
@@ -94,6 +95,7 @@ func (s *stream) newSSEClient(endpoint string, abort context.CancelCauseFunc) *s
 	lib := sse.NewClient(endpoint+s.q.target(), sse.ClientMaxBufferSize(maxMessage))
 	lib.ReconnectStrategy = noReconnect{}
 	lib.Headers = s.resumeHeaders()
+	maps.Copy(lib.Headers, s.q.header)
 	own := *s.q.identity.http
 	own.Timeout = 0 // A stream has no overall time limit.
 	own.Transport = &idleTimeoutTransport{next: own.Transport, headerTimeout: s.timeout / 2, abort: abort, hasLeader: &s.hasLeader}

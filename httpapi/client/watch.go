@@ -95,6 +95,9 @@ type WatchOptions struct {
 	// OnStatus, unless nil, is called with the reason when an open watch may be missing changes: it has failed to
 	// reconnect, or its member has no leader. It is called with nil when the watch is known to be current.
 	OnStatus func(error)
+	// Documents is for a Recursive watch whose messages only signal that the documents at Paths must be read again. It
+	// may omit changes of ephemerals, and fails with NoAuth if any key is unreadable. Older members ignore it.
+	Documents bool
 }
 
 // Watch yields changes to znodes until the caller breaks out of the loop, WatchOptions.Once is satisfied, or ctx is
@@ -112,6 +115,9 @@ func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message
 		if len(want.Paths) == 0 {
 			yield(Message{}, argumentError(q, "a watch requires at least one path")) // The server would watch the root.
 			return
+		}
+		if want.Documents {
+			q.header = map[string]string{"Prefer": "documents"}
 		}
 		s := &stream{Client: c, lease: c.session, q: q, once: want.Once, onStatus: want.OnStatus, yield: yield}
 		if want.Since != nil {

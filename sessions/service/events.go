@@ -63,6 +63,8 @@ type Subscription struct {
 	checked  znode.Zxid // the changes of policies up to this zxid have been examined
 	gainedAt znode.Zxid // see GainedAccessAt
 	denials  []denial   // see noteEndedDenials
+	// skipsEphemerals is set by SkipEphemerals.
+	skipsEphemerals bool
 }
 
 // denial is a path at which a policy or an ACL has hidden an event.
@@ -90,6 +92,9 @@ func (s *Service) Subscribe(c *Caller, f Filter, after znode.Zxid) (*Subscriptio
 	return sub, nil
 }
 
+// SkipEphemerals makes Take omit the messages that are known to concern only ephemeral znodes.
+func (sub *Subscription) SkipEphemerals() { sub.skipsEphemerals = true }
+
 // Ready receives a value when Take may have something new.
 func (sub *Subscription) Ready() <-chan struct{} { return sub.feed.Ready() }
 
@@ -107,6 +112,9 @@ func (sub *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool
 	sub.filtered = false
 	now, err := sub.service.Current(sub.caller)
 	if err == nil {
+		if sub.skipsEphemerals {
+			taken = len(slices.DeleteFunc(buf[:taken], now.onlyEphemerals))
+		}
 		sub.noteGainedAccess(now, buf[:taken])
 	}
 	if taken == 0 {
@@ -213,6 +221,51 @@ func (v View) visiblePart(m *Message, f *Filter) *Message {
 		return nil
 	}
 	return &Message{Zxid: m.Zxid, Events: events}
+}
+
+// onlyEphemerals reports whether m is known to have left every persistent znode as it was.
+func (v View) onlyEphemerals(m *Message) bool {
+	for i := range m.Events {
+		e, existedAt := &m.Events[i], m.Zxid
+		if e.Type == znode.NodeDeleted {
+			existedAt--
+		}
+		endedWithSession := e.Cause != 0
+		if !endedWithSession && v.mayHaveBeenPersistent(e.Path, existedAt) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayHaveBeenPersistent reports whether p may have had a persistent znode at the zxid z. Events do not record a mode, but
+// the history has every deleted persistent znode, or else knows that it has a gap.
+func (v View) mayHaveBeenPersistent(p znode.Path, z znode.Zxid) bool {
+	if n := v.state.Tree.Get(p); n != nil && n.Stat().Czxid <= z {
+		return n.Owner() == 0
+	}
+	past, err := v.state.Past(p, znode.AtZxid(z), znode.Scope{})
+	return err != nil || past.Get(p) != nil
+}
+
+// RequireReadableDocuments returns an error with the code NoAuth if a key of the documents at the given paths is
+// unreadable. complete is false if a document is too large to be checked.
+func (v View) RequireReadableDocuments(paths []znode.Path) (complete bool, err error) {
+	if !v.Guarded() {
+		return true, nil
+	}
+	walk := documentWalk{view: v}
+	defer walk.end()
+	complete = true
+	for _, p := range paths {
+		if _, err := walk.summarize(p); err != nil {
+			if ErrorOf(err).Code != TooLarge {
+				return false, err
+			}
+			complete = false
+		}
+	}
+	return complete, nil
 }
 
 // noteGainedAccess updates sub.gainedAt. It looks at the changes of access and not at the hidden events, which may precede

@@ -2,14 +2,18 @@ package clients
 
 import (
 	"fmt"
+	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 	"holt/tests/harness"
 	"holt/tests/tier"
 )
@@ -138,4 +142,108 @@ func TestCostOfIdleLiveValues(t *testing.T) {
 			t.Logf("they use %.2f %% of a core", float64(ticks()-before)/time.Minute.Seconds())
 		})
 	}
+}
+
+func TestLiveDocumentIsReadOnlyWhenNecessary(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forEachLanguage(t, func(t *testing.T, language string) {
+		c, path, large := m.Client(), "/"+language, strings.Repeat("x", 50_000)
+		release := func(n int) {
+			_, err := c.PutDocument(t.Context(), path, map[string]any{"a": n, "b": n, "lock": large}, client.DocumentOptions{})
+			check(t, err)
+		}
+		release(0)
+		d := startDriver(t, language, []*harness.Member{m}, time.Minute, steadySession)
+		var reads, conditionalReads atomic.Int64
+		var resetNext atomic.Bool
+		d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if strings.HasPrefix(r.URL.Path, "/v1/documents") {
+				conditionalReads.Add(int64(len(r.Header["If-None-Match"])))
+				reads.Add(1)
+			} else if r.URL.Path == "/v1/watch" && resetNext.Swap(false) {
+				r.Header.Set("Last-Event-ID", "invalid")
+			}
+			next.ServeHTTP(w, r)
+		})
+		d.send("document", path)
+		d.awaitLast("value", "0", "current")
+		if received := d.proxies[0].received.Load(); received >= 2*int64(len(large)) {
+			t.Errorf("the client received %d bytes for a document of %d", received, len(large))
+		}
+
+		session := openSession(t, c)
+		for range 20 {
+			held, err := session.Lock(t.Context(), path+"/lock", client.LockOptions{})
+			check(t, err)
+			check(t, held.Unlock(t.Context()))
+		}
+		release(1)
+		d.awaitLast("value", "1", "current")
+		if got := reads.Swap(0); got != 2 {
+			t.Errorf("two releases and 20 locks caused %d reads, want 2", got)
+		}
+
+		// ETags repeat after a wipe, so the first read after a reset must be unconditional.
+		conditionalReads.Store(0)
+		resetNext.Store(true)
+		d.proxies.set(healthy)
+		d.eventually("has read again after a reset", func() bool { return reads.Load() > 0 })
+		if conditionalReads.Load() > 0 {
+			t.Error("the read after a reset had an ETag")
+		}
+	})
+}
+
+func TestLiveDocumentReportsAnUnreadableKey(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forEachLanguage(t, func(t *testing.T, language string) {
+		c, path := m.Client(), "/"+language
+		release := func(path, n string) {
+			_, err := c.PutDocument(t.Context(), path, fmt.Sprintf("{a: %s, b: %[1]s, secret: x}", n), client.DocumentOptions{})
+			check(t, err)
+		}
+		d := startDriver(t, language, []*harness.Member{m}, 15*time.Second, steadySession)
+		for path, n := range map[string]string{path: "1", path + "-other": "2"} {
+			release(path, n)
+			d.send("document", path)
+			d.awaitLast("value", n, "current")
+		}
+		_, err := c.SetACL(t.Context(), path+"/secret", []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "a"}}, client.Any())
+		check(t, err)
+		d.awaitValue("1", "stale")
+		release(path+"-other", "3")
+		d.awaitValue("3", "current")
+		_, err = c.Delete(t.Context(), path+"/secret", client.Any())
+		check(t, err)
+		d.awaitLast("value", "1", "current")
+	})
+}
+
+func TestLiveDocumentRecoversWhenTooManyEphemeralsHaveLeft(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	forEachLanguage(t, func(t *testing.T, language string) {
+		c, path := m.Client(), "/"+language
+		_, err := c.PutDocument(t.Context(), path, "{a: 1, b: 1}", client.DocumentOptions{})
+		check(t, err)
+		d := startDriver(t, language, []*harness.Member{m}, 15*time.Second, steadySession)
+		d.send("document", path)
+		d.awaitLast("value", "1", "current")
+		ops := slices.Repeat([]wire.Op{client.CreateOp(path+"/e-", nil, client.Making{Mode: client.EphemeralSequential})}, 1000)
+		var session *client.Session
+		for range znode.MaxDocumentZnodes / len(ops) {
+			session = openSession(t, c)
+			_, err := session.Client().Txn(t.Context(), ops)
+			check(t, err)
+		}
+		put(t, c, path+"/a", "1")
+		d.awaitLast("value", "1", "stale")
+		check(t, session.Close(t.Context()))
+		d.awaitLast("value", "1", "current")
+	})
 }

@@ -51,7 +51,9 @@ func Follow(ctx context.Context, c *client.Client, path string) (*Copy, error) {
 }
 
 func follow(ctx context.Context, c *client.Client, want client.WatchOptions, onChange changeHandler) (*Copy, error) {
-	want.Initial, want.Data = true, true
+	if !want.Documents {
+		want.Initial, want.Data = true, true
+	}
 	following, end := context.WithCancel(context.WithoutCancel(ctx))
 	f := &Copy{end: end, stopped: make(chan struct{}), onChange: onChange, changed: make(chan struct{})}
 	want.OnStatus = func(err error) {
@@ -129,7 +131,11 @@ func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptio
 	for ctx.Err() == nil {
 		next := tree{}
 		for m, err := range c.Watch(ctx, want) {
-			if err == nil && ctx.Err() == nil {
+			switch {
+			case err != nil || ctx.Err() != nil:
+			case want.Documents: // The handler reads the document itself, so nothing is copied.
+				err = f.change(ctx, &m, func() {})
+			default:
 				next, err = f.handle(ctx, next, &m)
 			}
 			if ctx.Err() != nil {
@@ -153,10 +159,7 @@ func (f *Copy) handle(ctx context.Context, next tree, m *client.Message) (tree, 
 	case m.Kind == client.State && next != nil:
 		next.set(m.Znode.Path, m.Data)
 	case m.Kind == client.Open && next != nil:
-		return nil, f.change(ctx, m, func() {
-			f.znodes = next
-			f.stale = nil
-		})
+		return nil, f.change(ctx, m, func() { f.znodes = next })
 	case m.Kind == client.Changed:
 		return next, f.change(ctx, m, func() { f.znodes.apply(m.Events) })
 	}
@@ -168,6 +171,9 @@ func (f *Copy) change(ctx context.Context, m *client.Message, do func()) error {
 	f.mu.Lock()
 	do()
 	f.zxid = m.Zxid
+	if m.Kind == client.Open {
+		f.stale = nil
+	}
 	f.mu.Unlock()
 	if f.onChange != nil {
 		if notify, err := f.onChange(ctx, f, m); err != nil || !notify {

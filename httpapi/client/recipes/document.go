@@ -14,7 +14,12 @@ import (
 func LiveDocument[D, T any](ctx context.Context, c *client.Client, path string, parse func(D) (T, error)) (*Value[T], error) {
 	v := newValue[T]()
 	var last client.Document
-	return v.start(ctx, c, client.WatchOptions{Paths: []string{path}, Recursive: true}, func(ctx context.Context, _ *Copy, m *client.Message) (bool, error) {
+	want := client.WatchOptions{Paths: []string{path}, Recursive: true, Documents: true}
+	return v.start(ctx, c, want, func(ctx context.Context, _ *Copy, m *client.Message) (bool, error) {
+		// Ephemerals count toward the limit of a document, but leave without an event.
+		if m.Kind == client.Bookmark && !errors.Is(v.last.Load().err, client.TooLarge) {
+			return false, nil
+		}
 		if m.Kind != client.Changed {
 			last = client.Document{} // The cluster may have been replaced.
 		} else if m.Zxid <= last.Zxid {

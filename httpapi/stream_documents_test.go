@@ -1,0 +1,83 @@
+package httpapi_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+)
+
+const (
+	preferDocuments = "\nPrefer: documents"
+	watchApp        = "/v1/watch/app?recursive=true"
+)
+
+func TestAStreamOfDocumentsOmitsEphemerals(t *testing.T) {
+	s := startWithHistory(t)
+	s.do("PUT /v1/znodes/app/lock?parents=true").is(201)
+	id := s.open().ID
+	session := "\nHolt-Session: " + id
+	changes := func() {
+		s.do("POST /v1/locks/app/lock" + session).is(200)
+		s.do("DELETE /v1/locks/app/lock" + session).is(204)
+		s.do("PUT /v1/znodes/app/key").is(201)
+		s.do("DELETE /v1/znodes/app/key").is(204)
+		s.do("POST /v1/znodes/app/key?mode=ephemeral" + session).is(201)
+		s.do("PUT /v1/znodes/app/key").is(200)
+		s.do("DELETE /v1/sessions/" + id).is(204)
+		s.do("PUT /v1/znodes/app/end").is(201)
+	}
+	expect := func(header string, opened func(), lockEvents, keyEvents int) {
+		t.Helper()
+		got := s.follow(watchApp+"&since=0", header, opened, "/app/end")
+		if strings.Count(got, "/app/lock/") != lockEvents || strings.Count(got, "/app/key") != keyEvents {
+			t.Errorf("want %d events of the lock and %d of the key, got:\n%s", lockEvents, keyEvents, got)
+		}
+	}
+	expect(preferDocuments, changes, 0, 2)
+	expect(preferDocuments, func() {}, 0, 2)
+	expect("", func() {}, 2, 5)
+}
+
+func TestAStreamOfDocumentsReportsDeletionsWithoutAHistory(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/app/key?parents=true").is(201)
+	s.do("DELETE /v1/znodes/app/key").is(204)
+	s.do("PUT /v1/znodes/app/end").is(201)
+	if got := s.follow(watchApp+"&since=0", preferDocuments, func() {}, "/app/end"); !strings.Contains(got, "NodeDeleted") {
+		t.Errorf("want the deletion of the key, got:\n%s", got)
+	}
+}
+
+func TestAStreamOfDocumentsIsDeniedForAnUnreadableKey(t *testing.T) {
+	for name, deny := range map[string]func(*server){
+		"a new key": func(s *server) { s.do("PUT /v1/znodes/app/secret?acl=world:anyone:a").is(201) },
+		"a policy": func(s *server) {
+			s.setPolicy("/app/key", modelGrants{"ann": "r"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, withSuperuser, func(c *apitest.Config) { c.Heartbeat = 50 * time.Millisecond })
+			s.do("PUT /v1/znodes/app/key?parents=true").is(201)
+			s.follow(watchApp, preferDocuments, func() {
+				deny(s)
+				eventually(t, "the stream has ended", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
+			}, "event: bookmark")
+			s.do("GET "+watchApp+preferDocuments).fails(403, wire.NoAuth)
+			s.do("HEAD " + watchApp).is(200)
+		})
+	}
+}
+
+func TestAStreamOfDocumentsIsResetAfterTheDeletionOfAnUnreadableKey(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/app").is(201)
+	s.do("PUT /v1/znodes/app/secret?acl=world:anyone:a").is(201)
+	s.do("DELETE /v1/znodes/app/secret").is(204)
+	s.do("PUT /v1/znodes/app/end").is(201)
+	if got := s.follow(watchApp+"&since=0", preferDocuments, func() {}, `"events"`); !strings.Contains(got, `"reason":"access"`) {
+		t.Errorf("want a reset, got:\n%s", got)
+	}
+}
