@@ -245,6 +245,12 @@ var faults = map[string][]mutation{
 		testPkg: "cmd/holt",
 	}},
 	"Watches": {{
+		name: "a later change hides a path of a reset",
+		pkg:  "cmd/holt/internal/runcmd",
+		old:  "!old.required || old.path == run.path",
+		new:  "true",
+		test: "TestLaterChangesHideNoPathOfAReset",
+	}, {
 		name:    "a script continues after an interrupted watch",
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "if !leadsProcessGroup() {",
@@ -504,6 +510,31 @@ var faults = map[string][]mutation{
 		new:     "false && !p.now.mayReadVersion",
 		test:    "TestAnOutsiderCannotUndoAWriteUnderAFormerPolicy",
 		testPkg: "httpapi",
+	}, {
+		name: "the Go client applies a dry run",
+		pkg:  "httpapi/client",
+		old:  ", \"dry_run\": how.DryRun})\n\tif how.ListsAs",
+		new:  "})\n\tif how.ListsAs",
+		test: "TestDryRunOfADocumentWarnsOnceAndWritesNothing",
+	}, {
+		name: "the Go client repeats a warning",
+		pkg:  "httpapi/client",
+		old:  " || slices.Contains(w.paths, path)",
+		new:  " || slices.Contains(w.paths, \"\")",
+		test: "TestDryRunOfADocumentWarnsOnceAndWritesNothing",
+	}, {
+		name: "a template mixes two releases",
+		pkg:  "cmd/holt/render",
+		old:  "read.Tag == tag.String()",
+		new:  "read.Tag != \"\"",
+		test: "TestDocumentHasTheZxidOfTheOtherFunctions",
+	}, {
+		name:    "a service restarts without its oversized document",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "len(body) > maxEnvData",
+		new:     "false",
+		test:    "TestWatchDocumentKeepsItsServiceWithoutAUsableDocument",
+		testPkg: "cmd/holt",
 	}, {
 		name: "the check of a document always passes",
 		pkg:  "raftfsm/znode",
