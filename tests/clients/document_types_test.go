@@ -59,7 +59,7 @@ func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
 
 // randomMapping returns a JSON object whose keys and strings resemble other things.
 func randomMapping(rng *rand.Rand, depth int) map[string]any {
-	keys := []string{"a", "b ", "0", "1", "404", "1.0", "true", "no", "null", "~", "<<", "__proto__", "toJSON", "/", "/fonts", "text/html", "a//", "../a", "100%", "%25", "é😀", `"\`, "a: #b", "-"}
+	keys := []string{"a", "b ", "0", "1", "404", "1.0", "true", "no", "null", "~", "<<", "__proto__", "toJSON", "/", "/fonts", "text/html", "a//", "../a", "", "..", "100%", "%25", "é😀", `"\`, "a: #b", "-"}
 	mapping := map[string]any{}
 	for range rng.IntN(5) {
 		mapping[keys[rng.IntN(len(keys))]] = randomValue(rng, depth-1)

@@ -2,6 +2,7 @@
 booleans: {lower: true, title: False, upper: TRUE}
 integers: {zero: 0, negative: -17, largest: 9007199254740991}
 fractions: {whole: 3.0, padded: 1.10, small: 0.00001, exponent: 6.02e+23, long: 0.30000000000000004}
+respelled: {signed: +4, hexadecimal: 0x1F, bare: .5, list: [0x10]}
 nulls:
   word: null
   title: Null
