@@ -6,11 +6,11 @@ import "encoding/json"
 type DocumentWritten struct {
 	// Zxid is that of the transaction, or of the state that was compared if there was none.
 	Zxid uint64 `json:"zxid"`
+	// Transaction is the zxid to undo. It is 0 if nothing was written.
+	Transaction uint64 `json:"transaction,omitempty"`
 	// Changes lists parents before their children. It is nil in the replay of an earlier request.
 	Changes  []DocumentChange `json:"changes,omitzero"`
 	Warnings []string         `json:"warnings,omitempty"`
-	// Transaction is the zxid to undo. It is 0 if nothing was written.
-	Transaction uint64 `json:"transaction,omitempty"`
 	// Base is the base with which a PATCH makes the changes of a PUT. Only a dry run with include=data has it.
 	Base json.RawMessage `json:"base,omitempty"`
 }
