@@ -123,7 +123,7 @@ linters:
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/document, holt/sessions/limits, holt/sessions/login]
+          allow: [$gostd, github.com/tidwall/btree, holt/raftfsm/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/document, holt/sessions/limits, holt/sessions/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
           files: ["**/sessions/**/*.go", "!**/sessions/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.

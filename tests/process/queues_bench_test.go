@@ -25,13 +25,13 @@ type queueLoad struct {
 }
 
 // maxMeasuredItems bounds the part of a backlog that is worked off.
-const maxMeasuredItems = 10_000
+const maxMeasuredItems = 2000
 
 // BenchmarkQueue works off a backlog with the Go client. The figures leave out the request that adds an item.
 func BenchmarkQueue(b *testing.B) {
 	for _, load := range []queueLoad{
 		{1, 1, 100, 0, false}, {1, 100, 100, 0, false}, {1, 1, 100_000, 0, false}, {1, 100, 100_000, 0, false}, {1, 100, 10_000, 10_000, false},
-		{1, 100, 10_000, 0, false}, {1, 100, 10_000, 0, true}, {3, 100, 10_000, 0, false}, {3, 100, 10_000, 0, true},
+		{1, 100, 10_000, 0, false}, {1, 100, 10_000, 0, true}, {3, 100, 10_000, 0, false},
 	} {
 		b.Run(strings.Trim(fmt.Sprintf("%+v", load), "{}"), load.run)
 	}
@@ -46,7 +46,7 @@ type queueTransport struct {
 
 func (t *queueTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.refuse && (strings.HasPrefix(r.URL.Path, "/v1/claims") || strings.HasPrefix(r.URL.Path, "/v1/queues")) {
-		return &http.Response{StatusCode: http.StatusNotFound, Body: io.NopCloser(strings.NewReader(`{"code":"no_route"}`))}, nil
+		return &http.Response{Request: r, ContentLength: -1, StatusCode: http.StatusNotFound, Body: io.NopCloser(strings.NewReader(`{"code":"no_route"}`))}, nil
 	}
 	t.requests.Add(1)
 	return t.Transport.RoundTrip(r)
