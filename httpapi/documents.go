@@ -26,6 +26,7 @@ func (a *API) getDocument(req *request) error {
 	if format.EscapedSlashes, err = req.query.either("slashes", "split", "escape"); err != nil {
 		return err
 	}
+	_, format.EmptyMappings = preference(req.r.Header["Prefer"], "empty-mappings")
 	known, err := req.knownVersions(documentAspect)
 	if err != nil {
 		return err

@@ -4816,7 +4816,8 @@ components:
       name: Prefer
       in: header
       description: |
-        `wait=<seconds>` is equivalent to the `wait` parameter, and is shortened to at most 300. Other preferences are ignored.
+        `wait=<seconds>` is equivalent to the `wait` parameter, and is shortened to at most 300. With `empty-mappings`, a
+        document that is read as text has `{}` for an empty mapping, instead of an empty string. Other preferences are ignored.
       schema: {type: string}
     WatchPrefer:
       name: Prefer

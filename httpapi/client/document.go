@@ -58,7 +58,8 @@ type Document struct {
 //
 // Keys are matched with fields as by encoding/json. Each value is read as text and converted by the type of its field, so
 // 1234 suits both a string and an int, and stays a string in an interface. A time.Duration is written as in "1m30s". A
-// slice takes a JSON list or numbered children. An empty value counts as null, except in a string.
+// slice takes a JSON list or numbered children. An empty value counts as null, except in a string, and except that {}
+// gives an empty map or struct.
 func (c *Client) Document(ctx context.Context, path string, v any, how Consistency) (*Document, error) {
 	return c.DocumentIfChanged(ctx, path, "", v, how)
 }
@@ -66,8 +67,9 @@ func (c *Client) Document(ctx context.Context, path string, v any, how Consisten
 // DocumentIfChanged is like Document, but returns NotModified if the document still has the given ETag.
 func (c *Client) DocumentIfChanged(ctx context.Context, path, tag string, v any, how Consistency) (*Document, error) {
 	q := c.documentRead(path, TextValues, how)
+	q.header = map[string]string{"Prefer": "empty-mappings"}
 	if tag != "" {
-		q.header = map[string]string{"If-None-Match": tag}
+		q.header["If-None-Match"] = tag
 	}
 	body, read, err := documentOf(c.do(ctx, q))
 	if err != nil {

@@ -55,9 +55,23 @@ func formatDurations(parsed, source any) any {
 
 func unmarshalDocument(body []byte, v any) (err error) {
 	if json.Valid(body) {
-		body, err = json.Marshal(rewrite(parseJSON(body), reflect.TypeOf(v), convertValue))
+		body, err = json.Marshal(rewrite(markEmptyMappings(parseJSON(body)), reflect.TypeOf(v), convertValue))
 	}
 	return cmp.Or(err, json.Unmarshal(body, v))
+}
+
+// emptyMapping is the text of {}. It is an empty string except in a map or a struct, which as nil would be written back as null.
+type emptyMapping string
+
+// markEmptyMappings replaces each {} below the top of a parsed document with an emptyMapping.
+func markEmptyMappings(parsed any) any {
+	fields, _ := parsed.(map[string]any)
+	for key, value := range fields {
+		if child, ok := markEmptyMappings(value).(map[string]any); ok && len(child) == 0 {
+			fields[key] = emptyMapping("")
+		}
+	}
+	return parsed
 }
 
 // parseJSON decodes valid JSON without rounding its numbers.
@@ -116,6 +130,10 @@ func elementType(t reflect.Type, key string) (found reflect.Type) {
 // convertValue returns the JSON value that encoding/json expects for the type t.
 func convertValue(value any, t reflect.Type) any {
 	switch value := value.(type) {
+	case emptyMapping:
+		if t.Kind() != reflect.String && json.Unmarshal([]byte("{}"), reflect.New(t).Interface()) == nil {
+			return map[string]any{}
+		}
 	case []any:
 		return value
 	case map[string]any:
@@ -149,6 +167,9 @@ func convertText(text string, t reflect.Type) (any, error) {
 		return json.RawMessage(text), json.Unmarshal([]byte(text), target)
 	case encoding.TextUnmarshaler, *[]byte:
 		return text, nil
+	}
+	if n, err := strconv.ParseInt(trimmed, 0, 64); err == nil && strings.ContainsAny(trimmed, "+_xb") {
+		trimmed = strconv.FormatInt(n, 10) // YAML has these notations too. 010 remains decimal.
 	}
 	switch zero := reflect.Zero(t); {
 	case t.Kind() == reflect.Bool:

@@ -16,6 +16,8 @@ type Format struct {
 	YAML bool
 	// Text makes every value a string. Otherwise, TypeOf decides.
 	Text bool
+	// EmptyMappings exempts {} from Text.
+	EmptyMappings bool
 	// EscapedSlashes reads %2F in a name as a slash.
 	EscapedSlashes bool
 }
@@ -43,7 +45,8 @@ func (f Format) key(path znode.Path, parentHasData bool) string {
 }
 
 func (f Format) typeOf(e Entry) znode.Type {
-	if f.Text {
+	isExempt := f.EmptyMappings && e.Type == znode.MappingType && e.Data == ""
+	if f.Text && !isExempt {
 		return znode.StringType
 	}
 	return TypeOf(e.Data, e.Type)

@@ -71,3 +71,23 @@ func TestLiveDocumentNeedsAFirstValue(t *testing.T) {
 		t.Errorf("LiveDocument() = %v, want no_node", err)
 	}
 }
+
+func TestAStructIsWrittenBackWithItsEmptyMappings(t *testing.T) {
+	var config struct {
+		Admins, Unset map[string]int
+		TLS           *struct{}
+		Text          string
+		Other         any
+		Mask, Size    int
+	}
+	_, c := cluster(t)
+	const file = "{Admins: {}, Unset: ~, TLS: {}, Text: {}, Other: {}, Mask: 0x1F, Size: 1_000}"
+	_, err := c.PutDocument(t.Context(), "/app", file, client.DocumentOptions{Values: client.TypedValues})
+	must(t, err)
+	_, err = c.Document(t.Context(), "/app", &config, client.Local)
+	must(t, err)
+	written, err := c.PutDocument(t.Context(), "/app", config, client.DocumentOptions{Values: client.TextValues})
+	if err != nil || len(written.Changes) > 0 || config.Other != "" {
+		t.Errorf("writing back %+v returned %+v, %v, want no changes", config, written, err)
+	}
+}
