@@ -123,6 +123,10 @@ func (s *stream) push() (delivered bool) {
 		return false
 	}
 	taken := s.take()
+	if s.skippedAll(taken) {
+		s.position = max(s.position, taken.upTo)
+		return true
+	}
 	chunk := buffers.Get().(*[]byte)
 	defer releaseBuffer(chunk)
 	if *chunk = s.appendChunk(*chunk, taken); len(*chunk) == 0 {
@@ -138,6 +142,13 @@ func (s *stream) push() (delivered bool) {
 	}
 	s.pushed()
 	return true
+}
+
+// skippedAll reports whether a stream of documents has nothing to do for a batch. One registration must not wake the
+// goroutines of a whole fleet.
+func (s *stream) skippedAll(taken takenBatch) bool {
+	empty := taken.n == 0 && taken.err == nil && !taken.lost
+	return s.options.documents && empty && !s.sub.Filtered() && s.sub.GainedAccessAt() <= s.position
 }
 
 // appendChunk appends the messages of a batch as one HTTP chunk. It appends nothing if the batch needs any of the other
