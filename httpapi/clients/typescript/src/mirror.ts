@@ -16,7 +16,7 @@ const SHORT_STREAMS = 4;
 /** How long an open watch runs before it makes way for new paths. Frequent additions must not keep it from delivering. */
 const MIN_WATCH_TIME = 200;
 
-/** What a mirror follows. That of a document has no contents, and only knows when they have changed. */
+/** The part of the tree that a mirror follows. The mirror of a document records only the zxid of its last change. */
 export type Scope = "znode" | "subtree" | "document";
 
 function watchOptions(scope: Scope) {

@@ -25,7 +25,7 @@ MIN_WATCH_TIME = 0.2
 """How long an open watch runs before it makes way for new paths. Frequent additions must not starve it."""
 
 Scope = Literal["znode", "subtree", "document"]
-"""What a mirror follows. That of a document has no contents, and only knows when they have changed."""
+"""The part of the tree that a mirror follows. The mirror of a document records only the zxid of its last change."""
 
 
 class Contents(dict[str, tuple[bytes, int]]):
