@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,8 @@ func Lead(ctx context.Context, c *client.Client, path string, how client.LockOpt
 			ctx, cancel := context.WithCancelCause(ctx)
 			defer cancel(nil)
 			defer context.AfterFunc(held.Context(), func() { cancel(context.Cause(held.Context())) })()
-			return errors.Join(work(ctx, held), context.Cause(held.Context()))
+			// The loss of the session can reach ctx before it reaches the context of the lock.
+			return errors.Join(work(ctx, held), cmp.Or(context.Cause(held.Context()), s.Err()))
 		})
 		if held != nil || how.Try || c.Zxid() == 0 || !client.IsOutage(err) {
 			return err
