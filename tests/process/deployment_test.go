@@ -110,7 +110,7 @@ func (f *fleet) check(err error) {
 // start starts an instance that follows a document, and registers and stands for election below it.
 func (f *fleet) start(name string) *instance {
 	const sessionTimeout = 30 * time.Second
-	transport := fleetTransport{&http.Transport{}, &f.requests}
+	transport := fleetTransport{&http.Transport{MaxIdleConnsPerHost: 64}, &f.requests}
 	c, err := client.New(client.Config{Endpoints: f.urls, Shuffle: true, Timeout: time.Minute, HTTP: &http.Client{Transport: transport}})
 	f.check(err)
 	ctx, cancel := context.WithCancel(f.tb.Context())
