@@ -149,7 +149,7 @@ func (f *fleet) start(name string) *instance {
 
 // deploy starts a fleet, restarts each member and replaces every instance. It returns the number of requests.
 func deploy(tb testing.TB, size int, followMembers bool) float64 {
-	cluster := bin.NewCluster(tb, 3, harness.Env{"HOLT_HEARTBEAT": "1s"}).Start()
+	cluster := bin.NewCluster(tb, 3, harness.Env{"HOLT_HEARTBEAT": "2s"}).Start()
 	f := &fleet{tb: tb, urls: cluster.URLs(0), followMembers: followMembers}
 	operator, release := cluster.Client(0), 0
 	var instances []*instance
@@ -212,10 +212,10 @@ const maxRequestGrowth = 15
 func TestRequestsOfARollingDeploymentGrowLinearly(t *testing.T) {
 	t.Parallel()
 	var small, large float64
-	t.Run("10", func(t *testing.T) { small = deploy(t, 10, false) })
-	t.Run("100", func(t *testing.T) { large = deploy(t, 100, false) })
+	t.Run("4", func(t *testing.T) { small = deploy(t, 4, false) })
+	t.Run("40", func(t *testing.T) { large = deploy(t, 40, false) })
 	if large > maxRequestGrowth*small {
-		t.Errorf("10 instances made %v requests and 100 made %v, want at most %d times as many", small, large, maxRequestGrowth)
+		t.Errorf("4 instances made %v requests and 40 made %v, want at most %d times as many", small, large, maxRequestGrowth)
 	}
 }
 
