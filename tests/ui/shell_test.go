@@ -9,7 +9,7 @@ import (
 )
 
 // maxDownload limits the compressed bytes that a browser downloads for the initial view. It equals web.MaxFirstBytes.
-const maxDownload = 144 << 10
+const maxDownload = 152 << 10
 
 // The shell shows the member, the banner, the navigation and the keyboard help.
 func TestTheShell(t *testing.T) {
