@@ -78,6 +78,10 @@ func callMethod(ctx context.Context, c *client.Client, name string) (err error) 
 	if name == "RevokeToken" {
 		samples[1] = "a"
 	}
+	if name == "ClaimItem" || name == "ReturnItem" {
+		samples[1] = "/a/item-0"
+		samples = append(samples, uint64(1), client.ClaimOptions{TTL: time.Minute})
+	}
 	method := reflect.ValueOf(c).MethodByName(name)
 	var args []reflect.Value
 	for kind := range method.Type().Ins() {
