@@ -340,3 +340,16 @@ func TestWatchDocumentKeepsItsServiceWithoutAUsableDocument(t *testing.T) {
 	put(e.server, "/shop/a", "2")
 	p.Await(`starts: open=\{"a":1\} DocumentChanged=\{"a":2\}`)
 }
+
+func TestWatchDocumentDoesNotTakeALockForARelease(t *testing.T) {
+	s := serve(t)
+	succeed(t, "set /shop/a 1 --parents")
+	w := start(t, "watch", "--document", "/shop")
+	w.until("\n")
+	t.Setenv("HOLT_SESSION", succeed(t, "session open --session-timeout 10m"))
+	succeed(t, "create /shop/locks/job/me --ephemeral --parents")
+	time.Sleep(200 * time.Millisecond) // Otherwise the watch may see both changes at once.
+	put(s, "/shop/a", "2")
+	w.until(`{"a":1}` + "\n" + `{"a":2,"locks":{"job":""}}` + "\n")
+	w.interrupt()
+}

@@ -19,7 +19,7 @@ const (
 	// exportAdvice is the message for a source that is in the format of holt import.
 	exportAdvice = "this looks like an export in JSON lines: load it with 'holt import', or export it again with --format yaml"
 
-	escapeAdvice  = "to keep it as one key, write and read with slashes=escape (--slashes escape)"
+	escapeAdvice  = "to keep it as one key, write and read with slashes=escape (holt apply --slashes escape)"
 	convertAdvice = "convert it to JSON or YAML, for example with yq, or store it as one value with 'holt set PATH - <FILE'"
 )
 

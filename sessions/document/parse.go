@@ -214,7 +214,7 @@ func (b *Builder) splitKey(f field) ([]string, error) {
 	case escape && reserved >= 0:
 		return []string{escapedKeys[reserved]}, nil
 	case escape && (strings.Contains(f.name, escapedSlash) || slices.Contains(escapedKeys, f.name)):
-		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: it is already escaped, so with slashes=escape it would be read as another key", f.name)
+		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: it is already escaped, as in a YAML export, so omit slashes=escape", f.name)
 	case escape:
 		return []string{strings.Join(names, escapedSlash)}, nil
 	case slices.Contains(names, "") || slices.Contains(names, "..") || len(names) > 1 && names[0] == ownData:

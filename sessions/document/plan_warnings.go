@@ -11,8 +11,6 @@ import (
 const TypeNotStored = "the value will be read with another type, because types are stored only from cluster version 13; " +
 	"write it again after the upgrade"
 
-const pruneAdvice = "add prune=true (--prune)"
-
 // Warnings describes the ways in which the next read will contradict the source, or in which a value may lose its protection.
 // policyAt returns the path of the nearest policy, or "". It is called only if the plan both adds and removes znodes.
 func (p *Plan) Warnings(policyAt func(znode.Path) string) []string {
@@ -59,7 +57,7 @@ func (p *Planner) noteOmitted(path znode.Path) {
 	case p.Swaps && p.prune:
 		plan.warnings.add(0, "%s stays although the document lacks it, because there are ephemeral znodes below it", path)
 	case p.Swaps:
-		plan.warnings.add(0, "%s stays although the document lacks it; to remove it, "+pruneAdvice, path)
+		plan.warnings.add(0, "%s stays although the document lacks it; to remove it, add prune=true", path)
 	}
 	p.noteTwins(path)
 }
@@ -94,8 +92,12 @@ func (p *Planner) warnOfShape(live *match, wanted *Znode, data string) {
 	case isTop && source.IsEmpty():
 	case !wanted.HasData && data != "" && (isWhole || !live.isParent()):
 		warn(`%s keeps its own data, so it is not read as this mapping; to clear the data, give the key "." an empty string`, wanted.Path)
+	case live.omitted > 0 && p.prune:
+		if isValue {
+			warn("%s keeps children that are in use, such as locks, so it is read as a mapping", wanted.Path)
+		}
 	case live.omitted > 0 && (isValue || isEmptyMapping || wanted.hasListItems):
-		warn("%s keeps children that the document lacks, so it is not read as written; to remove them, "+pruneAdvice, wanted.Path)
+		warn("%s keeps children that the document lacks, so it is not read as written; remove them, for example with a PUT or an apply that prunes", wanted.Path)
 	case wanted.hasOwnKey && !p.hidesEmptyData(live, wanted), wanted.hasOwnKey && wanted.hasChildren && data+live.Data == "":
 		warn(`the key "." stands for the data of %s, so it is not read as a key if it is empty or has no siblings`, wanted.Path)
 	}

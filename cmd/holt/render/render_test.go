@@ -66,8 +66,8 @@ func TestFunctions(t *testing.T) {
 	_, c := newServer(t, "/s=root", "/s/b=2", "/s/a=1", "/s/a/x= deep\n", "/s/a-=3", "/empty=", "/active=/s/b", "/raw=\xff{{.}}",
 		`/db={"port":5432,"big":12345678901234567890,"ratio":0.10,"none":null,"hosts":["<a>"]}`, `/two={} {}`)
 	for source, want := range map[string]string{
-		`{{with document "/s"}}{{add .b 1}} {{toJSON .a}}{{end}}`:           `3 {".":1,"x":" deep\n"}`,
-		`{{shellQuote 1}} {{json "[true]" | shellQuote}} {{shellQuote ""}}`: `'1' '[true]' ''`,
+		`{{with document "/s"}}{{add .b 1}} {{toJSON .a}}{{end}}`:                                                    `3 {".":1,"x":" deep\n"}`,
+		`{{shellQuote 1}} {{json "[true]" | shellQuote}} {{shellQuote ""}} {{(json "{\"a\":null}").a | shellQuote}}`: `'1' '[true]' '' ''`,
 		`no znodes`: "no znodes",
 		`{{get "/s"}} {{get "/raw"}} {{get (get "/active")}}`:                  "root \xff{{.}} 2",
 		`{{get "/none" "default"}}/{{get "/empty" "default"}}/`:                "default//",

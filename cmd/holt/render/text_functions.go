@@ -84,7 +84,7 @@ func lookUpEnv(name string) any {
 	return unsetVariable("")
 }
 
-// shellQuote returns a value as one word of a POSIX shell. A value other than text is written as JSON.
+// shellQuote returns a value as one word of a POSIX shell. Null is empty, and any other value but text is written as JSON.
 func shellQuote(value any) (quoted string, err error) {
 	var text string
 	switch value.(type) {
@@ -95,6 +95,9 @@ func shellQuote(value any) (quoted string, err error) {
 	default:
 		if text, err = formatJSON(value, ""); err != nil {
 			return "", err
+		}
+		if text == "null" {
+			text = ""
 		}
 	}
 	if strings.ContainsRune(text, 0) {

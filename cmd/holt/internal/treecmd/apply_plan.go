@@ -193,8 +193,6 @@ func (cmd *Apply) commit(ctx context.Context, con *cli.Console, c *client.Client
 		if err := cmd.printNewPlan(con, plan, next); err != nil {
 			return 0, err
 		}
-		// New containers change the document's tag but not the plan. If they keep doing so, the keys are checked one by one.
-		options.Whole = cmd.Prune && (attempt < document.MaxAttempts/2 || len(next.StepsNotIn(plan.Plan)) > 0)
 		*plan = *next
 	}
 	return 0, nil
