@@ -102,7 +102,9 @@ func httpRows() []row {
 		{request: h("GET /v1/queues/app/jobs"), access: denied},
 		{request: h("GET /v1/queues/app/jobs?wait=1m"), access: denied},
 		{request: h("DELETE /v1/queues/app/jobs/item-0?fencing_token={claim}"), access: denied, audit: "txn"},
-		{request: h("POST /v1/claims/app/jobs?ttl=1m"), access: denied, audit: "txn"},
+		{request: h("POST /v1/claims/app/jobs?ttl=1m"), access: denied, audit: "txn", exempt: exemptions{
+			"no reserve for data": "the claim drops its label, and may then use the reserve",
+		}},
 		{request: h("Idempotency-Key: 0123456789abcdef\nPOST /v1/claims/app/jobs"), access: denied, audit: "txn"},
 		{request: h("PUT /v1/claims/app/jobs/item-0?fencing_token={claim}"), access: denied, audit: "set"},
 		{request: h("DELETE /v1/claims/app/jobs/item-0?fencing_token={claim}"), access: denied, audit: "delete"},
