@@ -1,12 +1,14 @@
 package httpapi_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 )
 
 const (
@@ -79,5 +81,38 @@ func TestAStreamOfDocumentsIsResetAfterTheDeletionOfAnUnreadableKey(t *testing.T
 	s.do("PUT /v1/znodes/app/end").is(201)
 	if got := s.follow(watchApp+"&since=0", preferDocuments, func() {}, `"events"`); !strings.Contains(got, `"reason":"access"`) {
 		t.Errorf("want a reset, got:\n%s", got)
+	}
+}
+
+func TestAStreamOfDocumentsIsResetAlthoughAnotherIsTooLarge(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/app?acl=world:anyone:cdr").is(201)
+	s.do("PUT /v1/znodes/large").is(201)
+	ops := make([]znode.Op, 500)
+	for n := 0; n < znode.MaxDocumentZnodes; n += len(ops) {
+		for i := range ops {
+			ops[i] = znode.PutOp(znode.MustPath("/large/"+strconv.Itoa(n+i)), "")
+		}
+		s.apply(ops...)
+	}
+	for _, path := range []string{"/large/secret", "/app/secret"} {
+		since := s.do("PUT /v1/znodes" + path + "?acl=world:anyone:a").is(201).header.Get("Holt-Zxid")
+		s.do("DELETE /v1/znodes" + path).is(204)
+		s.do("POST /v1/znodes/app/end?mode=persistent_sequential").is(201)
+		target := "/v1/watch?path=/app&path=/large&recursive=true&since=" + since
+		got := s.follow(target, preferDocuments, func() {}, `"events"`)
+		if want := path == "/app/secret"; strings.Contains(got, "event: reset") != want {
+			t.Errorf("after the deletion of %s, want a reset: %t; got:\n%s", path, want, got)
+		}
+	}
+}
+
+func TestAStreamOfDocumentsIgnoresAnACLThatKeepsAKeyReadable(t *testing.T) {
+	s := startWithHistory(t)
+	s.do("PUT /v1/znodes/app/key?parents=true").is(201)
+	s.do("PUT /v1/acl/app/key\nContent-Type: application/json\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"rw"}]}`).is(200)
+	s.do("PUT /v1/znodes/app/end").is(201)
+	if got := s.follow(watchApp+"&since=1", preferDocuments, func() {}, `"events"`); !strings.Contains(got, "/app/end") {
+		t.Errorf("want only the next change, got:\n%s", got)
 	}
 }

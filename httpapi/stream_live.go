@@ -3,6 +3,7 @@ package httpapi
 import (
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -296,8 +297,8 @@ func (s *stream) lostPermission() bool {
 }
 
 // checkDocuments ends a stream of documents if one of their keys has become unreadable, so that the client gets the denial
-// when it reconnects. If events were hidden but all keys are readable now, it sends a reset, because a hidden key may have
-// been deleted.
+// when it reconnects. If changes of a document were hidden but all its keys are readable now, it sends a reset, because a
+// hidden key may have been deleted.
 func (s *stream) checkDocuments() error {
 	w := s.options
 	if !w.documents {
@@ -311,11 +312,11 @@ func (s *stream) checkDocuments() error {
 		return nil
 	}
 	w.checkedPolicies = now.Unchecked().Policies
-	complete, err := now.RequireReadableDocuments(w.filter.Paths)
+	checked, err := now.RequireReadableDocuments(w.filter.Paths)
 	switch {
 	case err != nil:
 		return errEnding
-	case complete && s.sub.Filtered() && now.Zxid > s.position:
+	case slices.ContainsFunc(checked, s.sub.HidChanges) && now.Zxid > s.position:
 		return s.startFrom(now, resetAccess)
 	}
 	return nil

@@ -65,6 +65,7 @@ type Subscription struct {
 	denials  []denial   // see noteEndedDenials
 	// skipsEphemerals is set by SkipEphemerals.
 	skipsEphemerals bool
+	hiddenChanges   []znode.Path // see HidChanges
 }
 
 // denial is a path at which a policy or an ACL has hidden an event.
@@ -109,7 +110,7 @@ func (sub *Subscription) Done() <-chan struct{} { return sub.feed.Done() }
 // covered everything up to upTo. If lost is true, the events since the previous upTo are no longer known, and n is 0.
 func (sub *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool, err error) {
 	taken, upTo, lost := sub.feed.Take(buf)
-	sub.filtered = false
+	sub.filtered, sub.hiddenChanges = false, nil
 	now, err := sub.service.Current(sub.caller)
 	if err == nil {
 		if sub.skipsEphemerals {
@@ -123,6 +124,9 @@ func (sub *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool
 	for i := 0; i < taken && err == nil; i++ {
 		m := now.visiblePart(buf[i], &sub.filter)
 		sub.filtered = sub.filtered || m != buf[i]
+		if sub.skipsEphemerals && m != buf[i] {
+			sub.noteHiddenChanges(now, buf[i])
+		}
 		if m != nil {
 			buf[n] = m
 			n++
@@ -134,6 +138,19 @@ func (sub *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool
 
 // Filtered reports whether the last Take removed any event that the caller may not see.
 func (sub *Subscription) Filtered() bool { return sub.filtered }
+
+// HidChanges reports whether the last Take hid a change at or below p, other than that of an ACL. It requires SkipEphemerals.
+func (sub *Subscription) HidChanges(p znode.Path) bool {
+	return slices.ContainsFunc(sub.hiddenChanges, p.Covers)
+}
+
+func (sub *Subscription) noteHiddenChanges(now View, m *Message) {
+	for i := range m.Events {
+		if e := &m.Events[i]; e.Type != znode.NodeACLChanged && now.hidesEvent(e, m.Zxid, &sub.filter) {
+			sub.hiddenChanges = append(sub.hiddenChanges, e.Path)
+		}
+	}
+}
 
 // GainedAccessAt returns the last zxid at which Take has seen a policy or an ACL open a watched znode to the caller, or 0.
 // The events from the time of the denial stay hidden, so the client must be told to read again before it passes that zxid.
@@ -210,9 +227,7 @@ func (v View) visiblePart(m *Message, f *Filter) *Message {
 	if !isGuarded && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() || e.Type == znode.NodeACLChanged }) {
 		return m
 	}
-	hidden := func(e znode.Event) bool {
-		return e.Type == znode.NodeACLChanged || !v.canSeeEvent(&e, f) || e.Type != znode.SessionEnded && !v.mayReplayEvent(e.Path, m.Zxid)
-	}
+	hidden := func(e znode.Event) bool { return v.hidesEvent(&e, m.Zxid, f) }
 	if !slices.ContainsFunc(m.Events, hidden) {
 		return m
 	}
@@ -221,6 +236,11 @@ func (v View) visiblePart(m *Message, f *Filter) *Message {
 		return nil
 	}
 	return &Message{Zxid: m.Zxid, Events: events}
+}
+
+// hidesEvent reports whether an event of the transaction z is withheld from the caller.
+func (v View) hidesEvent(e *znode.Event, z znode.Zxid, f *Filter) bool {
+	return e.Type == znode.NodeACLChanged || !v.canSeeEvent(e, f) || e.Type != znode.SessionEnded && !v.mayReplayEvent(e.Path, z)
 }
 
 // onlyEphemerals reports whether m is known to have left every persistent znode as it was.
@@ -249,23 +269,22 @@ func (v View) mayHaveBeenPersistent(p znode.Path, z znode.Zxid) bool {
 }
 
 // RequireReadableDocuments returns an error with the code NoAuth if a key of the documents at the given paths is
-// unreadable. complete is false if a document is too large to be checked.
-func (v View) RequireReadableDocuments(paths []znode.Path) (complete bool, err error) {
+// unreadable. It returns the paths without those whose documents are too large to be checked.
+func (v View) RequireReadableDocuments(paths []znode.Path) (checked []znode.Path, err error) {
 	if !v.Guarded() {
-		return true, nil
+		return paths, nil
 	}
 	walk := documentWalk{view: v}
 	defer walk.end()
-	complete = true
 	for _, p := range paths {
-		if _, err := walk.summarize(p); err != nil {
-			if ErrorOf(err).Code != TooLarge {
-				return false, err
-			}
-			complete = false
+		switch _, err := walk.summarize(p); {
+		case err == nil:
+			checked = append(checked, p)
+		case ErrorOf(err).Code != TooLarge:
+			return nil, err
 		}
 	}
-	return complete, nil
+	return checked, nil
 }
 
 // noteGainedAccess updates sub.gainedAt. It looks at the changes of access and not at the hidden events, which may precede
