@@ -182,13 +182,16 @@ func (o *electionObserver) requireReadable(ctx context.Context, c *Client, m *Me
 }
 
 // dropPersistent removes the children that are not ephemeral from the head of the queue, because they are not candidates.
-// An event does not include the znode's mode, so a new child is read once it would lead. A child that cannot be read,
-// usually because it has been deleted already, is kept: its deletion removes it from the queue.
+// An event does not include the znode's mode, so a new child is read once it would lead, from the history if it has been
+// deleted by then. A child that cannot be read is kept: its deletion removes it from the queue.
 func (o *electionObserver) dropPersistent(ctx context.Context, c *Client) {
 	for name := o.head(); o.unchecked[name]; name = o.head() {
 		delete(o.unchecked, name)
 		entry := o.entries[name]
 		z, err := c.Stat(ctx, entry.Path, Local)
+		if errors.Is(err, NoNode) && entry.Data != nil { // Without its data, the entry is skipped anyway.
+			z, err = c.At(AtZxid(entry.Token)).Stat(ctx, entry.Path, Local)
+		}
 		if err == nil && z.Stat.Czxid == entry.Token && z.Stat.EphemeralOwner == "" {
 			o.remove(name)
 		}

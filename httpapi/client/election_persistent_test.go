@@ -74,3 +74,30 @@ func TestLeadersReadsOnlyTheCandidateThatWouldLead(t *testing.T) {
 		t.Errorf("the observer read %d children, want the persistent one and the new leader", reads)
 	}
 }
+
+func TestLeadersIgnoresAPersistentChildThatIsDeletedBeforeItIsRead(t *testing.T) {
+	s, c := serve(t)
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
+	session, err := c.OpenSession(t.Context(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer session.Leave()
+	stray := znode.MustPath("/a/item-0000000000")
+	want := ""
+	for leader, err := range c.Leaders(t.Context(), "/a") {
+		if err != nil || leader.Path != want {
+			t.Fatalf("the leader is %+v, %v; want %q", leader, err, want)
+		}
+		if want != "" {
+			return
+		}
+		s.Apply(znode.PutOp(stray.Parent(), ""), znode.PutOp(stray, "data"))
+		held, err := session.Election("/a").Campaign(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want = held.Path
+		s.Apply(znode.Op{Kind: znode.Delete, Path: stray})
+	}
+}
