@@ -21,7 +21,7 @@ var (
 	ErrBehind = errors.New("this member has not caught up yet")
 	// ErrAlone means that this member cannot catch up because there is no leader. It wraps ErrBehind.
 	ErrAlone = fmt.Errorf("%w since it started, because there is no leader: a majority of the members must be running. Start the others; "+
-		"if their disks are permanently lost, see 'holt recover --help'", ErrBehind)
+		"if their disks are permanently lost, see 'holt recover --help', which also explains how to save this member's data with 'holt export'", ErrBehind)
 	// ErrEmpty takes the place of ErrAlone on a member that has never received any data. It wraps ErrBehind.
 	ErrEmpty = fmt.Errorf("%w, because its data directory is new and there is no leader: a majority of the members must be running. "+
 		"Start the others; %s", ErrBehind, BootstrapAdvice)

@@ -301,7 +301,13 @@ func TestOfflineSubcommandsKeepTheOwnerOfTheDataDirectory(t *testing.T) {
 
 func TestTheDataOfAWipedClusterIsExportedFromItsObserver(t *testing.T) {
 	t.Parallel()
-	c := bin.NewCluster(t, 3, nil).Start()
+	t.Run("one voter", func(t *testing.T) { testExportAfterWipe(t, 1) })
+	t.Run("three voters", func(t *testing.T) { testExportAfterWipe(t, 3) })
+}
+
+func testExportAfterWipe(t *testing.T, voters int) {
+	t.Parallel()
+	c := bin.NewCluster(t, voters, nil).Start()
 	if _, err := c.Client(0).Put(t.Context(), "/app", []byte("last copy"), client.Any()); err != nil {
 		t.Fatal(err)
 	}
@@ -311,6 +317,10 @@ func TestTheDataOfAWipedClusterIsExportedFromItsObserver(t *testing.T) {
 		m.Wipe()
 	}
 	c.Start()
+	if voters == 1 { // The voter has a new cluster ID, so the observer serves its data until it is restarted.
+		observer.Kill()
+		observer.Start()
+	}
 	harness.Eventually(t, time.Minute, "the observer's refusal explains the export", func() bool {
 		_, _, body := observer.Get("/v1/znodes/app")
 		return strings.Contains(body, "holt recover") && strings.Contains(body, "holt export")

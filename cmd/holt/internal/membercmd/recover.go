@@ -39,6 +39,9 @@ holders are not notified.
 If several members survive, choose the one with the highest last term, and among those the highest last index. Without
 --yes, this subcommand prints both. Make a copy of the data directory before you use --yes.
 
+If the voters were wiped, this member may hold the last copy of the old data. To export it, recover a copy of the data
+directory, start the member on that copy without HOLT_JOIN and HOLT_VOTER, and run 'holt export' against it.
+
 After the recovery:
 
   1. Start the member with its previous variables, but without HOLT_JOIN. HOLT_CLUSTER is ignored.
