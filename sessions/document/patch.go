@@ -213,7 +213,12 @@ func (p *Plan) Base(limit int) ([]byte, error) {
 	format := Format{EscapedSlashes: p.source.slashes == EscapeSlashes}
 	text, err := Encode(entries, format, limit)
 	misreadsLists := p.source.listsAsChildren && slices.ContainsFunc(entries, func(e Entry) bool { return isList(e.Data) })
-	if !errors.As(err, new(*NotTextError)) && !misreadsLists {
+	// JSON would turn False into false, and the patch would then miss a change between the two.
+	respells := slices.ContainsFunc(p.Steps, func(s Step) bool {
+		t := TypeOf(s.Old, s.OldType)
+		return s.Action == Change && s.Old != s.New && t == TypeOf(s.New, s.NewType) && sameValue(s.Old, s.New, t)
+	})
+	if !errors.As(err, new(*NotTextError)) && !misreadsLists && !respells {
 		return text, err
 	}
 	if text, err = (&yamlEncoder{Format: format, limit: limit, allVerbatim: true}).encode(entries); err != nil {

@@ -88,3 +88,17 @@ func TestPatchTouchesOnlyItsOwnKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
+	for live, source := range map[string]string{"a: False": "a: false", "a: 0x1F": "a: 31", "a: 1_000": "a: 1000", "a: 3.0": "a: 3"} {
+		m := newMachine()
+		apply(t, m, "typed "+live+"\nlist: [1]")
+		source = "typed " + source + "\nlist: [1]"
+		encoded, _ := mustPlan(t, m, source).Base(MaxBytes)
+		base := string(encoded)
+		json.Unmarshal(encoded, &base)
+		if patch, err := planPatch(t, m, base, source); err != nil || len(patch.Steps) != 1 {
+			t.Errorf("the patch from %q to %q does not change %q (%v)", base, source, live, err)
+		}
+	}
+}
