@@ -165,6 +165,22 @@ func TestAnImportStoresWhatItsPlanShows(t *testing.T) {
 	p.See("1 to change, 1 to add", "Change /app/ratio 3 number → mapping")
 }
 
+func TestAnImportCanInferTheTypesOfQuotedValues(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/app/ratio", "1.5")
+	p := s.open("/app", Options{})
+	p.Click("button", "Import")
+	d := p.Within("dialog", "Import")
+	choose(p, "dialog", "app.yaml", `{ratio: "1.5", regions: '["eu"]'}`)
+	d.See("1.5 number → 1.5 string")
+	d.Click("checkbox", "Keep quoted numbers")
+	d.See(`Add /app/regions ["eu"] list`)
+	d.Click("button", "Import")
+	p.See("/app updated")
+	s.wantDocument("/app", `{"ratio":1.5,"regions":["eu"]}`)
+}
+
 func TestARefusedDocumentKeepsItsText(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

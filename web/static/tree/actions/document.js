@@ -21,7 +21,7 @@ const actions = { remove: "Remove", change: "Change", add: "Add" }
 
 /** A document to write at a path. With a base, only the keys in which the two differ are written or removed, and they must
  * still have the base's values. Without one, the document can only be planned, as a merge.
- * @typedef {{path: string, document: string, base?: unknown, json?: boolean, slashes?: string}} DocumentWrite */
+ * @typedef {{path: string, document: string, base?: unknown, json?: boolean, values?: string, slashes?: string}} DocumentWrite */
 
 /** @typedef {{action: keyof typeof actions, path: string, old?: string, new?: string, old_type?: string, new_type?: string,
  *   encoding?: "base64"}} DocumentChange */
@@ -30,7 +30,7 @@ const actions = { remove: "Remove", change: "Change", add: "Add" }
  * @typedef {{changes: DocumentChange[], warnings?: string[], base?: unknown}} DocumentPlan */
 
 /** @param {App} app @param {DocumentWrite} write @param {RequestOptions["query"]} [query] */
-const urlOf = (app, { path, slashes }, query) => app.api.url("/v1/documents", path, { values: "typed", slashes, ...query })
+const urlOf = (app, { path, values = "typed", slashes }, query) => app.api.url("/v1/documents", path, { values, slashes, ...query })
 
 /** @param {App} app @param {DocumentWrite} write @param {string} file has the document, or the body of the PATCH if there is a base */
 export const documentCurl = (app, write, file) => curl(write.base === undefined ? "PUT" : "PATCH", urlOf(app, write), { file })

@@ -136,6 +136,7 @@ export function importDialog(app, path) {
   if (!checkWritable(app)) return
   const box = curlBox(), view = h("div", null), stop = new AbortController()
   const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = checkbox("Replace data and ACLs that differ")
+  const typed = checkbox("Keep quoted numbers and lists as strings (values=typed)")
   const slashes = checkbox("Keep a key such as text/html in one znode (slashes=escape)")
   let trees = /** @type {TreeLine[][]} */ ([]), from = "/", latest = 0, loading = false
   // The state that the visible preview is based on, or "" if there is no preview.
@@ -154,7 +155,8 @@ export function importDialog(app, path) {
     content = ""
     planned = null
     slashes.box.checked = false
-    slashes.element.hidden = true
+    typed.box.checked = true
+    typed.element.hidden = slashes.element.hidden = true
     fill(view, progress())
     try {
       const read = await readFile(f)
@@ -169,6 +171,7 @@ export function importDialog(app, path) {
       return fill(view, problemBox(err instanceof Problem ? err : localError(`The file cannot be read: ${err instanceof Error ? err.message : ""}`)))
     }
     replace.element.hidden = !!content
+    typed.element.hidden = !/["']/.test(content)
     slashes.element.hidden = !content.includes("/")
     if (content) return preview()
     from = commonAncestor(trees.map((t) => t[0].path))
@@ -177,7 +180,8 @@ export function importDialog(app, path) {
   }
   async function previewDocument() {
     const id = ++latest, name = file.files?.[0]?.name || "FILE"
-    const write = { path: to.value, document: content, json: /\.json$/i.test(name), slashes: slashes.box.checked ? "escape" : "" }
+    const write = { path: to.value, document: content, json: /\.json$/i.test(name),
+      values: typed.box.checked ? "typed" : "", slashes: slashes.box.checked ? "escape" : "" }
     clearTimeout(typingTimer)
     planned = null
     box.say(documentCurl(app, write, name))
@@ -238,7 +242,8 @@ export function importDialog(app, path) {
       loading = false
     }
   }
-  replace.element.hidden = slashes.element.hidden = true
+  replace.element.hidden = typed.element.hidden = slashes.element.hidden = true
+  typed.box.addEventListener("change", previewDocument)
   slashes.box.addEventListener("change", previewDocument)
   // The plan follows the typing. Otherwise it would first appear during the click that applies it.
   let typingTimer = 0
@@ -257,7 +262,8 @@ export function importDialog(app, path) {
       if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
     },
     body: [field("File", file, "YAML, JSON or an export. Choose a file, or drop it here."),
-      h("div", { onchange: preview }, field("To", to, "The znode that receives the file's top level."), replace.element), slashes.element, view, box.element],
+      h("div", { onchange: preview }, field("To", to, "The znode that receives the file's top level."), replace.element),
+      typed.element, slashes.element, view, box.element],
   })
 }
 
