@@ -153,7 +153,7 @@ func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
 
 	p.See("· zxid " + s.mzxid("/app")) // The new row moves the others.
 	p.Click("button", action)
-	d.See("There is nothing to change")
+	d.See("There is nothing to change in this znode itself.")
 	d.Click("checkbox", "Include descendants")
 	d.See("1 znode created, 0 updated, 1 deleted.")
 	d.Click("button", "Return to this state")

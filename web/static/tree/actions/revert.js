@@ -18,9 +18,10 @@ const verbs = { create: "Create", set: "Set the data of", set_acl: "Set the ACL 
 /** @param {RevertPlan} plan */
 const summary = ({ created, updated, deleted }) => `${plural(created, "znode")} created, ${count(updated)} updated, ${count(deleted)} deleted`
 
-/** @param {RevertPlan} plan */
-function describePlan(plan) {
+/** @param {RevertPlan} plan @param {boolean} recursive */
+function describePlan(plan, recursive = true) {
   const { changes, transactions, deleted } = plan
+  if (!changes.length && !recursive) return h("p", { class: "notice" }, "There is nothing to change in this znode itself. Its descendants were not compared.")
   if (!changes.length) return h("p", { class: "notice" }, "There is nothing to change, because the current state is the same.")
   return [
     h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
@@ -56,7 +57,7 @@ export function revertDialog(app, { path, to, recursive, restores }, onDone) {
       const diff = plan.changes.some((c) => c.path === path) && await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
       if (id !== latest) return
       shown = { plan, url: url({ unchanged_since: plan.zxid }) }
-      fill(preview, describePlan(plan),
+      fill(preview, describePlan(plan, descendants.box.checked),
         !descendants.box.checked && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
         diff && [h("h3", null, "Changes to ", pathText(path)), diff])
       box.say(curl("POST", shown.url))
