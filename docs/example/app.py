@@ -4,6 +4,7 @@ import contextlib
 import functools
 import json
 import logging
+import os
 import signal
 import sys
 import threading
@@ -109,7 +110,8 @@ def running(client: holt.Client, port: int = 0) -> Iterator[str]:
 
 def main(port: str = "8080") -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with holt.Client(session_timeout=10) as client, running(client, int(port)) as address:
+    token_file = os.environ.get("HOLT_TOKEN_FILE") or None
+    with holt.Client(session_timeout=10, token_file=token_file) as client, running(client, int(port)) as address:
         print(f"http://{address}", flush=True)
         threading.Event().wait()
 
