@@ -13,6 +13,8 @@ import (
 	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/needs"
+	"holt/tests/tier"
 )
 
 func TestQueueVerbs(t *testing.T) {
@@ -307,6 +309,58 @@ func TestQueueWorkOutlivesAnOutageAndStopsWhileIdle(t *testing.T) {
 	p.Signal(syscall.SIGTERM)
 	if status, _ := p.Exit(); status != cli.ExitDone {
 		t.Errorf("got status %d and %q, want 0", status, p.Output())
+	}
+}
+
+func TestQueueWorkStartsDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	e.server.Before(func(w http.ResponseWriter, _ *http.Request) { refuseWithoutLeader(w) })
+	if status, out := e.run("holt queue work /jobs --wait 0s -- cat"); status != cli.ExitNotRun {
+		t.Errorf("with --wait, got status %d and %q, want 125", status, out)
+	}
+	p := e.start("holt queue work /jobs -- cat")
+	p.Await("no_leader")
+	e.server.Before(nil)
+	p.Await("sweep")
+}
+
+func TestQueueWorkReplacesOnlyItsOwnSession(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `holt session close "$HOLT_SESSION"; holt queue work /jobs -- cat; echo "status $?"`)
+	p := e.start("holt queue work /idle --session-name worker -- cat")
+	awaitIdleWorker(t, e.server)
+	e.run("holt session kill --name worker")
+	p.Await("ended by an operator")
+	e.run("holt queue put /idle water")
+	p.Await("water")
+	if _, out := e.run("env HOLT_SESSION=$(holt session open) sh program"); !strings.Contains(out, "session_expired") || !strings.HasSuffix(out, "status 125\n") {
+		t.Errorf("with a closed inherited session, got %q, want session_expired and status 125", out)
+	}
+}
+
+func TestQueueWorkStopsInOrderAsProcess1(t *testing.T) {
+	tier.Integration(t)
+	needs.Program(t, "unshare")
+	t.Parallel()
+	// The loop ends only if the orphan is reaped.
+	e := newScriptEnv(t, `orphan=$(sleep 0.1 & echo $!); kill 1; while [ -e /proc/$orphan ]; do sleep 0.1; done; sleep 0.3; cat`)
+	e.run("holt queue put /jobs water")
+	status, out := e.run("unshare --map-root-user --pid --kill-child --mount-proc holt queue work /jobs -- sh program")
+	if left := countChildren(e.server, "/jobs"); status != cli.ExitDone || out != "sweep" || left != 1 {
+		t.Errorf("got status %d, %q and %d items, want 0, the first job and one item", status, out, left)
+	}
+}
+
+// An upgrade may remove the executable of a running worker, which then cannot start a guardian.
+func TestQueueWorkWithoutItsExecutableFailsNoItem(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	e.run("holt queue put /jobs water")
+	e.run("sh -c 'mkdir old && cp holt old'")
+	status, out := e.run("old/holt queue work /jobs --wait 0s --dead-letter /failed --max-attempts 1 -- rm old/holt")
+	if _, queue := e.run("holt queue status /jobs"); status != cli.ExitNotRun || !strings.HasPrefix(queue, "1 ready") {
+		t.Errorf("got status %d, %q and the queue %q, want 125 and one ready item", status, out, queue)
 	}
 }
 

@@ -56,7 +56,7 @@ func Start(c *Command) (*Process, error) {
 	status, err := p.startGuardian()
 	if err != nil {
 		p.witness.stop()
-		return nil, err
+		return nil, &NotRun{Status: 125, Why: err.Error()}
 	}
 	started := make(chan struct{})
 	go p.supervise(status, started)

@@ -77,7 +77,7 @@ type Result struct {
 
 // NotRun is the error for a command that could not be started.
 type NotRun struct {
-	Status int // 126 if the file is not executable, 127 if it was not found
+	Status int // 125 if the guardian could not be started, 126 if the file is not executable, 127 if it was not found
 	Why    string
 }
 

@@ -29,7 +29,7 @@ type queueWorkCmd struct {
 // Help returns the detailed help text.
 func (cmd *queueWorkCmd) Help() string {
 	return `Runs CMD for one item after another, like 'holt queue take', and each time in a new session. The item's data is also on
-standard input. The worker continues after a failed job, and after an outage once it has reached the cluster.
+standard input. The worker continues after a failed job, a lost session or an outage, even one at its start.
 
 The first SIGTERM lets the running job finish or fail, and then ends the worker. A second one, SIGINT, SIGHUP and SIGQUIT
 are forwarded to CMD, and end the worker too. Under systemd, set KillMode=mixed.
@@ -57,7 +57,7 @@ func (cmd *queueWorkCmd) Run(ctx context.Context, con *cli.Console) error {
 			return err
 		case errors.Is(err, errNoItem), ctx.Err() != nil && (j.item == nil || errors.Is(err, context.Canceled)):
 			return nil
-		case !connected, j.endsWorker(err), j.item == nil && cmd.Wait != nil && time.Since(idleSince) >= *cmd.Wait:
+		case !connected && !client.IsOutage(err), j.endsWorker(err), j.item == nil && cmd.Wait != nil && time.Since(idleSince) >= *cmd.Wait:
 			return err
 		case j.item == nil:
 			cmd.warn(con, err)
@@ -120,13 +120,13 @@ func (j *job) interrupted(ctx context.Context) bool {
 	return j.signalled.Load() || cause != nil && !strings.HasPrefix(cause.Error(), syscall.SIGTERM.String())
 }
 
-// endsWorker reports whether the job's error would recur for every item, or is the decision of an operator.
+// endsWorker reports whether the job's error would recur for every item.
 func (j *job) endsWorker(err error) bool {
 	switch client.CodeOf(err) {
 	case client.NoAuth, client.AuthFailed, client.BadArguments, client.InvalidACL:
 		return true
 	case client.SessionExpired:
-		return j.item == nil && (!client.IsOutage(err) || errors.As(err, new(finalError)))
+		return errors.As(err, new(finalError)) // Only an inherited session cannot be replaced.
 	}
 	return errors.As(err, new(*leash.NotRun)) || !j.connected && client.CodeOf(err) == "" // The latter is from checkProgram.
 }
