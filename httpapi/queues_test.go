@@ -129,6 +129,27 @@ func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	s.claim("")
 }
 
+func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
+	s := startAudited(t)
+	s.addJobs(2)
+	const keyed = "\nIdempotency-Key: k"
+	first := s.claim(keyed)
+	s.claim(keyed) // The repeat is planned with another item, and then with none.
+	s.claim("")
+	s.claim(keyed)
+	s.do("DELETE /v1/claims" + claimTarget(first)).is(204)
+	s.do(claimJob + keyed).is(404)
+	for _, want := range [][]string{{first.Path + "/taken"}, {first.Path + "/taken"}, nil} {
+		r := s.next()
+		for !r.Replayed {
+			r = s.next()
+		}
+		if r.Result != "ok" || r.Zxid != first.FencingToken || !slices.Equal(r.Paths, want) {
+			t.Fatalf("the record is %+v, want ok, zxid %d and the paths %v", r, first.FencingToken, want)
+		}
+	}
+}
+
 func TestAClaimContinuesAfterLostRaces(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)

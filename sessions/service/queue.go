@@ -10,6 +10,7 @@ import (
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/audit"
 )
 
 // A queue is a znode whose children with itemPrefix are its items. An item is ready unless it has the child claimName,
@@ -186,7 +187,7 @@ func (s *Service) attemptClaim(ctx context.Context, c *Caller, q *localQueue, r 
 	case item == nil && key == "":
 		return &znode.Result{Code: noItemCode, Zxid: v.Zxid}, s.RequireAlive(ctx, c)
 	case item == nil: // Without a stored outcome, a late copy of the request would claim an item that no worker receives.
-		return s.write(ctx, c, key, []znode.Op{znode.CheckSessionOp(math.MaxInt64)}, request, nil)
+		return s.writeClaim(ctx, c, key, request, znode.CheckSessionOp(math.MaxInt64))
 	}
 	defer func() { q.release(item.Name(), err == nil && !res.Replayed && lostRace(res)) }()
 	if err := r.Reserve(item); err != nil {
@@ -198,7 +199,21 @@ func (s *Service) attemptClaim(ctx context.Context, c *Caller, q *localQueue, r 
 		guard = znode.SetOp(item.Path(), item.Data(), tag) // The version counts the earlier attempts.
 		guard.Null = item.Null()
 	}
-	return s.write(ctx, c, key, []znode.Op{guard, createClaimOp(item.Path(), mark, r.TTL, r.ACL)}, request, nil)
+	return s.writeClaim(ctx, c, key, request, guard, createClaimOp(item.Path(), mark, r.TTL, r.ACL))
+}
+
+// writeClaim is like write, but keeps the paths of a replay out of the audit log, because they may name another item.
+// findClaim records a replay that succeeded.
+func (s *Service) writeClaim(ctx context.Context, c *Caller, key string, request []znode.Op, ops ...znode.Op) (*znode.Result, error) {
+	res, err := s.writeUnaudited(ctx, c, key, ops, request, nil)
+	switch {
+	case s.audit == nil:
+	case err != nil || !res.Replayed:
+		s.auditWrite(c, ops, res, err)
+	case res.Code != znode.OK && res.Code != noItemCode:
+		s.Audit(c, audit.Record{Op: "create", Result: res.Code.String(), Zxid: uint64(res.Zxid), Replayed: true})
+	}
+	return res, err
 }
 
 func createClaimOp(item znode.Path, mark string, ttl int64, l acl.List) znode.Op {
@@ -246,6 +261,8 @@ func remainingTTL(n *znode.Znode) int64 {
 // findClaim returns the claim that a replayed transaction created. The paths of a replay come from the new plan, so only its
 // zxid identifies the claim.
 func (s *Service) findClaim(ctx context.Context, c *Caller, queue znode.Path, res *znode.Result) (*ClaimResult, error) {
+	record := audit.Record{Op: "create", Result: audit.ResultOK, Zxid: uint64(res.Zxid), Replayed: true}
+	defer func() { s.Audit(c, record) }()
 	v, err := s.Current(c)
 	if err != nil {
 		return nil, err
@@ -255,6 +272,7 @@ func (s *Service) findClaim(ctx context.Context, c *Caller, queue znode.Path, re
 		if claim == nil || claim.Czxid() != res.Zxid {
 			continue
 		}
+		record.Paths = []string{n.Path().Child(claimName).String()}
 		r := &ClaimResult{Result: res, Attempt: attemptOf(n, n.Cversion(), res.Zxid), ExpiresIn: remainingTTL(claim)}
 		if claim.Owner() != 0 {
 			lease, _ := s.Renew(ctx, c) // The claim exists even if this fails, and then no time is promised.

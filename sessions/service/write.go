@@ -33,10 +33,16 @@ func (s *Service) WriteRetrying(ctx context.Context, c *Caller, key string, ops 
 	})
 }
 
-func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (res *znode.Result, err error) {
+func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (*znode.Result, error) {
+	res, err := s.writeUnaudited(ctx, c, key, ops, request, retry)
 	if s.audit != nil {
-		defer func() { s.auditWrite(c, ops, res, err) }()
+		s.auditWrite(c, ops, res, err)
 	}
+	return res, err
+}
+
+// writeUnaudited is like write, but its caller must record the outcome in the audit log.
+func (s *Service) writeUnaudited(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (*znode.Result, error) {
 	if err := s.AwaitSeen(ctx, c); err != nil {
 		return nil, err
 	}
