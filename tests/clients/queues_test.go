@@ -151,6 +151,7 @@ func (w *queueWorker) start(t *testing.T) {
 	processtest.KillWithParent(cmd.SysProcAttr)
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Stdout, cmd.Stderr = w.log, w.log
+	cmd.WaitDelay = 10 * time.Second // A guardian is outside the process group, and shares the output.
 	check(t, cmd.Start())
 	t.Cleanup(func() { cmd.Wait() })
 	w.cmd = cmd
@@ -166,9 +167,11 @@ func TestWorkersUnderRandomFaults(t *testing.T) {
 	self, err := os.Executable()
 	check(t, err)
 	const job = " /jobs --session-timeout 3s -- sleep 0.3"
+	// On a busy machine, a short claim can expire before its first renewal, every time. Each lost claim doubles the next.
+	const curlLoop = `claim_seconds=5; while :; do take /jobs sleep || [ -z "$error" ] || claim_seconds=$((2 * claim_seconds)); done`
 	for _, seed := range tier.SeedRange(t, harness.Size[uint64](1, 3)) {
 		workers := []*queueWorker{
-			{name: "curl", args: []string{"sh", "-c", shellRecipes(t) + "claim_seconds=5; while :; do take /jobs sleep; done"}},
+			{name: "curl", args: []string{"sh", "-c", shellRecipes(t) + curlLoop}},
 			{name: "command", args: append([]string{bin.Path}, strings.Fields("queue work"+job)...)},
 			{name: "go", library: true, args: []string{self}},
 			{name: "python", library: true, args: []string{python(), "worker.py"}},
