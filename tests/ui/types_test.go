@@ -38,6 +38,20 @@ func TestCopiesKeepTypes(t *testing.T) {
 	s.wantDocument("/app/c", typedDocument)
 }
 
+func TestAChangeOfTheZnodeLeavesItsMenuOpen(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.send("PUT", "/v1/documents/app", typedDocument)
+	p := chromium.Open(t, s.URL+"/ui/#/tree/app", Options{})
+	p.See("1234", "Live")
+	p.Click("button", "More actions")
+	s.send("PUT", "/v1/znodes/app", "no longer a directory")
+	p.See("no longer a directory")
+	p.Click("menuitem", "Export")
+	p.Downloaded(".ndjson")
+	p.NotSee("Edit as YAML")
+}
+
 func TestRecreatedZnodesKeepTypes(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)

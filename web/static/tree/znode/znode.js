@@ -81,6 +81,7 @@ class Pane {
     this.shownBytes = /** @type {Bytes | null} */ (null)
     // The inputs from which the header was last rendered.
     this.headKey = ""
+    this.renderHeadLater = () => this.renderHead()
     this.editing = /** @type {import("../editor/editor.js").Editor | null} */ (null)
     /** The rendered content of each tab. @type {Record<string, HTMLElement>} */
     this.panels = {}
@@ -384,6 +385,9 @@ class Pane {
     const key = JSON.stringify([path, directory, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
     // Do not render the same header again, because that would lose the focus.
     if (key === this.headKey) return
+    // A change of the same znode waits, so that it does not close the menu under the pointer.
+    const menu = this.actions.querySelector(":popover-open")
+    if (menu && JSON.parse(this.headKey)[0] === path) return menu.addEventListener("toggle", this.renderHeadLater)
     this.headKey = key
     fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
       isLockEntry(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${duration(z.ttl_ms)}`)])
