@@ -140,7 +140,10 @@ func (e *jsonEncoder) writeData(z Entry) {
 	case znode.BooleanType:
 		e.out.WriteString(strings.ToLower(z.Data))
 	case znode.ListType:
-		e.out.WriteString(compact(z.Data))
+		if strings.ContainsAny(z.Data, " \t\r\n") {
+			z.Data = compact(z.Data)
+		}
+		e.out.WriteString(z.Data)
 	case znode.NullType:
 		e.out.WriteString("null")
 	case znode.MappingType:

@@ -34,13 +34,13 @@ func TypeOf(data string, recorded znode.Type) znode.Type {
 func fits(data string, t znode.Type) bool {
 	switch t {
 	case znode.NumberType:
-		return isSafeNumber(toJSONNumber(data))
+		return isShortDecimal(data) || isSafeNumber(toJSONNumber(data))
 	case znode.BooleanType:
 		return isBoolean(data)
 	case znode.NullType, znode.MappingType:
 		return data == ""
 	case znode.ListType:
-		return isListOf(data, func(token string) bool { return isExactScalar(token) || isSafeNumber(token) })
+		return isListOf(data, func(token string) bool { return isExactScalar(token) || isShortDecimal(token) || isSafeNumber(token) })
 	}
 	return t == znode.StringType
 }
@@ -67,7 +67,7 @@ var yamlNumber = regexp.MustCompile(`^([-+]?(0x[[:xdigit:]]+|0b[01]+|(0|[1-9](_?
 
 // toJSONNumber respells a number such as 0x1F, +1 or .5 for JSON. It returns any other text unchanged.
 func toJSONNumber(text string) string {
-	if len(text) > maxNumberBytes || isNumber(text) || !yamlNumber.MatchString(text) {
+	if len(text) > maxNumberBytes || isShortDecimal(text) || isNumber(text) || !yamlNumber.MatchString(text) {
 		return text
 	}
 	if n, ok := new(big.Int).SetString(text, 0); ok {
@@ -85,6 +85,12 @@ var versionLike = regexp.MustCompile(`^\d+\.\d*[1-9]0+$`)
 
 // maxNumberBytes limits the text of a number that is examined. No float64 needs more, even without an exponent.
 const maxNumberBytes = 400
+
+// isShortDecimal recognizes the most common safe numbers that need a type, such as 3.0, without converting them.
+func isShortDecimal(text string) bool {
+	whole, fraction, _ := strings.Cut(strings.TrimPrefix(text, "-"), ".")
+	return len(text) <= maxExactDigits && isIndex(whole) && isDigits(fraction)
+}
 
 // isSafeNumber reports whether text is a number in JSON whose value JavaScript would not change.
 func isSafeNumber(text string) bool {
