@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"text/template"
 
@@ -66,6 +67,13 @@ func (e *execution) functions() template.FuncMap {
 
 		"document": e.document,
 	}
+}
+
+// readableSubtrees returns the outermost listed paths, except for those that have an unreadable descendant.
+func (e *execution) readableSubtrees() []string {
+	return slices.DeleteFunc(e.used.watchOptions().Paths, func(p string) bool {
+		return e.used[p] < withChildren || !e.snap.hasSubtree(p)
+	})
 }
 
 // lookUp records a dependency on p and reports whether the znode exists. An unreadable znode is an error, so that it is

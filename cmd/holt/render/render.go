@@ -12,10 +12,12 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"sync"
 	"text/template"
 	"time"
 
 	"holt/httpapi/client"
+	"holt/raftfsm/background"
 )
 
 // MaxOutputBytes limits the size of a rendered template.
@@ -30,7 +32,8 @@ type Template struct {
 	used   dependencies // of the last execution, even if that failed
 	zxid   uint64       // of the snapshot for that execution
 
-	skipUnreadable bool // as in the snapshot of the last execution
+	skipUnreadable bool     // as in the snapshot of the last execution
+	readable       []string // the listed paths whose whole subtrees were in that snapshot
 }
 
 // Result is a rendered template.
@@ -73,6 +76,7 @@ func (t *Template) Render(ctx context.Context, c *client.Client, consistency cli
 			continue
 		}
 		t.used, t.zxid, t.skipUnreadable = e.used, snap.zxid, snap.skipUnreadable
+		t.readable = e.readableSubtrees()
 		if err != nil {
 			return nil, withPosition(err)
 		}
@@ -103,6 +107,8 @@ type WaitOptions struct {
 // Wait returns nil when the template should be rendered again. No change since the last Render is missed. Once it has
 // connected, it survives outages. It returns an error if ctx is cancelled or if it cannot start watching.
 func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptions) error {
+	var accessWatcher sync.WaitGroup
+	defer accessWatcher.Wait()
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	timer := time.AfterFunc(math.MaxInt64, stop)
@@ -114,6 +120,11 @@ func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptio
 		<-watching.Done()
 		return ctx.Err()
 	}
+	accessWatcher.Go(func() {
+		if t.awaitLostAccess(watching, c) && background.Sleep(watching, options.Quiet) {
+			stop()
+		}
+	})
 	watch := t.used.watchOptions()
 	watch.Since, watch.SkipUnreadable = &t.zxid, t.skipUnreadable
 	var deadline time.Time
@@ -135,6 +146,20 @@ func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptio
 		}
 	}
 	return ctx.Err()
+}
+
+// awaitLostAccess reports whether a znode in a listed subtree may have become unreadable. An ordinary watch omits the changes
+// of such a znode silently. Other errors are left to the watch in Wait.
+func (t *Template) awaitLostAccess(ctx context.Context, c *client.Client) bool {
+	if len(t.readable) == 0 {
+		return false
+	}
+	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: t.readable, Recursive: true, Only: "data", Since: &t.zxid, Documents: true}) {
+		if errors.Is(err, client.NoAuth) || m.Kind == client.Reset {
+			return true
+		}
+	}
+	return false
 }
 
 // limitedBuffer collects up to MaxOutputBytes.

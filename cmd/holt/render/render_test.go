@@ -14,6 +14,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // newServer starts a server and creates the znodes, which are given as path=data.
@@ -172,6 +173,35 @@ func TestAnUnreadableZnodeIsNotTreatedAsMissing(t *testing.T) {
 	}
 	if got := textOf(t, anonymous, mustParse(t, `{{ls "/s"}}`)); got != "[open]" {
 		t.Errorf("an unreadable grandchild affects ls: %s", got)
+	}
+}
+
+func TestWaitNoticesAKeyThatBecomesUnreadable(t *testing.T) {
+	tier.Slow(t)
+	for _, source := range []string{`{{(document "/app").key}}`, `{{tree "/app"}}`, `{{ls "/app"}}`} {
+		s, c := newServer(t, "/app=", "/app/key=1")
+		tmpl := mustParse(t, source)
+		wait := func(limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			return tmpl.Wait(ctx, c, WaitOptions{})
+		}
+		textOf(t, c, tmpl)
+		waited := make(chan error, 1)
+		go func() { waited <- wait(20 * time.Second) }()
+		entries, _ := client.ParseACL("auth::cdrwa")
+		if _, err := connect(t, s, "bob").SetACL(t.Context(), "/app/key", entries, client.Any()); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-waited; err != nil {
+			t.Fatalf("%s: Wait returned %v after the change of the ACL", source, err)
+		}
+		if _, err := tmpl.Render(t.Context(), c, client.Local); !errors.Is(err, client.NoAuth) {
+			t.Errorf("%s gives %v, want no_auth", source, err)
+		}
+		if wait(100*time.Millisecond) == nil {
+			t.Errorf("%s: Wait reported the same denial again", source)
+		}
 	}
 }
 

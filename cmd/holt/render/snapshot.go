@@ -145,6 +145,11 @@ func (s *snapshot) hasAllChildren(p string) bool {
 	return ok && int64(len(s.children[p])) == n.numChildren
 }
 
+// hasSubtree reports whether the snapshot holds the znode at p and every one of its descendants.
+func (s *snapshot) hasSubtree(p string) bool {
+	return s.hasAllChildren(p) && !slices.ContainsFunc(s.children[p], func(child string) bool { return !s.hasSubtree(child) })
+}
+
 // addToTag adds the znodes of the document at p to its ETag.
 func (s *snapshot) addToTag(tag *znode.DocumentTag, p string) {
 	if n := s.znodes[p]; !n.ephemeral {
