@@ -25,6 +25,7 @@ func TestQueueVerbs(t *testing.T) {
 		{args: "queue take /jobs --wait 0s", exit: cli.ExitNotFound, err: "/jobs had no item within 0s"},
 		{args: "queue take /jobs --wait 20ms", exit: cli.ExitNotFound, err: "/jobs had no item within 20ms"},
 		{args: "queue take /jobs --wait=-1s", exit: cli.ExitUsage, err: "--wait cannot be negative"},
+		{args: "queue take /jobs --dead-letter /dead//jobs", exit: cli.ExitUsage, err: "invalid --dead-letter"},
 		{args: "queue take jobs", exit: cli.ExitUsage, err: "must begin with /"},
 		{args: "barrier lift /none"},
 		{args: "barrier raise /a/b", at: "/a/b="},

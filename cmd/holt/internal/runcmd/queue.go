@@ -18,6 +18,7 @@ import (
 	"holt/httpapi/client/recipes"
 	"holt/httpapi/wire"
 	"holt/raftfsm/background"
+	"holt/raftfsm/znode"
 )
 
 type Queue struct {
@@ -124,6 +125,9 @@ func (cmd *takeFlags) checkFlags() error {
 		return cli.Usagef("--dead-letter must begin with /")
 	case strings.TrimSuffix(cmd.DeadLetter, "/") == strings.TrimSuffix(cmd.Path, "/"):
 		return cli.Usagef("--dead-letter must name a different queue")
+	}
+	if _, err := znode.ParsePath(strings.TrimSuffix(cmd.DeadLetter, "/") + "/item"); err != nil {
+		return cli.Usagef("invalid --dead-letter %q: %v", cmd.DeadLetter, err)
 	}
 	return nil
 }
