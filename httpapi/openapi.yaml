@@ -5998,9 +5998,9 @@ components:
       description: |
         The time in milliseconds for which the session is certain to stay alive without a renewal, or null if no leader
         responded.
-      oneOf:
-        - {type: integer, format: int64, minimum: 0}
-        - {type: "null"}
+      type: [integer, "null"]
+      format: int64
+      minimum: 0
     SessionOpened:
       type: object
       required: [id, owner, timeout_ms]

@@ -155,7 +155,12 @@ func TestSpecGivesGeneratorsUsableTypes(t *testing.T) {
 	walkSpec("", spec, func(path string, mapping map[string]any) {
 		maximum, bounded := mapping["maximum"].(int)
 		fits32Bits := bounded && maximum <= math.MaxInt32
-		if mapping["type"] == "integer" && mapping["format"] != "int64" && !fits32Bits {
+		types, _ := mapping["type"].([]any)
+		isInteger := mapping["type"] == "integer" || slices.Contains(types, "integer")
+		if isInteger && strings.HasSuffix(strings.TrimRight(path, "0123456789"), ".oneOf.") {
+			t.Errorf("%s becomes a class in Java; use a list of types instead of oneOf", path)
+		}
+		if isInteger && mapping["format"] != "int64" && !fits32Bits {
 			t.Errorf("%s needs format: int64, or a maximum that fits in 32 bits", path)
 		}
 		if strings.HasSuffix(path, ".content.application/yaml") && mapping["schema"] == nil {
