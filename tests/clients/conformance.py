@@ -20,9 +20,9 @@ def refused(status, call, *args, **more):
     raise AssertionError(f"not refused with {status}")
 
 
-def read(call, path):
+def read(call, argument):
     """The answer as JSON: the generated client takes data for a file, and knows no answer that has two forms."""
-    return json.loads(call(path, _preload_content=False).data)
+    return json.loads(call(argument, _preload_content=False).data)
 
 
 made = znodes.put_znode("python/greeting", body="hello", parents="true")
@@ -33,11 +33,16 @@ changed = znodes.put_znode("python/greeting", body="hello, world", if_match="0")
 assert changed.stat.version == 1, changed
 refused(412, znodes.put_znode, "python/greeting", body="too late", if_match="0")
 assert read(znodes.get_children, "python")["children"] == ["greeting"]
+done = read(znodes.post_txn, {"ops": [{"op": "put", "path": "/python/count", "data": "1"}]})
+assert done["results"][0]["path"] == "/python/count", done
 
 session = sessions.post_session(timeout="30s")
 assert sessions.post_session_keepalive(session.id).timeout_ms == 30000
 mine = znodes.post_znode("python/me", mode="ephemeral", holt_session=session.id)
 assert mine.stat.ephemeral_owner == session.owner, mine
+assert sessions.get_session(session.id).expires_in_ms > 0
+lock = holt_client.LocksApi(api).post_lock("python/lock", holt_session=session.id)
+assert lock.held and lock.fencing_token > 2**32, lock
 sessions.delete_session(session.id)
 refused(404, znodes.get_znode, "python/me")
 refused(410, sessions.post_session_keepalive, session.id)
