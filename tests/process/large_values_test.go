@@ -148,7 +148,7 @@ func TestLargeWritesWaitUntilThePreviousReleaseHasLeft(t *testing.T) {
 
 	upgrade(c.Members[1])
 	upgrade(c.Members[2])
-	harness.Eventually(t, harness.SettleTime, "the version is raised", func() bool { return c.stateFormat(upgraded) == 9 })
+	harness.Eventually(t, harness.SettleTime, "the version is raised", func() bool { return c.stateFormat(upgraded) > 8 })
 	for _, w := range writes {
 		c.mustSend(upgraded, w.method, w.target, w.body)
 	}

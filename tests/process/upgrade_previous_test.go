@@ -349,7 +349,7 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	c.restart(last, syscall.SIGTERM, bin)
 
 	for _, m := range c.Members {
-		harness.Eventually(t, harness.SettleTime, "member "+m.Name+" is at version 9", func() bool { return c.stateFormat(m) == 9 })
+		harness.Eventually(t, harness.SettleTime, "member "+m.Name+" has left version 8", func() bool { return c.stateFormat(m) > 8 })
 	}
 	c.awaitComparison(c.Members...)
 	if hasSecret(last) {
