@@ -281,8 +281,8 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "a handler gets the last event of a reset",
 		pkg:     "cmd/holt/internal/runcmd",
-		old:     "case m.Kind == client.Reset, m.Kind",
-		new:     "case m.Kind == client.Reset && len(m.Events) == 0, m.Kind",
+		old:     "case m.Kind == client.Reset && !cmd.isService():",
+		new:     "case len(m.Events) > 0: return m.Events[len(m.Events)-1:]; case m.Kind == client.Reset:",
 		test:    "TestWatchExecAlwaysGetsTheCurrentData",
 		testPkg: "cmd/holt",
 	}, {
