@@ -20,7 +20,8 @@ restapi: {listen: "%[2]s", connect_address: "%[2]s"}
 zookeeper: {hosts: ["%[3]s"]}
 watchdog: {mode: "off"}
 bootstrap:
-  dcs: {ttl: 15, loop_wait: 2, retry_timeout: 6}
+  # kazoo may reconnect to the frozen member, and wait there for a third of ttl. retry_timeout must exceed that plus loop_wait.
+  dcs: {ttl: 30, loop_wait: 2, retry_timeout: 14}
   initdb: [no-sync]
   pg_hba: [host all all 127.0.0.0/8 trust, host replication all 127.0.0.0/8 trust]
 postgresql:
@@ -88,7 +89,7 @@ func testPatroni(t *testing.T, c *zktest.Cluster) {
 			return count == strconv.Itoa(rows)
 		})
 	}
-	c.Disrupt(freezeTime, func() {
+	c.Disrupt(2*freezeTime, func() { // Its session is twice as long as those of the other programs.
 		time.Sleep(3 * time.Second) // Patroni notices a fault only in its next loop.
 		insert(primary)
 	})
