@@ -13,6 +13,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/tests/tier"
 )
 
 // found is the paths of an answer of GET /v1/find, with "=" where it is in the data, and its end.
@@ -112,6 +113,7 @@ func TestFindingLooksWhereOneMayRead(t *testing.T) {
 
 // A search that nobody reads holds its place until its client goes; one of a member that stops breaks off, without its last line.
 func TestSearchesEnd(t *testing.T) {
+	tier.Slow(t)
 	s := start(t)
 	s.apply(znode.CreateOp(znode.MustPath("/app"), "", znode.Persistent))
 	for i := range 8 {

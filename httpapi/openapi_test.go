@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"context"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -14,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
@@ -25,6 +23,7 @@ import (
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
+	"holt/tests/tier"
 )
 
 // nothing is a Proposer, Reader, Sessions and Cluster that is never asked.
@@ -112,22 +111,20 @@ func TestTheEmbeddedContractIsTheProjects(t *testing.T) {
 	}
 }
 
-// validSpec is shared by the tests, which must not modify it, because its validation takes seconds.
-var validSpec = sync.OnceValues(func() (*openapi3.T, error) {
-	doc, err := openapi3.NewLoader().LoadFromData(openAPI)
-	if err != nil {
-		return nil, err
-	}
-	return doc, doc.Validate(context.Background())
-})
-
 func loadSpec(t *testing.T) *openapi3.T {
 	t.Helper()
-	doc, err := validSpec()
+	doc, err := openapi3.NewLoader().LoadFromData(openAPI)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return doc
+}
+
+func TestSpecAndItsExamplesAreValid(t *testing.T) {
+	tier.Slow(t)
+	if err := loadSpec(t).Validate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // walkSpec calls visit for every mapping in a decoded part of the spec.

@@ -211,6 +211,7 @@ func heap() uint64 {
 
 // A hundred thousand lines pass through, and leave nothing behind.
 func TestPipelineTakesNoMemoryForItsLines(t *testing.T) {
+	tier.Slow(t)
 	const rounds, perRound, slack = 20, 5000, 8 << 20
 	s := start(t)
 	p := s.pipeline("HTTP/1.1")

@@ -133,6 +133,7 @@ func checkStalledStreamCatchesUp(t *testing.T, _ *world, stalled *eventReader, s
 }
 
 func TestAStreamThatStallsDuringAPushIsCutOff(t *testing.T) {
+	tier.Slow(t)
 	tier.Race(t)
 	withAndWithoutTLS(t, 200*time.Millisecond, checkStalledStreamIsCutOff)
 }

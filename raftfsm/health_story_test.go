@@ -10,6 +10,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // checkUndisturbed fails the test if a member has been unhealthy or the term has changed.
@@ -24,6 +25,7 @@ func (w *ward) checkUndisturbed(term uint64) {
 }
 
 func TestWhatSlowsAllMembersAlikeDisturbsNoClient(t *testing.T) {
+	tier.Slow(t)
 	for name, slow := range map[string]func(w *ward, i int){
 		"syncs of 250 ms":         func(w *ward, i int) { w.Disk(i).Slow(250 * time.Millisecond) },
 		"syncs of 1 s":            func(w *ward, i int) { w.Disk(i).Slow(time.Second) },

@@ -10,6 +10,7 @@ import (
 	"holt/raftfsm/background"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 func largeWrite(bytes int) znode.Op { return znode.PutOp(path("/large"), strings.Repeat("x", bytes)) }
@@ -22,6 +23,7 @@ func (w *ward) loseLargePackets(victim int, peers ...int) {
 }
 
 func TestALateLeaderGivesWayToFasterVoters(t *testing.T) {
+	tier.Slow(t)
 	for name, inject := range map[string]func(w *ward, leader int, followers []int){
 		"syncs of 400 ms": func(w *ward, leader int, _ []int) { w.Disk(leader).Slow(400 * time.Millisecond) },
 		"syncs of 900 ms": func(w *ward, leader int, _ []int) { w.Disk(leader).Slow(900 * time.Millisecond) },

@@ -125,6 +125,7 @@ func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 
 // Demotion takes two steps. The member still reaches its intended role if the leader dies at any point.
 func TestALeaderDiesWhileAVoteIsTaken(t *testing.T) {
+	tier.Slow(t)
 	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for round := range 8 {
 			leader := c.WaitReady()

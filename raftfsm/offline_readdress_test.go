@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"holt/raftfsm/guard"
+	"holt/tests/tier"
 )
 
 // whole returns the contents of a directory except the log file, in which bbolt counts its transactions.
@@ -82,6 +83,7 @@ func TestAFolderIsToldWhereTheMembersAreNow(t *testing.T) {
 }
 
 func TestWhatCannotBeAnAddressChangesNothing(t *testing.T) {
+	tier.Slow(t)
 	dir, _ := left(t, past{entries: 30, snapshot: 20})
 	before := whole(t, dir)
 	for _, tt := range []struct {

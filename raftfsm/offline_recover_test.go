@@ -112,6 +112,7 @@ func recovered(t *testing.T, dir string) RecoveryPlan {
 }
 
 func TestTheMemberThatIsLeftBecomesTheCluster(t *testing.T) {
+	tier.Slow(t)
 	for name, p := range map[string]past{
 		"its log is all it has":                   {entries: 300},
 		"a snapshot, and the log behind it":       {entries: 300, snapshot: 200, dropped: 150},
@@ -335,6 +336,7 @@ func TestAnOlderSnapshotWillDoWhileTheLogGoesOnFromIt(t *testing.T) {
 }
 
 func TestNobodyRecoversARunningMember(t *testing.T) {
+	tier.Slow(t)
 	dir, _ := left(t, past{entries: 5})
 	folder, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {

@@ -7,9 +7,11 @@ import (
 
 	"holt/raftfsm"
 	"holt/raftfsm/raftfsmtest"
+	"holt/tests/tier"
 )
 
 func TestAContradictedMemberStops(t *testing.T) {
+	tier.Slow(t)
 	for name, tt := range map[string]struct {
 		snapshotBytes int64
 		reusedTerm    bool // the lost writes are in the term that the rolled-back members enter next

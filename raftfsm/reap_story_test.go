@@ -16,6 +16,7 @@ import (
 	"holt/raftfsm/reaper"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // reaped is a served cluster whose members run reapers, each with its own clock.
@@ -115,6 +116,7 @@ const reapSlack = reaper.CheckEvery + 100*time.Millisecond
 
 // A znode is deleted on all members when it expires and not earlier, whichever member created, updated or used it.
 func TestWhatIsDueGoesOnEveryMember(t *testing.T) {
+	tier.Slow(t)
 	const ttl = 10 * time.Second
 	reapStory(t, func(t *testing.T, c *reaped) {
 		f := c.Followers()

@@ -16,6 +16,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // seededCluster has three members, which read their part of the fields at each start.
@@ -111,6 +112,7 @@ func TestSeedWaitsForAllMembersAndIsLoadedOnce(t *testing.T) {
 }
 
 func TestSeedSurvivesTheDeathOfTheLeader(t *testing.T) {
+	tier.Slow(t)
 	const pieces = 3
 	for steps := 1; steps <= pieces+2; steps++ {
 		withSeed(t, 2*pieces, func(t *testing.T, c *seededCluster) {

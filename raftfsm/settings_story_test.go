@@ -13,6 +13,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 func awaitSettings(c *raftfsmtest.Cluster, want znode.Settings) {
@@ -129,6 +130,7 @@ func wantAwaitsData(t *testing.T, c *raftfsmtest.Cluster, want bool) {
 }
 
 func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
+	tier.Slow(t)
 	for _, awaits := range [][]bool{{true}, {true, false, false}, {false, false, true}} {
 		story(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {
 			restartAll := func(await bool) {

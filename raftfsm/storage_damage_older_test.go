@@ -14,6 +14,7 @@ import (
 
 	"holt/raftfsm"
 	"holt/raftfsm/guard"
+	"holt/tests/tier"
 )
 
 // changeOlderLog changes the last entry of the given type directly in raft.db, and the database through change.
@@ -35,6 +36,7 @@ func changeOlderLog(dir string, entryType raft.LogType, change func(*raftboltdb.
 
 // Damage that happened before the first checksums were added must not receive a valid one, if anything contradicts it.
 func TestDamageInTheDirectoryOfAnOlderProgramIsRefused(t *testing.T) {
+	tier.Slow(t)
 	entry := func(change func(*raft.Log)) func(*raftboltdb.BoltStore, *raft.Log) error {
 		return func(_ *raftboltdb.BoltStore, e *raft.Log) error { change(e); return nil }
 	}

@@ -11,6 +11,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // A member that cannot write a snapshot cannot delete its log, so the log must not take the space of the next snapshot.
@@ -66,6 +67,7 @@ func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 }
 
 func TestTheHistoryGivesWayOnlyIfThatKeepsWritesGoing(t *testing.T) {
+	tier.Slow(t)
 	const reserve, budget, valueBytes = 2 << 20, 8 << 20, 50_000
 	for name, tt := range map[string]struct {
 		fullDisks int // beginning with the leader's

@@ -19,6 +19,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // Data directories written by older programs, named after their newest log version:
@@ -118,6 +119,7 @@ func startFixture(t *testing.T, dir string, cfg raftfsm.Config) (*raftfsm.Node, 
 // After an upgrade, an older data directory opens with its contents intact. The member accepts writes, compares
 // digests, and keeps its state across another restart.
 func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
+	tier.Slow(t)
 	for folder, zxid := range map[string]znode.Zxid{
 		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
 		folder4e91114: 53, folderCf2d33a: 61, folderAc98da44: 42, folder59831657: 1798514659708023, folderC4638f5e: 13,

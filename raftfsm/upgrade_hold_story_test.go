@@ -121,6 +121,7 @@ func TestANewClusterStartsAtTheNewestVersionDespiteAHold(t *testing.T) {
 }
 
 func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
+	tier.Slow(t)
 	for _, diverged := range []bool{false, true} {
 		plan := newUpgradePlan(3, previousVersion)
 		story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -48,6 +48,7 @@ func keepsLeader(t *testing.T, c *raftfsmtest.Cluster, members []int) {
 // An election takes four syncs in sequence, and the requests that were sent to the old leader up to six more. The disks
 // become slow at the moment of the fault, so the members cannot know in advance how long they will have to wait.
 func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
+	tier.Slow(t)
 	for _, fault := range leaderFaults {
 		for _, voters := range []int{3, 5} {
 			for _, sync := range []time.Duration{60 * time.Millisecond, 250 * time.Millisecond, time.Second} {
@@ -148,6 +149,7 @@ func TestFailoverWithOneSlowVoter(t *testing.T) {
 }
 
 func TestFirstStartOnSlowDisks(t *testing.T) {
+	tier.Slow(t)
 	for _, voters := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -10,10 +10,12 @@ import (
 
 	"holt/cmd/holt/processtest"
 	"holt/raftfsm/acl"
+	"holt/tests/tier"
 )
 
 // The image has no temporary directory, and a hardened cluster rejects anonymous requests.
 func TestBenchLogsInAndNeedsNoTemporaryDirectory(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	password, users := filepath.Join(dir, "password"), filepath.Join(dir, "users")
 	os.WriteFile(password, []byte("secret\n"), 0o600)

@@ -12,6 +12,7 @@ import (
 
 	"holt/cmd/holt/bench"
 	"holt/cmd/holt/internal/cli"
+	"holt/tests/tier"
 )
 
 // benched runs bench with these arguments and for ever longer turns, until something was done in every row of the report: how long a
@@ -33,6 +34,7 @@ func benched(t *testing.T, args string, idle *regexp.Regexp) (out string) {
 // bench prints a row for each kind of work and number of clients, with the yardsticks it started itself, and leaves
 // nothing behind.
 func TestBench(t *testing.T) {
+	tier.Slow(t)
 	s := serve(t)
 	idle := regexp.MustCompile(`(?m)^[a-z]+ +\d+ +0 |(bare http|fdatasync) +0 `)
 	out := benched(t, "--clients 1,3 --dir "+t.TempDir(), idle)

@@ -17,6 +17,7 @@ import (
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // saveTo saves a backup of garden's server.
@@ -94,6 +95,7 @@ func TestABackupIsSavedLookedAtAndRestored(t *testing.T) {
 }
 
 func TestBackupsThatFail(t *testing.T) {
+	tier.Slow(t)
 	s, file := saveTo(t)
 	b, err := os.ReadFile(file)
 	if err != nil {

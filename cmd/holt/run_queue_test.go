@@ -294,6 +294,7 @@ func TestQueueWorkStopsInOrder(t *testing.T) {
 }
 
 func TestQueueWorkOutlivesAnOutageAndStopsWhileIdle(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, "")
 	e.run("holt queue put /jobs water")

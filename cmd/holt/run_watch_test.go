@@ -17,6 +17,7 @@ import (
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
 	"holt/tests/testutil"
+	"holt/tests/tier"
 )
 
 // running is a verb that goes on until it is interrupted.
@@ -327,6 +328,7 @@ func TestWatchDocumentPrintsEachRelease(t *testing.T) {
 }
 
 func TestWatchDocumentKeepsItsServiceWithoutAUsableDocument(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, `echo "$HOLT_EVENT=${HOLT_DATA-unset}" >>starts; echo "starts:" $(cat starts); exec sleep 300`)
 	p := e.start("holt watch --document /shop --restart --exec 'sh program'")

@@ -16,6 +16,7 @@ import (
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // goProxy is httputil.ReverseProxy as it comes: of a request's body it discards what it has not passed on when the answer begins.
@@ -168,6 +169,7 @@ func TestPipelineBehindAProxyThatHolds(t *testing.T) {
 
 // A member that does not know numbered lines, behind a proxy that drops some: what is missing is not called done.
 func TestPlainPipelineBehindAProxyThatDiscards(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	s := clienttest.New()
 	t.Cleanup(s.Close)

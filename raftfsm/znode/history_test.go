@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"holt/tests/tier"
 )
 
 // after are the zxids of the records after z.
@@ -170,6 +172,7 @@ func TestHistoryForgetsRecords(t *testing.T) {
 }
 
 func TestHistoryForgetsBytes(t *testing.T) {
+	tier.Slow(t)
 	var h History
 	z := Zxid(0)
 	for h.Floor() == 0 {

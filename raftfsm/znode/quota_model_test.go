@@ -185,6 +185,7 @@ func (q *quotaModel) compareTotals() {
 }
 
 func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
+	tier.Slow(t)
 	outcomes := make(map[string]int)
 	for _, seed := range tier.SeedRange(t, 20) {
 		q := &quotaModel{rig: limitedRig(t, 4000+int64(seed%20)*500), rand: rand.New(rand.NewPCG(seed, 0)), quotas: map[string]QuotaLimits{}, outcomes: outcomes}

@@ -254,6 +254,7 @@ func (m *pastModel) checkTimeline(s *State) {
 }
 
 func TestReadsInThePastAreExactOrRejected(t *testing.T) {
+	tier.Slow(t)
 	count := uint64(10)
 	if tier.LongEnabled() {
 		count = 200

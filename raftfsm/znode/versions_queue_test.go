@@ -5,9 +5,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"holt/tests/tier"
 )
 
 func TestEvictionQueueMatchesASortedSet(t *testing.T) {
+	tier.Slow(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	q, model := newEvictionQueue(), treeOf(newBTree(lessEvictionKey))
 	hints := map[evictionKey]int32{}

@@ -142,6 +142,7 @@ func TestErasingRemovesOnlyOldValues(t *testing.T) {
 }
 
 func TestVersionsUseBoundedMemory(t *testing.T) {
+	tier.Slow(t)
 	znodes, value := 20_000, strings.Repeat("x", 32)
 	if tier.LongEnabled() {
 		znodes = 1_000_000
