@@ -21,7 +21,7 @@ def refused(status, call, *args, **more):
 
 
 def read(call, argument):
-    """The answer as JSON: the generated client takes data for a file, and knows no answer that has two forms."""
+    """Returns the response as JSON. The generated client would save a znode's data in a file."""
     return json.loads(call(argument, _preload_content=False).data)
 
 
@@ -32,9 +32,9 @@ refused(412, znodes.put_znode, "python/greeting", body="mine", if_none_match="*"
 changed = znodes.put_znode("python/greeting", body="hello, world", if_match="0")
 assert changed.stat.version == 1, changed
 refused(412, znodes.put_znode, "python/greeting", body="too late", if_match="0")
-assert read(znodes.get_children, "python")["children"] == ["greeting"]
-done = read(znodes.post_txn, {"ops": [{"op": "put", "path": "/python/count", "data": "1"}]})
-assert done["results"][0]["path"] == "/python/count", done
+assert znodes.get_children("python")["children"] == ["greeting"]
+done = znodes.post_txn({"ops": [{"op": "put", "path": "/python/count", "data": "1"}, {"op": "get", "path": "/python/count"}]})
+assert done.results[0]["stat"]["mzxid"] == done.zxid and done.results[1]["data"] == "1", done
 
 session = sessions.post_session(timeout="30s")
 assert sessions.post_session_keepalive(session.id).timeout_ms == 30000
@@ -43,6 +43,10 @@ assert mine.stat.ephemeral_owner == session.owner, mine
 assert sessions.get_session(session.id).expires_in_ms > 0
 lock = holt_client.LocksApi(api).post_lock("python/lock", holt_session=session.id)
 assert lock.held and lock.fencing_token > 2**32, lock
+other = sessions.post_session(timeout="30s")
+busy = holt_client.LocksApi(api).post_lock("python/lock", holt_session=other.id, wait="10ms")
+assert busy.held is False and busy.fencing_token is None, busy
+sessions.delete_session(other.id)
 sessions.delete_session(session.id)
 refused(404, znodes.get_znode, "python/me")
 refused(410, sessions.post_session_keepalive, session.id)
