@@ -71,7 +71,7 @@ func (l *lease) run(ctx context.Context, s *client.Session, args, env []string) 
 		}
 		return remaining
 	}
-	interrupted, err = runDraining(ctx, args, env, left, s.Timeout, l.beforeTerm, l.options...)
+	interrupted, err = runProgram(ctx, args, env, left, s.Timeout, l.beforeTerm, l.options...)
 	if errors.Is(err, errLeaseLost) {
 		left() // holt may have been suspended since the last call.
 		if why := cause.Load(); why != nil {
@@ -239,12 +239,8 @@ func whileAlive(ctx context.Context, s *client.Session) (context.Context, contex
 // runProgram runs a program in the foreground and forwards signals to it. If left is not nil, the program is stopped
 // before the lease expires; length is the lease's full duration. The error is nil only if the exit status is 0.
 // interrupted reports whether the program died from SIGINT, or an interrupt kept it from starting.
-func runProgram(ctx context.Context, args, env []string, left func() time.Duration, length time.Duration) (interrupted bool, err error) {
-	return runDraining(ctx, args, env, left, length, nil)
-}
-
-// runDraining is like runProgram, but calls beforeTerm, unless it is nil, before it forwards the first SIGTERM.
-func runDraining(ctx context.Context, args, env []string, left func() time.Duration, length time.Duration,
+// beforeTerm, unless it is nil, is called before the first SIGTERM is forwarded.
+func runProgram(ctx context.Context, args, env []string, left func() time.Duration, length time.Duration,
 	beforeTerm func(context.Context), options ...func(*leash.Command)) (interrupted bool, err error) {
 	c, err := supervisedCommand(args, env)
 	if err != nil {

@@ -32,7 +32,7 @@ func (c lateInterrupt) Done() <-chan struct{} {
 func TestCtrlCIsNoticedWhenTheProgramDiesFromItFirst(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	interrupted, err := runProgram(lateInterrupt{ctx, cancel}, shellArgs("exit 130"), os.Environ(), nil, 0)
+	interrupted, err := runProgram(lateInterrupt{ctx, cancel}, shellArgs("exit 130"), os.Environ(), nil, 0, nil)
 	if !interrupted {
 		t.Fatalf("runProgram did not report an interrupt: %v", err)
 	}
@@ -50,7 +50,7 @@ func TestSignalJustBeforeTheStartIsNotLost(t *testing.T) {
 	<-signalled.Done()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(signalled))
 	defer cancel()
-	if _, err := runProgram(lateInterrupt{ctx, cancel}, shellArgs("true"), os.Environ(), nil, 0); !errors.Is(err, context.Canceled) {
+	if _, err := runProgram(lateInterrupt{ctx, cancel}, shellArgs("true"), os.Environ(), nil, 0, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("runProgram() = %v, want the program not to start", err)
 	}
 }

@@ -81,7 +81,7 @@ func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *
 	wrongAddress := errors.Is(err, client.Unexpected) && r.session == nil
 	if err == nil || client.IsOutage(err) && !wrongAddress {
 		stop := cmd.maintain(ctx, r)
-		interrupted, err = runDraining(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0, cmd.drain(r))
+		interrupted, err = runProgram(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0, cmd.drain(r))
 		stop()
 	} else {
 		err = notRun(err)

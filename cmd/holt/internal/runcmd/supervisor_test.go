@@ -24,7 +24,7 @@ func TestProgramExitDoesNotOvertakeInterrupt(t *testing.T) {
 
 	runners := map[string]func(context.Context, *shellRunner, string){
 		"program": func(ctx context.Context, _ *shellRunner, line string) {
-			_, _ = runProgram(ctx, shellArgs(line), nil, nil, 0)
+			_, _ = runProgram(ctx, shellArgs(line), nil, nil, 0, nil)
 		},
 		"command": func(ctx context.Context, sh *shellRunner, line string) { _ = sh.run(ctx, line) },
 		"service": func(ctx context.Context, sh *shellRunner, line string) {
