@@ -58,6 +58,9 @@ func TestALateLeaderGivesWayToFasterVoters(t *testing.T) {
 					w.before(deadline, "another member leads, and a write is fast", func() bool {
 						return w.Leader() != leader && w.succeeds(followers[0], 50*time.Millisecond, sequential("probe"))
 					})
+					// The old leader's request to take over may still be on a slow link. It carries no term, so it starts an
+					// election even if it arrives late.
+					time.Sleep(time.Second)
 					term := w.Node(followers[0]).Status().Term
 					time.Sleep(10 * time.Second)
 					if now := w.Node(followers[0]).Status().Term; now != term {
