@@ -21,9 +21,9 @@ CONCURRENT = $(addprefix ./,cmd/holt/bench httpapi/client httpapi/client/recipes
 # "make install" puts Node.js here if the system's is too old.
 export PATH := $(CURDIR)/.cache/node/bin:$(PATH)
 
-# Tests use the same build flags as the Dockerfile and tests/harness, so that they share the build cache. Only the race
-# detector needs a second compilation.
-ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w'
+# Tests compile with the same flags as the README, the Dockerfile and tests/harness, so that they share the build cache.
+# Only the race detector needs a second compilation.
+ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -ldflags=-w'
 TEST = $(ALIKE) go test -vet=off
 # The runner is "go test" with a report of its progress. The timeout leaves room for a slow machine.
 RUNNER = .cache/bin/runner
