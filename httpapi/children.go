@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -11,6 +12,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/document"
 	"holt/sessions/service"
 )
 
@@ -95,25 +97,32 @@ func (req *request) listing() (l listing, err error) {
 			return l, badArguments("offset cannot be combined with after or prefix")
 		}
 	}
-	if v, ok := req.query.get("include"); ok {
-		for what := range strings.SplitSeq(v, ",") {
-			switch {
-			case what == "stat" && !l.Stat:
-				l.Stat = true
-			case what == "data" && !l.Data:
-				l.Data = true
-			case what == "acl" && !l.ACL:
-				l.ACL = true
-			default:
-				return l, badArguments("include must be a list of stat, data and acl, not " + quoted(v))
-			}
-		}
+	l.Include, err = req.included("stat", "data", "type", "acl")
+	return l, err
+}
+
+// included parses the parameter include, which may name each of the given fields once.
+func (req *request) included(fields ...string) (with codec.Include, err error) {
+	v, ok := req.query.get("include")
+	if !ok {
+		return with, nil
 	}
-	return l, nil
+	var seen []string
+	for field := range strings.SplitSeq(v, ",") {
+		if !slices.Contains(fields, field) || slices.Contains(seen, field) {
+			return with, badArguments("include must list some of " + strings.Join(fields, ", ") + ", each at most once, not " + quoted(v))
+		}
+		seen = append(seen, field)
+	}
+	with = codec.Include{Stat: slices.Contains(seen, "stat"), Data: slices.Contains(seen, "data"), ACL: slices.Contains(seen, "acl")}
+	if slices.Contains(seen, "type") {
+		with.TypeOf = func(n *znode.Znode) znode.Type { return document.TypeOf(n.Data(), n.Type()) }
+	}
+	return with, nil
 }
 
 // wantsContents reports whether the request asks for more than names.
-func (l *listing) wantsContents() bool { return l.Stat || l.Data || l.ACL }
+func (l *listing) wantsContents() bool { return l.Stat || l.Data || l.ACL || l.TypeOf != nil }
 
 // estimateBytes returns the amount to reserve for a listing that starts with the given number of children remaining. A
 // listing is never in memory at once. It is charged by its size anyway, because that bounds the work that a member has

@@ -45,6 +45,41 @@ func TestTypesGoWhereverValuesGo(t *testing.T) {
 	s.do(txn+`{"ops":[{"op":"delete","path":"/app/pin","type":"null"}]}`).fails(400, wire.BadArguments)
 }
 
+func TestChildrenAndHistoryIncludeTypesOnlyOnRequest(t *testing.T) {
+	s := startWithHistory(t)
+	first := read[wire.DocumentWritten](s.do(putApp + "?values=typed\n\n" + `{"a":"1234","b":1234,"c":null,"d":{},"e":[1],"f":true}`))
+	s.do(putApp + "\n\na: 1234").is(200)
+	s.do("DELETE /v1/znodes/app/a").is(204)
+	s.do(putApp + "?values=typed\n\na: '5'").is(200)
+	s.do("PUT /v1/znodes/app/c\n\n7").is(200)
+	types := func(request string) string {
+		var all []string
+		page := read[struct{ Children, Changes []struct{ Type string } }](s.do(request))
+		for _, entry := range slices.Concat(page.Children, page.Changes) {
+			all = append(all, entry.Type)
+		}
+		return strings.Join(all, ",")
+	}
+	for request, want := range map[string]string{
+		"GET /v1/children/app?include=type":                                  "string,number,number,mapping,list,boolean",
+		fmt.Sprint("GET /v1/children/app?include=type,data&at=", first.Zxid): "string,number,null,mapping,list,boolean",
+		"GET /v1/children/app?include=stat,data,acl":                         ",,,,,",
+		"GET /v1/history/app/a?include=type":                                 "string,,number,string",
+		"GET /v1/history/app/a?include=data,acl":                             ",,,",
+	} {
+		if got := types(request); got != want {
+			t.Errorf("%s has the types %q, want %q", request, got, want)
+		}
+	}
+	s.do("DELETE /v1/history/app/a").is(200)
+	if got, want := types("GET /v1/history/app/a?include=type"), "string,string,,,"; got != want {
+		t.Errorf("after an erasure, the types are %q, want %q", got, want)
+	}
+	for _, request := range []string{"children/app?include=type,type", "history/app?include=stat", "tree/app?include=type"} {
+		s.do("GET /v1/"+request).fails(400, wire.BadArguments)
+	}
+}
+
 func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
 	s := startWithHistory(t)
 	s.do(putApp + "\n\n{a: 1, locks: {}}").is(200)

@@ -32,11 +32,11 @@ func (a *API) getHistory(req *request) error {
 	if err != nil {
 		return err
 	}
-	want, err := req.subtree() // Of its parameters, this route accepts only include.
+	want, err := req.included("data", "type", "acl")
 	if err != nil {
 		return err
 	}
-	if want.Data {
+	if want.Data || want.TypeOf != nil {
 		query.MaxDataBytes = maxChangesBytes
 	}
 	if query.Recursive || query.Deleted {
@@ -62,7 +62,7 @@ func (a *API) getHistory(req *request) error {
 	w.b = append(w.b, `},"changes":[`...)
 	for i := 0; i < len(changes) && w.comma(i) && (!want.Data || w.reserveFor(changes[i].Znode)); i++ {
 		want.Masked = want.ACL && !v.Can(changes[i].Znode, acl.Admin)
-		w.b = codec.AppendChange(w.b, &changes[i], want.Include)
+		w.b = codec.AppendChange(w.b, &changes[i], want)
 	}
 	cursor := ""
 	if next != nil {

@@ -4595,8 +4595,10 @@ components:
     includeInChange:
       name: include
       in: query
-      description: Adds the data after each change, its ACL, or both.
-      schema: {type: string, enum: [data, acl, "data,acl", "acl,data"]}
+      description: The additional fields to return for each change. Older members reject `type` with 400.
+      style: form
+      explode: false
+      schema: {type: array, uniqueItems: true, items: {type: string, enum: [data, type, acl]}}
     format:
       name: format
       in: query
@@ -4682,10 +4684,10 @@ components:
     include:
       name: include
       in: query
-      description: The fields to return for each child, in addition to its name.
+      description: The fields to return for each child, in addition to its name. Older members reject `type` with 400.
       style: form
       explode: false
-      schema: {type: array, uniqueItems: true, items: {type: string, enum: [stat, data, acl]}}
+      schema: {type: array, uniqueItems: true, items: {type: string, enum: [stat, data, type, acl]}}
     wait:
       name: wait
       in: query
@@ -5538,6 +5540,7 @@ components:
         erased: {type: boolean, const: true, description: "The data of this version has been erased."}
         data: {type: string, description: "With `include=data`, the data after the change, unless it was erased or the znode was deleted."}
         encoding: {$ref: "#/components/schemas/Encoding"}
+        type: {type: string, description: "With `include=type`, the type with which a document reads that data, as for a child. It is absent if the data was erased or the znode was deleted."}
         acl: {type: array, items: {$ref: "#/components/schemas/ACLEntry"}}
     History:
       type: object
@@ -5743,6 +5746,7 @@ components:
         stat: {$ref: "#/components/schemas/Stat"}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
+        type: {type: string, description: "With `include=type`, the type with which a document reads the data: `string`, `number`, `boolean`, `null`, `list` or `mapping`. It is the recorded type if the data fits it, and otherwise the inferred one. It describes only the data; a znode with persistent children is read as a mapping."}
         mode: {$ref: "#/components/schemas/Mode"}
         ttl_ms: {$ref: "#/components/schemas/TTL"}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"runtime"
 	"strconv"
-	"strings"
 	"time"
 
 	"holt/httpapi/codec"
@@ -85,17 +84,8 @@ func (req *request) subtree() (want subtree, err error) {
 			return want, badArguments("depth must be a number from 0 to " + strconv.Itoa(znode.MaxPathDepth) + ", not " + quoted(v))
 		}
 	}
-	if v, ok := req.query.get("include"); ok {
-		for what := range strings.SplitSeq(v, ",") {
-			switch {
-			case what == "acl" && !want.ACL:
-				want.ACL = true
-			case what == "data" && !want.Data:
-				want.Data = true
-			default:
-				return want, badArguments("include must be data, acl or data,acl, not " + quoted(v))
-			}
-		}
+	if want.Include, err = req.included("data", "acl"); err != nil {
+		return want, err
 	}
 	want.count, err = req.query.flag("count")
 	if err == nil && want.count && (want.Data || want.ACL) {

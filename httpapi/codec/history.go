@@ -7,7 +7,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// AppendChange appends a wire.Change. Of the optional fields, it can include the data and the ACL.
+// AppendChange appends a wire.Change. Of the optional fields, it can include the data, its type and the ACL.
 func AppendChange(b []byte, c *znode.Change, with Include) []byte {
 	op, address := c.Kind.String(), ""
 	if c.Kind == znode.EraseHistory {
@@ -30,6 +30,9 @@ func AppendChange(b []byte, c *znode.Change, with Include) []byte {
 		b = append(b, `,"erased":true`...)
 	} else if with.Data && !c.Deleted {
 		b = AppendValue(append(b, ','), c.Znode.Data())
+	}
+	if !c.Erased && !c.Deleted {
+		b = with.appendType(b, c.Znode)
 	}
 	if with.ACL {
 		b = AppendACL(append(b, ','), c.Znode.ACL(), with.Masked)

@@ -64,11 +64,13 @@ func AppendMode(b []byte, mode znode.Mode, ttl int64) []byte {
 type Include struct {
 	Stat, Data, ACL bool
 	Masked          bool // omit the hashes of digest entries from the ACL
+	// TypeOf, unless it is nil, supplies the field type of a child or a change.
+	TypeOf func(*znode.Znode) znode.Type
 }
 
 // AppendChild appends a wire.Child with the selected fields, or only the child's name as a string if none are selected.
 func AppendChild(b []byte, n *znode.Znode, with Include) []byte {
-	if !with.Stat && !with.Data && !with.ACL {
+	if !with.Stat && !with.Data && !with.ACL && with.TypeOf == nil {
 		return AppendString(b, n.Name())
 	}
 	b = AppendString(append(b, `{"name":`...), n.Name())
@@ -79,11 +81,19 @@ func AppendChild(b []byte, n *znode.Znode, with Include) []byte {
 	if with.Data {
 		b = AppendValue(append(b, ','), n.Data())
 	}
-	b = AppendMode(b, n.Mode(), n.TTL())
+	b = AppendMode(with.appendType(b, n), n.Mode(), n.TTL())
 	if with.ACL {
 		b = AppendACL(append(b, ','), n.ACL(), with.Masked)
 	}
 	return append(b, '}')
+}
+
+// appendType appends the field type if it is selected.
+func (with Include) appendType(b []byte, n *znode.Znode) []byte {
+	if with.TypeOf == nil {
+		return b
+	}
+	return AppendString(append(b, `,"type":`...), with.TypeOf(n).String())
 }
 
 // AppendTreeLine appends a wire.TreeLine and a newline. The stat is always included.

@@ -22,6 +22,9 @@ type Change struct {
 	Data     *string    `json:"data,omitempty"`
 	Encoding string     `json:"encoding,omitempty"`
 	ACL      []ACLEntry `json:"acl,omitempty"`
+
+	// Type is the type with which a document reads the data. It is empty in the same cases as Data is nil.
+	Type string `json:"type,omitempty"`
 }
 
 // History is the response of GET /v1/history{path}.

@@ -84,12 +84,13 @@ type ChildrenWith struct {
 	LeftOut  int64   `json:"left_out,omitempty"` // the number of children omitted from this page because the caller cannot read them
 }
 
-// Child is one element of ChildrenWith. Stat, Data and ACL are set only if the include parameter selects them.
+// Child is one element of ChildrenWith. Stat, Data, Type and ACL are set only if the include parameter selects them.
 type Child struct {
 	Name     string  `json:"name"`
 	Stat     *Stat   `json:"stat,omitempty"`
 	Data     *string `json:"data,omitempty"`
 	Encoding string  `json:"encoding,omitempty"`
+	Type     string  `json:"type,omitempty"` // the type with which a document reads the data
 	Mode     string  `json:"mode"`
 	TTLMs    int64   `json:"ttl_ms"`
 
