@@ -121,13 +121,8 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 	}
 	return func(yield func(*Record) bool) {
 		var r Record
-		i := sort.Search(len(h.full), func(i int) bool { return h.full[i].last > z })
-		for ; i <= len(h.full); i++ {
-			c := &h.tail
-			if i < len(h.full) {
-				c = &h.full[i]
-			}
-			at, b := c.seek(z)
+		for i := h.firstChunkAfter(z); i <= len(h.full); i++ {
+			at, b := h.chunkAt(i).seek(z)
 			for len(b) > 0 {
 				b = r.decode(b, at)
 				at = r.Zxid
@@ -137,6 +132,30 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 			}
 		}
 	}, true
+}
+
+// BytesAfter returns how many bytes After(z) decodes, including those of the earlier records that it skips. A record is
+// decoded as a whole, so this lets a reader avoid a large one.
+func (h *History) BytesAfter(z Zxid) int {
+	size := 0
+	for i := h.firstChunkAfter(z); i <= len(h.full); i++ {
+		_, b := h.chunkAt(i).seek(z)
+		size += len(b)
+	}
+	return size
+}
+
+// firstChunkAfter returns the index of the first chunk that ends after z, which is beyond the tail if there is none.
+func (h *History) firstChunkAfter(z Zxid) int {
+	return sort.Search(len(h.full)+1, func(i int) bool { return h.chunkAt(i).last > z })
+}
+
+// chunkAt returns a chunk by its index. The tail follows the full chunks.
+func (h *History) chunkAt(i int) *chunk {
+	if i < len(h.full) {
+		return &h.full[i]
+	}
+	return &h.tail
 }
 
 // add appends a copy of r and evicts old records if necessary.

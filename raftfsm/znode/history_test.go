@@ -57,6 +57,24 @@ func TestHistoryAfterEveryPlace(t *testing.T) {
 	}
 }
 
+func TestBytesAfterCountsALargeRecordOnlyWhileItIsDecoded(t *testing.T) {
+	r := newRig(t)
+	before := r.do(set("/", "x")).Zxid
+	large := r.do(slices.Repeat([]Op{set("/", "x")}, 1000)...).Zxid
+	h := r.State().History
+	if got := h.BytesAfter(before); got != h.Bytes() {
+		t.Errorf("BytesAfter() before the large record = %d, want %d", got, h.Bytes())
+	}
+	if got := h.BytesAfter(large); got != 0 {
+		t.Errorf("BytesAfter() at the last record = %d, want 0", got)
+	}
+	r.do(set("/", "x"))
+	h = r.State().History
+	if got := h.BytesAfter(large); got != h.Bytes() {
+		t.Errorf("BytesAfter() behind the large record = %d, want %d, because it is skipped by decoding it", got, h.Bytes())
+	}
+}
+
 func TestHistoryIsReadAsFarAsWanted(t *testing.T) {
 	r := newRig(t)
 	for range 10 {
