@@ -2646,7 +2646,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Enqueued"}
-              example: {path: /jobs/item-0000000000, id: 7}
+              example: {path: /jobs/item-0000000000, id: 7, uid: 7-83958fd2850e6e6b}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2671,7 +2671,8 @@ paths:
 
         With `wait`, the response has only `path` and `ready`, which is 1 as soon as an item is ready, or 0 at the end
         of the wait. Waiting writes nothing. Each item wakes one waiting request on each member, and more after every
-        second for which it stays unclaimed.
+        second for which it stays unclaimed. A wait skips the same items as a claim, unless the caller may claim nothing
+        in this queue. Any readable item then ends it.
       parameters:
         - {$ref: "#/components/parameters/itemWait"}
         - {$ref: "#/components/parameters/itemLimit"}
@@ -2692,7 +2693,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Queue"}
-              example: {path: /jobs, ready: 0, running: 1, delayed: 0, held: 0, lower_bounds: false, oldest_ready_age_ms: 0, items: [{path: /jobs/item-0000000000, id: 7, state: running, attempt: 1, since: 1795301423000, worker: host-1, expires_in_ms: 52000}], next: ""}
+              example: {path: /jobs, ready: 0, running: 1, delayed: 0, held: 0, lower_bounds: false, oldest_ready_age_ms: 0, items: [{path: /jobs/item-0000000000, id: 7, uid: 7-83958fd2850e6e6b, state: running, attempt: 1, since: 1795301423000, worker: host-1, expires_in_ms: 52000}], next: ""}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2744,9 +2745,13 @@ paths:
       tags: [queues]
       summary: Claim an item of a queue
       description: |
-        Creates the child `taken` below one of the first ready items that the caller may read. With `ttl`, the claim
+        Creates the child `taken` below one of the first ready items that the caller could finish. With `ttl`, the claim
         expires unless it is renewed. Without `ttl`, it lasts as long as the session, and the request needs both
         `Holt-Session` and `Idempotency-Key`.
+
+        The caller needs `r` and `d` in the ACL of the queue, `r`, `c` and `d` in that of the item, and policies that let
+        it read the queue, read and delete the item, and create and delete `taken`. Other items are skipped. The response
+        is 403 if the permissions of the queue rule out all items. Only a renewal needs `w`.
 
         A request that is repeated with its key gets the same claim or the same 204, and 404 `no_node` once that claim
         has ended. `wait` cannot be combined with a key, so a lost response then costs one TTL and one attempt. To avoid
@@ -2777,7 +2782,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Claim"}
-              example: {path: /jobs/item-0000000000, id: 7, data: sweep, encoding: utf8, attempt: 1, fencing_token: 8, expires_in_ms: 60000}
+              example: {path: /jobs/item-0000000000, id: 7, uid: 7-83958fd2850e6e6b, data: sweep, encoding: utf8, attempt: 1, fencing_token: 8, expires_in_ms: 60000}
         "204":
           description: No item is ready.
           headers:
@@ -6099,13 +6104,15 @@ components:
       required: [path, id]
       properties:
         path: {type: string, description: "The path of the item."}
-        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Unlike its path, it is never used again, so name a result after it."}
+        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Items that are created in one transaction share it."}
+        uid: {type: string, description: "An opaque name that no other item ever has, so name a result after it. It is `id`, a hyphen, and the 64-bit FNV-1a hash of the UTF-8 path in 16 lower-case hex digits. Older members omit it."}
     Claim:
       type: object
       required: [path, id, data, encoding, attempt, fencing_token, expires_in_ms]
       properties:
         path: {type: string, description: "The path of the item."}
-        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Unlike its path, it is never used again, so name a result after it."}
+        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Items that are created in one transaction share it."}
+        uid: {type: string, description: "An opaque name that no other item ever has, so name a result after it. It is `id`, a hyphen, and the 64-bit FNV-1a hash of the UTF-8 path in 16 lower-case hex digits. Older members omit it."}
         data: {type: string, description: "The data of the item."}
         encoding: {$ref: "#/components/schemas/Encoding"}
         attempt: {type: integer, format: int64, minimum: 0, description: "The number of this attempt, from 1. It is an estimate if the caller may not write the item."}
@@ -6136,7 +6143,8 @@ components:
       required: [path, id, state, attempt, since]
       properties:
         path: {type: string, description: "The path of the item."}
-        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Unlike its path, it is never used again, so name a result after it."}
+        id: {type: integer, format: int64, minimum: 0, description: "The item's czxid. Items that are created in one transaction share it."}
+        uid: {type: string, description: "An opaque name that no other item ever has, so name a result after it. It is `id`, a hyphen, and the 64-bit FNV-1a hash of the UTF-8 path in 16 lower-case hex digits. Older members omit it."}
         state: {$ref: "#/components/schemas/QueueItemState"}
         attempt: {type: integer, format: int64, minimum: 0, description: "The number of attempts that have begun, according to the item's version."}
         since: {type: integer, format: int64, minimum: 0, description: "When the claim or the delay began, or else when the item was added, in milliseconds since the Unix epoch."}
