@@ -1084,6 +1084,7 @@ paths:
         Writes only the keys in which `document` differs from `base`, including removals, in one transaction. Each of those
         keys must still have the base's value, or the error is `bad_version` with their `paths`. Other keys cause no
         conflict and need no permission. A removal is not recursive, so it conflicts with a child that the base lacks.
+        So does replacing a mapping with a value, and a new key conflicts with a parent that has become a value.
       parameters:
         - {$ref: "#/components/parameters/dryRun"}
         - {$ref: "#/components/parameters/includeInPlan"}
@@ -1251,6 +1252,7 @@ paths:
         Writes only the keys in which `document` differs from `base`, including removals, in one transaction. Each of those
         keys must still have the base's value, or the error is `bad_version` with their `paths`. Other keys cause no
         conflict and need no permission. A removal is not recursive, so it conflicts with a child that the base lacks.
+        So does replacing a mapping with a value, and a new key conflicts with a parent that has become a value.
       parameters:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/dryRun"}
@@ -5588,7 +5590,7 @@ components:
               new_type: {type: string, description: "The type with which `new` will be read."}
               encoding: {type: string, description: "`base64` if both values are encoded, because one is not UTF-8."}
         transaction: {type: integer, format: int64, minimum: 1, description: "The zxid to undo. It is absent if nothing was written, and `zxid` is then that of another write."}
-        base: {description: "For the dry run of a `PUT` with `include=data`, the base with which a `PATCH` makes the same changes. It is a mapping, or a string of YAML if JSON cannot hold the values."}
+        base: {description: "For the dry run of a `PUT` with `include=data`, the base with which a `PATCH` makes the same changes. It is a mapping, or a string of YAML if JSON cannot hold the values or if the plan gives a znode both a value and keys. Send it unchanged."}
         warnings: {type: array, items: {type: string}, description: "Messages for people about likely mistakes."}
     Erased:
       type: object

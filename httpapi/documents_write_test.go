@@ -80,6 +80,18 @@ func TestChildrenAndHistoryIncludeTypesOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestPatchDoesNotMixAValueAndAMapping(t *testing.T) {
+	const base, value, extended = `{"tls":{"cert":"a"}}`, `{"tls":false}`, `{"tls":{"cert":"a","key":"b"}}`
+	for _, edits := range [][2]string{{value, extended}, {extended, value}} {
+		s := start(t)
+		s.do(putApp + "\n\n" + base).is(200)
+		s.do("PUT /v1/znodes/app/tls/worker?mode=ephemeral\nHolt-Session: " + s.open().ID).is(201) // An ephemeral is not a key.
+		s.do(patchApp("", base, edits[0])).is(200)
+		s.do(patchApp("", base, edits[1])).fails(412, wire.BadVersion)
+		s.do(getApp).says(edits[0] + "\n")
+	}
+}
+
 func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
 	s := startWithHistory(t)
 	s.do(putApp + "\n\n{a: 1, locks: {}}").is(200)

@@ -32,6 +32,14 @@ var (
 	escapedKeys  = []string{"%2E", "%2E%2E", "%00"}
 )
 
+// EscapeKey returns the name of the znode for a key, if slashes are escaped.
+func EscapeKey(key string) string {
+	if i := slices.Index(reservedKeys, key); i >= 0 {
+		return escapedKeys[i]
+	}
+	return strings.ReplaceAll(key, "/", escapedSlash)
+}
+
 // key returns the key of a znode. If its parent has data, the key "." is taken.
 func (f Format) key(path znode.Path, parentHasData bool) string {
 	name := path.Name()

@@ -119,6 +119,8 @@ func (b *Builder) warn(line int, format string, args ...any) { b.warnings.add(li
 func (b *Builder) warnIfDisputed(n *yaml.Node) {
 	switch {
 	case n.Value == "":
+	case n.Tag == "!!binary":
+		b.warn(n.Line, "a list is stored as JSON, which has no binary data, so the value is read as a string in base64; remove the tag !!binary")
 	case n.Style == 0 && oldBoolean.MatchString(n.Value):
 		b.warn(n.Line, "yes, no, on and off are read as strings, which most programs treat as true; write false or true, or quote the word")
 	case n.ShortTag() != "!!str" || n.Style == 0 && oldLiteral.MatchString(n.Value):

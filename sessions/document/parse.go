@@ -39,6 +39,7 @@ func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 			"check its URL, and give curl the flag --fail")
 	}
 	b.Warnings = b.warnings.list()
+	b.allowsMixing = bytes.HasPrefix(contents, []byte(mixingBase))
 	return &b.Tree, nil
 }
 
@@ -154,6 +155,7 @@ func (b *Builder) addValue(path znode.Path, key, value *yaml.Node, onlyData bool
 	z := b.find(path)
 	z.hasOwnKey = onlyData
 	z.meant, z.imposed = b.typesOf(value)
+	z.isString = z.meant == znode.StringType && b.options.Values == TypedValues && value.Style&yaml.TaggedStyle == 0
 	return atLine(key, b.SetData(path, data, key.Line))
 }
 
@@ -182,7 +184,9 @@ func (b *Builder) typesOf(n *yaml.Node) (meant, imposed znode.Type) {
 		meant = znode.NumberType
 	case isPlain && isNumber(n.Value):
 		meant = znode.NumberType
-		if !isTagged && b.options.Values != TypedValues && strings.HasSuffix(n.Value, "0") && versionLike.MatchString(n.Value) {
+		// JSON quotes every string. A base may still describe the string that an earlier release stored for such a number.
+		mayBeVersion := !isTagged && b.options.Values != TypedValues && (!b.isJSON || b.options.IsBase)
+		if mayBeVersion && strings.HasSuffix(n.Value, "0") && versionLike.MatchString(n.Value) {
 			return meant, znode.StringType
 		}
 	default:
@@ -208,15 +212,12 @@ func (b *Builder) isOtherNumber(n *yaml.Node) bool {
 // splitKey returns the names of the znodes that a key stands for.
 func (b *Builder) splitKey(f field) ([]string, error) {
 	names := strings.Split(f.name, "/")
-	reserved := slices.Index(reservedKeys, f.name)
 	switch escape := b.options.Slashes == EscapeSlashes; {
 	case f.name == ownData && yamlfile.Resolve(f.value).Kind != yaml.MappingNode:
-	case escape && reserved >= 0:
-		return []string{escapedKeys[reserved]}, nil
 	case escape && (strings.Contains(f.name, escapedSlash) || slices.Contains(escapedKeys, f.name)):
 		return nil, yamlfile.ErrorAt(f.key, "invalid key %.200q: it is already escaped, as in a YAML export, so omit slashes=escape", f.name)
 	case escape:
-		return []string{strings.Join(names, escapedSlash)}, nil
+		return []string{EscapeKey(f.name)}, nil
 	case slices.Contains(names, "") || slices.Contains(names, "..") || len(names) > 1 && names[0] == ownData:
 		return nil, yamlfile.ErrorAt(f.key, `invalid key %.200q: a slash separates names, which must not be empty, "." or ".."; %s`, f.name, escapeAdvice)
 	case len(names) > 1 && b.options.Slashes != SplitSlashes:

@@ -12,6 +12,10 @@ import (
 // maxConflicts limits ConflictError.Paths.
 const maxConflicts = 100
 
+// mixingBase is the first line of the base of a plan that gives a znode both a value and keys. Its author has seen the warning
+// about that, so the patch may do the same. Any other patch takes it for a conflict.
+const mixingBase = "# holt: values may have keys\n"
+
 // ConflictError reports the keys of a patch that no longer have the base's value.
 type ConflictError struct{ Paths []string }
 
@@ -26,13 +30,16 @@ type Patch struct {
 	WithoutTypes bool
 	// Read returns the znode at a path, or nil if there is none. The error says that the caller may not read it.
 	Read func(znode.Path) (*Live, error)
+	// HasMoreKeys reports whether a znode has more than n persistent children. If it is nil, all children count.
+	HasMoreKeys func(path znode.Path, n int64) bool
 }
 
 // patchPlanner reduces a patch to a source that has only the changed keys and their ancestors, and plans that.
 type patchPlanner struct {
 	Patch
 	*Planner
-	removed   map[znode.Path]int64 // the number of children that each znode loses
+	removed   map[znode.Path]int64             // the number of children that each znode loses
+	lost      map[znode.Path]znode.DocumentTag // the descendants that each znode loses
 	conflicts []string
 }
 
@@ -42,6 +49,7 @@ func (patch Patch) Plan() (*Plan, error) {
 	root := patch.Document.Znodes[0].Path
 	source := &Tree{Znodes: []Znode{{Path: root, hasChildren: true}}, index: map[znode.Path]int{root: 0}, isJSON: patch.Document.isJSON}
 	p := patchPlanner{Patch: patch, Planner: NewPlanner(source, false), removed: make(map[znode.Path]int64)}
+	p.lost = make(map[znode.Path]znode.DocumentTag)
 	p.Planner.WithoutTypes = patch.WithoutTypes
 	p.plan.live[0] = unread(root)
 	for _, was := range slices.Backward(p.Base.Znodes) {
@@ -78,9 +86,34 @@ func (p *patchPlanner) remove(was *Znode) error {
 		p.conflicts = append(p.conflicts, was.Path.String())
 	default:
 		p.plan.Steps = append(p.plan.Steps, removal(live))
+		own, siblings := p.tagWithLosses(live), p.lost[was.Path.Parent()]
+		p.lost[was.Path.Parent()] = znode.DocumentTag{Znodes: own.Znodes + siblings.Znodes, Mzxid: max(own.Mzxid, siblings.Mzxid)}
 	}
 	p.removed[was.Path.Parent()]++
 	return nil
+}
+
+// tagWithLosses returns the tag of a znode and of the descendants that the patch removes.
+func (p *patchPlanner) tagWithLosses(live *Live) znode.DocumentTag {
+	tag := p.lost[live.Path]
+	tag.Add(live.Mzxid)
+	return tag
+}
+
+// hasMoreKeys reports whether a document shows more than n children of a znode.
+func (p *patchPlanner) hasMoreKeys(live *Live, n int64) bool {
+	return live.Children > n && (p.HasMoreKeys == nil || p.HasMoreKeys(live.Path, n))
+}
+
+// mustKeepShape reports whether it is a conflict if the patch leaves a key with both a value and keys. The top is always a mapping.
+func (p *patchPlanner) mustKeepShape(path znode.Path) bool {
+	return !p.Base.allowsMixing && path != p.plan.whole.path
+}
+
+// isEmptyString reports whether a document shows a znode as "". Without types, so does an empty mapping.
+func (p *patchPlanner) isEmptyString(live *Live) bool {
+	return live.Data == "" && TypeOf("", live.Type) == znode.StringType && !p.Patch.WithoutTypes &&
+		p.mustKeepShape(live.Path) && !p.hasMoreKeys(live, 0)
 }
 
 // write adds a key of the document to the source if the base has another value for it.
@@ -96,17 +129,22 @@ func (p *patchPlanner) write(wanted Znode) error {
 	}
 	// Another spelling is written if that is possible. It is no reason to fail, because the base may have passed through JavaScript.
 	isOptional := sameType && sameValue(was.Data, wanted.Data, min(was.meant, wanted.meant))
+	// Only a value that has data before and after the patch is unaffected by the keys that others have added below it.
+	needsLeaf := wanted.isValue() && p.mustKeepShape(wanted.Path) && (!was.isValue() || was.Data == "" || wanted.Data == "")
 	live, err := p.Read(wanted.Path)
 	switch holds := err == nil && p.stillHas(live, was); {
 	case !holds && isOptional:
 	case err != nil:
 		return err
-	case !holds:
+	case !holds, needsLeaf && p.hasMoreKeys(live, p.removed[wanted.Path]):
 		p.conflicts = append(p.conflicts, wanted.Path.String())
 	case isOptional && isEmptied && live.Children > p.removed[wanted.Path]:
 	default:
 		m := match{Live: *live, exists: true, decided: true}
-		if !wanted.hasChildren && (was.isMapping || was.hasChildren) {
+		if needsLeaf {
+			tag := p.tagWithLosses(live)
+			p.plan.replaced = append(p.plan.replaced, region{live.Path, tag, int(tag.Znodes + live.Children - p.removed[live.Path])})
+		} else if !wanted.hasChildren && (was.isMapping || was.hasChildren) {
 			m.omitted = live.Children - p.removed[wanted.Path]
 		}
 		if wanted.HasData && !live.HasACL {
@@ -126,15 +164,16 @@ func (p *patchPlanner) add(wanted Znode) error {
 	case live == nil:
 		p.readParent(wanted.Path.Parent())
 		p.include(wanted, match{})
-	case wanted.HasData || !p.stillHas(live, &wanted):
+	case wanted.HasData || !p.stillHas(live, &wanted), !p.Base.IsEmpty() && live.Created == 0 && p.isEmptyString(live):
 		p.conflicts = append(p.conflicts, wanted.Path.String())
 	default:
-		p.include(wanted, match{Live: *live, exists: true, omitted: live.Children})
+		p.include(wanted, match{Live: *live, exists: true, decided: true, omitted: live.Children})
 	}
 	return nil
 }
 
-// readParent looks at the parent of a new key, if the caller may. It must exist unless the base is empty.
+// readParent looks at the parent of a new key, if the caller may. It must exist unless the base is empty, and must not have
+// become a value.
 func (p *patchPlanner) readParent(path znode.Path) {
 	parent := &p.plan.live[p.indexOf(path)]
 	if *parent != unread(path) {
@@ -143,8 +182,11 @@ func (p *patchPlanner) readParent(path znode.Path) {
 	switch live, err := p.Read(path); {
 	case err != nil:
 		parent.HasACL = true
+	case live != nil && p.hasBecomeValue(live):
+		p.conflicts = append(p.conflicts, path.String())
 	case live != nil:
 		parent.Live = *live
+		parent.decided = live.Data == "" && p.mustKeepShape(path) // The transaction then checks that it has not been given a value.
 		if p.Document.find(path).HasData {
 			parent.Data = "" // The author knows about the data, so it needs neither a warning nor another type.
 			parent.Type = znode.NoType
@@ -154,6 +196,15 @@ func (p *patchPlanner) readParent(path znode.Path) {
 	default:
 		p.conflicts = append(p.conflicts, path.String())
 	}
+}
+
+// hasBecomeValue reports whether a key of the base has been replaced with another value, which has no keys.
+func (p *patchPlanner) hasBecomeValue(live *Live) bool {
+	if !p.Base.Contains(live.Path) || !p.mustKeepShape(live.Path) || live.Ephemeral || p.hasMoreKeys(live, 0) {
+		return false
+	}
+	was := p.Base.find(live.Path)
+	return !p.stillHas(live, was) || was.hasChildren && p.isEmptyString(live)
 }
 
 // indexOf returns the index of a path in the source. If it is missing, it is added as an unread ancestor.
@@ -181,8 +232,10 @@ func (p *patchPlanner) stillHas(live *Live, was *Znode) bool {
 	}
 	read := TypeOf(live.Data, live.Type)
 	switch {
+	case !was.HasData && live.Tag.Version > 0 && !p.Base.IsEmpty() && p.isEmptyString(live):
+		return false // An empty znode passes for an empty mapping only until it is written.
 	case !was.HasData || was.hasOwnKey && was.Data == "":
-		return live.Data == "" && (read != znode.NullType || live.Children > 0 || live.Path == p.plan.whole.path)
+		return live.Data == "" && (read != znode.NullType || p.hasMoreKeys(live, 0) || live.Path == p.plan.whole.path)
 	case read == was.meant:
 		return sameValue(live.Data, was.Data, read)
 	}
@@ -193,12 +246,18 @@ func (p *patchPlanner) stillHas(live *Live, was *Znode) bool {
 // the source names or removes. It is a JSON mapping or, if that cannot hold them, a JSON string of YAML. The error is a *LimitError.
 func (p *Plan) Base(limit int) ([]byte, error) {
 	var entries []Entry
+	var header string
 	for i, live := range p.live {
-		e := Entry{Path: p.source.Znodes[i].Path, Type: znode.MappingType}
+		wanted := &p.source.Znodes[i]
+		e := Entry{Path: wanted.Path, Type: znode.MappingType}
 		isMapping := live.Data == "" && live.isParent()
-		if (live.decided || live.changed) && !isMapping {
+		if (live.decided || live.changed || live.Data == "" && i > 0) && !isMapping {
 			e.Data = live.Data
 			e.Type = live.Type
+		}
+		keepsValue := e.Data != live.Data && !live.isParent() && wanted.hasChildren
+		if i > 0 && (keepsValue || wanted.isValue() && live.omitted > 0) {
+			header = mixingBase
 		}
 		if live.exists || i == 0 {
 			entries = append(entries, e)
@@ -218,11 +277,11 @@ func (p *Plan) Base(limit int) ([]byte, error) {
 		t := TypeOf(s.Old, s.OldType)
 		return s.Action == Change && s.Old != s.New && t == TypeOf(s.New, s.NewType) && sameValue(s.Old, s.New, t)
 	})
-	if !errors.As(err, new(*NotTextError)) && !misreadsLists && !respells {
+	if !errors.As(err, new(*NotTextError)) && !misreadsLists && !respells && header == "" {
 		return text, err
 	}
 	if text, err = (&yamlEncoder{Format: format, limit: limit, allVerbatim: true}).encode(entries); err != nil {
 		return nil, err
 	}
-	return json.Marshal(string(text))
+	return json.Marshal(header + string(text))
 }

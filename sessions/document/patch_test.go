@@ -3,6 +3,9 @@ package document
 import (
 	"encoding/json"
 	"errors"
+	"maps"
+	"math/rand/v2"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -12,7 +15,8 @@ import (
 func planPatch(t *testing.T, m *znode.Machine, base, source string) (*Plan, error) {
 	t.Helper()
 	text, options, words := cutOptions(source)
-	parse := func(text string) *Tree {
+	parse := func(text string, isBase bool) *Tree {
+		options.IsBase = isBase
 		tree, err := Parse([]byte(text), top, options)
 		if err != nil {
 			t.Fatalf("Parse(%q) = %v", text, err)
@@ -25,7 +29,7 @@ func planPatch(t *testing.T, m *znode.Machine, base, source string) (*Plan, erro
 		}
 		return nil, nil
 	}
-	return Patch{Base: parse(base), Document: parse(text), WithoutTypes: words["version12"], Read: read}.Plan()
+	return Patch{Base: parse(base, true), Document: parse(text, false), WithoutTypes: words["version12"], Read: read}.Plan()
 }
 
 // wantEquivalentPatch checks that a patch from the base of a plan leads to the same document as the plan.
@@ -61,7 +65,14 @@ func TestPatchTouchesOnlyItsOwnKeys(t *testing.T) {
 		{"a: !!str 1", "a: 1", "a: 2", "/app/a"},
 		{"a: 1", "a: '1'", "typed a: '2'", "/app/a"},
 		{"a: 1", "a: '1'", "text a: '2'", `{"a":2}`},
-		{"a: 1", "a: 1", "typed a: '1'", `{"a":"1"}`},
+		{"a: 1", "a: 1", "typed a: !!str 1", `{"a":"1"}`},
+		{"a: 0.90", `{"a":0.90}`, `{"a":0.80}`, `{"a":0.80}`},
+		{"a: false", "a: {x: 1}", "a: {x: 1, y: 1}", "/app/a"},
+		{"a: {x: 1, y: 1}", "a: {x: 1}", "a: false", "/app/a"},
+		{"a: {.: own, x: 1}", "a: {}", "a: {y: 1}", `{"a":{".":"own","x":1,"y":1}}`},
+		{"a: {.: 1, x: 1}", "a: 1", "a: 2", `{"a":{".":2,"x":1}}`},
+		{"a: ''", "{}", "a: {y: 1}", `{"a":{"y":1}}`},
+		{"a: ''", "a: {}", "a: {y: 1}", `{"a":{"y":1}}`},
 		{"{a: 3.0, b: False}", `{"a":3,"b":false}`, `{"a":4,"b":true}`, `{"a":4,"b":true}`},
 		{"{a: 4, b: 3}", `{"a":3,"b":3}`, "{a: 3.0, b: 3.0}", `{"a":4,"b":3.0}`},
 		{"a: {x: 1, new: 1}", "a: {x: 1}", "{}", "/app/a"},
@@ -100,5 +111,108 @@ func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 		if patch, err := planPatch(t, m, base, source); err != nil || len(patch.Steps) != 1 {
 			t.Errorf("the patch from %q to %q does not change %q (%v)", base, source, live, err)
 		}
+	}
+}
+
+// absent stands for a missing key in the model of a document, whose other values are scalars and map[string]any.
+type absent struct{}
+
+func keyOf(value any, key string) any {
+	mapping, _ := value.(map[string]any)
+	if child, ok := mapping[key]; ok {
+		return child
+	}
+	return absent{}
+}
+
+var editedKeys = []string{"a", "b"}
+
+// randomEdit returns a copy of a mapping in which some keys have been added, replaced or removed.
+func randomEdit(rng *rand.Rand, mapping map[string]any, depth int) map[string]any {
+	edited := make(map[string]any)
+	maps.Copy(edited, mapping)
+	for _, key := range editedKeys {
+		child, isMapping := mapping[key].(map[string]any)
+		switch choice := rng.IntN(8); {
+		case choice == 0:
+			delete(edited, key)
+		case choice <= 2:
+			edited[key] = []any{"", nil, false, "x", 1.0, "1", []any{}}[rng.IntN(7)]
+		case depth > 0 && (choice <= 4 || isMapping):
+			edited[key] = randomEdit(rng, child, depth-1)
+		}
+	}
+	return edited
+}
+
+// merge is a three-way merge. ok is false if the edits contradict each other.
+func merge(base, first, second any) (merged any, ok bool) {
+	_, firstIsMapping := first.(map[string]any)
+	_, secondIsMapping := second.(map[string]any)
+	switch {
+	case reflect.DeepEqual(base, second) || reflect.DeepEqual(first, second):
+		return first, true
+	case reflect.DeepEqual(base, first):
+		return second, true
+	case !firstIsMapping || !secondIsMapping:
+		return nil, false
+	}
+	mapping := make(map[string]any)
+	for _, key := range editedKeys {
+		child, ok := merge(keyOf(base, key), keyOf(first, key), keyOf(second, key))
+		if !ok {
+			return nil, false
+		}
+		if child != (absent{}) {
+			mapping[key] = child
+		}
+	}
+	return mapping, true
+}
+
+func TestTwoPatchesMergeOrConflict(t *testing.T) {
+	text := func(value any) string {
+		encoded, _ := json.Marshal(value)
+		return string(encoded)
+	}
+	guards := GuardOptions{Documents: true, MaxOps: 100}
+	rng := rand.New(rand.NewPCG(1, 2))
+	var merges, conflicts int
+	for range 2000 {
+		base := randomEdit(rng, randomEdit(rng, nil, 2), 2)
+		base["kept"] = 1
+		first, second := randomEdit(rng, base, 2), randomEdit(rng, base, 2)
+		m := newMachine()
+		apply(t, m, "typed "+text(base))
+		plan := func(edit map[string]any) (*Plan, error) { return planPatch(t, m, text(base), "typed "+text(edit)) }
+		firstPlan, err := plan(first)
+		early, earlyErr := plan(second)
+		if err != nil || earlyErr != nil {
+			t.Fatalf("the patches from %s to %s and %s fail alone: %v, %v", text(base), text(first), text(second), err, earlyErr)
+		}
+		commit(m, firstPlan, guards)
+		// In half of the cases, the requests overlap. The second is then planned again only if its transaction fails.
+		overlaps := rng.IntN(2) == 0
+		if !overlaps || commit(m, early, guards).Code != znode.OK {
+			var late *Plan
+			if late, err = plan(second); err == nil {
+				commit(m, late, guards)
+			}
+		}
+		want, mergeable := merge(base, first, second)
+		if errors.As(err, new(*ConflictError)) {
+			conflicts++
+			want = first
+		} else if merges++; err != nil || !mergeable {
+			t.Fatalf("from %s, the patch to %s after that to %s gives %s (%v, overlapping: %t), want a conflict",
+				text(base), text(second), text(first), readJSON(m), err, overlaps)
+		}
+		want.(map[string]any)["kept"] = 1
+		if got := readJSON(m); got != text(want) {
+			t.Fatalf("from %s, the patches to %s and %s give %s (%v, overlapping: %t), want %s", text(base), text(first), text(second), got, err, overlaps, text(want))
+		}
+	}
+	if merges < 400 || conflicts < 400 {
+		t.Errorf("there were %d merges and %d conflicts, want many of both", merges, conflicts)
 	}
 }

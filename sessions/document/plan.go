@@ -178,6 +178,7 @@ func (p *Planner) compare(live *match, wanted *Znode) {
 	}
 	p.warnOfShape(live, wanted, data)
 	p.warnOfType(live, wanted, data, recorded)
+	p.warnOfSpelling(wanted, data)
 	if live.exists && (data != live.Data || live.nextType != live.Type) {
 		live.changed = true
 		p.plan.Steps = append(p.plan.Steps, Step{

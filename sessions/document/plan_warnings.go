@@ -112,6 +112,9 @@ func (p *Planner) warnOfType(live *match, wanted *Znode, data string, needed zno
 	switch read := TypeOf(data, live.nextType); {
 	case needed != live.nextType && read != TypeOf(data, needed):
 		all.add(wanted.Line, TypeNotStored)
+	case wanted.isString && live.exists && data == live.Data && read != TypeOf(data, live.Type) && (data != "" || !live.isParent()):
+		all.add(wanted.Line, "%s keeps its text but changes from a %s to a string; if the document was read as text, as in Go's Document, "+
+			"read it with its types (DocumentJSON), or write it with values=text", wanted.Path, TypeOf(data, live.Type))
 	case wanted.meant == znode.NoType || wanted.meant == read:
 	case wanted.meant == znode.StringType:
 		all.add(wanted.Line, "the string at %s is read with the type %s; to keep it a string, tag it with !!str or add values=typed "+
@@ -121,5 +124,17 @@ func (p *Planner) warnOfType(live *match, wanted *Znode, data string, needed zno
 			"quote it, remove the zero, or add values=typed (--values typed)", wanted.Path)
 	default:
 		all.add(wanted.Line, "the %s at %s is read as a string, because JavaScript would round a number in it; quote that number", wanted.meant, wanted.Path)
+	}
+}
+
+// warnOfSpelling reports a number that keeps its stored spelling, which is data, although the source has another. The author of
+// a compare-and-swap has read the number, and is not told that JavaScript has respelled it.
+func (p *Planner) warnOfSpelling(wanted *Znode, data string) {
+	if p.Swaps || !wanted.HasData || data == wanted.Data {
+		return
+	}
+	if wanted.meant == znode.NumberType && toJSONNumber(data) != wanted.Data || wanted.dataIsList && !equalLists(data, wanted.Data, sameText) {
+		p.plan.warnings.add(wanted.Line, "%s keeps the stored spelling of an equal number, because JavaScript and jq respell numbers; "+
+			"to change the spelling, use 'holt set' or write YAML", wanted.Path)
 	}
 }

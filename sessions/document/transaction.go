@@ -32,6 +32,7 @@ type Plan struct {
 	live     []match // parallel to source.Znodes
 	whole    region
 	lists    []region            // the outermost lists whose items are children
+	replaced []region            // the subtrees that a patch replaces with a value
 	kept     znode.DocumentTag   // the znodes that are not removed
 	spared   map[znode.Path]bool // the znodes that must stay although the source may lack them
 	warnings warnings
@@ -173,7 +174,7 @@ type GuardOptions struct {
 }
 
 // Guards returns the checks that must precede ops, so that two overlapping writes cannot leave a mixture of their sources.
-// If it cannot check the whole document, or need not, it checks the source's lists and unchanged keys as far as they fit.
+// If it cannot check the whole document, or need not, it checks the replaced subtrees and the unchanged keys as far as they fit.
 func (p *Plan) Guards(ops []znode.Op, o GuardOptions) (guards []znode.Op) {
 	size := znode.SizeOf(ops)
 	if o.Whole && o.Documents && p.whole.visited <= znode.MaxDocumentZnodes && size.Ops < o.MaxOps {
@@ -186,10 +187,10 @@ func (p *Plan) Guards(ops []znode.Op, o GuardOptions) (guards []znode.Op) {
 		}
 	}
 	visited := 0
-	for _, list := range p.lists {
-		visited += list.visited
+	for _, r := range slices.Concat(p.lists, p.replaced) {
+		visited += r.visited
 		if o.Documents && visited <= znode.MaxDocumentZnodes {
-			add(znode.CheckDocumentOp(list.path, list.tag))
+			add(znode.CheckDocumentOp(r.path, r.tag))
 		}
 	}
 	for i := range p.live {

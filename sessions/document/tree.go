@@ -91,7 +91,11 @@ type Znode struct {
 	hasOwnKey    bool // the data is that of the key "."
 	hasListItems bool // the source had a list, and the numbered children are its items
 	hasChildren  bool
+	isString     bool // TypedValues, and not a tag, has made it a string
 }
+
+// isValue reports whether the source has a scalar or a list for the znode, and not a mapping.
+func (z *Znode) isValue() bool { return z.HasData && !z.hasOwnKey && !z.hasChildren }
 
 // Tree is the contents of a source. Parse and Builder create it.
 type Tree struct {
@@ -111,6 +115,7 @@ type Tree struct {
 
 	index           map[znode.Path]int // into Znodes
 	isJSON          bool
+	allowsMixing    bool // the source starts with mixingBase
 	slashes         Slashes
 	listsAsChildren bool
 }
