@@ -2,16 +2,20 @@ package runcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
+	"holt/httpapi/wire"
 	"holt/raftfsm/background"
-	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 const (
@@ -19,6 +23,10 @@ const (
 	documentWait = 20 * time.Second
 	// documentRetryPause is the pause after a failed read of a document.
 	documentRetryPause = time.Second
+	// maxDocumentRereads limits the reads in a row that are caused by empty keys which vanish at once.
+	maxDocumentRereads = 8
+	// maxSingleStats is the number of siblings above which one listing replaces a request for each.
+	maxSingleStats = 16
 )
 
 func (cmd *Watch) checkDocumentFlags() error {
@@ -28,26 +36,30 @@ func (cmd *Watch) checkDocumentFlags() error {
 	return nil
 }
 
-// followDocument calls handle with the document as the data of an event, at the start and after each release. It uses
+// followDocument calls handle with the document as the data of an event, at the start and after each change. It uses
 // long polls, which the ephemerals in the subtree do not wake.
 func (cmd *Watch) followDocument(ctx context.Context, c *client.Client, con *cli.Console, handle func(zxid uint64, e client.Event) error) error {
 	event := client.Event{Type: string(client.Open), Path: cmd.Paths[0]}
+	filter := documentFilter{client: c, root: strings.TrimSuffix(event.Path, "/")}
 	var tag, reported string
-	release := releaseOf(ctx, c, event.Path)
 	body, read, err := c.DocumentJSON(ctx, event.Path, client.Local)
 	for first := true; ctx.Err() == nil; first = false {
+		changed := false
 		switch {
 		case err == nil:
-			tag = read.Tag
-			if cmd.Exec != "" && len(body) > maxEnvData {
-				err = fmt.Errorf("the document at %s is too large for HOLT_DATA, which holds %d KiB; write it to a file with 'holt render'",
-					event.Path, maxEnvData>>10)
-			}
-		case !errors.Is(err, client.NotModified):
-			tag = ""
+			changed, err = filter.update(ctx, body, read)
+		case errors.Is(err, client.NotModified) && tag != "":
+			changed, err = filter.update(ctx, filter.body, filter.read)
+		}
+		tag = ""
+		if err == nil {
+			tag = filter.read.Tag
+		}
+		if changed && cmd.Exec != "" && len(filter.body) > maxEnvData {
+			err = fmt.Errorf("the document at %s is too large for HOLT_DATA, which holds %d KiB; write it to a file with 'holt render'",
+				event.Path, maxEnvData>>10)
 		}
 		switch {
-		case errors.Is(err, client.NotModified):
 		case err != nil && first && !errors.Is(err, client.NoNode):
 			return err
 		case err != nil:
@@ -56,53 +68,213 @@ func (cmd *Watch) followDocument(ctx context.Context, c *client.Client, con *cli
 				cmd.reportFailure(con, err)
 			}
 			background.Sleep(ctx, documentRetryPause)
-		case bytes.Equal(body, event.Data):
+		case !changed:
 			reported = ""
 		default:
 			reported = ""
-			event.Data = body
-			if err := handle(read.Zxid, event); err != nil || cmd.Once && !first {
+			filter.shown = filter.keys
+			event.Data = filter.body
+			if err := handle(filter.read.Zxid, event); err != nil || cmd.Once && !first {
 				return err
 			}
 			event.Type = "DocumentChanged"
 		}
 		body, read, err = c.AwaitDocumentJSON(ctx, event.Path, tag, documentWait)
-		if err == nil {
-			previous := release
-			release = releaseOf(ctx, c, event.Path)
-			if release == previous && release.Znodes > 0 && reported == "" {
-				body = event.Data
-			} else { // The document must not be older than its release.
-				body, read, err = c.DocumentJSON(ctx, event.Path, client.Local)
-			}
-		}
 	}
 	return ctx.Err()
 }
 
-// releaseOf returns the tag of a document without the parents that locks and registrations have created, which come and go
-// without a release. It is zero if the subtree cannot be read.
-func releaseOf(ctx context.Context, c *client.Client, path string) (tag znode.DocumentTag) {
-	tree, err := c.Tree(ctx, path, client.TreeQuery{WithData: true})
-	if err != nil {
-		return tag
+// The JSON of the values without data. A mapping with keys has the value "" in a documentKey.
+const (
+	emptyString  = `""`
+	emptyMapping = "{}"
+	null         = "null"
+)
+
+// documentKey is a znode as a document shows it.
+type documentKey struct {
+	// value is the JSON of its own data. While only the parents of locks hide a value without data, it keeps that value.
+	value string
+	// isLockParent marks the parent of a lock or a registration, and a mapping of only those.
+	isLockParent bool
+	// examined is the zxid of the last version of the document for which the znode's stat has shown that, or 0.
+	examined uint64
+}
+
+// documentFilter tells the changes of a document from the parents of locks and registrations, which come and go by themselves.
+//
+// Only the stat distinguishes such a parent from a key whose value is "", and it must be read before the znode is deleted. A key
+// that is not a parent stays so while it exists, so that a lock on it changes nothing.
+type documentFilter struct {
+	client *client.Client
+	root   string
+
+	body  []byte // the latest version of the document
+	read  *client.Document
+	keys  map[string]documentKey // those of body, by path
+	shown map[string]documentKey // those of the version that the program has, or nil
+}
+
+// update takes the next version of the document, and reports whether it differs from the one that was shown. If a key
+// vanishes before it has been examined, update reads a newer version.
+func (f *documentFilter) update(ctx context.Context, body []byte, read *client.Document) (changed bool, err error) {
+	// A parent may have been replaced with an empty key. Known parents are trusted only while others come and go, because
+	// each new lock would otherwise cost as many requests as there are locks.
+	trustsParents := !bytes.Equal(body, f.body)
+	for rereads := 0; ; {
+		scan := documentScan{documentFilter: f, found: make(map[string]documentKey, len(f.keys)), zxid: read.Zxid,
+			trustsParents: trustsParents, isLast: rereads == maxDocumentRereads}
+		if err := scan.add(ctx, f.root, body); err != nil {
+			return false, err
+		}
+		f.body, f.read, f.keys = body, read, scan.found
+		switch changed = f.differs(); {
+		case scan.vanished:
+			rereads++
+			if body, read, err = f.client.DocumentJSON(ctx, cmp.Or(f.root, "/"), client.Local); err != nil {
+				return false, err
+			}
+		case changed && scan.trusted:
+			trustsParents = false
+		default:
+			if !changed {
+				f.adoptKeys()
+			}
+			return changed, nil
+		}
 	}
-	defer tree.Close()
-	for range znode.MaxDocumentZnodes + 1 {
-		line, err := tree.Next()
-		if err == io.EOF {
-			return tag
-		}
-		n, parseErr := client.ParseTreeLine(line)
-		if err != nil || parseErr != nil || n.Stat == nil {
-			break
-		}
-		isMereParent := n.Created > 0 && len(n.Data) == 0 && n.Stat.Type == "" && n.Stat.Version == 0
-		if n.Mode != client.Ephemeral && !isMereParent {
-			tag.Add(znode.Zxid(n.Stat.Mzxid))
+}
+
+// differs reports whether a key other than a lock's parent has been added, changed or removed since the version that was shown.
+func (f *documentFilter) differs() bool {
+	for path, was := range f.shown {
+		if now, exists := f.keys[path]; !was.isLockParent && (!exists || now.isLockParent) {
+			return true
 		}
 	}
-	return znode.DocumentTag{}
+	for path, now := range f.keys {
+		was, existed := f.shown[path]
+		isEmptied := was.value == "" && (now.value == emptyString || now.value == emptyMapping)
+		if !now.isLockParent && (!existed || now.value != was.value && !isEmptied) {
+			return true
+		}
+	}
+	return false
+}
+
+// adoptKeys records that the keys which were shown as parents of locks have turned out to be ordinary ones.
+func (f *documentFilter) adoptKeys() {
+	for path, key := range f.keys {
+		if !key.isLockParent {
+			f.shown[path] = key
+		}
+	}
+}
+
+// documentScan finds the keys of one version of a document.
+type documentScan struct {
+	*documentFilter
+	found         map[string]documentKey
+	zxid          uint64
+	trustsParents bool // whether the parents in the previous version need no examination
+	isLast        bool // whether a key that has vanished counts as an ordinary one
+
+	trusted, vanished bool // whether that has happened to any key
+}
+
+// add adds the znode at path, whose value is a mapping with keys or the whole document, and its descendants.
+func (s *documentScan) add(ctx context.Context, path string, mapping []byte) error {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(mapping, &fields); err != nil {
+		return fmt.Errorf("the document at %s: %w", path, err)
+	}
+	var own documentKey
+	var children, unknown []string
+	for key, value := range fields {
+		if key == "." && value[0] != '{' && string(value) != emptyString {
+			own.value = string(value)
+			continue
+		}
+		child := path + "/" + document.EscapeKey(key)
+		children = append(children, child)
+		switch was := s.keys[child]; {
+		case value[0] == '{' && string(value) != emptyMapping:
+			if err := s.add(ctx, child, value); err != nil {
+				return err
+			}
+		case string(value) != emptyString || s.wasOrdinary(child):
+			s.found[child] = documentKey{value: string(value)}
+		case was.examined == s.zxid || was.examined > 0 && s.trustsParents:
+			s.found[child] = was
+			s.trusted = s.trusted || was.examined != s.zxid
+		default:
+			unknown = append(unknown, child)
+		}
+	}
+	if err := s.examine(ctx, path, unknown); err != nil {
+		return err
+	}
+	if own.value == "" && path != s.root && !slices.ContainsFunc(children, func(child string) bool { return !s.found[child].isLockParent }) {
+		own.isLockParent = !s.wasOrdinary(path)
+		if !own.isLockParent {
+			own.value = s.keys[path].value
+		}
+	}
+	s.found[path] = own
+	return nil
+}
+
+// wasOrdinary reports whether the previous version had a key without data at path that was not the parent of a lock.
+func (s *documentScan) wasOrdinary(path string) bool {
+	was, existed := s.keys[path]
+	return existed && !was.isLockParent && slices.Contains([]string{"", emptyString, emptyMapping, null}, was.value)
+}
+
+// examine adds children of parent whose value is "". One that has had children, but has never been written, is the parent of a
+// lock or a registration.
+func (s *documentScan) examine(ctx context.Context, parent string, paths []string) error {
+	stats, err := s.statsOf(ctx, parent, paths)
+	if err != nil && !errors.Is(err, client.NoNode) {
+		return err
+	}
+	for _, path := range paths {
+		key := documentKey{value: emptyString}
+		switch stat := stats[path]; {
+		case stat != nil && stat.Mzxid <= s.zxid:
+			if stat.Version == 0 && stat.Cversion > 0 {
+				key = documentKey{emptyString, true, s.zxid}
+			}
+		case s.keys[path].examined > 0:
+			key = documentKey{emptyString, true, s.zxid}
+		case !s.isLast:
+			key.isLockParent = true // The next version examines it again.
+			s.vanished = true
+		}
+		s.found[path] = key
+	}
+	return nil
+}
+
+// statsOf returns the stats of those children of parent that still exist, by path.
+func (s *documentScan) statsOf(ctx context.Context, parent string, paths []string) (map[string]*wire.Stat, error) {
+	stats := make(map[string]*wire.Stat)
+	if len(paths) > maxSingleStats {
+		for child, err := range s.client.AllChildren(ctx, cmp.Or(parent, "/"), client.ChildrenQuery{WithStat: true}) {
+			if err != nil {
+				return stats, err
+			}
+			stats[parent+"/"+child.Name] = child.Stat
+		}
+		return stats, nil
+	}
+	for _, path := range paths {
+		if z, err := s.client.Stat(ctx, path, client.Local); err == nil {
+			stats[path] = &z.Stat
+		} else if !errors.Is(err, client.NoNode) {
+			return nil, err
+		}
+	}
+	return stats, nil
 }
 
 // reportFailure prints an error that does not end the watch.
