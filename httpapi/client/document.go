@@ -21,8 +21,8 @@ const documentsPrefix = "/v1/documents"
 type Values string
 
 const (
-	// TypedValues keeps every string a string. Do not use it for a document that was read into interfaces, in which numbers
-	// and booleans are strings too.
+	// TypedValues keeps every string a string. To write back a map[string]any with it, decode that from DocumentJSON,
+	// because Document reads numbers and booleans into interfaces as strings.
 	TypedValues Values = "typed"
 	// TextValues treats a string as text, which is read with the recorded type if it fits, or else with the inferred one.
 	TextValues Values = "text"
@@ -57,9 +57,9 @@ type Document struct {
 // znode does not exist.
 //
 // Keys are matched with fields as by encoding/json. Each value is read as text and converted by the type of its field, so
-// 1234 suits both a string and an int, and stays a string in an interface. A time.Duration is written as in "1m30s". A
-// slice takes a JSON list or numbered children. An empty value counts as null, except in a string, and except that {}
-// gives an empty map or struct.
+// 1234 suits both a string and an int, and stays a string in an interface. A time.Duration is written as in "1m30s". An
+// integer takes any whole number, such as 4.0. A slice takes a JSON list or numbered children. An empty value counts as
+// null, except in a string, and except that {} gives an empty map or struct.
 func (c *Client) Document(ctx context.Context, path string, v any, how Consistency) (*Document, error) {
 	return c.DocumentIfChanged(ctx, path, "", v, how)
 }

@@ -30,3 +30,27 @@ func TestDryRunOfADocumentWarnsOnceAndWritesNothing(t *testing.T) {
 		t.Errorf("the log does not have one line for each of the first 100 paths:\n%s", &log)
 	}
 }
+
+func TestDocumentReadsAnyWholeNumberIntoAnInteger(t *testing.T) {
+	_, c := serve(t)
+	read := func(text string) (int64, error) {
+		if _, err := c.Put(t.Context(), "/n", []byte(text), client.Precondition{}); err != nil {
+			t.Fatal(err)
+		}
+		var root struct{ N int64 }
+		_, err := c.Document(t.Context(), "/", &root, client.Local)
+		return root.N, err
+	}
+	for text, want := range map[string]int64{
+		"4.0": 4, "-1e3": -1000, "9007199254740993.0": 1<<53 + 1, "0100": 100, "+0100": 100, "0_100": 100, "-0x1F": -31, "0b11": 3,
+	} {
+		if got, err := read(text); err != nil || got != want {
+			t.Errorf("%s is read as %d, %v, want %d", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"4.5", "8/2", "1e19", "1e999999999", "1e-9"} {
+		if got, err := read(text); err == nil {
+			t.Errorf("%s is read as %d, want an error", text, got)
+		}
+	}
+}

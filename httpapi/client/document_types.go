@@ -6,6 +6,7 @@ import (
 	"encoding"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"reflect"
 	"strconv"
 	"strings"
@@ -168,10 +169,11 @@ func convertText(text string, t reflect.Type) (any, error) {
 	case encoding.TextUnmarshaler, *[]byte:
 		return text, nil
 	}
-	if n, err := strconv.ParseInt(trimmed, 0, 64); err == nil && strings.ContainsAny(trimmed, "+_xb") {
-		trimmed = strconv.FormatInt(n, 10) // YAML has these notations too. 010 remains decimal.
+	zero := reflect.Zero(t)
+	if zero.CanInt() || zero.CanUint() || strings.ContainsAny(trimmed, "+_xb") {
+		trimmed = toDecimal(trimmed)
 	}
-	switch zero := reflect.Zero(t); {
+	switch {
 	case t.Kind() == reflect.Bool:
 		words := map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
 		return strconv.ParseBool(cmp.Or(words[strings.ToLower(trimmed)], trimmed))
@@ -185,4 +187,19 @@ func convertText(text string, t reflect.Type) (any, error) {
 		return parseJSON([]byte(text)), nil
 	}
 	return text, nil
+}
+
+// maxNumberBytes limits the text that toDecimal examines.
+const maxNumberBytes = 100
+
+// toDecimal respells a whole number such as 4.0, 1e3, 0x1F or 1_000 in plain digits. A leading zero does not make it octal. Any
+// other text is returned unchanged.
+func toDecimal(text string) string {
+	if len(text) > maxNumberBytes || strings.Contains(text, "/") {
+		return text
+	}
+	if n, ok := new(big.Rat).SetString(text); ok && n.IsInt() && n.Num().BitLen() <= 64 {
+		return n.Num().String()
+	}
+	return text
 }
