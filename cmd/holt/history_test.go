@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -50,5 +51,27 @@ func TestHistoryCommands(t *testing.T) {
 		if exit != step.exit || !regexp.MustCompile(`\A(?:`+step.out+`)\z`).MatchString(out) || !strings.Contains(err, step.err) || step.err == "" && err != "" {
 			t.Errorf("holt %s exited with status %d and printed\n%s%s", step.args, exit, out, err)
 		}
+	}
+}
+
+func TestHistoryDiffShowsAChangeOfType(t *testing.T) {
+	s := serve(t)
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+	for _, source := range []string{`pin: "1234"`, `pin: "5678"`, "pin: 5678", "pin: none"} {
+		ends(t, cli.ExitDone, source, "apply", "/till", "-", "--values=typed")
+	}
+	types := func() string {
+		return strings.Join(regexp.MustCompile(`\(type.*`).FindAllString(succeed(t, "history /till/pin --diff"), -1), " ")
+	}
+	if got, want := types(), "(type: string -> number) (type: string)"; got != want {
+		t.Errorf("the history shows %q, want %q", got, want)
+	}
+	s.Before(func(_ http.ResponseWriter, r *http.Request) { // An older member rejects the field.
+		if strings.Contains(r.URL.Query().Get("include"), "type") {
+			r.URL.RawQuery = "include=unknown"
+		}
+	})
+	if got := types(); got != "" {
+		t.Errorf("with an older member, the history shows %q, want no types", got)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
+	"holt/sessions/document"
 )
 
 // historyPage is the number of changes that are requested at once.
@@ -29,7 +31,7 @@ type historyListCmd struct {
 	Path      string `arg:"" help:"The znode. It may have been deleted." completes:"znode" slash:"ok"`
 	Recursive bool   `short:"R" xor:"scope" help:"Include the changes of all descendants."`
 	Deleted   bool   `xor:"scope" help:"List the deleted children of the znode instead."`
-	Diff      bool   `help:"Show how each change altered the data and the ACL. With --json, include both."`
+	Diff      bool   `help:"Show how each change altered the data, its type and the ACL. With --json, include all three."`
 	Limit     int    `short:"n" default:"50" placeholder:"N" help:"List at most N changes (default 50); 0 lists all."`
 	Before    uint64 `placeholder:"ZXID" help:"List only the changes before this zxid."`
 
@@ -49,7 +51,9 @@ func (cmd *historyListCmd) Run(ctx context.Context, con *cli.Console, c *client.
 	if cmd.Limit < 0 {
 		return cli.Usagef("--limit must not be negative")
 	}
-	want := client.HistoryQuery{Recursive: cmd.Recursive, Deleted: cmd.Deleted, WithData: cmd.Diff, WithACL: cmd.Diff, Consistency: cmd.Consistency}
+	want := client.HistoryQuery{
+		Recursive: cmd.Recursive, Deleted: cmd.Deleted, WithData: cmd.Diff, WithType: cmd.Diff, WithACL: cmd.Diff, Consistency: cmd.Consistency,
+	}
 	if cmd.Before != 0 {
 		want.Before = strconv.FormatUint(cmd.Before, 10)
 	}
@@ -146,7 +150,8 @@ func previousChange(ctx context.Context, c *client.Client, changes []wire.Change
 		older = older[1:]
 	}
 	if len(older) == 0 {
-		page, err := c.History(ctx, change.Path, client.HistoryQuery{Limit: 1, Before: strconv.FormatUint(change.Zxid, 10), WithData: true, WithACL: true})
+		want := client.HistoryQuery{Limit: 1, Before: strconv.FormatUint(change.Zxid, 10), WithData: true, WithType: true, WithACL: true}
+		page, err := c.History(ctx, change.Path, want)
 		if err != nil || len(page.Changes) == 0 {
 			return nil, err
 		}
@@ -177,8 +182,26 @@ func printDiff(con *cli.Console, previous, change *wire.Change) error {
 		lines = []string{"(the value has been erased)"}
 	default:
 		before, after = dataLines(previous), dataLines(change)
+		lines = append(lines, typeLines(previous, change)...)
 	}
 	return con.PrintDiff(append(lines, cli.DiffLines(before, after)...))
+}
+
+// typeLines describes the type that a change gave to the data, unless the text before and after it implies that.
+func typeLines(previous, change *wire.Change) []string {
+	isImplied := func(c *wire.Change) bool {
+		return c.Data == nil || c.Encoding == wire.Base64 || c.Type == document.TypeOf(*c.Data, znode.NoType).String()
+	}
+	switch {
+	case change.Type == "":
+	case previous == nil || previous.Type == "":
+		if !isImplied(change) {
+			return []string{"(type: " + change.Type + ")"}
+		}
+	case previous.Type != change.Type && (!isImplied(previous) || !isImplied(change)):
+		return []string{"(type: " + previous.Type + " -> " + change.Type + ")"}
+	}
+	return nil
 }
 
 // dataLines returns the data after a change as complete lines of text, or a description if it is not text.
