@@ -44,7 +44,7 @@ type clientCommands struct {
 
 	Txn      znodecmd.Txn      `cmd:"" group:"trees" exits:"3,4,5,6,7" help:"Apply several operations atomically."`
 	Pipeline znodecmd.Pipeline `cmd:"" group:"trees" exits:"3,4,5,6,7" help:"Apply a stream of operations from standard input, in order."`
-	Apply    treecmd.Apply     `cmd:"" group:"trees" exits:"4,5,6,7" help:"Make a subtree match a YAML file, a JSON file or a directory."`
+	Apply    treecmd.Apply     `cmd:"" group:"trees" exits:"4,5,6,7" help:"Merge a YAML file, a JSON file or a directory into a subtree."`
 	Export   treecmd.Export    `cmd:"" group:"trees" exits:"3,6,7,10" help:"Write a consistent copy of a subtree to a file."`
 	Import   treecmd.Import    `cmd:"" group:"trees" exits:"3,5,6,7,10" help:"Load an export or a ZooKeeper tree."`
 	Diff     treecmd.Diff      `cmd:"" group:"trees" help:"Compare two subtrees, live or exported."`

@@ -40,6 +40,7 @@ type Apply struct {
 func (*Apply) Help() string {
 	return `Prints one line for each step: + adds, ~ changes and - removes. The lines include short values, unless you add
 --no-values. All steps are one transaction, which fails with status 4 if one of its znodes has changed meanwhile.
+The znodes that the source lacks stay, so the subtree matches the source only with --prune.
 
 A mapping becomes a znode with children, and the key "." holds its own data. Values keep their text, and a list becomes
 JSON; Traefik and Spring need --lists children instead. In a directory, each file becomes a znode;
