@@ -43,6 +43,8 @@ x-environment: &environment
   HOLT_PEER_SECRET_FILE: ${HOLT_PEER_SECRET_FILE:-}
   # Even an empty seed lets running applications recover from a wipe.
   HOLT_SEED: /run/holt/seed/${HOLT_SEED:-empty}
+  HOLT_SEED_VALUES: ${HOLT_SEED_VALUES:-}
+  HOLT_SEED_SLASHES: ${HOLT_SEED_SLASHES:-}
   HOLT_CORS_ORIGINS: ${HOLT_CORS_ORIGINS:-}
   # Host names of the members inside the compose network.
   HOLT_ALLOWED_HOSTS: holt-1,holt-2,holt-3,holt-4

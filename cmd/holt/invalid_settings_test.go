@@ -107,6 +107,8 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_UPGRADE":              values("never", "Manual", "true"),
 		"HOLT_AWAIT_DATA":           values(notBools...),
 		"HOLT_SEED":                 {{"no-such-file", nil, "correct the path"}, {".", nil, "empty directory"}},
+		"HOLT_SEED_VALUES":          values("Typed", "true"),
+		"HOLT_SEED_SLASHES":         values("escaped", "typed"),
 		"HOLT_LOG_FORMAT":           values("xml", "TEXT"),
 		"HOLT_PPROF_ADDR":           values(append(notAddresses, "0.0.0.0:6060", ":6060", "10.1.2.3:6060", "example.com:6060", "[::]:6060")...),
 		"HOLT_ZOOKEEPER_ADDR":       values(notAddresses...),

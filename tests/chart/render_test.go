@@ -133,7 +133,7 @@ func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
 			t.Errorf("the chart has the variable %s, but holt does not", name)
 		}
 	}
-	notForPods := []string{"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_PEER_SECRET", "HOLT_SEED"}
+	notForPods := []string{"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_PEER_SECRET", "HOLT_SEED", "HOLT_SEED_VALUES", "HOLT_SEED_SLASHES"}
 	for _, name := range real {
 		if known[name] == nil && !slices.Contains(notForPods, name) {
 			t.Errorf("add %s to the settings in values.schema.json", name)

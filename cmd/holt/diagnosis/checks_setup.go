@@ -179,7 +179,7 @@ var (
 	// ownSettings belong to one member, or are alternative ways to give it a secret. All other settings are compared.
 	ownSettings = []string{
 		"HOLT_NAME", "HOLT_DATA_DIR", "HOLT_HTTP_ADDR", "HOLT_URL", "HOLT_RAFT_ADDR", "HOLT_RAFT_ADVERTISE", "HOLT_ZOOKEEPER_ADDR", "HOLT_PPROF_ADDR",
-		"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_SEED",
+		"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_SEED", "HOLT_SEED_VALUES", "HOLT_SEED_SLASHES",
 		"HOLT_PEER_SECRET", "HOLT_PEER_SECRET_FILE", "HOLT_SUPER", "HOLT_SUPER_PASSWORD_FILE",
 	}
 	// pathSetting matches the variables that name a file or a directory. Of a local path, only the presence is compared.

@@ -109,6 +109,8 @@ type Config struct {
 	Upgrade       string        `envconfig:"HOLT_UPGRADE" help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with holt cluster upgrade. [auto]" placeholder:"MODE"`
 	AwaitData     bool          `envconfig:"HOLT_AWAIT_DATA" help:"Make a new cluster serve no client until a restore or an exact import has completed. It has no effect on a cluster that has data."`
 	Seed          string        `envconfig:"HOLT_SEED" reads:"path" help:"YAML or JSON file, or directory, with the first data of a new cluster, for development and tests. /dev/null is an empty seed. Any other cluster ignores it." placeholder:"SOURCE" completes:"file"`
+	SeedValues    string        `envconfig:"HOLT_SEED_VALUES" help:"How the seed's strings are read, as with holt apply --values: typed or text." placeholder:"MODE"`
+	SeedSlashes   string        `envconfig:"HOLT_SEED_SLASHES" help:"How a slash in one of the seed's keys is read, as with holt apply --slashes: split or escape." placeholder:"MODE"`
 
 	BackupDir   string        `envconfig:"HOLT_BACKUP_DIR" reads:"path" help:"Directory for this member's scheduled backups, or s3://BUCKET/PREFIX. Each member needs its own directory, but all may share a prefix." placeholder:"DIR" completes:"file"`
 	BackupEvery time.Duration `envconfig:"HOLT_BACKUP_EVERY" help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`

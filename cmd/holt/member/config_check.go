@@ -33,6 +33,7 @@ func (c Config) check() error {
 		c.checkZooKeeper,
 		c.checkProxyProtocol,
 		c.checkAcceptedFindings,
+		c.checkSeed,
 	} {
 		if err := check(); err != nil {
 			return err

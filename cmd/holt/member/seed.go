@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"holt/cmd/holt/internal/source"
 	"holt/cmd/holt/setting"
@@ -15,6 +16,22 @@ import (
 	"holt/raftfsm/znode"
 	"holt/sessions/document"
 )
+
+// seedAdvice rewords the advice about a source for the settings of a seed.
+var seedAdvice = strings.NewReplacer(
+	"values=typed (--values typed)", "HOLT_SEED_VALUES=typed", "values=text", "HOLT_SEED_VALUES=text",
+	"holt apply --slashes escape", "HOLT_SEED_SLASHES=escape", "slashes=split", "HOLT_SEED_SLASHES=split",
+)
+
+func (c Config) checkSeed() error {
+	switch {
+	case !slices.Contains([]document.Values{"", document.TypedValues, document.TextValues}, document.Values(c.SeedValues)):
+		return fmt.Errorf("HOLT_SEED_VALUES: %q is neither typed nor text", c.SeedValues)
+	case !slices.Contains([]document.Slashes{"", document.SplitSlashes, document.EscapeSlashes}, document.Slashes(c.SeedSlashes)):
+		return fmt.Errorf("HOLT_SEED_SLASHES: %q is neither split nor escape", c.SeedSlashes)
+	}
+	return nil
+}
 
 // loadSeed gives a new cluster the data of HOLT_SEED. An error means that the member must stop.
 func (m *member) loadSeed() error {
@@ -74,6 +91,8 @@ func (c Config) seedError(err error) error {
 		remedy = "; raise HOLT_QUOTA_BYTES"
 	case errors.Is(err, raftfsm.ErrSeedConflict):
 		remedy = "; unset HOLT_SEED, or start a new cluster in which no member has HOLT_AWAIT_DATA or HOLT_ZOOKEEPER_AWAIT_IMPORT"
+	case strings.Contains(err.Error(), "slashes=escape"):
+		remedy = "; for a seed, that option is HOLT_SEED_SLASHES"
 	}
 	return configError{fmt.Errorf("HOLT_SEED: %w%s", err, remedy)}
 }
@@ -93,7 +112,7 @@ func (c Config) readSeed(log *slog.Logger) (*znode.State, error) {
 		return nil, err
 	}
 	for _, warning := range slices.Concat(tree.Warnings, plan.Warnings(nil)) {
-		log.Warn("HOLT_SEED may have a mistake", "seed", c.Seed, "detail", warning)
+		log.Warn("HOLT_SEED may have a mistake", "seed", c.Seed, "detail", seedAdvice.Replace(warning))
 	}
 	machine := znode.NewMachine()
 	machine.SetRules(znode.TypeRules)
@@ -129,9 +148,10 @@ func (c Config) readSeed(log *slog.Logger) (*znode.State, error) {
 }
 
 func (c Config) readSeedSource() (*document.Tree, error) {
+	options := document.Options{Values: document.Values(c.SeedValues), Slashes: document.Slashes(c.SeedSlashes)}
 	if c.Seed == "-" {
-		return source.Parse(os.Stdin, "standard input", znode.Root, document.Options{})
+		return source.Parse(os.Stdin, "standard input", znode.Root, options)
 	}
 	// Docker cleans the target of a mount, so a directory before ".." may not exist in the container.
-	return source.Read(filepath.Clean(c.Seed), znode.Root, document.Options{})
+	return source.Read(filepath.Clean(c.Seed), znode.Root, options)
 }

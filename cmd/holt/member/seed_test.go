@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holt/cmd/holt/processtest"
+	"holt/raftfsm/znode"
 )
 
 func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
@@ -28,6 +29,36 @@ func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), "anchor") {
 		t.Errorf("the log is %q, want a warning about the anchor", &log)
+	}
+}
+
+func TestSeedTakesTheOptionsOfApply(t *testing.T) {
+	c := defaults()
+	c.Seed = t.TempDir() + "/seed.json"
+	if err := os.WriteFile(c.Seed, []byte(`{"text/html": "1234"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		values, slashes, path string
+		want                  znode.Type
+		wantAdvice            int
+	}{
+		{"", "", "/text/html", znode.NoType, 4},
+		{"text", "split", "/text/html", znode.NoType, 0},
+		{"typed", "escape", "/text%2Fhtml", znode.StringType, 0},
+	} {
+		c.SeedValues, c.SeedSlashes = tc.values, tc.slashes
+		var log strings.Builder
+		seed, err := c.readSeed(slog.New(slog.NewTextHandler(&log, nil)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := seed.Tree.Get(znode.MustPath(tc.path)); n == nil || n.Type() != tc.want {
+			t.Errorf("with %q and %q, the seed lacks %s with the type %q", tc.values, tc.slashes, tc.path, tc.want)
+		}
+		if got := strings.Count(log.String(), "HOLT_SEED_"); got != tc.wantAdvice {
+			t.Errorf("with %q and %q, the log names %d settings, want %d:\n%s", tc.values, tc.slashes, got, tc.wantAdvice, &log)
+		}
 	}
 }
 

@@ -12,8 +12,9 @@ await assert.rejects(startServer(), /WSL 2.*Docker/);
 Object.defineProperty(process, "platform", { value: platform });
 
 const survivor = await startServer();
-const server = await startServer({ seed: { app: { port: 8080 } } });
+const server = await startServer({ seed: { app: { port: 8080, pin: "1234" } } });
 const client = server.client();
+assert.deepEqual((await client.document("/app")).value, { port: 8080, pin: "1234" });
 assert.equal((await client.get("/app/port")).text, "8080");
 assert.ok(!(await survivor.client().exists("/app")));
 assert.match(server.zookeeper, /^127\.0\.0\.1:[1-9]/);

@@ -17,8 +17,9 @@ with raises(RuntimeError, "missing.yaml"):
     Server(seed="missing.yaml")
 
 survivor = Server()
-with Server(seed={"app": {"port": 8080}}) as server:
+with Server(seed={"app": {"port": 8080, "pin": "1234"}}) as server:
     client = server.client()
+    assert client.document("/app").value == {"port": 8080, "pin": "1234"}
     assert client.get("/app/port").text == "8080"
     assert survivor.client().exists("/app") is None
     session = client.session()

@@ -41,7 +41,10 @@ server.on("close", () => {
 `;
 
 export interface ServerOptions {
-  /** The first data: an object, or the location of a file or directory that `holt apply` can read. */
+  /**
+   * The first data: an object, or the location of a file or directory that `holt apply` can read. The strings of an object
+   * stay strings, unless `env` has HOLT_SEED_VALUES.
+   */
   seed?: Record<string, unknown> | string | URL | undefined;
   /** The location of the program. The default is `holt` on the PATH. */
   binary?: string | undefined;
@@ -99,7 +102,7 @@ class SupervisedServer implements Server {
   constructor(directory: string, { seed, binary = "holt", env }: ServerOptions) {
     // Variables such as NODE_OPTIONS would load the runner's debugger or instrumentation into the supervisor.
     const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(HOLT|NODE)_/.test(name)));
-    const files = { HOLT_DATA_DIR: join(directory, "data"), HOLT_SEED: seedPath(seed, directory) };
+    const files = { HOLT_DATA_DIR: join(directory, "data"), ...seedSettings(seed, directory) };
     this.#supervisor = spawn(process.execPath, ["--eval", SUPERVISOR, "--", binary, directory], {
       env: { ...inherited, ...SETTINGS, ...files, ...env, ...LOG_SETTINGS },
       stdio: ["pipe", "ignore", "pipe"],
@@ -176,11 +179,11 @@ class SupervisedServer implements Server {
   }
 }
 
-/** Returns the value of HOLT_SEED. An object is written to a file in the directory. */
-function seedPath(seed: ServerOptions["seed"], directory: string): string | undefined {
-  if (seed === undefined || typeof seed === "string") return seed;
-  if (seed instanceof URL) return fileURLToPath(seed.href);
+/** Returns the variables that describe a seed. An object is written to a file in the directory. */
+function seedSettings(seed: ServerOptions["seed"], directory: string): Record<string, string | undefined> {
+  if (seed === undefined || typeof seed === "string") return { HOLT_SEED: seed };
+  if (seed instanceof URL) return { HOLT_SEED: fileURLToPath(seed.href) };
   const path = join(directory, "seed.json");
   writeFileSync(path, JSON.stringify(seed));
-  return path;
+  return { HOLT_SEED: path, HOLT_SEED_VALUES: "typed" };
 }

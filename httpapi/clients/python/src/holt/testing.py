@@ -56,7 +56,8 @@ class Server:
     """A cluster of one member, which is ready when the constructor returns.
 
     Args:
-        seed: The first data: a mapping, or the path of a file or directory that `holt apply` can read.
+        seed: The first data: a mapping, or the path of a file or directory that `holt apply` can read. The strings
+            of a mapping stay strings, unless `env` has HOLT_SEED_VALUES.
         binary: The location of the program. The default is `holt` on the PATH.
         env: Further settings. The HOLT_ variables of this process are not passed on.
         timeout: The time limit of the start, in seconds.
@@ -88,6 +89,7 @@ class Server:
             inherited = {name: value for name, value in os.environ.items() if not name.startswith("HOLT_")}
             settings = {**_SETTINGS, "HOLT_DATA_DIR": os.path.join(directory, "data"), **(env or {}), **_LOG_SETTINGS}
             if isinstance(seed, Mapping):
+                settings.setdefault("HOLT_SEED_VALUES", "typed")
                 settings["HOLT_SEED"] = os.path.join(directory, "seed.json")
                 with open(settings["HOLT_SEED"], "w", encoding="utf-8") as file:
                     json.dump(dict(seed), file, ensure_ascii=False)
