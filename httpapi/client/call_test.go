@@ -20,7 +20,7 @@ import (
 )
 
 // localMethods are the methods of Client that send no request.
-var localMethods = []string{"As", "At", "Close", "Keyed", "Keyless", "Seen", "Zxid"}
+var localMethods = []string{"As", "At", "Close", "Endpoint", "Keyed", "Keyless", "Seen", "Zxid"}
 
 var openACL = []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrwa"}}
 

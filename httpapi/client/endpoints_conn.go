@@ -31,7 +31,13 @@ type connPool struct {
 	rotated   time.Time       // when the first address last changed
 }
 
-// detourKey is the context key for the argument of connPools.detour. A request without it uses the shared connections.
+// A detour gives a request a connection of its own. The zero value selects the shared connections.
+type detour struct {
+	skip int  // how many of the host's addresses are tried last
+	keep bool // whether the connection replaces the shared ones if the request succeeds
+}
+
+// detourKey is the context key for a detour.
 type detourKey struct{}
 
 func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -42,14 +48,34 @@ func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 		pool = &connPool{}
 		p.pools[endpoint] = pool
 	}
-	if n, _ := r.Context().Value(detourKey{}).(int); n > 0 {
-		pool = p.detour(pool, n)
+	d, _ := r.Context().Value(detourKey{}).(detour)
+	if d.skip > 0 {
+		pool = p.fork(pool, d)
 	} else if pool.transport == nil {
 		p.open(pool)
 	}
 	transport := pool.transport
 	p.mu.Unlock()
-	return transport.RoundTrip(r)
+	res, err := transport.RoundTrip(r)
+	if d.skip > 0 && d.keep {
+		if err == nil && res.StatusCode == http.StatusOK {
+			p.replace(endpoint, pool)
+		} else {
+			transport.CloseIdleConnections()
+		}
+	}
+	return res, err
+}
+
+// replace makes later requests to the endpoint use the given pool. Requests in flight continue.
+func (p *connPools) replace(endpoint string, pool *connPool) {
+	p.mu.Lock()
+	old := p.pools[endpoint].transport
+	p.pools[endpoint] = pool
+	p.mu.Unlock()
+	if old != nil {
+		old.CloseIdleConnections()
+	}
 }
 
 // open gives the pool a new transport. The caller must hold p.mu.
@@ -59,12 +85,12 @@ func (p *connPools) open(pool *connPool) {
 	})
 }
 
-// detour returns a pool for one request, which starts n addresses after the given pool. The caller must hold p.mu.
-func (p *connPools) detour(pool *connPool, n int) *connPool {
-	n %= max(1, len(pool.addresses))
+// fork returns the pool for a detour from the given pool. The caller must hold p.mu.
+func (p *connPools) fork(pool *connPool, d detour) *connPool {
+	n := d.skip % max(1, len(pool.addresses))
 	other := &connPool{addresses: slices.Concat(pool.addresses[n:], pool.addresses[:n])}
 	p.open(other)
-	other.transport.DisableKeepAlives = true
+	other.transport.DisableKeepAlives = !d.keep
 	return other
 }
 

@@ -170,6 +170,12 @@ func (e *Error) fromMember() bool {
 	return e.Problem.Status != 0 && e.Intermediary == "" && e.Code() != WrongHost
 }
 
+// describesState reports whether the error is the result of a read, and would be stale if the member's state were.
+func (e *Error) describesState() bool {
+	return e.fromMember() && !e.retryElsewhere && e.Problem.Status < http.StatusInternalServerError &&
+		e.Code() != AuthFailed && e.Code() != BadArguments
+}
+
 // withCause returns a copy of e that also matches cause.
 func (e *Error) withCause(cause error) *Error {
 	joined := *e

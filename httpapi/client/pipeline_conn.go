@@ -35,6 +35,9 @@ func (p *Pipeline) connect() error {
 			return sessionLostError(p.q, err)
 		}
 	}
+	if c.needsSync(p.q) {
+		_ = c.syncFirst(p.ctx, p.q) // It never forbids a write.
+	}
 	endpoint := c.endpoints.list()[0]
 	began := time.Now()
 	ctx, abort := context.WithCancelCause(p.ctx)

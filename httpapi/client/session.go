@@ -106,6 +106,8 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 		if a, err = base.do(ctx, keepaliveCall(s.ID)); err != nil {
 			return nil, err
 		}
+	} else {
+		c.first.settled.Store(true) // A quorum has just committed the session.
 	}
 	s.client = &Client{shared: c.shared, keyless: c.keyless, session: &sessionRef{id: s.ID, expired: s.Err, timeout: s.Timeout}}
 	s.deadline = a.sent.Add(s.Timeout)

@@ -25,7 +25,7 @@ type Renewal struct {
 
 func keepaliveCall(id SessionID) *call {
 	return &call{method: http.MethodPost, prefix: sessionsPrefix, id: string(id), suffix: "/keepalive",
-		write: true, idempotent: true, allowStale: true, limit: MaxJSONAnswer}
+		write: true, idempotent: true, allowStale: true, renewal: true, limit: MaxJSONAnswer}
 }
 
 // Keepalive renews the given sessions, which any client may have opened. The results are in the same order as ids. If
@@ -39,8 +39,13 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 // 0. It also returns the time at which the successful attempt was sent.
 func (c *Client) keepaliveAll(ctx context.Context, ids []SessionID, limit time.Duration, r *rotation) (_ []Renewal, sent time.Time, err error) {
 	q := &call{method: http.MethodPost, prefix: "/v1/keepalive", jsonBody: ids, write: true, idempotent: true, allowStale: true,
-		limit: MaxJSONAnswer, rotation: r}
+		renewal: true, limit: MaxJSONAnswer, rotation: r}
 	q.timeout, q.attemptTimeout = limit, 2*limit // Only the call's limit may end an attempt, or another would begin with no time.
+	if limit == 0 && c.first.mode != NoSync {    // The renewal itself looks for a good member, as a sync would.
+		q.rotation = &rotation{}
+		q.attemptTimeout = c.timeout / 2
+		q.copyInterval = staggerInterval
+	}
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return nil, sent, err

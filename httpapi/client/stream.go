@@ -68,6 +68,13 @@ func (s *stream) run(ctx context.Context) {
 	lastHeard, warned := began, false
 	var cause *Error // why no connection has delivered a message since lastHeard
 	for {
+		if failed%len(s.endpoints.list()) == 0 && s.needsSync(s.q) {
+			if err := s.syncFirst(ctx, s.q); err != nil {
+				s.yield(Message{}, err)
+				return
+			}
+			endpoint = s.Endpoint()
+		}
 		connected := time.Now()
 		s.heard = false
 		s.hasLeader.Store(false)

@@ -45,6 +45,10 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	}()
 	for e := range events {
 		s.heardFrom(endpoint)
+		if !s.heard && s.first.mode != NoSync {
+			s.noteServed(s.q)
+			s.endpoints.prefer(endpoint) // A handler of the events should start at the member that sent them.
+		}
 		if err := s.handleEvent(e); err != nil {
 			err.Endpoint = endpoint
 			return err
