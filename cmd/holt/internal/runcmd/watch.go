@@ -39,8 +39,9 @@ the last message to --since.
 
 CMD is run by /bin/sh -c, one run at a time. HOLT_EVENT (such as NodeDataChanged), HOLT_PATH and HOLT_ZXID describe the
 change. With --data, HOLT_DATA holds the data, unless the znode is gone or its data has NUL bytes or exceeds 64 KiB.
-Changes that arrive during a run cause one more run, for the last of them. With --initial, CMD first runs once for the
-current state of the first path (HOLT_EVENT is open). After a reset, it runs for each path (HOLT_EVENT is reset).
+CMD runs once for each named path that has changed, for the last change at or below it. Changes that arrive during a run
+are combined in the same way. With --initial, CMD first runs once for the current state of the first path (HOLT_EVENT is
+open). After a reset, it runs for each path (HOLT_EVENT is reset).
 If CMD fails, the failure is reported and the watch continues; with --once, the exit status is 1.
 
 With --document, holt prints the subtree as one line of JSON, or passes it to CMD as HOLT_DATA, at the start and after
@@ -48,7 +49,7 @@ each change (HOLT_EVENT is DocumentChanged). If the document is deleted, becomes
 reports that, leaves CMD as it is and keeps watching.
 
 With --restart or --signal, CMD is a service that must stay in the foreground. It is started at once (HOLT_EVENT is
-open), and restarted or signalled after each change. If it exits on its own, holt exits with the same status.
+open), and restarted or signalled once after each transaction. If it exits on its own, holt exits with the same status.
 
 When holt restarts CMD, exits or is killed, CMD and every process that it started are sent SIGTERM, and SIGKILL 5 seconds
 later. Only background processes that a completed run of --once leaves behind keep running.

@@ -96,7 +96,7 @@ func (cmd *Watch) runEach(ctx context.Context, sh *shellRunner, changes *pending
 					fmt.Fprintln(sh.con.Err, cli.FormatError("watch", err))
 				}
 			}
-			if err != nil || !previous.required { // The runs of a reset count as one change.
+			if err != nil || run.zxid != previous.zxid { // The runs of a transaction or a reset count as one change.
 				lastErr = err
 			}
 			previous = run
@@ -112,11 +112,27 @@ func (cmd *Watch) runEach(ctx context.Context, sh *shellRunner, changes *pending
 func (cmd *Watch) runFor(zxid uint64, e client.Event, data []string) pendingRun {
 	env := []string{"HOLT_ZXID=" + strconv.FormatUint(zxid, 10), "HOLT_EVENT=" + e.Type, "HOLT_PATH=" + e.Path}
 	return pendingRun{
+		zxid:     zxid,
 		path:     e.Path,
+		subject:  cmd.subjectOf(e.Path),
 		env:      append(env, data...),
 		urgent:   e.Type == string(client.Open),
 		required: e.Type == string(client.Reset) && !cmd.isService(),
 	}
+}
+
+// subjectOf returns the nearest watched path at or above path. A service has a single subject, because one restart covers
+// the changes of all paths.
+func (cmd *Watch) subjectOf(path string) (subject string) {
+	if cmd.isService() {
+		return ""
+	}
+	for _, watched := range cmd.Paths {
+		if len(watched) > len(subject) && strings.HasPrefix(path+"/", strings.TrimSuffix(watched, "/")+"/") {
+			subject = watched
+		}
+	}
+	return subject
 }
 
 // eventsOf returns one event for each run that a message calls for.
@@ -128,8 +144,15 @@ func (cmd *Watch) eventsOf(m client.Message) (events []client.Event) {
 		}
 	case m.Kind == client.Reset, m.Kind == client.Open && (cmd.Initial || cmd.isService()):
 		events = []client.Event{{Type: string(m.Kind), Path: cmd.Paths[0]}}
-	case len(m.Events) > 0:
-		events = m.Events[len(m.Events)-1:]
+	default:
+		covered := map[string]bool{}
+		for _, e := range slices.Backward(m.Events) {
+			if subject := cmd.subjectOf(e.Path); !covered[subject] {
+				covered[subject] = true
+				events = append(events, e)
+			}
+		}
+		slices.Reverse(events)
 	}
 	return events
 }
@@ -183,14 +206,17 @@ func (r *dataReader) variable(ctx context.Context, path string, m client.Message
 
 // pendingRun is a run of CMD that has not started.
 type pendingRun struct {
+	zxid     uint64
 	path     string
+	subject  string   // the result of subjectOf; a later run replaces this one only if it has the same subject
 	env      []string // the variables that describe the change, or nil if there is none
 	urgent   bool     // whether --debounce does not delay the run
 	required bool     // whether only a run for the same path may replace it
+	overdue  bool     // whether another run has gone first, so that a replacement keeps this one's place
 }
 
-// pendingChange holds the changes that CMD has not been told about: the latest one, and at most one required run for each
-// watched path.
+// pendingChange holds the changes that CMD has not been told about: the latest one for each subject, and at most one
+// required run for each watched path.
 type pendingChange struct {
 	debounce time.Duration
 	ready    chan struct{} // receives a value when take may have something to return
@@ -217,8 +243,16 @@ func (p *pendingChange) add(run pendingRun) {
 	if slices.ContainsFunc(p.runs, func(old pendingRun) bool { return old.required && old.path == run.path }) {
 		run.required = true
 	}
-	p.runs = slices.DeleteFunc(p.runs, func(old pendingRun) bool { return !old.required || old.path == run.path })
-	p.runs = append(p.runs, run)
+	replaces := func(old pendingRun) bool {
+		return old.subject == run.subject && (!old.required || old.path == run.path)
+	}
+	place := slices.IndexFunc(p.runs, replaces)
+	run.overdue = place >= 0 && p.runs[place].overdue
+	p.runs = slices.DeleteFunc(p.runs, replaces)
+	if !run.overdue {
+		place = len(p.runs)
+	}
+	p.runs = slices.Insert(p.runs, place, run)
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -253,7 +287,8 @@ func (p *pendingChange) take() (run pendingRun, closed bool) {
 	if p.due && len(p.runs) > 0 {
 		run = p.runs[0]
 		p.runs = slices.Delete(p.runs, 0, 1)
-		if len(p.runs) > 0 {
+		for i := range p.runs {
+			p.runs[i].overdue = true // Otherwise, paths that keep changing together would always run the first of them.
 			p.wake()
 		}
 	}

@@ -2,8 +2,10 @@ package runcmd
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,5 +111,76 @@ func TestLaterChangesHideNoPathOfAReset(t *testing.T) {
 		if got != want {
 			t.Errorf("with --restart=%t, the runs are %q, want %q", restart, got, want)
 		}
+	}
+}
+
+// changeOf returns the message for a transaction that changes the given paths.
+func changeOf(zxid uint64, paths string) client.Message {
+	m := client.Message{Kind: client.Changed, Zxid: zxid}
+	for path := range strings.FieldsSeq(paths) {
+		m.Events = append(m.Events, client.Event{Type: "NodeDataChanged", Path: path})
+	}
+	return m
+}
+
+func addRuns(cmd *Watch, changes *pendingChange, m client.Message) {
+	for _, e := range cmd.eventsOf(m) {
+		changes.add(cmd.runFor(m.Zxid, e, nil))
+	}
+}
+
+func TestHandlerRunsForEachNamedPath(t *testing.T) {
+	for _, c := range []struct {
+		watched      string
+		restart      bool
+		transactions []string
+		want         string
+	}{
+		{"/cert /key", false, []string{"/cert /key"}, "/cert@1 /key@1"},
+		{"/cert /key", false, []string{"/cert", "/key", "/cert"}, "/key@2 /cert@3"},
+		{"/cert /key", true, []string{"/cert /key"}, "/key@1"},
+		{"/cert /key", true, []string{"/cert", "/key"}, "/key@2"},
+		{"/a /ab", false, []string{"/a/1 /ab/1 /a/2 /ab/2"}, "/a/2@1 /ab/2@1"},
+		{"/ /a/b", false, []string{"/a/b/c /a/bc /x"}, "/a/b/c@1 /x@1"},
+		{"/a", false, []string{"/a/1 /a/2", "/a/3"}, "/a/3@2"},
+	} {
+		cmd, changes := &Watch{Paths: strings.Fields(c.watched), Restart: c.restart}, newPendingChange(0)
+		for i, paths := range c.transactions {
+			addRuns(cmd, changes, changeOf(uint64(i+1), paths))
+		}
+		var got []string
+		for run, _ := changes.take(); run.env != nil; run, _ = changes.take() {
+			got = append(got, fmt.Sprintf("%s@%d", run.path, run.zxid))
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%+v: the runs are %q", c, got)
+		}
+	}
+}
+
+func TestPathsThatKeepChangingTakeTurns(t *testing.T) {
+	cmd, changes := &Watch{Paths: []string{"/a", "/b", "/c"}}, newPendingChange(0)
+	got := ""
+	for zxid := range uint64(6) {
+		addRuns(cmd, changes, changeOf(zxid, "/a /b /c"))
+		run, _ := changes.take()
+		got += run.path
+	}
+	if want := "/a/b/c/a/b/c"; got != want {
+		t.Errorf("the runs are for %s, want %s", got, want)
+	}
+}
+
+func TestOnceReportsAFailureForAnyPathOfTheChange(t *testing.T) {
+	cmd, changes := &Watch{Paths: []string{"/cert", "/key"}, Once: true, Exec: `[ $HOLT_PATH = /key ]`}, newPendingChange(0)
+	sh, err := newShellRunner(&cmd.ClientFlags, &cli.Console{Out: io.Discard, Err: io.Discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sh.close()
+	addRuns(cmd, changes, changeOf(1, "/cert /key"))
+	changes.close()
+	if err := cmd.runEach(t.Context(), sh, changes); err == nil {
+		t.Error("runEach() = nil, want the failure of the run for /cert")
 	}
 }
