@@ -14,7 +14,7 @@ import (
 // commands. The latter must be known too, because a supervised command may itself be holt.
 var clientVariables = []string{"HOLT_ENDPOINTS", "HOLT_USER", "HOLT_PASSWORD_FILE", "HOLT_SESSION", "HOLT_EVENT", "HOLT_PATH", "HOLT_ZXID", "HOLT_DATA",
 	"HOLT_LOCK", "HOLT_FENCING_TOKEN", "HOLT_LEASH", "HOLT_ATTEMPT", "HOLT_CA", "HOLT_CERT", "HOLT_KEY", "HOLT_DISCOVER",
-	"HOLT_INHERITED_PASSWORD", "HOLT_TOKEN_FILE", "HOLT_INHERITED_TOKEN", "HOLT_FILE"}
+	"HOLT_INHERITED_PASSWORD", "HOLT_TOKEN_FILE", "HOLT_INHERITED_TOKEN", "HOLT_FILE", "HOLT_SYNC"}
 
 // knownVariables returns every environment variable that any subcommand reads or sets.
 func knownVariables() []string {

@@ -117,7 +117,7 @@ func (cmd *barrierTogetherCmd) enter(ctx context.Context, _ *client.Client, s *c
 	case err != nil:
 		return nil, err
 	}
-	return &lease{left: s.Left, finish: func(ctx context.Context, runErr error) error {
+	return &lease{left: s.Left, allowStale: true, finish: func(ctx context.Context, runErr error) error {
 		ctx, cancel := whileAlive(ctx, s)
 		defer cancel()
 		err := b.Leave(ctx)

@@ -32,7 +32,8 @@ type runFlags struct {
 
 const runHelp = `
 CMD is run directly, without a shell. SIGTERM, SIGINT, SIGHUP and SIGQUIT are forwarded to it. It inherits the connection
-settings and HOLT_SESSION, so the holt commands that it runs can write only while the session is alive.
+settings and HOLT_SESSION, so the holt commands that it runs can write only while the session is alive. Under a
+lock or a claim, HOLT_SYNC=required also makes their reads fail rather than return stale data.
 
 CMD and every process that it started exit before the session can expire, even if holt is suspended or killed. They are
 sent SIGTERM when a third of the session timeout is left, and SIGKILL when a tenth is left.
@@ -45,6 +46,8 @@ type lease struct {
 	left  func() time.Duration // how long the lease is certain to last
 	cause func() error         // why the lease is running out, if the session does not explain it; may be nil
 	env   []string             // variables that describe the lease to the program
+	// allowStale is set if the lease excludes no other program, so that a stale read cannot lose an update.
+	allowStale bool
 	// finish, if not nil, is called with the program's error after it has exited, and returns the subcommand's error.
 	finish func(ctx context.Context, runErr error) error
 	// options change how the program is started.
@@ -110,6 +113,9 @@ func (f *runFlags) runWithLease(ctx context.Context, flags *cli.ClientFlags, arg
 		return notRun(err)
 	}
 	env := childEnv(flags, append(l.env, "HOLT_SESSION="+string(s.ID))...)
+	if !l.allowStale {
+		env = append(env, cli.SyncRequired)
+	}
 	interrupted, err = l.run(ctx, s, args, env)
 	if l.finish != nil {
 		err = l.finish(ctx, err)

@@ -63,7 +63,7 @@ func (cmd *Register) Run(ctx context.Context, con *cli.Console, c *client.Client
 			return nil, err
 		}
 		stop := cmd.maintain(ctx, r)
-		return &lease{left: s.Left, beforeTerm: cmd.drain(r), finish: func(_ context.Context, runErr error) error {
+		return &lease{left: s.Left, allowStale: true, beforeTerm: cmd.drain(r), finish: func(_ context.Context, runErr error) error {
 			stop()
 			return runErr
 		}}, nil

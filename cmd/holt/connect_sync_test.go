@@ -1,0 +1,98 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/cmd/holt/internal/cli"
+	"holt/httpapi/client/clienttest"
+)
+
+// refuseSyncs makes a server behave like a member that still serves local reads, but cannot reach a quorum.
+func refuseSyncs(s *clienttest.Server) {
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/sync" {
+			w.Header().Set("Holt-Zxid", "1")
+			w.Header().Set("Retry-After", "60")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = io.WriteString(w, `{"status":503,"code":"no_leader","retryable":true}`)
+		}
+	})
+}
+
+func TestCommandsWithoutAQuorum(t *testing.T) {
+	const warning = "the result may be stale"
+	for _, c := range []struct {
+		variable, args string
+		exit           int
+		stderr         string // a part of the only line
+		syncs          bool
+	}{
+		{args: "get /app", stderr: warning, syncs: true},
+		{args: "ls -R /app", stderr: warning, syncs: true},
+		{args: "watch /app --once --since 1", stderr: warning, syncs: true},
+		{args: "get /app --json", syncs: true},
+		{args: "get /app --consistency local"},
+		{args: "set /app two"},
+		{args: "cluster"},
+		{args: "complete zsh -- get /a"},
+		{variable: "required", args: "get /app", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
+		{variable: "required", args: "export /app", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
+		{variable: "required", args: "watch /app --initial", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
+		{variable: "required", args: "get /app --consistency local"},
+		{variable: "required", args: "set /app two"},
+		{variable: "require", args: "get /app", exit: cli.ExitUsage, stderr: `HOLT_SYNC must be "required" or empty`},
+	} {
+		t.Run(c.variable+" "+c.args, func(t *testing.T) {
+			s := serve(t)
+			if strings.Contains(c.args, "--once") {
+				holt(t.Context(), "", "set", "/app", "two")
+			}
+			refuseSyncs(s)
+			t.Setenv("HOLT_SYNC", c.variable)
+			exit, out, stderr := holt(t.Context(), "", strings.Fields(c.args)...)
+			if exit != c.exit || exit != 0 && out != "" {
+				t.Errorf("exit status %d with the output %q, want %d", exit, out, c.exit)
+			}
+			if !strings.Contains(stderr, c.stderr) || c.stderr == "" && stderr != "" || strings.Count(stderr, "\n") > 1 {
+				t.Errorf("standard error is %q, want %q", stderr, c.stderr)
+			}
+			if syncs := slices.ContainsFunc(s.Requests(), func(r *http.Request) bool { return r.URL.Path == "/v1/sync" }); syncs != c.syncs {
+				t.Errorf("sent a sync: %t, want %t", syncs, c.syncs)
+			}
+		})
+	}
+}
+
+func TestProgramsInheritTheMemberAndTheNeedForASync(t *testing.T) {
+	const report = `echo "<$HOLT_SYNC $HOLT_ENDPOINTS>"`
+	s := serve(t)
+	bad := clienttest.New()
+	defer bad.Close()
+	refuseSyncs(bad)
+	good := strings.TrimPrefix(s.URL, "http://") + "/" // A program gets the user's own spelling.
+	for _, args := range []string{"queue put /q one", "queue put /q two", "set /app two"} {
+		holt(t.Context(), "", strings.Fields(args)...)
+	}
+	for _, c := range []struct{ args, want string }{
+		{"lock /l -- /bin/sh -c", "required"},
+		{"elect /l -- /bin/sh -c", "required"},
+		{"once /o --every 1h -- /bin/sh -c", "required"},
+		{"queue take /q -- /bin/sh -c", "required"},
+		{"queue work /q --wait 0s -- /bin/sh -c", "required"},
+		{"register /r -- /bin/sh -c", ""},
+		{"barrier together /b 1 -- /bin/sh -c", ""},
+		{"watch /app --once --since 1 --exec", ""},
+	} {
+		args := append(strings.Fields(strings.Replace(c.args, " /", " --endpoints "+bad.URL+","+good+" /", 1)), report)
+		p := startVerb(t, s, false, args...)
+		if status, _ := p.Exit(); status != 0 {
+			t.Errorf("%s: exit status %d, want 0", c.args, status)
+		}
+		p.Await(regexp.QuoteMeta("<" + c.want + " " + good + "," + bad.URL + ">"))
+	}
+}
