@@ -197,6 +197,54 @@ test("an outage is transient despite a wrong endpoint", async ({ connect, relay 
   for (const endpoints of [[down, wrong], [wrong, down]]) await assert.rejects(connect({ endpoints }).get("/"), holt.Unavailable);
 });
 
+/** Behaves like a member that has no znodes, unless a request asks for a recent state. `sync` may replace the response to a sync. */
+const laggingMember = (seen, sync) => async (request) => {
+  if (request.url !== "/readyz") seen.push(request.url);
+  if (request.url === "/v1/sync") return (await sync()) ?? forward(request);
+  if (!request.url.startsWith("/v1/znodes") || request.headers["holt-zxid"]) return forward(request);
+  return { status: 404, headers: { "Holt-Zxid": "0" }, body: '{"code":"no_node"}' };
+};
+
+function withSync(value, create) {
+  process.env.HOLT_SYNC = value;
+  try {
+    return create();
+  } finally {
+    delete process.env.HOLT_SYNC;
+  }
+}
+
+test("a sync is sent only on request", async ({ client, path, connect, relay }) => {
+  await client.put(path, "new");
+  const seen = [];
+  const reader = connect({ endpoints: await relay(laggingMember(seen, () => undefined)) });
+  await assert.rejects(reader.get(path), holt.NoNode);
+  assert.ok(!seen.includes("/v1/sync"));
+  assert.ok((await reader.sync()) > 0);
+  assert.equal((await reader.get(path)).text, "new");
+  assert.throws(() => withSync("require", connect), /HOLT_SYNC/);
+});
+
+test("a required sync precedes the first read", async ({ client, path, connect, relay }) => {
+  await client.put(path, "new");
+  const noQuorum = () => ({ status: 503, headers: { "Holt-Zxid": "0", "Retry-After": "600" }, body: '{"code":"no_leader"}' });
+  const seen = [];
+  let sync = noQuorum;
+  const endpoints = await relay(laggingMember(seen, () => sync()));
+  const reader = withSync("required", () => connect({ endpoints }));
+  await assert.rejects(reader.get(path), holt.Unavailable);
+  await assert.rejects(reader.watch(path), holt.Unavailable);
+  assert.deepEqual(new Set(seen), new Set(["/v1/sync"]));
+
+  const stopping = new AbortController();
+  sync = () => new Promise(() => stopping.abort(new Error("stopped")));
+  await assert.rejects(reader.get(path, { signal: stopping.signal }), /stopped/);
+  sync = () => undefined;
+  assert.equal((await reader.get(path)).text, "new");
+  sync = noQuorum;
+  assert.equal((await reader.get(path)).text, "new");
+});
+
 test("an unknown error code is passed on", async ({ path, connect, relay }) => {
   const endpoints = await relay(() => ({ status: 409, headers: { "Holt-Zxid": "1" }, body: '{"code":"novel","detail":"new"}' }));
   await assert.rejects(connect({ endpoints }).put(path, "x"), { name: "HoltError", code: "novel" });

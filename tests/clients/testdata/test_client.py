@@ -248,6 +248,55 @@ class Outcomes(Case):
         self.assertEqual(caught.exception.code, "novel")
 
 
+class Sync(Case):
+    def lagging_relay(self, seen, has_quorum):
+        """Returns the URL of a member that has no znodes, unless a request asks for a recent state."""
+
+        def respond(method, target, headers, body):
+            seen.append(target)
+            if target == "/v1/sync" and not has_quorum.is_set():
+                return 503, {"Holt-Zxid": "0", "Retry-After": "600"}, b'{"code":"no_leader"}'
+            if target.startswith("/v1/znodes") and method == "GET" and "Holt-Zxid" not in headers:
+                return 404, {"Holt-Zxid": "0"}, b'{"code":"no_node"}'
+            return forward(method, target, headers, body)
+
+        return self.relay(respond)
+
+    def test_sync_is_sent_only_on_request(self):
+        self.client.put(self.path, "new")
+        seen, has_quorum = [], threading.Event()
+        has_quorum.set()
+        client = self.connect(self.lagging_relay(seen, has_quorum))
+        self.assertRaises(holt.NoNode, client.get, self.path)
+        self.assertNotIn("/v1/sync", seen)
+        self.assertGreater(client.sync(), 0)
+        self.assertEqual(client.get(self.path).text, "new")
+
+    def test_required_sync_precedes_the_first_read(self):
+        self.client.put(self.path, "new")
+        seen, has_quorum = [], threading.Event()
+        with mock.patch.dict(os.environ, HOLT_SYNC="required"):
+            client = self.connect(self.lagging_relay(seen, has_quorum))
+        self.assertRaises(holt.Unavailable, client.get, self.path)
+        self.assertRaises(holt.Unavailable, client.watch, self.path)
+        self.assertEqual(set(seen) - {"/readyz"}, {"/v1/sync"})
+        has_quorum.set()
+        self.assertEqual(client.get(self.path).text, "new")
+        has_quorum.clear()
+        self.assertEqual(client.get(self.path).text, "new")
+
+    def test_misspelled_requirement_is_rejected(self):
+        with mock.patch.dict(os.environ, HOLT_SYNC="require"):
+            self.assertRaisesRegex(ValueError, "HOLT_SYNC", holt.Client)
+
+
+class Resolver(Case):
+    def test_resolver_of_eventlet_is_supported(self):
+        resolve = socket.getaddrinfo
+        with mock.patch("socket.getaddrinfo", lambda host, port, family=0, socktype=0: resolve(host, port, family, socktype)):
+            self.assertEqual(self.client.get("/").path, "/")
+
+
 class Sessions(Case):
     def test_closing_the_client_ends_everything(self):
         client = self.connect()

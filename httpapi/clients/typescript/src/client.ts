@@ -98,6 +98,14 @@ export class Client extends Znodes implements AsyncDisposable {
     }
   }
 
+  /**
+   * Makes later reads include every write that any client has completed, and resolves to the zxid. It needs a quorum. A
+   * short program should call it first, because a new client accepts any member's state.
+   */
+  sync({ signal }: Abortable = {}): Promise<number> {
+    return this.#cluster.sync({ lifetime: this.#lifetime, signal });
+  }
+
   /** Opens a session. The server adjusts the timeout to its limits. */
   async session(options: Abortable & { timeout?: number } = {}): Promise<Session> {
     return new Session(await this.#openLease(options.signal, options.timeout));

@@ -125,6 +125,8 @@ export class Cluster {
   /** A member serves local reads even without a quorum, so they must not wait behind the other calls. */
   readonly #localReads: CallQueue;
   readonly #unknownKeys: (string | undefined)[] = [];
+  /** Until a sync succeeds, each local read sends its own, so that none depends on the signal of another. */
+  #synced = false;
 
   constructor(
     readonly endpoints: Endpoints,
@@ -141,6 +143,13 @@ export class Cluster {
   /** Makes later reads at least as recent as zxid. */
   saw(zxid: number): void {
     this.zxid = Math.max(this.zxid, zxid);
+  }
+
+  /** Makes later reads include every write that has been acknowledged, and resolves to the zxid. */
+  async sync(limits: Pick<Request, "lifetime" | "signal" | "timeout" | "unqueued">): Promise<number> {
+    const { http } = await this.call({ method: "POST", route: "/v1/sync", ...limits });
+    this.#synced = true;
+    return Number(http.header("holt-zxid"));
   }
 
   /** Sends a request until it succeeds, is rejected, or runs out of time. */
@@ -173,6 +182,9 @@ export class Cluster {
       (unknown ? afterSending : beforeSending).check();
       await Promise.resolve(); // The time in which the caller starts the rest of a burst must not count against this call.
       const began = new Stopwatch();
+      if (this.platform.requiresSync && !this.#synced && queue === this.#localReads) {
+        await this.sync({ lifetime: beforeSending, timeout: Math.min(limit, this.timeout), unqueued: true });
+      }
       for (let round = 0; ; round++) {
         let pause = Infinity;
         // Other requests may prefer a member that serves reads but cannot renew, so a renewal keeps its order.

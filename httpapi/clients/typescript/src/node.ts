@@ -1,4 +1,4 @@
-// The entry point for Node, which adds token files, TLS settings and HOLT_ENDPOINTS.
+// The entry point for Node, which adds token files, TLS settings, HOLT_ENDPOINTS and HOLT_SYNC.
 
 import dns from "node:dns";
 import { readFileSync, statSync } from "node:fs";
@@ -26,7 +26,10 @@ export interface ClientOptions extends WebOptions {
   tls?: { ca?: string | Uint8Array; cert?: string | Uint8Array; key?: string | Uint8Array } | undefined;
 }
 
-/** A client of one cluster. `endpoints` defaults to the variable HOLT_ENDPOINTS. */
+/**
+ * A client of one cluster. `endpoints` defaults to the variable HOLT_ENDPOINTS. If HOLT_SYNC is "required", as it is under
+ * `holt lock`, the client calls `sync` before its first read.
+ */
 export class Client extends WebClient {
   constructor(options: ClientOptions = {}) {
     if (typeof options !== "object" || Array.isArray(options)) throw new TypeError("expected options such as { endpoints }");
@@ -54,6 +57,8 @@ function tokenReader(path: string): () => string {
 
 /** Uses node:http instead of fetch, which takes no TLS settings and does not reveal whether a request was sent. */
 function nodePlatform(tls: ClientOptions["tls"]): Platform {
+  const sync = process.env.HOLT_SYNC?.trim();
+  if (sync && sync !== "required") throw new TypeError(`HOLT_SYNC must be "required" or empty, not ${JSON.stringify(sync)}`);
   const pools = new Map<string, Pool>();
   // Node would otherwise build a context for each connection, which blocks the event loop during a failover.
   let shared: https.AgentOptions | undefined;
@@ -68,6 +73,7 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
   };
   return {
     processName: `${hostname()}:${process.pid}`,
+    requiresSync: Boolean(sync),
     send(url, request) {
       const { origin } = new URL(url);
       const pool = pools.get(origin) ?? new Pool(origin.startsWith("https:") ? tlsOptions() : undefined);

@@ -20,6 +20,8 @@ export interface HttpResponse {
 export interface Platform {
   /** The label of a worker whose client has no name. */
   readonly processName?: string;
+  /** Whether nothing may be read until a sync has succeeded. */
+  readonly requiresSync?: boolean;
   /** Sends one request, without following redirects. Aborting the signal closes the connection. */
   send(url: string, request: HttpRequest): Promise<HttpResponse>;
   /**

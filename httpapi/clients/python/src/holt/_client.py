@@ -32,6 +32,8 @@ T = TypeVar("T")
 class Client(Znodes, Closing):
     """A client of one cluster. It connects when it is first used.
 
+    If the variable HOLT_SYNC is "required", as it is under `holt lock`, the client calls `sync` before its first read.
+
     Args:
         endpoints: The URLs of all members, as a list or separated by commas. The default is the variable
             HOLT_ENDPOINTS, or else http://127.0.0.1:7070.
@@ -69,13 +71,24 @@ class Client(Znodes, Closing):
             random.SystemRandom().shuffle(members)  # Every instance may have called random.seed with the same value.
         if not (0 < timeout < math.inf and 0 < session_timeout < math.inf):
             raise ValueError("timeout and session_timeout must be positive numbers of seconds")
+        sync = os.environ.get("HOLT_SYNC", "").strip()
+        if sync not in ("", "required"):
+            raise ValueError(f'HOLT_SYNC must be "required" or empty, not {sync!r}')
         super().__init__(Cluster(members, Credentials(user, password, token, token_file), timeout), Lifetime())
+        self._cluster.needs_sync = bool(sync)
         self._session_timeout, self._name = session_timeout, name
         self._mutex = PerProcess(threading.Lock)  # Guards _leases.
         self._leases: list[Lease] = []
         self._background = Lifetime()  # Ends before the sessions do, so that no registration opens a new one.
         self._hubs = PerProcess(functools.partial(Hub, self._cluster, self._background))
         self._workers = PerProcess(functools.partial(Worker, self.session, name))
+
+    def sync(self) -> int:
+        """Makes later reads include every write that any client has completed, and returns the zxid.
+
+        It needs a quorum. A short program should call it first, because a new client accepts any member's state.
+        """
+        return self._cluster.sync(self._lifetime)
 
     def session(self, timeout: float | None = None) -> Session:
         """Opens a session. The server adjusts the timeout to its limits."""

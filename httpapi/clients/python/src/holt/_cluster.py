@@ -106,6 +106,8 @@ class Cluster:
         self._credentials = credentials
         self._preferred = endpoints[0]
         self.reached = False  # Whether a member has ever responded, which shows that the endpoints are right.
+        # Until a sync succeeds, each local read sends its own. No lock is held, so a fork cannot leave one locked.
+        self.needs_sync = False
         self._mutex = PerProcess(threading.Lock)  # Guards the fields below.
         self.zxid = 0
         self._unknown_keys: deque[str | None] = deque(maxlen=MAX_UNKNOWN_KEYS)
@@ -124,6 +126,12 @@ class Cluster:
         """Makes later reads at least as recent as zxid."""
         with self._mutex.get():
             self.zxid = max(self.zxid, zxid)
+
+    def sync(self, lifetime: Lifetime, timeout: float | None = None) -> int:
+        """Makes later reads include every write that has been acknowledged, and returns the zxid."""
+        response = self.call(Request("POST", "/v1/sync", lifetime=lifetime, timeout=timeout))
+        self.needs_sync = False
+        return int(response.stream.headers["Holt-Zxid"])
 
     def avoid(self, endpoint: Endpoint, sent: Stopwatch, throttled: bool = False) -> None:
         """Makes later requests start at another member. New connections would only add to an overload."""
@@ -162,6 +170,8 @@ class Cluster:
             if not re.fullmatch(r"[!#-~]{1,128}", request.key):
                 raise BadArguments("an idempotency key must consist of 1 to 128 visible ASCII characters")
         began, slowest = Stopwatch(), 0.0
+        if self.needs_sync and request.method == "GET" and not request.query.get("consistency"):
+            self.sync(request.lifetime, request.timeout)
         error: HoltError = _caused(Unavailable("no time was left for the request"), TimeoutError())
         first = self._starting_at(self._preferred)[request.copy % len(self.endpoints)]
         for rounds in itertools.count():

@@ -135,7 +135,8 @@ class Endpoint:
 
     def _dial(self, timeout: float, detour: int) -> socket.socket:
         """Connects to the first address that accepts. Known addresses keep their order, whatever the resolver's."""
-        found = [(info[0], info[4]) for info in socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)]
+        infos = socket.getaddrinfo(*self._address, 0, socket.SOCK_STREAM)  # eventlet has other names for the arguments.
+        found = [(info[0], info[4]) for info in infos]
         with self._mutex.get():
             self._addresses = addresses = [known for known in dict.fromkeys(self._addresses + found) if known in found]
         first = detour % max(1, len(addresses))
