@@ -32,6 +32,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Expect several members behind one address": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
 		"Never drop a condition":                    {"TestEmptyArgumentsChangeNothing", "test_empty_arguments", "empty arguments"},
 		"Report the real cause":                     {"explanationOutlivesTheDeadline", "lostLockSaysWhy"},
+		"Start in the present on request":           {"TestRequireSyncReadsNothingWithoutAQuorum", "test_required_sync", "a required sync"},
 
 		"Give each write a new random `Idempotency-Key`": {"writeMovesOnWithItsKey"},
 		"Stop retrying after five minutes":               {"TestAWriteIsNotSentAgainForEver", "test_write_is_not_retried", "a write is not retried"},
