@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // Split is a cluster whose members can be partitioned from each other. Each member reaches each peer through a separate
@@ -117,10 +119,26 @@ func (s *Split) Unheard(m *Member, after int64) (kill func()) {
 	}
 }
 
-// Heal undoes Isolate, Separate and BlockInbound for all members.
+// Lag delays the log entries to and from m that contain marker. Heartbeats stay punctual, so m looks healthy. It has no
+// effect if the members use TLS among themselves.
+func (s *Split) Lag(m *Member, marker string, delay time.Duration) {
+	for l, p := range s.links {
+		if l.from == m.Name || l.to == m.Name {
+			p.lag.Store(&lag{marker: []byte(marker), delay: delay})
+		}
+	}
+}
+
+type lag struct {
+	marker []byte
+	delay  time.Duration
+}
+
+// Heal undoes Isolate, Separate, BlockInbound and Lag for all members.
 func (s *Split) Heal() {
 	for _, p := range s.links {
 		p.gate.open()
+		p.lag.Store(nil)
 	}
 }
 
@@ -169,6 +187,7 @@ type proxy struct {
 	gate     gate
 	answers  gate         // applies to responses only
 	unheard  atomic.Int64 // number of request bytes after which answers is shut; 0 means never
+	lag      atomic.Pointer[lag]
 	to       string
 	listener net.Listener
 	wg       sync.WaitGroup
@@ -279,6 +298,9 @@ func (p *proxy) copy(to, from net.Conn, through func(bytes int)) {
 	for {
 		n, err := from.Read(buf)
 		through(n)
+		if lag := p.lag.Load(); lag != nil && bytes.Contains(buf[:n], lag.marker) {
+			time.Sleep(lag.delay)
+		}
 		if _, werr := to.Write(buf[:n]); err != nil || werr != nil {
 			break
 		}

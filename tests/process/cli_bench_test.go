@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func BenchmarkCommandLine(b *testing.B) {
 	for _, c := range []struct{ holt, etcdctl string }{
 		{"version", "version"},
 		{"set /k v", "put /k v"},
-		{"get / --consistency linearizable", "get /"},
+		{"get /", "get /"},
 		{"lock /l -- true", "lock /l -- true"},
 	} {
 		b.Run(strings.Fields(c.holt)[0], func(b *testing.B) {
@@ -66,6 +67,51 @@ func BenchmarkCommandLine(b *testing.B) {
 			for name, all := range times {
 				slices.Sort(all)
 				b.ReportMetric(all[len(all)/2].Seconds()*1000, name+"-ms")
+			}
+		})
+	}
+}
+
+// BenchmarkCommandBesideABadMember measures new commands whose first endpoint is a bad follower, with the default
+// settings. It reports the median and the longest time from the start of a command to its exit.
+//
+//	go test -run '^$' -bench BadMember -benchtime 20x ./tests/process
+func BenchmarkCommandBesideABadMember(b *testing.B) {
+	for _, fault := range []struct {
+		name  string
+		cause func(*harness.Split, *harness.Member)
+	}{
+		{"healthy", func(*harness.Split, *harness.Member) {}},
+		{"dead", func(_ *harness.Split, m *harness.Member) { m.Kill() }},
+		{"frozen", func(_ *harness.Split, m *harness.Member) { m.Signal(syscall.SIGSTOP) }},
+		{"cut-off", (*harness.Split).Isolate},
+	} {
+		b.Run(fault.name, func(b *testing.B) {
+			cluster := bin.NewSplit(b, 3, nil).Start()
+			bad := cluster.Followers()[0]
+			endpoints := strings.Join(cluster.URLs(slices.Index(cluster.Members, bad)), ",")
+			session, err := cluster.Leader().Client().OpenSession(b.Context(), time.Hour)
+			if err != nil {
+				b.Fatal(err)
+			}
+			session.Leave()
+			fault.cause(cluster, bad)
+			for _, line := range []string{"set /k v", "get /", "session keepalive " + string(session.ID)} {
+				args := append(strings.Fields(line), "--endpoints", endpoints)
+				b.Run(args[0], func(b *testing.B) {
+					var times []time.Duration
+					for b.Loop() {
+						began := time.Now()
+						if out, err := bin.Command(b.Context(), args...).CombinedOutput(); err != nil {
+							b.Fatalf("holt %s: %v\n%s", args[0], err, out)
+						}
+						times = append(times, time.Since(began))
+					}
+					slices.Sort(times)
+					b.ReportMetric(0, "ns/op")
+					b.ReportMetric(times[len(times)/2].Seconds()*1000, "median-ms")
+					b.ReportMetric(slices.Max(times).Seconds()*1000, "max-ms")
+				})
 			}
 		})
 	}
