@@ -194,7 +194,7 @@ unit: runner ## Run the package tests, including the slow ones
 	$(ALIKE) $(ROOMY) $(RUNNER) -- $(CACHED_TEST_FLAGS) -p=3 $(LONGEST) $(PACKAGES)
 
 slow: runner
-	$(ALIKE) $(ROOMY) $(RUNNER) -only Slow -- $(CACHED_TEST_FLAGS) -p=3 $(LONGEST)
+	$(ALIKE) $(ROOMY) $(RUNNER) -only Slow -- $(CACHED_TEST_FLAGS) -p=3
 
 # Go's cache of results does not notice changes to the binary that these tests build. All browser tests are integration tests.
 processes: runner

@@ -6,6 +6,7 @@
 //	go run ./tests/runner [-only Slow|Integration|Race|Seeds] -- ARGUMENT...
 //
 // With -only, it runs just the tests that call that function of package tier, so that a tier repeats no other tests.
+// It then fails if one of them did not run, as happens when the arguments name packages of their own.
 package main
 
 import (
@@ -26,12 +27,13 @@ func main() {
 }
 
 func run(only string, args []string) error {
+	var selected selection
 	if only != "" {
-		selection, err := selectTests(os.DirFS("."), only)
-		if err != nil {
+		var err error
+		if selected, err = selectTests(os.DirFS("."), only); err != nil {
 			return err
 		}
-		args = append(args, selection...)
+		args = append(args, selected.arguments()...)
 	}
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
@@ -45,9 +47,9 @@ func run(only string, args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	passed := report(os.Stdout, events)
+	finished, passed := report(os.Stdout, events)
 	if cmd.Wait() != nil || !passed {
 		return errors.New("FAIL")
 	}
-	return nil
+	return selected.checkRan(finished)
 }

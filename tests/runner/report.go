@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -24,16 +25,17 @@ type event struct {
 type reporter struct {
 	w io.Writer
 	// pending holds the output of unfinished tests, by package and test. A package's own output has the test name "".
-	pending map[string]map[string][]byte
-	counts  map[string]int // finished top-level tests, by action
-	failed  []string
+	pending  map[string]map[string][]byte
+	counts   map[string]int // finished top-level tests, by action
+	finished selection
+	failed   []string
 }
 
-// report prints the progress of the events in input until it ends.
-func report(w io.Writer, input io.Reader) (passed bool) {
+// report prints the progress of the events in input until it ends. It also returns the tests that finished.
+func report(w io.Writer, input io.Reader) (finished selection, passed bool) {
 	events := make(chan event)
 	go readEvents(input, events)
-	r := reporter{w: w, pending: map[string]map[string][]byte{}, counts: map[string]int{}}
+	r := reporter{w: w, pending: map[string]map[string][]byte{}, counts: map[string]int{}, finished: selection{}}
 	start, tick := time.Now(), time.Tick(progressInterval)
 	for {
 		select {
@@ -46,7 +48,7 @@ func report(w io.Writer, input io.Reader) (passed bool) {
 		case e, ok := <-events:
 			if !ok {
 				fmt.Fprintln(w, strings.Join(append(r.failed, r.summary(start)), "\n"))
-				return len(r.failed) == 0
+				return r.finished, len(r.failed) == 0
 			}
 			r.handle(e)
 		}
@@ -99,6 +101,7 @@ func (r *reporter) handle(e event) {
 func (r *reporter) finishTest(e event) {
 	if !strings.Contains(e.Test, "/") {
 		r.counts[e.Action]++
+		r.finished[testID{directoryOf(e.Package), e.Test}] = true
 	}
 	output := string(r.pending[e.Package][e.Test])
 	delete(r.pending[e.Package], e.Test)
@@ -109,6 +112,15 @@ func (r *reporter) finishTest(e event) {
 	if e.Action == "fail" || strings.Contains(output, "DATA RACE") {
 		fmt.Fprint(r.w, output)
 	}
+}
+
+// directoryOf returns the directory of a package of the runner's own module.
+func directoryOf(importPath string) string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return importPath
+	}
+	return strings.TrimPrefix(importPath, info.Main.Path+"/")
 }
 
 func (r *reporter) finishPackage(e event) {

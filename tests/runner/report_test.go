@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -30,11 +31,28 @@ FAIL	b
 `
 	synctest.Test(t, func(t *testing.T) {
 		var got strings.Builder
-		if report(&got, strings.NewReader(events)) {
+		if _, passed := report(&got, strings.NewReader(events)); passed {
 			t.Error("a run with a failed test counts as passed")
 		}
 		if got.String() != want {
 			t.Errorf("the report is:\n%s\nwant:\n%s", &got, want)
+		}
+	})
+}
+
+func TestASelectedTestThatDidNotRunIsAnError(t *testing.T) {
+	const events = `{"Action":"pass","Package":"holt/a","Test":"TestOne"}
+{"Action":"pass","Package":"holt/a"}
+`
+	synctest.Test(t, func(t *testing.T) {
+		finished, _ := report(io.Discard, strings.NewReader(events))
+		selected := selection{{"a", "TestOne"}: true}
+		if err := selected.checkRan(finished); err != nil {
+			t.Errorf("checkRan() = %v, want nil", err)
+		}
+		selected[testID{"b", "TestOne"}] = true
+		if err := selected.checkRan(finished); err == nil || err.Error() != "NOT RUN\tb\tTestOne" {
+			t.Errorf("checkRan() = %v, want an error that names only the test in b", err)
 		}
 	})
 }

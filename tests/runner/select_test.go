@@ -11,15 +11,16 @@ import (
 func TestOnlyMarkedTestsAreSelected(t *testing.T) {
 	file := func(source string) *fstest.MapFile { return &fstest.MapFile{Data: []byte("package p; " + source)} }
 	root := fstest.MapFS{
-		"mixed/a_test.go":  file("func TestMarked() { tier.Integration(t) }; func TestSlow() { tier.Slow(t) }"),
-		"plain/a_test.go":  file("func TestPlain() {}"),
-		"whole/a_test.go":  file("func TestUnmarked() {}; func helper() {}"),
-		"whole/b_test.go":  file("func TestMain() { tier.IntegrationPackage() }"),
-		".cache/a_test.go": file("func TestCopy() { tier.Integration(t) }"),
+		"mixed/a_test.go":       file("func TestMarked() { tier.Integration(t) }; func TestSlow() { tier.Slow(t) }"),
+		"plain/a_test.go":       file("func TestPlain() {}"),
+		"whole/a_test.go":       file("func TestUnmarked() {}; func helper() {}"),
+		"whole/b_test.go":       file("func TestMain() { tier.IntegrationPackage() }"),
+		"other/a_plan9_test.go": file("func TestOtherSystem() { tier.Integration(t) }"),
+		".cache/a_test.go":      file("func TestCopy() { tier.Integration(t) }"),
 	}
 	got, err := selectTests(root, "Integration")
-	if want := []string{"-run=^(TestMarked|TestUnmarked)$", "./mixed", "./whole"}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("selectTests = %q, %v, want %q", got, err, want)
+	if want := []string{"-run=^(TestMarked|TestUnmarked)$", "./mixed", "./whole"}; err != nil || !slices.Equal(got.arguments(), want) {
+		t.Errorf("selectTests = %q, %v, want %q", got.arguments(), err, want)
 	}
 	if _, err := selectTests(root, "Misspelled"); err == nil {
 		t.Error("an empty selection was accepted")
