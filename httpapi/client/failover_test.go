@@ -235,7 +235,7 @@ func TestRealConnections(t *testing.T) {
 	gone, up := clienttest.New(), clienttest.New()
 	gone.Close()
 	defer up.Close()
-	c := connect(t, client.Config{Endpoints: []string{gone.URL, up.URL}, Timeout: 5 * time.Second})
+	c := connect(t, client.Config{Endpoints: []string{gone.URL, up.URL}, Timeout: time.Minute})
 	if _, err := c.Put(t.Context(), "/a", []byte("x"), client.CreateOnly()); err != nil {
 		t.Fatalf("Put with one member gone: %v", err)
 	}

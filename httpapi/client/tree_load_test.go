@@ -5,46 +5,39 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/client"
-	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/command"
-	"holt/tests/tier"
 )
 
-// A load of which an attempt may have been carried out is not told to have failed because the members refuse the next.
+// Once an attempt of a load may have been applied, later refusals do not turn the load into a failure.
 func TestALoadInDoubtStaysSo(t *testing.T) {
-	tier.Slow(t)
-	t.Parallel()
-	s := clienttest.New()
-	defer s.Close()
-	c, err := client.New(client.Config{Endpoints: []string{s.URL}, Timeout: patience})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	var asked atomic.Int32
-	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		asked.Add(1)
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusTooManyRequests)
-		_, _ = w.Write([]byte(`{"code":"throttled","status":429}`))
+	synctest.Test(t, func(t *testing.T) {
+		attempts := 0
+		proxy := scriptedProxy(func(w http.ResponseWriter, r *http.Request) error {
+			if r.Method != http.MethodPut {
+				return nil
+			}
+			_, _ = io.Copy(io.Discard, r.Body)
+			if attempts++; attempts == 1 {
+				return io.ErrUnexpectedEOF // The response is lost.
+			}
+			w.WriteHeader(http.StatusTooManyRequests)
+			_, _ = io.WriteString(w, `{"code":"throttled","status":429}`)
+			return nil
+		})
+		c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: proxy}})
+		if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); client.CodeOf(err) != client.OutcomeUnknown || attempts < 2 {
+			t.Errorf("after a lost response, LoadTree() = %v in %d attempts, want outcome_unknown in several", err, attempts)
+		}
+		if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); client.CodeOf(err) != client.Throttled {
+			t.Errorf("after refusals only, LoadTree() = %v, want throttled", err)
+		}
 	})
-	s.Lose(1)
-	if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); client.CodeOf(err) != client.OutcomeUnknown {
-		t.Errorf("after an answer that was lost, and %d refusals: %v", asked.Load(), err)
-	}
-	if asked.Load() == 0 {
-		t.Error("it was not asked for again")
-	}
-	if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); client.CodeOf(err) != client.Throttled {
-		t.Errorf("refused alone: %v", err)
-	}
 }
 
 // scriptedProxy is a transport that responds with what the function writes, unless the function returns an error.
@@ -107,15 +100,25 @@ func TestLoadPassesAProxyThatDoesNotForwardHealthChecks(t *testing.T) {
 }
 
 func TestALoadWithAShortTimeoutReportsTheMissingLeader(t *testing.T) {
-	t.Parallel()
-	s, _ := serve(t)
-	s.Node.Fail(apitest.Faults{Hold: true, NoLeader: true, Propose: command.ErrNoLeader})
-	c := connect(t, client.Config{Endpoints: []string{s.URL}, Timeout: 2 * time.Second})
-	// A load that ignores its timeout succeeds after this recovery, which fails the test.
-	defer time.AfterFunc(9*time.Second, func() { s.Node.Fail(apitest.Faults{}) }).Stop()
-	if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); !errors.Is(err, client.NoLeader) {
-		t.Errorf("LoadTree() = %v, want no_leader", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		node := apitest.NewNode()
+		defer node.Close()
+		api, err := node.Config().NewAPI()
+		if err != nil {
+			t.Fatal(err)
+		}
+		node.Fail(apitest.Faults{Hold: true, NoLeader: true, Propose: command.ErrNoLeader})
+		proxy := scriptedProxy(func(w http.ResponseWriter, r *http.Request) error {
+			api.Handler().ServeHTTP(w, r)
+			return nil
+		})
+		c := connect(t, client.Config{Endpoints: []string{"localhost"}, HTTP: &http.Client{Transport: proxy}, Timeout: 2 * time.Second})
+		// A load that ignores its timeout succeeds after this recovery, which fails the test.
+		defer time.AfterFunc(9*time.Second, func() { node.Fail(apitest.Faults{}) }).Stop()
+		if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); !errors.Is(err, client.NoLeader) {
+			t.Errorf("LoadTree() = %v, want no_leader", err)
+		}
+	})
 }
 
 func TestAReadOfATreeAnnouncesAShortTimeout(t *testing.T) {
