@@ -37,6 +37,7 @@ func TestHistoryCommands(t *testing.T) {
 		{args: "diff /none --at 3", exit: cli.ExitUsage, err: "did not exist"},
 		{args: "diff /app", exit: cli.ExitUsage, err: "expected a second subtree"},
 		{args: "revert /app -R --to 3 --dry-run", out: `~ /app/x \(acl\)\n~ /app/x \(data\)\n\+ /app/y\ndry run: 1 created, 1 updated, 0 deleted, at zxid 7\n`},
+		{args: "revert /app --to 3", out: "0 created, 0 updated, 0 deleted, at zxid 7\n", err: "add -R"},
 		{args: "revert /app -R --to 3 --unchanged-since 6", exit: cli.ExitPrecondition, err: "/app/y changed at zxid 7"},
 		{args: "revert /app -R --to 3", out: "1 created, 1 updated, 0 deleted, at zxid 8\n"},
 		{args: "diff /app --at 3"},

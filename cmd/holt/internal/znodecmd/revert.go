@@ -51,8 +51,17 @@ func (cmd *Revert) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 	case cmd.JSON:
 		return cli.WriteJSON(con.Out, done)
 	}
+	if !cmd.Recursive && changeCount(done) == 0 {
+		whole := *cmd
+		whole.Recursive, whole.DryRun = true, true
+		if below, _, err := whole.revert(ctx, c); err == nil && changeCount(below) > 0 {
+			fmt.Fprintln(con.Err, "warning: only descendants have changed; add -R to revert them")
+		}
+	}
 	return printReverted(con, done)
 }
+
+func changeCount(r *wire.Reverted) int { return r.Created + r.Updated + r.Deleted }
 
 // revert sends the request. target is a flag that selects the same past when the command is repeated later.
 func (cmd *Revert) revert(ctx context.Context, c *client.Client) (done *wire.Reverted, target string, err error) {
