@@ -370,6 +370,43 @@ func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
 	s.do("PUT /v1/znodes/a"+basic("root")).fails(503, wire.NoLeader) // The login was accepted.
 }
 
+func TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount(t *testing.T) {
+	for name, configure := range map[string]func(*apitest.Config){
+		"optional logins": func(*apitest.Config) {},
+		"required logins": func(c *apitest.Config) { c.Login.RequireLogin = true },
+		"a users file with another password": func(c *apitest.Config) {
+			c.Login.Users = &guests{of: map[string]string{"ann": "outdated"}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, withAccounts, configure)
+			s.addUser("ann", acl.Superusers)
+			token := bearer(s.addToken("ann").Secret)
+			s.Fail(apitest.Faults{State: command.ErrAlone, Linearizable: command.ErrNoLeader})
+			for _, login := range []string{basic("ann"), token} {
+				for _, request := range []string{"GET /v1/clients", "GET /v1/diagnosis", "GET /v1/znodes", "PUT /v1/znodes/a"} {
+					s.do(request+login).fails(503, wire.Behind)
+				}
+			}
+			s.do("GET /v1/cluster"+says("root", "wrong")).fails(401, wire.AuthFailed)
+
+			// The member looks the token up, but has no state to check it against afterwards.
+			s.Fail(apitest.Faults{State: command.ErrBehind})
+			s.do("PUT /v1/znodes/a"+token).fails(503, wire.Behind)
+		})
+	}
+}
+
+func TestASessionThatIsOpenedWhileTheMemberCatchesUpHasItsUser(t *testing.T) {
+	s := start(t, withAccounts)
+	s.Fail(apitest.Faults{State: command.ErrBehind, Hold: true})
+	defer time.AfterFunc(200*time.Millisecond, func() { s.Fail(apitest.Faults{}) }).Stop()
+	s.do("POST /v1/sessions" + basic("root")).is(201)
+	if got := read[struct{ Sessions []struct{ User string } }](s.do("GET /v1/sessions" + basic("root"))).Sessions; len(got) != 1 || got[0].User != "root" {
+		t.Errorf("the sessions are %+v, want one of the user root", got)
+	}
+}
+
 func TestARemovalIsAcknowledgedAfterReachableMembersHaveIt(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann")

@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -212,9 +213,11 @@ func (f *fsm) applyTimeCorrection(b []byte, stale bool) error {
 	f.machine.CorrectTime(f.entry.Time + c.Leap)
 	switch to := f.machine.Now(); {
 	case to < from:
-		f.log.Warn("the cluster's time was corrected to match the clocks of a quorum", "from", time.UnixMilli(from), "to", time.UnixMilli(to), "zxid", f.machine.Zxid())
+		f.logEvent(slog.LevelWarn, "the cluster's time was corrected to match the clocks of a quorum",
+			"from", time.UnixMilli(from), "to", time.UnixMilli(to), "zxid", f.machine.Zxid())
 	case to > from:
-		f.log.Info("the clocks of a quorum have jumped forward, as they do after a sleep", "from", time.UnixMilli(from), "to", time.UnixMilli(to), "zxid", f.machine.Zxid())
+		f.logEvent(slog.LevelInfo, "the clocks of a quorum have jumped forward, as they do after a sleep",
+			"from", time.UnixMilli(from), "to", time.UnixMilli(to), "zxid", f.machine.Zxid())
 	}
 	return nil
 }

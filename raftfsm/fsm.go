@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -48,6 +49,7 @@ type fsm struct {
 	counts    *counts
 	meter     Meter
 	work      *workCounters
+	startedAt int64 // when this process started, in Unix milliseconds
 
 	reconfigured  func(Reconfiguration) // may be nil
 	recordLineage func(znode.Lineage)   // may be nil
@@ -222,6 +224,16 @@ func (f *fsm) applyLogCommand(l *raft.Log, b []byte, stale bool) bool {
 		panic(fmt.Sprintf("raftfsm: committed entry %d of term %d: %v", l.Index, l.Term, err))
 	}
 	return true
+}
+
+// logEvent logs an effect of the current entry. While the member catches up, an entry from before its start is no news, and
+// is logged only for debugging.
+func (f *fsm) logEvent(level slog.Level, msg string, attrs ...any) {
+	if f.entry.Time < f.startedAt && !f.counts.live.Load() {
+		level = slog.LevelDebug
+		msg = "replayed an earlier event: " + msg
+	}
+	f.log.Log(context.Background(), level, msg, attrs...)
 }
 
 // applyCommand applies the transactions of the current command. It returns their results only if wanted is true.

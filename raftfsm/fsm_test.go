@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -41,6 +42,27 @@ func encoded(t *testing.T, s *znode.State) []byte {
 		t.Fatal(err)
 	}
 	return b.Bytes()
+}
+
+func TestOnlyNewEventsAreLogged(t *testing.T) {
+	const startedAt = 100
+	for name, tt := range map[string]struct {
+		entryTime     int64
+		ready, logged bool
+	}{
+		"an entry from before the start":        {startedAt - 1, false, false},
+		"an entry from after the start":         {startedAt + 1, false, true},
+		"a new entry whose leader's clock lags": {startedAt - 1, true, true},
+	} {
+		var out strings.Builder
+		f, _ := newTestFSM()
+		f.log, f.startedAt = slog.New(slog.NewTextHandler(&out, nil)), startedAt
+		f.counts.live.Store(tt.ready)
+		f.ApplyBatch([]*raft.Log{entryOf(1, 2, 2, tt.entryTime, rulesCommands(znode.NewestRules)...)})
+		if got := strings.Contains(out.String(), "version was raised"); got != tt.logged {
+			t.Errorf("%s: the log is %q, want logged = %t", name, out.String(), tt.logged)
+		}
+	}
 }
 
 func TestAnEntryOfAnotherTermIsVoid(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -413,7 +414,7 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 	}
 	switch {
 	case err != nil:
-		f.log.Error("failed to decode a restored backup", "error", err)
+		f.logEvent(slog.LevelError, "failed to decode a restored backup", "error", err)
 		return f.stepResult(stepUnreadable)
 	case !step.Replace && !f.machine.Empty():
 		return f.stepResult(stepNotEmpty)
@@ -435,7 +436,8 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 	}
 	f.noteSessions(restore(state), command.SessionClosed)
 	f.size.makeDue()
-	f.log.Warn("restored a backup: the tree was replaced, all sessions have ended", "zxid", f.machine.Zxid(), "from_zxid", state.Zxid, "znodes", state.Tree.Len())
+	f.logEvent(slog.LevelWarn, "restored a backup: the tree was replaced, all sessions have ended",
+		"zxid", f.machine.Zxid(), "from_zxid", state.Zxid, "znodes", state.Tree.Len())
 	return f.stepResult(znode.OK)
 }
 
@@ -446,7 +448,7 @@ func (f *fsm) endImport(state *znode.State) *znode.Result {
 	f.noteSessions(ended, command.SessionClosed)
 	f.noteSessions(opened, command.SessionOpened)
 	f.size.makeDue()
-	f.log.Warn("imported the state of ZooKeeper: the tree and the sessions were replaced",
+	f.logEvent(slog.LevelWarn, "imported the state of ZooKeeper: the tree and the sessions were replaced",
 		"zxid", f.machine.Zxid(), "from_zxid", state.Zxid, "znodes", state.Tree.Len(), "sessions", len(opened))
 	return f.stepResult(znode.OK)
 }

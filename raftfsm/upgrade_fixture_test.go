@@ -40,7 +40,7 @@ const (
 // also has ACLs, locks, and entries that exist only in the journal. That of 4e91114 also has accounts, policies, quotas,
 // previous versions and ZooKeeper sessions. That of cf2d33a also has used tokens, the users of sessions and former policies.
 // That of ac98da44 also has a setback of the time and consumed queue items. That of 59831657 began with a seed.
-// That of c4638f5e has documents, with successful and failed checks of their ETags.
+// That of c4638f5e has documents, with successful and failed checks of their ETags. That of 847ac40e has types and queue items.
 const (
 	folder83e1a06  = "testdata/folder-83e1a06.tar.gz"
 	folderE026988  = "testdata/folder-e026988.tar.gz"
@@ -49,6 +49,7 @@ const (
 	folderAc98da44 = "testdata/folder-ac98da44.tar.gz"
 	folder59831657 = "testdata/folder-59831657.tar.gz"
 	folderC4638f5e = "testdata/folder-c4638f5e.tar.gz"
+	folder847ac40e = "testdata/folder-847ac40e.tar.gz"
 )
 
 // unpacked returns a data directory written by an older program, and its last state. The directory has a snapshot
@@ -123,6 +124,7 @@ func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
 	for folder, zxid := range map[string]znode.Zxid{
 		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
 		folder4e91114: 53, folderCf2d33a: 61, folderAc98da44: 42, folder59831657: 1798514659708023, folderC4638f5e: 13,
+		folder847ac40e: 16,
 	} {
 		t.Run(filepath.Base(folder), func(t *testing.T) { takeOver(t, folder, zxid) })
 	}

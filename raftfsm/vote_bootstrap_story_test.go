@@ -141,6 +141,52 @@ func TestWhenMostFoldersAreLostNobodyLeads(t *testing.T) {
 	})
 }
 
+// A recovery begins by stopping the survivor. That must not make the members with new directories form a cluster.
+func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		story(t, raftfsmtest.Config{Members: size}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			must(t, c, 0, znode.PutOp(path("/x"), "x"))
+			for i := range size {
+				c.Crash(i)
+			}
+			c.Start(0)
+			for i := 1; i < size; i++ {
+				c.Empty(i)
+				c.Start(i)
+			}
+			time.Sleep(3 * time.Second)
+			c.Crash(0)
+			nobodyLeads(t, c, time.Minute)
+			if !c.Logged("m0 had data since this member started") {
+				t.Error("the log does not name the survivor")
+			}
+
+			c.Empty(0) // The operator wipes the last member too.
+			c.Start(0)
+			if s := c.Converge(); s.HasData() {
+				t.Errorf("the wiped cluster has data at zxid %d", s.Zxid)
+			}
+		})
+	}
+}
+
+func TestEmptyMembersDoNotBootstrapBesideAnotherCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ids := []string{"", "", "another"}
+		c := raftfsmtest.New(t, raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Cluster: ids[i]} }})
+		nobodyLeads(t, c, 30*time.Second)
+		if !c.Logged("m2 responded with another cluster ID") {
+			t.Error("the log does not name the member of the other cluster")
+		}
+		c.Crash(2)
+		nobodyLeads(t, c, 30*time.Second)
+
+		c.Restart(0)
+		c.Restart(1)
+		c.WaitReady()
+	})
+}
+
 // lostSeeds is the number of histories with lost data directories.
 const lostSeeds = 4
 

@@ -64,7 +64,7 @@ type clientCommands struct {
 	Access accesscmd.Access `cmd:"" group:"access" help:"Keep the users, policies and quotas in a file."`
 	Whoami accesscmd.Whoami `cmd:"" group:"access" exits:"6,7" help:"Print your identities, and your permissions on a path."`
 	Digest accesscmd.Digest `cmd:"" group:"access" help:"Print a user's digest for ACLs and HOLT_SUPER."`
-	Certs  accesscmd.Certs  `cmd:"" group:"access" help:"Create and renew TLS certificates for development."`
+	Certs  accesscmd.Certs  `cmd:"" group:"access" help:"Create and renew TLS certificates with a private CA."`
 
 	Shell      shellCmd      `cmd:"" group:"tools" help:"Run subcommands at an interactive prompt."`
 	Bench      benchCmd      `cmd:"" group:"tools" help:"Measure a cluster's throughput and latency."`

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Authority is a CA for development. It signs the certificates of members and clients.
+// Authority is a private CA. It signs the certificates of members and clients.
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.Signer

@@ -102,6 +102,16 @@ func (p *Pool) Try(t Target) (*Conn, bool) {
 	return conn, conn != nil
 }
 
+// DialError returns the error of the latest dial of a target, or nil if that succeeded or the target has not been dialed.
+func (p *Pool) DialError(t Target) error {
+	k, err := p.keeperFor(t)
+	if err != nil {
+		return nil
+	}
+	_, _, last := k.state()
+	return last
+}
+
 // Drop closes the connection to a target and stops dialing it. Drop does not wait, and it does not trigger OnDown.
 func (p *Pool) Drop(t Target) {
 	p.mu.Lock()

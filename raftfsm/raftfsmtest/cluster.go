@@ -247,6 +247,9 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	if c.cfg.Attach != nil {
 		p.attachment = c.cfg.Attach(h.index)
 	}
+	if p.attachment.Cluster != "" {
+		mux.SetCluster(p.attachment.Cluster)
+	}
 	p.node, err = raftfsm.Open(raftfsm.Config{
 		Watchers: p.attachment.Watchers, Sessions: p.attachment.Sessions, Now: h.clock(p.attachment.Now), Streams: p.attachment.Streams,
 		Version: cmp.Or(p.attachment.Version, "of "+h.name), Inspect: p.attachment.Inspect, Elected: p.attachment.Elected,

@@ -36,6 +36,8 @@ type Attachment struct {
 	Streams func() int
 	// LogVersion is passed to raftfsm.Config. Zero selects the newest version.
 	LogVersion uint8
+	// Cluster replaces the member's cluster ID, as a recovery or another list of members does, unless it is empty.
+	Cluster string
 	// Heartbeat replaces Config.Heartbeat for this member, unless it is zero.
 	Heartbeat time.Duration
 	// Capacity, HoldUpgrade, AwaitData, AwaitImport and HasSeed are passed to raftfsm.Config.

@@ -17,10 +17,17 @@ const (
 	accountsRetryPause = 5 * time.Second
 )
 
+// errAccountsUnknown is the result of every login that depends on accounts which this member does not have.
+var errAccountsUnknown = &Error{
+	Transient: true,
+	Detail: "this member cannot verify the login until it has reached a quorum and caught up with the cluster; " +
+		"meanwhile, only the superuser (HOLT_SUPER) and the users file can log in, to read its status",
+}
+
 // Accounts gives access to the replicated accounts.
 type Accounts interface {
-	// Current returns this member's accounts, which may be stale. It must be fast. It fails only until the member has
-	// caught up for the first time.
+	// Current returns this member's accounts, which may be stale. It must be fast. It fails while the member has no
+	// state to serve, as before it has caught up.
 	Current() (*znode.Accounts, error)
 	// Latest returns accounts that reflect every change acknowledged before the call. It needs a quorum.
 	Latest(ctx context.Context) (*znode.Accounts, error)

@@ -21,13 +21,15 @@ func (a *Authenticator) Check(id *Identity) error {
 	if err := id.sasl.check(); err != nil || len(id.logins) == 0 {
 		return err
 	}
-	accounts, _ := a.cfg.Accounts.Current() // A member that has not caught up has accepted no account.
+	accounts, behind := a.cfg.Accounts.Current()
 	for i := range id.logins {
 		var err error
-		switch c := &id.logins[i]; c.role {
-		case roleToken:
+		switch c := &id.logins[i]; {
+		case behind != nil && c.account != nil:
+			err = errAccountsUnknown
+		case c.role == roleToken:
 			err = c.checkToken(accounts)
-		case roleJWT:
+		case c.role == roleJWT:
 			err = c.jwt.check()
 		default:
 			err = a.checkPassword(id, c, accounts)

@@ -186,6 +186,9 @@ func (id *Identity) ClaimedUser() string {
 	return id.logins[0].user
 }
 
+// UsesPassword reports whether the client has logged in with a password, whether or not that was verified.
+func (id *Identity) UsesPassword() bool { return id.find((*credential).hasPassword) != nil }
+
 // UsesToken reports whether the client has logged in with a token or a JWT.
 func (id *Identity) UsesToken() bool { return id.hasRole(roleToken) || id.hasRole(roleJWT) }
 

@@ -39,11 +39,13 @@ func (a *Authenticator) logIn(ctx context.Context, id *Identity, p presented, fr
 	}
 	// The account may have just been created or changed through another member. Only a superuser can create the first.
 	confirmed := true
-	if !a.IsReserved(user) && (a.HasSuperuser() || accounts.Any()) {
-		if accounts, confirmed = a.refreshAccounts(ctx, accounts); !confirmed && behind != nil && !diagnostic {
-			return &Error{Transient: true, Detail: "this member cannot verify logins until it has caught up with the cluster"}
-		}
+	if !a.IsReserved(user) && (a.HasSuperuser() || accounts.Any() || behind != nil) {
+		accounts, confirmed = a.refreshAccounts(ctx, accounts)
 		c = a.claim(accounts, user, password, vouchedFor)
+	}
+	accountsUnknown := behind != nil && !confirmed
+	if accountsUnknown && !diagnostic {
+		return errAccountsUnknown
 	}
 	if c.role == roleUnverified {
 		c.unusualDigest = p.unusualDigest
@@ -54,6 +56,12 @@ func (a *Authenticator) logIn(ctx context.Context, id *Identity, p presented, fr
 	}
 	switch a.passwords.check(ctx, caller, password, c.hash, a.matcher(&c)) {
 	case rejected:
+		if accountsUnknown { // An account may have this password, even if the users file has another.
+			if c.hash != "" {
+				a.countRejection(user)
+			}
+			return errAccountsUnknown
+		}
 		err := a.failed(c.knownUser(), fmt.Sprintf("login failed for user %.100q: %s", user, a.rejectionReason(&c)))
 		if err.Transient = !confirmed && accounts.Any(); err.Transient {
 			err.Detail += ", according to this member, which cannot reach a quorum to check for recent changes"

@@ -30,16 +30,9 @@ func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repe
 			}
 		}
 	}
-	state, err := s.reader.State()
+	state, err := s.awaitState(ctx, repeatable)
 	if err != nil {
-		if repeatable {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, s.settings.WriteWait)
-			defer cancel()
-		}
-		if state, err = s.reader.Linearizable(ctx); err != nil {
-			return err
-		}
+		return err
 	}
 	if err := s.requireDataIn(state, c); err != nil {
 		return err
@@ -59,6 +52,20 @@ func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repe
 		}
 	}
 	return nil
+}
+
+// awaitState returns this member's state. If the member has just started, it waits until it has caught up, and if bounded is
+// set, for at most WriteWait.
+func (s *Service) awaitState(ctx context.Context, bounded bool) (*znode.State, error) {
+	if state, err := s.reader.State(); err == nil {
+		return state, nil
+	}
+	if bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.settings.WriteWait)
+		defer cancel()
+	}
+	return s.reader.Linearizable(ctx)
 }
 
 // needsLogin reports whether RequireLogin applies to a transaction. It does not apply to the upkeep of a session,

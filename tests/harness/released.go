@@ -19,8 +19,10 @@ const (
 	Version10Commit = "ac98da44"
 	// Version11Commit is the commit of the release of cluster version 11.
 	Version11Commit = "59831657"
+	// Version12Commit is the commit of the release of cluster version 12.
+	Version12Commit = "c4638f5e"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "c4638f5e"
+	PreviousCommit = "847ac40e"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -41,6 +43,9 @@ func BuildVersion10() (*Binary, error) { return buildCommit(Version10Commit, "HO
 
 // BuildVersion11 is like BuildReleased for Version11Commit and the variable HOLT_TEST_VERSION11.
 func BuildVersion11() (*Binary, error) { return buildCommit(Version11Commit, "HOLT_TEST_VERSION11") }
+
+// BuildVersion12 is like BuildReleased for Version12Commit and the variable HOLT_TEST_VERSION12.
+func BuildVersion12() (*Binary, error) { return buildCommit(Version12Commit, "HOLT_TEST_VERSION12") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

@@ -30,6 +30,33 @@ var faults = map[string][]mutation{
 		test: "TestRefusals",
 	}},
 	"503 `behind`": {{
+		name: "a linearizable read returns before the member is ready",
+		pkg:  "raftfsm",
+		old:  "if err != nil || n.Ready() {",
+		new:  "if true {",
+		test: "TestAMemberIsReadyAfterALinearizableRead",
+	}, {
+		name:    "a member without a state calls a token revoked",
+		pkg:     "sessions/login",
+		old:     "case behind != nil && c.account != nil:",
+		new:     "case behind != nil && false:",
+		test:    "TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount",
+		testPkg: "httpapi",
+	}, {
+		name:    "a member without a state calls a password wrong",
+		pkg:     "sessions/login",
+		old:     "if accountsUnknown { //",
+		new:     "if false { //",
+		test:    "TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount",
+		testPkg: "httpapi",
+	}, {
+		name:    "a member without a state opens a session without its user",
+		pkg:     "sessions/service",
+		old:     "_, err := s.awaitState(ctx, true)",
+		new:     "var err error",
+		test:    "TestASessionThatIsOpenedWhileTheMemberCatchesUpHasItsUser",
+		testPkg: "httpapi",
+	}, {
 		name: "an observer serves the tree of a wiped cluster",
 		pkg:  "raftfsm",
 		old:  "if differing > len(voters)/2 {",
@@ -115,8 +142,8 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a new leader reads before its first commit",
 		pkg:  "raftfsm",
-		old:  "if v.term != term || !n.leads() {\n\t\treturn 0,",
-		new:  "if v == nil || !n.leads() {\n\t\treturn 0,",
+		old:  "if n.outbox.servedTerm.Load() != term || !n.leads() {",
+		new:  "if !n.leads() {",
 		test: "TestANewLeaderServesNoReadBeforeItsFirstCommit",
 	}, {
 		name: "a voter in a later term confirms the leader",
@@ -714,6 +741,36 @@ var faults = map[string][]mutation{
 		test: "TestReadsInThePastAreExactOrRejected",
 	}},
 	"Members": {{
+		name: "a new cluster starts without its rules",
+		pkg:  "raftfsm",
+		old:  "if n.clusterIsNew() {",
+		new:  "if false {",
+		test: "TestEveryFirstStartServesOnlyUnderTheNewestRules",
+	}, {
+		name: "an old cluster is taken for a new one",
+		pkg:  "raftfsm",
+		old:  "entry.Term == l.Term && len(entry.Commands) > 0 {",
+		new:  "false {",
+		test: "TestAnOldClusterIsNotTakenForANewOne",
+	}, {
+		name: "empty members bootstrap once the survivor stops",
+		pkg:  "raftfsm",
+		old:  "return len(m.seen.older) == 0 &&",
+		new:  "return len(m.older) == 0 &&",
+		test: "TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops",
+	}, {
+		name: "empty members bootstrap beside another cluster",
+		pkg:  "raftfsm",
+		old:  "&& len(m.seen.otherCluster) == 0 &&",
+		new:  "&&",
+		test: "TestEmptyMembersDoNotBootstrapBesideAnotherCluster",
+	}, {
+		name: "a replayed event is logged as new",
+		pkg:  "raftfsm",
+		old:  "if f.entry.Time < f.startedAt &&",
+		new:  "if false &&",
+		test: "TestOnlyNewEventsAreLogged",
+	}, {
 		name: "a stranger's snapshot is installed",
 		pkg:  "raftfsm",
 		old:  "case *raft.InstallSnapshotRequest:\n\t\treturn &r.RPCHeader\n",

@@ -164,6 +164,60 @@ func TestTheMemberThatIsLeftIsRecovered(t *testing.T) {
 	}
 }
 
+// Two members lose their disks and restart with their usual settings. The operator leaves them running during the recovery,
+// and then forgets HOLT_JOIN.
+func TestARecoveryNeverStartsASecondCluster(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	survivor, lost := c.Members[0], c.Members[1:]
+	if _, err := survivor.Client().Put(t.Context(), "/config", []byte("precious"), client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	restartEmpty := func() {
+		for _, m := range lost {
+			m.Kill()
+		}
+		for _, m := range lost {
+			m.Wipe()
+			m.Start()
+		}
+	}
+	// wantNoCluster waits for longer than a quorum of new members waits for a silent one.
+	wantNoCluster := func(when string) {
+		t.Helper()
+		for end := time.Now().Add(14 * time.Second); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+			if lost[0].Metric("holt_raft_has_leader") == 1 {
+				t.Fatalf("the empty members formed a cluster %s", when)
+			}
+		}
+	}
+
+	restartEmpty()
+	for _, m := range lost {
+		m.AwaitLog("too many data directories are new", "older=a")
+	}
+	survivor.Kill()
+	wantNoCluster("after the survivor stopped")
+
+	recoverFolder(t, survivor)
+	survivor.Start().Ready()
+	restartEmpty()
+	for _, m := range lost {
+		m.AwaitLog("a responded with another cluster ID", "HOLT_JOIN")
+	}
+	wantNoCluster("beside the recovered member")
+
+	for _, m := range lost {
+		m.Env["HOLT_JOIN"] = survivor.URL
+	}
+	restartEmpty()
+	for _, m := range lost {
+		if _, _, got := m.Ready().Get("/v1/znodes/config"); got != "precious" {
+			t.Errorf("member %s serves /config as %q, want the survivor's value", m.Name, got)
+		}
+	}
+}
+
 // Killed at any moment, a recovery leaves a folder that serves as before, or is refused and can be recovered.
 func TestARecoveryIsKilled(t *testing.T) {
 	tier.Long(t)

@@ -18,6 +18,9 @@ import (
 	"holt/tests/tier"
 )
 
+// newestVersion is the cluster version of this binary.
+const newestVersion = 13
+
 // mixedCluster is a cluster whose members run either an earlier release or this binary.
 type mixedCluster struct {
 	*harness.Cluster
@@ -27,7 +30,7 @@ type mixedCluster struct {
 
 // startPreviousRelease starts three members of the previous release, which compare their digests every second.
 func startPreviousRelease(t *testing.T, env harness.Env) *mixedCluster {
-	return startRelease(t, harness.BuildPrevious, 9, env)
+	return startRelease(t, harness.BuildPrevious, 10, env)
 }
 
 // startVersion8Release is like startPreviousRelease for the release of cluster version 8.
@@ -114,7 +117,15 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	upgradeAndGoBack(t, startPreviousRelease, 12)
+	upgradeAndGoBack(t, startPreviousRelease, newestVersion)
+}
+
+func TestAClusterGoesBackToVersion12(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion12, 9, env)
+	}, 12)
 }
 
 func TestAClusterGoesBackToVersion11(t *testing.T) {
@@ -226,7 +237,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	}
 
 	for i, m := range c.Members {
-		if i > 0 {
+		if i > 0 && version < newestVersion {
 			status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/cluster/upgrade", "")
 			if status != http.StatusConflict || !strings.Contains(body, fmt.Sprintf("member %s supports only version %d", m.Name, version)) {
 				t.Errorf("an upgrade in a mixed cluster: %d %s", status, body)
@@ -247,8 +258,8 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	// Version 13 would record types.
 	const typed = `{"empty":{},"none":null}`
 	for target, body := range map[string]string{"/v1/documents/typed": typed, "/v1/tree/imported": `{"path":"/","data":"1","stat":{"type":"string"}}`} {
-		if got := c.mustSend(c.Members[0], "PUT", target, body); !strings.Contains(got, "cluster version 13") {
-			t.Errorf("PUT %s returned %s, want a warning about the types", target, got)
+		if got := c.mustSend(c.Members[0], "PUT", target, body); strings.Contains(got, "cluster version 13") != (version < 13) {
+			t.Errorf("PUT %s returned %s, want a warning about the types only before version 13", target, got)
 		}
 	}
 	c.mustSend(c.Members[0], "POST", "/v1/txn", `{"ops":[{"op":"put","path":"/pin","data":"1","type":"string"}]}`)
@@ -291,6 +302,9 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 		t.Errorf("after the upgrade and a restart, the document is %s, want %s", got, typed)
 	}
 
+	if version == newestVersion {
+		return
+	}
 	last := c.Members[2]
 	last.Signal(syscall.SIGTERM)
 	last.Exit(time.Minute)

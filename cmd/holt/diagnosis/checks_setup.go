@@ -158,18 +158,24 @@ func checkVersions(e *Examination, r *reporter) {
 
 func checkUpgrade(e *Examination, r *reporter) {
 	current, supported := e.Status.ClusterVersion, uint8(255)
-	var holders []string
+	var holders, silent []string
 	for i := range e.Members {
 		m := &e.Members[i]
-		if m.Report == nil { // It may run the old release, and the upgrade needs every member's report.
-			return
+		if m.Report == nil {
+			silent = append(silent, m.Name)
+			continue
 		}
 		supported = min(supported, m.Report.LogVersion)
 		if m.Report.HoldsUpgrade {
 			holders = append(holders, m.Name)
 		}
 	}
-	if current != 0 && supported > current && len(holders) > 0 {
+	switch {
+	case current == 0 || supported <= current:
+	case len(silent) > 0:
+		r.add(wire.Warning, "", "the cluster stays at version %d without %s, so the features of version %d are unavailable", current, list(silent), supported).
+			advise("start %s with the new release, or run 'holt cluster remove' for a member that is no longer needed", list(silent))
+	case len(holders) > 0:
 		r.add(wire.Warning, "", "HOLT_UPGRADE=manual on %s holds the cluster at version %d, so the features of version %d are unavailable", list(holders), current, supported).
 			advise("when you no longer need the way back, run 'holt cluster upgrade'")
 	}

@@ -243,15 +243,19 @@ func TestAMemberWithoutALeaderDoesNotBlameAWorkingCluster(t *testing.T) {
 	}
 }
 
-func TestAnUpgradeIsNotAdvisedWhileAMemberIsUnreachable(t *testing.T) {
+func TestAnUnreachableMemberIsNamedAsTheObstacleToAnUpgrade(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Status.ClusterVersion, e.Members[0].Report.HoldsUpgrade = 8, true
 	if got := describe(e, true); !strings.Contains(got, "upgrade_held") {
 		t.Errorf("with all members: %s", got)
 	}
 	e.Members[2].Report, e.Members[2].Facts = nil, nil
-	if got := describe(e, true); strings.Contains(got, "upgrade_held") {
+	if got := describe(e, true); !strings.Contains(got, "stays at version 8 without m3") || strings.Contains(got, "HOLT_UPGRADE") {
 		t.Errorf("without m3: %s", got)
+	}
+	e.Status.ClusterVersion = 9
+	if got := describe(e, true); strings.Contains(got, "upgrade_held") {
+		t.Errorf("at the newest version without m3: %s", got)
 	}
 }
 

@@ -97,7 +97,10 @@ func (p *Preflight) checkServers() {
 
 // CheckCluster adds the findings that depend on the cluster that will receive the import. Unless limits is nil, it calls CheckPort.
 func (p *Preflight) CheckCluster(cluster *wire.Cluster, limits *wire.Limits) {
-	if needed := int(command.VersionOf(znode.EighthRules)); cluster.ClusterVersion < needed {
+	switch needed := int(command.VersionOf(znode.EighthRules)); {
+	case cluster.ClusterVersion == 0:
+		p.Add(Blocker, "member %s has not caught up, so the cluster's version is unknown; wait until 'holt status' succeeds", cluster.Name)
+	case cluster.ClusterVersion < needed:
 		p.Add(Blocker, "an exact import needs cluster version %d; upgrade every member, and run 'holt cluster upgrade'", needed)
 	}
 	if cluster.QuotaBytes > 0 && p.StateBytes > cluster.QuotaBytes {

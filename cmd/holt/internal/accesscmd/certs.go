@@ -26,7 +26,7 @@ const (
 	dueShare = 3
 )
 
-// Certs creates certificates for development. It is idempotent: it writes only those that are missing or due for
+// Certs creates certificates with a private CA. It is idempotent: it writes only those that are missing or due for
 // renewal.
 type Certs struct {
 	cli.JSONFlags
@@ -45,8 +45,7 @@ func (Certs) Help() string {
 
 To renew the certificates that are due, run it again, with or without the names. Members reload them automatically.
 
-Warning: anyone who has ca.key can issue a certificate for any identity. Do not keep it on a member. In production, use
-your own CA.`
+Warning: anyone who has ca.key can issue a certificate for any identity. Do not keep it on a member.`
 }
 
 // certSubject is the member or client that a certificate is issued to.

@@ -36,6 +36,9 @@ Warning: acknowledged writes that had not reached this member are lost. A write 
 response, may turn out to have been applied. Locks and versions that were issued in the lost writes are void, and their
 holders are not notified.
 
+First stop the members that have lost their data. If a majority of them starts while no survivor is running, they form a
+new, empty cluster.
+
 If several members survive, choose the one with the highest last term, and among those the highest last index. Without
 --yes, this subcommand prints both. Make a copy of the data directory before you use --yes.
 
@@ -45,8 +48,8 @@ directory, start the member on that copy without HOLT_JOIN and HOLT_VOTER, and r
 After the recovery:
 
   1. Start the member with its previous variables, but without HOLT_JOIN. HOLT_CLUSTER is ignored.
-  2. Move the data directories of all other members aside. They belong to the old cluster: the new cluster rejects
-     them, but enough of them together would revive the old one.
+  2. Move the data directories of all other members aside, including new ones. The recovered cluster rejects them, but
+     enough of them together would continue as another cluster.
   3. Start each other member with an empty data directory, with this member's URL in HOLT_JOIN, and without
      HOLT_REPLACE. Wait until 'holt status' succeeds with all members.
 
