@@ -189,8 +189,6 @@ func TestAlertsFireBesideHealthyClusters(t *testing.T) {
 
 // startPrometheus scrapes the members with the shipped rules. It returns a function that gives the labels of a query's results.
 func startPrometheus(t *testing.T, voters []*harness.Member, observer *harness.Member) func(query string) []string {
-	program := filepath.Join(bin.Root, ".cache", "bin", "prometheus")
-	needs.Program(t, program)
 	config := filepath.Join(t.TempDir(), "prometheus.yaml")
 	write(t, config, fmt.Appendf(nil, `
 global: {scrape_interval: 30s, evaluation_interval: 2s}
@@ -199,6 +197,13 @@ scrape_configs:
   - {job_name: holt, static_configs: [{targets: [%q, %q, %q]}]}
   - {job_name: holt-observers, static_configs: [{targets: [%q]}]}
 `, seeing("alerts.yaml"), voters[0].HTTPAddr, voters[1].HTTPAddr, voters[2].HTTPAddr, observer.HTTPAddr))
+	return startPrometheusWith(t, config)
+}
+
+// startPrometheusWith is like startPrometheus for any configuration file.
+func startPrometheusWith(t *testing.T, config string) func(query string) []string {
+	program := filepath.Join(bin.Root, ".cache", "bin", "prometheus")
+	needs.Program(t, program)
 	server := bin.NewMember(t, "prometheus")
 	server.StartAs(nil, program, "--config.file="+config, "--web.listen-address="+server.HTTPAddr, "--storage.tsdb.path="+server.Dir)
 	harness.Eventually(t, harness.ReadyTime, "Prometheus is ready", func() bool { return server.Status("/-/ready") == http.StatusOK })
