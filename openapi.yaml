@@ -4984,7 +4984,9 @@ components:
     lastEventId:
       name: lastEventId
       in: query
-      description: The form in which polyfills of EventSource send `Last-Event-ID`. The header wins if both are given.
+      description: |
+        The form in which polyfills of EventSource send `Last-Event-ID`. The header wins if both are given. Every stream
+        also accepts and ignores the parameter `stream`, which the library r3labs/sse adds.
       schema: {type: string}
     HoltSession:
       name: Holt-Session
