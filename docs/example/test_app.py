@@ -12,7 +12,8 @@ import holt
 
 class ShopTest(unittest.TestCase):
     def setUp(self):
-        self.server = holt.testing.Server(seed=pathlib.Path(__file__).with_name("seed.yaml"))
+        seed = pathlib.Path(__file__).with_name("seed.yaml")
+        self.server = holt.testing.Server(seed=seed, env={"HOLT_SEED_VALUES": "typed"})
         self.addCleanup(self.server.close)
 
     def await_status(self, address, condition):

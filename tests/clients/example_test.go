@@ -42,7 +42,7 @@ func TestExampleStartsWithOneCommand(t *testing.T) {
 
 func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 	t.Parallel()
-	cluster := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": exampleFile("seed.yaml")}).Start()
+	cluster := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": exampleFile("seed.yaml"), "HOLT_SEED_VALUES": "typed"}).Start()
 	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + strings.Join(cluster.URLs(0), ",")}
 	start := func(name string, args ...string) (cmd *exec.Cmd, firstLine string) {
 		cmd = command(t, env, name, args...)
