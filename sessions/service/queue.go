@@ -72,6 +72,31 @@ func (v View) claimOf(item *znode.Znode) *znode.Znode {
 	return v.state.Tree.Get(item.Path().Child(claimName))
 }
 
+// requireWorker returns an error with the code NoAuth if the permissions of a queue keep the caller from finishing any item.
+func (v View) requireWorker(queue znode.Path) error {
+	// An item and its claim are judged by their own paths, so a policy below the queue can still allow them.
+	err := v.RequirePolicy(queue, acl.Create|acl.Delete)
+	if err != nil && !v.state.Policies.GrantsBelow(v.caller.Identity.Who(), queue) {
+		return err
+	}
+	if n := v.state.Tree.Get(queue); n != nil {
+		return v.requireACL(n, acl.Delete)
+	}
+	return nil
+}
+
+// canFinish reports whether a caller that passes requireWorker may claim an item, and delete both the claim and the item.
+func (v View) canFinish(item *znode.Znode) bool {
+	return v.aclAllows(item, acl.Read|acl.Create|acl.Delete) && v.PolicyAllows(item.Path(), acl.Read|acl.Delete) &&
+		v.PolicyAllows(item.Path().Child(claimName), acl.Create|acl.Delete)
+}
+
+// wants reports whether a ready item ends the caller's wait. A worker wants the items that it can finish, and any other
+// caller those that it may read.
+func (v View) wants(item *znode.Znode) bool {
+	return v.Can(item, acl.Read) && (v.canFinish(item) || v.requireWorker(item.Path().Parent()) != nil)
+}
+
 // Enqueue adds an item to the end of a queue, and creates the queue if necessary.
 func (s *Service) Enqueue(ctx context.Context, c *Caller, key string, queue znode.Path, data string, l acl.List) (*znode.Result, error) {
 	if err := checkQueuePath(queue); err != nil {
@@ -122,7 +147,7 @@ func (s *Service) mark(prefix, text string) string {
 	return strings.ToValidUTF8(data[:min(len(data), s.settings.MaxDataBytes)], "")
 }
 
-// ClaimItem claims one of the first ready items that the caller may read. It reports that there is none only from a
+// ClaimItem claims one of the first ready items that the caller can finish. It reports that there is none only from a
 // linearizable state.
 func (s *Service) ClaimItem(ctx context.Context, c *Caller, r *ClaimRequest) (*ClaimResult, error) {
 	if r.TTL == 0 && (c.Session == nil || r.Key == "") {
@@ -387,7 +412,7 @@ func (s *Service) FinishItem(ctx context.Context, c *Caller, key string, ref Cla
 // ItemState says why an item is still in its queue.
 type ItemState string
 
-// The states of an item. A held item has a claim or a delay that is unmarked, or that the caller may not read.
+// The states of an item. A held item has a claim or a delay that is unmarked, never ends, or is hidden from the caller.
 const (
 	ItemReady   ItemState = "ready"
 	ItemRunning ItemState = "running"
@@ -476,6 +501,9 @@ func (v View) describeItem(n *znode.Znode) ItemStatus {
 	item.Owner = claim.Owner()
 	item.Since = claim.Stat().Ctime
 	item.ExpiresIn = remainingTTL(claim)
+	if _, expires := claim.Due(); !expires && item.Owner == 0 { // A copy of a queue can have such claims.
+		return item
+	}
 	if reason, ok := strings.CutPrefix(claim.Data(), delayedMark); ok {
 		item.State = ItemDelayed
 		item.Reason = reason[:min(len(reason), MaxLabelBytes)]

@@ -116,3 +116,97 @@ func (load queueLoad) run(b *testing.B) {
 	b.ReportMetric(float64(transport.requests.Load())/float64(items), "requests/item")
 	b.ReportMetric((serverCPU()-cpu)*1e6/float64(items), "server-µs/item")
 }
+
+// BenchmarkManyQueues measures the member's CPU time for queues that each have some delayed items and a waiting worker. Ten
+// times the queues should cost at most 15 times as much, and idle queues no more after a large transaction than before it.
+func BenchmarkManyQueues(b *testing.B) {
+	const few, many, idleTime = 500, 5000, 5 * time.Second
+	// The member reports its CPU time in steps of 10 ms, so both sizes are repeated for the same number of jobs.
+	broadcast := func(queues int) (seconds float64) {
+		w := newWaitingWorkers(b, queues)
+		rounds := 2 * many / queues
+		for range rounds {
+			answered := w.wait()
+			seconds += w.cpuTime(func() {
+				w.commit(func(queue string) wire.Op { return client.CreateOp(queue+"/item-new", nil, client.Making{}) })
+				answered()
+			})
+			w.commit(func(queue string) wire.Op { return wire.Op{Op: "delete", Path: queue + "/item-new"} })
+		}
+		return seconds / float64(rounds)
+	}
+	small, large := broadcast(few), broadcast(many)
+	w := newWaitingWorkers(b, many)
+	w.wait()
+	idle := func() float64 {
+		time.Sleep(idleTime / 2) // The member finishes its earlier work.
+		return w.cpuTime(func() { time.Sleep(idleTime) })
+	}
+	before := idle()
+	w.commit(func(queue string) wire.Op {
+		return client.CreateOp("/unrelated"+queue, nil, client.Making{Parents: true})
+	})
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(small*1000, "ms/500-queues")
+	b.ReportMetric(large*1000, "ms/5000-queues")
+	b.ReportMetric(large/small, "ratio")
+	b.ReportMetric(before*1000, "idle-ms-before")
+	b.ReportMetric(idle()*1000, "idle-ms-after")
+}
+
+// waitingWorkers is a member with many queues, at each of which one worker can wait.
+type waitingWorkers struct {
+	b      *testing.B
+	member *harness.Member
+	client *client.Client
+	queues []string
+}
+
+func newWaitingWorkers(b *testing.B, queues int) *waitingWorkers {
+	const delayedItems = 40
+	m := bin.NewMember(b, "a").Start().Ready()
+	w := &waitingWorkers{b: b, member: m, client: m.Client()}
+	for i := range queues {
+		w.queues = append(w.queues, fmt.Sprint("/hosts/", i))
+	}
+	w.commit(func(queue string) wire.Op { return client.CreateOp(queue, nil, client.Making{Parents: true}) })
+	for i := range delayedItems {
+		w.commit(func(queue string) wire.Op {
+			delay := client.Making{Mode: client.PersistentWithTTL, TTL: time.Hour, Parents: true}
+			return client.CreateOp(fmt.Sprint(queue, "/item-", i, "/taken"), nil, delay)
+		})
+	}
+	return w
+}
+
+// commit applies one transaction with an op for each queue.
+func (w *waitingWorkers) commit(op func(queue string) wire.Op) {
+	var ops []wire.Op
+	for _, queue := range w.queues {
+		ops = append(ops, op(queue))
+	}
+	if _, err := w.client.Commit(w.b.Context(), ops); err != nil {
+		w.b.Fatal(err)
+	}
+}
+
+// wait returns once a worker waits at each queue. The returned function blocks until all of them have an item.
+func (w *waitingWorkers) wait() (answered func()) {
+	var workers sync.WaitGroup
+	w.b.Cleanup(workers.Wait)
+	for _, queue := range w.queues {
+		workers.Go(func() {
+			if _, err := w.client.AwaitItem(w.b.Context(), queue, time.Hour); err != nil && w.b.Context().Err() == nil {
+				w.b.Error(err)
+			}
+		})
+	}
+	harness.Eventually(w.b, time.Minute, "all workers wait", func() bool { return int(w.member.Metric("holt_long_polls")) == len(w.queues) })
+	return workers.Wait
+}
+
+func (w *waitingWorkers) cpuTime(action func()) (seconds float64) {
+	before := w.member.Metric("process_cpu_seconds_total")
+	action()
+	return w.member.Metric("process_cpu_seconds_total") - before
+}
