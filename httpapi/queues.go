@@ -58,11 +58,16 @@ func (a *API) postItem(req *request) error {
 	path := res.Ops[0].Where().String()
 	req.setZxid(res.Zxid)
 	req.Header()["Location"] = []string{"/v1/znodes" + escapePath(path)}
-	return req.writeJSON(http.StatusCreated, fmt.Appendf(beginWithPath(path), `,"id":%d}`+"\n", res.Zxid))
+	return req.writeJSON(http.StatusCreated, append(beginWithItem(path, res.Zxid), "}\n"...))
 }
 
 // beginWithPath returns the beginning of a JSON object whose first field is path.
 func beginWithPath(path string) []byte { return codec.AppendString([]byte(`{"path":`), path) }
+
+// beginWithItem returns the beginning of a JSON object whose first fields identify an item.
+func beginWithItem(path string, id znode.Zxid) []byte {
+	return fmt.Appendf(beginWithPath(path), `,"id":%d,"uid":"%s"`, id, wire.ItemUID(uint64(id), path))
+}
 
 // getQueue handles GET /v1/queues{path}.
 func (a *API) getQueue(req *request) error {
@@ -93,12 +98,13 @@ func (a *API) getQueue(req *request) error {
 		Delayed: status.Counts[service.ItemDelayed], Held: status.Counts[service.ItemHeld], LowerBounds: status.LowerBounds,
 		OldestReadyAgeMs: status.OldestReadyAge, Items: []wire.QueueItem{}, Next: status.Next,
 	}
-	const itemBytes = 128 // of JSON, besides the texts
+	const itemBytes = 176 // of JSON, besides the texts
 	size := 0
 	for _, item := range status.Items {
 		size += itemBytes + len(item.Path.String()) + len(item.Worker) + len(item.Reason)
 		body.Items = append(body.Items, wire.QueueItem{
-			Path: item.Path.String(), ID: uint64(item.ID), State: string(item.State), Attempt: item.Attempts, Since: item.Since,
+			Path: item.Path.String(), ID: uint64(item.ID), UID: wire.ItemUID(uint64(item.ID), item.Path.String()),
+			State: string(item.State), Attempt: item.Attempts, Since: item.Since,
 			Worker: item.Worker, Owner: item.Owner.String(), Reason: item.Reason, ExpiresInMs: item.ExpiresIn,
 		})
 	}
@@ -223,7 +229,7 @@ func (a *API) postClaim(req *request) error {
 		req.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	b := fmt.Appendf(beginWithPath(claim.Item.Path().String()), `,"id":%d,`, claim.Item.Czxid())
+	b := append(beginWithItem(claim.Item.Path().String(), claim.Item.Czxid()), ',')
 	req.computeIfLarge(len(claim.Item.Data()), func() { b = codec.AppendValue(b, claim.Item.Data()) })
 	b = fmt.Appendf(b, `,"attempt":%d,"fencing_token":%d,"expires_in_ms":%d}`+"\n", claim.Attempt, claim.Zxid, claim.ExpiresIn)
 	return req.writeJSON(http.StatusOK, b)

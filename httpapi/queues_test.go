@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
@@ -49,7 +51,7 @@ func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	added := read[wire.Enqueued](s.do("POST /v1/queues/jobs\n\nsweep").is(201))
 	s.do("POST /v1/znodes" + added.Path + "/input/a?parents=true").is(201)
 	first := s.claim("\n\nhost-1")
-	if first.Path != added.Path || first.ID != added.ID || first.Data != "sweep" || first.Attempt != 1 {
+	if first.Path != added.Path || first.ID != added.ID || first.UID != added.UID || first.Data != "sweep" || first.Attempt != 1 {
 		t.Fatalf("claim = %+v, want the first attempt of %+v", first, added)
 	}
 	s.do(claimJob).is(204)
@@ -221,6 +223,72 @@ func TestAWorkerSkipsUnreadableItemsAndNeedsNoWritePermission(t *testing.T) {
 	}
 }
 
+func TestItemsOfOneTransactionHaveTheirOwnUIDs(t *testing.T) {
+	s := start(t)
+	const add = `{"op":"create","path":"/jobs/item-","mode":"persistent_sequential","parents":true}`
+	s.do("POST /v1/txn" + withJSON(`{"ops":[`+add+","+add+`]}`)).is(200)
+	listed := s.jobs().Items
+	first, second := s.claim(""), s.claim("")
+	if first.ID != second.ID || first.UID == second.UID || first.UID != listed[0].UID || second.UID != listed[1].UID {
+		t.Errorf("the claims are %+v and %+v, want one ID and the distinct UIDs of %+v", first, second, listed)
+	}
+}
+
+func TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish(t *testing.T) {
+	const item = "/jobs/item-0000000000"
+	const claimed, skipped, denied = 200, 204, 403
+	for _, c := range []struct {
+		name              string
+		queueACL, itemACL string
+		policies          map[string]string
+		want              int
+	}{
+		{"the least permissions", "dr", "cdr", map[string]string{"/jobs": "r", item: "dr", item + "/taken": "cd"}, claimed},
+		{"an item without create", "dr", "dr", nil, skipped},
+		{"an item without delete", "dr", "cr", nil, skipped},
+		{"an item's policy without delete", "dr", "cdr", map[string]string{item: "cr", item + "/taken": "cd"}, skipped},
+		{"a claim's policy without create", "dr", "cdr", map[string]string{item + "/taken": "dr"}, skipped},
+		{"a claim's policy without delete", "dr", "cdr", map[string]string{item + "/taken": "cr"}, skipped},
+		{"a queue without delete", "crw", "cdr", nil, denied},
+		{"a policy without delete", "dr", "cdr", map[string]string{"/": "crw"}, denied},
+		{"a policy without create", "dr", "cdr", map[string]string{"/jobs": "drw"}, denied},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := start(t, withSuperuser)
+			s.do("POST /v1/znodes/jobs?acl=world:anyone:" + c.queueACL + basic("root")).is(201)
+			s.do("POST /v1/queues/jobs?acl=world:anyone:" + c.itemACL + basic("root")).is(201)
+			for path, perms := range c.policies {
+				s.setPolicy(path, modelGrants{"": perms})
+			}
+			// A caller that is denied is a monitor, which waits for any readable item.
+			if q := read[wire.Queue](s.do("GET /v1/queues/jobs?wait=1ms").is(200)); (q.Ready == 0) != (c.want == skipped) {
+				t.Errorf("the wait found %d items", q.Ready)
+			}
+			response := s.do(claimJob).is(c.want)
+			switch c.want {
+			case denied:
+				s.do("GET /v1/znodes" + item + "/taken").is(404)
+			case skipped:
+				s.do("POST /v1/queues/jobs" + basic("root")).is(201)
+				response = s.do(claimJob).is(200)
+				fallthrough
+			default:
+				s.do("DELETE /v1/queues" + claimTarget(read[wire.Claim](response))).is(204)
+			}
+		})
+	}
+}
+
+func TestAClaimThatNeverEndsIsHeld(t *testing.T) {
+	s := start(t)
+	s.addJobs(2)
+	s.do("PUT /v1/znodes/jobs/item-0000000000/taken\n\nrunning: host-1").is(201)
+	s.do("PUT /v1/znodes/jobs/item-0000000001/taken\n\ndelayed: no broom").is(201)
+	if q := s.jobs(); q.Held != 2 {
+		t.Errorf("queue = %+v, want two held items", q)
+	}
+}
+
 // The member's index of ready items must agree with the scan of the status, whatever other clients write.
 func TestAClaimGetsTheFirstReadyItem(t *testing.T) {
 	s := start(t)
@@ -320,4 +388,61 @@ func TestWaitingClaimsGetOneItemEach(t *testing.T) {
 			t.Errorf("%d claims took %d writes, want 2 and 2", claimed.Load(), writes)
 		}
 	})
+}
+
+func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newPipes())
+		w.do("create /jobs")
+		woken := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
+		time.Sleep(time.Minute)
+		readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read | acl.Admin}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		add := znode.CreateOp(znode.MustPath("/jobs/item-0"), "", znode.Persistent)
+		add.ACL = readOnly
+		w.run(nil, add)
+		time.Sleep(time.Minute)
+		if woken.Load() != 0 {
+			t.Fatal("a read-only item woke a worker")
+		}
+		w.run(nil, znode.Op{Kind: znode.SetACL, Path: add.Path})
+		time.Sleep(2 * time.Second)
+		if woken.Load() != 1 {
+			t.Error("the worker still waits after the item's ACL was opened")
+		}
+	})
+}
+
+// The test counts allocated bytes, which do not depend on the load of the machine.
+func TestALargeTransactionIsNotDecodedForEachQueue(t *testing.T) {
+	const queues, delayed, unrelated = 20, 40, 10_000
+	s := start(t)
+	propose := func(format string, outer, inner int) {
+		var txn znode.Txn
+		for i := range outer * inner {
+			txn.Ops = append(txn.Ops, znode.Op{Kind: znode.Create, Path: znode.MustPath(fmt.Sprintf(format, i/inner, i%inner)), Parents: true})
+		}
+		if res, err := s.Propose(t.Context(), &txn); err != nil || res.Code != znode.OK {
+			t.Fatalf("Propose() = %v, %v", res, err)
+		}
+	}
+	lookAtAll := func() uint64 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for i := range queues {
+			s.do(fmt.Sprintf("GET /v1/queues/%d?wait=0s", i)).is(200)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	propose("/%d/item-%d/taken", queues, delayed)
+	usual := lookAtAll()
+	propose("/unrelated-%d/%d", 1, unrelated)
+	for range 2 {
+		if got := lookAtAll(); got > 3*usual {
+			t.Errorf("the queues allocated %d bytes after a large transaction, want about %d as before it", got, usual)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 	"holt/tests/needs"
 	"holt/tests/tier"
@@ -20,7 +21,7 @@ import (
 func TestQueueVerbs(t *testing.T) {
 	tryAll(t, []verbCase{
 		{args: "queue put /jobs sweep", out: "/jobs/item-0000000000\n", at: "/jobs/item-0000000000=sweep"},
-		{args: "queue put /jobs - --json", in: "sweep", out: `{"path":"/jobs/item-0000000000","id":4}` + "\n", at: "/jobs/item-0000000000=sweep"},
+		{args: "queue put /jobs - --json", in: "sweep", out: `{"path":"/jobs/item-0000000000","id":4,"uid":"4-83958fd2850e6e6b"}` + "\n", at: "/jobs/item-0000000000=sweep"},
 		{args: "queue put jobs sweep", exit: cli.ExitUsage, err: "must begin with /"},
 		{args: "queue take /jobs --wait 0s", exit: cli.ExitNotFound, err: "/jobs had no item within 0s"},
 		{args: "queue take /jobs --wait 20ms", exit: cli.ExitNotFound, err: "/jobs had no item within 20ms"},
@@ -256,9 +257,9 @@ func awaitIdleWorker(t *testing.T, s *clienttest.Server) {
 
 func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
 	t.Parallel()
-	e := newScriptEnv(t, `echo "job $(cat) $HOLT_ITEM_ID"; holt set "$HOLT_PATH/progress" half; [ "$HOLT_DATA" = water ]`)
+	e := newScriptEnv(t, `echo "job $(cat) $HOLT_ITEM_ID $HOLT_ITEM_UID"; holt set "$HOLT_PATH/progress" half; [ "$HOLT_DATA" = water ]`)
 	_, added := e.run("holt queue put /jobs water --json")
-	_, id, _ := strings.Cut(strings.TrimSuffix(added, "}\n"), `"id":`)
+	id := regexp.MustCompile(`.*"id":(\d+),"uid":"(.+)"}\n`).ReplaceAllString(added, "$1 $2")
 	status, out := e.run("holt queue work /jobs --wait 0s -- sh program")
 	if status != cli.ExitDone || !strings.Contains(out, "attempt 1 of /jobs/item-0000000000: exit status 1\njob water "+id+"\n") {
 		t.Errorf("got status %d and %q, want 0, a failure and the job %s", status, out, id)
@@ -267,6 +268,28 @@ func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
 	_, out = e.run("holt queue work /jobs --wait 0s --session-name host-1 -- holt queue status /jobs")
 	if !regexp.MustCompile(`^0 ready, 1 running, 1 delayed, 0 held\n.*\n.*delayed.*exit status 1\n.*running.*host-1\n$`).MatchString(out) {
 		t.Errorf("the status is %q, want the reason of one item and the worker of another", out)
+	}
+}
+
+func TestAWorkerThatCannotRenewKeepsNoClaim(t *testing.T) {
+	t.Parallel()
+	for policy, want := range map[string]string{"/jobs": "1 ready", "/jobs/item-0000000000": "0 ready, 0 running, 1 delayed"} {
+		e := newScriptEnv(t, "")
+		list, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Create | acl.Delete | acl.Read}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		superuser, err := acl.NewWho(acl.ID{Scheme: acl.Super})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := e.server.Node.Propose(t.Context(), &znode.Txn{Who: superuser, Ops: []znode.Op{znode.SetPolicyOp(znode.MustPath(policy), list)}}); err != nil {
+			t.Fatal(err)
+		}
+		status, out := e.run("holt queue work /jobs --wait 0s -- cat")
+		if _, queue := e.run("holt queue status /jobs"); status != cli.ExitNotRun || !strings.Contains(out, "write permission") || !strings.HasPrefix(queue, want) {
+			t.Errorf("policy of %s: got status %d, %q and the queue %q, want 125, the missing permission and %q", policy, status, out, queue, want)
+		}
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 type Claim struct {
 	Path    string // of the item
 	ID      uint64 // the item's czxid
+	UID     string // see wire.ItemUID
 	Data    []byte
 	Attempt int    // counted from 1
 	Token   uint64 // the fencing token
@@ -51,7 +52,8 @@ func (c *Client) ClaimItem(ctx context.Context, queue string, how ClaimOptions) 
 	if err != nil {
 		return nil, invalidResponseError(q, a.endpoint, a.header, err)
 	}
-	return &Claim{Path: body.Path, ID: body.ID, Data: data, Attempt: int(body.Attempt), Token: body.FencingToken}, nil
+	uid := wire.ItemUID(body.ID, body.Path) // Older members do not send it.
+	return &Claim{Path: body.Path, ID: body.ID, UID: uid, Data: data, Attempt: int(body.Attempt), Token: body.FencingToken}, nil
 }
 
 func (q *call) setLabel(text string) {
@@ -105,5 +107,12 @@ func (c *Client) QueueStatus(ctx context.Context, queue, after string, how Consi
 	if after != "" {
 		query.Set("after", after)
 	}
-	return doJSON[wire.Queue](ctx, c, &call{method: http.MethodGet, prefix: queuesPrefix, path: queue, query: query, limit: MaxJSONAnswer})
+	status, err := doJSON[wire.Queue](ctx, c, &call{method: http.MethodGet, prefix: queuesPrefix, path: queue, query: query, limit: MaxJSONAnswer})
+	if err != nil {
+		return nil, err
+	}
+	for i, item := range status.Items {
+		status.Items[i].UID = wire.ItemUID(item.ID, item.Path) // Older members do not send it.
+	}
+	return status, nil
 }

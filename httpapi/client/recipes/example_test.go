@@ -47,7 +47,7 @@ func ExampleQueue() {
 			log.Fatal(err)
 		}
 		fmt.Printf("%s\n", job.Data)
-		result := client.CreateOp(fmt.Sprint("/results/", job.ID), []byte("done"), client.Making{Parents: true})
+		result := client.CreateOp("/results/"+job.UID, []byte("done"), client.Making{Parents: true})
 		if err := job.DoneWith(ctx, result); err != nil {
 			log.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/client/internal/cleanup"
 	"holt/httpapi/wire"
+	"holt/raftfsm/background"
 )
 
 const (
@@ -26,6 +27,11 @@ const (
 	itemPageSize = 100
 	// itemWait is how long one call waits for an item, before the next takes its place.
 	itemWait = time.Hour
+	// removalWait replaces itemWait in TakeOnce. An item that the caller may remove but not claim ends no wait.
+	removalWait = 2 * time.Second
+	// deniedPause follows a wait after which all ready items were denied to the caller. On an older member, such items end
+	// every wait at once.
+	deniedPause = time.Second
 )
 
 // Queue delivers each item to one worker, roughly in the order in which the items were added.
@@ -78,26 +84,30 @@ func PutWithACL(ctx context.Context, c *client.Client, path string, data []byte,
 	return item.Path, err
 }
 
-// Enqueue is like PutWithACL, and also returns the item's ID, after which its result can be named. acl may be empty.
+// Enqueue is like PutWithACL, and also returns the item's UID, after which its result can be named. acl may be empty.
 func Enqueue(ctx context.Context, c *client.Client, path string, data []byte, acl string) (wire.Enqueued, error) {
 	how := client.Making{Mode: client.PersistentSequential, Parents: true, ACL: acl}
 	w, err := c.CreateAs(ctx, strings.TrimSuffix(path, "/")+"/"+itemPrefix, data, how)
 	if err != nil {
 		return wire.Enqueued{}, err
 	}
-	return wire.Enqueued{Path: w.Path, ID: w.Stat.Czxid}, nil
+	return wire.Enqueued{Path: w.Path, ID: w.Stat.Czxid, UID: wire.ItemUID(w.Stat.Czxid, w.Path)}, nil
 }
 
 // Take waits for an item and claims it for the given time. Unless Item.Done or Item.Extend is called within that time,
-// another worker can take the item, so each item is processed at least once.
+// another worker can take the item, so each item is processed at least once. Take skips the items that the caller lacks a
+// permission to finish, and fails with NoAuth if the permissions of the queue rule out all of them.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 	if q.RequiredSession == "" {
-		i, err := q.takeWhenReady(ctx, q.idle.Load(), func() (*Item, error) { return q.requestClaim(ctx, within) })
+		i, err := q.takeWhenReady(ctx, q.idle.Load(), itemWait, func() (*Item, error) { return q.requestClaim(ctx, within) })
 		if client.CodeOf(err) != client.NoRoute {
 			return i, err
 		}
 	}
-	return q.take(ctx, func(i *Item) error {
+	return q.take(ctx, itemWait, func(i *Item) error {
+		if err := cmp.Or(q.require(ctx, q.path, "", "d"), q.require(ctx, i.Path, "cd", "cd")); err != nil {
+			return err
+		}
 		// If this were cancelled halfway, the item would be blocked until the claim expires.
 		ctx, c := context.WithoutCancel(ctx), q.session.Client()
 		var err error
@@ -108,18 +118,43 @@ func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 		if err != nil {
 			return err
 		}
-		i.Data = z.Data
-		i.ID = z.Stat.Czxid
+		i.load(z)
 		i.Attempt = countAttempt(ctx, c, z)
 		return nil
 	})
 }
 
-// takeWhenReady calls claim, and again whenever an item is ready, until it returns an item. With idle, it waits first.
-func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func() (*Item, error)) (*Item, error) {
+// require returns an error with the code NoAuth if the policy or the ACL of a znode denies one of the given permissions. If
+// the member cannot say, it leaves the decision to the write that follows.
+func (q *Queue) require(ctx context.Context, path, inPolicy, inACL string) error {
+	me, err := q.session.Client().WhoAmIAt(ctx, path, client.Local)
+	if err != nil {
+		return nil
+	}
+	if list := me.Access.ACL; list != nil && list.Path != path { // The znode is gone, and this is the ACL of an ancestor.
+		me.Access.ACL = nil
+	}
+	return cmp.Or(denial(path, "policy", me.Access.Policy, inPolicy), denial(path, "acl", me.Access.ACL, inACL))
+}
+
+// denial returns the error for the permissions that a grant lacks, or nil. A nil grant restricts nothing.
+func denial(path, by string, grant *wire.Grant, needed string) error {
+	for _, letter := range strings.Split(needed, "") {
+		if grant != nil && !strings.Contains(grant.May, letter) {
+			return &client.Error{Op: "take", Problem: wire.Problem{
+				Code: wire.NoAuth, Path: path, Denial: &wire.Denial{Missing: letter, By: by, Path: grant.Path},
+				Detail: fmt.Sprintf("permission denied: a worker needs the permission %q in the %s of %s", letter, by, grant.Path),
+			}}
+		}
+	}
+	return nil
+}
+
+// takeWhenReady calls claim until it returns an item: whenever one is ready, and after each wait. With idle, it waits first.
+func (q *Queue) takeWhenReady(ctx context.Context, idle bool, wait time.Duration, claim func() (*Item, error)) (*Item, error) {
 	for ; ctx.Err() == nil; idle = true {
 		if idle {
-			if err := q.awaitReady(ctx); err != nil {
+			if err := q.awaitReady(ctx, wait); err != nil {
 				return nil, err
 			}
 		}
@@ -137,8 +172,9 @@ func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func() (*Ite
 
 func (q *Queue) emptyError() error { return fmt.Errorf("%s: %w", q.path, ErrEmpty) }
 
-// awaitReady waits until an item is ready, or until the session is lost. With Try, it returns ErrEmpty instead of waiting.
-func (q *Queue) awaitReady(ctx context.Context) error {
+// awaitReady waits until an item is ready, the wait has elapsed, or the session is lost. With Try, it returns ErrEmpty instead
+// of waiting.
+func (q *Queue) awaitReady(ctx context.Context, wait time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -148,18 +184,19 @@ func (q *Queue) awaitReady(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	wait := itemWait
 	if q.Try {
 		wait = 0
 	}
 	for {
+		end := time.Now().Add(wait)
 		switch ready, err := q.session.Client().AwaitItem(ctx, q.path, wait); {
+		case !q.Try && client.IsOutage(err) && time.Now().After(end): // The worker outlasts every outage that its session does.
 		case err != nil:
 			return cmp.Or(q.session.Err(), context.Cause(ctx), err)
-		case ready:
-			return nil
-		case q.Try:
+		case q.Try && !ready:
 			return q.emptyError()
+		default:
+			return nil
 		}
 	}
 }
@@ -173,7 +210,7 @@ func (q *Queue) requestClaim(ctx context.Context, ttl time.Duration) (*Item, err
 	go func() {
 		claim, err := q.session.Client().ClaimItem(context.WithoutCancel(ctx), q.path, how)
 		if claim != nil {
-			item = &Item{Path: claim.Path, ID: claim.ID, Data: claim.Data, Attempt: claim.Attempt, Token: claim.Token, queue: q}
+			item = &Item{Path: claim.Path, ID: claim.ID, UID: claim.UID, Data: claim.Data, Attempt: claim.Attempt, Token: claim.Token, queue: q}
 		}
 		done <- ignoreCode(err, client.NoNode) // The claim expired before its response was repeated.
 	}()
@@ -215,14 +252,13 @@ func countAttempt(ctx context.Context, c *client.Client, item *client.Znode) int
 
 // TakeOnce waits for an item and removes it. Each item is processed at most once, and is lost if its worker dies.
 func (q *Queue) TakeOnce(ctx context.Context) (*Item, error) {
-	return q.take(ctx, func(i *Item) error {
+	return q.take(ctx, removalWait, func(i *Item) error {
 		ctx := context.WithoutCancel(ctx) // if this were cancelled halfway, the item would be lost
 		z, err := q.session.Client().Get(ctx, i.Path, client.Local)
 		if err != nil {
 			return err
 		}
-		i.Data = z.Data
-		i.ID = z.Stat.Czxid
+		i.load(z)
 		remove := client.DeleteOp(i.Path, client.Tag(z.Tag))
 		switch {
 		case z.Stat.NumChildren > 0:
@@ -260,10 +296,26 @@ func isConflict(err error) bool {
 		errors.Is(err, client.NotEmpty)
 }
 
+// isDenied reports whether a request failed because of the permissions of one item, as opposed to those of its queue.
+func isDenied(err error, item string) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && e.Problem.Denial != nil && strings.HasPrefix(e.Problem.Denial.Path+"/", item+"/")
+}
+
 // take returns the first item for which claim succeeds, and waits if there is none.
-func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error) {
-	i, err := q.takeWhenReady(ctx, false, func() (*Item, error) {
-		i, _, err := q.claimFirst(ctx, claim)
+func (q *Queue) take(ctx context.Context, wait time.Duration, claim func(*Item) error) (*Item, error) {
+	waited := false
+	i, err := q.takeWhenReady(ctx, false, wait, func() (*Item, error) {
+		denied := false
+		i, _, err := q.claimFirst(ctx, func(i *Item) error {
+			err := claim(i)
+			denied = denied || isDenied(err, i.Path)
+			return err
+		})
+		if i == nil && err == nil && denied && waited {
+			background.Sleep(ctx, deniedPause)
+		}
+		waited = true
 		return i, err
 	})
 	if client.CodeOf(err) != client.NoRoute {
@@ -330,10 +382,11 @@ func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item,
 			switch err := claim(i); {
 			case err == nil:
 				return i, 0, nil
-			case !isConflict(err):
+			case isConflict(err):
+				conflicts++
+			case !isDenied(err, i.Path):
 				return nil, 0, err
 			}
-			conflicts++
 			free = slices.Delete(free, n, n+1)
 		}
 		if query.After = next; next == "" {

@@ -21,12 +21,21 @@ type Item struct {
 	Data []byte
 	// Attempt counts how often Queue.Take has delivered the item, including this time. It is 0 after Queue.TakeOnce.
 	Attempt int
-	// ID is the item's czxid. Unlike its path, it is never used again, so it can name a result.
+	// ID is the item's czxid. Items that are created in one transaction share it.
 	ID uint64
+	// UID is an opaque name that no other item ever has, so it can name a result.
+	UID string
 	// Token is the fencing token of the claim. It is 0 after Queue.TakeOnce.
 	Token uint64
 
 	queue *Queue
+}
+
+// load copies the data and the identity of the item from its znode.
+func (i *Item) load(z *client.Znode) {
+	i.Data = z.Data
+	i.ID = z.Stat.Czxid
+	i.UID = wire.ItemUID(i.ID, i.Path)
 }
 
 // maxBackoff is the time at which Item.Backoff stops doubling.
@@ -60,7 +69,7 @@ func (i *Item) DoneWith(ctx context.Context, ops ...wire.Op) error {
 	return err
 }
 
-// Extend renews the claim for the time that was passed to Queue.Take.
+// Extend renews the claim for the time that was passed to Queue.Take. It needs the write permission on the claim.
 func (i *Item) Extend(ctx context.Context) error {
 	c := i.queue.session.Client()
 	err := c.RenewClaim(ctx, i.Path, i.Token)

@@ -7,11 +7,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
+	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
 
@@ -147,6 +150,89 @@ func TestAQueueWorksOnAMemberWithoutItsRoutes(t *testing.T) {
 	s.Advance(2 * time.Second)
 	must(t, <-taken)
 	must(t, item.Done(ctx))
+}
+
+// waysToTake are the ways in which a worker gets an item. Only the first leaves the choice to the member.
+var waysToTake = []string{"claim", "required session", "older member", "once"}
+
+func takeBy(t *testing.T, way string, s *clienttest.Server, q *Queue) (*Item, error) {
+	switch way {
+	case "required session":
+		q.RequiredSession = q.session.Owner
+	case "older member":
+		s.Before(withoutQueueRoutes)
+	}
+	return take(testContext(t), q, way == "once")
+}
+
+func TestTakeSkipsItemsThatItCannotFinish(t *testing.T) {
+	for _, way := range waysToTake[:3] {
+		s, c, q := queueWith(t, 1)
+		first, err := q.TakeOnce(t.Context())
+		must(t, err)
+		var last wire.Enqueued
+		for _, perms := range []string{"r", "cr", "dr", "cdr"} {
+			last, err = Enqueue(t.Context(), c, "/jobs", nil, "world:anyone:"+perms)
+			must(t, err)
+		}
+		item, err := takeBy(t, way, s, q)
+		if err != nil || item.UID != last.UID || item.UID == first.UID || first.UID == "" {
+			t.Fatalf("%s: got %+v, %v, want %+v", way, item, err, last)
+		}
+	}
+}
+
+func TestTakeClaimsNothingFromAQueueThatDeniesDeletes(t *testing.T) {
+	for _, way := range waysToTake {
+		s, c, q := queueWith(t, 1)
+		_, err := c.SetACL(t.Context(), "/jobs", []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "crw"}}, client.Exists())
+		must(t, err)
+		if way == "older member" {
+			_, err = c.CreateAs(t.Context(), "/jobs"+waitersSuffix, nil, client.Making{})
+			must(t, err)
+		}
+		if item, err := takeBy(t, way, s, q); !errors.Is(err, client.NoAuth) || exists(s, "/jobs/item-0000000000/taken") {
+			t.Errorf("%s: got %+v, %v, want no_auth and no claim", way, item, err)
+		}
+	}
+}
+
+func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
+	t.Parallel()
+	s, c, q := queueWith(t, 0)
+	var added sync.Once
+	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/queues/jobs" {
+			added.Do(func() { _, _ = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:dr") }) // TakeOnce times out if this fails.
+		}
+	})
+	_, err := q.TakeOnce(testContext(t))
+	must(t, err)
+}
+
+func TestDeniedItemsDoNotMakeAWorkerSpinOnAnOlderMember(t *testing.T) {
+	t.Parallel()
+	s, c, q := queueWith(t, 0)
+	_, err := c.CreateAs(t.Context(), "/jobs", nil, client.Making{})
+	must(t, err)
+	_, err = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:r")
+	must(t, err)
+	ctx, cancel := context.WithCancel(testContext(t))
+	var waits atomic.Int64
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/queues/jobs" {
+			w.Header().Set("Holt-Zxid", "1")
+			_, _ = io.WriteString(w, `{"path":"/jobs","ready":1}`)
+			if waits.Add(1) == 2 {
+				cancel()
+			}
+		}
+	})
+	q.RequiredSession = q.session.Owner
+	began := time.Now()
+	if _, err := q.Take(ctx, time.Minute); !errors.Is(err, context.Canceled) || time.Since(began) < deniedPause {
+		t.Errorf("Take() = %v after %v, want a pause between two waits", err, time.Since(began))
+	}
 }
 
 func TestTakeDoesNotFallBackAfterAnUnknownOutcome(t *testing.T) {

@@ -78,8 +78,9 @@ is lost if the reader dies. The exit status is 3 if no item arrived within --wai
 
 With CMD, the item is removed only if CMD exits with status 0, so delivery is at least once. If CMD fails, the item is
 held back for --backoff while later items are processed. If holt is killed, the item becomes available again after the
-session timeout. HOLT_PATH holds the item's path, HOLT_ITEM_ID its ID, and HOLT_ATTEMPT the number of this attempt,
-starting at 1. HOLT_DATA holds the data, unless it contains NUL bytes or is longer than 64 KiB.
+session timeout. HOLT_PATH holds the item's path, HOLT_ITEM_UID a unique name for its result, HOLT_ITEM_ID its czxid, and
+HOLT_ATTEMPT the number of this attempt, starting at 1. HOLT_DATA holds the data, unless it contains NUL bytes or is longer
+than 64 KiB. CMD keeps holt's standard input; only 'holt queue work' puts the data there.
 ` + runHelp
 }
 
@@ -220,6 +221,9 @@ const (
 // claimItem waits for an item and returns the claim on it as a lease. After a failure, interrupted reports whether the
 // worker was stopped.
 func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client.Session, con *cli.Console, interrupted func(context.Context) bool) (*lease, *recipes.Item, error) {
+	if err := cmd.checkRenewable(ctx, c); err != nil {
+		return nil, nil, err
+	}
 	item, err := cmd.queue(s).Take(ctx, s.Timeout)
 	// An item can be out of attempts already, for example if it crashed the host of its last worker.
 	for err == nil && cmd.outOfAttempts(item.Attempt-1) {
@@ -237,16 +241,35 @@ func (cmd *takeFlags) claimItem(ctx context.Context, c *client.Client, s *client
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	if err := claim.renew(renewing); err != nil {
 		stopRenewing()
+		if errors.Is(err, client.NoAuth) {
+			cmd.delay(context.WithoutCancel(ctx), item, err)
+		}
 		return nil, nil, err
 	}
 	var renewer sync.WaitGroup
 	renewer.Go(func() { claim.keepRenewing(renewing) })
-	env := append(dataVariable(item.Data), "HOLT_PATH="+item.Path, "HOLT_ATTEMPT="+strconv.Itoa(item.Attempt), "HOLT_ITEM_ID="+strconv.FormatUint(item.ID, 10))
+	env := append(dataVariable(item.Data), "HOLT_PATH="+item.Path, "HOLT_ATTEMPT="+strconv.Itoa(item.Attempt),
+		"HOLT_ITEM_ID="+strconv.FormatUint(item.ID, 10), "HOLT_ITEM_UID="+item.UID)
 	return &lease{left: claim.left, cause: claim.cause, env: env, finish: func(ctx context.Context, runErr error) error {
 		stopRenewing()
 		renewer.Wait()
 		return cmd.settleItem(ctx, item, runErr, interrupted(ctx), con)
 	}}, item, nil
+}
+
+// checkRenewable fails if the policy of the queue would allow a claim but not its renewal, because that claim would use up
+// an attempt. Any other error recurs in the claim, if it matters.
+func (cmd *takeFlags) checkRenewable(ctx context.Context, c *client.Client) error {
+	me, err := c.WhoAmIAt(ctx, strings.TrimSuffix(cmd.Path, "/"), client.Local)
+	if err != nil {
+		return nil
+	}
+	policy := me.Access.Policy
+	if policy == nil || !strings.Contains(policy.May, "cdr") || strings.Contains(policy.May, "w") {
+		return nil
+	}
+	detail := "permission denied: renewing a claim needs the write permission, which the policy of " + policy.Path + " does not grant"
+	return &client.Error{Op: "claim", Problem: wire.Problem{Code: wire.NoAuth, Path: cmd.Path, Detail: detail}}
 }
 
 // settleItem removes the item if the command succeeded, and otherwise returns it to the queue or moves it to the
