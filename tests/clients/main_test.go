@@ -71,7 +71,7 @@ var installPackages = sync.OnceValue(func() error {
 		"$PYTHON" -m pip install --quiet --no-index --target site-packages dist/*.whl
 		echo '{"type": "module"}' >package.json
 		npm install --offline --no-audit --no-fund ./dist/*.tgz
-		cp "$ROOT"/tests/clients/testdata/*.{py,js,sh} .`)
+		cp "$ROOT"/tests/clients/testdata/*.{py,js,json,sh} .`)
 })
 
 // requirePackages installs the packages in project, once.

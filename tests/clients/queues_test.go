@@ -2,6 +2,9 @@ package clients
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -9,7 +12,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -23,6 +25,7 @@ import (
 	"holt/cmd/holt/processtest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
+	"holt/httpapi/wire"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tier"
@@ -36,6 +39,19 @@ func TestPythonQueues(t *testing.T) {
 func TestTypeScriptQueues(t *testing.T) {
 	t.Parallel()
 	runSuite(t, bin, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "queues.test.js")
+}
+
+// The suites of Python and TypeScript read the same vectors.
+func TestItemUIDs(t *testing.T) {
+	text, err := os.ReadFile("testdata/item_uids.json")
+	check(t, err)
+	var vectors []wire.Enqueued
+	check(t, json.Unmarshal(text, &vectors))
+	for _, v := range vectors {
+		if got := wire.ItemUID(v.ID, v.Path); got != v.UID {
+			t.Errorf("ItemUID(%d, %q) = %q, want %q", v.ID, v.Path, got, v.UID)
+		}
+	}
 }
 
 // shellRecipes returns the definitions of the manual's shell functions.
@@ -90,25 +106,30 @@ func runGoWorker() {
 			var job *recipes.Item
 			if job, err = recipes.NewQueue(s, "/jobs").Take(ctx, claimTime); err == nil {
 				time.Sleep(jobTime)
-				err = job.DoneWith(ctx, client.CreateOp(fmt.Sprintf("/results/%d-%d", job.ID, job.Token), nil, client.Making{}))
+				result := "/results/" + job.UID
+				token := fmt.Sprint(result, "/", job.Token)
+				err = job.DoneWith(ctx, client.CreateOp(result, nil, client.Making{}), client.CreateOp(token, nil, client.Making{}))
 			}
 		}
 		say(err)
 	}
 }
 
-// queueWorker is a worker process behind its own proxies, which note its writes and lose some responses.
+// queueWorker is a worker process behind its own proxies, which log it in, note its writes and lose some responses.
 type queueWorker struct {
-	name    string
-	library bool // whether it writes the result /results/ID-TOKEN
-	args    []string
+	name      string
+	library   bool // whether it writes the result /results/UID with the child TOKEN
+	anonymous bool // whether it has no login, and so lacks the permission to delete items
+	args      []string
 
 	endpoints []string
 	log       *harness.Log
 	cmd       *exec.Cmd
 	claims    atomic.Int64 // the claims that it has been told of
 	finishes  atomic.Int64
-	writes    sync.Map // has the zxid of each successful claim and finish
+	refusing  atomic.Bool  // whether its proxies respond to finishes and returns with 404
+	refusals  atomic.Int64 // the requests that a proxy has refused or a member has denied
+	writes    sync.Map     // has the zxid of each successful claim and finish
 }
 
 var (
@@ -117,6 +138,14 @@ var (
 )
 
 func (w *queueWorker) relay(out http.ResponseWriter, r *http.Request, next http.Handler) {
+	if !w.anonymous {
+		r.SetBasicAuth("worker", "secret")
+	}
+	if w.refusing.Load() && (r.URL.Path == "/v1/txn" || strings.HasPrefix(r.URL.Path, "/v1/claims/jobs/") && r.Method == http.MethodDelete) {
+		w.refusals.Add(1)
+		http.NotFound(out, r)
+		return
+	}
 	if r.Method == http.MethodGet {
 		next.ServeHTTP(out, r)
 		return
@@ -126,6 +155,9 @@ func (w *queueWorker) relay(out http.ResponseWriter, r *http.Request, next http.
 	exchange := fmt.Sprintf("%s %s %d", r.Method, r.URL.Path, res.Code)
 	if claimRequest.MatchString(exchange) || finishRequest.MatchString(exchange) {
 		w.writes.Store(res.Header().Get("Holt-Zxid"), true)
+	}
+	if res.Code == http.StatusForbidden {
+		w.refusals.Add(1)
 	}
 	if rand.N(10) == 0 {
 		panic(http.ErrAbortHandler)
@@ -190,9 +222,16 @@ func TestWorkersUnderRandomFaults(t *testing.T) {
 func runWorkers(t *testing.T, random *rand.Rand, workers []*queueWorker) {
 	cluster := bin.NewSplit(t, 3, nil).Start()
 	c := cluster.Client(0)
-	create(t, c, "/jobs", "/results")
+	create(t, c, "/results")
+	digest := sha256.Sum256([]byte("worker:secret"))
+	list := "world:anyone:cr,digest:worker:" + base64.StdEncoding.EncodeToString(digest[:]) + ":cdr"
+	_, err := c.CreateAs(t.Context(), "/jobs", nil, client.Making{ACL: list})
+	check(t, err)
+	_, err = recipes.Enqueue(t.Context(), c, "/jobs", nil, "world:anyone:r") // No worker can claim the first item.
+	check(t, err)
 	since := c.Zxid()
-	for _, w := range workers {
+	limited := &queueWorker{name: "limited", anonymous: true, args: []string{python(), "worker.py"}}
+	for _, w := range append(slices.Clip(workers), limited) {
 		for _, m := range shuffled(random, slices.Clone(cluster.Members)) {
 			p := newProxy(t, m)
 			proxies{p}.intercept(w.relay)
@@ -201,15 +240,18 @@ func runWorkers(t *testing.T, random *rand.Rand, workers []*queueWorker) {
 		w.log = harness.NewLog(t, w.name)
 		w.start(t)
 	}
-	ids := map[string]uint64{}
-	// feedUntil keeps a small backlog until a condition holds.
+	uids := map[string]string{}
+	add := client.CreateOp("/jobs/item-", fmt.Append(nil, jobTime.Seconds()), client.Making{Mode: client.PersistentSequential})
+	// feedUntil keeps a small backlog until a condition holds. The items of a batch share their ID.
 	feedUntil := func(what string, done func() bool) {
 		harness.Eventually(t, 2*time.Minute, what, func() bool {
 			q, err := c.QueueStatus(t.Context(), "/jobs", "", client.Local)
-			for ; err == nil && q.Ready < int64(len(workers)); q.Ready++ {
-				item, err := recipes.Enqueue(t.Context(), c, "/jobs", fmt.Append(nil, jobTime.Seconds()), "")
+			if err == nil && q.Ready <= int64(len(workers)) {
+				batch, err := c.Txn(t.Context(), slices.Repeat([]wire.Op{add}, 3))
 				check(t, err)
-				ids[item.Path] = item.ID
+				for _, item := range batch.Results {
+					uids[item.Path] = wire.ItemUID(batch.Zxid, item.Path)
+				}
 			}
 			return done()
 		})
@@ -238,27 +280,41 @@ func runWorkers(t *testing.T, random *rand.Rand, workers []*queueWorker) {
 			w.signal(t, syscall.SIGCONT)
 		}
 	}
+	// No later fault ends a session, which would free an item that a worker has failed to return.
+	libraries := slices.DeleteFunc(slices.Clone(order), func(w *queueWorker) bool { return !w.library })
+	for _, w := range libraries {
+		w.refusing.Store(true)
+	}
+	for _, w := range libraries {
+		const waysToEndAClaim = 3 // a finish, a return with a delay, and one without
+		feedUntil(w.name+" is refused", func() bool { return w.refusals.Load() >= waysToEndAClaim })
+		w.refusing.Store(false)
+	}
 	for _, w := range order {
 		before := w.finishes.Load()
 		feedUntil(w.name+" works again", func() bool { return w.finishes.Load() > before })
 	}
-	checkJobs(t, c, since, ids, workers)
+	feedUntil("the limited worker is denied", func() bool { return limited.refusals.Load() > 0 })
+	if n := limited.claims.Load(); n > 0 {
+		t.Fatalf("a worker that cannot finish an item claimed %d, want none", n)
+	}
+	checkJobs(t, c, since, uids, workers)
 }
 
 // checkJobs follows the events until every item has been finished, and compares them with the writes of the workers.
-func checkJobs(t *testing.T, c *client.Client, since uint64, ids map[string]uint64, workers []*queueWorker) {
+func checkJobs(t *testing.T, c *client.Client, since uint64, uids map[string]string, workers []*queueWorker) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	tokens := map[string]uint64{} // of the current claims
 	finished := map[string]int{}
-	claims, jobs := 0, len(ids)
+	claims, jobs := 0, len(uids)
 	for m, err := range c.Watch(ctx, client.WatchOptions{Paths: []string{"/jobs", "/results"}, Recursive: true, Since: &since}) {
 		check(t, err)
 		var results, want, released []string
 		for _, e := range m.Events {
 			switch item, isClaim := strings.CutSuffix(e.Path, "/taken"); {
-			case strings.HasPrefix(e.Path, "/results/"):
-				results = append(results, filepath.Base(e.Path))
+			case strings.HasPrefix(e.Path, "/results/") && e.Type == "NodeCreated":
+				results = append(results, e.Path)
 			case isClaim && e.Type == "NodeCreated":
 				tokens[item] = m.Zxid
 				claims++
@@ -267,25 +323,25 @@ func checkJobs(t *testing.T, c *client.Client, since uint64, ids map[string]uint
 			case strings.HasPrefix(item, "/jobs/item-") && e.Type == "NodeDeleted":
 				holder := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(tokens[item]) })
 				finisher := slices.IndexFunc(workers, func(w *queueWorker) bool { return w.wrote(m.Zxid) }) // It may be unknown.
-				if ids[item] == 0 || holder < 0 || !slices.Contains(released, item) || finisher >= 0 && finisher != holder {
-					t.Fatalf("%s with ID %d was finished by worker %d with %v, but last claimed by worker %d", item, ids[item], finisher, m.Events, holder)
+				if uids[item] == "" || holder < 0 || !slices.Contains(released, item) || finisher >= 0 && finisher != holder {
+					t.Fatalf("%s with UID %q was finished by worker %d with %v, but last claimed by worker %d", item, uids[item], finisher, m.Events, holder)
 				}
 				if workers[holder].library {
-					want = append(want, fmt.Sprintf("%d-%d", ids[item], tokens[item]))
+					want = append(want, "/results/"+uids[item], fmt.Sprint("/results/", uids[item], "/", tokens[item]))
 				}
 				finished[workers[holder].name]++
-				delete(ids, item)
+				delete(uids, item)
 			}
 		}
 		if !slices.Equal(results, want) {
 			t.Errorf("transaction %d has the results %v, want %v", m.Zxid, results, want)
 		}
-		if len(ids) == 0 {
+		if len(uids) == 0 {
 			break
 		}
 	}
 	t.Logf("%d jobs had %d claims and delays, and were finished by %v", jobs, claims, finished)
-	if len(ids) > 0 || claims == jobs || len(finished) < len(workers) {
-		t.Errorf("%d jobs are left; want none, some repeated attempts, and jobs for every worker", len(ids))
+	if len(uids) > 0 || claims == jobs || len(finished) < len(workers) {
+		t.Errorf("%d jobs are left; want none, some repeated attempts, and jobs for every worker", len(uids))
 	}
 }

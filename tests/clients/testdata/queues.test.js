@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { subscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -20,9 +21,33 @@ test("an item costs three requests, and polls write nothing", async () => {
   const methods = [];
   onResponse = ({ method, path }) => /keepalive|watch|readyz/.test(path) || methods.push(method);
   for (let i = 0; i < 5; i++) await client.enqueue("/cost", "sweep");
-  for (let i = 0; i < 5; i++) await client.take("/cost", (job) => job.onFinish.create(`/cost/result-${job.id}`));
+  for (let i = 0; i < 5; i++) await client.take("/cost", (job) => job.onFinish.create(`/cost/result-${job.uid}`));
   for (let i = 0; i < 3; i++) await assert.rejects(client.take("/cost", text, { timeout: 0 }), holt.WaitTimeout);
   assert.deepEqual(methods, [...Array(1 + 5 * 3 + 1).fill("POST"), "GET", "GET"]);
+});
+
+test("UIDs match the shared vectors", async (t) => {
+  const commit = t.mock.method(Object.getPrototypeOf(client.transaction()), "commit");
+  for (const { id, path, uid } of JSON.parse(readFileSync(new URL("item_uids.json", import.meta.url), "utf8"))) {
+    commit.mock.mockImplementation(async () => [{ path, stat: { czxid: id } }]);
+    assert.deepEqual(await client.enqueue("/vectors", ""), { path, id, uid });
+  }
+});
+
+test("a denied return is repeated", async () => {
+  const { path } = await client.enqueue("/denied", "sweep");
+  const allow = (perms) => {
+    const body = JSON.stringify({ acl: [{ scheme: "world", id: "anyone", perms }] });
+    return fetch(`${API}/acl${path}`, { method: "PUT", headers: { "Content-Type": "application/json" }, body });
+  };
+  const other = client.take("/keeper", text); // It keeps the session open.
+  await assert.rejects(client.take("/denied", () => allow("ra"), { backoff: 0 }), holt.NoAuth);
+  let attempts = 0;
+  onResponse = ({ method }) => method === "DELETE" && attempts++;
+  while (attempts < 2) await sleep(20);
+  await allow("cdrwa");
+  assert.equal(await client.take("/denied", text, { timeout: 60_000 }), "sweep");
+  await Promise.all([other, client.enqueue("/keeper", "")]);
 });
 
 test("a rejected result delays the item", async () => {

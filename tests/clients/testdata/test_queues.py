@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import pathlib
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -26,11 +27,39 @@ class Queues(Case):
         for _ in range(5):
             item = client.enqueue(self.path, b"\xff")
             with client.take(self.path) as job:
-                job.on_finish.create(f"{self.path}/result-{job.id}", job.data)
-            self.assertEqual(self.client.wait_for(f"{self.path}/result-{item.id}", timeout=0).data, b"\xff")
+                job.on_finish.create(f"{self.path}/result-{job.uid}", job.data)
+            self.assertEqual(self.client.wait_for(f"{self.path}/result-{item.uid}", timeout=0).data, b"\xff")
         for _ in range(3):
             self.assertRaises(holt.WaitTimeout, client.take, self.path, timeout=0)
         self.assertEqual(methods, ["POST"] * (1 + 5 * 3 + 1) + ["GET"] * 2)
+
+    def test_uids_match_the_shared_vectors(self):
+        for vector in json.loads(pathlib.Path(__file__).with_name("item_uids.json").read_bytes()):
+            self.assertEqual(holt.Enqueued(vector["path"], vector["id"]).uid, vector["uid"])
+
+    def test_a_refused_return_is_repeated(self):
+        refusing = threading.Event()
+        refused = []
+
+        def refuse(method, target, *rest):
+            if refusing.is_set() and target.startswith(("/v1/txn", "/v1/claims")):
+                refused.append(target)
+                return 404, {}, b"no route"
+            return forward(method, target, *rest)
+
+        def finish(job):
+            self.assertRaises(holt.HoltError, job.finish)
+
+        client = self.connect(self.relay(refuse))
+        self.client.enqueue(self.path, "sweep")
+        for settle in [finish, lambda job: job.fail("no broom"), holt.Job.release]:
+            job = client.take(self.path, backoff=0, timeout=60)
+            refusing.set()
+            settle(job)
+            refused.clear()
+            eventually(lambda: len(refused) >= 2)  # The background has been refused too.
+            refusing.clear()
+        eventually(lambda: self.status()["ready"] == 1)
 
     def test_a_rejected_result_delays_the_item(self):
         self.client.enqueue(self.path, "sweep")
@@ -67,18 +96,16 @@ class Queues(Case):
         self.assertEqual([run_holt("queue", "take", failed) for _ in range(2)], ["bad", "abandoned"])
 
     def test_an_abandoned_claim_is_returned(self):
-        dropping = threading.Event()
-        dropping.set()
+        unknown = (504, {"Holt-Zxid": "0", "Retry-After": "3600"}, b'{"code":"outcome_unknown"}')
+        refusals = [unknown, (403, {"Holt-Zxid": "0"}, b'{"code":"no_auth"}')]
 
         def drop(method, target, *rest):
             response = forward(method, target, *rest)
-            refusal = (504, {"Holt-Zxid": "0", "Retry-After": "3600"}, b'{"code":"outcome_unknown"}')
-            return refusal if dropping.is_set() and "/claims" in target else response
+            return refusals.pop(0) if refusals and "/claims" in target else response
 
         for data in "ab":
             self.client.enqueue(self.path, data)
         self.assertRaises(holt.Unavailable, self.connect(self.relay(drop)).take, self.path, timeout=0)
-        dropping.clear()
         eventually(lambda: self.status()["ready"] == 2)
         self.assertEqual([item["attempt"] for item in self.status()["items"]], [1, 0])
 

@@ -7,6 +7,6 @@ import { Client } from "holt-client";
 const client = new Client({ timeout: 5000, sessionTimeout: 3000 });
 async function work(job) {
   await sleep(300);
-  job.onFinish.create(`/results/${job.id}-${job.token}`);
+  job.onFinish.create(`/results/${job.uid}`).create(`/results/${job.uid}/${job.token}`);
 }
 for (;;) await client.take("/jobs", work).catch((error) => console.error(error.message));

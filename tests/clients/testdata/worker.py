@@ -10,6 +10,7 @@ while True:
     try:
         with client.take("/jobs") as job:
             time.sleep(0.3)
-            job.on_finish.create(f"/results/{job.id}-{job.token}")
+            job.on_finish.create(f"/results/{job.uid}").create(f"/results/{job.uid}/{job.token}")
     except holt.HoltError:
         traceback.print_exc(0)
+        time.sleep(0.3)

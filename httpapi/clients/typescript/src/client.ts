@@ -4,7 +4,7 @@ import type { DocumentOptions } from "./documents.js";
 import { type Data, toBytes } from "./encoding.js";
 import { Endpoints } from "./endpoints.js";
 import { Closed, HoltError, SessionExpired, Unavailable } from "./errors.js";
-import { type Enqueued, type Job, queuePath, type TakeOptions, Worker } from "./jobs.js";
+import { type Enqueued, identify, type Job, queuePath, type TakeOptions, Worker } from "./jobs.js";
 import { Lease } from "./lease.js";
 import { Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
 import { groupMembers, type Leader, leaders, Live, parsedDocuments, parsedValues, type Parser } from "./live.js";
@@ -136,7 +136,7 @@ export class Client extends Znodes implements AsyncDisposable {
   async enqueue(queue: string, data: Data, options: AclOptions & WriteOptions = {}): Promise<Enqueued> {
     const create = { sequential: true, parents: true, acl: options.acl };
     const [{ path, stat }] = (await this.transaction().create(`${queuePath(queue)}/item-`, data, create).commit(options)) as [Znode];
-    return { path, id: stat.czxid };
+    return identify(path, stat.czxid);
   }
 
   /**
