@@ -204,3 +204,21 @@ func TestShellRecipesFailSafely(t *testing.T) {
 		s.run(url, "follow / echo 2>&1 | grep 'a proxy removes ETags'")
 	}
 }
+
+// The loop would otherwise renew the session, and keep its locks, for ever.
+func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	steps := tour.Steps(readFile(t, "docs/tutorial.md"))
+	i := slices.IndexFunc(steps, func(step tour.Step) bool { return strings.HasSuffix(step.Command, "& worker=$!") })
+	if i < 0 {
+		t.Fatal("the tutorial has no keepalive loop")
+	}
+	s := newRecipeShell(t)
+	script := strings.Replace(steps[i].Command, "timeout=10s", "timeout=3s", 1) + "\necho $S; exit 1"
+	if err := os.WriteFile(filepath.Join(s.dir, "worker"), []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m := bin.NewMember(t, "a").Start().Ready()
+	s.run(m.URL, `S=$(sh worker); while request "$H/sessions/${S:?}"; do sleep 0.2; done; [ "$error" = session_expired ]`)
+}
