@@ -3,7 +3,6 @@ package main
 import (
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -90,9 +89,9 @@ func TestProgramsInheritTheMemberAndTheNeedForASync(t *testing.T) {
 	} {
 		args := append(strings.Fields(strings.Replace(c.args, " /", " --endpoints "+bad.URL+","+good+" /", 1)), report)
 		p := startVerb(t, s, false, args...)
-		if status, _ := p.Exit(); status != 0 {
-			t.Errorf("%s: exit status %d, want 0", c.args, status)
+		want := "<" + c.want + " " + good + "," + bad.URL + ">"
+		if status, _ := p.Exit(); status != 0 || !strings.Contains(p.Output(), want) {
+			t.Errorf("%s: exit status %d with the output %q, want %q", c.args, status, p.Output(), want)
 		}
-		p.Await(regexp.QuoteMeta("<" + c.want + " " + good + "," + bad.URL + ">"))
 	}
 }

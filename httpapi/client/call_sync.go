@@ -138,9 +138,8 @@ func (c *Client) chooseMember(ctx context.Context) (confirmed, unsupported bool)
 				return r.err == nil, r.err != nil
 			}
 			failed++
-			if r.err.retryElsewhere {
-				unsupported = false
-			} else {
+			unsupported = unsupported && !r.err.retryElsewhere
+			if !r.err.retryElsewhere || r.err.Code() == Throttled {
 				total = len(all) // Another connection would get the same response.
 			}
 			if r.err.fromMember() && (best == nil || r.err.Problem.Zxid > best.Problem.Zxid) {

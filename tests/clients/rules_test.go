@@ -152,7 +152,7 @@ func writeMovesOnWithItsKey(d *driver, _ *harness.Member, path string) {
 	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		mu.Lock()
 		defer mu.Unlock()
-		if r.Method != http.MethodPost {
+		if r.Method != http.MethodPost || r.URL.Path == "/v1/sync" {
 			next.ServeHTTP(w, r)
 			return
 		}
