@@ -98,10 +98,15 @@ func (req *request) checkQuery() error {
 		case slices.Contains(req.endpoint.params, name):
 			req.query.names = append(req.query.names, name)
 			req.query.values = append(req.query.values, value)
+		case name == "stream" && req.endpoint.streams:
+			// r3labs/sse adds this parameter to every subscription, and silently retries after an error.
 		default:
 			known := "this route has no parameters"
 			if len(req.endpoint.params) > 0 {
 				known = "this route accepts: " + strings.Join(req.endpoint.params, " ")
+			}
+			if req.isRead() {
+				known += routeAdvice
 			}
 			return badArguments("unknown parameter " + quoted(name) + "; " + known)
 		}

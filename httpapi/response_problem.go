@@ -258,6 +258,7 @@ func (req *request) fail(err error) {
 		p.Detail = "the request may or may not have been applied" // The failure can follow the commit.
 	}
 	req.explainKill(p)
+	req.suggestRoutes(p)
 	if !p.hasZxid {
 		p.Zxid = uint64(req.api.cfg.Cluster.Status().Zxid)
 	}
