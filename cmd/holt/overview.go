@@ -66,6 +66,20 @@ var synonyms = map[string]string{
 	"user": "users auth", "policy": "role policies", "doctor": "diagnose debug",
 }
 
+// zkCliFlags maps a subcommand and a flag of zkCli.sh that it lacks to the equivalent command.
+var zkCliFlags = map[string]string{
+	"create -c": "create --mode container PATH",
+	"create -t": "create --ttl 10s PATH",
+	"delete -v": "rm --version N PATH",
+	"rm -v":     "rm --version N PATH",
+	"get -s":    "stat PATH",
+	"set -s":    "set --json PATH DATA",
+	"ls -s":     "ls -l PATH",
+	"get -w":    "watch PATH",
+	"stat -w":   "watch PATH",
+	"ls -w":     "watch --events children PATH",
+}
+
 // workingForm returns advice for a command line that failed to parse because it follows the habits of another tool, or "".
 func workingForm(args []string) string {
 	hasFlag := func(names ...string) bool {
@@ -94,6 +108,13 @@ func withSuggestion(err error, program *kong.Application, args []string) error {
 		return cli.Usagef("%s", advice)
 	}
 	word := args[0]
+	if rest, ok := strings.CutPrefix(err.Error(), "unknown flag "); ok && !strings.HasPrefix(rest, "--") {
+		flag, _, _ := strings.Cut(rest, ", did you mean") // To kong, every short flag resembles every other.
+		if form := zkCliFlags[word+" "+flag]; form != "" {
+			return cli.Usagef("unknown flag %s; for the effect that it has in zkCli.sh, use 'holt %s'", flag, form)
+		}
+		return cli.Usagef("unknown flag %s", flag)
+	}
 	if word == "apply" && strings.HasPrefix(err.Error(), "expected ") { // kong has no type for a missing argument.
 		return fmt.Errorf("%w; %s", err, applyForm)
 	}

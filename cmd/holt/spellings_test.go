@@ -76,6 +76,21 @@ func TestUnknownCommandsGetASuggestion(t *testing.T) {
 	})
 }
 
+func TestFlagsOfZkCliWorkOrNameTheirEquivalent(t *testing.T) {
+	tryAll(t, []verbCase{
+		{args: "create -s /app/task- x", out: `/app/task-\d{10}\n`},
+		{args: "create -e --ttl 1s /app/z", exit: cli.ExitUsage, err: "--ttl applies only to"},
+		{args: "set -v 0 /app/x new", at: "/app/x=new"},
+		{args: "set -v 7 /app/x new", exit: 4, err: "version"},
+		{args: "create -c /app/z", exit: cli.ExitUsage, err: "'holt create --mode container PATH'"},
+		{args: "create -s -t 1000 /app/z", exit: cli.ExitUsage, err: "'holt create --ttl 10s PATH'"},
+		{args: "delete -v 0 /app/x", exit: cli.ExitUsage, err: "'holt rm --version N PATH'"},
+		{args: "get -w /app", exit: cli.ExitUsage, err: "'holt watch PATH'"},
+		{args: "ls /app -s", exit: cli.ExitUsage, err: "'holt ls -l PATH'"},
+		{args: "get -x /app", exit: cli.ExitUsage, err: "unknown flag -x; put -- before"},
+	})
+}
+
 func TestFirstHelpScreenIsShort(t *testing.T) {
 	overview := helpText(t, "--help")
 	if lines := strings.Split(overview, "\n"); len(lines) > 20 || !strings.Contains(lines[4], " serve ") {

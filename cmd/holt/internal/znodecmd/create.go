@@ -18,8 +18,8 @@ type Create struct {
 	cli.KeyFlags
 	Path           string         `arg:"" help:"The znode to create. With --sequential, the prefix of its path, such as /queue/job-." completes:"znode"`
 	Data           string         `arg:"" optional:"" empty:"ok" help:"The data (default: empty). Use - for standard input, @FILE for a file, and @@x for the text @x."`
-	Sequential     bool           `help:"Append an increasing sequence number to the path."`
-	Ephemeral      bool           `xor:"mode" help:"Delete the znode when the session ends. Without --session, holt opens a session and keeps running."`
+	Sequential     bool           `short:"s" help:"Append an increasing sequence number to the path."`
+	Ephemeral      bool           `short:"e" xor:"mode" help:"Delete the znode when the session ends. Without --session, holt opens a session and keeps running."`
 	Mode           client.Mode    `xor:"mode" placeholder:"MODE" help:"One of persistent (the default), container (deleted some time after its last child is deleted) and persistent_with_ttl (see --ttl)."`
 	TTL            *time.Duration `name:"ttl" placeholder:"TIME" help:"Delete the znode when its data has not been set for this long and it has no children. Implies --mode persistent_with_ttl."`
 	Parents        bool           `help:"Create missing parents as persistent znodes."`

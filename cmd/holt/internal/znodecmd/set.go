@@ -17,7 +17,7 @@ type Set struct {
 	cli.KeyFlags
 	Path     string      `arg:"" help:"The znode to write." completes:"znode"`
 	Data     string      `arg:"" empty:"ok" help:"The data. Use - for standard input, @FILE for a file, and @@x for the text @x."`
-	Version  *int64      `xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
+	Version  *int64      `short:"v" xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
 	Tag      string      `xor:"when" placeholder:"T" help:"Write only if the znode has this ETag, as printed by holt stat. Unlike a version, an ETag also changes when the znode is deleted and recreated."`
 	Create   bool        `xor:"when" help:"Write only if the znode does not exist."`
 	Existing bool        `xor:"when" help:"Write only if the znode exists."`
