@@ -13,7 +13,12 @@ type Mode = "persistent" | "persistent_sequential" | "ephemeral" | "ephemeral_se
   "persistent_with_ttl" | "persistent_sequential_with_ttl"
 
 /** A znode as returned by GET ?format=json, by a listing with include=stat, or in a line of a subtree export. */
-interface Znode { path: string; name?: string; stat: Stat; mode: Mode; ttl_ms: number; data?: string; encoding?: "utf8" | "base64" }
+interface Znode { path: string; name?: string; stat: Stat; mode: Mode; ttl_ms: number; data?: string; encoding?: "utf8" | "base64"; type?: string }
+
+/** Data with the type that the server reports for it, or else with the stat of an export. */
+interface Value extends EncodedData { type?: string; stat?: Stat; erased?: boolean }
+/** The types before and after an edit. record is the field type of the op, if a plain write would give another result. */
+interface TypeChange { from: string; to: string; record?: string }
 
 /** The server's description of itself, from /ui/config.json. */
 interface Config { member: string; version: string; banner: string; banner_colour: string; read_only: boolean }
@@ -196,7 +201,7 @@ type Acl = { scheme: string; id: string; perms: string }[]
 interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; stat?: Stat; data: string; encoding: "utf8" | "base64"; acl?: Acl }
 /** The effect of an import on one znode. "conflict" means that a different znode exists and is kept. */
 type ImportOutcome = "new" | "changed" | "same" | "conflict" | "skipped"
-interface ImportPreview { path: string; kind: ImportOutcome; why: string; acl?: "missing" | "replaced" }
+interface ImportPreview { path: string; kind: ImportOutcome; why: string; old?: Value; next?: Value; acl?: "missing" | "replaced" }
 /** The progress of an import. */
 interface ImportCounts { made: number; changed: number; same: number; kept: number; skipped: number; [more: string]: number }
 /** A znode to be deleted, with the number of its descendants and the size of the subtree's data. */
@@ -237,9 +242,9 @@ interface QueueStatus { ready: number; running: number; delayed: number; held: n
 
 interface EncodedData { data?: string; encoding?: "utf8" | "base64" }
 /** A row of /v1/history. The data and the ACL are those after the change, and are present only on request. */
-interface HistoryChange extends EncodedData {
+interface HistoryChange extends Value {
   zxid: number; time: number; path: string; op: "create" | "set" | "set_acl" | "delete" | "erase"; version: number
-  user: string; address: string; unverified?: boolean; erased?: boolean; acl?: Acl
+  user: string; address: string; unverified?: boolean; acl?: Acl
 }
 interface HistoryPage { since: { zxid: number; time: number }; changes: HistoryChange[]; next: string }
 /** The response of /v1/revert. */

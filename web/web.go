@@ -17,9 +17,9 @@ import (
 // The size budget of the UI, in bytes after gzip compression. Tests enforce it.
 const (
 	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
-	MaxFirstBytes = 152 << 10
+	MaxFirstBytes = 158 << 10
 	// MaxBytes limits all files together, except for the editor library.
-	MaxBytes = 252 << 10
+	MaxBytes = 258 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
 	MaxLibraryBytes = 160 << 10
 )

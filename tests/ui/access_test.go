@@ -184,7 +184,7 @@ func TestATeamMemberInAClosedCluster(t *testing.T) {
 	d.See("This token is wrong, has expired or was revoked.")
 	d.Fill("Token", issued.Token)
 	p.Press("Enter")
-	p.See("Signed in as ann.", "Policies allow you to read these subtrees: /teams/pay", "Live")
+	p.See("Signed in as ann.", "Your subtrees /teams/pay", "Live")
 	p.DoubleClick("treeitem", "teams no access")
 	p.Find("treeitem", "pay")
 	p.AxeInBoth("a closed cluster")

@@ -3,6 +3,7 @@ package ui
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -25,7 +26,8 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 			return fmt.Sprint(c.Path, "?fencing_token=", c.Token)
 		}
 		p := s.open("/app", o)
-		p.See("Queue: 3 ready, 0 running, 0 delayed.")
+		awaitTable(p, "greeting hello", "jobs Queue: 3 ready, 0 running, 0 delayed.")
+		p.Click("button", "Children of /app/jobs")
 		s.send("DELETE", "/v1/claims"+claim("web-1"), "")
 		running := claim("<b>web-2")
 		s.send("DELETE", "/v1/claims"+claim("web-3")+"&delay=1h", "exit status 3")
@@ -47,4 +49,26 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 			p.Until("the last item has a state", `/job 49\s*Ready/.test(document.querySelector(".children").textContent)`)
 		}
 	})
+}
+
+func TestTheOutlineStaysStillBesideAnApplication(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/zone", "a value that is long enough to need most of its column")
+	s.put("/app/leader/"+strings.Repeat("0123456789abcdef", 4), "web-1")
+	s.startApplication()
+	p := s.open("/app", Options{})
+	p.See("jobs Queue:", "Live")
+	p.Find("link", "lock")
+	Eval[bool](p, `window.positions = new Set(), setInterval(() => positions.add(document.querySelector(".children tbody").lastChild.offsetTop), 20), true`)
+	for range 4 {
+		s.awaitJob()
+	}
+	if positions := Eval[[]int](p, "[...positions]"); len(positions) != 1 {
+		t.Errorf("the last row was at the positions %v, want one", positions)
+	}
+	if widths := Eval[[]int](p, `[...document.querySelector(".children tbody tr").children].map((e) => e.offsetWidth)`); widths[0] > widths[1] {
+		t.Errorf("the names have %d px, and the values only %d px", widths[0], widths[1])
+	}
+	looksRight(p, "an outline beside an application")
 }

@@ -1,8 +1,11 @@
 package ui
 
 import (
+	"encoding/json"
 	"testing"
 
+	"holt/raftfsm/znode"
+	"holt/sessions/document"
 	"holt/tests/tier"
 )
 
@@ -32,7 +35,8 @@ func TestCopiesKeepTypes(t *testing.T) {
 	choose(p, "dialog", "c.ndjson", exported)
 	d.See("3 new", "1 conflicting")
 	d.Click("checkbox", "Replace data")
-	d.See("1 changed")
+	d.Click("button", "1 changed")
+	d.See("1 changed", "/app/c/pin 1234 number → 1234 string")
 	d.Click("button", "Import")
 	p.See("3 created, 1 changed")
 	s.wantDocument("/app/c", typedDocument)
@@ -86,5 +90,78 @@ func TestAComparisonCopiesATypeAndUndoesThat(t *testing.T) {
 	p.See("Undone.")
 	s.wantDocument("/b", `{"pin":1234}`)
 	p.Go(s.URL + "/ui/#/tree/b/pin?tab=history")
-	p.See("Its type changes from string to inferred.")
+	p.See("Its type changes from string to number.")
+}
+
+func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.send("PUT", "/v1/documents/app/a?values=typed", `{"admins":{},"blank":"","debug":true,"none":null,"pin":"1234","ratio":3}`)
+	p := s.open("/app", Options{})
+	awaitTable(p, "a", "admins {}", "blank empty string", "debug true", "none null", `pin "1234"`, "ratio 3")
+	edit := func(key, text, outcome string) {
+		t.Helper()
+		typeValue(p, "/app/a/"+key, text)
+		p.Press("Enter")
+		p.See(outcome)
+	}
+	edit("pin", "9999", `pin "9999"`)
+	edit("ratio", "2.50", "/app/a/ratio saved.")
+	edit("blank", "5", "this changes the type from string to number.")
+	looksRight(p, "a change of the type")
+	p.Click("button", "Save as a string")
+	p.See(`blank "5"`)
+	edit("debug", "off", "this changes the type from boolean to string.")
+	p.Press("Escape")
+	edit("none", "7", "this changes the type from null to number.")
+	p.Press("Enter")
+	p.Focused("button", "Value of /app/a/none: 7")
+	s.wantDocument("/app/a", `{"admins":{},"blank":"5","debug":true,"none":7,"pin":"9999","ratio":2.50}`)
+	p.Press("Control+z")
+	p.See("none null")
+
+	p.Click("tab", "History")
+	p.See("/app/a/none 7 number → null", "/app/a/ratio 3 number → 2.50 number")
+	looksRight(p, "the values in the history")
+	p.Click("button", "Undo this change, zxid "+s.mzxid("/app/a/pin"))
+	p.Within("dialog", "Undo a transaction").See("/app/a/pin 9999 string → 1234 string")
+	looksRight(p, "the values of an undo")
+
+	p.Go(s.URL + "/ui/#/tree/app/a/pin")
+	p.Press("Escape")
+	p.See("Type: string.", `"9999"`)
+	p.Go(s.URL + "/ui/#/tree/app/a/debug")
+	p.See("Type: boolean.")
+	p.Click("button", "Edit")
+	p.Fill("Data of /app/a/debug", "off")
+	p.Press("Control+s")
+	p.Within("dialog", "Save changes?").See("this changes the type from boolean to string.", "Save anyway")
+}
+
+func TestThePageReadsTypesAsTheServerDoes(t *testing.T) {
+	t.Parallel()
+	texts := []string{
+		"", "x", "true", "True", "tRUE", "off", "null", "0", "-0", "-0.5", "5", "5 ", "5\n", "010", "3.0", "1.10", "0.0001", "0.00001", "1e3", "1e999",
+		"+1", ".5", "5.", "0x1F", "-0b11", "1_000", "3,5", "123456789012345", "1234567890123456", "9007199254740993", "0.1234567890123456789",
+		"[]", " [1, true]", "[1.50]", `["1.50\"2.0"]`, "[9007199254740993]", "[null]", `[{"a":1e3}]`, "[1", "{}",
+	}
+	var values []map[string]any
+	var want []string
+	for _, text := range texts {
+		for recorded := znode.NoType; recorded < znode.InferredType; recorded++ {
+			values = append(values, map[string]any{"data": text, "stat": map[string]string{"type": recorded.String()}})
+			want = append(want, document.TypeOf(text, recorded).String())
+		}
+	}
+	encoded, err := json.Marshal(values)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := chromium.Open(t, serve(t, nil).URL+"/ui/", Options{})
+	got := Eval[[]string](p, `import(new URL("connection/types.js", document.baseURI)).then((m) => `+string(encoded)+`.map(m.typeOf))`)
+	for i, value := range values {
+		if got[i] != want[i] {
+			t.Errorf("typeOf(%q) = %s, want %s", value, got[i], want[i])
+		}
+	}
 }

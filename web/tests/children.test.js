@@ -3,6 +3,7 @@ import assert from "node:assert/strict"
 import { MAX_VALUE_BYTES, previewText } from "../static/widgets/data/preview.js"
 import { base, parent } from "../static/connection/path.js"
 import { Descendants, MAX_CHILDREN, MAX_DESCENDANTS, MAX_SUBTREE_BYTES, readSmallSubtree } from "../static/tree/znode/children.js"
+import { nameColumnLength } from "../static/tree/znode/outline.js"
 import { page, refused, told } from "./fake-app.js"
 
 /** Serves a tree to the descendants of a path. Names that end in ! are unreadable. A recursive stream reports the path of a
@@ -89,6 +90,7 @@ test("a change, a create and a delete cost the same in a small and a large outli
   const costs = []
   for (const n of [20, 900]) {
     const s = serve(t, "/d", { ...many("/d/all/k", n), "/d/all/hidden!": "" })
+    s.d.choices.set("/d/all", true)
     await s.update()
     s.put("/d/all/k0000000001", "changed")
     s.put("/d/all/added", "new")
@@ -101,6 +103,7 @@ test("a change, a create and a delete cost the same in a small and a large outli
 
 test("a growing queue is paged, and leaves the rest unfolded", async (t) => {
   const s = serve(t, "/d", { "/d/db/port": "1", "/d/jobs/item-0000000000/taken": "" })
+  s.d.choices.set("/d/jobs", true)
   assert.deepEqual(await s.update(), ["/d/db=", "/d/db/port=1", "/d/jobs=", "/d/jobs/item-0000000000="])
   for (const path in many("/d/jobs/item-", 2 * MAX_DESCENDANTS)) s.put(path, "job")
   assert.equal((await s.update()).length, 3 + MAX_CHILDREN)
@@ -141,4 +144,26 @@ test("the download of a large subtree is abandoned at the first line that reveal
     assert.equal(await readSmallSubtree(app.api, "/d"), null)
     assert.ok(cancelled)
   }
+})
+
+test("a nested queue stays folded while its items come and go", async (t) => {
+  const s = serve(t, "/d", { "/d/jobs": "", "/d/tasks/task-0000000007": "x", "/d/z": "1" })
+  const rows = ["/d/jobs=", "/d/tasks=", "/d/z=1"]
+  assert.deepEqual(await s.update(), rows)
+  s.put("/d/jobs/item-0000000000", "first")
+  assert.deepEqual(await s.update(), rows)
+  s.remove("/d/jobs/item-0000000000")
+  assert.deepEqual(await s.update(), rows)
+  s.put("/d/jobs/item-0000000001", "second")
+  assert.deepEqual(await s.update(), rows)
+  s.d.choices.set("/d/jobs", true)
+  assert.deepEqual(await s.update(), rows.toSpliced(1, 0, "/d/jobs/item-0000000001=second"))
+})
+
+test("only a majority of long names widens their column", () => {
+  assert.equal(nameColumnLength([]), 0)
+  assert.equal(nameColumnLength([4, 20, 6]), 20)
+  assert.equal(nameColumnLength([4, 62, 6]), 32)
+  assert.equal(nameColumnLength([6, 62]), 32)
+  assert.equal(nameColumnLength([62, 70, 6]), 70)
 })

@@ -1,10 +1,11 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { EventLog, LOG_MAX, ndjson } from "../static/events/events.js"
+import { settle, withPolicies } from "./fake-app.js"
 
 /** A live stream that says what it is told to. */
-function stream() {
-  const s = /** @type {any} */ ({ api: { epoch: 0 }, state: { zxid: 7 }, wanted: {}, subscribe: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
+function stream(api = withPolicies({})) {
+  const s = /** @type {any} */ ({ api, state: { zxid: 7 }, wanted: {}, subscribe: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
   return s
 }
 const event = (/** @type {string} */ path, type = "NodeCreated") => ({ type, path })
@@ -57,4 +58,25 @@ test("an export is a JSON object a line", () => {
   const out = ndjson([{ n: 1, seen: 0, zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { n: 2, seen: 1, zxid: 3, note: "lost" }])
   assert.deepEqual(out.trimEnd().split("\n").map((l) => JSON.parse(l)), [
     { seen: "1970-01-01T00:00:00.000Z", zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
+})
+
+test("the readable subtrees below a closed path are followed, and change with the login", async () => {
+  const policies = { "/": "", "/shop": "r", "/teams/pay": "r", "/other": "" }
+  const live = stream(withPolicies(policies))
+  const log = new EventLog(live)
+  log.follow("/")
+  await settle()
+  assert.deepEqual(live.wanted.events, { paths: ["/", "/shop", "/teams/pay"], recursive: true, since: 7 })
+  assert.match(log.describe(), /^Following \/shop, \/teams\/pay and below/)
+  live.say({ kind: "events", zxid: 8, events: [event("/shop/a")] })
+
+  Object.assign(policies, { "/shop": "", "/teams/pay": "", "/other": "r" })
+  live.say({ kind: "reset", zxid: 9, reason: "login" })
+  await settle()
+  assert.deepEqual(live.wanted.events, { paths: ["/", "/other"], recursive: true, since: 9 })
+  assert.deepEqual(log.lines, [])
+
+  log.follow("/shop")
+  await settle()
+  assert.equal(log.describe(), "There is nothing that you may read at or below /shop.")
 })

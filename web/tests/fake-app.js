@@ -1,6 +1,7 @@
 // A minimal fake DOM for testing the dialogs and the editor, and a fake app whose requests the test handles.
 
 import { Api } from "../static/connection/api.js"
+import { isBelow, parent } from "../static/connection/path.js"
 import "./polyfills.js"
 
 class Element {
@@ -124,4 +125,17 @@ export function gate() {
   let open = () => {}
   const held = new Promise((done) => { open = done })
   return { held, open }
+}
+
+/** Creates an API client that knows only policies. It takes the caller's permissions by the path of each policy. */
+export function withPolicies(policies) {
+  const within = (top) => Object.keys(policies).filter((path) => isBelow(path, top)).map((path) => ({ path, may: policies[path] }))
+  const may = (path) => policies[path] ?? (path === "/" ? "cdrwa" : may(parent(path)))
+  return {
+    epoch: 0,
+    zxid: 7,
+    url: (_, path) => path,
+    request: async (_, top) => ({ json: async () => ({ policies: within(top).filter((p) => p.may), left_out: within(top).filter((p) => !p.may).length }) }),
+    get: async (_, __, { query }) => ({ access: { may: may(query.path) } }),
+  }
 }

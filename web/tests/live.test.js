@@ -96,7 +96,7 @@ test("a recursive wish hears of all below it; others hear of children by those w
   live.subscribe("store", { paths: ["/d", "/log/x"], since: 0 })
   live.subscribe("log", { paths: ["/log"], recursive: true, since: 0 })
   await server.advance(200)
-  assert.equal(server.urls[0], "/v1/watch?skip_unreadable=true&path=/d&path=/log&recursive=true&since=0")
+  assert.equal(server.urls[0], "/v1/watch?skip_unreadable=true&path=/log&path=/d&path=/log/x&recursive=true&since=0")
   server.last.open(0)
   server.last.message(1, { type: "NodeCreated", path: "/d/x" }, changed("/d/x"), { type: "NodeCreated", path: "/d/x/y" }, changed("/log/x/y"), changed("/logs"))
   await settle()

@@ -70,7 +70,7 @@ test("a load is foretold", () => {
   assert.deepEqual(kinds(false), want("conflict"))
   assert.deepEqual(kinds(true), want("changed"))
   const [last] = previewImport(file, pathMapper("/f", "/t"), there, false).slice(-1)
-  assert.equal(last.why, "2 bytes")
+  assert.deepEqual([last.old, last.next.data.length > 0], [undefined, true])
   // The root is what it is, whatever kind the first line of a file has.
   assert.equal(previewImport([line("/f", "", { mode: "container" })], pathMapper("/f", "/"), [line("/")], false)[0].kind, "same")
 })

@@ -9,6 +9,7 @@ import { filterBar, searchInput } from "../widgets/layout.js"
 import { visible, visiblePath } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { count, plural } from "../widgets/format.js"
+import { LISTED_CHANGES, planList, planRow, valueChange, valueReader } from "../tree/actions/value-change.js"
 import { absolutePath } from "./tree-diff.js"
 
 const PAGE = 200 // rows added at a time
@@ -114,6 +115,22 @@ export function differenceList(app, c, onChange, compareAgain) {
     return all
   }
 
+  /** Lists the old and new values of a copy. @param {Difference[]} differences @param {SideName} to */
+  function copyPlan(differences, to) {
+    const later = valueReader()
+    /** @param {Difference} d */
+    async function readValues(d) {
+      const [[old], [next]] = await Promise.all([to, other(to)].map((side) => c.lines(side, d, true, signal)))
+      const others = d.what.filter((what) => what !== "data").map((what) => attributeLabels[what] || what)
+      return [valueChange(old, next), others.length > 0 && h("small", null, ` differs in: ${others.join(", ")}`)]
+    }
+    const rows = differences.slice(0, LISTED_CHANGES).map((d, i) => {
+      const [action, label] = !d[to] ? ["add", "Add"] : d[other(to)] ? ["change", "Change"] : ["remove", "Remove"]
+      return planRow(action, label, absolutePath(c.sides[to].root, d.at), later(() => readValues(d), i))
+    })
+    return planList(rows, differences.length > rows.length && h("li", null, `and ${count(differences.length - rows.length)} more`))
+  }
+
   /** Copies all listed differences after showing a summary for confirmation. @param {SideName} to */
   function copyAll(to) {
     const all = listed(), why = all.map((d) => copyObstacle(c, d, to)), ds = all.filter((_, i) => !why[i]), skipped = all.length - ds.length
@@ -122,6 +139,7 @@ export function differenceList(app, c, onChange, compareAgain) {
     const ephemerals = n((d) => !d[to] && d[other(to)]?.mode === "ephemeral")
     openDialog({ title: `Copy all listed differences to ${to.toUpperCase()}`, buttons: ds.length ? [{ label: gone ? "Copy and delete" : "Copy", kind: gone ? "danger" : "main", run }] : [],
       body: [h("p", null, "In ", pathText(c.sides[to].root), ds.length ? ":" : " nothing would change."), h("ul", null, effects.map(([k, what]) => k > 0 && h("li", null, `${plural(k, "znode")} ${what}`))),
+        ds.length > 0 && copyPlan(ds.flatMap((d) => c.subtree(d)).filter((d) => d[to] || d[other(to)]?.mode !== "ephemeral"), to),
         ephemerals > 0 && h("p", { class: "notice" }, `${plural(ephemerals, "ephemeral")} will not be copied, because ephemerals belong to their sessions.`), skipped > 0 && h("p", { class: "notice" }, `${plural(skipped, "difference")} will be skipped. ${[...new Set(why.filter(Boolean))].join(" ")}`)] })
     async function run() {
       try {

@@ -7,6 +7,7 @@ import { differenceList } from "./compare-list.js"
 import { field, fill, uniqueId, h } from "../widgets/dom.js"
 import { join, extractPath, pathError, parent } from "../connection/path.js"
 import { problemBox, errorMessage } from "../connection/problems.js"
+import { completions } from "../connection/readable.js"
 import { page } from "../widgets/layout.js"
 import { link } from "../shell/route.js"
 import { count, plural } from "../widgets/format.js"
@@ -32,8 +33,9 @@ function pathInput(app, onInput) {
     const dir = parent(e.value), text = e.value
     if (pathError(text.replace(/(.)\/$/, "$1"))) return
     latest = text
-    const { children } = await app.api.get("/v1/children", dir, { query: { prefix: text === "/" ? "" : text.slice(text.lastIndexOf("/") + 1), limit: MAX_SUGGESTIONS } }).catch(() => ({ children: [] }))
-    if (latest === text) fill(list, children.map((/** @type {string} */ name) => h("option", { value: join(dir, name) })))
+    const prefix = text.slice(text.lastIndexOf("/") + 1)
+    const { children } = await completions(app.api, dir, { prefix, limit: MAX_SUGGESTIONS }).catch(() => ({ children: [] }))
+    if (latest === text) fill(list, children.map(({ name }) => h("option", { value: join(dir, name) })))
   })
   return { e, list }
 }
@@ -106,7 +108,7 @@ export function compareView(app, address) {
     const n = c.counts, differ = n.added + n.removed + n.changed
     status.textContent = !c.complete ? `Stopped. Only ${plural(total(c), "znode")} were compared.` : differ ? "" : `No differences in ${plural(n.same, "znode")}.`
     fill(notices, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unreadable > 0 && h("p", { class: "notice" }, `You have no permission to read ${plural(c.unreadable, "znode")} or any descendants. Znodes listed on one side only may exist on both.`),
-      differ > 0 && c.lacksAcls && h("p", { class: "notice" }, "The file does not contain ACLs. Everyone will be able to read and change znodes that you create from it."),
+      differ > 0 && c.lacksAcls && h("p", { class: "notice" }, "The file does not contain ACLs. Everyone will be able to read and change znodes that you create from it, unless a policy covers them."),
       differ > MAX_DIFFERENCES && h("p", { class: "notice" }, `The first ${count(MAX_DIFFERENCES)} differences are listed. Compare a part of the trees to see the others.`),
       c.complete && c.isStale() && h("p", { class: "notice row" }, "The znodes changed since they were compared.", button("Compare again", compare)))
   }

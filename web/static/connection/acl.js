@@ -27,7 +27,7 @@ export function sameAcl(a, b) {
 export function aclForRecreate(acl) {
   if (acl && !isMasked(acl)) return isOpen(acl) ? undefined : acl
   const reason = acl ? "you had no admin permission on it" : "it could not be read in time"
-  return confirm(`The ACL of the deleted znode cannot be restored, because ${reason}. Everyone will be able to read and change the new znode.\n\nCreate it anyway?`) ? undefined : null
+  return confirm(`The ACL of the deleted znode cannot be restored, because ${reason}. Everyone will be able to read and change the new znode, unless a policy covers it.\n\nCreate it anyway?`) ? undefined : null
 }
 
 /** Finds what the server withheld from a subtree that is passed to add() line by line: znodes that the caller may not

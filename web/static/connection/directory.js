@@ -27,6 +27,7 @@ export class Dir {
     this.status = /** @type {Directory["status"]} */ ("loading")
     this.problem = /** @type {unknown} */ (null)
     this.denied = false // whether the caller may not list the children, so that only those on the way to readable subtrees are known
+    this.subtrees = /** @type {string[]} */ ([]) // the paths of those children, including the ones that do not exist yet
     this.count = 0
     this.reportedCount = 0 // the count last reported to listeners
     this.zxid = -1 // the zxid of the latest read, or -1 if the cache is invalid
@@ -263,6 +264,10 @@ export class Dir {
     const body = a ? { ...await a.json(), zxid: a.zxid } : await reachableChildren(api, this.path, query)
     if (body.left_out) body.children = await this.withUnreadable(query, body.children)
     if (epoch !== this.epoch) return []
+    if (!a || this.denied) {
+      this.subtrees = body.subtrees || []
+      this.store.subscribe(body.zxid)
+    }
     if (this.denied !== !a) {
       this.denied = !a
       this.store.say("shape", this.path)

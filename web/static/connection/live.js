@@ -74,7 +74,8 @@ export class Live {
     } else this.subscriptions.delete(owner)
     const all = [...this.subscriptions.values()]
     this.recursive = all.flatMap((w) => (w.recursive ? w.paths : []))
-    this.paths = new Set(all.flatMap((w) => w.paths).filter((p) => this.recursive.includes(p) || !this.covered(p)))
+    // A path below a recursive one stays, because the server reports nothing through an ancestor that the user may not read.
+    this.paths = new Set([...this.recursive, ...all.flatMap((w) => w.paths)])
     this.timer ||= setTimeout(() => this.send(), Math.max(DEBOUNCE, this.sentAt + SEND_INTERVAL - Date.now()))
   }
 

@@ -1,7 +1,8 @@
 // Finds the readable subtrees below a znode whose children the caller may not list, so that a team can still reach its
 // own subtree from the root.
 
-import { join } from "./path.js"
+import { join, parent } from "./path.js"
+import { topmost } from "./subtree.js"
 
 const MAX_NAMES = 50 // Each of these children takes a request.
 
@@ -13,8 +14,41 @@ export const unreadableChild = (name) => ({ name, mode: "persistent", ttl_ms: 0,
  * @param {App["api"]} api @param {string} path */
 export async function readableSubtrees(api, path) {
   const response = await api.request("GET", api.url("/v1/policies", path, { all: true }))
-  const { policies } = /** @type {{policies: Policy[]}} */ (await response.json())
-  return { paths: policies.filter((p) => p.may.includes("r")).map((p) => p.path), zxid: response.zxid }
+  const { policies = [], left_out } = /** @type {{policies?: Policy[], left_out?: number}} */ (await response.json())
+  const paths = policies.filter((p) => p.may.includes("r")).map((p) => p.path)
+  return { paths, someDeny: !!left_out || paths.length < policies.length, zxid: response.zxid }
+}
+
+/** Returns the caller's permissions at a path, and the policy that covers it.
+ * @param {App["api"]} api @param {string} path @returns {Promise<WhoAmI["access"]>} */
+export const accessTo = async (api, path) => (await api.get("/v1/whoami", undefined, { query: { path } })).access
+
+/** Returns the paths from which a search or a recursive watch reaches all that the caller may read in a subtree. Both stop at
+ * an unreadable znode, so a readable subtree below one is a root of its own.
+ * @param {App["api"]} api @param {string} path */
+export async function readableRoots(api, path) {
+  const mayRead = async (/** @type {string} */ p) => (await accessTo(api, p)).may.includes("r")
+  const [{ paths, someDeny }, isReadable] = await Promise.all([readableSubtrees(api, path), mayRead(path)])
+  const below = paths.filter((p) => p !== path)
+  const roots = isReadable ? [path] : topmost(below)
+  const nested = someDeny ? below.filter((p) => !roots.includes(p)).slice(0, MAX_NAMES) : []
+  const isReached = await Promise.all(nested.map((p) => mayRead(parent(p))))
+  return [...roots, ...nested.filter((_, i) => !isReached[i])].sort()
+}
+
+/** Lists the children whose names have a prefix, to complete a path. Below an unreadable znode, these are the children that lead
+ * to a readable subtree.
+ * @param {App["api"]} api @param {string} path @param {{prefix: string, limit: number}} query @param {AbortSignal} [signal]
+ * @returns {Promise<{children: {name: string, stat: Stat, unreadable?: boolean}[], next?: string, denied?: boolean}>} */
+export async function completions(api, path, query, signal) {
+  try {
+    return await api.get("/v1/children", path, { query: { ...query, include: "stat" }, signal })
+  } catch (/** @type {any} */ err) {
+    if (err.code !== "no_auth") throw err
+    const { children } = await reachableChildren(api, path, query)
+    if (!children.length) throw err
+    return { children, denied: true }
+  }
 }
 
 /** Substitutes for a denied listing of children. It has only the children that lead to a readable subtree.
@@ -33,5 +67,5 @@ export async function reachableChildren(api, path, { prefix = "", offset = 0, li
     }
   }))).flat()
   const children = all.filter((c) => c.name.startsWith(String(prefix))).slice(Number(offset), Number(offset) + Number(limit))
-  return { children, offset: all.indexOf(children[0]), stat: { ...unreadableChild("").stat, num_children: all.length }, zxid }
+  return { children, offset: all.indexOf(children[0]), stat: { ...unreadableChild("").stat, num_children: all.length }, zxid, subtrees: names.map((name) => join(path, name)) }
 }

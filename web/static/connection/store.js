@@ -118,7 +118,8 @@ export class Store {
 
   /** @param {number} [since] the zxid from which newly added paths are watched */
   subscribe(since = Infinity) {
-    this.live.subscribe("store", { paths: [...this.followers.keys(), ...this.dirs.keys(), ...this.shown], since })
+    const subtrees = [...this.dirs.values()].flatMap((d) => d.subtrees) // an unreadable directory reports no new children
+    this.live.subscribe("store", { paths: [...this.followers.keys(), ...this.dirs.keys(), ...this.shown, ...subtrees], since })
   }
 
   /** @param {ZnodeEvent} e @param {number} zxid */

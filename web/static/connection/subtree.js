@@ -163,14 +163,20 @@ export function previewImport(lines, move, existing, replace) {
     const outcome = (/** @type {ImportOutcome} */ kind, why = "") => ({ path, kind, why })
     if (l.mode === "ephemeral" || skipped.has(parent(path))) skipped.add(path)
     if (skipped.has(path)) return outcome("skipped", "ephemerals are not imported")
-    if (!current) return { ...outcome("new", size(dataSize([l]))), ...(!l.acl && { acl: "missing" }) }
+    if (!current) return { ...outcome("new"), next: l, ...(!l.acl && { acl: "missing" }) }
     if (path !== "/" && (l.mode !== current.mode || l.ttl_ms !== current.ttl_ms)) return outcome("conflict", "exists with a different mode or TTL")
     const dataDiffers = !sameData(l, current), aclDiffers = !sameAcl(l.acl, current.acl)
     const typeDiffers = !sameType(l, current)
     if (!dataDiffers && !aclDiffers && !typeDiffers) return outcome("same")
-    const why = [dataDiffers && `${size(dataSize([current]))} now, ${size(dataSize([l]))} in the file`,
-      typeDiffers && `the type is ${recordedType(current)} now, ${recordedType(l)} in the file`, aclDiffers && "the ACL differs"].filter(Boolean).join("; ")
-    return { ...outcome(replace ? "changed" : "conflict", why), ...(replace && aclDiffers && { acl: "replaced" }) }
+    const why = [
+      typeDiffers && `the recorded type is ${recordedType(current)} now, ${recordedType(l)} in the file`,
+      aclDiffers && "the ACL differs",
+    ].filter(Boolean).join("; ")
+    return {
+      ...outcome(replace ? "changed" : "conflict", why),
+      ...((dataDiffers || typeDiffers) && { old: current, next: l }),
+      ...(replace && aclDiffers && { acl: "replaced" }),
+    }
   })
 }
 

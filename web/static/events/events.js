@@ -2,6 +2,7 @@
 
 import { h } from "../widgets/dom.js"
 import { isBelow, visible, visiblePath } from "../connection/path.js"
+import { readableRoots } from "../connection/readable.js"
 import { saveBlob } from "../widgets/download.js"
 import { button } from "../widgets/helpers.js"
 import { curl } from "../connection/curl.js"
@@ -21,6 +22,8 @@ const SHOW_EVERY = 200
 // The number of values that are read between two redraws, and the pause in ms after a failed read.
 const VALUE_BATCH = 20
 const RETRY_MS = 3000
+// The number of followed subtrees that are named.
+const ROOTS_SHOWN = 5
 
 /** The label and the class of each type of event. @type {Record<string, [string, string]>} */
 const types = { NodeCreated: ["Created", "add"], NodeDataChanged: ["Changed", "change"], NodeDeleted: ["Deleted", "remove"] }
@@ -41,6 +44,10 @@ export class EventLog {
     // The followed path, or "" if there is none.
     this.path = ""
     this.since = 0
+    // The readable subtrees at and below that path, or null until they are known.
+    this.roots = /** @type {string[] | null} */ (null)
+    // The number of the latest lookup of the roots.
+    this.lookups = 0
     // The number of the last line.
     this.n = 0
     // The number of dropped lines.
@@ -55,8 +62,37 @@ export class EventLog {
     if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `Now following ${visiblePath(path)} and below.` })
     this.path = path
     this.since = Date.now()
+    this.roots = null
     this.live.subscribe("events", path ? { paths: [path], recursive: true } : null)
+    void this.followRoots(this.live.api.zxid)
     this.changed()
+  }
+
+  /** Adds the readable subtrees to the subscription. The path itself stays, so that the server reports a new permission below it.
+   * @param {number} since the zxid from which they are followed */
+  async followRoots(since) {
+    const { path, live } = this
+    const lookup = ++this.lookups
+    while (path && lookup === this.lookups) {
+      const roots = await readableRoots(live.api, path).catch((err) => (err.code === "bad_arguments" ? [] : null))
+      if (roots && lookup === this.lookups) {
+        this.roots = roots
+        if (roots.some((root) => root !== path)) live.subscribe("events", { paths: [path, ...roots], recursive: true, since })
+        return this.changed()
+      }
+      if (live.state.name === "signed_out") return // the reset after the next login starts another lookup
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
+    }
+  }
+
+  /** Describes the followed subtrees. */
+  describe() {
+    const { path, roots } = this
+    if (!path) return "Not following any path."
+    if (!roots) return `Starting to follow ${visiblePath(path)}.`
+    if (!roots.length) return `There is nothing that you may read at or below ${visiblePath(path)}.`
+    const others = roots.length > ROOTS_SHOWN ? `, ${count(roots.length - ROOTS_SHOWN)} more subtrees` : ""
+    return `Following ${roots.slice(0, ROOTS_SHOWN).map(visiblePath).join(", ")}${others} and below since ${timeOfDay(this.since)}.`
   }
 
   clear() {
@@ -68,7 +104,9 @@ export class EventLog {
   /** @param {LiveMessage} m */
   onMessage(m) {
     if (this.path && m.kind === "events") for (const e of m.events) if (e.type in types && isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
-    if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
+    if (m.kind === "reset") void this.followRoots(m.zxid)
+    if (m.kind === "reset" && m.reason === "login") this.clear() // the new user may not be allowed to see these lines
+    else if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
     this.changed()
   }
 
@@ -188,12 +226,13 @@ export function eventsView(app, address) {
     const label = live.paused ? "Resume" : "Pause"
     if (pause.textContent !== label) pause.textContent = label
     state.textContent = [
-      log.path ? `Following ${visiblePath(log.path)} and below since ${timeOfDay(log.since)}.` : "Not following any path.",
+      log.describe(),
       log.path && /^(conn|resu|off)/.test(live.state.name) && "Disconnected. Events will appear after reconnecting.",
       live.paused && `Paused; ${plural(live.waiting, "change")} waiting.`,
       `${plural(log.lines.length, "event")}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
       log.dropped > 0 && `${plural(log.dropped, "older event")} dropped.`].filter(Boolean).join(" ")
-    app.shell.curl([curl("GET", app.api.url("/v1/watch", log.path || "/", { recursive: true }), { flags: ["-N"] })])
+    const followed = log.roots?.length ? log.roots.slice(0, ROOTS_SHOWN) : [log.path || "/"]
+    app.shell.curl(followed.map((path) => curl("GET", app.api.url("/v1/watch", path, { recursive: true }), { flags: ["-N"] })))
   }
   log.changed = () => { timer ||= window.setTimeout(show, SHOW_EVERY) }
   show()

@@ -2,6 +2,7 @@
 // value in the cluster, so only the values of the rows on display are fetched.
 
 import { asProblem } from "../connection/problems.js"
+import { withType } from "../connection/types.js"
 import { MAX_VALUE_BYTES, preview } from "../widgets/data/preview.js"
 import { h } from "../widgets/dom.js"
 import { size } from "../widgets/format.js"
@@ -13,8 +14,8 @@ async function readVersion(api, { path, zxid }, at) {
   try {
     const response = await api.request("GET", api.url("/v1/znodes", path, { format: "json", at }), { signal: body.signal })
     const bytes = Number(response.headers.get("Znode-Data-Length"))
-    const value = bytes > MAX_VALUE_BYTES ? h("small", null, size(bytes)) : preview(await response.json())
-    return Number(response.headers.get("Znode-Mzxid")) === zxid ? value : null
+    if (Number(response.headers.get("Znode-Mzxid")) !== zxid) return null
+    return bytes > MAX_VALUE_BYTES ? h("small", null, size(bytes)) : preview(await withType(api, await response.json(), at))
   } catch (err) {
     const { status } = asProblem(err)
     if (!status || status === 429 || status >= 502) throw err

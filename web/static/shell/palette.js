@@ -9,6 +9,7 @@ import { notified } from "./notify.js"
 import { asProblem, errorMessage } from "../connection/problems.js"
 import { bookmarks, recent } from "./recent.js"
 import { link } from "./route.js"
+import { completions } from "../connection/readable.js"
 import { find, highlightMatches } from "../connection/search.js"
 import { count, plural } from "../widgets/format.js"
 
@@ -66,12 +67,12 @@ export function openPalette(app, below = "/") {
     let message = "", missing = ""
     const found = text === "/" ? knownPaths(app) : []
     try {
-      const { children, next } = await app.api.get("/v1/children", dir, { query: { prefix, limit: MAX_SUGGESTIONS, include: "stat" }, signal })
-      for (const { name, stat: { num_children: n } } of children) {
+      const { children, next, denied } = await completions(app.api, dir, { prefix, limit: MAX_SUGGESTIONS }, signal)
+      for (const { name, unreadable, stat: { num_children: n } } of children) {
         const path = join(dir, name)
-        found.push({ path, text: visiblePath(name), note: n ? `${count(n)} below` : "", next: n ? path + "/" : path })
+        found.push({ path, text: visiblePath(name), note: n ? `${count(n)} below` : "", next: n || unreadable ? path + "/" : path })
       }
-      if (prefix && children[0]?.name !== prefix) missing = text
+      if (prefix && !denied && children[0]?.name !== prefix) missing = text
       message = next ? `Showing the first ${MAX_SUGGESTIONS}.` : missing && !children.length ? `There is no znode at ${text}.` : ""
     } catch (err) {
       if (asProblem(err).code === "no_node") missing = text

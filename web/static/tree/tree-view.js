@@ -2,6 +2,7 @@
 
 import { curl } from "../connection/curl.js"
 import { SORT_MAX } from "../connection/directory.js"
+import { readableRoots } from "../connection/readable.js"
 import { createDialog } from "./actions/create.js"
 import { duplicateDialog, moveDialog } from "./actions/move.js"
 import { deleteDialog } from "./actions/delete.js"
@@ -56,14 +57,19 @@ export function treeView(app, address) {
     { label: "Refresh", startsGroup: true, run: refresh },
   ])
   const goTo = h("button", { type: "button", class: "search", title: "Go to a path, or search: Ctrl+K or ⌘K", onclick: () => openPalette(app) }, icon("search"), "Search")
-  const createButton = h("button", { type: "button", class: "writes", "aria-label": "Create a znode", onclick: () => createDialog(app, path()) }, icon("plus"), "Create")
-  const importButton = iconButton("upload", "Import", () => importDialog(app, path()), "writes")
+  const createButton = h("button", { type: "button", class: "writes", "aria-label": "Create a znode", onclick: async () => createDialog(app, await targetPath()) }, icon("plus"), "Create")
+  const importButton = iconButton("upload", "Import", async () => importDialog(app, await targetPath()), "writes")
   const left = h("section", { class: "treepane", id: uniqueId("tree"), "aria-label": "Tree" }, h("h2", { class: "sr-only" }, "Tree"),
     h("div", { class: "bar" }, goTo, createButton, importButton, sortButton), marks, tree.element, status)
   const back = button("Back to the tree", () => { element.dataset.pane = "tree"; tree.element.focus() })
   const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
   const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" }, left, separator(settings, left), right)
 
+  /** Returns the path at which to create or import. For an unreadable znode, that is the first readable subtree below it. */
+  async function targetPath() {
+    const roots = pane.denial() ? await readableRoots(app.api, path()).catch(() => []) : []
+    return roots[0] || path()
+  }
   function refresh() {
     for (const p of tree.flat.paths()) store.refresh(p)
     pane.children?.reload()

@@ -7,6 +7,7 @@ import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
 import { base, join, parent, pathError, visible } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
+import { accessTo } from "../../connection/readable.js"
 import { size } from "../../widgets/format.js"
 
 const MODES = ["persistent", "persistent_sequential", "ephemeral", "ephemeral_sequential", "container", "persistent_with_ttl", "persistent_sequential_with_ttl"]
@@ -30,6 +31,13 @@ export async function withParents(path, create) {
   }
 }
 
+/** Describes the access to a new znode. @param {App} app @param {string} path */
+async function describeAccess(app, path) {
+  const { policy } = await accessTo(app.api, path)
+  if (!policy) return "ACLs are not inherited: everyone can read and change the new znode until you edit its ACL."
+  return ["The policy of ", pathText(policy.path), " decides who can read and change the new znode."]
+}
+
 /** Opens the dialog for creating a znode. @param {App} app @param {string} parentPath @param {Preset} [preset] */
 export function createDialog(app, parentPath, preset = {}) {
   if (!checkWritable(app)) return
@@ -46,14 +54,24 @@ export function createDialog(app, parentPath, preset = {}) {
   const id = input("", { type: "password" }), other = field("Session ID", id, "The ID is used for this request only and is not stored.")
   const session = h("div", null, field("Session", sessionChoice, "Closing or reloading this page ends its session and deletes the znode."), other)
   const data = h("textarea", { rows: 3, spellcheck: "false", value: preset.data || "" }), file = h("input", { type: "file" })
+  const access = h("p", { class: "quiet" })
+  let accessPath = "" // the path that access describes
   const modeHas = (/** @type {string} */ what) => mode.value.includes(what)
 
   function readForm() {
     const path = fullPath(dir.value, name.value), ms = Math.round(Number(ttl.value) * Number(unit.value))
     return { path, ms, body: file.files?.[0] || data.value, url: app.api.url("/v1/znodes", path, { mode: mode.value, ttl: modeHas("ttl") && `${ms}ms`, parents: parents.box.checked }) }
   }
+  /** @param {string} path */
+  async function drawAccess(path) {
+    if (path === accessPath) return
+    accessPath = path
+    const description = await describeAccess(app, path).catch(() => null)
+    if (path === accessPath) fill(access, description)
+  }
   function draw() {
     const { path, url, body } = readForm(), sequential = modeHas("sequential")
+    void drawAccess(path.replace(/(.)\/$/, "$1"))
     fill(meaning, modeHas("ttl") ? "Deleted when it has no children and was not modified within the TTL." : modeHas("eph") ? "Deleted when its session ends. It cannot have children."
       : modeHas("con") ? "Deleted shortly after its last child. For locks and queues." : "Kept until it is deleted.",
     sequential && " The server appends an increasing number to the name.")
@@ -92,7 +110,7 @@ export function createDialog(app, parentPath, preset = {}) {
     guard: () => (data.value === (preset.data || "") ? "" : "The data you typed is not saved."),
     body: [h("div", { oninput: draw }, field("Parent", dir), field("Name", name, "Or a full path, starting with /"), preview, parents.element,
       field("Mode", mode), meaning, time, session, field("Data", data), field("Or a file", file),
-      h("p", { class: "quiet" }, "ACLs are not inherited: everyone can read and change the new znode until you edit its ACL.")), box.element],
+      access), box.element],
   })
   draw()
 }

@@ -1,19 +1,16 @@
 // Plans and applies a document, which is a subtree written as one YAML or JSON mapping.
 
-import { dataDiff } from "../../compare/compare-detail.js"
-import { bytesOf } from "../../connection/api.js"
 import { curl } from "../../connection/curl.js"
-import { visible, visibleName, visiblePath } from "../../connection/path.js"
+import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
 import { samplePaths } from "../../connection/subtree.js"
-import { fill, h } from "../../widgets/dom.js"
-import { count, size } from "../../widgets/format.js"
-import { pathText, toastSuccess } from "../../widgets/helpers.js"
+import { h } from "../../widgets/dom.js"
+import { count } from "../../widgets/format.js"
+import { toastSuccess } from "../../widgets/helpers.js"
 import { undoTransactionDialog } from "./revert.js"
 import { UNDO_MS } from "./undo.js"
+import { LISTED_CHANGES, planList, planRow, valueChange } from "./value-change.js"
 
-const LISTED_CHANGES = 200 // of each action
-const SHOWN_LENGTH = 120 // characters of a value that a plan shows without a click
 const TIMEOUT = 60000 // ms
 
 // Removals come first, so that a long plan does not hide them.
@@ -65,34 +62,11 @@ export function describeConflict(err) {
   return visible(`Someone else changed ${samplePaths(paths.map((/** @type {string} */ path) => ({ path }))) || "the subtree"}, so nothing was written.`)
 }
 
-/** Shows the beginning of a stored value, and the type with which it is read.
- * @param {"del" | "ins"} tag @param {string} data @param {string | undefined} type @param {string} [encoding] */
-function valueView(tag, data, type, encoding) {
-  const text = visibleName(data.slice(0, SHOWN_LENGTH).replaceAll("\n", "↵") + (data.length > SHOWN_LENGTH ? "…" : ""))
-  return [
-    data && h(tag, null, encoding ? size(bytesOf({ data, encoding }).length) : h("bdi", { class: "mono" }, text)),
-    " ",
-    h("small", null, !data && type === "string" ? "empty string" : type),
-  ]
-}
-
 /** @param {DocumentChange} change */
 function changeView({ action, path, old, new: next, old_type, new_type, encoding }) {
-  const values = [old, next].filter((data) => data !== undefined)
-  const isAbridged = !!encoding || values.some((data) => data.length > SHOWN_LENGTH || data.includes("\n"))
-  const diff = h("div")
-  const showDiff = async () => fill(diff, await dataDiff(values.map((data) => ({ data, encoding })), action === "add" ? "+" : "-"))
-  return h("li", null,
-    h("span", { class: `action ${action}` }, actions[action]),
-    " ",
-    h("div", { class: "values" },
-      pathText(path),
-      " ",
-      h("span", null,
-        old !== undefined && valueView("del", old, old_type, encoding),
-        values.length > 1 && " → ",
-        next !== undefined && valueView("ins", next, new_type, encoding)),
-      isAbridged && h("details", { ontoggle: showDiff }, h("summary", { class: "quiet" }, "Show in full"), diff)))
+  const before = old === undefined ? undefined : { data: old, type: old_type, encoding }
+  const after = next === undefined ? undefined : { data: next, type: new_type, encoding }
+  return planRow(action, actions[action], path, valueChange(before, after))
 }
 
 /** @param {DocumentPlan} plan */
@@ -102,7 +76,7 @@ export function planView({ changes, warnings }) {
   const groups = Object.keys(actions).map((action) => ({ action, list: changes.filter((c) => c.action === action) })).filter((g) => g.list.length)
   return [notices,
     h("p", null, h("strong", null, groups.map((g) => `${count(g.list.length)} to ${g.action}`).join(", ")), ", in one transaction."),
-    h("ul", { class: "plan", tabindex: 0, "aria-label": "Planned changes" }, groups.map(({ action, list }) => [
+    planList(groups.map(({ action, list }) => [
       list.slice(0, LISTED_CHANGES).map(changeView),
       list.length > LISTED_CHANGES && h("li", null, `and ${count(list.length - LISTED_CHANGES)} more to ${action}`)]))]
 }

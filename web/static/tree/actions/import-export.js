@@ -12,6 +12,7 @@ import { Problem, problemBox, errorMessage } from "../../connection/problems.js"
 import { BYTES_LIMIT, commonAncestor, isExport, localError, ndjson, parseLines, pathMapper, previewImport, readTree, subtreeSize, topmost, ZNODES_LIMIT } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
 import { applyDocument, describeConflict, documentCurl, planDocument, planView } from "./document.js"
+import { valueChange } from "./value-change.js"
 
 // Rows per page of the preview.
 const PAGE = 200
@@ -267,6 +268,15 @@ export function importDialog(app, path) {
   })
 }
 
+/** @param {ImportPreview} row */
+const previewRow = ({ path, old, next, why }) => h("li", null,
+  h("div", { class: "values" },
+    pathText(path),
+    " ",
+    valueChange(old, next),
+    " ",
+    why && h("small", null, why)))
+
 /** Shows the preview, grouped by outcome and paginated. @param {ImportPreview[]} rows */
 function list(rows) {
   const body = h("div", null), of = (/** @type {string} */ k) => rows.filter((r) => r.kind === k)
@@ -276,13 +286,15 @@ function list(rows) {
     const some = of(kind)
     buttons.forEach((b, i) => b.setAttribute("aria-pressed", String(kinds[i] === kind)))
     const pageButton = (/** @type {string} */ label, /** @type {number} */ to) => some[to] && button(label, () => draw(kind, to))
-    fill(body, h("ul", { class: "paths", tabindex: 0, "aria-label": KINDS[kind] }, some.slice(at, at + PAGE).map((r) => h("li", null, pathText(r.path), " ", h("small", null, r.why)))),
+    fill(body,
+      h("ul", { class: "plan", tabindex: 0, "aria-label": KINDS[kind] }, some.slice(at, at + PAGE).map(previewRow)),
       some.length > PAGE && h("div", { class: "row" }, pageButton("Previous", at - PAGE), `${count(at + 1)} to ${count(Math.min(at + PAGE, some.length))} of ${count(some.length)}`, pageButton("Next", at + PAGE)))
   }
   draw(kinds.find((k) => of(k).length) || "new", 0)
   const [missing, replaced] = ["missing", "replaced"].map((acl) => rows.filter((r) => r.acl === acl).length)
   return h("div", null,
-    missing > 0 && h("p", { class: "notice" }, `The file has no ACL for ${plural(missing, "new znode")}. Everyone will be able to read and change ${missing === 1 ? "it" : "them"}.`),
+    missing > 0 && h("p", { class: "notice" }, `The file has no ACL for ${plural(missing, "new znode")}. Everyone will be able to read and change ${missing === 1 ? "it" : "them"}, unless a policy applies.`),
     replaced > 0 && h("p", { class: "notice" }, `The import will replace the ACL of ${plural(replaced, "existing znode")} with the ACL in the file.`),
-    h("div", { class: "row" }, buttons), body)
+    h("div", { class: "row outcomes" }, buttons),
+    body)
 }

@@ -6,11 +6,11 @@ import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
 import { checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
-import { versionAt, versionDiff } from "../znode/history-diff.js"
+import { changeSummary, versionAt, versionDiff } from "../znode/history-diff.js"
 import { asProblem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
+import { LISTED_CHANGES, planList, planRow, valueChange, valueReader } from "./value-change.js"
 
-const LISTED_CHANGES = 200
 const REVERT_TIMEOUT = 120000 // ms; a large revert takes many transactions
 
 const verbs = { create: "Create", set: "Set the data of", set_acl: "Set the ACL of", delete: "Delete" }
@@ -18,16 +18,20 @@ const verbs = { create: "Create", set: "Set the data of", set_acl: "Set the ACL 
 /** @param {RevertPlan} plan */
 const summary = ({ created, updated, deleted }) => `${plural(created, "znode")} created, ${count(updated)} updated, ${count(deleted)} deleted`
 
-/** @param {RevertPlan} plan @param {boolean} recursive */
-function describePlan(plan, recursive = true) {
+/** @param {App} app @param {RevertPlan} plan @param {number} to the zxid of the state that it restores @param {boolean} recursive */
+function describePlan(app, plan, to, recursive = true) {
   const { changes, transactions, deleted } = plan
+  const later = valueReader()
+  /** @param {RevertPlan["changes"][0]} c @param {number} i */
+  const row = (c, i) => planRow(c.op, verbs[c.op], c.path, later(() => changeSummary(app, c, plan.zxid, to, valueChange), i))
   if (!changes.length && !recursive) return h("p", { class: "notice" }, "There is nothing to change in this znode itself. Its descendants were not compared.")
   if (!changes.length) return h("p", { class: "notice" }, "There is nothing to change, because the current state is the same.")
   return [
     h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
       transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
     deleted > 0 && h("p", { class: "notice" }, `${plural(deleted, "znode")} that did not exist then will be deleted.`),
-    h("ul", { class: "plan", tabindex: 0, "aria-label": "Planned changes" }, changes.slice(0, LISTED_CHANGES).map((c) => h("li", null, h("span", { class: `action ${c.op}` }, verbs[c.op]), " ", pathText(c.path))),
+    planList(
+      changes.slice(0, LISTED_CHANGES).map(row),
       changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
   ]
 }
@@ -57,7 +61,7 @@ export function revertDialog(app, { path, to, recursive, restores }, onDone) {
       const diff = plan.changes.some((c) => c.path === path) && await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
       if (id !== latest) return
       shown = { plan, url: url({ unchanged_since: plan.zxid }) }
-      fill(preview, describePlan(plan, descendants.box.checked),
+      fill(preview, describePlan(app, plan, to, descendants.box.checked),
         !descendants.box.checked && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
         diff && [h("h3", null, "Changes to ", pathText(path)), diff])
       box.say(curl("POST", shown.url))
@@ -97,7 +101,7 @@ export function undoTransactionDialog(app, path, transaction, onDone) {
       const plan = /** @type {RevertPlan} */ (await (await app.api.request("POST", url(true), { timeout: REVERT_TIMEOUT })).json())
       possible = plan.changes.length > 0
       const skipped = (plan.skipped || []).map((z) => z.path)
-      fill(preview, (possible || !skipped.length) && describePlan(plan), skipped.length > 0 && h("div", { class: "notice" },
+      fill(preview, (possible || !skipped.length) && describePlan(app, plan, transaction - 1), skipped.length > 0 && h("div", { class: "notice" },
         "These znodes are not fully restored, because they have new children or their history is incomplete:", pathList(skipped)))
     } catch (err) {
       const { code, path: changed } = asProblem(err)

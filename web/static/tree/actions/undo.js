@@ -1,13 +1,14 @@
 // Undoes deletes and small changes, using copies that are kept in memory while the tab is open.
 
 import { Withheld } from "../../connection/acl.js"
-import { button, toastSuccess, pathList, readTxn, txn } from "../../widgets/helpers.js"
+import { button, toastSuccess, pathText, readTxn, txn } from "../../widgets/helpers.js"
+import { preview } from "../../widgets/data/preview.js"
 import { h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
 import { errorMessage, Problem } from "../../connection/problems.js"
 import { createOps, restoreCounters, splitEphemerals, readTree, readType, samplePaths } from "../../connection/subtree.js"
-import { ago, plural } from "../../widgets/format.js"
+import { ago, count, plural } from "../../widgets/format.js"
 
 // The maximum number of copies, and the maximum size of each.
 const UNDO_MAX = 10
@@ -16,6 +17,8 @@ export const UNDO_LIMITS = { znodes: 1000, bytes: 1 << 20 }
 export const UNDO_MS = 30000
 // The number of znodes whose ACL and type are read concurrently.
 const MAX_READS = 4
+// The number of znodes of a copy that the dialog lists.
+const LISTED_ZNODES = 20
 
 /** @type {WeakMap<App, {copies: UndoEntry[], chip: HTMLElement}>} */
 const all = new WeakMap()
@@ -86,13 +89,23 @@ export async function undo(app, entry) {
   for (const tree of entry.trees) await restoreCounters(app, tree, tree[0].path)
 }
 
+/** Lists the znodes of a copy with their values. @param {TreeLine[]} lines */
+const valueList = (lines) => h("ul", { class: "paths" },
+  lines.slice(0, LISTED_ZNODES).map((line) => h("li", null,
+    pathText(line.path),
+    " ",
+    line.stat && !!(line.data || !line.stat.num_children) && preview({ ...line, stat: line.stat }))),
+  lines.length > LISTED_ZNODES && h("li", null, `and ${count(lines.length - LISTED_ZNODES)} more`))
+
 /** Lists the deletes that can be undone. @param {App} app */
 export function undoDialog(app) {
   const copies = all.get(app)?.copies || []
   const d = openDialog({
     title: "Undo a delete", buttons: [],
     body: [h("p", null, "Deletes can be undone until you close or reload this tab."),
-      copies.map((c) => h("div", { class: "card" }, h("p", null, `${plural(c.trees.flat().length, "znode")}, deleted ${ago(c.at)}`), pathList(c.trees.map((t) => t[0].path)),
+      copies.map((c) => h("div", { class: "card" },
+        h("p", null, `${plural(c.trees.flat().length, "znode")}, deleted ${ago(c.at)}`),
+        valueList(c.trees.flat()),
         button("Undo", () => undo(app, c).then(d.close, (err) => d.showError(errorMessage(err))))))],
   })
 }

@@ -10,6 +10,7 @@ import { withParents } from "../actions/create.js"
 import { createAgain } from "../znode/missing-znode.js"
 import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem } from "../../connection/problems.js"
+import { describeTypeChange, planEdit, withType, writeValue } from "../../connection/types.js"
 import { count, size } from "../../widgets/format.js"
 import { check, detect, kinds, errorList } from "../../widgets/data/viewers.js"
 import { diffView } from "../../widgets/data/text-diff.js"
@@ -42,7 +43,7 @@ export class Editor {
     this.url = app.api.url("/v1/znodes", path)
     /** The znode as it was last read. @type {ZnodeSnapshot | null} */
     this.lastRead = null
-    /** The version that the edits are based on. @type {Draft & {etag: string, version: number, epoch: number}} */
+    /** The version that the edits are based on. @type {Draft & {etag: string, version: number, epoch: number, type?: string}} */
     this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0, epoch: 0 }
     /** Binary data to save instead of the text. @type {Bytes | null} */
     this.file = null
@@ -108,7 +109,7 @@ export class Editor {
   /** Continues editing mine with theirs as the new base.
    * @param {ZnodeSnapshot} snapshot @param {Draft} theirs @param {Draft} mine */
   rebase(snapshot, theirs, mine) {
-    this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version, epoch: snapshot.epoch }
+    this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version, epoch: snapshot.epoch, type: snapshot.znode.type }
     this.lastRead = snapshot
     // A later read still has to be reported.
     if (this.pendingRead === snapshot) this.pendingRead = undefined
@@ -144,6 +145,13 @@ export class Editor {
     if (this.file) return { bytes: this.file, gzipped: gzipped }
     const text = this.area.value
     return { bytes: new TextEncoder().encode(text), text, gzipped: gzipped }
+  }
+
+  /** Returns the effect of saving a draft on the type, or undefined for binary or compressed data. @param {Draft} draft */
+  typeChange({ text, gzipped }) {
+    const { base } = this
+    if (text === undefined || base.text === undefined || gzipped) return undefined
+    return planEdit({ data: base.text, type: base.type }, text)
   }
 
   dirty() {
@@ -231,12 +239,19 @@ export class Editor {
     if (pendingRead || base.epoch !== app.api.epoch) return void this.conflict()
     const syntaxErrors = this.check().found
     const mine = this.mine()
+    const change = this.typeChange(mine)
+    const typeWarning = change && describeTypeChange(change)
+    const warns = syntaxErrors.length > 0 || !!typeWarning
     this.busy = true
     openDialog({
       title: "Save changes?", wide: true, closed: () => this.dialogClosed(),
-      body: [syntaxErrors.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", errorList(syntaxErrors)),
-        h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(draftText(base), draftText(mine))],
-      buttons: [{ label: syntaxErrors.length ? "Save anyway" : "Save", kind: syntaxErrors.length ? "danger" : "main", focused: !syntaxErrors.length, run: () => this.save(false) },
+      body: [
+        !!typeWarning && h("p", { class: "notice" }, `Warning: ${typeWarning}`),
+        syntaxErrors.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", errorList(syntaxErrors)),
+        h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`),
+        diffView(draftText(base), draftText(mine)),
+      ],
+      buttons: [{ label: warns ? "Save anyway" : "Save", kind: warns ? "danger" : "main", focused: !warns, run: () => this.save(false) },
         { label: "Save and keep editing", run: () => this.save(true) }],
     })
   }
@@ -256,9 +271,10 @@ export class Editor {
     const { epoch } = this.app.api
     try {
       const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
+      const change = recreate ? undefined : this.typeChange(mine)
       const stat = recreate && this.lastRead ? await createAgain(this.app, this.path, this.lastRead, body, recreate)
-        : (await (await this.app.api.write("PUT", this.url, { body, headers: { "If-Match": this.base.etag } })).json()).stat
-      this.base = { ...mine, etag: etagOf({ stat }), version: stat.version, epoch }
+        : await writeValue(this.app.api, this.path, this.base.etag, change?.record ? mine.text || "" : body, change?.record)
+      this.base = { ...mine, etag: etagOf({ stat }), version: stat.version, epoch, type: change?.to }
       if (recreate) this.pendingRead = undefined
       this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
       if (this.stopped) return
@@ -328,7 +344,7 @@ export class Editor {
     const { epoch } = app.api
     try {
       const response = await app.api.request("GET", this.url + "?format=json")
-      const znode = await response.json()
+      const znode = await withType(app.api, await response.json())
       if (this.stopped) return
       const snapshot = (this.pendingRead = { znode, bytes: bytesOf(znode), etag: response.etag, zxid: response.zxid, epoch })
       this.saved() // there may have been further changes

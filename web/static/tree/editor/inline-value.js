@@ -3,11 +3,12 @@
 import { etagOf } from "../../connection/api.js"
 import { visible, visiblePath } from "../../connection/path.js"
 import { asProblem, errorMessage } from "../../connection/problems.js"
-import { isLiteral, preview, previewText } from "../../widgets/data/preview.js"
+import { describeTypeChange, planEdit, typeOf, typeToRecord, withType, writeValue } from "../../connection/types.js"
+import { isLiteral, preview } from "../../widgets/data/preview.js"
 import { check, detect, kinds } from "../../widgets/data/viewers.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
-import { input, pathText } from "../../widgets/helpers.js"
+import { button, input, pathText } from "../../widgets/helpers.js"
 import { iconButton } from "../../widgets/icons.js"
 import { offerUndo, undo } from "../actions/undo.js"
 
@@ -36,7 +37,7 @@ function likelyMistake(before, after) {
 
 /** A znode, and the epoch of the API in which it was read. @typedef {Znode & {epoch: number}} Version */
 
-/** An open text field. Saving replaces only the version base. warned is the text that was last reported as a likely mistake.
+/** An open text field. Saving replaces only the version base. warned identifies the last warning and its text.
  * @typedef {{field: HTMLInputElement, note: HTMLElement, base: Version, original: string, ending: string, busy: boolean, warned?: string}} Edit */
 
 /** @param {Version} a @param {Version} b */
@@ -74,16 +75,16 @@ export class InlineValue {
   render() {
     const { current, element } = this
     const editable = !!current && !this.app.readOnly() && !!shortValue(current)
-    const key = [current?.epoch, current?.stat.mzxid, current?.encoding, editable].join()
+    const key = [current?.epoch, current?.stat.mzxid, current?.encoding, current?.type, editable].join()
     if (key === this.renderKey) return
     this.renderKey = key
     if (!editable) return fill(element, current && h("div", { class: "preview" }, preview(current)))
     // Reusing the button keeps the focus, and a click in progress.
-    const button = element.querySelector("button.preview") ||
+    const control = element.querySelector("button.preview") ||
       h("button", { type: "button", class: "preview", onclick: () => this.open(), onkeydown: (/** @type {KeyboardEvent} */ e) => this.onButtonKey(e) })
-    button.setAttribute("aria-label", `Value of ${visiblePath(this.path)}: ${previewText(current) || "empty"}`)
-    button.replaceChildren(preview(current))
-    if (!button.parentNode) element.replaceChildren(button)
+    control.replaceChildren(preview(current))
+    control.setAttribute("aria-label", `Value of ${visiblePath(this.path)}: ${control.textContent}`)
+    if (!control.parentNode) element.replaceChildren(control)
   }
 
   focus() {
@@ -114,7 +115,11 @@ export class InlineValue {
       e.preventDefault()
       fill(note, "Use the znode's editor for a value with several lines.")
     })
-    const row = h("div", { class: "row" }, field, iconButton("check", "Save", () => this.save()), iconButton("close", "Cancel", () => this.close()))
+    const row = h("div", { class: "row" },
+      field,
+      h("small", null, typeOf(current)),
+      iconButton("check", "Save", () => this.save()),
+      iconButton("close", "Cancel", () => this.close()))
     row.addEventListener("keydown", (e) => {
       if (e.isComposing) return
       const saves = (e.key === "Enter" && e.target === field) || (e.key === "s" && (e.ctrlKey || e.metaKey))
@@ -161,22 +166,27 @@ export class InlineValue {
     }))
   }
 
-  async save() {
+  /** @param {boolean} [keepString] whether a string stays one, although its new text looks like another type */
+  async save(keepString) {
     const edit = this.editing
     if (!edit || edit.busy) return
     if (!this.dirty()) return this.close()
-    const mistake = likelyMistake(edit.original, edit.field.value)
-    if (mistake && edit.warned !== edit.field.value) {
-      edit.warned = edit.field.value
-      return void fill(edit.note, `Not saved: ${mistake} Save again to store it as it is.`)
-    }
     const data = edit.field.value + edit.ending
+    const change = planEdit(edit.base, data, keepString)
+    const warnings = [describeTypeChange(change), likelyMistake(edit.original, edit.field.value)].filter(Boolean)
+    const warned = JSON.stringify([data, warnings])
+    if (warnings.length && edit.warned !== warned && !keepString) {
+      edit.warned = warned
+      return void fill(edit.note,
+        `Not saved: ${warnings.join(" Also, ")} Save again to store it as it is. `,
+        change.from === "string" && change.to !== "string" && button("Save as a string", () => this.save(true)))
+    }
     /** @type {Znode} */
-    const next = { ...edit.base, data, encoding: "utf8", stat: { ...edit.base.stat, data_length: new Blob([data]).size } }
+    const next = { ...edit.base, data, encoding: "utf8", type: change.to, stat: { ...edit.base.stat, data_length: new Blob([data]).size } }
     edit.busy = edit.field.readOnly = true
     try {
       if (!(await this.confirm("Save", ["from ", preview(edit.base), " to ", preview(next)]))) return
-      const saved = await this.write(edit.base, next) || await this.rebase(edit, data)
+      const saved = await this.write(edit.base, next, change.record) || await this.rebase(edit, data)
       if (this.editing === edit && saved) this.close()
       else if (this.editing !== edit && !saved) this.app.shell.toast(`${visiblePath(this.path)} was not saved, because someone else changed it.`, { kind: "bad" })
     } catch (err) {
@@ -187,17 +197,18 @@ export class InlineValue {
     }
   }
 
-  /** Replaces the version base. Returns false if that is no longer the current one. @param {Version} base @param {Znode} next */
-  async write(base, next) {
+  /** Replaces the version base. Returns false if that is no longer the current one. @param {Version} base @param {Znode} next
+   * @param {string} [record] the type to record */
+  async write(base, next, record) {
     const { app, path } = this
     if (base.epoch !== app.api.epoch) return false
     try {
-      const response = await app.api.write("PUT", app.api.url("/v1/znodes", path), { body: next.data, headers: { "If-Match": etagOf(base) } })
-      const { stat } = await response.json()
+      const stat = await writeValue(app.api, path, etagOf(base), next.data || "", record)
       this.show({ ...next, stat }, base.epoch)
-      const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, version: stat.version, czxid: stat.czxid }]
+      const type = record && typeToRecord(base)
+      const ops = [{ op: "set", path, data: base.data || "", encoding: base.encoding, type, version: stat.version, czxid: stat.czxid }]
       this.lastSave?.toast?.close() // its undo can no longer succeed
-      this.lastSave = { trees: [], ops, zxid: response.zxid, at: Date.now(), undone: () => { this.lastSave = null } }
+      this.lastSave = { trees: [], ops, zxid: stat.mzxid, at: Date.now(), undone: () => { this.lastSave = null } }
       offerUndo(app, this.lastSave, `${visiblePath(path)} saved.`)
       return true
     } catch (err) {
@@ -211,7 +222,7 @@ export class InlineValue {
   async rebase(edit, data) {
     const { api } = this.app
     const { epoch } = api
-    const theirs = /** @type {Znode} */ (await api.get("/v1/znodes", this.path, { query: { format: "json" } }))
+    const theirs = await withType(api, await api.get("/v1/znodes", this.path, { query: { format: "json" } }))
     const value = shortValue(theirs)
     this.show(theirs, epoch)
     if (theirs.encoding === "utf8" && theirs.data === data) return true

@@ -4,6 +4,7 @@ import { Withheld } from "../../connection/acl.js"
 import { base, isBelow, join, parent, precedes } from "../../connection/path.js"
 import { Problem } from "../../connection/problems.js"
 import { linesOf } from "../../connection/search.js"
+import { getWithTypes } from "../../connection/types.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
 import { isItem } from "./queue.js"
 
@@ -47,10 +48,10 @@ export async function readSmallSubtree(api, path) {
   return znodes
 }
 
-/** Lists children with their stats. @param {App["api"]} api @param {string} path @param {RequestOptions["query"]} query
+/** Lists children with their stats and types. @param {App["api"]} api @param {string} path @param {RequestOptions["query"]} query
  * @returns {Promise<Listing>} */
 async function list(api, path, query) {
-  const page = /** @type {{children: Znode[], stat: Stat, left_out?: number}} */ (await api.get("/v1/children", path, { query: { include: "stat", ...query } }))
+  const page = /** @type {{children: Znode[], stat: Stat, left_out?: number}} */ (await getWithTypes(api, "/v1/children", path, { include: "stat", ...query }))
   const readable = new Map(page.children.map((c) => [c.name || "", { ...c, path: join(path, c.name || "") }]))
   /** @type {string[]} */
   const names = page.left_out ? (await api.get("/v1/children", path, { query: { ...query, include: "" } })).children : [...readable.keys()]
@@ -105,8 +106,17 @@ const readableChildren = ({ children }) => [...children.values()].filter((c) => 
 /** @param {Listing | undefined} listing */
 export const isQueue = (listing) => !!listing && [...listing.children.keys()].some(isItem)
 
+/** Reports whether the children of a znode come and go, as the items of a queue and the entries of a busy lock do. The entries of
+ * a lock that has never been released stay, as in an election.
+ * @param {Znode} znode @param {Listing} listing */
+function hasTurnover({ stat }, listing) {
+  const hasLostChildren = stat.cversion > stat.num_children
+  const isNumbered = (/** @type {Znode} */ c) => /0\d{9}$/.test(c.path) && (hasLostChildren || !c.stat.ephemeral_owner)
+  return isQueue(listing) || readableChildren(listing).some(isNumbered)
+}
+
 /** The unfolded part of a subtree. A small subtree starts unfolded, except at the root, where it would reveal every value
- * in the cluster. */
+ * in the cluster, and except for the znodes with turnover, which would keep moving the rows below them. */
 export class Descendants {
   /** @param {App["api"]} api @param {string} path @param {Map<string, boolean>} choices whether the user has unfolded or folded a path */
   constructor(api, path, choices) {
@@ -115,6 +125,8 @@ export class Descendants {
     this.choices = choices
     this.listings = /** @type {Map<string, Listing>} */ (new Map())
     this.small = false
+    /** The descendants with turnover, and whether each is a queue. They stay known while they are empty. */
+    this.busy = /** @type {Map<string, boolean>} */ (new Map())
     this.topLimit = MAX_CHILDREN // the children of path that are listed, if not all of them are
     /** The changes since the last update began, or null if everything must be read. @type {Stale | null} */
     this.stale = null
@@ -122,7 +134,7 @@ export class Descendants {
 
   /** @param {Znode} znode */
   isUnfolded({ path, stat }, small = this.small) {
-    return stat.num_children > 0 && (this.choices.get(path) ?? (small && !isItem(path)))
+    return stat.num_children > 0 && (this.choices.get(path) ?? (small && !isItem(path) && !this.busy.has(path)))
   }
 
   /** Returns the visible znodes in depth-first order. @returns {Znode[]} */
@@ -152,6 +164,7 @@ export class Descendants {
       const unfolded = small && await this.walk(listings, stale || nothingStale(), true)
       this.listings = unfolded || await this.walk(listings, stale || nothingStale(), false) || listings
       this.small = !!unfolded
+      for (const path of this.busy.keys()) if (this.busy.size > MAX_DESCENDANTS) this.busy.delete(path)
     } catch (err) {
       if (!stale) this.stale = null
       stale?.znodes.forEach((path) => this.stale?.znodes.add(path))
@@ -185,20 +198,23 @@ export class Descendants {
   async walk(known, stale, small) {
     const { api } = this
     const listings = /** @type {Map<string, Listing>} */ (new Map())
-    const pending = [this.path]
+    const pending = /** @type {(Znode | null)[]} */ ([null]) // null stands for the top
     let count = 0, bytes = 0
-    for (const path of pending) {
+    for (const znode of pending) {
+      const path = znode?.path || this.path
       const old = known.get(path), complete = small && !isQueue(old)
       const limit = complete ? MAX_DESCENDANTS : path === this.path ? this.topLimit : MAX_CHILDREN
       try {
         const listing = await (old ? updateListing(api, path, old, stale, limit) : list(api, path, { limit }))
+        if (znode && hasTurnover(znode, listing)) this.busy.set(path, isQueue(listing))
+        if (znode && !this.isUnfolded(znode, small)) continue
         const children = readableChildren(listing)
         count += listing.children.size + (complete ? listing.more : 0)
         bytes += children.reduce((n, c) => n + c.stat.data_length, 0)
         if (small && (count > MAX_DESCENDANTS || bytes > MAX_SUBTREE_BYTES)) return null
         await addData(api, path, listing, old)
         listings.set(path, listing)
-        pending.push(...children.filter((c) => this.isUnfolded(c, small)).map((c) => c.path))
+        pending.push(...children.filter((c) => this.isUnfolded(c, small)))
       } catch (err) {
         const isGone = err instanceof Problem && ["no_node", "no_auth"].includes(err.code)
         if (!isGone || path === this.path) throw err

@@ -5,12 +5,13 @@ import { byline } from "./author.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
 import { button, checkbox, nearestExisting, progress, writeButton } from "../../widgets/helpers.js"
-import { changeDiff } from "./history-diff.js"
+import { changeDiff, changeSummary } from "./history-diff.js"
 import { POLL_MS, quiet, shortZnodeLink, znodeLink } from "../../widgets/listing.js"
 import { ancestors, base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { poll, reconcile } from "../../widgets/poll.js"
 import { problemBox } from "../../connection/problems.js"
 import { restoreDialog, revertDialog, undoTransactionDialog } from "../actions/revert.js"
+import { valueReader, valueSummary } from "../actions/value-change.js"
 import { age, moment } from "./stat.js"
 import { MAX_DESCENDANTS, readSmallSubtree } from "./children.js"
 
@@ -54,6 +55,7 @@ function changeList(app, path, { label, query, make, renew, show }) {
  * @param {App} app @param {string} path @param {boolean} recursive @param {() => void} onRevert */
 function changes(app, path, recursive, onRevert) {
   let expandNext = !recursive // The newest change starts out expanded.
+  const later = valueReader()
   /** @param {HistoryChange} c @param {HistoryPage} page */
   function make(c, { since, changes: listed }) {
     const diff = h("div", { hidden: true }), subject = `zxid ${c.zxid}${recursive ? ` of ${visiblePath(c.path)}` : ""}`
@@ -76,16 +78,30 @@ function changes(app, path, recursive, onRevert) {
     revert.title = "Keep this change, and discard the later ones"
     const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visiblePath(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert)) : revert
     const when = c.time > 0 && [moment(c.time), ", "], badge = h("span", { class: "badge" }, "current")
+    const values = c.op !== "erase" && later(() => changeSummary(app, c, c.zxid - 1, c.zxid, valueSummary))
     if (!recursive) {
-      return h("li", null, h("div", { class: "row" },
-        h("div", null, opLabels[c.op], byline(c), h("br"), h("small", null, when, `version ${count(c.version)}, zxid ${c.zxid}`)), badge, action, diffButton), diff)
+      return h("li", null,
+        h("div", { class: "row" },
+          h("div", null, opLabels[c.op], byline(c), h("br"), h("small", null, when, `version ${count(c.version)}, zxid ${c.zxid}`)),
+          values,
+          badge,
+          action,
+          diffButton),
+        diff)
     }
     // The first change of each transaction carries the heading and the actions of the whole transaction.
     const heading = listed.find((other) => other.zxid === c.zxid) === c && h("div", { class: "row transaction" },
       h("div", null, c.time > 0 && age(c.time), h("small", null, byline(c), ` · zxid ${c.zxid}`)), badge, revert,
       c.zxid > since.zxid && writeButton("Undo this change…", `Undo this change, zxid ${c.zxid}`, () => undoTransactionDialog(app, path, c.zxid, onRevert)))
-    return h("li", null, heading, h("div", { class: "row" },
-      h("div", null, h("span", { class: `action ${c.op}` }, opLabels[c.op]), " ", shortZnodeLink(c.path)), action !== revert && action, diffButton), diff)
+    return h("li", null,
+      heading,
+      h("div", { class: "row" },
+        h("div", { class: "values" },
+          h("div", null, h("span", { class: `action ${c.op}` }, opLabels[c.op]), " ", shortZnodeLink(c.path)),
+          values),
+        action !== revert && action,
+        diffButton),
+      diff)
   }
   return changeList(app, path, {
     label: "Changes of the znode", query: { recursive }, make, renew: (row, isNewest) => row.classList.toggle("current", isNewest),

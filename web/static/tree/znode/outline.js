@@ -19,6 +19,7 @@ const MAX_WATCHED_BYTES = 4 << 10 // of the stream's URL; proxies commonly accep
 const MAX_INDENT = 8 // levels
 const INDENT_LENGTH = 2.5 // characters per level, as in style.css
 const MIN_PREVIEW_LENGTH = 24 // characters of a value that long names must leave visible
+const USUAL_NAME_LENGTH = 32 // characters; an unusually long name widens its column no further
 const FIRST_ROWS = 30 // drawn at once; the rows below the window follow in the next frame
 
 /** Chooses the paths to watch. A recursive watch makes the whole shared stream recursive, so it is the last resort.
@@ -27,6 +28,14 @@ export function subscriptionFor(path, znodes) {
   const paths = znodes.map((z) => z.path)
   const fits = paths.length <= MAX_CHILDREN || paths.map(escape).join("&path=").length <= MAX_WATCHED_BYTES
   return fits ? { paths } : { paths: [path], recursive: true }
+}
+
+/** Returns the width of the column of names in characters. A few long names are elided, and do not take the values' space.
+ * @param {number[]} lengths */
+export function nameColumnLength(lengths) {
+  const sorted = [...lengths].sort((a, b) => a - b)
+  const median = sorted[(sorted.length - 1) >> 1] || 0
+  return Math.min(sorted.at(-1) || 0, Math.max(USUAL_NAME_LENGTH, 2 * median))
 }
 
 class OutlineRow {
@@ -51,8 +60,8 @@ class OutlineRow {
     const { path, outline: { descendants, queues } } = this
     const { mtime, num_children: children, data_length: bytes, ephemeral_owner: owner } = znode.stat
     const unfolded = descendants.isUnfolded(znode), listing = descendants.listings.get(path)
-    const item = queues.items.get(path), depth = unfolded && queueDepth(queues.statuses.get(path))
-    const directory = children > 0 && !item
+    const item = queues.items.get(path), depth = queueDepth(queues.statuses.get(path))
+    const directory = (children > 0 || !!depth) && !item
     this.value.show(directory && !bytes && !this.value.editing ? null : znode, epoch)
     const key = JSON.stringify([mtime, children, owner, unfolded, listing?.more, item, depth])
     if (key === this.renderKey) return
@@ -60,7 +69,10 @@ class OutlineRow {
     this.element.classList.toggle("directory", directory)
     this.element.classList.toggle("item", !!item)
     this.showFold(children > 0, unfolded)
-    fill(this.remark, item && itemState(item), depth, directory && !unfolded && plural(children, "child", "children"),
+    this.remark.title = depth
+    fill(this.remark,
+      item && itemState(item),
+      depth || (directory && !unfolded && plural(children, "child", "children")),
       unfolded && !!listing?.more && ` Showing ${count(listing.children.size)} of ${count(children)} children.`,
       !!owner && h("a", { href: link("sessions", owner), title: "The session that owns this ephemeral znode" }, owner))
     fill(this.modified, age(mtime))
@@ -196,9 +208,10 @@ export class Outline {
 
   /** Shows the result of a read, and watches it. @param {number} zxid */
   show(zxid) {
-    const { listings } = this.descendants
+    const { listings, busy } = this.descendants
     const znodes = this.descendants.znodes()
-    this.queues.follow(new Map([...listings].filter(([, l]) => isQueue(l)).map(([path, l]) => [path, l.children.size])))
+    const queues = [this.path, ...znodes.map((z) => z.path)].filter((path) => busy.get(path) || isQueue(listings.get(path)))
+    this.queues.follow(new Map(queues.map((path) => [path, listings.get(path)?.children.size || 1])))
     const subscription = subscriptionFor(this.path, znodes), key = JSON.stringify(subscription)
     if (key !== this.subscriptionKey) this.app.live.subscribe("outline", { ...subscription, since: zxid })
     this.subscriptionKey = key
@@ -250,16 +263,17 @@ export class Outline {
       family.push(row)
       families.set(parent(row.path), family)
     }
-    let nameLength = 0
+    const lengths = /** @type {number[]} */ ([])
     for (const family of families.values()) {
       const names = family.map((row) => visibleName(base(row.path))), key = names.join("/")
       family.forEach((row, i) => {
         // Names are sorted, so the most similar ones are nearby.
         if (row.siblingsKey !== key) showName(row.name, base(row.path), names.slice(Math.max(0, i - MAX_CHILDREN / 2), i + MAX_CHILDREN / 2))
         row.siblingsKey = key
-        nameLength = Math.max(nameLength, names[i].length + row.depth * INDENT_LENGTH)
+        lengths.push(names[i].length + row.depth * INDENT_LENGTH)
       })
     }
+    const nameLength = nameColumnLength(lengths)
     const valueLength = Math.max(0, ...znodes.map(({ stat }) => (stat.ephemeral_owner ? MIN_PREVIEW_LENGTH : stat.data_length)))
     this.table.style.setProperty("--name-length", String(nameLength))
     this.table.style.setProperty("--value-length", String(Math.min(valueLength, MIN_PREVIEW_LENGTH)))

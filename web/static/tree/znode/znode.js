@@ -5,6 +5,7 @@ import { fill, h, tabs } from "../../widgets/dom.js"
 import { ancestors, base, decodedName, isLockEntry, join, parent, visiblePath } from "../../connection/path.js"
 import { bytesOf } from "../../connection/api.js"
 import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "../../connection/problems.js"
+import { withType } from "../../connection/types.js"
 import { lastAuthor } from "./author.js"
 import { denialNotice } from "./denial.js"
 import { curl } from "../../connection/curl.js"
@@ -229,7 +230,7 @@ class Pane {
       const { children } = await api.get("/v1/children", parent(this.path), { signal, query: { prefix: base(this.path), limit: 1, include: "stat" } })
       return { znode: { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }, bytes: null, etag, zxid, epoch }
     }
-    const znode = await response.json()
+    const znode = await withType(api, await response.json())
     return { znode, bytes: bytesOf(znode), etag, zxid, epoch }
   }
 
@@ -405,7 +406,7 @@ class Pane {
     const create = this.app.readOnly() || this.editing ? "" : "Create it"
     if (this.status === "loading") fill(this.note, h("p", { class: "quiet" }, "Loading…"))
     else if (this.status === "missing") showNotice("There is no znode at this path.", create, make)
-    else if (denial) fill(this.note, denialNotice(this.app, denial))
+    else if (denial) fill(this.note, denialNotice(app, path, denial))
     else if (this.status === "failed") fill(this.note, problemBox(this.problem, retry))
     else if (this.status === "deleted") showNotice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
     else if (this.problem) showNotice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
@@ -434,7 +435,12 @@ class Pane {
       this.panels.quotas ||= lazyPanel(import("../../cluster/quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
       return h("div", null, statTable(app, znode), this.panels.quotas)
     }
-    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], lastAuthor(app, znode), !data_length && !znode.stat.num_children && ". No data.")
+    const hasType = !!znode.type && (data_length > 0 || znode.type !== "string")
+    const summary = h("p", { class: "quiet" },
+      `Version ${count(version)}`,
+      mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)],
+      lastAuthor(app, znode),
+      hasType ? `. Type: ${znode.type}.` : !data_length && !znode.stat.num_children && ". No data.")
     this.shownBytes = this.value?.editing ? null : bytes
     if (this.value?.editing) return h("div", null, summary, this.value.element)
     this.value?.render()

@@ -1,6 +1,7 @@
 // Shows the data of a znode on one line.
 
 import { visibleName } from "../../connection/path.js"
+import { isAmbiguous, typeOf } from "../../connection/types.js"
 import { h } from "../dom.js"
 import { size } from "../format.js"
 
@@ -18,9 +19,23 @@ export function previewText({ data = "", encoding, stat }) {
   return visibleName(line.length > PREVIEW_LENGTH ? line.slice(0, PREVIEW_LENGTH).replace(/\p{Cs}$/u, "") + "…" : line)
 }
 
-/** Renders the beginning of the data, or else its size. @param {Znode} z */
+/** Describes a znode without data. @param {Znode} z */
+function emptyText(z) {
+  const type = typeOf(z)
+  if (type === "null") return "null"
+  if (type === "mapping") return "{}"
+  const isMarker = !!z.stat.ephemeral_owner || z.stat.cversion > 0 // such as a registration, or an empty queue
+  return isMarker ? "empty" : "empty string"
+}
+
+/** Renders the beginning of the data, or else its size. A string that looks like another type has quotes. @param {Znode} z */
 export function preview(z) {
   const text = previewText(z)
-  if (!text) return h("small", null, z.stat.data_length ? size(z.stat.data_length) : "empty")
-  return h("bdi", { class: isLiteral(text) ? "mono num" : "mono" }, text)
+  if (!text && z.stat.data_length) return h("small", null, size(z.stat.data_length))
+  const type = typeOf(z)
+  if (type !== "string") return h("bdi", { class: "mono num", title: type }, text || emptyText(z))
+  if (!text) return h("small", null, emptyText(z))
+  const { data = "" } = z
+  const isQuoted = isAmbiguous(data) || isLiteral(data) || data === "null" || data === "{}"
+  return h("bdi", { class: "mono", title: type }, isQuoted ? `"${text}"` : text)
 }

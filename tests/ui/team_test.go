@@ -1,0 +1,105 @@
+package ui
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"testing"
+
+	"holt/tests/tier"
+)
+
+// teamSite is a securedSite whose user also has the subtree /teams/pay. The policy of /later precedes its znode.
+func teamSite(t *testing.T) site {
+	t.Helper()
+	s := securedSite(t)
+	for _, path := range []string{"/teams/pay", "/later"} {
+		send(t, s.Member, "root", "PUT", "/v1/policies"+path, `{"acl":[{"scheme":"group","id":"pay","perms":"cdrw"}]}`)
+	}
+	for _, path := range []string{"/app/greeting", "/teams/pay/greeting", "/teams/search/greeting"} {
+		send(t, s.Member, "root", "PUT", "/v1/znodes"+path+"?parents=true", "hello")
+	}
+	return s
+}
+
+// denial matches the messages about a request that was denied.
+var denial = regexp.MustCompile(`Permission denied|no permission to (read this|list)|no_auth`)
+
+func TestEveryViewStaysLiveForATeamMember(t *testing.T) {
+	t.Parallel()
+	for _, seed := range tier.Seeds(t, 1) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { visitEveryView(t, seed) })
+	}
+}
+
+func visitEveryView(t *testing.T, seed uint64) {
+	const first, second = "/app/greeting", "/teams/pay/greeting"
+	type view struct {
+		route, text string
+		shows       []string // the znodes whose new values appear in the view
+	}
+	views := []view{
+		{"tree", "Your subtrees /app /later /teams/pay", nil},
+		{"tree/teams", "Your subtrees /teams/pay", nil},
+		{"tree/app", "Name Value", []string{first}},
+		{"tree/teams/pay", "Name Value", []string{second}},
+		{"tree" + second, "Version", []string{second}},
+		{"tree/teams/pay?tab=history", "Show descendants", nil},
+		{"events", "Following /app, /later, /teams/pay and below", []string{first, second}},
+		{"compare?a=/app&b=/teams/pay", "Swap A and B", nil},
+		{"sessions", "Sessions", nil},
+		{"locks", "Locks, elections", nil},
+		{"watches", "including the web UI's", nil},
+		{"cluster", "Subtree quotas", nil},
+		{"access", "Only a superuser can list", nil},
+	}
+	random := rand.New(rand.NewPCG(seed, 0))
+	random.Shuffle(len(views), func(i, j int) { views[i], views[j] = views[j], views[i] })
+	views = append(views, view{"tree/teams/pay", "Name Value", []string{second}}) // This follows Events in any order.
+
+	s := teamSite(t)
+	p := s.open(first, Options{})
+	p.AwaitZnode()
+	moreAction(p, "Notify me") // The views without values show a change as a notification.
+	for step, v := range views {
+		t.Log("visiting", v.route)
+		Eval[bool](p, `location.hash = `+quote("#/"+v.route)+`, document.querySelector(".toasts").replaceChildren(), true`)
+		main := p.Within("main", "")
+		main.See(v.text)
+		main.NotSee("Loading…")
+		p.See("Live")
+		for i, path := range v.shows {
+			value := fmt.Sprintf("value %d.%d", step, i)
+			send(t, s.Member, "root", "PUT", "/v1/znodes"+path, value)
+			main.See(value)
+		}
+		if v.shows == nil {
+			send(t, s.Member, "root", "PUT", "/v1/znodes"+first, fmt.Sprint("step ", step))
+			p.See(first + " changed")
+		}
+		if text, err := p.Text(); err != nil || denial.MatchString(text) || p.Has("button", "Sign in") {
+			t.Errorf("%s shows a denial or asks for a login: %s %v", v.route, text, err)
+		}
+	}
+}
+
+func TestATeamMemberSearchesAndCreatesFromTheRoot(t *testing.T) {
+	t.Parallel()
+	s := teamSite(t)
+	p := s.open("", Options{})
+	p.See("Your subtrees", "Live")
+	looksRight(p, "the start page of a team")
+	send(t, s.Member, "root", "PUT", "/v1/znodes/later", "")
+	p.Find("treeitem", "later")
+	send(t, s.Member, "root", "DELETE", "/v1/znodes/later", "")
+
+	search(p, "/te")
+	p.Find("option", "teams")
+	p.Fill("Path or words", "greet")
+	p.Within("dialog", "Go to a path").See("2 znodes found.", "/app/greeting", "/teams/pay/greeting")
+	p.Press("Escape")
+
+	p.Click("button", "Create a znode")
+	p.Value("Parent", "/app")
+	p.Within("dialog", "Create a znode").See("The policy of /app decides who can read")
+}

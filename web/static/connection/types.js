@@ -1,0 +1,114 @@
+// The types of values, as documents read them. The rules are those of TypeOf in package document: an edit must predict its
+// result, and an export has only the recorded types.
+
+import { base, parent } from "./path.js"
+
+const MAX_EXACT_DIGITS = 15
+const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/
+const YAML_NUMBER = /^([-+]?(0x[\da-fA-F]+|0b[01]+|(0|[1-9](_?\d)*)(\.\d*([eE][-+]\d+)?)?)|\.\d+([eE][-+]\d+)?)$/
+
+/** Reports whether a text is a number in its shortest spelling, which needs no recorded type. @param {string} text */
+const isExactNumber = (text) => /^(0|-?(0(?=\.(?!0000))|[1-9]\d*)(\.\d*[1-9])?)$/.test(text) && text.replace(/\D/g, "").length <= MAX_EXACT_DIGITS
+
+/** Reports whether a text is a number that JavaScript would not round. @param {string} text */
+function isSafeNumber(text) {
+  if (!JSON_NUMBER.test(text) && !YAML_NUMBER.test(text)) return false
+  const unsigned = text.replace(/^[-+]|_/g, "")
+  const number = Number(unsigned)
+  if (!Number.isFinite(number)) return false
+  if (/^(0[xb].*|\d+)$/.test(unsigned) && BigInt(unsigned) !== BigInt(number)) return false
+  const digits = (/** @type {string} */ s) => s.replace(/e.*|\./gi, "").replace(/^0+|0+$/g, "")
+  return /^0[xb]/.test(unsigned) || digits(unsigned) === digits(number.toExponential())
+}
+
+/** Reports whether a text is a JSON list whose numbers all pass a test. @param {string} text @param {(number: string) => boolean} test */
+function isListOf(text, test) {
+  if (!/^\s*\[/.test(text)) return false
+  try {
+    JSON.parse(text)
+  } catch {
+    return false
+  }
+  const withoutStrings = text.replace(/\\./g, "").replace(/"[^"]*"/g, "")
+  return (withoutStrings.match(/-?\d[\d.eE+-]*/g) || []).every(test)
+}
+
+/** Reports whether a text can be read as a type. @param {string} text @param {string | undefined} type */
+export function fits(text, type) {
+  if (type === "number") return isSafeNumber(text)
+  if (type === "boolean") return /^(true|True|TRUE|false|False|FALSE)$/.test(text)
+  if (type === "list") return isListOf(text, isSafeNumber)
+  if (type === "null" || type === "mapping") return text === ""
+  return type === "string"
+}
+
+/** Returns the type with which a text is read if none is recorded. @param {string} text */
+function inferredType(text) {
+  if (text === "true" || text === "false") return "boolean"
+  if (isExactNumber(text)) return "number"
+  return isListOf(text, isExactNumber) ? "list" : "string"
+}
+
+/** Returns the type with which a value is read. @param {Value} value */
+export function typeOf({ data = "", encoding, type, stat }) {
+  if (type) return type
+  if (encoding === "base64") return "string"
+  return stat?.type && fits(data, stat.type) ? stat.type : inferredType(data)
+}
+
+/** Returns the field type of an op that writes a value with its type. @param {Value} value */
+export const typeToRecord = (value) => (typeOf(value) === inferredType(value.data || "") ? "inferred" : typeOf(value))
+
+/** Reports whether the type of a text depends on its recorded type. @param {string} text */
+export const isAmbiguous = (text) => ["null", "number", "boolean", "list"].some((type) => fits(text, type))
+
+/** Decides the type of an edited value. It keeps the type if the new text fits. A plain string that gets the text of a number,
+ * a boolean or a list is the exception, because it may have been a placeholder. It stays a string only with keepString.
+ * @param {Value} old @param {string} text @param {boolean} [keepString] @returns {TypeChange} */
+export function planEdit(old, text, keepString) {
+  const from = typeOf(old)
+  const inferred = inferredType(text)
+  const isRecorded = typeToRecord(old) !== "inferred"
+  if (fits(text, from) && (from !== "string" || isRecorded || keepString)) {
+    return { from, to: from, record: isRecorded || inferred === from ? undefined : from }
+  }
+  // A string may have a recorded type that its old text did not need.
+  const mayBeRecorded = isRecorded || from === "string"
+  return { from, to: inferred, record: inferred !== from && mayBeRecorded ? "inferred" : undefined }
+}
+
+/** Describes a change of the type, or returns "". @param {TypeChange} change */
+export const describeTypeChange = ({ from, to }) => (from === to ? "" : `this changes the type from ${from} to ${to}.`)
+
+/** Replaces the version of a znode that has the ETag, and returns the new stat.
+ * @param {App["api"]} api @param {string} path @param {string} etag @param {string | Bytes} body must be text if record is given
+ * @param {string} [record] the type to record, which only a transaction can set @returns {Promise<Stat>} */
+export async function writeValue(api, path, etag, body, record) {
+  if (!record) return (await (await api.write("PUT", api.url("/v1/znodes", path), { body, headers: { "If-Match": etag } })).json()).stat
+  const [version, czxid] = etag.slice(1, -1).split(".").map((n) => parseInt(n))
+  const ops = [{ op: "set", path, data: body, type: record, version, czxid }]
+  return (await (await api.write("POST", api.url("/v1/txn"), { json: { ops } })).json()).results[0].stat
+}
+
+/** Lists children or changes with their types, or without them from an older member.
+ * @param {App["api"]} api @param {string} resource @param {string} path @param {RequestOptions["query"]} query must have include */
+export async function getWithTypes(api, resource, path, query) {
+  try {
+    return await api.get(resource, path, { query: { ...query, include: `${query?.include},type` } })
+  } catch (/** @type {any} */ err) {
+    if (err.code !== "bad_arguments") throw err
+    return api.get(resource, path, { query })
+  }
+}
+
+/** Adds the type, which a read of one znode lacks, if the text leaves it open. If that fails, the type is left to inference.
+ * @param {App["api"]} api @param {Znode} znode @param {number} [at] the zxid at which it was read @returns {Promise<Znode>} */
+export async function withType(api, znode, at) {
+  const { path, data = "", encoding, stat } = znode
+  if (encoding !== "utf8" || !isAmbiguous(data) || (!data && stat.num_children > 0) || path === "/") return znode
+  const fromListing = async () => (await api.get("/v1/children", parent(path), { query: { prefix: base(path), limit: 1, include: "stat,type", at } })).children[0]
+  // The parent may be unreadable, and an older member lists no types.
+  const fromExport = () => api.get("/v1/tree", path, { query: { include: "data", depth: 0, at } })
+  const typed = await fromListing().catch(fromExport).catch(() => null)
+  return typed?.stat?.mzxid === stat.mzxid ? { ...znode, type: typeOf(typed) } : znode
+}

@@ -1,0 +1,85 @@
+// Shows the old and the new value of a znode, for every preview and for the history.
+
+import { dataDiff } from "../../compare/compare-detail.js"
+import { bytesOf } from "../../connection/api.js"
+import { visibleName } from "../../connection/path.js"
+import { errorMessage } from "../../connection/problems.js"
+import { typeOf } from "../../connection/types.js"
+import { fill, h } from "../../widgets/dom.js"
+import { size } from "../../widgets/format.js"
+import { button, pathText } from "../../widgets/helpers.js"
+
+export const LISTED_CHANGES = 200 // rows of a plan
+const READ_CHANGES = 50 // rows of a plan whose values are read without a click
+const SHOWN_LENGTH = 120 // characters of a value that are shown without a click
+
+/** Shows the beginning of a stored value, and the type with which it is read. @param {"del" | "ins"} tag @param {Value} value */
+function valueView(tag, value) {
+  const { data = "", encoding } = value
+  if (value.erased) return h("small", null, "erased")
+  if (encoding === "base64") return h(tag, null, size(bytesOf(value).length))
+  const type = typeOf(value)
+  const text = visibleName(data.slice(0, SHOWN_LENGTH).replaceAll("\n", "↵") + (data.length > SHOWN_LENGTH ? "…" : ""))
+  return [
+    data && h(tag, null, h("bdi", { class: "mono" }, text)),
+    " ",
+    h("small", null, !data && type === "string" ? "empty string" : type),
+  ]
+}
+
+/** Shows the values before and after a change on one line. Either is undefined if the znode does not exist.
+ * @param {Value | undefined} old @param {Value | undefined} next */
+export function valueSummary(old, next) {
+  const only = old && next ? undefined : old || next
+  const mayBeDirectory = only && !only.data && !only.erased && typeOf(only) === "string"
+  return !mayBeDirectory && h("span", null,
+    old && valueView("del", old),
+    old && next && " → ",
+    next && valueView("ins", next))
+}
+
+/** Like valueSummary, but also offers the whole difference if the line cannot show it.
+ * @param {Value | undefined} old @param {Value | undefined} next */
+export function valueChange(old, next) {
+  const values = [old, next].filter((value) => value !== undefined)
+  const isAbridged = values.some(({ data = "", encoding }) => encoding === "base64" || data.length > SHOWN_LENGTH || data.includes("\n"))
+  const diff = h("div")
+  const showDiff = async () => fill(diff, await dataDiff(values, old ? "-" : "+"))
+  return [
+    valueSummary(old, next),
+    isAbridged && !values.some((value) => value.erased) && h("details", { ontoggle: showDiff },
+      h("summary", { class: "quiet" }, "Show in full"),
+      diff),
+  ]
+}
+
+/** Returns a function that creates elements whose content is read later. The reads run one at a time, and skip the elements
+ * that have left the document, so that a long list causes no flood of requests. */
+export function valueReader() {
+  let queue = Promise.resolve()
+  /** @param {() => Promise<any>} read @param {number} [row] the position in a plan */
+  return (read, row = 0) => {
+    const element = h("div", { class: "read-values" })
+    function enqueue() {
+      fill(element, h("small", null, "Loading…"))
+      queue = queue.then(async () => {
+        if (element.isConnected) fill(element, await read().catch((err) => h("small", null, errorMessage(err))))
+      })
+    }
+    if (row < READ_CHANGES) enqueue()
+    else fill(element, button("Show the values", enqueue))
+    return element
+  }
+}
+
+/** Creates a row of a plan. @param {string} action its class @param {string} label @param {string} path @param {any} values */
+export const planRow = (action, label, path, values) => h("li", null,
+  h("span", { class: `action ${action}` }, label),
+  " ",
+  h("div", { class: "values" },
+    pathText(path),
+    " ",
+    values))
+
+/** @param {...any} rows */
+export const planList = (...rows) => h("ul", { class: "plan", tabindex: 0, "aria-label": "Planned changes" }, rows)

@@ -1,0 +1,43 @@
+import test from "node:test"
+import assert from "node:assert/strict"
+import { getWithTypes, planEdit, withType } from "../static/connection/types.js"
+import { preview } from "../static/widgets/data/preview.js"
+import { page, refused, told } from "./fake-app.js"
+
+const znode = (data, type) => ({ path: "/a", data, encoding: "utf8", type, stat: { data_length: data.length, mzxid: 3 } })
+
+test("an edit keeps the type if its text fits", () => {
+  for (const [data, from, text, to, record] of [
+    ["true", "boolean", "false", "boolean"],
+    ["true", "boolean", "off", "string"],
+    ["true", "boolean", "1", "number"],
+    ["5", "number", "2.50", "number", "number"],
+    ["5", "number", "3,5", "string"],
+    ["5", "number", "", "string"],
+    ["3.0", "number", "4.0", "number"],
+    ["3.0", "number", "x", "string", "inferred"],
+    ["1234", "string", "9999", "string"],
+    ["auto", "string", "manual", "string"],
+    ["auto", "string", "5", "number", "inferred"],
+    ["", "null", "5", "number", "inferred"],
+    ["", "mapping", "x", "string", "inferred"],
+    ["[1]", "list", "[1.50]", "list", "list"],
+    ["[1]", "list", "[1", "string"],
+  ]) assert.deepEqual(planEdit({ data, type: from }, text), { from, to, record }, `${data} to ${text}`)
+  assert.deepEqual(planEdit({ data: "auto" }, "5", true), { from: "string", to: "string", record: "string" })
+})
+
+test("values of different types look different", (t) => {
+  page(t, () => {})
+  const values = [["1234", "number"], ["1234", "string"], ["", "null"], ["null", "string"], ["", "mapping"], ["", "string"], ["word", "string"]]
+  assert.deepEqual(values.map((v) => preview(znode(...v)).textContent), ["1234", '"1234"', "null", '"null"', "{}", "empty string", "word"])
+})
+
+test("an older member is asked again without include=type", async (t) => {
+  const { app } = page(t, (_, url) => {
+    if (url.searchParams.get("include").includes("type")) return refused(3, 400, "bad_arguments")
+    return told(3, url.pathname === "/v1/tree/a" ? { data: "1234", stat: { mzxid: 3, type: "string" } } : { children: [] })
+  })
+  assert.deepEqual(await getWithTypes(app.api, "/v1/children", "/", { include: "stat" }), { children: [] })
+  assert.equal((await withType(app.api, znode("1234"))).type, "string")
+})
