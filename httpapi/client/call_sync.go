@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// FirstSync selects what a client does before its first call. A new client has seen no zxid, so without a sync it accepts
+// FirstSync selects whether a client syncs before its first call. A new client has seen no zxid, so without a sync it accepts
 // the state of whichever member responds, however old that state is.
 //
 // The sync goes to the first endpoint, and to one more every 250 ms or after a refusal. The client continues at the first
