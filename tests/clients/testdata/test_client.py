@@ -293,7 +293,11 @@ class Sync(Case):
 class Resolver(Case):
     def test_resolver_of_eventlet_is_supported(self):
         resolve = socket.getaddrinfo
-        with mock.patch("socket.getaddrinfo", lambda host, port, family=0, socktype=0: resolve(host, port, family, socktype)):
+
+        def getaddrinfo(host, port, family=0, socktype=0):
+            return resolve(host, port, family, socktype)
+
+        with mock.patch("socket.getaddrinfo", getaddrinfo):
             self.assertEqual(self.client.get("/").path, "/")
 
 
