@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,7 +68,7 @@ func (c *shared) syncFirst(ctx context.Context, q *call) *Error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout) // A watch or a long poll has no such limit.
 	defer cancel()
 	plain := &Client{shared: c} // An error about the session belongs to q.
-	confirmed, unsupported := plain.chooseMember(ctx)
+	confirmed, unsupported := plain.chooseMember(ctx, syncBefore(q))
 	c.first.tried.Store(true)
 	q.unconfirmed = false
 	switch {
@@ -75,7 +76,7 @@ func (c *shared) syncFirst(ctx context.Context, q *call) *Error {
 	case !q.mayBeStale():
 		return nil
 	case c.first.mode == RequireSync:
-		if _, err := plain.retry(ctx, syncCall()); err != nil {
+		if _, err := plain.retry(ctx, syncBefore(q)); err != nil {
 			err.Problem.Path = q.path
 			return err
 		}
@@ -95,14 +96,21 @@ func (c *shared) noteServed(q *call) {
 	}
 }
 
-func syncCall() *call {
-	return &call{method: http.MethodPost, prefix: syncPath, confirms: true, limit: maxProblem}
+// syncBefore returns the sync that precedes q. A cluster that awaits data refuses a plain sync, but can be administered.
+func syncBefore(q *call) *call {
+	request := &call{method: http.MethodPost, prefix: syncPath, confirms: true, limit: maxProblem}
+	for _, prefix := range []string{"/v1/cluster", "/v1/whoami", policiesPrefix, quotasPrefix, snapshotPath, usersPrefix} {
+		if strings.HasPrefix(q.prefix, prefix) {
+			request.header = map[string]string{"Prefer": "administration"}
+		}
+	}
+	return request
 }
 
-// chooseMember sends a sync to one endpoint after another without giving up on any, and prefers the first that succeeds.
+// chooseMember sends the sync q to one endpoint after another without giving up on any, and prefers the first that succeeds.
 // If none does, it prefers the most recent member that has responded. unsupported reports that the sync was rejected for
 // a reason that says nothing about the quorum, such as a wrong login or a proxy that forwards only reads.
-func (c *Client) chooseMember(ctx context.Context) (confirmed, unsupported bool) {
+func (c *Client) chooseMember(ctx context.Context, q *call) (confirmed, unsupported bool) {
 	deadline, _ := ctx.Deadline() // syncFirst has set one.
 	var requests sync.WaitGroup
 	defer requests.Wait()
@@ -113,7 +121,6 @@ func (c *Client) chooseMember(ctx context.Context) (confirmed, unsupported bool)
 		endpoint string
 		err      *Error
 	}
-	q := syncCall()
 	q.identity = c.credentials.current()
 	all := c.endpoints.list()
 	total := max(len(all), minSyncRequests)
