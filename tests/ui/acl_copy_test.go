@@ -204,7 +204,7 @@ func TestExportAndImportKeepACLs(t *testing.T) {
 	d.Click("checkbox", "Replace data and ACLs that differ")
 	d.See("The import will replace the ACL of 1 existing znode")
 	choose(p, "dialog", "old.ndjson", `{"path":"/old","mode":"persistent","data":"x","encoding":"utf8"}`)
-	d.See("The file has no ACL for 1 new znode. Everyone will be able to read and change it.")
+	d.See("The file has no ACL for 1 new znode. Everyone will be able to read and change it, unless a policy applies.")
 }
 
 func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holt/tests/tier"
 )
 
 func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
@@ -52,10 +54,13 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 }
 
 func TestTheOutlineStaysStillBesideAnApplication(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := securedSite(t)
 	s.put("/app/zone", "a value that is long enough to need most of its column")
 	s.put("/app/leader/"+strings.Repeat("0123456789abcdef", 4), "web-1")
+	s.put("/app/work/lock", "") // A container would disappear whenever it is found empty.
+	s.put("/app/work/jobs", "")
 	s.startApplication()
 	p := s.open("/app", Options{})
 	p.See("jobs Queue:", "Live")
