@@ -3759,6 +3759,7 @@ paths:
       operationId: postSync
       tags: [znodes]
       summary: Wait until this member has applied all committed writes
+      description: "A cluster that awaits data refuses a sync, unless the request has the header `Prefer: administration`."
       parameters:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}

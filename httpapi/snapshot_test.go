@@ -258,6 +258,8 @@ func TestAClusterThatAwaitsDataServesOnlyItsAdministration(t *testing.T) {
 	for _, path := range []string{"/readyz", "/v1/cluster", "/v1/limits", "/v1/whoami", "/v1/quotas/?all=true"} {
 		s.do("GET " + path).is(200)
 	}
+	s.do("POST /v1/sync\nPrefer: administration").is(200)
+	wantRefused("GET /v1/znodes/\nPrefer: administration")
 	s.put("", s.do("GET /v1/snapshot").is(200).body).is(200)
 	s.do("PUT /v1/znodes/a").is(201)
 }
