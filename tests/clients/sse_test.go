@@ -17,7 +17,7 @@ import (
 func TestTheSSEExampleResumesAfterItsMemberStops(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "sse")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, "./sse").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, "../../httpapi/clients/sse").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	c := bin.NewCluster(t, 3, nil).Start()

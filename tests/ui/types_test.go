@@ -2,10 +2,9 @@ package ui
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 
-	"holt/raftfsm/znode"
-	"holt/sessions/document"
 	"holt/tests/tier"
 )
 
@@ -145,23 +144,31 @@ func TestThePageReadsTypesAsTheServerDoes(t *testing.T) {
 		"+1", ".5", "5.", "0x1F", "-0b11", "1_000", "3,5", "123456789012345", "1234567890123456", "9007199254740993", "0.1234567890123456789",
 		"[]", " [1, true]", "[1.50]", `["1.50\"2.0"]`, "[9007199254740993]", "[null]", `[{"a":1e3}]`, "[1", "{}",
 	}
-	var values []map[string]any
-	var want []string
+	s := site{Member: serve(t, nil), t: t}
+	var ops, values []map[string]any
 	for _, text := range texts {
-		for recorded := znode.NoType; recorded < znode.InferredType; recorded++ {
-			values = append(values, map[string]any{"data": text, "stat": map[string]string{"type": recorded.String()}})
-			want = append(want, document.TypeOf(text, recorded).String())
+		for _, recorded := range []string{"inferred", "string", "number", "boolean", "null", "list", "mapping"} {
+			ops = append(ops, map[string]any{"op": "create", "path": fmt.Sprintf("/%04d", len(ops)), "data": text, "type": recorded})
+			values = append(values, map[string]any{"data": text, "stat": map[string]string{"type": recorded}})
 		}
 	}
-	encoded, err := json.Marshal(values)
-	if err != nil {
+	encode := func(v any) string {
+		text, err := json.Marshal(v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	s.send("POST", "/v1/txn", `{"ops":`+encode(ops)+`}`)
+	var listing struct{ Children []struct{ Type string } }
+	if err := json.Unmarshal([]byte(s.send("GET", "/v1/children?include=type", "")), &listing); err != nil {
 		t.Fatal(err)
 	}
-	p := chromium.Open(t, serve(t, nil).URL+"/ui/", Options{})
-	got := Eval[[]string](p, `import(new URL("connection/types.js", document.baseURI)).then((m) => `+string(encoded)+`.map(m.typeOf))`)
+	p := chromium.Open(t, s.URL+"/ui/#/locks", Options{})
+	got := Eval[[]string](p, `import(new URL("connection/types.js", document.baseURI)).then((m) => `+encode(values)+`.map(m.typeOf))`)
 	for i, value := range values {
-		if got[i] != want[i] {
-			t.Errorf("typeOf(%q) = %s, want %s", value, got[i], want[i])
+		if want := listing.Children[i].Type; got[i] != want {
+			t.Errorf("typeOf(%q) = %s, want %s", value, got[i], want)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Command sse follows a watch with github.com/r3labs/sse and prints each change as a line of JSON. When a member stops, it
 // resumes on the next one without missing a change. To log in, put user:password@ into the members' URLs.
 //
-//	go run ./tests/clients/sse '/v1/watch/app?recursive=true&include=data' http://holt1:7070 http://holt2:7070
+//	go run ./httpapi/clients/sse '/v1/watch/app?recursive=true&include=data' http://holt1:7070 http://holt2:7070
 package main
 
 import (
