@@ -55,14 +55,14 @@ func (m *conditionedMembers) RoundTrip(r *http.Request) (*http.Response, error) 
 	}
 	m.mu.Unlock()
 
-	zxid := presentZxid
+	zxid, retryAfter := presentZxid, "1"
 	respond := func(after time.Duration, status int, body string) (*http.Response, error) {
 		select {
 		case <-time.After(after):
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}
-		header := http.Header{"Content-Type": {"text/event-stream"}, "Etag": {`"0.1"`}, "Retry-After": {"0"}}
+		header := http.Header{"Content-Type": {"text/event-stream"}, "Etag": {`"0.1"`}, "Retry-After": {retryAfter}}
 		if zxid > 0 {
 			header.Set("Holt-Zxid", strconv.Itoa(zxid))
 		}
@@ -100,8 +100,10 @@ func (m *conditionedMembers) RoundTrip(r *http.Request) (*http.Response, error) 
 			if r.Method == http.MethodPut {
 				wait = 10 * time.Second
 			}
-			if announced, err := time.ParseDuration(strings.TrimPrefix(r.Header.Get("Prefer"), "timeout-ms=") + "ms"); err == nil {
-				wait = min(wait, announced*9/10)
+			_, ms, _ := strings.Cut(strings.Join(r.Header["Prefer"], ","), "timeout-ms=")
+			if announced, err := time.ParseDuration(ms + "ms"); err == nil && announced*9/10 < wait {
+				wait = announced * 9 / 10
+				retryAfter = "0"
 			}
 			return respond(wait, http.StatusServiceUnavailable, fmt.Sprintf(`{"code":"no_leader","zxid":%d}`, zxid))
 		}
