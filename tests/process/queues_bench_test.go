@@ -120,7 +120,7 @@ func (load queueLoad) run(b *testing.B) {
 // BenchmarkManyQueues measures the member's CPU time for queues that each have some delayed items and a waiting worker. Ten
 // times the queues should cost at most 15 times as much, and idle queues no more after a large transaction than before it.
 func BenchmarkManyQueues(b *testing.B) {
-	const few, many, idleTime = 500, 5000, 5 * time.Second
+	const few, many, idleSamples = 500, 5000, 15
 	// The member reports its CPU time in steps of 10 ms, so both sizes are repeated for the same number of jobs.
 	broadcast := func(queues int) (seconds float64) {
 		w := newWaitingWorkers(b, queues)
@@ -139,8 +139,12 @@ func BenchmarkManyQueues(b *testing.B) {
 	w := newWaitingWorkers(b, many)
 	w.wait()
 	idle := func() float64 {
-		time.Sleep(idleTime / 2) // The member finishes its earlier work.
-		return w.cpuTime(func() { time.Sleep(idleTime) })
+		samples := make([]float64, idleSamples) // Their median leaves out a snapshot or a garbage collection.
+		for i := range samples {
+			samples[i] = w.cpuTime(func() { time.Sleep(time.Second) })
+		}
+		slices.Sort(samples)
+		return samples[idleSamples/2]
 	}
 	before := idle()
 	w.commit(func(queue string) wire.Op {
@@ -150,22 +154,24 @@ func BenchmarkManyQueues(b *testing.B) {
 	b.ReportMetric(small*1000, "ms/500-queues")
 	b.ReportMetric(large*1000, "ms/5000-queues")
 	b.ReportMetric(large/small, "ratio")
-	b.ReportMetric(before*1000, "idle-ms-before")
-	b.ReportMetric(idle()*1000, "idle-ms-after")
+	b.ReportMetric(before*1000, "idle-ms/s-before")
+	b.ReportMetric(idle()*1000, "idle-ms/s-after")
 }
 
 // waitingWorkers is a member with many queues, at each of which one worker can wait.
 type waitingWorkers struct {
-	b      *testing.B
-	member *harness.Member
-	client *client.Client
-	queues []string
+	b         *testing.B
+	member    *harness.Member
+	client    *client.Client
+	transport *http.Transport
+	queues    []string
 }
 
 func newWaitingWorkers(b *testing.B, queues int) *waitingWorkers {
 	const delayedItems = 40
 	m := bin.NewMember(b, "a").Start().Ready()
-	w := &waitingWorkers{b: b, member: m, client: m.Client()}
+	w := &waitingWorkers{b: b, member: m, client: m.Client(), transport: &http.Transport{MaxIdleConnsPerHost: queues}}
+	b.Cleanup(w.transport.CloseIdleConnections)
 	for i := range queues {
 		w.queues = append(w.queues, fmt.Sprint("/hosts/", i))
 	}
@@ -196,13 +202,31 @@ func (w *waitingWorkers) wait() (answered func()) {
 	w.b.Cleanup(workers.Wait)
 	for _, queue := range w.queues {
 		workers.Go(func() {
-			if _, err := w.client.AwaitItem(w.b.Context(), queue, time.Hour); err != nil && w.b.Context().Err() == nil {
+			if err := w.poll(queue); err != nil && w.b.Context().Err() == nil {
 				w.b.Error(err)
 			}
 		})
 	}
 	harness.Eventually(w.b, time.Minute, "all workers wait", func() bool { return int(w.member.Metric("holt_long_polls")) == len(w.queues) })
 	return workers.Wait
+}
+
+// poll waits for an item with one request. The Go client would also renew its wait and probe the member.
+func (w *waitingWorkers) poll(queue string) error {
+	r, err := http.NewRequestWithContext(w.b.Context(), http.MethodGet, w.member.URL+"/v1/queues"+queue+"?wait=5m", nil)
+	if err != nil {
+		return err
+	}
+	res, err := w.transport.RoundTrip(r)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	if err == nil && !strings.Contains(string(body), `"ready":1`) {
+		err = fmt.Errorf("the wait ended with %s, want an item", body)
+	}
+	return err
 }
 
 func (w *waitingWorkers) cpuTime(action func()) (seconds float64) {
