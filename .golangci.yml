@@ -126,7 +126,7 @@ linters:
           allow: [$gostd, github.com/tidwall/btree, holt/raftfsm/background, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/document, holt/sessions/limits, holt/sessions/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
-          files: ["**/sessions/**/*.go", "!**/sessions/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
+          files: ["**/sessions/**/*.go", "**/httpapi/internal/locks/*.go", "!**/sessions/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
           deny:
             - {pkg: net/http, desc: "HTTP belongs in httpapi"}
         wire:
@@ -149,6 +149,10 @@ linters:
           list-mode: strict
           files: ["**/httpapi/queue/*.go", "!$test"]
           allow: [$gostd, github.com/tidwall/btree]
+        locks:
+          list-mode: strict
+          files: ["**/httpapi/internal/locks/*.go", "!$test"]
+          allow: [$gostd, github.com/tidwall/btree, holt/httpapi/queue, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode, holt/sessions/service]
         metrics:
           list-mode: strict
           files: ["**/httpapi/metrics/*.go", "!$test"]
@@ -160,6 +164,7 @@ linters:
             - $gostd
             - holt/raftfsm/background
             - holt/httpapi/codec
+            - holt/httpapi/internal/locks
             - holt/httpapi/queue
             - holt/httpapi/units
             - holt/httpapi/wire
@@ -174,7 +179,6 @@ linters:
             - holt/sessions/login
             - holt/sessions/service
             - github.com/go-chi/chi/v5
-            - github.com/tidwall/btree
         web:
           list-mode: strict
           files: ["**/web/*.go", "!$test"]

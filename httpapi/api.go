@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
+	"holt/httpapi/internal/locks"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
@@ -34,7 +35,7 @@ type API struct {
 	hosts         hostList
 	requests      sync.Pool // of *request
 	streamBudgets streamBudgets
-	locks         lockTable
+	locks         *locks.Table
 	pipelineLines atomic.Uint64
 
 	mux               chi.Router
@@ -63,6 +64,7 @@ func New(cfg Config) (*API, error) {
 		a.corsOrigins[origin] = true
 	}
 	a.hosts.fill(&cfg)
+	a.locks = locks.New(cfg.Service)
 	a.requests.New = func() any { return new(request) }
 	a.meter = a.cfg.Metrics.Streams()
 	a.accessLevel = a.cfg.accessLevel()

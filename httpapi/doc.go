@@ -26,15 +26,15 @@
 //	acl.go policies.go                                     ACLs and policies
 //	history*.go                                            previous versions, reads in the past and reverts
 //	users.go                                               accounts and tokens
-//	sessions*.go watches.go stream*.go locks*.go           sessions, watches, events and locks
+//	sessions*.go watches.go stream*.go locks.go            sessions, watches, events and locks
 //	cluster*.go snapshot*.go health.go limits.go           the cluster
 //	clients.go quotas.go                                   the heaviest clients, and quotas
 //	diagnosis.go                                           findings, bundles, the timeline and samples
 //	openapi.go ui.go                                       the OpenAPI spec and the web UI
 //
-// Package codec has the JSON encoding for hot paths, wire has all JSON types and error codes, queue orders the entries
-// of a lock, client is the Go client, metrics counts requests, and apitest is an in-memory member for tests. Tests that
-// use HTTP begin with start in helpers_test.go, which checks every response against openapi.yaml.
+// Package codec has the JSON encoding for hot paths, wire has all JSON types and error codes, internal/locks implements
+// locks, queue orders the entries of a lock, client is the Go client, metrics counts requests, and apitest is an in-memory
+// member for tests. Tests that use HTTP begin with start in helpers_test.go, which checks every response against openapi.yaml.
 //
 // # Making a change
 //
