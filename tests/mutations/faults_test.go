@@ -3,6 +3,12 @@ package mutations
 // faults lists the mutations by subject. Every section of docs/guarantees.md is a subject.
 var faults = map[string][]mutation{
 	"When to retry": {{
+		name: "a write stays at a member without a leader",
+		pkg:  "httpapi/client",
+		old:  "enough = 2 * refusalTime //",
+		new:  "enough = refusalTime //",
+		test: "TestWriteLeavesAMemberWithoutALeader",
+	}, {
 		name:    "a transient error omits the key of its write",
 		pkg:     "cmd/holt/internal/cli",
 		old:     "case failed.Problem.Retryable:",
@@ -134,6 +140,26 @@ var faults = map[string][]mutation{
 		testPkg: "httpapi",
 	}},
 	"Reads": {{
+		name:    "a command starts without a sync",
+		pkg:     "cmd/holt/internal/cli",
+		old:     "f.firstSync = client.TrySync",
+		new:     "f.firstSync = client.NoSync",
+		test:    "TestCommandsWithoutAQuorum",
+		testPkg: "cmd/holt",
+	}, {
+		name: "a required sync falls back to a stale read",
+		pkg:  "httpapi/client",
+		old:  "case c.first.mode == RequireSync:",
+		new:  "case false:",
+		test: "TestRequireSyncReadsNothingWithoutAQuorum",
+	}, {
+		name:    "a program under a lock may read stale data",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "if !l.allowStale {",
+		new:     "if false {",
+		test:    "TestProgramsInheritTheMemberAndTheNeedForASync",
+		testPkg: "cmd/holt",
+	}, {
 		name: "a linearizable read asks no quorum",
 		pkg:  "raftfsm",
 		old:  "!n.quorumInTerm(ctx, term) || n.raft",
@@ -327,6 +353,12 @@ var faults = map[string][]mutation{
 		testPkg: "cmd/holt",
 	}},
 	"Watches": {{
+		name: "a handler misses a path of a transaction",
+		pkg:  "cmd/holt/internal/runcmd",
+		old:  "subject = watched\n",
+		new:  "subject = \"/\"\n",
+		test: "TestHandlerRunsForEachNamedPath",
+	}, {
 		name: "a later change hides a path of a reset",
 		pkg:  "cmd/holt/internal/runcmd",
 		old:  "!old.required || old.path == run.path",
