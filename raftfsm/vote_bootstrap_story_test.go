@@ -170,6 +170,41 @@ func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 	}
 }
 
+func TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		survivor := c.AddHost()
+		c.Start(survivor)
+		if err := c.Node(0).AddMember(t.Context(), c.Spec(survivor, true)); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("the new member has caught up", c.Node(survivor).Ready)
+		for i := range 3 {
+			c.Crash(i)
+		}
+		time.Sleep(time.Minute)
+		for i := range 2 {
+			c.Empty(i)
+			c.Start(i)
+		}
+		nobodyLeads(t, c, time.Minute)
+	})
+}
+
+func TestACorrectedMemberNoLongerBlocksAFirstStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ids := []string{"", "mistyped", ""}
+		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Cluster: ids[i]} }})
+		c.Start(0)
+		c.Start(1)
+		nobodyLeads(t, c, 15*time.Second)
+		c.Crash(1)
+		c.Empty(1)
+		ids[1] = ""
+		c.Start(1)
+		c.WaitReady()
+	})
+}
+
 func TestEmptyMembersDoNotBootstrapBesideAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids := []string{"", "", "another"}

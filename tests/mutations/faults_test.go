@@ -878,6 +878,12 @@ var faults = map[string][]mutation{
 		new:  "&&",
 		test: "TestEmptyMembersDoNotBootstrapBesideAnotherCluster",
 	}, {
+		name: "empty members ignore a survivor that joined later",
+		pkg:  "raftfsm",
+		old:  "if string(payload) == hasLogMarker &&",
+		new:  "if false &&",
+		test: "TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater",
+	}, {
 		name: "a replayed event is logged as new",
 		pkg:  "raftfsm",
 		old:  "if f.entry.Time < f.startedAt &&",

@@ -3,7 +3,6 @@ package process
 import (
 	"fmt"
 	"net"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -84,7 +83,8 @@ func TestTheProductionPage(t *testing.T) {
 	if out := shell(login + "\n! holt set /second-cluster x --timeout 3s"); !strings.Contains(out, "awaiting data") {
 		t.Errorf("a write to the empty members printed %q, want that they await data", out)
 	}
-	if status := c.Members[1].Status("/metrics"); status == http.StatusOK {
-		t.Errorf("an anonymous request in plaintext got %d, want an error", status)
+	survivor.Start().AwaitLog("belong to different clusters")
+	if out := shell(login + "\nholt doctor || :"); !strings.Contains(out, "holt recover") {
+		t.Errorf("holt doctor printed %q, want the advice to recover the survivor", out)
 	}
 }

@@ -157,7 +157,8 @@ func checkReachability(e *Examination, r *reporter) {
 		case e.onKubernetes():
 			f.advise("run 'kubectl describe pod %s'; %s; if the volume is lost, delete its claim and the pod, which then rejoins by itself", shellWord(m.Name), undoScale)
 		case e.hasQuorum():
-			f.Action += "; if its machine or disk is lost, start it with its usual variables, an empty data directory and HOLT_REPLACE=true; " +
+			f.Action += "; if its disk is lost, start it with its usual variables and an empty data directory, " +
+				"and add HOLT_REPLACE=true if it has a new address or was not in the first HOLT_CLUSTER; " +
 				"if it is no longer needed, run 'holt cluster remove " + shellWord(m.Name) + "'"
 		}
 	}

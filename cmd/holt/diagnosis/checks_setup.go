@@ -28,7 +28,8 @@ const (
 func checkAwaitingData(e *Examination, r *reporter) {
 	if e.Status.AwaitsData && !e.Status.AwaitsSeed { // A seed that is overdue appears as a failing task.
 		r.add(wire.Warning, "", "the cluster is awaiting data and serves no client, because a member was started with HOLT_AWAIT_DATA").
-			advise("run 'holt snapshot restore FILE' or 'holt import --exact'; to start with an empty tree, run 'holt snapshot save - | holt snapshot restore -'")
+			advise("if any member still has the data of the previous cluster, keep its data directory and follow 'holt recover --help'; " +
+				"otherwise run 'holt snapshot restore FILE' or 'holt import --exact'; to start with an empty tree, run 'holt snapshot save - | holt snapshot restore -'")
 	}
 }
 

@@ -103,7 +103,9 @@ func (v *view) merge(views []*view) {
 			v.addFailedEndpoint(other)
 			continue
 		}
-		leader = cmp.Or(leader, other.cluster.Leader)
+		if !other.cluster.AwaitingData { // Members that have lost their disks can elect a leader, but it has none of the data.
+			leader = cmp.Or(leader, other.cluster.Leader)
+		}
 		if !sameCluster(v.cluster, other.cluster) {
 			v.add("endpoints", wire.Critical, "",
 				fmt.Sprintf("the endpoints belong to different clusters, so their clients share neither data nor locks: %s; %s", v.identity(), other.identity()),

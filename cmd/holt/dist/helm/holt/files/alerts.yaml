@@ -21,7 +21,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: "Restart the member. If its disk is lost, start it with an empty data directory and HOLT_REPLACE=true."
+          description: "Restart the member. If its disk is lost, start it with an empty data directory. Add HOLT_REPLACE=true if it has a new address or was not in the first HOLT_CLUSTER."
 
       - alert: HoltClusterGone
         # Service discovery drops the targets of deleted pods, so HoltMemberDown does not fire for them.
