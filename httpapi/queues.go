@@ -141,6 +141,7 @@ func (req *request) pollQueue(queue znode.Path) error {
 
 // awaitItem calls look until it finds an item: at once, whenever it is the request's turn, and at the end of the wait.
 func (req *request) awaitItem(queue znode.Path, wait time.Duration, look func() (found bool, err error)) error {
+	defer req.api.service.KeepQueue(queue)()
 	for end := time.Now().Add(wait); ; {
 		if found, err := look(); found || err != nil || time.Until(end) <= 0 {
 			return err
