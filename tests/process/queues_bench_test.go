@@ -117,14 +117,20 @@ func (load queueLoad) run(b *testing.B) {
 	b.ReportMetric((serverCPU()-cpu)*1e6/float64(items), "server-µs/item")
 }
 
-// BenchmarkManyQueues measures the member's CPU time for queues that each have some delayed items and a waiting worker. Ten
+// BenchmarkManyQueues measures the member's CPU time for queues that each have a waiting worker. Ten
 // times the queues should cost at most 15 times as much, and idle queues no more after a large transaction than before it.
 func BenchmarkManyQueues(b *testing.B) {
+	for _, delayed := range []int{0, 40} {
+		b.Run(fmt.Sprint("delayed=", delayed), func(b *testing.B) { benchmarkManyQueues(b, delayed) })
+	}
+}
+
+func benchmarkManyQueues(b *testing.B, delayedItems int) {
 	const few, many, idleSamples = 500, 5000, 15
 	// The member reports its CPU time in steps of 10 ms, so both sizes are repeated for the same number of jobs.
 	broadcast := func(queues int) (seconds float64) {
-		w := newWaitingWorkers(b, queues)
-		rounds := 2 * many / queues
+		w := newWaitingWorkers(b, queues, delayedItems)
+		rounds := 5 * many / queues
 		for range rounds {
 			answered := w.wait()
 			seconds += w.cpuTime(func() {
@@ -136,7 +142,7 @@ func BenchmarkManyQueues(b *testing.B) {
 		return seconds / float64(rounds)
 	}
 	small, large := broadcast(few), broadcast(many)
-	w := newWaitingWorkers(b, many)
+	w := newWaitingWorkers(b, many, delayedItems)
 	w.wait()
 	idle := func() float64 {
 		samples := make([]float64, idleSamples) // Their median leaves out a snapshot or a garbage collection.
@@ -167,8 +173,7 @@ type waitingWorkers struct {
 	queues    []string
 }
 
-func newWaitingWorkers(b *testing.B, queues int) *waitingWorkers {
-	const delayedItems = 40
+func newWaitingWorkers(b *testing.B, queues, delayedItems int) *waitingWorkers {
 	m := bin.NewMember(b, "a").Start().Ready()
 	w := &waitingWorkers{b: b, member: m, client: m.Client(), transport: &http.Transport{MaxIdleConnsPerHost: queues}}
 	b.Cleanup(w.transport.CloseIdleConnections)
