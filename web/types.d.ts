@@ -16,7 +16,7 @@ type Mode = "persistent" | "persistent_sequential" | "ephemeral" | "ephemeral_se
 interface Znode { path: string; name?: string; stat: Stat; mode: Mode; ttl_ms: number; data?: string; encoding?: "utf8" | "base64"; type?: string }
 
 /** Data with the type that the server reports for it, or else with the stat of an export. */
-interface Value extends EncodedData { type?: string; stat?: Stat; erased?: boolean }
+interface Value extends EncodedData { type?: string; stat?: Stat; erased?: boolean; size?: number /* in place of data that was too large to read */ }
 /** The types before and after an edit. record is the field type of the op, if a plain write would give another result. */
 interface TypeChange { from: string; to: string; record?: string }
 

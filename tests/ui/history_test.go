@@ -160,3 +160,24 @@ func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
 	p.Gone("dialog", "Return to an earlier state")
 	s.wantDocument("/app", `{".":"good","jobs":{"finished":1}}`)
 }
+
+func TestTheHistoryReadsOnlyTheSizesOfLargeVersions(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	const versions, kibibytes = 10, 100
+	s := site{Member: serve(t, nil), t: t}
+	for i := range versions {
+		s.send("PUT", "/v1/znodes/large", strings.Repeat("x", (kibibytes+i)<<10))
+	}
+	p := chromium.Open(t, s.URL+"/ui/#/tree/large?tab=history", Options{})
+	p.See("108 KiB → 109 KiB", "100 KiB → 101 KiB")
+	p.NotSee("Loading…")
+	const reads = `performance.getEntriesByType("resource").filter((e) => e.name.includes("/v1/history/large?before"))`
+	// The expanded difference of the newest change reads two versions in full.
+	if n := Eval[int](p, reads+`.filter((e) => e.decodedBodySize > 16384).length`); n != 2 {
+		t.Errorf("%d versions were read in full, want 2", n)
+	}
+	if n := Eval[int](p, reads+`.length`); n != versions+2 {
+		t.Errorf("the page read a version %d times, want %d", n, versions+2)
+	}
+}

@@ -103,3 +103,31 @@ func TestATeamMemberSearchesAndCreatesFromTheRoot(t *testing.T) {
 	p.Value("Parent", "/app")
 	p.Within("dialog", "Create a znode").See("The policy of /app decides who can read")
 }
+
+func TestThePageFollowsATeamsPolicies(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := teamSite(t)
+	grant := func(path, group, perms string) {
+		t.Helper()
+		send(t, s.Member, "root", "PUT", "/v1/policies"+path, fmt.Sprintf(`{"acl":[{"scheme":"group","id":%q,"perms":%q}]}`, group, perms))
+	}
+	p := s.open("", Options{})
+	p.See("Your subtrees /app /later", "Live")
+	grant("/announcements", "pay", "r")
+	p.See("Your subtrees /announcements /app /later")
+	p.Click("button", "Create a znode")
+	p.Value("Parent", "/app")
+	p.Press("Escape")
+
+	p.Go(s.URL + "/ui/#/tree/teams/pay")
+	p.See("greeting hello")
+	grant("/teams/pay", "search", "r")
+	p.See("You have no permission to read this znode.")
+	p.NotSee("greeting hello")
+
+	p.Go(s.URL + "/ui/#/events")
+	p.See("Following /announcements, /app, /later and below")
+	grant("/later", "search", "r")
+	p.See("Following /announcements, /app and below")
+}

@@ -208,3 +208,16 @@ test("who stopped editing is asked nothing about it, and told of no trouble with
     })
   }
 })
+
+test("a string whose new text looks like a number can stay a string", async (t) => {
+  const ops = []
+  const p = await editing(t, (_method, _url, { body }) => {
+    ops.push(...JSON.parse(body).ops)
+    return told(2, { results: [{ stat: stat(1, 2) }] })
+  })
+  p.e.area.value = "1.11"
+  p.e.review()
+  p.click("Save as a string")
+  await settle()
+  assert.deepEqual(ops.map((op) => [op.data, op.type]), [["1.11", "string"]])
+})

@@ -461,3 +461,25 @@ test("another member takes over from one that is silent, from where the page was
   await api.request("PUT", old)
   assert.equal(asked.at(-1), "http://b/v1/znodes/a")
 })
+
+test("the views read again when the policies hide something else, and an idle cluster is not asked", async (t) => {
+  const { server, told } = story(t)
+  let zxid = 1, policies = { policies: [], left_out: 0 }, lookups = 0
+  server.answer = (url) => {
+    const isLookup = url.pathname.startsWith("/v1/policies")
+    if (isLookup) lookups++
+    return Response.json(isLookup ? policies : { leader: "n1" }, { headers: { "Holt-Zxid": String(zxid) } })
+  }
+  async function change(paths, left_out) {
+    zxid++
+    policies = { policies: paths.map((path) => ({ path, may: "r" })), left_out }
+    await server.advance(6000)
+    return told.splice(0)
+  }
+  await server.advance(12000)
+  assert.equal(lookups, 1)
+  assert.deepEqual(await change(["/pay", "/shop"], 0), [])
+  assert.deepEqual(await change(["/shop"], 1), ["reset 3 policy"])
+  assert.deepEqual(await change(["/shop"], 1), [])
+  assert.deepEqual(await change(["/shop"], 2), ["reset 5 policy"])
+})

@@ -3,6 +3,7 @@
 import { assess } from "./health.js"
 import { loginHeaders } from "./login.js"
 import { isBelow, parent } from "./path.js"
+import { readableSubtrees } from "./readable.js"
 
 const DEBOUNCE = 150 // ms during which subscription changes are batched
 const SEND_INTERVAL = 600 // minimum ms between two subscription messages
@@ -47,6 +48,7 @@ export class Live {
     this.findings = /** @type {Finding[] | null} */ (null)
     this.healthChecks = this.lastHealthCheck = 0 // the numbers of the latest check, and of the latest that has completed
     this.failingOver = false
+    this.access = /** @type {{login: string, zxid: number, key: string} | null} */ (null) // the result of the last checkAccess
     /** Called after a failover. @type {(name: string) => void} */
     this.onFailover = () => {}
     /** Called after a wipe or a restore, even while paused. */
@@ -60,7 +62,10 @@ export class Live {
     api.onResult = (p) => this.onResult(p)
     this.version = version
     this.port = this.join(port || this.shared())
-    if (!port) this.watchPage()
+    if (!port) {
+      this.watchPage()
+      void this.checkAccess()
+    }
     this.ticking = setInterval(() => this.tick(), TICK)
     this.subscribe("", null)
   }
@@ -146,6 +151,7 @@ export class Live {
     this.polled = 0
     this.since = this.api.zxid
     this.reset(this.api.zxid, "login")
+    void this.checkAccess()
     this.send()
     this.setState()
   }
@@ -312,9 +318,22 @@ export class Live {
     this.setState()
   }
 
-  /** Checks the health. The API client reports any failure. */
+  /** Checks the health and the permissions. The API client reports any failure. */
   async poll() {
-    await this.checkHealth().catch(() => {})
+    await this.checkHealth().then(() => this.checkAccess(), () => {})
+  }
+
+  /** Makes the views read again if the policies hide something else than before. The stream of a closed subtree only falls silent. */
+  async checkAccess() {
+    const { api } = this
+    const { login, zxid } = api
+    if (this.access?.login === login && this.access.zxid === zxid) return
+    const found = await readableSubtrees(api, "/", { headers: { "Holt-Zxid": "0" } }).catch(() => null)
+    if (!found || login !== api.login) return
+    const was = this.access, key = found.denying ? JSON.stringify([found.paths, found.denying]) : ""
+    this.access = { login, zxid: found.zxid, key }
+    // No event was lost, so those that wait during a pause are kept.
+    if (was?.login === login && was.key !== key) this.deliver({ kind: "reset", zxid: api.zxid, reason: "policy" }, 1)
   }
 
   /** Fetches the leader, the members and the findings, and updates the state. Returns the findings, or null if the user

@@ -10,13 +10,13 @@ const MAX_NAMES = 50 // Each of these children takes a request.
 export const unreadableChild = (name) => ({ name, mode: "persistent", ttl_ms: 0, unreadable: true,
   stat: { version: 0, cversion: 0, aversion: 0, czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ephemeral_owner: "", data_length: 0, num_children: 0 } })
 
-/** Returns the paths of the policies at and below a path that grant the caller the read permission.
- * @param {App["api"]} api @param {string} path */
-export async function readableSubtrees(api, path) {
-  const response = await api.request("GET", api.url("/v1/policies", path, { all: true }))
-  const { policies = [], left_out } = /** @type {{policies?: Policy[], left_out?: number}} */ (await response.json())
+/** Returns the paths of the policies at and below a path that grant the caller the read permission, and the number of the others.
+ * @param {App["api"]} api @param {string} path @param {RequestOptions} [options] */
+export async function readableSubtrees(api, path, options) {
+  const response = await api.request("GET", api.url("/v1/policies", path, { all: true }), options)
+  const { policies = [], left_out = 0 } = /** @type {{policies?: Policy[], left_out?: number}} */ (await response.json())
   const paths = policies.filter((p) => p.may.includes("r")).map((p) => p.path)
-  return { paths, someDeny: !!left_out || paths.length < policies.length, zxid: response.zxid }
+  return { policies, paths, denying: left_out + policies.length - paths.length, zxid: response.zxid }
 }
 
 /** Returns the caller's permissions at a path, and the policy that covers it.
@@ -28,10 +28,10 @@ export const accessTo = async (api, path) => (await api.get("/v1/whoami", undefi
  * @param {App["api"]} api @param {string} path */
 export async function readableRoots(api, path) {
   const mayRead = async (/** @type {string} */ p) => (await accessTo(api, p)).may.includes("r")
-  const [{ paths, someDeny }, isReadable] = await Promise.all([readableSubtrees(api, path), mayRead(path)])
+  const [{ paths, denying }, isReadable] = await Promise.all([readableSubtrees(api, path), mayRead(path)])
   const below = paths.filter((p) => p !== path)
   const roots = isReadable ? [path] : topmost(below)
-  const nested = someDeny ? below.filter((p) => !roots.includes(p)).slice(0, MAX_NAMES) : []
+  const nested = denying ? below.filter((p) => !roots.includes(p)).slice(0, MAX_NAMES) : []
   const isReached = await Promise.all(nested.map((p) => mayRead(parent(p))))
   return [...roots, ...nested.filter((_, i) => !isReached[i])].sort()
 }

@@ -69,12 +69,11 @@ export function planEdit(old, text, keepString) {
   const from = typeOf(old)
   const inferred = inferredType(text)
   const isRecorded = typeToRecord(old) !== "inferred"
-  if (fits(text, from) && (from !== "string" || isRecorded || keepString)) {
-    return { from, to: from, record: isRecorded || inferred === from ? undefined : from }
-  }
-  // A string may have a recorded type that its old text did not need.
-  const mayBeRecorded = isRecorded || from === "string"
-  return { from, to: inferred, record: inferred !== from && mayBeRecorded ? "inferred" : undefined }
+  const to = fits(text, from) && (from !== "string" || isRecorded || keepString) ? from : inferred
+  if (to === from && isRecorded) return { from, to, record: undefined }
+  // The znode may have a recorded type that its old text did not reveal, and that the new text would bring into effect.
+  if (to === "string" ? isAmbiguous(text) : to !== inferred) return { from, to, record: to }
+  return { from, to, record: to !== from && (isRecorded || from === "string") ? "inferred" : undefined }
 }
 
 /** Describes a change of the type, or returns "". @param {TypeChange} change */

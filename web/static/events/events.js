@@ -106,7 +106,7 @@ export class EventLog {
     if (this.path && m.kind === "events") for (const e of m.events) if (e.type in types && isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
     if (m.kind === "reset") void this.followRoots(m.zxid)
     if (m.kind === "reset" && m.reason === "login") this.clear() // the new user may not be allowed to see these lines
-    else if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
+    else if (this.path && m.kind === "reset" && m.reason !== "policy") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
     this.changed()
   }
 

@@ -2,7 +2,7 @@
 
 import { curl } from "../connection/curl.js"
 import { SORT_MAX } from "../connection/directory.js"
-import { readableRoots } from "../connection/readable.js"
+import { readableSubtrees } from "../connection/readable.js"
 import { createDialog } from "./actions/create.js"
 import { duplicateDialog, moveDialog } from "./actions/move.js"
 import { deleteDialog } from "./actions/delete.js"
@@ -65,14 +65,16 @@ export function treeView(app, address) {
   const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
   const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" }, left, separator(settings, left), right)
 
-  /** Returns the path at which to create or import. For an unreadable znode, that is the first readable subtree below it. */
+  /** Returns the path at which to create or import. An unreadable znode or a read-only root gives way to the first subtree
+   * below it in which the user may create. */
   async function targetPath() {
-    const roots = pane.denial() ? await readableRoots(app.api, path()).catch(() => []) : []
-    return roots[0] || path()
+    const isClosed = pane.denial() || (path() === "/" && !pane.permissions.includes("c"))
+    const below = isClosed ? await readableSubtrees(app.api, path()).catch(() => null) : null
+    return below?.policies.find((p) => p.may.includes("c"))?.path || path()
   }
   function refresh() {
     for (const p of tree.flat.paths()) store.refresh(p)
-    pane.children?.reload()
+    pane.refresh()
   }
   /** @param {string} p */
   function show(p) {

@@ -2,6 +2,7 @@
 // preview the server's dry run, and write nothing if one of the previewed znodes has changed since.
 
 import { curl } from "../../connection/curl.js"
+import { parent } from "../../connection/path.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
@@ -21,9 +22,13 @@ const summary = ({ created, updated, deleted }) => `${plural(created, "znode")} 
 /** @param {App} app @param {RevertPlan} plan @param {number} to the zxid of the state that it restores @param {boolean} recursive */
 function describePlan(app, plan, to, recursive = true) {
   const { changes, transactions, deleted } = plan
-  const later = valueReader()
+  const later = valueReader(), parents = new Set(changes.map((c) => parent(c.path)))
   /** @param {RevertPlan["changes"][0]} c @param {number} i */
-  const row = (c, i) => planRow(c.op, verbs[c.op], c.path, later(() => changeSummary(app, c, plan.zxid, to, valueChange), i))
+  function row({ op, path }, i) {
+    const read = (/** @type {number} */ zxid) => versionAt(app, path, zxid)
+    const values = () => changeSummary(op, read, plan.zxid, to, (old, next) => valueChange(old, next, parents.has(path)))
+    return planRow(op, verbs[op], path, later(values, i))
+  }
   if (!changes.length && !recursive) return h("p", { class: "notice" }, "There is nothing to change in this znode itself. Its descendants were not compared.")
   if (!changes.length) return h("p", { class: "notice" }, "There is nothing to change, because the current state is the same.")
   return [

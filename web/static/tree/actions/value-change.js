@@ -17,7 +17,7 @@ const SHOWN_LENGTH = 120 // characters of a value that are shown without a click
 function valueView(tag, value) {
   const { data = "", encoding } = value
   if (value.erased) return h("small", null, "erased")
-  if (encoding === "base64") return h(tag, null, size(bytesOf(value).length))
+  if (value.size || encoding === "base64") return h(tag, null, size(value.size || bytesOf(value).length))
   const type = typeOf(value)
   const text = visibleName(data.slice(0, SHOWN_LENGTH).replaceAll("\n", "↵") + (data.length > SHOWN_LENGTH ? "…" : ""))
   return [
@@ -28,25 +28,26 @@ function valueView(tag, value) {
 }
 
 /** Shows the values before and after a change on one line. Either is undefined if the znode does not exist.
- * @param {Value | undefined} old @param {Value | undefined} next */
-export function valueSummary(old, next) {
+ * @param {Value | undefined} old @param {Value | undefined} next
+ * @param {boolean} [isParent] whether the znode has children, for values without a stat */
+export function valueSummary(old, next, isParent) {
   const only = old && next ? undefined : old || next
-  const mayBeDirectory = only && !only.data && !only.erased && typeOf(only) === "string"
-  return !mayBeDirectory && h("span", null,
+  const isDirectory = only && (isParent || only.stat?.num_children) && !only.data && !only.size && !only.erased
+  return !isDirectory && h("span", null,
     old && valueView("del", old),
     old && next && " → ",
     next && valueView("ins", next))
 }
 
 /** Like valueSummary, but also offers the whole difference if the line cannot show it.
- * @param {Value | undefined} old @param {Value | undefined} next */
-export function valueChange(old, next) {
+ * @param {Value | undefined} old @param {Value | undefined} next @param {boolean} [isParent] */
+export function valueChange(old, next, isParent) {
   const values = [old, next].filter((value) => value !== undefined)
   const isAbridged = values.some(({ data = "", encoding }) => encoding === "base64" || data.length > SHOWN_LENGTH || data.includes("\n"))
   const diff = h("div")
   const showDiff = async () => fill(diff, await dataDiff(values, old ? "-" : "+"))
   return [
-    valueSummary(old, next),
+    valueSummary(old, next, isParent),
     isAbridged && !values.some((value) => value.erased) && h("details", { ontoggle: showDiff },
       h("summary", { class: "quiet" }, "Show in full"),
       diff),

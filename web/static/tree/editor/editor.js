@@ -141,17 +141,18 @@ export class Editor {
 
   /** Returns the data that would be saved, before compression. @returns {Draft} */
   mine() {
-    const { gzipped: gzipped } = this.base
-    if (this.file) return { bytes: this.file, gzipped: gzipped }
+    const { gzipped } = this.base
+    if (this.file) return { bytes: this.file, gzipped }
     const text = this.area.value
-    return { bytes: new TextEncoder().encode(text), text, gzipped: gzipped }
+    return { bytes: new TextEncoder().encode(text), text, gzipped }
   }
 
-  /** Returns the effect of saving a draft on the type, or undefined for binary or compressed data. @param {Draft} draft */
-  typeChange({ text, gzipped }) {
+  /** Returns the effect of saving a draft on the type, or undefined for binary or compressed data. @param {Draft} draft
+   * @param {boolean} [keepString] */
+  typeChange({ text, gzipped }, keepString) {
     const { base } = this
     if (text === undefined || base.text === undefined || gzipped) return undefined
-    return planEdit({ data: base.text, type: base.type }, text)
+    return planEdit({ data: base.text, type: base.type }, text, keepString)
   }
 
   dirty() {
@@ -252,6 +253,7 @@ export class Editor {
         diffView(draftText(base), draftText(mine)),
       ],
       buttons: [{ label: warns ? "Save anyway" : "Save", kind: warns ? "danger" : "main", focused: !warns, run: () => this.save(false) },
+        ...(typeWarning && change.from === "string" ? [{ label: "Save as a string", run: () => this.save(false, undefined, true) }] : []),
         { label: "Save and keep editing", run: () => this.save(true) }],
     })
   }
@@ -265,13 +267,14 @@ export class Editor {
 
   /** Writes the data.
    * @param {boolean} keepEditing whether to continue editing
-   * @param {{acl?: Acl, parents: boolean}} [recreate] the options for recreating the deleted znode */
-  async save(keepEditing, recreate) {
+   * @param {{acl?: Acl, parents: boolean}} [recreate] the options for recreating the deleted znode
+   * @param {boolean} [keepString] whether a string stays one, although its new text looks like another type */
+  async save(keepEditing, recreate, keepString) {
     const mine = this.mine()
     const { epoch } = this.app.api
     try {
       const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
-      const change = recreate ? undefined : this.typeChange(mine)
+      const change = recreate ? undefined : this.typeChange(mine, keepString)
       const stat = recreate && this.lastRead ? await createAgain(this.app, this.path, this.lastRead, body, recreate)
         : await writeValue(this.app.api, this.path, this.base.etag, change?.record ? mine.text || "" : body, change?.record)
       this.base = { ...mine, etag: etagOf({ stat }), version: stat.version, epoch, type: change?.to }

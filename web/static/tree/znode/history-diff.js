@@ -4,26 +4,37 @@ import { sameAcl } from "../../connection/acl.js"
 import { getWithTypes } from "../../connection/types.js"
 import { aclSummary } from "../../access/acl-editor.js"
 import { dataDiff } from "../../compare/compare-detail.js"
+import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
 import { h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
 import { quiet } from "../../widgets/listing.js"
 
 /** Returns the last change of a znode up to a zxid, with its data, type and ACL, or undefined if none is retained.
  * @param {App} app @param {string} path @param {number} zxid @returns {Promise<HistoryChange | undefined>} */
-export async function versionAt(app, path, zxid) {
-  return (await getWithTypes(app.api, "/v1/history", path, { before: zxid + 1, limit: 1, include: "data,acl" })).changes[0]
+export async function versionAt(app, path, zxid, include = "data,acl") {
+  return (await getWithTypes(app.api, "/v1/history", path, { before: zxid + 1, limit: 1, include })).changes[0]
+}
+
+/** Like versionAt, but returns the size in place of large data. The history lists no sizes, so a read of the past asks for it.
+ * @param {App} app @param {string} path @param {number} zxid @param {number} since the zxid at which the history starts */
+export async function briefVersionAt(app, path, zxid, since) {
+  const head = await app.api.request("HEAD", app.api.url("/v1/znodes", path, { at: Math.max(zxid, since) })).catch(() => null)
+  const size = Number(head?.headers.get("Znode-Data-Length"))
+  const isLarge = size > MAX_VALUE_BYTES && Number(head?.headers.get("Znode-Mzxid")) <= zxid
+  const version = await versionAt(app, path, zxid, isLarge ? "acl" : undefined)
+  return version && isLarge ? { ...version, size } : version
 }
 
 /** @param {HistoryChange | undefined} version */
 const existing = (version) => (version?.op === "delete" ? undefined : version)
 
 /** Shows the values of a znode in two states, or its ACLs if only those differ.
- * @param {App} app @param {{path: string, op: string}} change @param {number} from a zxid @param {number} to a zxid
+ * @template S @param {string} op @param {(state: S) => Promise<HistoryChange | undefined>} read @param {S} from @param {S} to
  * @param {(old: Value | undefined, next: Value | undefined) => any} render */
-export async function changeSummary(app, { path, op }, from, to, render) {
+export async function changeSummary(op, read, from, to, render) {
   const [before, after] = await Promise.all([
-    op === "create" ? undefined : versionAt(app, path, from).then(existing),
-    op === "delete" ? undefined : versionAt(app, path, to).then(existing),
+    op === "create" ? undefined : read(from).then(existing),
+    op === "delete" ? undefined : read(to).then(existing),
   ])
   if (op !== "set_acl") return render(before, after)
   return h("span", null,

@@ -5,7 +5,7 @@ import { byline } from "./author.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
 import { button, checkbox, nearestExisting, progress, writeButton } from "../../widgets/helpers.js"
-import { changeDiff, changeSummary } from "./history-diff.js"
+import { briefVersionAt, changeDiff, changeSummary } from "./history-diff.js"
 import { POLL_MS, quiet, shortZnodeLink, znodeLink } from "../../widgets/listing.js"
 import { ancestors, base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { poll, reconcile } from "../../widgets/poll.js"
@@ -56,6 +56,8 @@ function changeList(app, path, { label, query, make, renew, show }) {
 function changes(app, path, recursive, onRevert) {
   let expandNext = !recursive // The newest change starts out expanded.
   const later = valueReader()
+  /** The version after each listed change, which is also the one before the next. @type {WeakMap<object, ReturnType<typeof briefVersionAt>>} */
+  const versions = new WeakMap()
   /** @param {HistoryChange} c @param {HistoryPage} page */
   function make(c, { since, changes: listed }) {
     const diff = h("div", { hidden: true }), subject = `zxid ${c.zxid}${recursive ? ` of ${visiblePath(c.path)}` : ""}`
@@ -78,7 +80,15 @@ function changes(app, path, recursive, onRevert) {
     revert.title = "Keep this change, and discard the later ones"
     const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visiblePath(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert)) : revert
     const when = c.time > 0 && [moment(c.time), ", "], badge = h("span", { class: "badge" }, "current")
-    const values = c.op !== "erase" && later(() => changeSummary(app, c, c.zxid - 1, c.zxid, valueSummary))
+    /** @param {{zxid: number}} change */
+    function read(change) {
+      const version = versions.get(change) || briefVersionAt(app, c.path, change.zxid, since.zxid)
+      versions.set(change, version)
+      return version
+    }
+    const previous = listed.find((other) => other.path === c.path && other.zxid < c.zxid) || { zxid: c.zxid - 1 }
+    const isParent = listed.some((other) => other.path !== c.path && isBelow(other.path, c.path))
+    const values = c.op !== "erase" && later(() => changeSummary(c.op, read, previous, c, (old, next) => valueSummary(old, next, isParent)))
     if (!recursive) {
       return h("li", null,
         h("div", { class: "row" },

@@ -134,6 +134,7 @@ class Pane {
     if (focused) this.heading.focus()
     this.cleanups = [this.app.store.follow(path, (c) => {
       this.eventZxid = c.zxid
+      if (c.type === "reset" && this.denial()) this.renderNote()
       if (c.type !== "deleted" || !this.snapshot) this.read()
       // A delete that is older than the last read means that the znode was recreated.
       else if (c.zxid > this.snapshot.zxid) {
@@ -178,6 +179,13 @@ class Pane {
   /** Returns the error of the last read if it was denied. */
   denial() {
     return this.problem instanceof Problem && this.problem.code === "no_auth" ? this.problem : null
+  }
+
+  /** Reads the znode again, together with its outline or the readable subtrees that stand in for it. */
+  refresh() {
+    this.children?.reload()
+    if (this.denial()) this.renderNote()
+    this.read()
   }
 
   /** Retries a failed read. */
@@ -346,7 +354,7 @@ class Pane {
     this.renderNote()
     this.renderHead()
     this.renderAsOf()
-    this.content.hidden = !this.snapshot
+    this.content.hidden = !this.snapshot || (!!this.denial() && !this.editing && !this.typing())
     this.content.classList.toggle("past", this.status === "deleted")
     this.app.shell.curl(this.curl())
     this.showChildren(this.tab === "data" && this.status === "ready" && !this.editing && !!this.snapshot?.znode.stat.num_children)

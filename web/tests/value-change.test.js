@@ -1,0 +1,13 @@
+import test from "node:test"
+import assert from "node:assert/strict"
+import { valueSummary } from "../static/tree/actions/value-change.js"
+import { page } from "./fake-app.js"
+
+test("an added or deleted empty string is shown, unless it is a directory", (t) => {
+  page(t, () => {})
+  const empty = { data: "", type: "string" }
+  assert.match(valueSummary(undefined, empty).textContent, /empty string/)
+  assert.match(valueSummary(empty, undefined).textContent, /empty string/)
+  assert.equal(valueSummary(undefined, empty, true), false)
+  assert.equal(valueSummary(undefined, { ...empty, stat: { num_children: 1 } }), false)
+})
