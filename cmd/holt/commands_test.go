@@ -124,6 +124,7 @@ func TestSet(t *testing.T) {
 		{args: "set /app two --tag 0.1", at: "/app=two"},
 		{args: `set /app two --tag "0.1"`, at: "/app=two"},
 		{args: "set /app two --tag 0.2", exit: cli.ExitPrecondition, err: "(bad_version)", at: "/app=one"},
+		{args: "set -v -1 /app two", exit: cli.ExitUsage, err: "omit it to accept any version", at: "/app=one"},
 		{args: "set /app two --version=-1", exit: cli.ExitUsage, err: "--version", at: "/app=one"},
 		{args: "set /app two --tag *", exit: cli.ExitUsage, err: "--tag", at: "/app=one"},
 		{args: "set /app two --tag 0.", exit: cli.ExitUsage, err: "--tag", at: "/app=one"},

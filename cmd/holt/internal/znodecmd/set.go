@@ -3,8 +3,12 @@ package znodecmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
+	"strconv"
 	"sync"
+
+	"github.com/alecthomas/kong"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
@@ -17,7 +21,7 @@ type Set struct {
 	cli.KeyFlags
 	Path     string      `arg:"" help:"The znode to write." completes:"znode"`
 	Data     string      `arg:"" empty:"ok" help:"The data. Use - for standard input, @FILE for a file, and @@x for the text @x."`
-	Version  *int64      `short:"v" xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
+	Version  *versionArg `short:"v" xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
 	Tag      string      `xor:"when" placeholder:"T" help:"Write only if the znode has this ETag, as printed by holt stat. Unlike a version, an ETag also changes when the znode is deleted and recreated."`
 	Create   bool        `xor:"when" help:"Write only if the znode does not exist."`
 	Existing bool        `xor:"when" help:"Write only if the znode exists."`
@@ -63,7 +67,21 @@ func (cmd *Set) precondition() (client.Precondition, error) {
 	case cmd.Existing:
 		return client.Exists(), nil
 	}
-	return versionOrTag(cmd.Version, cmd.Tag)
+	return versionOrTag((*int64)(cmd.Version), cmd.Tag)
+}
+
+// versionArg is the value of --version. It may be negative, so that the "-v -1" of zkCli.sh gets advice, and is not taken for two flags.
+type versionArg int64
+
+// Decode implements kong.MapperValue.
+func (v *versionArg) Decode(ctx *kong.DecodeContext) error {
+	token := ctx.Scan.Pop()
+	n, err := strconv.ParseInt(token.String(), 0, 64)
+	if err != nil {
+		return fmt.Errorf("expected a number but got %q", token)
+	}
+	*v = versionArg(n)
+	return nil
 }
 
 // tagForm matches an ETag as stat prints it, or a bare version. The quotes are optional.
