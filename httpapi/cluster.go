@@ -207,7 +207,7 @@ func (req *request) changeMembership(f func(context.Context) error) error {
 	if err := req.checkLogin(); err != nil { // The body may have taken long to arrive.
 		return err
 	}
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.settings.WriteWait)
+	ctx, cancel := context.WithTimeout(req.writeContext(), req.api.settings.WriteWait)
 	defer cancel()
 	err := f(ctx)
 	if errors.Is(err, command.ErrUnknown) {

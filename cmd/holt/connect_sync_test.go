@@ -42,7 +42,7 @@ func TestCommandsWithoutAQuorum(t *testing.T) {
 		{variable: "required", args: "get /app", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
 		{variable: "required", args: "export /app", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
 		{variable: "required", args: "watch /app --initial", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
-		{variable: "required", args: "get /app --consistency local"},
+		{variable: "required", args: "get /app --consistency local", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
 		{variable: "required", args: "set /app two"},
 		{variable: "require", args: "get /app", exit: cli.ExitUsage, stderr: `HOLT_SYNC must be "required" or empty`},
 	} {

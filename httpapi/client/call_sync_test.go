@@ -315,6 +315,30 @@ func TestWriteLeavesAMemberWithoutALeader(t *testing.T) {
 	}
 }
 
+// The members of older releases wait for a leader for ten seconds before they refuse a change of the membership.
+func TestARefusalThatIgnoresTheAnnouncedTimeoutIsNotAnUnknownOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		member := scriptedProxy(func(w http.ResponseWriter, r *http.Request) error {
+			if r.Method != http.MethodDelete {
+				return nil
+			}
+			select {
+			case <-time.After(10 * time.Second):
+			case <-r.Context().Done():
+				return r.Context().Err()
+			}
+			w.Header().Set("Retry-After", "0")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = w.Write([]byte(`{"code":"no_leader","status":503}`))
+			return nil
+		})
+		holt := connect(t, client.Config{Endpoints: []string{"a"}, Timeout: 15 * time.Second, HTTP: &http.Client{Transport: member}})
+		if err := holt.RemoveMember(t.Context(), "b"); client.CodeOf(err) != client.NoLeader {
+			t.Errorf("RemoveMember() = %v, want no_leader", err)
+		}
+	})
+}
+
 // Only the second connection through the balancer reaches a working member, so the read must reuse it.
 func TestFirstSyncKeepsItsConnection(t *testing.T) {
 	s, _ := serve(t)

@@ -295,18 +295,26 @@ type matrixCell struct {
 	done       chan struct{}
 }
 
-var oldOrNew = regexp.MustCompile(`\b(old|new)\b`)
+var (
+	oldOrNew     = regexp.MustCompile(`\b(old|new)\b`)
+	requiresSync = regexp.MustCompile(`holt (lock|elect|once|queue work) |HOLT_SYNC`)
+)
 
 // start runs the cell in the background, and gives it a moment, so that a slow machine does not start all cells at once.
 func (c *matrixCell) start(zxid uint64) {
-	// A machine that is too slow for the sync causes a warning. That is the specified result, but it proves nothing.
-	const attempts = 3
+	// On the busy machine of the gate, a sync can be too slow. The warning is then the specified result, but proves nothing. The
+	// gate's member stays cut off, so another attempt meets the same old state. The long tier repeats nothing.
+	attempts := harness.Size(3, 1)
+	if requiresSync.MatchString(c.script) {
+		attempts = 1
+	}
 	t := c.cluster.t
 	go func() {
 		defer close(c.done)
 		began := time.Now()
 		word, log, err := c.run(zxid)
 		for i := 1; i < attempts && word != "new" && strings.Contains(log, "may be stale"); i++ {
+			t.Logf("%s is repeated after it printed %q: %s", c.name, word, log)
 			word, log, err = c.run(zxid)
 		}
 		if word != "new" && t.Context().Err() == nil {
@@ -336,7 +344,9 @@ func (c *matrixCell) run(zxid uint64) (word, log string, err error) {
 		}
 		cancel()
 	})
-	err = c.cluster.runScript(ctx, c.script, &stdout, &stderr, append(c.env, fmt.Sprint("Z=", zxid))...)
+	proxy := c.cluster.startBalancer(c.bad) // Each attempt starts at the bad member.
+	env := append(slices.Clip(c.env), fmt.Sprint("Z=", zxid), "PROXY="+proxy, "H="+proxy+"/v1")
+	err = c.cluster.runScript(ctx, c.script, &stdout, &stderr, env...)
 	cancel()
 	watcher.Wait()
 	return oldOrNew.FindString(stdout.String()), stderr.String(), err
@@ -390,9 +400,8 @@ func runMatrix(t *testing.T, fault memberFault, role string, secure bool) {
 	var cells []*matrixCell
 	for i, row := range matrixRows() {
 		c := &matrixCell{matrixRow: row, cluster: cluster, bad: bad, path: cellPrefix + strconv.Itoa(i), done: make(chan struct{})}
-		proxy := cluster.startBalancer(bad)
 		c.env = []string{"P=" + c.path, "T=" + filepath.Join(t.TempDir(), "file"), "S=" + string(session.ID),
-			"HOLT_ENDPOINTS=" + strings.Join(cluster.URLs(bad), ","), "PROXY=" + proxy, "H=" + proxy + "/v1"}
+			"HOLT_ENDPOINTS=" + strings.Join(cluster.URLs(bad), ",")}
 		commit(c.put("/d/v", "old"), c.put("/d/old", "old"), c.put("/own", "old"), c.put("/n", "1"))
 		held, err := session.Mutex(c.path + "/l").Lock(t.Context())
 		check(t, err)

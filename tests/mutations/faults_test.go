@@ -3,6 +3,12 @@ package mutations
 // faults lists the mutations by subject. Every section of docs/guarantees.md is a subject.
 var faults = map[string][]mutation{
 	"When to retry": {{
+		name: "a slow refusal is retried into an unknown outcome",
+		pkg:  "httpapi/client",
+		old:  "e.refusedEarly = false",
+		new:  "_ = e",
+		test: "TestARefusalThatIgnoresTheAnnouncedTimeoutIsNotAnUnknownOutcome",
+	}, {
 		name: "a write stays at a member without a leader",
 		pkg:  "httpapi/client",
 		old:  "enough = 2 * refusalTime //",
