@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -84,7 +85,7 @@ func (a *API) getQueue(req *request) error {
 		return err
 	}
 	if req.mayPoll() {
-		return req.pollQueue(queue)
+		return req.pollQueue(queue, cmp.Or(req.caller.Seen, v.Zxid))
 	}
 	after, _ := req.query.get("after")
 	req.beginCompute()
@@ -118,15 +119,16 @@ func (a *API) getQueue(req *request) error {
 	return req.writeValue(http.StatusOK, &body)
 }
 
-// pollQueue reports whether an item is ready, as soon as one is.
-func (req *request) pollQueue(queue znode.Path) error {
+// pollQueue reports whether an item is ready, as soon as one is. since is the zxid up to which the caller knows the queue.
+func (req *request) pollQueue(queue znode.Path, since znode.Zxid) error {
 	wait, err := req.pollTime()
 	if err != nil {
 		return err
 	}
 	ready := 0
-	err = req.awaitItem(queue, wait, func() (bool, error) {
-		found, err := req.api.service.HasReadyItem(&req.caller, queue)
+	err = req.awaitItem(queue, since, wait, func() (bool, error) {
+		req.setOwnZxid() // A zxid from after the look could hide an item from the next wait.
+		found, err := req.api.service.HasReadyItem(&req.caller, queue, since)
 		if found {
 			ready = 1
 		}
@@ -135,18 +137,17 @@ func (req *request) pollQueue(queue znode.Path) error {
 	if err != nil {
 		return err
 	}
-	req.setOwnZxid()
 	return req.writeJSON(http.StatusOK, fmt.Appendf(beginWithPath(queue.String()), `,"ready":%d}`+"\n", ready))
 }
 
 // awaitItem calls look until it finds an item: at once, whenever it is the request's turn, and at the end of the wait.
-func (req *request) awaitItem(queue znode.Path, wait time.Duration, look func() (found bool, err error)) error {
+func (req *request) awaitItem(queue znode.Path, since znode.Zxid, wait time.Duration, look func() (found bool, err error)) error {
 	defer req.api.service.KeepQueue(queue)()
 	for end := time.Now().Add(wait); ; {
 		if found, err := look(); found || err != nil || time.Until(end) <= 0 {
 			return err
 		}
-		if err := req.sleepUntilItem(queue, time.Until(end)); err != nil || req.r.Context().Err() != nil {
+		if err := req.sleepUntilItem(queue, since, time.Until(end)); err != nil || req.r.Context().Err() != nil {
 			return err
 		}
 		if err := req.requireAlive(); err != nil {
@@ -156,13 +157,13 @@ func (req *request) awaitItem(queue znode.Path, wait time.Duration, look func() 
 }
 
 // sleepUntilItem blocks until an item wakes the request, the wait has elapsed, or its session or connection has ended.
-func (req *request) sleepUntilItem(queue znode.Path, wait time.Duration) error {
+func (req *request) sleepUntilItem(queue znode.Path, since znode.Zxid, wait time.Duration) error {
 	started, err := req.beginWait(wait)
 	if err != nil {
 		return err
 	}
 	defer req.endWait(started)
-	woken, cancel, err := req.api.service.NotifyReadyItem(&req.caller, queue)
+	woken, cancel, err := req.api.service.NotifyReadyItem(&req.caller, queue, since)
 	if err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (a *API) postClaim(req *request) error {
 		return err
 	}
 	var claim *service.ClaimResult
-	err = req.awaitItem(r.Queue, wait, func() (found bool, err error) {
+	err = req.awaitItem(r.Queue, service.OnlyClaimable, wait, func() (found bool, err error) {
 		claim, err = a.service.ClaimItem(req.writeContext(), &req.caller, r)
 		return err == nil && (claim.Item != nil || claim.Code != znode.OK), err
 	})

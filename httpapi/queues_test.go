@@ -329,12 +329,15 @@ func TestTheStatusOfALongQueueHasLowerBoundsAndPages(t *testing.T) {
 }
 
 // waitForItems sends n requests, one after the other, and counts those that get 200.
-func (w *world) waitForItems(ctx context.Context, n int, method, target string) *atomic.Int64 {
+func (w *world) waitForItems(ctx context.Context, n int, method, target string, user ...string) *atomic.Int64 {
 	var answered atomic.Int64
 	for range n {
 		r, err := http.NewRequestWithContext(ctx, method, "http://localhost"+target, nil)
 		if err != nil {
 			w.t.Fatal(err)
+		}
+		for _, name := range user {
+			r.SetBasicAuth(name, name)
 		}
 		go func() {
 			if res, err := w.clients.Do(r); err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK {
@@ -394,7 +397,7 @@ func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, newPipes())
 		w.do("create /jobs")
-		woken := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
+		earlier := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
 		time.Sleep(time.Minute)
 		readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read | acl.Admin}})
 		if err != nil {
@@ -403,14 +406,29 @@ func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 		add := znode.CreateOp(znode.MustPath("/jobs/item-0"), "", znode.Persistent)
 		add.ACL = readOnly
 		w.run(nil, add)
+		woken := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
 		time.Sleep(time.Minute)
-		if woken.Load() != 0 {
-			t.Fatal("a read-only item woke a worker")
+		if earlier.Load() != 1 || woken.Load() != 0 {
+			t.Fatalf("a read-only item ended %d earlier and %d later waits, want only the earlier one", earlier.Load(), woken.Load())
 		}
 		w.run(nil, znode.Op{Kind: znode.SetACL, Path: add.Path})
 		time.Sleep(2 * time.Second)
 		if woken.Load() != 1 {
 			t.Error("the worker still waits after the item's ACL was opened")
+		}
+	})
+}
+
+func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newPipes())
+		w.do("create /jobs")
+		others := w.waitForItems(t.Context(), 10, "GET", "/v1/queues/jobs?wait=5m")
+		worker := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m", "ann")
+		w.waitForItems(t.Context(), 1, "POST", "/v1/queues/jobs?acl=world:anyone:r,auth::cdr", "ann")
+		time.Sleep(time.Second / 2)
+		if worker.Load() != 1 || others.Load() != 1 {
+			t.Errorf("the item woke %d workers and %d other waiters, want one of each", worker.Load(), others.Load())
 		}
 	})
 }

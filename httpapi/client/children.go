@@ -35,7 +35,8 @@ type Child struct {
 	Stat *wire.Stat // nil unless WithStat
 	Data []byte     // nil unless WithData
 
-	ACL []wire.ACLEntry // nil unless WithACL
+	ACL  []wire.ACLEntry // nil unless WithACL
+	Mode Mode            // empty unless the query requested any detail
 }
 
 // Page is a range of a znode's children, sorted by name.
@@ -150,7 +151,7 @@ func (p *Page) decodeFull(body []byte) error {
 	p.Path, p.Stat, p.Next, p.Offset = in.Path, in.Stat, in.Next, in.Offset
 	p.LeftOut = in.LeftOut
 	for _, c := range in.Children {
-		child := Child{Name: c.Name, Stat: c.Stat}
+		child := Child{Name: c.Name, Stat: c.Stat, Mode: Mode(c.Mode)}
 		if c.Data != nil {
 			data, err := Decode(*c.Data, c.Encoding)
 			if err != nil {

@@ -201,9 +201,13 @@ func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
 	t.Parallel()
 	s, c, q := queueWith(t, 0)
 	var added sync.Once
-	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/queues/jobs" {
-			added.Do(func() { _, _ = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:dr") }) // TakeOnce times out if this fails.
+			added.Do(func() { // The client sees the item's zxid before it repeats the wait.
+				_, _ = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:dr") // TakeOnce times out if this fails.
+				w.Header().Set("Holt-Zxid", "1")
+				_, _ = io.WriteString(w, `{"path":"/jobs","ready":0}`)
+			})
 		}
 	})
 	_, err := q.TakeOnce(testContext(t))
