@@ -39,7 +39,13 @@ func Parse(contents []byte, root znode.Path, options Options) (*Tree, error) {
 			"check its URL, and give curl the flag --fail")
 	}
 	b.Warnings = b.warnings.list()
-	b.allowsMixing = bytes.HasPrefix(contents, []byte(mixingBase))
+	b.mixingLines = make(map[string]bool)
+	for line := range bytes.Lines(contents) {
+		if !options.IsBase || !bytes.HasPrefix(line, []byte(mixingPrefix)) || len(b.mixingLines) == len(b.Znodes) {
+			break
+		}
+		b.mixingLines[string(line)] = true
+	}
 	return &b.Tree, nil
 }
 

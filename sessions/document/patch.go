@@ -12,9 +12,13 @@ import (
 // maxConflicts limits ConflictError.Paths.
 const maxConflicts = 100
 
-// mixingBase is the first line of the base of a plan that gives a znode both a value and keys. Its author has seen the warning
-// about that, so the patch may do the same. Any other patch takes it for a conflict.
-const mixingBase = "# holt: values may have keys\n"
+const mixingPrefix = "# holt: this value may have keys: "
+
+// mixingLine returns the line with which the base of a plan starts if that plan gives a znode both a value and keys. Its author
+// has seen the warning about that, so the patch may do the same to that znode. Any other patch takes it for a conflict.
+func (t *Tree) mixingLine(path znode.Path) string {
+	return fmt.Sprintf("%s%+q\n", mixingPrefix, path.String()[len(t.Znodes[0].Path.String()):])
+}
 
 // ConflictError reports the keys of a patch that no longer have the base's value.
 type ConflictError struct{ Paths []string }
@@ -105,15 +109,17 @@ func (p *patchPlanner) hasMoreKeys(live *Live, n int64) bool {
 	return live.Children > n && (p.HasMoreKeys == nil || p.HasMoreKeys(live.Path, n))
 }
 
-// mustKeepShape reports whether it is a conflict if the patch leaves a key with both a value and keys. The top is always a mapping.
+// mustKeepShape reports whether it is a conflict if the patch leaves a key with both a value and keys. A base
+// without keys says nothing about the shape of the top, which is always read as a mapping.
 func (p *patchPlanner) mustKeepShape(path znode.Path) bool {
-	return !p.Base.allowsMixing && path != p.plan.whole.path
+	return !p.Base.mixingLines[p.Base.mixingLine(path)] && (path != p.plan.whole.path || p.Base.Znodes[0].hasChildren)
 }
 
-// isEmptyString reports whether a document shows a znode as "". Without types, so does an empty mapping.
+// isEmptyString reports whether a document shows a znode as "". Without types, so does an empty mapping. The top gets
+// no type when it loses its keys, so it counts only if it has been written.
 func (p *patchPlanner) isEmptyString(live *Live) bool {
 	return live.Data == "" && TypeOf("", live.Type) == znode.StringType && !p.Patch.WithoutTypes &&
-		p.mustKeepShape(live.Path) && !p.hasMoreKeys(live, 0)
+		(live.Path != p.plan.whole.path || live.Tag.Version > 0) && p.mustKeepShape(live.Path) && !p.hasMoreKeys(live, 0)
 }
 
 // write adds a key of the document to the source if the base has another value for it.
@@ -156,6 +162,8 @@ func (p *patchPlanner) write(wanted Znode) error {
 }
 
 // add handles a key that the base lacks. Several patches may create one mapping, because they conflict only in its keys.
+//
+// A patch with an empty base fills empty znodes like mappings. It records the type of an empty string to tell that from them.
 func (p *patchPlanner) add(wanted Znode) error {
 	live, err := p.Read(wanted.Path)
 	switch {
@@ -163,8 +171,13 @@ func (p *patchPlanner) add(wanted Znode) error {
 		return err
 	case live == nil:
 		p.readParent(wanted.Path.Parent())
-		p.include(wanted, match{})
-	case wanted.HasData || !p.stillHas(live, &wanted), !p.Base.IsEmpty() && live.Created == 0 && p.isEmptyString(live):
+		var m match
+		if p.Base.IsEmpty() && wanted.isValue() && wanted.Data == "" && wanted.imposed == znode.StringType && !p.Patch.WithoutTypes {
+			m.Type = znode.StringType
+		}
+		p.include(wanted, m)
+	case wanted.HasData || !p.stillHas(live, &wanted),
+		(!p.Base.IsEmpty() || live.Type == znode.StringType) && live.Created == 0 && p.isEmptyString(live):
 		p.conflicts = append(p.conflicts, wanted.Path.String())
 	default:
 		p.include(wanted, match{Live: *live, exists: true, decided: true, omitted: live.Children})
@@ -235,7 +248,7 @@ func (p *patchPlanner) stillHas(live *Live, was *Znode) bool {
 	case !was.HasData && live.Tag.Version > 0 && !p.Base.IsEmpty() && p.isEmptyString(live):
 		return false // An empty znode passes for an empty mapping only until it is written.
 	case !was.HasData || was.hasOwnKey && was.Data == "":
-		return live.Data == "" && (read != znode.NullType || p.hasMoreKeys(live, 0) || live.Path == p.plan.whole.path)
+		return live.Data == "" && (read != znode.NullType || p.hasMoreKeys(live, 0) || live.Path == p.plan.whole.path && !was.hasChildren)
 	case read == was.meant:
 		return sameValue(live.Data, was.Data, read)
 	}
@@ -246,7 +259,7 @@ func (p *patchPlanner) stillHas(live *Live, was *Znode) bool {
 // the source names or removes. It is a JSON mapping or, if that cannot hold them, a JSON string of YAML. The error is a *LimitError.
 func (p *Plan) Base(limit int) ([]byte, error) {
 	var entries []Entry
-	var header string
+	var header []byte
 	for i, live := range p.live {
 		wanted := &p.source.Znodes[i]
 		e := Entry{Path: wanted.Path, Type: znode.MappingType}
@@ -256,8 +269,8 @@ func (p *Plan) Base(limit int) ([]byte, error) {
 			e.Type = live.Type
 		}
 		keepsValue := e.Data != live.Data && !live.isParent() && wanted.hasChildren
-		if i > 0 && (keepsValue || wanted.isValue() && live.omitted > 0) {
-			header = mixingBase
+		if i > 0 && keepsValue || wanted.isValue() && live.omitted > 0 {
+			header = append(header, p.source.mixingLine(wanted.Path)...)
 		}
 		if live.exists || i == 0 {
 			entries = append(entries, e)
@@ -277,11 +290,11 @@ func (p *Plan) Base(limit int) ([]byte, error) {
 		t := TypeOf(s.Old, s.OldType)
 		return s.Action == Change && s.Old != s.New && t == TypeOf(s.New, s.NewType) && sameValue(s.Old, s.New, t)
 	})
-	if !errors.As(err, new(*NotTextError)) && !misreadsLists && !respells && header == "" {
+	if !errors.As(err, new(*NotTextError)) && !misreadsLists && !respells && header == nil {
 		return text, err
 	}
 	if text, err = (&yamlEncoder{Format: format, limit: limit, allVerbatim: true}).encode(entries); err != nil {
 		return nil, err
 	}
-	return json.Marshal(header + string(text))
+	return json.Marshal(string(header) + string(text))
 }

@@ -72,6 +72,9 @@ func TestPatchTouchesOnlyItsOwnKeys(t *testing.T) {
 		{"a: {.: own, x: 1}", "a: {}", "a: {y: 1}", `{"a":{".":"own","x":1,"y":1}}`},
 		{"a: {.: 1, x: 1}", "a: 1", "a: 2", `{"a":{".":2,"x":1}}`},
 		{"a: ''", "{}", "a: {y: 1}", `{"a":{"y":1}}`},
+		{".: url", "x: 1", "{x: 1, y: 1}", "/app"},
+		{"{x: 1, y: 1}", "x: 1", "url", "/app"},
+		{"{.: own, x: 1}", "x: 1", "{x: 1, y: 1}", `{".":"own","x":1,"y":1}`},
 		{"a: ''", "a: {}", "a: {y: 1}", `{"a":{"y":1}}`},
 		{"{a: 3.0, b: False}", `{"a":3,"b":false}`, `{"a":4,"b":true}`, `{"a":4,"b":true}`},
 		{"{a: 4, b: 3}", `{"a":3,"b":3}`, "{a: 3.0, b: 3.0}", `{"a":4,"b":3.0}`},
@@ -111,6 +114,20 @@ func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 		if patch, err := planPatch(t, m, base, source); err != nil || len(patch.Steps) != 1 {
 			t.Errorf("the patch from %q to %q does not change %q (%v)", base, source, live, err)
 		}
+	}
+}
+
+func TestTheBaseOfAPlanMixesOnlyTheKeysThatThePlanDid(t *testing.T) {
+	m := newMachine()
+	apply(t, m, "{é: {x: 1}, db: {host: h}}")
+	const source = "{é: new, db: {host: h, port: 1}}"
+	encoded, _ := mustPlan(t, m, source).Base(MaxBytes)
+	var base string
+	json.Unmarshal(encoded, &base)
+	apply(t, m, "prune {é: {x: 1}, db: url}")
+	_, err := planPatch(t, m, base, source)
+	if conflict, ok := errors.AsType[*ConflictError](err); !ok || strings.Join(conflict.Paths, " ") != "/app/db" {
+		t.Errorf("the patch from %q gives %v, want a conflict only at /app/db", base, err)
 	}
 }
 
@@ -181,6 +198,9 @@ func TestTwoPatchesMergeOrConflict(t *testing.T) {
 	for range 2000 {
 		base := randomEdit(rng, randomEdit(rng, nil, 2), 2)
 		base["kept"] = 1
+		if rng.IntN(8) == 0 {
+			clear(base)
+		}
 		first, second := randomEdit(rng, base, 2), randomEdit(rng, base, 2)
 		m := newMachine()
 		apply(t, m, "typed "+text(base))
@@ -207,7 +227,9 @@ func TestTwoPatchesMergeOrConflict(t *testing.T) {
 			t.Fatalf("from %s, the patch to %s after that to %s gives %s (%v, overlapping: %t), want a conflict",
 				text(base), text(second), text(first), readJSON(m), err, overlaps)
 		}
-		want.(map[string]any)["kept"] = 1
+		if len(base) > 0 {
+			want.(map[string]any)["kept"] = 1
+		}
 		if got := readJSON(m); got != text(want) {
 			t.Fatalf("from %s, the patches to %s and %s give %s (%v, overlapping: %t), want %s", text(base), text(first), text(second), got, err, overlaps, text(want))
 		}

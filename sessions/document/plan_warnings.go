@@ -127,14 +127,14 @@ func (p *Planner) warnOfType(live *match, wanted *Znode, data string, needed zno
 	}
 }
 
-// warnOfSpelling reports a number that keeps its stored spelling, which is data, although the source has another. The author of
-// a compare-and-swap has read the number, and is not told that JavaScript has respelled it.
+// warnOfSpelling reports a value that keeps its stored spelling, which is data, although the source has another. The author of
+// a compare-and-swap has read the value, and is not told that JSON has respelled it.
 func (p *Planner) warnOfSpelling(wanted *Znode, data string) {
 	if p.Swaps || !wanted.HasData || data == wanted.Data {
 		return
 	}
-	if wanted.meant == znode.NumberType && toJSONNumber(data) != wanted.Data || wanted.dataIsList && !equalLists(data, wanted.Data, sameText) {
-		p.plan.warnings.add(wanted.Line, "%s keeps the stored spelling of an equal number, because JavaScript and jq respell numbers; "+
+	if !wanted.dataIsList || !equalLists(data, wanted.Data, sameText) {
+		p.plan.warnings.add(wanted.Line, "%s keeps the stored spelling of an equal value, because a round trip through JSON respells values; "+
 			"to change the spelling, use 'holt set' or write YAML", wanted.Path)
 	}
 }

@@ -115,7 +115,7 @@ type Tree struct {
 
 	index           map[znode.Path]int // into Znodes
 	isJSON          bool
-	allowsMixing    bool // the source starts with mixingBase
+	mixingLines     map[string]bool // the lines with mixingPrefix at the start of the source
 	slashes         Slashes
 	listsAsChildren bool
 }
