@@ -313,8 +313,8 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "a worker claims an item that it cannot finish",
 		pkg:     "sessions/service",
-		old:     "(v.canFinish(item) || v",
-		new:     "(true || v",
+		old:     "|| v.canFinish(item) || v",
+		new:     "|| true || v",
 		test:    "TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish",
 		testPkg: "httpapi",
 	}, {
@@ -343,6 +343,27 @@ var faults = map[string][]mutation{
 		old:     "if !now.Before(o.until) {",
 		new:     "if o.until = now.Add(offerTime); o.waiters == 0 {",
 		test:    "TestAnItemWakesFewOfAThousandWorkers",
+		testPkg: "httpapi",
+	}, {
+		name:    "a new item that can only be removed ends no wait",
+		pkg:     "sessions/service",
+		old:     "item.Stat().Pzxid > since",
+		new:     "false",
+		test:    "TestAnItemWakesAWorkerOnceItCanBeFinished",
+		testPkg: "httpapi",
+	}, {
+		name:    "a busy client misses an item that it can only remove",
+		pkg:     "httpapi/client",
+		old:     " && q.header[zxidHeader] == \"\"",
+		new:     "",
+		test:    "TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim",
+		testPkg: "httpapi/client/recipes",
+	}, {
+		name:    "waiters that cannot claim an item use up its offer",
+		pkg:     "sessions/service",
+		old:     "canFinish := v.canFinish(item)",
+		new:     "canFinish := true",
+		test:    "TestWaitersThatCannotClaimAnItemDoNotDelayIt",
 		testPkg: "httpapi",
 	}, {
 		name: "a rejected result is reported as a lost claim",
@@ -535,7 +556,7 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a lock restarts the service of a document",
 		pkg:  "cmd/holt/internal/runcmd",
-		old:  "stat.Version == 0 && stat.Cversion > 0",
+		old:  "child.Stat.Version == 0 && child.Stat.Cversion > 0",
 		new:  "false",
 		test: "TestDocumentFilterIgnoresOnlyTheParentsOfLocks",
 	}, {
@@ -543,6 +564,12 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/internal/runcmd",
 		old:  "!was.isLockParent && (!exists || now.isLockParent)",
 		new:  "!was.isLockParent && exists && now.isLockParent",
+		test: "TestDocumentFilterIgnoresOnlyTheParentsOfLocks",
+	}, {
+		name: "a watch of a document keeps a deleted key that had a child",
+		pkg:  "cmd/holt/internal/runcmd",
+		old:  " || was.isPersistent && !exists",
+		new:  "",
 		test: "TestDocumentFilterIgnoresOnlyTheParentsOfLocks",
 	}, {
 		name: "a watch of a document shows a key that has vanished",
@@ -573,6 +600,24 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/document",
 		old:  "slices.Concat(p.lists, p.replaced)",
 		new:  "p.lists",
+		test: "TestTwoPatchesMergeOrConflict",
+	}, {
+		name: "the base of a plan lets a patch mix every key",
+		pkg:  "sessions/document",
+		old:  "!p.Base.mixingLines[p.Base.mixingLine(path)]",
+		new:  "len(p.Base.mixingLines) == 0",
+		test: "TestTheBaseOfAPlanMixesOnlyTheKeysThatThePlanDid",
+	}, {
+		name: "a patch adds a key to a top that has become a value",
+		pkg:  "sessions/document",
+		old:  " || p.Base.Znodes[0].hasChildren",
+		new:  "",
+		test: "TestPatchTouchesOnlyItsOwnKeys",
+	}, {
+		name: "a patch with an empty base fills an empty string",
+		pkg:  "sessions/document",
+		old:  "m.Type = znode.StringType",
+		new:  "",
 		test: "TestTwoPatchesMergeOrConflict",
 	}, {
 		name: "a new spelling is dropped in silence",

@@ -13,7 +13,6 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
-	"holt/httpapi/wire"
 	"holt/raftfsm/background"
 	"holt/sessions/document"
 )
@@ -97,6 +96,8 @@ type documentKey struct {
 	value string
 	// isLockParent marks the parent of a lock or a registration, and a mapping of only those.
 	isLockParent bool
+	// isPersistent marks such a parent that never vanishes by itself, so that its removal is a change.
+	isPersistent bool
 	// examined is the zxid of the last version of the document for which the znode's stat has shown that, or 0.
 	examined uint64
 }
@@ -145,10 +146,10 @@ func (f *documentFilter) update(ctx context.Context, body []byte, read *client.D
 	}
 }
 
-// differs reports whether a key other than a lock's parent has been added, changed or removed since the version that was shown.
+// differs reports whether a key has been added, changed or removed since the version that was shown, other than by a lock.
 func (f *documentFilter) differs() bool {
 	for path, was := range f.shown {
-		if now, exists := f.keys[path]; !was.isLockParent && (!exists || now.isLockParent) {
+		if now, exists := f.keys[path]; !was.isLockParent && (!exists || now.isLockParent) || was.isPersistent && !exists {
 			return true
 		}
 	}
@@ -162,10 +163,10 @@ func (f *documentFilter) differs() bool {
 	return false
 }
 
-// adoptKeys records that the keys which were shown as parents of locks have turned out to be ordinary ones.
+// adoptKeys records that the keys which were shown as parents of locks have turned out to be ordinary or persistent.
 func (f *documentFilter) adoptKeys() {
 	for path, key := range f.keys {
-		if !key.isLockParent {
+		if !key.isLockParent || key.isPersistent && f.shown[path].isLockParent {
 			f.shown[path] = key
 		}
 	}
@@ -233,19 +234,19 @@ func (s *documentScan) wasOrdinary(path string) bool {
 // examine adds children of parent whose value is "". One that has had children, but has never been written, is the parent of a
 // lock or a registration.
 func (s *documentScan) examine(ctx context.Context, parent string, paths []string) error {
-	stats, err := s.statsOf(ctx, parent, paths)
+	children, err := s.describe(ctx, parent, paths)
 	if err != nil && !errors.Is(err, client.NoNode) {
 		return err
 	}
 	for _, path := range paths {
 		key := documentKey{value: emptyString}
-		switch stat := stats[path]; {
-		case stat != nil && stat.Mzxid <= s.zxid:
-			if stat.Version == 0 && stat.Cversion > 0 {
-				key = documentKey{emptyString, true, s.zxid}
+		switch child := children[path]; {
+		case child.Stat != nil && child.Stat.Mzxid <= s.zxid:
+			if child.Stat.Version == 0 && child.Stat.Cversion > 0 {
+				key = documentKey{emptyString, true, child.Mode == client.Persistent, s.zxid}
 			}
 		case s.keys[path].examined > 0:
-			key = documentKey{emptyString, true, s.zxid}
+			key = documentKey{emptyString, true, s.keys[path].isPersistent, s.zxid}
 		case !s.isLast:
 			key.isLockParent = true // The next version examines it again.
 			s.vanished = true
@@ -255,26 +256,28 @@ func (s *documentScan) examine(ctx context.Context, parent string, paths []strin
 	return nil
 }
 
-// statsOf returns the stats of those children of parent that still exist, by path.
-func (s *documentScan) statsOf(ctx context.Context, parent string, paths []string) (map[string]*wire.Stat, error) {
-	stats := make(map[string]*wire.Stat)
+// describe returns the stats and modes of those children of parent that still exist, by path.
+func (s *documentScan) describe(ctx context.Context, parent string, paths []string) (map[string]client.Child, error) {
+	children := make(map[string]client.Child)
+	query := client.ChildrenQuery{WithStat: true}
 	if len(paths) > maxSingleStats {
-		for child, err := range s.client.AllChildren(ctx, cmp.Or(parent, "/"), client.ChildrenQuery{WithStat: true}) {
-			if err != nil {
-				return stats, err
-			}
-			stats[parent+"/"+child.Name] = child.Stat
-		}
-		return stats, nil
+		paths = []string{parent + "/"} // Every name has the empty prefix.
+	} else {
+		query.Limit = 1
 	}
 	for _, path := range paths {
-		if z, err := s.client.Stat(ctx, path, client.Local); err == nil {
-			stats[path] = &z.Stat
-		} else if !errors.Is(err, client.NoNode) {
-			return nil, err
+		query.Prefix = path[len(parent)+1:]
+		for child, err := range s.client.AllChildren(ctx, cmp.Or(parent, "/"), query) {
+			if err != nil {
+				return children, err
+			}
+			children[parent+"/"+child.Name] = child
+			if query.Limit == 1 {
+				break
+			}
 		}
 	}
-	return stats, nil
+	return children, nil
 }
 
 // reportFailure prints an error that does not end the watch.

@@ -47,7 +47,7 @@ func newWatchedDocument(t *testing.T, source string) *watchedDocument {
 }
 
 // run applies steps such as "set a/b 1", "rm a" and "lock a/b" as one transaction, which may be rejected. A lock is released at
-// once, and leaves its parents behind.
+// once, and leaves its parents behind. They are persistent, unless "container a/b" comes first.
 func (d *watchedDocument) run(steps string) {
 	var ops []znode.Op
 	for step := range strings.SplitSeq(steps, ",") {
@@ -57,6 +57,8 @@ func (d *watchedDocument) run(steps string) {
 			ops = append(ops, znode.Op{Kind: znode.Put, Path: path, Data: words[2], Parents: true})
 		case "rm":
 			ops = append(ops, znode.Op{Kind: znode.Delete, Path: path, Recursive: true})
+		case "container":
+			ops = append(ops, znode.Op{Kind: znode.Create, Mode: znode.Container, Path: path, Parents: true})
 		case "lock":
 			ops = append(ops, znode.Op{Kind: znode.Create, Path: path.Child("entry"), Parents: true}, znode.DeleteOp(path.Child("entry")))
 		}
@@ -86,16 +88,18 @@ func (d *watchedDocument) poll() bool {
 func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 	for _, scenario := range []string{ // A step that must be reported ends with an exclamation mark.
 		"lock locks/a; lock locks/b; rm locks/a; rm locks/b; rm locks",
-		"lock locks/a; set value 2 !; rm locks/a; rm locks",
-		"lock a%2Fb/%00; lock %2E; set value 2 !; rm a%2Fb; rm %2E",
+		"container locks/a, lock locks/a; set value 2 !; rm locks/a; rm locks !",
+		"container a, container a/b, lock a/b; set value 2 !; rm a/b; rm a",
+		"container a%2Fb/%00, lock a%2Fb/%00; container %2E, lock %2E; set value 2 !; rm a%2Fb; rm %2E",
+		"set a/b, rm a/b, container ab, lock ab, set value 2 !; lock a; rm ab; rm a !",
 		"lock empty; lock value/a; lock empty/a; lock null/a; lock mapping/a; rm value/a; rm empty/a; rm null/a; rm mapping/a; rm empty !",
-		"lock value/a, lock null/a, lock mapping/a; set new 1 !; rm value/a, rm null/a, rm mapping/a; rm mapping !",
+		"container value/a, container null/a, container mapping/a, lock value/a, lock null/a, lock mapping/a; set new 1 !; rm value/a, rm null/a, rm mapping/a; rm mapping !",
 		"set flag !; set flag; rm flag !; set a/flag !; rm a/flag !; rm a !",
 		"lock a; set a !; rm a !",
 		"lock a; rm a, set a !; rm a !",
 		"lock a; rm a, set a, set value 2 !; rm a !",
 		"lock a; set value 2 !; rm a, set a; rm a !",
-		"rm value, lock value !; rm value",
+		"rm value, container value, lock value !; rm value",
 		"lock value/a; set value !; set value 3 !",
 	} {
 		d := newWatchedDocument(t, `{"value": 1, "empty": "", "null": null, "mapping": {}}`)
@@ -118,7 +122,7 @@ func TestDocumentFilterReadsAgainIfAnEmptyKeyVanishes(t *testing.T) {
 		d.poll()
 		d.run(step + ", set value 2")
 		d.Before(func(_ http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodHead {
+			if strings.HasPrefix(r.URL.Path, "/v1/children") {
 				d.run("rm gone")
 			}
 		})
