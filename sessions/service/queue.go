@@ -95,7 +95,7 @@ func (v View) canFinish(item *znode.Znode) bool {
 const OnlyClaimable znode.Zxid = math.MaxInt64
 
 // wants reports whether a ready item ends the caller's wait. A worker wants the items that it can finish, and any other
-// caller those that it may read. A worker may also be able to remove an item without a claim, so it is told of any
+// caller those that it may read. A worker may also be able to remove an item without a claim, so it also wants any
 // readable item that has become ready after the zxid since.
 func (v View) wants(item *znode.Znode, since znode.Zxid) bool {
 	return v.Can(item, acl.Read) && (item.Stat().Pzxid > since || v.canFinish(item) || v.requireWorker(item.Path().Parent()) != nil)
