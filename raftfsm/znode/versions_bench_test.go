@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 )
 
 // BenchmarkFullHistory measures an op while a history of the default size evicts.
@@ -56,4 +57,32 @@ func BenchmarkFullHistory(b *testing.B) {
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*workload.ops), "ns/znode")
 		})
 	}
+}
+
+// BenchmarkLongestApply reports the longest transaction while a history of ten times the default size fills with small trails,
+// while they are all replaced, and while they move to another pool. It needs about 8 GB of memory.
+func BenchmarkLongestApply(b *testing.B) {
+	const budget, znodes, opsPerTransaction = 10 * 256 << 20, 3_500_000, 100
+	var longest time.Duration
+	for b.Loop() {
+		r := newRigWith(b, NewestRules)
+		r.SetSettings(Settings{HistoryBytes: budget})
+		ops := make([]Op, opsPerTransaction)
+		applyToAll := func(op func(Path) Op) {
+			for first := 0; first < znodes; first += len(ops) {
+				for i := range ops {
+					ops[i] = op(Path{fmt.Sprint("/", (first+i)*7919%znodes)})
+				}
+				began := time.Now()
+				mustApply(b, r.at(rightTime+10*int64(r.Zxid())).Machine, transaction(ops))
+				r.State()
+				longest = max(longest, time.Since(began))
+			}
+		}
+		for range 3 {
+			applyToAll(func(p Path) Op { return PutOp(p, "x") })
+		}
+		applyToAll(func(p Path) Op { return DeleteOp(p) })
+	}
+	b.ReportMetric(longest.Seconds()*1000, "longest-ms")
 }

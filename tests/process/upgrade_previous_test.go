@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"strings"
@@ -368,5 +369,46 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	c.awaitComparison(c.Members...)
 	if hasSecret(last) {
 		t.Error("the erased value is still in the history")
+	}
+}
+
+// Each release has its own index of the previous versions, which it rebuilds after a restart or a change of a quota. Both
+// must evict the same versions, or a comparison of the digests stops a member.
+func TestThePreviousReleaseEvictsTheSameVersions(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	const historyBytes = 200_000
+	c := startPreviousRelease(t, harness.Env{"HOLT_HISTORY_BYTES": fmt.Sprint(historyBytes), "HOLT_SNAPSHOT_BYTES": "100000"})
+	random := rand.New(rand.NewPCG(tier.SeedRange(t, 1)[0], 0))
+	binaries := []*harness.Binary{bin, c.previous, bin}
+	exists := map[string]bool{}
+	for round := range harness.Size(4, 30) {
+		c.restart(c.Members[round%3], syscall.SIGKILL, binaries[round%3])
+		m := c.Members[random.IntN(3)].Ready()
+		for team := range 3 {
+			c.mustSend(m, "PUT", fmt.Sprint("/v1/znodes/team", team), "x")
+			c.mustSend(m, "PUT", fmt.Sprint("/v1/quotas/team", team), fmt.Sprintf(`{"count":100000,"hard":%t}`, random.IntN(3) > 0))
+		}
+		for range 40 {
+			var ops []string
+			for range 1 + random.IntN(60) {
+				// The low numbers are written often enough to have more than ten versions.
+				path := fmt.Sprintf("/team%d/key%d", random.IntN(3), random.IntN(1+random.IntN(200)))
+				op := fmt.Sprintf(`{"op":"put","path":%q,"data":%q}`, path, strings.Repeat("x", random.IntN(700)))
+				deletes := exists[path] && random.IntN(4) == 0
+				if deletes {
+					op = fmt.Sprintf(`{"op":"delete","path":%q}`, path)
+				}
+				exists[path] = !deletes
+				ops = append(ops, op)
+			}
+			c.mustSend(m, "POST", "/v1/txn", `{"ops":[`+strings.Join(ops, ",")+`]}`)
+		}
+		c.awaitComparison(c.Members...)
+	}
+	for _, m := range c.Members {
+		if got := m.Metric("holt_previous_versions_bytes"); got < 0.9*historyBytes || m.Log.Has("inconsistent") {
+			t.Errorf("member %s keeps %.0f bytes of previous versions, want a full history that was never discarded", m.Name, got)
+		}
 	}
 }
