@@ -71,7 +71,7 @@ func BenchmarkLongestApply(b *testing.B) {
 		applyToAll := func(op func(Path) Op) {
 			for first := 0; first < znodes; first += len(ops) {
 				for i := range ops {
-					ops[i] = op(Path{fmt.Sprint("/", (first+i)*7919%znodes)})
+					ops[i] = op(Path{fmt.Sprintf("/%07d", first+i)})
 				}
 				began := time.Now()
 				mustApply(b, r.at(rightTime+10*int64(r.Zxid())).Machine, transaction(ops))
