@@ -75,7 +75,7 @@ func BenchmarkCommandLine(b *testing.B) {
 // BenchmarkCommandBesideABadMember measures new commands whose first endpoint is a bad follower, with the default
 // settings. It reports the median and the longest time from the start of a command to its exit.
 //
-//	go test -run '^$' -bench BadMember -benchtime 20x ./tests/process
+//	HOLT_TEST_INTEGRATION=1 go test -run '^$' -bench BadMember -benchtime 20x ./tests/process
 func BenchmarkCommandBesideABadMember(b *testing.B) {
 	for _, fault := range []struct {
 		name  string
