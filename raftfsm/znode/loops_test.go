@@ -49,6 +49,7 @@ var terminationArguments = map[string]string{
 	"versions_apply.go recordChange":       "the number of revisions",
 	"versions_erase.go DenyErasure":        "the directories of the subtree that have not been visited",
 	"versions_list.go records":             "the remaining bytes; a record has at least recordPrefixBytes",
+	"versions_queue.go remove":             "the number of pages",
 	"versions_queue.go takeSlot":           "the length of free; a new page has no dropped slot",
 	"versions_read.go read":                "the depth of the path; the root always has a timeline",
 	"versions_read.go visit":               "the remaining changes; the last one is never erased",
