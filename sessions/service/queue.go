@@ -88,7 +88,7 @@ func (v View) requireWorker(queue znode.Path) error {
 // canFinish reports whether a caller that passes requireWorker may claim an item, and delete both the claim and the item.
 func (v View) canFinish(item *znode.Znode) bool {
 	return v.aclAllows(item, acl.Read|acl.Create|acl.Delete) && v.PolicyAllows(item.Path(), acl.Read|acl.Delete) &&
-		v.PolicyAllows(item.Path().Child(claimName), acl.Create|acl.Delete)
+		(v.state.Policies == nil || v.PolicyAllows(item.Path().Child(claimName), acl.Create|acl.Delete))
 }
 
 // OnlyClaimable is the zxid for a wait that no item ends merely by being new.

@@ -117,33 +117,49 @@ func (load queueLoad) run(b *testing.B) {
 	b.ReportMetric((serverCPU()-cpu)*1e6/float64(items), "server-µs/item")
 }
 
+// The sizes that BenchmarkManyQueues compares.
+const fewQueues, manyQueues = 500, 5000
+
 // BenchmarkManyQueues measures the member's CPU time for queues that each have a waiting worker. Ten
 // times the queues should cost at most 15 times as much, and idle queues no more after a large transaction than before it.
+// The workers of the control wait for a plain znode instead, which shows how the cost of their connections grows.
 func BenchmarkManyQueues(b *testing.B) {
 	for _, delayed := range []int{0, 40} {
-		b.Run(fmt.Sprint("delayed=", delayed), func(b *testing.B) { benchmarkManyQueues(b, delayed) })
+		b.Run(fmt.Sprint("jobs/delayed=", delayed), func(b *testing.B) { benchmarkJobs(b, delayed, waitForItem) })
+		b.Run(fmt.Sprint("idle/delayed=", delayed), func(b *testing.B) { benchmarkIdleQueues(b, delayed) })
 	}
+	b.Run("jobs/control", func(b *testing.B) { benchmarkJobs(b, 0, waitForZnode) })
 }
 
-func benchmarkManyQueues(b *testing.B, delayedItems int) {
-	const few, many, idleSamples = 500, 5000, 15
-	// The member reports its CPU time in steps of 10 ms, so both sizes are repeated for the same number of jobs.
-	broadcast := func(queues int) (seconds float64) {
-		w := newWaitingWorkers(b, queues, delayedItems)
-		rounds := 5 * many / queues
-		for range rounds {
-			answered := w.wait()
-			seconds += w.cpuTime(func() {
-				w.commit(func(queue string) wire.Op { return client.CreateOp(queue+"/item-new", nil, client.Making{}) })
-				answered()
-			})
-			w.commit(func(queue string) wire.Op { return wire.Op{Op: "delete", Path: queue + "/item-new"} })
+// workerPoll is the format of the URL at which a worker waits for the znode item-new in its queue.
+type workerPoll string
+
+const (
+	waitForItem  workerPoll = "%s/v1/queues%s?wait=5m"
+	waitForZnode workerPoll = "%s/v1/znodes%s/item-new?wait=5m"
+)
+
+// benchmarkJobs alternates between two members that get the same number of jobs, because the machine's speed changes.
+func benchmarkJobs(b *testing.B, delayedItems int, poll workerPoll) {
+	const rounds, factor = 12, manyQueues / fewQueues
+	few, many := newWaitingWorkers(b, fewQueues, delayedItems), newWaitingWorkers(b, manyQueues, delayedItems)
+	var small, large float64
+	for range rounds {
+		large += many.giveJobs(poll) / rounds
+		for range factor {
+			small += few.giveJobs(poll) / (rounds * factor)
 		}
-		return seconds / float64(rounds)
 	}
-	small, large := broadcast(few), broadcast(many)
-	w := newWaitingWorkers(b, many, delayedItems)
-	w.wait()
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(small*1000, "ms/500-queues")
+	b.ReportMetric(large*1000, "ms/5000-queues")
+	b.ReportMetric(large/small, "ratio")
+}
+
+func benchmarkIdleQueues(b *testing.B, delayedItems int) {
+	const idleSamples = 15
+	w := newWaitingWorkers(b, manyQueues, delayedItems)
+	w.wait(waitForItem)
 	idle := func() float64 {
 		samples := make([]float64, idleSamples) // Their median leaves out a snapshot or a garbage collection.
 		for i := range samples {
@@ -157,9 +173,6 @@ func benchmarkManyQueues(b *testing.B, delayedItems int) {
 		return client.CreateOp("/unrelated"+queue, nil, client.Making{Parents: true})
 	})
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(small*1000, "ms/500-queues")
-	b.ReportMetric(large*1000, "ms/5000-queues")
-	b.ReportMetric(large/small, "ratio")
 	b.ReportMetric(before*1000, "idle-ms/s-before")
 	b.ReportMetric(idle()*1000, "idle-ms/s-after")
 }
@@ -201,13 +214,24 @@ func (w *waitingWorkers) commit(op func(queue string) wire.Op) {
 	}
 }
 
+// giveJobs returns the member's CPU time for one transaction with a job for each waiting worker, including their responses.
+func (w *waitingWorkers) giveJobs(poll workerPoll) (seconds float64) {
+	answered := w.wait(poll)
+	seconds = w.cpuTime(func() {
+		w.commit(func(queue string) wire.Op { return client.CreateOp(queue+"/item-new", nil, client.Making{}) })
+		answered()
+	})
+	w.commit(func(queue string) wire.Op { return wire.Op{Op: "delete", Path: queue + "/item-new"} })
+	return seconds
+}
+
 // wait returns once a worker waits at each queue. The returned function blocks until all of them have an item.
-func (w *waitingWorkers) wait() (answered func()) {
+func (w *waitingWorkers) wait(poll workerPoll) (answered func()) {
 	var workers sync.WaitGroup
 	w.b.Cleanup(workers.Wait)
 	for _, queue := range w.queues {
 		workers.Go(func() {
-			if err := w.poll(queue); err != nil && w.b.Context().Err() == nil {
+			if err := w.poll(poll, queue); err != nil && w.b.Context().Err() == nil {
 				w.b.Error(err)
 			}
 		})
@@ -217,8 +241,8 @@ func (w *waitingWorkers) wait() (answered func()) {
 }
 
 // poll waits for an item with one request. The Go client would also renew its wait and probe the member.
-func (w *waitingWorkers) poll(queue string) error {
-	r, err := http.NewRequestWithContext(w.b.Context(), http.MethodGet, w.member.URL+"/v1/queues"+queue+"?wait=5m", nil)
+func (w *waitingWorkers) poll(poll workerPoll, queue string) error {
+	r, err := http.NewRequestWithContext(w.b.Context(), http.MethodGet, fmt.Sprintf(string(poll), w.member.URL, queue), nil)
 	if err != nil {
 		return err
 	}
@@ -228,7 +252,7 @@ func (w *waitingWorkers) poll(queue string) error {
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
-	if err == nil && !strings.Contains(string(body), `"ready":1`) {
+	if err == nil && (res.StatusCode != http.StatusOK || strings.Contains(string(body), `"ready":0`)) {
 		err = fmt.Errorf("the wait ended with %s, want an item", body)
 	}
 	return err
