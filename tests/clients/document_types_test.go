@@ -93,7 +93,7 @@ func randomValue(rng *rand.Rand, depth int) any {
 func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
-	seeds := tier.Seeds(t, 10)
+	seeds := tier.SeedRange(t, 10)
 	forEachLanguage(t, func(t *testing.T, language string) {
 		call := startDocumentClient(t, language, m.URL)
 		for _, seed := range seeds {

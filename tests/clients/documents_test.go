@@ -107,7 +107,7 @@ func TestRandomDocumentsAreWrittenBackUnchanged(t *testing.T) {
 	c := m.Client()
 	names := []string{"a", "a ", "10", "2", "__proto__", "constructor", "toJSON", "code", "<<", "null", "...", "é😀", `"\`, "a: #b", "-"}
 	put(t, c, "/empty", "")
-	for _, seed := range tier.Seeds(t, 10) {
+	for _, seed := range tier.SeedRange(t, 10) {
 		rng, root := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("/seed-", seed)
 		var ops []wire.Op
 		for range 300 {

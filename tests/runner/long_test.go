@@ -40,3 +40,21 @@ func TestTheLongTierContinuesWithThePartsThatHaveNotPassed(t *testing.T) {
 		}
 	}
 }
+
+// "make long-seeds" does not enable the integration tests, so it would fail for any that it selects.
+func TestNoIntegrationTestIsASimulation(t *testing.T) {
+	root := os.DirFS("../..")
+	simulations, err := selectTests(root, "Seeds")
+	if err != nil {
+		t.Fatal(err)
+	}
+	integration, err := selectTests(root, "Integration")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for test := range simulations {
+		if integration[test] {
+			t.Errorf("%s in %s is an integration test, and must call tier.SeedRange instead of tier.Seeds", test.name, test.dir)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -14,6 +15,9 @@ import (
 
 // progressInterval is the time between two lines of progress.
 const progressInterval = 20 * time.Second
+
+// disabledTier matches the message of a test that was skipped because the command does not enable its tier.
+var disabledTier = regexp.MustCompile(`: (slow|integration) test: `)
 
 // event is a line of the output of "go test -json".
 type event struct {
@@ -99,11 +103,11 @@ func (r *reporter) handle(e event) {
 }
 
 func (r *reporter) finishTest(e event) {
+	output := string(r.pending[e.Package][e.Test])
 	if !strings.Contains(e.Test, "/") {
 		r.counts[e.Action]++
-		r.finished[testID{directoryOf(e.Package), e.Test}] = true
+		r.finished[testID{directoryOf(e.Package), e.Test}] = e.Action != "skip" || !disabledTier.MatchString(output)
 	}
-	output := string(r.pending[e.Package][e.Test])
 	delete(r.pending[e.Package], e.Test)
 	if e.Action == "fail" {
 		r.failed = append(r.failed, "FAIL\t"+e.Package+"\t"+e.Test)

@@ -42,6 +42,8 @@ FAIL	b
 
 func TestASelectedTestThatDidNotRunIsAnError(t *testing.T) {
 	const events = `{"Action":"pass","Package":"holt/a","Test":"TestOne"}
+{"Action":"output","Package":"holt/a","Test":"TestSlow","Output":"    a_test.go:9: slow test: omit -short to run it\n"}
+{"Action":"skip","Package":"holt/a","Test":"TestSlow"}
 {"Action":"pass","Package":"holt/a"}
 `
 	synctest.Test(t, func(t *testing.T) {
@@ -50,9 +52,9 @@ func TestASelectedTestThatDidNotRunIsAnError(t *testing.T) {
 		if err := selected.checkRan(finished); err != nil {
 			t.Errorf("checkRan() = %v, want nil", err)
 		}
-		selected[testID{"b", "TestOne"}] = true
-		if err := selected.checkRan(finished); err == nil || err.Error() != "NOT RUN\tb\tTestOne" {
-			t.Errorf("checkRan() = %v, want an error that names only the test in b", err)
+		selected[testID{"a", "TestSlow"}], selected[testID{"b", "TestOne"}] = true, true
+		if err := selected.checkRan(finished); err == nil || err.Error() != "NOT RUN\ta\tTestSlow\nNOT RUN\tb\tTestOne" {
+			t.Errorf("checkRan() = %v, want an error that names the skipped test and the test in b", err)
 		}
 	})
 }

@@ -27,7 +27,7 @@ var denial = regexp.MustCompile(`Permission denied|no permission to (read this|l
 
 func TestEveryViewStaysLiveForATeamMember(t *testing.T) {
 	t.Parallel()
-	for _, seed := range tier.Seeds(t, 1) {
+	for _, seed := range tier.SeedRange(t, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { visitEveryView(t, seed) })
 	}
 }
