@@ -4525,7 +4525,9 @@ components:
     unchangedSince:
       name: unchanged_since
       in: query
-      description: Rejects the revert with `bad_version` if it would write a znode that has changed after this zxid.
+      description: |
+        Rejects the revert with `bad_version` if it would write a znode that has changed after this zxid. With
+        `HOLT_REQUIRE_PRECONDITION`, a revert needs this parameter or `transaction`.
       schema: {type: integer, format: int64, minimum: 0}
     dryRun:
       name: dry_run
@@ -5567,6 +5569,7 @@ components:
       type: object
       additionalProperties: true
     DocumentPatch:
+      description: The body may have 4 MiB, and each of its documents 1 MiB.
       type: object
       additionalProperties: false
       required: [base, document]
@@ -6139,7 +6142,7 @@ components:
         running: {type: integer, format: int64, minimum: 0, description: "The number of items that workers have claimed."}
         delayed: {type: integer, format: int64, minimum: 0, description: "The number of items that were returned with a delay."}
         held: {type: integer, format: int64, minimum: 0, description: "The number of items whose claim or delay is unmarked or unreadable."}
-        lower_bounds: {type: boolean, description: "Whether the queue is so long that only its first items were counted."}
+        lower_bounds: {type: boolean, description: "Whether the queue is so long that only its first items were counted, which is beyond 200,000 ready items or 20,000 others."}
         oldest_ready_age_ms: {type: integer, format: int64, minimum: 0, description: "The time in milliseconds since the oldest ready item was added, or 0 if there is none."}
         items: {type: array, items: {$ref: "#/components/schemas/QueueItem"}}
         next: {type: string, description: "The value of `after` for the next page. It is empty on the last page."}

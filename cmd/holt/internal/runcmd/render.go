@@ -58,6 +58,7 @@ func (*Render) Help() string {
 These take the text last, as in {{get "/hosts" | split ","}}: trim, trimPrefix, trimSuffix, hasPrefix, hasSuffix, contains,
 toUpper, toLower, replaceAll, regexReplaceAll, split, join, indent, base, dir, parseInt, parseFloat, parseBool, toJSONPretty,
 base64Encode, base64Decode, base64URLEncode, base64URLDecode and sha256Hex. For numbers, there are add, sub and mul.
+Before the text, replaceAll takes OLD NEW, regexReplaceAll takes REGEXP NEW, and indent takes the number of spaces.
 
 The output file keeps its last good contents if holt is unreachable, a required znode is missing or unreadable, or --check
 fails. With --watch, holt reports such a failure and keeps trying, and SIGHUP makes it read the template and render again.`
