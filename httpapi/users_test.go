@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -363,9 +364,14 @@ func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
 func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
 	s := start(t, withAccounts, func(c *apitest.Config) {
 		c.Login.Users, c.Login.RequireLogin = &guests{of: map[string]string{"fay": "fay"}}, true
+		c.MetricsHandler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/plain")
+			fmt.Fprintln(w, "holt_raft_has_leader 0")
+		})
 	})
 	s.Fail(apitest.Faults{State: command.ErrBehind, Linearizable: command.ErrNoLeader})
 	s.do("GET /v1/cluster" + basic("fay")).is(200)
+	s.do("GET /metrics" + basic("fay")).is(200)
 	s.do("PUT /v1/znodes/a"+basic("fay")).fails(503, wire.Behind)
 	s.do("PUT /v1/znodes/a"+basic("root")).fails(503, wire.NoLeader) // The login was accepted.
 }

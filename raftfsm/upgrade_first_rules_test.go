@@ -118,7 +118,7 @@ func TestANewClusterServesOnlyUnderTheNewestRules(t *testing.T) {
 
 func TestALateInitialMemberMustSupportTheClustersVersion(t *testing.T) {
 	plan := newUpgradePlan(3, command.LogVersion)
-	plan.versions[2] = previousVersion
+	plan.versions[2] = command.LogVersion - 1 // A much older member would also stop at an unknown kind of command.
 	withQuorumOfNewCluster(t, plan, func(t *testing.T, c *raftfsmtest.Cluster, _ int) {
 		c.WaitReady()
 		c.Start(2)

@@ -197,6 +197,9 @@ func TestACorrectedMemberNoLongerBlocksAFirstStart(t *testing.T) {
 		c.Start(0)
 		c.Start(1)
 		nobodyLeads(t, c, 15*time.Second)
+		if !c.Logged("mistyped HOLT_CLUSTER") {
+			t.Error("the log does not suggest that HOLT_CLUSTER is mistyped")
+		}
 		c.Crash(1)
 		c.Empty(1)
 		ids[1] = ""

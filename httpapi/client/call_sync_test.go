@@ -174,7 +174,9 @@ func TestFirstSyncChoosesAMember(t *testing.T) {
 					if took := time.Since(began); zxid != c.zxid || err != nil || took > c.within {
 						t.Errorf("the read saw zxid %d, %v after %v, want %d within %v", zxid, err, took, c.zxid, c.within)
 					}
-					must(read(t.Context(), holt))
+					if _, err := read(t.Context(), holt); err != nil {
+						t.Errorf("the second read failed: %v", err)
+					}
 					if syncs, warnings := members.count("/v1/sync"), strings.Count(log.String(), "may be stale"); syncs != c.syncs || warnings != c.warnings {
 						t.Errorf("two reads caused %d syncs and %d warnings, want %d and %d", syncs, warnings, c.syncs, c.warnings)
 					}

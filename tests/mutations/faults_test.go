@@ -62,6 +62,12 @@ var faults = map[string][]mutation{
 		test:    "TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount",
 		testPkg: "httpapi",
 	}, {
+		name: "a member without a state refuses a scrape",
+		pkg:  "httpapi",
+		old:  "return req.endpoint.uncounted || req.endpoint.forOperators",
+		new:  "return req.endpoint.forOperators",
+		test: "TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics",
+	}, {
 		name:    "a member without a state opens a session without its user",
 		pkg:     "sessions/service",
 		old:     "_, err := s.awaitState(ctx, true)",
@@ -150,6 +156,19 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/cli",
 		old:     "f.firstSync = client.TrySync",
 		new:     "f.firstSync = client.NoSync",
+		test:    "TestCommandsWithoutAQuorum",
+		testPkg: "cmd/holt",
+	}, {
+		name: "the first sync stays at a bad first endpoint",
+		pkg:  "httpapi/client",
+		old:  "all[sent%len(all)]",
+		new:  "all[0]",
+		test: "TestFirstSyncChoosesAMember",
+	}, {
+		name:    "a local read skips a required sync",
+		pkg:     "cmd/holt/internal/cli",
+		old:     "f.firstSync = client.RequireSync\n\t\treturn nil",
+		new:     "f.firstSync = client.RequireSync",
 		test:    "TestCommandsWithoutAQuorum",
 		testPkg: "cmd/holt",
 	}, {
@@ -254,6 +273,31 @@ var faults = map[string][]mutation{
 		new:  "s.acknowledge(sent.Add(time.Since(sent)),",
 		test: "TestBatchedSessionsAreLostAtTheirOwnDeadlines",
 	}},
+	"Locks": {{
+		name: "a wait that times out grants the lock",
+		pkg:  "httpapi/internal/locks",
+		old:  "return lw.err",
+		new:  "e.Held = true\nreturn lw.err",
+		test: "TestAWaitEndsWithItsEntryItsSessionOrItsTime",
+	}, {
+		name: "a release wakes only one of the readers that it admits",
+		pkg:  "httpapi/internal/locks",
+		old:  "lw.wake(w)\n\t}\n\treturn nil",
+		new:  "lw.wake(w)\nbreak\n}\nreturn nil",
+		test: "TestAReleaseWakesOnlyTheWaitersThatItAdmits",
+	}, {
+		name: "a waiter sleeps after its entry is deleted",
+		pkg:  "httpapi/internal/locks",
+		old:  "suspects = lw.appendWaitersOf(suspects, e.Path.Name())",
+		new:  "",
+		test: "TestAWaitEndsWithItsEntryItsSessionOrItsTime",
+	}, {
+		name: "a release ignores its fencing token",
+		pkg:  "httpapi/internal/locks",
+		old:  "token == 0 || n.Czxid() == token",
+		new:  "true",
+		test: "TestAReleaseNeedsAnEntryWithItsToken",
+	}},
 	"Queues": {{
 		name:    "a repeated claim is audited with another item",
 		pkg:     "sessions/service",
@@ -325,6 +369,20 @@ var faults = map[string][]mutation{
 		test:    "TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish",
 		testPkg: "httpapi",
 	}, {
+		name:    "a worker claims an item that it cannot renew",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "cmd.checkRenewable(ctx, c); err != nil",
+		new:     "cmd.checkRenewable(ctx, c); err != nil && false",
+		test:    "TestAWorkerThatCannotRenewKeepsNoClaim",
+		testPkg: "cmd/holt",
+	}, {
+		name:    "a worker keeps a claim that it cannot renew",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "cmd.delay(context.WithoutCancel(ctx), item, err)",
+		new:     "",
+		test:    "TestAWorkerThatCannotRenewKeepsNoClaim",
+		testPkg: "cmd/holt",
+	}, {
 		name: "the Go client selects an item that it cannot finish",
 		pkg:  "httpapi/client/recipes",
 		old:  "q.require(ctx, i.Path, \"cd\", \"cd\")",
@@ -384,6 +442,12 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/internal/runcmd",
 		old:  "subject = watched\n",
 		new:  "subject = \"/\"\n",
+		test: "TestHandlerRunsForEachNamedPath",
+	}, {
+		name: "a service restarts for each path of a transaction",
+		pkg:  "cmd/holt/internal/runcmd",
+		old:  "if cmd.isService() {\n\t\treturn \"\"",
+		new:  "if false {\n\t\treturn \"\"",
 		test: "TestHandlerRunsForEachNamedPath",
 	}, {
 		name: "a later change hides a path of a reset",
@@ -578,6 +642,12 @@ var faults = map[string][]mutation{
 		new:  "",
 		test: "TestDocumentFilterReadsAgainIfAnEmptyKeyVanishes",
 	}, {
+		name: "a watch of a document exports the subtree at each change",
+		pkg:  "cmd/holt/internal/runcmd",
+		old:  "trustsParents := !bytes.Equal(body, f.body)",
+		new:  "if tree, err := f.client.Tree(ctx, f.root, client.TreeQuery{}); err == nil {\ndefer tree.Close()\n}\ntrustsParents := !bytes.Equal(body, f.body)",
+		test: "TestDocumentFilterNeedsNoRequestForEachKey",
+	}, {
 		name: "a patch adds a key to a value",
 		pkg:  "sessions/document",
 		old:  "live != nil && p.hasBecomeValue(live)",
@@ -662,6 +732,25 @@ var faults = map[string][]mutation{
 		new:     "",
 		test:    "TestTypesGoWhereverValuesGo",
 		testPkg: "httpapi",
+	}, {
+		name: "a seed loses its types",
+		pkg:  "cmd/holt/member",
+		old:  "Values: document.Values(c.SeedValues), ",
+		new:  "",
+		test: "TestSeedTakesTheOptionsOfApply",
+	}, {
+		name:    "a diff of the history hides a change of type",
+		pkg:     "cmd/holt/internal/znodecmd",
+		old:     "WithType: cmd.Diff, ",
+		new:     "",
+		test:    "TestHistoryDiffShowsAChangeOfType",
+		testPkg: "cmd/holt",
+	}, {
+		name: "a listing ignores the stored type",
+		pkg:  "httpapi",
+		old:  "return document.TypeOf(n.Data(), n.Type()) }",
+		new:  "return document.TypeOf(n.Data(), znode.NoType) }",
+		test: "TestChildrenAndHistoryIncludeTypesOnlyOnRequest",
 	}, {
 		name: "a respelled number is written",
 		pkg:  "sessions/document",
@@ -904,6 +993,31 @@ var faults = map[string][]mutation{
 		new:  "life.from = life.to",
 		test: "TestReadsInThePastAreExactOrRejected",
 	}},
+	"Eviction from the history": {{
+		name: "keys of equal rank are evicted in the order of their slots",
+		pkg:  "raftfsm/znode",
+		old:  "q.key(a.slot).path < q.key(b.slot).path",
+		new:  "a.slot < b.slot",
+		test: "TestEvictionQueueMatchesASortedSet",
+	}, {
+		name: "the index loses the slot of a published trail",
+		pkg:  "raftfsm/znode",
+		old:  "trails.adopt(t.evictionKey())",
+		new:  "trails.add(t.evictionKey())",
+		test: "TestReadsInThePastAreExactOrRejected",
+	}, {
+		name: "the index loses the slot of a published surplus",
+		pkg:  "raftfsm/znode",
+		old:  "trails.adopt(t.surplusKey())",
+		new:  "trails.add(t.surplusKey())",
+		test: "TestSurplusVersionsStayWithinTheirShare",
+	}, {
+		name: "the index keeps all of its spare slots",
+		pkg:  "raftfsm/znode",
+		old:  "for q.slots() > maxSlotsPerKey*(q.len()+1) {",
+		new:  "for false {",
+		test: "TestEvictionQueueMatchesASortedSet",
+	}},
 	"Members": {{
 		name: "a new cluster starts without its rules",
 		pkg:  "raftfsm",
@@ -916,6 +1030,19 @@ var faults = map[string][]mutation{
 		old:  "entry.Term == l.Term && len(entry.Commands) > 0 {",
 		new:  "false {",
 		test: "TestAnOldClusterIsNotTakenForANewOne",
+	}, {
+		name:    "a late member accepts a version that it does not support",
+		pkg:     "raftfsm/command",
+		old:     "if k == KindRules && len(b) > 1 {",
+		new:     "if false {",
+		test:    "TestALateInitialMemberMustSupportTheClustersVersion",
+		testPkg: "raftfsm",
+	}, {
+		name: "a new cluster ignores the version of its oldest member",
+		pkg:  "raftfsm",
+		old:  "min(rules, command.RulesOf(r.LogVersion))",
+		new:  "max(rules, command.RulesOf(r.LogVersion))",
+		test: "TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember",
 	}, {
 		name: "empty members bootstrap once the survivor stops",
 		pkg:  "raftfsm",
@@ -934,6 +1061,18 @@ var faults = map[string][]mutation{
 		old:  "if string(payload) == hasLogMarker &&",
 		new:  "if false &&",
 		test: "TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater",
+	}, {
+		name: "a mistyped list of members is not explained",
+		pkg:  "raftfsm",
+		old:  "blocked = otherCluster",
+		new:  "blocked = waiting",
+		test: "TestACorrectedMemberNoLongerBlocksAFirstStart",
+	}, {
+		name: "a corrected list of members still blocks the first start",
+		pkg:  "raftfsm",
+		old:  "seen.otherCluster = slices.DeleteFunc(seen.otherCluster, func(name string) bool { return name == s.Name })",
+		new:  "",
+		test: "TestACorrectedMemberNoLongerBlocksAFirstStart",
 	}, {
 		name: "a replayed event is logged as new",
 		pkg:  "raftfsm",
@@ -965,6 +1104,12 @@ var faults = map[string][]mutation{
 		new:  "",
 		test: "TestSeedKeepsTheACLOfTheRoot",
 	}, {
+		name: "a seed waits for all members",
+		pkg:  "raftfsm",
+		old:  "case state.Rules < znode.SeedRules:\n\t\ts.awaitRules",
+		new:  "case state.Rules < znode.SeedRules, len(reports) < len(n.servers()):\n\t\ts.awaitRules",
+		test: "TestSeedNeedsOnlyAQuorumAndIsLoadedOnce",
+	}, {
 		name: "a large heap is collected in every pause",
 		pkg:  "cmd/holt/member",
 		old:  " || now.Before(a.nextRelease)",
@@ -983,5 +1128,37 @@ var faults = map[string][]mutation{
 		old:  "for _, b := range older[:",
 		new:  "slices.Reverse(older)\nfor _, b := range older[:",
 		test: "TestBackupsAreWrittenWhileTheStateChanges",
+	}},
+	"Habits from other tools": {{
+		name: "a wrong guess does not name the basic routes",
+		pkg:  "httpapi",
+		old:  "quoted(path)+routeAdvice",
+		new:  "quoted(path)",
+		test: "TestAWrongGuessNamesTheBasicRoutes",
+	}, {
+		name: "a watch rejects the parameter stream",
+		pkg:  "httpapi",
+		old:  "case name == \"stream\" && req.endpoint.streams:",
+		new:  "case false:",
+		test: "TestStreamsIgnoreTheParameterStream",
+	}, {
+		name: "a flag of zkCli does not name its equivalent",
+		pkg:  "cmd/holt",
+		old:  "zkCliFlags[word+\" \"+flag]",
+		new:  "zkCliFlags[flag]",
+		test: "TestFlagsOfZkCliWorkOrNameTheirEquivalent",
+	}},
+	"The test runner": {{
+		name: "a test of a disabled tier counts as run",
+		pkg:  "tests/runner",
+		old:  "if !finished[test] {",
+		new:  "if _, ok := finished[test]; !ok {",
+		test: "TestASelectedTestThatDidNotRunIsAnError",
+	}, {
+		name: "the runner passes although a selected test did not run",
+		pkg:  "tests/runner",
+		old:  "return selected.checkRan(finished)",
+		new:  "_ = finished\nreturn nil",
+		test: "TestRunFailsIfItsArgumentsSkipASelectedTest",
 	}},
 }
