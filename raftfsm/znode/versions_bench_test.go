@@ -3,6 +3,7 @@ package znode
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -85,4 +86,35 @@ func BenchmarkLongestApply(b *testing.B) {
 		applyToAll(func(p Path) Op { return DeleteOp(p) })
 	}
 	b.ReportMetric(longest.Seconds()*1000, "longest-ms")
+}
+
+// BenchmarkWholeHistory reports the steps that visit every trail of a history with 350,000.
+func BenchmarkWholeHistory(b *testing.B) {
+	const budget, znodes, opsPerTransaction = 10 * 256 << 20, 350_000, 100
+	spent := map[string]time.Duration{}
+	measure := func(name string, step func()) {
+		runtime.GC()
+		began := time.Now()
+		step()
+		spent[name] += time.Since(began)
+	}
+	for b.Loop() {
+		r := newRigWith(b, NewestRules)
+		r.SetSettings(Settings{HistoryBytes: budget})
+		r.do(create("/team"))
+		ops := make([]Op, opsPerTransaction)
+		for first := 0; first < 2*znodes; first += len(ops) {
+			for i := range ops {
+				ops[i] = put(fmt.Sprintf("/team/%07d", (first+i)%znodes), "x")
+			}
+			mustApply(b, r.at(rightTime+10*int64(r.Zxid())).Machine, transaction(ops))
+		}
+		measure("set-quota", func() { r.do(SetQuotaOp(path("/team"), QuotaLimits{Count: 2 * znodes, Bytes: Unlimited, Hard: true})) })
+		measure("remove-quota", func() { r.do(RemoveQuotaOp(path("/team"))) })
+		measure("restart", func() { r.Machine = FromState(r.State()) })
+		measure("lower-budget", func() { r.SetSettings(Settings{HistoryBytes: 1 << 20}) })
+	}
+	for name, d := range spent {
+		b.ReportMetric(d.Seconds()*1000/float64(b.N), name+"-ms")
+	}
 }
