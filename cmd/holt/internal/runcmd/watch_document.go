@@ -216,12 +216,28 @@ func (s *documentScan) add(ctx context.Context, path string, mapping []byte) err
 		return err
 	}
 	if own.value == "" && path != s.root && !slices.ContainsFunc(children, func(child string) bool { return !s.found[child].isLockParent }) {
-		own.isLockParent = !s.wasOrdinary(path)
-		if !own.isLockParent {
-			own.value = s.keys[path].value
-		}
+		return s.addAboveLocks(ctx, path)
 	}
 	s.found[path] = own
+	return nil
+}
+
+// addAboveLocks adds a mapping whose keys are all parents of locks.
+func (s *documentScan) addAboveLocks(ctx context.Context, path string) error {
+	was := s.keys[path]
+	switch {
+	case s.wasOrdinary(path):
+		s.found[path] = documentKey{value: was.value}
+	case was.isLockParent:
+		s.found[path] = documentKey{isLockParent: true, isPersistent: was.isPersistent}
+	default:
+		children, err := s.describe(ctx, path[:strings.LastIndexByte(path, '/')], []string{path})
+		if err != nil && !errors.Is(err, client.NoNode) {
+			return err
+		}
+		s.found[path] = documentKey{isLockParent: true, isPersistent: children[path].Mode == client.Persistent}
+		s.vanished = s.vanished || children[path].Stat == nil && !s.isLast
+	}
 	return nil
 }
 

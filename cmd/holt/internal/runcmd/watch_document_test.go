@@ -90,11 +90,13 @@ func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 		"lock locks/a; lock locks/b; rm locks/a; rm locks/b; rm locks",
 		"container locks/a, lock locks/a; set value 2 !; rm locks/a; rm locks !",
 		"container a, container a/b, lock a/b; set value 2 !; rm a/b; rm a",
-		"container a%2Fb/%00, lock a%2Fb/%00; container %2E, lock %2E; set value 2 !; rm a%2Fb; rm %2E",
+		"container a%2Fb/%00, lock a%2Fb/%00; container %2E, lock %2E; set value 2 !; rm a%2Fb/%00; rm %2E; rm a%2Fb !",
 		"set a/b, rm a/b, container ab, lock ab, set value 2 !; lock a; rm ab; rm a !",
 		"lock empty; lock value/a; lock empty/a; lock null/a; lock mapping/a; rm value/a; rm empty/a; rm null/a; rm mapping/a; rm empty !",
 		"container value/a, container null/a, container mapping/a, lock value/a, lock null/a, lock mapping/a; set new 1 !; rm value/a, rm null/a, rm mapping/a; rm mapping !",
 		"set flag !; set flag; rm flag !; set a/flag !; rm a/flag !; rm a !",
+		"set a/b, rm a/b; container a/b, lock a/b; set value 2 !; rm a !",
+		"container a/b, lock a/b, set value 2 !; rm a !",
 		"lock a; set a !; rm a !",
 		"lock a; rm a, set a !; rm a !",
 		"lock a; rm a, set a, set value 2 !; rm a !",
@@ -140,7 +142,7 @@ func TestDocumentFilterNeedsNoRequestForEachKey(t *testing.T) {
 	for _, tc := range []struct {
 		step string
 		most int // including the read of the document
-	}{{"set value 2", 3}, {"set value 3", 2}, {"lock locks/new", 2}, {"rm locks/new", 1}} {
+	}{{"set value 2", 4}, {"set value 3", 2}, {"lock locks/new", 2}, {"rm locks/new", 1}} {
 		d.run(tc.step)
 		before := len(d.Requests())
 		d.poll()
