@@ -433,6 +433,22 @@ func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
 	})
 }
 
+func TestAWaitingClaimDoesNotHideAnItemFromLaterWaiters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newPipes())
+		w.do("create /jobs")
+		claims := w.waitForItems(t.Context(), 1, "POST", "/v1/claims/jobs?ttl=1m&wait=5m")
+		for range 2 {
+			readers := w.waitForItems(t.Context(), 2, "GET", "/v1/queues/jobs?wait=5m")
+			w.waitForItems(t.Context(), 1, "POST", "/v1/queues/jobs?acl=world:anyone:r")
+			time.Sleep(time.Minute)
+			if claims.Load() != 0 || readers.Load() != 2 {
+				t.Fatalf("a read-only item ended %d claims and %d other waits, want 0 and 2", claims.Load(), readers.Load())
+			}
+		}
+	})
+}
+
 // The test counts allocated bytes, which do not depend on the load of the machine.
 func TestALargeTransactionIsNotDecodedForEachQueue(t *testing.T) {
 	const queues, delayed, unrelated = 20, 40, 10_000

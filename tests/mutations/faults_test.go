@@ -419,10 +419,29 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "waiters that cannot claim an item use up its offer",
 		pkg:     "sessions/service",
-		old:     "canFinish := v.canFinish(item)",
-		new:     "canFinish := true",
+		old:     "earliest := v.canFinish(item)",
+		new:     "earliest := true",
 		test:    "TestWaitersThatCannotClaimAnItemDoNotDelayIt",
 		testPkg: "httpapi",
+	}, {
+		name:    "a waiting claim hides an item from later waiters",
+		pkg:     "sessions/service",
+		old:     "min(q.waiters[who].since, w.since)",
+		new:     "max(q.waiters[who].since, w.since)",
+		test:    "TestAWaitingClaimDoesNotHideAnItemFromLaterWaiters",
+		testPkg: "httpapi",
+	}, {
+		name: "TakeOnce misses an item that becomes readable",
+		pkg:  "httpapi/client/recipes",
+		old:  "Client().AwaitReadableItem",
+		new:  "Client().AwaitItem",
+		test: "TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim",
+	}, {
+		name: "a watch keeps a deleted persistent key above a lock",
+		pkg:  "cmd/holt/internal/runcmd",
+		old:  "isPersistent: children[path].Mode == client.Persistent",
+		new:  "isPersistent: false",
+		test: "TestDocumentFilterIgnoresOnlyTheParentsOfLocks",
 	}, {
 		name: "a rejected result is reported as a lost claim",
 		pkg:  "httpapi/client/recipes",

@@ -200,17 +200,22 @@ func TestTakeClaimsNothingFromAQueueThatDeniesDeletes(t *testing.T) {
 func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
 	t.Parallel()
 	s, c, q := queueWith(t, 0)
-	var added sync.Once
+	_, err := c.CreateAs(t.Context(), "/jobs", nil, client.Making{})
+	must(t, err)
+	item, err := PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:a")
+	must(t, err)
+	var opened sync.Once
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/queues/jobs" {
-			added.Do(func() { // The client sees the item's zxid before it repeats the wait.
-				_, _ = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:dr") // TakeOnce times out if this fails.
+			opened.Do(func() { // The item is older than every zxid that the client sends with the next wait.
+				readable := wire.Op{Op: "set_acl", Path: item, ACL: []byte(`[{"scheme":"world","id":"anyone","perms":"r"}]`)}
+				_, _ = c.Txn(t.Context(), []wire.Op{readable}) // TakeOnce times out if this fails.
 				w.Header().Set("Holt-Zxid", "1")
 				_, _ = io.WriteString(w, `{"path":"/jobs","ready":0}`)
 			})
 		}
 	})
-	_, err := q.TakeOnce(testContext(t))
+	_, err = q.TakeOnce(testContext(t))
 	must(t, err)
 }
 
