@@ -87,17 +87,14 @@ func (c *Client) ReturnItem(ctx context.Context, item string, token uint64, dela
 // AwaitItem reports whether an item of a queue is ready, as soon as one is or after wait. It writes nothing, and survives
 // outages like Await.
 func (c *Client) AwaitItem(ctx context.Context, queue string, wait time.Duration) (bool, error) {
-	return c.awaitItem(ctx, queue, wait, nil)
+	return c.AwaitItemSince(ctx, queue, c.Zxid(), wait)
 }
 
-// AwaitReadableItem is like AwaitItem for a caller that removes items without a claim. Any ready item that it may read ends
-// the wait, even one that it could not claim.
-func (c *Client) AwaitReadableItem(ctx context.Context, queue string, wait time.Duration) (bool, error) {
-	return c.awaitItem(ctx, queue, wait, map[string]string{zxidHeader: "1"}) // Every item is newer than that.
-}
-
-func (c *Client) awaitItem(ctx context.Context, queue string, wait time.Duration, header map[string]string) (bool, error) {
-	q := &call{method: http.MethodGet, prefix: queuesPrefix, path: queue, query: Linearizable.query(), header: header, limit: MaxJSONAnswer}
+// AwaitItemSince is like AwaitItem for a caller that last looked at the queue at the zxid since. An item that has become ready
+// after that ends the wait even if the caller could not claim it.
+func (c *Client) AwaitItemSince(ctx context.Context, queue string, since uint64, wait time.Duration) (bool, error) {
+	q := &call{method: http.MethodGet, prefix: queuesPrefix, path: queue, query: Linearizable.query(), limit: MaxJSONAnswer}
+	q.header = map[string]string{zxidHeader: strconv.FormatUint(since, 10)}
 	q.poll = &poll{until: time.Now().Add(wait)}
 	for {
 		q.poll.rejected = time.Time{}

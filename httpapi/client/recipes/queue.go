@@ -27,8 +27,8 @@ const (
 	itemPageSize = 100
 	// itemWait is how long one call waits for an item, before the next takes its place.
 	itemWait = time.Hour
-	// deniedPause follows a wait after which all ready items were denied to the caller. Such items end every wait of TakeOnce at
-	// once, and on an older member also those of Take.
+	// deniedPause follows a wait after which all ready items were denied to the caller. On an older member, such items end
+	// every wait at once.
 	deniedPause = time.Second
 )
 
@@ -97,12 +97,12 @@ func Enqueue(ctx context.Context, c *client.Client, path string, data []byte, ac
 // permission to finish, and fails with NoAuth if the permissions of the queue rule out all of them.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 	if q.RequiredSession == "" {
-		i, err := q.takeWhenReady(ctx, q.idle.Load(), q.session.Client().AwaitItem, func() (*Item, error) { return q.requestClaim(ctx, within) })
+		i, err := q.takeWhenReady(ctx, q.idle.Load(), func() (*Item, error) { return q.requestClaim(ctx, within) })
 		if client.CodeOf(err) != client.NoRoute {
 			return i, err
 		}
 	}
-	return q.take(ctx, q.session.Client().AwaitItem, func(i *Item) error {
+	return q.take(ctx, func(i *Item) error {
 		if err := cmp.Or(q.require(ctx, q.path, "", "d"), q.require(ctx, i.Path, "cd", "cd")); err != nil {
 			return err
 		}
@@ -148,17 +148,15 @@ func denial(path, by string, grant *wire.Grant, needed string) error {
 	return nil
 }
 
-// awaitFunc is Client.AwaitItem or Client.AwaitReadableItem.
-type awaitFunc func(ctx context.Context, queue string, wait time.Duration) (bool, error)
-
 // takeWhenReady calls claim until it returns an item: whenever one is ready, and after each wait. With idle, it waits first.
-func (q *Queue) takeWhenReady(ctx context.Context, idle bool, await awaitFunc, claim func() (*Item, error)) (*Item, error) {
-	for ; ctx.Err() == nil; idle = true {
+func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func() (*Item, error)) (*Item, error) {
+	for since := q.session.Client().Zxid(); ctx.Err() == nil; idle = true {
 		if idle {
-			if err := q.awaitReady(ctx, await); err != nil {
+			if err := q.awaitReady(ctx, since); err != nil {
 				return nil, err
 			}
 		}
+		since = q.session.Client().Zxid() // Other calls of the client may see a new item before the next wait begins.
 		i, err := claim()
 		q.idle.Store(i == nil && err == nil)
 		if i != nil || err != nil {
@@ -175,7 +173,7 @@ func (q *Queue) emptyError() error { return fmt.Errorf("%s: %w", q.path, ErrEmpt
 
 // awaitReady waits until an item is ready, itemWait has elapsed, or the session is lost. With Try, it returns ErrEmpty instead
 // of waiting.
-func (q *Queue) awaitReady(ctx context.Context, await awaitFunc) error {
+func (q *Queue) awaitReady(ctx context.Context, since uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -191,7 +189,7 @@ func (q *Queue) awaitReady(ctx context.Context, await awaitFunc) error {
 	}
 	for {
 		end := time.Now().Add(wait)
-		switch ready, err := await(ctx, q.path, wait); {
+		switch ready, err := q.session.Client().AwaitItemSince(ctx, q.path, since, wait); {
 		case !q.Try && client.IsOutage(err) && time.Now().After(end): // The worker outlasts every outage that its session does.
 		case err != nil:
 			return cmp.Or(q.session.Err(), context.Cause(ctx), err)
@@ -254,7 +252,7 @@ func countAttempt(ctx context.Context, c *client.Client, item *client.Znode) int
 
 // TakeOnce waits for an item and removes it. Each item is processed at most once, and is lost if its worker dies.
 func (q *Queue) TakeOnce(ctx context.Context) (*Item, error) {
-	return q.take(ctx, q.session.Client().AwaitReadableItem, func(i *Item) error {
+	return q.take(ctx, func(i *Item) error {
 		ctx := context.WithoutCancel(ctx) // if this were cancelled halfway, the item would be lost
 		z, err := q.session.Client().Get(ctx, i.Path, client.Local)
 		if err != nil {
@@ -305,9 +303,9 @@ func isDenied(err error, item string) bool {
 }
 
 // take returns the first item for which claim succeeds, and waits if there is none.
-func (q *Queue) take(ctx context.Context, await awaitFunc, claim func(*Item) error) (*Item, error) {
+func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error) {
 	waited := false
-	i, err := q.takeWhenReady(ctx, false, await, func() (*Item, error) {
+	i, err := q.takeWhenReady(ctx, false, func() (*Item, error) {
 		denied := false
 		i, _, err := q.claimFirst(ctx, func(i *Item) error {
 			err := claim(i)

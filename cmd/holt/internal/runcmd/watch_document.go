@@ -90,13 +90,22 @@ const (
 	null         = "null"
 )
 
+func hasNoData(value string) bool {
+	return value == "" || value == emptyString || value == emptyMapping || value == null
+}
+
+// isPersistent reports whether a znode outlasts the locks below it. A znode that has vanished has no mode.
+func isPersistent(mode client.Mode) bool {
+	return mode == client.Persistent || mode == client.PersistentWithTTL
+}
+
 // documentKey is a znode as a document shows it.
 type documentKey struct {
 	// value is the JSON of its own data. While only the parents of locks hide a value without data, it keeps that value.
 	value string
 	// isLockParent marks the parent of a lock or a registration, and a mapping of only those.
 	isLockParent bool
-	// isPersistent marks such a parent that never vanishes by itself, so that its removal is a change.
+	// isPersistent marks such a parent that does not vanish with its locks, so that its removal is a change.
 	isPersistent bool
 	// examined is the zxid of the last version of the document for which the znode's stat has shown that, or 0.
 	examined uint64
@@ -155,7 +164,7 @@ func (f *documentFilter) differs() bool {
 	}
 	for path, now := range f.keys {
 		was, existed := f.shown[path]
-		isEmptied := was.value == "" && (now.value == emptyString || now.value == emptyMapping)
+		isEmptied := was.value == "" && hasNoData(now.value)
 		if !now.isLockParent && (!existed || now.value != was.value && !isEmptied) {
 			return true
 		}
@@ -235,7 +244,7 @@ func (s *documentScan) addAboveLocks(ctx context.Context, path string) error {
 		if err != nil && !errors.Is(err, client.NoNode) {
 			return err
 		}
-		s.found[path] = documentKey{isLockParent: true, isPersistent: children[path].Mode == client.Persistent}
+		s.found[path] = documentKey{isLockParent: true, isPersistent: isPersistent(children[path].Mode)}
 		s.vanished = s.vanished || children[path].Stat == nil && !s.isLast
 	}
 	return nil
@@ -244,7 +253,7 @@ func (s *documentScan) addAboveLocks(ctx context.Context, path string) error {
 // wasOrdinary reports whether the previous version had a key without data at path that was not the parent of a lock.
 func (s *documentScan) wasOrdinary(path string) bool {
 	was, existed := s.keys[path]
-	return existed && !was.isLockParent && slices.Contains([]string{"", emptyString, emptyMapping, null}, was.value)
+	return existed && !was.isLockParent && hasNoData(was.value)
 }
 
 // examine adds children of parent whose value is "". One that has had children, but has never been written, is the parent of a
@@ -259,7 +268,7 @@ func (s *documentScan) examine(ctx context.Context, parent string, paths []strin
 		switch child := children[path]; {
 		case child.Stat != nil && child.Stat.Mzxid <= s.zxid:
 			if child.Stat.Version == 0 && child.Stat.Cversion > 0 {
-				key = documentKey{emptyString, true, child.Mode == client.Persistent, s.zxid}
+				key = documentKey{emptyString, true, isPersistent(child.Mode), s.zxid}
 			}
 		case s.keys[path].examined > 0:
 			key = documentKey{emptyString, true, s.keys[path].isPersistent, s.zxid}

@@ -59,6 +59,8 @@ func (d *watchedDocument) run(steps string) {
 			ops = append(ops, znode.Op{Kind: znode.Delete, Path: path, Recursive: true})
 		case "container":
 			ops = append(ops, znode.Op{Kind: znode.Create, Mode: znode.Container, Path: path, Parents: true})
+		case "ttl":
+			ops = append(ops, znode.Op{Kind: znode.Create, Mode: znode.PersistentWithTTL, TTL: time.Hour.Milliseconds(), Path: path})
 		case "lock":
 			ops = append(ops, znode.Op{Kind: znode.Create, Path: path.Child("entry"), Parents: true}, znode.DeleteOp(path.Child("entry")))
 		}
@@ -97,6 +99,7 @@ func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 		"set flag !; set flag; rm flag !; set a/flag !; rm a/flag !; rm a !",
 		"set a/b, rm a/b; container a/b, lock a/b; set value 2 !; rm a !",
 		"container a/b, lock a/b, set value 2 !; rm a !",
+		"ttl a, container a/b, lock a/b, set value 2 !; rm a !",
 		"lock a; set a !; rm a !",
 		"lock a; rm a, set a !; rm a !",
 		"lock a; rm a, set a, set value 2 !; rm a !",
@@ -114,6 +117,18 @@ func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 			if got := d.poll(); got != want {
 				t.Errorf("in %q, reporting %q = %t, want %t", scenario, step, got, want)
 			}
+		}
+	}
+}
+
+func TestDocumentFilterIgnoresTheEndOfALockThatHidAValue(t *testing.T) {
+	for _, value := range []string{"null", "{}", `""`} {
+		d := newWatchedDocument(t, `{"a": `+value+"}")
+		d.run("container a/b, lock a/b")
+		d.poll()
+		d.run("rm a/b")
+		if d.poll() {
+			t.Errorf("the end of a lock below the value %s was reported", value)
 		}
 	}
 }
