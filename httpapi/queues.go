@@ -125,6 +125,10 @@ func (req *request) pollQueue(queue znode.Path, since znode.Zxid) error {
 	if err != nil {
 		return err
 	}
+	defer req.api.service.KeepQueue(queue)()
+	if found, err := req.api.service.HasReadyItem(&req.caller, queue, 0); !found && err == nil {
+		since = 0 // An old item is then new to the caller if a change of permissions reveals it.
+	}
 	ready := 0
 	err = req.awaitItem(queue, since, wait, func() (bool, error) {
 		req.setOwnZxid() // A zxid from after the look could hide an item from the next wait.

@@ -433,6 +433,26 @@ func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
 	})
 }
 
+func TestAnItemThatBecomesReadableEndsAWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newPipes())
+		w.do("create /jobs")
+		w.waitForItems(t.Context(), 1, "POST", "/v1/queues/jobs?acl=world:anyone:a")
+		woken := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
+		time.Sleep(time.Minute)
+		before := woken.Load()
+		readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.run(nil, znode.Op{Kind: znode.SetACL, Path: znode.MustPath("/jobs/item-0000000000"), ACL: readOnly})
+		time.Sleep(2 * time.Second)
+		if before != 0 || woken.Load() != 1 {
+			t.Errorf("%d waits had ended before the item became readable and %d after, want 0 and 1", before, woken.Load())
+		}
+	})
+}
+
 func TestAWaitingClaimDoesNotHideAnItemFromLaterWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, newPipes())

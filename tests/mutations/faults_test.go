@@ -433,13 +433,19 @@ var faults = map[string][]mutation{
 	}, {
 		name: "TakeOnce misses an item that becomes readable",
 		pkg:  "httpapi/client/recipes",
-		old:  "Client().AwaitReadableItem",
-		new:  "Client().AwaitItem",
+		old:  "next.since = 1",
+		new:  "next.limit = itemWait",
 		test: "TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim",
+	}, {
+		name: "a wait misses an item that becomes readable",
+		pkg:  "httpapi",
+		old:  "since = 0 //",
+		new:  "since++ //",
+		test: "TestAnItemThatBecomesReadableEndsAWait",
 	}, {
 		name: "a watch keeps a deleted persistent key above a lock",
 		pkg:  "cmd/holt/internal/runcmd",
-		old:  "isPersistent: children[path].Mode == client.Persistent",
+		old:  "isPersistent: isPersistent(children[path].Mode)",
 		new:  "isPersistent: false",
 		test: "TestDocumentFilterIgnoresOnlyTheParentsOfLocks",
 	}, {

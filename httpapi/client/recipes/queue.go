@@ -30,6 +30,9 @@ const (
 	// deniedPause follows a wait after which all ready items were denied to the caller. On an older member, such items end
 	// every wait at once.
 	deniedPause = time.Second
+	// waitPerDeniedItem shortens the wait of a consumer that has tried items in vain, because a change of their permissions may
+	// not end it. The rate of its requests thus does not grow with their number.
+	waitPerDeniedItem = 2 * time.Second
 )
 
 // Queue delivers each item to one worker, roughly in the order in which the items were added.
@@ -97,7 +100,7 @@ func Enqueue(ctx context.Context, c *client.Client, path string, data []byte, ac
 // permission to finish, and fails with NoAuth if the permissions of the queue rule out all of them.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 	if q.RequiredSession == "" {
-		i, err := q.takeWhenReady(ctx, q.idle.Load(), func() (*Item, error) { return q.requestClaim(ctx, within) })
+		i, err := q.takeWhenReady(ctx, q.idle.Load(), func(*nextWait) (*Item, error) { return q.requestClaim(ctx, within) })
 		if client.CodeOf(err) != client.NoRoute {
 			return i, err
 		}
@@ -148,16 +151,22 @@ func denial(path, by string, grant *wire.Grant, needed string) error {
 	return nil
 }
 
+// nextWait describes the wait that follows a look at the queue.
+type nextWait struct {
+	since uint64 // as in Client.AwaitItemSince
+	limit time.Duration
+}
+
 // takeWhenReady calls claim until it returns an item: whenever one is ready, and after each wait. With idle, it waits first.
-func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func() (*Item, error)) (*Item, error) {
-	for since := q.session.Client().Zxid(); ctx.Err() == nil; idle = true {
+func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func(*nextWait) (*Item, error)) (*Item, error) {
+	for next := (nextWait{q.session.Client().Zxid(), itemWait}); ctx.Err() == nil; idle = true {
 		if idle {
-			if err := q.awaitReady(ctx, since); err != nil {
+			if err := q.awaitReady(ctx, next); err != nil {
 				return nil, err
 			}
 		}
-		since = q.session.Client().Zxid() // Other calls of the client may see a new item before the next wait begins.
-		i, err := claim()
+		next = nextWait{q.session.Client().Zxid(), itemWait} // Other calls of the client may see a new item before the next wait begins.
+		i, err := claim(&next)
 		q.idle.Store(i == nil && err == nil)
 		if i != nil || err != nil {
 			return i, err
@@ -171,9 +180,9 @@ func (q *Queue) takeWhenReady(ctx context.Context, idle bool, claim func() (*Ite
 
 func (q *Queue) emptyError() error { return fmt.Errorf("%s: %w", q.path, ErrEmpty) }
 
-// awaitReady waits until an item is ready, itemWait has elapsed, or the session is lost. With Try, it returns ErrEmpty instead
+// awaitReady waits until an item is ready, the limit has elapsed, or the session is lost. With Try, it returns ErrEmpty instead
 // of waiting.
-func (q *Queue) awaitReady(ctx context.Context, since uint64) error {
+func (q *Queue) awaitReady(ctx context.Context, next nextWait) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -183,13 +192,13 @@ func (q *Queue) awaitReady(ctx context.Context, since uint64) error {
 		case <-ctx.Done():
 		}
 	}()
-	wait := itemWait
+	wait := next.limit
 	if q.Try {
 		wait = 0
 	}
 	for {
 		end := time.Now().Add(wait)
-		switch ready, err := q.session.Client().AwaitItemSince(ctx, q.path, since, wait); {
+		switch ready, err := q.session.Client().AwaitItemSince(ctx, q.path, next.since, wait); {
 		case !q.Try && client.IsOutage(err) && time.Now().After(end): // The worker outlasts every outage that its session does.
 		case err != nil:
 			return cmp.Or(q.session.Err(), context.Cause(ctx), err)
@@ -305,14 +314,21 @@ func isDenied(err error, item string) bool {
 // take returns the first item for which claim succeeds, and waits if there is none.
 func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error) {
 	waited := false
-	i, err := q.takeWhenReady(ctx, false, func() (*Item, error) {
-		denied := false
+	i, err := q.takeWhenReady(ctx, false, func(next *nextWait) (*Item, error) {
+		denied := 0
 		i, _, err := q.claimFirst(ctx, func(i *Item) error {
 			err := claim(i)
-			denied = denied || isDenied(err, i.Path)
+			if isDenied(err, i.Path) {
+				denied++
+			}
 			return err
 		})
-		if i == nil && err == nil && denied && waited {
+		if denied == 0 {
+			next.since = 1 // Any readable item is new to this consumer.
+		} else {
+			next.limit = min(time.Duration(denied)*waitPerDeniedItem, itemWait)
+		}
+		if i == nil && err == nil && denied > 0 && waited {
 			background.Sleep(ctx, deniedPause)
 		}
 		waited = true

@@ -219,6 +219,31 @@ func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
 	must(t, err)
 }
 
+func TestTheWaitOfAConsumerGrowsWithItsDeniedItems(t *testing.T) {
+	t.Parallel()
+	const denied = 3
+	s, c, q := queueWith(t, 0)
+	_, err := c.CreateAs(t.Context(), "/jobs", nil, client.Making{})
+	must(t, err)
+	for range denied {
+		_, err = PutWithACL(t.Context(), c, "/jobs", nil, "world:anyone:r")
+		must(t, err)
+	}
+	ctx, cancel := context.WithCancel(testContext(t))
+	var wait atomic.Int64
+	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if d, err := time.ParseDuration(r.URL.Query().Get("wait")); err == nil && r.URL.Path == "/v1/queues/jobs" {
+			wait.Store(int64(d))
+			cancel()
+		}
+	})
+	q.RequiredSession = q.session.Owner
+	_, err = q.Take(ctx, time.Minute)
+	if got := time.Duration(wait.Load()); got <= waitPerDeniedItem || got > denied*waitPerDeniedItem {
+		t.Errorf("Take() = %v after a wait for %v, want one for about %v", err, got, denied*waitPerDeniedItem)
+	}
+}
+
 func TestDeniedItemsDoNotMakeAWorkerSpinOnAnOlderMember(t *testing.T) {
 	t.Parallel()
 	s, c, q := queueWith(t, 0)
