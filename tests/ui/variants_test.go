@@ -92,7 +92,11 @@ func treeOption(p *Page, item string) {
 // awaitZxid waits until the view is live at a zxid that begins with the digits.
 func awaitZxid(p *Page, digits string) {
 	p.t.Helper()
-	p.Until("the view is live at zxid "+digits, `document.querySelector(".light[data-state=live]").title.includes("zxid `+digits+`")`)
+	p.Until("the view is live at zxid "+digits, `(() => {
+		const { title, dataset } = document.querySelector(".light")
+		if (dataset.state === "live" && title.includes("zxid `+digits+`")) return true
+		throw new Error(title + " " + document.querySelector(".notice.degraded").textContent)
+	})()`)
 }
 
 // byMouseAndKeyboard runs a scenario with a mouse on a desktop. The long tier also runs it with a keyboard on a phone.

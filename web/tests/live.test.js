@@ -91,6 +91,13 @@ test("a wish from before is told what happened since, and nothing twice", async 
   assert.deepEqual(told, ["12 /a", "12 /b", "13 /b"])
 })
 
+test("a row that was invalidated after a wipe does not make the stream start before zxid 0", async (t) => {
+  const { server, live } = story(t)
+  live.subscribe("store", { paths: ["/a"], since: -1 })
+  await server.advance(200)
+  assert.match(server.urls.at(-1), /since=0$/)
+})
+
 test("a recursive wish hears of all below it; others hear of children by those who come and go", async (t) => {
   const { server, live, told } = story(t, 1)
   live.subscribe("store", { paths: ["/d", "/log/x"], since: 0 })

@@ -75,7 +75,7 @@ export class Live {
   subscribe(owner, subscription) {
     if (subscription) {
       this.subscriptions.set(owner, subscription)
-      this.since = Math.min(this.since, subscription.since ?? this.api.zxid)
+      this.since = Math.min(this.since, Math.max(0, subscription.since ?? this.api.zxid)) // invalid rows have -1
     } else this.subscriptions.delete(owner)
     const all = [...this.subscriptions.values()]
     this.recursive = all.flatMap((w) => (w.recursive ? w.paths : []))
