@@ -2674,7 +2674,8 @@ paths:
         With `wait`, the response has only `path` and `ready`, which is 1 as soon as an item is ready, or 0 at the end
         of the wait. Waiting writes nothing. Each item wakes one waiting request on each member, and more after every
         second for which it stays unclaimed. A readable item that the caller cannot claim ends the wait only if it
-        became ready after `Holt-Zxid` (by default, after the wait began), or if the caller may claim nothing in this queue.
+        became ready after `Holt-Zxid` (if that is absent or 0, after the wait began), if the wait began without such an item, or if the
+        caller may claim nothing in this queue.
       parameters:
         - {$ref: "#/components/parameters/itemWait"}
         - {$ref: "#/components/parameters/itemLimit"}
