@@ -24,6 +24,7 @@ import (
 	"holt/cmd/holt/shellwords"
 	"holt/httpapi/apitest"
 	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )
@@ -165,6 +166,9 @@ func TestApplyIsNotMisledByALaggingMember(t *testing.T) {
 	if status, out, _ := holt(t.Context(), "x: é", "apply", "/app", "-", "--dry-run"); status != 1 {
 		t.Errorf("got status %d and %q, want a change", status, out)
 	}
+	// Other commands read a member that is cut off, with a warning. Here, its state would show nothing to do.
+	s.Node.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
+	ends(t, cli.ExitUnreachable, "x: é", "apply", "/app", "-", "--timeout=500ms")
 }
 
 func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
