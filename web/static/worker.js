@@ -2,7 +2,7 @@
 // unavailable.
 
 import { Outbox } from "./connection/outbox.js"
-import { pathError } from "./connection/path.js"
+import { isBelow, pathError } from "./connection/path.js"
 import { Stream } from "./connection/stream.js"
 
 const MAX_PATHS = 512 // the maximum number of paths in a stream
@@ -103,7 +103,7 @@ export function union(subscriptions) {
  * @param {string} path */
 function followable(path) {
   try {
-    return !pathError(path) && encodeURIComponent(path).replace(/%../g, "%").length <= 4096 && path.split("/").length <= 129
+    return !pathError(path) && !isBelow(path, "/holt") && encodeURIComponent(path).replace(/%../g, "%").length <= 4096 && path.split("/").length <= 129
   } catch {
     return false
   }

@@ -22,6 +22,10 @@ test("no wish makes a stream larger than the server takes", () => {
   assert.ok(paths.length > 5 && paths.length < 20, String(paths.length))
 })
 
+test("the reserved subtree is left out of the shared stream", () => {
+  assert.deepEqual(union([{ paths: ["/holt", "/holt/x", "/holter", "/a/holt"] }]).paths, ["/holter", "/a/holt"])
+})
+
 test("a path that no server takes is nobody's loss", () => {
   const bad = ["", "a", "/a/", "/a//b", "/../x", "/\0", "/\ud800", "/" + "ü".repeat(2048), "/a".repeat(129)]
   assert.deepEqual(union([{ paths: [...bad, "/" + "ü".repeat(2047), "/a".repeat(128)] }]).paths, ["/" + "ü".repeat(2047), "/a".repeat(128)])
@@ -91,11 +95,20 @@ test("a wish from before is told what happened since, and nothing twice", async 
   assert.deepEqual(told, ["12 /a", "12 /b", "13 /b"])
 })
 
-test("a row that was invalidated after a wipe does not make the stream start before zxid 0", async (t) => {
-  const { server, live } = story(t)
-  live.subscribe("store", { paths: ["/a"], since: -1 })
+test("a tab that joins an open stream continues from the stream's position", async (t) => {
+  const { server, tabs: [a, b] } = story(t, 2)
+  for (const tab of [a, b]) tab.api.observeZxid(40)
+  clearTimeout(b.live.timer) // b is opened later
+  a.live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
-  assert.match(server.urls.at(-1), /since=0$/)
+  server.last.open(40)
+  b.live.subscribe("x", { paths: ["/a"] })
+  b.live.send()
+  await settle()
+  assert.deepEqual([server.urls.length, b.live.state.name], [1, "live"])
+  b.live.subscribe("y", { paths: ["/b"] })
+  await server.advance(700)
+  assert.match(server.urls.at(-1), /path=\/b&since=40$/)
 })
 
 test("a recursive wish hears of all below it; others hear of children by those who come and go", async (t) => {

@@ -270,10 +270,20 @@ test("a row that changed before it was seen is followed from when it was read, o
   tree.set("/d/n00110")
   tree.asked.length = 0
   store.setVisible(["/d/n00110", "/elsewhere"])
-  assert.equal(live.subscriptions.at(-1).since, Infinity)
+  assert.equal(live.subscriptions.at(-1).since, 5000, "the stream may advance between the read and the subscription")
   await pass()
   assert.deepEqual(tree.asked, ["/d?prefix=n00110&limit=1&include=stat"])
   assert.equal(store.directory("/d").rowAt(110).stat.version, 1)
+})
+
+test("an invalidated row of a young cluster is followed from the current zxid", async (t) => {
+  const { tree, live, store, pass } = story(t, 5)
+  store.open("/d")
+  await pass()
+  live.state.zxid = tree.zxid
+  store.refresh("/d")
+  store.setVisible(["/d/n00001"])
+  assert.equal(live.subscriptions.at(-1).since, tree.zxid)
 })
 
 test("a row that moved to the next page is followed there when its old page is read again", async (t) => {

@@ -75,7 +75,7 @@ export class Live {
   subscribe(owner, subscription) {
     if (subscription) {
       this.subscriptions.set(owner, subscription)
-      this.since = Math.min(this.since, Math.max(0, subscription.since ?? this.api.zxid)) // invalid rows have -1
+      this.since = Math.min(this.since, subscription.since ?? this.api.zxid)
     } else this.subscriptions.delete(owner)
     const all = [...this.subscriptions.values()]
     this.recursive = all.flatMap((w) => (w.recursive ? w.paths : []))
@@ -190,6 +190,7 @@ export class Live {
     if (m.lost) return this.send()
     if (m.link) {
       this.link = m.link
+      if (m.link === "open" && !this.opened) this.state.zxid = m.zxid // another tab may have opened the stream
       this.opened ||= m.link === "open"
       if (m.link === "retry" || (m.link === "denied" && !this.denied)) this.polled = 0 // check whether only the stream is affected
       if (m.whole) this.pendingSince = Infinity

@@ -4,7 +4,7 @@ import { base, parent } from "./path.js"
 import { Dir, PAGE, SORT_MAX } from "./directory.js"
 
 const MAX_PAGES = 60 // the maximum number of cached pages in all directories; the least recently used are evicted
-const MAX_CATCH_UP = 1000 // a row that is more zxids behind than this is read again instead of being caught up from the stream
+const MAX_CATCH_UP = 1000 // a row that is more zxids behind than this is read again
 const SORTED_MAX = 12000 // the maximum number of rows in all directories that are not sorted by name
 const RETRY_MS = 1000 // ms before a failed page is requested again
 const MAX_LOADS = 4 // the maximum number of concurrent page loads; other pages are requested at the next redraw
@@ -79,8 +79,9 @@ export class Store {
       const d = this.dirs.get(parent(path))
       const row = d?.rows.get(base(path))
       if (!d || !row || (this.known.add(path), known.has(path))) continue
-      if (row.zxid >= zxid - MAX_CATCH_UP) since = Math.min(since, row.zxid)
-      else d.rowChanged(row.name, zxid)
+      const stale = row.zxid < 0 || row.zxid < zxid - MAX_CATCH_UP
+      if (stale) d.rowChanged(row.name, zxid)
+      since = Math.min(since, stale ? zxid : row.zxid)
     }
     this.shown = new Set(paths)
     this.subscribe(since)
