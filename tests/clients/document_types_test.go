@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -98,7 +99,7 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 		call := startDocumentClient(t, language, m.URL)
 		for _, seed := range seeds {
 			rng, path := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("/", language, seed)
-			for range 2 { // The second document changes the types of the first.
+			for round := range 2 { // The second document changes the types of the first.
 				source := map[string]any{}
 				for i := range 40 {
 					source[fmt.Sprint("key", i)] = randomValue(rng, 3)
@@ -106,7 +107,9 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 				body, err := json.Marshal(source)
 				check(t, err)
 				written := call(documentCall{Method: "write", Path: path, Body: string(body), Values: "typed", Slashes: "escape", Prune: true})
-				if written.Message != "" || len(written.Warnings) > 0 {
+				// By chance, the second document can replace the number 1.10 with the string "1.10", which deserves its warning.
+				unexpected := func(warning string) bool { return round == 0 || !strings.Contains(warning, "keeps its text but changes") }
+				if written.Message != "" || slices.ContainsFunc(written.Warnings, unexpected) {
 					t.Errorf("writing %s: %s %q", path, written.Message, written.Warnings)
 				}
 				read := call(documentCall{Method: "read", Path: path, Slashes: "escape"})
