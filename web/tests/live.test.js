@@ -95,9 +95,11 @@ test("a wish from before is told what happened since, and nothing twice", async 
   assert.deepEqual(told, ["12 /a", "12 /b", "13 /b"])
 })
 
-test("a tab that joins an open stream continues from the stream's position", async (t) => {
+/** Opens the stream of one tab at zxid 40, and returns a second tab that has read at the given zxid and joined it. */
+async function joinOpenStream(t, zxid) {
   const { server, tabs: [a, b] } = story(t, 2)
-  for (const tab of [a, b]) tab.api.observeZxid(40)
+  a.api.observeZxid(40)
+  b.api.observeZxid(zxid)
   clearTimeout(b.live.timer) // b is opened later
   a.live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
@@ -105,6 +107,16 @@ test("a tab that joins an open stream continues from the stream's position", asy
   b.live.subscribe("x", { paths: ["/a"] })
   b.live.send()
   await settle()
+  return { server, b }
+}
+
+test("a tab that joins after a wipe does not adopt the position of the old cluster", async (t) => {
+  const { b } = await joinOpenStream(t, 3)
+  assert.equal(b.live.state.zxid, 3)
+})
+
+test("a tab that joins an open stream continues from the stream's position", async (t) => {
+  const { server, b } = await joinOpenStream(t, 40)
   assert.deepEqual([server.urls.length, b.live.state.name], [1, "live"])
   b.live.subscribe("y", { paths: ["/b"] })
   await server.advance(700)

@@ -280,9 +280,11 @@ test("an invalidated row of a young cluster is followed from the current zxid", 
   const { tree, live, store, pass } = story(t, 5)
   store.open("/d")
   await pass()
-  live.state.zxid = tree.zxid
   store.refresh("/d")
   store.setVisible(["/d/n00001"])
+  assert.equal(live.subscriptions.at(-1).since, tree.zxid, "before the stream opens")
+  live.state.zxid = tree.zxid
+  store.setVisible(["/d/n00002"])
   assert.equal(live.subscriptions.at(-1).since, tree.zxid)
 })
 

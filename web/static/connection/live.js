@@ -190,7 +190,7 @@ export class Live {
     if (m.lost) return this.send()
     if (m.link) {
       this.link = m.link
-      if (m.link === "open" && !this.opened) this.state.zxid = m.zxid // another tab may have opened the stream
+      if (m.link === "open" && !this.opened) this.state.zxid = Math.min(m.zxid, this.api.zxid) // another tab may have opened the stream
       this.opened ||= m.link === "open"
       if (m.link === "retry" || (m.link === "denied" && !this.denied)) this.polled = 0 // check whether only the stream is affected
       if (m.whole) this.pendingSince = Infinity

@@ -81,7 +81,7 @@ export class Store {
       if (!d || !row || (this.known.add(path), known.has(path))) continue
       const stale = row.zxid < 0 || row.zxid < zxid - MAX_CATCH_UP
       if (stale) d.rowChanged(row.name, zxid)
-      since = Math.min(since, stale ? zxid : row.zxid)
+      since = Math.min(since, stale ? zxid || this.api.zxid : row.zxid)
     }
     this.shown = new Set(paths)
     this.subscribe(since)
