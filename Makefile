@@ -244,11 +244,14 @@ bench: ## Run every benchmark
 bench-peers: ## Compare holt with ZooKeeper and etcd
 	$(ALIKE) BASELINE='$(BASELINE)' ./tests/peers/run $(PEERS_FLAGS)
 
+# Go can report the end of FUZZTIME itself as a failure (https://go.dev/issue/75804).
 fuzz: ## Run every fuzz target for FUZZTIME
 	@status=0; for file in $$(grep -rl --include='*_test.go' --exclude-dir=.cache --exclude-dir=node_modules '^func Fuzz' .); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' $$file); do \
 			echo "$$target in $$(dirname $$file)"; \
-			$(TEST) -run='^$$' -fuzz="^$$target$$" -fuzztime=$(FUZZTIME) -fuzzminimizetime=10x $$(dirname $$file) || status=1; \
+			out=$$($(TEST) -run='^$$' -fuzz="^$$target$$" -fuzztime=$(FUZZTIME) -fuzzminimizetime=10x $$(dirname $$file) 2>&1) || \
+				[ "$$(printf '%s\n' "$$out" | sed -n '/^fuzz: minimizing/p;/^--- FAIL/,/^FAIL/p' | sed '1d;$$d')" = '    context deadline exceeded' ] || status=1; \
+			printf '%s\n' "$$out"; \
 		done; \
 	done; exit $$status
 
