@@ -56,7 +56,6 @@ type day struct {
 	stay     []*guest
 	visitors []*tenant
 	told     map[string]int // what came of it
-	judged   znode.Zxid     // the newest zxid at which the members' states were compared
 }
 
 func TestADayInTheLifeOfACluster(t *testing.T) {
@@ -168,19 +167,15 @@ func (d *day) calm() {
 	d.WaitReady()
 	d.reconcile()
 	time.Sleep(dayTimeout + time.Second + 2*grace)
-	d.until("the members have compared what they hold", func() bool {
-		leader := d.Leader()
-		if leader < 0 {
-			return false
-		}
-		now := d.Node(leader).Stats()
+	// The zxid may keep rising, because clocks that disagree can cause corrections of the time.
+	written := d.Converge().Zxid
+	d.until(fmt.Sprint("the members have compared their states at or after zxid ", written), func() bool {
 		for i := range d.Len() {
-			if n := d.Node(i); n != nil && n.IsMember() && n.Stats().DigestZxid != now.Zxid {
+			if n := d.Node(i); n != nil && n.IsMember() && (n.Stats().DigestZxid < written || n.Stats().DigestDisputed) {
 				return false
 			}
 		}
-		d.judged = now.DigestZxid
-		return !now.DigestDisputed
+		return true
 	})
 	s := d.Converge()
 	for _, v := range d.visitors {
@@ -195,9 +190,6 @@ func (d *day) calm() {
 	}
 	if s.Sessions.Len() != dayStaying || s.Sessions.NumEphemerals() != dayStaying || orphans(s) != nil {
 		d.t.Errorf("%d sessions and %d ephemerals are left, %v", s.Sessions.Len(), s.Sessions.NumEphemerals(), orphans(s))
-	}
-	if d.judged != s.Zxid {
-		d.t.Errorf("compared at zxid %d, it is %d", d.judged, s.Zxid)
 	}
 	d.told["calm"]++
 	d.age.Add(int64(time.Hour) + d.rng.Int64N(int64(time.Hour)))
