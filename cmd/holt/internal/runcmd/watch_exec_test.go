@@ -95,13 +95,13 @@ func TestWatchExecGathersChanges(t *testing.T) {
 }
 
 func TestLaterChangesHideNoPathOfAReset(t *testing.T) {
-	for restart, want := range map[bool]string{false: "/c HOLT_ZXID=0;/b HOLT_ZXID=1;/a HOLT_ZXID=3;", true: "/a HOLT_ZXID=3;"} {
+	for restart, want := range map[bool]string{false: "/c HOLT_ZXID=0;/b HOLT_ZXID=1;/a HOLT_ZXID=3;/c/child HOLT_ZXID=4;", true: "/c/child HOLT_ZXID=4;"} {
 		cmd := &Watch{Paths: []string{"/a", "/b", "/c"}, Restart: restart}
 		changes := newPendingChange(0)
 		for _, e := range cmd.eventsOf(client.Message{Kind: client.Reset}) {
 			changes.add(cmd.runFor(0, e, nil))
 		}
-		for i, path := range []string{"/b", "/a/child", "/a"} {
+		for i, path := range []string{"/b", "/a/child", "/a", "/c/child"} {
 			changes.add(cmd.runFor(uint64(i+1), client.Event{Type: "NodeDataChanged", Path: path}, nil))
 		}
 		got := ""
