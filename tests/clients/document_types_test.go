@@ -108,7 +108,9 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 				check(t, err)
 				written := call(documentCall{Method: "write", Path: path, Body: string(body), Values: "typed", Slashes: "escape", Prune: true})
 				// By chance, the second document can replace the number 1.10 with the string "1.10", which deserves its warning.
-				unexpected := func(warning string) bool { return round == 0 || !strings.Contains(warning, "keeps its text but changes") }
+				unexpected := func(warning string) bool {
+					return round == 0 || !strings.Contains(warning, "keeps its text but changes")
+				}
 				if written.Message != "" || slices.ContainsFunc(written.Warnings, unexpected) {
 					t.Errorf("writing %s: %s %q", path, written.Message, written.Warnings)
 				}
