@@ -1,5 +1,5 @@
-// Package mutations shows that the tests guard the guarantees. It applies deliberate faults to the source through an
-// overlay, one at a time, and expects a particular test to catch each. "make mutate" runs it.
+// Package mutations shows that the tests guard the guarantees. It applies deliberate faults to the source, one at a
+// time, without changing the working tree, and expects a particular test to catch each. "make mutate" runs it.
 package mutations
 
 import (
@@ -22,10 +22,11 @@ import (
 
 const repository = "../.."
 
-// A mutation replaces a snippet that occurs exactly once in the source of a package.
+// A mutation replaces a snippet that occurs exactly once in the source of a package, or in a file that is not Go.
 type mutation struct {
 	name     string
 	pkg      string
+	file     string // the file to change instead of pkg, from the root of the repository
 	old, new string
 	test     string // the test that must fail
 	testPkg  string // the package of that test, if it is not pkg
@@ -44,15 +45,19 @@ func (m mutation) apply(root string) (path, mutated string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	pkg, err := build.ImportDir(dir, 0)
-	if err != nil {
-		return "", "", fmt.Errorf("%w: %w", errStale, err)
+	names := []string{m.file}
+	if m.file == "" {
+		pkg, err := build.ImportDir(dir, 0)
+		if err != nil {
+			return "", "", fmt.Errorf("%w: %w", errStale, err)
+		}
+		names = pkg.GoFiles
 	}
 	count := 0
-	for _, name := range pkg.GoFiles {
+	for _, name := range names {
 		source, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
-			return "", "", err
+			return "", "", fmt.Errorf("%w: %w", errStale, err)
 		}
 		if n := strings.Count(string(source), m.old); n > 0 {
 			count += n
@@ -60,13 +65,20 @@ func (m mutation) apply(root string) (path, mutated string, err error) {
 		}
 	}
 	if count != 1 {
-		return "", "", fmt.Errorf("%w: %s contains %q %d times, want once", errStale, m.pkg, m.old, count)
+		return "", "", fmt.Errorf("%w: %s contains %q %d times, want once", errStale, cmp.Or(m.file, m.pkg), m.old, count)
 	}
 	return path, mutated, nil
 }
 
 // verify returns nil if the test passes without the mutation and fails with it. It keeps its files in scratch.
 func (m mutation) verify(root, scratch string) error {
+	if m.file != "" { // An overlay does not reach the files that a test reads.
+		copied := filepath.Join(scratch, "tree")
+		if err := copyWorkingTree(root, copied); err != nil {
+			return err
+		}
+		root = copied
+	}
 	path, mutated, err := m.apply(root)
 	if err != nil {
 		return err
@@ -74,22 +86,50 @@ func (m mutation) verify(root, scratch string) error {
 	if out, err := m.runTest(root); err != nil || !strings.Contains(out, "--- PASS: "+m.test+" ") {
 		return fmt.Errorf("%w:\n%s", errControl, out)
 	}
-	source, overlay := filepath.Join(scratch, "mutated.go"), filepath.Join(scratch, "overlay.json")
-	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{path: source}})
-	if err := errors.Join(err, os.WriteFile(source, []byte(mutated), 0o600), os.WriteFile(overlay, replacements, 0o600)); err != nil {
+	var env []string
+	if m.file != "" {
+		err = os.WriteFile(path, []byte(mutated), 0o600)
+	} else {
+		env, err = writeOverlay(scratch, path, mutated)
+	}
+	if err != nil {
 		return err
 	}
-	// In GOFLAGS, the overlay also reaches the binary that a black-box test builds.
-	out, err := m.runTest(root, "GOFLAGS="+os.Getenv("GOFLAGS")+" '-overlay="+overlay+"'")
+	out, err := m.runTest(root, env...)
 	switch {
 	case err == nil:
 		return errSurvived
+	case !strings.Contains(out, "=== RUN") || strings.Contains(out, ": error TS"): // A test compiles the TypeScript client.
+		return fmt.Errorf("%w:\n%s", errBuild, out)
 	case strings.Contains(out, "--- FAIL: "+m.test+" "):
 		return nil
-	case !strings.Contains(out, "=== RUN"):
-		return fmt.Errorf("%w:\n%s", errBuild, out)
 	}
 	return fmt.Errorf("the test crashed or hung instead of failing:\n%s", out)
+}
+
+// writeOverlay returns the environment in which Go compiles mutated instead of the file at path.
+func writeOverlay(scratch, path, mutated string) ([]string, error) {
+	source, overlay := filepath.Join(scratch, "mutated.go"), filepath.Join(scratch, "overlay.json")
+	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{path: source}})
+	err = errors.Join(err, os.WriteFile(source, []byte(mutated), 0o600), os.WriteFile(overlay, replacements, 0o600))
+	// In GOFLAGS, the overlay also reaches the binary that a black-box test builds.
+	return []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " '-overlay=" + overlay + "'"}, err
+}
+
+// copyWorkingTree copies the sources to a new directory, and links what git ignores, such as the installed tools.
+func copyWorkingTree(root, dir string) error {
+	const script = `
+		mkdir "$1"
+		git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read --files-from - | tar -x -C "$1"
+		git ls-files -z --others --ignored --exclude-standard --directory | while read -r -d '' name; do
+			[ ! -d "$1/$(dirname "$name")" ] || ln -sT "$PWD/$name" "$1/${name%/}"
+		done`
+	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script, "bash", dir)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot copy the working tree: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // runTest runs the test as .ci/run does, so a long test cannot catch a mutation.
@@ -131,8 +171,14 @@ func TestOnlyAFailingTestCountsAsCatchingAMutation(t *testing.T) {
 		"go.mod":    {Data: []byte("module m")},
 		"m.go":      {Data: []byte("package m; var tested, untested = 1, 2")},
 		"m_test.go": {Data: []byte(`package m; import "testing"; func TestOne(t *testing.T) { if tested != 1 { t.Fail() } }`)},
+		"m.txt":     {Data: []byte("12")},
+		"file_test.go": {Data: []byte(`package m; import ("os"; "testing")
+			func TestFile(t *testing.T) { if b, _ := os.ReadFile("m.txt"); b[0] != '1' { t.Fail() } }`)},
 	}); err != nil {
 		t.Fatal(err)
+	}
+	if out, err := exec.Command("git", "init", "--quiet", root).CombinedOutput(); err != nil {
+		t.Fatalf("git init: %v\n%s", err, out)
 	}
 	for m, want := range map[mutation]error{
 		{old: "1", new: "3", test: "TestOne"}:      nil,
@@ -141,6 +187,10 @@ func TestOnlyAFailingTestCountsAsCatchingAMutation(t *testing.T) {
 		{old: "4", new: "3", test: "TestOne"}:      errStale,
 		{old: "tested", new: "x", test: "TestOne"}: errStale,
 		{old: "1", new: "3", test: "TestRenamed"}:  errControl,
+
+		{file: "m.txt", old: "1", new: "3", test: "TestFile"}:       nil,
+		{file: "m.txt", old: "2", new: "3", test: "TestFile"}:       errSurvived,
+		{file: "renamed.txt", old: "1", new: "3", test: "TestFile"}: errStale,
 	} {
 		if err := m.verify(root, t.TempDir()); !errors.Is(err, want) {
 			t.Errorf("verify(%+v) = %v, want %v", m, err, want)
