@@ -219,7 +219,7 @@ blackbox: runner ## Test the built binary as processes, in containers and in a b
 docker: ## Run all container tests (needs root)
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h -v ./tests/docker
 
-mutate: ## Check that the tests catch each deliberate fault in tests/mutations
+mutate: installed ## Check that the tests catch each deliberate fault in tests/mutations
 	HOLT_TEST_LONG=1 $(ALIKE) $(ROOMY) go test -vet=off -count=1 -timeout=2h -v ./tests/mutations
 
 # Measures read and write throughput as observers are added, with a quarter of a CPU per member. Requires root and an

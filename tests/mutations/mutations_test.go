@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,9 @@ var (
 	errBuild    = errors.New("the mutation does not compile")
 	errSurvived = errors.New("the mutation survived")
 )
+
+// compileError matches the messages of TypeScript, JavaScript and Python, which are compiled only while a test runs.
+var compileError = regexp.MustCompile(`: error TS\d+|SyntaxError|IndentationError`)
 
 // apply returns the path of the file that contains the snippet, and its mutated source.
 func (m mutation) apply(root string) (path, mutated string, err error) {
@@ -88,7 +92,7 @@ func (m mutation) verify(root, scratch string) error {
 	}
 	var env []string
 	if m.file != "" {
-		err = os.WriteFile(path, []byte(mutated), 0o600)
+		err = writeWithin(root, m.file, mutated)
 	} else {
 		env, err = writeOverlay(scratch, path, mutated)
 	}
@@ -99,7 +103,7 @@ func (m mutation) verify(root, scratch string) error {
 	switch {
 	case err == nil:
 		return errSurvived
-	case !strings.Contains(out, "=== RUN") || strings.Contains(out, ": error TS"): // A test compiles the TypeScript client.
+	case !strings.Contains(out, "=== RUN") || m.file != "" && compileError.MatchString(out):
 		return fmt.Errorf("%w:\n%s", errBuild, out)
 	case strings.Contains(out, "--- FAIL: "+m.test+" "):
 		return nil
@@ -116,13 +120,22 @@ func writeOverlay(scratch, path, mutated string) ([]string, error) {
 	return []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " '-overlay=" + overlay + "'"}, err
 }
 
+// writeWithin replaces a file, unless a link leads out of dir and thus into the real working tree.
+func writeWithin(dir, name, text string) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(root.WriteFile(name, []byte(text), 0o600), root.Close())
+}
+
 // copyWorkingTree copies the sources to a new directory, and links what git ignores, such as the installed tools.
 func copyWorkingTree(root, dir string) error {
 	const script = `
 		mkdir "$1"
 		git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read --files-from - | tar -x -C "$1"
 		git ls-files -z --others --ignored --exclude-standard --directory | while read -r -d '' name; do
-			[ ! -d "$1/$(dirname "$name")" ] || ln -sT "$PWD/$name" "$1/${name%/}"
+			[ -e "$1/$name" ] || [ ! -d "$1/$(dirname "$name")" ] || ln -sT "$PWD/$name" "$1/${name%/}"
 		done`
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script, "bash", dir)
 	cmd.Dir = root
@@ -173,7 +186,9 @@ func TestOnlyAFailingTestCountsAsCatchingAMutation(t *testing.T) {
 		"m_test.go": {Data: []byte(`package m; import "testing"; func TestOne(t *testing.T) { if tested != 1 { t.Fail() } }`)},
 		"m.txt":     {Data: []byte("12")},
 		"file_test.go": {Data: []byte(`package m; import ("os"; "testing")
-			func TestFile(t *testing.T) { if b, _ := os.ReadFile("m.txt"); b[0] != '1' { t.Fail() } }`)},
+			func TestFile(t *testing.T) { if b, _ := os.ReadFile("m.txt"); b[0] != '1' { t.Fatal(string(b)) } }`)},
+		".gitignore":      {Data: []byte("*.out")},
+		"old/ignored.out": {Data: []byte("1")},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -188,13 +203,19 @@ func TestOnlyAFailingTestCountsAsCatchingAMutation(t *testing.T) {
 		{old: "tested", new: "x", test: "TestOne"}: errStale,
 		{old: "1", new: "3", test: "TestRenamed"}:  errControl,
 
-		{file: "m.txt", old: "1", new: "3", test: "TestFile"}:       nil,
-		{file: "m.txt", old: "2", new: "3", test: "TestFile"}:       errSurvived,
-		{file: "renamed.txt", old: "1", new: "3", test: "TestFile"}: errStale,
+		{file: "m.txt", old: "1", new: "3", test: "TestFile"}:           nil,
+		{file: "m.txt", old: "2", new: "3", test: "TestFile"}:           errSurvived,
+		{file: "m.txt", old: "1", new: "SyntaxError", test: "TestFile"}: errBuild,
+		{file: "renamed.txt", old: "1", new: "3", test: "TestFile"}:     errStale,
 	} {
 		if err := m.verify(root, t.TempDir()); !errors.Is(err, want) {
 			t.Errorf("verify(%+v) = %v, want %v", m, err, want)
 		}
+	}
+	ignored := mutation{file: "old/ignored.out", old: "1", new: "3", test: "TestFile"}
+	verdict := ignored.verify(root, t.TempDir())
+	if text, err := os.ReadFile(filepath.Join(root, ignored.file)); verdict == nil || string(text) != "1" {
+		t.Errorf("verify(%+v) = %v and left %q, %v; want an error and an unchanged file", ignored, verdict, text, err)
 	}
 }
 

@@ -28,11 +28,15 @@ async function eventually(condition) {
   }
 }
 
-async function forward({ method, url, headers, body }) {
+async function forward({ method, url, headers, body, signal }) {
   const kept = Object.entries(headers).filter(([name]) => /^(holt-|idempotency|content-type)/.test(name));
   // A member closes a connection that stays unused for too long. The relay then drops its own, and the client retries.
-  const response = await fetch(ENDPOINT + url, { method, headers: kept, body: body.length ? body : undefined }).catch(() => undefined);
-  return response && { status: response.status, headers: Object.fromEntries(response.headers), body: await response.text() };
+  try {
+    const response = await fetch(ENDPOINT + url, { method, headers: kept, body: body.length ? body : undefined, signal });
+    return { status: response.status, headers: Object.fromEntries(response.headers), body: await response.text() };
+  } catch {
+    return undefined;
+  }
 }
 
 /** Stops both clocks, so that no lease or call runs out on a slow machine. Timers still run. Returns a function that adds time. */
@@ -59,7 +63,7 @@ function test(name, body) {
       const server = createServer(async (request, out) => {
         const { method, url, headers } = request;
         const sent = await buffer(request).catch(() => undefined);
-        const response = sent && (await respond({ method, url, headers, body: sent }));
+        const response = sent && (await respond({ method, url, headers, body: sent, signal: t.signal }));
         if (response) out.writeHead(response.status, response.headers).end(response.body);
         else out.destroy();
       });

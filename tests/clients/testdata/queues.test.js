@@ -34,17 +34,20 @@ test("UIDs match the shared vectors", async (t) => {
   }
 });
 
-test("a denied return is repeated", async () => {
+test("a denied return is repeated", async ({ signal }) => {
   const { path } = await client.enqueue("/denied", "sweep");
   const allow = (perms) => {
     const body = JSON.stringify({ acl: [{ scheme: "world", id: "anyone", perms }] });
     return fetch(`${API}/acl${path}`, { method: "PUT", headers: { "Content-Type": "application/json" }, body });
   };
-  const other = client.take("/keeper", text); // It keeps the session open.
+  const other = client.take("/keeper", text, { signal }); // It keeps the session open.
   await assert.rejects(client.take("/denied", () => allow("ra"), { backoff: 0 }), holt.NoAuth);
   let attempts = 0;
   onResponse = ({ method }) => method === "DELETE" && attempts++;
-  while (attempts < 2) await sleep(20);
+  for (let tries = 0; attempts < 2; tries++) {
+    assert.ok(tries < 3000, "the return was not repeated");
+    await sleep(20);
+  }
   await allow("cdrwa");
   assert.equal(await client.take("/denied", text, { timeout: 60_000 }), "sweep");
   await Promise.all([other, client.enqueue("/keeper", "")]);
