@@ -129,7 +129,7 @@ func writeWithin(dir, name, text string) error {
 	return errors.Join(root.WriteFile(name, []byte(text), 0o600), root.Close())
 }
 
-// copyWorkingTree copies the sources to a new directory, and links what git ignores, such as the installed tools.
+// copyWorkingTree copies the sources to a new directory, and links the ignored files, such as the installed tools.
 func copyWorkingTree(root, dir string) error {
 	const script = `
 		mkdir "$1"
