@@ -117,3 +117,32 @@ func TestAMemberThatIsBehindGivesALockBack(t *testing.T) {
 		s.Fail(apitest.Faults{})
 	}
 }
+
+func TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript(t *testing.T) {
+	const key = "Idempotency-Key: acquisition-0123456789"
+	for _, c := range []struct {
+		query    string
+		header   []string
+		renewals int
+	}{
+		{"", nil, 1},
+		{"", []string{key}, 1},
+		{"&holder=h", nil, 1},
+		{"&holder=h", []string{key}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, newPipes(), func(c *apitest.Config) {
+				c.Sessions = expiringSessions{c.Sessions, time.Now().Add(11 * time.Second)}
+			})
+			holder, _, owner := w.openSession(1)
+			waiter, _, _ := w.openSession(2)
+			<-w.queueUp(1, holder)
+			time.AfterFunc(8*time.Second, func() { w.Expire(owner) })
+			res := w.ask(t.Context(), "POST /v1/locks/a?wait=1m"+c.query, append(c.header, "Holt-Session: "+waiter)...)
+			defer res.Body.Close()
+			if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), `"expires_in_ms":3000,`) || w.Renewed() != c.renewals {
+				t.Errorf("%+v: got %s after %d renewals, want the 3000 ms that the leader reports", c, body, w.Renewed())
+			}
+		})
+	}
+}

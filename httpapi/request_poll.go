@@ -289,6 +289,7 @@ func (req *request) beginWait(limit time.Duration) (started time.Time, err error
 		return started, err
 	}
 	started = time.Now()
+	req.caller.Waited = true
 	req.setWriteDeadline(started.Add(limit + req.api.cfg.AnswerTimeout))
 	req.api.meter.PollBegin()
 	return started, nil

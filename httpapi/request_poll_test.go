@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi/apitest"
@@ -299,5 +300,38 @@ func TestPollBlocksOrFailsInsteadOfSpinning(t *testing.T) {
 	} {
 		s.do("GET /v1/"+c.route+"?wait=1m\nIf-None-Match: "+c.tag).fails(400, wire.BadArguments)
 		s.do("GET /v1/" + c.route + "\nIf-None-Match: " + c.tag).is(200)
+	}
+}
+
+func TestOnlyTheStartOfAWaitRenewsTheSession(t *testing.T) {
+	for _, c := range []struct {
+		request, change string
+		status          int
+	}{
+		{"GET /v1/znodes/a?wait=8s", "create /other", http.StatusNotFound},
+		{"GET /v1/znodes/a?wait=8s", "create /a", http.StatusOK},
+		{"GET /v1/znodes/a?wait=8s&consistency=linearizable", "create /a", http.StatusOK},
+		{"GET /v1/children/a?wait=8s", "create /a", http.StatusOK},
+		{"GET /v1/documents/a?wait=8s", "create /a", http.StatusOK},
+		{"GET /v1/queues/jobs?wait=8s", "create /other", http.StatusOK},
+		{"GET /v1/queues/jobs?wait=8s", "create /jobs/item-0000000000", http.StatusOK},
+		{"POST /v1/claims/jobs?wait=8s&ttl=1m", "create /other", http.StatusNoContent},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, newPipes())
+			w.do("create /jobs")
+			session, _, _ := w.openSession(1)
+			duringWait := make(chan int, 1)
+			time.AfterFunc(4*time.Second, func() {
+				duringWait <- w.Renewed()
+				w.do(c.change)
+			})
+			res := w.ask(t.Context(), c.request, "Holt-Session: "+session)
+			defer res.Body.Close()
+			if early := <-duringWait; res.StatusCode != c.status || early == 0 || w.Renewed() != early {
+				t.Errorf("%+v: got status %d, with %d renewals before the wait and %d after it; want renewals only before it",
+					c, res.StatusCode, early, w.Renewed()-early)
+			}
+		})
 	}
 }

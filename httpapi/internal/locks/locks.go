@@ -127,9 +127,17 @@ func describeLimit(limit int) string {
 
 // RemainingLease returns the number of milliseconds for which the session is certain to stay alive, counted from now.
 // It renews the session unless more than half of the timeout is known to remain.
+//
+// After a wait, the client may be dead, and a renewal would block the lock for another timeout. A request with both a
+// holder and a key, as the client libraries send it, must therefore rely on its own keepalives. Any other request may
+// come from a script that sends none while it waits, and would lose the lock moments after it was granted.
 func (t *Table) RemainingLease(ctx context.Context, c *service.Caller, e *Entry) (int64, error) {
 	if remaining := time.Until(e.leaseUntil).Milliseconds(); remaining > e.Session.Timeout/2 {
 		return remaining, nil
+	}
+	if c.Waited && e.Holder != "" && e.Key != "" {
+		lease, err := t.service.Lease(ctx, c, e.Session.Owner)
+		return max(0, lease.ExpiresIn), err
 	}
 	lease, err := t.service.Renew(ctx, c)
 	return max(0, lease.ExpiresIn), err
