@@ -171,8 +171,12 @@ func (s *Session) leftLocked() time.Duration {
 }
 
 // Close ends the session and deletes its ephemeral znodes and watches in one transaction. It returns SessionExpired if
-// the session had already ended for a reason other than being closed. After any other error, call Close again or let
-// the session expire. If ctx is already done, Close still tries for two seconds.
+// the session had already ended for a reason other than being closed. If ctx is already done, Close still tries for two
+// seconds. If the cluster does not answer in time, Close returns the error and keeps trying in the background until the
+// Client is closed.
+//
+// Close a lost session too, once the work that it protected has stopped. Otherwise its locks stay blocked for another
+// timeout after an outage. The client never closes it by itself, because that work may still be running.
 func (s *Session) Close(ctx context.Context) error {
 	s.Leave()
 	defer s.cleanups.Wait() // The process may exit next, which would abort their requests.

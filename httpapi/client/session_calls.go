@@ -125,6 +125,9 @@ func (c *Client) CloseSession(ctx context.Context, id SessionID) error {
 	if endedBy(err, "closed") {
 		return nil // An earlier attempt, whose response was lost, may have closed it.
 	}
+	if isUnanswered(err) {
+		c.closeLater(id)
+	}
 	return err
 }
 

@@ -68,26 +68,37 @@ func Register(ctx context.Context, c *client.Client, path string, m Member, acl 
 	first := make(chan error, 1)
 	var worker sync.WaitGroup
 	worker.Go(func() {
-		previous := "" // the session of the latest claim
+		var previous *client.Session // the session of the latest claim
+		closeSession := func(s *client.Session) {
+			_ = s.Close(context.WithoutCancel(running)) // During an outage, it continues in the background.
+		}
 		// Only the first claim displaces another process. Otherwise, two with the same name would take turns.
-		displaces := func(owner string) bool { return previous == "" || owner == previous }
+		displaces := func(owner string) bool { return previous == nil || owner == previous.Owner }
+		join := func(ctx context.Context, s *client.Session) error {
+			if err := claim(ctx, s.Client(), path, m, acl, displaces); err != nil {
+				closeSession(s)
+				return err
+			}
+			if previous == nil {
+				first <- nil
+			} else {
+				closeSession(previous) // Before the claim, this would have removed the member for a moment.
+			}
+			previous = s
+			keepClaim(ctx, s, path, m, acl)
+			return nil
+		}
 		for again := true; again; again = pause(running) {
-			err := withSession(running, c, sessionTimeout, func(ctx context.Context, s *client.Session) error {
-				if err := claim(ctx, s.Client(), path, m, acl, displaces); err != nil {
-					return err
-				}
-				if previous == "" {
-					first <- nil
-				}
-				previous = s.Owner
-				keepClaim(ctx, s, path, m, acl)
-				return nil
-			})
-			if previous == "" {
+			s, err := c.OpenSession(running, sessionTimeout)
+			if err == nil {
+				err = whileAlive(running, s, join)
+			}
+			if previous == nil {
 				first <- err
 				return
 			}
 		}
+		closeSession(previous)
 	})
 	leave = func() {
 		cancel()

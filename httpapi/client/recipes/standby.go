@@ -53,7 +53,12 @@ func withSession(ctx context.Context, c *client.Client, timeout time.Duration, u
 	if err != nil {
 		return err
 	}
-	defer func() { _ = s.Close(context.WithoutCancel(ctx)) }() // After an error, the session expires by itself.
+	defer func() { _ = s.Close(context.WithoutCancel(ctx)) }() // During an outage, it continues in the background.
+	return whileAlive(ctx, s, use)
+}
+
+// whileAlive calls use with a context that ends when the session is lost.
+func whileAlive(ctx context.Context, s *client.Session, use func(context.Context, *client.Session) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
