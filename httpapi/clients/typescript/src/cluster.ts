@@ -3,7 +3,7 @@ import { type Endpoint, type Endpoints, TimedOut } from "./endpoints.js";
 import * as errors from "./errors.js";
 import { BadArguments, HoltError, OutcomeUnknown, type Problem, Unavailable } from "./errors.js";
 import { backoff, Lifetime, randomName, Stopwatch } from "./lifetime.js";
-import { type HttpResponse, NotSent, type Platform } from "./platform.js";
+import { type HttpResponse, LookupPending, NotSent, type Platform } from "./platform.js";
 import { CallQueue } from "./queue.js";
 
 export const MAX_RESPONSE = 64 << 20;
@@ -90,6 +90,8 @@ interface Failure {
   /** The error also proves that no earlier attempt was applied. */
   settles?: boolean;
   retryAfter?: number;
+  /** The attempt only waited for a name lookup, so its duration says nothing about the next one. */
+  resolving?: boolean;
 }
 
 export function checkPath(path: string): string {
@@ -200,7 +202,8 @@ export class Cluster {
           }
           origins.set(result.error, endpoint);
           const refusedEarly = result.error.code === "no_leader" && !result.retryAfter;
-          slowest = Math.max(slowest, Math.min(attempt.elapsed, refusedEarly ? EARLY_REFUSAL_TIME : Infinity));
+          const duration = Math.min(attempt.elapsed, refusedEarly ? EARLY_REFUSAL_TIME : Infinity);
+          if (!result.resolving) slowest = Math.max(slowest, duration);
           if (request.write && result.maybeApplied) unknown = result.error;
           if (result.settles) unknown = undefined;
           if (result.retry === "never" || request.copy) throw result.error;
@@ -286,7 +289,9 @@ export class Cluster {
       const cause: unknown = connection.signal.reason ?? thrown;
       const notSent = thrown instanceof NotSent;
       const error = new Unavailable(`${notSent ? "cannot connect to" : "no response from"} ${endpoint.url}: ${messageOf(cause)}`, { cause });
-      return { error, retry: notSent && thrown.permanent ? "elsewhere" : "later", maybeApplied: !notSent } satisfies Failure as Failure;
+      const retry = notSent && thrown.permanent ? "elsewhere" : "later";
+      const resolving = notSent && thrown.cause instanceof LookupPending;
+      return { error, retry, maybeApplied: !notSent, resolving } satisfies Failure as Failure;
     } finally {
       if (!streaming) connection.end();
     }

@@ -6,17 +6,20 @@ import http from "node:http";
 import https from "node:https";
 import type { LookupFunction, Socket } from "node:net";
 import { hostname } from "node:os";
+import timers from "node:timers/promises";
 import nodeTls, { type TLSSocket } from "node:tls";
 
 import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
 import { bearer } from "./credentials.js";
 import { splitEndpoints } from "./endpoints.js";
-import { type HttpRequest, type HttpResponse, NotSent, type Platform } from "./platform.js";
+import { type HttpRequest, type HttpResponse, LookupPending, NotSent, type Platform } from "./platform.js";
 
 export * from "./index.js";
 
 const CONNECT_TIMEOUT = 2000;
 const HANDSHAKE_TIMEOUT = 5000;
+/** How long a lookup may take before connections use the addresses that are already known. */
+const KNOWN_ADDRESS_DELAY = 500;
 const POOL = { keepAlive: true, maxFreeSockets: 8, timeout: 60_000 };
 
 export interface ClientOptions extends WebOptions {
@@ -87,17 +90,30 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
   };
 }
 
+/** Waits without keeping the process alive. */
+function idleSleep(ms: number): Promise<void> {
+  return timers.setTimeout(ms, undefined, { ref: false });
+}
+
 function rotated<T>(list: T[], n: number): T[] {
   const first = n % Math.max(1, list.length);
   return [...list.slice(first), ...list.slice(0, first)];
+}
+
+interface Lookup {
+  finished: Promise<void>;
+  /** Resolves once connections should no longer wait for the lookup. */
+  usable: Promise<void>;
 }
 
 /** The connections to one endpoint. They all lead to one address of its host, until that address fails. */
 class Pool {
   agent: http.Agent;
   #addresses: dns.LookupAddress[] = [];
-  /** The connections that wait for the lookup in flight. Node runs only two lookups at a time. */
-  readonly #resolving: Parameters<LookupFunction>[2][] = [];
+  /** The lookup in flight, which all connections share, because Node runs only two lookups at a time. */
+  #resolving: Lookup | undefined;
+  /** Why the latest lookup failed. */
+  #lookupError: Error | null = null;
   #discardedAt = -Infinity;
 
   constructor(readonly tls: https.AgentOptions | undefined) {
@@ -109,17 +125,38 @@ class Pool {
     return this.tls ? new https.Agent({ ...options, ...this.tls }) : new http.Agent(options);
   }
 
-  /** Known addresses keep their order, whatever the order of the resolver. */
+  /** Finds the host's addresses. If the name servers are slow or out of order, it reports the last ones. */
   readonly #lookup: LookupFunction = (host, options, done) => {
-    if (this.#resolving.push(done) > 1) return;
-    dns.lookup(host, { ...options, all: true }, (error, found) => {
-      const waiters = this.#resolving.splice(0);
-      if (error) return waiters.forEach((waiter) => waiter(error, []));
+    if (!this.#resolving) {
+      const finished = this.#refresh(host, options).finally(() => (this.#resolving = undefined));
+      const fallback = this.#addresses.length > 0 ? idleSleep(KNOWN_ADDRESS_DELAY) : finished;
+      this.#resolving = { finished, usable: Promise.race([finished, fallback]) };
+    }
+    // With autoSelectFamily, Node expects all addresses.
+    void this.#resolving.usable.then(() => done(this.#addresses.length > 0 ? null : this.#lookupError, this.#addresses));
+  };
+
+  /** Known addresses keep their order, whatever the order of the resolver. */
+  async #refresh(host: string, options: dns.LookupOptions): Promise<void> {
+    try {
+      const found = await new Promise<dns.LookupAddress[]>((resolve, reject) => {
+        dns.lookup(host, { ...options, all: true }, (error, addresses) => (error ? reject(error) : resolve(addresses)));
+      });
       const known = this.#addresses.filter(({ address }) => found.some((other) => other.address === address));
       this.#addresses = [...new Map([...known, ...found].map((entry) => [entry.address, entry])).values()];
-      for (const waiter of waiters) waiter(null, this.#addresses); // With autoSelectFamily, Node expects all addresses.
-    });
-  };
+      this.#lookupError = null;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOTFOUND") this.#addresses = [];
+      this.#lookupError = error as Error;
+    }
+  }
+
+  /** Explains why a connection has not been established in time. */
+  timeoutError(): Error {
+    if (!this.#resolving || this.#addresses.length > 0) return new Error("the connection attempt timed out");
+    const earlier = this.#lookupError ? `; the previous one failed: ${this.#lookupError.message}` : "";
+    return new LookupPending(`the name lookup has not finished${earlier}`);
+  }
 
   /** Returns an agent for one request, which tries the first `n` addresses last. */
   detour(n: number): http.Agent {
@@ -155,7 +192,7 @@ function send(url: string, { method, headers, body, signal, last, detour }: Http
     let connected = false;
     let socket: Socket | undefined;
     // After the event loop was blocked, timers run before the news that the connection has been established.
-    const giveUp = () => setImmediate(() => connected || request.destroy(new Error("the connection attempt timed out")));
+    const giveUp = () => setImmediate(() => connected || request.destroy(pool.timeoutError()));
     let timer = setTimeout(giveUp, CONNECT_TIMEOUT);
     const established = () => {
       connected = true;

@@ -44,6 +44,9 @@ export class NotSent extends Error {
   }
 }
 
+/** No address is known yet. The lookup continues, so a later attempt of the same call can use its result. */
+export class LookupPending extends Error {}
+
 /** Without HTTP/2, a browser has six connections to an origin, which streams and renewals need too. */
 const MAX_HTTP1_CALLS = 2;
 

@@ -20,6 +20,7 @@ from ._credentials import Credentials
 from ._errors import BadArguments, HoltError, OutcomeUnknown, Unavailable, best_cause, rejection
 from ._http import NETWORK_ERRORS, Connection, Endpoint, Monitor
 from ._lifetime import Lifetime, PerProcess, Stopwatch, backoff, log
+from ._resolver import LookupPending
 
 MAX_RESPONSE = 64 << 20
 MAX_WRITE_RETRIES = 300.0
@@ -193,7 +194,8 @@ class Cluster:
                     self._preferred = endpoint
                     return response
                 refused_early = failure.error.code == "no_leader" and not failure.retry_after
-                slowest = max(slowest, min(attempt.elapsed(), EARLY_REFUSAL_TIME if refused_early else math.inf))
+                if not isinstance(failure.error.__cause__, LookupPending):
+                    slowest = max(slowest, min(attempt.elapsed(), EARLY_REFUSAL_TIME if refused_early else math.inf))
                 if request.write and failure.maybe_applied:
                     unknown = failure.error
                 if not failure.elsewhere or request.copy:

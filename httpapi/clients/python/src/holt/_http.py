@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any, cast
 
 from ._lifetime import TICK, PerProcess
+from ._resolver import Address, Resolver
 
 CONNECT_TIMEOUT = 2.0
 HANDSHAKE_TIMEOUT = 5.0
@@ -105,10 +106,11 @@ class Endpoint:
         self.left_at = float("-inf")  # The latest failed health check. Later ones may reach another member.
         self._host = url.netloc
         self._address = (url.hostname, url.port or (443 if url.scheme == "https" else 80))
+        self._resolver = Resolver(*self._address)
         self._tls = (tls or ssl.create_default_context()) if url.scheme == "https" else None
         self._mutex = PerProcess(threading.Lock)  # Guards the fields below.
         self._idle: list[Connection] = []
-        self._addresses: list[tuple[socket.AddressFamily, Any]] = []  # In the order in which they are tried.
+        self._addresses: list[Address] = []  # In the order in which they are tried.
         self._discarded_at = float("-inf")
         self._closed = False
 
@@ -135,14 +137,13 @@ class Endpoint:
 
     def _dial(self, timeout: float, detour: int) -> socket.socket:
         """Connects to the first address that accepts. Known addresses keep their order, whatever the resolver's."""
-        infos = socket.getaddrinfo(*self._address, 0, socket.SOCK_STREAM)  # eventlet has other names for the arguments.
-        found = [(info[0], info[4]) for info in infos]
+        deadline = time.monotonic() + timeout
+        found = self._resolver.resolve(min(timeout, CONNECT_TIMEOUT))
         with self._mutex.get():
             self._addresses = addresses = [known for known in dict.fromkeys(self._addresses + found) if known in found]
         first = detour % max(1, len(addresses))
         addresses = addresses[first:] + addresses[:first]
         failure = OSError(f"{self._address[0]} has no address")
-        deadline = time.monotonic() + timeout
         for index, (family, address) in enumerate(addresses):
             allowed = max(deadline - time.monotonic(), 0.001)
             if index < len(addresses) - 1:
