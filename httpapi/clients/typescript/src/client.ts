@@ -1,3 +1,4 @@
+import { Closer } from "./closer.js";
 import { Cluster, type Request } from "./cluster.js";
 import { Credentials, type Login } from "./credentials.js";
 import type { DocumentOptions } from "./documents.js";
@@ -18,6 +19,8 @@ import { follow, Watch, type WatchOptions } from "./watch.js";
 import { type Abortable, type AclOptions, type WriteOptions, type Znode, Znodes } from "./znodes.js";
 
 const MAX_TIMEOUT = 24 * 60 * 60 * 1000;
+/** How many lost sessions a client remembers in order to close them with itself. Older ones are left to expire. */
+const MAX_LOST_SESSIONS = 1000;
 export const DEFAULT_ENDPOINT = "127.0.0.1:7070";
 
 /** Times are in milliseconds. */
@@ -40,11 +43,13 @@ export interface ClientOptions extends Login {
 export class Client extends Znodes implements AsyncDisposable {
   readonly #cluster: Cluster;
   readonly #lifetime: Lifetime;
+  readonly #closer: Closer;
   readonly #hub: Hub;
   readonly #worker: Worker;
   readonly #sessionTimeout: number;
   readonly #name: string | undefined;
   readonly #leases = new Set<Lease>();
+  readonly #lostLeases = new Set<Lease>();
 
   constructor(options: ClientOptions = {}, platform: Platform = webPlatform) {
     if (typeof options !== "object" || Array.isArray(options)) throw new TypeError("expected options such as { endpoints }");
@@ -61,6 +66,7 @@ export class Client extends Znodes implements AsyncDisposable {
     super(cluster, async <T>(request: Request) => (await cluster.call<T>({ ...request, lifetime })).json);
     this.#cluster = cluster;
     this.#lifetime = lifetime;
+    this.#closer = new Closer(cluster);
     this.#hub = new Hub(cluster, lifetime);
     this.#sessionTimeout = sessionTimeout;
     this.#name = options.name;
@@ -68,12 +74,21 @@ export class Client extends Znodes implements AsyncDisposable {
   }
 
   async #openLease(signal?: AbortSignal, timeout = this.#sessionTimeout): Promise<Lease> {
-    const lease = await Lease.open(this.#cluster, timeout, this.#name, { lifetime: this.#lifetime, signal });
+    const lease = await Lease.open(this.#closer, timeout, this.#name, { lifetime: this.#lifetime, signal });
     if (this.#lifetime.hasEnded()) await lease.close();
     this.#lifetime.check();
     this.#leases.add(lease);
-    lease.onEnd(() => this.#leases.delete(lease));
+    lease.onEnd(() => this.#retire(lease));
     return lease;
+  }
+
+  /** Remembers a session that has ended until it is closed. */
+  #retire(lease: Lease): void {
+    this.#leases.delete(lease);
+    this.#lostLeases.add(lease);
+    lease.unclosed.onEnd(() => this.#lostLeases.delete(lease));
+    const [oldest] = this.#lostLeases;
+    if (oldest && this.#lostLeases.size > MAX_LOST_SESSIONS) this.#lostLeases.delete(oldest);
   }
 
   /** Waits for a lock, in as many sessions as that takes. */
@@ -195,7 +210,8 @@ export class Client extends Znodes implements AsyncDisposable {
   /** Closes the client's sessions, locks, registrations, watches and connections. */
   async close(): Promise<void> {
     this.#lifetime.end(new Closed("the client is closed"));
-    await Promise.all([...this.#leases].map((lease) => lease.close()));
+    await Promise.all([...this.#leases, ...this.#lostLeases].map((lease) => lease.close()));
+    await this.#closer.close();
     this.#cluster.platform.close?.();
   }
 

@@ -2,7 +2,7 @@ import type { Credentials } from "./credentials.js";
 import { type Endpoint, type Endpoints, TimedOut } from "./endpoints.js";
 import * as errors from "./errors.js";
 import { BadArguments, HoltError, OutcomeUnknown, type Problem, Unavailable } from "./errors.js";
-import { backoff, Lifetime, randomName, Stopwatch } from "./lifetime.js";
+import { type Background, backoff, Lifetime, randomName, Stopwatch } from "./lifetime.js";
 import { type HttpResponse, LookupPending, NotSent, type Platform } from "./platform.js";
 import { CallQueue } from "./queue.js";
 
@@ -17,6 +17,8 @@ const REFUSAL_TIME = 5500;
 const EARLY_REFUSAL_TIME = 500;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
+/** Limits an attempt in the background. It gets no health checks, because they would keep the process alive. */
+const BACKGROUND_ATTEMPT = 3000;
 /** The most calls in flight that need a quorum. Half as many local reads are allowed in addition. */
 const MAX_CALLS = 32;
 /** How long a request waits for a new token while the previous one may still work. */
@@ -38,7 +40,7 @@ const SETTLING_CODES = new Set([
   "idempotency_mismatch",
 ]);
 
-export interface Request {
+export interface Request extends Background {
   method: string;
   route: string;
   path?: string;
@@ -191,6 +193,7 @@ export class Cluster {
         let pause = Infinity;
         // Other requests may prefer a member that serves reads but cannot renew, so a renewal keeps its order.
         for (const endpoint of this.endpoints.startingAt(request.renewalTimeout ? first : this.endpoints.preferred)) {
+          if (request.background) await this.platform.backgroundTurn?.();
           // A write that is cut short would only turn a definite failure into an unknown outcome.
           if (limit - began.elapsed <= (request.write && !unknown ? slowest : 0)) throw last;
           const attempt = new Stopwatch();
@@ -219,7 +222,7 @@ export class Cluster {
         // Retry-After can exceed the rest of a lease.
         if (request.renewalTimeout && pause < Infinity) pause = Math.min(pause, request.renewalTimeout / 4);
         if (began.elapsed + pause >= limit) throw last;
-        await (unknown ? afterSending : beforeSending).sleep(pause);
+        await (unknown ? afterSending : beforeSending).sleep(pause, request);
         (unknown ? afterSending : beforeSending).check();
       }
     } catch (cause) {
@@ -239,19 +242,21 @@ export class Cluster {
   }
 
   async #attemptWithLogin<T>(request: Request, lifetime: Lifetime, endpoint: Endpoint, began: Stopwatch, limit: number) {
-    const login = await this.credentials.header(lifetime, limit - began.elapsed, TOKEN_PATIENCE);
+    const login = await this.credentials.header(lifetime, limit - began.elapsed, TOKEN_PATIENCE, request);
     const result = await this.#attempt<T>(request, login, endpoint, began, limit);
     if (!("error" in result) || result.maybeApplied || result.settles) return result;
     const rejected = ["auth_failed", "no_auth"].includes(result.error.code);
-    const newLogin = await this.credentials.header(lifetime, limit - began.elapsed, rejected ? this.timeout / 2 : TOKEN_PATIENCE);
+    const patience = rejected ? this.timeout / 2 : TOKEN_PATIENCE;
+    const newLogin = await this.credentials.header(lifetime, limit - began.elapsed, patience, request);
     return newLogin === login ? result : this.#attempt<T>(request, newLogin, endpoint, began, limit);
   }
 
   async #attempt<T>(request: Request, login: string | undefined, endpoint: Endpoint, began: Stopwatch, limit: number) {
     const wait = Math.ceil(Math.max(0, (request.wait ?? 0) - began.elapsed));
+    const fixedLimit = request.background ? BACKGROUND_ATTEMPT : request.renewalTimeout;
     // A write waits longer than the 10 s for which a member waits for a leader, given the default timeout.
-    const allowed = Math.min(wait + (request.renewalTimeout ?? this.timeout * (request.write ? 0.75 : 0.5)), limit - began.elapsed);
-    const patience = request.renewalTimeout ? Infinity : Math.min(request.patience ?? PATIENCE, this.timeout / 6);
+    const allowed = Math.min(wait + (fixedLimit ?? this.timeout * (request.write ? 0.75 : 0.5)), limit - began.elapsed);
+    const patience = fixedLimit ? Infinity : Math.min(request.patience ?? PATIENCE, this.timeout / 6);
     const url = endpoint.url + target(request, wait);
     const headers = { ...request.headers };
     if (this.zxid && !request.renewalTimeout && !headers["Last-Event-ID"]) headers["Holt-Zxid"] = String(this.zxid);
@@ -266,9 +271,10 @@ export class Cluster {
     let streaming = false;
     const exchange = async (): Promise<Response<T> | Failure> => {
       const last = wait > 0 && this.endpoints.single; // A member that is cut off would have nothing to report forever.
-      const { method, body, copy = 0 } = request;
+      const { method, body, background, copy = 0 } = request;
       const detour = Math.floor(copy / this.endpoints.count);
-      const http = await this.platform.send(url, { method, headers, body, signal: connection.signal, last, detour });
+      const { signal } = connection;
+      const http = await this.platform.send(url, { method, headers, body, signal, last, detour, background });
       const zxid = Number(http.header("holt-zxid"));
       const fromHolt = Number.isInteger(zxid); // A proxy's own response lacks this header.
       if (fromHolt) {
@@ -284,7 +290,7 @@ export class Cluster {
       return complete ? { json: json as T, sent, endpoint, http, connection } : this.#classify(request, endpoint, http, fromHolt && json);
     };
     try {
-      return await this.endpoints.monitor(exchange(), endpoint, connection, patience, allowed);
+      return await this.endpoints.monitor(exchange(), endpoint, connection, patience, allowed, request);
     } catch (thrown) {
       const cause: unknown = connection.signal.reason ?? thrown;
       const notSent = thrown instanceof NotSent;

@@ -1,6 +1,6 @@
 import { toBase64 } from "./encoding.js";
 import { Unavailable } from "./errors.js";
-import { Lifetime } from "./lifetime.js";
+import { type Background, Lifetime } from "./lifetime.js";
 
 /** How long watches and lock waits outlast a rejected token, because it may be about to be replaced. */
 const ROTATION_GRACE = 60_000;
@@ -43,14 +43,14 @@ export class Credentials {
    * Waits for the token function for at most `limit` ms, or `patience` ms if there is an earlier token to fall back on.
    * A token that works is kept, because the members may not know a new one yet.
    */
-  async header(lifetime: Lifetime, limit: number, patience: number): Promise<string | undefined> {
+  async header(lifetime: Lifetime, limit: number, patience: number, options: Background): Promise<string | undefined> {
     if (!this.#readToken || (this.#header && !this.#stale)) return this.#header;
     if (!this.#reading || this.#reading.done.hasEnded() || performance.now() - this.#reading.began >= this.#timeout / 2) {
       this.#reading = { done: new Lifetime(), began: performance.now() };
       void this.#read(this.#readToken, this.#reading.done);
     }
     const waiting = new Lifetime(lifetime, this.#reading.done);
-    await waiting.sleep(this.#header ? Math.min(limit, patience) : limit);
+    await waiting.sleep(this.#header ? Math.min(limit, patience) : limit, options);
     waiting.end(new Unavailable("the token function did not return in time"));
     lifetime.check();
     if (!this.#header) waiting.check(); // Otherwise a file may be in the middle of being replaced.

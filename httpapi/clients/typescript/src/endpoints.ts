@@ -1,4 +1,4 @@
-import { Lifetime, type Stopwatch } from "./lifetime.js";
+import { type Background, Lifetime, startTimer, type Stopwatch } from "./lifetime.js";
 import type { Platform } from "./platform.js";
 
 export interface Endpoint {
@@ -75,10 +75,18 @@ export class Endpoints {
    * Waits for `pending`, and ends `connection` after `limit` ms or when the member should be left. A member that is
    * frozen or cut off is as silent as one that has nothing to report, so it gets a health check every `patience` ms.
    */
-  async monitor<T>(pending: Promise<T>, endpoint: Endpoint, connection: Lifetime, patience: number, limit: number) {
+  async monitor<T>(
+    pending: Promise<T>,
+    endpoint: Endpoint,
+    connection: Lifetime,
+    patience: number,
+    limit: number,
+    options: Background = {},
+  ) {
     const began = performance.now();
     const waiting = new Lifetime(connection);
-    const timer = setTimeout(() => connection.end(new TimedOut(`timed out after ${Math.round(limit)} ms`)), limit);
+    const timeOut = () => connection.end(new TimedOut(`timed out after ${Math.round(limit)} ms`));
+    const timer = startTimer(timeOut, limit, options);
     const checkHealth = async () => {
       while (patience < limit && (await waiting.sleep(patience))) {
         if (endpoint.leftAt > began) return connection.end(new Error("the member has failed a health check"));

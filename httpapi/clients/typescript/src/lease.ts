@@ -1,3 +1,4 @@
+import type { Closer } from "./closer.js";
 import { bestCause, type Cluster, messageOf, PATIENCE, type Request } from "./cluster.js";
 import { HoltError, OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
 import { Lifetime, Stopwatch } from "./lifetime.js";
@@ -32,11 +33,15 @@ export class Lease extends Lifetime {
   readonly cluster: Cluster;
   readonly owner: string;
   readonly timeout: number;
+  /** Ends when `close` is called. A loss closes nothing, because the session's work may still be running. */
+  readonly unclosed = new Lifetime();
+  readonly #closer: Closer;
   readonly #session: Opened;
   #renewed: Stopwatch;
   #renewalError: unknown;
 
-  static async open(cluster: Cluster, timeout: number, name: string | undefined, limits: Partial<Request>): Promise<Lease> {
+  static async open(closer: Closer, timeout: number, name: string | undefined, limits: Partial<Request>): Promise<Lease> {
+    const { cluster } = closer;
     const query = { timeout: `${Math.ceil(timeout)}ms`, name };
     const patience = Math.min(PATIENCE, Math.max(timeout / 6, TICK));
     for (const began = new Stopwatch(); ; ) {
@@ -45,7 +50,7 @@ export class Lease extends Lifetime {
         const { json, sent, http } = await cluster.call<Opened>(request);
         // A replayed response says nothing about when the session was opened.
         const fresh = !http.header("idempotent-replayed") && sent.elapsed <= json.timeout_ms / 3;
-        return new Lease(cluster, json, fresh ? sent : await renew(cluster, json, limits));
+        return new Lease(closer, json, fresh ? sent : await renew(cluster, json, limits));
       } catch (error) {
         limits.signal?.throwIfAborted();
         // An unused session expires by itself, and its key is as secret as its ID.
@@ -56,9 +61,10 @@ export class Lease extends Lifetime {
     }
   }
 
-  private constructor(cluster: Cluster, session: Opened, renewed: Stopwatch) {
+  private constructor(closer: Closer, session: Opened, renewed: Stopwatch) {
     super();
-    this.cluster = cluster;
+    this.cluster = closer.cluster;
+    this.#closer = closer;
     this.owner = session.owner;
     this.timeout = session.timeout_ms;
     this.#session = session;
@@ -140,11 +146,18 @@ export class Lease extends Lifetime {
     }
   };
 
-  /** Ends the session. If no member can be reached, the session expires by itself. */
+  /** Ends the session. If it is lost or no member can be reached, the servers are told in the background. */
   async close(): Promise<void> {
-    if (this.hasEnded()) return;
+    if (this.unclosed.hasEnded()) return;
+    this.unclosed.end();
+    const lost = this.hasEnded();
     this.end(new SessionExpired(`session ${this.owner} is closed`, { problem: { reason: "closed" } }));
-    const limits = { timeout: Math.min(this.cluster.timeout, this.timeout), patience: Math.min(PATIENCE, this.timeout / 6) };
-    await this.cluster.call({ method: "DELETE", route: `/v1/sessions/${this.#session.id}`, ...limits }).catch(() => undefined);
+    const request = {
+      method: "DELETE",
+      route: `/v1/sessions/${this.#session.id}`,
+      timeout: Math.min(this.cluster.timeout, this.timeout),
+      patience: Math.min(PATIENCE, this.timeout / 6),
+    };
+    if (lost || !(await this.#closer.attempt(request))) this.#closer.add(request);
   }
 }

@@ -16,6 +16,17 @@ export class Stopwatch {
   }
 }
 
+export interface Background {
+  /** The work must not keep the process alive. */
+  background?: boolean | undefined;
+}
+
+export function startTimer(action: () => void, ms: number, { background }: Background): ReturnType<typeof setTimeout> {
+  const timer = setTimeout(action, ms);
+  if (background && typeof timer === "object") timer.unref(); // A browser's timer is a number.
+  return timer;
+}
+
 /** One lifetime for each signal, so that any number of calls can share a signal without adding listeners to it. */
 const lifetimes = new WeakMap<AbortSignal, Lifetime>();
 
@@ -85,10 +96,10 @@ export class Lifetime {
   }
 
   /** Waits for the given time, or until the lifetime ends. Resolves to whether it still lasts. */
-  async sleep(ms: number): Promise<boolean> {
+  async sleep(ms: number, options: Background = {}): Promise<boolean> {
     const pause = new Lifetime(this);
     if (!pause.hasEnded()) {
-      const timer = setTimeout(() => pause.end(), Math.max(0, ms));
+      const timer = startTimer(() => pause.end(), Math.max(0, ms), options);
       await new Promise<void>((resolve) => pause.onEnd(resolve));
       clearTimeout(timer);
     }

@@ -12,6 +12,7 @@ import nodeTls, { type TLSSocket } from "node:tls";
 import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
 import { bearer } from "./credentials.js";
 import { splitEndpoints } from "./endpoints.js";
+import { startTimer } from "./lifetime.js";
 import { type HttpRequest, type HttpResponse, LookupPending, NotSent, type Platform } from "./platform.js";
 
 export * from "./index.js";
@@ -20,6 +21,8 @@ const CONNECT_TIMEOUT = 2000;
 const HANDSHAKE_TIMEOUT = 5000;
 /** How long a lookup may take before connections use the addresses that are already known. */
 const KNOWN_ADDRESS_DELAY = 500;
+/** The pause between connection attempts in the background, in which an otherwise idle process exits. */
+const BACKGROUND_GAP = 10;
 const POOL = { keepAlive: true, maxFreeSockets: 8, timeout: 60_000 };
 
 export interface ClientOptions extends WebOptions {
@@ -84,6 +87,9 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
       return send(url, request, pool);
     },
     discard: (origin, sent) => pools.get(origin)?.discard(sent),
+    async backgroundTurn() {
+      while (backgroundDials.size > 0) await Promise.all(backgroundDials);
+    },
     close() {
       for (const pool of pools.values()) pool.discard(Infinity);
     },
@@ -151,6 +157,10 @@ class Pool {
     }
   }
 
+  async awaitLookup(): Promise<void> {
+    await this.#resolving?.finished;
+  }
+
   /** Explains why a connection has not been established in time. */
   timeoutError(): Error {
     if (!this.#resolving || this.#addresses.length > 0) return new Error("the connection attempt timed out");
@@ -182,7 +192,22 @@ class Pool {
   }
 }
 
-function send(url: string, { method, headers, body, signal, last, detour }: HttpRequest, pool: Pool): Promise<HttpResponse> {
+/**
+ * The connection attempts that all clients make in the background. Node cannot exit during a lookup or a TCP handshake,
+ * even of an unreferenced socket, so new attempts wait for these. Overlapping ones could keep the process alive forever.
+ */
+const backgroundDials = new Set<Promise<unknown>>();
+
+function trackBackgroundDial(socket: Socket, pool: Pool): void {
+  const dial: Promise<unknown> = new Promise((resolve) => socket.once("connect", resolve).once("close", resolve))
+    .then(() => pool.awaitLookup())
+    .then(() => idleSleep(BACKGROUND_GAP))
+    .then(() => backgroundDials.delete(dial));
+  backgroundDials.add(dial);
+}
+
+function send(url: string, options: HttpRequest, pool: Pool): Promise<HttpResponse> {
+  const { method, headers, body, signal, last, detour, background } = options;
   return new Promise((resolve, reject) => {
     const secure = pool.tls !== undefined;
     const agent = detour ? pool.detour(detour) : pool.agent;
@@ -193,7 +218,7 @@ function send(url: string, { method, headers, body, signal, last, detour }: Http
     let socket: Socket | undefined;
     // After the event loop was blocked, timers run before the news that the connection has been established.
     const giveUp = () => setImmediate(() => connected || request.destroy(pool.timeoutError()));
-    let timer = setTimeout(giveUp, CONNECT_TIMEOUT);
+    let timer = startTimer(giveUp, CONNECT_TIMEOUT, options);
     const established = () => {
       connected = true;
       clearTimeout(timer);
@@ -203,14 +228,19 @@ function send(url: string, { method, headers, body, signal, last, detour }: Http
     signal.addEventListener("abort", abort);
     request.on("socket", (assigned) => {
       socket = assigned;
+      if (background) assigned.unref(); // The agent references the socket again when it reuses it.
       if (request.reusedSocket) return established();
+      if (background && assigned.connecting) trackBackgroundDial(assigned, pool);
       assigned.once(secure ? "secureConnect" : "connect", established);
       assigned.once("lookup", () => timer.refresh());
-      assigned.once("connect", () => pool.connected(agent, assigned));
+      assigned.once("connect", () => {
+        pool.connected(agent, assigned);
+        if (background) assigned.unref(); // Each address that is tried gets a new handle.
+      });
       if (!secure) return;
       assigned.once("connect", () => {
         clearTimeout(timer);
-        timer = setTimeout(giveUp, HANDSHAKE_TIMEOUT);
+        timer = startTimer(giveUp, HANDSHAKE_TIMEOUT, options);
       });
     });
     request.on("error", (error) => {

@@ -1,4 +1,6 @@
-export interface HttpRequest {
+import type { Background } from "./lifetime.js";
+
+export interface HttpRequest extends Background {
   method: string;
   headers: Record<string, string>;
   body?: Uint8Array | undefined;
@@ -31,6 +33,8 @@ export interface Platform {
   discard?(origin: string, sent: number): void;
   /** The most local reads in flight, and the most other calls, if the platform has fewer connections to an origin than the client would use. */
   maxCalls?(origin: string): number | undefined;
+  /** Resolves when a request in the background may be sent. */
+  backgroundTurn?(): Promise<void>;
   close?(): void;
 }
 

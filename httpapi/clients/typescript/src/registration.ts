@@ -16,7 +16,7 @@ export class Registration implements AsyncDisposable {
   readonly #options: AclOptions;
   readonly #lifetime: Lifetime;
   #lease: Lease;
-  #previousOwners: string[] = [];
+  #lostLeases: Lease[] = [];
 
   /** @internal */
   constructor(lease: Lease, lifetime: Lifetime, path: string, data: Uint8Array, options: AclOptions) {
@@ -47,7 +47,7 @@ export class Registration implements AsyncDisposable {
       if (old) {
         if (!old.ephemeralOwner) throw new NodeExists(`cannot register at ${this.path}, because that znode is not ephemeral`);
         // Only the first claim displaces another process. Otherwise, two with the same name would take turns.
-        if (!takeOver && !this.#previousOwners.includes(old.ephemeralOwner)) return;
+        if (!takeOver && !this.#lostLeases.some(({ owner }) => owner === old.ephemeralOwner)) return;
         transaction.delete(this.path, { ifMatch: old });
       }
       try {
@@ -65,7 +65,7 @@ export class Registration implements AsyncDisposable {
         if (this.#lease.hasEnded()) {
           const lost = this.#lease;
           this.#lease = await openLease();
-          this.#previousOwners = [...this.#previousOwners, lost.owner].slice(-REMEMBERED_SESSIONS);
+          this.#lostLeases = [...this.#lostLeases, lost].slice(-REMEMBERED_SESSIONS);
           this.#lifetime.check();
         }
         for await (const batch of follow(this.#lease.cluster, this.#lease, [this.path], { initial: true })) {
@@ -75,12 +75,13 @@ export class Registration implements AsyncDisposable {
         if (!this.#lifetime.hasEnded()) this.#lease.cluster.warn(`registering ${this.path} again: ${messageOf(error)}`);
       }
     } while (await this.#lifetime.sleep(MAX_BACKOFF));
-    await this.#lease.close();
+    await this.close();
   }
 
   /** Removes the znode. */
   close(): Promise<void> {
     this.#lifetime.end();
+    for (const lost of this.#lostLeases) void lost.close(); // The znode may still belong to one of them.
     return this.#lease.close();
   }
 

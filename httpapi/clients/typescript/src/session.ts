@@ -41,7 +41,10 @@ export class Session extends Znodes implements AsyncDisposable {
     return runLocked(await this.lock(path, options), work);
   }
 
-  /** Ends the session, which deletes its ephemeral znodes and releases its locks. */
+  /**
+   * Ends the session, which deletes its ephemeral znodes and releases its locks. Close a lost session too, once its work
+   * has stopped. Otherwise its locks outlast an outage by another timeout.
+   */
   close(): Promise<void> {
     return this.#lease.close();
   }

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, TypeVar, overload
 
+from ._closer import Closer
 from ._cluster import Cluster
 from ._credentials import Credentials
 from ._errors import Closed, HoltError, SessionExpired, Unavailable
@@ -27,6 +28,9 @@ from ._watch import Watch
 from ._znodes import Data, Slashes, Values, Znode, Znodes, to_bytes
 
 T = TypeVar("T")
+
+MAX_LOST_SESSIONS = 1000
+"""How many lost sessions a client remembers in order to close them with itself. Older ones are left to expire."""
 
 
 class Client(Znodes, Closing):
@@ -80,6 +84,7 @@ class Client(Znodes, Closing):
         self._mutex = PerProcess(threading.Lock)  # Guards _leases.
         self._leases: list[Lease] = []
         self._background = Lifetime()  # Ends before the sessions do, so that no registration opens a new one.
+        self._closers = PerProcess(functools.partial(Closer, self._cluster))
         self._hubs = PerProcess(functools.partial(Hub, self._cluster, self._background))
         self._workers = PerProcess(functools.partial(Worker, self.session, name))
 
@@ -93,9 +98,12 @@ class Client(Znodes, Closing):
     def session(self, timeout: float | None = None) -> Session:
         """Opens a session. The server adjusts the timeout to its limits."""
         self._background.check()
-        lease = Lease(self._cluster, self._lifetime, self._session_timeout if timeout is None else timeout, self._name)
+        timeout = self._session_timeout if timeout is None else timeout
+        lease = Lease(self._cluster, self._closers.get(), self._lifetime, timeout, self._name)
         with self._mutex.get():
-            self._leases = [other for other in self._leases if not other.ended.is_set()] + [lease]
+            lost = [other for other in self._leases if other.reason() and not other.closed]
+            forgotten = set(lost[:-MAX_LOST_SESSIONS])
+            self._leases = [other for other in self._leases if not other.closed and other not in forgotten] + [lease]
         if self._background.reason():
             lease.close()
         self._background.check()
@@ -312,6 +320,7 @@ class Client(Znodes, Closing):
         def close_sessions() -> None:
             for lease in leases:
                 lease.close()
+            self._closers.get().close()
 
         wind_down(close_sessions)
         self._lifetime.end(closed)

@@ -4,7 +4,9 @@ import contextlib
 import functools
 import math
 import os
+import threading
 
+from ._closer import Closer
 from ._cluster import PATIENCE, Cluster, Request, Response
 from ._errors import HoltError, OutcomeUnknown, SessionExpired, Unavailable, best_cause
 from ._lifetime import TICK, Lifetime, Stopwatch, log, spawn, wind_down
@@ -18,8 +20,10 @@ EXTRA_RENEWAL_SHARE = 1 / 16
 class Lease(Lifetime):
     """The lifetime of a session. It ends before the servers can expire the session."""
 
-    def __init__(self, cluster: Cluster, parent: Lifetime, timeout: float, name: str | None) -> None:
+    def __init__(self, cluster: Cluster, closer: Closer, parent: Lifetime, timeout: float, name: str | None) -> None:
         self.cluster = cluster
+        self._closer = closer
+        self._closed = threading.Lock()  # The first close takes it for good.
         self._process = os.getpid()
         self._renewal_error: HoltError | None = None
         began = Stopwatch()
@@ -85,7 +89,7 @@ class Lease(Lifetime):
             log.warning("%s", error)
 
     def _expire_in_time(self) -> None:
-        """Ends the lease at its deadline, even while the other thread is stuck in a name lookup."""
+        """Ends the lease at its deadline, even while the other thread is waiting for a connection."""
         interval = self.timeout * EXTRA_RENEWAL_SHARE
         extra = Stopwatch()
         copy = 0
@@ -127,11 +131,27 @@ class Lease(Lifetime):
             self._lose(SessionExpired(str(error), {**error.problem, "done": False}))
             raise
 
+    @property
+    def closed(self) -> bool:
+        """Whether `close` has been called. A loss closes nothing, because the session's work may still be running."""
+        return self._closed.locked()
+
     def close(self) -> None:
-        """Ends the session. If no member can be reached, the session expires by itself."""
-        if self.reason() or not self.end(SessionExpired(f"session {self.owner} is closed", {"reason": "closed"})):
+        """Ends the session. If it is lost or no member can be reached, the servers are told in the background."""
+        if self.inherited or not self._closed.acquire(blocking=False):
             return
-        timeout, patience = min(self.cluster.timeout, self.timeout), min(PATIENCE, self.timeout / 6)
-        request = Request("DELETE", f"/v1/sessions/{self._id}", timeout=timeout, patience=patience)
-        with contextlib.suppress(HoltError):
-            wind_down(lambda: self.cluster.call(request))
+        request = Request("DELETE", f"/v1/sessions/{self._id}")
+        request.timeout = min(self.cluster.timeout, self.timeout)
+        request.patience = min(PATIENCE, self.timeout / 6)
+        if self.reason() or not self.end(SessionExpired(f"session {self.owner} is closed", {"reason": "closed"})):
+            self._closer.add(request)
+        else:
+            wind_down(lambda: self._delete(request))
+
+    def _delete(self, request: Request) -> None:
+        answered = False
+        try:
+            answered = self._closer.attempt(request)
+        finally:
+            if not answered:
+                self._closer.add(request)

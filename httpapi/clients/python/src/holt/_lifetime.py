@@ -1,5 +1,6 @@
 """Deadlines, cancellation and background threads."""
 
+import atexit
 import copy
 import logging
 import os
@@ -7,6 +8,7 @@ import random
 import sys
 import threading
 import time
+import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Generic, TypeVar
@@ -20,7 +22,7 @@ TICK = 0.25
 MIN_BACKOFF = 0.05
 MAX_BACKOFF = 1.0
 EXIT_WAIT = 1.0
-"""How long a program that is being interrupted waits for one release."""
+"""How long a program that is being interrupted waits for one release, and one that exits for all pending releases."""
 
 
 class Stopwatch:
@@ -155,6 +157,24 @@ def spawn(name: str, target: Callable[[], None]) -> threading.Thread:
     thread = threading.Thread(target=target, name=f"holt {name}", daemon=True)
     thread.start()
     return thread
+
+
+_releases: weakref.WeakSet[threading.Thread] = weakref.WeakSet()
+
+
+def await_at_exit(thread: threading.Thread) -> None:
+    """Lets a thread delay the exit of the program by up to EXIT_WAIT, because it performs a requested release."""
+    _releases.add(thread)
+
+
+@atexit.register
+def _await_releases() -> None:
+    began = Stopwatch()
+    while (left := EXIT_WAIT - began.elapsed()) > 0:  # One release can start another.
+        running = [thread for thread in threading.enumerate() if thread in _releases]
+        if not running:
+            return
+        running[0].join(left)
 
 
 def wind_down(release: Callable[[], object]) -> None:

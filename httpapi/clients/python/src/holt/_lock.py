@@ -12,7 +12,18 @@ from typing import Any
 from ._cluster import Request
 from ._errors import BadArguments, HoltError, LockLost, LockTimeout, NoNode, OutcomeUnknown, SessionExpired, Unavailable
 from ._lease import Lease
-from ._lifetime import EXIT_WAIT, MAX_BACKOFF, MIN_BACKOFF, Cancellable, Lifetime, Stopwatch, log, spawn, wind_down
+from ._lifetime import (
+    EXIT_WAIT,
+    MAX_BACKOFF,
+    MIN_BACKOFF,
+    Cancellable,
+    Lifetime,
+    Stopwatch,
+    await_at_exit,
+    log,
+    spawn,
+    wind_down,
+)
 from ._watch import follow
 from ._znodes import Data, Transaction, acl_entries, to_bytes
 
@@ -102,7 +113,7 @@ class Lock:
         if self._owns_lease:
             self._lease.close()
         else:
-            spawn("unlock", self._remove_entry)
+            await_at_exit(spawn("unlock", self._remove_entry))
 
     def _remove_entry(self) -> None:
         """Removes the queue entry, however long that takes. It would block the lock for as long as the session."""
@@ -222,17 +233,21 @@ async def hold_async(acquire: Callable[[threading.Event], Lock]) -> AsyncIterato
         else:
             released.set_result(None)
 
-    spawn("async lock", hold)
+    def release() -> None:
+        await_at_exit(holder)
+        done.set()
+
+    holder = spawn("async lock", hold)
     try:
         lock = await asyncio.wrap_future(acquired)
         lock.check()
         yield lock
     except BaseException as error:
-        done.set()
+        release()
         if acquired.done():
             limit = None if isinstance(error, Exception) else EXIT_WAIT  # Ctrl-C cancels the task.
             with contextlib.suppress(HoltError, asyncio.TimeoutError):  # Do not hide the block's exception.
                 await asyncio.wait_for(asyncio.wrap_future(released), limit)
         raise
-    done.set()
+    release()
     await asyncio.wrap_future(released)

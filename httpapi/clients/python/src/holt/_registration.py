@@ -22,7 +22,7 @@ class Registration(Closing):
         self.path = path
         self._open_session, self._data, self._acl = open_session, data, acl
         self._session = open_session()
-        self._previous_owners: deque[str] = deque(maxlen=REMEMBERED_SESSIONS)
+        self._lost_sessions: deque[Session] = deque(maxlen=REMEMBERED_SESSIONS)
         self._lifetime = Lifetime(parent)
         try:
             self._claim(take_over=True)
@@ -39,7 +39,7 @@ class Registration(Closing):
                 if not old.ephemeral_owner:
                     raise NodeExists(f"cannot register at {self.path}, because that znode is not ephemeral")
                 # Only the first claim displaces another process. Otherwise, two with the same name would take turns.
-                if not take_over and old.ephemeral_owner not in self._previous_owners:
+                if not take_over and all(old.ephemeral_owner != lost.owner for lost in self._lost_sessions):
                     return
                 transaction.delete(self.path, if_match=old)
             try:
@@ -54,7 +54,7 @@ class Registration(Closing):
             try:
                 if not self._session.alive:
                     lost, self._session = self._session, self._open_session()
-                    self._previous_owners.append(lost.owner)
+                    self._lost_sessions.append(lost)
                     self._lifetime.check()
                 lease = self._session._lease
                 batches = follow(lease.cluster, lease, self.path, recursive=False, initial=True)
@@ -66,9 +66,13 @@ class Registration(Closing):
                 if not self._lifetime.reason():
                     log.warning("registering %r again: %s", self.path, error)
                 self._lifetime.ended.wait(MAX_BACKOFF)
-        self._session.close()
+        self._close_sessions()
+
+    def _close_sessions(self) -> None:
+        for session in [*self._lost_sessions, self._session]:  # The znode may still belong to a lost session.
+            session.close()
 
     def close(self) -> None:
         """Removes the znode."""
         self._lifetime.end(Closed("the registration is closed"))
-        self._session.close()
+        self._close_sessions()

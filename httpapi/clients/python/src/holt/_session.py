@@ -63,5 +63,8 @@ class Session(Znodes, Closing):
         )
 
     def close(self) -> None:
-        """Ends the session, which deletes its ephemeral znodes and releases its locks."""
+        """Ends the session, which deletes its ephemeral znodes and releases its locks.
+
+        Close a lost session too, once its work has stopped. Otherwise its locks outlast an outage by another timeout.
+        """
         self._lease.close()

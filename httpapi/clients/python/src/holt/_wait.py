@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from ._cluster import Cluster, Request
 from ._errors import HoltError, NoNode, Unavailable
-from ._lifetime import MAX_BACKOFF, Cancellable, Lifetime, Stopwatch, spawn
+from ._lifetime import MAX_BACKOFF, Cancellable, Lifetime, Stopwatch, await_at_exit, spawn
 from ._lock import MAX_BALANCED_WAIT, MAX_WAIT
 from ._znodes import Znode, parse_znode
 
@@ -70,8 +70,11 @@ def wait_for_znode(wait: Wait, path: str, absent: bool) -> Znode | None:
                 raise WaitTimeout(f"znode {path} was not {'deleted' if absent else 'created'} in time")
 
 
-def in_thread(call: Callable[[], T]) -> concurrent.futures.Future[T]:
-    """Runs a call in a thread of its own. Waits would use up the few threads of asyncio's default executor."""
+def in_thread(call: Callable[[], T], *, releases: bool = False) -> concurrent.futures.Future[T]:
+    """Runs a call in a thread of its own. Waits would use up the few threads of asyncio's default executor.
+
+    `releases` marks a call that gives something up, for which an exiting program waits briefly.
+    """
     future: concurrent.futures.Future[T] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
 
@@ -81,7 +84,9 @@ def in_thread(call: Callable[[], T]) -> concurrent.futures.Future[T]:
         except Exception as error:  # noqa: BLE001 (The task raises it.)
             future.set_exception(error)
 
-    spawn("async call", run)
+    thread = spawn("async call", run)
+    if releases:
+        await_at_exit(thread)
     return future
 
 
@@ -94,5 +99,5 @@ async def wait_async(wait: Callable[[threading.Event], T], discard: Callable[[T]
     except asyncio.CancelledError:
         cancel.set()
         if discard:
-            in_thread(lambda: discard(future.result()))
+            in_thread(lambda: discard(future.result()), releases=True)
         raise

@@ -1,0 +1,59 @@
+import type { Cluster, Request } from "./cluster.js";
+import { HoltError, Unavailable } from "./errors.js";
+import { Lifetime, MAX_BACKOFF } from "./lifetime.js";
+
+/** Further sessions are left to expire. */
+const MAX_PENDING_CLOSES = 10_000;
+const MAX_CONCURRENT_CLOSES = 8;
+/** How long a client that is being closed waits for the pending closes. */
+const EXIT_WAIT = 1000;
+
+/**
+ * Repeats the close of each session until a member responds to it or the client is closed. A new leader grants every
+ * session another timeout, so an abandoned one would block its locks long after an outage.
+ */
+export class Closer {
+  readonly #lifetime = new Lifetime();
+  readonly #waiting: Request[] = [];
+  readonly #running = new Set<Request>();
+
+  constructor(readonly cluster: Cluster) {}
+
+  /** Makes one call, and reports whether a member has accepted or rejected it. */
+  async attempt(request: Request): Promise<boolean> {
+    try {
+      await this.cluster.call(request);
+      return true;
+    } catch (error) {
+      return error instanceof HoltError && error.problem.code !== undefined && !(error instanceof Unavailable);
+    }
+  }
+
+  add(request: Request): void {
+    if (this.#lifetime.hasEnded() || this.#waiting.length >= MAX_PENDING_CLOSES) return;
+    this.#waiting.push(request);
+    if (this.#running.size < MAX_CONCURRENT_CLOSES) void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const lifetime = this.#lifetime;
+    for (let request = this.#waiting.shift(); request; request = this.#waiting.shift()) {
+      this.#running.add(request);
+      while (!(await this.attempt({ ...request, lifetime, unqueued: true, background: true }))) {
+        if (!(await lifetime.sleep(MAX_BACKOFF, { background: true }))) break;
+      }
+      this.#running.delete(request);
+    }
+  }
+
+  /** Ends the retries, and gives the pending closes a last chance of EXIT_WAIT in total. */
+  async close(): Promise<void> {
+    const requests = [...this.#running, ...this.#waiting.splice(0)];
+    this.#running.clear();
+    this.#lifetime.end();
+    const lifetime = new Lifetime();
+    const timer = setTimeout(() => lifetime.end(), EXIT_WAIT);
+    await Promise.all(requests.map((request) => this.attempt({ ...request, lifetime })));
+    clearTimeout(timer);
+  }
+}
