@@ -15,6 +15,12 @@ const LONG_QUERY = 24_000;
 const SHORT_STREAMS = 4;
 /** How long an open watch runs before it makes way for new paths. Frequent additions must not keep it from delivering. */
 const MIN_WATCH_TIME = 200;
+/**
+ * After a subtree has been shown, further changes collect for a millisecond for each this many znodes. Showing takes time
+ * in proportion to the size, so this limits its share of the CPU during a burst.
+ */
+const ZNODES_PER_PAUSE_MS = 200;
+const MAX_PAUSE = 1000;
 
 /** The part of the tree that a mirror follows. The mirror of a document records only the zxid of its last change. */
 export type Scope = "znode" | "subtree" | "document";
@@ -43,21 +49,24 @@ export class Mirror {
   position: Position = {};
   /** Ephemerals count toward the limit of a document, but leave without an event. */
   tooLarge = false;
+  /** The earliest time at which further changes of a subtree are shown. */
+  showAt = 0;
   #contents = new Map<string, Content>();
+  #changedAt = 0;
 
   constructor(
     readonly lifetime: Lifetime,
     readonly path: string,
     readonly scope: Scope,
     /** `changedAt` is the zxid of the change, or 0 if the contents have just been read anew. */
-    readonly show: (contents: Contents, changedAt: number) => Promise<void>,
+    readonly view: (contents: Contents, changedAt: number) => Promise<void>,
   ) {}
 
   /**
    * Applies the events of one transaction. If an event has no data, the one that superseded it follows. Until then,
    * the path keeps the data that it had, even if the transaction has replaced its znode.
    */
-  async apply(events: WatchEvent[]): Promise<void> {
+  apply(events: WatchEvent[]): void {
     const deleted = new Map<string, Content | undefined>();
     for (const { type, path, zxid, text, znodes } of events) {
       if (znodes) {
@@ -70,7 +79,14 @@ export class Mirror {
         if (content) this.#contents.set(path, content);
       }
     }
-    await this.show(this.#contents, events[0]?.znodes ? 0 : (events[0]?.zxid ?? 0));
+    this.#changedAt = events[0]?.znodes ? 0 : (events[0]?.zxid ?? 0);
+  }
+
+  /** Publishes the transactions that have been applied. */
+  async show(): Promise<void> {
+    await this.view(this.#contents, this.#changedAt);
+    const pause = Math.min(Math.floor(this.#contents.size / ZNODES_PER_PAUSE_MS), MAX_PAUSE);
+    if (this.#changedAt) this.showAt = performance.now() + pause;
   }
 
   /** Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid. */
@@ -98,7 +114,8 @@ export class Hub {
     const batches = follow(this.cluster, lifetime, [path], { ...watchOptions(scope), position, queued: true });
     const first = await batches.next();
     await batches.return();
-    await mirror.apply(first.value ?? []);
+    mirror.apply(first.value ?? []);
+    await mirror.show();
     mirror.lifetime.check();
     mirror.error = undefined;
     this.#add(mirror);
@@ -172,6 +189,8 @@ class Stream {
   readonly mirrors = new Map<string, Set<Mirror>>();
   /** These mirrors wait for the next watch. */
   readonly #added = new Set<Mirror>();
+  /** These mirrors have unpublished changes. */
+  readonly #unshown = new Set<Mirror>();
   #bytes = 0;
   #watch = new Lifetime();
   /** Whether the watch has been open for MIN_WATCH_TIME. */
@@ -205,6 +224,7 @@ class Stream {
   }
 
   remove(mirror: Mirror): void {
+    this.#unshown.delete(mirror);
     const mirrors = this.mirrors.get(mirror.path);
     if (!mirrors?.delete(mirror) || mirrors.size > 0) return;
     this.mirrors.delete(mirror.path);
@@ -237,7 +257,12 @@ class Stream {
 
   async #follow(paths: string[]): Promise<void> {
     const position = this.#oldestPosition();
-    const options = { ...watchOptions(this.scope), position, report: (error: unknown) => this.#report(error) };
+    const options = {
+      ...watchOptions(this.scope),
+      position,
+      report: (error: unknown) => this.#report(error),
+      publish: () => this.#publish(),
+    };
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       for await (const batch of follow(this.hub.cluster, this.#watch, paths, options)) {
@@ -254,6 +279,7 @@ class Stream {
       }
     } finally {
       clearTimeout(timer);
+      for (const mirror of this.#unshown) await this.#show(mirror);
       for (const mirror of this.allMirrors()) {
         const reached = position.zxid !== undefined && position.zxid >= (mirror.position.zxid ?? 0);
         if (reached && !this.#added.has(mirror)) mirror.position = position;
@@ -264,8 +290,27 @@ class Stream {
   async #deliver(path: string, events: WatchEvent[]): Promise<void> {
     for (const mirror of this.mirrors.get(path) ?? []) {
       if (this.#added.has(mirror) || events.every((event) => mirror.isPast(event))) continue;
-      await mirror.apply(events).catch((error: unknown) => this.hub.suspend(mirror, error));
+      mirror.apply(events);
+      // A parser sees every change, and a reset must be visible before it clears the error.
+      if (this.scope === "subtree" && events[0]?.type !== "reset") this.#unshown.add(mirror);
+      else await this.#show(mirror);
     }
+  }
+
+  /** Shows the changed subtrees whose pause is over, and returns the time until the next one is due. */
+  async #publish(): Promise<number> {
+    let delay = Infinity;
+    for (const mirror of this.#unshown) {
+      const left = mirror.showAt - performance.now();
+      if (left <= 0) await this.#show(mirror);
+      else delay = Math.min(delay, left);
+    }
+    return delay;
+  }
+
+  async #show(mirror: Mirror): Promise<void> {
+    this.#unshown.delete(mirror);
+    await mirror.show().catch((error: unknown) => this.hub.suspend(mirror, error));
   }
 
   /** Groups events by the watched path to which they belong. */

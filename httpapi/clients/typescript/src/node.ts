@@ -90,6 +90,7 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
     async backgroundTurn() {
       while (backgroundDials.size > 0) await Promise.all(backgroundDials);
     },
+    runTimers: () => timers.setImmediate(),
     close() {
       for (const pool of pools.values()) pool.discard(Infinity);
     },

@@ -35,6 +35,8 @@ export interface Platform {
   maxCalls?(origin: string): number | undefined;
   /** Resolves when a request in the background may be sent. */
   backgroundTurn?(): Promise<void>;
+  /** Lets the timers run that are due. */
+  runTimers?(): Promise<void>;
   close?(): void;
 }
 

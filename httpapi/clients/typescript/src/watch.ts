@@ -1,13 +1,15 @@
 import { checkPath, type Cluster, MAX_RESPONSE, PATIENCE, type Response } from "./cluster.js";
 import { type EncodedData, parseData, toText } from "./encoding.js";
 import { Closed, Unavailable } from "./errors.js";
-import { backoff, type Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
+import { backoff, Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
 import { type Abortable, type EncodedZnode, parseZnode, type Znode } from "./znodes.js";
 
 /** A member writes to an idle stream about every 15 s. Health checks are faster, but may reach another member. */
 const MAX_SILENCE = 20_000;
 /** Replaces MAX_SILENCE unless the member has named a leader. Without one, it may be cut off and see no changes. */
 const MAX_LEADERLESS_SILENCE = 5000;
+/** How long a stream may process a burst before it lets timers run, which renew the sessions. */
+const MAX_BUSY_TIME = 10;
 const LOST_DATA_ADVICE = "if the cluster was rebuilt, restore its backup; if its data was wiped on purpose, restart the client";
 
 /** A change to a znode. The type "reset" means that changes may have been missed, so the state must be reread. */
@@ -49,6 +51,11 @@ interface FollowOptions extends WatchOptions {
   queued?: boolean;
   /** Receives the reason whenever the watch may be missing changes, and undefined when it is known to be current. */
   report?: (error: Unavailable | undefined) => void;
+  /**
+   * Runs whenever all received events have been yielded. It resolves to the time after which it must run again, or to
+   * Infinity if it has nothing left to do.
+   */
+  publish?: () => Promise<number>;
 }
 
 const EVENT_TYPES: Record<string, WatchEvent["type"]> = {
@@ -92,7 +99,7 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
     let failure: string | undefined = `${response.endpoint.url} did not start the watch`;
     // A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
     let reset: { znodes: Znode[]; cause?: string } | undefined = options.initial && position.zxid === undefined ? { znodes: [] } : undefined;
-    for await (const [kind, message] of messages(cluster, response)) {
+    for await (const [kind, message] of messages(cluster, response, options)) {
       lifetime.check();
       if (kind === "reset") {
         reset = { znodes: [], ...(message.reason && { cause: message.reason }) };
@@ -122,6 +129,7 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
     }
     lifetime.check();
     cluster.endpoints.avoid(response.endpoint, response.sent);
+    await publishDuring(lifetime, options);
     if (failure) options.report?.(new Unavailable(failure));
     if (!started && began.elapsed >= cluster.timeout) throw new Unavailable(`no member started the watch of ${path} in time: ${failure}`);
     failures = connected.elapsed > MAX_BACKOFF ? 0 : failures + 1;
@@ -136,11 +144,29 @@ function parseEvents({ zxid, events = [] }: Message): WatchEvent[] {
   });
 }
 
+/** Publishes until nothing is left or the lifetime ends. */
+async function publishDuring(lifetime: Lifetime, { publish }: FollowOptions): Promise<void> {
+  if (!publish) return;
+  let delay = await publish();
+  while (delay < Infinity && (await lifetime.sleep(delay))) delay = await publish();
+}
+
 /** Yields the complete server-sent events of one connection, until it ends for any reason. */
-async function* messages(cluster: Cluster, { endpoint, http, connection }: Response<unknown>): AsyncGenerator<[string, Message]> {
+async function* messages(
+  cluster: Cluster,
+  { endpoint, http, connection }: Response<unknown>,
+  options: FollowOptions,
+): AsyncGenerator<[string, Message]> {
   const patience = Math.min(2 * PATIENCE, cluster.timeout / 3);
   let maxSilence = MAX_LEADERLESS_SILENCE;
-  const read = () => cluster.endpoints.monitor(http.read(), endpoint, connection, patience, maxSilence);
+  const read = async () => {
+    const waiting = new Lifetime();
+    const part = cluster.endpoints.monitor(http.read(), endpoint, connection, patience, maxSilence);
+    void part.catch(() => undefined).then(() => waiting.end());
+    await publishDuring(waiting, options);
+    return part;
+  };
+  let yieldedAt = performance.now();
   const decoder = new TextDecoder();
   let [unfinished, kind, data] = ["", "", ""];
   try {
@@ -156,6 +182,10 @@ async function* messages(cluster: Cluster, { endpoint, http, connection }: Respo
           const message = JSON.parse(data) as Message;
           if (kind === "open" || kind === "bookmark") maxSilence = message.leader ? MAX_SILENCE : MAX_LEADERLESS_SILENCE;
           yield [kind, message];
+          if (performance.now() - yieldedAt > MAX_BUSY_TIME) {
+            await cluster.platform.runTimers?.();
+            yieldedAt = performance.now();
+          }
         }
         [kind, data] = ["", ""];
       }

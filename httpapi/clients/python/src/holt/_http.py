@@ -34,6 +34,8 @@ class Connection:
         self._process = os.getpid()
         self.opened_at = self.used_at = time.monotonic()
         self.monitor: Monitor = lambda silence: None
+        # Runs before each wait for the socket, and returns the seconds after which it must run again.
+        self.before_wait: Callable[[], float] | None = None
 
     def request(self, method: str, target: str, headers: dict[str, str], body: bytes) -> http.client.HTTPResponse:
         headers = {"Host": self._host, "Content-Length": str(len(body)), **headers}
@@ -54,6 +56,7 @@ class Connection:
     def _when_ready(self, transfer: Callable[[Any], int], buffer: Any) -> int:
         if self._process != os.getpid():
             raise ConnectionError("the connection belongs to the parent process")
+        self._prepare_wait()
         began = time.monotonic()
         self.monitor(0)
         while True:
@@ -63,6 +66,11 @@ class Connection:
                 if error.errno is not None:  # The kernel has given up on the connection.
                     raise
             self.monitor(time.monotonic() - began)
+            self._prepare_wait()
+
+    def _prepare_wait(self) -> None:
+        if self.before_wait:
+            self._socket.settimeout(min(TICK, self.before_wait()))
 
     def is_open(self) -> bool:
         """Reports whether an idle connection can be reused. A write on a closed one would have an unknown outcome."""

@@ -144,12 +144,13 @@ def parsed_documents(
 
 
 def group_members(path: str) -> View[dict[str, bytes]]:
+    start = len(path.rstrip("/")) + 1
     published = None
 
     def view(contents: Contents) -> Iterator[dict[str, bytes]]:
         nonlocal published
-        paths = ((*child.rpartition("/"), data) for child, (data, _) in sorted(contents.items()))
-        current = {name: data for parent, _, name, data in paths if name and (parent or "/") == path}
+        names = ((child[start:], child) for child in sorted(contents))
+        current = {name: contents[child][0] for name, child in names if name and "/" not in name}
         if current != published:
             published = current
             yield dict(current)

@@ -1,8 +1,10 @@
 """Local copies of znodes, which share a few streams."""
 
 import contextlib
+import math
 import os
 import threading
+import time
 import urllib.parse
 from collections.abc import Callable
 from typing import Literal
@@ -23,6 +25,10 @@ SHORT_STREAMS = 4
 """How many streams with short URLs are filled before long ones are tried."""
 MIN_WATCH_TIME = 0.2
 """How long an open watch runs before it makes way for new paths. Frequent additions must not starve it."""
+ZNODES_PER_PAUSE_MS = 200
+"""After a subtree has been shown, further changes collect for a millisecond for each this many znodes. Showing takes
+time in proportion to the size, so this limits its share of the CPU during a burst."""
+MAX_PAUSE = 1.0
 
 Scope = Literal["znode", "subtree", "document"]
 """The part of the tree that a mirror follows. The mirror of a document records only the zxid of its last change."""
@@ -49,6 +55,7 @@ class Mirror:
         self.too_large = False  # Ephemerals count toward the limit of a document, but leave without an event.
         self.error: HoltError | None = None  # Why the copy may be out of date.
         self.position = Position()  # The state of the copy, not counting the watch that is running.
+        self.show_at = 0.0  # The earliest time at which further changes of a subtree are shown.
         self._hubs = hubs
         self._show = show
         self._contents = Contents()
@@ -70,6 +77,7 @@ class Mirror:
         )
         with contextlib.closing(batches):
             self.apply(next(batches))
+            self.show()
         self.error = None
         hub.add(self)
 
@@ -101,7 +109,12 @@ class Mirror:
                 self._contents[event.path] = (event.data, event.zxid)
             elif event.type == "created" and event.path in deleted:
                 self._contents[event.path] = deleted[event.path]
+
+    def show(self) -> None:
+        """Publishes the transactions that have been applied."""
         self._show(self._contents)
+        if self._contents.changed_at:
+            self.show_at = time.monotonic() + min(len(self._contents) // ZNODES_PER_PAUSE_MS / 1000, MAX_PAUSE)
 
     def is_past(self, event: Event) -> bool:
         """Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid."""
@@ -214,6 +227,7 @@ class _Stream:
         self._recursive = scope != "znode"
         self._capacity = capacity
         self._bytes = 0
+        self._unshown: set[Mirror] = set()  # These have unpublished changes. Only the stream's thread uses the set.
         self._watch = _WatchLifetime()
         self._error: HoltError | None = None
 
@@ -283,6 +297,7 @@ class _Stream:
             initial=True,
             position=position,
             report=self._report,
+            publish=self._publish,
         )
         try:
             for batch in batches:
@@ -294,6 +309,7 @@ class _Stream:
                 self._watch.opened = self._watch.opened or Stopwatch()
         finally:
             batches.close()
+            self._publish(force=True)
             with self._hub.mutex:
                 for mirror in set(self.all_mirrors()) - self._watch.added:
                     if position.zxid is not None and position.zxid >= (mirror.position.zxid or 0):
@@ -320,14 +336,35 @@ class _Stream:
         with self._hub.mutex:
             mirrors = self.mirrors.get(path, set()) - self._watch.added
         for mirror in mirrors:
-            try:
-                if not mirror.is_past(events[0]):
-                    mirror.apply(events)
-            except HoltError as error:
-                self._hub.suspend(mirror, error)
-            except SystemExit:  # A parser that calls sys.exit must not end the thread that other values share.
-                mirror.error = HoltError("the parser has ended the updates")
-                mirror.close()
+            if mirror.is_past(events[0]):
+                continue
+            mirror.apply(events)
+            if self._scope == "subtree" and events[0].type != "reset":
+                self._unshown.add(mirror)
+            else:  # A parser sees every change, and a reset must be visible before it clears the error.
+                self._show(mirror)
+
+    def _publish(self, force: bool = False) -> float:
+        """Shows the changed subtrees whose pause is over, and returns the time until the next one is due."""
+        delay = math.inf
+        for mirror in list(self._unshown):
+            left = mirror.show_at - time.monotonic()
+            if force or left <= 0:
+                self._show(mirror)
+            else:
+                delay = min(delay, left)
+        return delay
+
+    def _show(self, mirror: Mirror) -> None:
+        self._unshown.discard(mirror)
+        try:
+            if not mirror.lifetime.reason():
+                mirror.show()
+        except HoltError as error:
+            self._hub.suspend(mirror, error)
+        except SystemExit:  # A parser that calls sys.exit must not end the thread that other values share.
+            mirror.error = HoltError("the parser has ended the updates")
+            mirror.close()
 
     def _report(self, error: HoltError | None) -> None:
         self._error = error

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import math
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass, field
@@ -66,11 +67,14 @@ def follow(
     position: Position | None = None,
     timeout: float | None = None,
     report: Callable[[HoltError | None], None] = lambda error: None,
+    publish: Callable[[], float] | None = None,
 ) -> Generator[list[Event], None, None]:
     """Yields the events of each transaction. The first list, which may be empty, means that the watch has started.
 
     The watch starts after `position`, and advances it before each yield.
     `report` receives the reason whenever the watch may be missing changes, and None when it is known to be current.
+    `publish` runs whenever all received events have been yielded. It returns the seconds after which it must run again,
+    or infinity if it has nothing left to do.
     With `documents`, events and resets carry no data, and only signal that a document must be read again.
     """
     path = paths[0]
@@ -103,6 +107,7 @@ def follow(
         reset = initial and position.zxid is None
         cause = None
         znodes: list[Znode] = []
+        response.connection.before_wait = publish
         with contextlib.closing(response.connection):
             for kind, message in _messages(cluster, lifetime, response):
                 if kind == "reset":
@@ -141,6 +146,8 @@ def follow(
                 if kind in ("open", "bookmark"):
                     report(None if message.get("leader") else Unavailable("the member has no leader"))
         cluster.avoid(response.endpoint, response.sent)
+        while publish and (delay := publish()) < math.inf:
+            lifetime.sleep(delay)
         if failure:
             report(failure)
         if not started and began.elapsed() >= (timeout or cluster.timeout):
