@@ -274,7 +274,8 @@ export class Cluster {
       const { method, body, background, copy = 0 } = request;
       const detour = Math.floor(copy / this.endpoints.count);
       const { signal } = connection;
-      const http = await this.platform.send(url, { method, headers, body, signal, last, detour, background });
+      const waits = wait > 0 || request.stream === true;
+      const http = await this.platform.send(url, { method, headers, body, signal, last, detour, background, waits });
       const zxid = Number(http.header("holt-zxid"));
       const fromHolt = Number.isInteger(zxid); // A proxy's own response lacks this header.
       if (fromHolt) {

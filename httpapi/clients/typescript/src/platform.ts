@@ -1,4 +1,5 @@
 import type { Background } from "./lifetime.js";
+import { whileShown } from "./page.js";
 
 export interface HttpRequest extends Background {
   method: string;
@@ -7,6 +8,8 @@ export interface HttpRequest extends Background {
   signal: AbortSignal;
   /** Whether to close the connection after the response, if the platform can. */
   last?: boolean;
+  /** Marks a stream or a long poll, which occupies its connection and can be repeated at any time. */
+  waits?: boolean;
   /** Asks for a new connection, for which this many of the host's addresses are tried last, if the platform can. */
   detour?: number | undefined;
 }
@@ -61,7 +64,8 @@ export const webPlatform: Platform = {
   maxCalls: (origin) => (origin.startsWith("http:") ? MAX_HTTP1_CALLS : undefined),
   async send(url, request) {
     const body = request.body ? new Uint8Array(request.body) : null;
-    const response = await fetch(url, { ...request, body, redirect: "error", cache: "no-store" });
+    const signal = request.waits ? await whileShown(request.signal) : request.signal;
+    const response = await fetch(url, { ...request, body, signal, redirect: "error", cache: "no-store" });
     const reader = response.body?.getReader();
     return {
       status: response.status,

@@ -2,6 +2,7 @@ import { checkPath, type Cluster, MAX_RESPONSE, PATIENCE, type Response } from "
 import { type EncodedData, parseData, toText } from "./encoding.js";
 import { Closed, Unavailable } from "./errors.js";
 import { backoff, Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
+import { wasCachedSince } from "./page.js";
 import { type Abortable, type EncodedZnode, parseZnode, type Znode } from "./znodes.js";
 
 /** A member writes to an idle stream about every 15 s. Health checks are faster, but may reach another member. */
@@ -76,7 +77,7 @@ interface Message extends EncodedZnode {
 export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: string[], options: FollowOptions) {
   const [path = "/"] = paths;
   const query = { path: paths.map(checkPath), recursive: options.recursive, ...(!options.documents && { initial: options.initial, include: "data" }) };
-  const began = new Stopwatch();
+  let began = new Stopwatch();
   const position = options.position ?? { zxid: options.since };
   let started = false;
   let warned = false;
@@ -91,6 +92,10 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
       const request = { method: "GET", route: "/v1/watch", query, headers, lifetime, stream: true };
       response = await cluster.call({ ...request, unqueued: !options.queued, onRetry: options.report });
     } catch (error) {
+      if (error instanceof Unavailable && wasCachedSince(connected.startedAt)) {
+        await lifetime.sleep(backoff(0));
+        continue;
+      }
       if (!started || !(error instanceof Unavailable)) throw error;
       cluster.warn(`the watch of ${JSON.stringify(path)} cannot reach a member and keeps trying: ${error.message}`);
       if (!(await lifetime.sleep(MAX_BACKOFF))) lifetime.check();
@@ -131,6 +136,7 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, paths: strin
     cluster.endpoints.avoid(response.endpoint, response.sent);
     await publishDuring(lifetime, options);
     if (failure) options.report?.(new Unavailable(failure));
+    if (wasCachedSince(began.startedAt)) began = new Stopwatch();
     if (!started && began.elapsed >= cluster.timeout) throw new Unavailable(`no member started the watch of ${path} in time: ${failure}`);
     failures = connected.elapsed > MAX_BACKOFF ? 0 : failures + 1;
     await lifetime.sleep(backoff(failures));
