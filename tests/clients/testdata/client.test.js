@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import dns from "node:dns";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import http, { createServer } from "node:http";
@@ -572,4 +573,219 @@ test("values advance while others are added", async ({ client, path }) => {
   });
   await eventually(() => histories.every((history) => history.at(-1) === histories.length));
   for (const history of histories) assert.deepEqual(history, [...new Set(history)].sort((a, b) => a - b));
+});
+
+/** It outlasts the suite, so only a close can end such a session. */
+const LONG_SESSION = 600_000;
+const NO_LEADER = { status: 503, headers: { "Holt-Zxid": "0", "Retry-After": "3600" }, body: '{"code":"no_leader"}' };
+
+/** Returns a client with long sessions, whose calls fail at once while `outage.active` is set. */
+async function connectWithOutage({ connect, relay }) {
+  const outage = { active: false };
+  const endpoints = await relay((request) => (outage.active ? NO_LEADER : forward(request)));
+  return [connect({ endpoints, sessionTimeout: LONG_SESSION }), outage];
+}
+
+/** Makes the client give up the session of a lock or a job, while the member keeps it. */
+function lose(t, hold) {
+  const later = Date.now() + LONG_SESSION;
+  const jump = t.mock.method(Date, "now", () => later);
+  assert.equal(hold.held, false);
+  jump.mock.restore();
+}
+
+const awaitEntries = (client, path, count) => eventually(async () => (await client.children(path)).length === count);
+
+test("a close is repeated after an outage", async ({ client, path, ...tools }) => {
+  const [other, outage] = await connectWithOutage(tools);
+  const lock = await other.lock(path);
+  const registration = await other.register(`${path}/instance`);
+  outage.active = true;
+  await lock.release();
+  await registration.close();
+  await awaitEntries(client, path, 2);
+  outage.active = false;
+  await awaitEntries(client, path, 0);
+});
+
+test("a lost session is closed only on request", async ({ t, client, path, ...tools }) => {
+  const [other, outage] = await connectWithOutage(tools);
+  const lock = await other.lock(path);
+  lose(t, lock);
+  await assert.rejects(client.lock(path, { timeout: 500 }), holt.LockTimeout);
+  outage.active = true;
+  await assert.rejects(lock.release(), holt.LockLost);
+  await assert.rejects(client.lock(path, { timeout: 200 }), holt.LockTimeout);
+  outage.active = false;
+  await awaitEntries(client, path, 0);
+
+  lose(t, await other.lock(path));
+  await other.close();
+  await awaitEntries(client, path, 0);
+});
+
+test("a lost session is closed after its last job", async ({ t, client, path, ...tools }) => {
+  const [worker] = await connectWithOutage(tools);
+  for (const data of "ab") await client.enqueue(path, data);
+  const outlastAnotherJob = async () => {
+    await assert.rejects(worker.take(path, (job) => lose(t, job)), holt.ClaimLost);
+    await assert.rejects(client.take(path, () => {}, { timeout: 500 }), holt.WaitTimeout);
+  };
+  await assert.rejects(worker.take(path, outlastAnotherJob), holt.ClaimLost);
+  for (const data of "ab") assert.equal(await client.take(path, (job) => job.text, { timeout: 60_000 }), data);
+});
+
+test("a session that is lost after its last job is closed", async ({ t, client, path, ...tools }) => {
+  const [worker, outage] = await connectWithOutage(tools);
+  await client.enqueue(path, "sweep");
+  let returned;
+  const work = (job) => {
+    returned = job;
+    outage.active = true;
+  };
+  await assert.rejects(worker.take(path, work), holt.Unavailable);
+  lose(t, returned);
+  outage.active = false;
+  assert.equal(await client.take(path, (job) => job.text, { timeout: 60_000 }), "sweep");
+});
+
+test("pending closes do not prevent an exit", async ({ relay }) => {
+  const hang = () => new Promise(() => {});
+  const drop = () => undefined;
+  for (const fail of [hang, drop, () => NO_LEADER]) {
+    const address = await relay((request) => (request.method === "DELETE" ? fail() : forward(request)));
+    // The slow lookups of several clients overlap, and each of them keeps the process alive.
+    const script = `
+      import dns from "node:dns";
+      import { Client } from "holt-client";
+      let delay = 0;
+      dns.lookup = (host, options, done) => setTimeout(done, delay, null, [{ address: "127.0.0.1", family: 4 }]);
+      const sessions = [];
+      const endpoints = "${address.replace("127.0.0.1", "holt.test")}";
+      for (let i = 0; i < 20; i++) sessions.push(await new Client({ endpoints }).session());
+      const now = Date.now;
+      Date.now = () => now() + ${LONG_SESSION};
+      delay = 900;
+      for (const session of sessions) await session.close();
+      setTimeout(() => {}, 200);`;
+    await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script], { timeout: 60_000 });
+  }
+});
+
+test("a grant does not extend the lease", async ({ t, client, path }) => {
+  const advance = stopClocks(t);
+  const session = await client.session({ timeout: LONG_SESSION });
+  advance(LONG_SESSION / 4);
+  const lock = await session.lock(path);
+  advance((3 * LONG_SESSION) / 4);
+  assert.equal(lock.held, false);
+});
+
+/** Returns an endpoint for which every call needs a lookup. `beforeLookup` can delay the lookup or make it fail. */
+async function namedEndpoint({ t, relay }, beforeLookup) {
+  const address = await relay(async (request) => {
+    const response = await forward(request);
+    return response && { ...response, headers: { ...response.headers, connection: "close" } };
+  });
+  t.mock.method(dns, "lookup", (host, options, done) => {
+    beforeLookup().then(() => done(null, [{ address: "127.0.0.1", family: 4 }]), done);
+  });
+  return address.replace("127.0.0.1", "holt.test");
+}
+
+test("a slow lookup outlasts an attempt", async ({ path, connect, ...tools }) => {
+  const endpoint = await namedEndpoint(tools, () => sleep(2500));
+  assert.equal(await connect({ endpoints: [`a.${endpoint}`, `b.${endpoint}`] }).create(path), path);
+});
+
+test("a known address outlasts the name server but not the name", async ({ path, connect, ...tools }) => {
+  const failure = (code) => Object.assign(new Error(code), { code });
+  let lookUp = () => Promise.resolve();
+  const client = connect({ endpoints: await namedEndpoint(tools, () => lookUp()) });
+  await client.create(path);
+  lookUp = () => Promise.reject(failure("EAI_AGAIN"));
+  await client.get(path);
+  const pending = [];
+  lookUp = () => new Promise((_, reject) => pending.push(reject));
+  for (let i = 0; i < 3; i++) await client.get(path);
+  assert.equal(pending.length, 1);
+
+  const advance = stopClocks(tools.t);
+  lookUp = () => {
+    advance(60_000); // The call has no time for another attempt.
+    return Promise.reject(failure("ENOTFOUND"));
+  };
+  pending[0](failure("ENOTFOUND"));
+  await assert.rejects(client.get(path), /ENOTFOUND/);
+});
+
+const message = (kind, fields) => `event: ${kind}\ndata: ${JSON.stringify(fields)}\n\n`;
+const STATE = message("state", { path: "/g", data: "1", encoding: "utf8", stat: {} });
+const OPEN = message("open", { zxid: 1, leader: "a" });
+
+/** Returns a client that gets the given streams in turn, and for which no election has a leader. */
+async function connectToStreams({ connect, relay }, streams, onLeaderRead) {
+  const respond = (body) => body && { status: 200, headers: { "Holt-Zxid": "1" }, body };
+  const endpoints = await relay(({ url }) => {
+    if (!url.startsWith("/v1/locks")) return url.startsWith("/v1/watch") && respond(streams.shift());
+    onLeaderRead();
+    return respond('{"holders":[]}');
+  });
+  return connect({ endpoints });
+}
+
+/** Returns the streams of a live value that gets `length` transactions at once, which create the given paths. */
+function burstOf(length, pathsOf) {
+  const transactions = Array.from({ length }, (_, i) => {
+    const events = pathsOf(i).map((path) => ({ type: "NodeCreated", path, data: String(i + 2), encoding: "utf8" }));
+    return message("", { zxid: i + 2, events });
+  });
+  return [STATE + OPEN, OPEN + transactions.join("")];
+}
+
+test("an interrupted reset is reported only with its state", async (tools) => {
+  const reset = message("reset", { zxid: 1 });
+  const change = message("", { zxid: 2, events: [{ type: "NodeDeleted", path: "/g" }] });
+  for (const [resumed, expected] of [[OPEN, [1]], [reset + STATE + OPEN, [1, 1]]]) {
+    const client = await connectToStreams(tools, [STATE + OPEN + reset, resumed + change]);
+    const sizes = [];
+    for await (const event of await client.watch("/g", { initial: true })) {
+      if (event.type === "deleted") break;
+      sizes.push(event.znodes.length);
+    }
+    assert.deepEqual(sizes, expected);
+  }
+});
+
+test("a burst is published in few whole snapshots", async (tools) => {
+  const client = await connectToStreams(tools, burstOf(1000, (i) => [`/g/b${i}`, `/g/a${i}`]));
+  const snapshots = [];
+  for await (const value of await client.members("/g")) {
+    snapshots.push([value, value.size]);
+    if (value.size === 2000) break;
+  }
+  assert.ok(snapshots.length < 100, `1000 transactions caused ${snapshots.length} snapshots`);
+  for (const [value, size] of snapshots) {
+    assert.deepEqual([...value.keys()], Array.from({ length: size / 2 }, (_, i) => [`a${i}`, `b${i}`]).flat().sort());
+  }
+});
+
+test("a burst costs an observer few reads", async (tools) => {
+  let reads = 0;
+  const client = await connectToStreams(tools, burstOf(1000, (i) => [`/g/${i}`]), () => reads++);
+  const leader = await client.leader("/g");
+  await eventually(() => leader.error); // The stream has ended.
+  assert.ok(reads >= 2 && reads < 100, `1000 transactions caused ${reads} reads`);
+});
+
+test("a parser sees every change of a burst, and timers run meanwhile", async (tools) => {
+  const client = await connectToStreams(tools, burstOf(99, () => ["/g"]));
+  let parsed = 0;
+  let parsedBeforeTimer;
+  await client.live("/g", () => {
+    if (++parsed === 2) setTimeout(() => (parsedBeforeTimer = parsed));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2); // It blocks the event loop for 2 ms.
+  });
+  await eventually(() => parsed === 100);
+  assert.ok(parsedBeforeTimer < 50, `the timer ran after ${parsedBeforeTimer} of 100 changes`);
 });

@@ -13,6 +13,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -27,6 +28,7 @@ ENDPOINT = os.environ["HOLT_ENDPOINTS"]
 SECURE_ENDPOINT = os.environ["TEST_SECURE_ENDPOINT"]
 CERTS = pathlib.Path(os.environ["TEST_CERTS"])
 AS_ROOT = f"--endpoints {SECURE_ENDPOINT} --ca {CERTS}/ca.crt --user root --password-file {CERTS}/root.pw".split()
+LONG_SESSION = 600  # It outlasts the suite, so only a close can end such a session.
 
 faulthandler.dump_traceback_later(240, exit=True)
 
@@ -52,6 +54,17 @@ def forward(method, target, headers, body):
         connection.request(method, target, body, {name: value for name, value in headers.items() if name != "Host"})
         response = connection.getresponse()
         return response.status, dict(response.headers), response.read()
+
+
+def lose(hold):
+    """Makes the client give up the session of a lock or a job, while the member keeps it for LONG_SESSION."""
+    with mock.patch("time.time", return_value=time.time() + LONG_SESSION):
+        assert not hold.held
+
+
+def message(kind, **fields):
+    """Returns a server-sent event."""
+    return f"event: {kind}\ndata: {json.dumps(fields)}\n\n"
 
 
 class Case(unittest.TestCase):
@@ -93,6 +106,16 @@ class Case(unittest.TestCase):
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
         return f"127.0.0.1:{server.server_port}"
+
+    def connect_with_outage(self):
+        """Returns a client with long sessions, and an Event. While that is set, the client's calls fail at once."""
+        down = threading.Event()
+        refusal = (503, {"Holt-Zxid": "0", "Retry-After": "3600"}, b'{"code":"no_leader"}')
+        url = self.relay(lambda *request: refusal if down.is_set() else forward(*request))
+        return self.connect(url, session_timeout=LONG_SESSION), down
+
+    def await_entries(self, count):
+        eventually(lambda: len(self.client.children(self.path)) == count)
 
 
 class Znodes(Case):
@@ -300,6 +323,104 @@ class Resolver(Case):
         with mock.patch("socket.getaddrinfo", getaddrinfo):
             self.assertEqual(self.client.get("/").path, "/")
 
+    def connect_by_name(self, before_lookup):
+        """Returns a client whose every call needs a lookup, because the relay keeps no connection."""
+        resolve = socket.getaddrinfo
+
+        def getaddrinfo(host, *rest):
+            if host == "holt.test":
+                before_lookup()
+                host = "127.0.0.1"
+            return resolve(host, *rest)
+
+        patch = mock.patch("socket.getaddrinfo", getaddrinfo)
+        patch.start()
+        self.addCleanup(patch.stop)
+        return self.connect(self.relay(forward).replace("127.0.0.1", "holt.test"))
+
+    def test_slow_lookup_outlasts_an_attempt(self):
+        self.assertEqual(self.connect_by_name(lambda: time.sleep(2.5)).create(self.path), self.path)
+
+    def test_known_address_outlasts_the_name_server_but_not_the_name(self):
+        lookup = mock.Mock()
+        client = self.connect_by_name(lookup)
+        client.create(self.path)
+        lookup.side_effect = socket.gaierror(socket.EAI_AGAIN, "temporary failure")
+        client.get(self.path)
+        answered = threading.Event()
+        self.addCleanup(answered.set)
+
+        def deny_late():
+            answered.wait()
+            raise socket.gaierror(socket.EAI_NONAME, "no such host")
+
+        lookup.reset_mock()
+        lookup.side_effect = deny_late
+        for _ in range(3):
+            client.get(self.path)
+        self.assertEqual(lookup.call_count, 1)
+        answered.set()
+        with mock.patch("holt._cluster.backoff", return_value=3600):
+            self.assertRaisesRegex(holt.Unavailable, "no such host", eventually, lambda: not client.get(self.path))
+
+
+class Closing(Case):
+    def test_close_is_repeated_after_an_outage(self):
+        client, down = self.connect_with_outage()
+        lock = client.lock(self.path)
+        registration = client.register(self.path + "/instance")
+        down.set()
+        lock.release()
+        registration.close()
+        self.await_entries(2)
+        down.clear()
+        self.await_entries(0)
+
+    def test_lost_session_is_closed_only_on_request(self):
+        client, down = self.connect_with_outage()
+        lock = client.lock(self.path)
+        lose(lock)
+        self.assertRaises(holt.LockTimeout, self.client.lock, self.path, timeout=0.5)
+        down.set()
+        self.assertRaises(holt.LockLost, lock.release)
+        self.assertRaises(holt.LockTimeout, self.client.lock, self.path, timeout=0.2)
+        down.clear()
+        self.await_entries(0)
+
+    def test_closing_the_client_closes_lost_sessions_and_ends_the_retries(self):
+        for outage in (False, True):
+            client, down = self.connect_with_outage()
+            lose(client.lock(self.path))
+            client.session().close()
+            if outage:
+                down.set()
+            with mock.patch("holt._closer.EXIT_WAIT", 60):
+                client.close()
+            eventually(lambda: all(thread.name != "holt close" for thread in threading.enumerate()))
+            self.await_entries(int(outage))
+
+    def run_program(self, source, endpoint=ENDPOINT):
+        start = f"import asyncio, holt\nclient = holt.Client({endpoint!r}, session_timeout={LONG_SESSION})\n"
+        subprocess.run([sys.executable, "-c", f"{start}path = {self.path!r}\n{source}"], check=True, timeout=120)
+
+    def test_exit_removes_a_cancelled_waiter_but_not_a_holder(self):
+        self.run_program("""
+holt._lifetime.EXIT_WAIT = 60  # The machine may be busy.
+client.lock(path, "holder")
+async def main():
+    waiter = asyncio.create_task(client.lock_async(path).__aenter__())
+    while len(client.children(path)) < 2:
+        await asyncio.sleep(0.01)
+    waiter.cancel()
+asyncio.run(main())
+""")
+        entries = [self.client.get(f"{self.path}/{name}").text for name in self.client.children(self.path)]
+        self.assertEqual(entries, ["holder"])
+
+    def test_pending_close_does_not_prevent_an_exit(self):
+        url = self.relay(lambda method, *rest: (404, {}, b"") if method == "DELETE" else forward(method, *rest))
+        self.run_program("client.session().close()", url)
+
 
 class Sessions(Case):
     def test_closing_the_client_ends_everything(self):
@@ -421,9 +542,6 @@ class Locks(Case):
         with self.client.elect(self.path, "secret", acl="world:anyone:a"):
             self.assertRaises(holt.NoAuth, self.client.leader, self.path)
 
-    def await_entries(self, count):
-        eventually(lambda: len(self.client.children(self.path)) == count)
-
     def test_cancelled_wait_leaves_the_queue(self):
         with self.client.lock(self.path), ThreadPoolExecutor() as pool:
             for owner in (self.client, self.client.session()):
@@ -452,6 +570,16 @@ class Locks(Case):
 
         self.client.create(self.path)
         asyncio.run(main())
+
+    def test_grant_does_not_extend_the_lease(self):
+        real = time.time
+        skew = 0
+        with mock.patch("time.time", lambda: real() + skew):
+            session = self.client.session(LONG_SESSION)
+            skew = LONG_SESSION / 4
+            lock = session.lock(self.path)
+            skew = LONG_SESSION
+            self.assertFalse(lock.held)
 
     def test_modes(self):
         with self.client.lock(self.path) as first:
@@ -526,6 +654,62 @@ class Watches(Case):
         streams.append(state % ("new", stat) + 'event: novel\ndata: {}\n\nevent: open\ndata: {"zxid":2}\n\n')
         url = self.relay(lambda *_: (200, {"Holt-Zxid": "1"}, streams.pop(0).encode()) if streams else None)
         self.assertEqual(self.connect(url).members("/g").value, {"new": b""})
+
+    def connect_to_streams(self, *streams):
+        """Returns a client that gets the given streams in turn, and for which no election has a leader."""
+        remaining = list(streams)
+        self.leader_reads = 0
+
+        def respond(method, target, *rest):
+            if target.startswith("/v1/locks"):
+                self.leader_reads += 1
+                return 200, {"Holt-Zxid": "1"}, b'{"holders":[]}'
+            if target.startswith("/v1/watch") and remaining:
+                return 200, {"Holt-Zxid": "1"}, remaining.pop(0).encode()
+            return None
+
+        return self.connect(self.relay(respond))
+
+    def test_interrupted_reset_is_reported_only_with_its_state(self):
+        state = message("state", path="/g", data="", encoding="utf8", stat=vars(self.client.put(self.path, "")))
+        opened = message("open", zxid=1, leader="a")
+        reset = message("reset", zxid=1)
+        change = message("", zxid=2, events=[{"type": "NodeDeleted", "path": "/g"}])
+        for resumed, resets in [(opened, 1), (reset + state + opened, 2)]:
+            watch = self.connect_to_streams(state + opened + reset, resumed + change).watch("/g", initial=True)
+            events = [next(watch) for _ in range(resets + 1)]
+            self.assertEqual([(e.type, len(e.znodes)) for e in events], [("reset", 1)] * resets + [("deleted", 0)])
+            watch.close()
+
+    def connect_to_burst(self, transactions):
+        """Returns a client whose shared stream gets all transactions at once. Each is a list of paths to create."""
+        burst = opened = message("open", zxid=1, leader="a")
+        for zxid, paths in enumerate(transactions, 2):
+            events = [{"type": "NodeCreated", "path": path, "data": str(zxid), "encoding": "utf8"} for path in paths]
+            burst += message("", zxid=zxid, events=events)
+        state = message("state", path="/g", data="1", encoding="utf8", stat=vars(self.client.exists("/")))
+        return self.connect_to_streams(state + opened, burst)
+
+    def test_burst_is_published_in_few_whole_snapshots(self):
+        group = self.connect_to_burst([f"/g/b{i}", f"/g/a{i}"] for i in range(1000)).members("/g")
+        snapshots = []
+        for value in group:
+            snapshots.append((value, len(value)))
+            if len(value) == 2000:
+                break
+        self.assertLess(group._revision, 100)
+        for value, size in snapshots:
+            self.assertEqual(list(value), sorted(f"{kind}{i}" for kind in "ab" for i in range(size // 2)))
+
+    def test_burst_costs_an_observer_few_reads(self):
+        leader = self.connect_to_burst([f"/g/{i}"] for i in range(1000)).leader("/g")
+        eventually(lambda: leader.error)  # The stream has ended.
+        self.assertIn(self.leader_reads, range(2, 100))
+
+    def test_parser_sees_every_change_of_a_burst(self):
+        parsed = []
+        self.connect_to_burst([["/g"]] * 99).live("/g", lambda data: parsed.append(int(data)))
+        eventually(lambda: parsed == list(range(1, 101)))
 
     def test_live_value_keeps_the_last_good_state(self):
         self.assertRaises(holt.NoNode, self.client.live, self.path, json.loads)

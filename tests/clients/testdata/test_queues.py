@@ -8,7 +8,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import holt
-from test_client import Case, eventually, forward, run_holt
+from test_client import Case, eventually, forward, lose, run_holt
 
 
 class Queues(Case):
@@ -59,6 +59,28 @@ class Queues(Case):
             refused.clear()
             eventually(lambda: len(refused) >= 2)  # The background has been refused too.
             refusing.clear()
+        eventually(lambda: self.status()["ready"] == 1)
+
+    def test_lost_session_is_closed_after_its_last_job(self):
+        client, _ = self.connect_with_outage()
+        for data in "ab":
+            self.client.enqueue(self.path, data)
+        first = client.take(self.path)
+        last = client.take(self.path)
+        lose(first)
+        self.assertRaises(holt.ClaimLost, first.__enter__)
+        self.assertRaises(holt.WaitTimeout, self.client.take, self.path, timeout=0.5)
+        self.assertRaises(holt.ClaimLost, last.finish)
+        eventually(lambda: self.status()["ready"] == 2)
+
+    def test_session_that_is_lost_after_its_last_job_is_closed(self):
+        client, down = self.connect_with_outage()
+        self.client.enqueue(self.path, "sweep")
+        job = client.take(self.path)
+        down.set()
+        job.release()
+        lose(job)
+        down.clear()
         eventually(lambda: self.status()["ready"] == 1)
 
     def test_a_rejected_result_delays_the_item(self):
