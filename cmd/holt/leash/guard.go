@@ -4,6 +4,7 @@ package leash
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -32,6 +34,16 @@ const (
 	idleInterval = time.Second
 	// startupTime is how long after its start a service may still be about to install its signal handlers.
 	startupTime = 5 * time.Second
+
+	// backgroundTime is how long the background work of a finished command may take.
+	backgroundTime = 5 * time.Second
+	// reactionTime is how long after a request to stop the exit of the command is attributed to that request.
+	reactionTime = 5 * time.Second
+	// relayTime is how long a program such as sudo gets to pass SIGTERM on to a process that the guardian may not signal.
+	// It must be less than minKillMargin.
+	relayTime = 100 * time.Millisecond
+	// warningWait is how long a guardian that has finished waits for a full standard error.
+	warningWait = time.Second
 )
 
 // settings configure a guardian.
@@ -42,16 +54,22 @@ type settings struct {
 	sharedGroup bool          // whether the command stays in the holder's process group
 	keepOrphans bool
 	jobControl  bool // whether the holder resumes a command that the terminal has stopped
+
+	awaitBackground bool
+	displaced       displaced
 }
 
+// String encodes the settings. New fields go last, where the guardian of an older release ignores them.
 func (s settings) String() string {
-	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans, " ", s.jobControl)
+	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans, " ", s.jobControl,
+		" ", s.awaitBackground, " ", s.displaced.byControl, " ", s.displaced.byStatus)
 }
 
 // parseSettings is the inverse of String. Only the first field is required.
 func parseSettings(text string) (s settings, err error) {
 	var length, grace string
-	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans, &s.jobControl)
+	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans, &s.jobControl,
+		&s.awaitBackground, &s.displaced.byControl, &s.displaced.byStatus)
 	s.grace, _ = time.ParseDuration(grace)
 	if s.length, err = time.ParseDuration(length); s.length > 0 {
 		s.grace = s.length / termDivisor
@@ -62,10 +80,11 @@ func parseSettings(text string) (s settings, err error) {
 // guardian is the state of the process between the holder and the command.
 type guardian struct {
 	settings
-	status    *os.File // the pipe to the holder
-	pid       int      // the command's process ID
-	group     int      // the command's process group
-	startedAt time.Time
+	status     *os.File // the pipe to the holder
+	pid        int      // the command's process ID
+	group      int      // the command's process group
+	startedAt  time.Time
+	background backgroundWork
 
 	leaseEnd     time.Time      // the lease is certain to last until then
 	holderGone   bool           // whether the holder has exited or asked for the command to be stopped
@@ -73,6 +92,15 @@ type guardian struct {
 	notification syscall.Signal // a signal from Process.Notify that has not been delivered yet, or 0
 	exited       bool           // whether the command itself has exited
 	result       Result
+
+	interruptedAt time.Time // when a signal last asked the command to stop, or zero
+	backgroundEnd time.Time // when the wait for background work ends; zero if there is no such wait
+	relayEnd      time.Time // when relayTime ends; zero unless the guardian is waiting for SIGTERM to be passed on
+	lost          bool      // whether "lost" has been sent
+	unstoppable   bool      // whether "unstoppable" has been sent
+
+	warned   map[string]bool // the formats of the warnings so far
+	warnings sync.WaitGroup  // the warnings that are being written
 }
 
 // init runs the guardian before the rest of the program is initialized. The guardian starts while the holder's lock is
@@ -103,10 +131,20 @@ func Guard(args []string) error {
 		discarded = append(discarded, syscall.SIGHUP)
 	}
 	signal.Notify(make(chan os.Signal, 1), discarded...)
-	control, status := os.NewFile(3, "control"), os.NewFile(4, "status")
-	syscall.CloseOnExec(3)
-	syscall.CloseOnExec(4)
-	g := &guardian{settings: s, status: status, startedAt: time.Now(), leaseEnd: time.Now().Add(s.length)}
+	control, controlErr := takePipe(controlFD, s.displaced.byControl)
+	status, statusErr := takePipe(statusFD, s.displaced.byStatus)
+	g := &guardian{
+		settings:   s,
+		status:     status,
+		startedAt:  time.Now(),
+		background: newBackgroundWork(),
+		leaseEnd:   time.Now().Add(s.length),
+		warned:     map[string]bool{},
+	}
+	if err := cmp.Or(controlErr, statusErr); err != nil {
+		g.send("failed 125 cannot pass the file descriptors on to the command: %s", err)
+		return nil
+	}
 	becomeGuardian()
 	if err := g.start(args); err != nil {
 		code := 126
@@ -119,10 +157,40 @@ func Guard(args []string) error {
 	g.send("started %d", g.pid)
 	g.supervise(readLines(control), reapChildren())
 	g.send("ended %d", g.result.Status)
+	g.awaitWarnings()
 	return nil
 }
 
 func (g *guardian) send(format string, args ...any) { fmt.Fprintf(g.status, format+"\n", args...) }
+
+// warn writes a warning to standard error, at most once for each format. Nothing may keep the guardian from stopping the
+// command, so it writes in the background in case the pipe is full, and bypasses os.Stderr, which kills the process if
+// the pipe is broken.
+func (g *guardian) warn(format string, args ...any) {
+	if g.warned[format] {
+		return
+	}
+	g.warned[format] = true
+	signal.Ignore(syscall.SIGTTOU) // After "stty tostop", the terminal would suspend the guardian.
+	line := "holt: " + fmt.Sprintf(format, args...) + "\n"
+	g.warnings.Go(func() { _, _ = syscall.Write(syscall.Stderr, []byte(line)) })
+}
+
+// awaitWarnings waits until the warnings have been written, but no longer than warningWait.
+func (g *guardian) awaitWarnings() {
+	if len(g.warned) == 0 {
+		return
+	}
+	written := make(chan struct{})
+	go func() {
+		g.warnings.Wait()
+		close(written)
+	}()
+	select {
+	case <-written:
+	case <-time.After(warningWait):
+	}
+}
 
 func (g *guardian) start(args []string) error {
 	cmd := exec.Command(args[0], args[1:]...)
@@ -186,7 +254,7 @@ func (g *guardian) supervise(messages <-chan string, children <-chan childEvent)
 			switch {
 			case !ok:
 				messages, g.holderGone = nil, true
-			case line == "detach 0":
+			case line == "detach 0" && g.terminatedAt.IsZero():
 				return
 			default:
 				g.handleMessage(line)
@@ -216,12 +284,40 @@ func (g *guardian) handleMessage(line string) {
 	case word == "left":
 		g.leaseEnd = time.Now().Add(time.Duration(n) * time.Millisecond)
 	case word == "signal":
-		g.signalGroup(syscall.Signal(n))
-		if g.jobControl {
-			g.signalGroup(syscall.SIGCONT) // A process that waits for the terminal cannot act on the signal.
-		}
+		g.noteSignal(syscall.Signal(n))
+		g.forward(syscall.Signal(n))
+	case word == "signalled":
+		g.noteSignal(syscall.Signal(n))
 	case word == "notify":
 		g.notification = syscall.Signal(n)
+	}
+}
+
+// noteSignal records that the holder has received a signal for the command. It ends the wait for background work.
+func (g *guardian) noteSignal(sig syscall.Signal) {
+	g.backgroundEnd = time.Time{}
+	if sig != syscall.SIGHUP { // SIGHUP may be a request to reload.
+		g.interruptedAt = time.Now()
+	}
+}
+
+// forward passes a signal on to the command.
+func (g *guardian) forward(sig syscall.Signal) {
+	if g.exited && g.awaitBackground {
+		return // The remaining processes are either kept, or named and stopped by stopIfDue.
+	}
+	if !g.exited && isForbidden(g.pid) {
+		g.warnOfForbidden()
+	}
+	// A server tells its own workers about SIGTERM and SIGHUP, but a shell does not. Parents such as make and npm expect
+	// the keyboard's signals to reach the whole group.
+	if (sig == syscall.SIGTERM || sig == syscall.SIGHUP) && !g.exited && !mayBeShell(g.pid) {
+		_ = syscall.Kill(g.pid, sig)
+	} else {
+		g.signalGroup(sig)
+	}
+	if g.jobControl {
+		g.signalGroup(syscall.SIGCONT) // A process that waits for the terminal cannot act on the signal.
 	}
 }
 
@@ -229,18 +325,36 @@ func (g *guardian) handleCommandEvent(status syscall.WaitStatus) {
 	switch {
 	case g.exited: // an orphan has been given the same process ID
 	case status.Exited() || status.Signaled(): // On macOS, Stopped is false after SIGSTOP.
-		g.exited, g.result = true, resultOf(status)
-		g.send("exited %d %d", g.result.Status, int(g.result.Signal))
-		if g.keepOrphans && g.hasProcesses() {
-			g.send("orphans")
-		}
+		g.handleExit(resultOf(status))
 	case g.jobControl && status.Stopped() && status.StopSignal() != syscall.SIGSTOP:
 		g.send("stopped %d", int(status.StopSignal()))
 	case status.StopSignal() == syscall.SIGTSTP && !g.sharedGroup && g.length > 0:
 		// No shell knows this process group, so nothing else would resume it.
-		fmt.Fprintln(os.Stderr, "holt: the command cannot be suspended while it holds a lease")
+		g.warn("the command cannot be suspended while it holds a lease")
 		g.signalGroup(syscall.SIGCONT)
 	}
+}
+
+// handleExit reports the exit of the command, and decides how to treat the processes that it left behind.
+func (g *guardian) handleExit(r Result) {
+	g.exited = true
+	g.result = r
+	g.send("exited %d %d", r.Status, int(r.Signal))
+	if g.awaitBackground && (r.Status != 0 || g.lost) {
+		g.keepOrphans = false
+	}
+	switch {
+	case !g.hasProcesses():
+	case g.keepOrphans:
+		g.send("orphans")
+	case g.awaitBackground && !g.lost && !g.endedBySignal():
+		g.backgroundEnd = time.Now().Add(backgroundTime)
+	}
+}
+
+// endedBySignal reports whether the command has died from a signal, or has just been asked to stop by one.
+func (g *guardian) endedBySignal() bool {
+	return g.result.Signal != 0 || time.Since(g.interruptedAt) < reactionTime
 }
 
 func resultOf(status syscall.WaitStatus) Result {
@@ -259,20 +373,28 @@ func (g *guardian) leaseAbove(margin time.Duration) time.Duration {
 	return min(time.Until(g.leaseEnd), g.leaseEnd.Round(0).Sub(time.Now().Round(0))) - margin
 }
 
+// killMargin returns the time that is left of the lease when SIGKILL is due.
+func (g *guardian) killMargin() time.Duration { return max(g.length/killDivisor, minKillMargin) }
+
 // untilNextSignal returns the time until SIGTERM is due or, if that has been sent, until SIGKILL is due.
 func (g *guardian) untilNextSignal() time.Duration {
 	switch {
 	case !g.terminatedAt.IsZero():
-		return min(g.grace-time.Since(g.terminatedAt), g.leaseAbove(max(g.length/killDivisor, minKillMargin)))
-	case g.holderGone, g.exited && !g.keepOrphans:
+		return min(g.grace-time.Since(g.terminatedAt), g.leaseAbove(g.killMargin()))
+	case g.holderGone:
 		return 0
+	case g.exited && !g.keepOrphans:
+		return min(time.Until(g.backgroundEnd), g.leaseAbove(g.grace))
 	}
 	return g.leaseAbove(g.grace)
 }
 
 func (g *guardian) sleepTime() time.Duration {
-	if g.notification != 0 || g.exited && !tracksDescendants {
+	switch {
+	case g.notification != 0, g.exited && !tracksDescendants, !g.backgroundEnd.IsZero(), !g.relayEnd.IsZero():
 		return pollInterval
+	case g.unstoppable && time.Since(g.terminatedAt) > g.grace+idleInterval:
+		return idleInterval // The wait may last for hours, and each round of SIGKILL reads the list of all processes.
 	}
 	return min(max(g.untilNextSignal(), pollInterval), idleInterval)
 }
@@ -280,14 +402,76 @@ func (g *guardian) sleepTime() time.Duration {
 // stopIfDue sends SIGTERM and SIGKILL when they are due. SIGKILL is repeated, which catches processes that were forked
 // in the meantime.
 func (g *guardian) stopIfDue() {
-	if g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 {
-		g.terminatedAt = time.Now()
-		if !g.exited {
-			g.send("lost")
-		}
-		g.signalAll(syscall.SIGTERM, syscall.SIGCONT)
+	if !g.backgroundEnd.IsZero() && g.background.onlyDaemonsRemain() {
+		g.backgroundEnd = time.Time{}
 	}
-	if !g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 {
-		g.signalAll(syscall.SIGKILL)
+	if g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 {
+		g.terminate()
+	}
+	if g.terminatedAt.IsZero() || time.Now().Before(g.relayEnd) {
+		return
+	}
+	if g.untilNextSignal() <= 0 {
+		g.kill()
+	} else if !g.relayEnd.IsZero() {
+		g.warnOfForbidden()
+	}
+	g.relayEnd = time.Time{}
+}
+
+// terminate sends SIGTERM to all supervised processes, which begins the grace period.
+func (g *guardian) terminate() {
+	g.terminatedAt = time.Now()
+	g.backgroundEnd = time.Time{}
+	if !g.exited {
+		g.reportLost()
+	}
+	reached, forbidden := g.signalAll(syscall.SIGTERM, syscall.SIGCONT)
+	if forbidden != "" {
+		g.relayEnd = g.terminatedAt.Add(relayTime)
+	}
+	if !g.exited || !g.awaitBackground || reached == "" {
+		return
+	}
+	var explanation string
+	switch {
+	case g.holderGone || g.leaseAbove(g.grace) <= 0:
+		explanation = "; holt was killed, or its lease was lost or about to expire"
+	case g.result.Status == 0 && !g.endedBySignal():
+		explanation = "; make the command wait for its work, or use --keep-background with lock or once"
+	}
+	g.warn("stopping what the command left running: %s%s", reached, explanation)
+}
+
+// kill sends SIGKILL to all supervised processes, and reports those that it may not signal.
+func (g *guardian) kill() {
+	if _, forbidden := g.signalAll(syscall.SIGKILL); forbidden == "" {
+		return
+	}
+	if !g.unstoppable {
+		g.unstoppable = true
+		g.send("unstoppable")
+		g.warnOfForbidden()
+	}
+	if g.leaseAbove(g.killMargin()) <= 0 {
+		g.reportLost()
 	}
 }
+
+func (g *guardian) reportLost() {
+	if !g.lost {
+		g.lost = true
+		g.send("lost")
+	}
+}
+
+// warnOfForbidden names the supervised processes that the guardian may not signal, if there are any.
+func (g *guardian) warnOfForbidden() {
+	if _, forbidden := g.signalAll(); forbidden != "" {
+		g.warn("not permitted to stop %s, so waiting instead; run holt as the same user, as in 'sudo holt ...'", forbidden)
+	}
+}
+
+// isForbidden reports whether the guardian lacks the permission to signal a process. The results of real signals do not
+// show that: a signal to a group succeeds if it reaches any member, and SIGCONT is always permitted within a session.
+func isForbidden(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.EPERM) }

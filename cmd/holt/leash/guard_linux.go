@@ -21,6 +21,9 @@ const tracksDescendants = true
 // maxKillRounds bounds how often killByEnvironment looks for processes that were forked in the meantime.
 const maxKillRounds = 50
 
+// maxNamedProcesses is the number of processes that a warning names.
+const maxNamedProcesses = 10
+
 // becomeGuardian makes this process adopt its orphaned descendants. It also renames the process, so that it survives
 // "killall -9 holt" and can stop the command.
 func becomeGuardian() {
@@ -51,10 +54,11 @@ func (g *guardian) signalGroup(sig syscall.Signal) {
 	}
 }
 
-// signalAll sends each signal once to every supervised process.
-func (g *guardian) signalAll(signals ...syscall.Signal) {
+// signalAll sends each signal once to every supervised process. It describes the running processes that it may signal
+// and those that it may not; a description is empty if there are none.
+func (g *guardian) signalAll(signals ...syscall.Signal) (reached, forbidden string) {
 	if !g.hasProcesses() {
-		return
+		return "", ""
 	}
 	wholeGroup := !g.sharedGroup && !g.exited // after the command has exited, the group's ID may be reused
 	all := readProcessTree().descendants(os.Getpid())
@@ -68,6 +72,62 @@ func (g *guardian) signalAll(signals ...syscall.Signal) {
 			}
 		}
 	}
+	var own, foreign []process
+	for _, p := range all {
+		switch {
+		case p.exiting:
+		case isForbidden(p.pid):
+			foreign = append(foreign, p)
+		default:
+			own = append(own, p)
+		}
+	}
+	return describe(own), describe(foreign)
+}
+
+// describe names processes for a warning.
+func describe(all []process) string {
+	var names []string
+	for _, p := range all[:min(len(all), maxNamedProcesses)] {
+		names = append(names, fmt.Sprintf("%q (%d)", p.name, p.pid))
+	}
+	if more := len(all) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+// backgroundWork distinguishes the processes that may be about to finish from daemons, which have left the session in
+// which the command was started.
+type backgroundWork struct {
+	session  int
+	lastSeen int // the ID of the process that was last found working; checking it first avoids reading all of /proc
+}
+
+// newBackgroundWork must be called before the guardian leaves its session.
+func newBackgroundWork() backgroundWork {
+	session, _ := unix.Getsid(0) // It cannot fail for the calling process.
+	return backgroundWork{session: session}
+}
+
+// onlyDaemonsRemain reports whether there are running supervised processes, and all of them are daemons.
+func (b *backgroundWork) onlyDaemonsRemain() bool {
+	isWorking := func(p process) bool { return p.session == b.session && !p.exiting }
+	if p, ok := readProcess(b.lastSeen); ok && isWorking(p) {
+		return false
+	}
+	// Reading /proc is not atomic, so one pass misses the child of a process that forks and exits in the meantime.
+	for range 2 {
+		all := readProcessTree().descendants(os.Getpid())
+		if i := slices.IndexFunc(all, isWorking); i >= 0 {
+			b.lastSeen = all[i].pid
+			return false
+		}
+		if !slices.ContainsFunc(all, func(p process) bool { return !p.exiting }) {
+			return false
+		}
+	}
+	return true
 }
 
 // notify sends sig to the processes that handle it and reports whether it did. It does nothing while no handler is
@@ -110,7 +170,11 @@ func killByEnvironment(variable string) {
 }
 
 // process is an entry of /proc.
-type process struct{ pid, group int }
+type process struct {
+	pid, parent, group, session int
+	name                        string
+	exiting                     bool // whether it has exited, or is certain to do so without running any more of its code
+}
 
 // processTree maps a process ID to the children of that process.
 type processTree map[int][]process
@@ -127,15 +191,46 @@ func processIDs() (pids []int) {
 	return pids
 }
 
+// readProcess reads the entry of a process, and reports whether it exists.
+func readProcess(pid int) (process, bool) {
+	// The file begins with "pid (name)", and the name may contain any character. These are the positions of the fields
+	// after it; see proc_pid_stat(5).
+	const (
+		parentField  = 1
+		groupField   = 2
+		sessionField = 3
+		flagsField   = 6
+		pendingField = 28
+	)
+	const (
+		exitFlags = 0x4 | 0x400                // PF_EXITING and PF_SIGNALED
+		killMask  = 1 << (syscall.SIGKILL - 1) // The kernel turns a fatal signal into a pending SIGKILL.
+	)
+	stat, _ := os.ReadFile(procFile(pid, "stat"))
+	nameEnd := bytes.LastIndexByte(stat, ')')
+	fields := strings.Fields(string(stat[nameEnd+1:]))
+	if nameEnd < 0 || len(fields) <= pendingField {
+		return process{}, false
+	}
+	number := func(field int) int {
+		n, _ := strconv.ParseInt(fields[field], 10, 64)
+		return int(n)
+	}
+	return process{
+		pid:     pid,
+		parent:  number(parentField),
+		group:   number(groupField),
+		session: number(sessionField),
+		name:    string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd]),
+		exiting: fields[0] == "Z" || number(flagsField)&exitFlags != 0 || number(pendingField)&killMask != 0,
+	}, true
+}
+
 func readProcessTree() processTree {
 	tree := processTree{}
 	for _, pid := range processIDs() {
-		// The file begins with "pid (name) state parent group", and the name may contain any character.
-		stat, _ := os.ReadFile(procFile(pid, "stat"))
-		var state string
-		var parent, group int
-		if _, err := fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent, &group); err == nil {
-			tree[parent] = append(tree[parent], process{pid, group})
+		if p, ok := readProcess(pid); ok {
+			tree[p.parent] = append(tree[p.parent], p)
 		}
 	}
 	return tree
@@ -164,6 +259,8 @@ func (t processTree) outermost(pid int, match func(process) bool) (found []proce
 	return found
 }
 
+func mayBeShell(pid int) bool { return process{pid: pid}.isShell() }
+
 func (p process) isShell() bool {
 	program, _ := os.Readlink(procFile(p.pid, "exe"))
 	name := filepath.Base(strings.TrimSuffix(program, " (deleted)"))
@@ -172,7 +269,9 @@ func (p process) isShell() bool {
 		first, _, _ := strings.Cut(string(cmdline), "\x00")
 		name = filepath.Base(first)
 	}
-	return slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "ksh93", "mksh", "zsh"}, name)
+	name = strings.TrimRight(strings.TrimSuffix(name, "-static"), "-.0123456789") // as in ksh93 and zsh-5.9
+	shells := []string{"sh", "ash", "bash", "csh", "dash", "fish", "ksh", "mksh", "tcsh", "yash", "zsh"}
+	return slices.Contains(shells, name)
 }
 
 // catches reports whether the process has installed a handler for sig.

@@ -45,8 +45,15 @@ type Process struct {
 func Start(c *Command) (*Process, error) {
 	p := &Process{outcome: newOutcome(), command: *c}
 	atTerminal := !c.OwnGroup && hasTerminal()
-	p.settings = settings{grace: c.Grace, id: rand.Text(), keepOrphans: c.KeepOrphans,
-		sharedGroup: atTerminal && tracksDescendants, jobControl: atTerminal && !tracksDescendants}
+	p.settings = settings{
+		grace:           c.Grace,
+		id:              rand.Text(),
+		sharedGroup:     atTerminal && tracksDescendants,
+		keepOrphans:     c.KeepOrphans,
+		jobControl:      atTerminal && !tracksDescendants,
+		awaitBackground: c.AwaitBackground,
+		displaced:       displacedDescriptors(),
+	}
 	if c.Left != nil {
 		p.settings.length = c.Length
 	}
@@ -193,8 +200,12 @@ func (p *Process) forwardSignals(started, finished <-chan struct{}) {
 	for early := len(p.command.Signals); ; early-- {
 		select {
 		case s := <-p.command.Signals:
-			if sig, ok := s.(syscall.Signal); ok && (!p.witness.groupWasSignalled() || early > 0) {
+			switch sig, ok := s.(syscall.Signal); {
+			case !ok:
+			case !p.witness.groupWasSignalled() || early > 0:
 				p.sendSignal("signal", sig)
+			default:
+				p.send("signalled", int64(sig))
 			}
 		case <-finished:
 			return
@@ -228,6 +239,8 @@ func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEar
 			return r, &NotRun{Status: n, Why: second}
 		case "lost":
 			r.Lost = !p.stopping.Load()
+		case "unstoppable":
+			r.Unstoppable = true
 		case "stopped":
 			stops <- syscall.Signal(n)
 		case "exited":

@@ -16,16 +16,18 @@
 // messages may be added but must keep their meaning. The holder sends:
 //
 //	left MS      the lease lasts for at least MS more milliseconds
-//	signal N     send signal N to the command's process group
+//	signal N     forward signal N to the command
+//	signalled N  the command has received signal N directly, as a member of the holder's process group
 //	notify N     send signal N to the processes that handle it
 //	detach 0     exit, and leave the orphans of a finished command running
 //
 // The guardian sends:
 //
 //	started PID     the command is running
-//	failed N TEXT   the command could not be started; N is 126 or 127
+//	failed N TEXT   the command could not be started; N is 125, 126 or 127
 //	stopped SIG     the terminal has stopped the command; sent only if the holder has asked for it
-//	lost            the guardian has begun to stop the command
+//	lost            the guardian has begun to stop the command, or the lease has ended beside an unstoppable process
+//	unstoppable     the guardian is not permitted to kill a process, and waits for it
 //	exited N SIG    the command has exited with status N, from signal SIG if that is not 0
 //	orphans         the command left processes behind, and they may keep running
 //	ended N         the command and all of its descendants have exited
@@ -59,13 +61,18 @@ type Command struct {
 	// Grace is the time between SIGTERM and SIGKILL for a command without a lease.
 	Grace time.Duration
 
-	// Signals are forwarded to the command, except those that were sent to a process group that it shares.
+	// Signals are forwarded to the command, except those that were sent to a process group that it shares. On Linux,
+	// SIGTERM and SIGHUP go to the command alone unless it is a shell. All others go to its process group.
 	Signals <-chan os.Signal
 	// OwnGroup gives the command its own process group even if there is a terminal.
 	OwnGroup bool
 	// KeepOrphans lets the processes that the command leaves behind run until Process.Stop is called or the holder
 	// exits, or for good after Process.Detach. By default they are stopped as soon as the command exits.
 	KeepOrphans bool
+	// AwaitBackground gives the background work of a command a few seconds to finish, within the lease, unless a signal
+	// ended the command. The processes that are then stopped are named on standard error. With this option, KeepOrphans
+	// applies only if the command succeeds.
+	AwaitBackground bool
 }
 
 // Result describes how a command exited.
@@ -73,6 +80,8 @@ type Result struct {
 	Status int            // the exit status, or 128 plus the number of the signal that killed the command
 	Signal syscall.Signal // the signal that killed the command, or 0
 	Lost   bool           // whether the command was stopped because the lease might have expired
+	// Unstoppable is set if a process outlasted its grace period because the guardian was not permitted to kill it.
+	Unstoppable bool
 }
 
 // NotRun is the error for a command that could not be started.
@@ -83,14 +92,20 @@ type NotRun struct {
 
 func (e *NotRun) Error() string { return e.Why }
 
-// Run runs a command and waits until it and all of its descendants have exited.
+// Run runs a command and waits until it and all of its descendants have exited. If both KeepOrphans and
+// AwaitBackground are set, the descendants of a command that succeeds are left running instead.
 func Run(c *Command) (Result, error) {
 	p, err := Start(c)
 	if err != nil {
 		return Result{}, err
 	}
 	defer p.Stop()
-	return p.Wait()
+	r, err := p.Wait()
+	succeeded := err == nil && r.Status == 0 && !r.Lost
+	if succeeded && c.KeepOrphans && c.AwaitBackground {
+		p.Detach()
+	}
+	return r, err
 }
 
 // outcome is the part of Process that is the same on every system.

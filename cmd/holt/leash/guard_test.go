@@ -1,0 +1,80 @@
+//go:build !windows
+
+package leash
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWaitForBackgroundWorkStaysWithinTheLease(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		message    string
+		holderGone bool
+		want       time.Duration
+	}{
+		{name: "a fresh lease", message: "left 30000", want: backgroundTime},
+		{name: "a lease that is running out", message: "left 12000", want: 2 * time.Second},
+		{name: "a lost lease", message: "left 0"},
+		{name: "a killed holder", holderGone: true},
+		{name: "a forwarded SIGTERM", message: "signal 15"},
+		{name: "Ctrl-C at a terminal", message: "signalled 2"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &guardian{
+				settings:      settings{length: 30 * time.Second, grace: 10 * time.Second, awaitBackground: true},
+				exited:        true,
+				holderGone:    test.holderGone,
+				leaseEnd:      time.Now().Add(30 * time.Second),
+				backgroundEnd: time.Now().Add(backgroundTime),
+			}
+			g.handleMessage(test.message)
+			if got := max(g.untilNextSignal(), 0); got != test.want {
+				t.Errorf("%s: SIGTERM is due in %v, want %v", test.name, got, test.want)
+			}
+		})
+	}
+}
+
+func TestOnlyARecentRequestToStopExplainsAnExit(t *testing.T) {
+	for _, test := range []struct {
+		signal syscall.Signal
+		ago    time.Duration
+		want   bool
+	}{
+		{syscall.SIGTERM, time.Second, true},
+		{syscall.SIGINT, time.Second, true},
+		{syscall.SIGINT, time.Hour, false},
+		{syscall.SIGHUP, time.Second, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var g guardian
+			g.noteSignal(test.signal)
+			time.Sleep(test.ago)
+			if got := g.endedBySignal(); got != test.want {
+				t.Errorf("%v after %q: endedBySignal() = %t, want %t", test.ago, test.signal, got, test.want)
+			}
+		})
+	}
+}
+
+func TestSettingsAreCompatibleWithOtherReleases(t *testing.T) {
+	const older = "30s 10s ID true false true"
+	want := settings{length: 30 * time.Second, grace: 10 * time.Second, id: "ID", sharedGroup: true, jobControl: true}
+	if got, err := parseSettings(older); got != want || err != nil {
+		t.Errorf("parseSettings(%q) = %v, %v, want %v", older, got, err, want)
+	}
+	want.awaitBackground = true
+	want.displaced = displaced{byControl: 7, byStatus: 8}
+	if !strings.HasPrefix(want.String(), older+" ") {
+		t.Errorf("String() = %q, want it to begin with %q", want, older)
+	}
+	newer := want.String() + " unknown"
+	if got, err := parseSettings(newer); got != want || err != nil {
+		t.Errorf("parseSettings(%q) = %v, %v, want %v", newer, got, err, want)
+	}
+}
