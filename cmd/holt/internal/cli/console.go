@@ -14,6 +14,8 @@ import (
 	"slices"
 	"syscall"
 
+	"golang.org/x/term"
+
 	"holt/cmd/holt/atomicfile"
 	"holt/raftfsm/acl"
 )
@@ -121,6 +123,7 @@ func (con *Console) Execute(ctx context.Context, args []string, subcommand func(
 	own.under = con.Out
 	own.json = slices.Contains(args, "--json")
 	own.done = ctx.Done()
+	defer own.awaitMessages()
 	name, err := subcommand(&own)
 	if ferr := out.Flush(); err == nil && ferr != nil {
 		err = fmt.Errorf("writing the result: %w", ferr)
@@ -134,18 +137,41 @@ func (con *Console) Execute(ctx context.Context, args []string, subcommand func(
 	if status := ChildStatus(0); errors.As(err, &status) {
 		return int(status)
 	}
-	// Errors quote their arguments, and a token is easily given in place of a path or the name of its file.
-	if own.json {
-		p := ProblemOf(err)
-		p.Detail, p.Path = acl.MaskTokens(p.Detail), acl.MaskTokens(p.Path)
-		json.NewEncoder(own.Err).Encode(p)
-	} else {
-		fmt.Fprintln(own.Err, acl.MaskTokens(FormatError(name, err)))
-	}
+	own.PrintError(name, err)
 	if errors.As(err, new(DiffError)) {
 		return ExitUsage // as in diff(1), status 1 is reserved for trees that differ
 	}
 	return ExitCode(err)
+}
+
+// PrintError writes err to standard error as a line of text, or with --json as a problem document.
+func (con *Console) PrintError(subcommand string, err error) {
+	// Errors quote their arguments, and a token is easily given in place of a path or the name of its file.
+	if con.json {
+		p := ProblemOf(err)
+		p.Detail, p.Path = acl.MaskTokens(p.Detail), acl.MaskTokens(p.Path)
+		json.NewEncoder(con.Err).Encode(p)
+	} else {
+		fmt.Fprintln(con.Err, acl.MaskTokens(FormatError(subcommand, err)))
+	}
+}
+
+// SavesToTerminal reports whether Save would write the named file to a terminal. Other devices, such as /dev/null, do
+// not count.
+func (con *Console) SavesToTerminal(file string) bool {
+	if file == Stdio {
+		f, ok := con.under.(*os.File)
+		return ok && term.IsTerminal(int(f.Fd()))
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|syscall.O_NOCTTY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false // Save reports the error.
+	}
+	defer f.Close()
+	return term.IsTerminal(int(f.Fd()))
 }
 
 // ReadsTerminal reports whether standard input is a terminal.

@@ -234,7 +234,8 @@ func ProblemOf(err error) Problem {
 	var failed *client.Error
 	if errors.As(err, &failed) {
 		p := Problem{Problem: failed.Problem}
-		p.Detail = detailOf(failed)
+		before, after := textAround(err, failed)
+		p.Detail = before + detailOf(failed) + after
 		var how advised
 		if errors.As(err, &how) {
 			p.IdempotencyKey = how.key
@@ -258,6 +259,8 @@ func FormatError(subcommand string, err error) string {
 		b.WriteString("interrupted")
 		if !errors.As(err, &failed) { // a client error would wrongly blame an unreachable member
 			b.WriteString(": " + err.Error())
+		} else if before, after := textAround(err, failed); before+after != "" {
+			b.WriteString(": " + before + context.Canceled.Error() + after)
 		}
 		return OneLine(b.String())
 	case !errors.As(err, &failed):
@@ -273,10 +276,13 @@ func FormatError(subcommand string, err error) string {
 		}
 		return OneLine(b.String())
 	}
-	if p := failed.Problem.Path; p != "" && failed.Code() != client.SessionExpired && !mentionsPath(detailOf(failed), p) {
+	before, after := textAround(err, failed)
+	b.WriteString(before)
+	detail := detailOf(failed)
+	if p := failed.Problem.Path; p != "" && failed.Code() != client.SessionExpired && !mentionsPath(before+detail, p) {
 		b.WriteString(p + ": ")
 	}
-	fmt.Fprintf(&b, "%s (%s)", detailOf(failed), failed.Code())
+	fmt.Fprintf(&b, "%s (%s)%s", detail, failed.Code(), after)
 	how := advised{advice: remedyOf(failed.Code()).advice}
 	errors.As(err, &how)
 	how.advice = cmp.Or(certificateAdvice(failed), how.advice)
@@ -290,6 +296,16 @@ func FormatError(subcommand string, err error) string {
 		b.WriteString("; " + how.advice)
 	}
 	return OneLine(b.String())
+}
+
+// textAround returns the text that err adds before and after the client's error that it wraps.
+func textAround(err error, failed *client.Error) (before, after string) {
+	before, after, found := strings.Cut(err.Error(), failed.Error())
+	if !found {
+		return "", ""
+	}
+	// errors.Join puts each error on a line of its own.
+	return strings.ReplaceAll(before, "\n", "; "), strings.ReplaceAll(after, "\n", "; ")
 }
 
 // mentionsPath reports whether path appears in text as a whole word.

@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"testing"
@@ -21,6 +24,24 @@ func TestEveryCodeHasItsExitCode(t *testing.T) {
 	for _, m := range append(codes, []string{"", string(client.Unreachable)}, []string{"", string(client.Unexpected)}) {
 		if remedyOf(client.Code(m[1])).advice == "" {
 			t.Errorf("%s has no line in remedyOf", m[1])
+		}
+	}
+}
+
+func TestFormatErrorKeepsTheTextAroundAClientsError(t *testing.T) {
+	missing := LocalProblem("no_node", "/a", "it does not exist")
+	interrupted := &client.Error{Op: "kill", Cause: context.Canceled}
+	for want, err := range map[string]error{
+		"/a: it does not exist (no_node); check the path":         missing,
+		"step 2: /a: it does not exist (no_node); check the path": fmt.Errorf("step 2: %w", missing),
+		"reading /a: it does not exist (no_node); check the path": fmt.Errorf("reading /a: %w", missing),
+		"/a: it does not exist (no_node); none changed; wait":     WithAdvice(fmt.Errorf("%w; none changed", missing), "wait"),
+		"/a: it does not exist (no_node); EOF; check the path":    errors.Join(missing, errors.New("EOF")),
+		"interrupted":                           interrupted,
+		"interrupted: step 2: context canceled": fmt.Errorf("step 2: %w", interrupted),
+	} {
+		if got := FormatError("get", err); got != "holt get: "+want {
+			t.Errorf("FormatError(%q) = %q, want %q", err, got, "holt get: "+want)
 		}
 	}
 }

@@ -45,6 +45,9 @@ func DataOf(arg string, con *Console) ([]byte, error) {
 		return []byte(rest), nil
 	case at:
 		f, err := con.Open(rest)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%w; @ names a file, so write @@ for text that begins with @", err)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -37,3 +37,16 @@ func flushSignals() {
 		<-arrived
 	}
 }
+
+// writeWithoutSIGPIPE writes to a copy of f, because Go ends the process if descriptor 1 or 2 is a broken pipe. It
+// ignores errors.
+func writeWithoutSIGPIPE(f *os.File, p []byte) {
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, unix.Stderr+1)
+	if err != nil {
+		_, _ = unix.Write(int(f.Fd()), p) // No descriptor is free. This may write only a part.
+		return
+	}
+	copied := os.NewFile(uintptr(fd), f.Name())
+	defer copied.Close()
+	_, _ = copied.Write(p)
+}

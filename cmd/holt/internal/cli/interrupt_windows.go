@@ -12,3 +12,6 @@ func hasInput(*os.File) bool { return false }
 
 // flushSignals does nothing, because a process cannot signal itself.
 func flushSignals() {}
+
+// writeWithoutSIGPIPE writes to f and ignores errors. Windows has no SIGPIPE.
+func writeWithoutSIGPIPE(f *os.File, p []byte) { _, _ = f.Write(p) }

@@ -1,0 +1,14 @@
+package cli
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"testing"
+)
+
+func TestMissingDataFileNamesTheEscape(t *testing.T) {
+	if _, err := DataOf("@daily", &Console{}); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "@@") {
+		t.Errorf(`DataOf("@daily") = %v, want a missing file and advice to write @@`, err)
+	}
+}
