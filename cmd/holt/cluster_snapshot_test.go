@@ -203,3 +203,24 @@ func TestABackupWhoseNameEndsInAgeIsNeverPlaintext(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotSaveRefusesATerminal(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	for destination, refused := range map[string]bool{
+		"-":            true,
+		"--force -":    true,
+		"/dev/tty":     true,
+		"- >/dev/null": false,
+		"/dev/null":    false,
+		"- >backup":    false,
+	} {
+		before := len(e.server.Requests())
+		term := e.startOnTerminal("holt snapshot save " + destination + `; echo "exited $?"; read line`)
+		status := term.Await(`exited (\d+)\s`)
+		got := status == "2" && strings.Contains(term.Output(), "to a terminal")
+		if asked := len(e.server.Requests()) > before; got != refused || asked == refused {
+			t.Errorf("holt snapshot save %s printed %q, want a refusal: %t", destination, term.Output(), refused)
+		}
+	}
+}

@@ -31,7 +31,7 @@ type Snapshot struct {
 type snapshotSaveCmd struct {
 	cli.ClientFlags
 	cli.ReadFlags
-	File  string `arg:"" help:"The output file, s3://BUCKET/KEY, or - for standard output. A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
+	File  string `arg:"" help:"The output file, s3://BUCKET/KEY, or - for standard output. A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly, but a terminal is refused." completes:"file"`
 	Force bool   `help:"Overwrite an existing file."`
 
 	Recipient []string `placeholder:"KEY" sep:"none" help:"Encrypt the backup to this public age key. It may be repeated. A name that ends in .age needs this flag or HOLT_BACKUP_RECIPIENTS."`

@@ -109,6 +109,10 @@ func backupDestination(ctx context.Context, con *cli.Console, name string, recip
 	}
 	exists := cli.Usagef("%s already exists; use --force to overwrite it", name)
 	if !backup.IsRemote(name) {
+		if con.SavesToTerminal(name) {
+			return nil, cli.Usagef("refusing to write a backup to a terminal, which would damage it; " +
+				"name a file or redirect the output, and run docker exec, kubectl exec or ssh without -t")
+		}
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && !overwrite && name != cli.Stdio {
 			return nil, exists
 		}
