@@ -205,6 +205,32 @@ func TestShellRecipesFailSafely(t *testing.T) {
 	}
 }
 
+// The first attempt would use up such a body, and a retry would store an empty value.
+func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	s.run(m.URL, "holt set /a old && mkfifo pipe && printf new >file")
+	for _, body := range []string{
+		"--data-binary @-", "-d@-", "--json @-", "--data-urlencode name@-", "-F 'name=<-'", "-d @/dev/stdin", "-d @/dev/fd/0",
+		"-d @pipe", "-T -", "-T-", "-sT -", "-T .", "--upload-file /dev/stdin", "-T pipe", "-K -",
+	} {
+		refused := `! request -XPUT ` + body + ` "$H/znodes/a" && [ "$error" = bad_arguments ]`
+		s.run(m.URL, `printf new | { `+refused+`; } && [ "$(holt get /a)" = old ]`)
+	}
+	for body, want := range map[string]string{
+		"--data-binary @file": "new",
+		"-T file":             "new",
+		"--data-raw @-":       "@-",
+		"-d -":                "-",
+		"-d a@-":              "a@-",
+		"-d @/dev/null":       "",
+	} {
+		s.run(m.URL, `holt set /a old && request -XPUT `+body+` "$H/znodes/a" && [ "$(holt get /a)" = '`+want+`' ]`)
+	}
+}
+
 // The loop would otherwise renew the session, and keep its locks, for ever.
 func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	tier.Integration(t)
