@@ -63,3 +63,15 @@ func TestOnceKeepsTheTurnIfTheJobCannotStart(t *testing.T) {
 		}
 	}
 }
+
+func TestOnceWarnsOfTheCrontabsZoneWhenItSkips(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	const line = "env TZ=UTC CRON_TZ=Asia/Tokyo holt once /job --schedule '0 9 * * *' -- echo ran"
+	if status, out := e.run(line); status != 0 || out != "ran\n" {
+		t.Errorf("the first call: got status %d and %q, want a run without a warning", status, out)
+	}
+	if status, out := e.run(line); status != 0 || !strings.Contains(out, "--schedule 'CRON_TZ=Asia/Tokyo 0 9 * * *'") {
+		t.Errorf("the second call: got status %d and %q, want 0 and the schedule to use", status, out)
+	}
+}

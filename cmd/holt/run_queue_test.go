@@ -377,13 +377,26 @@ func TestQueueWorkStopsInOrderAsProcess1(t *testing.T) {
 	}
 }
 
-// An upgrade may remove the executable of a running worker, which then cannot start a guardian.
+func TestQueueWorkOutlastsAnUpgradeOfItsExecutable(t *testing.T) {
+	if !onLinux {
+		t.Skip("other systems cannot start a removed executable")
+	}
+	t.Parallel()
+	// The first job removes the file, and the second puts an unusable one in its place.
+	e := newScriptEnv(t, "rm old/holt 2>/dev/null || : >old/holt; cat")
+	e.runScript("holt queue put /jobs ,water; holt queue put /jobs ,dust; mkdir old; cp holt old")
+	if status, out := e.run("old/holt queue work /jobs --wait 0s -- sh program"); status != 0 || out != "sweep,water,dust" {
+		t.Errorf("got status %d and %q, want 0 and all three items", status, out)
+	}
+}
+
+// A worker whose executable is no longer usable cannot start a guardian.
 func TestQueueWorkWithoutItsExecutableFailsNoItem(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
 	e.run("holt queue put /jobs water")
 	e.run("sh -c 'mkdir old && cp holt old'")
-	status, out := e.run("old/holt queue work /jobs --wait 0s --dead-letter /failed --max-attempts 1 -- rm old/holt")
+	status, out := e.run("old/holt queue work /jobs --wait 0s --dead-letter /failed --max-attempts 1 -- chmod a-x old/holt")
 	if _, queue := e.run("holt queue status /jobs"); status != cli.ExitNotRun || !strings.HasPrefix(queue, "1 ready") {
 		t.Errorf("got status %d, %q and the queue %q, want 125 and one ready item", status, out, queue)
 	}

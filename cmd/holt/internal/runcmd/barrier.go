@@ -99,12 +99,12 @@ that are already at the barrier.
 }
 
 // Run enters the barrier, runs the command and leaves the barrier.
-func (cmd *barrierTogetherCmd) Run(ctx context.Context) error {
+func (cmd *barrierTogetherCmd) Run(ctx context.Context, con *cli.Console) error {
 	if cmd.Size < 1 {
 		return cli.Usagef("the number of participants must be at least 1, not %d", cmd.Size)
 	}
 	// There is no retry with a new session, because the others may have started their round with the old one.
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: cmd.enter, wait: cmd.Wait})
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: cmd.enter, wait: cmd.Wait})
 }
 
 func (cmd *barrierTogetherCmd) enter(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
@@ -127,6 +127,7 @@ func (cmd *barrierTogetherCmd) enter(ctx context.Context, _ *client.Client, s *c
 		if s.Err() != nil {
 			err = s.Err()
 		}
-		return notRun(err)
+		err = fmt.Errorf("the command succeeded, but waiting for the other participants failed: %w", err)
+		return notRun(cli.WithAdvice(err, "they may not have finished"))
 	}}, nil
 }

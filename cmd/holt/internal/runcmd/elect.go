@@ -39,7 +39,7 @@ func (cmd *Elect) Run(ctx context.Context, con *cli.Console, c *client.Client) e
 		return cli.ErrNoProgram
 	}
 	lock := Lock{ACLFlags: cmd.ACLFlags, Wait: cmd.Wait, Data: cmd.Data, Path: cmd.Path}
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: lock.acquire, wait: cmd.Wait, retry: true})
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: lock.acquire, wait: cmd.Wait, retry: true})
 }
 
 // observe prints each leader until it is interrupted.

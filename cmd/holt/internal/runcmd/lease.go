@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -26,9 +27,18 @@ const reconnectInterval = 500 * time.Millisecond
 
 // runFlags are the flags of the subcommands that run a program for as long as a session lasts.
 type runFlags struct {
+	supervising
 	cli.OpenFlags
 	SessionTimeout time.Duration `placeholder:"TIME" help:"How long the lock or znode remains after holt is killed or loses its connection (default 30s)."`
 }
+
+// backgroundFlags are the flags of the subcommands whose program may have the job of starting a daemon.
+type backgroundFlags struct {
+	KeepBackground bool `help:"If CMD succeeds, leave the processes that it started running, such as a daemon. They outlive the session."`
+}
+
+// configure is an option for a lease.
+func (f backgroundFlags) configure(c *leash.Command) { c.KeepOrphans = f.KeepBackground }
 
 const runHelp = `
 CMD is run directly, without a shell. SIGTERM, SIGINT, SIGHUP and SIGQUIT are forwarded to it. It inherits the connection
@@ -36,7 +46,8 @@ settings and HOLT_SESSION, so the holt commands that it runs can write only whil
 lock or a claim, HOLT_SYNC=required also makes their reads fail rather than return stale data.
 
 CMD and every process that it started exit before the session can expire, even if holt is suspended or killed. They are
-sent SIGTERM when a third of the session timeout is left, and SIGKILL when a tenth is left.
+sent SIGTERM when a third of the session timeout is left, and SIGKILL when a tenth is left. holt cannot stop another
+user's processes, so put sudo before holt. When CMD exits, its background work gets 5 seconds to finish.
 
 The exit status is that of CMD, or 124 if CMD was stopped because the session might have expired, 125 if holt itself
 failed, 126 if CMD cannot be executed, and 127 if CMD was not found.`
@@ -56,8 +67,8 @@ type lease struct {
 	beforeTerm func(context.Context)
 }
 
-// errLeaseLost means that the program was stopped before its lease could expire.
-var errLeaseLost = errors.New("the command was stopped because its lease was lost or about to expire")
+// errLeaseLost means that the program had to be stopped before its lease could expire.
+var errLeaseLost = errors.New("its lease was lost or about to expire")
 
 // run is like runProgram, but also says why the lease was lost. The cause is noted while the lease runs out, because a
 // renewal may succeed again before the program has exited.
@@ -97,7 +108,8 @@ type leaseRequest struct {
 }
 
 // runWithLease opens a session, acquires a lease, runs a program while the lease lasts, and closes the session.
-func (f *runFlags) runWithLease(ctx context.Context, flags *cli.ClientFlags, args []string, req leaseRequest) error {
+func (f *runFlags) runWithLease(ctx context.Context, con *cli.Console, flags *cli.ClientFlags, args []string,
+	req leaseRequest) error {
 	c, err := flags.Client()
 	if err != nil {
 		return err
@@ -120,10 +132,22 @@ func (f *runFlags) runWithLease(ctx context.Context, flags *cli.ClientFlags, arg
 	if l.finish != nil {
 		err = l.finish(ctx, err)
 	}
-	if closeErr := cli.CloseSession(ctx, s); closeErr != nil && err == nil {
-		err = notRun(fmt.Errorf("the command succeeded, but closing its session failed: %w", closeErr))
-	}
+	closeAfterRun(ctx, con, s, err)
 	return err
+}
+
+// closeAfterRun closes the session of a subcommand whose result is runErr. A failure does not undo the work, so it is
+// only a warning. The warning is omitted if holt is about to report an error of its own.
+func closeAfterRun(ctx context.Context, con *cli.Console, s *client.Session, runErr error) {
+	outcome := "succeeded, but"
+	if runErr != nil {
+		outcome = "failed, and"
+	}
+	if err := cli.CloseSession(ctx, s); err != nil && (runErr == nil || errors.As(runErr, new(cli.ChildStatus))) {
+		err = fmt.Errorf("warning: the command %s its session could not be closed: %w", outcome, err)
+		advice := fmt.Sprintf("its locks and ephemeral znodes may stay until it expires after %s", s.Timeout)
+		con.PrintError("", cli.WithAdvice(err, advice))
+	}
 }
 
 // acquireLease opens a session and acquires a lease with it. After an error no session is left open. The first session
@@ -261,6 +285,7 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 		return true, notRun(fmt.Errorf("the command was not started: %w", ctx.Err()))
 	}
 	c.Left, c.Length, c.Signals = left, length, signals
+	c.AwaitBackground = true
 	if beforeTerm != nil {
 		var stop func()
 		c.Signals, stop = delayTerm(ctx, signals, beforeTerm)
@@ -273,16 +298,27 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	var notStarted *leash.NotRun
 	switch {
 	case errors.As(err, &notStarted):
-		err = cli.WithStatus(err, notStarted.Status)
+		err = cli.WithStatus(suggestShell(err, args[0]), notStarted.Status)
 	case err != nil:
 		err = notRun(err)
+	case r.Lost && r.Unstoppable:
+		err = fmt.Errorf("a process of the command could not be stopped, and kept running after %w", errLeaseLost)
+		err = cli.WithStatus(err, cli.ExitLost)
 	case r.Lost:
-		err = cli.WithStatus(errLeaseLost, cli.ExitLost)
+		err = cli.WithStatus(fmt.Errorf("the command was stopped because %w", errLeaseLost), cli.ExitLost)
 	case r.Status != 0:
 		err = cli.ChildStatus(r.Status)
 	}
 	awaitInterrupt(ctx, r)
 	return r.Status == interruptedStatus, err
+}
+
+// suggestShell adds advice to the error for a program that could not be started, if its name looks like a command line.
+func suggestShell(err error, program string) error {
+	if _, statErr := os.Stat(program); statErr == nil || !strings.ContainsAny(program, " \t\n|&;<>=$") {
+		return err
+	}
+	return fmt.Errorf("%w; the command is run without a shell, so put a command line after 'sh -c'", err)
 }
 
 // delayTerm relays signals until stop is called, but holds the first SIGTERM back while before runs. A second SIGTERM

@@ -25,6 +25,7 @@ type Lock struct {
 	cli.ClientFlags
 	cli.ACLFlags
 	runFlags
+	backgroundFlags
 	Wait             *time.Duration `placeholder:"TIME" help:"How long to wait for the lock; 0s does not wait. By default there is no limit."`
 	ConflictExitCode *int           `placeholder:"N" help:"Exit silently with this status, instead of 125, if the lock is still busy after --wait."`
 	Shared           bool           `help:"Hold the lock together with other shared holders."`
@@ -42,7 +43,7 @@ every earlier holder, and HOLT_LOCK holds the path of this holder's entry in the
 }
 
 // Run runs the command while it holds the lock.
-func (cmd *Lock) Run(ctx context.Context) error {
+func (cmd *Lock) Run(ctx context.Context, con *cli.Console) error {
 	if cmd.Limit < 0 {
 		return cli.Usagef("--limit cannot be negative")
 	}
@@ -51,7 +52,7 @@ func (cmd *Lock) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: cmd.acquire, wait: cmd.Wait, retry: true})
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: cmd.acquire, wait: cmd.Wait, retry: true})
 }
 
 func checkConflictExitCode(status int) error {
@@ -77,7 +78,11 @@ func (cmd *Lock) acquire(ctx context.Context, _ *client.Client, s *client.Sessio
 	if cmd.ConflictExitCode != nil && errors.Is(err, client.Locked) {
 		return nil, cli.ChildStatus(*cmd.ConflictExitCode)
 	}
-	return l, err
+	if err != nil {
+		return nil, err
+	}
+	l.options = append(l.options, cmd.configure)
+	return l, nil
 }
 
 // lockLease acquires a lock and returns it as a lease.

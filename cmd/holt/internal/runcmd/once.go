@@ -39,6 +39,7 @@ type Once struct {
 	cli.ClientFlags
 	cli.ACLFlags
 	runFlags
+	backgroundFlags
 	Every            *time.Duration `xor:"when" placeholder:"TIME" help:"The least time between two runs, such as 1h or 7d."`
 	Schedule         schedule       `xor:"when" placeholder:"CRON" help:"The job's cron schedule, such as '0 2 * * *'. CMD runs once for each scheduled time, however late the call is."`
 	ConflictExitCode int            `placeholder:"N" help:"The exit status when the run is skipped (default 0)."`
@@ -55,6 +56,7 @@ than 90% of --every ago. Periods are measured in the cluster's time. A failed ru
 that cannot start CMD leaves the turn to the others.
 
 A schedule has five fields, or six with seconds first. It is in this host's time zone unless it starts with CRON_TZ=ZONE.
+The variable CRON_TZ does not change the zone, but a skipped call warns if it names a different one.
 A call that is early by at most a tenth of the interval, and at most 5 minutes, counts for the coming time.
 
 The znode records the host, start time and exit status of the last run as JSON. Delete it to allow a run at once.
@@ -98,7 +100,7 @@ func (cmd *Once) Run(ctx context.Context, con *cli.Console) error {
 	claim := func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
 		return cmd.claimPeriod(ctx, c, s, con)
 	}
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: claim})
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: claim})
 }
 
 // checkStartable fails if the program or its interpreter is missing or not executable. Giving the turn back afterwards is
@@ -107,6 +109,8 @@ func checkStartable(args []string) error {
 	program, err := exec.LookPath(args[0])
 	if err == nil {
 		err = checkInterpreter(program)
+	} else {
+		err = suggestShell(err, args[0])
 	}
 	switch {
 	case err == nil || errors.Is(err, exec.ErrDot):
@@ -179,6 +183,9 @@ func (cmd *Once) claimPeriod(ctx context.Context, c *client.Client, s *client.Se
 		if cmd.Verbose {
 			fmt.Fprintln(con.Err, cli.FormatError("once", errors.New("skipped: "+reason)))
 		}
+		if err := cmd.Schedule.checkZone(os.Getenv("CRON_TZ"), time.Now()); err != nil {
+			con.PrintError("once", fmt.Errorf("warning: this call was skipped, and %w", err))
+		}
 		return cli.ChildStatus(cmd.ConflictExitCode)
 	}
 	// The session was opened a moment ago, and the leader stamped it with the cluster's time.
@@ -244,7 +251,8 @@ func (cmd *Once) readRecord(ctx context.Context, c *client.Client) (last *runRec
 // runLease returns the lease for a run whose start has been recorded with the given stat. If the program never
 // starts, the lease puts the last record back.
 func (cmd *Once) runLease(c *client.Client, s *client.Session, record runRecord, last *runRecord, stat *wire.Stat, con *cli.Console) *lease {
-	return &lease{left: s.Left, finish: func(ctx context.Context, runErr error) error {
+	options := []func(*leash.Command){cmd.configure}
+	return &lease{left: s.Left, options: options, finish: func(ctx context.Context, runErr error) error {
 		status := cli.ExitCode(runErr)
 		if child := cli.ChildStatus(0); errors.As(runErr, &child) {
 			status = int(child)
@@ -262,7 +270,8 @@ func (cmd *Once) runLease(c *client.Client, s *client.Session, record runRecord,
 		unchanged := client.Tag(fmt.Sprintf("%d.%d", stat.Version, stat.Czxid))
 		_, err := c.Put(context.WithoutCancel(ctx), cmd.Path, data, unchanged)
 		if err != nil && !errors.Is(err, client.BadVersion) && !errors.Is(err, client.NoNode) {
-			fmt.Fprintln(con.Err, cli.FormatError("once", fmt.Errorf("%s: %w", action, err)))
+			// The default advice is to retry, which would be taken to mean the job.
+			con.PrintError("once", cli.WithAdvice(fmt.Errorf("warning: %s: %w", action, err), ""))
 		}
 		return runErr
 	}}
@@ -288,14 +297,18 @@ const (
 )
 
 // schedule is the value of --schedule.
-type schedule struct{ spec *cron.SpecSchedule }
+type schedule struct {
+	spec *cron.SpecSchedule
+	text string // as it was given, with single spaces
+}
 
 func (s schedule) isSet() bool { return s.spec != nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *schedule) UnmarshalText(text []byte) error {
 	parser := cron.MustNewParser(crontabSyntax).WithMaxSearchYears(scheduleSearchYears)
-	parsed, err := parser.Parse(strings.Join(strings.Fields(string(text)), " "))
+	s.text = strings.Join(strings.Fields(string(text)), " ")
+	parsed, err := parser.Parse(s.text)
 	if err != nil {
 		return fmt.Errorf("expected a cron schedule in quotes, such as '0 2 * * *': %w", err)
 	}
@@ -308,6 +321,36 @@ func (s *schedule) UnmarshalText(text []byte) error {
 	}
 	s.spec = spec
 	return nil
+}
+
+// checkZone returns an error if the schedule names no time zone, and cronZone, the value of a crontab's CRON_TZ, differs
+// from the host's. The schedule does not adopt that zone, because hosts with different releases of holt would then
+// disagree about the scheduled times and run a job twice.
+func (s schedule) checkZone(cronZone string, now time.Time) error {
+	if !s.isSet() || cronZone == "" || strings.Contains(s.text, "TZ=") {
+		return nil
+	}
+	name := strings.TrimPrefix(cronZone, ":")
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		name = "AREA/CITY" // A schedule accepts only names, and no rule such as JST-9.
+	} else if haveSameClocks(zone, s.spec.Location, now) {
+		return nil
+	}
+	return fmt.Errorf("the schedule is read in this host's time zone although CRON_TZ is %q; "+
+		"use --schedule 'CRON_TZ=%s %s' on every host", cronZone, name, s.text)
+}
+
+// haveSameClocks reports whether two time zones show the same time on each day of the year that follows start.
+func haveSameClocks(a, b *time.Location, start time.Time) bool {
+	for t := start; t.Before(start.AddDate(1, 0, 0)); t = t.AddDate(0, 0, 1) {
+		_, offsetA := t.In(a).Zone()
+		_, offsetB := t.In(b).Zone()
+		if offsetA != offsetB {
+			return false
+		}
+	}
+	return true
 }
 
 // timeOf returns the scheduled time that a call at the given time is for: the latest one, or the coming one if the call is

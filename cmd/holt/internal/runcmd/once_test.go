@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -41,6 +42,29 @@ func TestScheduleAssignsEachCallToOneTime(t *testing.T) {
 	for _, invalid := range []string{"", "0 2 * *", "61 * * * *", "0 0 30 2 *", "@every 1h", "@reboot", "CRON_TZ=Nowhere 0 2 * * *", "CRON_TZ=UTC"} {
 		if err := new(schedule).UnmarshalText([]byte(invalid)); err == nil {
 			t.Errorf("the schedule %q was accepted", invalid)
+		}
+	}
+}
+
+func TestScheduleReportsADifferentZoneOfTheCrontab(t *testing.T) {
+	winter := time.Date(2026, time.January, 10, 0, 0, 0, 0, time.UTC)
+	for _, test := range []struct{ schedule, cronZone, want string }{
+		{"0 2 * * *", "", ""},
+		{"0 2 * * *", "Etc/UTC", ""},
+		{"CRON_TZ=UTC 0 2 * * *", "Asia/Tokyo", ""},
+		{"TZ=UTC 0 2 * * *", "Asia/Tokyo", ""},
+		{"0  2 * * *", "Asia/Tokyo", "'CRON_TZ=Asia/Tokyo 0 2 * * *'"},
+		{"@daily", ":Europe/London", "'CRON_TZ=Europe/London @daily'"}, // It differs only in summer.
+		{"@daily", "JST-9", "'CRON_TZ=AREA/CITY @daily'"},
+	} {
+		var s schedule
+		if err := s.UnmarshalText([]byte(test.schedule)); err != nil {
+			t.Fatal(err)
+		}
+		s.spec.Location = time.UTC // in place of the host's zone
+		err := s.checkZone(test.cronZone, winter)
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%q: checkZone(%q) = %v, want the advice %q", test.schedule, test.cronZone, err, test.want)
 		}
 	}
 }

@@ -96,18 +96,19 @@ func (cmd *queueTakeCmd) Run(ctx context.Context, con *cli.Console, c *client.Cl
 		}
 		return cmd.takeAndPrint(ctx, con, c)
 	}
-	return cmd.runWithItem(ctx, cmd.Command, func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
+	return cmd.runWithItem(ctx, con, cmd.Command, func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
 		l, _, err := cmd.claimItem(ctx, c, s, con, func(ctx context.Context) bool { return ctx.Err() != nil })
 		return l, err
 	})
 }
 
 // runWithItem checks a program, and then runs it with the lease that claim returns.
-func (cmd *takeFlags) runWithItem(ctx context.Context, args []string, claim func(context.Context, *client.Client, *client.Session) (*lease, error)) error {
+func (cmd *takeFlags) runWithItem(ctx context.Context, con *cli.Console, args []string,
+	claim func(context.Context, *client.Client, *client.Session) (*lease, error)) error {
 	if err := checkProgram(args); err != nil {
 		return err
 	}
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, args, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, args, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true, prepare: cmd.findInherited})
 }
 
 func (cmd *takeFlags) warn(con *cli.Console, err error) {
@@ -150,7 +151,9 @@ func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *cli.Console, c *
 		}
 		return err
 	}
-	return errors.Join(cmd.print(con, item), con.Flush(), cli.CloseSession(ctx, s))
+	err = errors.Join(cmd.print(con, item), con.Flush())
+	closeAfterRun(ctx, con, s, err)
+	return err
 }
 
 // findInherited looks up the session in --session. The subcommand waits and runs its program with a session of its own,
@@ -280,12 +283,13 @@ func (cmd *takeFlags) settleItem(ctx context.Context, item *recipes.Item, runErr
 	case runErr == nil:
 		switch err := item.Done(ctx); {
 		case errors.Is(err, recipes.ErrTaken):
-			return cli.WithStatus(err, cli.ExitLost)
+			return cli.WithStatus(fmt.Errorf("the command succeeded, but its claim was lost: %w", err), cli.ExitLost)
 		case err != nil:
 			if !client.IsOutage(err) {
 				cmd.delay(ctx, item, err)
 			}
-			return notRun(err)
+			err = fmt.Errorf("the command succeeded, but the removal of its item was not confirmed: %w", err)
+			return notRun(cli.WithAdvice(err, "the item may be delivered again"))
 		}
 	case interrupted, neverStarted(runErr): // Neither is the item's fault.
 		_ = item.Return(ctx)

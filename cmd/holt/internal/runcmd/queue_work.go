@@ -82,7 +82,7 @@ type job struct {
 func (cmd *queueWorkCmd) runJob(ctx context.Context, con *cli.Console, j *job) error {
 	done := make(chan struct{})
 	defer close(done)
-	return cmd.runWithItem(ctx, cmd.Command, func(ctx context.Context, c *client.Client, s *client.Session) (l *lease, err error) {
+	return cmd.runWithItem(ctx, con, cmd.Command, func(ctx context.Context, c *client.Client, s *client.Session) (l *lease, err error) {
 		j.connected = true
 		if l, j.item, err = cmd.claimItem(ctx, c, s, con, j.interrupted); err != nil {
 			return nil, err

@@ -68,7 +68,7 @@ func (cmd *Register) Run(ctx context.Context, con *cli.Console, c *client.Client
 			return runErr
 		}}, nil
 	}
-	return cmd.runWithLease(ctx, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: register})
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: register})
 }
 
 // runIndependently implements --keep-running: the command has no lease, and sessions come and go while it runs.
@@ -87,7 +87,7 @@ func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *
 		err = notRun(err)
 	}
 	if r.session != nil {
-		_ = cli.CloseSession(ctx, r.session) // if this fails, the session expires
+		closeAfterRun(ctx, con, r.session, err)
 	}
 	if interrupted {
 		propagateCtrlC(ctx)

@@ -27,6 +27,7 @@ const (
 )
 
 type Render struct {
+	supervising
 	cli.ClientFlags
 	Template       string             `arg:"" help:"The Go template file, or - for standard input." completes:"file"`
 	Output         string             `short:"o" placeholder:"FILE" completes:"file" help:"The file to write, atomically and only if its contents change (default: standard output)."`

@@ -27,11 +27,25 @@ const interruptedStatus = 128 + int(syscall.SIGINT)
 // interruptWait bounds the wait of awaitInterrupt.
 const interruptWait = 500 * time.Millisecond
 
+// supervising is embedded in every subcommand that can run a program.
+type supervising struct{}
+
+// BeforeApply is a kong hook. It runs before the client's log is connected to the console.
+func (supervising) BeforeApply(con *cli.Console) error {
+	con.ProtectFromStderr()
+	return nil
+}
+
 // supervisedCommand describes a program for the supervisor. Every program that holt runs for a user starts here.
 func supervisedCommand(args, env []string) (*leash.Command, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
+	}
+	// On Linux, this link still leads to the running program after an upgrade has removed or replaced its file.
+	const running = "/proc/self/exe"
+	if target, _ := os.Readlink(running); strings.HasSuffix(target, " (deleted)") {
+		self = running
 	}
 	return &leash.Command{Args: args, Env: env, Guardian: []string{self, leash.Subcommand}, Grace: stopGrace}, nil
 }
@@ -56,7 +70,7 @@ func newShellRunner(f *cli.ClientFlags, con *cli.Console) (*shellRunner, error) 
 func (r *shellRunner) command(line string, env []string) (*leash.Command, error) {
 	c, err := supervisedCommand(shellArgs(line), childEnv(r.flags, env...))
 	if err == nil {
-		c.Stdin, c.Stdout, c.Stderr = strings.NewReader(""), r.con.ChildOutput(), r.con.Err
+		c.Stdin, c.Stdout, c.Stderr = strings.NewReader(""), r.con.ChildOutput(), r.con.ChildStderr()
 	}
 	return c, err
 }

@@ -14,6 +14,7 @@ import (
 )
 
 type Watch struct {
+	supervising
 	cli.ClientFlags
 	cli.DocumentFlags
 	Paths     []string      `arg:"" name:"path" help:"The znodes to watch. They do not have to exist." completes:"znode" slash:"ok"`

@@ -1,0 +1,289 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/processtest"
+	"holt/raftfsm/znode"
+	"holt/tests/needs"
+	"holt/tests/tier"
+)
+
+// awaitRelease is a shell command that waits until the file "released" exists, or the test's directory is removed.
+const awaitRelease = `while [ ! -e released ] && [ -e program ]; do sleep 0.05; done`
+
+// runScript runs a script in bash, and returns its output once its background processes have closed that too.
+func (e *scriptEnv) runScript(script string) string {
+	e.t.Helper()
+	p := processtest.Start(e.t, e.bash("{\n"+script+"\n} 2>&1 | cat"))
+	p.Exit()
+	return p.Output()
+}
+
+func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	const (
+		// A worker has its own rules for the input, the status and the first SIGTERM.
+		worker = "holt queue work /jobs --wait 0s --backoff 5m --"
+		// A signal also cancels a barrier's wait for the other participants.
+		barrier = "holt barrier together /x 1 --"
+	)
+	wrappers := []string{
+		"holt lock /x --",
+		"holt elect /x --",
+		"holt once /x --every 1h --",
+		"holt register /x --",
+		"holt register /x --keep-running --",
+		"holt queue take /jobs --",
+		worker,
+		barrier,
+		"holt lock /x -- holt lock /y --",
+	}
+	// The server is a copy of a shell under another name, so that holt does not take it for one. It lets its worker
+	// finish after a signal.
+	const server = `trap 'echo signalled; : >released' TERM HUP; (: >ready; ` + awaitRelease + `; echo finished) & wait; wait`
+	signalServer := func(signal, command string) string {
+		return `cp /bin/sh server; "$@" ` + command + ` &
+			until [ -e ready ] || [ ! -e program ]; do sleep 0.02; done; kill -` + signal + ` $!; wait $!`
+	}
+	for _, probe := range []struct {
+		name      string
+		script    string // "$@" is the wrapper
+		want      string // a part of the output of a plain run
+		needLinux bool
+		except    []string // the wrappers that differ by design
+	}{
+		{name: "descriptors 3 and 4", script: `"$@" sh -c 'cat <&3 >&4' 3<<<key 4>&1`, want: "key"},
+		{name: "descriptor 4 without 3", script: `"$@" sh -c 'cat <&4; cat <&5' 4<<<a 5<<<b`, want: "a\nb"},
+		{name: "no other descriptors", script: `"$@" ls /proc/self/fd 3<&0 7<&0`, want: "7", needLinux: true},
+		{name: "limits and umask", script: `ulimit -Sn 200; umask 027; "$@" sh -c 'ulimit -n; umask'`, want: "200"},
+		{name: "arguments", script: `"$@" printf '[%s]' '' -- --json @a`, want: "[][--]"},
+		{name: "unread input", script: `printf 'a\nb\n' | { "$@" sh -c 'read line'; cat; }`, want: "b", except: []string{worker}},
+		{name: "SIGPIPE", script: `"$@" yes | true; echo $PIPESTATUS`, want: "141", except: []string{worker}},
+		{name: "process substitution", script: `"$@" bash -c 'echo last > >(sleep 0.1; cat)'`, want: "last"},
+		{name: "detached work", script: `"$@" sh -c '( (sleep 0.1; echo last) & ) &'`, want: "last"},
+		{name: "a failed job's work", script: `"$@" sh -c '(sleep 0.1; echo last) & exit 3'`, want: "last", except: []string{worker}},
+		{
+			name: "SIGHUP", script: signalServer("HUP", "./server program"),
+			want: "finished", needLinux: true, except: []string{barrier},
+		},
+		{
+			name: "SIGTERM after exec", script: signalServer("TERM", "sh -c 'true; exec ./server program'"),
+			want: "finished", needLinux: true, except: []string{worker, barrier},
+		},
+	} {
+		t.Run(probe.name, func(t *testing.T) {
+			if probe.needLinux && !onLinux {
+				t.Skip("the probe needs /proc")
+			}
+			t.Parallel()
+			run := func(wrapper string) string {
+				script := "set -- " + wrapper + "\n{ " + probe.script + "; } | cat; echo status $PIPESTATUS"
+				return newScriptEnv(t, server).runScript(script)
+			}
+			plain := run("env")
+			if !strings.Contains(plain, probe.want) {
+				t.Fatalf("a plain run printed %q, want it to contain %q", plain, probe.want)
+			}
+			for _, wrapper := range wrappers {
+				if slices.Contains(probe.except, wrapper) {
+					continue
+				}
+				if got := run(wrapper); got != plain {
+					t.Errorf("under %q, got %q, want %q", wrapper, got, plain)
+				}
+			}
+		})
+	}
+}
+
+// The parent acts on a signal only after its current step, as shells and make do.
+func TestSignalsReachTheStepOfAWaitingParent(t *testing.T) {
+	t.Parallel()
+	parents := map[syscall.Signal]string{syscall.SIGTERM: "sh", syscall.SIGHUP: "bash"}
+	if onLinux {
+		parents[syscall.SIGINT] = "./parent"
+	}
+	for sig, parent := range parents {
+		e := newScriptEnv(t, `trap 'exit 7' TERM HUP INT; sh -c 'trap exit INT; echo started; `+awaitRelease+`'`)
+		e.run("cp /bin/sh parent")
+		p := e.start("holt lock /x -- " + parent + " program")
+		p.Await("started")
+		p.Signal(sig)
+		if status, _ := p.Exit(); status != 7 {
+			t.Errorf("%s after %q: exit status %d, want 7", parent, sig, status)
+		}
+	}
+}
+
+func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	const work = `sh -c '` + awaitRelease + `; : >finished' >/dev/null 2>&1 & echo "left $!"; exit $1`
+	for _, test := range []struct {
+		line, program string
+		status        int
+		kept          bool
+	}{
+		{"holt lock /x -- sh program 0", work, 0, false},
+		{"holt lock /x --keep-background -- sh program 3", daemonize(work), 3, false},
+		{"holt lock /x --keep-background -- sh program 0", work, 0, true},
+		{"holt once /x --every 1h --keep-background -- sh program 0", daemonize(work), 0, true},
+	} {
+		t.Run(test.line, func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, test.program)
+			p := e.start(test.line)
+			pid := p.Await(`left (\d+)\n`)
+			processtest.Eventually(t, "the lock is released", func() bool { return countChildren(e.server, "/x") == 0 })
+			if running := len(processStat(pid)) > 0; running != test.kept {
+				t.Errorf("after the release, the process is running: %t, want %t", running, test.kept)
+			}
+			status, _ := p.Exit()
+			warning := regexp.MustCompile(`stopping .*(\(` + pid + `\)|process group)`)
+			if named := warning.MatchString(p.Output()); status != test.status || named == test.kept {
+				t.Errorf("exit status %d, warning %t, want %d, %t", status, named, test.status, !test.kept)
+			}
+			if test.kept {
+				e.write("released", "")
+				awaitDeath(t, pid)
+				e.remove("finished") // It fails if the process was stopped.
+			}
+		})
+	}
+}
+
+// rejectRequestsAfter makes the server reject all requests once the program has created a file, as if a token had expired.
+func (e *scriptEnv) rejectRequestsAfter(file string) {
+	e.server.Before(func(w http.ResponseWriter, _ *http.Request) {
+		if _, err := os.Stat(filepath.Join(e.dir, file)); err == nil {
+			rejectLogin(w)
+		}
+	})
+}
+
+func rejectLogin(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(http.StatusUnauthorized)
+	_, _ = io.WriteString(w, `{"status":401,"code":"auth_failed","detail":"the token has expired"}`)
+}
+
+func TestFailedCleanupDoesNotHideTheResult(t *testing.T) {
+	t.Parallel()
+	const notClosed = "warning: the command succeeded, but its session could not be closed"
+	for _, test := range []struct {
+		line   string
+		status int
+		want   string
+	}{
+		{"lock /x -- sh program 0", 0, notClosed},
+		{"lock /x -- sh program 3", 3, "warning: the command failed, and its session could not be closed"},
+		{"lock /x --json -- sh program 0", 0, `"detail":"` + notClosed},
+		{"elect /x -- sh program 0", 0, notClosed},
+		{"once /x --every 1h -- sh program 0", 0, "warning: recording the exit status"},
+		{"register /x -- sh program 0", 0, notClosed},
+		{"register /x --keep-running -- sh program 0", 0, notClosed},
+		{"queue take /jobs -- sh program 0", cli.ExitNotRun, "the command succeeded"},
+		{"barrier together /x 1 -- sh program 0", cli.ExitNotRun, "the command succeeded"},
+	} {
+		e := newScriptEnv(t, ": >ran; exit $1")
+		e.rejectRequestsAfter("ran")
+		if status, out := e.run("holt " + test.line); status != test.status || !strings.Contains(out, test.want) {
+			t.Errorf("holt %s: got status %d and %q, want %d and %q", test.line, status, out, test.status, test.want)
+		}
+	}
+
+	e := newScriptEnv(t, "")
+	e.server.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && strings.HasPrefix(r.URL.Path, "/v1/sessions") {
+			rejectLogin(w)
+		}
+	})
+	if status, out := e.run("holt queue take /jobs"); status != 0 || !strings.HasPrefix(out, "sweepholt: "+notClosed) {
+		t.Errorf("holt queue take: got status %d and %q, want 0, the item and a warning", status, out)
+	}
+}
+
+func TestUnusableStderrDoesNotChangeTheStatus(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for name, setUp := range map[string]string{
+		"broken": "mkfifo pipe; exec 8<>pipe 9>pipe 8<&-",
+		"full":   "mkfifo pipe; exec 8<>pipe 9>pipe; yes >&9 8<&- 2>/dev/null & sleep 0.2",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for line, want := range map[string]string{
+				`lock /x -- touch ran`: "0\n",
+				`lock /x -- sh -c 'holt rm "$HOLT_LOCK"; exec sleep 300'`: "124\n",
+				`queue work /jobs --wait 0s --backoff 5m -- false`:        "0\n",
+			} {
+				e := newScriptEnv(t, "")
+				e.rejectRequestsAfter("ran")
+				if got := e.runScript(setUp + "; holt " + line + " 2>&9; echo $?"); got != want {
+					t.Errorf("holt %s: got the status %q, want %q", line, got, want)
+				}
+			}
+		})
+	}
+}
+
+// Without CAP_KILL, root may not signal another user's process, just as a user may not signal one behind sudo.
+func TestAProcessThatCannotBeStoppedIsReported(t *testing.T) {
+	tier.Integration(t)
+	needs.Program(t, "setpriv")
+	t.Parallel()
+	const withoutKill = "setpriv --inh-caps -kill --bounding-set -kill "
+	const asAnotherUser = "setpriv --reuid 65534 "
+	if status, _ := newScriptEnv(t, "").run(withoutKill + asAnotherUser + "true"); status != 0 {
+		needs.Missing(t, "root, to run a process as another user")
+	}
+	for _, event := range []string{"the lock is lost", "holt is killed"} {
+		t.Run(event, func(t *testing.T) {
+			e := newScriptEnv(t, `sleep 300 & echo "own $! $HOLT_LOCK"; `+asAnotherUser+`sh -c 'echo "foreign $$"; exec cat'; true`)
+			// The grace period is longer than the test's patience, so the warning must not wait for its end.
+			cmd := e.bash(withoutKill + `holt lock /x --session-timeout 10m -- sh program <&0 &
+				echo "holt $!"; wait $!; echo "status $?"; cat`)
+			input, err := cmd.StdinPipe()
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := processtest.Start(t, cmd)
+			foreign := p.Await(`foreign (\d+)\n`)
+			want := "status 137"
+			if event == "holt is killed" {
+				e.runScript("kill -9 " + p.Await(`holt (\d+)\n`))
+			} else {
+				e.server.Apply(znode.DeleteOp(znode.MustPath(p.Await(`own \d+ (\S+)\n`))))
+				want = `could not be stopped.*\nstatus 124`
+			}
+			p.Await(`not permitted to stop "\w+" \(` + foreign + `\).*sudo holt`)
+			awaitDeath(t, p.Await(`own (\d+) `))
+			input.Close()
+			p.Await(want)
+		})
+	}
+}
+
+func TestAQuotedCommandLineSuggestsAShell(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	for _, subcommand := range []string{"lock /x", "once /x --every 1h", "queue work /jobs"} {
+		for program, want := range map[string]bool{"'echo a | cat'": true, "'/bin/echo a'": true, "./missing": false} {
+			status, out := e.run("holt " + subcommand + " -- " + program)
+			if status != cli.ExitNoSuchProgram || strings.Contains(out, "sh -c") != want {
+				t.Errorf("holt %s -- %s: got status %d and %q, want 127 and advice: %t", subcommand, program, status, out, want)
+			}
+		}
+	}
+}
