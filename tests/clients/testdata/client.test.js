@@ -620,8 +620,9 @@ test("a lost session is closed only on request", async ({ t, client, path, ...to
   await awaitEntries(client, path, 0);
 
   lose(t, await other.lock(path));
+  const close = t.mock.method(http, "request");
   await other.close();
-  await awaitEntries(client, path, 0);
+  assert.ok(close.mock.calls.some((call) => call.arguments[1].method === "DELETE"), "the lost session was not closed");
 });
 
 test("a lost session is closed after its last job", async ({ t, client, path, ...tools }) => {
@@ -768,6 +769,17 @@ test("a burst is published in few whole snapshots", async (tools) => {
   for (const [value, size] of snapshots) {
     assert.deepEqual([...value.keys()], Array.from({ length: size / 2 }, (_, i) => [`a${i}`, `b${i}`]).flat().sort());
   }
+});
+
+test("a reset replaces a group", async (tools) => {
+  const state = (zxid, ...names) => {
+    const znodes = names.map((name) => message("state", { path: `/g/${name}`, data: "", encoding: "utf8", stat: {} }));
+    return message("reset", { zxid }) + znodes.join("") + message("open", { zxid, leader: "a" });
+  };
+  const change = message("", { zxid: 3, events: [{ type: "NodeDeleted", path: "/g/d" }] });
+  const client = await connectToStreams(tools, [state(1, "b", "c"), state(2, "c", "c/below", "d", "a") + change]);
+  const group = await client.members("/g");
+  await eventually(() => [...group.value.keys()].join() === "a,c");
 });
 
 test("a burst costs an observer few reads", async (tools) => {

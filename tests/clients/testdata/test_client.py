@@ -701,6 +701,17 @@ class Watches(Case):
         for value, size in snapshots:
             self.assertEqual(list(value), sorted(f"{kind}{i}" for kind in "ab" for i in range(size // 2)))
 
+    def test_reset_replaces_a_group(self):
+        stat = vars(self.client.exists("/"))
+
+        def state(zxid, *names):
+            znodes = [message("state", path=f"/g/{name}", data="", encoding="utf8", stat=stat) for name in names]
+            return message("reset", zxid=zxid) + "".join(znodes) + message("open", zxid=zxid, leader="a")
+
+        change = message("", zxid=3, events=[{"type": "NodeDeleted", "path": "/g/d"}])
+        group = self.connect_to_streams(state(1, "b", "c"), state(2, "c", "c/below", "d", "a") + change).members("/g")
+        eventually(lambda: list(group.value) == ["a", "c"])
+
     def test_burst_costs_an_observer_few_reads(self):
         leader = self.connect_to_burst([f"/g/{i}"] for i in range(1000)).leader("/g")
         eventually(lambda: leader.error)  # The stream has ended.

@@ -2,12 +2,12 @@ import { type Cluster, messageOf, type Response } from "./cluster.js";
 import { type EncodedData, parseData, toText } from "./encoding.js";
 import { Closed, HoltError, NoAuth, NoNode } from "./errors.js";
 import { Lifetime } from "./lifetime.js";
-import { type Content, type Contents, type Hub, Mirror, sameContent, type Scope } from "./mirror.js";
+import { type Changes, type Content, type Contents, type Hub, Mirror, sameContent, type Scope } from "./mirror.js";
 import { type Abortable, ignoreNoNode } from "./znodes.js";
 
 /** A new value, the error of contents that cannot be used, or undefined if the value stays the same. */
 type Update<T> = { value: T } | { error: unknown } | undefined;
-export type View<T> = (contents: Contents, lifetime: Lifetime, changedAt: number) => Update<T> | Promise<Update<T>>;
+export type View<T> = (contents: Contents, lifetime: Lifetime, changes: Changes) => Update<T> | Promise<Update<T>>;
 
 /** The leader of an election, with the data that it passed to `elect` and its fencing token. */
 export interface Leader {
@@ -30,8 +30,8 @@ export class Live<T> implements AsyncIterable<T>, Disposable {
   /** @internal */
   static async start<T>(hub: Hub, path: string, view: View<T>, options: Abortable & { scope: Scope }): Promise<Live<T>> {
     const lifetime = new Lifetime(hub.lifetime, options.signal);
-    const mirror = new Mirror(lifetime, path, options.scope, async (contents, changedAt) => {
-      live.#show(hub.cluster, await view(contents, lifetime, changedAt));
+    const mirror = new Mirror(lifetime, path, options.scope, async (contents, changes) => {
+      live.#show(hub.cluster, await view(contents, lifetime, changes));
     });
     const live: Live<T> = new Live(mirror);
     lifetime.onEnd(() => hub.remove(mirror));
@@ -121,7 +121,7 @@ export function parsedDocuments<D, T>(cluster: Cluster, path: string, parse: (do
   let readAt = 0;
   let etag: string | undefined;
   let parsed: string | undefined; // The JSON that the parser last saw.
-  return async (_, lifetime, changedAt) => {
+  return async (_, lifetime, { changedAt }) => {
     if (changedAt > 0 && changedAt <= readAt) return undefined;
     const headers: Record<string, string> = etag && changedAt ? { "If-None-Match": etag } : {};
     let response: Response<D>;
@@ -149,13 +149,29 @@ export function parsedDocuments<D, T>(cluster: Cluster, path: string, parse: (do
 
 export function groupMembers(path: string): View<ReadonlyMap<string, string>> {
   const prefix = path === "/" ? path : `${path}/`;
-  let published: Map<string, string> | undefined;
-  return (contents) => {
-    const descendants = [...contents].map(([child, { text }]) => [child.slice(prefix.length), text] as const);
-    const members = descendants.filter(([name]) => name && !name.includes("/"));
-    if (published?.size === members.length && members.every(([name, text]) => published?.get(name) === text)) return undefined;
-    published = new Map(members.sort(([a], [b]) => (a < b ? -1 : 1)));
-    return { value: published };
+  let published = false;
+  const members = new Map<string, string>();
+  let names: string[] = []; // They stay nearly in order, which makes each sort cheap.
+  return (contents, _, { paths }) => {
+    let changed = !published;
+    for (const child of paths ?? [...names.map((name) => prefix + name), ...contents.keys()]) {
+      const name = child.slice(prefix.length);
+      const text = contents.get(child)?.text;
+      if (!name || name.includes("/") || members.get(name) === text) continue;
+      changed = true;
+      if (!members.has(name)) names.push(name);
+      if (text === undefined) members.delete(name);
+      else members.set(name, text);
+    }
+    if (!changed) return undefined;
+    const value = new Map<string, string>();
+    for (const name of names.sort()) {
+      const text = members.get(name);
+      if (text !== undefined) value.set(name, text);
+    }
+    names = [...value.keys()];
+    published = true;
+    return { value };
   };
 }
 

@@ -37,6 +37,14 @@ export interface Content {
 
 export type Contents = ReadonlyMap<string, Content>;
 
+/** The changes of contents since they were last shown. */
+export interface Changes {
+  /** The zxid of the last change, or 0 if the contents have just been read anew. */
+  changedAt: number;
+  /** The paths that had events. After a reset, it is absent, because any path may have changed. */
+  paths?: Set<string>;
+}
+
 export function sameContent(a: Content | undefined, b: Content | undefined): boolean {
   return a?.zxid === b?.zxid && a?.text === b?.text;
 }
@@ -52,14 +60,13 @@ export class Mirror {
   /** The earliest time at which further changes of a subtree are shown. */
   showAt = 0;
   #contents = new Map<string, Content>();
-  #changedAt = 0;
+  #changes: Changes = { changedAt: 0 };
 
   constructor(
     readonly lifetime: Lifetime,
     readonly path: string,
     readonly scope: Scope,
-    /** `changedAt` is the zxid of the change, or 0 if the contents have just been read anew. */
-    readonly view: (contents: Contents, changedAt: number) => Promise<void>,
+    readonly view: (contents: Contents, changes: Changes) => Promise<void>,
   ) {}
 
   /**
@@ -69,7 +76,10 @@ export class Mirror {
   apply(events: WatchEvent[]): void {
     const deleted = new Map<string, Content | undefined>();
     for (const { type, path, zxid, text, znodes } of events) {
+      this.#changes.changedAt = zxid;
+      this.#changes.paths?.add(path);
       if (znodes) {
+        this.#changes = { changedAt: 0 };
         this.#contents = new Map(znodes.map((znode) => [znode.path, { text: znode.text, zxid: znode.stat.mzxid }]));
       } else if (type === "deleted") {
         deleted.set(path, this.#contents.get(path));
@@ -79,14 +89,15 @@ export class Mirror {
         if (content) this.#contents.set(path, content);
       }
     }
-    this.#changedAt = events[0]?.znodes ? 0 : (events[0]?.zxid ?? 0);
   }
 
   /** Publishes the transactions that have been applied. */
   async show(): Promise<void> {
-    await this.view(this.#contents, this.#changedAt);
+    const changes = this.#changes;
+    this.#changes = { changedAt: changes.changedAt, paths: new Set() };
+    await this.view(this.#contents, changes);
     const pause = Math.min(Math.floor(this.#contents.size / ZNODES_PER_PAUSE_MS), MAX_PAUSE);
-    if (this.#changedAt) this.showAt = performance.now() + pause;
+    if (changes.changedAt) this.showAt = performance.now() + pause;
   }
 
   /** Reports whether the copy already reflects an event. A reset can reveal more znodes at the same zxid. */

@@ -145,15 +145,23 @@ def parsed_documents(
 
 def group_members(path: str) -> View[dict[str, bytes]]:
     start = len(path.rstrip("/")) + 1
-    published = None
+    published: dict[str, bytes] | None = None
 
     def view(contents: Contents) -> Iterator[dict[str, bytes]]:
         nonlocal published
-        names = ((child[start:], child) for child in sorted(contents))
-        current = {name: contents[child][0] for name, child in names if name and "/" not in name}
+        current = dict(published) if published and contents.changed is not None else {}
+        added = False
+        for child in contents if contents.changed is None else contents.changed:
+            name = child[start:]
+            if child not in contents:
+                current.pop(name, None)
+            elif name and "/" not in name:
+                added = added or name not in current
+                current[name] = contents[child][0]
         if current != published:
-            published = current
-            yield dict(current)
+            # The earlier names are still in order, which makes the sort cheap.
+            published = {name: current[name] for name in sorted(current)} if added else current
+            yield dict(published)
 
     return view
 

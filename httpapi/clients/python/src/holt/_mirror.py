@@ -38,6 +38,7 @@ class Contents(dict[str, tuple[bytes, int]]):
     """Maps the path of each znode to its data and the zxid that wrote the data."""
 
     changed_at = 0  # The zxid of the last change, or 0 if the contents have just been read anew.
+    changed: set[str] | None = None  # The paths with events since the contents were shown, or None after a reset.
 
 
 class Mirror:
@@ -101,6 +102,8 @@ class Mirror:
         deleted = Contents()
         for event in events:
             self._contents.changed_at = event.zxid
+            if self._contents.changed is not None:
+                self._contents.changed.add(event.path)
             if event.type == "reset":
                 self._contents = Contents({znode.path: (znode.data, znode.stat.mzxid) for znode in event.znodes})
             elif event.type == "deleted" and event.path in self._contents:
@@ -113,6 +116,7 @@ class Mirror:
     def show(self) -> None:
         """Publishes the transactions that have been applied."""
         self._show(self._contents)
+        self._contents.changed = set()
         if self._contents.changed_at:
             self.show_at = time.monotonic() + min(len(self._contents) // ZNODES_PER_PAUSE_MS / 1000, MAX_PAUSE)
 
