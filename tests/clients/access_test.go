@@ -100,7 +100,7 @@ func (d *driver) awaitValue(data, status string) {
 	})
 }
 
-func put(t *testing.T, c *client.Client, path, data string) {
+func put(t testing.TB, c *client.Client, path, data string) {
 	t.Helper()
 	_, err := c.Put(t.Context(), path, []byte(data), client.Any())
 	check(t, err)

@@ -197,7 +197,7 @@ func (d *driver) forget() {
 	d.lines = nil
 }
 
-func number(t *testing.T, word string) int64 {
+func number(t testing.TB, word string) int64 {
 	t.Helper()
 	n, err := strconv.ParseInt(word, 10, 64)
 	check(t, err)

@@ -40,7 +40,7 @@ var (
 	}}
 )
 
-func create(t *testing.T, c *client.Client, paths ...string) {
+func create(t testing.TB, c *client.Client, paths ...string) {
 	t.Helper()
 	for _, path := range paths {
 		_, err := c.Create(t.Context(), path, nil, client.Persistent)

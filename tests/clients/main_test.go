@@ -34,6 +34,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv(goWorkerVariable) != "" {
 		runGoWorker()
 	}
+	if os.Getenv(goServiceVariable) != "" {
+		runGoService()
+		return
+	}
 	tier.IntegrationPackage()
 	harness.SideBySide()
 	var err error
@@ -75,7 +79,7 @@ var installPackages = sync.OnceValue(func() error {
 })
 
 // requirePackages installs the packages in project, once.
-func requirePackages(t *testing.T) {
+func requirePackages(t testing.TB) {
 	t.Helper()
 	needs.Program(t, "npm")
 	if _, err := os.Stat(python()); err != nil {
@@ -85,7 +89,7 @@ func requirePackages(t *testing.T) {
 }
 
 // command returns a command that runs in project, finds the installed packages, and is killed when the test ends.
-func command(t *testing.T, env []string, name string, args ...string) *exec.Cmd {
+func command(t testing.TB, env []string, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	requirePackages(t)
 	cmd := exec.CommandContext(t.Context(), name, args...)
@@ -94,7 +98,7 @@ func command(t *testing.T, env []string, name string, args ...string) *exec.Cmd 
 	return cmd
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
