@@ -1,12 +1,14 @@
 package metrics_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -86,6 +88,39 @@ func TestTheLatencyExcludesTheWaitOfALongPoll(t *testing.T) {
 		got := scrape(t, "GET /v1/znodes/none?wait=10s")
 		if want := `holt_http_request_duration_seconds_sum{method="GET",route="/v1/znodes/*"} 0`; !slices.Contains(got, want) {
 			t.Errorf("there is no line %s", want)
+		}
+	})
+}
+
+func TestAbandonedRequestIsNoServerError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		registry := prometheus.NewRegistry()
+		m, err := metrics.New(registry)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node := apitest.NewNode()
+		defer node.Close()
+		cfg := node.Config()
+		cfg.Metrics = m
+		api, err := cfg.NewAPI()
+		if err != nil {
+			t.Fatal(err)
+		}
+		node.Fail(apitest.Faults{Hold: true})
+		for _, patience := range []time.Duration{time.Second, time.Hour} {
+			for method, path := range map[string]string{http.MethodPost: "/v1/sync", http.MethodPut: "/v1/znodes/a"} {
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				api.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, method, "http://localhost"+path, nil))
+				cancel()
+			}
+		}
+		scraped := httptest.NewRecorder()
+		promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(scraped, httptest.NewRequest(http.MethodGet, "/", nil))
+		for _, want := range []string{`sync",status="499"} 1`, `sync",status="503"} 1`, `znodes/*",status="499"} 1`, `znodes/*",status="504"} 1`} {
+			if !strings.Contains(scraped.Body.String(), want) {
+				t.Errorf("the metrics lack %s", want)
+			}
 		}
 	})
 }
