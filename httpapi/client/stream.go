@@ -37,6 +37,7 @@ var (
 	errStreamIdle   = errors.New("the stream is silent")
 	errLeaderless   = errors.New("the member has no leader")
 	errStreamClosed = errors.New("the connection ended")
+	errStateMissing = errors.New("the stream resumed without the state")
 )
 
 // stream presents a series of connections to different members as one watch.
@@ -45,6 +46,7 @@ type stream struct {
 	lease    *sessionRef // the session whose timeout applies; nil if there is none
 	q        *call
 	once     bool
+	initial  bool // whether the state follows every Reset
 	yield    func(Message, error) bool
 	onStatus func(error) // may be nil
 
@@ -55,6 +57,7 @@ type stream struct {
 	opened        bool          // whether an Open has arrived
 	partial       bool          // whether State messages are in progress and their Open has not arrived
 	repositioning bool          // whether that Open replaces last
+	owesState     bool          // whether the caller has received a Reset, but not the whole state after it
 	hasLeader     atomic.Bool   // whether the current connection's latest Open or Bookmark named a leader
 	retry         time.Duration // the pause that the server requested
 	heard         bool          // whether the current connection has delivered a message
@@ -91,6 +94,8 @@ func (s *stream) run(ctx context.Context) {
 		case ctx.Err() != nil:
 			s.yield(Message{}, s.contextError(ctx, cause))
 			return
+		case errors.Is(err, errStateMissing):
+			continue
 		case !err.retryElsewhere:
 			s.yield(Message{}, err)
 			return
@@ -215,6 +220,13 @@ func (s *stream) handleMessage(kind Kind, id string, text []byte) *Error {
 	}
 	s.heard, s.rejected = true, time.Time{}
 	s.lineage = s.nextLineage
+	if kind == Open && s.owesState && s.hasPosition && !s.partial {
+		// The reason for an interrupted Reset has passed, or does not apply to this member. The member has accepted the
+		// position, so it belongs to the same cluster. Only a stream without a position is certain to begin with the state.
+		s.hasPosition = false
+		s.q.query.Del("since")
+		return noResponseError(s.q, "", false, errStateMissing)
+	}
 	if kind == Open || kind == Bookmark {
 		s.hasLeader.Store(m.Leader != "")
 		defer s.reportLeader()
@@ -249,11 +261,13 @@ func (s *stream) advance(m *Message, id string) bool {
 		if s.repositioning || !s.hasPosition {
 			s.last, s.hasPosition = m.Zxid, true
 		}
-		again := s.opened && !s.partial
+		again := s.opened && !s.partial && !s.owesState
+		s.owesState = false
 		s.opened, s.partial, s.repositioning = true, false, false
 		return !again // Open is delivered the first time and after State messages.
 	case Reset:
-		if id != strconv.FormatUint(m.Zxid, 10) {
+		s.owesState = s.initial
+		if s.initial || id != strconv.FormatUint(m.Zxid, 10) {
 			s.partial, s.repositioning = true, true // State messages follow; keep the position until all have arrived.
 			return true
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -346,5 +347,45 @@ func TestShuffleSpreadsClientsOverTheMembers(t *testing.T) {
 		if got := slices.Compact(slices.Sorted(slices.Values(n.hosts()))); !slices.Equal(got, want) {
 			t.Errorf("with Shuffle = %t, the clients used %q, want %q", shuffle, got, want)
 		}
+	}
+}
+
+func TestStateFollowsAnInterruptedReset(t *testing.T) {
+	reset := func(zxid int) string {
+		return fmt.Sprintf("event: reset\ndata: {\"zxid\":%d,\"reason\":\"access\"}\n\n", zxid)
+	}
+	for _, c := range []struct {
+		name, beforeBreak, state, want string
+	}{
+		{"before the state", reset(7), state("/a"), "open reset reset state open"},
+		{"during the state", reset(7) + state("/a"), state("/a"), "open reset state reset state open"},
+		{"at the same zxid", reset(5), state("/a"), "open reset reset state open"},
+		{"with an empty state", reset(7), "", "open reset reset open"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			members := &network{}
+			members.answer = func(_ string, r *http.Request) (*http.Response, error) {
+				switch {
+				case members.count() == 1:
+					return streamOf(r, open(5), c.beforeBreak, errReset)
+				case r.Header.Get("Last-Event-ID") != "" || r.URL.Query().Has("since"): // The reason for the reset has passed.
+					return streamOf(r, open(5), change(9), hang{})
+				case r.Header.Get("Holt-Zxid") == "":
+					t.Errorf("%s: the new stream accepts a member that is behind", c.name)
+				}
+				return streamOf(r, c.state, open(8), change(9), hang{})
+			}
+			holt := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: members}})
+			var kinds []string
+			for m, err := range holt.Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}, Initial: true, Since: new(uint64(5))}) {
+				if err != nil || m.Kind == client.Changed {
+					break
+				}
+				kinds = append(kinds, string(m.Kind))
+			}
+			if got := strings.Join(kinds, " "); got != c.want {
+				t.Errorf("%s: the messages before the next change were %q, want %q", c.name, got, c.want)
+			}
+		})
 	}
 }

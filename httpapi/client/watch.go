@@ -119,7 +119,7 @@ func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message
 		if want.Documents {
 			q.header = map[string]string{"Prefer": "documents"}
 		}
-		s := &stream{Client: c, lease: c.session, q: q, once: want.Once, onStatus: want.OnStatus, yield: yield}
+		s := &stream{Client: c, lease: c.session, q: q, once: want.Once, initial: want.Initial, onStatus: want.OnStatus, yield: yield}
 		if want.Since != nil {
 			s.last, s.hasPosition = *want.Since, true
 		}
