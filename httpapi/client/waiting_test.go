@@ -16,6 +16,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/client"
+	"holt/httpapi/client/recipes"
 	"holt/httpapi/wire"
 	"holt/tests/tier"
 )
@@ -397,4 +398,26 @@ func TestDiscoveryFollowsTheMembers(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBarrierWaitOutlastsALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newMemCluster(t)
+		barrier := recipes.NewBarrier(cluster.connect(t, client.Config{Endpoints: []string{"a"}}), "/barrier")
+		if err := barrier.Raise(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		waited := make(chan error, 1)
+		go func() { waited <- barrier.Wait(t.Context()) }()
+		time.Sleep(time.Minute)
+		cluster.members["a"].stop()
+		time.Sleep(20 * time.Minute)
+		cluster.members["a"].down.Store(false)
+		if err := barrier.Lift(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-waited; err != nil {
+			t.Errorf("Wait() = %v, want success", err)
+		}
+	})
 }

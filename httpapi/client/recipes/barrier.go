@@ -9,8 +9,8 @@ import (
 	"holt/httpapi/client/internal/cleanup"
 )
 
-// awaitTimeout bounds one wait for a change to the barrier's znode.
-const awaitTimeout = 5 * time.Minute
+// forever is a wait that only its context ends. A series of shorter waits would fail if one ran out during an outage.
+const forever = 100 * 365 * 24 * time.Hour
 
 // Barrier blocks every client that waits at it for as long as its znode exists.
 type Barrier struct {
@@ -42,10 +42,7 @@ func (b *Barrier) Lift(ctx context.Context) error {
 func (b *Barrier) Wait(ctx context.Context) error {
 	z, err := b.client.Get(ctx, b.path, client.Linearizable)
 	for err == nil {
-		tag := z.Tag
-		for z, err = b.client.Await(ctx, b.path, tag, awaitTimeout); errors.Is(err, client.NotModified); {
-			z, err = b.client.Await(ctx, b.path, tag, awaitTimeout)
-		}
+		z, err = b.client.Await(ctx, b.path, z.Tag, forever)
 	}
 	return ignoreCode(err, client.NoNode)
 }
