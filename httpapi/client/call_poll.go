@@ -74,6 +74,15 @@ func (c *Client) pollEstablished(q *call) bool {
 	return q.poll != nil && (q.poll.started || c.credentials.accepted.Load())
 }
 
+// pollOutlasts reports whether q is a long poll that keeps waiting after its first sync has failed with err.
+func (c *Client) pollOutlasts(q *call, err *Error) bool {
+	if q.poll == nil || !err.retryLater {
+		return false
+	}
+	q.poll.started = q.poll.started || err.fromMember() && err.Code() != Throttled
+	return c.pollEstablished(q) && time.Now().Before(q.poll.until)
+}
+
 // awaitRotation makes a failed login retryable for a limited time, because a member may learn of a new password before
 // the client's file is replaced. since holds the time of the first failure.
 func (c *shared) awaitRotation(err *Error, since *time.Time, session *sessionRef) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -13,8 +14,8 @@ import (
 // the state of whichever member responds, however old that state is.
 //
 // The sync goes to the first endpoint, and to one more every 250 ms or after a refusal. The client continues at the first
-// member that a quorum confirms, and never reads a state older than that member's. Renewals, and calls that examine a
-// member such as [Client.Cluster], do not wait for a sync.
+// member that a quorum confirms, and never reads a state older than that member's. Renewals do not wait for a sync.
+// Neither does a small keyed write through a single endpoint, which leaves a bad member after 2 s by itself.
 type FirstSync int
 
 const (
@@ -30,9 +31,11 @@ const (
 const (
 	// maxFirstSync bounds the search for a member that a quorum confirms.
 	maxFirstSync = 2 * time.Second
-	// staggerInterval is how long a new client waits for one member before it also asks the next.
-	staggerInterval = 250 * time.Millisecond
-	// minSyncRequests lets the first sync get past bad members behind a single address.
+	// syncSteps is the number of staggered requests that fit into a search. A single address gets all of them.
+	syncSteps = 8
+	// staggerInterval is how long a search of the full length waits for one member before it also asks the next.
+	staggerInterval = maxFirstSync / syncSteps
+	// minSyncRequests lets any search get past bad members that share an address with good ones.
 	minSyncRequests = 3
 
 	syncPath = "/v1/sync"
@@ -57,10 +60,10 @@ func (c *shared) needsSync(q *call) bool {
 	switch {
 	case c.first.mode == NoSync || c.first.settled.Load() || q.renewal || q.confirms:
 		return false
-	case q.write:
-		return !c.first.tried.Load() && !c.endpoints.single()
+	case q.write && q.mayCopy() && c.endpoints.single():
+		return false // Through a distant observer, the sync would take longer than the write.
 	}
-	return q.mayBeStale() || !q.allowStale && !c.first.tried.Load()
+	return q.mayBeStale() || !c.first.tried.Load()
 }
 
 // syncFirst looks for a member that a quorum confirms. It returns an error if q must not be sent.
@@ -68,11 +71,15 @@ func (c *shared) syncFirst(ctx context.Context, q *call) *Error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout) // A watch or a long poll has no such limit.
 	defer cancel()
 	plain := &Client{shared: c} // An error about the session belongs to q.
-	confirmed, unsupported := plain.chooseMember(ctx, syncBefore(q))
+	choice := c.chooseFirstMember(ctx, q)
+	if !choice.responded && c.credentials.names.awaitPending(ctx) { // The resolver was slow, and not the members.
+		choice = c.chooseFirstMember(ctx, q)
+	}
 	c.first.tried.Store(true)
+	q.confirmed = choice.confirmed.endpoint != ""
 	q.unconfirmed = false
 	switch {
-	case confirmed:
+	case q.confirmed:
 	case !q.mayBeStale():
 		return nil
 	case c.first.mode == RequireSync:
@@ -81,11 +88,30 @@ func (c *shared) syncFirst(ctx context.Context, q *call) *Error {
 			return err
 		}
 	default:
-		q.unconfirmed = !unsupported
+		q.unconfirmed = !choice.unsupported
 		return nil
 	}
 	c.first.settled.Store(true)
 	return nil
+}
+
+// chooseFirstMember makes the client continue at a member that a quorum confirms, or else at the best one that responds. ctx
+// must have a deadline.
+func (c *shared) chooseFirstMember(ctx context.Context, q *call) memberChoice {
+	deadline, _ := ctx.Deadline()
+	how := memberSearch{window: min(maxFirstSync, time.Until(deadline)/3), requests: c.syncRequests()}
+	choice := c.chooseMember(ctx, syncBefore(q), how)
+	choice.confirmed.conn.share()
+	c.endpoints.prefer(cmp.Or(choice.confirmed.endpoint, choice.fallback))
+	return choice
+}
+
+// syncRequests returns the usual value of memberSearch.requests.
+func (c *shared) syncRequests() int {
+	if c.endpoints.single() {
+		return syncSteps
+	}
+	return minSyncRequests
 }
 
 // noteServed records that a member has served q. The warning waits for this moment, because a call that fails has no
@@ -107,55 +133,89 @@ func syncBefore(q *call) *call {
 	return request
 }
 
-// chooseMember sends the sync q to one endpoint after another without giving up on any, and prefers the first that succeeds.
-// If none does, it prefers the most recent member that has responded. unsupported reports that the sync was rejected for
-// a reason that says nothing about the quorum, such as a wrong login or a proxy that forwards only reads.
-func (c *Client) chooseMember(ctx context.Context, q *call) (confirmed, unsupported bool) {
-	deadline, _ := ctx.Deadline() // syncFirst has set one.
+// memberSearch describes a search for a member that a quorum confirms.
+type memberSearch struct {
+	window   time.Duration // how long it may take
+	requests int           // how many syncs it may send, unless there are more endpoints
+	suspect  string        // an endpoint whose shared connections it must not use, or empty
+}
+
+// confirmedMember is the way to a member that a quorum has confirmed.
+type confirmedMember struct {
+	endpoint string
+	conn     *detour // nil for the shared connections; otherwise it must be shared or closed
+}
+
+// memberChoice is the result of a search.
+type memberChoice struct {
+	confirmed confirmedMember // the zero value if no sync has succeeded
+	fallback  string          // the endpoint of the most recent member that has refused, or empty
+	responded bool            // whether any endpoint has sent a response
+	// unsupported reports that the sync was rejected for a reason that says nothing about the quorum, such as a wrong login
+	// or a proxy that forwards only reads.
+	unsupported bool
+}
+
+// chooseMember sends the sync q to one endpoint after another without giving up on any, until one succeeds.
+func (c *shared) chooseMember(ctx context.Context, q *call, how memberSearch) (choice memberChoice) {
 	var requests sync.WaitGroup
-	defer requests.Wait()
-	ctx, cancel := context.WithTimeout(ctx, min(maxFirstSync, time.Until(deadline)/3))
-	defer cancel()
+	var conns []*detour
+	ctx, cancel := context.WithTimeout(ctx, how.window)
+	defer func() {
+		cancel()
+		requests.Wait()
+		for _, conn := range conns {
+			if conn != choice.confirmed.conn {
+				conn.close()
+			}
+		}
+	}()
 
 	type result struct {
-		endpoint string
-		err      *Error
+		member confirmedMember
+		err    *Error
 	}
+	plain := &Client{shared: c}
 	q.identity = c.credentials.current()
 	all := c.endpoints.list()
-	total := max(len(all), minSyncRequests)
+	total := max(len(all), how.requests)
 	results := make(chan result, total)
-	var best *Error
-	unsupported = true
+	var newest uint64 // the zxid of the fallback
+	choice.unsupported = true
 	for sent, failed := 0, 0; failed < sent || sent < total && ctx.Err() == nil; {
 		if sent < total && ctx.Err() == nil {
 			endpoint := all[sent%len(all)]
-			ctx := context.WithValue(ctx, detourKey{}, detour{skip: sent / len(all), keep: true})
+			skip := sent / len(all)
+			if endpoint == how.suspect {
+				skip++
+			}
+			conn := newDetour(skip, true)
+			conns = append(conns, conn)
 			requests.Go(func() {
-				_, err := c.send(ctx, q, endpoint) // It records the zxid.
-				results <- result{endpoint, err}
+				_, err := plain.send(conn.attach(ctx), q, endpoint) // It records the zxid.
+				results <- result{confirmedMember{endpoint, conn}, err}
 			})
 			sent++
 		}
 		select {
-		case <-time.After(staggerInterval):
+		case <-time.After(max(how.window/syncSteps, time.Millisecond)):
 		case r := <-results:
-			if r.err == nil || r.err.Code() == AuthFailed { // More failed logins would only hasten the rate limit.
-				c.endpoints.prefer(r.endpoint)
-				return r.err == nil, r.err != nil
-			}
-			failed++
-			unsupported = unsupported && !r.err.retryElsewhere
-			if !r.err.retryElsewhere || r.err.Code() == Throttled {
+			switch {
+			case r.err == nil:
+				return memberChoice{confirmed: r.member, responded: true}
+			case r.err.Code() == AuthFailed: // More failed logins would only hasten the rate limit.
+				return memberChoice{fallback: r.member.endpoint, responded: true, unsupported: true}
+			case !r.err.retryElsewhere || r.err.Code() == Throttled:
 				total = len(all) // Another connection would get the same response.
 			}
-			if r.err.fromMember() && (best == nil || r.err.Problem.Zxid > best.Problem.Zxid) {
-				best = r.err
+			failed++
+			choice.responded = choice.responded || r.err.Problem.Status != 0
+			choice.unsupported = choice.unsupported && !r.err.retryElsewhere
+			if r.err.fromMember() && (choice.fallback == "" || r.err.Problem.Zxid > newest) {
+				choice.fallback = r.member.endpoint
+				newest = r.err.Problem.Zxid
 			}
 		}
 	}
-	if best != nil {
-		c.endpoints.prefer(best.Endpoint)
-	}
-	return false, unsupported
+	return choice
 }

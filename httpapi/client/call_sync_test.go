@@ -24,6 +24,7 @@ import (
 const presentZxid, pastZxid = 20, 10
 
 // conditionedMembers is an http.RoundTripper whose hosts behave as their names say: good, dead, frozen, lagging, cutoff,
+// slow (only its writes are), deposed (it loses its leader after the request has arrived), wiped (it has no data),
 // readonly (a proxy that refuses POST), impostor (a server that is not holt) or locked (it rejects the login). A number
 // after the name is ignored, except that it raises the zxid of a member that is cut off. A read returns the zxid as data.
 type conditionedMembers struct {
@@ -79,6 +80,16 @@ func (m *conditionedMembers) RoundTrip(r *http.Request) (*http.Response, error) 
 		return nil, errDial
 	case "frozen":
 		delay = time.Hour
+	case "slow":
+		if r.Method != http.MethodGet && r.URL.Path != "/v1/sync" {
+			delay = 7 * time.Second
+		}
+	case "deposed":
+		if needsQuorum {
+			return respond(10*time.Second, http.StatusServiceUnavailable, `{"code":"no_leader"}`)
+		}
+	case "wiped":
+		return respond(0, http.StatusServiceUnavailable, `{"code":"behind"}`)
 	case "locked":
 		return respond(0, http.StatusUnauthorized, `{"code":"auth_failed"}`)
 	case "impostor":
@@ -90,7 +101,7 @@ func (m *conditionedMembers) RoundTrip(r *http.Request) (*http.Response, error) 
 			return respond(0, http.StatusMethodNotAllowed, "")
 		}
 	case "lagging":
-		if delay = time.Second; !needsQuorum && seen <= pastZxid {
+		if delay = 1100 * time.Millisecond; !needsQuorum && seen <= pastZxid {
 			delay = 0
 			zxid = pastZxid
 		}
@@ -160,9 +171,9 @@ func TestFirstSyncChoosesAMember(t *testing.T) {
 		{"lagging good1 good2", presentZxid, stagger, 2, 0},
 		{"impostor good", presentZxid, 0, 2, 0},
 		{"cutoff readonly frozen dead good", presentZxid, 2 * stagger, 5, 0},
-		{"lagging", presentZxid, 2 * time.Second, 3, 0},
+		{"lagging", presentZxid, 2200 * time.Millisecond, 5, 0},
 		{"readonly", presentZxid, 0, 1, 0},
-		{"cutoff", pastZxid, 2 * time.Second, 3, 1},
+		{"cutoff", pastZxid, 2 * time.Second, 8, 1},
 		{"frozen cutoff1 cutoff5", pastZxid + 5, 2 * time.Second, 3, 1},
 	} {
 		for kind, read := range firstReads {
@@ -288,11 +299,12 @@ func TestCallsThatCannotBeStale(t *testing.T) {
 		{"write", "good", put, 0},
 		{"write", "frozen good", put, 2},
 		{"write", "cutoff good", put, 2},
+		{"removal of a member", "good", remove, 1},
 		{"removal of a member", "frozen good", remove, 2},
 		{"keepalive", "dead good", keepalive, 0},
 		{"keepalive", "frozen good", keepalive, 0},
 		{"keepalive", "cutoff good", keepalive, 0},
-		{"status", "cutoff good", status, 0},
+		{"status", "cutoff good", status, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			holt, members, _ := connectConditioned(t, client.RequireSync, c.endpoints)
@@ -305,13 +317,14 @@ func TestCallsThatCannotBeStale(t *testing.T) {
 	}
 }
 
+// The second endpoint refuses syncs, so the write depends on an early refusal by the first.
 func TestWriteLeavesAMemberWithoutALeader(t *testing.T) {
 	for timeout := time.Second; timeout <= 40*time.Second; timeout += time.Second {
 		synctest.Test(t, func(t *testing.T) {
 			members := &conditionedMembers{}
-			holt := connect(t, client.Config{Endpoints: []string{"cutoff", "good"}, Timeout: timeout, HTTP: &http.Client{Transport: members}})
-			if _, err := holt.Put(t.Context(), "/a", nil, client.Any()); err != nil || members.count("/v1/sync") > 0 {
-				t.Errorf("with a timeout of %v, Put() = %v after %d syncs, want success and no sync", timeout, err, members.count("/v1/sync"))
+			holt := connect(t, client.Config{Endpoints: []string{"cutoff", "readonly"}, Timeout: timeout, HTTP: &http.Client{Transport: members}})
+			if _, err := holt.Put(t.Context(), "/a", nil, client.Any()); err != nil {
+				t.Errorf("with a timeout of %v, Put() = %v, want success", timeout, err)
 			}
 		})
 	}
@@ -358,4 +371,69 @@ func TestFirstSyncKeepsItsConnection(t *testing.T) {
 	if _, err := holt.Get(t.Context(), "/", client.Local); err != nil {
 		t.Errorf("Get() = %v, want a result from the member that was confirmed", err)
 	}
+}
+
+func TestRefusedWriteStaysRefused(t *testing.T) {
+	for _, endpoints := range []string{"cutoff", "cutoff frozen dead", "cutoff frozen1 frozen2", "cutoff1 cutoff2 frozen", "cutoff wiped1 wiped2"} {
+		for _, mode := range []client.FirstSync{client.NoSync, client.TrySync} {
+			for timeout := time.Second; timeout <= 40*time.Second; timeout += 2 * time.Second {
+				synctest.Test(t, func(t *testing.T) {
+					holt := connect(t, client.Config{Endpoints: strings.Fields(endpoints), Timeout: timeout, FirstSync: mode,
+						HTTP: &http.Client{Transport: &conditionedMembers{}}})
+					if _, err := holt.Put(t.Context(), "/a", nil, client.Any()); client.CodeOf(err) != client.NoLeader {
+						t.Errorf("at %s, with mode %d and a timeout of %v, Put() = %v, want no_leader", endpoints, mode, timeout, err)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestShortFirstSyncAsksEveryEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holt, _, _ := connectConditioned(t, client.TrySync, "cutoff frozen good")
+		ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
+		defer cancel()
+		if zxid, err := firstReads["get"](ctx, holt); zxid != presentZxid || err != nil {
+			t.Errorf("Get() saw zxid %d, %v, want %d", zxid, err, presentZxid)
+		}
+	})
+}
+
+func TestLongPollOutlastsAFailedSync(t *testing.T) {
+	for _, c := range []struct {
+		endpoints string
+		wait      time.Duration
+		want      client.Code
+	}{
+		{"cutoff", 5 * time.Minute, ""},
+		{"cutoff", 20 * time.Second, client.NoLeader},
+		{"dead", 5 * time.Minute, client.Unreachable},
+		{"locked", 5 * time.Minute, client.AuthFailed},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			holt, members, _ := connectConditioned(t, client.RequireSync, c.endpoints)
+			time.AfterFunc(time.Minute, members.heal)
+			z, err := holt.Await(t.Context(), "/a", "", c.wait)
+			if client.CodeOf(err) != c.want || err == nil && string(z.Data) != strconv.Itoa(presentZxid) {
+				t.Errorf("%+v: Await() = %v, %v", c, z, err)
+			}
+		})
+	}
+}
+
+func TestClusterIsReadAgainIfAProxyChoosesAMemberWithoutALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proxy := &network{}
+		proxy.answer = func(_ string, r *http.Request) (*http.Response, error) {
+			if proxy.count() == 2 { // The sync was the first request.
+				return jsonOf(r, http.StatusOK, `{"leader":""}`)
+			}
+			return jsonOf(r, http.StatusOK, `{"leader":"m2"}`)
+		}
+		holt := connect(t, client.Config{Endpoints: []string{"proxy"}, FirstSync: client.TrySync, HTTP: &http.Client{Transport: proxy}})
+		if report, err := holt.ClusterReport(t.Context()); err != nil || report.Leader != "m2" {
+			t.Errorf("ClusterReport() = %+v, %v, want the leader m2", report, err)
+		}
+	})
 }

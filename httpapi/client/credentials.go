@@ -42,6 +42,7 @@ func sameSubject(a, b *tls.Certificate) bool {
 type credentials struct {
 	cfg       Config
 	log       *slog.Logger
+	names     *hostNames // shared by the connections of all identities
 	identity  atomic.Pointer[identity]
 	accepted  atomic.Bool               // whether a member has ever accepted a request
 	renewedAt atomic.Pointer[time.Time] // when renewExpiringJWT last read the file
@@ -57,7 +58,7 @@ func newCredentials(cfg Config, log *slog.Logger) (c *credentials, err error) {
 	if cfg.HTTP != nil {
 		cfg.HTTP = new(*cfg.HTTP)
 	}
-	c = &credentials{cfg: cfg, log: log, tlsReadAt: time.Now()}
+	c = &credentials{cfg: cfg, log: log, names: newHostNames(cfg.Timeout), tlsReadAt: time.Now()}
 	if c.tlsFiles, err = cfg.tlsFiles().Read(); err != nil {
 		return nil, err
 	}
@@ -106,7 +107,8 @@ func (c *credentials) newIdentity(password string, cert *tls.Certificate) *ident
 		*id.http = *c.cfg.HTTP
 	} else {
 		id.pools = &connPools{
-			dialer:       net.Dialer{Timeout: min(dialTimeout, c.cfg.Timeout/2)},
+			names:        c.names,
+			dialAddress:  (&net.Dialer{Timeout: min(dialTimeout, c.cfg.Timeout/2)}).DialContext,
 			newTransport: func(dial dialFunc) *http.Transport { return c.newTransport(cert, dial) },
 			pools:        map[string]*connPool{},
 		}

@@ -14,7 +14,8 @@ import (
 // connPools is an http.RoundTripper with a separate pool of connections for each endpoint. An endpoint can stand for
 // several members, as a load balancer or a DNS name does. Only a new connection can then reach another member.
 type connPools struct {
-	dialer       net.Dialer
+	names        *hostNames
+	dialAddress  dialFunc // connects to an IP address
 	newTransport func(dialFunc) *http.Transport
 
 	mu    sync.Mutex // guards pools and their fields
@@ -31,14 +32,50 @@ type connPool struct {
 	rotated   time.Time       // when the first address last changed
 }
 
-// A detour gives a request a connection of its own. The zero value selects the shared connections.
+// A detour gives requests to one endpoint a connection of their own, which they must use one at a time. A nil detour
+// selects the shared connections. Detours have no effect with Config.HTTP.
 type detour struct {
 	skip int  // how many of the host's addresses are tried last
-	keep bool // whether the connection replaces the shared ones if the request succeeds
+	keep bool // whether the connection stays open until share or close is called
+
+	// The first request sets these fields.
+	owner    *connPools
+	endpoint string
+	pool     *connPool
 }
 
 // detourKey is the context key for a detour.
 type detourKey struct{}
+
+// newDetour returns a detour, or nil if it would skip no address.
+func newDetour(skip int, keep bool) *detour {
+	if skip == 0 {
+		return nil
+	}
+	return &detour{skip: skip, keep: keep}
+}
+
+// attach returns a context whose requests take the detour.
+func (d *detour) attach(ctx context.Context) context.Context {
+	return context.WithValue(ctx, detourKey{}, d)
+}
+
+// share replaces the shared connections with that of the detour, and reports whether it had one.
+func (d *detour) share() bool {
+	if d == nil || d.pool == nil {
+		return false
+	}
+	d.owner.replace(d.endpoint, d.pool)
+	d.pool = nil
+	return true
+}
+
+// close closes the connection of the detour as soon as it is idle.
+func (d *detour) close() {
+	if d != nil && d.pool != nil {
+		d.pool.transport.CloseIdleConnections()
+	}
+}
 
 func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 	endpoint := r.URL.Scheme + "://" + r.URL.Host
@@ -48,28 +85,28 @@ func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 		pool = &connPool{}
 		p.pools[endpoint] = pool
 	}
-	d, _ := r.Context().Value(detourKey{}).(detour)
-	if d.skip > 0 {
-		pool = p.fork(pool, d)
+	d, _ := r.Context().Value(detourKey{}).(*detour)
+	if d != nil && d.owner == nil {
+		d.owner = p
+		d.endpoint = endpoint
+		d.pool = p.fork(pool, d)
+	}
+	if d != nil && d.owner == p { // The connection of another identity may have another certificate.
+		pool = d.pool
 	} else if pool.transport == nil {
 		p.open(pool)
 	}
 	transport := pool.transport
 	p.mu.Unlock()
-	res, err := transport.RoundTrip(r)
-	if d.skip > 0 && d.keep {
-		if err == nil && res.StatusCode == http.StatusOK {
-			p.replace(endpoint, pool)
-		} else {
-			transport.CloseIdleConnections()
-		}
-	}
-	return res, err
+	return transport.RoundTrip(r)
 }
 
-// replace makes later requests to the endpoint use the given pool. Requests in flight continue.
+// replace makes later requests to the endpoint use the given pool. Requests in flight continue, and their failure does not
+// count against it.
 func (p *connPools) replace(endpoint string, pool *connPool) {
 	p.mu.Lock()
+	pool.discarded = time.Now()
+	pool.rotated = pool.discarded
 	old := p.pools[endpoint].transport
 	p.pools[endpoint] = pool
 	p.mu.Unlock()
@@ -86,7 +123,7 @@ func (p *connPools) open(pool *connPool) {
 }
 
 // fork returns the pool for a detour from the given pool. The caller must hold p.mu.
-func (p *connPools) fork(pool *connPool, d detour) *connPool {
+func (p *connPools) fork(pool *connPool, d *detour) *connPool {
 	n := d.skip % max(1, len(pool.addresses))
 	other := &connPool{addresses: slices.Concat(pool.addresses[n:], pool.addresses[:n])}
 	p.open(other)
@@ -98,9 +135,7 @@ func (p *connPools) fork(pool *connPool, d detour) *connPool {
 // the resolver, so that all connections lead to one member until it fails.
 func (p *connPools) dial(ctx context.Context, pool *connPool, network, addr string) (net.Conn, error) {
 	host, port, _ := net.SplitHostPort(addr) // The transport has added the port.
-	lookupCtx, cancel := context.WithTimeout(ctx, p.dialer.Timeout)
-	defer cancel()
-	found, err := net.DefaultResolver.LookupHost(lookupCtx, host)
+	found, err := p.names.resolve(ctx, host)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
@@ -115,7 +150,7 @@ func (p *connPools) dial(ctx context.Context, pool *connPool, network, addr stri
 	p.mu.Unlock()
 	for _, ip := range addresses {
 		began := time.Now()
-		conn, failed := p.dialer.DialContext(ctx, network, net.JoinHostPort(ip, port))
+		conn, failed := p.dialAddress(ctx, network, net.JoinHostPort(ip, port))
 		if failed == nil || ctx.Err() != nil {
 			return conn, failed
 		}

@@ -156,6 +156,8 @@ func bestCause(earlier, later *Error) *Error {
 		return later
 	case later.timedOut(), earlier.fromMember() && !later.fromMember() && earlier.Endpoint != later.Endpoint:
 		return earlier
+	case earlier.Code() == NoLeader && later.Code() == Behind: // Without a leader, a member cannot catch up.
+		return earlier
 	}
 	return later
 }

@@ -232,7 +232,7 @@ func ExampleSession_Mutex() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	printed := printPage(lock.Context(), lock.Token)
+	printed := lock.Err() == nil && printPage(lock.Context(), lock.Token)
 	if err := lock.Unlock(ctx); err != nil {
 		log.Fatal(err)
 	}

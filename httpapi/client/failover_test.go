@@ -41,6 +41,9 @@ var errDial = &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection r
 var errReset = &net.OpError{Op: "read", Net: "tcp", Err: errors.New("connection reset by peer")}
 
 func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/readyz" || r.URL.Path == "/v1/sync" { // The steps describe only the call itself.
+		return &http.Response{StatusCode: http.StatusNotFound, Body: http.NoBody, Request: r}, nil
+	}
 	s.asked, s.keys = append(s.asked, r.URL.Host), append(s.keys, r.Header.Get("Idempotency-Key"))
 	steps := s.steps[r.URL.Host]
 	now := steps[0]

@@ -124,7 +124,8 @@ func (h *Held) acquire(ctx context.Context, how LockOptions) (*wire.LockTurn, er
 
 // newCall returns a lock request. It is idempotent, because a holder has at most one queue entry.
 func (h *Held) newCall(method string) *call {
-	return &call{method: method, prefix: locksPrefix, path: h.lock, query: url.Values{"holder": {h.holder}}, write: true, idempotent: true, limit: MaxJSONAnswer}
+	return &call{method: method, prefix: locksPrefix, path: h.lock, query: url.Values{"holder": {h.holder}},
+		write: true, idempotent: true, fenced: method == http.MethodDelete, limit: MaxJSONAnswer}
 }
 
 func (h *Held) begin(ctx context.Context, turn *wire.LockTurn) *Held {
@@ -177,8 +178,19 @@ func (h *Held) watchEntry() {
 // queue entry is deleted by hand, it is canceled shortly afterwards.
 func (h *Held) Context() context.Context { return h.ctx }
 
+// Err returns nil while the lock is held, and otherwise the cause of its context. Unlike the context, which depends on a
+// timer, Err reads the clock, so it is accurate even right after the process was paused. Call it before each step that the
+// lock protects.
+func (h *Held) Err() error {
+	if err := h.session.Err(); err != nil {
+		h.cancel(err)
+	}
+	return context.Cause(h.ctx)
+}
+
 // Unlock releases the lock. It returns NoNode if the lock had already been lost. After any other error, including the end
-// of ctx, the release continues in the background for as long as the session lives.
+// of ctx, the release continues in the background for as long as the session lives. The locks of a lost session are
+// released by Session.Close.
 func (h *Held) Unlock(ctx context.Context) error {
 	h.cancel(context.Canceled)
 	_, err := h.session.client.do(ctx, h.newCall(http.MethodDelete))

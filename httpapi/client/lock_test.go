@@ -245,3 +245,22 @@ func TestClosingASessionDoesNotAbortTheRemovalOfAQueueEntry(t *testing.T) {
 		})
 	}
 }
+
+func TestHeldErrReadsTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := newMemCluster(t).connect(t, client.Config{Endpoints: []string{"a"}}).OpenSession(t.Context(), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Leave()
+		lock, err := s.Mutex("/a").Lock(t.Context())
+		if err != nil || lock.Err() != nil {
+			t.Fatalf("Lock() = %v, want a lock that is held", err)
+		}
+		synctest.Wait()
+		s.SimulatePause(s.Timeout)
+		if err := lock.Err(); !errors.Is(err, client.SessionExpired) || lock.Context().Err() == nil {
+			t.Errorf("after a pause, Err() = %v and Context().Err() = %v, want both to report the loss", err, lock.Context().Err())
+		}
+	})
+}

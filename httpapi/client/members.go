@@ -14,13 +14,9 @@ const membersPrefix = "/v1/cluster/members"
 // ClusterReport returns the cluster's members together with the status that each one reports. It does not need a
 // leader. It takes about a second if a member is unreachable.
 func (c *Client) ClusterReport(ctx context.Context) (*wire.ClusterReport, error) {
-	q := &call{method: http.MethodGet, prefix: "/v1/cluster", query: url.Values{"verbose": {"true"}}, allowStale: true, limit: MaxJSONAnswer}
-	res, err := c.do(ctx, q)
-	if err != nil {
-		return nil, err
-	}
 	report := new(wire.ClusterReport)
-	if err := res.decode(q, report); err != nil {
+	res, err := c.describeCluster(ctx, url.Values{"verbose": {"true"}}, report)
+	if err != nil {
 		return nil, err
 	}
 	report.HistoryBytes, _ = strconv.ParseInt(res.header.Get("Holt-History-Bytes"), 10, 64) // Older members omit it.

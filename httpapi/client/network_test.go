@@ -24,6 +24,8 @@ type network struct {
 // answering is how a host answers.
 type answering func(host string, r *http.Request) (*http.Response, error)
 
+func (f answering) RoundTrip(r *http.Request) (*http.Response, error) { return f(r.URL.Host, r) }
+
 // hosts is who was asked so far, in order, and from where the stream was to go on.
 func (n *network) hosts() []string {
 	n.mu.Lock()

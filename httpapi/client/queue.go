@@ -70,6 +70,7 @@ func claimCall(method, item string, token uint64) *call {
 func (c *Client) RenewClaim(ctx context.Context, item string, token uint64) error {
 	q := claimCall(http.MethodPut, item, token)
 	q.idempotent = true
+	q.fenced = true
 	_, err := c.do(ctx, q)
 	return err
 }

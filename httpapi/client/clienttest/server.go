@@ -101,7 +101,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	s.requests = append(s.requests, r)
 	before := s.before
-	lose := s.losing > 0 && r.Method != http.MethodGet && r.Method != http.MethodHead && !strings.HasSuffix(r.URL.Path, "/keepalive")
+	lose := s.losing > 0 && isWrite(r)
 	if lose {
 		s.losing--
 	}
@@ -117,6 +117,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	s.api.ServeHTTP(w, r)
+}
+
+// isWrite reports whether a request counts for Lose. Keepalives and syncs do not, because the client sends them by itself.
+func isWrite(r *http.Request) bool {
+	automatic := strings.HasSuffix(r.URL.Path, "/keepalive") || r.URL.Path == "/v1/sync"
+	return r.Method != http.MethodGet && r.Method != http.MethodHead && !automatic
 }
 
 // discardWriter discards a response.

@@ -40,3 +40,17 @@ func TestAdvanceExpiresTTLsAndSessions(t *testing.T) {
 	advance(59*time.Minute, 1, 1)
 	advance(time.Minute, 1, 0)
 }
+
+func TestLoseSwallowsTheWriteAndNotTheSync(t *testing.T) {
+	server := clienttest.New()
+	defer server.Close()
+	c, err := client.New(client.Config{Endpoints: []string{server.URL}, FirstSync: client.TrySync})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	server.Lose(1)
+	if _, err := c.Keyless().Put(t.Context(), "/a", nil, client.Any()); client.CodeOf(err) != client.OutcomeUnknown {
+		t.Errorf("Put() = %v, want an unknown outcome", err)
+	}
+}

@@ -1,0 +1,107 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/raftfsm/background"
+	"holt/tests/testutil"
+)
+
+// nameAnswer is the behavior of a resolver. Its addresses are the names of the members of a memCluster.
+type nameAnswer struct {
+	delay     time.Duration
+	addresses string
+	err       error
+}
+
+func (a *nameAnswer) lookup(ctx context.Context, _ string) ([]string, error) {
+	if !background.Sleep(ctx, a.delay) {
+		return nil, ctx.Err()
+	}
+	return strings.Fields(a.addresses), a.err
+}
+
+// outlastLookups lets the lookups in the background end before the test does.
+func outlastLookups() { time.Sleep(time.Minute) }
+
+func TestFirstLookupMayTakeAsLongAsTheCall(t *testing.T) {
+	for _, delay := range []time.Duration{5 * time.Second, 10 * time.Second} {
+		for _, mode := range []client.FirstSync{client.NoSync, client.TrySync, client.RequireSync} {
+			synctest.Test(t, func(t *testing.T) {
+				defer outlastLookups()
+				warnings := &testutil.Buffer{}
+				holt := connect(t, client.Config{Endpoints: []string{"one", "two", "three"}, FirstSync: mode, Unreachable: 2 * time.Second,
+					Logger: slog.New(slog.NewTextHandler(warnings, nil))})
+				holt.UseNetwork((&nameAnswer{delay: delay, addresses: "a"}).lookup, newMemCluster(t).dial)
+				if _, err := holt.Get(t.Context(), "/", client.Local); err != nil || warnings.String() != "" {
+					t.Errorf("with lookups of %v and mode %d, Get() = %v with the warnings %q, want success and none", delay, mode, err, warnings)
+				}
+			})
+		}
+	}
+}
+
+func TestUnfinishedLookupIsNamedAsTheCause(t *testing.T) {
+	for _, mode := range []client.FirstSync{client.NoSync, client.TrySync, client.RequireSync} {
+		synctest.Test(t, func(t *testing.T) {
+			defer outlastLookups()
+			holt := connect(t, client.Config{Endpoints: []string{"holt"}, FirstSync: mode})
+			holt.UseNetwork((&nameAnswer{delay: time.Hour}).lookup, newMemCluster(t).dial)
+			if _, err := holt.Get(t.Context(), "/", client.Local); !errors.Is(err, client.Unreachable) || !strings.Contains(err.Error(), "lookup of holt") {
+				t.Errorf("with mode %d, Get() = %v, want an error that names the lookup", mode, err)
+			}
+		})
+	}
+}
+
+func TestKnownAddressesOutlastTheResolver(t *testing.T) {
+	notFound := &net.DNSError{Err: "no such host", IsNotFound: true}
+	for _, c := range []struct {
+		name        string
+		answer      nameAnswer
+		moves       bool // whether the old address stops working before the later call
+		first, next client.Code
+	}{
+		{name: "silent", answer: nameAnswer{delay: time.Hour}},
+		{name: "failing", answer: nameAnswer{err: &net.DNSError{Err: "server misbehaving", IsTemporary: true}}},
+		{name: "slow with a new address", answer: nameAnswer{delay: 5 * time.Second, addresses: "b"}, moves: true},
+		{name: "no such host", answer: nameAnswer{err: notFound}, first: client.Unreachable, next: client.Unreachable},
+		{name: "slow without the host", answer: nameAnswer{delay: 5 * time.Second, err: notFound}, next: client.Unreachable},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				defer outlastLookups()
+				cluster := newMemCluster(t)
+				var answer atomic.Pointer[nameAnswer]
+				answer.Store(&nameAnswer{addresses: "a"})
+				holt := connect(t, client.Config{Endpoints: []string{"holt"}})
+				holt.UseNetwork(func(ctx context.Context, host string) ([]string, error) { return answer.Load().lookup(ctx, host) }, cluster.dial)
+				reconnect := func(want client.Code) {
+					t.Helper()
+					cluster.members["a"].breakConnections()
+					synctest.Wait()
+					ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
+					defer cancel()
+					if _, err := holt.Get(ctx, "/", client.Local); client.CodeOf(err) != want {
+						t.Errorf("Get() = %v, want %q", err, want)
+					}
+				}
+				reconnect("")
+				answer.Store(&c.answer)
+				reconnect(c.first)
+				time.Sleep(time.Minute)
+				cluster.members["a"].down.Store(c.moves)
+				reconnect(c.next)
+			})
+		})
+	}
+}
