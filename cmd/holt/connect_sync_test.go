@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
@@ -15,12 +16,51 @@ import (
 func refuseSyncs(s *clienttest.Server) {
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/sync" {
-			w.Header().Set("Holt-Zxid", "1")
-			w.Header().Set("Retry-After", "60")
-			w.WriteHeader(http.StatusServiceUnavailable)
-			_, _ = io.WriteString(w, `{"status":503,"code":"no_leader","retryable":true}`)
+			refuseForAMinute(w)
 		}
 	})
+}
+
+// refuseForAMinute asks for a pause that is too long for a retry within the default timeout.
+func refuseForAMinute(w http.ResponseWriter) {
+	w.Header().Set("Holt-Zxid", "1")
+	w.Header().Set("Retry-After", "60")
+	w.WriteHeader(http.StatusServiceUnavailable)
+	_, _ = io.WriteString(w, `{"status":503,"code":"no_leader","retryable":true}`)
+}
+
+func TestGetWaitOutlastsAFailedSync(t *testing.T) {
+	for flags, want := range map[string]int{"": 0, "--json": 0, "--document": 0, "--consistency linearizable": cli.ExitUnreachable} {
+		t.Run(flags, func(t *testing.T) {
+			const refusedSyncs = 20 // enough for the read and the first poll
+			var syncs atomic.Int32
+			serve(t).Before(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/v1/sync" && syncs.Add(1) <= refusedSyncs || r.URL.Query().Get("consistency") == "linearizable" {
+					refuseForAMinute(w)
+				}
+			})
+			t.Setenv("HOLT_SYNC", "required")
+			if exit, _, stderr := holt(t.Context(), "", strings.Fields("get /app/x --wait 5m "+flags)...); exit != want {
+				t.Errorf("exit status %d with the error %q, want %d", exit, stderr, want)
+			}
+		})
+	}
+}
+
+func TestDemoteIgnoresTheListOfAMemberWithoutALeader(t *testing.T) {
+	serve(t).Before(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v1/sync":
+			refuseForAMinute(w)
+		case "/v1/cluster":
+			_, _ = io.WriteString(w, `{"leader":"","members":[{"id":"removed","raft_addr":"127.0.0.1:1"}]}`)
+		default:
+			t.Errorf("the command sent %s %s, want no change", r.Method, r.URL.Path)
+		}
+	})
+	if exit, _, stderr := holt(t.Context(), "", "cluster", "demote", "removed"); exit != cli.ExitUnreachable {
+		t.Errorf("exit status %d with the error %q, want %d", exit, stderr, cli.ExitUnreachable)
+	}
 }
 
 func TestCommandsWithoutAQuorum(t *testing.T) {
@@ -37,7 +77,7 @@ func TestCommandsWithoutAQuorum(t *testing.T) {
 		{args: "get /app --json", syncs: true},
 		{args: "get /app --consistency local"},
 		{args: "set /app two"},
-		{args: "cluster"},
+		{args: "cluster", syncs: true},
 		{args: "complete zsh -- get /a"},
 		{variable: "required", args: "get /app", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},
 		{variable: "required", args: "export /app", exit: cli.ExitUnreachable, stderr: "no_leader", syncs: true},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -183,9 +184,27 @@ func (cmd *clusterDemoteCmd) Run(ctx context.Context, con *cli.Console, c *clien
 	return setVoter(ctx, c, con, cmd.Name, false)
 }
 
+// currentCluster returns the cluster as a member with a leader knows it. The list of any other member may contain one that has
+// been removed, which a change of its role would add again.
+func currentCluster(ctx context.Context, c *client.Client) (*wire.Cluster, error) {
+	const maxTries = 3
+	for range maxTries {
+		if cl, err := c.Cluster(ctx); err != nil || cl.Leader != "" {
+			return cl, err
+		}
+		if _, err := c.Sync(ctx); err != nil { // It outlasts an election, and moves to a member that has a leader.
+			return nil, err
+		}
+	}
+	return nil, &client.Error{Op: "GET /v1/cluster", Problem: wire.Problem{
+		Code: wire.NoLeader, Title: "No leader", Status: http.StatusServiceUnavailable, Retryable: true,
+		Detail: "the member that responded has no leader, so its list of members may be out of date",
+	}}
+}
+
 // setVoter changes a member's role and keeps its addresses.
 func setVoter(ctx context.Context, c *client.Client, con *cli.Console, name string, voter bool) error {
-	cl, err := c.Cluster(ctx)
+	cl, err := currentCluster(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -41,9 +41,10 @@ func (cmd *Get) Run(ctx context.Context, con *cli.Console, c *client.Client) err
 	case cmd.JSON:
 		return cmd.printJSON(ctx, con, c)
 	}
+	deadline := time.Now().Add(cmd.Wait)
 	z, err := c.Get(ctx, cmd.Path, cmd.Consistency)
-	if errors.Is(err, client.NoNode) && cmd.Wait > 0 {
-		z, err = c.Await(ctx, cmd.Path, "", cmd.Wait)
+	if cmd.keepsWaiting(err, deadline) {
+		z, err = c.Await(ctx, cmd.Path, "", time.Until(deadline))
 	}
 	if err != nil {
 		return err
@@ -52,10 +53,19 @@ func (cmd *Get) Run(ctx context.Context, con *cli.Console, c *client.Client) err
 	return err
 }
 
+// keepsWaiting reports whether a long poll follows a read that has ended with err. A poll outlasts a missing quorum, but it is
+// local, so it cannot replace a linearizable read.
+func (cmd *Get) keepsWaiting(err error, deadline time.Time) bool {
+	outage := errors.Is(err, client.NoLeader) || errors.Is(err, client.Behind) || errors.Is(err, client.ShuttingDown)
+	mayPass := errors.Is(err, client.NoNode) || outage && cmd.Consistency != client.Linearizable
+	return mayPass && time.Now().Before(deadline)
+}
+
 func (cmd *Get) printDocument(ctx context.Context, con *cli.Console, c *client.Client) error {
+	deadline := time.Now().Add(cmd.Wait)
 	body, _, err := c.DocumentJSON(ctx, cmd.Path, cmd.Consistency)
-	if errors.Is(err, client.NoNode) && cmd.Wait > 0 {
-		body, _, err = c.AwaitDocumentJSON(ctx, cmd.Path, "", cmd.Wait)
+	if cmd.keepsWaiting(err, deadline) {
+		body, _, err = c.AwaitDocumentJSON(ctx, cmd.Path, "", time.Until(deadline))
 	}
 	if err != nil {
 		return err
@@ -67,7 +77,7 @@ func (cmd *Get) printDocument(ctx context.Context, con *cli.Console, c *client.C
 func (cmd *Get) printJSON(ctx context.Context, con *cli.Console, c *client.Client) error {
 	deadline := time.Now().Add(cmd.Wait)
 	z, err := c.GetJSON(ctx, cmd.Path, cmd.Consistency)
-	for errors.Is(err, client.NoNode) && time.Now().Before(deadline) {
+	for cmd.keepsWaiting(err, deadline) {
 		if _, err := c.Await(ctx, cmd.Path, "", time.Until(deadline)); err != nil {
 			return err
 		}
