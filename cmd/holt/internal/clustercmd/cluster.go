@@ -152,7 +152,7 @@ func (cmd *clusterRemoveCmd) Run(ctx context.Context, con *cli.Console, c *clien
 		return err
 	}
 	if !cmd.JSON {
-		_, err := fmt.Fprintf(con.Out, "%s is no longer a member; stop it and move its data directory aside\n", cmd.Name)
+		_, err := fmt.Fprintf(con.Out, "%s is no longer a member; stop it, keep it from starting again, and move its data directory aside\n", cmd.Name)
 		return err
 	}
 	cl, err := c.Cluster(ctx)
