@@ -22,6 +22,7 @@ import (
 // The command line uses the Go library, and takes part in the scenarios for the rules that it implements itself.
 func TestEveryRuleHasTests(t *testing.T) {
 	random := []string{"TestClientsUnderRandomFaults"}
+	closing := []string{"TestOnlyARequestedCloseOutlastsAnOutage", "test_lost_session_is_closed_only", "a lost session is closed only"}
 	tests := map[string][]string{
 		"Know all members":                          {"writeMovesOnWithItsKey"},
 		"Limit every attempt":                       random,
@@ -33,6 +34,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Never drop a condition":                    {"TestEmptyArgumentsChangeNothing", "test_empty_arguments", "empty arguments"},
 		"Report the real cause":                     {"explanationOutlivesTheDeadline", "lostLockSaysWhy"},
 		"Start in the present on request":           {"TestRequireSyncReadsNothingWithoutAQuorum", "test_required_sync", "a required sync"},
+		"Outlast a dead name server":                {"TestKnownAddressesOutlastTheResolver", "test_known_address", "a known address"},
 
 		"Give each write a new random `Idempotency-Key`": {"writeMovesOnWithItsKey"},
 		"Stop retrying after five minutes":               {"TestAWriteIsNotSentAgainForEver", "test_write_is_not_retried", "a write is not retried"},
@@ -46,14 +48,17 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"A lost session stays lost":          {"TestSessionIsLostWithoutAcknowledgement", "test_either_clock", "either clock"},
 		"Leave keepalive URLs out of errors": {"lostLockSaysWhy"},
 
+		"Retry a requested close in the background": closing,
+		"Never close a session because it is lost":  closing,
+
 		"Use a new `holder` and a new key for each acquisition": {"TestDelayedLockRequestsChangeNothing", "test_delayed_request", "a delayed request"},
 		"Wait for as long as the session lives":                 random,
-		"Check the lease after the lock is granted":             {"lateGrantIsIgnored"},
+		"Check the lease after the lock is granted":             {"lateGrantIsIgnored", "test_grant_does_not_extend", "a grant does not extend"},
 		"Tell the holder when the lease ends":                   {"lostLockSaysWhy", "holderLearnsOfAKill"},
 		"Leave no entry behind":                                 {"TestTheWaiterThatGaveUpAndStayed", "test_delayed_request", "a delayed request"},
 
 		"Resume with `Last-Event-ID`":     {random[0], "TestWatchesDoNotResumeInAWipedCluster"},
-		"Report each `reset`":             random,
+		"Report each `reset`":             {random[0], "TestStateFollowsAnInterruptedReset", "test_interrupted_reset", "an interrupted reset"},
 		"Check a silent member":           {"TestWaitersLeaveAMemberThatIsCutOff"},
 		"Do not rely on that check alone": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
 		"Outlast a proxy's own errors":    random,
