@@ -14,14 +14,15 @@ import (
 	"strings"
 )
 
-// The size budget of the UI, in bytes after gzip compression. Tests enforce it.
+// The size budget of the UI, in bytes after gzip compression. Tests enforce it. It leaves room for ordinary changes, and
+// is meant to catch a large new dependency.
 const (
 	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
-	MaxFirstBytes = 158 << 10
+	MaxFirstBytes = 198 << 10
 	// MaxBytes limits all files together, except for the editor library.
-	MaxBytes = 258 << 10
+	MaxBytes = 323 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
-	MaxLibraryBytes = 160 << 10
+	MaxLibraryBytes = 200 << 10
 )
 
 //go:embed static

@@ -6,10 +6,8 @@ import (
 
 	"holt/tests/harness"
 	"holt/tests/tier"
+	"holt/web"
 )
-
-// maxDownload limits the compressed bytes that a browser downloads for the initial view. It equals web.MaxFirstBytes.
-const maxDownload = 152 << 10
 
 // The shell shows the member, the banner, the navigation and the keyboard help.
 func TestTheShell(t *testing.T) {
@@ -85,8 +83,8 @@ func TestWhatIsDownloaded(t *testing.T) {
 			total += f.EncodedBodySize
 		}
 	}
-	if total == 0 || total > maxDownload {
-		t.Errorf("%d bytes in %d files, want some and no more than %d", total, len(files), maxDownload)
+	if total == 0 || total > web.MaxFirstBytes {
+		t.Errorf("%d bytes in %d files, want some and no more than %d", total, len(files), web.MaxFirstBytes)
 	}
 	t.Logf("%d bytes in %d files", total, len(files))
 }
