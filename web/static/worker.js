@@ -1,6 +1,7 @@
 // The hub, which shares one event stream among all tabs. It runs in a SharedWorker, or in the tab if that is
 // unavailable.
 
+import { findReplacement, firstReady, probe } from "./connection/failover.js"
 import { Outbox } from "./connection/outbox.js"
 import { isBelow, pathError } from "./connection/path.js"
 import { Stream } from "./connection/stream.js"
@@ -12,9 +13,9 @@ const SILENCE = 180000 // ms after which a silent tab is dropped; a tab that was
 const MAX_REPLAY = 20000 // the maximum number of zxids to replay; a tab that is further behind gets a reset
 
 /** Merges the subscriptions of all tabs and forwards every event to each of them. A tab sends {subscription: {paths,
- * recursive, since, login, server}}, {ping}, {kick}, {bye}, and {taken} to acknowledge a batch. The hub sends batches
- * of {name, data} from the server, of {link, zxid, leader, partial, whole}, where whole means that all requested
- * events were replayed, and of {lost}, which asks the tab to subscribe again. */
+ * recursive, since, login, server}}, {members}, {ping}, {kick}, {bye}, and {taken} to acknowledge a batch. The hub
+ * sends batches of {name, data} from the server, of {link, server, zxid, leader, partial, whole}, where whole means
+ * that all requested events were replayed, and of {lost}, which asks the tab to subscribe again. */
 export class Hub {
   constructor() {
     this.tabs = /** @type {Map<Outbox, {subscription: Required<Subscription>, lastSeenAt: number}>} */ (new Map())
@@ -22,6 +23,8 @@ export class Hub {
     this.leader = ""
     this.key = "" // identifies the current subscription
     this.paths = new Set()
+    this.members = /** @type {string[]} */ ([]) // the base URLs of the candidates for a failover
+    this.failingOver = false
     this.stream = new Stream((name, data) => {
       this.leader = data.leader ?? this.leader
       for (const tab of this.tabs.keys()) tab.post({ name, data })
@@ -29,6 +32,7 @@ export class Hub {
       this.link = link
       for (const tab of this.tabs.keys()) this.sendStatus(tab)
     })
+    this.stream.onSuspect = () => void this.failOver()
   }
 
   /** @param {MessagePort} port */
@@ -38,19 +42,42 @@ export class Hub {
       if (data.taken) return tab.next()
       const known = this.tabs.get(tab)
       if (known) known.lastSeenAt = Date.now()
+      if (data.members?.length) this.members = data.members
+      // A tab's own polls would not reveal the failure of a member that only the stream uses.
+      if (data.ping && known && known.subscription.server !== this.stream.server) void this.failOver()
       if (data.subscription) this.subscription(tab, data.subscription)
       else if (data.bye) this.leave(tab)
       else if (data.kick) this.stream.kick()
       else if (known) this.sendStatus(tab)
       else tab.post({ lost: true })
-      for (const [other, { lastSeenAt }] of this.tabs) if (Date.now() - lastSeenAt > SILENCE || this.tabs.size > MAX_TABS) this.leave(other)
+      for (const [other, { lastSeenAt }] of this.tabs) {
+        if (Date.now() - lastSeenAt > SILENCE || this.tabs.size > MAX_TABS) this.leave(other)
+      }
     }
+  }
+
+  /** Moves the stream if its member does not respond. An unready member is left only for one that a tab uses, because
+   * a stream that is ahead of every tab's member would make their reads fail. */
+  async failOver() {
+    if (this.failingOver || this.link === "denied") return
+    this.failingOver = true
+    const { server } = this.stream
+    const others = [...this.tabs.values()].map((tab) => tab.subscription.server).filter((url) => url !== server)
+    const health = await probe(server)
+    let next
+    if (health === "silent") next = await findReplacement(server, [...others, ...this.members])
+    else if (health === "unready") next = await firstReady(others)
+    this.failingOver = false
+    if (next === undefined || server !== this.stream.server || !this.tabs.size) return
+    this.stream.server = next
+    this.follow(Infinity)
   }
 
   /** Sends the status of the stream to a tab. @param {Outbox} tab */
   sendStatus(tab) {
     const partial = this.tabs.get(tab)?.subscription.paths.some((p) => followable(p) && !this.paths.has(p))
-    tab.post({ link: this.link, zxid: this.stream.zxid, leader: this.leader, partial, whole: this.stream.since === undefined })
+    const { server, zxid, since } = this.stream
+    tab.post({ link: this.link, server, zxid, leader: this.leader, partial, whole: since === undefined })
   }
 
   /** @param {Outbox} tab @param {Required<Subscription>} subscription */
@@ -61,8 +88,8 @@ export class Hub {
     if (tooFarBehind) tab.post({ name: "reset", data: { zxid, reason: "away" } })
     this.tabs.set(tab, { subscription, lastSeenAt: Date.now() })
     this.stream.login = subscription.login || ""
-    // A tab that has not failed over must not move the others back.
-    if (subscription.server && subscription.server !== before) this.stream.server = subscription.server
+    // The first tab chooses the member, and a tab that leaves the stream's member takes the stream along.
+    if (!this.key || before === this.stream.server) this.stream.server = subscription.server
     this.follow(tooFarBehind ? zxid : subscription.since)
     this.sendStatus(tab)
   }

@@ -1,7 +1,7 @@
 // Live updates: delivers the server's events to the views, and tracks the state of the connection.
 
+import { baseUrl, findReplacement, probe } from "./failover.js"
 import { assess } from "./health.js"
-import { loginHeaders } from "./login.js"
 import { isBelow, parent } from "./path.js"
 import { readableSubtrees } from "./readable.js"
 
@@ -17,7 +17,7 @@ const OFFLINE = 10000 // ms without a response before the state is offline
 const FAILOVER_AFTER = 3000 // ms without a response before failing over to another member
 const MAX_PAUSED_EVENTS = 10000 // events queued while paused; more are replaced by a reset
 const RECENT = 10000 // events remembered for deduplication, because the hub replays one tab's missed events to all tabs
-const PROTOCOL_VERSION = 3 // the version of the tab-to-hub protocol; unversioned builds share a hub only if it matches
+const PROTOCOL_VERSION = 4 // the version of the tab-to-hub protocol; unversioned builds share a hub only if it matches
 
 /** Manages the subscriptions of all parts of the UI. Listeners receive every event after a subscription's since, or
  * else a reset, which means that they must read everything again. Events replayed for a new subscription may arrive
@@ -41,6 +41,7 @@ export class Live {
     this.delivered = new Set()
     this.queue = /** @type {LiveMessage[]} */ ([])
     this.link = "connecting"
+    this.streamServer = api.server // the member that serves the shared stream
     this.opened = false
     this.unresponsive = false // whether the last request got no response
     this.denied = false
@@ -90,7 +91,11 @@ export class Live {
     if (!this.port) return
     this.sentAt = Date.now()
     const since = Math.min(this.since, this.opened ? this.state.zxid : this.api.zxid)
-    this.port.postMessage({ subscription: { paths: [...this.paths], recursive: this.recursive.length > 0, since, login: this.api.login, server: this.api.server } })
+    const { login, server } = this.api
+    this.port.postMessage({
+      subscription: { paths: [...this.paths], recursive: this.recursive.length > 0, since, login, server },
+      members: this.memberUrls(),
+    })
     this.pendingSince = Math.min(this.pendingSince, since)
     this.since = Infinity
   }
@@ -179,7 +184,8 @@ export class Live {
     addEventListener("beforeunload", bye) // any later, the hub may be frozen together with the last tab
     addEventListener("pagehide", bye)
     document.addEventListener("visibilitychange", () => {
-      this.polled = this.pinged = 0
+      if (!document.hidden) this.polled = 0
+      this.pinged = 0
       this.tick()
     })
   }
@@ -188,24 +194,33 @@ export class Live {
   onHubMessage(m) {
     this.unanswered = 0
     if (m.lost) return this.send()
-    if (m.link) {
-      this.link = m.link
-      if (m.link === "open" && !this.opened) this.state.zxid = Math.min(m.zxid, this.api.zxid) // another tab may have opened the stream
-      this.opened ||= m.link === "open"
-      if (m.link === "retry" || (m.link === "denied" && !this.denied)) this.polled = 0 // check whether only the stream is affected
-      if (m.whole) this.pendingSince = Infinity
-      const { leader } = this.state // this is more recent than the hub's value
-      return this.setState({ partial: m.partial, leader: leader === "?" ? m.leader : leader })
-    }
+    if (m.link) return this.onStreamStatus(m)
     const { zxid, leader = this.state.leader, events, reason, lineage } = m.data
-    this.markResponsive()
-    if (leader !== this.state.leader && this.state.leader !== "?") this.polled = 0 // the health has probably changed too
+    if (this.streamServer === this.api.server) this.markResponsive()
+    // With another leader, the health has probably changed too.
+    if (leader !== this.state.leader && this.state.leader !== "?") this.polled = 0
     this.observeLineage(lineage, zxid)
     if (reason === "restored") this.startEpoch(zxid)
     this.api.observeZxid(zxid)
     if (m.name === "reset") this.reset(zxid, reason)
     else if (events) this.events(zxid, events)
     this.setState({ leader, zxid: reason ? zxid : Math.max(zxid, this.state.zxid) })
+  }
+
+  /** @param {{link: string, server: string, zxid: number, leader: string, partial: boolean, whole: boolean}} status */
+  onStreamStatus({ link, server, zxid, leader, partial, whole }) {
+    this.link = link
+    // The stream may have left this tab's member. A hidden tab's next tick can be a minute away.
+    if (server !== this.streamServer && server !== this.api.server) void this.failOver()
+    this.streamServer = server
+    // Another tab may have opened the stream.
+    if (link === "open" && !this.opened) this.state.zxid = Math.min(zxid, this.api.zxid)
+    this.opened ||= link === "open"
+    // Check whether only the stream is affected.
+    if (link === "retry" || (link === "denied" && !this.denied)) this.polled = 0
+    if (whole) this.pendingSince = Infinity
+    // The tab's own knowledge of the leader is more recent than the hub's.
+    this.setState({ partial, leader: this.state.leader === "?" ? leader : this.state.leader })
   }
 
   /** Starts over if another cluster has taken the place of the one that is shown. Its zxids may look like a continuation.
@@ -311,11 +326,12 @@ export class Live {
       this.port?.postMessage({ ping: true })
       if (this.unanswered++ > MAX_MISSED_PINGS) this.useLocalHub()
     }
-    if (tabVisible && now - this.polled >= POLL) {
+    // A hidden tab polls only for a reason, such as its start or a broken stream.
+    if (this.polled === 0 || (tabVisible && now - this.polled >= POLL)) {
       this.polled = now
       this.poll()
     }
-    if (tabVisible && this.unresponsive && now - this.state.lastResponseAt > FAILOVER_AFTER) this.failOver()
+    if (this.unresponsive && now - this.state.lastResponseAt > FAILOVER_AFTER) this.failOver()
     this.setState()
   }
 
@@ -344,7 +360,7 @@ export class Live {
     const was = this.state.leader, id = ++this.healthChecks, headers = { "Holt-Zxid": "0" }
     const { leader, members = [], may_diagnose, lineage, zxid } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers })
     this.observeLineage(lineage, zxid) // a stream that had to wait for its member reports no lineage
-    this.members = members
+    this.setMembers(members)
     if (!may_diagnose) this.findings = null
     this.setState(assess({ leader, members }, this.findings))
     if (this.state.leader === was) this.setState({ leader }) // otherwise the stream has reported a more recent leader
@@ -357,35 +373,36 @@ export class Live {
     return findings
   }
 
+  /** Records the candidates for a failover, and passes them to the hub. @param {Member[]} members */
+  setMembers(members) {
+    const before = this.memberUrls().join()
+    this.members = members
+    if (this.memberUrls().join() !== before) this.port?.postMessage({ members: this.memberUrls() })
+  }
+
+  memberUrls() {
+    return this.members.map(baseUrl).filter(Boolean)
+  }
+
   /** Fails over to another member if the current one still does not respond. Views, edits and requests in flight are
    * preserved. */
   async failOver() {
     if (this.failingOver) return
     this.failingOver = true
     const { server } = this.api
-    // A probe sends no password, because even a 401 shows that the member responds.
-    const probe = async (/** @type {{id: string, url: string}} */ { id, url }) => {
-      const r = await fetch(url + "/v1/cluster", { headers: loginHeaders(""), signal: AbortSignal.timeout(POLL_TIMEOUT), cache: "no-store" })
-      if (!r.headers.has("Holt-Zxid")) throw new Error("the response did not come from holt")
-      return { url, name: String((await r.json()).name ?? id) }
-    }
-    try {
-      const responds = await probe({ id: "", url: server }).then(() => true, () => false)
-      const others = this.members.map(({ id, url }) => ({ id, url: url.replace(/\/+$/, "") })).filter(({ url }) => url && url !== server)
-      if (responds) this.markResponsive()
-      else this.switchMember(await Promise.any(others.map(probe)))
-    } catch {
-      // No member responded. The next tick will retry.
-    }
+    const health = await probe(server)
+    if (health === "ready" || health === "unready") this.markResponsive()
+    const next = health === "silent" ? await findReplacement(server, this.memberUrls()) : undefined
     this.failingOver = false
+    if (next !== undefined) this.switchMember(next)
   }
 
-  /** Makes another member the current one. @param {{url: string, name: string}} member */
-  switchMember({ url, name }) {
+  /** Makes another member the current one. @param {string} url */
+  switchMember(url) {
     this.api.switchServer(url)
     this.since = Math.min(this.since, this.state.zxid)
     this.send()
-    this.onFailover(name)
+    this.onFailover(this.members.find((member) => baseUrl(member) === url)?.id ?? url)
     void this.poll()
   }
 

@@ -6,6 +6,9 @@ import { escape, serverUrl } from "./path.js"
 const LINE_LIMIT = 1 << 20 // characters per message; a longer message is replaced by a reset
 const OPEN_WAIT = 15000 // ms until the first byte
 const IDLE_WAIT = 40000 // ms without a byte; the server sends a heartbeat every 15 s
+// After these many ms, the first byte or a heartbeat is overdue, and the member is suspected of having failed.
+const OPEN_OVERDUE = 3000
+const HEARTBEAT_OVERDUE = 17000
 const BACKOFF = 250 // ms before reconnecting, doubled after each failed attempt
 const MAX_BACKOFF = 5000
 
@@ -69,6 +72,8 @@ export class Stream {
     this.next = /** @type {AbortController | null} */ (null) // the request that will replace it
     this.failures = 0
     this.timer = 0
+    /** Called when the member may have failed: it is silent for too long, or the stream could not be reopened. */
+    this.onSuspect = () => {}
   }
 
   /** Changes the subscription. Events after since are replayed.
@@ -103,11 +108,17 @@ export class Stream {
   /** @param {AbortController} c @param {string} url */
   async run(c, url) {
     let idle = setTimeout(() => c.abort(), OPEN_WAIT)
+    let overdue = setTimeout(this.onSuspect, OPEN_OVERDUE)
     let wait = 0
     let retry = 0
     let denied = false
     try {
-      const r = await fetch(url, { headers: loginHeaders(this.login), signal: c.signal, cache: "no-store", redirect: "error" })
+      const r = await fetch(url, {
+        headers: loginHeaders(this.login),
+        signal: c.signal,
+        cache: "no-store",
+        redirect: "error",
+      })
       denied = r.status === 401 || r.status === 403
       wait = Number(r.headers.get("Retry-After") || 0) * 1000
       if (r.status === 503) this.refused(c, await r.json())
@@ -118,6 +129,8 @@ export class Stream {
       for (let part; !(part = await reader.read()).done && !c.signal.aborted; ) {
         clearTimeout(idle)
         idle = setTimeout(() => c.abort(), IDLE_WAIT)
+        clearTimeout(overdue)
+        overdue = setTimeout(this.onSuspect, HEARTBEAT_OVERDUE)
         feed(part.value)
       }
       wait = retry // the server ended the stream normally
@@ -125,6 +138,7 @@ export class Stream {
       // The failure is reported below.
     }
     clearTimeout(idle)
+    clearTimeout(overdue)
     c.abort()
     this.requestEnded(c, wait, denied)
   }
@@ -167,7 +181,8 @@ export class Stream {
     this.link(denied ? "denied" : "retry")
     if (this.next) return
     clearTimeout(this.timer)
-    const backoff = BACKOFF * 2 ** this.failures++
-    this.timer = setTimeout(() => this.connect(), Math.min(MAX_BACKOFF, Math.max(wait, backoff)) * (0.75 + Math.random() / 2))
+    if (!denied && this.failures > 0) this.onSuspect()
+    const backoff = Math.min(MAX_BACKOFF, Math.max(wait, BACKOFF * 2 ** this.failures++))
+    this.timer = setTimeout(() => this.connect(), backoff * (0.75 + Math.random() / 2))
   }
 }
