@@ -91,6 +91,10 @@ interface App {
   guards: Set<() => string> // each guard describes the unsaved work that leaving would lose, or returns ""
   unsaved?(): string | undefined // the unsaved text in the editor, if any
   readOnly(): boolean
+  externalUser?: string // the user of a login that a proxy or the browser adds
+  identified?: Promise<string> // settles once externalUser is known
+  interruptedUser?: string // the user whose login became invalid, until the next sign-in
+  previousUsersPath?: string // the path that was shown when the previous user left
 }
 
 /** The znodes that are marked for a bulk action. */

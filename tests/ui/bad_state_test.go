@@ -76,7 +76,7 @@ func TestSettingsThatAreGarbage(t *testing.T) {
 			`["/..", "nonsense", "\u202e", "`+strings.Repeat("x", 100_000)+`"]`)
 	}
 	for _, garbage := range values {
-		Eval[bool](p, fmt.Sprintf(`["read_only", "curl_drawer", "scheme", "recent", "tree_width", "view.json", "view.text"].forEach(k => localStorage.setItem("holt." + k, %s)), true`, quote(garbage)))
+		Eval[bool](p, fmt.Sprintf(`["read_only", "curl_drawer", "scheme", "recent:", "bookmarks", "tree_width", "view.json", "view.text"].forEach(k => localStorage.setItem("holt." + k, %s)), true`, quote(garbage)))
 		p.Reload()
 		p.See("one persistent", `"a"`)
 		p.Find("treeitem", "app")

@@ -11,8 +11,10 @@ import { serverUrl, visible, visiblePath } from "./connection/path.js"
 import { Live } from "./connection/live.js"
 import { Store } from "./connection/store.js"
 import { statusIndicator } from "./shell/status-indicator.js"
-import { savedLogin, signIn } from "./connection/login.js"
+import { dropInvalidLogin, savedLogin } from "./connection/login.js"
 import { loginButton, openLogin, signInView } from "./shell/login-button.js"
+import { stopNotifications } from "./shell/notify.js"
+import { discardUndoCopies } from "./tree/actions/undo.js"
 import { optionsMenu } from "./shell/options.js"
 import { openPalette } from "./shell/palette.js"
 import { makeSelection } from "./tree/tree-row.js"
@@ -84,8 +86,12 @@ async function start() {
   addEventListener("holt-readonly", markReadOnly)
   markReadOnly()
   app.route.unsavedWork = () => [...app.guards].map((g) => g()).find(Boolean) || ""
-  addEventListener("beforeunload", (e) => {
-    if (app.route.unsavedWork()) e.preventDefault()
+  addEventListener("holt-user-left", () => {
+    app.previousUsersPath = app.route.address.path
+    app.selection.clear()
+    stopNotifications()
+    discardUndoCopies(app)
+    shell.clearToasts()
   })
   // Otherwise the browser would navigate to a file that is dropped outside a file input.
   for (const kind of ["dragover", "drop"]) {
@@ -136,7 +142,7 @@ function showViews(app, shell) {
   let signedOutToast = /** @type {Toast | null} */ (null)
   api.onLoginResult = (accepted) => {
     if (!accepted && api.login) {
-      signIn(app, "") // repeating a rejected password would run into the limit on failed logins
+      dropInvalidLogin(app) // repeating a rejected password would run into the limit on failed logins
       signedOutToast = shell.toast("You were signed out, because your login is no longer valid.",
         { kind: "bad", ms: SIGNED_OUT_TOAST_MS, action: { label: "Sign in again", run: () => openLogin(app) } })
     } else if (needsLogin === accepted) {
@@ -144,10 +150,15 @@ function showViews(app, shell) {
       redraw()
     }
   }
+  // A new view shows nothing that the previous user has read.
+  const discardView = () => {
+    if (!app.route.unsavedWork()) section = ""
+  }
+  addEventListener("holt-user-left", discardView)
   addEventListener("holt-login", () => {
     signedOutToast?.close()
     if (api.login) needsLogin = false
-    else if (!app.route.unsavedWork()) section = "" // a new view shows nothing that the previous user has read
+    else discardView()
     redraw()
   })
   redraw()

@@ -26,8 +26,28 @@ export function savedLogin() {
   }
 }
 
-/** Signs in, or signs out if login is "". Everything visible is read again. @param {App} app @param {string} login */
+/** Returns the name of the user, or "" for an anonymous one. @param {App} app */
+export const currentUser = (app) => userOf(app.api.login) || app.externalUser || ""
+
+/** Signs in, or signs out if login is "". If that ends a user's turn at this tab, the event holt-user-left makes the
+ * page forget that user's paths and values.
+ * @param {App} app @param {string} login */
 export function signIn(app, login) {
+  const previous = app.interruptedUser || currentUser(app)
+  app.interruptedUser = ""
+  if (previous && previous !== userOf(login)) dispatchEvent(new Event("holt-user-left"))
+  setLogin(app, login)
+}
+
+/** Signs out, but keeps the user's work in progress, because the same user will probably sign in again.
+ * @param {App} app */
+export function dropInvalidLogin(app) {
+  app.interruptedUser = currentUser(app)
+  setLogin(app, "")
+}
+
+/** Changes the login. Everything visible is read again. @param {App} app @param {string} login */
+function setLogin(app, login) {
   app.api.login = login
   try {
     if (login) sessionStorage.setItem(prefix() + "login", login)

@@ -17,8 +17,9 @@ export function loginButton(app) {
     show(userOf(app.api.login))
     if (app.api.login) return
     // A proxy or the browser may add a login of its own.
-    const user = await app.api.get("/v1/whoami").then(verifiedUser, () => "")
-    if (!app.api.login) show(user)
+    app.identified = app.api.get("/v1/whoami").then(verifiedUser, () => "")
+    app.externalUser = await app.identified
+    if (!app.api.login) show(app.externalUser)
   }
   addEventListener("holt-login", draw)
   draw()

@@ -13,6 +13,12 @@ const descriptions = { data: "changed", children: "gained or lost a child", crea
 /** The znodes with notifications, each with the function that turns them off. @type {Map<string, () => void>} */
 export const notified = new Map()
 
+/** Turns all notifications off. */
+export function stopNotifications() {
+  for (const stop of notified.values()) stop()
+  notified.clear()
+}
+
 /** Turns the notifications for a znode on or off. @type {OnPath} */
 export function toggleNotify(app, path) {
   notified.get(path)?.()

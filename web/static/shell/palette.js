@@ -26,6 +26,13 @@ function knownPaths(app) {
     ({ path, text: visiblePath(path), note: lists.filter(([, paths]) => paths.includes(path)).map(([name]) => name).join(", ") || "recent" }))
 }
 
+/** Returns the shown path, or "/" if the user has only taken it over from the previous one. @param {App} app */
+function shownPath(app) {
+  const { section, path } = app.route.address
+  const isLeftOver = path === app.previousUsersPath && !recent(app).includes(path)
+  return section === "tree" && !isLeftOver ? path : "/"
+}
+
 /** Opens the dialog. A search covers the subtree at below. @param {App} app @param {string} [below] */
 export function openPalette(app, below = "/") {
   if (document.querySelector("dialog[open]")) return
@@ -40,7 +47,7 @@ export function openPalette(app, below = "/") {
   const stop = h("button", { type: "button", class: "small", hidden: true, onclick: () => { pending.abort("stop"); input.focus() } }, "Stop")
   const input = h("input", { class: "path", role: "combobox", autofocus: true, autocomplete: "off", spellcheck: "false", placeholder: "/path/of/a/znode, or words to find",
     "aria-autocomplete": "list", "aria-controls": list.id, oninput: () => lookUp(DEBOUNCE), onkeydown: pressed })
-  const scopes = [...new Set(["/", below, app.route.address.section === "tree" ? app.route.address.path : "/"])]
+  const scopes = [...new Set(["/", below, shownPath(app)])]
   const scope = h("select", { "aria-label": "Search below", onchange: () => lookUp(0) }, scopes.map((p) => h("option", { value: p }, p === "/" ? "everywhere" : "below " + visiblePath(p))))
   scope.value = below
   const dialog = openDialog({ title: "Go to a path, or search", body: [field("Path or words", input), scopes.length > 1 && h("p", { class: "row quiet" }, "Search", scope),

@@ -1,9 +1,14 @@
-// Recently shown paths and bookmarks, stored in the browser.
+// Recently shown paths and bookmarks, stored in the browser for each user.
 
+import { currentUser } from "../connection/login.js"
 import { pathError } from "../connection/path.js"
 import { VALUE_LIMIT } from "./settings.js"
 
 const RECENT = 20 // paths
+const UNOWNED_BOOKMARKS = "bookmarks" // the setting in which earlier releases kept one list for all users
+
+/** Returns the name of a setting of the current user. @param {App} app @param {string} name */
+const ownSetting = (app, name) => `${name}:${currentUser(app)}`
 
 /** @param {App} app
  * @param {string} name the name of the setting
@@ -17,18 +22,28 @@ function storedPaths(app, name) {
 }
 
 /** Returns the recently shown paths, latest first. @param {App} app */
-export const recent = (app) => storedPaths(app, "recent")
+export const recent = (app) => storedPaths(app, ownSetting(app, "recent"))
 
-/** Records that a path was shown. @param {App} app @param {string} path */
-export function remember(app, path) {
-  if (path === "/") return
+/** Records that the user has read a znode. @param {App} app @param {string} path */
+export async function remember(app, path) {
+  const { login } = app.api
+  await app.identified
+  if (path === "/" || login !== app.api.login) return
   const list = [path, ...recent(app).filter((p) => p !== path)].slice(0, RECENT)
   while (JSON.stringify(list).length > VALUE_LIMIT) list.pop()
-  app.settings.set("recent", JSON.stringify(list))
+  app.settings.set(ownSetting(app, "recent"), JSON.stringify(list))
 }
 
-/** @param {App} app */
-export const bookmarks = (app) => storedPaths(app, "bookmarks")
+/** Returns the user's bookmarks. Those without an owner pass to the first signed-in user. @param {App} app */
+export function bookmarks(app) {
+  const name = ownSetting(app, "bookmarks")
+  const unowned = app.settings.get(UNOWNED_BOOKMARKS)
+  if (!unowned || app.settings.get(name)) return storedPaths(app, name)
+  if (!currentUser(app)) return storedPaths(app, UNOWNED_BOOKMARKS)
+  app.settings.set(name, unowned)
+  app.settings.set(UNOWNED_BOOKMARKS, "")
+  return storedPaths(app, name)
+}
 
 /** Adds or removes a bookmark. @type {OnPath} */
 export function toggleBookmark(app, path) {
@@ -36,6 +51,6 @@ export function toggleBookmark(app, path) {
   const added = !all.delete(path) && all.add(path)
   const text = JSON.stringify([...all].sort())
   if (text.length > VALUE_LIMIT) return void app.shell.toast("Too many bookmarks. Remove one first.", { kind: "bad" })
-  app.settings.set("bookmarks", text)
+  app.settings.set(ownSetting(app, "bookmarks"), text)
   if (added) app.shell.toast("Bookmarked. Search (Ctrl+K) lists your bookmarks.")
 }

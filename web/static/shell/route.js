@@ -1,6 +1,9 @@
 // Keeps the current view in the URL fragment, so that every view has a link: #/tree/app/config?tab=stat&open=/other
 
 import { escape } from "../connection/path.js"
+import { openDialogs } from "../widgets/dialog.js"
+
+/** @typedef {import("../widgets/dialog.js").OpenDialog} OpenDialog */
 
 const sections = ["tree", "sessions", "locks", "watches", "events", "cluster", "access", "compare"]
 const HASH_LIMIT = 32000 // characters
@@ -47,18 +50,34 @@ export class Router {
     this.hash = location.hash
     /** @type {(place: ViewAddress) => void} */
     this.onChange = () => {}
-    /** Describes the work that leaving would lose, or returns "". @type {() => string} */
+    /** Describes the work that leaving the view would lose, or returns "". @type {() => string} */
     this.unsavedWork = () => ""
-    addEventListener("hashchange", () => {
-      if (location.hash === this.hash) return
-      const lost = this.unsavedWork()
-      if (lost && !confirm(`${lost}\n\nLeave anyway?`)) {
-        history.pushState(null, "", this.hash || "#")
-        this.onChange(this.address) // tells the view that the navigation was cancelled
-        return
-      }
-      this.arrive(location.hash)
+    /** The dialogs that the pending call of go closes. Any other navigation closes all. @type {OpenDialog[] | null} */
+    this.dialogsToClose = null
+    addEventListener("hashchange", () => this.onHashChange())
+    addEventListener("beforeunload", (event) => {
+      if (this.describeLoss([...openDialogs])) event.preventDefault()
     })
+  }
+
+  /** Describes the work that would be lost with the view and the dialogs, or returns "".
+   * @param {OpenDialog[]} dialogs */
+  describeLoss(dialogs) {
+    return [this, ...dialogs].map((part) => part.unsavedWork()).filter(Boolean).join("\n")
+  }
+
+  onHashChange() {
+    const dialogs = [...openDialogs].filter((dialog) => this.dialogsToClose?.includes(dialog) ?? true)
+    this.dialogsToClose = null
+    if (location.hash === this.hash) return
+    const lost = this.describeLoss(dialogs)
+    if (lost && !confirm(`${lost}\n\nLeave anyway?`)) {
+      history.pushState(null, "", this.hash || "#")
+      this.onChange(this.address) // tells the view that the navigation was cancelled
+      return
+    }
+    for (const dialog of dialogs.reverse()) dialog.close()
+    this.arrive(location.hash)
   }
 
   /** @param {string} hash */
@@ -68,9 +87,12 @@ export class Router {
     this.onChange(this.address)
   }
 
-  /** Navigates to a view. @param {string} to a result of link() */
+  /** Navigates to a view. A dialog whose action is running stays open, because it may still have an error to show.
+   * @param {string} to a result of link() */
   go(to) {
-    if (to !== this.hash) location.hash = to
+    if (to === this.hash) return
+    location.hash = to
+    if (location.hash !== this.hash) this.dialogsToClose = [...openDialogs].filter((dialog) => !dialog.isBusy())
   }
 
   /** Records the view's current state in the URL without adding a history entry.

@@ -26,7 +26,8 @@ const keys = [
 ]
 
 /** Builds the frame and inserts it into the document.
- * @param {Config} config @param {Settings} settings @returns {Shell & {at(s: string): void, help(): void}} */
+ * @param {Config} config @param {Settings} settings
+ * @returns {Shell & {at(s: string): void, help(): void, clearToasts(): void}} */
 export function makeShell(config, settings) {
   const main = h("main", { id: "main", tabindex: -1 })
   const tools = h("div", { class: "tools" })
@@ -86,6 +87,10 @@ export function makeShell(config, settings) {
       config.member = member.textContent = name
     },
     main, tools, notices, toast, help, copy,
+    clearToasts() {
+      fill(toasts)
+      fill(liveRegion)
+    },
     curl(list) {
       const all = list.join("\n")
       if (lines.dataset.all === all) return

@@ -1,6 +1,7 @@
 // The Tree view: the tree on the left, and the selected znode on the right.
 
 import { curl } from "../connection/curl.js"
+import { currentUser } from "../connection/login.js"
 import { SORT_MAX } from "../connection/directory.js"
 import { readableSubtrees } from "../connection/readable.js"
 import { createDialog } from "./actions/create.js"
@@ -12,10 +13,9 @@ import { createTour } from "./tour.js"
 import { menuButton, openMenu } from "../widgets/menu.js"
 import { openPalette } from "../shell/palette.js"
 import { ancestors, isLockEntry, parent, visiblePath } from "../connection/path.js"
-import { remember } from "../shell/recent.js"
 import { link } from "../shell/route.js"
 import { count, plural } from "../widgets/format.js"
-import { Tree } from "./tree.js"
+import { chordOf, Tree, viewCommands } from "./tree.js"
 import { znodePane } from "./znode/znode.js"
 import { icon, iconButton } from "../widgets/icons.js"
 
@@ -23,8 +23,8 @@ const WIDTH_MIN = 180 // px
 const STEP = 16 // px per arrow key press
 const sorts = /** @type {Sort["by"][]} */ (["name", "created", "modified", "version", "children", "size", "sequence"])
 
-/** The directories that were expanded when the user last left this view. @type {string[]} */
-let lastExpanded = []
+/** The directories that were expanded when this view was last left, and the user who expanded them. */
+let lastExpanded = { user: "", paths: /** @type {string[]} */ ([]) }
 
 /** @param {App} app @param {ViewAddress} address @returns {View} */
 export function treeView(app, address) {
@@ -63,7 +63,9 @@ export function treeView(app, address) {
     h("div", { class: "bar" }, goTo, createButton, importButton, sortButton), marks, tree.element, status)
   const back = button("Back to the tree", () => { element.dataset.pane = "tree"; tree.element.focus() })
   const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
-  const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" }, left, separator(settings, left), right)
+  const splitter = separator(settings, left)
+  const element = h("section", { class: "treeview", "data-pane": address.path === "/" ? "tree" : "znode" },
+    left, splitter.element, right)
 
   /** Returns the path at which to create or import. An unreadable znode or a read-only root gives way to the first subtree
    * below it in which the user may create. */
@@ -93,7 +95,7 @@ export function treeView(app, address) {
   }
   /** Records the expanded directories and the sort order in the URL. */
   function saveState() {
-    lastExpanded = tree.flat.paths()
+    lastExpanded = { user: currentUser(app), paths: tree.flat.paths() }
     route.updateQuery({ open: opened(path()), sort: sort.by === "name" ? "" : sort.by, desc: sort.descending ? "1" : "" })
     order()
   }
@@ -181,7 +183,6 @@ export function treeView(app, address) {
       if (moved && path !== "/") element.dataset.pane = "znode" // a narrow screen shows only one of the two panes
     }
     requested = ""
-    remember(app, path)
     pane.show(path, query.get("tab") || "")
     if (pendingEdit === path) pane.edit()
     pendingEdit = ""
@@ -208,16 +209,36 @@ export function treeView(app, address) {
     pane.begin(path())
     update(route.address)
   }
-  const showZnodePane = () => { element.dataset.pane = "znode" }
+  /** Shows the result of a search, which may be the znode that is already selected. */
+  function showZnodePane() {
+    element.dataset.pane = "znode"
+    if (location.hash === route.hash) tree.reveal(path())
+  }
+  /** Applies a shortcut to the shown znode, unless the focused element has a use for the key.
+   * @param {KeyboardEvent} e */
+  function onKey(e) {
+    const key = viewCommands[chordOf(e)]
+    const target = /** @type {Element} */ (e.target)
+    if (!key || e.defaultPrevented || document.querySelector("dialog[open]")) return
+    if (target.closest("input, textarea, select, [contenteditable]") || (e.key === "Enter" && target.closest("a"))) return
+    e.preventDefault()
+    command(key, path())
+  }
+  addEventListener("keydown", onKey)
+  addEventListener("resize", splitter.fit)
   addEventListener("holt-show", showZnodePane)
   addEventListener("holt-readonly", onReadOnly)
   addEventListener("holt-login", onLogin)
   updateActions()
-  if (address.path === "/" && !address.query.has("open")) tree.open(lastExpanded)
+  if (address.path === "/" && !address.query.has("open") && lastExpanded.user === currentUser(app)) {
+    tree.open(lastExpanded.paths)
+  }
   update(address)
   return {
     element, update,
     close() {
+      removeEventListener("keydown", onKey)
+      removeEventListener("resize", splitter.fit)
       removeEventListener("holt-show", showZnodePane)
       removeEventListener("holt-readonly", onReadOnly)
       removeEventListener("holt-login", onLogin)
@@ -235,23 +256,45 @@ function button(text, run) {
   return h("button", { type: "button", class: "small", onclick: run }, text)
 }
 
-/** Creates the splitter between the panes, which moves with the mouse or the arrow keys.
+/** Creates the splitter between the panes, which moves with the mouse or the arrow keys. Only a width that the user
+ * chooses is stored, and fit adapts it to the window.
  * @param {Settings} settings @param {HTMLElement} pane */
 function separator(settings, pane) {
-  const bar = h("div", { role: "separator", class: "separator", tabindex: 0, "aria-orientation": "vertical", "aria-label": "Width of the tree", "aria-controls": pane.id, "aria-valuemin": WIDTH_MIN,
-    onkeydown: (/** @type {KeyboardEvent} */ e) => size(width + ({ ArrowLeft: -STEP, ArrowRight: STEP }[e.key] || 0)),
-    onpointerdown: (/** @type {PointerEvent} */ e) => { e.preventDefault(); bar.setPointerCapture(e.pointerId) },
-    onpointermove: (/** @type {PointerEvent} */ e) => { if (bar.hasPointerCapture(e.pointerId)) size(e.clientX - pane.getBoundingClientRect().left) } })
+  const element = h("div", {
+    role: "separator",
+    class: "separator",
+    tabindex: 0,
+    "aria-orientation": "vertical",
+    "aria-label": "Width of the tree",
+    "aria-controls": pane.id,
+    "aria-valuemin": WIDTH_MIN,
+    onkeydown: (/** @type {KeyboardEvent} */ e) => {
+      const step = { ArrowLeft: -STEP, ArrowRight: STEP }[e.key]
+      if (step) choose(width + step)
+    },
+    onpointerdown: (/** @type {PointerEvent} */ e) => {
+      e.preventDefault()
+      element.setPointerCapture(e.pointerId)
+    },
+    onpointermove: (/** @type {PointerEvent} */ e) => {
+      if (element.hasPointerCapture(e.pointerId)) choose(e.clientX - pane.getBoundingClientRect().left)
+    },
+  })
   let width = 0
   /** @param {number} px */
-  function size(px) {
+  function resize(px) {
     const max = Math.max(WIDTH_MIN, Math.round(innerWidth * 0.7))
     width = Math.round(Math.max(WIDTH_MIN, Math.min(px, max)))
     pane.style.setProperty("--width", width + "px")
-    bar.ariaValueMax = String(max)
-    bar.ariaValueNow = String(width)
+    element.ariaValueMax = String(max)
+    element.ariaValueNow = String(width)
+  }
+  /** @param {number} px */
+  function choose(px) {
+    resize(px)
     settings.set("tree_width", String(width))
   }
-  size(Number(settings.get("tree_width")) || Math.min(400, innerWidth * 0.4))
-  return bar
+  const fit = () => resize(Number(settings.get("tree_width")) || Math.min(400, innerWidth * 0.4))
+  fit()
+  return { element, fit }
 }

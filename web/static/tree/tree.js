@@ -16,6 +16,15 @@ const LEVEL_MAX = 50 // the maximum number of directories that * expands
  * @typedef {{show: (path: string) => void, command: (key: string, path: string) => void, expansionChanged: () => void, cursorMoved: (at: number, of: number, dir: string) => void}} TreeCallbacks
  * @typedef {import("./flat-tree.js").Item} Item */
 
+/** Returns the name of a key with its modifier, such as "Ctrl+Enter". @param {KeyboardEvent} e */
+export function chordOf(e) {
+  if (e.altKey) return "Alt+" + e.code // on a Mac, Alt changes the typed character
+  return (e.ctrlKey || e.metaKey ? "Ctrl+" : "") + e.key
+}
+
+/** The commands whose keys also work outside the tree. @type {Record<string, string | undefined>} */
+export const viewCommands = { "Alt+KeyN": "n", "Ctrl+Enter": "e" }
+
 export class Tree {
   /** @param {App} app @param {TreeCallbacks} callbacks */
   constructor(app, callbacks) {
@@ -224,14 +233,14 @@ export class Tree {
   /** @param {KeyboardEvent} e */
   onKey(e) {
     if (e.target !== this.element) return
-    const modifier = e.altKey ? "Alt+" : e.ctrlKey || e.metaKey ? "Ctrl+" : ""
-    const key = modifier + (e.altKey ? e.code : e.key) // on a Mac, Alt changes the typed character
+    const key = chordOf(e)
+    if (this.target && viewCommands[key]) return // the cursor has not reached the shown znode, so the view acts on that
     const at = this.cursor.at
     const item = this.flat.at(at)
     const page = Math.max(1, Math.floor(this.element.clientHeight / ROW) - 1)
     const step = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -at, End: this.flat.length }[key]
     const typing = this.typed.word && e.timeStamp - this.typed.at < TYPE_AHEAD_MS
-    const command = { Delete: key, ContextMenu: "menu", F10: e.shiftKey ? "menu" : "", F2: "m", "Alt+KeyN": "n", "Ctrl+Enter": "e", "/": key }[key]
+    const command = { Delete: key, ContextMenu: "menu", F10: e.shiftKey ? "menu" : "", F2: "m", "/": key, ...viewCommands }[key]
     if (step !== undefined) this.go(at + step, e.shiftKey)
     else if (key === "ArrowRight") item.open ? this.flat.at(at + 1).dir === item.path && this.go(at + 1) : this.toggle(item)
     else if (key === "ArrowLeft") item.open && item.dir ? this.collapse(item.path) : item.dir && this.go(this.flat.find(item.dir))

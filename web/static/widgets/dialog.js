@@ -11,6 +11,12 @@ import { asProblem, Problem, problemBox, errorMessage } from "../connection/prob
  * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes afterwards, unless run returns
  *   false or throws an error, which is then shown */
 
+/** A dialog as the router sees it. isBusy reports whether one of its actions is running.
+ * @typedef {{unsavedWork: () => string, isBusy: () => boolean, close: () => void}} OpenDialog */
+
+/** The open dialogs, from the bottom to the top. @type {Set<OpenDialog>} */
+export const openDialogs = new Set()
+
 /** Makes the open dialogs refuse to act, because the data that they describe was replaced. */
 export function outdateDialogs() {
   for (const e of document.querySelectorAll("dialog")) e.dataset.outdated = "true"
@@ -26,6 +32,8 @@ export function openDialog(d) {
   /** @type {HTMLButtonElement[]} */
   const buttons = []
   let busy = false
+  /** @type {OpenDialog} */
+  const handle = { unsavedWork: () => d.guard?.() || "", isBusy: () => busy, close }
   /** @param {boolean} value */
   function setBusy(value) {
     busy = value
@@ -68,16 +76,18 @@ export function openDialog(d) {
     }
   }
   function cancel() {
-    const lost = d.guard ? d.guard() : ""
+    const lost = handle.unsavedWork()
     if (!lost || confirm(`${lost}\n\nClose anyway?`)) close()
   }
   function close() {
+    openDialogs.delete(handle)
     if (!element.isConnected) return
     element.close()
     element.remove()
     d.closed?.()
   }
   document.body.append(element)
+  openDialogs.add(handle)
   element.showModal()
   const focus = /** @type {HTMLElement | null} */ (element.querySelector("[autofocus]") || element.querySelector(".dialog-body :is(input, select, textarea, button)"))
   focus?.focus()

@@ -72,6 +72,12 @@ export function offerUndo(app, entry, text, unsure) {
   entry.toast = toastSuccess(app, text, { kind, ms: UNDO_MS, action: { label: "Undo", run: () => { undo(app, entry).catch(app.shell.showError) } } })
 }
 
+/** Discards the copies of all deleted znodes. @param {App} app */
+export function discardUndoCopies(app) {
+  all.get(app)?.chip.remove()
+  all.delete(app)
+}
+
 /** Recreates the deleted znodes and reverts the accompanying changes in one transaction. It fails if one of the znodes
  * exists again.
  * @param {App} app @param {UndoEntry} entry */

@@ -21,34 +21,58 @@ export const importDialog = (app, path) => import("../actions/import-export.js")
 /** Describes the action that each permission allows. */
 const permissionActions = Object.entries({ w: "edit its data", c: "create children", d: "delete children", a: "edit its ACL" })
 
+/** Names the actions that the permissions forbid, or returns "". @param {string} permissions */
+function describeForbidden(permissions) {
+  const forbidden = permissionActions.filter(([letter]) => !permissions.includes(letter)).map(([, text]) => text)
+  const list = new Intl.ListFormat("en", { type: "disjunction" }).format(forbidden)
+  return list && `You have no permission to ${list}.`
+}
+
+/** Downloads the data of a znode. @type {OnPath} */
+function downloadRaw(app, path) {
+  download(app, app.api.url("/v1/znodes", path), base(path).replace("/", "root")).catch(app.shell.showError)
+}
+
 /** Returns the controls for a znode. The primary action of a directory is to edit its subtree, and that of any other
  * znode is to edit its data. edit is null while an editor is open.
+ *
+ * Without the write permission, "Edit as YAML" and Delete move into the menu. They may still succeed, because a
+ * descendant can be writable, and deleting depends on the parent.
  * @param {App} app @param {string} path
- * @param {{exists: boolean, ephemeral: boolean, directory: boolean, permissions: string, edit: ((subtree: boolean) => void) | null, showQueue: () => void}} znode */
+ * @param {{exists: boolean, ephemeral: boolean, directory: boolean, permissions: string,
+ *   edit: ((subtree: boolean) => void) | null, showQueue: () => void}} znode */
 export function znodeActions(app, path, { exists, ephemeral, directory, permissions, edit, showQueue }) {
-  const writable = exists && !app.readOnly(), movable = writable && path !== "/"
-  const editData = writable && edit && permissions.includes("w") && { label: directory ? "Edit data" : "Edit", run: () => edit(false) }
+  const writable = exists && !app.readOnly()
+  const movable = writable && path !== "/"
+  const mayWrite = permissions.includes("w")
+  const mayCreate = writable && !ephemeral && permissions.includes("c")
+  const editData = writable && edit && mayWrite && { label: directory ? "Edit data" : "Edit", run: () => edit(false) }
   const editSubtree = writable && edit && !ephemeral && { label: "Edit as YAML", run: () => edit(true) }
-  const [primary, secondary] = directory ? [editSubtree, editData] : [editData, editSubtree]
+  const [primary, secondary] = directory && mayWrite ? [editSubtree, editData] : [editData, editSubtree]
+  const remove = () => deleteDialog(app, [path])
   const items = () => [
-    ...(secondary ? [secondary] : []),
-    ...(movable ? [{ label: "Move", run: () => moveDialog(app, path) }, { label: "Duplicate", run: () => duplicateDialog(app, path) }] : []),
-    ...(exists ? [
-      { label: "Compare with…", startsGroup: movable, run: () => app.route.go(link("compare", "", { a: path })) },
-      { label: "Show lock queue", run: showQueue },
-      { label: "Export", run: () => exportSelection(app, [path]) },
-      { label: "Download raw", run: () => download(app, app.api.url("/v1/znodes", path), base(path).replace("/", "root")).catch(app.shell.showError) },
-    ] : []),
-    { label: "Bookmark", startsGroup: exists, checked: bookmarks(app).includes(path), run: () => toggleBookmark(app, path) },
+    secondary,
+    movable && { label: "Move", run: () => moveDialog(app, path) },
+    movable && { label: "Duplicate", run: () => duplicateDialog(app, path) },
+    movable && !mayWrite && { label: "Delete", run: remove },
+    exists && { label: "Compare with…", startsGroup: movable, run: () => app.route.go(link("compare", "", { a: path })) },
+    exists && { label: "Show lock queue", run: showQueue },
+    exists && { label: "Export", run: () => exportSelection(app, [path]) },
+    exists && { label: "Download raw", run: () => downloadRaw(app, path) },
+    {
+      label: "Bookmark",
+      startsGroup: exists,
+      checked: bookmarks(app).includes(path),
+      run: () => toggleBookmark(app, path),
+    },
     { label: "Notify me", checked: notified.has(path), run: () => toggleNotify(app, path) },
-  ]
-  const forbidden = permissionActions.filter(([p]) => !permissions.includes(p)).map(([, text]) => text)
-  const note = app.readOnly() ? "This page is read-only." : exists && forbidden.length > 0 && `You have no permission to ${new Intl.ListFormat("en", { type: "disjunction" }).format(forbidden)}.`
+  ].filter((item) => !!item)
+  const note = app.readOnly() ? "This page is read-only." : exists && describeForbidden(permissions)
   return [
     note && h("span", { class: "quiet" }, note),
     primary && h("button", { type: "button", class: "main", onclick: primary.run }, icon("edit"), primary.label),
-    writable && !ephemeral && permissions.includes("c") && iconButton("plus", "Create child", () => createDialog(app, path)),
-    movable && iconButton("trash", "Delete", () => deleteDialog(app, [path])),
+    mayCreate && iconButton("plus", "Create child", () => createDialog(app, path)),
+    movable && mayWrite && iconButton("trash", "Delete", remove),
     iconButton("copy", "Copy path", () => app.shell.copy(path)),
     menuButton("more", "More actions", items),
   ]

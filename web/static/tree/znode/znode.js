@@ -9,6 +9,7 @@ import { withType } from "../../connection/types.js"
 import { lastAuthor } from "./author.js"
 import { denialNotice } from "./denial.js"
 import { curl } from "../../connection/curl.js"
+import { remember } from "../../shell/recent.js"
 import { link } from "../../shell/route.js"
 import { localTime, count, size, duration } from "../../widgets/format.js"
 import { viewer } from "../../widgets/data/viewers.js"
@@ -134,6 +135,7 @@ class Pane {
     if (focused) this.heading.focus()
     this.cleanups = [this.app.store.follow(path, (c) => {
       this.eventZxid = c.zxid
+      if (c.type === "reset") this.permissionsKey = "" // a policy may have changed
       if (c.type === "reset" && this.denial()) this.renderNote()
       if (c.type !== "deleted" || !this.snapshot) this.read()
       // A delete that is older than the last read means that the znode was recreated.
@@ -245,6 +247,7 @@ class Pane {
   /** @param {ZnodeSnapshot} now */
   onRead(now) {
     const before = this.snapshot
+    if (!before) void remember(this.app, this.path)
     if (!this.editing && !this.value?.editing && (this.status !== "ready" || before?.etag !== now.etag || before.bytes !== now.bytes)) delete this.panels.data
     Object.assign(this, { snapshot: now, status: "ready", problem: null })
     delete this.panels.stat
