@@ -1316,6 +1316,7 @@ paths:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/maxChangeData"}
       responses:
         "200":
           description: One page of changes.
@@ -1392,6 +1393,7 @@ paths:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/maxChangeData"}
       responses:
         "200":
           description: One page of changes.
@@ -4603,6 +4605,11 @@ components:
       in: query
       description: A zxid, to list only earlier changes, or the field `next` of the previous page.
       schema: {type: string}
+    maxChangeData:
+      name: max_data
+      in: query
+      description: With `include=data`, a change whose data has more bytes than this has `data_length` in place of its data and type.
+      schema: {type: integer, format: int64, minimum: 1}
     includeInChange:
       name: include
       in: query
@@ -5552,6 +5559,7 @@ components:
         unverified: {type: boolean, const: true, description: "The client claimed the user name, and its password was not verified."}
         erased: {type: boolean, const: true, description: "The data of this version has been erased."}
         data: {type: string, description: "With `include=data`, the data after the change, unless it was erased or the znode was deleted."}
+        data_length: {type: integer, format: int64, minimum: 1, description: "The size in bytes of data that was omitted because it exceeds `max_data`."}
         encoding: {$ref: "#/components/schemas/Encoding"}
         type: {type: string, description: "With `include=type`, the type with which a document reads that data, as for a child. It is absent if the data was erased or the znode was deleted."}
         acl: {type: array, items: {$ref: "#/components/schemas/ACLEntry"}}

@@ -36,7 +36,11 @@ func (a *API) getHistory(req *request) error {
 	if err != nil {
 		return err
 	}
-	if want.Data || want.TypeOf != nil {
+	if want.MaxChangeData, err = req.maxChangeData(want); err != nil {
+		return err
+	}
+	isBounded := want.MaxChangeData > 0 && want.MaxChangeData <= maxChangesBytes/query.Limit
+	if (want.Data || want.TypeOf != nil) && !isBounded {
 		query.MaxDataBytes = maxChangesBytes
 	}
 	if query.Recursive || query.Deleted {
@@ -60,7 +64,10 @@ func (a *API) getHistory(req *request) error {
 	w.b = strconv.AppendUint(append(w.b, `,"since":{"zxid":`...), uint64(since.Zxid), 10)
 	w.b = strconv.AppendInt(append(w.b, `,"time":`...), since.Time, 10)
 	w.b = append(w.b, `},"changes":[`...)
-	for i := 0; i < len(changes) && w.comma(i) && (!want.Data || w.reserveFor(changes[i].Znode)); i++ {
+	for i := 0; i < len(changes) && w.comma(i); i++ {
+		if want.Data && !want.OmitsDataOf(&changes[i]) && !w.reserveFor(changes[i].Znode) {
+			break
+		}
 		want.Masked = want.ACL && !v.Can(changes[i].Znode, acl.Admin)
 		w.b = codec.AppendChange(w.b, &changes[i], want)
 	}
@@ -70,6 +77,22 @@ func (a *API) getHistory(req *request) error {
 	}
 	w.b = append(codec.AppendString(append(w.b, `],"next":`...), cursor), '}', '\n')
 	return w.end()
+}
+
+// maxChangeData parses the parameter max_data. It returns 0 if that is absent.
+func (req *request) maxChangeData(want codec.Include) (int, error) {
+	text, ok := req.query.get("max_data")
+	if !ok {
+		return 0, nil
+	}
+	if !want.Data {
+		return 0, badArguments("max_data requires include=data")
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 {
+		return 0, badArguments("max_data must be a number of bytes from 1, not " + quoted(text))
+	}
+	return n, nil
 }
 
 func (req *request) changesQuery() (q service.ChangesQuery, err error) {

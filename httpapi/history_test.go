@@ -32,6 +32,9 @@ func (s *server) changes(target string) string {
 		if c.Data != nil {
 			row += "=" + *c.Data
 		}
+		if c.DataLength > 0 {
+			row += fmt.Sprintf(" (%d bytes)", c.DataLength)
+		}
 		if c.Erased {
 			row += " erased"
 		}
@@ -56,6 +59,27 @@ const (
 	onlyCaller = `{"scheme":"auth","id":"","perms":"cdrwa"}`
 	everyone   = `{"scheme":"world","id":"anyone","perms":"cdrwa"}`
 )
+
+func TestHistoryListsTheLengthOfLargeData(t *testing.T) {
+	s := startWithHistory(t)
+	s.do("PUT /v1/znodes/a\n\nfour").is(201)
+	const large = 6 // Their data would end a page early.
+	for range large {
+		s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", 1_000_000)).is(200)
+	}
+	s.do("DELETE /v1/znodes/a").is(204)
+	got := s.changes("/a?include=data,type&max_data=4")
+	if strings.Count(got, "(1000000 bytes)") != large || !strings.HasSuffix(got, "create /a=four") || strings.Contains(got, "xx") {
+		t.Errorf("the changes are %.300q, want %d lengths and the short value", got, large)
+	}
+	s.do("DELETE /v1/history/a").is(200)
+	if got := s.changes("/a?include=data&max_data=4"); strings.Contains(got, "bytes") {
+		t.Errorf("the erased changes are %q, want no lengths", got)
+	}
+	for _, query := range []string{"max_data=4", "include=data&max_data=0", "include=data&max_data=4k", "include=data&max_data="} {
+		s.do("GET /v1/history/a?"+query).fails(400, wire.BadArguments)
+	}
+}
 
 func TestHistoryListsChangesWithTheirAuthors(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })

@@ -249,11 +249,15 @@ interface EncodedData { data?: string; encoding?: "utf8" | "base64" }
 interface HistoryChange extends Value {
   zxid: number; time: number; path: string; op: "create" | "set" | "set_acl" | "delete" | "erase"; version: number
   user: string; address: string; unverified?: boolean; acl?: Acl
+  data_length?: number // in place of data that exceeds max_data
 }
-interface HistoryPage { since: { zxid: number; time: number }; changes: HistoryChange[]; next: string }
+interface HistoryPage {
+  since: { zxid: number; time: number }; changes: HistoryChange[]; next: string
+  before?: string // the cursor with which the UI requested the page
+}
 /** The response of /v1/revert. */
 interface RevertPlan {
-  zxid: number; transactions: number; created: number; updated: number; deleted: number
+  path: string; zxid: number; transactions: number; created: number; updated: number; deleted: number
   changes: { op: "create" | "set" | "set_acl" | "delete"; path: string }[]
   skipped?: { path: string }[]
 }

@@ -26,18 +26,26 @@ func AppendChange(b []byte, c *znode.Change, with Include) []byte {
 	if c.Author.Unverified() {
 		b = append(b, `,"unverified":true`...)
 	}
-	if c.Erased {
+	switch length := len(c.Znode.Data()); {
+	case c.Erased:
 		b = append(b, `,"erased":true`...)
-	} else if with.Data && !c.Deleted {
-		b = AppendValue(append(b, ','), c.Znode.Data())
-	}
-	if !c.Erased && !c.Deleted {
+	case c.Deleted:
+	case with.OmitsDataOf(c):
+		b = strconv.AppendInt(append(b, `,"data_length":`...), int64(length), 10)
+	case with.Data:
+		b = with.appendType(AppendValue(append(b, ','), c.Znode.Data()), c.Znode)
+	default:
 		b = with.appendType(b, c.Znode)
 	}
 	if with.ACL {
 		b = AppendACL(append(b, ','), c.Znode.ACL(), with.Masked)
 	}
 	return append(b, '}')
+}
+
+// OmitsDataOf reports whether the data of c exceeds MaxChangeData.
+func (with Include) OmitsDataOf(c *znode.Change) bool {
+	return with.MaxChangeData > 0 && len(c.Znode.Data()) > with.MaxChangeData
 }
 
 // writtenZnode returns the znode of an event as transaction z left it, or nil if its data is no longer known.

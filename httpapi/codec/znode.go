@@ -66,6 +66,8 @@ type Include struct {
 	Masked          bool // omit the hashes of digest entries from the ACL
 	// TypeOf, unless it is nil, supplies the field type of a child or a change.
 	TypeOf func(*znode.Znode) znode.Type
+	// MaxChangeData, unless it is 0, is the size in bytes above which a change has its length in place of its data and type.
+	MaxChangeData int
 }
 
 // AppendChild appends a wire.Child with the selected fields, or only the child's name as a string if none are selected.

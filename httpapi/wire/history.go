@@ -25,6 +25,9 @@ type Change struct {
 
 	// Type is the type with which a document reads the data. It is empty in the same cases as Data is nil.
 	Type string `json:"type,omitempty"`
+
+	// DataLength is the size in bytes of data that was omitted because it exceeds the parameter max_data, or else 0.
+	DataLength int `json:"data_length,omitempty"`
 }
 
 // History is the response of GET /v1/history{path}.

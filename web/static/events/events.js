@@ -3,6 +3,7 @@
 import { h } from "../widgets/dom.js"
 import { isBelow, visible, visiblePath } from "../connection/path.js"
 import { readableRoots } from "../connection/readable.js"
+import { readEach } from "../connection/reads.js"
 import { saveBlob } from "../widgets/download.js"
 import { button } from "../widgets/helpers.js"
 import { curl } from "../connection/curl.js"
@@ -200,13 +201,17 @@ export function eventsView(app, address) {
 
   const filtered = () => log.select(type.value, form.field.value)
   const save = () => saveBlob(new Blob([ndjson(filtered())], { type: "application/x-ndjson" }), "events.ndjson")
-  /** Reads the next missing values, one at a time, so that a flood of events causes no flood of requests. */
+  /** Reads the next missing values, a few at a time, so that a flood of events causes no flood of requests. */
   async function readValues() {
-    const missing = shown.flat().filter((line) => line.path && line.type !== "NodeDeleted" && !values.has(line)).slice(0, VALUE_BATCH)
+    const missing = shown.flat()
+      .filter((line) => line.path && line.type !== "NodeDeleted" && !values.has(line))
+      .slice(0, VALUE_BATCH)
     if (reading || !missing.length) return
     reading = true
     try {
-      for (const line of missing) if (!closed) values.set(line, await valueOf(app.api, line))
+      await readEach(missing, async (line) => {
+        if (!closed) values.set(line, await valueOf(app.api, line))
+      })
     } catch {
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }

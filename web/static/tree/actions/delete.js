@@ -1,5 +1,6 @@
 // The dialog for deleting znodes.
 
+import { readEach } from "../../connection/reads.js"
 import { curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showZnode, progress } from "../../widgets/helpers.js"
 import { curl, quote } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
@@ -13,15 +14,14 @@ import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js
 // The longest name that the user is asked to type as confirmation.
 const NAME_LIMIT = 40
 
-/** Reads the stat of each path and the size of its subtree. @param {App} app @param {string[]} paths */
+/** Reads the stat of each path and the size of its subtree.
+ * @param {App} app @param {string[]} paths @returns {Promise<DeleteTarget[]>} */
 async function inspect(app, paths) {
-  const items = /** @type {DeleteTarget[]} */ ([])
-  for (const { path, stat } of (await readTxn(app, paths.map((path) => ({ op: "exists", path })))).results) {
-    if (!stat) continue
+  const { results } = await readTxn(app, paths.map((path) => ({ op: "exists", path })))
+  return readEach(results.filter((result) => result.stat), async ({ path, stat }) => {
     const subtree = stat.num_children ? await subtreeSize(app, path) : { znodes: 1, bytes: stat.data_length }
-    items.push({ path, stat, descendants: subtree.znodes - 1, bytes: subtree.bytes })
-  }
-  return items
+    return { path, stat, descendants: subtree.znodes - 1, bytes: subtree.bytes }
+  })
 }
 
 /** Counts the znodes, including descendants. @param {DeleteTarget[]} items */

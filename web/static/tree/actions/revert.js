@@ -7,10 +7,10 @@ import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
 import { checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
-import { changeSummary, versionAt, versionDiff } from "../znode/history-diff.js"
+import { changeSummary, versionAt, versionDiff, versionInFull, versionReader } from "../znode/history-diff.js"
 import { asProblem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
-import { LISTED_CHANGES, planList, planRow, valueChange, valueReader } from "./value-change.js"
+import { LISTED_CHANGES, planList, planRow, READ_CHANGES, valueChange, valueReader } from "./value-change.js"
 
 const REVERT_TIMEOUT = 120000 // ms; a large revert takes many transactions
 
@@ -22,11 +22,17 @@ const summary = ({ created, updated, deleted }) => `${plural(created, "znode")} 
 /** @param {App} app @param {RevertPlan} plan @param {number} to the zxid of the state that it restores @param {boolean} recursive */
 function describePlan(app, plan, to, recursive = true) {
   const { changes, transactions, deleted } = plan
-  const later = valueReader(), parents = new Set(changes.map((c) => parent(c.path)))
+  const later = valueReader()
+  const parents = new Set(changes.map((c) => parent(c.path)))
+  const limit = 2 * Math.min(changes.length, READ_CHANGES) // leaves room for the changes of other znodes
+  const [present, past] = [plan.zxid, to].map((zxid) => {
+    const read = versionReader(app, plan.path, () => ({ before: zxid + 1, limit, recursive }))
+    return (/** @type {string} */ path) => read(path, zxid)
+  })
   /** @param {RevertPlan["changes"][0]} c @param {number} i */
   function row({ op, path }, i) {
-    const read = (/** @type {number} */ zxid) => versionAt(app, path, zxid)
-    const values = () => changeSummary(op, read, plan.zxid, to, (old, next) => valueChange(old, next, parents.has(path)))
+    const values = () => changeSummary(op, (state) => state(path), present, past, (old, next) =>
+      valueChange(old, next, parents.has(path), (brief) => versionInFull(app, brief)))
     return planRow(op, verbs[op], path, later(values, i))
   }
   if (!changes.length && !recursive) return h("p", { class: "notice" }, "There is nothing to change in this znode itself. Its descendants were not compared.")

@@ -7,6 +7,7 @@ import { h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
 import { errorMessage, Problem } from "../../connection/problems.js"
+import { readEach } from "../../connection/reads.js"
 import { createOps, restoreCounters, splitEphemerals, readTree, readType, samplePaths } from "../../connection/subtree.js"
 import { ago, count, plural } from "../../widgets/format.js"
 
@@ -15,8 +16,6 @@ const UNDO_MAX = 10
 export const UNDO_LIMITS = { znodes: 1000, bytes: 1 << 20 }
 // How long a toast offers the undo.
 export const UNDO_MS = 30000
-// The number of znodes whose ACL and type are read concurrently.
-const MAX_READS = 4
 // The number of znodes of a copy that the dialog lists.
 const LISTED_ZNODES = 20
 
@@ -26,9 +25,8 @@ const all = new WeakMap()
 /** Reads the subtrees that are about to be deleted, with their ACLs. @param {App} app @param {DeleteTarget[]} items */
 export async function readUndoEntry(app, items) {
   const entry = /** @type {UndoEntry} */ ({ trees: [], zxid: 0, at: Date.now() })
-  for (const i of items) {
-    if (!i.descendants) continue
-    const { lines, zxid } = await readTree(app, i.path, UNDO_LIMITS)
+  const parents = items.filter((i) => i.descendants)
+  for (const { lines, zxid } of await readEach(parents, (i) => readTree(app, i.path, UNDO_LIMITS))) {
     entry.zxid = zxid
     entry.trees.push(lines)
   }
@@ -37,12 +35,11 @@ export async function readUndoEntry(app, items) {
   const { zxid, results } = await readTxn(app, ops)
   entry.zxid = zxid
   // A transaction reads neither ACLs nor types, so each takes a request of its own.
-  for (let i = 0; i < results.length; i += MAX_READS) {
-    entry.trees.push(...await Promise.all(results.slice(i, i + MAX_READS).map(async (z) => {
-      const [{ acl }, type] = await Promise.all([app.api.get("/v1/acl", z.path), readType(app, z.path)])
-      return [{ ...z, op: undefined, created: (z.stat.cversion + z.stat.num_children) / 2, acl, stat: { ...z.stat, type: type === "inferred" ? undefined : type } }]
-    })))
-  }
+  entry.trees.push(...await readEach(results, async (z) => {
+    const [{ acl }, type] = await Promise.all([app.api.get("/v1/acl", z.path), readType(app, z.path)])
+    const stat = { ...z.stat, type: type === "inferred" ? undefined : type }
+    return [{ ...z, op: undefined, created: (stat.cversion + stat.num_children) / 2, acl, stat }]
+  }))
   return entry
 }
 

@@ -4,13 +4,14 @@ import { dataDiff } from "../../compare/compare-detail.js"
 import { bytesOf } from "../../connection/api.js"
 import { visibleName } from "../../connection/path.js"
 import { errorMessage } from "../../connection/problems.js"
+import { readLimiter } from "../../connection/reads.js"
 import { typeOf } from "../../connection/types.js"
 import { fill, h } from "../../widgets/dom.js"
 import { size } from "../../widgets/format.js"
 import { button, pathText } from "../../widgets/helpers.js"
 
 export const LISTED_CHANGES = 200 // rows of a plan
-const READ_CHANGES = 50 // rows of a plan whose values are read without a click
+export const READ_CHANGES = 50 // rows of a plan whose values are read without a click
 const SHOWN_LENGTH = 120 // characters of a value that are shown without a click
 
 /** Shows the beginning of a stored value, and the type with which it is read. @param {"del" | "ins"} tag @param {Value} value */
@@ -40,12 +41,23 @@ export function valueSummary(old, next, isParent) {
 }
 
 /** Like valueSummary, but also offers the whole difference if the line cannot show it.
- * @param {Value | undefined} old @param {Value | undefined} next @param {boolean} [isParent] */
-export function valueChange(old, next, isParent) {
+ * @param {Value | undefined} old @param {Value | undefined} next @param {boolean} [isParent]
+ * @param {(value: any) => Promise<Value>} [readInFull] reads a value of which only the size is known */
+export function valueChange(old, next, isParent, readInFull) {
   const values = [old, next].filter((value) => value !== undefined)
-  const isAbridged = values.some(({ data = "", encoding }) => encoding === "base64" || data.length > SHOWN_LENGTH || data.includes("\n"))
+  const isAbridged = values.some(({ data = "", encoding, size }) =>
+    size || encoding === "base64" || data.length > SHOWN_LENGTH || data.includes("\n"))
   const diff = h("div")
-  const showDiff = async () => fill(diff, await dataDiff(values, old ? "-" : "+"))
+  /** @param {ToggleEvent} event */
+  async function showDiff({ newState }) {
+    if (newState === "closed") return
+    try {
+      const complete = await Promise.all(values.map((value) => (value.size && readInFull ? readInFull(value) : value)))
+      fill(diff, await dataDiff(complete, old ? "-" : "+"))
+    } catch (err) {
+      fill(diff, h("small", null, errorMessage(err)))
+    }
+  }
   return [
     valueSummary(old, next, isParent),
     isAbridged && !values.some((value) => value.erased) && h("details", { ontoggle: showDiff },
@@ -54,18 +66,19 @@ export function valueChange(old, next, isParent) {
   ]
 }
 
-/** Returns a function that creates elements whose content is read later. The reads run one at a time, and skip the elements
- * that have left the document, so that a long list causes no flood of requests. */
+/** Returns a function that creates elements whose content is read later. The reads run a few at a time, and skip the
+ * elements that have left the document, so that a long list causes no flood of requests. */
 export function valueReader() {
-  let queue = Promise.resolve()
+  const limit = readLimiter()
   /** @param {() => Promise<any>} read @param {number} [row] the position in a plan */
   return (read, row = 0) => {
     const element = h("div", { class: "read-values" })
     function enqueue() {
       fill(element, h("small", null, "Loading…"))
-      queue = queue.then(async () => {
+      // The caller has yet to insert the element.
+      queueMicrotask(() => limit(async () => {
         if (element.isConnected) fill(element, await read().catch((err) => h("small", null, errorMessage(err))))
-      })
+      }))
     }
     if (row < READ_CHANGES) enqueue()
     else fill(element, button("Show the values", enqueue))

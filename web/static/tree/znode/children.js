@@ -3,6 +3,7 @@
 import { Withheld } from "../../connection/acl.js"
 import { base, isBelow, join, parent, precedes } from "../../connection/path.js"
 import { Problem } from "../../connection/problems.js"
+import { readEach } from "../../connection/reads.js"
 import { linesOf } from "../../connection/search.js"
 import { getWithTypes } from "../../connection/types.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
@@ -14,7 +15,6 @@ export const MAX_DESCENDANTS = 1000
 export const MAX_SUBTREE_BYTES = 1 << 20
 
 const MAX_STALE = 10000 // changed paths that are remembered; beyond that, everything is read again
-const MAX_READS = 4 // concurrent requests
 const RELIST_SHARE = 1 / 4 // if more of a directory's children have changed, one listing replaces their single reads
 
 /** The first children of a znode, by path and in order. An unreadable one is null. more counts the remaining children.
@@ -25,11 +25,6 @@ const RELIST_SHARE = 1 / 4 // if more of a directory's children have changed, on
 
 /** @returns {Stale} */
 const nothingStale = () => ({ znodes: new Set(), lists: new Set() })
-
-/** @template T @param {T[]} items @param {(item: T) => Promise<unknown>} read */
-async function readEach(items, read) {
-  for (let i = 0; i < items.length; i += MAX_READS) await Promise.all(items.slice(i, i + MAX_READS).map(read))
-}
 
 /** Reads a subtree at one zxid, or returns null if it is not small. Counting would make the server walk all
  * of a large subtree, so the download is abandoned instead, as soon as a stat reveals too many children.
@@ -198,29 +193,36 @@ export class Descendants {
   async walk(known, stale, small) {
     const { api } = this
     const listings = /** @type {Map<string, Listing>} */ (new Map())
-    const pending = /** @type {(Znode | null)[]} */ ([null]) // null stands for the top
-    let count = 0, bytes = 0
-    for (const znode of pending) {
+    let count = 0
+    let bytes = 0
+    const isTooLarge = () => small && (count > MAX_DESCENDANTS || bytes > MAX_SUBTREE_BYTES)
+    /** Reads one listing, and returns its unfolded children. @param {Znode | null} znode null stands for the top */
+    const visit = async (znode) => {
+      if (isTooLarge()) return []
       const path = znode?.path || this.path
-      const old = known.get(path), complete = small && !isQueue(old)
+      const old = known.get(path)
+      const complete = small && !isQueue(old)
       const limit = complete ? MAX_DESCENDANTS : path === this.path ? this.topLimit : MAX_CHILDREN
       try {
         const listing = await (old ? updateListing(api, path, old, stale, limit) : list(api, path, { limit }))
         if (znode && hasTurnover(znode, listing)) this.busy.set(path, isQueue(listing))
-        if (znode && !this.isUnfolded(znode, small)) continue
+        if (znode && !this.isUnfolded(znode, small)) return []
         const children = readableChildren(listing)
         count += listing.children.size + (complete ? listing.more : 0)
         bytes += children.reduce((n, c) => n + c.stat.data_length, 0)
-        if (small && (count > MAX_DESCENDANTS || bytes > MAX_SUBTREE_BYTES)) return null
+        if (isTooLarge()) return []
         await addData(api, path, listing, old)
         listings.set(path, listing)
-        pending.push(...children.filter((c) => this.isUnfolded(c, small)))
+        return children.filter((c) => this.isUnfolded(c, small))
       } catch (err) {
         const isGone = err instanceof Problem && ["no_node", "no_auth"].includes(err.code)
         if (!isGone || path === this.path) throw err
         this.stale?.znodes.add(path)
+        return []
       }
     }
-    return listings
+    let level = await visit(null)
+    while (level.length) level = (await readEach(level, visit)).flat()
+    return isTooLarge() ? null : listings
   }
 }

@@ -1,6 +1,8 @@
 // Shows how a znode differs between two states in its history.
 
 import { sameAcl } from "../../connection/acl.js"
+import { asProblem } from "../../connection/problems.js"
+import { localError } from "../../connection/subtree.js"
 import { getWithTypes } from "../../connection/types.js"
 import { aclSummary } from "../../access/acl-editor.js"
 import { dataDiff } from "../../compare/compare-detail.js"
@@ -15,10 +17,48 @@ export async function versionAt(app, path, zxid, include = "data,acl") {
   return (await getWithTypes(app.api, "/v1/history", path, { before: zxid + 1, limit: 1, include })).changes[0]
 }
 
-/** Like versionAt, but returns the size in place of large data. The history lists no sizes, so a read of the past asks for it.
- * @param {App} app @param {string} path @param {number} zxid @param {number} since the zxid at which the history starts */
-export async function briefVersionAt(app, path, zxid, since) {
-  const head = await app.api.request("HEAD", app.api.url("/v1/znodes", path, { at: Math.max(zxid, since) })).catch(() => null)
+/** Reads the data of a version of which only the size is known. @param {App} app @param {HistoryChange} brief */
+export async function versionInFull(app, { path, zxid }) {
+  const version = await versionAt(app, path, zxid)
+  if (version?.zxid !== zxid || version.erased) throw localError("This version is no longer retained.")
+  return version
+}
+
+/** Lists changes with their values, and with the size in place of large data.
+ * @param {App} app @param {string} path @param {RequestOptions["query"]} selection
+ * @returns {Promise<HistoryChange[]>} */
+async function briefChanges(app, path, selection) {
+  const query = { ...selection, include: "data,acl,type", max_data: MAX_VALUE_BYTES }
+  const { changes } = /** @type {HistoryPage} */ (await app.api.get("/v1/history", path, { query }))
+  return changes.map((change) => ({ ...change, size: change.data_length }))
+}
+
+/** Returns a function like versionAt for the rows of a list, which returns the size in place of large data. Its first
+ * call reads a stretch of the history with one request, and only the versions before that take a request each.
+ * @param {App} app
+ * @param {string} root
+ * @param {() => RequestOptions["query"]} stretch selects the changes; they must begin with the newest that is needed
+ * @param {number} [since] the zxid at which the history starts
+ * @returns {(path: string, zxid: number) => Promise<HistoryChange | undefined>} */
+export function versionReader(app, root, stretch, since = 0) {
+  let changes = /** @type {Promise<HistoryChange[]> | undefined} */ (undefined)
+  return async (path, zxid) => {
+    changes ??= briefChanges(app, root, stretch()).catch(() => [])
+    const listed = (await changes).find((change) => change.path === path && change.zxid <= zxid)
+    try {
+      return listed ?? (await briefChanges(app, path, { before: zxid + 1, limit: 1 }))[0]
+    } catch (err) {
+      if (asProblem(err).code !== "bad_arguments") throw err
+      return briefVersionFromOlderMember(app, path, zxid, since)
+    }
+  }
+}
+
+/** Reads a version from a member without the parameter max_data, so a read of the past has to reveal its size.
+ * @param {App} app @param {string} path @param {number} zxid @param {number} since */
+async function briefVersionFromOlderMember(app, path, zxid, since) {
+  const url = app.api.url("/v1/znodes", path, { at: Math.max(zxid, since) })
+  const head = await app.api.request("HEAD", url).catch(() => null)
   const size = Number(head?.headers.get("Znode-Data-Length"))
   const isLarge = size > MAX_VALUE_BYTES && Number(head?.headers.get("Znode-Mzxid")) <= zxid
   const version = await versionAt(app, path, zxid, isLarge ? "acl" : undefined)

@@ -5,7 +5,7 @@ import { byline } from "./author.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
 import { button, checkbox, nearestExisting, progress, writeButton } from "../../widgets/helpers.js"
-import { briefVersionAt, changeDiff, changeSummary } from "./history-diff.js"
+import { changeDiff, changeSummary, versionReader } from "./history-diff.js"
 import { POLL_MS, quiet, shortZnodeLink, znodeLink } from "../../widgets/listing.js"
 import { ancestors, base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { poll, reconcile } from "../../widgets/poll.js"
@@ -16,6 +16,7 @@ import { age, moment } from "./stat.js"
 import { MAX_DESCENDANTS, readSmallSubtree } from "./children.js"
 
 const PAGE_SIZE = 20 // changes
+const VERSIONS_PER_ROW = 3 // read at once for a subtree, where other changes lie between the two versions of a row
 const REFRESH_DELAY = 500 // ms during which the changes of a busy znode are combined into one refresh
 
 const opLabels = { create: "Created", set: "Data changed", set_acl: "ACL changed", delete: "Deleted", erase: "Old values erased" }
@@ -31,7 +32,10 @@ function changeList(app, path, { label, query, make, renew, show }) {
   const note = h("div"), rows = h("ol", { class: "changes", "aria-label": label })
   const newer = button("Newer", () => { cursors.pop(); list.now() })
   const older = button("Older", () => { if (cursors.at(-1) !== next) cursors.push(next); list.now() })
-  const read = () => app.api.get("/v1/history", path, { query: { ...query, limit: PAGE_SIZE, before: cursors.at(-1) } })
+  async function read() {
+    const before = cursors.at(-1)
+    return { ...await app.api.get("/v1/history", path, { query: { ...query, limit: PAGE_SIZE, before } }), before }
+  }
   const list = poll(POLL_MS, read, (/** @type {HistoryPage} */ page, body) => {
     if (rows.parentNode !== body) fill(body, note, rows, h("div", { class: "row" }, newer, older))
     // A transaction that changes a znode several times is listed once, with its last change.
@@ -56,10 +60,26 @@ function changeList(app, path, { label, query, make, renew, show }) {
 function changes(app, path, recursive, onRevert) {
   let expandNext = !recursive // The newest change starts out expanded.
   const later = valueReader()
-  /** The version after each listed change, which is also the one before the next. @type {WeakMap<object, ReturnType<typeof briefVersionAt>>} */
-  const versions = new WeakMap()
+  /** The number of rows that a page has added to the list, and the reader of their values.
+   * @type {WeakMap<HistoryPage, {rows: number, read: ReturnType<typeof versionReader>}>} */
+  const batches = new WeakMap()
+  /** Returns the reader for one more row of a page. The new rows of a refreshed page are at its top.
+   * @param {HistoryPage} page */
+  function joinBatch(page) {
+    /** @returns {RequestOptions["query"]} */
+    const stretch = () => ({
+      before: page.before ?? page.changes[0].zxid + 1,
+      limit: recursive ? VERSIONS_PER_ROW * batch.rows : batch.rows + 1,
+      recursive,
+    })
+    const batch = batches.get(page) || { rows: 0, read: versionReader(app, path, stretch, page.since.zxid) }
+    batches.set(page, batch)
+    batch.rows++
+    return batch.read
+  }
   /** @param {HistoryChange} c @param {HistoryPage} page */
-  function make(c, { since, changes: listed }) {
+  function make(c, page) {
+    const { since, changes: listed } = page
     const diff = h("div", { hidden: true }), subject = `zxid ${c.zxid}${recursive ? ` of ${visiblePath(c.path)}` : ""}`
     function load() {
       fill(diff, progress())
@@ -80,15 +100,11 @@ function changes(app, path, recursive, onRevert) {
     revert.title = "Keep this change, and discard the later ones"
     const action = c.op === "delete" ? writeButton("Restore…", `Restore ${visiblePath(c.path)}, deleted at zxid ${c.zxid}`, () => restoreDialog(app, c, onRevert)) : revert
     const when = c.time > 0 && [moment(c.time), ", "], badge = h("span", { class: "badge" }, "current")
-    /** @param {{zxid: number}} change */
-    function read(change) {
-      const version = versions.get(change) || briefVersionAt(app, c.path, change.zxid, since.zxid)
-      versions.set(change, version)
-      return version
-    }
-    const previous = listed.find((other) => other.path === c.path && other.zxid < c.zxid) || { zxid: c.zxid - 1 }
+    const readVersion = joinBatch(page)
+    const read = (/** @type {number} */ zxid) => readVersion(c.path, zxid)
     const isParent = listed.some((other) => other.path !== c.path && isBelow(other.path, c.path))
-    const values = c.op !== "erase" && later(() => changeSummary(c.op, read, previous, c, (old, next) => valueSummary(old, next, isParent)))
+    const values = c.op !== "erase" &&
+      later(() => changeSummary(c.op, read, c.zxid - 1, c.zxid, (old, next) => valueSummary(old, next, isParent)))
     if (!recursive) {
       return h("li", null,
         h("div", { class: "row" },

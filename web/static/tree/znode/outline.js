@@ -60,7 +60,8 @@ class OutlineRow {
     const { path, outline: { descendants, queues } } = this
     const { mtime, num_children: children, data_length: bytes, ephemeral_owner: owner } = znode.stat
     const unfolded = descendants.isUnfolded(znode), listing = descendants.listings.get(path)
-    const item = queues.items.get(path), depth = queueDepth(queues.statuses.get(path))
+    const item = queues.items.get(path)
+    const depth = queueDepth(queues.statuses.get(path), children)
     const directory = (children > 0 || !!depth) && !item
     this.value.show(directory && !bytes && !this.value.editing ? null : znode, epoch)
     const key = JSON.stringify([mtime, children, owner, unfolded, listing?.more, item, depth])
@@ -251,7 +252,8 @@ export class Outline {
     reconcile(this.body, rows, (row) => row.path, (row) => row.element)
     this.table.hidden = !rows.length
     this.table.classList.toggle("foldable", rows.some((row) => row.fold))
-    this.depth.textContent = queueDepth(this.queues.statuses.get(this.path))
+    const top = this.descendants.listings.get(this.path)
+    this.depth.textContent = queueDepth(this.queues.statuses.get(this.path), top ? top.children.size + top.more : 0)
     this.depth.hidden = !this.depth.textContent
   }
 

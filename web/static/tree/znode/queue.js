@@ -1,9 +1,10 @@
 // The depth of the queues in an outline, and the state of their items.
 
 import { isBelow, visible } from "../../connection/path.js"
+import { readEach } from "../../connection/reads.js"
 import { link } from "../../shell/route.js"
 import { h } from "../../widgets/dom.js"
-import { count, duration } from "../../widgets/format.js"
+import { count, duration, plural } from "../../widgets/format.js"
 import { POLL_MS } from "../../widgets/listing.js"
 
 const MAX_QUEUES = 20 // of one outline; each takes a request
@@ -13,12 +14,21 @@ const states = { ready: "Ready", running: "Running", delayed: "Delayed", held: "
 /** Reports whether a path is named like an item of a queue. @param {string} path */
 export const isItem = (path) => /\/item-\d{10,}$/.test(path)
 
-/** Describes the depth of a queue, or returns "". @param {QueueStatus | undefined} status */
-export function queueDepth(status) {
+/** Describes the depth of a queue, or returns "". The server counts only the head of a long queue. The text then begins
+ * with the number of the remaining children, because a narrow row cuts off its end.
+ * @param {QueueStatus | undefined} status
+ * @param {number} children the number of children of the queue's znode */
+export function queueDepth(status, children) {
   if (!status) return ""
   const { ready, running, delayed, held, oldest_ready_age_ms: waited } = status
-  const numbers = `${count(ready)} ready, ${count(running)} running, ${count(delayed)} delayed${held ? `, ${count(held)} held` : ""}`
-  return `Queue: ${status.lower_bounds ? "at least " : ""}${numbers}.${ready && waited ? ` The oldest ready item is ${duration(waited)} old.` : ""}`
+  let numbers = `${count(ready)} ready, ${count(running)} running, ${count(delayed)} delayed`
+  if (held) numbers += `, ${count(held)} held`
+  const oldest = ready && waited ? ` The oldest ready item is ${duration(waited)} old.` : ""
+  if (!status.lower_bounds) return `Queue: ${numbers}.${oldest}`
+  const counted = ready + running + delayed + held
+  // The number of children comes from another read, so it may lag behind a growing queue.
+  const rest = children > counted ? plural(children - counted, "child was", "children were") : "some children were"
+  return `Queue: ${rest} not examined. Among the first ${plural(counted, "item")}: ${numbers}.${oldest}`
 }
 
 /** @param {QueueItem} item */
@@ -69,14 +79,14 @@ export class Queues {
   async read() {
     if (this.reading || !this.stale.size) return
     this.reading = true
-    for (const path of [...this.stale]) {
+    await readEach([...this.stale], async (path) => {
       this.stale.delete(path)
       const limit = this.limits.get(path)
       // After a failure, the items are shown as plain znodes.
       const status = limit && await this.app.api.get("/v1/queues", path, { query: { limit } }).catch(() => null)
       if (status) this.statuses.set(path, status)
       else this.statuses.delete(path)
-    }
+    })
     this.items = new Map([...this.statuses.values()].flatMap((s) => s.items).map((item) => [item.path, item]))
     this.reading = false
     this.onRead()
