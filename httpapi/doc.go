@@ -13,7 +13,7 @@
 //
 // # The files
 //
-//	routes.go       every route with its handler, parameters and preconditions
+//	routes*.go      every route with its handler, parameters and preconditions, and the hints for wrong guesses
 //	api*.go         the API, its Config, and the interfaces that it needs
 //	server*.go      the net/http server, listeners and TLS
 //	request*.go     parsing that all requests share, and the calls to the service

@@ -105,10 +105,7 @@ func (req *request) checkQuery() error {
 			if len(req.endpoint.params) > 0 {
 				known = "this route accepts: " + strings.Join(req.endpoint.params, " ")
 			}
-			if req.isRead() {
-				known += routeAdvice
-			}
-			return badArguments("unknown parameter " + quoted(name) + "; " + known)
+			return badArguments("unknown parameter " + quoted(name) + "; " + known + req.adviseOnParameter(name))
 		}
 	}
 	return nil

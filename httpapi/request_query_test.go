@@ -99,37 +99,6 @@ func TestNoContentIsAcceptedInAnyFraming(t *testing.T) {
 	}
 }
 
-func TestAWrongGuessNamesTheBasicRoutes(t *testing.T) {
-	s := start(t)
-	s.client = s.bare() // The specification has none of these requests.
-	s.do("PUT /v1/znodes/app").is(201)
-	for _, tt := range []struct {
-		status   int
-		code     wire.Code
-		requests []string
-	}{
-		{404, wire.NoRoute, []string{"GET /", "GET /v1", "GET /app", "PUT /znodes/app", "GET /v1/ls/app", "GET /v1/kv/app?keys"}},
-		{404, wire.NoNode, []string{"GET /v1/znodes/app/children", "GET /v1/znodes/app/*"}},
-		{405, wire.MethodNotAllowed, []string{"LIST /v1/znodes/app", "POST /v1/watch/app", "PUT /"}},
-		{400, wire.BadArguments, []string{
-			"GET /v1/znodes/app/", "GET /v1/znodes/app?children", "GET /v1/znodes/app?watch=true", "GET /v1/znodes/app?wait=true",
-			"GET /v1/znodes/app?stream=messages", "GET /v1/children/app?watch=true", "GET /v1/documents/app?watch",
-		}},
-	} {
-		for _, request := range tt.requests {
-			detail := s.do(request).fails(tt.status, tt.code).Detail
-			for _, route := range []string{"/v1/znodes/PATH", "/v1/children/PATH", "/v1/watch/PATH"} {
-				if strings.Count(detail, route) != 1 {
-					t.Errorf("%s has the detail %q, want it to name %s once", request, detail, route)
-				}
-			}
-		}
-	}
-	if detail := s.do("GET /v1/znodes/app/missing").fails(404, wire.NoNode).Detail; strings.Contains(detail, "/v1/") {
-		t.Errorf("a read of a missing znode has the detail %q, want no advice", detail)
-	}
-}
-
 func TestStreamsIgnoreTheParameterStream(t *testing.T) {
 	s := start(t)
 	s.client = s.bare()

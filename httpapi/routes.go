@@ -224,27 +224,9 @@ func (a *API) unroutable(req *request) error {
 		return noRoute(req.path)
 	}
 	req.Header()["Allow"] = []string{strings.Join(allowed, ", ")}
-	return newProblem(wire.MethodNotAllowed, "this route supports only "+strings.Join(allowed, ", ")+routeAdvice)
+	return newProblem(wire.MethodNotAllowed, "this route supports only "+strings.Join(allowed, ", ")+adviseOnMethod(req.r.Method, req.path))
 }
-
-// routeAdvice follows the detail of an error for a request that may be a guess at the API.
-const routeAdvice = wire.HTTPAdvice + "the basic routes are GET, PUT and DELETE /v1/znodes/PATH for data, " +
-	"GET /v1/children/PATH to list children, GET /v1/documents/PATH for a subtree, GET /v1/watch/PATH to follow changes, " +
-	"and POST /v1/sessions to open a session; /ui/ is the web UI, and /openapi.yaml describes every route"
 
 func noRoute(path string) *problem {
-	return newProblem(wire.NoRoute, "there is no route at "+quoted(path)+routeAdvice)
-}
-
-// suggestRoutes adds routeAdvice to the error of a read of a znode that seems to be meant for another route: one that is
-// malformed, or whose path ends like a request for the children.
-func (req *request) suggestRoutes(p *problem) {
-	if req.endpoint.route != znodeRoute || !req.isRead() || strings.Contains(p.Detail, wire.HTTPAdvice) {
-		return
-	}
-	lastName := req.path[strings.LastIndexByte(req.path, '/')+1:]
-	meansChildren := p.Code == wire.NoNode && slices.Contains([]string{"children", "*", "%2A"}, lastName)
-	if meansChildren || p.Code == wire.BadArguments {
-		p.Detail += routeAdvice
-	}
+	return newProblem(wire.NoRoute, "there is no route at "+quoted(path)+adviseOnRoute(path))
 }

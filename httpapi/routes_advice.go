@@ -1,0 +1,158 @@
+package httpapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"holt/httpapi/wire"
+)
+
+// One of these hints follows the detail of an error for a request that seems to be a guess at the API, often by a user
+// of ZooKeeper, Consul or etcd.
+const (
+	// routeAdvice is for a guess whose purpose is not recognized.
+	routeAdvice = wire.HTTPAdvice + "the basic routes are GET, PUT and DELETE /v1/znodes/PATH for data, " +
+		"GET /v1/children/PATH to list children, GET /v1/documents/PATH for a subtree, GET /v1/watch/PATH to follow changes, " +
+		"and POST /v1/sessions to open a session; /ui/ is the web UI, and /openapi.yaml describes every route"
+
+	childrenAdvice  = wire.HTTPAdvice + "list children with GET /v1/children/PATH"
+	subtreeAdvice   = wire.HTTPAdvice + "read a subtree with GET /v1/documents/PATH, or list children with GET /v1/children/PATH"
+	watchAdvice     = wire.HTTPAdvice + "follow changes with GET /v1/watch/PATH"
+	versionAdvice   = wire.HTTPAdvice + "send the expected version or ETag in the header If-Match"
+	existsAdvice    = wire.HTTPAdvice + "the header If-Match: * requires that the znode exists, and If-None-Match: * that it does not"
+	sessionAdvice   = wire.HTTPAdvice + "send the session's ID in the header Holt-Session"
+	ephemeralAdvice = wire.HTTPAdvice + "create an ephemeral znode with mode=ephemeral and the session's ID in the header Holt-Session"
+	keepaliveAdvice = wire.HTTPAdvice + "renew a session with POST /v1/sessions/ID/keepalive"
+	leaseAdvice     = wire.HTTPAdvice + "open a session with POST /v1/sessions, renew it with POST /v1/sessions/ID/keepalive, " +
+		"and close it with DELETE /v1/sessions/ID"
+	lockAdvice = wire.HTTPAdvice + "acquire a lock with POST /v1/locks/PATH and release it with DELETE, " +
+		"both with the session's ID in the header Holt-Session"
+	healthAdvice = wire.HTTPAdvice + "GET /readyz reports whether the member can serve requests, and GET /livez whether it is alive"
+	txnAdvice    = wire.HTTPAdvice + "apply several ops atomically with POST /v1/txn"
+)
+
+// wordSeparators removes the separators within a name, so that prev_index and prevIndex are the same guess.
+var wordSeparators = strings.NewReplacer("_", "", "-", "")
+
+func guessedWord(name string) string { return wordSeparators.Replace(strings.ToLower(name)) }
+
+// maxGuessedSegments is the number of segments of an unknown route that are examined. Later ones probably name a znode.
+const maxGuessedSegments = 4
+
+// adviseOnRoute returns the hint for a path that has no route. The first word that it recognizes decides.
+func adviseOnRoute(path string) string {
+	segments := strings.SplitN(strings.TrimPrefix(path, "/"), "/", maxGuessedSegments+1)
+	fallback := routeAdvice
+	for _, segment := range segments[:min(len(segments), maxGuessedSegments)] {
+		switch guessedWord(segment) {
+		case "kv", "keys", "znode", "znodes", "node", "nodes":
+			if !strings.HasSuffix(path, "/kv/txn") { // In any route but this one of etcd, the name of a key follows.
+				return routeAdvice
+			}
+		case "session", "sessions", "lease", "leases":
+			fallback = leaseAdvice
+		case "keepalive", "renew", "heartbeat", "refresh", "touch", "extend":
+			return keepaliveAdvice
+		case "health", "healthz", "healthy", "healthcheck", "ready", "readyz", "readiness", "live", "livez", "liveness",
+			"ping", "ruok", "status":
+			if fallback == routeAdvice {
+				return healthAdvice
+			}
+		case "txn", "txns", "tx", "multi", "transaction", "transactions", "batch", "bulk":
+			return txnAdvice
+		case "ls", "list", "children":
+			if fallback == routeAdvice {
+				return childrenAdvice
+			}
+		case "lock", "mutex":
+			return lockAdvice
+		}
+	}
+	return fallback
+}
+
+// adviseOnMethod returns the hint for a method that a route lacks, or "" if the list of its methods says enough.
+func adviseOnMethod(method, path string) string {
+	session, isSession := strings.CutPrefix(path, "/v1/sessions/")
+	switch {
+	case isSession && !strings.Contains(session, "/"):
+		return keepaliveAdvice
+	case method == "LIST":
+		return childrenAdvice
+	case strings.HasPrefix(path, "/v1/watch/"):
+		return watchAdvice
+	case path == "/":
+		return routeAdvice
+	}
+	return ""
+}
+
+// adviseOnParameter returns the hint for an unknown parameter, or "" if the list of the known ones says enough.
+func (req *request) adviseOnParameter(name string) string {
+	word := guessedWord(name)
+	switch {
+	case slices.Contains([]string{"session", "sessionid", "sid", "holtsession", "lease", "leaseid"}, word):
+		return sessionAdvice
+	case !req.isRead():
+		return req.adviseOnWriteParameter(word)
+	case req.endpoint.route == znodeRoute:
+		return cmp.Or(adviseOnReadParameter(word), routeAdvice)
+	case req.endpoint.route == "/v1/children/*", req.endpoint.route == "/v1/documents/*", req.endpoint.route == "/v1/tree/*":
+		return adviseOnReadParameter(word)
+	}
+	return ""
+}
+
+func adviseOnReadParameter(word string) string {
+	switch word {
+	case "children", "keys", "list", "ls":
+		return childrenAdvice
+	case "recurse", "recursive":
+		return subtreeAdvice
+	case "watch", "stream", "follow", "subscribe", "index", "waitindex":
+		return watchAdvice
+	}
+	return ""
+}
+
+// adviseOnWriteParameter names only headers that the endpoint accepts.
+func (req *request) adviseOnWriteParameter(word string) string {
+	isVersion := strings.HasSuffix(word, "version") || strings.HasSuffix(word, "revision") || strings.HasSuffix(word, "index") ||
+		slices.Contains([]string{"cas", "v", "rev", "etag", "tag", "ifmatch", "prevvalue"}, word)
+	isExistence := strings.Contains(word, "exist") || word == "ifnonematch"
+	switch {
+	case isVersion && slices.Contains(req.endpoint.preconditions, "If-Match"):
+		return versionAdvice
+	case isExistence && slices.Contains(req.endpoint.preconditions, "If-None-Match"):
+		return existsAdvice
+	case req.endpoint.route != znodeRoute:
+		return ""
+	case isVersion:
+		return versionAdvice + " of a PUT"
+	case word == "ephemeral":
+		return ephemeralAdvice
+	case word == "acquire", word == "release":
+		return lockAdvice
+	}
+	return ""
+}
+
+// suggestRoutes adds a hint to the error of a read of a znode that seems to be meant for another route: one whose path
+// ends like a request for the children, or that asks to wait as etcd's watches do.
+func (req *request) suggestRoutes(p *problem) {
+	if req.endpoint.route != znodeRoute || !req.isRead() || strings.Contains(p.Detail, wire.HTTPAdvice) {
+		return
+	}
+	lastName := req.path[strings.LastIndexByte(req.path, '/')+1:]
+	wait, waits := req.query.get("wait")
+	switch {
+	case p.Code == wire.NoNode && slices.Contains([]string{"children", "*", "%2A"}, lastName):
+		p.Detail += childrenAdvice
+	case p.Code != wire.BadArguments:
+	case lastName == "" && req.path != "/":
+		p.Detail += childrenAdvice
+	case waits && (wait == "" || strings.EqualFold(wait, "true")):
+		p.Detail += watchAdvice
+	}
+}

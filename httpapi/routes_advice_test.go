@@ -1,0 +1,58 @@
+package httpapi_test
+
+import (
+	"strings"
+	"testing"
+
+	"holt/httpapi/wire"
+)
+
+func TestAWrongGuessGetsTheHintThatFits(t *testing.T) {
+	s := start(t)
+	s.client = s.bare() // The specification has none of these requests.
+	s.do("PUT /v1/znodes/app").is(201)
+	session := s.open().ID
+	const list = "the basic routes"
+	for want, requests := range map[string][]string{
+		list: {"GET /", "PUT /", "GET /v1", "GET /app", "PUT /znodes/app", "GET /v1/kv/app?keys", "GET /v1/kv/health", "GET /v1/znodes/app?dir"},
+		"/v1/children/PATH": {
+			"GET /v1/ls/app", "GET /v1/znodes/app/children", "GET /v1/znodes/app/*", "LIST /v1/znodes/app", "GET /v1/znodes/app/",
+			"GET /v1/znodes/app?children",
+		},
+		"/v1/documents/PATH": {"GET /v1/znodes/app?recurse"},
+		"/v1/watch/PATH": {
+			"POST /v1/watch/app", "GET /v1/znodes/app?watch=true", "GET /v1/znodes/app?wait=true", "GET /v1/znodes/app?stream=messages",
+			"GET /v1/children/app?watch=true", "GET /v1/documents/app?watch",
+		},
+		"If-Match": {
+			"PUT /v1/znodes/app?version=0", "PUT /v1/znodes/app?cas=0", "DELETE /v1/znodes/app?prevIndex=1",
+			"PUT /v1/acl/app?expected_version=0", "POST /v1/znodes/app?version=0",
+		},
+		"If-None-Match": {"PUT /v1/znodes/app?prevExist=false"},
+		"/keepalive": {
+			"PUT /v1/sessions/ID", "POST /v1/sessions/ID/renew", "POST /v1/sessions/ID/keep-alive", "POST /v1/sessions/ID/ping",
+			"PUT /v1/session/renew/ID", "POST /v3/lease/grant",
+		},
+		"Holt-Session": {
+			"POST /v1/znodes/worker?mode=ephemeral&session=ID", "POST /v1/locks/app?session_id=ID", "PUT /v1/znodes/app?acquire=ID",
+			"PUT /v1/znodes/worker?ephemeral",
+		},
+		"/readyz": {"GET /health", "GET /healthz", "GET /v1/readyz", "GET /commands/ruok", "GET /-/ready"},
+		"/v1/txn": {"POST /v1/multi", "POST /v3/kv/txn", "POST /txn", "POST /v1/transactions"},
+		"": {
+			"GET /v1/znodes/app/missing", "GET /v1/znodes/app?wait=6m", "GET /v1/znodes/?format=xml", "GET /v1/children/app?limt=1",
+			"PUT /v1/txn", "POST /v1/sessions?version=1",
+		},
+	} {
+		for _, request := range requests {
+			p := read[wire.Problem](s.do(strings.ReplaceAll(request, "ID", session)))
+			_, hint, _ := strings.Cut(p.Detail, wire.HTTPAdvice)
+			switch {
+			case p.Status < 400:
+				t.Errorf("%s succeeded, want an error", request)
+			case !strings.Contains(hint, want), want == "" && hint != "", want != list && strings.Contains(hint, list):
+				t.Errorf("%s has the hint %q, want only one about %q", request, hint, want)
+			}
+		}
+	}
+}
