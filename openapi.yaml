@@ -103,7 +103,7 @@ paths:
             Content-Length: {$ref: "#/components/headers/ContentLength"}
           content:
             application/octet-stream:
-              schema: {type: string, contentMediaType: application/octet-stream}
+              schema: {type: string, format: binary, contentMediaType: application/octet-stream}
               example: hello
             application/json:
               schema: {$ref: "#/components/schemas/Znode"}
@@ -157,17 +157,17 @@ paths:
             Content-Security-Policy: {$ref: "#/components/headers/Sandbox"}
             Content-Length: {$ref: "#/components/headers/ContentLength"}
         "304": {$ref: "#/components/responses/NotModified"}
-        "400": {$ref: "#/components/responses/BadRequest"}
-        "401": {$ref: "#/components/responses/Unauthorized"}
-        "403": {$ref: "#/components/responses/Forbidden"}
-        "404": {$ref: "#/components/responses/NotFound"}
-        "410": {$ref: "#/components/responses/Gone"}
-        "412": {$ref: "#/components/responses/PreconditionFailed"}
-        "421": {$ref: "#/components/responses/WrongHost"}
-        "429": {$ref: "#/components/responses/Throttled"}
-        "500": {$ref: "#/components/responses/Internal"}
-        "501": {$ref: "#/components/responses/NotImplemented"}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "400": {$ref: "#/components/responses/HeadError"}
+        "401": {$ref: "#/components/responses/HeadError"}
+        "403": {$ref: "#/components/responses/HeadError"}
+        "404": {$ref: "#/components/responses/HeadError"}
+        "410": {$ref: "#/components/responses/HeadError"}
+        "412": {$ref: "#/components/responses/HeadError"}
+        "421": {$ref: "#/components/responses/HeadError"}
+        "429": {$ref: "#/components/responses/HeadError"}
+        "500": {$ref: "#/components/responses/HeadError"}
+        "501": {$ref: "#/components/responses/HeadError"}
+        "503": {$ref: "#/components/responses/HeadError"}
     put:
       operationId: putZnodeRoot
       tags: [znodes]
@@ -194,8 +194,8 @@ paths:
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: hello
       responses:
         "200":
@@ -257,8 +257,8 @@ paths:
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: hello
       responses:
         "201":
@@ -375,7 +375,7 @@ paths:
             Content-Length: {$ref: "#/components/headers/ContentLength"}
           content:
             application/octet-stream:
-              schema: {type: string, contentMediaType: application/octet-stream}
+              schema: {type: string, format: binary, contentMediaType: application/octet-stream}
               example: hello
             application/json:
               schema: {$ref: "#/components/schemas/Znode"}
@@ -429,17 +429,17 @@ paths:
             Content-Security-Policy: {$ref: "#/components/headers/Sandbox"}
             Content-Length: {$ref: "#/components/headers/ContentLength"}
         "304": {$ref: "#/components/responses/NotModified"}
-        "400": {$ref: "#/components/responses/BadRequest"}
-        "401": {$ref: "#/components/responses/Unauthorized"}
-        "403": {$ref: "#/components/responses/Forbidden"}
-        "404": {$ref: "#/components/responses/NotFound"}
-        "410": {$ref: "#/components/responses/Gone"}
-        "412": {$ref: "#/components/responses/PreconditionFailed"}
-        "421": {$ref: "#/components/responses/WrongHost"}
-        "429": {$ref: "#/components/responses/Throttled"}
-        "500": {$ref: "#/components/responses/Internal"}
-        "501": {$ref: "#/components/responses/NotImplemented"}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "400": {$ref: "#/components/responses/HeadError"}
+        "401": {$ref: "#/components/responses/HeadError"}
+        "403": {$ref: "#/components/responses/HeadError"}
+        "404": {$ref: "#/components/responses/HeadError"}
+        "410": {$ref: "#/components/responses/HeadError"}
+        "412": {$ref: "#/components/responses/HeadError"}
+        "421": {$ref: "#/components/responses/HeadError"}
+        "429": {$ref: "#/components/responses/HeadError"}
+        "500": {$ref: "#/components/responses/HeadError"}
+        "501": {$ref: "#/components/responses/HeadError"}
+        "503": {$ref: "#/components/responses/HeadError"}
     put:
       operationId: putZnode
       tags: [znodes]
@@ -466,8 +466,8 @@ paths:
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: hello
       responses:
         "200":
@@ -553,8 +553,8 @@ paths:
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: hello
       responses:
         "201":
@@ -821,7 +821,7 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {type: string, description: "One TreeLine object per line."}
+            schema: {type: string, format: binary, description: "One TreeLine object per line."}
             example: |
               {"path":"/app","data":"hello"}
       responses:
@@ -931,7 +931,7 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {type: string, description: "One TreeLine object per line."}
+            schema: {type: string, format: binary, description: "One TreeLine object per line."}
             example: |
               {"path":"/app","data":"hello"}
       responses:
@@ -2377,7 +2377,7 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {type: string, description: "One PipelineLine object per line."}
+            schema: {type: string, format: binary, description: "One PipelineLine object per line."}
             example: |
               {"id":1,"idempotency_key":"8f1c-1","op":"create","path":"/app/jobs/j-","mode":"persistent_sequential","data":"hello","parents":true}
               {"id":2,"txn":[{"op":"check","path":"/app","version":3},{"op":"delete","path":"/app/old"}]}
@@ -2495,8 +2495,8 @@ paths:
         description: |
           The data of the queue entry, which is shown to clients that inspect the lock. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: hello
       responses:
         "200":
@@ -2635,8 +2635,8 @@ paths:
       requestBody:
         description: The data of the item. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: sweep
       responses:
         "201":
@@ -2772,8 +2772,8 @@ paths:
       requestBody:
         description: A label for the worker. It is cut at 256 bytes, and dropped if a quota is full. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: host-1
       responses:
         "200":
@@ -2861,8 +2861,8 @@ paths:
       requestBody:
         description: The reason, which is shown during the delay. It is cut at 256 bytes, and dropped if a quota is full. The Content-Type is ignored.
         content:
-          "*/*":
-            schema: {}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
             example: the database is down
       responses:
         "204":
@@ -3304,7 +3304,7 @@ paths:
             schema: {type: array, maxItems: 10000, items: {$ref: "#/components/schemas/SessionID"}}
             example: [0123456789abcdef0123456789abcdef]
           application/x-ndjson:
-            schema: {type: string}
+            schema: {type: string, format: binary}
             example: |
               "0123456789abcdef0123456789abcdef"
       responses:
@@ -3807,7 +3807,7 @@ paths:
             Content-Length: {$ref: "#/components/headers/ContentLength"}
           content:
             application/octet-stream:
-              schema: {type: string, contentMediaType: application/octet-stream}
+              schema: {type: string, format: binary, contentMediaType: application/octet-stream}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -3863,8 +3863,8 @@ paths:
       requestBody:
         required: true
         content:
-          "*/*":
-            schema: {type: string, contentMediaType: application/octet-stream}
+          application/octet-stream:
+            schema: {type: string, format: binary, contentMediaType: application/octet-stream}
       responses:
         "200":
           description: The backup was restored.
@@ -4244,7 +4244,7 @@ paths:
             Content-Disposition: {$ref: "#/components/headers/ContentDisposition"}
           content:
             application/gzip:
-              schema: {type: string, contentMediaType: application/gzip}
+              schema: {type: string, format: binary, contentMediaType: application/gzip}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -4285,7 +4285,7 @@ paths:
       operationId: getLivez
       tags: [operating]
       summary: Check liveness
-      description: Reports whether the process is healthy enough to keep running. It fails if applying a log entry is stuck. The check does not need a quorum.
+      description: Reports whether the process is healthy enough to keep running. It fails if applying a log entry is stuck, or if the member is a leader that has been unable to add an entry for 10 s. The check does not need a quorum.
       parameters:
         - {$ref: "#/components/parameters/verbose"}
       responses:
@@ -4433,7 +4433,7 @@ paths:
             text/css: {schema: {type: string}}
             text/javascript: {schema: {type: string}}
             image/svg+xml: {schema: {type: string}}
-            image/png: {schema: {type: string, contentMediaType: image/png}}
+            image/png: {schema: {type: string, format: binary, contentMediaType: image/png}}
             text/plain: {schema: {type: string}}
             application/json:
               schema: {$ref: "#/components/schemas/PageConfig"}
@@ -4899,10 +4899,7 @@ components:
       in: path
       required: true
       description: The session's ID or its public name.
-      schema:
-        anyOf:
-          - {$ref: "#/components/schemas/SessionID"}
-          - {$ref: "#/components/schemas/Owner"}
+      schema: {type: string}
     watchPath:
       name: path
       in: query
@@ -5230,6 +5227,16 @@ components:
         Znode-Ephemeral-Owner: {schema: {type: string}, description: "Sent only for a read of the data."}
         Znode-Data-Length: {schema: {type: string}, description: "Sent only for a read of the data."}
         Znode-Num-Children: {schema: {type: string}, description: "Sent only for a read of the data."}
+    HeadError:
+      description: The status has the same meaning as for `GET`, such as 404 if the znode does not exist. The response has no body.
+      headers:
+        Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        Cache-Control: {$ref: "#/components/headers/CacheControl"}
+        X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+        Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
+        Holt-Restored: {$ref: "#/components/headers/HoltRestored"}
+        Retry-After: {schema: {type: integer, format: int64}, description: "With 429 and 503, the number of seconds to wait before a retry."}
+        WWW-Authenticate: {schema: {type: string}, description: "With 401, the authentication scheme."}
     BadRequest:
       description: "The request is malformed."
       headers:

@@ -193,7 +193,7 @@ func (c *contract) check(r *http.Request, res *http.Response, body []byte) error
 		Options: &openapi3filter.Options{IncludeResponseStatus: true, SkipSettingDefaults: true, AuthenticationFunc: openapi3filter.NoopAuthenticationFunc},
 	}
 	if res.StatusCode < 400 {
-		if body := op.RequestBody; body != nil && body.Value.Content["*/*"] != nil {
+		if body := op.RequestBody; body != nil && body.Value.Content["application/octet-stream"] != nil {
 			r.Header.Set("Content-Type", "application/octet-stream") // kin-openapi must know one, the API does not care
 		}
 		if strings.HasPrefix(path, "/v1/documents") && r.Header.Get("Content-Type") == "" {

@@ -32,6 +32,34 @@ func TestResponseSchemasAllowNewFields(t *testing.T) {
 	}
 }
 
+func TestTheSpecAvoidsShapesThatMisleadGenerators(t *testing.T) {
+	for route, item := range newContract(t, nil).doc.Paths.Map() {
+		for method, op := range item.Operations() {
+			var bodies []openapi3.Content
+			if op.RequestBody != nil {
+				bodies = append(bodies, op.RequestBody.Value.Content)
+			}
+			for status, response := range op.Responses.Map() {
+				bodies = append(bodies, response.Value.Content)
+				if method == "HEAD" && len(response.Value.Content) > 0 {
+					t.Errorf("HEAD %s declares a body for the status %s", route, status)
+				}
+			}
+			for _, content := range bodies {
+				raw := content["application/octet-stream"]
+				if content["*/*"] != nil || raw != nil && raw.Schema.Value.Format != "binary" {
+					t.Errorf("%s %s has a raw body that is not declared as binary, so generators encode it as JSON or text", method, route)
+				}
+			}
+			for _, ref := range slices.Concat(item.Parameters, op.Parameters) {
+				if schema := ref.Value.Schema.Value; len(schema.AnyOf)+len(schema.OneOf) > 0 {
+					t.Errorf("the parameter %s of %s %s is a union", ref.Value.Name, method, route)
+				}
+			}
+		}
+	}
+}
+
 // viewerRequest returns the request that Swagger UI sends if the user changes nothing. It contains every example and default.
 func viewerRequest(t *testing.T, doc *openapi3.T, method, route string) string {
 	item := doc.Paths.Find(route)

@@ -27,7 +27,10 @@ def read(call, argument):
 
 made = znodes.put_znode("python/greeting", body="hello", parents="true")
 assert made.path == "/python/greeting" and made.stat.version == 0, made
-assert read(znodes.get_znode, "python/greeting")["data"] == '"hello"'  # values are sent as JSON
+assert read(znodes.get_znode, "python/greeting")["data"] == "hello"
+every_byte = bytes(range(256))
+znodes.put_znode("python/greeting/binary", body=every_byte)
+assert znodes.get_znode("python/greeting/binary", format="raw", _preload_content=False).data == every_byte
 refused(412, znodes.put_znode, "python/greeting", body="mine", if_none_match="*")
 changed = znodes.put_znode("python/greeting", body="hello, world", if_match="0")
 assert changed.stat.version == 1, changed
@@ -58,7 +61,7 @@ assert znodes.get_document("python/config") == {"pin": "1234", "debug": False}
 queues = holt_client.QueuesApi(api)
 added = queues.post_item("python/jobs", body="sweep")
 claim = queues.post_claim("python/jobs", ttl="1m")
-assert (claim.id, claim.data) == (added.id, '"sweep"'), claim
+assert (claim.id, claim.data) == (added.id, "sweep"), claim
 queues.delete_item(claim.path[1:], fencing_token=claim.fencing_token)
 refused(404, znodes.get_znode, claim.path[1:])
 

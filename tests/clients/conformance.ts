@@ -5,6 +5,7 @@ import type { paths } from "./api.js";
 declare const process: { argv: string[] };
 
 const holt = createClient<paths>({ baseUrl: process.argv[2] });
+// openapi-fetch does not know the specification at run time, and would encode every body as JSON.
 const raw = { bodySerializer: (body: unknown) => body as BodyInit, headers: { "Content-Type": "application/octet-stream" } };
 
 function is(what: string, got: unknown, want: unknown): void {
@@ -13,11 +14,11 @@ function is(what: string, got: unknown, want: unknown): void {
 
 async function main(): Promise<void> {
 	const greeting = { path: "typescript/greeting" };
-	const made = await holt.PUT("/v1/znodes/{path}", { params: { path: greeting, query: { parents: "true" } }, body: "hello" as never, ...raw });
+	const made = await holt.PUT("/v1/znodes/{path}", { params: { path: greeting, query: { parents: "true" } }, body: "hello", ...raw });
 	is("made", [made.data?.path, made.data?.stat.version], ["/typescript/greeting", 0]);
 	const read = await holt.GET("/v1/znodes/{path}", { params: { path: greeting }, parseAs: "text" });
 	is("read", read.data, "hello");
-	const late = await holt.PUT("/v1/znodes/{path}", { params: { path: greeting, header: { "If-Match": "7" } }, body: "late" as never, ...raw });
+	const late = await holt.PUT("/v1/znodes/{path}", { params: { path: greeting, header: { "If-Match": "7" } }, body: "late", ...raw });
 	is("a late write", [late.response.status, late.error?.code], [412, "bad_version"]);
 	const list = await holt.GET("/v1/children/{path}", { params: { path: { path: "typescript" } } });
 	is("children", list.data?.children, ["greeting"]);
@@ -40,7 +41,7 @@ async function main(): Promise<void> {
 	is("a document", [document.data?.pin, document.data?.port], ["1234", 2]);
 
 	const jobs = { path: "typescript/jobs" };
-	const added = await holt.POST("/v1/queues/{path}", { params: { path: jobs }, body: "sweep" as never, ...raw });
+	const added = await holt.POST("/v1/queues/{path}", { params: { path: jobs }, body: "sweep", ...raw });
 	const claim = (await holt.POST("/v1/claims/{path}", { params: { path: jobs, query: { ttl: "1m" } } })).data!;
 	is("a claim", [claim.id, claim.data], [added.data?.id, "sweep"]);
 	const item = { path: claim.path.slice(1) };
