@@ -103,8 +103,7 @@ func (m *converter) write(f *sourceZnode) (bool, error) {
 		if f.path == m.root {
 			return false, fmt.Errorf("%s cannot be imported: %s", f.path, why)
 		}
-		m.report.SkippedRoots++
-		appendLimited(&m.report.Skipped, fmt.Sprintf("%.300q: %s", f.path, why))
+		m.skip(f.path, why)
 		return false, nil
 	}
 	data, encoding := string(f.data), wire.UTF8
@@ -124,6 +123,32 @@ func (m *converter) write(f *sourceZnode) (bool, error) {
 	}
 	m.count(f)
 	return true, nil
+}
+
+// skip records that a znode is left out with its descendants.
+func (m *converter) skip(path, reason string) {
+	m.report.SkippedRoots++
+	appendLimited(&m.report.Skipped, fmt.Sprintf("%.300q: %s", path, reason))
+}
+
+// findUsersSystemZnodes returns a visitor that calls skip for the znodes that programs have written in /zookeeper, which no
+// import copies. ZooKeeper itself has data only in config and in the two leaves of each quota.
+func findUsersSystemZnodes(skip func(path, reason string)) func(*sourceZnode) (bool, error) {
+	const reason = "holt reserves " + systemPath
+	return func(f *sourceZnode) (bool, error) {
+		_, name := splitPath(f.path)
+		switch {
+		case !within(f.path, systemPath):
+			return f.path == "/", nil
+		case f.path == systemPath+"/config":
+		case f.path != systemPath && !within(f.path, quotaPath):
+			skip(f.path, reason)
+			return false, nil
+		case f.size > 0 && name != limitName && name != usageName:
+			skip(f.path, reason)
+		}
+		return true, nil
+	}
 }
 
 func (m *converter) count(f *sourceZnode) {

@@ -457,3 +457,23 @@ func TestReadingEndsWithItsContext(t *testing.T) {
 		t.Errorf("a reading that was broken off: %v", err)
 	}
 }
+
+func TestALiveImportNamesUnreadableZnodesInTheSystemTree(t *testing.T) {
+	tier.Integration(t)
+	server := ensemble.Start(t)
+	c := server.Client()
+	for _, path := range []string{"/app", "/zookeeper/open"} {
+		if _, err := c.Create(path, nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := c.Create("/zookeeper/secret", nil, 0, zk.DigestACL(zk.PermAll, "ann", "password")); err != nil {
+		t.Fatal(err)
+	}
+	if r := readAll(t, server.Addr, Options{}).report; len(r.Skipped) != 2 || !strings.Contains(r.Skipped[1], "/zookeeper/secret") {
+		t.Errorf("the import skips %q, want both znodes below /zookeeper", r.Skipped)
+	}
+	if r := readAll(t, server.Addr+"/app", Options{}).report; r.LeftOut() {
+		t.Errorf("the import of /app skips %q, want nothing", r.Skipped)
+	}
+}

@@ -44,7 +44,9 @@ func (c *exactConverter) convert(ctx context.Context, now int64) (_ *znode.State
 		}
 	}
 	quotas := c.convertQuotas()
-	c.dropSystemTree()
+	if err := c.dropSystemTree(ctx); err != nil {
+		return nil, err
+	}
 	c.survey("", c.tree.root)
 	if c.builder, err = znode.NewImportBuilder(znode.Zxid(c.report.Zxid), c.timeouts, now); err != nil {
 		return nil, err
@@ -63,15 +65,10 @@ func (c *exactConverter) convert(ctx context.Context, now int64) (_ *znode.State
 }
 
 // dropSystemTree removes /zookeeper, which the ZooKeeper port provides itself.
-func (c *exactConverter) dropSystemTree() {
-	if system := c.tree.find(systemPath); system != nil {
-		for name := range system.children {
-			if name != "config" && name != "quota" {
-				c.unstorable.add(systemPath+"/"+name, "holt reserves "+systemPath)
-			}
-		}
-	}
+func (c *exactConverter) dropSystemTree(ctx context.Context) error {
+	err := c.tree.walk(ctx, findUsersSystemZnodes(c.unstorable.add))
 	delete(c.tree.root.children, systemPath[1:])
+	return err
 }
 
 // survey collects the parents at and below n, and removes the znodes that holt cannot store.

@@ -413,3 +413,25 @@ func TestASnapshotThatCannotBeReadProvesWhatTheLogsLack(t *testing.T) {
 		})
 	}
 }
+
+func TestUsersZnodesInTheSystemTreeAreReported(t *testing.T) {
+	dir := t.TempDir()
+	put(t, dir, "log.6", logOf(txnOf(1, 6, txnCreate, createBody("/new", "", false, 2))))
+	system := []persisted{
+		root(1), open1("/zookeeper", "", 0), open1("/zookeeper/config", "server.1=a", 0), open1("/zookeeper/quota", "", 0),
+		open1("/zookeeper/quota/a", "", 1), open1("/zookeeper/quota/a/"+limitName, "count=1,bytes=-1", 2),
+		open1("/zookeeper/quota/a/"+usageName, "count=0,bytes=0", 3), open1("/zookeeper-app", "kept", 3),
+	}
+	put(t, dir, "snapshot.5", snapshotOf(nil, system...))
+	if r := readAll(t, dir, Options{}).report; r.LeftOut() {
+		t.Errorf("with only ZooKeeper's own znodes, the import skips %q, want nothing", r.Skipped)
+	}
+	put(t, dir, "snapshot.5", snapshotOf(nil, append(system,
+		open1("/zookeeper/app", "", 4), open1("/zookeeper/app/colour", "blue", 4),
+		open1("/zookeeper/config/mine", "", 4), open1("/zookeeper/quota/note", "text", 5))...))
+	want := `"/zookeeper/app" "/zookeeper/config/mine" "/zookeeper/quota/note"`
+	r := readAll(t, dir, Options{}).report
+	if got := strings.ReplaceAll(strings.Join(r.Skipped, " "), ": holt reserves /zookeeper", ""); got != want || !r.LeftOut() {
+		t.Errorf("the import skips %s, want %s", got, want)
+	}
+}

@@ -141,6 +141,9 @@ func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Opti
 	if err := c.readPass(ctx, root, 2, opt, after, m.write); err != nil {
 		return nil, err
 	}
+	if err := c.reportSystemTree(ctx, root, m); err != nil {
+		return nil, err
+	}
 	c.quotas(ctx, root, m)
 	if err := c.checkSession(); err != nil {
 		return nil, err
@@ -294,6 +297,37 @@ func (c *client) readData(ctx context.Context, s *liveZnode) error {
 		s.setStat(stat)
 		return nil
 	})
+}
+
+// reportSystemTree records the users' znodes in /zookeeper as left out, if the whole tree is migrated.
+func (c *client) reportSystemTree(ctx context.Context, root string, m *converter) error {
+	if root != "/" {
+		return nil
+	}
+	visit := findUsersSystemZnodes(m.skip)
+	err := walk(ctx, nameReader{c}, systemPath, false, func(s *liveZnode) (bool, error) { return visit(&s.sourceZnode) })
+	if errors.As(err, new(*MissingError)) {
+		return nil
+	}
+	return err
+}
+
+// nameReader presents an unreadable znode as a leaf, so that a walk can still name it.
+type nameReader struct{ znodeReader }
+
+func (r nameReader) readACL(ctx context.Context, s *liveZnode) error {
+	return ignoreDenial(r.znodeReader.readACL(ctx, s))
+}
+
+func (r nameReader) readChildren(ctx context.Context, s *liveZnode) error {
+	return ignoreDenial(r.znodeReader.readChildren(ctx, s))
+}
+
+func ignoreDenial(err error) error {
+	if errors.As(err, new(deniedError)) {
+		return nil
+	}
+	return err
 }
 
 // quotas adds a note to the report for each quota in the migrated subtree, or a note that the quotas could not be read.

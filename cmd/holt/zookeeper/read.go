@@ -110,6 +110,9 @@ func readFiles(ctx context.Context, w io.Writer, opt Options, load func(*notes) 
 	if err := t.walk(ctx, m.write); err != nil {
 		return nil, err
 	}
+	if err := t.walk(ctx, findUsersSystemZnodes(m.skip)); err != nil {
+		return nil, err
+	}
 	for _, path := range t.quotas() {
 		m.quota(path)
 	}
