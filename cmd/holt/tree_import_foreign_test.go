@@ -59,6 +59,26 @@ func TestExportsOfOthers(t *testing.T) {
 	})
 }
 
+func TestImportAdvisesToConvertAForeignExport(t *testing.T) {
+	serve(t)
+	const consul = "[\r\n\t{\r\n\t\t\"key\": \"a\", \"flags\": 0, \"value\": \"MQ==\"}]"
+	const convert, apply = "from-etcd-consul.md", "holt apply"
+	for _, tt := range []struct{ input, want string }{
+		{consul, convert},
+		{"\xff\xfe" + strings.Join(strings.Split(consul, ""), "\x00") + "\x00", convert},
+		{`{"header":{"cluster_id":1},"kvs":[]}`, convert},
+		{"", "UTF-16"},
+		{`{"key":"value","header":{"colour":"blue"}}`, apply},
+	} {
+		for _, dryRun := range []string{"--dry-run=false", "--dry-run"} {
+			exit, _, stderr := holt(t.Context(), tt.input, "import", "/new", dryRun)
+			if exit == 0 || !strings.Contains(stderr, tt.want) || tt.want != apply && strings.Contains(stderr, apply) {
+				t.Errorf("import %s of %q: status %d, %s; want advice only about %s", dryRun, tt.input, exit, stderr, tt.want)
+			}
+		}
+	}
+}
+
 func TestTheEtcdMigrationOmitsNothing(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "from-etcd-consul.md"))
 	if err != nil {

@@ -32,6 +32,8 @@ type Import struct {
 
 	ZookeeperUser         string `placeholder:"NAME" empty:"ok" help:"Log in to a live ensemble with the digest scheme."`
 	ZookeeperPasswordFile string `placeholder:"FILE" empty:"ok" help:"The file that contains the password of --zookeeper-user (default: prompt on the terminal)." completes:"file"`
+
+	inputStart string // the first bytes of the input, which reveal the export of another program
 }
 
 // Help returns the detailed description for --help.
@@ -76,7 +78,7 @@ func (cmd *Import) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		if cmd.DryRun {
 			return cmd.compare(ctx, con, writer, open, shown)
 		}
-		done, err = writer.LoadTree(ctx, cmd.Path, awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents, Preserve: cmd.Preserve})
+		done, err = writer.LoadTree(ctx, cmd.Path, cmd.awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents, Preserve: cmd.Preserve})
 		return err
 	}
 	var from *zookeeper.Report
@@ -132,7 +134,7 @@ func (cmd *Import) open(ctx context.Context, con *cli.Console) func() (io.ReadCl
 
 // awaitFirstByte wraps open to show progress and to wait, without a time limit, for the first byte. A ZooKeeper tree is
 // scanned completely before any of it is produced, and a member would time out a request whose body stalled that long.
-func awaitFirstByte(open func() (io.ReadCloser, error), shown *cli.Progress) func() (io.ReadCloser, error) {
+func (cmd *Import) awaitFirstByte(open func() (io.ReadCloser, error), shown *cli.Progress) func() (io.ReadCloser, error) {
 	return func() (io.ReadCloser, error) {
 		from, err := open()
 		if err != nil {
@@ -144,6 +146,8 @@ func awaitFirstByte(open func() (io.ReadCloser, error), shown *cli.Progress) fun
 			from.Close()
 			return nil, fmt.Errorf("reading the input: %w", err)
 		}
+		start, _ := r.Peek(r.Buffered()) // This cannot fail.
+		cmd.inputStart = string(start)
 		return struct {
 			io.Reader
 			io.Closer
@@ -294,7 +298,7 @@ func (cmd *Import) explainFailure(con *cli.Console, err error) error {
 	case failed.Code() == client.NoNode && d.Lines == 0:
 		return cli.WithAdvice(err, "use --parents to create the missing parents")
 	case failed.Code() == client.BadArguments, failed.Code() == client.TooLarge, failed.Code() == client.InvalidACL:
-		return cli.WithAdvice(err, adviseOnInvalidExport(&failed.Problem))
+		return cli.WithAdvice(err, cmd.adviseOnInvalidExport(&failed.Problem))
 	case failed.Code() == client.NoAuth:
 		return cli.WithAdvice(err, "run the import again as the superuser (HOLT_SUPER) to load the remaining znodes")
 	}

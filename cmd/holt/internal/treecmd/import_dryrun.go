@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -40,7 +41,7 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 	if err != nil {
 		return cli.Usage(err)
 	}
-	in, err := awaitFirstByte(open, shown)() // before reading the live tree, whose stream would time out meanwhile
+	in, err := cmd.awaitFirstByte(open, shown)() // before reading the live tree, whose stream would time out meanwhile
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 			break
 		}
 		if problem, ok := httpapi.ProblemOf(err); ok {
-			return cli.WithAdvice(&client.Error{Op: "reading the export", Problem: problem}, adviseOnInvalidExport(&problem))
+			return cli.WithAdvice(&client.Error{Op: "reading the export", Problem: problem}, cmd.adviseOnInvalidExport(&problem))
 		}
 		if err != nil {
 			return err
@@ -198,11 +199,20 @@ func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
 	return what
 }
 
+// foreignExport matches the beginning of an export of Consul or etcd. holt apply would accept those, but would store all
+// their keys in one znode.
+var foreignExport = regexp.MustCompile(`(?i)^\W*\[\s*\{\s*"(key|flags|LockIndex)"|^\W*"header"\s*:\s*\{\s*"(cluster_id|revision)"`)
+
 // adviseOnInvalidExport returns the advice for a line that an import has rejected.
-func adviseOnInvalidExport(p *wire.Problem) string {
+func (cmd *Import) adviseOnInvalidExport(p *wire.Problem) string {
 	const advice = "correct the export and run the import again"
-	if p.Code == wire.BadArguments && (p.Loaded == nil || p.Loaded.Lines == 0) {
-		return advice + ", or use 'holt apply PATH FILE' for a YAML, JSON or properties file"
+	switch {
+	case foreignExport.MatchString(strings.ReplaceAll(cmd.inputStart, "\x00", "")): // UTF-16 has zeros between the letters.
+		return "this looks like an export of Consul or etcd, so convert it as docs/from-etcd-consul.md shows"
+	case p.Code != wire.BadArguments, p.Loaded != nil && p.Loaded.Lines > 0:
+		return advice
+	case cmd.inputStart == "":
+		return "the input is empty, so check the command that produced it; jq, for example, cannot read a file in UTF-16"
 	}
-	return advice
+	return advice + ", or use 'holt apply PATH FILE' for a YAML, JSON or properties file"
 }
