@@ -131,8 +131,16 @@ func parseAndRun(ctx context.Context, grammar any, args []string, con *cli.Conso
 			return name, cli.Usage(err)
 		}
 	}
-	return name, withMemberStatus(cli.Run(parsed, con))
+	run := func() error { return withMemberStatus(cli.Run(parsed, con)) }
+	if slices.Contains(withExactOutput, name) {
+		return name, run()
+	}
+	return name, con.EscapingDirection(run)
 }
+
+// withExactOutput lists the subcommands that can print data or a file, which must stay unchanged even on a terminal.
+// The shell leaves the decision to each of its commands.
+var withExactOutput = []string{"get", "export", "render", "queue take", "snapshot save", "doctor", "access export", "shell"}
 
 // aboutAll lists the subcommands that need to know all the other subcommands.
 var aboutAll = []string{"complete", "man", "help"}

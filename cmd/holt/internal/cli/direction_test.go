@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestOnlyATerminalGetsEscapesForTheDirectionOfText(t *testing.T) {
+	device, err := os.Open(os.DevNull) // A character device counts as a terminal.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer device.Close()
+	const text = "/a\u202egpj.exe é\u2066\xff\n\xe2"
+	for under, want := range map[io.Writer]string{device: "/a\\u202egpj.exe é\\u2066\xff\n\xe2", io.Discard: text} {
+		var out strings.Builder
+		con := &Console{Out: &out, under: under}
+		err := con.EscapingDirection(func() error {
+			for _, b := range []byte(text) {
+				if _, err := con.Unbuffered().Write([]byte{b}); err != nil {
+					return err
+				}
+			}
+			if out.Len() == 0 {
+				t.Error("a flush wrote nothing")
+			}
+			return nil
+		})
+		if err != nil || out.String() != want {
+			t.Errorf("the output to a %T is %q, %v; want %q", under, out.String(), err, want)
+		}
+	}
+}
