@@ -46,7 +46,7 @@ func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	looksRight(p, "the overview of a degraded cluster")
 
 	members.Click("button", "Repair c")
-	p.Until("the removal is offered last", `/Restart it.*HOLT_REPLACE=true.*Remove it/s.test(document.querySelector("dialog")?.innerText)`)
+	p.Until("the removal is offered last", `/Restart it.*HOLT_REPLACE=true.*HOLT_JOIN.*Remove it/s.test(document.querySelector("dialog")?.innerText)`)
 	looksRight(p, "repairing a member")
 	p.Within("dialog", "Repair c").Click("button", "Remove c")
 	d := p.Within("dialog", "Remove c")

@@ -43,8 +43,10 @@ export function repairDialog(app, id, onDone) {
   }
   const dialog = openDialog({ title: `Repair ${name}`, buttons: [], body: [h("ol", { class: "steps" },
     step("Restart it", `Start the service, container or pod of ${name} with its data directory, and it catches up by itself. If it is running, check its log and the network.`),
-    step("Replace it if its data is lost", "Start it with its usual variables and an empty data directory. Add ", code("HOLT_REPLACE=true"),
-      " if it has a new address or was not in the first ", code("HOLT_CLUSTER"), ", or if the cluster has been recovered since. With the Helm chart, delete its volume claim and its pod instead. The other voters must have a quorum."),
+    step("Replace it if its data is lost",
+      "Start it with an empty data directory and its usual variables, but add ", code("HOLT_REPLACE=true"),
+      " and the URL of a running member in ", code("HOLT_JOIN"), ". ",
+      "With the Helm chart, delete its volume claim and its pod instead. The other voters must have a quorum."),
     step("Remove it only if it is no longer needed", "With the Helm chart, use ", code("helm upgrade"), " instead. ", button(`Remove ${name}…`, remove)))] })
 }
 
