@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -177,7 +178,42 @@ func TestTheHistoryReadsOnlyTheSizesOfLargeVersions(t *testing.T) {
 	if n := Eval[int](p, reads+`.filter((e) => e.decodedBodySize > 16384).length`); n != 2 {
 		t.Errorf("%d versions were read in full, want 2", n)
 	}
-	if n := Eval[int](p, reads+`.length`); n != versions+2 {
-		t.Errorf("the page read a version %d times, want %d", n, versions+2)
+	if n := Eval[int](p, reads+`.length`); n != 3 {
+		t.Errorf("the page read versions with %d requests, want one for the list and two for the difference", n)
 	}
+}
+
+func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	for _, age := range []string{"old", "new"} {
+		document := "big: " + age + strings.Repeat("x", 20<<10) + "\n"
+		for i := range 24 {
+			document += fmt.Sprintf("key%02d: %s-%d\n", i, age, i)
+		}
+		s.send("PUT", "/v1/documents/app", document)
+	}
+	p := s.open("/app?tab=history", Options{})
+	wantReads := func(want int) {
+		t.Helper()
+		p.NotSee("Loading…")
+		sizes := Eval[[]int](p, `performance.getEntriesByType("resource")
+			.filter((e) => /history.*include=|[?&]at=/.test(e.name)).map((e) => e.decodedBodySize)`)
+		if len(sizes) != want || slices.Max(sizes) > 20<<10 {
+			t.Errorf("the responses with values have the sizes %v, want %d without the large value", sizes, want)
+		}
+	}
+	p.See("old-18 string → new-18", "20 KiB → 20 KiB")
+	wantReads(1)
+	looksRight(p, "a page of history")
+	p.Click("button", "Older")
+	p.See("old-23 string → new-23")
+	wantReads(2)
+	p.Click("button", "Undo this change, zxid "+s.mzxid("/app/big"))
+	d := p.Within("dialog", "Undo a transaction")
+	d.See("new-23 string → old-23", "20 KiB → 20 KiB")
+	wantReads(4)
+	Eval[bool](p, `document.querySelector(".plan details").open = true`)
+	d.See("oldxxx")
 }

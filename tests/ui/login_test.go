@@ -109,3 +109,45 @@ func TestFailoverWithARequiredLogin(t *testing.T) {
 	p.See("/app updated")
 	other.wantData("/app/mode?consistency=linearizable", "slow")
 }
+
+func TestThePageFollowsTheUser(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := securedSite(t)
+	send(t, s.Member, "root", "PUT", "/v1/users/bob", `{"password":"secret-of-bob"}`)
+	send(t, s.Member, "root", "PUT", "/v1/documents/public", `{"host":"db-1"}`)
+	send(t, s.Member, "root", "PUT", "/v1/policies/public", `{"acl":[{"scheme":"user","id":"bob","perms":"r"}]}`)
+	s.put("/app/customer/key", "hunter2")
+	p := s.open("/app/customer/key", Options{})
+	p.Within("group", "Actions").Click("button", "Delete")
+	p.Within("dialog", "Delete a znode").Click("button", "Delete")
+	p.See("customer persistent")
+	p.Find("button", "Undo…")
+	moreAction(p, "Bookmark")
+	moreAction(p, "Notify me")
+	switchUser := func(from, to string) {
+		p.Click("button", from)
+		p.Click("button", "Sign out")
+		signInAs(p, to)
+		p.Press("Control+k")
+	}
+
+	switchUser("ann", "bob")
+	search := p.Within("dialog", "Go to a path, or search")
+	search.See("public")
+	search.NotSee("customer")
+	p.Press("Escape")
+	p.NotSee("Undo")
+	p.Go(s.URL + "/ui/#/tree/public")
+	p.See("db-1", "You have no permission to edit its data")
+	p.Gone("button", "Edit as YAML")
+	p.Gone("button", "Delete")
+	p.Click("button", "More actions")
+	p.Find("menuitem", "Edit as YAML")
+	p.Find("menuitem", "Delete")
+	looksRight(p, "the menu of a reader")
+	p.Press("Escape")
+
+	switchUser("bob", "ann")
+	p.Find("option", "/app/customer bookmark")
+}

@@ -8,13 +8,44 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/tests/harness"
 	"holt/tests/tier"
 )
+
+func TestTwoTabsStayLiveThroughARollingRestart(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest(), "HOLT_REQUIRE_LOGIN": "true"}).Start()
+	home := site{Member: c.Members[0], t: t, user: "root"}
+	home.put("/app/mode", "initial")
+	first := home.open("/app", Options{})
+	const knowsMembers = `performance.getEntriesByType("resource").some((r) => r.name.includes("/v1/diagnosis"))`
+	first.Until("the first tab knows the members", knowsMembers)
+	second := first.Tab(first.URL(), Options{})
+	signInAs(second, "root")
+	second.Until("the second tab knows the members", knowsMembers)
+	tabs := []*Page{first, second}
+	for i, m := range c.Members {
+		do(tabs[i%2], page.BringToFront, struct{}{})
+		for j, tab := range tabs { // A headless browser may treat every tab as visible.
+			Eval[bool](tab, fmt.Sprintf(`Object.defineProperty(document, "hidden", {value: %t, configurable: true}),
+				document.dispatchEvent(new Event("visibilitychange"))`, j != i%2))
+		}
+		m.Signal(syscall.SIGTERM)
+		m.Exit(Patience)
+		value := "written without " + m.Name
+		site{Member: c.Members[(i+1)%3].Ready(), t: t, user: "root"}.put("/app/mode", value)
+		for _, tab := range tabs {
+			tab.See(value, "Live")
+		}
+		m.Start().Ready()
+	}
+}
 
 // A hung member is not mistaken for an idle one, and the UI fails over.
 func TestAMemberThatHangs(t *testing.T) {

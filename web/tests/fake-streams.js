@@ -13,7 +13,7 @@ export function cluster(leader) {
 }
 
 /** One request for a stream. */
-class Connection {
+export class Connection {
   /** @param {AbortSignal} signal */
   constructor(signal) {
     this.ended = false

@@ -1,0 +1,92 @@
+package ui
+
+import (
+	"fmt"
+	"testing"
+
+	"holt/tests/tier"
+)
+
+func TestBackAndReloadTreatADialogAsEscapeDoes(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/a", "value of a")
+	put(t, m, "/b", "value of b")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/b", Options{})
+	p.See("value of b")
+	p.Click("treeitem", "a")
+	p.See("value of a")
+	p.Within("group", "Actions").Click("button", "Delete")
+	p.Find("dialog", "Delete a znode")
+	p.Back()
+	p.See("value of b")
+	p.Gone("dialog", "Delete a znode")
+
+	p.Click("treeitem", "a")
+	p.See("value of a")
+	p.Click("button", "Create a znode")
+	const reloadAsks = `!dispatchEvent(new Event("beforeunload", {cancelable: true}))`
+	d := p.Within("dialog", "Create a znode")
+	d.See("Parent")
+	if Eval[bool](p, reloadAsks) {
+		t.Error("a reload asks about an empty dialog")
+	}
+	d.Fill("Data", "unsaved")
+	if !Eval[bool](p, reloadAsks) {
+		t.Error("a reload discards the typed data without asking")
+	}
+	p.Answer(false)
+	p.Back()
+	p.Asked(1)
+	p.Until("the URL is restored", `location.hash === "#/tree/a"`)
+	d.Value("Data", "unsaved")
+	p.Answer(true)
+	p.Back()
+	p.See("value of b")
+	p.Gone("dialog", "Create a znode")
+}
+
+func TestShortcutsWorkAfterASearch(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/app/mode", "fast")
+	p := chromium.Open(t, m.URL+"/ui/", Options{})
+	p.Click("button", "Search")
+	p.Fill("Path or words", "/app/mode")
+	p.Press("Enter")
+	p.See("fast")
+	p.Press("Alt+n")
+	p.Value("Parent", "/app/mode")
+	p.Press("Escape", "Control+Enter")
+	p.Find("textbox", "Data of /app/mode")
+}
+
+func TestANarrowWindowDoesNotChangeTheWidthOfTheTree(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p := chromium.Open(t, serve(t, nil).URL+"/ui/", Options{Size: Phone})
+	p.See("Live")
+	p.Resize(Desktop)
+	const hasDefaultWidth = `document.querySelector(".separator")?.ariaValueNow === "400"`
+	p.Until("the tree has its default width", hasDefaultWidth)
+	p.Reload()
+	p.Until("the tree has its default width after a reload", hasDefaultWidth)
+}
+
+// A browser has six connections to a member, so pages that were left must not keep their streams.
+func TestTheUIIsLiveAfterManyPagesAndBack(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	p := chromium.Open(t, m.URL+"/livez", Options{})
+	for i := range 8 {
+		p.Go(fmt.Sprintf("%s/ui/?page=%d#/tree/a", m.URL, i))
+		p.See("Live")
+	}
+	p.Back()
+	p.Until("the previous page is shown", `location.search === "?page=6"`)
+	p.See("Live")
+	put(t, m, "/a", "written after Back")
+	p.See("written after Back")
+}

@@ -1,0 +1,28 @@
+import test from "node:test"
+import assert from "node:assert/strict"
+import { MAX_READS, readEach } from "../static/connection/reads.js"
+import { settle } from "./fake-app.js"
+
+const rows = Array.from({ length: 20 }, (_, i) => i)
+
+test("a list is read with a bounded number of concurrent requests", async () => {
+  let running = 0
+  let most = 0
+  const results = await readEach(rows, async (row) => {
+    most = Math.max(most, ++running)
+    await settle()
+    running--
+    return row
+  })
+  assert.deepEqual([most, results], [MAX_READS, rows])
+})
+
+test("a failure stops further reads, and is reported after the running ones", async () => {
+  let finished = 0
+  await assert.rejects(readEach(rows, async (row) => {
+    if (row === 0) throw new Error("broken")
+    await settle()
+    finished++
+  }), /broken/)
+  assert.equal(finished, MAX_READS - 1)
+})
