@@ -646,6 +646,7 @@ test("a session that is lost after its last job is closed", async ({ t, client, 
   };
   await assert.rejects(worker.take(path, work), holt.Unavailable);
   lose(t, returned);
+  await assert.rejects(client.take(path, () => {}, { timeout: 300 }), holt.WaitTimeout);
   outage.active = false;
   assert.equal(await client.take(path, (job) => job.text, { timeout: 60_000 }), "sweep");
 });

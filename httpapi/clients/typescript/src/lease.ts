@@ -146,7 +146,7 @@ export class Lease extends Lifetime {
     }
   };
 
-  /** Ends the session. If it is lost or no member can be reached, the servers are told in the background. */
+  /** Ends the session. If it is lost or no member can be reached, the close continues in the background. */
   async close(): Promise<void> {
     if (this.unclosed.hasEnded()) return;
     this.unclosed.end();

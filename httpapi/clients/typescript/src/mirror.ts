@@ -308,7 +308,7 @@ class Stream {
     }
   }
 
-  /** Shows the changed subtrees whose pause is over, and returns the time until the next one is due. */
+  /** Shows the changed subtrees whose pause has ended, and returns the time until the next one is due. */
   async #publish(): Promise<number> {
     let delay = Infinity;
     for (const mirror of this.#unshown) {

@@ -137,7 +137,7 @@ class Lease(Lifetime):
         return self._closed.locked()
 
     def close(self) -> None:
-        """Ends the session. If it is lost or no member can be reached, the servers are told in the background."""
+        """Ends the session. If it is lost or no member can be reached, the close continues in the background."""
         if self.inherited or not self._closed.acquire(blocking=False):
             return
         request = Request("DELETE", f"/v1/sessions/{self._id}")

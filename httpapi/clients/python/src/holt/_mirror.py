@@ -349,7 +349,7 @@ class _Stream:
                 self._show(mirror)
 
     def _publish(self, force: bool = False) -> float:
-        """Shows the changed subtrees whose pause is over, and returns the time until the next one is due."""
+        """Shows the changed subtrees whose pause has ended, and returns the time until the next one is due."""
         delay = math.inf
         for mirror in list(self._unshown):
             left = mirror.show_at - time.monotonic()
