@@ -5,7 +5,7 @@ run:
   allow-parallel-runners: true # another checkout may be running the linter
 linters:
   default: none
-  enable: [depguard, errcheck, govet, ineffassign, misspell, staticcheck, unused]
+  enable: [depguard, errcheck, forbidigo, govet, ineffassign, misspell, staticcheck, unused]
   settings:
     errcheck:
       exclude-functions:
@@ -14,6 +14,13 @@ linters:
         - (net/http.ResponseWriter).Write
         - (net.Conn).SetDeadline
         - (*os.Process).Kill
+    forbidigo:
+      analyze-types: true
+      forbid:
+        - pattern: ^raft\.Raft\.LeadershipTransfer
+          msg: the library's transfer can block all later writes; use Node.handOver
+        - pattern: ^raft\.Raft\.(Apply|ApplyLog|Barrier)$
+          msg: a handover must be able to hold back every entry; use Node.submitEntry
     staticcheck:
       # Disabled: style rules for the form of comments, names and error strings, and two optional rewrites.
       checks: [all, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1001, -QF1008]
@@ -365,6 +372,8 @@ linters:
     rules:
       - path: _test\.go
         linters: [errcheck] # a test that ignores an error fails on a later check
+      - path: raftfsm/(guard|peer)/.*_test\.go
+        linters: [forbidigo] # these tests run the bare library
       - text: AppendEntriesRequest\).Leader is deprecated # the library itself still sends it
         linters: [staticcheck]
       - path: (peertest|raftfsmtest|apitest|clienttest|processtest)/

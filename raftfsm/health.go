@@ -12,7 +12,8 @@ import (
 const (
 	// hesitationBeats is the wait from which work counts as slow. The member is then no candidate for leadership.
 	hesitationBeats = 2
-	// stallBeats is how long the disk or Apply may keep work waiting while another member gets ahead.
+	// stallBeats is how long the disk or Apply may keep work waiting while another member gets ahead. It is also how long
+	// a leader may owe an entry without a known reason.
 	stallBeats = 5
 	// silenceBeats is how long a member may go without a confirmed probe, or without any of the entries that it lacks. It
 	// exceeds an election or a handover, so that those do not disturb the clients of other members.
@@ -66,6 +67,9 @@ type judge struct {
 	lastCommitAt time.Duration // when the commit index last changed
 	forwarded    lateness      // how long this follower's writes have waited without a known reason
 
+	owedFor  time.Duration // how long this leader has owed an entry while it waited for no disk, follower or Apply
+	wasStuck bool          // see command.HealthReport.WasStuckAsLeader
+
 	peers    map[string]peerProgress
 	keptUpAt time.Duration // since when this member has kept up without interruption
 
@@ -89,6 +93,9 @@ type observation struct {
 	disputed, outvoted bool // see lineages
 	applied            uint64
 	applying           bool
+	replaying          bool          // Raft is reading committed entries for Apply
+	owesEntry          bool          // it leads, and outbox.owesEntry is true
+	completed          uint64        // see workCounters.completed
 	applySteps         uint64        // grows whenever Apply advances
 	storeSteps         uint64        // grows whenever entries or parts of a snapshot are stored
 	storeWait          time.Duration // the age of the oldest store call in flight
@@ -169,16 +176,21 @@ func (j *judge) observe(elapsed time.Duration, o observation) {
 	j.trackCommits(o.applied)
 	j.trackWork(elapsed, o)
 	j.trackLateness(elapsed, o)
+	j.trackOwedEntry(elapsed, o)
 	j.last = o
 	if !j.keepsUp() {
 		j.keptUpAt = j.now
 	}
 	next := j.decide()
+	if j.stuckAsLeader() && next.level < command.Sick {
+		// A leader without an entry of its term confirms no probe either, which is not the network's fault.
+		next = verdict{level: max(next.level, command.Stalled), cause: command.CauseLeaderStuck, since: j.now - j.owedFor}
+	}
 	if next.cause == j.verdict.cause {
 		next.since = j.verdict.since
 	}
 	stuck := j.waitsFor == command.CauseApplyStuck
-	next.needsRestart = stuck && j.stalledFor >= j.applyLimit(next)
+	next.needsRestart = stuck && j.stalledFor >= j.applyLimit(next) || j.owedFor >= j.beats(lagBeats)
 	j.verdict = next
 }
 
@@ -205,6 +217,20 @@ func (j *judge) trackLateness(elapsed time.Duration, o observation) {
 		j.forwarded = lateness{}
 	}
 }
+
+// trackOwedEntry measures how long a leader has made no progress for a reason that no other rule covers.
+func (j *judge) trackOwedEntry(elapsed time.Duration, o observation) {
+	waits := o.storeWait > 0 || o.stored > o.committed || o.replaying || o.applying
+	advanced := o.committed != j.last.committed || o.applySteps != j.last.applySteps
+	j.owedFor += elapsed
+	if !o.owesEntry || !j.last.owesEntry || o.role != j.last.role || waits || advanced {
+		j.owedFor = 0
+	}
+	j.wasStuck = j.stuckAsLeader() || j.wasStuck && o.completed == j.last.completed
+}
+
+// stuckAsLeader reports whether this member leads, but adds no entries.
+func (j *judge) stuckAsLeader() bool { return j.owedFor >= j.beats(stallBeats) }
 
 // writesHang reports whether a write is pending, and writes have waited for that many beats since the last one was decided.
 func (j *judge) writesHang(beats int) bool {
@@ -385,7 +411,7 @@ func (j *judge) fellBehind() bool {
 
 // needsReports reports whether the next verdicts may depend on the progress of other members.
 func (j *judge) needsReports() bool {
-	slow := j.stalledFor >= j.beat || j.last.storeWait >= healthTick || j.lag() >= j.beats(stallBeats)
+	slow := max(j.stalledFor, j.owedFor) >= j.beat || j.last.storeWait >= healthTick || j.lag() >= j.beats(stallBeats)
 	unanswered := j.now-j.answeredAt >= j.beats(hesitationBeats)
 	return slow || unanswered || j.writesHang(1) || j.verdict.level == command.Sick
 }

@@ -148,7 +148,14 @@ func (m *monitor) superviseLeadership(voters []server) {
 		reason, mayFallSilent = m.reasonToResign(voters)
 	}
 	late := j.lateness(n.cfg.MaxStall)
-	if l.isSilentIn(r.term) || l.resigning.Load() || j.now-l.resignedAt < l.pause {
+	if l.isSilentIn(r.term) || l.resigning.Load() {
+		return
+	}
+	pause := l.pause
+	if j.stuckAsLeader() { // No client gains anything if this leader stays.
+		pause = min(pause, j.beats(stallBeats))
+	}
+	if j.now-l.resignedAt < pause {
 		return
 	}
 	if reason == "" && (late.wait == 0 || j.now-l.triedAt < j.beats(trialBeats)) {
@@ -211,8 +218,9 @@ func (m *monitor) reasonToResign(voters []server) (reason string, mayFallSilent 
 	silence := l.callers.silence(voters, n.cfg.Name, quorum-1)
 	l.inDoubt = silence > m.beat*5/4 || l.hadSpaceAt != j.now
 	othersAreQuorum := len(voters)-1 >= quorum
+	applyStuck := j.fellBehind() && j.verdict.cause == command.CauseApplyStuck
 	switch {
-	case j.fellBehind() && j.verdict.cause == command.CauseApplyStuck && fit > 0:
+	case (applyStuck || j.stuckAsLeader()) && fit > 0:
 		return string(j.verdict.cause), fit >= quorum
 	case silence >= j.beats(reportBeats) && cannotDial > 0 && m.hasSettledSuccessor(voters):
 		return "a quorum cannot dial this member", fit >= quorum

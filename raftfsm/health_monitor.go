@@ -53,6 +53,7 @@ type monitor struct {
 
 	// These fields are used only by run.
 	judge     *judge
+	leading   *background.Status
 	asking    map[string]bool // the members whose reports are outstanding
 	hadLeader time.Duration   // when this member last knew a leader, on the judge's clock
 }
@@ -79,6 +80,7 @@ func newMonitor(n *Node) *monitor {
 		probes: make(chan probeResult), reports: make(chan reportResult), asking: make(map[string]bool),
 	}
 	m.judge = newJudge(m.beat)
+	m.leading = background.Track(n.log, leadingTask)
 	m.published.Store(&publishedHealth{sick: make(chan struct{})})
 	return m
 }
@@ -150,6 +152,24 @@ func (m *monitor) reportForwarding(status *background.Status, previous observati
 	}
 }
 
+var leadingTask = background.Task{
+	Name: "leading", Problem: "this member stopped adding entries to the log while it was the leader",
+	Action: "run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report, then restart this member",
+}
+
+// reportLeading reports that this member is stuck as the leader, or has led successfully again. The failure outlasts the
+// resignation, because its cause may still be in the process.
+func (m *monitor) reportLeading() {
+	j := m.judge
+	if !j.wasStuck {
+		m.leading.Report(nil)
+		return
+	}
+	m.leading.Report(fmt.Errorf("it owed an entry of term %d for %v, but waited for no disk, follower or Apply",
+		j.last.role.term, j.beats(stallBeats)))
+	m.node.log.Error("this leader adds no entries; report these stacks", "stack", stacksWith("raftfsm.", "hashicorp/raft."))
+}
+
 // observation returns the current state of this member. It waits for neither Raft's main loop nor Apply.
 func (m *monitor) observation(all []server) observation {
 	n := m.node
@@ -160,12 +180,14 @@ func (m *monitor) observation(all []server) observation {
 		applied = m.work.batchAfter.Load()
 	}
 	pendingBytes, decided := n.proposals.backlog()
+	r, committed := n.role(), n.raft.CommitIndex()
 	return observation{
-		role: n.role(), ready: n.Ready(), alone: len(all) == 1, applied: applied,
+		role: r, ready: n.Ready(), alone: len(all) == 1, applied: applied,
 		disputed: n.lineages.disputed.Load(), outvoted: n.isOutvoted(),
 		applying: applying, applySteps: m.work.applySteps.Load(),
 		storeSteps: m.work.storeSteps.Load(), storeWait: n.cfg.Storage.Stall.Longest(), storeFailed: m.work.storeFailed.Load(),
-		committed: n.raft.CommitIndex(), stored: n.raft.LastIndex(),
+		committed: committed, stored: n.raft.LastIndex(), replaying: n.raft.AppliedIndex() < committed,
+		owesEntry: r.leads && n.outbox.owesEntry(r.term), completed: m.work.completed.Load(),
 		commits: m.work.commits.latest(), pendingBytes: pendingBytes, decided: decided,
 	}
 }
@@ -291,6 +313,7 @@ func (m *monitor) publish(voters []server) {
 	next.CannotDialLeader = j.now-j.answeredAt >= j.beats(stallBeats)
 	cutOff := next.CannotDialLeader && len(others)+1 < quorum
 	next.UnfitToLead = j.impaired() || cutOff
+	next.WasStuckAsLeader = j.wasStuck
 	wasSick, isSick := old.Level == command.Sick, next.Level == command.Sick
 	if wasSick && !isSick {
 		next.sick = make(chan struct{})
@@ -300,6 +323,9 @@ func (m *monitor) publish(voters []server) {
 		close(next.sick)
 	}
 	m.logChange(old.Health, next.Health)
+	if next.WasStuckAsLeader != old.WasStuckAsLeader {
+		m.reportLeading()
+	}
 }
 
 // stallAllowance returns how much longer than Config.MaxStall a store call may take before this member stops sending and
@@ -335,13 +361,18 @@ func (m *monitor) logChange(old, now command.Health) {
 	default:
 		log.Warn("this member makes no progress", "cause", now.Cause, "since", time.UnixMilli(now.Since))
 	}
-	if now.NeedsRestart && !old.NeedsRestart {
-		log.Error("applying a log entry is stuck; restart this member and report the stack", "applied_index", m.judge.last.applied, "stack", applyStack())
+	switch {
+	case !now.NeedsRestart || old.NeedsRestart:
+	case m.judge.stuckAsLeader():
+		log.Error("this leader still adds no entries, and no other member has taken over; restart this member")
+	default:
+		log.Error("applying a log entry is stuck; restart this member and report the stack",
+			"applied_index", m.judge.last.applied, "stack", stacksWith("(*fsm).ApplyBatch"))
 	}
 }
 
-// maxStackBytes limits the stack trace that is logged for a stuck Apply.
-const maxStackBytes = 16 << 10
+// maxStackBytes limits the stack traces that are logged for a stuck Apply or leader.
+const maxStackBytes = 32 << 10
 
 // workCounters shows the health monitor whether Apply and the disk advance.
 type workCounters struct {
@@ -350,6 +381,7 @@ type workCounters struct {
 	applySteps  atomic.Uint64 // batches, commands, and reads from a snapshot that is being restored
 	storeSteps  atomic.Uint64 // appends, and reads from a snapshot that is being received
 	storeFailed atomic.Bool   // the latest append failed
+	completed   atomic.Uint64 // entries that this member has proposed as the leader, and applied
 
 	batchBegan atomic.Pointer[time.Time] // when the latest batch began
 	batchTook  atomic.Int64              // the duration of the latest complete batch
@@ -451,13 +483,13 @@ func (r stepReader) Read(b []byte) (int, error) {
 	return r.Reader.Read(b)
 }
 
-// applyStack returns the stack of the goroutine that applies entries. It uses the goroutine profile, which groups equal
+// stacksWith returns the stacks that contain one of the given names. It uses the goroutine profile, which groups equal
 // stacks, because a full dump would stop a member with many connections for a long time.
-func applyStack() string {
+func stacksWith(names ...string) string {
 	var profile, found strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // A strings.Builder never fails.
 	for stack := range strings.SplitSeq(profile.String(), "\n\n") {
-		if strings.Contains(stack, "(*fsm).ApplyBatch") {
+		if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(stack, name) }) {
 			found.WriteString(stack + "\n")
 		}
 	}

@@ -103,3 +103,31 @@ func TestAnAppendThatWaitsForTheJournalIsNoStallOnEquallySlowDisks(t *testing.T)
 		}
 	}
 }
+
+func TestALeaderIsStuckOnlyIfItWaitsForNothing(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		step  func(o *observation)
+		stuck bool
+	}{
+		{"nothing happens", func(*observation) {}, true},
+		{"no entry is owed", func(o *observation) { o.owesEntry = false }, false},
+		{"the disk is busy", func(o *observation) { o.storeWait = time.Second }, false},
+		{"the followers have not responded", func(o *observation) { o.stored = 1 }, false},
+		{"the log is being read", func(o *observation) { o.replaying = true }, false},
+		{"an entry is being applied", func(o *observation) { o.applying = true }, false},
+		{"Apply advances between the observations", func(o *observation) { o.applySteps++ }, false},
+		{"entries commit between the observations", func(o *observation) { o.committed++ }, false},
+		{"the term changes", func(o *observation) { o.role.term++ }, false},
+	} {
+		j := newJudge(DefaultHeartbeat)
+		o := observation{role: role{leads: true, term: 2, leader: "m0"}, ready: true, owesEntry: true}
+		for j.now < time.Minute {
+			tt.step(&o)
+			j.observe(healthTick, o)
+		}
+		if stuck := j.verdict.cause == command.CauseLeaderStuck; stuck != tt.stuck || j.wasStuck != tt.stuck {
+			t.Errorf("%s: the verdict is %+v and wasStuck = %t, want stuck = %t", tt.name, j.verdict, j.wasStuck, tt.stuck)
+		}
+	}
+}

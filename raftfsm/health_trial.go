@@ -37,6 +37,9 @@ type lateness struct {
 type trialResult struct {
 	Work  time.Duration            // to store and apply an entry
 	Links map[string]time.Duration // to send it to each voter that responded, other than the leader
+	// OnlyFollows means that the voter counts towards a successor's quorum, but should not be the successor. It must count,
+	// because a bad leader can keep it from becoming ready.
+	OnlyFollows bool `json:",omitempty"`
 }
 
 // commitTime estimates how long a commit would take if the named voter led. ok is false if it would have no quorum.
@@ -60,13 +63,14 @@ func (n *Node) votersExcept(names ...string) []server {
 }
 
 // fasterLeader runs a trial. It returns the voter that would commit fastest without the current leader, or "" unless that would be
-// paceFactor times as fast. A follower chooses only a voter to which it can forward its writes that fast.
-func (m *monitor) fasterLeader(r role, late lateness) (best string) {
+// paceFactor times as fast. A follower chooses only a voter to which it can forward its writes that fast. anyFaster also takes
+// into account the voters that should only follow.
+func (m *monitor) fasterLeader(r role, late lateness) (best string, anyFaster bool) {
 	n := m.node
 	others := n.votersExcept(r.leader)
 	quorum := (len(others)+1)/2 + 1
 	if len(others) < quorum {
-		return ""
+		return "", false
 	}
 	size := min(max(late.bytes, minTrialBytes), maxTrialBytes)
 	limit := late.wait / paceFactor / time.Duration(max(1, late.bytes/size))
@@ -76,12 +80,14 @@ func (m *monitor) fasterLeader(r role, late lateness) (best string) {
 	for _, s := range others {
 		d, ok := commitTime(results, s.Name, quorum)
 		forward, reached := results[n.cfg.Name].Links[s.Name]
-		if ok && (r.leads || reached) && forward+d < limit {
+		faster := ok && (r.leads || reached) && forward+d < limit
+		anyFaster = anyFaster || faster
+		if faster && !results[s.Name].OnlyFollows {
 			best = s.Name
 			limit = forward + d
 		}
 	}
-	return best
+	return best, anyFaster
 }
 
 // askTrial returns the measurement of a voter, which may be this member.
@@ -134,10 +140,11 @@ func (m *monitor) onTrial(ctx context.Context, _ peer.Peer, _ byte, payload []by
 // measure times this member's disk and its links. Only one measurement runs at a time, because a disk may hang.
 func (m *monitor) measure(ctx context.Context, size int) (result trialResult, err error) {
 	n := m.node
-	if !n.Ready() || n.disk.full.Load() || m.work.storeFailed.Load() || !m.measuring.TryLock() {
+	if !n.voting.granted.Load() || m.work.storeFailed.Load() || !m.measuring.TryLock() {
 		return result, errUnfit
 	}
 	defer m.measuring.Unlock()
+	result.OnlyFollows = !n.Ready() || n.disk.full.Load() || m.published.Load().WasStuckAsLeader
 	data := make([]byte, size)
 	if write := n.cfg.Storage.TrialWrite; write != nil {
 		start := time.Now()
@@ -170,8 +177,10 @@ func (n *Node) timeLink(ctx context.Context, to peer.Target, data []byte) (time.
 // replaceLateLeader gives the leadership to another voter if a trial finds a faster one, and reports whether it tried to.
 func (m *monitor) replaceLateLeader(r role, late lateness) bool {
 	n := m.node
-	next := m.fasterLeader(r, late)
-	if next == "" || n.role() != r {
+	next, anyFaster := m.fasterLeader(r, late)
+	// No successor is ready if all followers have restarted under this leader. Once writes time out, any other leader is better.
+	lastResort := r.leads && anyFaster && late.wait >= lagBeats*m.beat
+	if next == "" && !lastResort || n.role() != r {
 		return false
 	}
 	if r.leads {

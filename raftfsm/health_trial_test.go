@@ -123,3 +123,48 @@ func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
 		w.before(time.Now().Add(30*time.Second), "the failure clears", func() bool { return !reported() })
 	})
 }
+
+func TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow(t *testing.T) {
+	restart := func(w *ward, i int) { w.Restart(i) }
+	lowSpace := func(w *ward, i int) { w.Disk(i).SetFree(1) }
+	for _, tt := range []struct {
+		name   string
+		faults []func(w *ward, follower int)
+		limit  time.Duration
+	}{
+		{"one restarts", []func(*ward, int){restart}, healthBound},
+		{"one is low on space", []func(*ward, int){lowSpace}, healthBound},
+		{"both restart", []func(*ward, int){restart, restart}, 4 * healthBound},
+		{"one is low on space and one restarts", []func(*ward, int){lowSpace, restart}, 4 * healthBound},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+				leader, followers := w.Leader(), w.Followers()
+				w.loseLargePackets(leader, followers...)
+				_, _ = w.anyhow(leader, 100*time.Millisecond, largeWrite(30_000))
+				for k, inject := range tt.faults {
+					inject(w, followers[k])
+					time.Sleep(heartbeat)
+				}
+				// A member that is low on space may win the election, and then accepts only deletes.
+				if _, err := w.anyhow(followers[1], tt.limit, znode.DeleteOp(path("/probe"))); err != nil {
+					t.Fatalf("no delete within %v: %v\n%s", tt.limit, err, w.Describe())
+				}
+			})
+		})
+	}
+}
+
+func TestASlowLeaderStaysIfTheFasterVotersAreLowOnSpace(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *ward) {
+		leader, term := w.Leader(), w.Node(0).Status().Term
+		for _, i := range w.Followers() {
+			w.Disk(i).SetFree(1)
+		}
+		time.Sleep(healthBound)
+		w.Disk(leader).Slow(400 * time.Millisecond)
+		w.keepWriting(leader)
+		time.Sleep(4 * healthBound)
+		w.checkUndisturbed(term)
+	})
+}

@@ -136,8 +136,6 @@ func TestFollowerWhoseDiskWasFullReplicatesWithinOneHeartbeat(t *testing.T) {
 	})
 }
 
-// The library hands a leadership transfer to the goroutine that replicates to the target, and refuses all writes until
-// that goroutine has taken it. Retrying an append must not keep the goroutine busy for ever.
 func TestFailedLeadershipTransfersDoNotBlockWrites(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, full := c.Leader(), c.Followers()[0]

@@ -321,7 +321,7 @@ func (n *Node) writeConfig(ctx context.Context, do func() raft.IndexFuture) (ind
 	case <-n.stop:
 		return 0, command.ErrShuttingDown
 	}
-	f := do()
+	f := n.submit(do)
 	done := make(chan error, 1)
 	n.outbox.whenDone(f, func(err error) { done <- err })
 	select {
@@ -335,7 +335,6 @@ func (n *Node) writeConfig(ctx context.Context, do func() raft.IndexFuture) (ind
 	case err == nil:
 		return f.Index(), nil
 	case notInLog(err):
-		n.noteTransferRefusal(err)
 		return 0, errNotReady
 	}
 	n.log.Warn("the outcome of a membership change is unknown", "error", err)

@@ -388,3 +388,39 @@ func TestOneOfTwoMembersChangesItsAddress(t *testing.T) {
 		c.Converge()
 	})
 }
+
+func TestALeaderThatCannotStoreItsConfigurationStops(t *testing.T) {
+	story(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader := c.Leader()
+		c.Disk(leader).Break(raftfsmtest.ErrNoSpace)
+		// The request ends before an election, whose term would not fit on the disk either.
+		ctx, cancel := context.WithTimeout(t.Context(), heartbeat/10)
+		defer cancel()
+		_ = c.Node(leader).RemoveMember(ctx, c.Name(3))
+		if err := c.Fatal(leader); !errors.Is(err, raftfsmtest.ErrNoSpace) {
+			t.Errorf("the leader's fatal error = %v, want %v", err, raftfsmtest.ErrNoSpace)
+		}
+		requireWrite(t, c, (leader+1)%3, recoveryLimit)
+	})
+}
+
+func TestAFollowerThatCannotStoreAConfigurationKeepsRunning(t *testing.T) {
+	story(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		c.Converge()
+		leader := c.Leader()
+		full := (leader + 1) % 3
+		c.Disk(full).Break(raftfsmtest.ErrNoSpace)
+		if err := c.Node(leader).RemoveMember(t.Context(), c.Name(3)); err != nil {
+			t.Fatalf("RemoveMember() = %v", err)
+		}
+		time.Sleep(recoveryLimit)
+		if err := c.Fatal(full); err != nil {
+			t.Fatalf("the follower stopped: %v", err)
+		}
+		if got := len(c.Node(full).Status().Members); got != 4 {
+			t.Errorf("the follower lists %d members, want the 4 that it has stored", got)
+		}
+		c.Disk(full).Break(nil)
+		requireCatchUp(t, c, full, leader, heartbeat)
+	})
+}

@@ -140,6 +140,7 @@ func (n *Node) onForward(ctx context.Context, from peer.Peer, _ byte, frame []by
 		n.outbox.signal() // the outbox may be lingering for more commands
 		return nil, nil
 	case <-ctx.Done():
+		n.outbox.bundled.Add(-int64(len(b.commands)))
 		return nil, ctx.Err()
 	case <-n.stop:
 		return nil, command.ErrShuttingDown
@@ -335,7 +336,7 @@ func (o *outbox) addBarrier(req *barrierRequest) {
 		return
 	}
 	entry := command.Entry{Term: req.term, Time: n.Now().UnixMilli()}
-	a := n.raft.Apply(entry.Append(nil), enqueueTimeout)
+	a := n.submitEntry(entry.Append(nil))
 	o.whenDone(a, func(err error) {
 		n.announceCommit()
 		if err != nil {

@@ -1,10 +1,51 @@
 package raftfsm
 
 import (
+	"context"
+	"encoding/binary"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/peer"
+	"holt/raftfsm/znode"
 )
+
+// BlockOutbox imitates entries whose futures never resolve, until unblock is called.
+func BlockOutbox(n *Node) (unblock func()) {
+	taken := MaxEntriesInFlight - n.outbox.drain(MaxEntriesInFlight)
+	return func() {
+		for range taken {
+			<-n.outbox.slots
+		}
+		n.outbox.signal()
+	}
+}
+
+// RefuseEntries imitates a library that refuses all entries and handovers.
+func RefuseEntries(n *Node) { n.gate.closed.Store(true) }
+
+// Commands that stayed in the count would make an idle leader look stuck.
+func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
+	n := &Node{outbox: newOutbox()}
+	for range MaxBundles {
+		n.outbox.bundles <- &bundle{}
+	}
+	p, err := newProposals(1).start(&command.Command{Txns: []znode.Txn{{Ops: []znode.Op{znode.PutOp(znode.MustPath("/a"), "")}}}})
+	must(t, err)
+	termAndConnection := []byte{2, 1}
+	frame := append(binary.AppendUvarint(termAndConnection, uint64(len(p.body))), p.body...)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := n.onForward(ctx, peer.Peer{}, kindForward, frame); !errors.Is(err, context.Canceled) {
+		t.Fatalf("onForward() = %v, want %v", err, context.Canceled)
+	}
+	if got := n.outbox.waiting(); got != 0 {
+		t.Errorf("waiting() = %d, want 0", got)
+	}
+}
 
 func TestHowLongAnEntryWaitsForCompany(t *testing.T) {
 	const took = 8 * time.Millisecond

@@ -70,6 +70,18 @@ func (fs *followers) list() []*follower {
 	return fs.all
 }
 
+// acknowledged returns the highest index that s has acknowledged in term, or 0.
+func (fs *followers) acknowledged(s server, term uint64) (index uint64) {
+	for _, f := range fs.list() {
+		f.mu.Lock()
+		if f.is(s) && f.term == term {
+			index = f.matched
+		}
+		f.mu.Unlock()
+	}
+	return index
+}
+
 // follower returns the replication state of a member, and creates it if necessary. Creating one discards those of
 // members that have moved or left, which bounds their number.
 func (n *Node) follower(id raft.ServerID, at raft.ServerAddress) *follower {

@@ -103,7 +103,12 @@ func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress
 	}
 	req = new(*req)
 	req.RPCHeader = d.node.withLineage(req.RPCHeader)
-	return d.NetworkTransport.InstallSnapshot(id, raftAddress(id, at), req, resp, data)
+	err := d.NetworkTransport.InstallSnapshot(id, raftAddress(id, at), req, resp, data)
+	if err == nil && resp.Success {
+		// A handover must not have to wait for the next append, which an idle leader sends only after CommitTimeout.
+		d.node.follower(id, at).appended(&raft.AppendEntriesRequest{Term: req.Term, PrevLogEntry: req.LastLogIndex}, true)
+	}
+	return err
 }
 
 // TimeoutNow asks a member to start an election immediately.
@@ -202,7 +207,7 @@ func (t retryingTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress
 // member that is reachable and keeps failing to install snapshots.
 //
 // After an error, the library waits for CommitTimeout, but it repeats a rejected transfer by itself. A member that was away
-// is therefore reported to have rejected the snapshot. For any other member, that loop could block a leadership transfer.
+// is therefore reported to have rejected the snapshot. Any other member would be sent one snapshot after another.
 func (t retryingTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.Transport.InstallSnapshot(id, at, req, resp, data)
 	if err == nil {
@@ -223,18 +228,10 @@ func (t retryingTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddre
 }
 
 // retry calls send until it succeeds. It gives up and returns the last error, which is err at first, when this member
-// stops or no longer leads in term, when the other member is removed or moves, or when a leadership transfer is pending.
-//
-// The library passes a transfer to the goroutine that replicates to the target, and refuses all writes until that
-// goroutine has taken it. Each failure that is returned for that reason adds to the library's backoff, so at most one
-// is returned per heartbeat.
+// stops or no longer leads in term, or when the other member is removed or moves.
 func (t retryingTransport) retry(id raft.ServerID, at raft.ServerAddress, term uint64, err error, send func() error) error {
 	n := t.node
-	start, refusals := time.Now(), n.transferRefusals.Load()
 	for pause := firstRetryPause; n.replicatesTo(id, at, term); pause *= 2 {
-		if n.transferRefusals.Load() != refusals && time.Since(start) >= n.cfg.Heartbeat {
-			break
-		}
 		t.log("failed to appendEntries to", "peer", string(id), "error", err)
 		if pause = min(pause, n.cfg.Heartbeat/retriesPerHeartbeat); !n.sleep(pause) {
 			break
@@ -250,11 +247,4 @@ func (t retryingTransport) retry(id raft.ServerID, at raft.ServerAddress, term u
 func (n *Node) replicatesTo(id raft.ServerID, at raft.ServerAddress, term uint64) bool {
 	return n.currentTerm() == term && n.leads() &&
 		slices.ContainsFunc(n.servers(), func(s server) bool { return s.Name == string(id) && s.raw == at })
-}
-
-// noteTransferRefusal tells retryingTransport if err shows that a leadership transfer is blocking the library.
-func (n *Node) noteTransferRefusal(err error) {
-	if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-		n.transferRefusals.Add(1)
-	}
 }

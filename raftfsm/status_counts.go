@@ -301,7 +301,7 @@ func (n *Node) logProposal(p *proposal, o *outcome) {
 }
 
 // logEntry logs the proposals that an entry contains. It runs on the leader.
-func (n *Node) logEntry(f raft.ApplyFuture, e *batch, term uint64, err error) {
+func (n *Node) logEntry(f raft.IndexFuture, e *batch, term uint64, err error) {
 	if !n.log.Enabled(n.ctx, slog.LevelDebug) {
 		return
 	}

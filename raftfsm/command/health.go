@@ -32,6 +32,7 @@ const (
 	CauseBehind            HealthCause = "behind"             // committed entries do not arrive, or arrive too slowly
 	CauseDiskStalled       HealthCause = "disk_stalled"       // writes to the disk hang or fail
 	CauseApplyStuck        HealthCause = "apply_stuck"        // applying an entry does not finish
+	CauseLeaderStuck       HealthCause = "leader_stuck"       // the leader adds no entries, although it waits for nothing
 	CauseOtherCluster      HealthCause = "other_cluster"      // a quorum of the voters has another lineage
 	CauseLineageMismatch   HealthCause = "lineage_mismatch"   // there is no leader, and fewer voters have another lineage
 )
@@ -48,7 +49,10 @@ const (
 
 // HealthCauses returns all causes.
 func HealthCauses() []HealthCause {
-	return []HealthCause{CauseNoQuorum, CauseLeaderUnreachable, CauseBehind, CauseDiskStalled, CauseApplyStuck, CauseOtherCluster, CauseLineageMismatch}
+	return []HealthCause{
+		CauseNoQuorum, CauseLeaderUnreachable, CauseBehind, CauseDiskStalled, CauseApplyStuck, CauseOtherCluster,
+		CauseLineageMismatch, CauseLeaderStuck,
+	}
 }
 
 // Health is a member's judgment of its own progress. The zero value is healthy.
@@ -57,7 +61,7 @@ type Health struct {
 	Cause HealthCause `json:",omitempty"` // empty if the member is healthy
 	// Since is when the member last made progress, in milliseconds since the Unix epoch by its own clock, or 0.
 	Since int64 `json:",omitempty"`
-	// NeedsRestart means that Apply is stuck, which no change outside the process is likely to repair.
+	// NeedsRestart means that Apply or the leader is stuck, which no change outside the process is likely to repair.
 	NeedsRestart bool `json:",omitempty"`
 }
 
@@ -72,6 +76,7 @@ func (h Health) String() string {
 		CauseBehind:            "this member has not kept up with the leader's log",
 		CauseDiskStalled:       "writes to this member's disk have been hanging or failing",
 		CauseApplyStuck:        "this member has been applying the same log entry",
+		CauseLeaderStuck:       "this member leads and waits for no disk or follower, but has added no entry to the log",
 		CauseOtherCluster:      "this member has had the data of another cluster than a quorum of the voters",
 		CauseLineageMismatch:   "this member and a voter have had the data of different clusters, without a leader",
 	}[h.Cause]
@@ -89,4 +94,6 @@ type HealthReport struct {
 	CannotDialLeader bool `json:",omitempty"`
 	// UnfitToLead means that the member could not serve as the leader now.
 	UnfitToLead bool `json:",omitempty"`
+	// WasStuckAsLeader means that the member has had CauseLeaderStuck, and has completed no entry as a leader since.
+	WasStuckAsLeader bool `json:",omitempty"`
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -34,8 +35,9 @@ type disk struct {
 	checksummed checksummedStore // raw, or nil if it does not implement the interface
 
 	early       earlyAppends
-	failed      atomic.Pointer[error] // the first fatal error, or nil
-	tailDeleted atomic.Bool           // set if Raft has deleted the tail of the log and nothing has been stored since
+	failed      atomic.Pointer[error]       // the first fatal error, or nil
+	leads       atomic.Pointer[func() bool] // see Logs.GuardConfigurations
+	tailDeleted atomic.Bool                 // set if Raft has deleted the tail of the log and nothing has been stored since
 
 	storedBytes atomic.Uint64 // since a prefix was last deleted
 }
@@ -152,6 +154,8 @@ func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{
 // assume that the tail still exists, reject all later appends because it cannot read the tail, and advertise the tail
 // in elections. A restart makes Raft read the real state. This does not apply to entries that were dropped because a
 // snapshot covers them.
+//
+// A full disk is also fatal for a configuration that this member created; see Logs.GuardConfigurations.
 func (d *disk) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
@@ -161,7 +165,7 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		store = d.storeEarly
 	}
 	if err := store(entries); err != nil {
-		if d.tailDeleted.Load() && !isClosed(err) {
+		if (d.tailDeleted.Load() || d.hasOwnConfiguration(entries)) && !isClosed(err) {
 			return d.trip(err)
 		}
 		return err
@@ -169,6 +173,13 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 	d.tailDeleted.Store(false)
 	d.storedBytes.Add(uint64(dataBytes(entries)))
 	return nil
+}
+
+// hasOwnConfiguration reports whether entries include a configuration that this member created as the leader.
+func (d *disk) hasOwnConfiguration(entries []*raft.Log) bool {
+	leads := d.leads.Load()
+	isConfiguration := func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }
+	return leads != nil && (*leads)() && slices.ContainsFunc(entries, isConfiguration)
 }
 
 func dataBytes(entries []*raft.Log) (bytes int) {

@@ -210,3 +210,24 @@ func TestLibraryLaysOutSnapshotFilesAsExpected(t *testing.T) {
 		t.Errorf("the snapshot has the data %q and the metadata %s, want the data as written and the configuration as JSON", state, meta)
 	}
 }
+
+// Logs.GuardConfigurations makes this failure fatal.
+func TestLibraryAdoptsAConfigurationThatItCouldNotStore(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.elect()
+		for v.CommitIndex() < 2 {
+			req, rpc := receive[raft.AppendEntriesRequest](v)
+			rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
+			synctest.Wait()
+		}
+		before := len(v.GetConfiguration().Configuration().Servers)
+		full := errors.New("disk full")
+		v.store.intercept(func(string) error { return full })
+		err := v.RemoveServer("b", 0, 0).Error()
+		v.store.intercept(nil)
+		synctest.Wait()
+		if after := len(v.GetConfiguration().Configuration().Servers); !errors.Is(err, full) || after != before-1 {
+			t.Errorf("RemoveServer() = %v and left %d of %d members, want %v and one member fewer", err, after, before, full)
+		}
+	})
+}

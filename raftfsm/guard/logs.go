@@ -137,6 +137,13 @@ func (l *Logs) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{
 // Until StoreEarly is called, every append waits for its sync.
 func (l *Logs) StoreEarly(allowed func() bool) { l.disk.early.allowed.Store(&allowed) }
 
+// GuardConfigurations makes a failure to store a configuration fatal while leads returns true. The function is called on the
+// appending goroutine.
+//
+// A leader adopts a new configuration even if it could not store the entry. It would then count votes by a membership that is
+// in no log, until a restart makes it read the real one. A follower adopts only what it has stored, so it may keep running.
+func (l *Logs) GuardConfigurations(leads func() bool) { l.disk.leads.Store(&leads) }
+
 // Durable blocks until all entries up to index are durable on this member. It returns an error if they never will be,
 // or if stop is closed.
 func (l *Logs) Durable(index uint64, stop <-chan struct{}) error {

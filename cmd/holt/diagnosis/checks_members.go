@@ -215,16 +215,21 @@ var remedies = map[command.HealthCause]string{
 	command.CauseBehind:            "check the disk, the CPU and the network of %s; it returns to service when it has caught up",
 	command.CauseDiskStalled:       "repair the disk of %s or free space on it; the member returns to service by itself",
 	command.CauseApplyStuck:        "run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report, then restart %s",
+	command.CauseLeaderStuck:       "run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report, then restart %s",
 }
 
 func checkProgress(e *Examination, r *reporter) {
+	leaderIsStuck := slices.ContainsFunc(e.Members, func(m Member) bool {
+		return m.Report != nil && m.health().Cause == command.CauseLeaderStuck
+	})
 	for m := range e.reachable {
 		h := m.health()
-		if h.Level == command.Healthy || h.Cause == command.CauseNoQuorum && !e.hasQuorum() { // checkQuorum explains the latter.
+		explainedElsewhere := h.Cause == command.CauseNoQuorum && (!e.hasQuorum() || leaderIsStuck)
+		if h.Level == command.Healthy || explainedElsewhere {
 			continue
 		}
 		severity, effect := wire.Warning, "has sent its clients to the other members"
-		if h.Level == command.Stalled {
+		if h.Level == command.Stalled || h.Cause == command.CauseLeaderStuck {
 			severity, effect = wire.Critical, "makes no progress, and no other member does better"
 		}
 		remedy, known := remedies[h.Cause]

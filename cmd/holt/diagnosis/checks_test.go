@@ -325,3 +325,14 @@ func TestAnotherLineageIsTheOnlyFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestAStuckLeaderIsBlamedInsteadOfTheNetwork(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	for i, cause := range []command.HealthCause{command.CauseLeaderStuck, command.CauseNoQuorum, command.CauseNoQuorum} {
+		e.Members[i].Report.Health = &command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}
+	}
+	got := describe(e, true)
+	if !strings.HasPrefix(got, "critical member_sick: m1 ") || !strings.Contains(got, "leader_stuck") || strings.Contains(got, "no_quorum") {
+		t.Errorf("the findings are:\n%s\nwant leader_stuck for m1 first, and no_quorum for no member", got)
+	}
+}

@@ -140,8 +140,8 @@ func (m *member) status() (ready bool, text string) {
 	return true, "follows"
 }
 
-// alive sends a request to this member's own listener. Any response counts as alive unless Apply is stuck, because
-// /readyz covers the other problems.
+// alive sends a request to this member's own listener. Any response counts as alive unless the member needs a restart,
+// because /readyz covers the other problems.
 func (m *member) alive(ctx context.Context) error {
 	if health := m.node.Health(); health.NeedsRestart {
 		return errors.New(health.String())

@@ -1,0 +1,158 @@
+package raftfsm_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/background"
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/tests/tier"
+)
+
+// reportsStuckLeader reports whether a member has the standing failure that the doctor shows for a stuck leader.
+func (w *ward) reportsStuckLeader() bool {
+	return slices.ContainsFunc(w.Failures(), func(f background.Failure) bool { return f.Name == "leading" })
+}
+
+func TestALeaderThatAddsNoEntriesGivesWay(t *testing.T) {
+	// Each function leaves a stuck leader, which is either the first or the second member that it is given.
+	for name, inject := range map[string]func(w *ward, leader, second, third int){
+		"in the middle of its term": func(w *ward, leader, _, _ int) { raftfsm.BlockOutbox(w.Node(leader)) },
+		"while a member is down": func(w *ward, leader, second, _ int) {
+			w.Crash(second)
+			raftfsm.BlockOutbox(w.Node(leader))
+		},
+		"before its first entry, beside unready members": func(w *ward, leader, second, third int) {
+			raftfsm.BlockOutbox(w.Node(second))
+			_ = makeLeader(w.Cluster, second)
+			w.Restart(leader)
+			time.Sleep(heartbeat)
+			w.Restart(third)
+		},
+		"although it cannot hand over": func(w *ward, _, second, _ int) {
+			raftfsm.RefuseEntries(w.Node(second))
+			_ = makeLeader(w.Cluster, second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+				followers := w.Followers()
+				inject(w, w.Leader(), followers[0], followers[1])
+				requireWrite(t, w.Cluster, followers[1], healthBound)
+				if !w.reportsStuckLeader() {
+					t.Errorf("the standing failures are %v, want one of the task leading", w.Failures())
+				}
+				if !w.Logged("reason=leader_stuck") || !w.Logged("report these stacks") {
+					t.Error("the log lacks the reason for the resignation or the stacks")
+				}
+			})
+		})
+	}
+}
+
+func TestAStuckLeaderGivesWayQuicklyEachTime(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		stuck, other := w.Followers()[0], w.Leader()
+		raftfsm.BlockOutbox(w.Node(stuck))
+		for range 6 {
+			if err := makeLeader(w.Cluster, stuck); err != nil {
+				t.Fatalf("Transfer() = %v", err)
+			}
+			requireWrite(t, w.Cluster, other, healthBound)
+		}
+	})
+}
+
+func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		const stuck = 0 // The first member would win a tie.
+		if err := makeLeader(w.Cluster, stuck); err != nil {
+			t.Fatalf("Transfer() = %v", err)
+		}
+		unblock := raftfsm.BlockOutbox(w.Node(stuck))
+		requireWrite(t, w.Cluster, 1, healthBound)
+		unblock()
+		w.Converge()
+		leader := w.Leader()
+		if err := w.Node(leader).HandOver(t.Context()); err != nil {
+			t.Fatalf("HandOver() = %v", err)
+		}
+		if w.WaitLeader(leader) == stuck {
+			t.Error("the member that was stuck was chosen as the successor")
+		}
+		requireEachToLead(t, w.Cluster)
+		w.Eventually("the failure is cleared", func() bool { return !w.reportsStuckLeader() })
+	})
+}
+
+func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *ward) {
+		unblock := raftfsm.BlockOutbox(w.Node(0))
+		time.Sleep(19 * heartbeat)
+		if h := w.Node(0).Health(); h.Cause != command.CauseLeaderStuck || h.NeedsRestart {
+			t.Errorf("Health() = %#v, want a stuck leader that needs no restart yet", h)
+		}
+		time.Sleep(3 * heartbeat)
+		if h := w.Node(0).Health(); h.Cause != command.CauseLeaderStuck || !h.NeedsRestart {
+			t.Errorf("Health() = %#v, want a stuck leader that needs a restart", h)
+		}
+		unblock()
+		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+	})
+}
+
+func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
+	tier.Slow(t)
+	for name, inject := range map[string]func(w *ward, i int){
+		"slow disks":     func(w *ward, i int) { w.Disk(i).Slow(4 * time.Second) },
+		"hung disks":     func(w *ward, i int) { w.Disk(i).Slow(hungSync) },
+		"low space":      func(w *ward, i int) { w.Disk(i).SetFree(0) },
+		"full disks":     func(w *ward, i int) { w.Disk(i).Break(raftfsmtest.ErrNoSpace) },
+		"slow snapshots": func(w *ward, i int) { w.Disk(i).SlowSnapshots(12 * time.Second) },
+		"a sleep":        func(w *ward, i int) { w.clockSkew[i].Store(int64(24 * time.Hour)) },
+		"a long replay": func(w *ward, i int) {
+			w.Restart(i)
+			w.applyDelay[i].Store(int64(8 * time.Second))
+		},
+		"a long restore": func(w *ward, i int) {
+			w.applyDelay[i].Store(int64(4 * time.Second))
+			if i == 0 {
+				tree := backup(w.t, 0)
+				w.background.Go(func() { _, _ = restore(w.Cluster, i, time.Minute, tree) })
+			}
+		},
+	} {
+		for _, members := range []int{1, 3} {
+			t.Run(fmt.Sprintf("%s on %d", name, members), func(t *testing.T) {
+				wardStory(t, raftfsmtest.Config{Members: members, SnapshotBytes: 16 << 10}, nil, func(t *testing.T, w *ward) {
+					must(t, w.Cluster, 0, largeWrite(12<<10))
+					for i := range members {
+						inject(w, i)
+						w.keepWriting(i)
+					}
+					time.Sleep(25 * time.Second)
+					if w.Logged(string(command.CauseLeaderStuck)) {
+						t.Error("a leader considered itself stuck")
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestALeaderThatAwaitsDataIsNotStuck(t *testing.T) {
+	attach := func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{AwaitData: true} }
+	story(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		time.Sleep(30 * heartbeat)
+		if !c.Node(c.Leader()).Status().AwaitsData {
+			t.Fatal("the cluster does not await data")
+		}
+		if c.Logged(string(command.CauseLeaderStuck)) {
+			t.Error("a leader considered itself stuck")
+		}
+	})
+}

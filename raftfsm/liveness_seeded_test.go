@@ -1,0 +1,181 @@
+package raftfsm_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+// selfRepairLimit is how long after the end of all faults a write must succeed.
+const selfRepairLimit = 40 * time.Second
+
+// The other seeded tests restart members before they check the cluster, which repairs any fault that is only in memory. This
+// one starts only members that have exited, and ends by making each member lead.
+func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
+	tier.Slow(t)
+	var longest time.Duration
+	for _, seed := range tier.Seeds(t, 6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			cfg := raftfsmtest.Config{Members: 3, SnapshotBytes: 16 << 10}
+			if seed%4 == 0 {
+				cfg.Members = 5
+			}
+			wardStory(t, cfg, nil, func(t *testing.T, w *ward) {
+				m := maintenance{w, rand.New(rand.NewPCG(seed, 0))}
+				w.repeat(300*time.Millisecond, func() {
+					if leader := w.Leader(); leader >= 0 {
+						_, _ = w.anyhow(leader, time.Second, largeWrite(2000))
+					}
+				})
+				for range 4 {
+					m.workDuringFaults()
+					w.cure()
+					longest = max(longest, m.awaitWrite())
+					m.awaitAllVoters()
+				}
+				time.Sleep(hungSync) // Requests that the faults have delayed may still change the leader or the membership.
+				m.awaitAllVoters()
+				requireEachToLead(t, w.Cluster)
+				if w.Logged(string(command.CauseLeaderStuck)) {
+					t.Error("a leader considered itself stuck")
+				}
+			})
+		})
+	}
+	t.Logf("the longest recovery took %v", longest)
+}
+
+// maintenance makes random changes to a cluster that has random faults.
+type maintenance struct {
+	*ward
+	rng *rand.Rand
+}
+
+func (m maintenance) upTo(limit time.Duration) time.Duration {
+	return time.Duration(m.rng.Int64N(limit.Milliseconds())) * time.Millisecond
+}
+
+// workDuringFaults gives one member a fault, starts an operator's request about that member, and then disturbs the leader.
+func (m maintenance) workDuringFaults() {
+	leader, victim := m.WaitLeader(), m.rng.IntN(m.Len())
+	m.injectFault(victim, leader)
+	time.Sleep(m.upTo(time.Second))
+	var operator sync.WaitGroup
+	defer operator.Wait()
+	if request := m.chooseRequest(victim); request != nil {
+		operator.Go(func() {
+			for range 3 {
+				ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+				err := request(ctx)
+				cancel()
+				if err == nil {
+					return
+				}
+				time.Sleep(50 * time.Millisecond)
+			}
+		})
+	}
+	time.Sleep(m.upTo(3 * heartbeat))
+	if m.rng.IntN(2) == 0 {
+		m.Isolate(leader)
+	} else {
+		m.injectFault(leader, victim)
+	}
+	time.Sleep(heartbeat + m.upTo(3*time.Second))
+}
+
+// injectFault gives a fault to the victim, or to the link that leads to it from the other member.
+func (m maintenance) injectFault(victim, other int) {
+	if other == victim {
+		other = (victim + 1) % m.Len()
+	}
+	delay := 100*time.Millisecond + m.upTo(3*time.Second)
+	faults := []struct {
+		name   string
+		inject func()
+	}{
+		{"slow disk", func() { m.Disk(victim).Slow(delay) }},
+		{"hung disk", func() { m.Disk(victim).Slow(hungSync) }},
+		{"full disk", func() { m.Disk(victim).Break(raftfsmtest.ErrNoSpace) }},
+		{"low space", func() { m.Disk(victim).SetFree(0) }},
+		{"slow disks everywhere", func() {
+			for i := range m.Len() {
+				m.Disk(i).Slow(delay / 4)
+			}
+		}},
+		{"slow Apply", func() { m.applyDelay[victim].Store(int64(2 * delay)) }},
+		{"slow link", func() { m.SlowLink(other, victim, delay/4) }},
+		{"lost large packets", func() { m.LoseLargePackets(other, victim, 1400) }},
+		{"lost response", func() { m.LoseResponse(victim, 1, m.rng.IntN(2) == 0) }},
+		{"severed connections", func() { m.Sever(other, victim) }},
+		{"freeze", func() { m.Freeze(victim) }},
+		{"wrong clock", func() { m.clockSkew[victim].Store(int64(m.upTo(2 * time.Hour))) }},
+	}
+	fault := faults[m.rng.IntN(len(faults))]
+	m.t.Logf("%s: %s on %s (%v, from %s)", time.Now().Format(time.TimeOnly), fault.name, m.Name(victim), delay, m.Name(other))
+	fault.inject()
+}
+
+// chooseRequest returns a request about member i to a random member, or nil if the latter has exited.
+func (m maintenance) chooseRequest(i int) func(context.Context) error {
+	n, tree := m.Node(m.rng.IntN(m.Len())), backup(m.t, 0)
+	requests := []string{"transfer", "transfer", "transfer", "transfer", "transfer to any", "remove", "demote", "restore"}
+	kind := requests[m.rng.IntN(len(requests))]
+	if n == nil {
+		return nil
+	}
+	m.t.Logf("%s: %s, for %s", time.Now().Format(time.TimeOnly), kind, m.Name(i))
+	return func(ctx context.Context) error {
+		switch kind {
+		case "transfer":
+			return n.Transfer(ctx, m.Name(i))
+		case "transfer to any":
+			return n.Transfer(ctx, "")
+		case "remove":
+			return n.RemoveMember(ctx, m.Name(i))
+		case "demote":
+			return n.AddMember(ctx, m.Spec(i, false))
+		}
+		_, err := n.Restore(ctx, tree, true)
+		return err
+	}
+}
+
+// awaitWrite returns how long it takes until a write succeeds. Like a supervisor, it starts members that a full disk has stopped.
+func (m maintenance) awaitWrite() time.Duration {
+	start := time.Now()
+	m.before(start.Add(selfRepairLimit), "a write succeeds", func() bool {
+		startAllExcept(m.Cluster, -1)
+		leader := m.Leader()
+		return leader >= 0 && m.succeeds(leader, heartbeat, znode.PutOp(path("/probe"), ""))
+	})
+	return time.Since(start)
+}
+
+// awaitAllVoters adds the members that were removed or demoted, and waits until all are healthy voters.
+func (m maintenance) awaitAllVoters() {
+	m.before(time.Now().Add(selfRepairLimit), "all members are healthy voters", func() bool {
+		time.Sleep(heartbeat)
+		startAllExcept(m.Cluster, -1)
+		for i := range m.Len() {
+			if status, _ := listed(m.Cluster, i); status.Voter {
+				continue
+			}
+			if leader := m.Leader(); leader >= 0 {
+				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+				_ = m.Node(leader).AddMember(ctx, m.Spec(i, true)) // The next round repeats a failed request.
+				cancel()
+			}
+			return false
+		}
+		return m.allHealthy()
+	})
+}
