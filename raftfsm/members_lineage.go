@@ -34,7 +34,7 @@ var errOtherLineage = errors.New("the members' data directories belong to differ
 var strangersTask = background.Task{
 	Name: "lineage", Problem: "the members' data directories belong to different clusters", Severe: true,
 	Action: "find the members that have the current data with 'holt status'; stop each member that is from before a wipe or a rebuild, " +
-		"move its data directory aside, and start it again; " + command.LastCopyAdvice,
+		command.RejoinAdvice + "; " + command.LastCopyAdvice,
 }
 
 // lineages holds the knowledge about the lineage that the state does not have yet after a start.

@@ -59,7 +59,7 @@ func (n *Node) watchRemoval() {
 	// Such a member does not count as removed, because it may have moved to an address that the leader cannot reach yet.
 	address := background.Track(n.log, background.Task{
 		Name: "seat", Problem: "the cluster expects this member at another address", Severe: true,
-		Action: "if the member has been replaced, stop it and move its data directory aside; " +
+		Action: "if the member has been replaced, stop it, keep it from starting again, and move its data directory aside; " +
 			"otherwise make that address reachable, or record the right one with 'holt cluster add'",
 	})
 	strangers := background.Track(n.log, strangersTask)
@@ -93,7 +93,7 @@ func (n *Node) watchRemoval() {
 		}
 		isMember := n.IsMember()
 		if wasMember && !isMember {
-			n.log.Error("this member has been removed from the cluster: stop it; to add it again, move its data directory aside and rejoin")
+			n.log.Error("this member has been removed from the cluster: stop it; to add it again, move its data directory aside and start it with HOLT_JOIN")
 		}
 		wasMember = isMember
 	}

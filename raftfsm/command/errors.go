@@ -9,7 +9,12 @@ const (
 	// BootstrapTerm is the term of an initial member that has not seen an election. Such a member has no data to recover.
 	BootstrapTerm = 1
 	// BootstrapAdvice is the remedy for a new cluster that does not form because its members wait to join one.
-	BootstrapAdvice = "to form a new cluster, as in a rebuild, start all voters with the same HOLT_CLUSTER and without HOLT_JOIN and HOLT_REPLACE"
+	BootstrapAdvice = "to form a new cluster, as in a rebuild, start all voters with the same HOLT_CLUSTER and without HOLT_JOIN and HOLT_REPLACE, " +
+		"but only if no member of an earlier cluster can still run"
+	// RejoinAdvice brings back a stopped member whose data directory is of no use. With its usual settings, a member that began
+	// alone would bootstrap a second cluster.
+	RejoinAdvice = "move its data directory aside, and start it with the URL of a current member in HOLT_JOIN, " +
+		"and with HOLT_REPLACE=true if 'holt cluster' still lists it"
 )
 
 // Errors with which a proposal can fail. All except ErrUnknown mean that the proposal was not applied and never will

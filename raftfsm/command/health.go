@@ -43,7 +43,7 @@ const LastCopyAdvice = "that directory may hold the last copy of the old data: t
 
 // The remedies for CauseOtherCluster and CauseLineageMismatch.
 const (
-	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, move its data directory aside, and start it again; " + LastCopyAdvice
+	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, " + RejoinAdvice + "; " + LastCopyAdvice
 	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
 )
 

@@ -122,7 +122,7 @@ func checkQuorum(e *Examination, r *reporter) {
 	case len(all)-len(silent) < quorum:
 		f := r.add(wire.Critical, "", "%s reaches only %d of %d voters and needs %d, so its writes fail; %s cannot be reached",
 			self, len(all)-len(silent), len(all), quorum, list(silent)).
-			advise("start %s, or repair the network; if they have moved, see 'holt readdress --help'; %s", list(silent), lastResort)
+			advise("start %s with the existing data directories, or repair the network; if they have moved, see 'holt readdress --help'; %s", list(silent), lastResort)
 		if e.othersMayHaveLeader() {
 			f.advise("other members seem to be running and may have a leader, so run 'holt doctor' with the endpoints of all members; %s", checkPeerSettings)
 		} else if e.Status.Term == command.BootstrapTerm && !e.onKubernetes() {
@@ -147,7 +147,7 @@ func checkReachability(e *Examination, r *reporter) {
 			continue
 		}
 		f := r.add(wire.Warning, m.Name, "%s does not respond to %s at %s", m.Name, e.Status.Name, m.RaftAddr).
-			advise("start holt on %s and read its log", m.Name)
+			advise("start holt on %s with its existing data directory, and read its log", m.Name)
 		if cause := e.dialError(m.Name); cause != "" {
 			f.Summary += ": " + cause
 		}
@@ -157,8 +157,8 @@ func checkReachability(e *Examination, r *reporter) {
 		case e.onKubernetes():
 			f.advise("run 'kubectl describe pod %s'; %s; if the volume is lost, delete its claim and the pod, which then rejoins by itself", shellWord(m.Name), undoScale)
 		case e.hasQuorum():
-			f.Action += "; if its disk is lost, start it with its usual variables and an empty data directory, " +
-				"and add HOLT_REPLACE=true if it has a new address or was not in the first HOLT_CLUSTER; " +
+			f.Action += "; if its disk is lost, start it with an empty data directory and its usual variables, " +
+				"but add HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN; " +
 				"if it is no longer needed, run 'holt cluster remove " + shellWord(m.Name) + "'"
 		}
 	}

@@ -133,7 +133,7 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 // configuration. members is the configured member list.
 func (m *member) warnAboutStoredSettings(members []raftfsm.Member) {
 	if setting.Quoted(m.folder.Name) {
-		m.log.Warn("this member's name has quotes around it and cannot be changed; to fix it, remove the member, move its data directory aside and rejoin", "name", m.folder.Name)
+		m.log.Warn("this member's name has quotes around it and cannot be changed; to fix it, remove the member, move its data directory aside and start it with HOLT_JOIN", "name", m.folder.Name)
 	}
 	if m.cfg.Cluster != "" && !m.folder.Joined && !slices.Equal(m.folder.Members, members) {
 		m.log.Warn("HOLT_CLUSTER applies only to the first start; using the different member list stored in the data directory", "data", m.cfg.DataDir)

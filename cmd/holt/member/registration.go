@@ -199,7 +199,7 @@ func (r *registration) check() (ok bool, detail string) {
 	case !r.joining.Load() && r.isPod:
 		return false, statefulset.ErrNotMember.Error()
 	case !r.joining.Load():
-		return false, "this server was removed from the cluster and should be stopped; to add it back, move its data directory aside and join again"
+		return false, "this server was removed from the cluster and should be stopped; to add it back, move its data directory aside and start it with HOLT_JOIN"
 	case failure != nil:
 		return false, "this server has not joined yet: " + *failure
 	}

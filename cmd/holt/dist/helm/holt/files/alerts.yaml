@@ -21,7 +21,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: "Restart the member. If its disk is lost, start it with an empty data directory. Add HOLT_REPLACE=true if it has a new address or was not in the first HOLT_CLUSTER."
+          description: "Restart the member with its existing data directory. If its disk is lost, start it with an empty one, HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN. With the Helm chart, delete its volume claim and its pod instead."
 
       - alert: HoltClusterGone
         # Service discovery drops the targets of deleted pods, so HoltMemberDown does not fire for them.
