@@ -342,15 +342,20 @@ groups:
           summary: "Lines are missing from the audit log of {{ $labels.instance }}"
           description: "The destination in HOLT_AUDIT_LOG is full, too slow or closed. Check the member's log output for the cause."
 
+      # The limits shrink for short-lived certificates, as in holt doctor. They are fixed for a member that reports no lifetime.
       - alert: HoltCertificateExpiresSoon
-        expr: holt_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: |
+          holt_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless holt_certificate_expiry_timestamp_seconds - time() > holt_certificate_lifetime_seconds / 4
         labels: {severity: ticket}
         annotations:
           summary: "The {{ $labels.of }} of {{ $labels.instance }} for {{ $labels.use }} expires in {{ $value | humanizeDuration }}"
-          description: "Replace the certificate files. The member reloads them automatically."
+          description: "Replace the certificate files. The member reloads them automatically. If a CA in the chain expires first, holt doctor names it."
 
       - alert: HoltCertificateExpires
-        expr: holt_certificate_expiry_timestamp_seconds - time() < 86400
+        expr: |
+          holt_certificate_expiry_timestamp_seconds - time() < 86400
+          unless holt_certificate_expiry_timestamp_seconds - time() > holt_certificate_lifetime_seconds / 10
         labels: {severity: page}
         annotations:
           summary: "The {{ $labels.of }} of {{ $labels.instance }} for {{ $labels.use }} expires within a day, or has expired"

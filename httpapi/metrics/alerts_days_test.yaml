@@ -66,6 +66,25 @@ tests:
         eval_time: 9h
         exp_samples: []
 
+  - name: HoltCertificateExpires for a certificate that lasts a day
+    interval: 30m
+    input_series:
+      - {series: 'holt_certificate_expiry_timestamp_seconds{job="holt",instance="holt-1:7070",use="members",of="certificate"}', values: '86400x60'}
+      - {series: 'holt_certificate_lifetime_seconds{job="holt",instance="holt-1:7070",use="members",of="certificate"}', values: '86400x60'}
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname=~"HoltCertificate.*"})
+        eval_time: 17h
+        exp_samples: []
+      - expr: count by (severity) (ALERTS{alertname=~"HoltCertificate.*"})
+        eval_time: 19h
+        exp_samples:
+          - {labels: '{severity="ticket"}', value: 1}
+      - expr: count by (severity) (ALERTS{alertname=~"HoltCertificate.*"})
+        eval_time: 22h
+        exp_samples:
+          - {labels: '{severity="ticket"}', value: 1}
+          - {labels: '{severity="page"}', value: 1}
+
   - name: HoltCertificateExpires
     interval: 30m
     input_series:

@@ -110,20 +110,58 @@ func parseKeyPair(cert, key []byte) (tls.Certificate, error) {
 
 func readFile(path string) ([]byte, error) { return textfile.Read(path, maxFile) }
 
-// Expires returns the certificate's expiry time, or the zero time if there is no certificate.
-func (s *Set) Expires() time.Time {
+// maxChainLength limits the issuers that FirstToExpire follows, because CAs can sign each other.
+const maxChainLength = 10
+
+// FirstToExpire returns the certificate, or the CA in its chain that expires before it. It returns nil if there is no
+// certificate. The chain consists of the intermediates in the certificate's file, and ends in the CA file if that has an issuer.
+func (s *Set) FirstToExpire() *x509.Certificate {
 	if s.Cert == nil {
-		return time.Time{}
+		return nil
 	}
-	return s.Cert.Leaf.NotAfter
+	intermediates := s.chain()[1:]
+	chain := []*x509.Certificate{s.Cert.Leaf}
+	for len(chain) < maxChainLength {
+		issuer := issuerAmong(intermediates, chain[len(chain)-1])
+		if issuer == nil || slices.Contains(chain, issuer) {
+			break
+		}
+		chain = append(chain, issuer)
+	}
+	if ca := issuerAmong(s.CAs, chain[len(chain)-1]); ca != nil {
+		chain = append(chain, ca)
+	}
+	return slices.MinFunc(chain, compareExpiry)
 }
 
-// CAExpires returns the latest expiry time among the CAs, or the zero time if there are none.
-func (s *Set) CAExpires() (last time.Time) {
-	for _, ca := range s.CAs {
-		if ca.NotAfter.After(last) {
-			last = ca.NotAfter
-		}
+// issuerAmong returns the candidate that has signed c, or nil. Of several copies of a renewed CA, it returns the last to expire.
+func issuerAmong(candidates []*x509.Certificate, c *x509.Certificate) *x509.Certificate {
+	return lastToExpire(slices.DeleteFunc(slices.Clone(candidates), func(ca *x509.Certificate) bool {
+		return !bytes.Equal(ca.RawSubject, c.RawIssuer) || ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil
+	}))
+}
+
+// LastCAToExpire returns the CA that expires last, or nil if there are none. An older CA stays in the file during a rotation.
+func (s *Set) LastCAToExpire() *x509.Certificate { return lastToExpire(s.CAs) }
+
+func lastToExpire(all []*x509.Certificate) *x509.Certificate {
+	if len(all) == 0 {
+		return nil
 	}
-	return last
+	return slices.MaxFunc(all, compareExpiry)
+}
+
+func compareExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+
+// Expires returns the expiry time of FirstToExpire, or the zero time if there is no certificate.
+func (s *Set) Expires() time.Time { return expiryOf(s.FirstToExpire()) }
+
+// CAExpires returns the latest expiry time among the CAs, or the zero time if there are none.
+func (s *Set) CAExpires() time.Time { return expiryOf(s.LastCAToExpire()) }
+
+func expiryOf(c *x509.Certificate) time.Time {
+	if c == nil {
+		return time.Time{}
+	}
+	return c.NotAfter
 }

@@ -13,7 +13,8 @@ import (
 const (
 	// RereadEvery is the time within which a change of the files takes effect, which takes two reads.
 	RereadEvery = 2 * time.Second
-	// Starting warnBefore ahead of a certificate's expiry, a warning is logged every warnEvery.
+	// A warning is logged every warnEvery in the last quarter of a certificate's life, but no earlier than warnBefore ahead of
+	// its expiry.
 	warnBefore = 14 * 24 * time.Hour
 	warnEvery  = 24 * time.Hour
 )
@@ -25,8 +26,8 @@ type Kept struct {
 	log      *slog.Logger
 	now      atomic.Pointer[Set]
 
-	reloader *textfile.Reloader
-	warned   time.Time // when the validity period was last checked
+	reloader  *textfile.Reloader
+	nextCheck time.Time // when to check the validity period again
 }
 
 // Keep reads the files for the first time. If validate is not nil, it must accept each Set before that Set is used.
@@ -62,26 +63,35 @@ func (k *Kept) Run(ctx context.Context) {
 	})
 	k.reloader.Run(ctx, RereadEvery/2, status, func(reloaded bool) {
 		if reloaded {
-			k.warned = time.Time{}
+			k.nextCheck = time.Time{}
 			k.log.Info("reloaded the certificates", "expires", k.Now().Expires())
 		}
 		k.warnAboutValidity(time.Now())
 	})
 }
 
-// warnAboutValidity logs a message if the certificate expires soon, has expired, or is not valid yet.
+// warnAboutValidity logs a message if the certificate or its chain expires soon or has expired, or if it is not valid yet.
 func (k *Kept) warnAboutValidity(now time.Time) {
 	s := k.Now()
-	if s.Cert == nil || now.Sub(k.warned) < warnEvery {
+	if s.Cert == nil || now.Before(k.nextCheck) {
 		return
 	}
-	k.warned = now
-	switch leaf := s.Cert.Leaf; {
-	case now.After(leaf.NotAfter):
-		k.log.Error("the certificate has expired and will be rejected; replace the files, which are reloaded automatically", "expired", leaf.NotAfter)
-	case now.Before(leaf.NotBefore):
-		k.log.Error("the certificate is not valid yet and will be rejected; check the system clock", "valid_from", leaf.NotBefore)
-	case leaf.NotAfter.Sub(now) < warnBefore:
-		k.log.Warn("the certificate expires soon; replace the files, which are reloaded automatically", "expires", leaf.NotAfter)
+	first := s.FirstToExpire()
+	warnAt := first.NotAfter.Add(-min(warnBefore, first.NotAfter.Sub(first.NotBefore)/4))
+	k.nextCheck = now.Add(warnEvery)
+	for _, change := range []time.Time{warnAt, first.NotAfter} {
+		if change.After(now) && change.Before(k.nextCheck) {
+			k.nextCheck = change
+		}
+	}
+	switch {
+	case !now.Before(first.NotAfter):
+		k.log.Error("the certificate has expired and will be rejected; replace the files, which are reloaded automatically",
+			"expired", first.NotAfter, "subject", first.Subject.String())
+	case now.Before(s.Cert.Leaf.NotBefore):
+		k.log.Error("the certificate is not valid yet and will be rejected; check the system clock", "valid_from", s.Cert.Leaf.NotBefore)
+	case !now.Before(warnAt):
+		k.log.Warn("the certificate expires soon; replace the files, which are reloaded automatically",
+			"expires", first.NotAfter, "subject", first.Subject.String())
 	}
 }

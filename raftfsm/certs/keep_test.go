@@ -133,7 +133,13 @@ func TestTheLogTellsOfTheDates(t *testing.T) {
 		now  time.Time
 		says string
 	}{
-		{now.Add(-30 * 24 * time.Hour), "not valid yet"}, {now, "expires soon"}, {now.Add(30 * time.Minute), ""}, {now.Add(25 * time.Hour), "has expired"},
+		{now.Add(-30 * 24 * time.Hour), "not valid yet"},
+		{now, ""},
+		{now.Add(50 * time.Minute), "expires soon"},
+		{now.Add(55 * time.Minute), ""},
+		{now.Add(61 * time.Minute), "has expired"},
+		{now.Add(2 * time.Hour), ""},
+		{now.Add(26 * time.Hour), "has expired"},
 	} {
 		said.Reset()
 		k.warnAboutValidity(at.now)

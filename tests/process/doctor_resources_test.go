@@ -79,6 +79,27 @@ func TestDoctorReportsExpiringCertificates(t *testing.T) {
 	o.awaitCleared("certificate")
 }
 
+func TestDoctorAndMetricsReportAnExpiringCAInTheChain(t *testing.T) {
+	t.Parallel()
+	m, dir := bin.NewMember(t, "a"), t.TempDir()
+	certificates(t, dir, "a")
+	ageCertificate(t, dir, "ca", time.Hour)
+	m.Env["HOLT_TLS_CERT"] = dir + "/a.crt"
+	m.Env["HOLT_TLS_KEY"] = dir + "/a.key"
+	m.Env["HOLT_TLS_OPTIONAL"] = "true"
+	o := newOnCall(t, m)
+	o.must(fmt.Sprintf("cat %[1]s/ca.crt >>%[1]s/a.crt", dir))
+	m.Start().Ready()
+	o.awaitFinding(wire.Critical, "certificate", "in the chain of HOLT_TLS_CERT of a expires in")
+	const labels = `{of="certificate",use="clients"}`
+	if left := time.Until(time.Unix(int64(m.Metric("holt_certificate_expiry_timestamp_seconds"+labels)), 0)); left > time.Hour {
+		t.Errorf("the metric says that %v are left, want at most an hour", left)
+	}
+	if days := m.Metric("holt_certificate_lifetime_seconds"+labels) / 86400; days < 89 || days > 91 {
+		t.Errorf("the metric gives a lifetime of %.1f days, want 90", days)
+	}
+}
+
 func TestDoctorReportsAFillingDisk(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -64,12 +64,16 @@ func checkCertificates(e *Examination, r *reporter) {
 	for m := range e.withFacts {
 		for _, c := range m.Facts.Certificates {
 			life, left := c.NotAfter.Sub(c.NotBefore), c.NotAfter.Sub(m.Facts.Now)
+			name := "the certificate in " + c.Variable
+			if c.CA != "" {
+				name = "the CA " + c.CA + " in the chain of " + c.Variable
+			}
 			warnAt := min(certificateWarning, life/4)
 			severity, when := wire.Warning, "expires in "+roughly(left)
 			switch {
 			case m.Facts.Now.Before(c.NotBefore):
-				r.add(wire.Critical, m.Name, "the certificate in %s of %s is not valid for another %s", c.Variable, m.Name, roughly(c.NotBefore.Sub(m.Facts.Now))).
-					advise("check the clocks of %s and of the issuer, or put the previous file back", m.Name).subject = c.Variable
+				r.add(wire.Critical, m.Name, "%s of %s is not valid for another %s", name, m.Name, roughly(c.NotBefore.Sub(m.Facts.Now))).
+					advise("check the clocks of %s and of the issuer, or put the previous file back", m.Name).subject = c.Variable + c.CA
 				continue
 			case left > warnAt:
 				continue
@@ -78,9 +82,10 @@ func checkCertificates(e *Examination, r *reporter) {
 			case left <= min(certificateAlarm, life/10):
 				severity = wire.Critical
 			}
-			f := r.add(severity, m.Name, "the certificate in %s of %s %s", c.Variable, m.Name, when).
+			f := r.add(severity, m.Name, "%s of %s %s", name, m.Name, when).
 				advise("replace the file, which needs no restart; 'holt certs DIRECTORY' renews the certificates that it has created")
-			f.subject, f.Since = c.Variable, c.NotAfter.Add(-warnAt)
+			f.subject = c.Variable + c.CA
+			f.Since = c.NotAfter.Add(-warnAt)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestChecksOfOneMember(t *testing.T) {
 	sweep := background.Failure{Task: background.Task{Name: "sweep", Problem: "cannot sweep"}, Error: "no broom"}
 	certificate := func(life, left time.Duration) func(*Member) {
 		return func(m *Member) {
-			m.Facts.Certificates = []Certificate{{"HOLT_TLS_CERT", m.Facts.Now.Add(left - life), m.Facts.Now.Add(left)}}
+			m.Facts.Certificates = []Certificate{{Variable: "HOLT_TLS_CERT", NotBefore: m.Facts.Now.Add(left - life), NotAfter: m.Facts.Now.Add(left)}}
 		}
 	}
 	for _, tt := range []struct {
@@ -57,6 +57,10 @@ func TestChecksOfOneMember(t *testing.T) {
 	}{
 		{func(*Member) {}, ""},
 		{func(m *Member) { m.Facts = nil }, ""},
+		{func(m *Member) {
+			certificate(365*day, time.Hour)(m)
+			m.Facts.Certificates[0].CA = `"issuing"`
+		}, `critical certificate: the CA "issuing" in the chain of HOLT_TLS_CERT of m2 expires in`},
 		{func(m *Member) { m.Report.AppliedIndex = 99 }, "warning member_lagging: m2 is more than 5.0 s behind"},
 		{func(m *Member) { m.Facts.DigestDisputed = true }, "critical digest: "},
 		{func(m *Member) { m.Report.DiskFree = 1999 }, "warning disk_space: the disk of m2 has 2.0 KiB free"},

@@ -64,6 +64,7 @@ type Backups struct {
 type Certificate struct {
 	Variable            string // the setting that names its file
 	NotBefore, NotAfter time.Time
+	CA                  string `json:",omitempty"` // the quoted name, if this is a CA in the chain of that file's certificate
 }
 
 // Throttling describes the current run of rejections for overload. It is zero if there has been none for throttleMemory.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -133,7 +132,7 @@ func mostThrottled(clients []limits.ClientUsage) (names []string) {
 	return names
 }
 
-// describeCertificates returns the certificate, and the CA that expires last. An older CA stays in the file during a rotation.
+// describeCertificates returns the certificate, any CA in its chain that expires before it, and the trusted CA that expires last.
 func describeCertificates(kept *certs.Kept, certVariable, caVariable string) (all []diagnosis.Certificate) {
 	if kept == nil {
 		return nil
@@ -142,8 +141,13 @@ func describeCertificates(kept *certs.Kept, certVariable, caVariable string) (al
 	if set.Cert != nil {
 		all = append(all, diagnosis.Certificate{Variable: certVariable, NotBefore: set.Cert.Leaf.NotBefore, NotAfter: set.Cert.Leaf.NotAfter})
 	}
-	if len(set.CAs) > 0 {
-		ca := slices.MaxFunc(set.CAs, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	ca := set.LastCAToExpire()
+	if first := set.FirstToExpire(); first != nil && first != set.Cert.Leaf && !first.Equal(ca) {
+		all = append(all, diagnosis.Certificate{
+			Variable: certVariable, NotBefore: first.NotBefore, NotAfter: first.NotAfter, CA: certs.NameOf(first),
+		})
+	}
+	if ca != nil {
 		all = append(all, diagnosis.Certificate{Variable: caVariable, NotBefore: ca.NotBefore, NotAfter: ca.NotAfter})
 	}
 	return all

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net/http"
 	"runtime"
@@ -165,23 +166,31 @@ func (m *metrics) registerPeers(mux *peer.Mux) {
 	}
 }
 
-// registerCertificates registers the expiry times of this member's certificates and CAs.
+// registerCertificates registers the expiry times and lifetimes of this member's certificates and CAs.
 func (m *metrics) registerCertificates(c certificates) {
 	for _, k := range []struct {
 		use  string
 		kept *certs.Kept
 	}{{"clients", c.clients}, {"members", c.members}} {
 		for _, of := range []struct {
-			name    string
-			expires func(*certs.Set) time.Time
-		}{{"certificate", (*certs.Set).Expires}, {"ca", (*certs.Set).CAExpires}} {
-			if k.kept == nil || of.expires(k.kept.Now()).IsZero() {
+			name string
+			pick func(*certs.Set) *x509.Certificate
+		}{{"certificate", (*certs.Set).FirstToExpire}, {"ca", (*certs.Set).LastCAToExpire}} {
+			if k.kept == nil || of.pick(k.kept.Now()) == nil {
 				continue
 			}
+			labels := prometheus.Labels{"use": k.use, "of": of.name}
 			m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-				Name: "holt_certificate_expiry_timestamp_seconds", Help: "Unix time at which this member's client-facing or peer certificate, or the corresponding CA, expires.",
-				ConstLabels: prometheus.Labels{"use": k.use, "of": of.name},
-			}, func() float64 { return float64(of.expires(k.kept.Now()).Unix()) }))
+				Name: "holt_certificate_expiry_timestamp_seconds", ConstLabels: labels,
+				Help: "Unix time at which the chain of this member's client-facing or peer certificate, or the corresponding CA, expires.",
+			}, func() float64 { return float64(of.pick(k.kept.Now()).NotAfter.Unix()) }))
+			m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+				Name: "holt_certificate_lifetime_seconds", ConstLabels: labels,
+				Help: "Length of the validity period of the certificate in holt_certificate_expiry_timestamp_seconds.",
+			}, func() float64 {
+				c := of.pick(k.kept.Now())
+				return c.NotAfter.Sub(c.NotBefore).Seconds()
+			}))
 		}
 	}
 }
