@@ -426,6 +426,22 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 	}
 }
 
+func TestAMemberWithDataServesUntilItsBackupShareIsMounted(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a").Start().Ready()
+	o := newOnCall(t, m)
+	o.must("holt set /a kept")
+	share := filepath.Join(t.TempDir(), "share")
+	write(t, share, nil) // No directory can be created below a file.
+	m.Env["HOLT_BACKUP_DIR"] = filepath.Join(share, "a")
+	m.Env["HOLT_BACKUP_EVERY"] = "1s"
+	m.Restart().Ready()
+	o.awaitSuccess("grep 'the scheduled backups of a fail' <(holt doctor)")
+	remove(t, share)
+	o.awaitCleared("backups")
+	o.awaitBackup(m.Env["HOLT_BACKUP_DIR"])
+}
+
 func TestARestoreProtectsOrNamesTheSubtreesOfRemovedTeams(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")

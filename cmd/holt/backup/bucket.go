@@ -213,7 +213,8 @@ func (b *bucket) explain(name string, err error) error {
 	case minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken", "InvalidToken":
 		return fmt.Errorf("%s: %s rejected the credentials (%s); check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE", b.Path(name), server, code)
 	case minio.AccessDenied:
-		return fmt.Errorf("%s: %s denied access; the credentials must allow listing, reading, writing and deleting under the prefix", b.Path(name), server)
+		return fmt.Errorf("%s: %s denied access (%q); the credentials must allow listing, reading, writing and deleting under the prefix",
+			b.Path(name), server, minio.ToErrorResponse(err).Message)
 	}
 	return fmt.Errorf("%s: %w", b.Path(name), err)
 }

@@ -40,11 +40,11 @@ func openTestBucket(t *testing.T, handler http.HandlerFunc) Store {
 func TestErrorsOfABucketSayWhatToCheck(t *testing.T) {
 	for code, want := range map[string]string{
 		"NoSuchBucket": "the bucket bucket does not exist", "SignatureDoesNotMatch": "rejected the credentials",
-		"InvalidAccessKeyId": "rejected the credentials", "AccessDenied": "denied access", "NoSuchKey": "s3://bucket/prefix/name: file does not exist",
+		"InvalidAccessKeyId": "rejected the credentials", "AccessDenied": `denied access ("the reason")`, "NoSuchKey": "s3://bucket/prefix/name: file does not exist",
 	} {
 		store := openTestBucket(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusForbidden)
-			fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+			fmt.Fprintf(w, "<Error><Code>%s</Code><Message>the reason</Message></Error>", code)
 		})
 		_, err := store.Get(t.Context(), "name")
 		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, fs.ErrNotExist) != (code == "NoSuchKey") {

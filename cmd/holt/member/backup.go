@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"holt/cmd/holt/backup"
+	"holt/raftfsm"
 	"holt/raftfsm/guard"
 	"holt/raftfsm/znode"
 )
@@ -43,6 +44,7 @@ func (c Config) checkBackups() error {
 
 // openBackups creates the backup scheduler, if backups are enabled, and registers its metrics in any case. It runs before
 // the data directory is opened, so that a first start with an unusable backup directory leaves no data directory behind.
+// A later start does not touch the backup directory, which may be on a share that is missing or hangs.
 func (m *member) openBackups() error {
 	failures := prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_backup_failures_total", Help: "Number of scheduled backups that failed."})
 	lastSuccess := prometheus.NewGauge(prometheus.GaugeOpts{
@@ -74,7 +76,11 @@ func (m *member) openBackups() error {
 	var err error
 	cfg.Store, err = backup.OpenStore(m.cfg.BackupDir)
 	if err == nil && !cfg.Shared {
-		cfg.CheckSpace, err = m.cfg.checkBackupSpace, os.MkdirAll(m.cfg.BackupDir, 0o700)
+		cfg.CheckSpace = m.cfg.checkBackupSpace
+		cfg.Prepare = func() error { return os.MkdirAll(m.cfg.BackupDir, 0o700) }
+		if hasData, _ := raftfsm.Lived(m.cfg.DataDir); !hasData { // checkPaths has reported any error.
+			err = cfg.Prepare()
+		}
 	}
 	if err != nil {
 		return configError{fmt.Errorf("HOLT_BACKUP_DIR: %w", err)}

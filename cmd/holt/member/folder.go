@@ -19,7 +19,9 @@ func (m *member) checkPaths() error {
 	if err != nil {
 		return configError{fmt.Errorf("HOLT_DATA_DIR: %w%s", err, setting.PathHint(m.cfg.DataDir))}
 	}
-	_, err = os.Stat(m.cfg.BackupDir)
+	if setting.OddPath(m.cfg.BackupDir) != "" { // Otherwise the result is not needed, and a share that hangs would block the start.
+		_, err = os.Stat(m.cfg.BackupDir)
+	}
 	for _, f := range []struct {
 		variable, path string
 		exists         bool
