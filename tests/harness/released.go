@@ -21,8 +21,10 @@ const (
 	Version11Commit = "59831657"
 	// Version12Commit is the commit of the release of cluster version 12.
 	Version12Commit = "c4638f5e"
+	// Version13Commit is the commit of the first release of cluster version 13.
+	Version13Commit = "847ac40e"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "847ac40e"
+	PreviousCommit = "696143ab"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -46,6 +48,9 @@ func BuildVersion11() (*Binary, error) { return buildCommit(Version11Commit, "HO
 
 // BuildVersion12 is like BuildReleased for Version12Commit and the variable HOLT_TEST_VERSION12.
 func BuildVersion12() (*Binary, error) { return buildCommit(Version12Commit, "HOLT_TEST_VERSION12") }
+
+// BuildVersion13 is like BuildReleased for Version13Commit and the variable HOLT_TEST_VERSION13.
+func BuildVersion13() (*Binary, error) { return buildCommit(Version13Commit, "HOLT_TEST_VERSION13") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

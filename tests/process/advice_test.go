@@ -144,3 +144,28 @@ func TestAVoterThatServesAtItsRecordedAddressStaysReady(t *testing.T) {
 	m.Restart().AwaitLog("failed to register")
 	m.Ready()
 }
+
+// With only its usual settings, the first member would bootstrap a second cluster.
+func TestTheDoctorsAdviceBringsBackTheFounderOfAGrownCluster(t *testing.T) {
+	t.Parallel()
+	founder := bin.NewCluster(t, 1, nil).Start().Members[0]
+	var survivor *harness.Member
+	for _, name := range []string{"b", "c"} {
+		survivor = bin.NewMember(t, name)
+		survivor.Env["HOLT_JOIN"] = founder.URL
+		survivor.Env["HOLT_PEER_SECRET"] = founder.Env["HOLT_PEER_SECRET"]
+		survivor.Start().Ready()
+	}
+	o := newOnCall(t, survivor)
+	o.awaitSuccess("holt status && holt set /config kept")
+	founder.Kill()
+	if err := os.RemoveAll(founder.Dir); err != nil {
+		t.Fatal(err)
+	}
+	o.awaitSuccess("grep 'add HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN;' <(holt doctor)")
+	founder.Env["HOLT_REPLACE"] = "true"
+	founder.Env["HOLT_JOIN"] = survivor.URL
+	if status, _, data := founder.Start().Ready().Get("/v1/znodes/config"); data != "kept" {
+		t.Errorf("the founder responds with %d %q, want the cluster's data", status, data)
+	}
+}

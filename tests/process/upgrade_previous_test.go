@@ -121,6 +121,39 @@ func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	upgradeAndGoBack(t, startPreviousRelease, newestVersion)
 }
 
+func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	c := startPreviousRelease(t, harness.Env{})
+	c.restart(c.Members[0], syscall.SIGTERM, bin)
+	ctx, stop := context.WithCancel(t.Context())
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer stop()
+	for _, m := range c.Members {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				if status, body := sendAsUser(t, m, "root", "root", "PUT", "/v1/znodes/"+m.Name, "x"); status/100 != 2 {
+					t.Errorf("a write through %s got %d: %s", m.Name, status, body)
+					return
+				}
+			}
+		})
+	}
+	o := newOnCall(t, c.Members[0])
+	for _, next := range []int{0, 1, 0, 2, 0} {
+		o.awaitSuccess("holt cluster transfer " + c.Members[next].Name)
+	}
+}
+
+func TestAClusterGoesBackToVersion13(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildVersion13, 10, env)
+	}, 13)
+}
+
 func TestAClusterGoesBackToVersion12(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
