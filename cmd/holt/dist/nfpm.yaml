@@ -23,6 +23,11 @@ contents:
     type: config|noreplace
     file_info:
       mode: 0600 # it may contain the peer secret
+  - src: holt.logrotate
+    dst: /etc/logrotate.d/holt
+    type: config|noreplace
+    file_info:
+      mode: 0644 # logrotate ignores a file that its group may write
   - src: holt.1.gz
     dst: /usr/share/man/man1/holt.1.gz
   - src: completion/holt.bash
