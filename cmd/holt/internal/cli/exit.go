@@ -188,7 +188,7 @@ func remedyOf(code client.Code) remedy {
 	case client.IdempotencyMismatch:
 		return remedy{ExitRefused, "use a new --idempotency-key, because a different write has used this one"}
 	case client.ReconfigUnsafe:
-		return remedy{ExitRefused, "restart the unreachable members first, or remove a different member"}
+		return remedy{ExitRefused, "run 'holt status', and try again when the members are reachable and have caught up"}
 	case client.AccessConflict:
 		return remedy{ExitRefused, "use --with-access to restore the backup's rules, or --keep-access to drop them"}
 	case client.UpgradeBlocked:
