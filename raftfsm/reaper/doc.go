@@ -21,6 +21,8 @@
 //   - At most one batch of BatchSize is in flight, and at most MaxPerSecond znodes are proposed per second. A member
 //     applies roughly 10,000 writes per second, so a million znodes that expire together use a tenth of its capacity
 //     for a quarter of an hour. If znodes keep expiring faster than that, they accumulate.
+//   - During such a backlog, at least half of each batch goes to the oldest expiries. The subtrees take turns in the
+//     rest, so a subtree with few expiries does not wait for the backlog of another.
 //   - A znode whose deletion is rejected although it has expired does not block the others. It is retried after
 //     RetryAfter, once the znodes after it have been processed. Only a clock that is set back at the wrong moment can
 //     cause this.
@@ -38,5 +40,6 @@
 // # Cost
 //
 // A new leader needs nothing from its predecessor. The reaper runs one goroutine, each check costs one search in the
-// expiry index, and followers do not search at all.
+// expiry index, and followers do not search at all. During a backlog, a check also examines a bounded number of
+// recent expiries.
 package reaper

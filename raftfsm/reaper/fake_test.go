@@ -3,12 +3,14 @@ package reaper
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
@@ -16,6 +18,8 @@ import (
 // fake is a member around a state, without a log: what is proposed is applied at once, or as the test says.
 type fake struct {
 	testing.TB
+	reaper *Reaper
+	tasks  *background.List
 
 	mu      sync.Mutex // guards what follows
 	machine *znode.Machine
@@ -49,9 +53,13 @@ func tell(t *testing.T, story func(f *fake)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{TB: t, machine: znode.NewMachine(), term: 7, leads: true, reaped: map[znode.Mode]int{}}
 		f.state = f.machine.State()
-		r := Start(Config{Member: f, Now: f.now, Reaped: func(m znode.Mode, n int) { f.reaped[m] += n }})
+		f.tasks = background.NewList()
+		f.reaper = Start(Config{
+			Member: f, Now: f.now, Logger: f.tasks.Logger(slog.DiscardHandler),
+			Reaped: func(m znode.Mode, n int) { f.reaped[m] += n },
+		})
 		defer func() {
-			if err := r.Close(); err != nil {
+			if err := f.reaper.Close(); err != nil {
 				t.Error(err)
 			}
 		}()

@@ -2,10 +2,13 @@ package reaper
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
 )
 
@@ -29,7 +32,14 @@ const (
 	failPause = time.Second
 	// proposeTimeout limits the wait for a batch. After that its outcome is unknown.
 	proposeTimeout = 5 * time.Second
+	// maxBacklog is the number of expired znodes above which the backlog is reported as a failure.
+	maxBacklog = 10 * MaxPerSecond
 )
+
+var expiryTask = background.Task{
+	Name: "expiry", Problem: "TTL znodes or containers have expired faster than they can be deleted, so some outlive their time",
+	Action: "find the program that creates them with 'holt top --discover'; 'holt rm -r --batch PATH' deletes a subtree that is not needed",
+}
 
 // Member is the part of a cluster member that a Reaper uses.
 type Member interface {
@@ -46,7 +56,7 @@ type Member interface {
 type Config struct {
 	// Member provides the state and proposes the deletions. It is required.
 	Member Member
-	// Logger receives debug messages. If it is nil, they are discarded.
+	// Logger receives debug messages and the report of a large backlog. If it is nil, they are discarded.
 	Logger *slog.Logger
 	// Now is the clock with which the member timestamps log entries. The default is time.Now.
 	Now func() time.Time
@@ -62,9 +72,13 @@ type Reaper struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	backlog atomic.Int64
+	status  *background.Status
+
 	// The remaining fields are used only by the goroutine.
 	term  uint64 // the term in which this member leads, or 0
 	sweep sweep
+	fresh freshExpiries
 	leaps leaps
 }
 
@@ -79,7 +93,7 @@ func Start(cfg Config) *Reaper {
 	if cfg.Reaped == nil {
 		cfg.Reaped = func(znode.Mode, int) {}
 	}
-	r := &Reaper{cfg: cfg}
+	r := &Reaper{cfg: cfg, status: background.Track(cfg.Logger, expiryTask)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.wg.Go(r.run)
 	return r
@@ -90,6 +104,25 @@ func (r *Reaper) Close() error {
 	r.cancel()
 	r.wg.Wait()
 	return nil
+}
+
+// Backlog returns the number of expired znodes that did not fit into the latest batch. It is 0 unless this member leads.
+func (r *Reaper) Backlog() int { return int(r.backlog.Load()) }
+
+// reportBacklog publishes the number of expired znodes that wait behind the given one.
+func (r *Reaper) reportBacklog(count int, oldest *znode.Znode) {
+	r.backlog.Store(int64(count))
+	var err error
+	if count > maxBacklog {
+		err = fmt.Errorf("%d are waiting, and the oldest is %q", count, oldest.Path().String())
+	}
+	r.status.Report(err)
+}
+
+// clearBacklog records that this member has no expired znodes waiting.
+func (r *Reaper) clearBacklog() {
+	r.fresh.reset()
+	r.reportBacklog(0, nil)
 }
 
 func (r *Reaper) run() {
@@ -111,10 +144,13 @@ func (r *Reaper) tick() time.Duration {
 	switch {
 	case !leads:
 		r.term = 0
+		r.clearBacklog()
 		r.leaps.observe(r.cfg.Now().UnixMilli()) // This member may lead before the spared TTLs have passed.
 		return CheckEvery
 	case term != r.term:
-		r.term, r.sweep = term, sweep{}
+		r.term = term
+		r.sweep = sweep{}
+		r.fresh = freshExpiries{}
 		return LeaderGrace
 	}
 	s, err := r.cfg.Member.State()
@@ -124,18 +160,33 @@ func (r *Reaper) tick() time.Duration {
 	// Apply will use at least this time, unless the clock is set back first.
 	now := max(s.Time, r.cfg.Now().UnixMilli())
 	r.leaps.observe(now)
-	batch, next := r.sweep.next(s.Tree, now, r.leaps.spare)
+	r.fresh.forgetOldRejections()
+	batch, next := r.sweep.next(s.Tree, now, r.mustWait)
+	swept := len(batch)
+	if next <= now {
+		r.reportBacklog(s.Tree.NumExpired(now)-len(batch), batch[0])
+		fresh := r.fresh.take(s.Tree, now, batch[swept-1], r.mustWait)
+		swept -= len(fresh)
+		copy(batch[swept:], fresh)
+	} else {
+		r.clearBacklog()
+	}
 	if len(batch) == 0 {
 		return min(CheckEvery, max(batchPause, time.Duration(min(next-now, CheckEvery.Milliseconds()))*time.Millisecond))
 	}
-	if !r.propose(batch) {
+	if !r.propose(batch, swept) {
+		r.fresh.reset() // The znodes that it gave to this batch need another turn.
 		return failPause
 	}
 	return batchPause
 }
 
-// propose proposes the deletion of a batch and reports whether its results are known.
-func (r *Reaper) propose(batch []*znode.Znode) bool {
+// mustWait reports whether the deletion of an expired znode must not be proposed yet.
+func (r *Reaper) mustWait(n *znode.Znode) bool { return r.leaps.spare(n) || r.fresh.isRejected(n) }
+
+// propose proposes the deletion of a batch and reports whether its results are known. The first swept znodes come from the
+// sweep, and the others have overtaken it.
+func (r *Reaper) propose(batch []*znode.Znode, swept int) bool {
 	txns := make([]znode.Txn, len(batch))
 	for i, n := range batch {
 		txns[i].Ops = []znode.Op{znode.ReapOp(n.Path(), tagOf(n))}
@@ -152,8 +203,12 @@ func (r *Reaper) propose(batch []*znode.Znode) bool {
 		switch {
 		case res.Code != znode.OK:
 			refused++
-			if unchanged(batch[i], res) {
+			switch {
+			case !unchanged(batch[i], res):
+			case i < swept:
 				r.sweep.refused = true
+			default:
+				r.fresh.reject(batch[i])
 			}
 		case batch[i].Mode() == znode.Container:
 			containers++
@@ -161,7 +216,7 @@ func (r *Reaper) propose(batch []*znode.Znode) bool {
 			ttls++
 		}
 	}
-	r.sweep.advance(batch)
+	r.sweep.advance(batch[swept-1], len(batch) == BatchSize)
 	r.reportReaped(znode.Container, containers)
 	r.reportReaped(znode.PersistentWithTTL, ttls)
 	r.cfg.Logger.Debug("deleted expired znodes", "containers", containers, "ttls", ttls, "refused", refused, "term", r.term)

@@ -47,16 +47,16 @@ func (w *sweep) collect(t *znode.Tree, now int64, spare func(*znode.Znode) bool)
 	return batch, math.MaxInt64
 }
 
-// advance records that a batch was proposed. A batch that is not full marks the end of the pass.
-func (w *sweep) advance(batch []*znode.Znode) {
+// advance records that the znodes up to last were proposed. A batch that is not full marks the end of the pass.
+func (w *sweep) advance(last *znode.Znode, full bool) {
 	if w.refused && w.began.IsZero() {
 		w.began = time.Now()
 	}
-	if len(batch) < BatchSize && w.retryDue() {
+	if !full && w.retryDue() {
 		*w = sweep{}
 		return
 	}
-	w.after = dueKeyOf(batch[len(batch)-1])
+	w.after = dueKeyOf(last)
 }
 
 // dueKey is a znode's sort key in Tree.Due: expiry, then directory, then name.

@@ -2,6 +2,7 @@ package znode
 
 import (
 	"iter"
+	"sort"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -113,6 +114,26 @@ func (t *Tree) Due(now int64) iter.Seq[*Znode] {
 			treeOf(t.due).Scan(func(d dueAt) bool { return d.due <= now && yield(d.n) })
 		}
 	}
+}
+
+// DueAfter is like Due, but starts after the position of a znode that Due has yielded, possibly for an earlier tree.
+func (t *Tree) DueAfter(after *Znode, now int64) iter.Seq[*Znode] {
+	return func(yield func(*Znode) bool) {
+		if t.due == nil {
+			return
+		}
+		due, _ := after.Due()
+		index, start := treeOf(t.due), dueAt{due, after}
+		index.Ascend(start, func(d dueAt) bool { return !index.Less(start, d) || d.due <= now && yield(d.n) })
+	}
+}
+
+// NumExpired returns the number of znodes that Due yields, without visiting them.
+func (t *Tree) NumExpired(now int64) int {
+	return sort.Search(t.NumDue(), func(i int) bool {
+		d, _ := treeOf(t.due).GetAt(i)
+		return d.due > now
+	})
 }
 
 // NumDue returns the number of containers and TTL znodes that have no children, whether or not they have expired yet.

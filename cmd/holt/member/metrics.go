@@ -125,6 +125,13 @@ func (m *metrics) observeAppend(took time.Duration, entries, bytes int) {
 	m.bytes.Add(float64(bytes))
 }
 
+// registerBacklog registers the number of expired znodes that wait for their deletion.
+func (m *metrics) registerBacklog(backlog func() int) {
+	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "holt_expired_znodes_backlog", Help: "Number of expired containers and TTL znodes that wait for this leader to delete them.",
+	}, func() float64 { return float64(backlog()) }))
+}
+
 // observeReaped counts container and TTL znodes that were deleted automatically.
 func (m *metrics) observeReaped(mode znode.Mode, n int) {
 	m.reaped.WithLabelValues(mode.String()).Add(float64(n))

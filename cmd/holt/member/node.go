@@ -62,6 +62,7 @@ func (m *member) openNode() error {
 	m.doctor.Accepted = m.cfg.AcceptedFindings
 	m.metrics.registerDiagnosis(m.doctor)
 	m.reaper = reaper.Start(reaper.Config{Member: m.node, Now: m.node.Now, Logger: m.log, Reaped: m.metrics.observeReaped})
+	m.metrics.registerBacklog(m.reaper.Backlog)
 	m.metrics.registerNode(m.node, m.leases, m.folder.Dir)
 	m.metrics.registry.MustRegister(quotaCollector{m.node}, m.historyGauge())
 	m.metrics.registerStreams(m.hub)

@@ -1,0 +1,142 @@
+package reaper
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+// flood creates znodes with a TTL and their parents, at the paths with the numbers from first on.
+func (f *fake) flood(pathOf func(int) string, first, count int, ttl time.Duration) {
+	ops := make([]znode.Op, count)
+	for i := range ops {
+		ops[i] = withTTL(pathOf(first+i), ttl)
+		ops[i].Parents = true
+	}
+	for txn := range slices.Chunk(ops, 250) {
+		f.do(txn...)
+	}
+}
+
+// remaining returns how many of the paths with the first count numbers exist.
+func (f *fake) remaining(pathOf func(int) string, count int) (left int) {
+	s, _ := f.State()
+	for i := range count {
+		if s.Tree.Get(znode.MustPath(pathOf(i))) != nil {
+			left++
+		}
+	}
+	return left
+}
+
+func keyPath(i int) string   { return fmt.Sprintf("/app/seen/k%06d", i) }
+func claimPath(i int) string { return fmt.Sprintf("/app/jobs/item-%d/taken", i) }
+
+func TestAClaimEndsOnTimeBehindABacklog(t *testing.T) {
+	tier.Slow(t)
+	const keys = 100_000
+	tell(t, func(f *fake) {
+		f.flood(keyPath, 0, keys, time.Second)
+		f.pass(time.Second)
+		expired := time.Now()
+		for _, newLeader := range []bool{false, true} {
+			f.flood(claimPath, 0, 1, 2*time.Second)
+			f.pass(2 * time.Second)
+			if newLeader {
+				f.set(func() { f.term++ })
+			}
+			f.pass(3 * time.Second)
+			if f.remaining(claimPath, 1) != 0 {
+				f.Fatalf("the claim exists 3 s after its TTL (new leader: %t)", newLeader)
+			}
+		}
+		f.pass(time.Until(expired.Add(keys*time.Second/MaxPerSecond + LeaderGrace + 2*batchPause)))
+		if left := f.remaining(keyPath, keys); left != 0 {
+			f.Errorf("%d keys are left after the time that MaxPerSecond requires", left)
+		}
+	})
+}
+
+func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testing.T) {
+	const claims, perStep, step = 200, 200, 100 * time.Millisecond // The flood expires twice as fast as it is deleted.
+	for name, pathOf := range map[string]func(int) string{
+		"one parent":            keyPath,
+		"beside the queue":      func(i int) string { return fmt.Sprintf("/app/k%d", i) },
+		"a parent for each key": func(i int) string { return fmt.Sprintf("/app/seen/%d/k", i) },
+		"several subtrees":      func(i int) string { return fmt.Sprintf("/app/shard-%d/k%d", i%3, i) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			tell(t, func(f *fake) {
+				for i := range 100 {
+					f.flood(pathOf, i*perStep, perStep, 2*time.Second)
+					if i == 50 {
+						f.flood(claimPath, 0, claims, 2*time.Second)
+					}
+					f.pass(step)
+				}
+				if left := f.remaining(claimPath, claims); left != 0 {
+					f.Errorf("%d of %d claims exist 3 s after their TTL", left, claims)
+				}
+				if left := f.remaining(pathOf, 7*MaxPerSecond/2); left != 0 {
+					f.Errorf("%d of the oldest keys are left, so they got less than half of the deletions", left)
+				}
+			})
+		})
+	}
+}
+
+func TestARejectedZnodeThatOvertookIsRetriedOnlyAfterRetryAfter(t *testing.T) {
+	tell(t, func(f *fake) {
+		f.set(func() { f.stuck = func(p znode.Path) bool { return p.String() == claimPath(0) } })
+		f.flood(keyPath, 0, 3*MaxPerSecond, time.Second)
+		f.flood(claimPath, 0, 1, 2*time.Second)
+		f.pass(RetryAfter + 5*time.Second)
+		var attempts []time.Time
+		for _, b := range f.proposed() {
+			if slices.Contains(b.paths, claimPath(0)) {
+				attempts = append(attempts, b.at)
+			}
+		}
+		if len(attempts) != 2 || attempts[1].Sub(attempts[0]) < RetryAfter {
+			f.Errorf("the deletion was proposed at %v, want twice and %v apart", attempts, RetryAfter)
+		}
+	})
+}
+
+func TestASparedZnodeNeitherOvertakesNorCountsAsBacklog(t *testing.T) {
+	tell(t, func(f *fake) {
+		f.flood(keyPath, 0, 3*MaxPerSecond, 2*time.Minute)
+		f.pass(110 * time.Second)
+		f.flood(claimPath, 0, 100, 30*time.Second)
+		f.set(func() { f.ahead = time.Hour })
+		f.pass(10 * time.Second)
+		if left, backlog := f.remaining(claimPath, 100), f.reaper.Backlog(); left != 100 || backlog != 0 {
+			f.Errorf("%d claims are left and Backlog() = %d, want 100 and 0", left, backlog)
+		}
+	})
+}
+
+func TestTheLeaderReportsItsBacklog(t *testing.T) {
+	const keys = maxBacklog + 3*MaxPerSecond
+	tell(t, func(f *fake) {
+		f.flood(keyPath, 0, keys, time.Second)
+		f.flood(claimPath, 0, 500, time.Hour)
+		f.pass(2 * time.Second)
+		if got, want := f.reaper.Backlog(), f.remaining(keyPath, keys); got != want {
+			f.Errorf("Backlog() = %d, want %d", got, want)
+		}
+		if failures := f.tasks.Failures(); len(failures) != 1 || !strings.Contains(failures[0].Error, "/app/seen/") {
+			f.Errorf("the failures are %v, want one that names a key", failures)
+		}
+		f.set(func() { f.leads = false })
+		f.pass(CheckEvery)
+		if got, failures := f.reaper.Backlog(), f.tasks.Failures(); got != 0 || len(failures) != 0 {
+			f.Errorf("a follower has the backlog %d and the failures %v, want none", got, failures)
+		}
+	})
+}
