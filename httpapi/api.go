@@ -245,6 +245,12 @@ type Cluster interface {
 	Upgrade(ctx context.Context) error
 }
 
+// pacedCluster is a Cluster that knows how slow its member is.
+type pacedCluster interface {
+	// Pace returns the longest time for which the member's disk or Apply has recently kept work waiting.
+	Pace() time.Duration
+}
+
 // Status describes the cluster as this member knows it.
 type Status struct {
 	Name    string // the name of this member

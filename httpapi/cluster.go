@@ -100,6 +100,12 @@ func (a *API) postSync(req *request) error {
 		return err
 	}
 	req.setZxid(s.Zxid)
+	// A sync needs no disk, so its speed does not tell a client whether an unanswered write is lost or merely slow.
+	if _, wanted := preference(req.r.Header["Prefer"], "pace"); wanted {
+		if cluster, ok := a.cfg.Cluster.(pacedCluster); ok {
+			req.Header().Set("Holt-Pace-Ms", strconv.FormatInt(cluster.Pace().Milliseconds(), 10))
+		}
+	}
 	return req.writeValue(http.StatusOK, &wire.Sync{Zxid: uint64(s.Zxid)})
 }
 

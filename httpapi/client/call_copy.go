@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,13 @@ const (
 	maxPatience = 2 * time.Second
 	// maxCopiedBody keeps a copy from competing with its original for a slow link.
 	maxCopiedBody = 64 << 10
+
+	// paceHeader holds the longest time, in milliseconds, for which a member's disk or Apply has recently kept work waiting.
+	paceHeader = "Holt-Pace-Ms"
+	// slowPace is the pace from which a copy would noticeably delay the writes that follow it.
+	slowPace = time.Second
+	// pacesPerWrite is how many slow operations a write may have to wait for on a healthy cluster.
+	pacesPerWrite = 4
 )
 
 // silentCalls coordinates the calls whose member is silent. They take turns, so that a slow cluster gets little more work.
@@ -81,6 +89,7 @@ type watchedAttempt struct {
 	*Client
 	q        *call
 	endpoint string
+	began    time.Time
 	number   uint64         // from silentCalls.attempts
 	served   *atomic.Uint64 // the counter of silentCalls for calls such as q
 
@@ -93,7 +102,8 @@ type watchedAttempt struct {
 // watchAttempt calls move on another goroutine if the attempt lasts too long and there is a better member. move must pass
 // the turn on. The caller must call stop.
 func (c *Client) watchAttempt(ctx context.Context, q *call, endpoint string, move func(*watchedAttempt, turn)) *watchedAttempt {
-	w := &watchedAttempt{Client: c, q: q, endpoint: endpoint, number: c.silent.attempts.Add(1), served: &c.silent.servedLocally}
+	w := &watchedAttempt{Client: c, q: q, endpoint: endpoint, began: time.Now(), number: c.silent.attempts.Add(1)}
+	w.served = &c.silent.servedLocally
 	if q.write || !q.mayBeStale() && !q.allowStale {
 		w.served = &c.silent.servedByQuorum
 	}
@@ -130,10 +140,7 @@ func (w *watchedAttempt) awaitBetterMember(ctx context.Context) (t turn, found b
 			unsupported = w.search(ctx, &t)
 		}
 		w.confirmed = t.member.endpoint
-		// If the silent member itself is confirmed, the cluster is slow, and a second write would slow it further. A single
-		// endpoint, however, may stand for several members.
-		merelySlow := w.confirmed == w.endpoint && !w.q.isRead() && !w.endpoints.single()
-		if w.confirmed != "" && !merelySlow && ctx.Err() == nil {
+		if w.confirmed != "" && !w.isMerelySlow(t.member) && ctx.Err() == nil {
 			return t, true
 		}
 		w.silent.turn <- t
@@ -142,6 +149,15 @@ func (w *watchedAttempt) awaitBetterMember(ctx context.Context) (t turn, found b
 		}
 	}
 	return turn{}, false
+}
+
+// isMerelySlow reports whether a write is probably waiting for a slow cluster, where its copy would delay all later writes.
+// That is so if the silent member itself is confirmed, or if the confirmed one is slow enough to explain the silence. Only
+// the latter can be known behind a single endpoint, which may stand for several members.
+func (w *watchedAttempt) isMerelySlow(confirmed confirmedMember) bool {
+	sameMember := confirmed.endpoint == w.endpoint && !w.endpoints.single()
+	explained := confirmed.pace >= slowPace && time.Since(w.began) < pacesPerWrite*confirmed.pace
+	return !w.q.isRead() && (sameMember || explained)
 }
 
 // search stores a member that a quorum confirms in the turn, if it finds one, and makes later calls start at its endpoint.
@@ -155,7 +171,9 @@ func (w *watchedAttempt) search(ctx context.Context, t *turn) (unsupported bool)
 	if t.lastFailed {
 		how.requests = minSyncRequests // A fleet must not flood a cluster that has no quorum with new connections.
 	}
-	choice := w.chooseMember(ctx, syncBefore(w.q), how)
+	request := syncBefore(w.q)
+	request.header = map[string]string{"Prefer": strings.TrimSuffix("pace, "+request.header["Prefer"], ", ")}
+	choice := w.chooseMember(ctx, request, how)
 	t.member = choice.confirmed
 	t.lastFailed = t.member.endpoint == ""
 	w.endpoints.prefer(t.member.endpoint)

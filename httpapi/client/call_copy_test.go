@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/recipes"
 	"holt/httpapi/wire"
@@ -258,4 +260,39 @@ func TestLateSuccessDoesNotLeadBackToABadMember(t *testing.T) {
 			t.Errorf("Put() = %v, and later calls start at %s; want success and b", err, holt.Endpoint())
 		}
 	})
+}
+
+// pacedCluster is a cluster whose member reports a fixed pace.
+type pacedCluster struct {
+	httpapi.Cluster
+	pace time.Duration
+}
+
+func (c pacedCluster) Pace() time.Duration { return c.pace }
+
+// The first request of the write takes 9 s, and a copy would succeed at once.
+func TestWriteIsNotCopiedWhileASlowDiskExplainsTheSilence(t *testing.T) {
+	for pace, want := range map[time.Duration]time.Duration{
+		900 * time.Millisecond: 2 * time.Second,
+		time.Second:            4 * time.Second,
+		3 * time.Second:        9 * time.Second,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newMemCluster(t, func(cfg *apitest.Config) { cfg.Cluster = pacedCluster{cfg.Cluster, pace} })
+			direct := &http.Transport{DialContext: cluster.dial}
+			defer direct.CloseIdleConnections()
+			var requests atomic.Int32
+			delayFirst := func(_ string, r *http.Request) (*http.Response, error) {
+				if requests.Add(1) == 1 && !background.Sleep(r.Context(), 9*time.Second) {
+					return nil, r.Context().Err()
+				}
+				return direct.RoundTrip(r)
+			}
+			holt := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: answering(delayFirst)}})
+			began := time.Now()
+			if _, err := holt.Put(t.Context(), "/a", nil, client.Any()); err != nil || time.Since(began) != want {
+				t.Errorf("at a pace of %v, Put() = %v after %v, want success after %v", pace, err, time.Since(began), want)
+			}
+		})
+	}
 }

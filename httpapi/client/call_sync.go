@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -143,7 +144,8 @@ type memberSearch struct {
 // confirmedMember is the way to a member that a quorum has confirmed.
 type confirmedMember struct {
 	endpoint string
-	conn     *detour // nil for the shared connections; otherwise it must be shared or closed
+	conn     *detour       // nil for the shared connections; otherwise it must be shared or closed
+	pace     time.Duration // from paceHeader; 0 if the member has not sent it
 }
 
 // memberChoice is the result of a search.
@@ -192,8 +194,13 @@ func (c *shared) chooseMember(ctx context.Context, q *call, how memberSearch) (c
 			conn := newDetour(skip, true)
 			conns = append(conns, conn)
 			requests.Go(func() {
-				_, err := plain.send(conn.attach(ctx), q, endpoint) // It records the zxid.
-				results <- result{confirmedMember{endpoint, conn}, err}
+				member := confirmedMember{endpoint: endpoint, conn: conn}
+				a, err := plain.send(conn.attach(ctx), q, endpoint) // It records the zxid.
+				if err == nil {
+					ms, _ := strconv.ParseInt(a.header.Get(paceHeader), 10, 32)
+					member.pace = millis(ms)
+				}
+				results <- result{member, err}
 			})
 			sent++
 		}

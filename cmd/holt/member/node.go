@@ -71,11 +71,20 @@ func (m *member) openNode() error {
 	return nil
 }
 
-// clusterAdapter adapts a Node to httpapi.Cluster. It implements Status and Checks, and the Node provides the other
+// clusterAdapter adapts a Node to httpapi.Cluster. It implements Status, Checks and Pace, and the Node provides the other
 // methods.
 type clusterAdapter struct {
 	*raftfsm.Node
 	registration *registration
+}
+
+// Pace returns the longest time for which the node's disk or Apply has recently kept work waiting.
+func (a clusterAdapter) Pace() time.Duration {
+	health := a.Stats().Health
+	if health == nil {
+		return 0
+	}
+	return time.Duration(health.PaceMs) * time.Millisecond
 }
 
 // Status returns the node's current view of the cluster.
