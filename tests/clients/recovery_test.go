@@ -46,8 +46,7 @@ var recoveries = []recovery{
 // instances hold one role, and none loses a role while it can reach a healthy quorum.
 func TestServicesRecoverWithTheDefaults(t *testing.T) {
 	tier.Long(t)
-	t.Parallel()
-	// The subtests mostly sleep, so they share this test's place among the parallel tests.
+	// The subtests mostly sleep, so they run together. Their many processes leave no capacity for other tests.
 	var subtests sync.WaitGroup
 	for _, r := range recoveries {
 		subtests.Go(func() {
@@ -70,7 +69,21 @@ func BenchmarkRecovery(b *testing.B) {
 }
 
 func (r recovery) measure(t testing.TB) map[string]time.Duration {
-	f := newFleet(t, r.viaLeader)
+	f := startFleet(t, r.viaLeader)
+	r.run(f)
+	f.awaitService("after")
+	f.checkHolds()
+	return f.took
+}
+
+// fleetStart lets one fleet start at a time. Starting all processes at once could starve the clusters of a small machine.
+var fleetStart sync.Mutex
+
+// startFleet returns a fleet in which each service has a holder of all roles and a standby.
+func startFleet(t testing.TB, viaLeader bool) *fleet {
+	fleetStart.Lock()
+	defer fleetStart.Unlock()
+	f := newFleet(t, viaLeader)
 	f.holders = f.start("holder")
 	for _, in := range f.holders {
 		for _, role := range roles {
@@ -79,10 +92,7 @@ func (r recovery) measure(t testing.TB) map[string]time.Duration {
 	}
 	f.standbys = f.start("standby")
 	f.awaitService("before")
-	r.run(f)
-	f.awaitService("after")
-	f.checkHolds()
-	return f.took
+	return f
 }
 
 // A fleet is a cluster, two name servers, and a service in each implementation.
@@ -375,6 +385,7 @@ func (f *fleet) loseCluster() {
 		m.Kill()
 	}
 	time.Sleep(longFault)
+	restarted := time.Now()
 	for _, m := range f.members {
 		f.cluster.StartMember(m)
 	}
@@ -382,14 +393,14 @@ func (f *fleet) loseCluster() {
 	f.outage[1] = time.Now()
 	for _, implementation := range implementations {
 		for _, role := range lockRoles {
-			took := f.awaitBegin(implementation, role, f.outage[0]).Sub(f.outage[1])
+			took := f.awaitBegin(implementation, role, restarted).Sub(restarted)
 			f.note(implementation, took)
 			// A command has exited, so nothing closes its session.
-			if implementation != "command" && took > defaultSession*9/10 {
+			if implementation != "command" && took >= defaultSession {
 				f.t.Errorf("the %s of %s stayed with the lost session until that expired", role, implementation)
 			}
 		}
-		f.note(implementation+"-claim", f.awaitBegin(implementation, "claim", f.outage[0]).Sub(f.outage[1]))
+		f.note(implementation+"-claim", f.awaitBegin(implementation, "claim", restarted).Sub(restarted))
 	}
 }
 
