@@ -41,13 +41,13 @@ assert done.results[0]["stat"]["mzxid"] == done.zxid and done.results[1]["data"]
 
 session = sessions.post_session(timeout="30s")
 assert sessions.post_session_keepalive(session.id).timeout_ms == 30000
-mine = znodes.post_znode("python/me", mode="ephemeral", holt_session=session.id)
+mine = znodes.post_znode("python/me", body=b"", mode="ephemeral", holt_session=session.id)
 assert mine.stat.ephemeral_owner == session.owner, mine
 assert sessions.get_session(session.id).expires_in_ms > 0
-lock = holt_client.LocksApi(api).post_lock("python/lock", holt_session=session.id)
+lock = holt_client.LocksApi(api).post_lock("python/lock", body=b"", holt_session=session.id)
 assert lock.held and lock.fencing_token > 2**32, lock
 other = sessions.post_session(timeout="30s")
-busy = holt_client.LocksApi(api).post_lock("python/lock", holt_session=other.id, wait="10ms")
+busy = holt_client.LocksApi(api).post_lock("python/lock", body=b"", holt_session=other.id, wait="10ms")
 assert busy.held is False and busy.fencing_token is None, busy
 sessions.delete_session(other.id)
 sessions.delete_session(session.id)
@@ -60,7 +60,7 @@ assert znodes.get_document("python/config") == {"pin": "1234", "debug": False}
 
 queues = holt_client.QueuesApi(api)
 added = queues.post_item("python/jobs", body="sweep")
-claim = queues.post_claim("python/jobs", ttl="1m")
+claim = queues.post_claim("python/jobs", body=b"", ttl="1m")
 assert (claim.id, claim.data) == (added.id, "sweep"), claim
 queues.delete_item(claim.path[1:], fencing_token=claim.fencing_token)
 refused(404, znodes.get_znode, claim.path[1:])
