@@ -201,7 +201,7 @@ func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
 
 // foreignExport matches the beginning of an export of Consul or etcd. holt apply would accept those, but would store all
 // their keys in one znode.
-var foreignExport = regexp.MustCompile(`(?i)^\W*\[\s*\{\s*"(key|flags|LockIndex)"|^\W*"header"\s*:\s*\{\s*"(cluster_id|revision)"`)
+var foreignExport = regexp.MustCompile(`(?i)^\W*\[\s*\{\s*"(key|flags|value|LockIndex)"|^\W*"header"\s*:\s*\{\s*"(cluster_id|revision)"`)
 
 // adviseOnInvalidExport returns the advice for a line that an import has rejected.
 func (cmd *Import) adviseOnInvalidExport(p *wire.Problem) string {
