@@ -2480,6 +2480,10 @@ paths:
         To guard against delayed duplicates, use one `Idempotency-Key` for all requests of one acquisition; `wait` may
         differ between them. Each request reports the current status of the same entry, and gets 404 `no_node` once that
         entry has been released. After the session has ended, the response is 410, with or without a key.
+
+        A client that sends both `holder` and `Idempotency-Key` must renew its session while it waits, because the grant
+        only reports the remaining lease. For any other request, the grant renews the session unless more than half of
+        its timeout is known to remain.
       parameters:
         - {$ref: "#/components/parameters/lockWait"}
         - {$ref: "#/components/parameters/lockMode"}
@@ -5000,8 +5004,8 @@ components:
       name: Holt-Session
       in: header
       description: |
-        The ID of the session that the request belongs to. The request renews the session, and gets 410 if the session
-        has ended.
+        The ID of the session that the request belongs to. The request renews the session when it arrives, but not
+        at the end of a wait. It gets 410 if the session has ended.
       schema: {$ref: "#/components/schemas/SessionID"}
     verbose:
       name: verbose
