@@ -32,7 +32,7 @@ func Program() []chromedp.ExecAllocatorOption {
 
 // Start starts the headless shell, or Chromium if the shell is not installed, with a temporary profile that Close
 // removes. tests/scripts/install installs a browser.
-func Start() (*Browser, error) {
+func Start(more ...chromedp.ExecAllocatorOption) (*Browser, error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.DisableGPU,
 		chromedp.Flag("disable-quic", true),
@@ -43,6 +43,7 @@ func Start() (*Browser, error) {
 		chromedp.Flag("blink-settings", "primaryHoverType=2,availableHoverTypes=2,primaryPointerType=4,availablePointerTypes=4"), // emulate a mouse
 	)
 	options = append(options, Program()...)
+	options = append(options, more...)
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium refuses to run as root with the sandbox
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"holt/tests/tier"
 )
 
@@ -79,7 +81,12 @@ func TestTheUIIsLiveAfterManyPagesAndBack(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
-	p := chromium.Open(t, m.URL+"/livez", Options{})
+	browser, err := Start(chromedp.Flag("enable-bfcache", true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(browser.Close)
+	p := browser.Open(t, m.URL+"/livez", Options{})
 	for i := range 8 {
 		p.Go(fmt.Sprintf("%s/ui/?page=%d#/tree/a", m.URL, i))
 		p.See("Live")
