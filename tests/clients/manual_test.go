@@ -1,15 +1,21 @@
 package clients
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
 
 	"holt/httpapi/client"
+	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/ui"
 )
@@ -139,6 +145,86 @@ func TestTypeScriptClientInABrowser(t *testing.T) {
 	if want := "locked 255,0 größe"; got != want {
 		t.Errorf("the script returned %q, want %q", got, want)
 	}
+}
+
+// Both pages of the manual close their streams in the back/forward cache, and are live again when they return from it.
+func TestBrowserExamplesSurviveTheBackForwardCache(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	if ui.Program() == nil {
+		needs.Program(t, "chromium")
+	}
+	site := httptest.NewServer(http.FileServer(http.Dir(project)))
+	t.Cleanup(site.Close)
+	m := bin.NewMember(t, "a")
+	m.Env["HOLT_CORS_ORIGINS"] = site.URL
+	create(t, m.Start().Ready().Client(), "/config")
+	browser, err := ui.Start(chromedp.Flag("enable-bfcache", true))
+	check(t, err)
+	t.Cleanup(browser.Close)
+	check(t, os.WriteFile(filepath.Join(project, "elsewhere.html"), []byte("<!doctype html>Elsewhere"), 0o644))
+
+	for i, html := range codeBlocks(readPage(t, "clients.md"), "html") {
+		var streams atomic.Int64
+		p := newProxy(t, m)
+		proxies{p}.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			streams.Add(1)
+			defer streams.Add(-1)
+			next.ServeHTTP(w, r)
+		})
+		name := fmt.Sprintf("cached-%d.html", i)
+		html = strings.ReplaceAll(html, "http://127.0.0.1:7070", p.url)
+		check(t, os.WriteFile(filepath.Join(project, name), []byte(html), 0o644))
+		put(t, m.Client(), "/config/colour", "blue")
+		page := browser.Open(t, site.URL+"/"+name, ui.Options{})
+		page.See("blue")
+		for round := range 2 {
+			live := fmt.Sprint("live-", round)
+			put(t, m.Client(), "/config/colour", live)
+			page.See(live)
+			ui.Eval[bool](page, `window.wasLeft = true`)
+			page.Go(site.URL + "/elsewhere.html")
+			harness.Eventually(t, time.Minute, name+" has closed its streams", func() bool { return streams.Load() == 0 })
+			missed := fmt.Sprint("missed-", round)
+			put(t, m.Client(), "/config/colour", missed)
+			ui.Eval[bool](page, `setTimeout(() => history.back()) > 0`)
+			page.See(missed)
+			if !ui.Eval[bool](page, `window.wasLeft === true`) {
+				t.Fatalf("%s was loaded again, want it to return from the cache", name)
+			}
+		}
+	}
+}
+
+// The EventSource page reads its state again if the connection breaks after a reset, which the resumed stream does not repeat.
+func TestEventSourceExampleOutlastsAnInterruptedReset(t *testing.T) {
+	t.Parallel()
+	if ui.Program() == nil {
+		needs.Program(t, "chromium")
+	}
+	html := strings.ReplaceAll(codeBlocks(readPage(t, "clients.md"), "html")[1], "http://127.0.0.1:7070", "")
+	const open = "retry: 10\nid: 1\nevent: open\ndata: {}\n\n"
+	var interrupted atomic.Bool
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/v1/watch") {
+			fmt.Fprint(w, html)
+			return
+		}
+		w.Header().Set("Content-Type", "text/event-stream")
+		switch {
+		case !interrupted.Swap(true):
+			fmt.Fprint(w, open+"event: reset\ndata: {}\n\n")
+		case r.Header.Get("Last-Event-ID") != "":
+			fmt.Fprint(w, open)
+		default:
+			fmt.Fprint(w, "event: state\ndata: {\"path\":\"/config\",\"data\":\"blue\"}\n\n"+open)
+		}
+	}))
+	t.Cleanup(site.Close)
+	browser, err := ui.Start()
+	check(t, err)
+	t.Cleanup(browser.Close)
+	browser.Open(t, site.URL, ui.Options{}).See("blue")
 }
 
 func TestExamplesOfTheReadmes(t *testing.T) {
