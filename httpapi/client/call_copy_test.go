@@ -201,7 +201,7 @@ func TestBusyWritersLeaveAFrozenMemberBehindOneAddress(t *testing.T) {
 				cluster := newMemCluster(t)
 				holt := connect(t, client.Config{Endpoints: []string{"holt"}})
 				var dials atomic.Int32
-				holt.UseNetwork((&nameAnswer{addresses: addresses}).lookup, func(ctx context.Context, network, addr string) (net.Conn, error) {
+				client.UseNetwork(holt, (&nameAnswer{addresses: addresses}).lookup, func(ctx context.Context, network, addr string) (net.Conn, error) {
 					if addr == "balancer:80" {
 						addr = []string{"c", "a", "b"}[dials.Add(1)%3]
 					}

@@ -41,7 +41,7 @@ func TestFirstLookupMayTakeAsLongAsTheCall(t *testing.T) {
 				warnings := &testutil.Buffer{}
 				holt := connect(t, client.Config{Endpoints: []string{"one", "two", "three"}, FirstSync: mode, Unreachable: 2 * time.Second,
 					Logger: slog.New(slog.NewTextHandler(warnings, nil))})
-				holt.UseNetwork((&nameAnswer{delay: delay, addresses: "a"}).lookup, newMemCluster(t).dial)
+				client.UseNetwork(holt, (&nameAnswer{delay: delay, addresses: "a"}).lookup, newMemCluster(t).dial)
 				if _, err := holt.Get(t.Context(), "/", client.Local); err != nil || warnings.String() != "" {
 					t.Errorf("with lookups of %v and mode %d, Get() = %v with the warnings %q, want success and none", delay, mode, err, warnings)
 				}
@@ -55,7 +55,7 @@ func TestUnfinishedLookupIsNamedAsTheCause(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			defer outlastLookups()
 			holt := connect(t, client.Config{Endpoints: []string{"holt"}, FirstSync: mode})
-			holt.UseNetwork((&nameAnswer{delay: time.Hour}).lookup, newMemCluster(t).dial)
+			client.UseNetwork(holt, (&nameAnswer{delay: time.Hour}).lookup, newMemCluster(t).dial)
 			if _, err := holt.Get(t.Context(), "/", client.Local); !errors.Is(err, client.Unreachable) || !strings.Contains(err.Error(), "lookup of holt") {
 				t.Errorf("with mode %d, Get() = %v, want an error that names the lookup", mode, err)
 			}
@@ -84,7 +84,7 @@ func TestKnownAddressesOutlastTheResolver(t *testing.T) {
 				var answer atomic.Pointer[nameAnswer]
 				answer.Store(&nameAnswer{addresses: "a"})
 				holt := connect(t, client.Config{Endpoints: []string{"holt"}})
-				holt.UseNetwork(func(ctx context.Context, host string) ([]string, error) { return answer.Load().lookup(ctx, host) }, cluster.dial)
+				client.UseNetwork(holt, func(ctx context.Context, host string) ([]string, error) { return answer.Load().lookup(ctx, host) }, cluster.dial)
 				reconnect := func(want client.Code) {
 					t.Helper()
 					cluster.members["a"].breakConnections()

@@ -6,13 +6,13 @@ import (
 )
 
 // UseNetwork puts the built-in connections of a new client on a simulated network.
-func (c *Client) UseNetwork(lookup func(context.Context, string) ([]string, error), dial dialFunc) {
+func UseNetwork(c *Client, lookup func(context.Context, string) ([]string, error), dial dialFunc) {
 	c.credentials.names.lookupHost = lookup
 	c.credentials.current().pools.dialAddress = dial
 }
 
 // SimulatePause lets the session's lease shrink by d without running any timer, as a pause of the process does.
-func (s *Session) SimulatePause(d time.Duration) {
+func SimulatePause(s *Session, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deadline = s.deadline.Add(-d)

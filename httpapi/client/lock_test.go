@@ -258,7 +258,7 @@ func TestHeldErrReadsTheClock(t *testing.T) {
 			t.Fatalf("Lock() = %v, want a lock that is held", err)
 		}
 		synctest.Wait()
-		s.SimulatePause(s.Timeout)
+		client.SimulatePause(s, s.Timeout)
 		if err := lock.Err(); !errors.Is(err, client.SessionExpired) || lock.Context().Err() == nil {
 			t.Errorf("after a pause, Err() = %v and Context().Err() = %v, want both to report the loss", err, lock.Context().Err())
 		}
