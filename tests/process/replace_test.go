@@ -40,7 +40,8 @@ func TestADeadMemberIsReplacedAsTheManualSays(t *testing.T) {
 		file := strings.NewReplacer(changes...).Replace(manualSettings(t, "docs/operations.md", "Bootstrap a cluster"))
 		write(t, filepath.Join(dir, fmt.Sprint("m", i, ".env")), []byte(file))
 	}
-	write(t, filepath.Join(dir, "line"), []byte(manualSettings(t, "docs/operations.md", "Replace a dead member")))
+	added := manualSettings(t, "docs/operations.md", "Replace a dead member")
+	write(t, filepath.Join(dir, "line"), []byte(strings.ReplaceAll(added, "host2:7070", "127.0.0.2:7270")))
 	script := fmt.Sprintf(`PATH=%q:$PATH
 start() { env $(cat $1.env) HOLT_DATA_DIR=$1.data HOLT_DISK_RESERVE=1 holt serve & }
 await() { until "$@" >/dev/null 2>&1; do kill -0 $! || exit 1; sleep 0.2; done; }
