@@ -8,7 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
@@ -354,5 +356,107 @@ func TestPutOpReportsTheOptionsThatItIgnores(t *testing.T) {
 	}
 	if _, _, message := holt(t.Context(), `[{"op":"put","data":"x","path":"/app"`+options+"}]", "txn"); strings.Count(message, "not applied") != 2 {
 		t.Errorf("txn printed %q, want warnings about the ACL and the mode", message)
+	}
+}
+
+// applyNumbered applies the ops for count paths, which are the format with the numbers from 0.
+func applyNumbered(s *clienttest.Server, format string, count int, op func(znode.Path) znode.Op) {
+	ops := make([]znode.Op, count)
+	for i := range ops {
+		ops[i] = op(znode.MustPath(fmt.Sprintf(format, i)))
+	}
+	for batch := range slices.Chunk(ops, 1000) {
+		s.Apply(batch...)
+	}
+}
+
+// createEmpty returns an op that creates an empty znode and its parents.
+func createEmpty(path znode.Path) znode.Op {
+	op := znode.CreateOp(path, "", znode.Persistent)
+	op.Parents = true
+	return op
+}
+
+func TestRmBatchFinishesBesideOtherClients(t *testing.T) {
+	const items = 15_000
+	consume := func(s *clienttest.Server, queue string) {
+		for head := range s.State().Tree.Children(znode.MustPath(queue), "") {
+			s.Apply(znode.DeleteOp(head.Path()))
+			break
+		}
+	}
+	for _, c := range []struct {
+		name      string
+		queues    []string
+		interfere func(s *clienttest.Server, txn int) // runs before each transaction
+		warning   string
+	}{{
+		name: "workers", queues: []string{"/jobs"},
+		interfere: func(s *clienttest.Server, _ int) { consume(s, "/jobs") },
+	}, {
+		name: "workers of nested queues", queues: []string{"/jobs/a", "/jobs/b/c"},
+		interfere: func(s *clienttest.Server, _ int) {
+			consume(s, "/jobs/a")
+			consume(s, "/jobs/b/c")
+		},
+	}, {
+		name: "a busy child before a large one", queues: []string{"/jobs/retry"},
+		interfere: func(s *clienttest.Server, txn int) {
+			s.Apply(createEmpty(znode.MustPath(fmt.Sprintf("/jobs/item-%05d", txn))))
+			if previous := znode.MustPath(fmt.Sprintf("/jobs/item-%05d", txn-1)); s.State().Tree.Get(previous) != nil {
+				s.Apply(znode.DeleteOp(previous))
+			}
+		},
+	}, {
+		name: "expiries on every page", queues: []string{"/jobs"},
+		interfere: func(s *clienttest.Server, txn int) {
+			for i := txn * 617 % 1000; i < items; i += 1000 {
+				if path := znode.MustPath(fmt.Sprintf("/jobs/item-%05d", i)); s.State().Tree.Get(path) != nil {
+					s.Apply(znode.DeleteOp(path))
+				}
+			}
+		},
+	}, {
+		name: "a producer", queues: []string{"/jobs"},
+		interfere: func(s *clienttest.Server, txn int) {
+			applyNumbered(s, fmt.Sprintf("/jobs/new-%03d-%%d", txn), 100, createEmpty)
+		},
+	}, {
+		name: "a producer that is faster for a while", queues: []string{"/jobs"}, warning: "created faster than they are deleted",
+		interfere: func(s *clienttest.Server, txn int) {
+			if txn < 20 {
+				applyNumbered(s, fmt.Sprintf("/jobs/new-%03d-%%d", txn), 1000, createEmpty)
+			}
+		},
+	}} {
+		t.Run(c.name, func(t *testing.T) {
+			const maxTransactions = 250
+			s := serve(t)
+			for _, queue := range c.queues {
+				applyNumbered(s, queue+"/item-%05d", items, createEmpty)
+			}
+			var mu sync.Mutex // guards sent, because a slow write may be sent twice
+			sent := 0
+			s.Before(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != "/v1/txn" {
+					return
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				sent++
+				if sent > maxTransactions {
+					http.Error(w, "too many transactions", http.StatusBadRequest)
+				} else if dataAt(s, "/jobs") != "(none)" {
+					c.interfere(s, sent)
+				}
+			})
+			_, stderr := ends(t, cli.ExitDone, "", "rm", "-r", "--batch", "/jobs", "--timeout=2m")
+			if dataAt(s, "/jobs") != "(none)" {
+				t.Error("/jobs still exists")
+			}
+			if !strings.Contains(stderr, c.warning) {
+				t.Errorf("standard error = %q, want it to contain %q", stderr, c.warning)
+			}
+		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -89,13 +90,14 @@ type pruned struct {
 }
 
 // pruner deletes a large subtree in steps. Each step is one transaction that deletes several subtrees. If the
-// transaction is too large, pruner halves the number of subtrees. If a single subtree is too large, it deletes that
-// subtree's children first.
+// transaction is too large, or another client has deleted one of the subtrees, pruner halves their number. If a single
+// subtree is too large, it deletes that subtree's children first.
 type pruner struct {
 	c    *client.Client
 	step int // number of subtrees to delete in the next transaction
 	pruned
-	report func(at string) // called after each step
+	report func(at string)   // called after each step
+	grew   func(path string) // called if a znode has more children after a pass than before it
 }
 
 // prune implements rm --recursive --batch.
@@ -111,7 +113,12 @@ func (cmd *Rm) prune(ctx context.Context, c *client.Client, con *cli.Console) er
 			fmt.Fprintln(con.Err, cli.OneLine(fmt.Sprintf("holt rm: %s deleted so far, now at %s", plural.Count(p.Deleted, "znode"), at)))
 		}
 	}
-	err := p.remove(ctx, []string{cmd.Path})
+	p.grew = func(path string) {
+		if !cmd.JSON {
+			fmt.Fprintf(con.Err, "holt rm: children of %s are created faster than they are deleted; stop the program that creates them\n", cli.OneLine(path))
+		}
+	}
+	_, err := p.removeFirst(ctx, []string{cmd.Path})
 	switch {
 	case err != nil && p.Deleted > 0 && !cmd.JSON:
 		fmt.Fprintf(con.Err, "holt rm: deleted %s; run the command again to delete the rest\n", plural.Count(p.Deleted, "znode"))
@@ -124,10 +131,10 @@ func (cmd *Rm) prune(ctx context.Context, c *client.Client, con *cli.Console) er
 	return nil
 }
 
-// remove deletes the given subtrees. It returns early if one of them no longer exists, since the list is then out of
-// date and the caller should fetch a new one.
-func (p *pruner) remove(ctx context.Context, paths []string) error {
-	for len(paths) > 0 {
+// removeFirst deletes the first few of the given subtrees, and returns their number. It returns 0 if one of them no longer
+// exists, since the list is then out of date.
+func (p *pruner) removeFirst(ctx context.Context, paths []string) (int, error) {
+	for {
 		n := min(p.step, len(paths))
 		ops := make([]wire.Op, n)
 		for i := range ops {
@@ -138,27 +145,33 @@ func (p *pruner) remove(ctx context.Context, paths []string) error {
 		case err == nil:
 			p.count(done)
 			p.report(paths[n-1])
-			paths, p.step = paths[n:], min(max(p.step, n+n/2+1), pruneOps)
+			p.step = min(max(p.step, n+n/2+1), pruneOps)
+			return n, nil
 		case errors.Is(err, client.NoNode):
-			return nil
+			p.report(paths[0])
+			p.step = max(n/2, 1)
+			return 0, nil
 		case errors.Is(err, client.TooLarge) && n > 1:
 			p.step = n / 2
 		case errors.Is(err, client.TooLarge):
 			if err := p.removeChildren(ctx, paths[0]); err != nil {
-				return err
+				return 0, err
 			}
+			paths = paths[:1]
 		default:
-			return err
+			return 0, err
 		}
 	}
-	return nil
 }
 
-// removeChildren deletes all the children of a znode. It always reads the first page, since the previous one has been
-// deleted.
+// removeChildren makes one pass over the children of a znode, and lists them again for each transaction. The pass ends after
+// as many children as the znode had at first, so that a producer cannot prolong it. It may leave children behind: once few
+// enough remain, the recursive delete of the znode removes them, and no other client can conflict with that.
 func (p *pruner) removeChildren(ctx context.Context, path string) error {
+	var initial, passed int64
+	var after, resume string // the last name that the pass has left behind, and the one that followed it then
 	for {
-		page, err := p.c.Children(ctx, path, client.ChildrenQuery{Limit: pruneOps})
+		page, err := p.c.Children(ctx, path, client.ChildrenQuery{Limit: pruneOps, After: after})
 		switch {
 		case errors.Is(err, client.NoNode):
 			return nil
@@ -166,15 +179,42 @@ func (p *pruner) removeChildren(ctx context.Context, path string) error {
 			return err
 		case len(page.Children) == 0:
 			return nil
+		case passed == 0:
+			initial = page.Stat.NumChildren
+		case passed >= initial:
+			if page.Stat.NumChildren > initial {
+				p.grew(path)
+			}
+			return nil
 		}
-		children := make([]string, len(page.Children))
-		for i, child := range page.Children {
-			children[i] = strings.TrimSuffix(path, "/") + "/" + child.Name
+		children := page.Children
+		for len(children) > 1 && children[0].Name < resume { // New children must not keep the pass from reaching older ones.
+			children = children[1:]
 		}
-		if err := p.remove(ctx, children); err != nil {
+		n, err := p.removeFirst(ctx, childPaths(path, children))
+		if err != nil {
 			return err
 		}
+		if n == 0 {
+			// Other clients are deleting here, as workers do at the head of a queue, so skip ahead. A fixed distance could
+			// skip the same large subtree in every pass.
+			n = 1 + rand.IntN(len(children))
+		}
+		if n == len(children) && page.Next == "" {
+			return nil
+		}
+		passed += int64(n)
+		after = children[n-1].Name
+		resume = children[min(n, len(children)-1)].Name
 	}
+}
+
+func childPaths(parent string, children []client.Child) []string {
+	paths := make([]string, len(children))
+	for i, child := range children {
+		paths[i] = strings.TrimSuffix(parent, "/") + "/" + child.Name
+	}
+	return paths
 }
 
 // count adds a committed transaction to the totals.
