@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -222,5 +224,84 @@ func TestSnapshotSaveRefusesATerminal(t *testing.T) {
 		if asked := len(e.server.Requests()) > before; got != refused || asked == refused {
 			t.Errorf("holt snapshot save %s printed %q, want a refusal: %t", destination, term.Output(), refused)
 		}
+	}
+}
+
+// The test follows "A full tree" in docs/troubleshooting.md.
+func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
+	for _, c := range []struct {
+		name, parent string
+		count, bytes int
+		shared       bool // the parent also holds healthy data
+	}{
+		{name: "empty znodes", parent: "/orders", count: 11_000},
+		{name: "large values", parent: "/orders", count: 10, bytes: 100_000},
+		{name: "below healthy data", parent: "/apps/3/cache", count: 500},
+		{name: "empty znodes below the root", parent: "/", count: 200, shared: true},
+		{name: "large values beside healthy data", parent: "/apps", count: 10, bytes: 100_000, shared: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := serve(t)
+			create := func(format string, count, bytes int) {
+				applyNumbered(s, format, count, func(p znode.Path) znode.Op {
+					op := createEmpty(p)
+					op.Data = strings.Repeat("x", bytes)
+					return op
+				})
+			}
+			create("/apps/%d/setting", 12, 100)
+			healthy := s.State().Tree.Len()
+			prefix := path.Join(c.parent, "leak-")
+			create(prefix+"%d", c.count, c.bytes)
+			s.Node.SetSettings(znode.Settings{QuotaBytes: s.State().LiveBytes()})
+			if _, _, stderr := holt(t.Context(), "", "set", "/new", "x"); !strings.Contains(stderr, "quota_exceeded") {
+				t.Fatalf("a write to the full tree printed %q, want quota_exceeded", stderr)
+			}
+
+			backup, _ := ends(t, cli.ExitDone, "", "snapshot", "save", "-")
+			out, _ := ends(t, cli.ExitDone, backup, "snapshot", "inspect", "-")
+			found := regexp.MustCompile(`mostly in +(\S+) .* such as (\S+)`).FindStringSubmatch(out)
+			if found == nil || found[1] != c.parent || !strings.HasPrefix(found[2], prefix) || !strings.Contains(out, "  "+c.parent+"\n") {
+				t.Fatalf("inspect does not point at %s*:\n%s", prefix, out)
+			}
+			if c.shared {
+				names, _ := ends(t, cli.ExitDone, "", "ls", found[1], "--prefix", "leak-")
+				for name := range strings.FieldsSeq(names) {
+					ends(t, cli.ExitDone, "", "rm", "-r", "--batch", path.Join(found[1], name))
+				}
+			} else {
+				ends(t, cli.ExitDone, "", "rm", "-r", "--batch", found[1])
+			}
+			if got := s.State().Tree.Len(); got != healthy {
+				t.Errorf("%d znodes remain, want the %d healthy ones", got, healthy)
+			}
+			ends(t, cli.ExitDone, "", "set", "/new", "x")
+		})
+	}
+}
+
+func TestInspectMeasuresAsTheSizeLimitDoes(t *testing.T) {
+	s := serve(t)
+	session, _ := ends(t, cli.ExitDone, "", "session", "open")
+	before := s.State().LiveBytes()
+	ends(t, cli.ExitDone, "", "create", "/leak", strings.Repeat("x", 5000), "--ephemeral", "--session="+strings.TrimSpace(session), "--acl", "world:anyone:r")
+	want := s.State().LiveBytes() - before
+
+	backup, err := s.Node.Bytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, _ := ends(t, cli.ExitDone, string(backup), "snapshot", "inspect", "-", "--json", "--top=2")
+	var report struct {
+		Largest []struct {
+			Path string
+			Size int64
+		}
+	}
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
+		t.Fatal(err)
+	}
+	if got := report.Largest; len(got) != 2 || got[1].Path != "/leak" || got[1].Size != want {
+		t.Errorf("largest = %+v, want / and then /leak with the size %d", got, want)
 	}
 }

@@ -108,68 +108,6 @@ func (cmd *snapshotVerifyCmd) Run(ctx context.Context, con *cli.Console) error {
 	return con.Report(done, "%s is intact: %s, %s at zxid %d\n", cmd.File, plural.Count(bytes, "byte"), plural.Count(s.Tree.Len(), "znode"), s.Zxid)
 }
 
-type snapshotInspectCmd struct {
-	backupFile
-	cli.JSONFlags
-	Top int `default:"10" help:"The number of largest subtrees to list."`
-}
-
-// backupContents is the output of snapshot inspect --json.
-type backupContents struct {
-	File       string        `json:"file"`
-	Bytes      int64         `json:"bytes"`
-	Format     int           `json:"format"`
-	Zxid       uint64        `json:"zxid"`
-	Time       int64         `json:"time"` // of the last transaction, ms since the Unix epoch
-	Znodes     int           `json:"znodes"`
-	DataBytes  int64         `json:"data_bytes"`
-	Sessions   int           `json:"sessions"`
-	Ephemerals int           `json:"ephemerals"`
-	Watches    int           `json:"watches"`
-	Largest    []subtreeSize `json:"largest"`
-	Lineage    string        `json:"lineage,omitempty"`
-}
-
-// Run prints a summary of the backup.
-func (cmd *snapshotInspectCmd) Run(ctx context.Context, con *cli.Console) error {
-	if cmd.Top < 0 {
-		return cli.Usagef("--top must not be negative")
-	}
-	s, bytes, err := cmd.read(ctx, con)
-	if err != nil {
-		return err
-	}
-	in := backupContents{
-		File: cmd.File, Bytes: bytes, Format: s.Format(), Zxid: uint64(s.Zxid), Time: s.Time, Znodes: s.Tree.Len(), DataBytes: s.Tree.Bytes(),
-		Sessions: s.Sessions.Len(), Ephemerals: s.Sessions.NumEphemerals(), Watches: s.Sessions.NumWatches(), Largest: largestSubtrees(s.Tree, cmd.Top),
-		Lineage: s.Lineage.String(),
-	}
-	if cmd.JSON {
-		return cli.WriteJSON(con.Out, in)
-	}
-	t := tabwriter.NewWriter(con.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "file\t%s, %d bytes, format %d\n", in.File, in.Bytes, in.Format)
-	fmt.Fprintf(t, "zxid\t%d\n", in.Zxid)
-	fmt.Fprintf(t, "last change\t%s\n", time.UnixMilli(in.Time).UTC().Format(time.RFC3339))
-	fmt.Fprintf(t, "znodes\t%d, %s of data\n", in.Znodes, plural.Count(in.DataBytes, "byte"))
-	fmt.Fprintf(t, "sessions\t%d, with %s and %s: not restored\n", in.Sessions, plural.Count(in.Ephemerals, "ephemeral"), plural.Count(in.Watches, "watch"))
-	if in.Lineage != "" {
-		fmt.Fprintf(t, "lineage\t%s\n", in.Lineage)
-	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
-	if len(in.Largest) == 0 {
-		return nil
-	}
-	fmt.Fprintln(con.Out, "\nlargest subtrees:")
-	fmt.Fprintln(t, "ZNODES\tBYTES\tPATH")
-	for _, d := range in.Largest {
-		fmt.Fprintf(t, "%d\t%d\t%s\n", d.Znodes, d.Bytes, cli.OneLine(d.Path))
-	}
-	return t.Flush()
-}
-
 type snapshotRestoreCmd struct {
 	cli.ClientFlags
 	cli.SessionFlags
@@ -244,49 +182,6 @@ func printRestoredPolicies(con *cli.Console, p *wire.RestoredPolicies) {
 	if p.MoreDiffering > 0 {
 		fmt.Fprintf(con.Err, "warning: the same applies to %s\n", plural.Count(p.MoreDiffering, "more path"))
 	}
-}
-
-// subtreeSize is the size of a subtree, including its root.
-type subtreeSize struct {
-	Path   string `json:"path"`
-	Znodes int    `json:"znodes"`
-	Bytes  int64  `json:"bytes"` // of data
-}
-
-// largestSubtrees returns the n subtrees with the most data. Leaves do not count as subtrees.
-func largestSubtrees(t *znode.Tree, n int) []subtreeSize {
-	all := make(map[string]*subtreeSize)
-	for node := range t.All() {
-		path := node.Path().String()
-		if node.NumChildren() > 0 {
-			all[path] = &subtreeSize{Path: path}
-		}
-		for up := path; ; {
-			if d := all[up]; d != nil {
-				d.Znodes++
-				d.Bytes += int64(len(node.Data()))
-			}
-			if up == "/" {
-				break
-			}
-			if up = up[:strings.LastIndexByte(up, '/')]; up == "" {
-				up = "/"
-			}
-		}
-	}
-	return mostBytes(all, n)
-}
-
-// mostBytes returns the first n subtrees, ordered by descending bytes, then by descending znodes, then by path.
-func mostBytes(all map[string]*subtreeSize, n int) []subtreeSize {
-	out := make([]subtreeSize, 0, len(all))
-	for _, d := range all {
-		out = append(out, *d)
-	}
-	slices.SortFunc(out, func(a, b subtreeSize) int {
-		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Znodes, a.Znodes), strings.Compare(a.Path, b.Path))
-	})
-	return out[:min(n, len(out))]
 }
 
 type snapshotLsCmd struct {
