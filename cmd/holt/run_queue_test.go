@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -416,5 +417,61 @@ func TestAProgramThatCannotStartClaimsNothing(t *testing.T) {
 				t.Fatalf("%s %s: got status %d and %q, want %d and no write", subcommand, program, status, out, want)
 			}
 		}
+	}
+}
+
+func TestQueueStatusCountsALongQueueOrSaysWhatItOmits(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		items, delayed int
+		running        int // the number of the only running item
+		long           bool
+		maxPages       int
+		want           []string
+	}{{
+		name: "exact counts", items: 5000, maxPages: 1,
+		want: []string{"4999 ready, 1 running, 0 delayed, 0 held; the oldest", "worker-1"},
+	}, {
+		name: "behind delayed items", items: 21_001, delayed: 20_000, running: 20_000, maxPages: 22,
+		want: []string{"1000 ready, 1 running, 20000 delayed, 0 held; the oldest", "worker-1"},
+	}, {
+		name: "a running item beyond the search", items: 50_001, running: 50_000, maxPages: 50,
+		want: []string{"50000 ready, 1 running", "and 49991 more, including 1 running item\n"},
+	}, {
+		name: "beyond the count of the member", items: 201_000, maxPages: 1,
+		want: []string{"at least 199990 ready, 1 running", "1009 of 201000 children were not examined"},
+	}, {
+		name: "beyond the count of the command", items: 151_000, delayed: 20_000, running: 20_000, long: true, maxPages: 150,
+		want: []string{"at least 129999 ready, 1 running", "1000 of 151000 children were not examined", "worker-1"},
+	}} {
+		t.Run(c.name, func(t *testing.T) {
+			if c.long {
+				tier.Long(t)
+			}
+			s := serve(t)
+			claim := func(path znode.Path, data string) znode.Op {
+				op := znode.CreateOp(path, data, znode.PersistentWithTTL)
+				op.TTL = 3_600_000
+				return op
+			}
+			applyNumbered(s, "/jobs/item-%010d", c.items, createEmpty)
+			applyNumbered(s, "/jobs/item-%010d/taken", c.delayed, func(path znode.Path) znode.Op { return claim(path, "delayed: failed") })
+			s.Apply(claim(znode.MustPath(fmt.Sprintf("/jobs/item-%010d/taken", c.running)), "running: worker-1"))
+			out, _ := ends(t, cli.ExitDone, "", "queue", "status", "/jobs", "--timeout=2m")
+			for _, want := range c.want {
+				if !strings.Contains(out, want) {
+					t.Errorf("the output lacks %q:\n%s", want, out)
+				}
+			}
+			pages := make(map[string]bool)
+			for _, r := range s.Requests() {
+				if r.URL.Path == "/v1/queues/jobs" {
+					pages[r.URL.Query().Get("after")] = true
+				}
+			}
+			if len(pages) > c.maxPages {
+				t.Errorf("read %d pages, want at most %d", len(pages), c.maxPages)
+			}
+		})
 	}
 }

@@ -5,6 +5,7 @@ package runcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -21,7 +23,23 @@ const (
 	listedPerState = 10
 	// maxStatusPages bounds the search for those items.
 	maxStatusPages = 50
+	// maxCountedPages replaces maxStatusPages if the member has not counted all items. The member repeats its own count for
+	// each page, so pages are expensive.
+	maxCountedPages = 150
+	// statusPageItems is the number of items in a full page of Client.QueueStatus.
+	statusPageItems = 1000
 )
+
+// queueReport is the output of queue status --json.
+type queueReport struct {
+	wire.Queue
+	// Unexamined is the number of children that the counts leave out. It is positive if and only if LowerBounds is set.
+	Unexamined int64 `json:"unexamined_children,omitempty"`
+	// UnlistedRunning is the number of running items that were counted, but are not in Items.
+	UnlistedRunning int64 `json:"unlisted_running,omitempty"`
+}
+
+func (q *queueReport) total() int64 { return q.Ready + q.Running + q.Delayed + q.Held }
 
 type queueStatusCmd struct {
 	cli.ClientFlags
@@ -42,6 +60,9 @@ func (cmd *queueStatusCmd) Run(ctx context.Context, con *cli.Console, c *client.
 		fmt.Fprint(table, "at least ")
 	}
 	fmt.Fprintf(table, "%d ready, %d running, %d delayed, %d held", q.Ready, q.Running, q.Delayed, q.Held)
+	if q.LowerBounds {
+		fmt.Fprintf(table, "; %d of %d children were not examined", q.Unexamined, q.total()+q.Unexamined)
+	}
 	if q.Ready > 0 {
 		fmt.Fprintf(table, "; the oldest ready item was added %s ago", wholeSeconds(q.OldestReadyAgeMs))
 	}
@@ -56,7 +77,10 @@ func (cmd *queueStatusCmd) Run(ctx context.Context, con *cli.Console, c *client.
 		fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\t%s\n", cli.Printable(path.Base(item.Path)), item.ID, item.State, item.Attempt,
 			cli.FormatTime(item.Since), cli.Printable(cmp.Or(item.Worker, item.Reason, item.Owner, "-")))
 	}
-	if more := q.Ready + q.Running + q.Delayed + q.Held - int64(len(q.Items)); more > 0 {
+	switch more := q.total() - int64(len(q.Items)); {
+	case q.UnlistedRunning > 0:
+		fmt.Fprintf(table, "and %d more, including %s\n", more, plural.Count(q.UnlistedRunning, "running item"))
+	case more > 0:
 		fmt.Fprintf(table, "and %d more\n", more)
 	}
 	return table.Flush()
@@ -67,14 +91,34 @@ func wholeSeconds(ms int64) time.Duration {
 }
 
 // readQueue returns the status of a queue with the items to show, which may be behind many delayed ones.
-func readQueue(ctx context.Context, c *client.Client, queue string) (*wire.Queue, error) {
-	page, err := c.QueueStatus(ctx, queue, "", client.Local)
+func readQueue(ctx context.Context, c *client.Client, queue string) (*queueReport, error) {
+	first, err := c.QueueStatus(ctx, queue, "", client.Local)
 	if err != nil {
 		return nil, err
 	}
-	q := *page
+	q := &queueReport{Queue: *first}
 	q.Items = []wire.QueueItem{}
 	q.Next = ""
+	if q.LowerBounds && q.total() < maxCountedPages*statusPageItems {
+		err = q.countItems(ctx, c, first)
+	} else {
+		err = q.findItems(ctx, c, first)
+	}
+	if err != nil || !q.LowerBounds {
+		return q, err
+	}
+	children, err := c.Children(ctx, queue, client.ChildrenQuery{Limit: 1})
+	q.Unexamined = 1 // The queue may have shrunk or been deleted since it was counted.
+	if err == nil {
+		q.Unexamined = max(children.Stat.NumChildren-q.total(), 1)
+	} else if !errors.Is(err, client.NoNode) {
+		return nil, err
+	}
+	return q, nil
+}
+
+// findItems keeps the member's counts, and reads on from the first page only until it has the items to show.
+func (q *queueReport) findItems(ctx context.Context, c *client.Client, page *wire.Queue) (err error) {
 	missing := map[string]int64{
 		"running": q.Running, "ready": min(q.Ready, listedPerState), "delayed": min(q.Delayed, listedPerState), "held": min(q.Held, listedPerState),
 	}
@@ -88,7 +132,37 @@ func readQueue(ctx context.Context, c *client.Client, queue string) (*wire.Queue
 		if missing["running"]+missing["ready"] == 0 || page.Next == "" || pages == maxStatusPages {
 			break
 		}
-		page, err = c.QueueStatus(ctx, queue, page.Next, client.Local)
+		page, err = c.QueueStatus(ctx, q.Path, page.Next, client.Local)
 	}
-	return &q, err
+	q.UnlistedRunning = missing["running"]
+	return err
+}
+
+// countItems reads on from the first page, collects the items to show, and replaces the member's incomplete counts.
+func (q *queueReport) countItems(ctx context.Context, c *client.Client, page *wire.Queue) (err error) {
+	counts := make(map[string]int64)
+	ageIsKnown := q.Ready > 0 // The member's figure is better, because it does not depend on this machine's clock.
+	for pages := 1; ; pages++ {
+		for _, item := range page.Items {
+			counts[item.State]++
+			if item.State == "running" || counts[item.State] <= listedPerState {
+				q.Items = append(q.Items, item)
+			}
+			if item.State == "ready" && !ageIsKnown {
+				q.OldestReadyAgeMs = max(q.OldestReadyAgeMs, time.Now().UnixMilli()-item.Since)
+			}
+		}
+		if page.Next == "" || pages == maxCountedPages {
+			break
+		}
+		if page, err = c.QueueStatus(ctx, q.Path, page.Next, client.Local); err != nil {
+			return err
+		}
+	}
+	q.Ready = counts["ready"]
+	q.Running = counts["running"]
+	q.Delayed = counts["delayed"]
+	q.Held = counts["held"]
+	q.LowerBounds = page.Next != ""
+	return nil
 }
