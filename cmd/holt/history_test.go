@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
@@ -8,6 +10,8 @@ import (
 
 	"holt/cmd/holt/internal/cli"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
+	"holt/tests/tier"
 )
 
 func TestHistoryCommands(t *testing.T) {
@@ -74,5 +78,71 @@ func TestHistoryDiffShowsAChangeOfType(t *testing.T) {
 	})
 	if got := types(); got != "" {
 		t.Errorf("with an older member, the history shows %q, want no types", got)
+	}
+}
+
+func TestLongHistoryIsReadInFewPages(t *testing.T) {
+	const changes = 12_000
+	s := serve(t)
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
+	applyNumbered(s, "/big/%d", changes-1, createEmpty)
+	out, _ := ends(t, cli.ExitDone, "", "history", "/big", "-R", "-n", "0", "--json", "--timeout=2m")
+	pages := make(map[string]bool)
+	for _, r := range s.Requests() {
+		pages[r.URL.Query().Get("before")] = true
+	}
+	if got := strings.Count(out, "\n"); got != changes || len(pages) != 3 {
+		t.Errorf("listed %d changes in %d pages, want %d in 3", got, len(pages), changes)
+	}
+}
+
+func TestAdviceForATooLargeRevertRestoresTheSubtree(t *testing.T) {
+	const tooMany = service.MaxRevertChanges + 1
+	for _, c := range []struct {
+		name                      string
+		deleted, changed, created int
+		long                      bool
+	}{
+		{name: "mostly created", deleted: 100, changed: 100, created: tooMany},
+		{name: "deleted", deleted: tooMany, long: true},
+		{name: "changed", changed: tooMany, long: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if c.long {
+				tier.Long(t)
+			}
+			const timeout = "--timeout=5m"
+			s := serve(t)
+			s.Node.SetSettings(znode.Settings{HistoryBytes: 256 << 20})
+			values := func() map[znode.Path]string {
+				all := make(map[znode.Path]string)
+				for n := range s.State().Tree.All() {
+					all[n.Path()] = n.Data()
+				}
+				return all
+			}
+			applyNumbered(s, "/app/deleted-%d", c.deleted, createEmpty)
+			applyNumbered(s, "/app/changed-%d", c.changed, createEmpty)
+			want := values()
+			zxid := fmt.Sprint(s.State().Zxid)
+			applyNumbered(s, "/app/deleted-%d", c.deleted, func(path znode.Path) znode.Op { return znode.DeleteOp(path) })
+			applyNumbered(s, "/app/changed-%d", c.changed, func(path znode.Path) znode.Op { return znode.PutOp(path, "wrong") })
+			applyNumbered(s, "/app/created/%d", c.created, createEmpty)
+
+			_, stderr := ends(t, cli.ExitRefused, "", "revert", "/app", "-R", "--to", zxid, timeout)
+			for _, advice := range []string{"one by one", "holt export --at", "holt import --replace", "holt rm -r --batch"} {
+				if !strings.Contains(stderr, advice) {
+					t.Errorf("the error %q lacks the advice %q", stderr, advice)
+				}
+			}
+			export, _ := ends(t, cli.ExitDone, "", "export", "/app", "--at", zxid, timeout)
+			if c.created > 0 {
+				ends(t, cli.ExitDone, "", "rm", "-r", "--batch", "/app/created", timeout)
+			}
+			ends(t, cli.ExitDone, export, "import", "/app", "--replace", timeout)
+			if got := values(); !maps.Equal(got, want) {
+				t.Errorf("the %d znodes differ from the %d at zxid %s", len(got), len(want), zxid)
+			}
+		})
 	}
 }

@@ -13,6 +13,10 @@ import (
 // MaxRevertChanges limits the changes of one revert.
 const MaxRevertChanges = 100_000
 
+// largeRevertAdvice names the alternatives to a revert that exceeds MaxRevertChanges.
+const largeRevertAdvice = "revert its children one by one, or restore the deleted and changed znodes with 'holt export --at' and " +
+	"'holt import --replace'; znodes that were created since then need 'holt rm -r --batch'"
+
 // maxSkippedPaths limits the list of the znodes that a revert skips.
 const maxSkippedPaths = 1000
 
@@ -287,7 +291,7 @@ func (p *revertPlanner) add(ops ...znode.Op) error {
 		return p.changedSince(t, *p.UnchangedSince)
 	}
 	if plan.Changes += countChanges(ops); plan.Changes > MaxRevertChanges {
-		return p.conflict(znode.TooLarge, p.Path, fmt.Sprintf("needs more than %d changes; revert its children one by one", MaxRevertChanges))
+		return p.conflict(znode.TooLarge, p.Path, fmt.Sprintf("needs more than %d changes; %s", MaxRevertChanges, largeRevertAdvice))
 	}
 	for i := range ops {
 		if err := p.service.CheckOpData(&ops[i]); err != nil { // The limit may have been lowered since.

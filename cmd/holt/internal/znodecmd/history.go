@@ -17,8 +17,14 @@ import (
 	"holt/sessions/document"
 )
 
-// historyPage is the number of changes that are requested at once.
-const historyPage = 1000
+const (
+	// historyPage is the number of changes that are requested at first.
+	historyPage = 1000
+	// maxHistoryPage is the largest page that a member serves.
+	maxHistoryPage = 10_000
+	// historyPagePathBytes is the size to which the paths in a larger page may be expected to add up.
+	historyPagePathBytes = 4 << 20
+)
 
 type History struct {
 	List  historyListCmd  `cmd:"" default:"withargs" help:"List a znode's changes and their authors, newest first."`
@@ -57,9 +63,10 @@ func (cmd *historyListCmd) Run(ctx context.Context, con *cli.Console, c *client.
 	if cmd.Before != 0 {
 		want.Before = strconv.FormatUint(cmd.Before, 10)
 	}
+	want.Limit = historyPage
 	for printed := 0; ; {
-		if want.Limit = historyPage; cmd.Limit > 0 {
-			want.Limit = min(historyPage, cmd.Limit-printed+1) // One more shows whether the list is complete.
+		if cmd.Limit > 0 {
+			want.Limit = min(want.Limit, cmd.Limit-printed+1) // One more shows whether the list is complete.
 		}
 		page, err := c.History(ctx, cmd.Path, want)
 		if err != nil {
@@ -77,7 +84,21 @@ func (cmd *historyListCmd) Run(ctx context.Context, con *cli.Console, c *client.
 		if want.Before = page.Next; page.Next == "" {
 			return nil
 		}
+		want.Limit = cmd.nextPageSize(page.Changes)
 	}
+}
+
+// nextPageSize returns the number of changes to request after the given page. The member scans the whole subtree for each
+// page, so pages are as large as possible, unless ACLs or long paths could make the response too large.
+func (cmd *historyListCmd) nextPageSize(previous []wire.Change) int {
+	if cmd.Diff {
+		return historyPage
+	}
+	longest := 1
+	for i := range previous {
+		longest = max(longest, len(previous[i].Path))
+	}
+	return min(max(historyPagePathBytes/longest, historyPage), maxHistoryPage)
 }
 
 func (cmd *historyListCmd) noteMore(con *cli.Console) error {
