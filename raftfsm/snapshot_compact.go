@@ -50,10 +50,10 @@ type logSize struct {
 	free    func() uint64     // returns the free disk space, or 0 if it is unknown; may be nil
 	entries int64
 	bytes   int64
-	bulk    int64 // the part of bytes that is bulk, as far as it does not count
-	base    int64 // the size of the state when the count began
-	held    bool  // snapshots are suspended
-	urgent  bool  // the next snapshot is due regardless of size
+	bulk    int64       // the part of bytes that is bulk, as far as it does not count
+	base    int64       // the size of the state when the count began
+	held    atomic.Bool // snapshots are suspended
+	urgent  bool        // the next snapshot is due regardless of size
 	running atomic.Bool
 	overdue atomic.Bool // another snapshot became due while one was running
 	begun   atomic.Bool // a snapshot has begun, so the count must start again
@@ -76,7 +76,7 @@ func (s *logSize) applied(logs []*raft.Log) {
 		s.base = s.state()
 	}
 	s.entries += int64(len(logs))
-	if s.held || !s.urgent && !s.overLimit() {
+	if s.held.Load() || !s.urgent && !s.overLimit() {
 		return
 	}
 	s.urgent = false
@@ -128,7 +128,7 @@ func (s *logSize) overLimit() bool {
 }
 
 // hold suspends or resumes snapshots.
-func (s *logSize) hold(on bool) { s.held = on }
+func (s *logSize) hold(on bool) { s.held.Store(on) }
 
 // makeDue requests a snapshot after the next entries, for example because a restore has left a log much larger than the
 // state.
@@ -178,10 +178,26 @@ var snapshotTask = background.Task{
 	Action: checkDataDir + "; the log grows until a snapshot succeeds",
 }
 
+// postponeSnapshot reports whether a restore is in progress, and if so leaves the snapshot to retrySnapshots.
+func (n *Node) postponeSnapshot() bool {
+	if !n.size.held.Load() {
+		return false
+	}
+	n.snapshotRetry.Store(new(time.Now()))
+	return true
+}
+
 func (n *Node) snapshotNow() {
+	if n.postponeSnapshot() {
+		return
+	}
 	begun := time.Now()
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) || errors.Is(err, raft.ErrRaftShutdown) {
+		return
+	}
+	// A restore may have begun since the first check. The library does not wrap errStaging, so errors.Is cannot find it.
+	if err != nil && n.postponeSnapshot() {
 		return
 	}
 	n.counts.snapshot(time.Since(begun), err)

@@ -1,11 +1,16 @@
 package raftfsm
 
 import (
+	"bytes"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/background"
+	"holt/raftfsm/command"
 )
 
 // Raft checks its own snapshot threshold, which counts entries, once a day.
@@ -61,4 +66,34 @@ func TestASnapshotThatWasOverdueDoesNotMakeAnotherOneDue(t *testing.T) {
 	if apply(limit); !s.running.Load() {
 		t.Fatal("the byte that was applied during the last snapshot did not count")
 	}
+}
+
+func TestSnapshotDuringARestoreIsPostponedWithoutAWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, n := newTestFSM()
+		var logged bytes.Buffer
+		n.cfg = Config{Name: "a"}.withDefaults()
+		n.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		n.snapshots = background.Track(n.log, snapshotTask)
+		store := raft.NewInmemStore()
+		addr, trans := raft.NewInmemTransport("a")
+		var err error
+		n.raft, err = raft.NewRaft(n.raftConfig(), f, store, store, raft.NewInmemSnapshotStore(), trans)
+		must(t, err)
+		defer func() { must(t, n.raft.Shutdown().Error()) }()
+		must(t, n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: addr}}}).Error())
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		logged.Reset()
+
+		f.restoreStep(&command.RestoreStep{Kind: command.RestoreBegin}, n.raft.CurrentTerm())
+		defer f.dropStaging()
+		n.snapshotNow()
+		if failures := n.counts.snapshotFails.Load(); failures > 0 || logged.Len() > 0 {
+			t.Errorf("counted %d failures and logged %q, want neither", failures, logged.String())
+		}
+		if n.snapshotRetry.Load() == nil {
+			t.Error("the postponed snapshot will not be retried")
+		}
+	})
 }
