@@ -3766,7 +3766,10 @@ paths:
       operationId: postSync
       tags: [znodes]
       summary: Wait until this member has applied all committed writes
-      description: "A cluster that awaits data refuses a sync, unless the request has the header `Prefer: administration`."
+      description: |
+        A cluster that awaits data refuses a sync, unless the request has the header `Prefer: administration`.
+        With `Prefer: pace`, the response header `Holt-Pace-Ms` gives the longest time for which the member has recently
+        waited for its disk or to apply a write. It tells a client whether an unanswered write may merely be slow.
       parameters:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
