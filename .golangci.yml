@@ -358,6 +358,7 @@ linters:
             - holt/httpapi/wire
             - holt/raftfsm/znode
             - holt/tests
+            - holt/web # for its size budget
             - github.com/minio/minio-go/v7
             - holt/cmd/holt/processtest
             - holt/sessions/login/jwt/jwttest
