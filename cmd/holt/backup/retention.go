@@ -106,12 +106,13 @@ func (s *Scheduler) deleteObsolete(ctx context.Context) {
 	}
 }
 
-// removeIncomplete removes the temporary files that a crash has left of this cluster's backups.
+// removeIncomplete removes the temporary files that a crash has left of this cluster's backups. It keeps those that were begun
+// after this member started, because another member that was given the same directory may be writing them.
 func (s *Scheduler) removeIncomplete(ctx context.Context, lineage znode.Lineage) {
 	files, _ := s.cfg.Store.List(ctx) // The backup that follows reports any error.
 	for _, f := range files {
 		info, ok := parseTemporaryName(f.Name)
-		if ok && info.Lineage == lineage && s.cfg.Store.Delete(ctx, f.Name) == nil {
+		if ok && info.Lineage == lineage && !info.Time.After(s.started) && s.cfg.Store.Delete(ctx, f.Name) == nil {
 			s.cfg.Logger.Info("removed an incomplete backup left by a crash", "file", f.Name)
 		}
 	}

@@ -285,6 +285,30 @@ func TestARestartNeitherRepeatsNorDelaysABackup(t *testing.T) {
 	})
 }
 
+func TestOnlyIncompleteBackupsFromBeforeTheStartAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		c.start(false, nil)
+		time.Sleep(time.Minute)
+		writeIncomplete := func(begun time.Time) string {
+			path := c.dir.Path("." + Info{Lineage: 1, Zxid: 9, Time: begun}.scheduledName() + ".123")
+			if err := os.WriteFile(path, []byte("half"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return path
+		}
+		abandoned := writeIncomplete(time.Now().Add(-time.Hour)) // It appears when the share is mounted.
+		inProgress := writeIncomplete(time.Now())
+		c.writeHourly(1)
+		if _, err := os.Stat(abandoned); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the abandoned backup remains: %v", err)
+		}
+		if _, err := os.Stat(inProgress); err != nil {
+			t.Errorf("another member's backup in progress was removed: %v", err)
+		}
+	})
+}
+
 func TestABackupThatIsNotStoredIntactFails(t *testing.T) {
 	for name, fault := range map[string]func(*testMember){
 		"unreachable": func(m *testMember) { m.unreachable = true },
