@@ -122,7 +122,11 @@ func (s *Set) FirstToExpire() *x509.Certificate {
 	intermediates := s.chain()[1:]
 	chain := []*x509.Certificate{s.Cert.Leaf}
 	for len(chain) < maxChainLength {
-		issuer := issuerAmong(intermediates, chain[len(chain)-1])
+		last := chain[len(chain)-1]
+		if ca := issuerAmong(s.CAs, last); ca != nil && bytes.Equal(ca.RawSubject, ca.RawIssuer) {
+			break // Verification ends at a trusted root, and ignores old or cross-signed copies of it.
+		}
+		issuer := issuerAmong(intermediates, last)
 		if issuer == nil || slices.Contains(chain, issuer) {
 			break
 		}

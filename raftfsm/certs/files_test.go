@@ -33,6 +33,7 @@ func TestACertificateExpiresWithTheFirstOfItsChain(t *testing.T) {
 	root, expiringRoot := issue("root", "root", 3650), issue("root", "root", 2)
 	middle, expiringMiddle := issue("middle", "root", 365), issue("middle", "root", 1)
 	otherRoot, expiredStranger := issue("other", "other", 3650), issue("stranger", "stranger", -1)
+	crossSigned := issue("root", "other", 3)
 	leaf := issue("m1", "middle", 90)
 	type list = []*x509.Certificate
 	for _, tt := range []struct {
@@ -48,6 +49,9 @@ func TestACertificateExpiresWithTheFirstOfItsChain(t *testing.T) {
 		{"a chain in the wrong order", list{expiringRoot, middle}, nil, expiringRoot},
 		{"a renewed intermediate beside the old one", list{expiringMiddle, middle}, nil, leaf},
 		{"an unrelated certificate", list{middle, expiredStranger}, list{expiredStranger, root}, leaf},
+		{"an expired cross-signature of the trusted root", list{middle, issue("root", "other", -1)}, list{root}, leaf},
+		{"an old copy of the trusted root", list{middle, expiringRoot}, list{root}, leaf},
+		{"a cross-signature that leads to the trusted root", list{middle, crossSigned}, list{otherRoot}, crossSigned},
 		{"CAs that sign each other", list{middle, issue("root", "middle", 365)}, nil, leaf},
 	} {
 		s := &Set{Cert: &tls.Certificate{Leaf: leaf, Certificate: [][]byte{leaf.Raw}}, CAs: tt.cas}
