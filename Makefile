@@ -34,11 +34,11 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-LONG_PARTS = $(addprefix long-,packages peers seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist platforms clients mutations)
+LONG_PARTS = $(addprefix long-,packages seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist platforms clients mutations)
 
 .PHONY: $(LONG_PARTS) processes slow download
 .PHONY: help runner installed test-integration integration peers mutate
-.PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
+.PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build: ## Build ./holt
 	CGO_ENABLED=0 go build -trimpath -o holt ./cmd/holt
@@ -99,10 +99,6 @@ long-libraries:
 long-packages:
 	@echo "$@: all tests of the remaining packages, at full size"
 	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -p=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests/(chart|clients|docker|kubelet|mutations|overload|process|ui|zookeeper)$$')
-
-long-peers:
-	@echo "$@: the benchmark's own tests"
-	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
 	@echo "$@: the web UI in $(WAYS) of its 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
@@ -222,11 +218,6 @@ docker: ## Run all container tests (needs root)
 mutate: installed ## Check that the tests catch each deliberate fault in tests/mutations
 	HOLT_TEST_LONG=1 $(ALIKE) $(ROOMY) go test -vet=off -count=1 -timeout=2h -v ./tests/mutations
 
-# Measures read and write throughput as observers are added, with a quarter of a CPU per member. Requires root and an
-# idle machine.
-scaling: ## Measure the throughput as observers are added
-	go run ./tests/docker/scaling
-
 screenshots: ## Save a light and a dark screenshot of each view of the web UI in SCREENSHOTS
 	go run ./tests/ui/screenshots $(SCREENSHOTS)
 
@@ -262,6 +253,8 @@ dist: ## Build the archives, packages, Helm chart, clients and checksums of a re
 generate: ## Update the embedded OpenAPI spec, the chart's alerts and dashboard, and the web UI's editor bundle
 	cp openapi.yaml httpapi/openapi.yaml
 	cp httpapi/metrics/alerts.yaml httpapi/metrics/dashboard.json cmd/holt/dist/helm/holt/files/
+	@command -v node >/dev/null && [ -d web/codemirror/node_modules ] || \
+		{ echo "Copied the spec, the alerts and the dashboard. The editor bundle needs Node.js and its packages; run 'make install'." >&2; exit 1; }
 	node web/codemirror/build.js
 
 # Copies the sources to the directory TO as module NAME (HOST/PATH), so that go get and go install work with that path.
