@@ -25,17 +25,18 @@ func (cmd *Txn) Help() string {
 	return `The input is a JSON list of operations, or {"ops": [...]}. They are applied in order and atomically. These are the
 operations, with their optional fields on the right:
 
-  {"op":"create","path":P}          data encoding mode ttl_ms parents acl
-  {"op":"put","path":P,"data":D}    encoding mode ttl_ms parents acl
-  {"op":"set","path":P,"data":D}    encoding version czxid
+  {"op":"create","path":P}          data encoding mode ttl_ms parents acl type
+  {"op":"put","path":P,"data":D}    encoding mode ttl_ms parents acl type
+  {"op":"set","path":P,"data":D}    encoding version czxid type
   {"op":"delete","path":P}          version czxid recursive
-  {"op":"check","path":P}           version czxid, or absent
+  {"op":"check","path":P}           version czxid, or absent, or document
   {"op":"set_acl","path":P,"acl":A} version czxid
   {"op":"check_session"}            owner
   {"op":"get","path":P}
   {"op":"children","path":P}
   {"op":"exists","path":P}
 
+"type" is the type that a value has in a document, and "document" is the ETag that the subtree must have as a document.
 Reads see the effects of earlier operations. Use "encoding":"base64" for binary data.
 
 holt prints one line per operation, or the server's response with --json. If any operation is rejected, none is applied,
