@@ -440,6 +440,20 @@ var faults = map[string][]mutation{
 		test: "TestAReleaseNeedsAnEntryWithItsToken",
 	}},
 	"Queues": {{
+		name:    "the status omits the items behind delayed ones",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "q.LowerBounds && q.total() < maxCountedPages*statusPageItems",
+		new:     "false",
+		test:    "TestQueueStatusCountsALongQueueOrSaysWhatItOmits",
+		testPkg: "cmd/holt",
+	}, {
+		name:    "a purge does not get past a busy child",
+		pkg:     "cmd/holt/internal/znodecmd",
+		old:     "children[0].Name < resume {",
+		new:     "children[0].Name < resume[:0] {",
+		test:    "TestRmBatchFinishesBesideOtherClients",
+		testPkg: "cmd/holt",
+	}, {
 		name:    "a repeated claim is audited with another item",
 		pkg:     "sessions/service",
 		old:     "case err != nil || !res.Replayed:",
@@ -788,6 +802,18 @@ var faults = map[string][]mutation{
 		testPkg: "tests/process",
 	}},
 	"Containers and TTLs": {{
+		name: "fresh expiries wait behind a backlog",
+		pkg:  "raftfsm/reaper",
+		old:  "maxFresh = BatchSize / 2",
+		new:  "maxFresh = 0",
+		test: "TestAClaimEndsOnTimeBehindABacklog",
+	}, {
+		name: "a continuing flood takes every turn",
+		pkg:  "raftfsm/reaper",
+		old:  "maxFairDepth = 16",
+		new:  "maxFairDepth = 0",
+		test: "TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes",
+	}, {
 		name: "a znode is deleted before its TTL has passed",
 		pkg:  "raftfsm/znode",
 		old:  "due, ok := n.Due(); !ok || due > m.now",
@@ -1371,6 +1397,19 @@ var faults = map[string][]mutation{
 		test: "TestARestingFollowerTakesOverWithoutDelay",
 	}},
 	"Backups": {{
+		name: "a restore makes a snapshot fail",
+		pkg:  "raftfsm",
+		old:  "if !n.size.held.Load() {",
+		new:  "if true {",
+		test: "TestSnapshotDuringARestoreIsPostponedWithoutAWarning",
+	}, {
+		name:    "inspect ranks subtrees by their data",
+		pkg:     "cmd/holt/internal/treecmd",
+		old:     "cmp.Compare(b.Size, a.Size)",
+		new:     "cmp.Compare(b.Bytes, a.Bytes)",
+		test:    "TestRunbookForAFullTreeFindsTheLeak",
+		testPkg: "cmd/holt",
+	}, {
 		name: "the newest backups are pruned",
 		pkg:  "cmd/holt/backup",
 		old:  "for _, b := range older[:",
