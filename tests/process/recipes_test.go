@@ -241,7 +241,8 @@ func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 		t.Fatal("the tutorial has no keepalive loop")
 	}
 	s := newRecipeShell(t)
-	script := strings.Replace(steps[i].Command, "timeout=10s", "timeout=3s", 1) + "\necho $S; exit 1"
+	functions := steps[i-2].Command + "\n" + steps[i-1].Command + "\n"
+	script := strings.Replace(functions+steps[i].Command, "timeout=10s", "timeout=3s", 1) + "\necho $S; exit 1"
 	if err := os.WriteFile(filepath.Join(s.dir, "worker"), []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
