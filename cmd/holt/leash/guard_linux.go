@@ -97,10 +97,9 @@ func describe(all []process) string {
 	return strings.Join(names, ", ")
 }
 
-// backgroundWork distinguishes the processes that may be about to finish from daemons, which have left the session in
-// which the command was started.
+// backgroundWork distinguishes the processes that may be about to finish from daemons.
 type backgroundWork struct {
-	session  int
+	session  int // the session in which the command was started
 	lastSeen int // the ID of the process that was last found working; checking it first avoids reading all of /proc
 }
 
@@ -112,7 +111,7 @@ func newBackgroundWork() backgroundWork {
 
 // onlyDaemonsRemain reports whether there are running supervised processes, and all of them are daemons.
 func (b *backgroundWork) onlyDaemonsRemain() bool {
-	isWorking := func(p process) bool { return p.session == b.session && !p.exiting }
+	isWorking := func(p process) bool { return !p.exiting && !b.isDaemon(p) }
 	if p, ok := readProcess(b.lastSeen); ok && isWorking(p) {
 		return false
 	}
@@ -128,6 +127,19 @@ func (b *backgroundWork) onlyDaemonsRemain() bool {
 		}
 	}
 	return true
+}
+
+// isDaemon reports whether a process has detached itself from the command, or belongs to one that has.
+func (b *backgroundWork) isDaemon(p process) bool {
+	if p.session == b.session {
+		return false
+	}
+	if leader, ok := readProcess(p.session); ok && !leader.exiting {
+		return true
+	}
+	// The leader was either a daemon that forked again, or a script that a wrapper such as "su -c" ran in a new session.
+	// Only a daemon gives up both its input and its output.
+	return p.discards(syscall.Stdin) && p.discards(syscall.Stdout)
 }
 
 // notify sends sig to the processes that handle it and reports whether it did. It does nothing while no handler is
@@ -272,6 +284,12 @@ func (p process) isShell() bool {
 	name = strings.TrimRight(strings.TrimSuffix(name, "-static"), "-.0123456789") // as in ksh93 and zsh-5.9
 	shells := []string{"sh", "ash", "bash", "csh", "dash", "fish", "ksh", "mksh", "tcsh", "yash", "zsh"}
 	return slices.Contains(shells, name)
+}
+
+// discards reports whether a descriptor of the process is known to be closed or to refer to /dev/null.
+func (p process) discards(fd int) bool {
+	file, err := os.Readlink(procFile(p.pid, "fd/"+strconv.Itoa(fd)))
+	return file == os.DevNull || errors.Is(err, os.ErrNotExist)
 }
 
 // catches reports whether the process has installed a handler for sig.

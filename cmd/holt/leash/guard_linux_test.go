@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestDaemonsAreNotBackgroundWork(t *testing.T) {
@@ -26,5 +28,40 @@ func TestDaemonsAreNotBackgroundWork(t *testing.T) {
 	_ = work.Wait()
 	if !background.onlyDaemonsRemain() {
 		t.Error("onlyDaemonsRemain() = false after that process has exited")
+	}
+}
+
+// "su -c" runs a script in a new session, so the script's background work resembles a daemon that has forked twice.
+func TestBackgroundWorkInAnotherSession(t *testing.T) {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0) })
+	for _, test := range []struct {
+		name   string
+		script string
+		daemon bool
+	}{
+		{"work with output", "sleep 300 &", false},
+		{"work with input", "exec 3<&0 >/dev/null; { exec <&3; kill $$; exec sleep 300; } & wait", false},
+		{"a daemon that discards its streams", "exec </dev/null >/dev/null; sleep 300 &", true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", test.script)
+			cmd.Stdin, cmd.Stdout = newPipe(t)
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() {
+				_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+				_, _ = syscall.Wait4(-cmd.Process.Pid, nil, 0, nil)
+			})
+			_ = cmd.Wait() // The child may kill the shell to show that it is ready.
+			background := newBackgroundWork()
+			if got := background.onlyDaemonsRemain(); got != test.daemon {
+				t.Errorf("onlyDaemonsRemain() = %t, want %t", got, test.daemon)
+			}
+		})
 	}
 }
