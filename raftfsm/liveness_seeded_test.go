@@ -22,7 +22,7 @@ const selfRepairLimit = 40 * time.Second
 func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 	tier.Slow(t)
 	var longest time.Duration
-	for _, seed := range tier.Seeds(t, 6) {
+	for _, seed := range tier.Seeds(t, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cfg := raftfsmtest.Config{Members: 3, SnapshotBytes: 16 << 10}
 			if seed%4 == 0 {

@@ -124,6 +124,7 @@ tests:
       - {series: 'holt_quota_rejections_total{job="holt",instance="holt-1:7070",limit="subtree"}', values: '0+1x200'}
       - {series: 'holt_audit_lines_dropped_total{job="holt",instance="holt-1:7070"}', values: '0x200'}
       - {series: 'holt_certificate_expiry_timestamp_seconds{job="holt",instance="holt-1:7070",use="clients",of="certificate"}', values: '9000000x200'}
+      - {series: 'holt_certificate_lifetime_seconds{job="holt",instance="holt-1:7070",use="clients",of="certificate"}', values: '9000000x200'}
       - {series: 'holt_backup_interval_seconds{job="holt",instance="holt-1:7070"}', values: '0x200'}
       - {series: 'holt_health_level{job="holt",instance="holt-1:7070"}', values: '0x200'}
       - {series: 'holt_unhealthy{job="holt",instance="holt-1:7070",cause="disk_stalled"}', values: '0x200'}

@@ -14,7 +14,7 @@ const (
 	// RejoinAdvice brings back a stopped member whose data directory is of no use. With its usual settings, a member that began
 	// alone would bootstrap a second cluster.
 	RejoinAdvice = "move its data directory aside, and start it with the URL of a current member in HOLT_JOIN, " +
-		"and with HOLT_REPLACE=true if 'holt cluster' still lists it"
+		"and with HOLT_REPLACE=true if 'holt cluster' still lists it (on Kubernetes, delete its volume claim and its pod instead)"
 )
 
 // Errors with which a proposal can fail. All except ErrUnknown mean that the proposal was not applied and never will
