@@ -64,6 +64,9 @@ func (l Limit) String() string {
 // ReserveBytes returns the size of the reserve.
 func (s Settings) ReserveBytes() int64 { return max(s.QuotaBytes/reserveDivisor, MinReserveBytes) }
 
+// Size returns the bytes that the znode counts towards the size limit.
+func (n *Znode) Size() int64 { return n.size() }
+
 // size returns the znode's contribution to the size of the state, or 0 if n is nil. It does not depend on the
 // children, so that a delete never makes a parent larger.
 func (n *Znode) size() int64 {

@@ -133,7 +133,7 @@ func surveySizes(s *znode.State, top int) (largest []subtreeSize, bulk *bulkSubt
 
 // measureSubtree returns the size of the subtree of n. It calls visit for each subtree in it, children before their parents.
 func measureSubtree(t *znode.Tree, n *znode.Znode, visit func(*znode.Znode, subtreeSize)) subtreeSize {
-	total := subtreeSize{Path: n.Path().String(), Znodes: 1, Bytes: int64(len(n.Data())), Size: znodeSize(n)}
+	total := subtreeSize{Path: n.Path().String(), Znodes: 1, Bytes: int64(len(n.Data())), Size: n.Size()}
 	if n.NumChildren() > 0 {
 		for child := range t.Children(n.Path(), "") {
 			part := measureSubtree(t, child, visit)
@@ -148,7 +148,7 @@ func measureSubtree(t *znode.Tree, n *znode.Znode, visit func(*znode.Znode, subt
 
 // medianChild returns bulkSubtree.Example for a znode whose subtree has the given size, or "" if it has no children.
 func medianChild(t *znode.Tree, n *znode.Znode, size int64) string {
-	remaining := (size - znodeSize(n)) / 2
+	remaining := (size - n.Size()) / 2
 	for child := range t.Children(n.Path(), "") {
 		remaining -= measureSubtree(t, child, func(*znode.Znode, subtreeSize) {}).Size
 		if remaining <= 0 {
@@ -164,22 +164,4 @@ func keepLargest(all []subtreeSize, n int) []subtreeSize {
 		return cmp.Or(cmp.Compare(b.Size, a.Size), strings.Compare(a.Path, b.Path))
 	})
 	return all[:min(n, len(all))]
-}
-
-// znodeSize returns the bytes that a znode counts towards the size limit. A test compares it with State.LiveBytes.
-func znodeSize(n *znode.Znode) int64 {
-	const (
-		znodeOverhead     = 192
-		aclOverhead       = 64
-		ephemeralOverhead = 64
-	)
-	path := n.Path().String()
-	size := znodeOverhead + len(path) + len(n.Data())
-	if !n.ACL().IsOpen() {
-		size += aclOverhead + len(n.ACL().Encoded())
-	}
-	if n.Owner() != 0 {
-		size += ephemeralOverhead + len(path)
-	}
-	return int64(size)
 }
