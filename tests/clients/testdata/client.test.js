@@ -674,6 +674,16 @@ test("pending closes do not prevent an exit", async ({ relay }) => {
   }
 });
 
+test("an idle worker exits although its session cannot be closed", async ({ client, path, relay }) => {
+  await client.enqueue(path, "sweep");
+  const endpoints = await relay((request) => (request.method === "DELETE" ? undefined : forward(request)));
+  const options = { endpoints, timeout: LONG_SESSION, sessionTimeout: LONG_SESSION };
+  const script = `
+    import { Client } from "holt-client";
+    await new Client(${JSON.stringify(options)}).take("${path}", () => {});`;
+  await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script], { timeout: 60_000 });
+});
+
 test("a grant does not extend the lease", async ({ t, client, path }) => {
   const advance = stopClocks(t);
   const session = await client.session({ timeout: LONG_SESSION });

@@ -5,7 +5,7 @@ import { Lifetime, MAX_BACKOFF } from "./lifetime.js";
 /** Further sessions are left to expire. */
 const MAX_PENDING_CLOSES = 10_000;
 const MAX_CONCURRENT_CLOSES = 8;
-/** How long a client that is being closed waits for the pending closes. */
+/** How long closes that the program does not wait for may delay its exit. */
 const EXIT_WAIT = 1000;
 
 /**
@@ -27,6 +27,15 @@ export class Closer {
     } catch (error) {
       return error instanceof HoltError && error.problem.code !== undefined && !(error instanceof Unavailable);
     }
+  }
+
+  /** Like `attempt`, but gives up after EXIT_WAIT. */
+  async attemptBriefly(request: Request): Promise<boolean> {
+    const lifetime = new Lifetime();
+    const timer = setTimeout(() => lifetime.end(), EXIT_WAIT);
+    const answered = await this.attempt({ ...request, lifetime });
+    clearTimeout(timer);
+    return answered;
   }
 
   add(request: Request): void {
@@ -51,9 +60,6 @@ export class Closer {
     const requests = [...this.#running, ...this.#waiting.splice(0)];
     this.#running.clear();
     this.#lifetime.end();
-    const lifetime = new Lifetime();
-    const timer = setTimeout(() => lifetime.end(), EXIT_WAIT);
-    await Promise.all(requests.map((request) => this.attempt({ ...request, lifetime })));
-    clearTimeout(timer);
+    await Promise.all(requests.map((request) => this.attemptBriefly(request)));
   }
 }

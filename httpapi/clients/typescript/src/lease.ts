@@ -146,8 +146,11 @@ export class Lease extends Lifetime {
     }
   };
 
-  /** Ends the session. If it is lost or no member can be reached, the close continues in the background. */
-  async close(): Promise<void> {
+  /**
+   * Ends the session. If it is lost or no member can be reached, the close continues in the background. With `briefly`,
+   * it moves there sooner, so that an outage does not delay the exit of a program that is not waiting for it.
+   */
+  async close({ briefly = false } = {}): Promise<void> {
     if (this.unclosed.hasEnded()) return;
     this.unclosed.end();
     const lost = this.hasEnded();
@@ -158,6 +161,7 @@ export class Lease extends Lifetime {
       timeout: Math.min(this.cluster.timeout, this.timeout),
       patience: Math.min(PATIENCE, this.timeout / 6),
     };
-    if (lost || !(await this.#closer.attempt(request))) this.#closer.add(request);
+    const attempt = () => (briefly ? this.#closer.attemptBriefly(request) : this.#closer.attempt(request));
+    if (lost || !(await attempt())) this.#closer.add(request);
   }
 }
