@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path"
@@ -277,6 +278,18 @@ func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
 			}
 			ends(t, cli.ExitDone, "", "set", "/new", "x")
 		})
+	}
+}
+
+func TestInspectKeepsTheColumnsThatScriptsRead(t *testing.T) {
+	s := serve(t)
+	backup, _ := ends(t, cli.ExitDone, "", "snapshot", "save", "-")
+	out, _ := ends(t, cli.ExitDone, backup, "snapshot", "inspect", "-", "--top=1")
+	_, table, _ := strings.Cut(out, "\nlargest subtrees:\n")
+	tree := s.State().Tree
+	want := fmt.Sprintf("ZNODES BYTES PATH %d %d /", tree.Len(), tree.Bytes())
+	if got := strings.Join(strings.Fields(table), " "); got != want {
+		t.Errorf("the fields of the table are %q, want %q", got, want)
 	}
 }
 

@@ -65,7 +65,7 @@ func (cmd *snapshotInspectCmd) Run(ctx context.Context, con *cli.Console) error 
 	if in.Lineage != "" {
 		fmt.Fprintf(t, "lineage\t%s\n", in.Lineage)
 	}
-	fmt.Fprintf(t, "size\t%d bytes towards the size limit\n", in.Size)
+	fmt.Fprintf(t, "size\t%d bytes towards the size limit; subtrees are ranked by this measure\n", in.Size)
 	fmt.Fprintf(t, "mostly in\t%s\n", cli.OneLine(in.describeBulk()))
 	if err := t.Flush(); err != nil {
 		return err
@@ -74,9 +74,10 @@ func (cmd *snapshotInspectCmd) Run(ctx context.Context, con *cli.Console) error 
 		return nil
 	}
 	fmt.Fprintln(con.Out, "\nlargest subtrees:")
-	fmt.Fprintln(t, "ZNODES\tBYTES\tSIZE\tSHARE\tPATH")
+	// Scripts read the path as the third field, the last field or the rest of the line, so no column can be added.
+	fmt.Fprintln(t, "ZNODES\tBYTES\tPATH")
 	for _, d := range in.Largest {
-		fmt.Fprintf(t, "%d\t%d\t%d\t%s\t%s\n", d.Znodes, d.Bytes, d.Size, in.share(d.Size), cli.OneLine(d.Path))
+		fmt.Fprintf(t, "%d\t%d\t%s\n", d.Znodes, d.Bytes, cli.OneLine(d.Path))
 	}
 	return t.Flush()
 }
