@@ -33,7 +33,7 @@ type freshExpiries struct {
 // returns true.
 func (f *freshExpiries) take(t *znode.Tree, now int64, swept *znode.Znode, skip func(*znode.Znode) bool) []*znode.Znode {
 	sweptKey := dueKeyOf(swept)
-	// The position is in the future if the clock has been set back.
+	// The position is after now if the sweep is, or if the time has been set back.
 	if f.scanned == nil || dueKeyOf(f.scanned).before(sweptKey) || dueKeyOf(f.scanned).due > now {
 		f.scanned = swept
 		f.waiting = nil

@@ -90,6 +90,25 @@ func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testin
 	}
 }
 
+func TestAZnodeThatExpiresBeforeItsWriteIsAppliedOvertakesAFlood(t *testing.T) {
+	const perStep, step = 200, 100 * time.Millisecond
+	tell(t, func(f *fake) {
+		f.flood(keyPath, 0, 5*MaxPerSecond, time.Millisecond)
+		f.pass(time.Second)
+		f.set(func() { f.late = 3 * step }) // Each entry is applied this long after its timestamp.
+		for i := range 40 {
+			f.flood(keyPath, 5*MaxPerSecond+i*perStep, perStep, time.Second)
+			if i == 20 {
+				f.flood(claimPath, 0, 1, 10*time.Millisecond)
+			}
+			f.pass(step)
+		}
+		if f.remaining(claimPath, 1) != 0 {
+			f.Error("the znode exists 2 s after its TTL")
+		}
+	})
+}
+
 func TestARejectedZnodeThatOvertookIsRetriedOnlyAfterRetryAfter(t *testing.T) {
 	tell(t, func(f *fake) {
 		f.set(func() { f.stuck = func(p znode.Path) bool { return p.String() == claimPath(0) } })

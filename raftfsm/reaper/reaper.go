@@ -165,7 +165,9 @@ func (r *Reaper) tick() time.Duration {
 	swept := len(batch)
 	if next <= now {
 		r.reportBacklog(s.Tree.NumExpired(now)-len(batch), batch[0])
-		fresh := r.fresh.take(s.Tree, now, batch[swept-1], r.mustWait)
+		// The scan never returns to an earlier expiry, so it stops at the state's time. Writes that are still in flight can
+		// add expiries between that time and now.
+		fresh := r.fresh.take(s.Tree, s.Time, batch[swept-1], r.mustWait)
 		swept -= len(fresh)
 		copy(batch[swept:], fresh)
 	} else {
