@@ -60,12 +60,14 @@ func (f *freshExpiries) take(t *znode.Tree, now int64, swept *znode.Znode, skip 
 }
 
 // takeTurns orders znodes whose paths share the first offset bytes, which end with a slash. The subtrees below that parent
-// alternate, starting with the one that has the fewest. The parent's own children count as one subtree.
+// alternate, starting with the one that has the fewest. The parent's own children count as one subtree. The subtrees whose
+// names contain a digit share every second turn, because a program that makes many subtrees usually names them by IDs.
 func takeTurns(znodes []*znode.Znode, offset, depth int) []*znode.Znode {
 	if len(znodes) < 2 || depth == 0 {
 		return znodes
 	}
 	var groups [][]*znode.Znode
+	var subtrees []string
 	groupOf := make(map[string]int)
 	for _, n := range znodes {
 		rest := n.Path().String()[offset:]
@@ -75,17 +77,33 @@ func takeTurns(znodes []*znode.Znode, offset, depth int) []*znode.Znode {
 			i = len(groups)
 			groupOf[subtree] = i
 			groups = append(groups, nil)
+			subtrees = append(subtrees, subtree)
 		}
 		groups[i] = append(groups[i], n)
 	}
-	for subtree, i := range groupOf {
+	var named, numbered [][]*znode.Znode
+	for i, subtree := range subtrees {
 		if subtree != "" {
 			groups[i] = takeTurns(groups[i], offset+len(subtree), depth-1)
 		}
+		if strings.ContainsAny(subtree, "0123456789") {
+			numbered = append(numbered, groups[i])
+		} else {
+			named = append(named, groups[i])
+		}
+	}
+	return alternate(alternate(named...), alternate(numbered...))
+}
+
+// alternate takes one znode from each group in turn, starting with the smallest group.
+func alternate(groups ...[]*znode.Znode) []*znode.Znode {
+	total := 0
+	for _, group := range groups {
+		total += len(group)
 	}
 	slices.SortStableFunc(groups, func(a, b []*znode.Znode) int { return cmp.Compare(len(a), len(b)) })
-	ordered := make([]*znode.Znode, 0, len(znodes))
-	for turn := 0; len(ordered) < len(znodes); turn++ {
+	ordered := make([]*znode.Znode, 0, total)
+	for turn := 0; len(ordered) < total; turn++ {
 		for len(groups[0]) == turn {
 			groups = groups[1:]
 		}

@@ -68,6 +68,9 @@ func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testin
 		"one parent":            keyPath,
 		"beside the queue":      func(i int) string { return fmt.Sprintf("/app/k%d", i) },
 		"a parent for each key": func(i int) string { return fmt.Sprintf("/app/seen/%d/k", i) },
+		"many shards":           func(i int) string { return fmt.Sprintf("/app/shard-%d/k%d", i%64, i) },
+		"IDs beside the queue":  func(i int) string { return fmt.Sprintf("/app/%d/k", i) },
+		"IDs below the root":    func(i int) string { return fmt.Sprintf("/%d/k", i) },
 		"several subtrees":      func(i int) string { return fmt.Sprintf("/app/shard-%d/k%d", i%3, i) },
 	} {
 		t.Run(name, func(t *testing.T) {
