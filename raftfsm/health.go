@@ -67,8 +67,9 @@ type judge struct {
 	lastCommitAt time.Duration // when the commit index last changed
 	forwarded    lateness      // how long this follower's writes have waited without a known reason
 
-	owedFor  time.Duration // how long this leader has owed an entry while it waited for no disk, follower or Apply
-	wasStuck bool          // see command.HealthReport.WasStuckAsLeader
+	owedFor   time.Duration // how long this leader has owed an entry while it waited for no disk, follower or Apply
+	wasStuck  bool          // see command.HealthReport.WasStuckAsLeader
+	stuckStep uint64        // the outbox's step that has not ended since this member was stuck as the leader, or 0
 
 	peers    map[string]peerProgress
 	keptUpAt time.Duration // since when this member has kept up without interruption
@@ -96,6 +97,7 @@ type observation struct {
 	replaying          bool          // Raft is reading committed entries for Apply
 	owesEntry          bool          // it leads, and outbox.owesEntry is true
 	completed          uint64        // see workCounters.completed
+	outboxStep         uint64        // see outbox.currentStep
 	applySteps         uint64        // grows whenever Apply advances
 	storeSteps         uint64        // grows whenever entries or parts of a snapshot are stored
 	storeWait          time.Duration // the age of the oldest store call in flight
@@ -186,11 +188,19 @@ func (j *judge) observe(elapsed time.Duration, o observation) {
 		// A leader without an entry of its term confirms no probe either, which is not the network's fault.
 		next = verdict{level: max(next.level, command.Stalled), cause: command.CauseLeaderStuck, since: j.now - j.owedFor}
 	}
+	// The outbox also forwards a follower's writes, so the resignation has not helped this member's own clients.
+	stillStuck := j.stuckStep != 0 && !o.role.leads && next.level == command.Healthy
+	if stillStuck {
+		next = verdict{level: command.Sick, cause: command.CauseLeaderStuck, since: j.now}
+	}
 	if next.cause == j.verdict.cause {
 		next.since = j.verdict.since
 	}
 	stuck := j.waitsFor == command.CauseApplyStuck
 	next.needsRestart = stuck && j.stalledFor >= j.applyLimit(next) || j.owedFor >= j.beats(lagBeats)
+	if stillStuck && j.now-next.since >= j.beats(lagBeats) {
+		next.needsRestart = true
+	}
 	j.verdict = next
 }
 
@@ -213,7 +223,7 @@ func (j *judge) trackLateness(elapsed time.Duration, o observation) {
 	if o.pendingBytes > 0 { // The waits add up, because clients give up and pause before they try again.
 		j.forwarded = lateness{j.forwarded.wait + elapsed, max(j.forwarded.bytes, o.pendingBytes)}
 	}
-	if explained || o.decided != j.last.decided || o.role != j.last.role || !j.confirmed() {
+	if explained || j.stuckStep != 0 || o.decided != j.last.decided || o.role != j.last.role || !j.confirmed() {
 		j.forwarded = lateness{}
 	}
 }
@@ -227,6 +237,12 @@ func (j *judge) trackOwedEntry(elapsed time.Duration, o observation) {
 		j.owedFor = 0
 	}
 	j.wasStuck = j.stuckAsLeader() || j.wasStuck && o.completed == j.last.completed
+	switch {
+	case o.outboxStep != j.last.outboxStep:
+		j.stuckStep = 0
+	case j.stuckAsLeader():
+		j.stuckStep = o.outboxStep
+	}
 }
 
 // stuckAsLeader reports whether this member leads, but adds no entries.
@@ -406,7 +422,8 @@ func (j *judge) recovering() bool {
 
 // fellBehind reports whether this member is sick because it stalled or lagged.
 func (j *judge) fellBehind() bool {
-	return j.verdict.level == command.Sick && j.verdict.cause != command.CauseLeaderUnreachable && j.verdict.cause != command.CauseOtherCluster
+	otherCauses := []command.HealthCause{command.CauseLeaderUnreachable, command.CauseOtherCluster, command.CauseLeaderStuck}
+	return j.verdict.level == command.Sick && !slices.Contains(otherCauses, j.verdict.cause)
 }
 
 // needsReports reports whether the next verdicts may depend on the progress of other members.

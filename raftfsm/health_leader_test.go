@@ -89,6 +89,43 @@ func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 	})
 }
 
+func TestAFormerLeaderThatCannotForwardStepsAside(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		stuck := w.Followers()[0]
+		unblock := raftfsm.BlockOutbox(w.Node(stuck)) // The goroutine blocks when it opens the next term.
+		if err := makeLeader(w.Cluster, stuck); err != nil {
+			t.Fatalf("Transfer() = %v", err)
+		}
+		w.keepWriting(stuck)
+		time.Sleep(10 * heartbeat)
+		if h := w.Node(stuck).Health(); h.Level != command.Sick || h.Cause != command.CauseLeaderStuck || h.NeedsRestart {
+			t.Errorf("Health() = %#v, want a sick member that needs no restart yet", h)
+		}
+		time.Sleep(20 * heartbeat)
+		if h := w.Node(stuck).Health(); !h.NeedsRestart {
+			t.Errorf("Health() = %#v, want a member that needs a restart", h)
+		}
+		if w.Logged("asked the leader to hand over") || w.Logged("task=forwarding") {
+			t.Error("the member blamed its successor or the network")
+		}
+		unblock()
+		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+		requireWrite(t, w.Cluster, stuck, healthBound)
+	})
+}
+
+func TestAFormerLeaderThatCanForwardKeepsItsClients(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		stuck := w.Leader()
+		raftfsm.RefuseEntries(w.Node(stuck))
+		requireWrite(t, w.Cluster, stuck, healthBound)
+		time.Sleep(30 * heartbeat)
+		if w.Logged("sends its clients to other members") {
+			t.Error("a member stepped aside")
+		}
+	})
+}
+
 func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
 	wardStory(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *ward) {
 		unblock := raftfsm.BlockOutbox(w.Node(0))

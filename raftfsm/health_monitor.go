@@ -189,6 +189,7 @@ func (m *monitor) observation(all []server) observation {
 		committed: committed, stored: n.raft.LastIndex(), replaying: n.raft.AppliedIndex() < committed,
 		owesEntry: r.leads && n.outbox.owesEntry(r.term), completed: m.work.completed.Load(),
 		commits: m.work.commits.latest(), pendingBytes: pendingBytes, decided: decided,
+		outboxStep: n.outbox.currentStep.Load(),
 	}
 }
 
@@ -365,6 +366,8 @@ func (m *monitor) logChange(old, now command.Health) {
 	case !now.NeedsRestart || old.NeedsRestart:
 	case m.judge.stuckAsLeader():
 		log.Error("this leader still adds no entries, and no other member has taken over; restart this member")
+	case now.Cause == command.CauseLeaderStuck:
+		log.Error("this member has handed over, but still cannot pass on writes; restart this member")
 	default:
 		log.Error("applying a log entry is stuck; restart this member and report the stack",
 			"applied_index", m.judge.last.applied, "stack", stacksWith("(*fsm).ApplyBatch"))

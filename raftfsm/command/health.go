@@ -76,7 +76,7 @@ func (h Health) String() string {
 		CauseBehind:            "this member has not kept up with the leader's log",
 		CauseDiskStalled:       "writes to this member's disk have been hanging or failing",
 		CauseApplyStuck:        "this member has been applying the same log entry",
-		CauseLeaderStuck:       "this member leads and waits for no disk or follower, but has added no entry to the log",
+		CauseLeaderStuck:       "this member got stuck as the leader, and has added no entry to the log",
 		CauseOtherCluster:      "this member has had the data of another cluster than a quorum of the voters",
 		CauseLineageMismatch:   "this member and a voter have had the data of different clusters, without a leader",
 	}[h.Cause]

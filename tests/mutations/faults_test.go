@@ -90,6 +90,12 @@ var faults = map[string][]mutation{
 		new:  "applyStuck",
 		test: "TestALeaderThatAddsNoEntriesGivesWay",
 	}, {
+		name: "a former leader that cannot forward keeps its clients",
+		pkg:  "raftfsm",
+		old:  "j.stuckStep = o.outboxStep",
+		new:  "j.stuckStep = 0",
+		test: "TestAFormerLeaderThatCannotForwardStepsAside",
+	}, {
 		name: "a stuck leader waits for the doubling pause",
 		pkg:  "raftfsm",
 		old:  "pause = min(pause, j.beats(stallBeats))",

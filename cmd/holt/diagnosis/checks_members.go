@@ -218,9 +218,14 @@ var remedies = map[command.HealthCause]string{
 	command.CauseLeaderStuck:       "run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report, then restart %s",
 }
 
+// isStuckLeader reports whether a stuck member still leads. Once it has handed over, it is either healthy or sick.
+func isStuckLeader(h command.Health) bool {
+	return h.Cause == command.CauseLeaderStuck && h.Level < command.Sick
+}
+
 func checkProgress(e *Examination, r *reporter) {
 	leaderIsStuck := slices.ContainsFunc(e.Members, func(m Member) bool {
-		return m.Report != nil && m.health().Cause == command.CauseLeaderStuck
+		return m.Report != nil && isStuckLeader(m.health())
 	})
 	for m := range e.reachable {
 		h := m.health()
@@ -229,7 +234,7 @@ func checkProgress(e *Examination, r *reporter) {
 			continue
 		}
 		severity, effect := wire.Warning, "has sent its clients to the other members"
-		if h.Level == command.Stalled || h.Cause == command.CauseLeaderStuck {
+		if h.Level == command.Stalled || isStuckLeader(h) {
 			severity, effect = wire.Critical, "makes no progress, and no other member does better"
 		}
 		remedy, known := remedies[h.Cause]
