@@ -153,7 +153,9 @@ func checkReachability(e *Examination, r *reporter) {
 		}
 		switch {
 		case m.rejects():
-			f.advise("that address accepts connections, so check that holt is behind it, and %s", checkPeerSettings)
+			f.advise("that address accepts connections, so check that holt is behind it, and %s; "+
+				"if it was started with an empty data directory, run 'holt doctor' with the endpoints of all members, "+
+				"because it may have founded a second cluster", checkPeerSettings)
 		case e.onKubernetes():
 			f.advise("run 'kubectl describe pod %s'; %s; if the volume is lost, delete its claim and the pod, which then rejoins by itself", shellWord(m.Name), undoScale)
 		case e.hasQuorum():
