@@ -98,8 +98,9 @@ async function start() {
     addEventListener(kind, (e) => { if (/** @type {DragEvent} */ (e).dataTransfer?.types.includes("Files") && !/** @type {any} */ (e.target).closest?.("[type=file]")) e.preventDefault() })
   }
   live.onReplaced = outdateDialogs
-  live.onFailover = (name) => {
-    shell.toast(visible(`Member ${config.member} is not responding. Switched to ${name}.`), { ms: FAILOVER_TOAST_MS })
+  live.onFailover = (name, wasSilent) => {
+    const fault = wasSilent ? "is not responding" : "is not ready"
+    shell.toast(visible(`Member ${config.member} ${fault}. Switched to ${name}.`), { ms: FAILOVER_TOAST_MS })
     shell.member(visible(name))
     app.route.onChange(app.route.address)
   }

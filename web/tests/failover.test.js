@@ -11,7 +11,7 @@ const members = ["a", "b", "c"].map((id) => ({ id, url: `http://${id}/` }))
 /** Opens a tab at each of the named members of a fake cluster. The page's own address is that of a. */
 async function openTabs(t, names, { hidden = false } = {}) {
   const time = new Streams(t)
-  const faults = {} // by member: "stopped", "frozen" or the status of its responses
+  const faults = {} // by member: "stopped", "frozen", "leaderless" or the status of its responses
   const streams = []
   const probes = []
   globalThis.location = new URL("http://a/ui/")
@@ -26,6 +26,10 @@ async function openTabs(t, names, { hidden = false } = {}) {
     if (pathname === "/readyz") probes.push(headers)
     if (faults[host] === "frozen") await new Promise((_, reject) => signal.addEventListener("abort", reject))
     if (faults[host] === "stopped") throw new Error("connection refused")
+    if (faults[host] === "leaderless") {
+      const status = pathname === "/v1/cluster" ? 200 : 503
+      return Response.json({ leader: "", members }, { status, headers: { "Holt-Zxid": "0" } })
+    }
     if (faults[host] || pathname !== "/v1/watch") {
       return Response.json({ leader: "a", members }, { status: faults[host] || 200, headers: { "Holt-Zxid": "0" } })
     }
@@ -100,6 +104,27 @@ test("a tab fails over without disturbing a stream at another member", async (t)
   fail("a", "stopped")
   await time.advance(9000)
   assert.deepEqual(summary(), ["c", "c live", "b live"])
+})
+
+for (const hidden of [false, true]) {
+  test(`a ${hidden ? "hidden" : "visible"} tab leaves a member without a leader, but only for a ready one`, async (t) => {
+    const { time, faults, fail, summary } = await openTabs(t, ["a"], { hidden })
+    for (const { id } of members) fail(id, "leaderless")
+    await time.advance(20000)
+    assert.match(summary()[1], /^a /)
+    delete faults.c
+    await time.advance(7000)
+    assert.deepEqual(summary(), ["c", "c live"])
+  })
+}
+
+test("a tab waits for an election at its member", async (t) => {
+  const { time, faults, fail, summary } = await openTabs(t, ["a"])
+  fail("a", "leaderless")
+  await time.advance(3000)
+  delete faults.a
+  await time.advance(12000)
+  assert.deepEqual(summary(), ["a", "a live"])
 })
 
 for (const status of [401, 403]) {

@@ -1,8 +1,8 @@
 // Live updates: delivers the server's events to the views, and tracks the state of the connection.
 
-import { baseUrl, findReplacement, probe } from "./failover.js"
+import { baseUrl, findReplacement, firstReady, probe } from "./failover.js"
 import { assess } from "./health.js"
-import { isBelow, parent } from "./path.js"
+import { isBelow, parent, serverUrl } from "./path.js"
 import { readableSubtrees } from "./readable.js"
 
 const DEBOUNCE = 150 // ms during which subscription changes are batched
@@ -15,6 +15,7 @@ const MAX_MISSED_PINGS = 1 // unanswered pings that are tolerated before the hub
 const SLEEP_GAP = 15000 // a gap of this many ms between two ticks makes every connection suspect
 const OFFLINE = 10000 // ms without a response before the state is offline
 const FAILOVER_AFTER = 3000 // ms without a response before failing over to another member
+const ELECTION_WAIT = 4000 // ms for which a member may lack a leader before the tab looks for a ready one
 const MAX_PAUSED_EVENTS = 10000 // events queued while paused; more are replaced by a reset
 const RECENT = 10000 // events remembered for deduplication, because the hub replays one tab's missed events to all tabs
 const PROTOCOL_VERSION = 4 // the version of the tab-to-hub protocol; unversioned builds share a hub only if it matches
@@ -44,13 +45,14 @@ export class Live {
     this.streamServer = api.server // the member that serves the shared stream
     this.opened = false
     this.unresponsive = false // whether the last request got no response
+    this.leaderlessSince = Infinity // when the tab's own member began to report that it has no leader
     this.denied = false
     this.members = /** @type {{id: string, url: string}[]} */ ([]) // the candidates for a failover
     this.findings = /** @type {Finding[] | null} */ (null)
     this.healthChecks = this.lastHealthCheck = 0 // the numbers of the latest check, and of the latest that has completed
     this.failingOver = false
     this.access = /** @type {{login: string, zxid: number, key: string} | null} */ (null) // the result of the last checkAccess
-    /** Called after a failover. @type {(name: string) => void} */
+    /** Called after a failover. @type {(name: string, wasSilent: boolean) => void} */
     this.onFailover = () => {}
     /** Called after a wipe or a restore, even while paused. */
     this.onReplaced = () => {}
@@ -326,8 +328,9 @@ export class Live {
       this.port?.postMessage({ ping: true })
       if (this.unanswered++ > MAX_MISSED_PINGS) this.useLocalHub()
     }
-    // A hidden tab polls only for a reason, such as its start or a broken stream.
-    if (this.polled === 0 || (tabVisible && now - this.polled >= POLL)) {
+    // A hidden tab polls only for a reason, such as its start, a broken stream or a missing leader.
+    const keepsPolling = tabVisible || this.leaderlessSince < Infinity
+    if (this.polled === 0 || (keepsPolling && now - this.polled >= POLL)) {
       this.polled = now
       this.poll()
     }
@@ -361,6 +364,8 @@ export class Live {
     const { leader, members = [], may_diagnose, lineage, zxid } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers })
     this.observeLineage(lineage, zxid) // a stream that had to wait for its member reports no lineage
     this.setMembers(members)
+    this.leaderlessSince = leader ? Infinity : Math.min(this.leaderlessSince, Date.now())
+    if (Date.now() - this.leaderlessSince > ELECTION_WAIT) void this.failOver()
     if (!may_diagnose) this.findings = null
     this.setState(assess({ leader, members }, this.findings))
     if (this.state.leader === was) this.setState({ leader }) // otherwise the stream has reported a more recent leader
@@ -384,25 +389,28 @@ export class Live {
     return this.members.map(baseUrl).filter(Boolean)
   }
 
-  /** Fails over to another member if the current one still does not respond. Views, edits and requests in flight are
-   * preserved. */
+  /** Fails over to another member if the current one still does not respond, or to a ready member if the current one is
+   * not ready. Views, edits and requests in flight are preserved. */
   async failOver() {
     if (this.failingOver) return
     this.failingOver = true
     const { server } = this.api
     const health = await probe(server)
     if (health === "ready" || health === "unready") this.markResponsive()
-    const next = health === "silent" ? await findReplacement(server, this.memberUrls()) : undefined
+    let next
+    if (health === "silent") next = await findReplacement(server, this.memberUrls())
+    else if (health === "unready") next = await firstReady([serverUrl(), ...this.memberUrls()].filter((url) => url !== server))
     this.failingOver = false
-    if (next !== undefined) this.switchMember(next)
+    if (next !== undefined) this.switchMember(next, health === "silent")
   }
 
-  /** Makes another member the current one. @param {string} url */
-  switchMember(url) {
+  /** Makes another member the current one. @param {string} url @param {boolean} wasSilent */
+  switchMember(url, wasSilent) {
+    this.leaderlessSince = Infinity
     this.api.switchServer(url)
     this.since = Math.min(this.since, this.state.zxid)
     this.send()
-    this.onFailover(this.members.find((member) => baseUrl(member) === url)?.id ?? url)
+    this.onFailover(this.members.find((member) => baseUrl(member) === url)?.id ?? url, wasSilent)
     void this.poll()
   }
 
