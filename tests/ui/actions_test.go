@@ -188,6 +188,37 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	p.Within("dialog", "Move a znode").See("Ephemerals of other sessions cannot be moved")
 }
 
+func TestThePreviewOfAnImportReadsFourSubtreesAtATime(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	var export strings.Builder
+	for _, name := range strings.Fields("a b c d e f") {
+		put(t, m, "/app/"+name, "old")
+		export.WriteString(`{"path":"/app/` + name + `","mode":"persistent","data":"new"}` + "\n")
+	}
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app/a", Options{})
+	p.Click("button", "Import")
+	d := p.Within("dialog", "Import")
+	d.See("Choose a file")
+	Eval[bool](p, `(() => {
+		const send = fetch
+		let running = 0
+		window.mostReads = 0
+		window.fetch = (url, options) => {
+			if (!url.includes("/v1/tree/")) return send(url, options)
+			mostReads = Math.max(mostReads, ++running)
+			return send(url, options).finally(() => running--)
+		}
+		return true
+	})()`)
+	choose(p, "dialog", "marked.ndjson", export.String())
+	d.See("6 conflicting")
+	if n := Eval[int](p, "mostReads"); n != 4 {
+		t.Errorf("the preview read %d subtrees at a time, want 4", n)
+	}
+}
+
 // An import previews which znodes are new, changed, conflicting, skipped or unchanged.
 func TestAnExportIsImported(t *testing.T) {
 	t.Parallel()

@@ -6,6 +6,7 @@ import { curl, quote } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { download, saveBlob } from "../../widgets/download.js"
+import { readEach } from "../../connection/reads.js"
 import { linesOf } from "../../connection/search.js"
 import { base, isBelow, join, pathError, visible } from "../../connection/path.js"
 import { Problem, problemBox, errorMessage } from "../../connection/problems.js"
@@ -92,17 +93,18 @@ async function readFile(file) {
  * @param {App} app @param {TreeLine[][]} trees @param {PathToPath} move @param {boolean} replace
  * @param {AbortSignal} signal */
 async function buildPreview(app, trees, move, replace, signal) {
-  const all = [], state = []
-  for (const t of trees) {
+  const previews = await readEach(trees, async (t) => {
     const existing = await readTree(app, move(t[0].path), { signal }).catch((err) => {
       if (err instanceof Problem && err.code === "no_node") return { lines: [] }
       throw err
     })
-    all.push(previewImport(t, move, existing.lines, replace))
     const paths = new Set(t.map((l) => move(l.path)))
-    state.push(existing.lines.filter((l) => paths.has(l.path)).map((l) => [l.path, l.stat?.czxid, l.stat?.version, l.stat?.aversion]))
-  }
-  return { rows: list(all.flat()), state: JSON.stringify([replace, state]) }
+    return {
+      rows: previewImport(t, move, existing.lines, replace),
+      state: existing.lines.filter((l) => paths.has(l.path)).map((l) => [l.path, l.stat?.czxid, l.stat?.version, l.stat?.aversion]),
+    }
+  })
+  return { rows: list(previews.flatMap((p) => p.rows)), state: JSON.stringify([replace, previews.map((p) => p.state)]) }
 }
 
 /** Imports each subtree at its path and returns a summary with the server's warnings.
