@@ -93,14 +93,17 @@ func TestWhatAZooKeeperTreeLeavesBehindIsTold(t *testing.T) {
 	serve(t)
 	source := filepath.Join("testdata", "zookeeper-large") // /big has a byte more than a znode may have, and a child
 	out, said := ends(t, cli.ExitLeftOut, "", "import", "/new", "--from-zookeeper", source)
-	if !strings.Contains(out, "3 created") || !strings.Contains(said, `"/big": `) || !strings.Contains(said, "--allow-missing") {
+	const totals = "3 created, 0 updated, 0 unchanged, 0 kept, 1 skipped\n"
+	if out != totals || !strings.Contains(said, `"/big": `) || !strings.Contains(said, "--allow-missing") {
 		t.Errorf("printed %q, said %q", out, said)
 	}
 	out, _ = ends(t, cli.ExitLeftOut, "", "import", "/new", "--from-zookeeper", source, "--json")
 	if !strings.Contains(out, `"same":3`) || !strings.Contains(out, `"zookeeper":{"znodes":3,`) || !strings.Contains(out, `"left_out":1,"left_out_list":["\"/big\": `) {
 		t.Errorf("printed %q", out)
 	}
-	ends(t, cli.ExitLeftOut, "", "import", "/other", "--from-zookeeper", source, "--dry-run")
+	if out, _ = ends(t, cli.ExitLeftOut, "", "import", "/other", "--from-zookeeper", source, "--dry-run"); !strings.HasSuffix(out, totals) {
+		t.Errorf("the dry run printed %q, want it to end with %q", out, totals)
+	}
 	ends(t, cli.ExitDone, "", "import", "/new", "--from-zookeeper", source, "--allow-missing")
 	ends(t, cli.ExitUsage, "", "import", "/new", "--allow-missing")
 }

@@ -72,11 +72,12 @@ func (cmd *Import) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 	}
 	writer := cmd.Keyed(c)
 	var done *client.Loaded
+	var planned wire.TreeLoaded
 	shown := con.Progress("import", false)
 	load := func(open func() (io.ReadCloser, error)) error {
 		defer shown.End()
 		if cmd.DryRun {
-			return cmd.compare(ctx, con, writer, open, shown)
+			return cmd.compare(ctx, con, writer, open, shown, &planned)
 		}
 		done, err = writer.LoadTree(ctx, cmd.Path, cmd.awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents, Preserve: cmd.Preserve})
 		return err
@@ -96,6 +97,8 @@ func (cmd *Import) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		return cmd.explainFailure(con, err)
 	case !cmd.DryRun:
 		err = cmd.printSummary(con, done, from)
+	case !cmd.JSON:
+		err = printImportTotals(con, planned, from)
 	}
 	if err == nil && from != nil && from.LeftOut() && !cmd.AllowMissing {
 		return errLeftOut
@@ -242,7 +245,7 @@ func (cmd *Import) printSummary(con *cli.Console, done *client.Loaded, from *zoo
 	if n := done.Skipped - int64(len(done.SkippedPaths)); n > 0 {
 		fmt.Fprintf(con.Out, "skipped %d more\n", n)
 	}
-	_, err := fmt.Fprintln(con.Out, importSummary(done.Made, done.Changed, done.Same, done.Kept, done.Skipped))
+	err := printImportTotals(con, done.TreeLoaded, from)
 	if err != nil || done.Kept == 0 {
 		return err
 	}
@@ -273,6 +276,16 @@ func summarizeZookeeper(r *zookeeper.Report) *zookeeperSummary {
 		return nil
 	}
 	return &zookeeperSummary{r.Znodes, r.Zxid, r.Ephemerals, r.SkippedRoots, append([]string{}, r.Skipped...), r.ACLsDropped, r.ACLsNarrowed, r.Torn, append([]string{}, r.Notes...)}
+}
+
+// printImportTotals prints the last line of an import or a dry run. The znodes that were left out of a ZooKeeper tree
+// count as skipped, although they never reached the cluster.
+func printImportTotals(con *cli.Console, totals wire.TreeLoaded, from *zookeeper.Report) error {
+	if from != nil {
+		totals.Skipped += from.SkippedRoots
+	}
+	_, err := fmt.Fprintln(con.Out, importSummary(totals.Made, totals.Changed, totals.Same, totals.Kept, totals.Skipped))
+	return err
 }
 
 func importSummary(made, changed, same, kept, skipped int64) string {

@@ -35,8 +35,8 @@ type existingZnode struct {
 }
 
 // compare implements --dry-run. It parses the export with the server's own reader and prints the changes that an import
-// would make.
-func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Client, open func() (io.ReadCloser, error), shown *cli.Progress) error {
+// would make. It counts them in totals.
+func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Client, open func() (io.ReadCloser, error), shown *cli.Progress, totals *wire.TreeLoaded) error {
 	into, err := znode.ParsePath(cmd.Path)
 	if err != nil {
 		return cli.Usage(err)
@@ -54,7 +54,6 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 	if err != nil {
 		return err
 	}
-	var made, changed, same, kept, skipped int64
 	// The changes of a ZooKeeper tree are mostly new znodes, so only a sample is printed, once the progress line has ended.
 	var sample []cli.TreeChange
 	sampled := cmd.FromZookeeper != nil && !cmd.JSON
@@ -82,21 +81,21 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 		old, is := live[change.Path]
 		switch {
 		case n.Skipped:
-			skipped++
+			totals.Skipped++
 			continue
 		case !is:
-			made++
+			totals.Made++
 			change.Change = "added"
 		default:
 			if change.What = old.differences(n); len(change.What) == 0 {
-				same++
+				totals.Same++
 				continue
 			}
 			if cmd.Replace && !slices.ContainsFunc(change.What, func(what string) bool { return what == "mode" || what == "ttl" }) {
-				changed++
+				totals.Changed++
 				change.Change = "changed"
 			} else {
-				kept++
+				totals.Kept++
 				change.Change = "kept"
 			}
 		}
@@ -119,11 +118,10 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 			return err
 		}
 	}
-	if more := made + changed + kept - int64(len(sample)); sampled && more > 0 {
+	if more := totals.Made + totals.Changed + totals.Kept - int64(len(sample)); sampled && more > 0 {
 		fmt.Fprintf(con.Out, "and %d more; --json lists them all\n", more)
 	}
-	_, err = io.WriteString(con.Out, importSummary(made, changed, same, kept, skipped)+"\n")
-	return err
+	return nil
 }
 
 // existingZnodes reads the subtree at into. Like an import, it fails if the parent is missing, unless --parents is
