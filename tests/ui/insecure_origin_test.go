@@ -49,6 +49,7 @@ func TestThePageByAnotherName(t *testing.T) {
 		p.Until("the text is copied", `window.given === '{"unsaved": true}'`)
 		p.Value("Data of /one", `{"unsaved": true}`)
 		other := p.Tab(Eval[string](p, "opens"), o)
+		other.Expect("CORS") // Every tab collects the log of the first one's worker, which probes the members too.
 		other.See("holt b", "2.50")
 		other.AwaitZnode()
 	})
