@@ -125,7 +125,7 @@ func (c *Client) CloseSession(ctx context.Context, id SessionID) error {
 	if endedBy(err, "closed") {
 		return nil // An earlier attempt, whose response was lost, may have closed it.
 	}
-	if isUnanswered(err) {
+	if isUnanswered(err) || c.mayBeRotating(err) {
 		c.closeLater(id)
 	}
 	return err

@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"time"
 
 	"holt/raftfsm/background"
 )
@@ -12,6 +14,8 @@ const (
 	maxPendingCloses = 10_000
 	// maxConcurrentCloses bounds those of them that send requests at the same time.
 	maxConcurrentCloses = 8
+	// closeRotationGrace is how long a close outlasts a rejected login, whose file may be about to be replaced.
+	closeRotationGrace = time.Minute
 )
 
 // pendingCloses holds the sessions whose close has not been answered. They would not simply expire during an outage: the
@@ -28,6 +32,12 @@ type pendingCloses struct {
 func isUnanswered(err error) bool {
 	canceled := err != nil && CodeOf(err) == ""
 	return canceled || IsOutage(err) && CodeOf(err) != SessionExpired
+}
+
+// mayBeRotating reports whether err rejects a login that has worked before and that is read from a file.
+func (c *Client) mayBeRotating(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && c.credentials.mayRotate(e) && c.credentials.accepted.Load()
 }
 
 // closeLater repeats the close of a session in the background, until it is answered or the client is closed.
@@ -50,7 +60,17 @@ func (c *Client) closeLater(id SessionID) {
 }
 
 func (c *Client) closeUntilAnswered(ctx context.Context, id SessionID) {
-	for ctx.Err() == nil && isUnanswered(c.endSession(ctx, string(id))) {
+	var rejected time.Time
+	for ctx.Err() == nil {
+		switch err := c.endSession(ctx, string(id)); {
+		case isUnanswered(err):
+		case !c.mayBeRotating(err):
+			return
+		case rejected.IsZero():
+			rejected = time.Now()
+		case time.Since(rejected) >= closeRotationGrace:
+			return
+		}
 		background.Sleep(ctx, maxBackoff)
 	}
 }

@@ -63,6 +63,25 @@ func TestOnlyARequestedCloseOutlastsAnOutage(t *testing.T) {
 	}
 }
 
+func TestCloseOutlastsARotationButNotARevocation(t *testing.T) {
+	for delay, want := range map[time.Duration]int{10 * time.Second: 1, 2 * time.Minute: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newWaitRig(t, 30*time.Second, "a")
+			before := r.liveSessions(t)
+			r.password.Store("new")
+			if err := r.session.Close(t.Context()); !errors.Is(err, client.AuthFailed) {
+				t.Fatalf("Close() = %v, want auth_failed", err)
+			}
+			time.Sleep(delay)
+			r.savePassword("new")
+			time.Sleep(3 * time.Second)
+			if got := before - r.liveSessions(t); got != want {
+				t.Errorf("a password file that was %v late led to %d closed sessions, want %d", delay, got, want)
+			}
+		})
+	}
+}
+
 func TestStandbyLeadsAfterAnOutageOnceTheOldLeaderHasStopped(t *testing.T) {
 	const outage = 2 * time.Minute
 	for _, work := range []time.Duration{time.Minute, 3 * time.Minute} {

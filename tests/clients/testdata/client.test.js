@@ -436,6 +436,19 @@ test("a write with the wrong TLS key is not unknown", async ({ path, connect }) 
   await assert.rejects(connect({ endpoints: SECURE_ENDPOINT, tls: { ca, cert, key } }).put(path, "x"), { name: "Unavailable" });
 });
 
+test("a close outlasts the rotation of a token", async ({ path, connect }) => {
+  await runHolt("user", "add", "shipping", "--no-password", ...AS_ROOT);
+  let token = await runHolt("token", "create", "shipping", ...AS_ROOT);
+  const [oldId] = (await runHolt("token", "ls", "shipping", ...AS_ROOT)).trim().split("\n").at(-1).split(" ");
+  const client = connect({ endpoints: SECURE_ENDPOINT, tls: { ca }, token: () => token });
+  const session = await client.session({ timeout: LONG_SESSION });
+  await session.lock(path);
+  await runHolt("token", "revoke", "shipping", oldId, ...AS_ROOT);
+  await session.close();
+  token = await runHolt("token", "create", "shipping", ...AS_ROOT);
+  await client.withLock(path, () => {}, { timeout: 30_000 });
+});
+
 test("a session and a watch survive the rotation of a token", async ({ path, connect }) => {
   const [options, tokenFile] = [{ endpoints: SECURE_ENDPOINT, tls: { ca } }, `${CERTS}/billing.token`];
   await runHolt("user", "add", "billing", "--no-password", ...AS_ROOT);

@@ -796,6 +796,20 @@ class Security(Case):
         self.assertEqual(ann.get(self.path).data, b"")
         self.assertRaises(holt.NoAuth, ann.put, self.path, "x")
 
+    def test_close_outlasts_the_rotation_of_a_token(self):
+        run_holt("user", "add", "shipping", "--no-password", *AS_ROOT)
+        with tempfile.TemporaryDirectory() as directory:
+            file = pathlib.Path(directory, "token")
+            file.write_text(run_holt("token", "create", "shipping", *AS_ROOT))
+            old_id = run_holt("token", "ls", "shipping", *AS_ROOT).splitlines()[-1].split()[0]
+            client = self.connect(SECURE_ENDPOINT, tls=trusting(), token_file=file)
+            session = client.session(LONG_SESSION)
+            session.lock(self.path)
+            run_holt("token", "revoke", "shipping", old_id, *AS_ROOT)
+            session.close()
+            file.write_text(run_holt("token", "create", "shipping", *AS_ROOT))
+            client.lock(self.path, timeout=30).release()
+
     def test_session_and_watch_survive_the_rotation_of_a_token(self):
         run_holt("user", "add", "billing", "--no-password", *AS_ROOT)
         old = run_holt("token", "create", "billing", *AS_ROOT)

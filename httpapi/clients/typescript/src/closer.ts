@@ -1,5 +1,5 @@
 import type { Cluster, Request } from "./cluster.js";
-import { HoltError, Unavailable } from "./errors.js";
+import { AuthFailed, HoltError, Unavailable } from "./errors.js";
 import { Lifetime, MAX_BACKOFF } from "./lifetime.js";
 
 /** Further sessions are left to expire. */
@@ -19,12 +19,13 @@ export class Closer {
 
   constructor(readonly cluster: Cluster) {}
 
-  /** Makes one call, and reports whether a member has accepted or rejected it. */
+  /** Makes one call, and reports whether a member has accepted it or rejected it for good. */
   async attempt(request: Request): Promise<boolean> {
     try {
       await this.cluster.call(request);
       return true;
     } catch (error) {
+      if (error instanceof AuthFailed) return !this.cluster.credentials.mayBeRotating();
       return error instanceof HoltError && error.problem.code !== undefined && !(error instanceof Unavailable);
     }
   }

@@ -2,7 +2,7 @@ import { toBase64 } from "./encoding.js";
 import { Unavailable } from "./errors.js";
 import { type Background, Lifetime } from "./lifetime.js";
 
-/** How long watches and lock waits outlast a rejected token, because it may be about to be replaced. */
+/** How long watches, lock waits and closes outlast a rejected token, because it may be about to be replaced. */
 const ROTATION_GRACE = 60_000;
 
 export interface Login {

@@ -6,7 +6,7 @@ import threading
 from collections import deque
 
 from ._cluster import Cluster, Request
-from ._errors import Closed, HoltError, Unavailable
+from ._errors import AuthFailed, Closed, HoltError, Unavailable
 from ._lifetime import EXIT_WAIT, MAX_BACKOFF, Lifetime, Stopwatch, await_at_exit, spawn
 
 MAX_PENDING_CLOSES = 10_000
@@ -29,9 +29,11 @@ class Closer:
         self._threads = 0
 
     def attempt(self, request: Request) -> bool:
-        """Makes one call, and reports whether a member has accepted or rejected it."""
+        """Makes one call, and reports whether a member has accepted it or rejected it for good."""
         try:
             self._cluster.call(request)
+        except AuthFailed:
+            return not self._cluster.credentials.may_be_rotating()
         except HoltError as error:
             return bool(error.problem) and not isinstance(error, Unavailable)
         return True

@@ -104,7 +104,7 @@ class Cluster:
     def __init__(self, endpoints: list[Endpoint], credentials: Credentials, timeout: float) -> None:
         self.timeout = timeout
         self.endpoints = endpoints
-        self._credentials = credentials
+        self.credentials = credentials
         self._preferred = endpoints[0]
         self.reached = False  # Whether a member has ever responded, which shows that the endpoints are right.
         # Until a sync succeeds, each local read sends its own. No lock is held, so a fork cannot leave one locked.
@@ -217,11 +217,11 @@ class Cluster:
         raise _outcome(request, error, unknown)
 
     def _attempt_with_login(self, request: Request, endpoint: Endpoint, began: Stopwatch, limit: float) -> Response:
-        login = self._credentials.header
+        login = self.credentials.header
         try:
             return self._attempt(request, endpoint, began, limit)
         except _Failure as failure:
-            if failure.maybe_applied or self._credentials.header == login:
+            if failure.maybe_applied or self.credentials.header == login:
                 raise
         return self._attempt(request, endpoint, began, limit)
 
@@ -276,8 +276,8 @@ class Cluster:
             headers["Holt-Zxid"] = str(self.zxid)
         if request.key:
             headers["Idempotency-Key"] = request.key
-        if self._credentials.header:
-            headers["Authorization"] = self._credentials.header
+        if self.credentials.header:
+            headers["Authorization"] = self.credentials.header
         return headers
 
     def _decode(self, request: Request, endpoint: Endpoint, raw: http.client.HTTPResponse, body: bytes) -> Any:
@@ -288,7 +288,7 @@ class Cluster:
             endpoint.heard_at = time.monotonic()
             self.reached = True
             self.saw(int(zxid))
-            self._credentials.observe(status)
+            self.credentials.observe(status)
             with contextlib.suppress(ValueError, TypeError):
                 document = dict(json.loads(body))
             if status in (204, 304) or (status // 100 == 2 and (document is not None or request.stream)):
@@ -303,7 +303,7 @@ class Cluster:
             raise _Failure(HoltError(message), later=False)
 
         message = f"{document.get('detail')} ({document['code']})"
-        rotating = status == 401 and waiting and self._credentials.may_be_rotating()
+        rotating = status == 401 and waiting and self.credentials.may_be_rotating()
         if rotating or status == 429 or (status >= 500 and status not in (501, 507)):
             retry_after = raw.headers.get("Retry-After", "")
             raise _Failure(

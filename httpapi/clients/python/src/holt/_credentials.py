@@ -10,7 +10,7 @@ from ._lifetime import log
 
 MAX_TOKEN_FILE = 64 << 10
 ROTATION_GRACE = 60.0
-"""How long watches and lock waits outlast a rejected token, because its file may be about to be replaced."""
+"""How long watches, lock waits and closes outlast a rejected token, because its file may be about to be replaced."""
 
 
 class Credentials:
