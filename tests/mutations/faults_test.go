@@ -1435,7 +1435,7 @@ var faults = map[string][]mutation{
 		new:  "known",
 		test: "TestAWrongGuessGetsTheHintThatFits",
 	}, {
-		name: "an import drops the users' znodes below /zookeeper in silence",
+		name: "an import drops the users' znodes in ZooKeeper's own subtree in silence",
 		pkg:  "cmd/holt/zookeeper",
 		old:  "case f.path != systemPath && !within(f.path, quotaPath):",
 		new:  "case false:",

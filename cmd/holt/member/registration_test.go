@@ -84,6 +84,9 @@ func TestOneThatJoinsIsIntroducedUntilItIsAMember(t *testing.T) {
 	s.Node.Fail(apitest.Faults{Change: command.ErrNoLeader})
 	asked := 0
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" { // After a refusal, the client checks that a member responds.
+			return
+		}
 		if asked++; r.Method != http.MethodPost || r.URL.Path != "/v1/cluster/members" {
 			t.Errorf("%s %s", r.Method, r.URL)
 		}
