@@ -132,7 +132,8 @@ func (m *converter) skip(path, reason string) {
 }
 
 // findUsersSystemZnodes returns a visitor that calls skip for the znodes that programs have written in /zookeeper, which no
-// import copies. ZooKeeper itself has data only in config and in the two leaves of each quota.
+// import copies. ZooKeeper itself has data only in config and in the two leaves of each quota. Their parents belong to the quota,
+// even if the tool that created them gave them data.
 func findUsersSystemZnodes(skip func(path, reason string)) func(*sourceZnode) (bool, error) {
 	const reason = "holt reserves " + systemPath
 	return func(f *sourceZnode) (bool, error) {
@@ -144,7 +145,7 @@ func findUsersSystemZnodes(skip func(path, reason string)) func(*sourceZnode) (b
 		case f.path != systemPath && !within(f.path, quotaPath):
 			skip(f.path, reason)
 			return false, nil
-		case f.size > 0 && name != limitName && name != usageName:
+		case f.size > 0 && f.created == 0 && name != limitName && name != usageName:
 			skip(f.path, reason)
 		}
 		return true, nil
