@@ -28,7 +28,8 @@ func waitingCommands() []waitingCommand {
 	const twoChildren, session = ` | wc -l | grep -qx 2`, " --session-timeout $SESSION"
 	return []waitingCommand{
 		{"lock /lock" + session + " -- echo acquired", "holt ls /lock" + twoChildren, "touch unlock", "acquired"},
-		{"elect /leader --data second" + session + " -- echo elected", "holt ls /leader" + twoChildren, "touch resign", "elected"},
+		// This leader stays, because an observer that is still reconnecting skips one that has already left.
+		{"elect /leader --data second" + session + " -- sh -c 'echo elected; exec sleep 600'", "holt ls /leader" + twoChildren, "touch resign", "elected"},
 		{"elect /leader --observe", "", "true", "second"},
 		{"queue take /jobs --session-name jobs" + session, "holt session ls -l | grep -q jobs", "holt queue put /jobs sweep", "sweep"},
 		{"queue take /tasks --session-name tasks" + session + " -- printenv HOLT_DATA", "holt session ls -l | grep -q tasks", "holt queue put /tasks water", "water"},
