@@ -54,6 +54,15 @@ func TestHelpStartsWithTheEverydaySubcommands(t *testing.T) {
 	}
 }
 
+// Spelling out "local" turns off the check against stale reads, so it must not look like the default.
+func TestHelpShowsNoDefaultForTheConsistency(t *testing.T) {
+	for _, args := range []string{"get --help", "ls --help", "snapshot save --help"} {
+		if text := helpText(t, args); !strings.Contains(text, "--consistency=LEVEL") {
+			t.Errorf("holt %s does not show --consistency=LEVEL:\n%s", args, text)
+		}
+	}
+}
+
 func TestEverySubcommandHasValidHelpTags(t *testing.T) {
 	parser, err := newParser(&commands{}, cli.OSConsole())
 	if err != nil {

@@ -95,3 +95,25 @@ func TestALargeWriteOnEquallySlowDisksKeepsTheLeader(t *testing.T) {
 		t.Errorf("%s gave up its leadership, and %s leads now", leader.Name, now.Name)
 	}
 }
+
+// A client uses the pace to tell a slow write from a lost one.
+func TestASyncReportsTheMembersPaceOnRequest(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	needs.Program(t, "curl")
+	m := bin.NewCluster(t, 1, nil).Start().Members[0]
+	o := newOperator(t, harness.Env{"URL": m.URL + "/v1/sync"})
+	const printPace = `curl -fsS -X POST -o /dev/null -w '%header{Holt-Pace-Ms}' "$URL"`
+	if pace := o.must(printPace); pace != "" {
+		t.Errorf("a sync without the preference reports the pace %q, want none", pace)
+	}
+	defer m.InjectIntoCalls("fsync,fdatasync", "delay_enter=1s")()
+	harness.Eventually(t, harness.SettleTime, "the pace shows the slow disk", func() bool {
+		awaitWrite(t, m, "/a")
+		ms, err := strconv.Atoi(o.must(printPace + " -H 'Prefer: pace'"))
+		if err != nil {
+			t.Fatalf("Holt-Pace-Ms is not a number: %v", err)
+		}
+		return ms >= 500
+	})
+}
