@@ -231,6 +231,22 @@ func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
 	}
 }
 
+func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	const script = `holt set /visitors -- '%s' && %s && [ "$(holt get /visitors)" = '%s' ]`
+	for _, recipe := range []string{"increment", "add_one /visitors"} {
+		for old, want := range map[string]string{"-5": "-4", "-1": "0", "010": "11", "9007199254740992": "9007199254740993"} {
+			s.run(m.URL, fmt.Sprintf(script, old, recipe, want))
+		}
+		for _, text := range []string{"", "abc", "null", "length", "1 2", "1.5", "a[$(echo 0)]"} {
+			s.run(m.URL, fmt.Sprintf(script, text, "! "+recipe, text))
+		}
+	}
+}
+
 // The loop would otherwise renew the session, and keep its locks, for ever.
 func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	tier.Integration(t)

@@ -15,7 +15,7 @@ open_session() {
 }
 
 counter() {
-	increment
+	if [ "$ID" = 0 ]; then increment; else add_one /visitors; fi
 	case $? in
 	0) echo 1 >>incremented ;;
 	5) echo 1 >>unknown ;;
