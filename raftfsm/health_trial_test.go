@@ -150,6 +150,9 @@ func TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow(t *testing.T) {
 				if _, err := w.anyhow(followers[1], tt.limit, znode.DeleteOp(path("/probe"))); err != nil {
 					t.Fatalf("no delete within %v: %v\n%s", tt.limit, err, w.Describe())
 				}
+				if len(tt.faults) == 1 && w.Logged("to="+w.Name(followers[0])) {
+					t.Errorf("%s was chosen as the successor, although it should only follow", w.Name(followers[0]))
+				}
 			})
 		})
 	}

@@ -400,6 +400,18 @@ func TestShortFirstSyncAsksEveryEndpoint(t *testing.T) {
 	})
 }
 
+// A balancer may choose a bad member several times in a row.
+func TestFirstSyncTriesASingleAddressEightTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holt, members, warnings := connectConditioned(t, client.TrySync, "frozen")
+		time.AfterFunc(1600*time.Millisecond, members.heal)
+		_, err := holt.Get(t.Context(), "/a", client.Local)
+		if syncs := members.count("/v1/sync"); err != nil || syncs != 8 || warnings.String() != "" {
+			t.Errorf("Get() = %v after %d syncs with the warnings %q, want success after 8 and no warning", err, syncs, warnings)
+		}
+	})
+}
+
 func TestLongPollOutlastsAFailedSync(t *testing.T) {
 	for _, c := range []struct {
 		endpoints string

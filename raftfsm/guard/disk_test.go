@@ -150,6 +150,18 @@ func TestWhichWriteErrorsAreFatal(t *testing.T) {
 	}
 }
 
+func TestALeadersLostConfigurationIsFatalUnlessTheStoreIsClosed(t *testing.T) {
+	full := &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.ENOSPC}
+	for cause, want := range map[error]bool{full: true, bolterrors.ErrDatabaseNotOpen: false} {
+		g := guardStores(t, Config{Raw: &faultyStore{InmemStore: raft.NewInmemStore(), err: cause}})
+		g.GuardConfigurations(func() bool { return true })
+		err := g.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration}})
+		if fatal := len(g.fatal) > 0; !errors.Is(err, cause) || fatal != want {
+			t.Errorf("StoreLogs() = %v, fatal: %t; want %v, fatal: %t", err, fatal, cause, want)
+		}
+	}
+}
+
 func TestPanicOfTheRawStoreIsFatalNotAPanic(t *testing.T) {
 	for name, call := range map[string]func(*guarded) error{
 		"read":  func(g *guarded) error { return g.GetLog(1, &raft.Log{}) },
