@@ -3,6 +3,7 @@ package harness
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,11 +100,34 @@ func (c *Cluster) Followers() []*Member {
 // byte for byte. It returns the size of the state in bytes. The caller must not write to the cluster during the call.
 func (c *Cluster) Equal() int {
 	c.t.Helper()
+	states := c.statesAtOneZxid(client.Local)
+	// The leader changes the settings without a new zxid, possibly between two reads. A difference is certain only if no
+	// state changes when its member catches up.
+	Eventually(c.t, SettleTime, "the states are equal or no longer change", func() bool {
+		if !slices.ContainsFunc(states, func(s string) bool { return s != states[0] }) {
+			return true
+		}
+		previous := states
+		states = c.statesAtOneZxid(client.Linearizable)
+		return slices.Equal(states, previous)
+	})
+	for i, s := range states[1:] {
+		if s != states[0] {
+			c.t.Fatalf("members %s and %s are at one zxid with different states, of %d and %d bytes; they differ from byte %d",
+				c.Members[0].Name, c.Members[i+1].Name, len(states[0]), len(s), differ(states[0], s))
+		}
+	}
+	return len(states[0])
+}
+
+// statesAtOneZxid waits until all members have reached the same zxid, and returns their encoded states.
+func (c *Cluster) statesAtOneZxid(how client.Consistency) []string {
+	c.t.Helper()
 	states := make([]string, len(c.Members))
 	Eventually(c.t, SettleTime, "all members are at one zxid", func() bool {
 		zxids := make(map[string]bool)
 		for i, m := range c.Members {
-			status, header, body := m.Get("/v1/snapshot")
+			status, header, body := m.Get("/v1/snapshot?consistency=" + string(how))
 			if status != http.StatusOK {
 				return false
 			}
@@ -114,13 +138,7 @@ func (c *Cluster) Equal() int {
 		}
 		return len(zxids) == 1
 	})
-	for i, s := range states[1:] {
-		if s != states[0] {
-			c.t.Fatalf("members %s and %s are at one zxid with different states, of %d and %d bytes; they differ from byte %d",
-				c.Members[0].Name, c.Members[i+1].Name, len(states[0]), len(s), differ(states[0], s))
-		}
-	}
-	return len(states[0])
+	return states
 }
 
 // differ returns the offset of the first byte at which a and b differ.
