@@ -438,7 +438,7 @@ func TestClusterIsReadAgainIfAProxyChoosesAMemberWithoutALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		proxy := &network{}
 		proxy.answer = func(_ string, r *http.Request) (*http.Response, error) {
-			if proxy.count() == 2 { // The sync was the first request.
+			if proxy.count() <= 2 { // The first request must be the sync, whose response names no leader either.
 				return jsonOf(r, http.StatusOK, `{"leader":""}`)
 			}
 			return jsonOf(r, http.StatusOK, `{"leader":"m2"}`)
