@@ -150,8 +150,9 @@ func TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow(t *testing.T) {
 				if _, err := w.anyhow(followers[1], tt.limit, znode.DeleteOp(path("/probe"))); err != nil {
 					t.Fatalf("no delete within %v: %v\n%s", tt.limit, err, w.Describe())
 				}
-				if len(tt.faults) == 1 && w.Logged("to="+w.Name(followers[0])) {
-					t.Errorf("%s was chosen as the successor, although it should only follow", w.Name(followers[0]))
+				// No follower can receive the large entry, so the log names the chosen one in the handover's error.
+				if healthy := w.Name(followers[1]); len(tt.faults) == 1 && !w.Logged(healthy+`\" did not take over`) {
+					t.Errorf("the leader did not choose %s, the only healthy follower", healthy)
 				}
 			})
 		})

@@ -130,7 +130,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "w.endpoints.prefer(t.member.endpoint)",
 		new:  "",
-		test: "TestBusyCallersLeaveOnlyABadMember",
+		test: "TestLateSuccessDoesNotLeadBackToABadMember",
 	}, {
 		name: "a slow refusal is not retried beside a quorum",
 		pkg:  "httpapi/client",
