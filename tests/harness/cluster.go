@@ -100,16 +100,19 @@ func (c *Cluster) Followers() []*Member {
 // byte for byte. It returns the size of the state in bytes. The caller must not write to the cluster during the call.
 func (c *Cluster) Equal() int {
 	c.t.Helper()
-	states := c.statesAtOneZxid(client.Local)
+	states, zxid := c.statesAtOneZxid(client.Local)
 	// The leader changes the settings without a new zxid, possibly between two reads. A difference is certain only if no
 	// state changes when its member catches up.
 	Eventually(c.t, SettleTime, "the states are equal or no longer change", func() bool {
 		if !slices.ContainsFunc(states, func(s string) bool { return s != states[0] }) {
 			return true
 		}
-		previous := states
-		states = c.statesAtOneZxid(client.Linearizable)
-		return slices.Equal(states, previous)
+		latest, latestZxid := c.statesAtOneZxid(client.Linearizable)
+		if latestZxid != zxid || slices.Equal(latest, states) { // A later transaction could hide the difference.
+			return true
+		}
+		states = latest
+		return false
 	})
 	for i, s := range states[1:] {
 		if s != states[0] {
@@ -120,10 +123,10 @@ func (c *Cluster) Equal() int {
 	return len(states[0])
 }
 
-// statesAtOneZxid waits until all members have reached the same zxid, and returns their encoded states.
-func (c *Cluster) statesAtOneZxid(how client.Consistency) []string {
+// statesAtOneZxid waits until all members have reached the same zxid, and returns their encoded states and that zxid.
+func (c *Cluster) statesAtOneZxid(how client.Consistency) (states []string, zxid string) {
 	c.t.Helper()
-	states := make([]string, len(c.Members))
+	states = make([]string, len(c.Members))
 	Eventually(c.t, SettleTime, "all members are at one zxid", func() bool {
 		zxids := make(map[string]bool)
 		for i, m := range c.Members {
@@ -131,14 +134,15 @@ func (c *Cluster) statesAtOneZxid(how client.Consistency) []string {
 			if status != http.StatusOK {
 				return false
 			}
+			zxid = header.Get("Holt-Zxid")
 			// The format version follows the magic string. It changes without a new zxid soon after all members are up
 			// (see State.Rules), so it must match too.
-			zxids[header.Get("Holt-Zxid")+body[:min(len(body), len("holtstate")+1)]] = true
+			zxids[zxid+body[:min(len(body), len("holtstate")+1)]] = true
 			states[i] = body
 		}
 		return len(zxids) == 1
 	})
-	return states
+	return states, zxid
 }
 
 // differ returns the offset of the first byte at which a and b differ.
