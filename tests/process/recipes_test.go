@@ -238,7 +238,7 @@ func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
 	m := bin.NewMember(t, "a").Start().Ready()
 	const script = `holt set /visitors -- '%s' && %s && [ "$(holt get /visitors)" = '%s' ]`
 	for _, recipe := range []string{"increment", "add_one /visitors"} {
-		for old, want := range map[string]string{"-5": "-4", "-1": "0", "010": "11", "9007199254740992": "9007199254740993"} {
+		for old, want := range map[string]string{"-5": "-4", "-1": "0", "010": "11", "41\n": "42", "9007199254740992": "9007199254740993"} {
 			s.run(m.URL, fmt.Sprintf(script, old, recipe, want))
 		}
 		for _, text := range []string{"", "abc", "null", "length", "1 2", "1.5", "a[$(echo 0)]"} {
