@@ -101,6 +101,119 @@ func TestADenialNamesTheCallerThePermissionAndItsSource(t *testing.T) {
 	}
 }
 
+// startWithTeams starts a server whose root is closed. ann has all permissions on /teams/pay, which exists, and on /absent/pay,
+// whose parent does not. bob has none.
+func startWithTeams(t *testing.T) *server {
+	s := start(t, withSuperuser)
+	s.do("PUT /v1/znodes/teams/pay?parents=true").is(201)
+	s.setPolicy("/", modelGrants{"root": "cdrwa"})
+	s.setPolicy("/teams/pay", modelGrants{"ann": "cdrwa"})
+	s.setPolicy("/absent/pay", modelGrants{"ann": "cdrwa"})
+	return s
+}
+
+// importAs returns the request that imports lines as a user. target may be followed by header lines.
+func importAs(user, target string, lines ...string) string {
+	return put(target+basic(user), lines...)
+}
+
+func TestConditionalPutNeedsNoPermissionOnTheParent(t *testing.T) {
+	s := startWithTeams(t)
+	swap := func(path, tag string) answer {
+		return s.do("PUT /v1/znodes" + path + basic("ann") + "\nIf-Match: " + tag + "\n\nnew")
+	}
+	swap("/teams/pay", "0").is(200)
+	swap("/teams/pay", "0").fails(412, wire.BadVersion)
+	swap("/teams/pay/missing/x", "*").fails(404, wire.NoNode)
+	swap("/absent/pay", "*").fails(412, wire.NoNode) // 404 would reveal that /absent is missing.
+
+	s.do("PUT /v1/acl/teams/pay" + basic("root") + aclBody(modelGrants{"ann": "w"})).is(200)
+	swap("/teams/pay", "1").is(200)
+
+	s.setPolicy("/teams/pay", modelGrants{"ann": "w"})
+	if p := swap("/teams/pay", "2").fails(403, wire.NoAuth); p.Path != "/teams/pay" || p.Denial.Missing != "r" {
+		t.Errorf("a swap with only w is denied with %q, want the read permission on /teams/pay", p.Detail)
+	}
+}
+
+// A member that finds the parent readable proposes the ops of a release that always checks the parent.
+func TestKeyedWriteIsReplayedWhetherOrNotTheParentIsReadable(t *testing.T) {
+	const key = "\nIdempotency-Key: k"
+	for name, request := range map[string]string{
+		"a swap":                    "PUT /v1/znodes/teams/pay" + basic("ann") + key + "\nIf-Match: 0\n\nnew",
+		"a stale swap":              "PUT /v1/znodes/teams/pay" + basic("ann") + key + "\nIf-Match: 7\n\nnew",
+		"a swap of a missing znode": "PUT /v1/znodes/absent/pay" + basic("ann") + key + "\nIf-Match: *\n\nnew",
+		"an import":                 importAs("ann", "/teams/pay"+key, leaf("/a", ""), leaf("/a/b", "")),
+		"an import with parents":    importAs("ann", "/teams/pay/x/y?parents=true"+key, leaf("/a", "")),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startWithTeams(t)
+			first := s.do(request)
+			s.setPolicy("/", modelGrants{"ann": "r"})
+			s.do(request).is(first.status).has("Idempotent-Replayed", "true").says(first.body)
+		})
+	}
+}
+
+func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
+	s := startWithTeams(t)
+	s.do(importAs("ann", "/teams/pay", leaf("/a", ""), leaf("/a/b", ""))).loads("1 0 1 0 0 2")
+	s.do(importAs("ann", "/teams/pay/x/y?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+
+	if p := s.do(importAs("ann", "/absent/pay", leaf("/a", ""))).fails(404, wire.NoNode); p.Path != "/absent" {
+		t.Errorf("the missing parent is %s, want /absent", p.Path)
+	}
+	p := s.do(importAs("ann", "/absent/pay?parents=true", leaf("/a", ""))).fails(403, wire.NoAuth)
+	if p.Path != "/absent" || !strings.Contains(p.Denial.Missing, "c") {
+		t.Errorf("the denial is %q, want the create permission on /absent", p.Detail)
+	}
+
+	before := s.state()
+	s.do("PUT /v1/znodes/teams/pay/recent" + basic("ann")).is(201)
+	s.setPolicy("/teams/pay", modelGrants{"ann": "c"})
+	s.do(importAs("ann", "/teams/pay/x/y/z/new?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+	s.do(importAs("ann", "/teams/pay/x/y", leaf("/a", ""))).fails(403, wire.NoAuth)
+
+	s.Fail(apitest.Faults{Old: before}) // This member has seen neither the parent nor the loss of r.
+	s.do(importAs("ann", "/teams/pay/recent/new?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+}
+
+func TestImportNeedsCreatePermissionOnlyForACounterThatItRaises(t *testing.T) {
+	s := startWithTeams(t)
+	line := func(data, created string) string {
+		return `{"path":"/q","data":"` + data + `","created":` + created + `}`
+	}
+	s.do(importAs("ann", "/teams/pay", line("", "5"))).is(200)
+	s.setPolicy("/teams/pay", modelGrants{"ann": "rw"})
+	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "5"))).loads("0 1 0 0 0 1")
+	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "6"))).fails(403, wire.NoAuth)
+}
+
+func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
+	s := startWithTeams(t)
+	s.do("PUT /v1/znodes/teams/pay/" + hush + "/x?parents=true" + basic("ann")).is(201)
+	for _, request := range []string{
+		"PUT /v1/znodes/teams/pay/NAME/x" + basic("bob") + "\nIf-Match: *",
+		importAs("bob", "/teams/pay/NAME/x", leaf("/a", "")),
+		importAs("bob", "/teams/pay/NAME/x?parents=true", leaf("/a", "")),
+		importAs("bob", "/teams/pay/NAME/x?parents=true", `{"path":"/a","mode":"ephemeral","data":""}`),
+	} {
+		existing := s.do(strings.ReplaceAll(request, "NAME", hush)).is(403)
+		s.do(strings.ReplaceAll(request, "NAME", "none")).is(403).says(strings.ReplaceAll(existing.body, hush, "none"))
+	}
+}
+
+func TestDenialOfARoleNamesTheGroupSuperusers(t *testing.T) {
+	s := start(t, withSuperuser)
+	for _, request := range []string{
+		"GET /v1/snapshot", "GET /v1/clients", "GET /v1/users", "DELETE /v1/quotas/a", "PUT /v1/policies/a" + aclBody(modelGrants{"": "r"}),
+	} {
+		if p := s.do(request).fails(403, wire.NoAuth); !strings.Contains(p.Detail, "HOLT_SUPER") || !strings.Contains(p.Detail, "group superusers") {
+			t.Errorf("%s is denied with %q, want HOLT_SUPER and the group superusers", request, p.Detail)
+		}
+	}
+}
+
 func TestAPolicyJudgesSequentialNamesAndImports(t *testing.T) {
 	s := start(t, withSuperuser)
 	s.do("PUT /v1/znodes/q").is(201)

@@ -147,6 +147,16 @@ func (req *request) write(ops ...znode.Op) (*znode.Result, error) {
 	return res, err
 }
 
+// writeInParent is like write, for one op that follows a check of its znode's parent.
+func (req *request) writeInParent(op znode.Op) (*znode.Result, error) {
+	if err := req.parseSeenZxid(); err != nil {
+		return nil, err
+	}
+	res, err := req.api.service.WriteInParent(req.writeContext(), &req.caller, req.key, op)
+	req.markReplayed(res, err)
+	return res, err
+}
+
 // markReplayed sets the header Idempotent-Replayed if the outcome of a write is that of an earlier request.
 func (req *request) markReplayed(res *znode.Result, err error) {
 	if err == nil && res.Replayed || err != nil && service.ErrorOf(err).Replayed {

@@ -456,12 +456,25 @@ func (l *treeLoad) await() error {
 		}
 		return &batchError{p, b.first}
 	case l.done.Lines == 0 && len(b.ops) > b.setupOps && end.res.Ops[b.setupOps].Loaded == znode.LoadedNot:
-		parent := l.target.Parent()
-		p := newProblem(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").atPath(parent, end.res.Zxid)
-		return &batchError{p, b.first}
+		return &batchError{l.unusableParent(end.res.Zxid), b.first}
 	}
 	l.addResults(end)
 	return nil
+}
+
+// unusableParent explains why the target was not loaded at zxid z. The policy has allowed the caller to create the target, so
+// the problem reveals no more about the parent than a create would.
+func (l *treeLoad) unusableParent(z znode.Zxid) *problem {
+	parent := l.target.Parent()
+	v, err := l.req.api.service.CatchUp(l.req.r.Context(), &l.req.caller, z)
+	if err != nil || v.IsWithinEphemeral(parent) {
+		return newProblem(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").atPath(parent, z)
+	}
+	p := newProblem(wire.NoNode, "znode "+parent.String()+" does not exist").atPath(parent, z)
+	if !l.parents {
+		p = suggestParents(p)
+	}
+	return p
 }
 
 // abandon waits for the batch in flight and ignores its outcome. The request must not be reused before then.
@@ -544,7 +557,7 @@ func (l *treeLoad) applyBatch(b *treeBatch, n int) (*znode.Result, error) {
 		if key != "" {
 			key += "\x00" + step + " " + strconv.Itoa(n) // No client's key contains a NUL.
 		}
-		return req.api.service.WriteRetrying(ctx, &req.caller, key, ops, MaxLoadWait, req.api.ending)
+		return req.api.service.WriteImport(ctx, &req.caller, key, l.target, ops, MaxLoadWait, req.api.ending)
 	}
 	if b.sourceZxid > 0 {
 		if now, err := req.api.service.Current(nil); err != nil || now.Zxid <= b.sourceZxid {

@@ -122,7 +122,7 @@ func (req *request) put(path znode.Path, data string, pre *precondition, options
 		// A request that would fail without its precondition must fail in the same way with it (RFC 9110, 13.2.1), so a
 		// missing parent is 404 rather than 412. The parent is checked in the transaction, because it may change before
 		// the response or a replay.
-		return req.write(znode.CheckOp(path.Parent()), znode.SetOp(path, data, pre.tags...))
+		return req.writeInParent(znode.SetOp(path, data, pre.tags...))
 	}
 }
 

@@ -46,7 +46,7 @@ func accountsOf(state *znode.State, err error) (*znode.Accounts, error) {
 // Users returns all accounts, sorted by name. Only a superuser may list them.
 func (v View) Users() ([]*znode.Account, error) {
 	if !v.caller.Identity.IsSuperuser() {
-		return nil, v.caller.notAccountManager("list the users")
+		return nil, v.caller.notSuperuser("list the users")
 	}
 	return slices.Collect(v.state.Accounts.All()), nil
 }
@@ -54,7 +54,7 @@ func (v View) Users() ([]*znode.Account, error) {
 // User returns an account. Only its own user and a superuser may read it.
 func (v View) User(name string) (*znode.Account, error) {
 	if id := &v.caller.Identity; !id.IsSuperuser() && !id.Who().IsUser(name) {
-		return nil, v.caller.notAccountManager("access the account of another user")
+		return nil, v.caller.notSuperuser("access the account of another user")
 	}
 	if a := v.state.Accounts.Get(name); a != nil {
 		return a, nil
@@ -64,11 +64,6 @@ func (v View) User(name string) (*znode.Account, error) {
 
 func noUser(name string) *Error {
 	return &Error{Code: NoUser, Detail: fmt.Sprintf("user %.100q has no account", acl.MaskTokens(name))}
-}
-
-func (c *Caller) notAccountManager(action string) *Error {
-	return &Error{Code: NoAuth, Detail: "permission denied for " + c.Identity.String() + ": only the superuser (HOLT_SUPER) and members of the group " +
-		acl.Superusers + " may " + action}
 }
 
 // UserUpdate describes a new account or a change to one. A nil field keeps its value.
@@ -204,9 +199,9 @@ func (s *Service) authorizeAccountChange(ctx context.Context, c *Caller, change 
 	case !s.logins.HasSuperuser() && !v.state.Accounts.Any():
 		return nil, &Error{Code: NoAuth, Detail: "the first account requires a superuser: set HOLT_SUPER on every member to the output of 'holt digest root'"}
 	case !id.IsSuperuser() && own && account == nil:
-		return nil, c.notAccountManager("create an account; this user is only in the users file")
+		return nil, c.notSuperuser("create an account; this user is only in the users file")
 	case !id.IsSuperuser() && !(own && change.Permitted(account)):
-		return nil, c.notAccountManager("add and remove users, change groups, or change the account of another user")
+		return nil, c.notSuperuser("add and remove users, change groups, or change the account of another user")
 	case issuesCredential && id.UsesToken():
 		return nil, &Error{Code: NoAuth, Detail: "permission denied for " + id.String() + ": a token cannot set passwords or create tokens; log in with a password"}
 	case account == nil && change.Action != znode.SetUser:
@@ -239,7 +234,7 @@ func (s *Service) changeAccount(ctx context.Context, c *Caller, change *znode.Ac
 	case res.Code == znode.QuotaExceeded:
 		rejection = &Error{Code: TooManyAccounts, Detail: fmt.Sprintf("a cluster can have %d accounts, including removed ones", znode.MaxAccounts)}
 	default:
-		rejection = c.notAccountManager("make this change")
+		rejection = c.notSuperuser("make this change")
 	}
 	rejection.audited = true
 	return nil, rejection.at(res.Zxid)

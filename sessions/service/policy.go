@@ -77,7 +77,7 @@ func (c *Caller) Denied(r *znode.OpResult) *Error {
 func (c *Caller) denied(path znode.Path, d *znode.Denial) *Error {
 	e := &Error{Code: NoAuth, Path: path.String()}
 	if d == nil || d.Missing == 0 {
-		e.Detail = "permission denied for " + c.Identity.String() + ": only the superuser (HOLT_SUPER) may do this"
+		e.Detail = c.notSuperuser("do this").Detail
 		return e
 	}
 	source := "ACL"
@@ -133,6 +133,9 @@ func (v View) nearestZnode(p znode.Path) *znode.Znode {
 	}
 	return n
 }
+
+// IsWithinEphemeral reports whether p is an ephemeral znode or a path below one. It checks no permission.
+func (v View) IsWithinEphemeral(p znode.Path) bool { return v.nearestZnode(p).Owner() != 0 }
 
 // Policy returns the policy in effect at a path. The caller needs the read or the admin permission in that policy.
 func (v View) Policy(path znode.Path) (znode.Policy, error) {

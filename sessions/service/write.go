@@ -28,9 +28,12 @@ func (s *Service) WriteDerived(ctx context.Context, c *Caller, key string, reque
 // WriteRetrying is like Write, but retries after transient errors, such as a missing leader, until limit has passed or
 // stop is closed. It retries after an unknown outcome only if there is an idempotency key.
 func (s *Service) WriteRetrying(ctx context.Context, c *Caller, key string, ops []znode.Op, limit time.Duration, stop <-chan struct{}) (*znode.Result, error) {
-	return s.write(ctx, c, key, ops, nil, &retryPolicy{
-		firstPause: 20 * time.Millisecond, maxPause: time.Second, limit: limit, stop: stop, afterUnknown: key != "",
-	})
+	return s.write(ctx, c, key, ops, nil, patientRetries(key, limit, stop))
+}
+
+// patientRetries returns the policy of WriteRetrying.
+func patientRetries(key string, limit time.Duration, stop <-chan struct{}) *retryPolicy {
+	return &retryPolicy{firstPause: 20 * time.Millisecond, maxPause: time.Second, limit: limit, stop: stop, afterUnknown: key != ""}
 }
 
 func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (*znode.Result, error) {
