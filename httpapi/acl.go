@@ -77,6 +77,7 @@ func (a *API) putACL(req *request) error {
 		p := req.rejection(res)
 		p.CurrentVersion = &stat.Aversion
 		p.Detail = "the ACL of " + path.String() + " is at version " + strconv.FormatInt(stat.Aversion, 10) + " (aversion), czxid " + strconv.FormatUint(uint64(stat.Czxid), 10)
+		p.Detail += explainMismatch(req.r.Header["If-Match"], aclAspect, path, &stat)
 		return p
 	case res.Code != znode.OK:
 		return req.rejection(res)

@@ -37,6 +37,7 @@ type API struct {
 	streamBudgets streamBudgets
 	locks         *locks.Table
 	pipelineLines atomic.Uint64
+	rawTypes      rawTypes
 
 	mux               chi.Router
 	readEndpoint      *endpoint // see shortcut

@@ -3,11 +3,14 @@ package httpapi
 import (
 	"iter"
 	"math"
+	"math/bits"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/cespare/xxhash/v2"
 
 	"holt/httpapi/codec"
 	"holt/raftfsm/acl"
@@ -35,9 +38,12 @@ func (a *API) getChildren(req *request) error {
 	if err != nil {
 		return err
 	}
+	if l.wantsOnlyData() {
+		return req.getChildData(l)
+	}
 	if l.wantsContents() {
 		if _, waits := req.query.get("wait"); waits && len(req.r.Header["If-None-Match"]) > 0 {
-			return badArguments("wait with If-None-Match cannot be combined with include, because the ETag covers only the names of the children")
+			return badArguments("wait with If-None-Match requires include=data or no include, because other listings have no ETag")
 		}
 	}
 	n, s, err := req.readZnode(childrenAspect)
@@ -68,14 +74,78 @@ func (a *API) getChildren(req *request) error {
 	} else {
 		l.names, next = l.pageOfNames(s.Unchecked().Tree, path, offset)
 	}
-	if next != "" {
-		target := "/v1/children"
-		if !path.IsRoot() {
-			target += escapePath(path.String())
-		}
-		req.linkNext(target, next)
-	}
 	return req.writeChildren(s, path, &stat, l, next, offset)
+}
+
+// getChildData serves a listing with include=data, whose ETag covers the data of the children on its page.
+func (req *request) getChildData(l listing) error {
+	n, v, err := req.findZnode(childDataAspect)
+	if err != nil {
+		return err
+	}
+	known, err := req.knownVersions(childDataAspect)
+	if err != nil {
+		return err
+	}
+	path, stat := n.Path(), n.Stat()
+	offset := l.findStart(v, path, int(stat.NumChildren))
+	tag, next := req.hashPage(l, v, path)
+	current := childDataAspect.format(tag)
+	if err := req.checkPageMatch(current, n, v.Zxid); err != nil {
+		return err
+	}
+	req.setZxid(v.Zxid)
+	req.Header()["ETag"] = []string{current}
+	if known.includePage(tag) {
+		return req.notModified()
+	}
+	if err := req.reserveResponse(l.estimateBytes(int(stat.NumChildren) - offset)); err != nil {
+		return err
+	}
+	return req.writeChildren(v, path, &stat, l, next, offset)
+}
+
+// hashPage returns the tag of a page with data, and its last name if another page follows. findStart must have been
+// called. The tag consists of the number of children on the page and a hash, and is the same on every member.
+//
+// The hash covers only what the response shows, so a child that the caller may not read counts only in left_out. It
+// includes the names, because the children of one transaction have the same zxids.
+func (req *request) hashPage(l listing, v service.View, path znode.Path) (tag znode.Tag, next string) {
+	var hash uint64
+	var last string
+	count, leftOutBeforeLast := 0, 0
+	for n := range l.in(v, path) {
+		if l.limit > 0 && count == l.limit {
+			next = last
+			l.leftOut = leftOutBeforeLast // The next page counts the omitted children that follow.
+			break
+		}
+		last = n.Name()
+		leftOutBeforeLast = l.leftOut
+		hash = mixHash(hash, xxhash.Sum64String(last))
+		hash = mixHash(hash, uint64(n.Czxid()))
+		hash = mixHash(hash, uint64(n.Mzxid()))
+		count++
+		switch {
+		case count == countBatch:
+			req.beginCompute()
+		case count%countBatch == 0:
+			req.yieldCompute()
+		}
+	}
+	if count >= countBatch {
+		req.endCompute()
+	}
+	hash = mixHash(hash, xxhash.Sum64String(next))
+	hash = mixHash(hash, uint64(l.leftOut))
+	return znode.Tag{Version: int64(count), Czxid: znode.Zxid(hash >> 1)}, next // An ETag holds numbers of 63 bits.
+}
+
+// mixHash adds a number to a hash. It folds the two halves of a product, so every bit of the input affects the result.
+func mixHash(hash, n uint64) uint64 {
+	const golden = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
+	high, low := bits.Mul64(hash^n, golden)
+	return high ^ low
 }
 
 func (req *request) listing() (l listing, err error) {
@@ -123,6 +193,9 @@ func (req *request) included(fields ...string) (with codec.Include, err error) {
 
 // wantsContents reports whether the request asks for more than names.
 func (l *listing) wantsContents() bool { return l.Stat || l.Data || l.ACL || l.TypeOf != nil }
+
+// wantsOnlyData reports whether include names the data and nothing else.
+func (l *listing) wantsOnlyData() bool { return l.Data && !l.Stat && !l.ACL && l.TypeOf == nil }
 
 // estimateBytes returns the amount to reserve for a listing that starts with the given number of children remaining. A
 // listing is never in memory at once. It is charged by its size anyway, because that bounds the work that a member has
@@ -210,6 +283,13 @@ func (l *listing) next(v service.View, path znode.Path) (last string) {
 
 // writeChildren streams a wire.Children or a wire.ChildrenWith.
 func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.Stat, l listing, next string, offset int) error {
+	if next != "" {
+		target := "/v1/children"
+		if !path.IsRoot() {
+			target += escapePath(path.String())
+		}
+		req.linkNext(target, next)
+	}
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), path.String())

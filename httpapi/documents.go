@@ -47,7 +47,7 @@ func (a *API) getDocument(req *request) error {
 		return err
 	}
 	if format.YAML {
-		return req.writeWhole(http.StatusOK, typeYAML, d.Body)
+		return req.writeWhole(http.StatusOK, typeYAMLText, d.Body)
 	}
 	return req.writeJSON(http.StatusOK, d.Body)
 }

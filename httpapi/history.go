@@ -184,7 +184,7 @@ func (req *request) readPastZnode(path znode.Path, of aspect) (*znode.Znode, ser
 		return nil, service.View{}, err
 	}
 	var scope znode.Scope
-	if of == childrenAspect {
+	if of == childrenAspect || of == childDataAspect {
 		_, contents := req.query.get("include")
 		scope = znode.Scope{Depth: 1, NamesOnly: !contents}
 	}

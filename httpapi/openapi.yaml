@@ -47,6 +47,8 @@ info:
     Every route that supports GET also supports HEAD. An unknown or repeated query parameter is rejected, never ignored,
     except that a list may be sent by repeating its name. A boolean parameter without a value, as in `?recursive` or
     `?recursive=`, is true. Durations have a unit, as in `30s`, `7d` or `PT1M`.
+    Responses are never partial. A GET with `Range: bytes=N-`, where N is above 0, gets 400 unless it has `If-Range`,
+    because the client would join the parts of two versions. Any other `Range` is ignored.
     Before any of these rules apply, a request that is not valid HTTP gets 400, and a request whose headers exceed the
     size limit gets 431.
 servers:
@@ -69,6 +71,7 @@ paths:
       description: |
         Returns the raw data, or JSON if the request has `Accept: application/json` or `format=json`. The ETag covers
         only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
+        If raw data is valid UTF-8, its `Content-Type` is `application/octet-stream; charset=utf-8`.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/at"}
@@ -341,6 +344,7 @@ paths:
       description: |
         Returns the raw data, or JSON if the request has `Accept: application/json` or `format=json`. The ETag covers
         only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
+        If raw data is valid UTF-8, its `Content-Type` is `application/octet-stream; charset=utf-8`.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/at"}
@@ -640,7 +644,8 @@ paths:
       summary: List the children of the root znode
       description: |
         Returns the children sorted by name. They are read from a single state, however many there are. With `include`,
-        each child is an object, and the response has no ETag, because the ETag covers only the names.
+        each child is an object. If `include` is only `data`, the ETag covers the returned page with its data, so a long
+        poll ends when a child on it is created, deleted or written. With any other `include`, there is no ETag.
       parameters:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/offset"}
@@ -696,7 +701,8 @@ paths:
       summary: List the children of a znode
       description: |
         Returns the children sorted by name. They are read from a single state, however many there are. With `include`,
-        each child is an object, and the response has no ETag, because the ETag covers only the names.
+        each child is an object. If `include` is only `data`, the ETag covers the returned page with its data, so a long
+        poll ends when a child on it is created, deleted or written. With any other `include`, there is no ETag.
       parameters:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/offset"}
@@ -4675,7 +4681,8 @@ components:
       in: header
       description: |
         Ensures that the request is applied at most once, however often it is sent. The key has 1 to 128 visible ASCII
-        characters and may be enclosed in quotes.
+        characters and may be enclosed in quotes. Send one with every write, because HTTP libraries and proxies can
+        resend a request unseen.
 
         The outcome, whether applied or rejected, is stored for 10 minutes or until the request's session ends,
         whichever is later. Any member replays it with `Idempotent-Replayed: true`. A duplicate that arrives while the
@@ -5101,7 +5108,9 @@ components:
       schema: {type: string, pattern: '^"d[0-9]+\.[0-9]+"$'}
     ChildrenETag:
       description: |
-        The ETag of the list of children, of the form `"c<cversion>.<czxid>"`. It is not sent with `include`.
+        The ETag of the list of children, of the form `"c<cversion>.<czxid>"`. With `include=data`, it is instead a hash
+        of the page's children, `next` and `left_out`, which has no order and does not cover `stat`. Older members do not
+        send that kind, and reject a long poll that has it with 400. With any other `include`, there is no ETag.
       schema: {type: string, pattern: '^"c[0-9]+\.[0-9]+"$'}
     Link:
       description: The URL of the next page, if there is one.
@@ -6693,7 +6702,7 @@ components:
         manual_upgrade: {type: boolean, description: "Whether the member runs with `HOLT_UPGRADE=manual`. It is absent if it does not."}
         unhealthy: {type: string, description: "The cause for which the member makes no progress, such as `disk_stalled`, as in its `/readyz`. It is absent while the member is healthy."}
     Limits:
-      description: The member's limits. Sizes are in bytes, and times are in milliseconds. Only a member with a ZooKeeper port reports zookeeper_session_timeout_max_ms.
+      description: The member's limits. Sizes are in bytes, and times are in milliseconds. Only a member with a ZooKeeper port reports zookeeper_session_timeout_max_ms. history_records and history_bytes limit the event buffer from which streams resume, and not the history of znodes, which HOLT_HISTORY_BYTES limits.
       type: object
       additionalProperties: {type: integer, format: int64, minimum: 0}
       required: [path_bytes, path_depth, data_bytes, txn_ops, txn_bytes, txn_body_bytes, precondition_tags, header_bytes, requests, concurrent_streams, drain_bytes, waiting_writes, waiting_write_bytes, disk_reserve_bytes, header_timeout_ms, idle_timeout_ms, body_timeout_ms, answer_timeout_ms, write_wait_ms, zxid_wait_ms, linearizable_wait_ms, sessions, session_ephemerals, session_name_bytes, session_watches, watches, keepalives, page_rows, streams, stream_paths, all_stream_paths, initial_streams, stream_bytes, history_records, history_bytes, session_timeout_min_ms, session_timeout_max_ms, session_timeout_default_ms, ended_session_ms, poll_wait_ms, stream_bookmark_ms, stream_life_ms, stream_write_timeout_ms, idempotency_key_bytes, outcomes, outcome_bytes, outcome_ms, tree_delete, missing_parents, txn_read_bytes, kept_read_bytes, ttl_ms, container_grace_ms, container_linger_ms, tree_reads, tree_rate, tree_line_bytes, tree_load_ops, tree_load_bytes, tree_load_min_bytes, tree_load_wait_ms, finds, find_text_bytes, find_ms, batch_txns, batch_ops, restore_bytes, restore_wait_ms, members, voters, failed_logins, failed_login_ms, failed_user_logins, failed_user_login_ms, password_checks]

@@ -4,6 +4,12 @@ import (
 	"net/textproto"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"unicode/utf8"
+
+	"github.com/cespare/xxhash/v2"
+
+	"holt/raftfsm/znode"
 )
 
 // Representations of a znode.
@@ -74,4 +80,51 @@ func quality(parameters string) float64 {
 		}
 	}
 	return 1
+}
+
+// minRememberedBytes is the size from which the media type of a value is remembered. Checking text that is not ASCII takes
+// longer than sending it.
+const minRememberedBytes = 1 << 10
+
+// rawTypes remembers the media types of recently read values. A value replaces the one that has the same slot. It is safe
+// for concurrent use.
+type rawTypes struct {
+	slots [1024]atomic.Pointer[rawType]
+}
+
+// rawType is the media type of one version of a znode.
+type rawType struct {
+	version valueVersion
+	media   []string
+}
+
+// valueVersion identifies a value. It includes the time, because a zxid can recur after an import of another cluster's tree.
+type valueVersion struct {
+	pathHash uint64
+	mzxid    znode.Zxid
+	mtime    int64
+	length   int64
+}
+
+// of returns the Content-Type for the data of n, whose stat is s.
+func (r *rawTypes) of(n *znode.Znode, s *znode.Stat) []string {
+	if s.DataLength < minRememberedBytes {
+		return typeOfData(n.Data())
+	}
+	version := valueVersion{xxhash.Sum64String(n.Path().String()), s.Mzxid, s.Mtime, s.DataLength}
+	slot := &r.slots[version.pathHash%uint64(len(r.slots))]
+	known := slot.Load()
+	if known == nil || known.version != version {
+		known = &rawType{version, typeOfData(n.Data())}
+		slot.Store(known)
+	}
+	return known.media
+}
+
+// typeOfData names the charset of valid UTF-8, because HTTP libraries otherwise guess one or assume Latin-1.
+func typeOfData(data string) []string {
+	if utf8.ValidString(data) {
+		return typeText
+	}
+	return typeBytes
 }

@@ -123,11 +123,15 @@ func hostName(host string) string {
 // because a proxy that rewrites the Host header causes the same rejection.
 func foreignPage(r *http.Request) *problem {
 	from := "of another origin (Sec-Fetch-Site: " + r.Header.Get("Sec-Fetch-Site") + ")"
+	remedy := "list its origin in HOLT_CORS_ORIGINS, or, if the two should be the same, " +
+		"make the proxy forward the Host header unchanged (nginx: proxy_set_header Host $http_host)"
 	if origin := r.Header.Get("Origin"); origin != "" {
 		from = "with the origin " + quoted(origin)
+		if _, err := ParseOrigin(origin); err != nil {
+			remedy = "that origin identifies no site, as for a local file or a sandboxed frame, so it cannot be allowed; serve the page from a web server"
+		}
 	}
-	return newProblem(wire.CrossOrigin, "a web page "+from+" may not write to the host "+quoted(r.Host)+"; list its origin in HOLT_CORS_ORIGINS, "+
-		"or, if the two should be the same, make the proxy forward the Host header unchanged (nginx: proxy_set_header Host $http_host)")
+	return newProblem(wire.CrossOrigin, "a web page "+from+" may not write to the host "+quoted(r.Host)+"; "+remedy)
 }
 
 // forwardedFor returns the client's address as reported by trusted proxies, or the zero Addr if the request did not come
@@ -196,13 +200,17 @@ var (
 // corsIdentityHeaders lists the request headers that identify a caller, and the wildcard, which would include them.
 var corsIdentityHeaders = []string{"authorization", "holt-session", "x-forwarded-for", "*"}
 
-// ParseOrigin validates an entry of Config.CORSOrigins and returns it in the form in which browsers send it.
+// schemesWithoutPages lists the standard schemes that are never the origin of a request. Listing one is a mistake.
+var schemesWithoutPages = []string{"", "ftp", "ws", "wss"}
+
+// ParseOrigin validates an entry of Config.CORSOrigins and returns it in the form in which browsers send it. The scheme
+// may be that of an application or a browser extension, as in tauri://localhost.
 func ParseOrigin(text string) (string, error) {
 	if text == AnyOrigin {
 		return text, nil
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.HasSuffix(u.Host, ":") ||
+	if err != nil || slices.Contains(schemesWithoutPages, u.Scheme) || u.Hostname() == "" || strings.HasSuffix(u.Host, ":") ||
 		strings.ContainsFunc(u.Host, func(r rune) bool { return r == '*' || r > '~' }) ||
 		!strings.EqualFold(strings.TrimSuffix(text, "/"), u.Scheme+"://"+u.Host) {
 		return "", fmt.Errorf("%s is not an origin: expected a scheme, an ASCII host and an optional port, as in https://app.example:8443, or *", quoted(text))
@@ -256,7 +264,7 @@ func (req *request) grantAccess() pageAccess {
 	switch {
 	case len(origin) != 1:
 		return defaultAccess
-	case allowed[origin[0]] && origin[0] != AnyOrigin:
+	case allowed[strings.ToLower(origin[0])] && origin[0] != AnyOrigin: // Browsers keep the case of a custom scheme's host.
 		h["Access-Control-Allow-Origin"], h["Access-Control-Expose-Headers"] = origin, corsExposedHeaders
 		h["Access-Control-Allow-Credentials"] = []string{"true"}
 		return fullAccess

@@ -153,3 +153,23 @@ func TestHostsThatAWebPageCannotRebindAreAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestTheOriginOfAnApplicationCanBeListed(t *testing.T) {
+	origins := []string{"tauri://localhost", "capacitor://localhost", "app://.", "chrome-extension://abcdef", "safari-web-extension://3A9F-B1"}
+	closed := start(t)
+	open := start(t, func(c *apitest.Config) { c.CORSOrigins = origins })
+	const write = "PUT /v1/znodes/a\nSec-Fetch-Site: cross-site\nOrigin: "
+	open.do("PUT /v1/znodes/a").is(201)
+	for _, origin := range origins {
+		if p := closed.do(write+origin).fails(403, wire.CrossOrigin); !strings.Contains(p.Detail, "HOLT_CORS_ORIGINS") {
+			t.Errorf("the detail for %s is %q, want the advice to list it", origin, p.Detail)
+		}
+		open.do(write+origin).is(200).has("Access-Control-Allow-Origin", origin)
+	}
+	open.do(write+"other://localhost").fails(403, wire.CrossOrigin)
+	for _, origin := range []string{"null", "file://"} {
+		if p := open.do(write+origin).fails(403, wire.CrossOrigin); strings.Contains(p.Detail, "HOLT_CORS_ORIGINS") {
+			t.Errorf("the detail for %s is %q, but that origin cannot be listed", origin, p.Detail)
+		}
+	}
+}

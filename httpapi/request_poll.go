@@ -3,6 +3,7 @@ package httpapi
 import (
 	"math"
 	"net/textproto"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,11 +24,13 @@ const (
 	dataAspect aspect = iota
 	childrenAspect
 	aclAspect
-	documentAspect // covers a subtree, so the methods that take one znode do not apply to it
+	documentAspect  // covers a subtree, so the methods that take a stat do not apply to it
+	childDataAspect // covers a page of children with their data, so they do not apply to it either
 )
 
-// tagPrefixes holds the text with which the ETags of each aspect begin.
-var tagPrefixes = [...]string{dataAspect: "", childrenAspect: "c", aclAspect: "a", documentAspect: "d"}
+// tagPrefixes holds the text with which the ETags of each aspect begin. All ETags of children have the form that the
+// OpenAPI spec has always promised. No cversion has a leading zero, so the two kinds cannot be confused.
+var tagPrefixes = [...]string{dataAspect: "", childrenAspect: "c", aclAspect: "a", documentAspect: "d", childDataAspect: "c0"}
 
 // version returns the number of changes to this aspect of a znode.
 func (of aspect) version(s *znode.Stat) int64 {
@@ -36,7 +39,21 @@ func (of aspect) version(s *znode.Stat) int64 {
 
 // tag returns the ETag, with its quotes.
 func (of aspect) tag(s *znode.Stat) string {
-	return `"` + tagPrefixes[of] + strconv.FormatInt(of.version(s), 10) + "." + strconv.FormatUint(uint64(s.Czxid), 10) + `"`
+	return of.format(znode.Tag{Version: of.version(s), Czxid: s.Czxid})
+}
+
+// format returns the ETag that consists of the two numbers in t, with its quotes.
+func (of aspect) format(t znode.Tag) string {
+	return `"` + tagPrefixes[of] + strconv.FormatInt(t.Version, 10) + "." + strconv.FormatUint(uint64(t.Czxid), 10) + `"`
+}
+
+// filter returns a filter that selects every event that can change this aspect of the znode at path.
+func (of aspect) filter(path znode.Path) service.Filter {
+	descends := of == documentAspect || of == childDataAspect
+	return service.Filter{
+		Paths: []znode.Path{path}, Recursive: descends,
+		Data: true, Children: of == childrenAspect, ACL: descends || of == aclAspect,
+	}
 }
 
 // get returns the znode at path if the caller may read this aspect of it.
@@ -97,8 +114,8 @@ func preference(values []string, name string) (value string, ok bool) {
 // longPoll waits for a change, for as long as the request allows, and returns the latest view. If the client has an ETag, it
 // waits until the ETag differs or the znode is deleted. Otherwise it waits until the znode exists.
 //
-// No change is missed, because the subscription starts at the zxid of the view that was examined and an ETag never
-// recurs. A znode that is created and deleted before it can be read does not end the wait.
+// No change is missed, because the subscription starts at the zxid of the view that was examined and an ETag recurs only
+// with the same contents. A znode that is created and deleted before it can be read does not end the wait.
 func (req *request) longPoll(path znode.Path, s service.View, of aspect) (service.View, error) {
 	p, err := req.newPoll(path, of)
 	if err != nil {
@@ -129,10 +146,7 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 		return service.View{}, err
 	}
 	defer req.endWait(started)
-	sub, err := req.api.service.Observe(service.Filter{
-		Paths: []znode.Path{p.path}, Recursive: p.of == documentAspect,
-		Data: true, Children: p.of == childrenAspect, ACL: p.of == aclAspect || p.of == documentAspect,
-	}, after)
+	sub, err := req.api.service.Observe(p.of.filter(p.path), after)
 	if err != nil {
 		return service.View{}, err
 	}
@@ -145,7 +159,7 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 		changedAt := unknownZxid
 		select {
 		case <-sub.Ready():
-			if changedAt = takeAll(sub); changedAt == 0 {
+			if changedAt = takeMatching(sub, p.concerns); changedAt == 0 {
 				continue
 			}
 		case <-timeUp.C:
@@ -165,6 +179,13 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 			return v, err
 		}
 	}
+}
+
+// concerns reports whether a message can end the poll. No filter selects only the children of a znode, so a poll of their
+// data also receives the events of deeper znodes.
+func (p *poll) concerns(m *service.Message) bool {
+	isShallow := func(e znode.Event) bool { return e.Path.Depth() <= p.path.Depth()+1 }
+	return p.of != childDataAspect || slices.ContainsFunc(m.Events, isShallow)
 }
 
 // examineCurrent is like examine for the current state. It first checks that the caller may still read.
@@ -190,6 +211,8 @@ type poll struct {
 	// caughtUp means that this member is known to have reached the state from which the client has its ETag.
 	caughtUp bool
 
+	page listing // for childDataAspect
+
 	// The remaining fields are for documentAspect.
 	reader    *service.DocumentReader
 	since     znode.Zxid        // the oldest state that may still be examined
@@ -205,7 +228,11 @@ func (req *request) newPoll(path znode.Path, of aspect) (*poll, error) {
 			"send the ETag of the previous response, and check that no proxy replaces or removes it")
 	}
 	consistency, _ := req.consistency() // The read has validated it.
-	return &poll{req: req, path: path, of: of, known: known, caughtUp: consistency == service.Linearizable}, err
+	p := &poll{req: req, path: path, of: of, known: known, caughtUp: consistency == service.Linearizable}
+	if err == nil && of == childDataAspect {
+		p.page, err = req.listing()
+	}
+	return p, err
 }
 
 // examine reports whether the poll ends, and returns the view that decided it. On a lagging member, an older version
@@ -241,9 +268,20 @@ func (p *poll) znodeDiffers(v service.View) (bool, error) {
 	if n == nil {
 		return !p.known.isEmpty(), nil
 	}
+	if p.of == childDataAspect {
+		return p.known.isEmpty() || p.pageDiffers(v, n), nil
+	}
 	stat := n.Stat()
 	p.caughtUp = p.caughtUp || p.known.reachedBy(&stat)
 	return !p.known.include(&stat), nil
+}
+
+// pageDiffers never sets caughtUp, because a hash does not tell which of two pages is newer.
+func (p *poll) pageDiffers(v service.View, parent *znode.Znode) bool {
+	page := p.page // findStart modifies it.
+	page.findStart(v, p.path, int(parent.NumChildren()))
+	tag, _ := p.req.hashPage(page, v, p.path)
+	return !p.known.includePage(tag)
 }
 
 // documentDiffers accepts any state that has the last change of the subtree, so that the polls of a path share one walk
@@ -268,13 +306,21 @@ const unknownZxid = znode.Zxid(math.MaxUint64)
 // takeAll drains a feed and returns the zxid of its last change, or 0 if nothing happened. The caller reads the change
 // itself from the state.
 func takeAll(sub *service.Feed) (changedAt znode.Zxid) {
+	return takeMatching(sub, func(*service.Message) bool { return true })
+}
+
+// takeMatching is like takeAll, but ignores the messages that do not match.
+func takeMatching(sub *service.Feed, matches func(*service.Message) bool) (changedAt znode.Zxid) {
 	var batch [16]*service.Message
 	for {
 		n, _, lost := sub.Take(batch[:])
 		if lost {
 			changedAt = unknownZxid
-		} else if n > 0 {
-			changedAt = max(changedAt, batch[n-1].Zxid)
+		}
+		for _, m := range batch[:n] {
+			if matches(m) {
+				changedAt = max(changedAt, m.Zxid)
+			}
 		}
 		if n < len(batch) && !lost {
 			return changedAt

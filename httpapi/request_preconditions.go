@@ -210,6 +210,11 @@ func (k *knownVersions) includeDocument(tag znode.DocumentTag) bool {
 	return k.all && tag.Znodes > 0 || slices.Contains(k.exact, tag.Tag())
 }
 
+// includePage reports whether the client has the page of children with the given tag.
+func (k *knownVersions) includePage(tag znode.Tag) bool {
+	return k.all || slices.Contains(k.exact, tag)
+}
+
 // reachedBy reports whether s is provably at least as recent as all of the versions. That needs their czxids, because
 // versions start again when a znode is recreated.
 func (k *knownVersions) reachedBy(s *znode.Stat) bool {
@@ -232,15 +237,68 @@ func (req *request) checkMatch(of aspect, n *znode.Znode, z znode.Zxid) error {
 	stat := n.Stat()
 	current := strings.Trim(of.tag(&stat), `"`)
 	version, _, _ := strings.Cut(current, ".")
-	matches := false
-	err := eachTag(values, func(t etag) error {
-		matches = matches || !t.weak && (t.opaque == current || t.opaque == version)
-		return nil
-	})
-	if matches || err != nil {
+	if matches, err := hasStrongTag(values, current, version); matches || err != nil {
 		return err
 	}
-	return newProblem(wire.BadVersion, "If-Match does not match the ETag "+quoted(current)).atPath(n.Path(), z)
+	return mismatchOnRead(current, explainMismatch(values, of, n.Path(), &stat)).atPath(n.Path(), z)
+}
+
+// checkPageMatch is checkMatch for a page of the children of n, whose ETag is current. As for every other listing, the
+// ETag of the names matches too.
+func (req *request) checkPageMatch(current string, n *znode.Znode, z znode.Zxid) error {
+	if req.checkMatch(childrenAspect, n, z) == nil {
+		return nil
+	}
+	current = strings.Trim(current, `"`)
+	if matches, err := hasStrongTag(req.r.Header["If-Match"], current); matches || err != nil {
+		return err
+	}
+	return mismatchOnRead(current, "").atPath(n.Path(), z)
+}
+
+func mismatchOnRead(current, explanation string) *problem {
+	return newProblem(wire.BadVersion, "If-Match does not match the ETag "+quoted(current)+explanation)
+}
+
+// hasStrongTag reports whether a header has a strong ETag with one of the given texts.
+func hasStrongTag(values []string, texts ...string) (found bool, err error) {
+	err = eachTag(values, func(t etag) error {
+		found = found || !t.weak && slices.Contains(texts, t.opaque)
+		return nil
+	})
+	return found, err
+}
+
+// explainMismatch returns a clause for the detail of a 412, given the valid If-Match header that did not match the stat s.
+// It returns "" if the znode has merely changed. The caller must be allowed to read the znode.
+func explainMismatch(values []string, of aspect, path znode.Path, s *znode.Stat) string {
+	var ours []znode.Tag
+	var foreign string
+	_ = eachTag(values, func(t etag) error {
+		foreign = t.opaque
+		opaque, hasPrefix := strings.CutPrefix(t.opaque, tagPrefixes[of])
+		t.opaque = opaque
+		if tag, ok := t.tag(path); ok && hasPrefix {
+			ours = append(ours, tag)
+		}
+		return nil
+	})
+	if len(ours) == 0 {
+		return "; " + quoted(foreign) + " in If-Match is not an ETag of this route, so it can never match: " +
+			"send the ETag of a read, and check that no proxy changes it"
+	}
+	return explainRecreation(ours, s)
+}
+
+// explainRecreation returns a clause for the detail of a 412 if all tags are older than the znode with the stat s, and ""
+// otherwise. The versions alone can then look equal, because they start again at 0.
+func explainRecreation(tags []znode.Tag, s *znode.Stat) string {
+	mayBeCurrent := func(t znode.Tag) bool { return t.Czxid == 0 || t.Czxid >= s.Czxid }
+	if len(tags) == 0 || slices.ContainsFunc(tags, mayBeCurrent) {
+		return ""
+	}
+	return "; the condition has the czxid " + strconv.FormatUint(uint64(tags[0].Czxid), 10) +
+		", so the znode was deleted and created again, unless the condition belongs to another path"
 }
 
 // etag is one entity tag of a header, without its quotes.

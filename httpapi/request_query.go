@@ -114,8 +114,11 @@ func (req *request) checkQuery() error {
 // checkHeaders parses the headers that endpoints share, and rejects those that this endpoint does not support.
 func (req *request) checkHeaders() error {
 	h := req.r.Header
-	if req.endpoint.anyQuery || req.endpoint.uncounted {
+	if req.endpoint.anyQuery {
 		return nil
+	}
+	if err := req.checkRange(); err != nil || req.endpoint.uncounted {
+		return err
 	}
 	if err := req.checkPreconditions(); err != nil {
 		return err
@@ -146,6 +149,25 @@ func (req *request) checkHeaders() error {
 		return badArguments("Content-Range is not supported: the body must be the complete data") // RFC 9110, 14.5
 	}
 	return nil
+}
+
+// checkRange rejects a request that resumes a download without naming its version. Every other Range is ignored, and gets
+// the whole response. But wget then skips the bytes that it has, and appends the rest of a version that may be newer. The
+// status is 400, because wget takes 416 to mean that its file is complete.
+func (req *request) checkRange() error {
+	ranges := req.r.Header["Range"]
+	if len(ranges) == 0 || req.r.Method != http.MethodGet || req.r.Header.Get("If-Range") != "" {
+		return nil
+	}
+	unit, spec, _ := strings.Cut(ranges[0], "=")
+	first, _, isRange := strings.Cut(spec, "-")
+	first = textproto.TrimString(first)
+	isAboveZero := strings.Trim(first, "0123456789") == "" && strings.Trim(first, "0") != ""
+	if !strings.EqualFold(unit, "bytes") || !isRange || !isAboveZero {
+		return nil
+	}
+	return badArguments("a download cannot be resumed with Range, because the data may have changed since it began; " +
+		"delete the partial file and download it again")
 }
 
 // parseSeenZxid reads the header Holt-Zxid into the caller.

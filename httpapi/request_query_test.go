@@ -105,3 +105,26 @@ func TestStreamsIgnoreTheParameterStream(t *testing.T) {
 	s.do("HEAD /v1/watch/app?stream=messages").is(200)
 	s.do("HEAD /v1/sessions/" + s.open().ID + "/events?stream=messages").is(200)
 }
+
+func TestOnlyABlindResumptionOfADownloadIsRejected(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a\n\nthe whole value").is(201)
+	for _, target := range []string{"/v1/znodes/a", "/v1/children/a", "/v1/documents/a", "/v1/tree/a", "/v1/snapshot"} {
+		for _, ranges := range []string{"bytes=4-", "bytes=4-9", "Bytes= 010-", "bytes=99999999999999999999-", "bytes=4-5,0-1"} {
+			s.do("GET "+target+"\nRange: "+ranges).fails(400, wire.BadArguments)
+		}
+	}
+	for _, ranges := range []string{"bytes=0-", "bytes=0-99", "bytes=00-", "bytes=-100", "items=10-19", "bytes=x-", "bytes=4", "bytes=4-\nIf-Range: \"0.1\""} {
+		s.do("GET /v1/znodes/a\nRange: " + ranges).is(200).says("the whole value")
+	}
+	s.do("HEAD /v1/znodes/a\nRange: bytes=4-").is(200)
+}
+
+func TestAnArrayOfOpsIsToldItsForm(t *testing.T) {
+	s := start(t)
+	s.client = s.bare()
+	p := s.do("POST /v1/txn"+withJSON(` [{"op":"create","path":"/a"}]`)).fails(400, wire.BadArguments)
+	if !strings.Contains(p.Detail, `must be an object such as {"ops":[`) || strings.Contains(p.Detail, "not valid JSON") {
+		t.Errorf("the detail is %q, want it to name the form of the body", p.Detail)
+	}
+}

@@ -257,6 +257,7 @@ func (req *request) fail(err error) {
 	if p.Code == wire.Internal && p.Detail == "" && !req.isRead() {
 		p.Detail = "the request may or may not have been applied" // The failure can follow the commit.
 	}
+	req.explainClosedConnection(p)
 	req.explainKill(p)
 	req.suggestRoutes(p)
 	if !p.hasZxid {
@@ -300,6 +301,24 @@ func (req *request) fail(err error) {
 		panic("httpapi: cannot encode a problem as JSON: " + err.Error())
 	}
 	_ = req.writeWhole(p.Status, typeProblem, body.Bytes())
+}
+
+// explainClosedConnection corrects the text of an error that only means that the request was canceled during a wait for
+// the cluster. net/http cancels a request when its client closes the sending side of the connection, and such a client still
+// reads the response. A proxy abandons a request in the same way, so the wait must not continue.
+func (req *request) explainClosedConnection(p *problem) {
+	if req.r.Context().Err() == nil {
+		return
+	}
+	const cause = "the client closed the sending side of its connection, which cancels a request"
+	const remedy = wire.HTTPAdvice + "keep the connection open until the response has arrived"
+	switch {
+	case p.Code == wire.NoLeader && req.api.cfg.Cluster.Status().Leader != "":
+		p.Title = "The request was canceled"
+		p.Detail = cause + remedy
+	case p.Code == wire.OutcomeUnknown, p.Code == wire.Behind:
+		p.Detail = cause + "; " + p.Detail
+	}
 }
 
 // retryAfter returns the seconds until a retry. A request that was refused early would otherwise still be waiting, so a pause

@@ -2,6 +2,8 @@ package httpapi_test
 
 import (
 	"errors"
+	"io"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -252,4 +254,61 @@ func TestAnInternalErrorLeavesTheOutcomeUnknown(t *testing.T) {
 		t.Errorf("the problem is %+v, want an unknown outcome", p)
 	}
 	s.do("GET /v1/znodes/a").is(200)
+}
+
+func TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader(t *testing.T) {
+	s := start(t)
+	s.Fail(apitest.Faults{Hold: true})
+	for _, request := range []string{"GET /v1/znodes?consistency=linearizable", "PUT /v1/znodes/a", "POST /v1/sessions", "POST /v1/sync"} {
+		conn := s.raw(request)
+		if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
+		response, err := io.ReadAll(conn)
+		text := string(response)
+		if err != nil || !strings.HasPrefix(text, "HTTP/1.1 50") || !strings.Contains(text, "closed the sending side") || strings.Contains(text, "is no leader") {
+			t.Errorf("%s got %q and the error %v, want a 503 or 504 that names the closed connection", request, text, err)
+		}
+	}
+}
+
+func TestAFailedPreconditionGivesItsCause(t *testing.T) {
+	const recreated, foreign = "deleted and created again", "is not an ETag of this route"
+	s := start(t)
+	s.client = s.bare()
+	for _, path := range []string{"/a", "/secret"} {
+		s.do("PUT /v1/znodes" + path).is(201)
+		s.do("DELETE /v1/znodes" + path).is(204)
+		s.do("PUT /v1/znodes" + path).is(201)
+	}
+	s.do("PUT /v1/acl/secret" + aclBody(modelGrants{"": "w"})).is(200)
+	txn := func(path string) string {
+		return "POST /v1/txn" + withJSON(`{"ops":[{"op":"set","path":"`+path+`","data":"","czxid":1}]}`)
+	}
+	for request, want := range map[string]string{
+		"PUT /v1/znodes/a\nIf-Match: \"0.1\"":                               recreated,
+		"DELETE /v1/znodes/a\nIf-Match: \"0.1\"":                            recreated,
+		"GET /v1/znodes/a\nIf-Match: \"0.1\"":                               recreated,
+		"GET /v1/children/a\nIf-Match: \"c0.1\"":                            recreated,
+		"PUT /v1/acl/a\nIf-Match: \"a0.1\"" + aclBody(modelGrants{"": "r"}): recreated,
+		txn("/a"): recreated,
+		"PUT /v1/znodes/a\nIf-Match: \"5d41402abc\"":                       foreign,
+		"PUT /v1/znodes/a\nIf-Match: \"a0.3\"":                             foreign,
+		"DELETE /v1/znodes/a\nIf-Match: \"d1.77\"":                         foreign,
+		"GET /v1/znodes/a\nIf-Match: \"null\"":                             foreign,
+		"PUT /v1/acl/a\nIf-Match: \"0.3\"" + aclBody(modelGrants{"": "r"}): foreign,
+		"PUT /v1/znodes/a\nIf-Match: \"7.3\"":                              "",
+		"PUT /v1/znodes/a\nIf-Match: 7":                                    "",
+		"PUT /v1/znodes/a\nIf-Match: \"0.1\", \"7.3\", \"x\"":              "",
+		"PUT /v1/znodes/secret\nIf-Match: \"0.4\"":                         "",
+		"PUT /v1/znodes/secret\nIf-Match: \"5d41402abc\"":                  "",
+		txn("/secret"): "",
+	} {
+		detail := s.do(request).fails(412, wire.BadVersion).Detail
+		for _, cause := range []string{recreated, foreign} {
+			if strings.Contains(detail, cause) != (cause == want) {
+				t.Errorf("%q has the detail %q, want the cause %q", request, detail, want)
+			}
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -221,12 +222,12 @@ func (a *API) unroutable(req *request) error {
 		}
 	}
 	if len(allowed) == 0 {
-		return noRoute(req.path)
+		return noRoute(req.path, cmp.Or(a.adviseOnNearRoute(req.r.Method, req.path), adviseOnRoute(req.path)))
 	}
 	req.Header()["Allow"] = []string{strings.Join(allowed, ", ")}
 	return newProblem(wire.MethodNotAllowed, "this route supports only "+strings.Join(allowed, ", ")+adviseOnMethod(req.r.Method, req.path))
 }
 
-func noRoute(path string) *problem {
-	return newProblem(wire.NoRoute, "there is no route at "+quoted(path)+adviseOnRoute(path))
+func noRoute(path, advice string) *problem {
+	return newProblem(wire.NoRoute, "there is no route at "+quoted(path)+advice)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-chi/chi/v5"
+
 	"holt/httpapi/wire"
 )
 
@@ -16,15 +18,16 @@ const (
 		"GET /v1/children/PATH to list children, GET /v1/documents/PATH for a subtree, GET /v1/watch/PATH to follow changes, " +
 		"and POST /v1/sessions to open a session; /ui/ is the web UI, and /openapi.yaml describes every route"
 
-	childrenAdvice  = wire.HTTPAdvice + "list children with GET /v1/children/PATH"
-	subtreeAdvice   = wire.HTTPAdvice + "read a subtree with GET /v1/documents/PATH, or list children with GET /v1/children/PATH"
-	watchAdvice     = wire.HTTPAdvice + "follow changes with GET /v1/watch/PATH"
-	versionAdvice   = wire.HTTPAdvice + "send the expected version or ETag in the header If-Match"
-	existsAdvice    = wire.HTTPAdvice + "the header If-Match: * requires that the znode exists, and If-None-Match: * that it does not"
-	sessionAdvice   = wire.HTTPAdvice + "send the session's ID in the header Holt-Session"
-	ephemeralAdvice = wire.HTTPAdvice + "create an ephemeral znode with mode=ephemeral and the session's ID in the header Holt-Session"
-	keepaliveAdvice = wire.HTTPAdvice + "renew a session with POST /v1/sessions/ID/keepalive"
-	leaseAdvice     = wire.HTTPAdvice + "open a session with POST /v1/sessions, renew it with POST /v1/sessions/ID/keepalive, " +
+	childrenAdvice   = wire.HTTPAdvice + "list children with GET /v1/children/PATH"
+	subtreeAdvice    = wire.HTTPAdvice + "read a subtree with GET /v1/documents/PATH, or list children with GET /v1/children/PATH"
+	watchAdvice      = wire.HTTPAdvice + "follow changes with GET /v1/watch/PATH"
+	versionAdvice    = wire.HTTPAdvice + "send the expected version or ETag in the header If-Match"
+	existsAdvice     = wire.HTTPAdvice + "the header If-Match: * requires that the znode exists, and If-None-Match: * that it does not"
+	sessionAdvice    = wire.HTTPAdvice + "send the session's ID in the header Holt-Session"
+	ephemeralAdvice  = wire.HTTPAdvice + "create an ephemeral znode with mode=ephemeral and the session's ID in the header Holt-Session"
+	sequentialAdvice = wire.HTTPAdvice + "create a sequential znode with POST and mode=persistent_sequential or mode=ephemeral_sequential"
+	keepaliveAdvice  = wire.HTTPAdvice + "renew a session with POST /v1/sessions/ID/keepalive"
+	leaseAdvice      = wire.HTTPAdvice + "open a session with POST /v1/sessions, renew it with POST /v1/sessions/ID/keepalive, " +
 		"and close it with DELETE /v1/sessions/ID"
 	lockAdvice = wire.HTTPAdvice + "acquire a lock with POST /v1/locks/PATH and release it with DELETE, " +
 		"both with the session's ID in the header Holt-Session"
@@ -71,6 +74,28 @@ func adviseOnRoute(path string) string {
 	}
 	return fallback
 }
+
+// adviseOnNearRoute returns the hint for a path that would have a route if its resource were in the singular or in the
+// plural, as /v1/znode/x would. Otherwise it returns "".
+func (a *API) adviseOnNearRoute(method, path string) string {
+	rest, ok := strings.CutPrefix(path, "/v1/")
+	if !ok {
+		return ""
+	}
+	resource, _, _ := strings.Cut(rest, "/")
+	for _, near := range []string{
+		resource + "s", strings.TrimSuffix(resource, "s"), strings.TrimSuffix(resource, "es"),
+		strings.TrimSuffix(resource, "y") + "ies", resource + "ren",
+	} {
+		if route := a.mux.Find(chi.NewRouteContext(), method, "/v1/"+near+rest[len(resource):]); route != "" {
+			return wire.HTTPAdvice + "did you mean " + method + " " + routePlaceholders.Replace(route) + "?"
+		}
+	}
+	return ""
+}
+
+// routePlaceholders converts a pattern of the router to the notation of the hints.
+var routePlaceholders = strings.NewReplacer("*", "PATH", "{id}", "ID", "{name}", "NAME")
 
 // adviseOnMethod returns the hint for a method that a route lacks, or "" if the list of its methods says enough.
 func adviseOnMethod(method, path string) string {
@@ -132,6 +157,8 @@ func (req *request) adviseOnWriteParameter(word string) string {
 		return versionAdvice + " of a PUT"
 	case word == "ephemeral":
 		return ephemeralAdvice
+	case word == "sequential", word == "sequence", word == "seq":
+		return sequentialAdvice
 	case word == "acquire", word == "release":
 		return lockAdvice
 	}

@@ -28,7 +28,12 @@ func TestAWrongGuessGetsTheHintThatFits(t *testing.T) {
 			"PUT /v1/znodes/app?version=0", "PUT /v1/znodes/app?cas=0", "DELETE /v1/znodes/app?prevIndex=1",
 			"PUT /v1/acl/app?expected_version=0", "POST /v1/znodes/app?version=0",
 		},
-		"If-None-Match": {"PUT /v1/znodes/app?prevExist=false"},
+		"mode=persistent_sequential": {"POST /v1/znodes/job-?sequential=true", "PUT /v1/znodes/job-?sequence"},
+		"GET /v1/znodes/PATH?":       {"GET /v1/znode/app"},
+		"GET /v1/watch/PATH?":        {"GET /v1/watches/app"},
+		"POST /v1/locks/PATH?":       {"POST /v1/lock/app"},
+		"GET /v1/policies/PATH?":     {"GET /v1/policy/app"},
+		"If-None-Match":              {"PUT /v1/znodes/app?prevExist=false"},
 		"/keepalive": {
 			"PUT /v1/sessions/ID", "POST /v1/sessions/ID/renew", "POST /v1/sessions/ID/keep-alive", "POST /v1/sessions/ID/ping",
 			"PUT /v1/session/renew/ID", "POST /v3/lease/grant",

@@ -95,6 +95,9 @@ func (req *request) opRejection(ops []znode.Op, hasKey bool, res *znode.Result) 
 		p.Detail += wire.HTTPAdvice + `add "parents":true to the op to create missing parents`
 	case res.Code == znode.NotEmpty:
 		p.Detail += wire.HTTPAdvice + `add "recursive":true to the op to delete them too`
+	case res.Code == znode.BadVersion && kind != znode.CheckDocument && res.Ops[res.Failed].Found():
+		stat := res.Ops[res.Failed].Stat()
+		p.Detail += explainRecreation(ops[res.Failed].If, &stat)
 	}
 	return p
 }
@@ -135,7 +138,12 @@ func (req *request) decode(v any, limit int, form string) error {
 		return err
 	}
 	req.computeIfLarge(len(body), func() {
-		if err = wire.Decode(body, v); err != nil {
+		err = wire.Decode(body, v)
+		switch {
+		case err == nil:
+		case strings.HasPrefix(strings.TrimSpace(wire.WithoutMark(body)), "["):
+			err = badArguments("the body is an array, but it must be an object such as " + form)
+		default:
 			err = badArguments("the body is not valid JSON for this route: " + err.Error() + "; expected JSON such as " + form)
 		}
 	})

@@ -49,7 +49,7 @@ func (a *API) getUI(req *request) error {
 func (a *API) getRoot(req *request) error {
 	req.Header().Add("Vary", "Accept")
 	if a.cfg.UI == nil || !strings.Contains(strings.Join(req.r.Header["Accept"], ","), "text/html") {
-		return noRoute("/")
+		return noRoute("/", routeAdvice)
 	}
 	req.setOwnZxid()
 	return req.redirect(http.StatusSeeOther, uiPath)

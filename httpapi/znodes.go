@@ -48,7 +48,7 @@ func (a *API) getZnode(req *request) error {
 		req.computeIfLarge(size, func() { *b = codec.AppendZnode(slices.Grow(*b, size), n, &stat) })
 		return req.writeJSON(http.StatusOK, *b)
 	}
-	req.Header()["Content-Type"] = typeBytes
+	req.Header()["Content-Type"] = a.rawTypes.of(n, &stat)
 	req.addHeaderLines(rawDataHeaders)
 	req.setLength(len(n.Data()))
 	req.WriteHeader(http.StatusOK)
@@ -134,18 +134,19 @@ func suggestParents(p *problem) *problem {
 	return p
 }
 
-// explainForeignEphemeral explains why an ephemeral PUT did not overwrite an existing znode, and how to replace it.
+// explainForeignEphemeral explains why an ephemeral PUT did not overwrite an existing znode, and what to do.
 func explainForeignEphemeral(p *problem, op *znode.OpResult) {
 	if !op.Found() {
 		return // The caller may not read the znode, so its owner is not revealed.
 	}
 	owner := op.Stat().EphemeralOwner
 	p.EphemeralOwner = &owner
-	p.Detail = p.Path + " already exists and is not ephemeral"
+	p.Detail = p.Path + " already exists and is not ephemeral: to replace it, delete and create it in one transaction"
 	if owner != "" {
-		p.Detail = p.Path + " is an ephemeral znode of another session, " + owner
+		p.Detail = p.Path + " is an ephemeral znode of another session, " + owner +
+			": wait until that session ends, because its client may be alive; " +
+			"only if you know that it is not, delete and create the znode in one transaction"
 	}
-	p.Detail += ": to replace it, delete and create it in one transaction"
 }
 
 // createOptions holds the parameters that apply when a write creates its znode.
@@ -307,6 +308,9 @@ func (req *request) failedPrecondition(res *znode.Result, path znode.Path, pre p
 	case op.Code == znode.BadVersion:
 		if why := pre.foreignTag(path); why != "" {
 			p.Detail = "If-Match: " + why
+		} else if op.Found() {
+			stat := op.Stat()
+			p.Detail += explainMismatch(pre.match, dataAspect, path, &stat)
 		}
 	case op.Code == znode.NodeExists && pre.absent:
 		p.Status = http.StatusPreconditionFailed

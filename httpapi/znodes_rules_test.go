@@ -117,6 +117,9 @@ func TestAPutOfAnEphemeralIsOfItsSession(t *testing.T) {
 		if p.EphemeralOwner == nil || *p.EphemeralOwner != owner || !strings.Contains(p.Detail, "in one transaction") || !strings.Contains(p.Detail, owner) || p.Path != path {
 			t.Errorf("%s: %+v", path, p)
 		}
+		if strings.Contains(p.Detail, "wait until that session ends") != (owner != "") {
+			t.Errorf("the detail for %s is %q, want the advice to wait only for another session", path, p.Detail)
+		}
 	}
 	if p := s.do(strings.Replace(put("/lock", bob), "\n", "\nIf-None-Match: *\n", 1)).fails(412, wire.NodeExists); p.EphemeralOwner != nil {
 		t.Errorf("only to be made: %+v", p)

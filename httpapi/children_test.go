@@ -1,0 +1,167 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/command"
+	"holt/tests/tier"
+)
+
+const listInstances = "GET /v1/children/web?include=data"
+
+// startService starts a server with the instances a, b, c and hidden of a service. They were created in one transaction, so
+// they have the same zxids. Only ann may read the last one.
+func startService(t *testing.T) *server {
+	s := startWithHistory(t)
+	s.do("POST /v1/txn" + withJSON(`{"ops":[{"op":"create","path":"/web/a","parents":true},{"op":"create","path":"/web/b"},`+
+		`{"op":"create","path":"/web/c"},{"op":"create","path":"/web/hidden"}]}`)).is(200)
+	s.do("PUT /v1/acl/web/hidden" + aclBody(modelGrants{"": "wa", "ann": "r"})).is(200)
+	return s
+}
+
+// ifChanged returns the header line that makes a request conditional on its current ETag.
+func (s *server) ifChanged(request string) string {
+	s.t.Helper()
+	tag := s.do(request).is(200).header.Get("ETag")
+	if tag == "" {
+		s.t.Fatalf("%s has no ETag", request)
+	}
+	return "\nIf-None-Match: " + tag
+}
+
+func TestPollOfInstancesEndsOnlyWhenItsPageChanges(t *testing.T) {
+	tier.Race(t)
+	unrelated := []string{"PUT /v1/znodes/web\n\nx", "PUT /v1/znodes/web/a/below", "PUT /v1/znodes/other", "PUT /v1/znodes/web/hidden\n\nsecret"}
+	for _, c := range []struct {
+		name, query string
+		ignored     []string
+		change      string
+	}{
+		{"an instance comes", "", nil, "PUT /v1/znodes/web/d"},
+		{"an instance goes", "", nil, "DELETE /v1/znodes/web/b"},
+		{"the data changes", "", nil, "PUT /v1/znodes/web/b\n\nnew"},
+		{"an instance is replaced", "", nil, "POST /v1/txn" + withJSON(`{"ops":[{"op":"delete","path":"/web/b"},{"op":"create","path":"/web/b"}]}`)},
+		{"an instance is revealed", "", nil, "PUT /v1/acl/web/hidden" + aclBody(modelGrants{"": "r"})},
+		{"left_out changes", "", nil, "DELETE /v1/znodes/web/hidden"},
+		{"a prefix", "&prefix=b", []string{"PUT /v1/znodes/web/a", "PUT /v1/znodes/web/d"}, "PUT /v1/znodes/web/b2"},
+		{"an empty page", "&prefix=x", []string{"PUT /v1/znodes/web/a"}, "PUT /v1/znodes/web/x"},
+		{"a limit", "&limit=2", []string{"PUT /v1/znodes/web/c", "PUT /v1/znodes/web/d"}, "PUT /v1/znodes/web/b"},
+		{"next changes", "&limit=2", nil, "DELETE /v1/znodes/web/c"},
+		{"a next page appears", "&limit=1&prefix=c", nil, "PUT /v1/znodes/web/c2"},
+		{"only the name differs", "&offset=1&limit=1", nil, "POST /v1/txn" + withJSON(`{"ops":[{"op":"delete","path":"/web/b"},{"op":"create","path":"/web/d"}]}`)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			s := startService(t)
+			list := listInstances + c.query
+			condition := s.ifChanged(list)
+			held := s.poll(list + "&wait=1m" + condition)
+			for _, write := range append(c.ignored, unrelated...) {
+				if a := s.do(write); a.status >= 300 {
+					t.Fatalf("%s failed: %s", write, a.body)
+				}
+				s.do(list + condition).is(304)
+			}
+			select {
+			case a := <-held:
+				t.Fatalf("the poll ended early with %d %s", a.status, a.body)
+			case <-time.After(10 * time.Millisecond):
+			}
+			zxid := s.do(c.change).header.Get("Holt-Zxid")
+			polled := s.got(held).is(200).has("Holt-Zxid", zxid)
+			plain := s.do(list + condition).is(200)
+			polled.says(plain.body).has("ETag", plain.header.Get("ETag"))
+		})
+	}
+}
+
+func TestETagOfInstancesTellsSiblingsOfOneTransactionApart(t *testing.T) {
+	s := startService(t)
+	condition := s.ifChanged(listInstances)
+	s.do("PUT /v1/acl/web/hidden" + aclBody(modelGrants{"": "r"})).is(200)
+	s.do("PUT /v1/acl/web/c" + aclBody(modelGrants{"ann": "r"})).is(200)
+	s.do(listInstances + condition).is(200)
+}
+
+func TestConditionsOnAListingWithData(t *testing.T) {
+	s := startService(t)
+	tag := s.do(listInstances).header.Get("ETag")
+	names := s.do("GET /v1/children/web").header.Get("ETag")
+	for request, status := range map[string]int{
+		"&wait=5ms\nIf-None-Match: " + tag:                                       304,
+		"&wait=5ms\nIf-None-Match: W/" + strings.TrimSuffix(tag, `"`) + `-gzip"`: 304,
+		"&wait=5ms\nIf-None-Match: *":                                            304,
+		"&wait=1m":                                                               200,
+		"&wait=1m\nIf-None-Match: ":                                              200,
+		"&wait=1m\nIf-None-Match: " + names:                                      400,
+		"\nIf-None-Match: " + names:                                              200,
+		"\nIf-Match: " + tag:                                                     200,
+		"\nIf-Match: " + names:                                                   200,
+		"\nIf-Match: \"c03.1\"":                                                   412,
+		"&at=2\nIf-None-Match: " + tag:                                           200,
+		",stat\nIf-None-Match: " + tag:                                           200,
+		",stat&wait=1m\nIf-None-Match: " + tag:                                   400,
+	} {
+		s.do(listInstances + request).is(status)
+	}
+	s.do(listInstances+",stat").has("ETag", "")
+	s.do("HEAD /v1/children/web?include=data").has("ETag", tag)
+	s.do("GET /v1/children/web?wait=1m\nIf-None-Match: "+tag).fails(400, wire.BadArguments)
+	if past := read[wire.ChildrenWith](s.do(listInstances + "&at=2")); len(past.Children) != 3 || past.Children[0].Data == nil {
+		t.Errorf("the past listing is %+v, want three children with their data", past)
+	}
+
+	held := s.poll(listInstances + "&wait=1m\nIf-None-Match: " + tag)
+	s.do("PUT /v1/acl/web" + aclBody(modelGrants{"": "cda"})).is(200)
+	s.got(held).fails(403, wire.NoAuth)
+
+	held = s.poll("GET /v1/children/new?include=data&wait=1m")
+	s.do("PUT /v1/znodes/new").is(201)
+	empty := s.got(held).is(200).header.Get("ETag")
+	held = s.poll("GET /v1/children/new?include=data&wait=1m\nIf-None-Match: " + empty)
+	s.do("DELETE /v1/znodes/new").is(204)
+	s.got(held).fails(404, wire.NoNode)
+}
+
+func TestPollOfInstancesOnALaggingMemberReportsNoOlderList(t *testing.T) {
+	s := startService(t)
+	old, err := s.State()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.do("DELETE /v1/znodes/web/b").is(204)
+	poll := listInstances + "&wait=0s" + s.ifChanged(listInstances)
+
+	s.Fail(apitest.Faults{Old: old})
+	s.do(poll).is(304)
+	s.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
+	s.do(poll).fails(503, wire.NoLeader)
+	s.Fail(apitest.Faults{})
+	s.do("PUT /v1/znodes/web/a\n\nnew").is(200)
+	s.Fail(apitest.Faults{Old: old})
+	if body := s.do(poll).is(200).body; !strings.Contains(body, "new") {
+		t.Errorf("the poll returned %s, want the latest list", body)
+	}
+}
+
+func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
+	s := start(t)
+	s.client = s.bare()
+	s.do("PUT /v1/znodes/web").is(201)
+	for batch := range 9 {
+		var ops []string
+		for i := range 1000 {
+			ops = append(ops, fmt.Sprintf(`{"op":"create","path":"/web/%d-%d"}`, batch, i))
+		}
+		s.do("POST /v1/txn" + withJSON(`{"ops":[`+strings.Join(ops, ",")+`]}`)).is(200)
+	}
+	condition := s.ifChanged(listInstances)
+	s.do(listInstances + condition).is(304)
+	s.do("PUT /v1/znodes/web/8-999").is(200)
+	s.do(listInstances+condition).is(200).has("Content-Length", "")
+}
