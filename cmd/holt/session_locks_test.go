@@ -43,3 +43,25 @@ func TestLocksListsHoldersAndWaiters(t *testing.T) {
 	run(0, "", "create", "/x\u202ey/lock-", "", "--session", id, "--ephemeral", "--sequential", "--parents")
 	run(0, `\n/x y +lock .* name=d e from=`, "locks", "--text", "/x")
 }
+
+func TestASessionIsNamedAfterItsProgram(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `holt session ls --json`)
+	const byDefault = `"name":"[^"]*:\d+ sh"`
+	e.run("holt queue put /jobs sweep")
+	for subcommand, want := range map[string]string{
+		"lock /lock":                        byDefault,
+		"elect /leader":                     byDefault,
+		"register /instance":                byDefault,
+		"register /instance --keep-running": byDefault,
+		"queue take /jobs":                  byDefault,
+		"lock /lock --session-name billing": `"name":"billing"`,
+		"lock /lock --session-name ''":      "",
+	} {
+		status, out := e.run("holt " + subcommand + " -- sh program SECRET")
+		name := regexp.MustCompile(`"name":"[^"]*"`).FindString(out)
+		if status != cli.ExitDone || !strings.Contains(out, `"owner"`) || !regexp.MustCompile("^"+want+"$").MatchString(name) {
+			t.Errorf("holt %s exited with status %d and listed %s, want a session with the name %#q", subcommand, status, out, want)
+		}
+	}
+}

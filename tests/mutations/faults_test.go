@@ -695,6 +695,12 @@ var faults = map[string][]mutation{
 		old:  "token == 0 || n.Czxid() == token",
 		new:  "true",
 		test: "TestAReleaseNeedsAnEntryWithItsToken",
+	}, {
+		name: "the default name of a session reveals a quoted command line",
+		pkg:  "cmd/holt/internal/cli",
+		old:  "exec.LookPath(command[0]); err == nil",
+		new:  "exec.LookPath(command[0]); err == nil || pid > 0",
+		test: "TestDefaultSessionName",
 	}},
 	"Queues": {{
 		name:    "the status omits the items behind delayed ones",

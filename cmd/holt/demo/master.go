@@ -22,7 +22,7 @@ func (m *Master) Run(ctx context.Context) { runSessions(ctx, m.Say, m.runSession
 
 // runSession campaigns and leads for the lifetime of one session.
 func (m *Master) runSession(ctx context.Context) error {
-	s, err := m.Holt.OpenSession(ctx, sessionTimeout)
+	s, err := m.Holt.OpenNamedSession(ctx, m.Name, sessionTimeout)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (w *Worker) Run(ctx context.Context) { runSessions(ctx, w.Say, w.runSession
 
 // runSession processes tasks for the lifetime of one session.
 func (w *Worker) runSession(ctx context.Context) error {
-	s, err := w.Holt.OpenSession(ctx, sessionTimeout)
+	s, err := w.Holt.OpenNamedSession(ctx, w.Name, sessionTimeout)
 	if err != nil {
 		return err
 	}

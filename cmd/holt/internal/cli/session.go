@@ -3,9 +3,17 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"time"
+	"unicode"
 
 	"holt/httpapi/client"
+	"holt/raftfsm/znode"
 )
 
 // Time limits for closing a session that a subcommand opened. closeWait applies after a normal exit or an interrupt.
@@ -25,14 +33,65 @@ func (f *SessionFlags) sessionFlags() *SessionFlags { return f }
 
 // OpenFlags are the flags of subcommands that open a session.
 type OpenFlags struct {
-	SessionName string `placeholder:"NAME" empty:"ok" help:"A label for the session, shown in session lists and lock queues."`
+	SessionName *string `placeholder:"NAME" empty:"ok" help:"A label for the session, shown in session lists and lock queues. A session that runs a program defaults to HOST:PID PROGRAM."`
+
+	defaultName string // applies unless the flag is given, even with an empty value
 }
 
+// maxHostBytes limits the host in a session's default name, which leaves room for the process ID and the program.
+const maxHostBytes = 64
+
+// ChosenName returns the value of --session-name, or "" if the flag is absent.
+func (f *OpenFlags) ChosenName() string {
+	if f.SessionName == nil {
+		return ""
+	}
+	return *f.SessionName
+}
+
+// NameAfter sets the default name of the sessions that are opened to run a command.
+func (f *OpenFlags) NameAfter(command []string) {
+	host, _ := os.Hostname() // The name is only for display.
+	f.defaultName = defaultSessionName(host, os.Getpid(), command)
+}
+
+// defaultSessionName returns a valid session name such as "web-1:4711 backup.sh". Other clients can read it, so it omits
+// the arguments. It also omits a program that does not exist, which may be a whole command line that was quoted by mistake.
+func defaultSessionName(host string, pid int, command []string) string {
+	name := fmt.Sprintf("%s:%d", printablePrefix(host, maxHostBytes), pid)
+	if len(command) > 0 {
+		if _, err := exec.LookPath(command[0]); err == nil {
+			name += " " + filepath.Base(command[0])
+		}
+	}
+	return printablePrefix(name, znode.MaxSessionNameBytes)
+}
+
+// printablePrefix returns up to limit bytes of text as valid UTF-8, without the characters that are not printable.
+func printablePrefix(text string, limit int) string {
+	text = strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return -1
+		}
+		return r
+	}, text)
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
+}
+
+// OpenSession opens a session with the chosen or the default name.
 func (f *OpenFlags) OpenSession(ctx context.Context, c *client.Client, timeout time.Duration) (*client.Session, error) {
 	if timeout < 0 {
 		return nil, Usagef("--session-timeout must be positive")
 	}
-	return c.OpenNamedSession(ctx, f.SessionName, timeout)
+	if f.SessionName != nil || f.defaultName == "" {
+		return c.OpenNamedSession(ctx, f.ChosenName(), timeout)
+	}
+	s, err := c.OpenNamedSession(ctx, f.defaultName, timeout)
+	if errors.Is(err, client.Behind) || errors.Is(err, client.BadArguments) {
+		// Session names need cluster version 6, and a name that the user did not ask for must not stop the program.
+		return c.OpenSession(ctx, timeout)
+	}
+	return s, err
 }
 
 // HoldSession keeps a session alive until ctx is cancelled and then closes it. If err is not nil, it closes the session

@@ -120,6 +120,7 @@ func (f *runFlags) runWithLease(ctx context.Context, con *cli.Console, flags *cl
 			propagateCtrlC(ctx)
 		}
 	}()
+	f.NameAfter(args)
 	s, l, err := f.acquireLease(ctx, c, req)
 	if err != nil {
 		return notRun(err)

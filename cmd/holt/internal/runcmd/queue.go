@@ -176,7 +176,7 @@ func (cmd *takeFlags) findInherited(ctx context.Context, c *client.Client) error
 func (cmd *takeFlags) queue(s *client.Session) *recipes.Queue {
 	q := recipes.NewQueue(s, cmd.Path)
 	q.ACL = string(cmd.ACL)
-	q.Worker = cmd.SessionName
+	q.Worker = cmd.ChosenName()
 	q.RequiredSession = cmd.inherited
 	q.Try = cmd.Wait != nil && *cmd.Wait == 0
 	return q

@@ -74,6 +74,7 @@ func (cmd *Register) Run(ctx context.Context, con *cli.Console, c *client.Client
 // runIndependently implements --keep-running: the command has no lease, and sessions come and go while it runs.
 func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *client.Client) error {
 	r := cmd.newRegistration(c, con)
+	cmd.NameAfter(cmd.Command)
 	r.openSession = func(ctx context.Context) (*client.Session, error) { return cmd.OpenSession(ctx, c, cmd.SessionTimeout) }
 	interrupted := true
 	// Only a mistake that waiting cannot fix, such as a missing permission, keeps the command from starting.

@@ -61,7 +61,7 @@ func (cmd *Create) check() error {
 		return cli.Usagef("--mode must be persistent, container or persistent_with_ttl, not %s; for other modes use --sequential and --ephemeral", cmd.Mode)
 	case cmd.SessionTimeout != 0 && !own:
 		return cli.Usagef("--session-timeout applies only to --ephemeral without --session or HOLT_SESSION")
-	case cmd.SessionName != "" && !own:
+	case cmd.ChosenName() != "" && !own:
 		return cli.Usagef("--session-name applies only to --ephemeral without --session or HOLT_SESSION")
 	case cmd.IdempotencyKey != "" && own:
 		return cli.Usagef("--idempotency-key with --ephemeral requires --session or HOLT_SESSION, because a retry would otherwise open a different session")
