@@ -176,7 +176,9 @@ func (w *watchedAttempt) search(ctx context.Context, t *turn) (unsupported bool)
 	choice := w.chooseMember(ctx, request, how)
 	t.member = choice.confirmed
 	t.lastFailed = t.member.endpoint == ""
-	w.endpoints.prefer(t.member.endpoint)
+	if !t.lastFailed {
+		w.moveCalls(w.endpoint, t.member.endpoint, w.began)
+	}
 	return choice.unsupported
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -61,6 +62,77 @@ func TestUnfinishedLookupIsNamedAsTheCause(t *testing.T) {
 			}
 		})
 	}
+}
+
+// connectByNames returns a client whose hosts "hanging" and "slow" need an hour and 5 s to resolve to the member a.
+// The host "down" and the address 192.0.2.2 refuse connections, and all others lead to a at once.
+func connectByNames(t *testing.T, endpoints string) *client.Client {
+	cluster := newMemCluster(t)
+	holt := connect(t, client.Config{Endpoints: strings.Fields(endpoints), Unreachable: 2 * time.Second})
+	lookup := func(ctx context.Context, host string) ([]string, error) {
+		answer := nameAnswer{addresses: "a"}
+		switch strings.TrimRight(host, "0123456789") {
+		case "hanging":
+			answer.delay = time.Hour
+		case "slow":
+			answer.delay = 5 * time.Second
+		case "down":
+			answer.addresses = "192.0.2.2"
+		}
+		return answer.lookup(ctx, host)
+	}
+	client.UseNetwork(holt, lookup, func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return cluster.dial(ctx, network, strings.Replace(addr, "192.0.2.1", "a", 1))
+	})
+	return holt
+}
+
+func TestSlowLookupDelaysACallOnlyWithoutAnAlternative(t *testing.T) {
+	calls := maps.Clone(sampleCalls)
+	delete(calls, "renewal")  // There is no claim to renew.
+	delete(calls, "transfer") // There is no other leader.
+	calls["read"] = func(ctx context.Context, c *client.Client) error { return errorOf(c.Get(ctx, "/", client.Local)) }
+	calls["poll"] = func(ctx context.Context, c *client.Client) error { return errorOf(c.Await(ctx, "/", "", time.Minute)) }
+	calls["watch"] = func(ctx context.Context, c *client.Client) error {
+		for _, err := range c.Watch(ctx, client.WatchOptions{Paths: []string{"/"}}) {
+			return err
+		}
+		return errors.New("the watch has ended without a message")
+	}
+	for endpoints, limit := range map[string]time.Duration{
+		"hanging 192.0.2.1":      2500 * time.Millisecond,
+		"hanging healthy":        2500 * time.Millisecond,
+		"hanging down healthy":   2500 * time.Millisecond,
+		"hanging1 hanging2 good": 3 * time.Second,
+		"slow":                   5 * time.Second,
+		"slow1 slow2 slow3":      5 * time.Second,
+		"slow 192.0.2.2":         7 * time.Second,
+		"hanging slow":           7 * time.Second,
+	} {
+		for name, call := range calls {
+			t.Run(endpoints+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					defer outlastLookups()
+					holt := connectByNames(t, endpoints)
+					began := time.Now()
+					if err := call(t.Context(), holt); err != nil || time.Since(began) > limit {
+						t.Errorf("the call returned %v after %v, want success within %v", err, time.Since(began), limit)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestHangingLookupLeavesAWriteTheRestOfItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer outlastLookups()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if err := sampleCalls["keyless"](ctx, connectByNames(t, "hanging healthy")); err != nil {
+			t.Errorf("Put() = %v, want success", err)
+		}
+	})
 }
 
 func TestKnownAddressesOutlastTheResolver(t *testing.T) {

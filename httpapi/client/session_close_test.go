@@ -3,6 +3,9 @@ package client_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,4 +142,31 @@ func TestRegistrationHasNoGapAfterAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnansweredCopyOfACloseDoesNotHideTheRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int32
+		members := &network{answer: func(host string, r *http.Request) (*http.Response, error) {
+			switch {
+			case r.Method == http.MethodPost:
+				return jsonOf(r, http.StatusCreated, `{"id":"id","timeout_ms":600000}`)
+			case host == "dead":
+				return nil, errDial
+			case requests.Add(1) == 1:
+				time.Sleep(10 * time.Second)
+				return jsonOf(r, http.StatusServiceUnavailable, `{"code":"no_leader","detail":"there is no leader"}`)
+			}
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		}}
+		holt := connect(t, client.Config{Endpoints: []string{"a", "dead"}, HTTP: &http.Client{Transport: members}})
+		session, err := holt.OpenSession(t.Context(), 10*time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := session.Close(t.Context()); !errors.Is(err, client.OutcomeUnknown) || !strings.Contains(err.Error(), "there is no leader") {
+			t.Errorf("Close() = %v, want an unknown outcome that names the missing leader", err)
+		}
+	})
 }

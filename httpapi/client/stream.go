@@ -69,7 +69,8 @@ type stream struct {
 func (s *stream) run(ctx context.Context) {
 	began, endpoint, failed := time.Now(), s.endpoints.list()[0], 0
 	lastHeard, warned := began, false
-	var cause *Error // why no connection has delivered a message since lastHeard
+	var cause *Error               // why no connection has delivered a message since lastHeard
+	resolving := map[string]bool{} // the endpoints whose latest connection has left its lookup running
 	for {
 		if failed%len(s.endpoints.list()) == 0 && s.needsSync(s.q) {
 			if err := s.syncFirst(ctx, s.q); err != nil {
@@ -88,6 +89,10 @@ func (s *stream) run(ctx context.Context) {
 		} else if err != nil && ctx.Err() == nil {
 			cause = bestCause(cause, err)
 		}
+		delete(resolving, endpoint)
+		if err != nil && errors.Is(err, errLookupPending) {
+			resolving[endpoint] = true
+		}
 		switch {
 		case s.done:
 			return
@@ -99,7 +104,7 @@ func (s *stream) run(ctx context.Context) {
 		case !err.retryElsewhere:
 			s.yield(Message{}, err)
 			return
-		case !s.opened && s.openTimedOut(err, time.Since(began)):
+		case !s.opened && s.openTimedOut(err, time.Since(began), len(resolving) > 0):
 			s.yield(Message{}, bestCause(cause, err))
 			return
 		}
@@ -164,11 +169,12 @@ func (s *stream) connectWithLogin(ctx context.Context, endpoint string) *Error {
 }
 
 // openTimedOut reports whether to give up on a stream that has never opened.
-func (s *stream) openTimedOut(err *Error, tried time.Duration) bool {
+// While an endpoint is still resolving, the failures of the others do not show that the cluster is unreachable.
+func (s *stream) openTimedOut(err *Error, tried time.Duration, resolving bool) bool {
 	if s.lease.isRenewedHere() && s.lease.expired() == nil {
 		return tried >= s.outageGrace(s.lease)
 	}
-	return tried >= s.timeout || isDial(err.Cause) && tried >= s.unreachable
+	return tried >= s.timeout || isDial(err.Cause) && !resolving && tried >= s.unreachable
 }
 
 // pause waits before the next connection, unless members remain to be tried in this round. Before it returns to a member,

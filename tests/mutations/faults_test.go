@@ -128,7 +128,7 @@ var faults = map[string][]mutation{
 	}, {
 		name: "later calls start at the silent member",
 		pkg:  "httpapi/client",
-		old:  "w.endpoints.prefer(t.member.endpoint)",
+		old:  "w.moveCalls(w.endpoint, t.member.endpoint, w.began)",
 		new:  "",
 		test: "TestLateSuccessDoesNotLeadBackToABadMember",
 	}, {
