@@ -442,6 +442,33 @@ func TestAMemberWithDataServesUntilItsBackupShareIsMounted(t *testing.T) {
 	o.awaitBackup(m.Env["HOLT_BACKUP_DIR"])
 }
 
+// The share is mounted late, over a directory that already has backups. A bind mount does not even change the device.
+func TestAnUnmountedBackupShareIsReported(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	const script = `set -ex
+		eventually() { for i in $(seq 600); do holt set /a $i && "$@" && return; sleep 0.2; done; return 1; }
+		backed_up() { ls 'the share'/holt/*.snapshot; }
+		backed_up_twice() { [ "$(backed_up | wc -l)" -ge 2 ]; } # The first attempt may have begun before the mount.
+		reported() { grep 'the share is no longer a mount point' log && holt doctor | grep 'scheduled backups of .* fail'; }
+		mkdir 'the share' remote
+		HOLT_BACKUP_DIR="$PWD/the share/holt" HOLT_BACKUP_EVERY=1s holt serve >log 2>&1 &
+		eventually backed_up
+		mount --bind remote 'the share'
+		eventually backed_up_twice
+		umount --lazy 'the share'
+		eventually reported
+		rm -r 'the share'/holt remote/holt
+		sleep 1.5
+		[ ! -e 'the share'/holt ]
+		mount --bind remote 'the share'
+		eventually backed_up`
+	shell := bin.Shell(t, harness.NewLog(t, "the script"), t.TempDir(), "PATH="+filepath.Dir(bin.Path)+":$PATH\n"+script)
+	if status := shell.Exit(10 * time.Minute); status != 0 {
+		t.Errorf("the script exited with status %d, want 0", status)
+	}
+}
+
 func TestARestoreProtectsOrNamesTheSubtreesOfRemovedTeams(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -77,7 +76,7 @@ func (m *member) openBackups() error {
 	cfg.Store, err = backup.OpenStore(m.cfg.BackupDir)
 	if err == nil && !cfg.Shared {
 		cfg.CheckSpace = m.cfg.checkBackupSpace
-		cfg.Prepare = func() error { return os.MkdirAll(m.cfg.BackupDir, 0o700) }
+		cfg.Prepare = backup.NewDirectoryPreparer(m.cfg.BackupDir).Prepare
 		if hasData, _ := raftfsm.Lived(m.cfg.DataDir); !hasData { // checkPaths has reported any error.
 			err = cfg.Prepare()
 		}

@@ -1,0 +1,53 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// DirectoryPreparer creates a backup directory, but not in place of a share that has been unmounted. A member may be
+// permitted to write to the bare mount point, and its backups would then silently go to its own disk.
+//
+// It remembers the deepest mount point that it has seen at or above the directory, so a share may also be mounted late.
+// It is not safe for concurrent use.
+type DirectoryPreparer struct {
+	dir          string
+	mountPoint   string // "" until one has been seen
+	isMountPoint func(path string) bool
+}
+
+// NewDirectoryPreparer returns a DirectoryPreparer for dir. It does not access the file system.
+func NewDirectoryPreparer(dir string) *DirectoryPreparer {
+	return &DirectoryPreparer{dir: dir, isMountPoint: isMountPoint}
+}
+
+// Prepare creates the directory if it is missing. It fails while the remembered path is no longer a mount point.
+func (p *DirectoryPreparer) Prepare() error {
+	switch current := p.deepestMountPoint(); {
+	case !isBelow(p.mountPoint, current):
+		p.mountPoint = current
+	case !p.isMountPoint(p.mountPoint):
+		return fmt.Errorf("%s is no longer a mount point; mount it again, or restart the member to write backups without it", p.mountPoint)
+	}
+	return os.MkdirAll(p.dir, 0o700)
+}
+
+// deepestMountPoint returns the nearest mount point at or above the directory, after following symbolic links. The root
+// directory is reported as "".
+func (p *DirectoryPreparer) deepestMountPoint() string {
+	path, _ := filepath.Abs(p.dir) // Without a working directory, the path is empty and MkdirAll fails.
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			path = resolved
+			if p.isMountPoint(path) {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// isBelow reports whether path is a descendant of dir.
+func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+string(filepath.Separator)) }

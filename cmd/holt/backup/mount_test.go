@@ -1,0 +1,64 @@
+//go:build !windows
+
+package backup
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDirectoryIsNotCreatedInPlaceOfAMissingShare(t *testing.T) {
+	// Each step lists the mount points during one attempt. It begins with ! if that attempt must fail.
+	for _, test := range []struct {
+		name, dir string
+		steps     []string
+	}{
+		{"no share", "mnt/share/holt", []string{"", ""}},
+		{"a share that returns", "mnt/share/holt", []string{"mnt/share", "!", "!", "mnt/share"}},
+		{"a share at the directory", "mnt/share", []string{"mnt/share", "!"}},
+		{"a share on another volume", "mnt/share/holt", []string{"mnt mnt/share", "!mnt"}},
+		{"a late share", "mnt/share/holt", []string{"mnt", "mnt mnt/share", "!mnt"}},
+		{"a deeper share in its place", "mnt/share/holt", []string{"mnt", "!", "mnt/share"}},
+		{"a link to the share", "link/holt", []string{"mnt/share", "!", "mnt/share"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			root, err := filepath.EvalSymlinks(t.TempDir())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Chdir(root)
+			if err := os.MkdirAll("mnt/share", 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Symlink("mnt/share", "link"); err != nil {
+				t.Fatal(err)
+			}
+			p := NewDirectoryPreparer(test.dir)
+			for i, step := range test.steps {
+				mounts, mustFail := strings.CutPrefix(step, "!")
+				p.isMountPoint = func(path string) bool {
+					return strings.Contains(" "+mounts+" ", " "+strings.TrimPrefix(path, root+"/")+" ")
+				}
+				if err := os.RemoveAll("mnt/share/holt"); err != nil {
+					t.Fatal(err)
+				}
+				if err := p.Prepare(); (err != nil) != mustFail {
+					t.Fatalf("step %d: Prepare() = %v, want a failure: %t", i, err, mustFail)
+				}
+				if _, err := os.Stat(test.dir); filepath.Base(test.dir) == "holt" && (err != nil) != mustFail {
+					t.Errorf("step %d: the directory exists: %t, want %t", i, err == nil, !mustFail)
+				}
+			}
+		})
+	}
+}
+
+func TestMountPointsAreRecognized(t *testing.T) {
+	for path, want := range map[string]bool{"/dev": true, t.TempDir(): false, "/dev/missing": false} {
+		if got := isMountPoint(path); got != want {
+			t.Errorf("isMountPoint(%q) = %t, want %t", path, got, want)
+		}
+	}
+}
