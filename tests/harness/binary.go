@@ -48,6 +48,7 @@ func Build() (*Binary, error) {
 
 // Installed returns a Binary for the existing executable at path. Close does not remove the file.
 func Installed(path string) *Binary {
+	discardIgnoredSignals()
 	b := &Binary{Path: path, starts: make(chan func())}
 	go b.starter()
 	return b
@@ -74,6 +75,16 @@ func (b *Binary) Close() error {
 	return os.RemoveAll(b.dir)
 }
 
+// discardIgnoredSignals replaces ignored signals, as under "nohup make test &", with a handler that discards them. Every
+// child would inherit an ignored signal, whereas one that has a handler is reset.
+func discardIgnoredSignals() {
+	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
+}
+
 // starter starts all child processes from one OS thread that stays alive until Close. This is necessary because the
 // kernel sends Pdeathsig when the thread that started a child exits, not when the parent process exits.
 func (b *Binary) starter() {
@@ -85,10 +96,6 @@ func (b *Binary) starter() {
 
 // start calls cmd.Start on the starter's thread.
 func (b *Binary) start(cmd *exec.Cmd) error {
-	// A child inherits an ignored SIGHUP, as under "nohup make test". A signal that has a handler is reset instead.
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
 	result := make(chan error, 1)
 	b.starts <- func() { result <- cmd.Start() }
 	return <-result
