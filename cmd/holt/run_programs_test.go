@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -161,6 +162,145 @@ func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 			}
 		})
 	}
+}
+
+// leavesWork is a program that exits with the status $1 and leaves background work, which prints "waiting" once the program
+// is gone. The work outlasts the wait until it is released, so that a slow test still finds it running.
+const leavesWork = `(trap '' TERM HUP; while kill -0 $$ 2>/dev/null; do sleep 0.05; done; holt get / >/dev/null; sleep 0.2; echo waiting
+	` + awaitRelease + `) & exit $1`
+
+func TestCtrlCDuringTheBackgroundWaitAbortsTheScript(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for _, c := range supervisingCommands() {
+		if strings.HasPrefix(c.name, "watch") {
+			continue
+		}
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, leavesWork)
+			term := e.startOnTerminal(strings.Replace(c.line, "%s", "", 1) + " 0; exit 42")
+			term.Await("waiting")
+			term.Type("\x03")
+			term.Await(`\^C`)
+			e.write("released", "")
+			if status, sig := term.Exit(); sig != syscall.SIGINT {
+				t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+			}
+		})
+	}
+}
+
+func TestCtrlCDuringTheCleanupAbortsTheScript(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	closing, resume := make(chan struct{}, 1), make(chan struct{})
+	e.server.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && len(closing) == 0 {
+			closing <- struct{}{}
+			<-resume
+		}
+	})
+	release := sync.OnceFunc(func() { close(resume) })
+	defer release()
+	term := e.startOnTerminal("holt lock /x -- true; exit 42")
+	processtest.Eventually(t, "holt closes its session", func() bool { return len(closing) > 0 })
+	term.Type("\x03")
+	term.Await(`\^C`)
+	release()
+	if status, sig := term.Exit(); sig != syscall.SIGINT {
+		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+	}
+}
+
+func TestSignalDuringTheBackgroundWaitSetsOnlyHoltsStatus(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	itemIsDone := func(e *scriptEnv) bool { return countChildren(e.server, "/jobs") == 0 }
+	for _, test := range []struct {
+		line     string
+		signal   syscall.Signal
+		status   int
+		recorded func(*scriptEnv) bool
+	}{
+		{"lock /x -- sh program 0", syscall.SIGTERM, 143, nil},
+		{"elect /x -- sh program 3", syscall.SIGHUP, 129, nil},
+		{"register /x --drain 1h -- sh program 0", syscall.SIGTERM, 143, nil},
+		{"register /x --keep-running -- sh program 0", syscall.SIGQUIT, 131, nil},
+		{"barrier together /x 1 -- sh program 0", syscall.SIGTERM, 143, nil},
+		{"queue take /jobs -- sh program 0", syscall.SIGTERM, 143, itemIsDone},
+		{"queue work /jobs -- sh program 0", syscall.SIGINT, 130, itemIsDone},
+		{"queue work /jobs -- sh program 0", syscall.SIGTERM, 0, itemIsDone}, // The first SIGTERM lets the job finish.
+		{"once /x --every 1h -- sh program 0", syscall.SIGINT, 130, func(e *scriptEnv) bool {
+			return strings.Contains(dataAt(e.server, "/x"), `"exit_status":0`)
+		}},
+	} {
+		t.Run(test.line+"/"+test.signal.String(), func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, leavesWork)
+			p := e.start("holt " + test.line)
+			p.Await("waiting")
+			p.Signal(test.signal)
+			e.write("released", "")
+			if status, _ := p.Exit(); status != test.status || strings.Contains(p.Output(), "exit status") {
+				t.Errorf("got status %d and %q, want %d and no failed attempt", status, p.Output(), test.status)
+			}
+			if test.recorded != nil && !test.recorded(e) {
+				t.Error("the success of the program was not recorded")
+			}
+		})
+	}
+}
+
+// The program receives Ctrl-C directly, and can exit before holt notices the signal.
+func TestHandledCtrlCKeepsTheProgramsStatus(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `trap 'exit 0' INT; (trap '' INT; echo started; exec sleep 300) & wait`)
+	term := e.startOnTerminal(`holt lock /x -- sh program; echo "status $?"`)
+	term.Await("started")
+	term.Type("\x03")
+	if status := term.Await(`status (\d+)\s`); status != "0" {
+		t.Errorf("got status %s, want 0", status)
+	}
+}
+
+// The advice to wait for the work shows that holt has waited for it.
+func TestHelperDoesNotProlongTheStopOfAServer(t *testing.T) {
+	tier.Slow(t)
+	if !onLinux {
+		t.Skip("the helper would receive SIGTERM too")
+	}
+	t.Parallel()
+	const (
+		drains = `sleep 300 & trap 'sleep 5.5; exit 0' TERM; echo started; wait`
+		quits  = `sleep 300 & echo started; while holt get /x >/dev/null 2>&1; do sleep 0.1; done`
+	)
+	var subtests sync.WaitGroup // They only sleep, so they need not take turns.
+	for _, test := range []struct {
+		line, program string
+		waits         bool
+	}{
+		{"elect /x", drains, false},
+		{"register /x", drains, false},
+		{"register /x --keep-running", drains, false},
+		{"register /x --drain 1h", quits, false},
+		{"lock /x", drains, true},
+	} {
+		subtests.Go(func() {
+			t.Run(test.line, func(t *testing.T) {
+				e := newScriptEnv(t, test.program)
+				e.run("cp /bin/sh server")
+				p := e.start("holt " + test.line + " -- ./server program")
+				p.Await("started")
+				p.Signal(syscall.SIGTERM)
+				status, _ := p.Exit()
+				if waited := strings.Contains(p.Output(), "make the command wait"); status != 0 || waited != test.waits {
+					t.Errorf("got status %d and %q, want 0 and a wait: %t", status, p.Output(), test.waits)
+				}
+			})
+		})
+	}
+	subtests.Wait()
 }
 
 // rejectRequestsAfter makes the server reject all requests once the program has created a file, as if a token had expired.

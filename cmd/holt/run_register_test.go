@@ -1,7 +1,10 @@
 package main
 
 import (
+	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -130,4 +133,39 @@ func TestRegisterReportsACheckThatHasNeverSucceeded(t *testing.T) {
 	e.write("healthy", "")
 	p.Await("registering /web/a because the check succeeded")
 	e.awaitData("/web/a", "up")
+}
+
+// The helper waits for the deletion, and then shows with a write that the session is still alive.
+func TestServerThatHasExitedIsDeregisteredAtOnce(t *testing.T) {
+	t.Parallel()
+	const server = `trap '' TERM; (while holt get /x >/dev/null 2>&1; do sleep 0.05; done; holt set /written x; echo deregistered) & exit 3`
+	for _, flags := range []string{"", "--keep-running"} {
+		e := newScriptEnv(t, server)
+		status, out := e.run("holt register /x " + flags + " -- sh program")
+		if status != 3 || !strings.Contains(out, "deregistered") || dataAt(e.server, "/written") != "x" {
+			t.Errorf("with the flags %q: got status %d and %q, want 3 and a helper that outlives the znode", flags, status, out)
+		}
+	}
+}
+
+func TestFailedDeregistrationChangesNeitherTheStatusNorTheWait(t *testing.T) {
+	t.Parallel()
+	for name, respond := range map[string]func(http.ResponseWriter, *http.Request){
+		"rejected": func(w http.ResponseWriter, _ *http.Request) { rejectLogin(w) },
+		"unanswered": func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice a closed connection.
+			<-r.Context().Done()
+		},
+	} {
+		e := newScriptEnv(t, `: >ran; (trap '' TERM; `+awaitRelease+`; echo finished) & exit 3`)
+		e.server.Before(func(w http.ResponseWriter, r *http.Request) {
+			if _, err := os.Stat(filepath.Join(e.dir, "ran")); err == nil && r.URL.Path == "/v1/txn" {
+				e.write("released", "")
+				respond(w, r)
+			}
+		})
+		if status, out := e.run("holt register /x -- sh program"); status != 3 || !strings.Contains(out, "finished") {
+			t.Errorf("with a deletion that is %s: got status %d and %q, want 3 and finished work", name, status, out)
+		}
+	}
 }

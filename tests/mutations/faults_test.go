@@ -132,6 +132,24 @@ var faults = map[string][]mutation{
 		new:  "",
 		test: "TestLateSuccessDoesNotLeadBackToABadMember",
 	}, {
+		name: "a short outage moves calls for good",
+		pkg:  "httpapi/client",
+		old:  "c.endpoints.prefer(endpoint)",
+		new:  "",
+		test: "TestCallsReturnToAMemberThatRegainsTheQuorumToo",
+	}, {
+		name: "calls return to a silent member again and again",
+		pkg:  "httpapi/client",
+		old:  " && time.Since(d.returned) >= minReturnInterval",
+		new:  "",
+		test: "TestCallsReturnAtMostOnceAMinute",
+	}, {
+		name: "a local read leads back to a member that is cut off",
+		pkg:  "httpapi/client",
+		old:  " && !q.isRead() && !a.replayed",
+		new:  "",
+		test: "TestCallsDoNotReturnToAMemberThatIsCutOff",
+	}, {
 		name: "a slow refusal is not retried beside a quorum",
 		pkg:  "httpapi/client",
 		old:  "p.slowest = min(p.slowest, earlyRefusalTime)",
@@ -549,6 +567,12 @@ var faults = map[string][]mutation{
 		old:  "if len(known) > 0 {",
 		new:  "if false {",
 		test: "TestKnownAddressesOutlastTheResolver",
+	}, {
+		name: "a hanging name delays calls beside a healthy endpoint",
+		pkg:  "httpapi/client",
+		old:  "return nil, false\n\t\tdefault:\n\t\t\tothers",
+		new:  "default:\n\t\t\tothers",
+		test: "TestSlowLookupDelaysACallOnlyWithoutAnAlternative",
 	}, {
 		name: "a failed sync ends a long poll",
 		pkg:  "httpapi/client",
@@ -995,8 +1019,8 @@ var faults = map[string][]mutation{
 	}, {
 		name:    "a failed cleanup changes the status",
 		pkg:     "cmd/holt/internal/runcmd",
-		old:     "closeAfterRun(ctx, con, s, err)\n\treturn err\n}\n\n// closeAfterRun",
-		new:     "return cmp.Or(err, cli.CloseSession(ctx, s))\n}\n\n// closeAfterRun",
+		old:     "closeAfterRun(ctx, con, s, err)\n\treturn late.conclude(ctx, con, err)",
+		new:     "return cmp.Or(err, cli.CloseSession(ctx, s))",
 		test:    "TestFailedCleanupDoesNotHideTheResult",
 		testPkg: "cmd/holt",
 	}, {
@@ -1058,6 +1082,26 @@ var faults = map[string][]mutation{
 		old:  " || time.Since(g.interruptedAt) < reactionTime",
 		new:  "",
 		test: "TestOnlyARecentRequestToStopExplainsAnExit",
+	}, {
+		name:    "a signal during the background wait is swallowed",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "s.signal, _ = (<-s.received).(syscall.Signal)",
+		new:     "<-s.received",
+		test:    "TestCtrlCDuringTheBackgroundWaitAbortsTheScript",
+		testPkg: "cmd/holt",
+	}, {
+		name: "a helper prolongs the stop of a server",
+		pkg:  "cmd/holt/leash",
+		old:  "g.service && !g.interruptedAt.IsZero()",
+		new:  "false",
+		test: "TestAnyEarlierRequestToStopExplainsTheExitOfAService",
+	}, {
+		name:    "a crashed server stays registered",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "{asService, r.withdrawOnExit}",
+		new:     "{asService}",
+		test:    "TestServerThatHasExitedIsDeregisteredAtOnce",
+		testPkg: "cmd/holt",
 	}, {
 		name:    "background work is stopped in silence",
 		pkg:     "cmd/holt/leash",
@@ -1834,6 +1878,12 @@ var faults = map[string][]mutation{
 		old:  "err = cfg.Prepare()",
 		new:  "",
 		test: "TestAnUnusableBackupLocationIsAConfigurationError",
+	}, {
+		name: "backups go to a bare mount point",
+		pkg:  "cmd/holt/backup",
+		old:  "case !p.isMountPoint(p.mountPoint):",
+		new:  "case false:",
+		test: "TestDirectoryIsNotCreatedInPlaceOfAMissingShare",
 	}},
 	"Habits from other tools": {{
 		name: "a wrong guess does not name the basic routes",

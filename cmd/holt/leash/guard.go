@@ -37,7 +37,7 @@ const (
 
 	// backgroundTime is how long the background work of a finished command may take.
 	backgroundTime = 5 * time.Second
-	// reactionTime is how long after a request to stop the exit of the command is attributed to that request.
+	// reactionTime is how long after a request to stop the exit of a job is attributed to that request.
 	reactionTime = 5 * time.Second
 	// relayTime is how long a program such as sudo gets to pass SIGTERM on to a process that the guardian may not signal.
 	// It must be less than minKillMargin.
@@ -57,19 +57,20 @@ type settings struct {
 
 	awaitBackground bool
 	displaced       displaced
+	service         bool
 }
 
 // String encodes the settings. New fields go last, where the guardian of an older release ignores them.
 func (s settings) String() string {
 	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans, " ", s.jobControl,
-		" ", s.awaitBackground, " ", s.displaced.byControl, " ", s.displaced.byStatus)
+		" ", s.awaitBackground, " ", s.displaced.byControl, " ", s.displaced.byStatus, " ", s.service)
 }
 
 // parseSettings is the inverse of String. Only the first field is required.
 func parseSettings(text string) (s settings, err error) {
 	var length, grace string
 	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans, &s.jobControl,
-		&s.awaitBackground, &s.displaced.byControl, &s.displaced.byStatus)
+		&s.awaitBackground, &s.displaced.byControl, &s.displaced.byStatus, &s.service)
 	s.grace, _ = time.ParseDuration(grace)
 	if s.length, err = time.ParseDuration(length); s.length > 0 {
 		s.grace = s.length / termDivisor
@@ -343,17 +344,25 @@ func (g *guardian) handleExit(r Result) {
 	if g.awaitBackground && (r.Status != 0 || g.lost) {
 		g.keepOrphans = false
 	}
-	switch {
-	case !g.hasProcesses():
-	case g.keepOrphans:
+	if !g.hasProcesses() {
+		return
+	}
+	if g.keepOrphans {
 		g.send("orphans")
-	case g.awaitBackground && !g.lost && !g.endedBySignal():
+		return
+	}
+	g.send("remaining")
+	if g.awaitBackground && !g.lost && !g.endedBySignal() {
 		g.backgroundEnd = time.Now().Add(backgroundTime)
 	}
 }
 
-// endedBySignal reports whether the command has died from a signal, or has just been asked to stop by one.
+// endedBySignal reports whether the command has died from a signal, or has been asked to stop by one. A job may carry on
+// after such a request, so only a recent one counts. A service may take any time to drain its connections.
 func (g *guardian) endedBySignal() bool {
+	if g.service && !g.interruptedAt.IsZero() {
+		return true
+	}
 	return g.result.Signal != 0 || time.Since(g.interruptedAt) < reactionTime
 }
 

@@ -62,6 +62,23 @@ func TestOnlyARecentRequestToStopExplainsAnExit(t *testing.T) {
 	}
 }
 
+func TestAnyEarlierRequestToStopExplainsTheExitOfAService(t *testing.T) {
+	for sig, want := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGINT: true, syscall.SIGQUIT: true, syscall.SIGHUP: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := parseSettings(settings{id: "ID", service: true}.String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			g := guardian{settings: s}
+			g.noteSignal(sig)
+			time.Sleep(time.Hour)
+			if got := g.endedBySignal(); got != want {
+				t.Errorf("an hour after %q: endedBySignal() = %t, want %t", sig, got, want)
+			}
+		})
+	}
+}
+
 func TestSettingsAreCompatibleWithOtherReleases(t *testing.T) {
 	const older = "30s 10s ID true false true"
 	want := settings{length: 30 * time.Second, grace: 10 * time.Second, id: "ID", sharedGroup: true, jobControl: true}

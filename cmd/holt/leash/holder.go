@@ -53,6 +53,7 @@ func Start(c *Command) (*Process, error) {
 		jobControl:      atTerminal && !tracksDescendants,
 		awaitBackground: c.AwaitBackground,
 		displaced:       displacedDescriptors(),
+		service:         c.Service,
 	}
 	if c.Left != nil {
 		p.settings.length = c.Length
@@ -247,6 +248,10 @@ func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEar
 			endJob()
 			sig, _ := strconv.Atoi(second)
 			r.Status, r.Signal = n, syscall.Signal(sig)
+		case "remaining":
+			for _, f := range p.command.OnRemaining {
+				f()
+			}
 		case "orphans":
 			reportEarly(r, nil)
 		case "ended":

@@ -29,6 +29,7 @@
 //	lost            the guardian has begun to stop the command, or the lease has ended beside an unstoppable process
 //	unstoppable     the guardian is not permitted to kill a process, and waits for it
 //	exited N SIG    the command has exited with status N, from signal SIG if that is not 0
+//	remaining       the command left processes behind, which the guardian waits for or stops
 //	orphans         the command left processes behind, and they may keep running
 //	ended N         the command and all of its descendants have exited
 package leash
@@ -73,6 +74,12 @@ type Command struct {
 	// ended the command. The processes that are then stopped are named on standard error. With this option, KeepOrphans
 	// applies only if the command succeeds.
 	AwaitBackground bool
+	// Service marks a command that runs until it is asked to stop. Its background work is not awaited after SIGTERM, SIGINT
+	// or SIGQUIT, however long the command has taken to exit.
+	Service bool
+	// OnRemaining lists functions that are called if the command exits and its remaining processes must still be awaited or
+	// stopped. They must not block.
+	OnRemaining []func()
 }
 
 // Result describes how a command exited.

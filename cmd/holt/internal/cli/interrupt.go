@@ -35,7 +35,7 @@ func NotifyContext(parent context.Context, signals ...os.Signal) (context.Contex
 // Signalled reports whether this process has been sent one of the signals of NotifyContext, even if that signal has not
 // cancelled ctx yet.
 func Signalled(ctx context.Context) bool {
-	flushSignals()
+	FlushSignals()
 	received, _ := ctx.Value(receivedKey{}).(chan os.Signal)
 	return len(received) > 0
 }
@@ -153,7 +153,7 @@ func (in *interruptibleInput) read(p []byte) (int, error) {
 	}
 	// Ctrl-C also kills the producer of a pipe, and the end of its output can overtake the signal. The truncated input
 	// must not pass for complete.
-	flushSignals()
+	FlushSignals()
 	signal.Stop(in.signals) // It waits for the signals that are being delivered.
 	if len(in.signals) > 0 || isClosed(in.done) {
 		return 0, context.Canceled

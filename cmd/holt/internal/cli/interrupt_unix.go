@@ -27,9 +27,9 @@ func poll(f *os.File, millis int) (events int16) {
 	return fds[0].Revents
 }
 
-// flushSignals waits until the kernel has delivered the pending stop signals. It sends a harmless signal after them,
+// FlushSignals waits until the kernel has delivered the pending stop signals. It sends a harmless signal after them,
 // which is delivered later because it has a higher number.
-func flushSignals() {
+func FlushSignals() {
 	arrived := make(chan os.Signal, 1)
 	signal.Notify(arrived, unix.SIGWINCH)
 	defer signal.Stop(arrived)

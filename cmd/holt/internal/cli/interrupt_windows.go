@@ -10,8 +10,8 @@ func awaitInput(*os.File) bool { return true }
 // hasInput reports false, because a pipe cannot be polled.
 func hasInput(*os.File) bool { return false }
 
-// flushSignals does nothing, because a process cannot signal itself.
-func flushSignals() {}
+// FlushSignals does nothing, because a process cannot signal itself.
+func FlushSignals() {}
 
 // writeWithoutSIGPIPE writes to f and ignores errors. Windows has no SIGPIPE.
 func writeWithoutSIGPIPE(f *os.File, p []byte) { _, _ = f.Write(p) }

@@ -39,7 +39,15 @@ func (cmd *Elect) Run(ctx context.Context, con *cli.Console, c *client.Client) e
 		return cli.ErrNoProgram
 	}
 	lock := Lock{ACLFlags: cmd.ACLFlags, Wait: cmd.Wait, Data: cmd.Data, Path: cmd.Path}
-	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: lock.acquire, wait: cmd.Wait, retry: true})
+	lead := func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
+		l, err := lock.acquire(ctx, c, s)
+		if err != nil {
+			return nil, err
+		}
+		l.options = append(l.options, asService)
+		return l, nil
+	}
+	return cmd.runWithLease(ctx, con, &cmd.ClientFlags, cmd.Command, leaseRequest{acquire: lead, wait: cmd.Wait, retry: true})
 }
 
 // observe prints each leader until it is interrupted.

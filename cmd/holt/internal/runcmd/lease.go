@@ -48,6 +48,7 @@ lock or a claim, HOLT_SYNC=required also makes their reads fail rather than retu
 CMD and every process that it started exit before the session can expire, even if holt is suspended or killed. They are
 sent SIGTERM when a third of the session timeout is left, and SIGKILL when a tenth is left. holt cannot stop another
 user's processes, so put sudo before holt. When CMD exits, its background work gets 5 seconds to finish.
+A signal during that wait stops the work, and holt then exits with 128 plus the signal's number.
 
 The exit status is that of CMD, or 124 if CMD was stopped because the session might have expired, 125 if holt itself
 failed, 126 if CMD cannot be executed, and 127 if CMD was not found.`
@@ -65,6 +66,8 @@ type lease struct {
 	options []func(*leash.Command)
 	// beforeTerm, if not nil, delays the first SIGTERM for the program. See delayTerm.
 	beforeTerm func(context.Context)
+	// interrupted, if not nil, reports whether the signals so far have been more than a request to finish the work.
+	interrupted func(context.Context) bool
 }
 
 // errLeaseLost means that the program had to be stopped before its lease could expire.
@@ -129,13 +132,77 @@ func (f *runFlags) runWithLease(ctx context.Context, con *cli.Console, flags *cl
 	if !l.allowStale {
 		env = append(env, cli.SyncRequired)
 	}
+	var late lateSignal
+	l.options = append(l.options, late.configure)
 	interrupted, err = l.run(ctx, s, args, env)
+	late.stopWatching(ctx)
+	if l.interrupted != nil && !l.interrupted(ctx) {
+		late.signal = 0
+	}
 	if l.finish != nil {
 		err = l.finish(ctx, err)
 	}
 	closeAfterRun(ctx, con, s, err)
-	return err
+	return late.conclude(ctx, con, err)
 }
+
+// A lateSignal is a signal that arrives after the program has exited. The program cannot have handled it, so holt must
+// report it in the program's place. Otherwise a calling script would continue although the background work was stopped.
+type lateSignal struct {
+	received chan os.Signal // nil unless the program has left processes behind
+	signal   syscall.Signal // the last signal that arrived while they remained, or 0
+	calm     bool           // whether no signal had arrived at all when they were gone
+}
+
+// configure is an option for runProgram.
+func (s *lateSignal) configure(c *leash.Command) {
+	c.OnRemaining = append(c.OnRemaining, func() {
+		cli.FlushSignals() // A signal for the whole process group may be the reason why the program has exited.
+		s.received = notifyOfForwardedSignals()
+	})
+}
+
+// stopWatching must be called when runProgram has returned.
+func (s *lateSignal) stopWatching(ctx context.Context) {
+	s.calm = ctx.Err() == nil
+	if s.received == nil {
+		return
+	}
+	cli.FlushSignals() // Ctrl-C may have ended the remaining processes first.
+	signal.Stop(s.received)
+	for len(s.received) > 0 {
+		s.signal, _ = (<-s.received).(syscall.Signal)
+	}
+}
+
+// conclude returns the result of a subcommand that has finished its cleanup with err. It does not return after a late
+// Ctrl-C, which includes one during that cleanup.
+func (s *lateSignal) conclude(ctx context.Context, con *cli.Console, err error) error {
+	if s.calm && cancelledBySIGINT(ctx) && leash.InForeground() {
+		s.signal = syscall.SIGINT
+	}
+	if s.signal == 0 {
+		return err
+	}
+	if err != nil && !errors.As(err, new(cli.ChildStatus)) {
+		con.PrintError("", err)
+	}
+	if s.signal == syscall.SIGINT {
+		dieFromCtrlC()
+	}
+	return cli.ChildStatus(128 + int(s.signal))
+}
+
+// notifyOfForwardedSignals subscribes to the signals that a program receives through holt.
+func notifyOfForwardedSignals() chan os.Signal {
+	const maxPendingSignals = 8 // further signals are dropped
+	signals := make(chan os.Signal, maxPendingSignals)
+	signal.Notify(signals, append(cli.StopSignals(), syscall.SIGQUIT)...)
+	return signals
+}
+
+// asService is an option for a program that runs until it is asked to stop.
+func asService(c *leash.Command) { c.Service = true }
 
 // closeAfterRun closes the session of a subcommand whose result is runErr. A failure does not undo the work, so it is
 // only a warning. The warning is omitted if holt is about to report an error of its own.
@@ -277,9 +344,7 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	if err != nil {
 		return false, notRun(err)
 	}
-	const maxPendingSignals = 8 // further signals are dropped
-	signals := make(chan os.Signal, maxPendingSignals)
-	signal.Notify(signals, append(cli.StopSignals(), syscall.SIGQUIT)...)
+	signals := notifyOfForwardedSignals()
 	defer signal.Stop(signals)
 	awaitInterrupt(ctx, leash.Result{}) // An earlier signal is not forwarded, and may not have cancelled ctx yet.
 	if ctx.Err() != nil {
@@ -288,9 +353,10 @@ func runProgram(ctx context.Context, args, env []string, left func() time.Durati
 	c.Left, c.Length, c.Signals = left, length, signals
 	c.AwaitBackground = true
 	if beforeTerm != nil {
-		var stop func()
-		c.Signals, stop = delayTerm(ctx, signals, beforeTerm)
+		var endDelay, stop func()
+		c.Signals, endDelay, stop = delayTerm(ctx, signals, beforeTerm)
 		defer stop()
+		c.OnRemaining = append(c.OnRemaining, endDelay) // A program that has exited has nothing left to drain.
 	}
 	for _, option := range options {
 		option(c)
@@ -323,8 +389,8 @@ func suggestShell(err error, program string) error {
 }
 
 // delayTerm relays signals until stop is called, but holds the first SIGTERM back while before runs. A second SIGTERM
-// cancels before and is relayed in place of the first.
-func delayTerm(ctx context.Context, in <-chan os.Signal, before func(context.Context)) (_ <-chan os.Signal, stop func()) {
+// cancels before and is relayed in place of the first. After a call of endDelay, nothing is held back either.
+func delayTerm(ctx context.Context, in <-chan os.Signal, before func(context.Context)) (_ <-chan os.Signal, endDelay, stop func()) {
 	out := make(chan os.Signal, cap(in))
 	relaying, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	relay := func(s os.Signal) {
@@ -333,9 +399,9 @@ func delayTerm(ctx context.Context, in <-chan os.Signal, before func(context.Con
 		case <-relaying.Done():
 		}
 	}
+	delay, endDelay := context.WithCancel(relaying)
 	var running sync.WaitGroup
 	running.Go(func() {
-		delay, endDelay := context.WithCancel(relaying)
 		defer endDelay()
 		for first := true; ; {
 			select {
@@ -358,7 +424,7 @@ func delayTerm(ctx context.Context, in <-chan os.Signal, before func(context.Con
 			}
 		}
 	})
-	return out, func() {
+	return out, endDelay, func() {
 		cancel()
 		running.Wait()
 	}

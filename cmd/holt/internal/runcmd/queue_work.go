@@ -87,6 +87,7 @@ func (cmd *queueWorkCmd) runJob(ctx context.Context, con *cli.Console, j *job) e
 		if l, j.item, err = cmd.claimItem(ctx, c, s, con, j.interrupted); err != nil {
 			return nil, err
 		}
+		l.interrupted = j.interrupted
 		l.options = append(l.options, func(program *leash.Command) {
 			program.Stdin = bytes.NewReader(j.item.Data)
 			program.Signals = j.withoutFirstSIGTERM(program.Signals, done)

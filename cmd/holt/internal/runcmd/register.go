@@ -63,7 +63,8 @@ func (cmd *Register) Run(ctx context.Context, con *cli.Console, c *client.Client
 			return nil, err
 		}
 		stop := cmd.maintain(ctx, r)
-		return &lease{left: s.Left, allowStale: true, beforeTerm: cmd.drain(r), finish: func(_ context.Context, runErr error) error {
+		options := []func(*leash.Command){asService, r.withdrawOnExit}
+		return &lease{left: s.Left, allowStale: true, options: options, beforeTerm: cmd.drain(r), finish: func(_ context.Context, runErr error) error {
 			stop()
 			return runErr
 		}}, nil
@@ -77,12 +78,15 @@ func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *
 	cmd.NameAfter(cmd.Command)
 	r.openSession = func(ctx context.Context) (*client.Session, error) { return cmd.OpenSession(ctx, c, cmd.SessionTimeout) }
 	interrupted := true
+	var late lateSignal
 	// Only a mistake that waiting cannot fix, such as a missing permission, keeps the command from starting.
 	err := r.reconcile(ctx)
 	wrongAddress := errors.Is(err, client.Unexpected) && r.session == nil
 	if err == nil || client.IsOutage(err) && !wrongAddress {
 		stop := cmd.maintain(ctx, r)
-		interrupted, err = runProgram(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0, cmd.drain(r))
+		interrupted, err = runProgram(ctx, cmd.Command, childEnv(&cmd.ClientFlags), nil, 0, cmd.drain(r),
+			asService, late.configure, r.withdrawOnExit)
+		late.stopWatching(ctx)
 		stop()
 	} else {
 		err = notRun(err)
@@ -90,6 +94,7 @@ func (cmd *Register) runIndependently(ctx context.Context, con *cli.Console, c *
 	if r.session != nil {
 		closeAfterRun(ctx, con, r.session, err)
 	}
+	err = late.conclude(ctx, con, err)
 	if interrupted {
 		propagateCtrlC(ctx)
 	}
@@ -106,6 +111,16 @@ func (cmd *Register) newRegistration(c *client.Client, con *cli.Console) *regist
 	r.withdrawn = make(chan struct{}, 1)
 	r.healthy.Store(cmd.Check == "")
 	return r
+}
+
+// withdrawOnExit is an option for runProgram. It deletes the znode of a server that has exited, while the session remains
+// for the processes that the server left behind.
+func (r *registration) withdrawOnExit(c *leash.Command) {
+	c.OnRemaining = append(c.OnRemaining, func() {
+		withoutWait, cancel := context.WithCancel(context.Background())
+		cancel()
+		r.withdraw(withoutWait)
+	})
 }
 
 // drain returns the function that runs before SIGTERM is forwarded, or nil without --drain.

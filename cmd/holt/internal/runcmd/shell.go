@@ -29,9 +29,20 @@ func leadsProcessGroup() bool { return syscall.Getpgrp() == os.Getpid() }
 // the command it was waiting for died from the signal: an exit status, even 130, means that the command handled it.
 // Call it after all cleanup. In holt shell, Ctrl-C only ends the current line, so the function returns.
 func propagateCtrlC(ctx context.Context) {
+	if cancelledBySIGINT(ctx) {
+		dieFromCtrlC()
+	}
+}
+
+func cancelledBySIGINT(ctx context.Context) bool {
 	// signal.NotifyContext names the signal only in the text of the cause.
 	cause := context.Cause(ctx)
-	if cause == nil || !strings.HasPrefix(cause.Error(), os.Interrupt.String()) || os.Args[1] == "shell" || !leash.InForeground() {
+	return cause != nil && strings.HasPrefix(cause.Error(), os.Interrupt.String())
+}
+
+// dieFromCtrlC is like propagateCtrlC, for a caller that knows that this process has received SIGINT.
+func dieFromCtrlC() {
+	if os.Args[1] == "shell" || !leash.InForeground() {
 		return
 	}
 	signal.Reset(os.Interrupt)
