@@ -201,6 +201,13 @@ func TestAnExportThatIsCutOff(t *testing.T) {
 		if _, err := os.Stat(file); !strings.Contains(said, "interrupted after line 1") || !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: said %q, the file: %v", name, said, err)
 		}
+		piped, _ := ends(t, cli.ExitUnreachable, "", "export", "/app")
+		s.Before(nil)
+		for _, input := range []string{piped, ""} {
+			if exit, out, _ := holt(t.Context(), input, "import", "/copy"); exit == cli.ExitDone {
+				t.Errorf("%s: the import of %q succeeded with %q, want an error", name, input, out)
+			}
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package atomicfile
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -103,8 +104,7 @@ func writeInto(name string, write func(io.Writer) error) error {
 		return err
 	}
 	w := bufio.NewWriterSize(f, bufferSize)
-	if err = write(w); err == nil {
-		err = w.Flush()
-	}
-	return errors.Join(err, f.Close())
+	err = write(w)
+	flushErr := w.Flush() // After an error, the last bytes may be those that tell the reader about it.
+	return errors.Join(cmp.Or(err, flushErr), f.Close())
 }

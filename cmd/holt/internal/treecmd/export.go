@@ -41,7 +41,8 @@ func (cmd *Export) Help() string {
 	return `Writes one line of JSON per znode, parents first, in the format that holt import reads. All the lines reflect the same
 zxid. The number of znodes, the size and the zxid are printed on standard error, as JSON with --json.
 
-When you export to standard output, check the exit status: an interrupted export looks like a complete one.
+If an export to standard output or a pipe breaks off, it ends with a line that no import accepts. A killed export cannot
+write that line, so check the exit status before you delete the source.
 
 --to-zookeeper writes DIR/version-2 from a backup of the cluster, so it needs the permission to save one. Stop all clients
 first. Every stat, sequence counter, ACL and quota is kept, but sessions and ephemeral znodes are not. The report lists the
@@ -152,7 +153,7 @@ func (cmd *Export) exportCluster(ctx context.Context, con *cli.Console, query cl
 	}
 	defer tree.Close()
 	done.Zxid = tree.Zxid
-	return con.Save("export", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error { return done.write(w, tree) })
+	return cmd.save(con, done, func(w io.Writer) error { return done.write(w, tree) })
 }
 
 // exportBackup verifies the whole backup before it writes a line, so that a pipe never carries part of a damaged one.
@@ -166,7 +167,7 @@ func (cmd *Export) exportBackup(ctx context.Context, con *cli.Console, query cli
 		return err
 	}
 	done.Zxid = uint64(s.Zxid)
-	return con.Save("export", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error {
+	return cmd.save(con, done, func(w io.Writer) error {
 		for line := range lines {
 			if err := cmp.Or(ctx.Err(), done.writeLine(w, line)); err != nil {
 				return err
@@ -174,6 +175,21 @@ func (cmd *Export) exportBackup(ctx context.Context, con *cli.Console, query cli
 			done.Znodes++
 		}
 		return done.finish(w)
+	})
+}
+
+// incompleteMark ends an export that has broken off. It is not JSON, so every release refuses to import it.
+const incompleteMark = "the export is incomplete\n"
+
+// save calls write to produce the output, and marks the output if write fails. A pipe does not carry the exit status, so its
+// reader would otherwise take the lines for a whole export. An empty output needs no mark, because imports reject it.
+func (cmd *Export) save(con *cli.Console, done *exportReport, write func(io.Writer) error) error {
+	return con.Save("export", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error {
+		err := write(w)
+		if err != nil && done.Bytes > 0 {
+			_, _ = io.WriteString(w, incompleteMark) // If this fails too, the reader is gone.
+		}
+		return err
 	})
 }
 
