@@ -10,11 +10,19 @@ const hostile = [
 ]
 
 /** words are the arguments that a shell makes of a line. */
-const words = (line) => execFileSync("bash", ["-c", `curl() { printf '%s\\0' "$@"; }; ${line}`]).toString().split("\0").slice(0, -1)
+const words = (line, shell = "bash") => execFileSync(shell, ["-c", `curl() { printf '%s\\0' "$@"; }; ${line}`]).toString().split("\0").slice(0, -1)
 
 test("a shell takes what is quoted for what it was, and shows it", () => {
   assert.deepEqual(words("curl " + hostile.map(quote).join(" ")), hostile)
   for (const s of hostile) assert.match(quote(s), /^[^\p{Cc}\p{Cf}]*$/u) // nothing hides in the line
+})
+
+test("quoted text and flags stay text in a POSIX shell", () => {
+  globalThis.location = /** @type {any} */ (new URL("http://127.0.0.1:7070/ui/"))
+  const texts = [...hostile, "-\t'$(echo run)'%s", "last line\n\n", "\n"]
+  for (const shell of ["sh", "bash"]) {
+    assert.deepEqual(words(curl("GET", "/v1/whoami", { flags: texts }), shell).slice(0, -1), texts)
+  }
 })
 
 test("a line for curl does what the page does, whatever a znode is called", () => {

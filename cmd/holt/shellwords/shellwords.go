@@ -73,11 +73,26 @@ func unescape(text *strings.Builder, literal string, inDoubleQuotes bool) error 
 	return nil
 }
 
-// Quote returns text as one word of a command line.
+// Quote returns text as one word of a command line for any POSIX shell.
+//
+// Unprintable characters are written as a call of printf. The $'…' of bash would be shorter, but dash reads it as ordinary
+// quotes, and would run a part of the text.
 func Quote(text string) string {
-	word, err := syntax.Quote(text, syntax.LangPOSIX)
-	if err != nil { // POSIX has no escapes for unprintable characters.
-		word, _ = syntax.Quote(text, syntax.LangBash) // This fails only for NUL, which no argument can contain.
+	if word, err := syntax.Quote(text, syntax.LangPOSIX); err == nil {
+		return word
+	}
+	inner := strings.TrimRight(text, "\n") // A command substitution drops final newlines.
+	var format strings.Builder
+	for _, b := range []byte(inner) {
+		if b < ' ' || b > '~' || strings.IndexByte(`'\%-!`, b) >= 0 {
+			fmt.Fprintf(&format, `\%03o`, b)
+		} else {
+			format.WriteByte(b)
+		}
+	}
+	word := `"$(printf '` + format.String() + `')"`
+	if inner != text {
+		word += "'" + text[len(inner):] + "'"
 	}
 	return word
 }

@@ -84,3 +84,18 @@ func FuzzAgainstSh(f *testing.F) {
 		}
 	})
 }
+
+func TestQuoteSurvivesEveryShell(t *testing.T) {
+	texts := []string{"", "a b", "it's", "a\u00a0b", "-\u00a0'$(echo run)'", "\x1b[0m%s\\n\")!", "\xff1", "two\nlines\n\n", "\n"}
+	for _, shell := range []string{"sh", "bash"} {
+		for _, text := range texts {
+			word := Quote(text)
+			if out, err := exec.Command(shell, "-c", "printf %s "+word).Output(); err != nil || string(out) != text {
+				t.Errorf("%s reads Quote(%q) = %s as %q, with the error %v", shell, text, word, out, err)
+			}
+			if strings.ContainsAny(word, "\x1b\u00a0") {
+				t.Errorf("Quote(%q) = %q, want only visible characters", text, word)
+			}
+		}
+	}
+}

@@ -2,16 +2,20 @@
 
 import { visible } from "./path.js"
 
-/** Quotes an argument for a POSIX shell. Invisible characters use the $'…' syntax of bash and zsh. @param {string} s */
+/** Quotes an argument for any POSIX shell. Invisible characters are written as a call of printf, because dash reads the
+ * $'…' of bash as ordinary quotes, and would run a part of the text.
+ * @param {string} s */
 export function quote(s) {
   if (/^[\w./:=@%+,-]+$/.test(s)) return s
   if (visible(s) === s) return `'${s.replaceAll("'", `'\\''`)}'`
-  let out = ""
-  for (const b of new TextEncoder().encode(s)) {
+  let end = s.length
+  while (s[end - 1] === "\n") end-- // A command substitution drops final newlines.
+  let format = ""
+  for (const b of new TextEncoder().encode(s.slice(0, end))) {
     const c = String.fromCharCode(b)
-    out += c === "'" || c === "\\" ? "\\" + c : b < 32 || b > 126 ? "\\x" + b.toString(16).padStart(2, "0") : c
+    format += b < 32 || b > 126 || "'\\%-!".includes(c) ? "\\" + b.toString(8).padStart(3, "0") : c
   }
-  return `$'${out}'`
+  return `"$(printf '${format}')"` + (end < s.length ? `'${s.slice(end)}'` : "")
 }
 
 /** Builds a command, as in curl("PUT", url, {headers: {"If-Match": tag}, data: "text"}). json is sent with --json, and
@@ -19,7 +23,7 @@ export function quote(s) {
  * @param {string} method @param {string} url
  * @param {{headers?: Record<string, string>, data?: string, json?: unknown, file?: string, flags?: string[]}} [options] */
 export function curl(method, url, options = {}) {
-  const words = ["curl", ...(options.flags || [])]
+  const words = ["curl", ...(options.flags || []).map(quote)]
   const sends = options.data !== undefined || options.json !== undefined || options.file !== undefined
   if (method === "HEAD") words.push("-I")
   else if (method !== "GET" && !(method === "POST" && sends)) words.push("-X", method)
