@@ -27,7 +27,6 @@ import (
 	"holt/tests/needs"
 	"holt/tests/testutil"
 	"holt/tests/tier"
-	"holt/tests/tour"
 )
 
 // The tests in this file keep every timeout of the members and the clients at its default.
@@ -80,11 +79,7 @@ func startScriptCluster(t *testing.T, secure bool) *scriptCluster {
 	needs.Program(t, "curl")
 	needs.Program(t, "jq")
 	c := &scriptCluster{Split: bin.NewSplit(t, 3, nil), t: t}
-	for _, step := range tour.Steps(readPage(t, "recipes.md")) {
-		if regexp.MustCompile(`^\w+\(\) \{`).MatchString(step.Command) {
-			c.functions += strings.ReplaceAll(step.Command, "/visitors", "$P/n") + "\n"
-		}
-	}
+	c.functions = strings.ReplaceAll(readPage(t, "recipes.sh"), "/visitors", "$P/n")
 	if secure {
 		c.requireTLSAndLogins()
 	}

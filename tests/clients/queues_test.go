@@ -55,13 +55,10 @@ func TestItemUIDs(t *testing.T) {
 }
 
 // shellRecipes returns the definitions of the manual's shell functions.
-func shellRecipes(t *testing.T) (script string) {
+func shellRecipes(t *testing.T) string {
 	needs.Program(t, "curl")
 	needs.Program(t, "jq")
-	for _, match := range regexp.MustCompile(`(?m)^\$ (\w+\(\) \{(?: .*|\n(?:.*\n)*?)\}\n)`).FindAllStringSubmatch(readPage(t, "recipes.md"), -1) {
-		script += match[1]
-	}
-	return script + "H=${HOLT_ENDPOINTS%%,*}/v1\n"
+	return readPage(t, "recipes.sh") + "H=${HOLT_ENDPOINTS%%,*}/v1\n"
 }
 
 func TestExamplesOfTheQueuesPage(t *testing.T) {

@@ -157,6 +157,7 @@ func TestInstalledFromThePackage(t *testing.T) {
 		checkLinks(t, manual)
 		checkLicences(t, filepath.Join(root, "usr", "bin", "holt"), manual)
 		run(t, nil, "test", "-x", filepath.Join(manual, "docs", "example", "run"))
+		run(t, nil, "cmp", repository(t, "docs/recipes.sh"), filepath.Join(root, "usr", "share", "holt", "recipes.sh"))
 		committed := strings.TrimSpace(run(t, nil, "git", "log", "-1", "--format=@%ct"))
 		if newer := run(t, nil, "find", root, "-type", "f", "-newermt", committed, "-print", "-quit"); newer != "" {
 			t.Errorf("the package is not reproducible, because a file has the time of the build: %s", newer)

@@ -38,6 +38,8 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 			switch {
 			case name == "tutorial.md":
 				setUp = afterTheTour(t)
+			case name == "recipes.md":
+				setUp += startMember(t, "holt serve") + fmt.Sprintf("cp %q .\n", filepath.Join(bin.Root, "docs", "recipes.sh"))
 			case name == "documents.md":
 				setUp += startThreeMembers(t)
 			case !strings.HasPrefix(steps[0].Command, "holt serve"):

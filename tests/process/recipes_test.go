@@ -3,6 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,6 +31,7 @@ import (
 type recipeShell struct {
 	t         *testing.T
 	dir       string
+	shell     []string // the command that runs a script
 	functions string
 	log       *harness.Log
 }
@@ -34,7 +39,8 @@ type recipeShell struct {
 func newRecipeShell(t *testing.T) *recipeShell {
 	needs.Program(t, "curl")
 	needs.Program(t, "jq")
-	s := &recipeShell{t: t, dir: t.TempDir(), functions: readFile(t, "tests/process/testdata/recipes.sh"), log: harness.NewLog(t, "recipes")}
+	s := &recipeShell{t: t, dir: t.TempDir(), shell: []string{"sh"}, log: harness.NewLog(t, "recipes")}
+	s.functions = readFile(t, "docs/recipes.sh") + readFile(t, "tests/process/testdata/recipes.sh")
 	definition := regexp.MustCompile(`^\w+\(\) \{`)
 	supervised := regexp.MustCompile(`^holt (lock /backup|elect /scheduler --data \S+) -- `)
 	for _, step := range tour.Steps(readFile(t, "docs/recipes.md") + readFile(t, "docs/locks.md")) {
@@ -47,9 +53,22 @@ func newRecipeShell(t *testing.T) *recipeShell {
 	return s
 }
 
-// start starts a script whose requests go to url.
-func (s *recipeShell) start(url, script string) *harness.Process {
-	cmd := exec.Command("sh", "-c", s.functions+script)
+// inEveryShell runs a test in parallel for each shell that the recipes support, with a member of its own.
+func inEveryShell(t *testing.T, test func(t *testing.T, s *recipeShell, m *harness.Member)) {
+	for _, shell := range [][]string{{"bash"}, {"dash"}, {"busybox", "sh"}} {
+		t.Run(shell[0], func(t *testing.T) {
+			t.Parallel()
+			needs.Program(t, shell[0])
+			s := newRecipeShell(t)
+			s.shell = shell
+			test(t, s, bin.NewMember(t, "a").Start().Ready())
+		})
+	}
+}
+
+// start starts a script whose requests go to url. The arguments become its positional parameters.
+func (s *recipeShell) start(url, script string, args ...string) *harness.Process {
+	cmd := exec.Command(s.shell[0], slices.Concat(s.shell[1:], []string{"-c", s.functions + script, "recipe"}, args)...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{"PATH=" + filepath.Dir(bin.Path) + ":" + os.Getenv("PATH"), "H=" + url + "/v1", "HOLT_ENDPOINTS=" + url}
 	cmd.Stdout, cmd.Stderr = s.log, s.log
@@ -57,17 +76,28 @@ func (s *recipeShell) start(url, script string) *harness.Process {
 }
 
 // run runs a script, which must succeed.
-func (s *recipeShell) run(url, script string) {
+func (s *recipeShell) run(url, script string, args ...string) {
 	s.t.Helper()
-	if status := s.start(url, script).Exit(harness.SettleTime); status != 0 {
-		s.t.Fatalf("%s: exit status %d", script, status)
+	if status := s.start(url, script, args...).Exit(harness.SettleTime); status != 0 {
+		s.t.Fatalf("%s, with the arguments %q: exit status %d", script, args, status)
 	}
+}
+
+// read returns the contents of a file that the scripts have written, or "" if it does not exist.
+func (s *recipeShell) read(file string) string {
+	text, _ := os.ReadFile(filepath.Join(s.dir, file))
+	return string(text)
+}
+
+// await waits until a file contains the text.
+func (s *recipeShell) await(file, text string) {
+	s.t.Helper()
+	harness.Eventually(s.t, harness.SettleTime, text+" in "+file, func() bool { return strings.Contains(s.read(file), text) })
 }
 
 // numbers returns the numbers that the scripts have recorded in a file, which need not exist yet.
 func (s *recipeShell) numbers(file string) (numbers []int) {
-	text, _ := os.ReadFile(filepath.Join(s.dir, file))
-	for word := range strings.FieldsSeq(string(text)) {
+	for word := range strings.FieldsSeq(s.read(file)) {
 		n, err := strconv.Atoi(word)
 		if err != nil {
 			s.t.Fatalf("%s: %v", file, err)
@@ -264,4 +294,282 @@ func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	}
 	m := bin.NewMember(t, "a").Start().Ready()
 	s.run(m.URL, `S=$(sh worker); while request "$H/sessions/${S:?}"; do sleep 0.2; done; [ "$error" = session_expired ]`)
+}
+
+func TestRecipeFunctionsPassShellcheck(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	needs.Program(t, "shellcheck")
+	if out, err := exec.Command("shellcheck", filepath.Join(bin.Root, "docs", "recipes.sh")).CombinedOutput(); err != nil {
+		t.Errorf("shellcheck: %v\n%s", err, out)
+	}
+}
+
+// manualText returns the first group of a pattern in a page of the manual.
+func manualText(t *testing.T, page, pattern string) string {
+	t.Helper()
+	match := regexp.MustCompile(pattern).FindStringSubmatch(readFile(t, "docs/"+page))
+	if match == nil {
+		t.Fatalf("docs/%s does not match %s", page, pattern)
+	}
+	return match[1]
+}
+
+// plainRecipe returns the commands in the first code block below a heading of recipes.md, or in the next block if skip is 1.
+func plainRecipe(t *testing.T, heading string, skip int) string {
+	t.Helper()
+	const block = "```sh\n.*?\n```\n"
+	pattern := fmt.Sprintf(`(?s)# %s\n(?:.*?%s){%d}.*?(%s)`, heading, block, skip, block)
+	var script strings.Builder
+	for _, step := range tour.Steps(manualText(t, "recipes.md", pattern)) {
+		script.WriteString(step.Command + "\n")
+	}
+	return script.String()
+}
+
+func TestPlainRecipesWorkInEveryShellAndGiveEachWriteAKey(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		if s.shell[0] != "busybox" { // The page also runs in bash, with all other pages.
+			tier.Long(t)
+		}
+		url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) {
+			needsKey := r.Method != http.MethodGet && !strings.HasSuffix(r.URL.Path, "/keepalive")
+			if needsKey && strings.HasPrefix(r.UserAgent(), "curl") && r.Header.Get("Idempotency-Key") == "" {
+				t.Errorf("%s %s has no idempotency key", r.Method, r.URL.Path)
+			}
+		}, nil)
+		s.run(url, `cp "$1" .`, filepath.Join(bin.Root, "docs", "recipes.sh"))
+		s.functions = ""
+		steps := tour.Steps(strings.ReplaceAll(readFile(t, "docs/recipes.md"), "http://127.0.0.1:7070", url))
+		s.start(url, "exec >output\n"+tour.Script(steps)).Exit(examplesTime)
+		for _, fault := range tour.Compare(steps, s.read("output")) {
+			t.Error(fault)
+		}
+	})
+}
+
+func TestPlainRecipesApplyAWriteOnceIfItsResponseIsLost(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	var keys sync.Map
+	url := startBalancer(t, []*harness.Member{m}, func(*http.Request) {}, func(r *http.Response) error {
+		key := r.Request.Header.Get("Idempotency-Key")
+		if _, seen := keys.LoadOrStore(key, true); !seen && r.Request.Method != http.MethodGet {
+			return errors.New("the response is lost")
+		}
+		return nil
+	})
+	s.run(url, plainRecipe(t, "Counters", 0))
+	s.run(url, plainRecipe(t, "Queues", 0))
+	s.run(m.URL, `[ "$(holt get /visitors)" = 42 ] && items=$(holt ls /jobs) && [ -z "$items" ]`)
+}
+
+func TestPlainRecipesFailIfAStepFails(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	for _, heading := range []string{"Service discovery", "Counters", "Locks and elections", "Try a lock once", "Hold a lock during a job", "Queues", "Barriers"} {
+		s.run(m.URL, "H=$H/wrong; code=200; ! (\n"+plainRecipe(t, heading, 0)+") >output")
+	}
+	const counter = "holt set /visitors -- \"$1\"; (\n%s); [ $? = $2 ] && [ \"$(holt get /visitors)\" = \"$3\" ] && [ ! -e marker ]"
+	for _, args := range [][]string{{"-1", "0", "0"}, {"", "1", ""}, {"1.5", "1", "1.5"}, {"a[$(touch marker)]", "1", "a[$(touch marker)]"}} {
+		s.run(m.URL, fmt.Sprintf(counter, plainRecipe(t, "Counters", 0)), args...)
+	}
+}
+
+func TestTryingABusyLockLeavesItsQueue(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	s.run(m.URL, `acquire "$(holt session open --session-timeout 10m)" /backup other`)
+	s.run(m.URL, "exec >output\n"+plainRecipe(t, "Try a lock once", 0))
+	if out := s.read("output"); out != "" {
+		t.Errorf("the recipe printed %q, want the job not to run", out)
+	}
+	s.run(m.URL, `request "$H/locks/backup" && [ "$(field '[.holders[].data, .waiting[]]')" = '["other"]' ]`)
+}
+
+func TestAJobUnderALockIsRenewedAndStopsWithItsSession(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	var keepalives atomic.Int32
+	url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/keepalive") {
+			keepalives.Add(1)
+		}
+	}, nil)
+	recipe := strings.NewReplacer("sleep 1 &", "echo $S >session; $1 &", "sleep 5", "sleep 0.1").Replace(plainRecipe(t, "Hold a lock during a job", 0))
+	s.run(url, "! (\n"+recipe+`) && entries=$(holt ls /backup || :) && [ -z "$entries" ]`, "false")
+
+	keepalives.Store(0)
+	holder := s.start(url, recipe, "sleep 3600")
+	harness.Eventually(t, harness.SettleTime, "several keepalives", func() bool { return keepalives.Load() > 3 })
+	s.run(m.URL, `request -X DELETE "$H/sessions/$(cat session)"`)
+	if status := holder.Exit(harness.SettleTime); status == 0 {
+		t.Error("the recipe succeeded, although its session was closed during the job")
+	}
+}
+
+func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	var isCut atomic.Bool
+	url := startBalancer(t, []*harness.Member{m}, func(*http.Request) {}, func(*http.Response) error {
+		if isCut.Load() {
+			return errors.New("the member is unreachable")
+		}
+		return nil
+	})
+	s.start(url, plainRecipe(t, "A watch that resumes", 0)+"wait")
+	s.await("position", "\n")
+	s.run(m.URL, "holt create /orders")
+	s.await("changes", "/orders")
+	isCut.Store(true)
+	m.Signal(syscall.SIGTERM) // The stream ends cleanly, as it does after an hour.
+	m.Exit(harness.SettleTime)
+	m.Start().Ready()
+	s.run(m.URL, `holt create '/orders/$(touch marker)  "x"'`)
+	isCut.Store(false)
+	s.await("changes", `/orders/$(touch marker)  \"x\"`)
+	if changes := s.read("changes"); strings.Count(changes, "\n") != 2 {
+		t.Errorf("the watch printed %q, want each of the two changes once", changes)
+	}
+}
+
+// The address of the instance is a number that only grows, so an older list would show.
+func TestThePollOfInstancesSurvivesLagFailoverAndOlderMembers(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	c := bin.NewSplit(t, 3, nil).Start()
+	var isOld atomic.Bool // whether the members respond as those without an ETag for such a listing
+	url := startBalancer(t, c.Members, shortenWait, func(r *http.Response) error {
+		if isOld.Load() {
+			r.Header.Del("ETag")
+			if r.Request.Header.Get("If-None-Match") != "" {
+				r.StatusCode = http.StatusBadRequest
+				r.Body = io.NopCloser(strings.NewReader(`{"code":"bad_arguments","detail":"wait cannot be combined with include"}`))
+				r.Header.Del("Content-Length")
+			}
+		}
+		return nil
+	})
+	s.start(url, strings.Replace(plainRecipe(t, "Service discovery", 1), "sleep 1", "sleep 0.1", 1)+"wait")
+	address := 0
+	change := func(m *harness.Member) {
+		address++
+		s.run(m.URL, `request -X PUT -d "$1" "$H/znodes/services/print/a?parents=true"`, strconv.Itoa(address))
+	}
+	seen := func() { s.await("addresses", fmt.Sprintf(`["%d"]`, address)) }
+	change(c.Leader())
+	seen()
+
+	leader := c.Leader()
+	c.Isolate(c.Followers()[0])
+	change(leader)
+	seen()
+	c.Heal()
+
+	leader = c.Leader()
+	survivor := c.Followers()[0]
+	leader.Kill()
+	change(survivor)
+	seen()
+	for _, old := range []bool{true, false} {
+		isOld.Store(old)
+		change(survivor)
+		seen()
+	}
+	lists := slices.DeleteFunc(strings.Fields(s.read("addresses")), func(list string) bool { return list == "[]" })
+	if !slices.IsSorted(lists) {
+		t.Errorf("the poll went back to an older list: %q", lists)
+	}
+	s.run(survivor.URL, `: >addresses; request -X DELETE "$H/znodes/services?recursive=true"`)
+	s.await("addresses", "[]")
+}
+
+// awkwardNames are valid names of znodes that a shell, curl or a URL could misread.
+var awkwardNames = []string{
+	"-n c#d?50%25 \u00a0'$(touch marker)' \"x[1-2]", "@file", "a b", "it's", "`touch marker`", "a;touch marker", "a+b", "*", `a\nb`, "größe", "007",
+}
+
+// awkwardValues are values that a shell or curl could change or run.
+var awkwardValues = append([]string{"@file|200 $(touch marker) \\n größe\n\n", "-", "two\nlines", "\x1b[0m", "null", "1.10"}, awkwardNames...)
+
+func TestStoredTextStaysText(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	backticked := func(page, start string) string { return manualText(t, page, "`("+regexp.QuoteMeta(start)+"[^`]*)`") }
+	// Each script gets a directory as $1, and a name or a value as $2.
+	byName := []string{
+		`holt set --parents "$1/$2" 1 && add_one "$1/$2" && increment "$1/$2" && [ "$(holt get "$1/$2")" = 3 ]`,
+		`holt set --parents "$1/$2" right && keep() { [ "$1" = right ]; exit; } && follow "$1/$2" keep`,
+		`put "$1/$2" job && [ -n "$(holt ls "$1/$2")" ] && take "$1/$2" true && [ -z "$(holt ls "$1/$2")" ]`,
+		`S=$(holt session open --session-timeout 10m) && acquire "$S" "$1/$2" me && [ -n "$(holt ls "$1/$2")" ] && release "$S" "$1/$2"`,
+		`holt set --parents "$1/$2" right && export HOLT_ZXID=1 HOLT_PATH="$1/$2" && [ "$(` + backticked("recipes.md", "curl -fH") + `)" = right ]`,
+		manualText(t, "queues.md", `\$ (claimed\(\).*)`) + `
+			put "$1/$2" job && request -d me "$H/claims$(escape_path "$1/$2")?ttl=1m" && printf %s "$body" >claim && request -X DELETE "$H/queues$(claimed)"`,
+		`holt set --parents "$1/tmp-$2" x && holt create "$1/keep" && ` +
+			strings.NewReplacer("ls /", "ls $1", "/NAME", "$1/NAME").Replace(backticked("troubleshooting.md", "holt ls / --prefix")) + ` && [ "$(holt ls "$1")" = keep ]`,
+		`holt set --parents "$1/$2/k" old && echo 'k: new' | holt apply "$1/$2" - >log && eval "$(tail -n 1 log)" && [ "$(holt get "$1/$2/k")" = old ]`,
+	}
+	const keep = `printf %s "$2" >want; keep() { printf %s "$1" | cmp want -; }; `
+	byValue := []string{
+		keep + `holt set "$1" - <want && first() { keep "$1"; exit; } && follow "$1" first`,
+		keep + `put "$1" "$2" && take "$1" keep`,
+		keep + `acquire "$(holt session open --session-timeout 10m)" "$1" "$2" && holt get "$(field .path)" | cmp want -`,
+		keep + `holt create "$1" leaked && NEW_TOKEN=$2 && ` +
+			strings.ReplaceAll(manualText(t, "history.md", `(.*NEW_TOKEN.*\n.*)`), "/app/token", "$1") + ` && holt get "$1" | cmp want -`,
+	}
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, "echo 'the contents of a local file' >file")
+		count := 0
+		try := func(scripts, inputs []string) {
+			for _, input := range inputs[:harness.Size(1, len(inputs))] {
+				for _, script := range scripts {
+					count++
+					s.run(m.URL, "("+script+") && [ ! -e marker ]", fmt.Sprint("/t", count), input)
+				}
+			}
+		}
+		try(byName, awkwardNames)
+		try(byValue, awkwardValues)
+		s.run(m.URL, `ran() { touch marker; }; printf '4\0001' >zero && printf '\377' >binary && holt set /zero - <zero &&
+			! follow /zero ran && ! add_one /zero &&
+			request --data-binary @zero "$H/queues/a" && ! take /a ran && request --data-binary @binary "$H/queues/b" && ! take /b ran &&
+			! put '' job && [ ! -e marker ] && [ -n "$(holt ls /b)" ]`)
+	})
+}
+
+// A log contains stored values, and the status of a pipeline is only that of its last command.
+func TestTheManualRunsNoLogAndMovesASubtreeThroughAFile(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	intoShell := regexp.MustCompile(`\| *(sudo )?(ba|da|z)?sh( *$|\x60)`)
+	for _, page := range allPages(t) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.SplitSeq(string(text), "\n") {
+			if intoShell.MatchString(line) {
+				t.Errorf("%s pipes text into a shell: %s", filepath.Base(page), line)
+			}
+		}
+	}
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	runbook := strings.Replace(manualText(t, "operations.md", `(holt export /teams/pay.*)`), " --preserve", "", 1)
+	s.run(m.URL, `OLD=$HOLT_ENDPOINTS NEW=$HOLT_ENDPOINTS; echo '{"path":"/","data":""}' >pay.ndjson; ! { `+runbook+`; } && ! holt stat /teams/pay`)
+	s.run(m.URL, `OLD=$HOLT_ENDPOINTS NEW=$HOLT_ENDPOINTS; holt set --parents /teams/pay x && `+runbook)
 }

@@ -5,7 +5,8 @@
 // and the lines after it are its expected output. In the output, "…" matches any text within a line, and a line that
 // contains only "…" matches any number of lines. All other code blocks are ignored.
 //
-// A command that ends with "{" defines a function, and continues up to a line that contains only "}".
+// A command that ends with "{" continues up to a line that contains only "}". One that ends with "; do" continues up to a
+// line that starts with "done".
 //
 // A line of the form "<!-- test: COMMAND -->" outside a code block is a set-up step. It is invisible to the reader, it runs
 // in order with the examples, and its output is ignored.
@@ -30,7 +31,7 @@ var setUpLine = regexp.MustCompile(`^<!-- test: (.+) -->$`)
 func Steps(page string) []Step {
 	var steps []Step
 	inBlock, inExample := false, false
-	inFunction := false
+	closing := "" // the start of the line that ends the current command, or "" if the command is complete
 	lines := strings.Split(page, "\n")
 	for i, line := range lines {
 		switch {
@@ -42,17 +43,30 @@ func Steps(page string) []Step {
 				steps = append(steps, Step{Line: i + 1, Command: m[1], Output: []string{wildcard}})
 			}
 		case !inExample:
-		case inFunction:
+		case closing != "":
 			steps[len(steps)-1].Command += "\n" + line
-			inFunction = line != "}"
+			if line == closing || closing == "done" && strings.HasPrefix(line, "done ") {
+				closing = ""
+			}
 		case strings.HasPrefix(line, "$ "):
 			steps = append(steps, Step{Line: i + 1, Command: line[2:]})
-			inFunction = strings.HasSuffix(line, "{")
+			closing = closingOf(line)
 		default:
 			steps[len(steps)-1].Output = append(steps[len(steps)-1].Output, line)
 		}
 	}
 	return steps
+}
+
+// closingOf returns the word that ends a command with the given first line, or "" if it has only that line.
+func closingOf(line string) string {
+	switch {
+	case strings.HasSuffix(line, "{"):
+		return "}"
+	case strings.HasSuffix(line, "; do"):
+		return "done"
+	}
+	return ""
 }
 
 // wildcard matches any text within a line. Alone on a line, it matches any number of lines.

@@ -68,3 +68,11 @@ func TestASetUpStepRunsInOrderAndMayPrintAnything(t *testing.T) {
 		t.Errorf("faults: %q", faults)
 	}
 }
+
+func TestALoopContinuesUpToItsUnindentedEnd(t *testing.T) {
+	const loop = "while a; do\n  while b; do\n  done\ndone >log &"
+	steps := Steps("```sh\n$ " + loop + "\noutput\n```\n")
+	if len(steps) != 1 || steps[0].Command != loop || !slices.Equal(steps[0].Output, []string{"output"}) {
+		t.Errorf("Steps() = %+v, want the loop and its output", steps)
+	}
+}

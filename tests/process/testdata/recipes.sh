@@ -1,4 +1,4 @@
-# Workloads for recipes_test.go, which appends the functions of the manual. Each records its results in files, and
+# Workloads for recipes_test.go, which combines them with docs/recipes.sh. Each records its results in files, and
 # fails if it sees a violation. ID distinguishes the copies: copy 0 uses the holt command, and the others use curl.
 
 repeat() {
