@@ -68,16 +68,21 @@ func (c *shared) moveCalls(from, to string, since time.Time) {
 func (c *shared) considerReturn(q *call, endpoint string, a *response) {
 	if a != nil && a.endpoint == endpoint && !q.isRead() && !a.replayed {
 		c.returnTo(endpoint)
-		return
+	} else if q.alternative != "" {
+		c.returnIfConfirmed(endpoint, syncBefore(q))
 	}
+}
+
+// returnIfConfirmed sends a sync in the background to an endpoint that the calls have just left, unless it has had one. The
+// calls return if it succeeds.
+func (c *shared) returnIfConfirmed(endpoint string, request *call) {
 	d := &c.departure
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.isOpen(endpoint) || d.asked || q.alternative == "" || c.lifetime.Err() != nil {
+	if !d.isOpen(endpoint) || d.asked || c.lifetime.Err() != nil {
 		return
 	}
 	d.asked = true
-	request := syncBefore(q)
 	ctx, cancel := context.WithDeadline(c.lifetime, d.until)
 	d.asking.Go(func() {
 		defer cancel()

@@ -99,6 +99,32 @@ func TestCallsReturnAtMostOnceAMinute(t *testing.T) {
 	}
 }
 
+func TestHealthCheckOfAWaitMovesCallsForGoodOnlyFromAMemberWithoutAQuorum(t *testing.T) {
+	for lag, want := range map[time.Duration]string{5 * time.Second: "http://near", time.Hour: "http://far"} {
+		synctest.Test(t, func(t *testing.T) {
+			sites := &twoSites{}
+			sites.loseQuorum(0, lag) // The first health check is due after 4.5 s.
+			answer := func(host string, r *http.Request) (*http.Response, error) {
+				switch {
+				case r.URL.Path == "/v1/watch":
+					return streamOf(r, open(1), hang{})
+				case r.URL.Path == "/readyz" && host == "near" && time.Now().Before(*sites.nearBack.Load()):
+					return problemOf(r, http.StatusServiceUnavailable, wire.NoLeader, "")
+				}
+				return sites.answer(host, r)
+			}
+			holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: answering(answer)}})
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			for range holt.Watch(ctx, client.WatchOptions{Paths: []string{"/a"}}) {
+			}
+			if got := holt.Endpoint(); got != want {
+				t.Errorf("with a lag of %v, later calls start at %s, want %s", lag, got, want)
+			}
+		})
+	}
+}
+
 // The near member serves local reads and replays outcomes, neither of which needs a quorum.
 func TestCallsDoNotReturnToAMemberThatIsCutOff(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *client.Client) error{
