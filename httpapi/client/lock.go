@@ -27,6 +27,8 @@ const (
 	entryWatchTime = 4 * time.Minute
 	// entryWatchDelay is how long a lock is held before its queue entry is watched. Most locks are released sooner.
 	entryWatchDelay = time.Second
+	// deniedPause is the pause between reads of a queue entry that the holder may not read. Each adds a line to the audit log.
+	deniedPause = time.Minute
 )
 
 // LockOptions specifies how a session acquires a lock. The zero value waits for an exclusive lock.
@@ -156,26 +158,60 @@ func (h *Held) guard() {
 
 // watchEntry cancels the context when another client deletes the holder's queue entry. The lock may already have a new
 // holder by then.
+//
+// If the first read is denied, the holder lacks the read permission, so it asks rarely. Any other rejection may be due to a
+// change of credentials or permissions that is in progress, and slows the reads only once it has lasted for deniedPause.
 func (h *Held) watchEntry() {
 	tag := "0." + strconv.FormatUint(h.Token, 10)
+	first := true               // whether no member has either served or rejected a read yet
+	var rejectedSince time.Time // zero if the last such read was served
 	for round := 0; h.ctx.Err() == nil; round++ {
-		z, err := h.session.client.Await(h.ctx, h.Path, tag, entryWatchTime)
+		wait := entryWatchTime
+		if first || !rejectedSince.IsZero() {
+			wait = 0 // The denial of a long poll would not show whether the permission was there at its start.
+		}
+		z, err := h.session.client.Await(h.ctx, h.Path, tag, wait)
 		switch {
 		case err == nil:
-			tag, round = z.Tag, 0
-		case errors.Is(err, NoNode), errors.Is(err, SessionExpired):
-			h.cancel(err)
+			tag = z.Tag
+			fallthrough
 		case errors.Is(err, NotModified):
 			round = 0
+			first = false
+			rejectedSince = time.Time{}
+		case errors.Is(err, NoNode), errors.Is(err, SessionExpired):
+			h.cancel(err)
+		case errors.Is(err, NoAuth), errors.Is(err, AuthFailed):
+			if rejectedSince.IsZero() {
+				rejectedSince = time.Now()
+			}
+			if first && errors.Is(err, NoAuth) {
+				rejectedSince = rejectedSince.Add(-deniedPause)
+			}
+			first = false
+			if time.Since(rejectedSince) < deniedPause {
+				pause(h.ctx, round, 0)
+				continue
+			}
+			h.warnOfUnreadableEntry(err)
+			background.Sleep(h.ctx, deniedPause)
 		default:
 			pause(h.ctx, round, 0)
 		}
 	}
 }
 
+// warnOfUnreadableEntry logs, once for each client, that a deletion of the queue entry would go unnoticed.
+func (h *Held) warnOfUnreadableEntry(err error) {
+	if c := h.session.client; !c.warnedOfHold.Swap(true) {
+		c.log.Warn("the holder lacks the read permission that it needs to notice if its queue entry is deleted", "lock", h.lock, "error", err)
+	}
+}
+
 // Context returns a context that is canceled when the lock is released or lost, with the reason as its cause. If the
 // session cannot be renewed, the context is canceled before the servers can grant the lock to another session. If the
-// queue entry is deleted by hand, it is canceled shortly afterwards.
+// queue entry is deleted by hand, it is canceled shortly afterwards. That needs the read permission on the entry; without it,
+// Config.Logger receives a warning.
 func (h *Held) Context() context.Context { return h.ctx }
 
 // Err returns nil while the lock is held, and otherwise the cause of its context. Unlike the context, which depends on a

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
+	"holt/tests/testutil"
 )
 
 // A lock's context lasts as long as the session is renewed, and ends before the servers could end the session: its timeout after they last heard of it.
@@ -263,4 +265,79 @@ func TestHeldErrReadsTheClock(t *testing.T) {
 			t.Errorf("after a pause, Err() = %v and Context().Err() = %v, want both to report the loss", err, lock.Context().Err())
 		}
 	})
+}
+
+func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
+	const (
+		holders = 2
+		warning = "lacks the read permission"
+	)
+	for _, tt := range []struct {
+		name   string
+		status int
+		code   wire.Code
+		from   time.Duration // when the rejections begin
+		grace  time.Duration // how long the holder keeps its pace after that
+	}{
+		{"the first read is denied", 403, wire.NoAuth, 0, 0},
+		{"the first read has a rejected login", 401, wire.AuthFailed, 0, time.Minute},
+		{"the first long poll is denied", 403, wire.NoAuth, 5 * time.Second, time.Minute},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				var rejections atomic.Int64
+				var deleted atomic.Bool
+				h := newHouse()
+				others := h.answer
+				h.answer = func(host string, r *http.Request) (*http.Response, error) {
+					switch {
+					case r.Method == "POST" && strings.HasPrefix(r.URL.Path, "/v1/locks/"):
+						return jsonOf(r, 200, `{"path":"/a/s17-lock-0000000000","held":true,"fencing_token":18,"position":0}`)
+					case !strings.HasPrefix(r.URL.Path, "/v1/znodes/"):
+						return others(host, r)
+					case deleted.Load():
+						return problemOf(r, 404, wire.NoNode, "")
+					case time.Since(began) < tt.from && r.URL.Query().Get("wait") == "0s":
+						return jsonOf(r, 304, "")
+					}
+					time.Sleep(tt.from - time.Since(began))
+					rejections.Add(1)
+					return problemOf(r, tt.status, tt.code, "")
+				}
+				var log testutil.Buffer
+				c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: h}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				s, err := c.OpenSession(t.Context(), 6*time.Second)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer s.Leave()
+				var held *client.Held
+				for range holders {
+					if held, err = s.Lock(t.Context(), "/a", client.LockOptions{}); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				time.Sleep(tt.from + tt.grace)
+				if n := rejections.Load(); n < holders*int64(tt.grace/time.Second)/2 || strings.Contains(log.String(), warning) {
+					t.Errorf("the first %v had %d rejected reads and the log %q, want one a second and no warning", tt.grace, n, log.String())
+				}
+				time.Sleep(10 * time.Second)
+				if n := strings.Count(log.String(), warning); n != 1 {
+					t.Errorf("the client warned %d times, want once", n)
+				}
+				rejections.Store(0)
+				time.Sleep(10 * time.Minute)
+				if n, warnings := rejections.Load(), strings.Count(log.String(), warning); n != holders*10 || warnings != 1 {
+					t.Errorf("ten more minutes had %d rejected reads and %d warnings in all, want %d and 1", n, warnings, holders*10)
+				}
+				deleted.Store(true)
+				time.Sleep(time.Minute)
+				if err := held.Err(); !errors.Is(err, client.NoNode) {
+					t.Errorf("Err() = %v a minute after the read was allowed, want %v", err, client.NoNode)
+				}
+			})
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strconv"
 	"strings"
@@ -32,7 +33,9 @@ type goDriver struct {
 func runGoDriver() {
 	timeout, err1 := time.ParseDuration(os.Args[2] + "ms")
 	sessionTimeout, err2 := time.ParseDuration(os.Args[3] + "ms")
-	c, err3 := client.New(client.Config{Endpoints: strings.Split(os.Args[1], ","), Timeout: timeout, SilenceTimeout: timeout * 2 / 3})
+	c, err3 := client.New(client.Config{
+		Endpoints: strings.Split(os.Args[1], ","), Timeout: timeout, SilenceTimeout: timeout * 2 / 3, Logger: slog.Default(),
+	})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		panic(err)
 	}

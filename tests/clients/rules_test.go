@@ -54,7 +54,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Use a new `holder` and a new key for each acquisition": {"TestDelayedLockRequestsChangeNothing", "test_delayed_request", "a delayed request"},
 		"Wait for as long as the session lives":                 random,
 		"Check the lease after the lock is granted":             {"lateGrantIsIgnored", "test_grant_does_not_extend", "a grant does not extend"},
-		"Tell the holder when the lease ends":                   {"lostLockSaysWhy", "holderLearnsOfAKill"},
+		"Tell the holder when the lease ends":                   {"lostLockSaysWhy", "holderLearnsOfAKill", "holderWithoutReadWarns"},
 		"Leave no entry behind":                                 {"TestTheWaiterThatGaveUpAndStayed", "test_delayed_request", "a delayed request"},
 
 		"Resume with `Last-Event-ID`":     {random[0], "TestWatchesDoNotResumeInAWipedCluster"},
@@ -65,7 +65,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 
 		"Fail at the start": {"wrongAddressFailsAtTheStart"},
 		"After that, a live value ends only when it is closed": {random[0], "TestLiveValueOutlastsADenial"},
-		"A registration returns":                               {random[0], "deletedRegistrationReturns"},
+		"A registration returns":                               {random[0], "deletedRegistrationReturns", "registrationNeedsNoRead"},
 		"A standby outlasts any outage":                        {random[0], "killStopsAStandby"},
 		"Omitted data is not empty data":                       random,
 

@@ -11,6 +11,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/background"
 )
 
 // Member is a member of a group, such as a server whose data is its address.
@@ -33,6 +34,10 @@ func JoinWithACL(ctx context.Context, s *client.Session, path string, m Member, 
 
 func (m Member) pathIn(group string) string { return strings.TrimSuffix(group, "/") + "/" + m.Name }
 
+func memberOptions(acl string) client.Making {
+	return client.Making{Mode: client.Ephemeral, Parents: true, ACL: acl}
+}
+
 // claim creates a member's znode. It replaces that of a session for which displaces returns true in one transaction, so
 // that observers see no gap, and leaves that of any other session alone.
 func claim(ctx context.Context, c *client.Client, group string, m Member, acl string, displaces func(owner string) bool) error {
@@ -40,7 +45,7 @@ func claim(ctx context.Context, c *client.Client, group string, m Member, acl st
 		return fmt.Errorf("the path of the group and the name of the member must not be empty: %w", client.BadArguments)
 	}
 	at := m.pathIn(group)
-	how := client.Making{Mode: client.Ephemeral, Parents: true, ACL: acl}
+	how := memberOptions(acl)
 	for {
 		_, exists := c.CreateAs(ctx, at, m.Data, how)
 		if !errors.Is(exists, client.NodeExists) {
@@ -61,7 +66,8 @@ func claim(ctx context.Context, c *client.Client, group string, m Member, acl st
 }
 
 // Register is like JoinWithACL, but opens its own session with the given timeout, and joins again whenever the session or
-// the znode is lost. ctx bounds only the first attempt. Call leave to remove the member.
+// the znode is lost. ctx bounds only the first attempt. Call leave to remove the member. Without the read permission, it
+// replaces no znode, and may take five seconds to notice that its own is missing.
 func Register(ctx context.Context, c *client.Client, path string, m Member, acl string, sessionTimeout time.Duration) (leave func(), err error) {
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
@@ -75,7 +81,11 @@ func Register(ctx context.Context, c *client.Client, path string, m Member, acl 
 		// Only the first claim displaces another process. Otherwise, two with the same name would take turns.
 		displaces := func(owner string) bool { return previous == nil || owner == previous.Owner }
 		join := func(ctx context.Context, s *client.Session) error {
-			if err := claim(ctx, s.Client(), path, m, acl, displaces); err != nil {
+			err := claim(ctx, s.Client(), path, m, acl, displaces)
+			if previous != nil && errors.Is(err, client.NoAuth) {
+				err = nil // The caller may not read or delete the old znode, so keepClaim waits for it to disappear.
+			}
+			if err != nil {
 				closeSession(s)
 				return err
 			}
@@ -118,14 +128,37 @@ func keepClaim(ctx context.Context, s *client.Session, path string, m Member, ac
 			if err == nil && message.Kind != client.Bookmark {
 				err = claim(ctx, s.Client(), path, m, acl, func(string) bool { return false })
 			}
+			if errors.Is(err, client.NoAuth) {
+				err = keepUnwatchedClaim(ctx, s, path, m, acl)
+			} else if err == nil {
+				continue
+			}
 			if errors.Is(err, client.SessionExpired) {
 				return
 			}
-			if err != nil {
-				break
-			}
+			break
 		}
 	}
+}
+
+const (
+	// deniedWatchPause is the time after which a member asks again for a watch that was denied.
+	deniedWatchPause = time.Minute
+	// unwatchedInterval is how often a member that cannot watch its znode tries to create it.
+	unwatchedInterval = 5 * time.Second
+)
+
+// keepUnwatchedClaim takes the place of a denied watch for deniedWatchPause. It returns an error only if the session has ended.
+func keepUnwatchedClaim(ctx context.Context, s *client.Session, path string, m Member, acl string) error {
+	for range deniedWatchPause / unwatchedInterval {
+		if _, err := s.Client().CreateAs(ctx, m.pathIn(path), m.Data, memberOptions(acl)); errors.Is(err, client.SessionExpired) {
+			return err
+		}
+		if !background.Sleep(ctx, unwatchedInterval) {
+			break
+		}
+	}
+	return nil
 }
 
 // Members is an up-to-date list of a group's members. It keeps its last state while the cluster is unreachable, so an

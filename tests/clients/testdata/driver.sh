@@ -44,7 +44,8 @@ elect() {
 take() { "$HOLT" queue take "$1" "$timeout" "$session" -- echo took; }
 
 lock() {
-	"$HOLT" lock "$1" "$timeout" "$session" -- sh -c 'echo "held $HOLT_FENCING_TOKEN"; exec sleep 3600' 2>"$scratch/lock"
+	local work='echo "held $HOLT_FENCING_TOKEN"; exec sleep 3600'
+	{ "$HOLT" lock "$1" "$timeout" "$session" -- sh -c "$work" 2>&1 >&3 | tee "$scratch/lock" >&2; } 3>&1
 	echo "lost $(date +%s%6N) $(tr '\n' ' ' <"$scratch/lock")"
 }
 

@@ -20,6 +20,8 @@ const (
 	maxRegisterConflicts = 10
 	// rewatchInterval is the pause before a watch that has failed is opened again.
 	rewatchInterval = 5 * time.Second
+	// deniedPause is the time after which a registration asks again for a watch that was denied.
+	deniedPause = time.Minute
 	// maxWithdrawalWait bounds the time by which an outage can prolong --drain.
 	maxWithdrawalWait = 2 * time.Second
 )
@@ -40,6 +42,8 @@ type registration struct {
 
 	healthy atomic.Bool
 	changed chan struct{} // receives a value when the health or the znode may have changed
+
+	unreadable atomic.Bool // whether the watch was denied within deniedPause, so that a read would be denied too
 
 	draining  atomic.Bool   // whether the znode must stay away regardless of the health
 	withdrawn chan struct{} // receives a value when a draining registration has no znode
@@ -75,12 +79,22 @@ func (r *registration) wake() {
 	}
 }
 
-// watchZnode requests a reconciliation whenever the znode may have been created or deleted.
+// watchZnode requests a reconciliation whenever the znode may have been created or deleted. While the watch is denied,
+// it requests one every rewatchInterval.
 func (r *registration) watchZnode(ctx context.Context) {
+	var denied time.Time
 	for {
-		for m, err := range r.client.Watch(ctx, client.WatchOptions{Paths: []string{r.path}, Only: "data"}) {
-			if err != nil || m.Kind != client.Bookmark {
-				r.wake()
+		if time.Since(denied) < deniedPause {
+			r.wake()
+		} else {
+			for m, err := range r.client.Watch(ctx, client.WatchOptions{Paths: []string{r.path}, Only: "data"}) {
+				r.unreadable.Store(errors.Is(err, client.NoAuth))
+				if r.unreadable.Load() {
+					denied = time.Now()
+				}
+				if err != nil || m.Kind != client.Bookmark {
+					r.wake()
+				}
 			}
 		}
 		if !background.Sleep(ctx, rewatchInterval) {
@@ -155,6 +169,9 @@ func (r *registration) ensureSession(ctx context.Context) (err error) {
 // updateZnode reads the znode and makes at most one write, which is conditional on what it read.
 func (r *registration) updateZnode(ctx context.Context) error {
 	c, healthy := r.session.Client(), r.healthy.Load() && !r.draining.Load()
+	if r.unreadable.Load() {
+		return r.updateUnreadableZnode(ctx, healthy)
+	}
 	var ops []wire.Op
 	switch z, err := c.Stat(ctx, r.path, client.Local); {
 	case errors.Is(err, client.NoNode):

@@ -131,6 +131,7 @@ export class Cluster {
   readonly #unknownKeys: (string | undefined)[] = [];
   /** Until a sync succeeds, each local read sends its own, so that none depends on the signal of another. */
   #synced = false;
+  #warnedOfHold = false;
 
   constructor(
     readonly endpoints: Endpoints,
@@ -142,6 +143,13 @@ export class Cluster {
     const width = platform.maxCalls?.(endpoints.preferred.url);
     this.#quorumCalls = new CallQueue(width ?? MAX_CALLS);
     this.#localReads = new CallQueue(width ?? MAX_CALLS / 2);
+  }
+
+  /** Warns, once for each client, that the deletion of a holder's znode would go unnoticed. */
+  warnOfUnreadableHold(path: string, error: Error): void {
+    if (this.#warnedOfHold) return;
+    this.#warnedOfHold = true;
+    this.warn(`the holder lacks the read permission that it needs to notice if ${path} is deleted: ${error.message}`);
   }
 
   /** Makes later reads at least as recent as zxid. */

@@ -1,6 +1,6 @@
 import { messageOf } from "./cluster.js";
 import { type Data, toBytes } from "./encoding.js";
-import { AuthFailed, BadArguments, LockLost, LockTimeout, NoNode, OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
+import { AuthFailed, BadArguments, LockLost, LockTimeout, NoAuth, NoNode, OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { backoff, Lifetime, MAX_BACKOFF, randomName, Stopwatch } from "./lifetime.js";
 import { follow } from "./watch.js";
@@ -12,6 +12,8 @@ export const MAX_WAIT = 30_000;
 export const MAX_BALANCED_WAIT = 12_000;
 /** How long a lock is held before its queue entry is watched. Most locks are released sooner. */
 const ENTRY_WATCH_DELAY = 1000;
+/** The pause before a watch that was denied is requested again. Each denial adds a line to the audit log. */
+export const DENIED_PAUSE = 60_000;
 
 /** `signal` ends only the wait. It has no effect once the lock is held. */
 export interface LockOptions extends Abortable, AclOptions {
@@ -178,16 +180,32 @@ export class Lock implements AsyncDisposable {
   }
 }
 
-/** Ends a hold if another client deletes its znode or kills the session. */
+/**
+ * Ends a hold if another client deletes its znode or kills the session.
+ *
+ * If the first watch is denied, the holder lacks the read permission, so it asks rarely. Any other rejection may be due to
+ * a change of credentials or permissions that is in progress, and counts only once it has lasted for DENIED_PAUSE.
+ */
 export async function watchDeletion(lease: Lease, hold: Lifetime, path: string, token: number, lost: (how: string) => Error): Promise<void> {
+  let grace = 0; // How long rejections must last.
+  let rejected: Stopwatch | undefined;
   for (let pause = ENTRY_WATCH_DELAY; await hold.sleep(pause); ) {
     try {
       for await (const batch of follow(lease.cluster, hold, [path], { initial: true })) {
+        grace = DENIED_PAUSE;
+        rejected = undefined;
         const gone = batch.find(({ type, znodes }) => type === "deleted" || (type === "reset" && znodes?.[0]?.stat.czxid !== token));
         if (gone) hold.end(lost(`was deleted${gone.cause ? ` (${gone.cause})` : ""}`));
       }
     } catch (error) {
       pause = error instanceof Unavailable ? MAX_BACKOFF : lease.timeout;
+      if (!(error instanceof NoAuth || error instanceof AuthFailed)) continue;
+      if (error instanceof AuthFailed && !rejected) grace = DENIED_PAUSE;
+      rejected ??= new Stopwatch();
+      if (rejected.elapsed >= grace) {
+        lease.cluster.warnOfUnreadableHold(path, error);
+        pause = DENIED_PAUSE;
+      }
     }
   }
 }

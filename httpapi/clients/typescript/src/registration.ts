@@ -1,13 +1,16 @@
 import { messageOf } from "./cluster.js";
-import { BadVersion, NodeExists, NoNode } from "./errors.js";
+import { BadVersion, NoAuth, NodeExists, NoNode } from "./errors.js";
 import type { Lease } from "./lease.js";
-import { type Lifetime, MAX_BACKOFF } from "./lifetime.js";
+import { type Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
+import { DENIED_PAUSE } from "./lock.js";
 import { Session } from "./session.js";
 import { follow } from "./watch.js";
 import type { AclOptions } from "./znodes.js";
 
 const REMEMBERED_SESSIONS = 16;
 const MAX_CONFLICTS = 8;
+/** How often a registration that cannot watch its znode tries to create it. */
+const UNWATCHED_INTERVAL = 5000;
 
 /** An ephemeral znode that is created again whenever it disappears, until the registration is closed. */
 export class Registration implements AsyncDisposable {
@@ -30,13 +33,25 @@ export class Registration implements AsyncDisposable {
   /** @internal */
   async start(openLease: () => Promise<Lease>): Promise<this> {
     try {
-      await this.#claim(true);
+      const created = await this.#create(); // This needs no read permission.
+      if (!created) await this.#claim(true);
     } catch (error) {
       await this.close();
       throw error;
     }
     void this.#maintain(openLease);
     return this;
+  }
+
+  /** Creates the znode, or resolves to false if it exists. */
+  async #create(): Promise<boolean> {
+    try {
+      await new Session(this.#lease).create(this.path, this.#data, { ...this.#options, ephemeral: true, parents: true });
+      return true;
+    } catch (error) {
+      if (error instanceof NodeExists) return false;
+      throw error;
+    }
   }
 
   /** Creates the znode. It replaces that of an earlier session in one transaction, so observers see no gap. */
@@ -68,14 +83,31 @@ export class Registration implements AsyncDisposable {
           this.#lostLeases = [...this.#lostLeases, lost].slice(-REMEMBERED_SESSIONS);
           this.#lifetime.check();
         }
-        for await (const batch of follow(this.#lease.cluster, this.#lease, [this.path], { initial: true })) {
-          if (batch.some(({ type }) => type === "reset" || type === "deleted")) await this.#claim(false);
-        }
+        await this.#keepWatched().catch((error: unknown) => {
+          if (!(error instanceof NoAuth)) throw error;
+          return this.#keepUnwatched();
+        });
       } catch (error) {
         if (!this.#lifetime.hasEnded()) this.#lease.cluster.warn(`registering ${this.path} again: ${messageOf(error)}`);
       }
     } while (await this.#lifetime.sleep(MAX_BACKOFF));
     await this.close();
+  }
+
+  /** Claims the znode whenever it may be missing, until the session ends. */
+  async #keepWatched(): Promise<void> {
+    for await (const batch of follow(this.#lease.cluster, this.#lease, [this.path], { initial: true })) {
+      if (batch.some(({ type }) => type === "reset" || type === "deleted")) await this.#claim(false);
+    }
+  }
+
+  /** Takes the place of a denied watch for DENIED_PAUSE. */
+  async #keepUnwatched(): Promise<void> {
+    const denied = new Stopwatch();
+    while (denied.elapsed < DENIED_PAUSE) {
+      await this.#create();
+      if (!(await this.#lease.sleep(UNWATCHED_INTERVAL))) this.#lease.check();
+    }
   }
 
   /** Removes the znode. */

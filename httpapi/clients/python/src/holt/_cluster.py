@@ -113,6 +113,7 @@ class Cluster:
         self.zxid = 0
         self._unknown_keys: deque[str | None] = deque(maxlen=MAX_UNKNOWN_KEYS)
         self._warned_paths: set[str] = set()
+        self._warned_of_hold = False
 
     def warn_once(self, path: str, warnings: list[str]) -> None:
         """Logs the first warnings about a document."""
@@ -122,6 +123,16 @@ class Cluster:
             self._warned_paths.add(path)
         for warning in warnings:
             log.warning("the document at %s: %s", path, warning)
+
+    def warn_of_unreadable_hold(self, noun: str, error: HoltError) -> None:
+        """Logs, once for each client, that the deletion of a holder's znode would go unnoticed."""
+        with self._mutex.get():
+            if self._warned_of_hold:
+                return
+            self._warned_of_hold = True
+        log.warning(
+            "the holder lacks the read permission that it needs to notice if its %s is deleted: %s", noun, error
+        )
 
     def saw(self, zxid: int) -> None:
         """Makes later reads at least as recent as zxid."""

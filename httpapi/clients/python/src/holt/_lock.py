@@ -10,7 +10,18 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
 from ._cluster import Request
-from ._errors import BadArguments, HoltError, LockLost, LockTimeout, NoNode, OutcomeUnknown, SessionExpired, Unavailable
+from ._errors import (
+    AuthFailed,
+    BadArguments,
+    HoltError,
+    LockLost,
+    LockTimeout,
+    NoAuth,
+    NoNode,
+    OutcomeUnknown,
+    SessionExpired,
+    Unavailable,
+)
 from ._lease import Lease
 from ._lifetime import (
     EXIT_WAIT,
@@ -27,6 +38,8 @@ from ._lifetime import (
 from ._watch import follow
 from ._znodes import Data, Transaction, acl_entries, to_bytes
 
+DENIED_PAUSE = 60.0
+"""The pause before a watch that was denied is requested again. Each denial adds a line to the audit log."""
 MAX_WAIT = 30.0
 """The longest that a member is asked to hold one request. A longer wait takes several requests."""
 MAX_BALANCED_WAIT = 12.0
@@ -198,16 +211,32 @@ class Lock:
 
 
 def end_when_deleted(lease: Lease, hold: Lifetime, path: str, token: int, noun: str) -> None:
-    """Ends a hold if another client deletes its znode or kills the session."""
+    """Ends a hold if another client deletes its znode or kills the session.
+
+    If the first watch is denied, the holder lacks the read permission, so it asks rarely. Any other rejection may be
+    due to a change of credentials or permissions that is in progress, and counts only once it has lasted for
+    DENIED_PAUSE.
+    """
     pause = ENTRY_WATCH_DELAY
+    grace = 0.0  # How long rejections must last.
+    rejected: Stopwatch | None = None
     while not hold.ended.wait(pause):
-        batches = follow(lease.cluster, hold, path, recursive=False, initial=True)
         try:
-            for event in (event for batch in batches for event in batch):
-                missing = event.type == "reset" and all(z.stat.czxid != token for z in event.znodes)
-                if missing or event.type == "deleted":
-                    why = f" ({event.cause})" if event.cause else ""
-                    hold.end(NoNode(f"its {noun} was deleted{why}"))
+            for batch in follow(lease.cluster, hold, path, recursive=False, initial=True):
+                grace, rejected = DENIED_PAUSE, None
+                for event in batch:
+                    missing = event.type == "reset" and all(z.stat.czxid != token for z in event.znodes)
+                    if missing or event.type == "deleted":
+                        why = f" ({event.cause})" if event.cause else ""
+                        hold.end(NoNode(f"its {noun} was deleted{why}"))
+        except (NoAuth, AuthFailed) as error:
+            if isinstance(error, AuthFailed) and not rejected:
+                grace = DENIED_PAUSE
+            rejected = rejected or Stopwatch()
+            pause = lease.timeout
+            if rejected.elapsed() >= grace:
+                lease.cluster.warn_of_unreadable_hold(noun, error)
+                pause = DENIED_PAUSE
         except HoltError as error:
             pause = MAX_BACKOFF if isinstance(error, Unavailable) else lease.timeout
 

@@ -4,13 +4,16 @@ import contextlib
 from collections import deque
 from collections.abc import Callable, Sequence
 
-from ._errors import BadVersion, Closed, HoltError, NodeExists, NoNode
-from ._lifetime import MAX_BACKOFF, Closing, Lifetime, log, spawn
+from ._errors import BadVersion, Closed, HoltError, NoAuth, NodeExists, NoNode
+from ._lifetime import MAX_BACKOFF, Closing, Lifetime, Stopwatch, log, spawn
+from ._lock import DENIED_PAUSE
 from ._session import Session
 from ._watch import follow
 
 REMEMBERED_SESSIONS = 16
 MAX_CONFLICTS = 8
+UNWATCHED_INTERVAL = 5.0
+"""How often a registration that cannot watch its znode tries to create it."""
 
 
 class Registration(Closing):
@@ -25,11 +28,20 @@ class Registration(Closing):
         self._lost_sessions: deque[Session] = deque(maxlen=REMEMBERED_SESSIONS)
         self._lifetime = Lifetime(parent)
         try:
-            self._claim(take_over=True)
+            if not self._create():  # This needs no read permission.
+                self._claim(take_over=True)
         except BaseException:
             self.close()
             raise
         spawn("registration", self._maintain)
+
+    def _create(self) -> bool:
+        """Creates the znode, or returns False if it exists."""
+        try:
+            self._session.create(self.path, self._data, ephemeral=True, parents=True, acl=self._acl)
+        except NodeExists:
+            return False
+        return True
 
     def _claim(self, take_over: bool) -> None:
         """Creates the znode. It replaces that of an earlier session in one transaction, so observers see no gap."""
@@ -56,17 +68,31 @@ class Registration(Closing):
                     lost, self._session = self._session, self._open_session()
                     self._lost_sessions.append(lost)
                     self._lifetime.check()
-                lease = self._session._lease
-                batches = follow(lease.cluster, lease, self.path, recursive=False, initial=True)
-                with contextlib.closing(batches):
-                    for batch in batches:
-                        if any(event.type in ("reset", "deleted") for event in batch):
-                            self._claim(take_over=False)
+                try:
+                    self._keep_watched()
+                except NoAuth:
+                    self._keep_unwatched()
             except HoltError as error:
                 if not self._lifetime.reason():
                     log.warning("registering %r again: %s", self.path, error)
                 self._lifetime.ended.wait(MAX_BACKOFF)
         self._close_sessions()
+
+    def _keep_watched(self) -> None:
+        """Claims the znode whenever it may be missing, until the session ends."""
+        lease = self._session._lease
+        batches = follow(lease.cluster, lease, self.path, recursive=False, initial=True)
+        with contextlib.closing(batches):
+            for batch in batches:
+                if any(event.type in ("reset", "deleted") for event in batch):
+                    self._claim(take_over=False)
+
+    def _keep_unwatched(self) -> None:
+        """Takes the place of a denied watch for DENIED_PAUSE."""
+        denied = Stopwatch()
+        while denied.elapsed() < DENIED_PAUSE:
+            self._create()
+            self._session._lease.sleep(UNWATCHED_INTERVAL)
 
     def _close_sessions(self) -> None:
         for session in [*self._lost_sessions, self._session]:  # The znode may still belong to a lost session.
