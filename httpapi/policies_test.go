@@ -189,6 +189,19 @@ func TestImportNeedsCreatePermissionOnlyForACounterThatItRaises(t *testing.T) {
 	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "6"))).fails(403, wire.NoAuth)
 }
 
+func TestDenialOfAnImportNamesWhatTheTargetNeeds(t *testing.T) {
+	s := startWithTeams(t)
+	s.do("PUT /v1/acl/teams/pay" + basic("root") + aclBody(modelGrants{"ann": "w"})).is(200)
+	for user, want := range map[string]wire.Denial{
+		"ann": {Missing: "r", By: "acl", Path: "/teams/pay"},
+		"bob": {Missing: "cr", By: "policy", Path: "/teams/pay"},
+	} {
+		if p := s.do(importAs(user, "/teams/pay", leaf("/a", ""))).fails(403, wire.NoAuth); p.Path != "/teams/pay" || *p.Denial != want {
+			t.Errorf("the import of %s is denied at %s with %+v, want /teams/pay and %+v", user, p.Path, *p.Denial, want)
+		}
+	}
+}
+
 func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 	s := startWithTeams(t)
 	s.do("PUT /v1/znodes/teams/pay/" + hush + "/x?parents=true" + basic("ann")).is(201)

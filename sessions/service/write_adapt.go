@@ -22,16 +22,10 @@ import (
 func (s *Service) WriteInParent(ctx context.Context, c *Caller, key string, op znode.Op) (*znode.Result, error) {
 	request := []znode.Op{znode.CheckOp(op.Path.Parent()), op}
 	return s.writeAdapted(ctx, c, key, request, nil, func(v View) []znode.Op {
-		switch {
-		case v.PolicyAllows(op.Path.Parent(), acl.Read): // An ACL never denies a check of existence.
+		if v.PolicyAllows(op.Path.Parent(), acl.Read) { // An ACL never denies a check of existence.
 			return request
-		case v.Require(op.Path, acl.Read) == nil:
-			// Exists passes if the znode is missing. The outcome of a failed check would omit its path, and an older
-			// member would replay it as a missing parent.
-			return []znode.Op{znode.ExistsOp(op.Path), op}
-		default:
-			return []znode.Op{znode.CheckOp(op.Path), op}
 		}
+		return []znode.Op{v.readStandIn(op.Path), op}
 	})
 }
 
@@ -39,14 +33,13 @@ func (s *Service) WriteInParent(ctx context.Context, c *Caller, key string, op z
 // parent, or that raise a counter which is high enough already, deny the batch. A znode whose parent was not checked and is
 // missing has the result znode.LoadedNot.
 func (s *Service) WriteImport(ctx context.Context, c *Caller, key string, target znode.Path, batch []znode.Op, limit time.Duration, stop <-chan struct{}) (*znode.Result, error) {
-	return s.writeAdapted(ctx, c, key, batch, patientRetries(key, limit, stop), func(v View) []znode.Op {
+	res, err := s.writeAdapted(ctx, c, key, batch, patientRetries(key, limit, stop), func(v View) []znode.Op {
 		if !v.Guarded() {
 			return batch
 		}
-		// Both stand-ins pass whether or not the target exists. A caller without r can import only if it has c.
-		standIn := znode.ExistsOp(target)
-		if v.Require(target, acl.Read) != nil {
-			standIn = znode.RaiseOp(target, 0)
+		standIn := v.readStandIn(target)
+		if !v.PolicyAllows(target, acl.Read) {
+			standIn = znode.RaiseOp(target, 0) // Such a caller can import only if it has the create permission.
 		}
 		ops := slices.Clone(batch)
 		for i := range ops {
@@ -56,6 +49,22 @@ func (s *Service) WriteImport(ctx context.Context, c *Caller, key string, target
 		}
 		return ops
 	})
+	if err == nil && res.Code == znode.NoAuth {
+		// If the policy denies the stand-in of an ancestor, it also denies the target's own op, for which r might do.
+		if r := &res.Ops[res.Failed]; r.Path == target && batch[res.Failed].Path != target && r.Denial.ByPolicy {
+			r.Denial = &znode.Denial{Missing: acl.Create | acl.Read, ByPolicy: true, Path: r.Denial.Path}
+		}
+	}
+	return res, err
+}
+
+// readStandIn returns an op that needs only the read permission in the policy of path, and passes whether or not a znode exists
+// there. A check would fail for a missing znode, and an older member would replay that outcome as a missing parent.
+func (v View) readStandIn(path znode.Path) znode.Op {
+	if v.Require(path, acl.Read) != nil {
+		return znode.CheckOp(path) // Either the policy denies it, or the znode exists and has an ACL that would deny Exists.
+	}
+	return znode.ExistsOp(path)
 }
 
 // needlesslyDenies reports whether op is an auxiliary op of an import to target that may be denied, and that the import can do
