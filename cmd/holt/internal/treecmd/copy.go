@@ -85,6 +85,9 @@ func (f *copyFlags) run(ctx context.Context, con *cli.Console, c *client.Client,
 			return err
 		}
 	}
+	if err := plan.requireCounterPermissions(ctx, c); err != nil {
+		return err
+	}
 	report := copyReport{Path: f.Dst, Znodes: len(plan.znodes), Skipped: plan.skipped}
 	all := plan.batches(append(plan.creates(), plan.deletes()...))
 	switch report.Atomic = len(all) == 1; {

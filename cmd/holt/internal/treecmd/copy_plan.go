@@ -155,11 +155,9 @@ func dataBytes(op wire.Op) int {
 	return len(op.ACL) + len(*op.Data)
 }
 
-// advanceCounters makes sure that sequential znodes which are created in the copy later sort after the copied ones.
-//
-// A new znode counts from its number of children, which is too low for a queue whose first items have been taken. Only an
-// import can set the counter, so the affected parents are imported over their identical copies.
-func (p *copyPlan) advanceCounters(ctx context.Context, c *client.Client) error {
+// withHighCounters returns the znodes whose copies need their counters advanced. A new znode counts from its number of children,
+// which is too low for a queue whose first items have been taken.
+func (p *copyPlan) withHighCounters() []*client.TreeNode {
 	children, next := make(map[string]uint64), make(map[string]uint64) // by the parent's path
 	for _, n := range p.znodes[1:] {
 		parent, name := path.Dir(n.Path), path.Base(n.Path)
@@ -168,10 +166,48 @@ func (p *copyPlan) advanceCounters(ctx context.Context, c *client.Client) error 
 			next[parent] = max(next[parent], number+1)
 		}
 	}
-	for _, n := range p.znodes {
-		if min(next[n.Path], n.Created) <= children[n.Path] {
+	return slices.DeleteFunc(slices.Clone(p.znodes), func(n *client.TreeNode) bool {
+		return min(next[n.Path], n.Created) <= children[n.Path]
+	})
+}
+
+// requireCounterPermissions fails if advanceCounters would be denied, which happens only after the copy has been made. The
+// copy of a znode is under the policy of its new path, and has the ACL of its source.
+func (p *copyPlan) requireCounterPermissions(ctx context.Context, c *client.Client) error {
+	lacks := func(grant *wire.Grant, letter string) bool { return grant != nil && !strings.Contains(grant.May, letter) }
+	for _, n := range p.withHighCounters() {
+		target := p.destination(n)
+		refuse := func(permission, source string) error {
+			return cli.LocalProblem(wire.NoAuth, target, "nothing was changed, because copying the counter for sequential names needs "+
+				"the %s permission on %s, which %s does not grant", permission, target, source)
+		}
+		me, err := c.WhoAmIAt(ctx, target, client.Local)
+		switch {
+		case errors.Is(err, client.BadArguments), errors.Is(err, client.NoRoute): // The server predates policies.
+			return nil
+		case err != nil:
+			return err
+		case lacks(me.Access.Policy, "c"): // The first transaction reports that denial.
+		case lacks(me.Access.Policy, "r"):
+			return refuse("read", "the policy of "+me.Access.Policy.Path)
+		}
+		if sameACL(n.ACL, openACL) {
 			continue
 		}
+		if me, err = c.WhoAmIAt(ctx, n.Path, client.Local); err != nil {
+			return err
+		}
+		if lacks(me.Access.ACL, "c") {
+			return refuse("create", "the ACL of "+n.Path)
+		}
+	}
+	return nil
+}
+
+// advanceCounters makes sure that sequential znodes which are created in the copy later sort after the copied ones. Only an
+// import can set a counter, so the affected parents are imported over their identical copies.
+func (p *copyPlan) advanceCounters(ctx context.Context, c *client.Client) error {
+	for _, n := range p.withHighCounters() {
 		data := base64.StdEncoding.EncodeToString(n.Data)
 		line := mustMarshal(wire.TreeLine{
 			Path: n.Path, Mode: string(n.Mode), TTLMs: n.TTL.Milliseconds(), Created: n.Created, Data: &data, Encoding: wire.Base64, ACL: &n.ACL,

@@ -26,7 +26,7 @@ type Import struct {
 	DropACLs      bool     `name:"drop-acls" help:"Import a ZooKeeper tree without its ACLs. Anyone can read and write the imported znodes."`
 	Replace       bool     `help:"Overwrite the data and ACLs of existing znodes. By default they are kept."`
 	Parents       bool     `help:"Create the missing parents of PATH."`
-	Preserve      bool     `help:"Keep versions, times and null data, and lift the zxid above the source's, as programs written for ZooKeeper require. Only the superuser may do this."`
+	Preserve      bool     `help:"Keep versions, times and null data, and lift the zxid above the source's, as programs written for ZooKeeper require. Only a superuser may do this."`
 	AllowMissing  bool     `help:"Exit with status 0 even if part of a ZooKeeper tree could not be imported or changed while it was read. Required if ACLs contain identities that holt does not support; those entries are dropped."`
 	DryRun        bool     `help:"Change nothing, and print the znodes that would be created (+), changed (~) or kept despite a difference (=)."`
 
@@ -40,8 +40,8 @@ type Import struct {
 func (cmd *Import) Help() string {
 	return `An import restores data, modes, TTLs, ACLs and the counters for sequential names. The znodes get new versions, times and
 zxids; --preserve keeps the versions and times. Ephemeral znodes belong to a session, so they are skipped and listed. If
-the export has ACLs, import it as the superuser (HOLT_SUPER), because an imported ACL may forbid other users to create
-the znode's children.
+the export has ACLs, import it as a superuser (HOLT_SUPER or the group superusers), because an imported ACL may forbid
+other users to create the znode's children.
 
 An import is not atomic: it applies the lines in order, in many transactions. If it is interrupted, run it again, and it
 continues with the znodes that are still missing. When the input is a file, holt retries automatically on the next
@@ -313,7 +313,8 @@ func (cmd *Import) explainFailure(con *cli.Console, err error) error {
 	case failed.Code() == client.BadArguments, failed.Code() == client.TooLarge, failed.Code() == client.InvalidACL:
 		return cli.WithAdvice(err, cmd.adviseOnInvalidExport(&failed.Problem))
 	case failed.Code() == client.NoAuth:
-		return cli.WithAdvice(err, "run the import again as the superuser (HOLT_SUPER) to load the remaining znodes")
+		return cli.WithAdvice(err, "to load the remaining znodes, run the import again with that permission, "+
+			"as the superuser (HOLT_SUPER) or as a member of the group superusers")
 	}
 	return err
 }

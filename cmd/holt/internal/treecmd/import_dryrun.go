@@ -125,7 +125,7 @@ func (cmd *Import) compare(ctx context.Context, con *cli.Console, c *client.Clie
 }
 
 // existingZnodes reads the subtree at into. Like an import, it fails if the parent is missing, unless --parents is
-// given.
+// given or the caller may not read the parent.
 func (cmd *Import) existingZnodes(ctx context.Context, c *client.Client, into znode.Path) (map[string]existingZnode, error) {
 	all := make(map[string]existingZnode)
 	tree, err := c.Tree(ctx, into.String(), client.TreeQuery{WithData: true, WithACL: true})
@@ -135,7 +135,9 @@ func (cmd *Import) existingZnodes(ctx context.Context, c *client.Client, into zn
 			if errors.Is(err, client.NoNode) {
 				return nil, cli.WithAdvice(err, "use --parents to create the missing parents")
 			}
-			return all, err
+			if !errors.Is(err, client.NoAuth) { // An import needs no permission on the parent.
+				return all, err
+			}
 		}
 		return all, nil
 	}

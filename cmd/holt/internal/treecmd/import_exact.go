@@ -123,7 +123,8 @@ func (cmd *Import) checkCluster(ctx context.Context, c *client.Client, report *z
 		return err
 	}
 	if !slices.ContainsFunc(identities, func(id wire.Identity) bool { return id.Scheme == acl.Super.String() }) {
-		report.Add(zookeeper.Warning, "this login is not the superuser, which the import needs if the cluster has HOLT_SUPER")
+		report.Add(zookeeper.Warning, "this login is neither the superuser nor in the group superusers, "+
+			"which the import needs if the cluster has HOLT_SUPER")
 	}
 	if cluster.AwaitingData { // The tree is empty, and cannot be read.
 		return nil

@@ -122,11 +122,30 @@ func (cmd *Set) setWithACL(ctx context.Context, c *client.Client, data []byte, o
 		return nil, cli.Usagef("--acl with --idempotency-key requires --create, --existing, --version or --tag")
 	}
 	for range maxSetConflicts {
-		if w, err = cmd.replaceWithACL(ctx, c, data, only); !errors.Is(err, client.NoNode) {
+		w, err = cmd.replaceWithACL(ctx, c, data, only)
+		if errors.Is(err, client.NoAuth) {
+			return cmd.createInstead(ctx, c, create, err)
+		}
+		if !errors.Is(err, client.NoNode) {
 			break
 		}
 		if w, err = create(); !errors.Is(err, client.NodeExists) {
 			break
+		}
+	}
+	return w, err
+}
+
+// createInstead follows a denied replacement. A policy denies that even if the znode is missing, in which case the create
+// permission is enough. If the znode cannot be created either, the error is the denial that applies to it.
+func (cmd *Set) createInstead(ctx context.Context, c *client.Client, create func() (*client.Written, error), denial error) (*client.Written, error) {
+	w, err := create()
+	if errors.Is(err, client.NodeExists) {
+		return nil, denial
+	}
+	if errors.Is(err, client.NoAuth) {
+		if _, statErr := c.Stat(ctx, cmd.Path, client.Local); !errors.Is(statErr, client.NoNode) {
+			return nil, denial
 		}
 	}
 	return w, err
