@@ -179,7 +179,8 @@ paths:
         Without a precondition, creates the znode or replaces its data. `If-Match` makes the write a compare-and-swap:
         the znode must have one of the listed ETags or, with `*`, must exist. `If-None-Match: *` requires that the znode
         does not exist. A failed precondition gets 412 with the code `bad_version`, `no_node` or `node_exists`. A
-        missing parent gets 404 `no_node`.
+        missing parent gets 404 `no_node`. With `If-Match`, it gets 412 instead if a policy keeps the caller from reading
+        the parent, and the caller then needs the read permission on the znode.
 
         `mode`, `ttl` and `parents` apply only if the znode is created; an existing znode keeps its mode. They are
         rejected together with `If-Match`, because such a request never creates a znode.
@@ -452,7 +453,8 @@ paths:
         Without a precondition, creates the znode or replaces its data. `If-Match` makes the write a compare-and-swap:
         the znode must have one of the listed ETags or, with `*`, must exist. `If-None-Match: *` requires that the znode
         does not exist. A failed precondition gets 412 with the code `bad_version`, `no_node` or `node_exists`. A
-        missing parent gets 404 `no_node`.
+        missing parent gets 404 `no_node`. With `If-Match`, it gets 412 instead if a policy keeps the caller from reading
+        the parent, and the caller then needs the read permission on the znode.
 
         `mode`, `ttl` and `parents` apply only if the znode is created; an existing znode keeps its mode. They are
         rejected together with `If-Match`, because such a request never creates a znode.

@@ -131,3 +131,37 @@ func TestThePageFollowsATeamsPolicies(t *testing.T) {
 	grant("/later", "search", "r")
 	p.See("Following /announcements, /app and below")
 }
+
+func TestATeamEditsDeletesUndoesAndImportsAtTheRootOfItsSubtree(t *testing.T) {
+	t.Parallel()
+	s := teamSite(t)
+	send(t, s.Member, "root", "PUT", "/v1/znodes/teams/pay", "original")
+	p := s.open("/teams/pay", Options{})
+	p.See("original")
+	p.Click("button", "Edit")
+	p.Fill("Data of /teams/pay", "edited")
+	p.Press("Control+s")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
+	p.See("Saved: version 2.")
+
+	p.Click("button", "Delete")
+	d := p.Within("dialog", "Delete a znode")
+	d.Fill("Type pay to delete", "pay")
+	d.Click("button", "Delete")
+	p.See("/teams/pay and all descendants deleted.")
+	p.Click("button", "Undo…")
+	p.Within("dialog", "Undo a delete").Click("button", "Undo")
+	p.See("2 znodes restored")
+
+	p.Go(s.URL + "/ui/#/tree/teams/pay")
+	p.See("greeting hello", "edited")
+	p.Click("button", "Import")
+	d = p.Within("dialog", "Import")
+	choose(p, "dialog", "pay.ndjson", `{"path":"/teams/pay/imported","mode":"persistent","data":"new"}`)
+	d.See("1 new")
+	d.Click("button", "Import")
+	p.See("1 created")
+	if text, err := p.Text(); err != nil || denial.MatchString(text) {
+		t.Errorf("the page shows a denial: %s %v", text, err)
+	}
+}
