@@ -113,16 +113,6 @@ func (cmd *Register) newRegistration(c *client.Client, con *cli.Console) *regist
 	return r
 }
 
-// withdrawOnExit is an option for runProgram. It deletes the znode of a server that has exited, while the session remains
-// for the processes that the server left behind.
-func (r *registration) withdrawOnExit(c *leash.Command) {
-	c.OnRemaining = append(c.OnRemaining, func() {
-		withoutWait, cancel := context.WithCancel(context.Background())
-		cancel()
-		r.withdraw(withoutWait)
-	})
-}
-
 // drain returns the function that runs before SIGTERM is forwarded, or nil without --drain.
 func (cmd *Register) drain(r *registration) func(context.Context) {
 	if cmd.Drain == nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/leash"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/background"
@@ -63,13 +64,23 @@ func (r *registration) setHealthy(healthy bool) {
 
 // withdraw ends the registration for good, and waits briefly for the deletion. The attempts continue in the background.
 func (r *registration) withdraw(ctx context.Context) {
-	r.draining.Store(true)
-	r.wake()
+	r.beginWithdrawal()
 	select {
 	case <-r.withdrawn:
 	case <-time.After(maxWithdrawalWait):
 	case <-ctx.Done():
 	}
+}
+
+// withdrawOnExit is an option for runProgram. It deletes the znode of a server that has exited, while the session remains
+// for the processes that the server left behind.
+func (r *registration) withdrawOnExit(c *leash.Command) {
+	c.OnRemaining = append(c.OnRemaining, r.beginWithdrawal)
+}
+
+func (r *registration) beginWithdrawal() {
+	r.draining.Store(true)
+	r.wake()
 }
 
 func (r *registration) wake() {
