@@ -202,6 +202,35 @@ test("an outage is transient despite a wrong endpoint", async ({ connect, relay 
   for (const endpoints of [[down, wrong], [wrong, down]]) await assert.rejects(connect({ endpoints }).get("/"), holt.Unavailable);
 });
 
+test("requests return only to a member that has a quorum", async ({ connect, relay }) => {
+  const refusal = { status: 503, headers: { "Holt-Zxid": "0" }, body: '{"code":"no_leader"}' };
+  const outage = async (hasQuorum) => {
+    let served;
+    let synced = false;
+    // The near member holds the first read and fails its health check.
+    const near = await relay(async (request) => {
+      if (request.url === "/readyz") return refusal;
+      if (request.url === "/v1/sync") {
+        synced = true;
+        return hasQuorum ? { status: 204, headers: { "Holt-Zxid": "0" } } : refusal;
+      }
+      if (!synced) return new Promise(() => {});
+      served = "near";
+      return forward(request);
+    });
+    const far = await relay((request) => {
+      served = "far";
+      return forward(request);
+    });
+    const client = connect({ endpoints: [near, far] });
+    await client.get("/");
+    await eventually(() => synced);
+    if (!hasQuorum) await sleep(200);
+    await eventually(async () => (await client.get("/")) && served === (hasQuorum ? "near" : "far"));
+  };
+  await Promise.all([outage(true), outage(false)]);
+});
+
 /** Behaves like a member that has no znodes, unless a request asks for a recent state. `sync` may replace the response to a sync. */
 const laggingMember = (seen, sync) => async (request) => {
   if (request.url !== "/readyz") seen.push(request.url);

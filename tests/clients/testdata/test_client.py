@@ -264,6 +264,39 @@ class Outcomes(Case):
             with mock.patch("socket.getaddrinfo", return_value=found):
                 eventually(can_read)
 
+    def test_requests_return_only_to_a_member_that_has_a_quorum(self):
+        for has_quorum in (True, False):
+            with self.subTest(has_quorum=has_quorum):
+                self.assertEqual(self.member_after_an_outage(has_quorum), "near" if has_quorum else "far")
+
+    def member_after_an_outage(self, has_quorum):
+        """Makes the near member hold a read and fail its health check. Returns the member that serves later reads."""
+        served, synced = [], threading.Event()
+        refusal = (503, {"Holt-Zxid": "0"}, b'{"code":"no_leader"}')
+
+        def near(method, target, headers, body):
+            if target == "/v1/sync":
+                synced.set()
+            if target == "/readyz" or (target == "/v1/sync" and not has_quorum):
+                return refusal
+            if not synced.is_set():
+                synced.wait(60)
+                return None
+            served.append("near")
+            return (204, {"Holt-Zxid": "0"}, b"") if target == "/v1/sync" else forward(method, target, headers, body)
+
+        def far(*request):
+            served.append("far")
+            return forward(*request)
+
+        client = self.connect([self.relay(near), self.relay(far)])
+        with mock.patch("holt._cluster.RETURN_WINDOW", 60):
+            client.get("/")
+            self.assertTrue(synced.wait(30))
+        eventually(lambda: all(thread.name != "holt return" for thread in threading.enumerate()))
+        client.get("/")
+        return served[-1]
+
     def test_unknown_error_code_is_passed_on(self):
         url = self.relay(lambda *_: (409, {"Holt-Zxid": "1"}, b'{"code":"novel","detail":"new"}'))
         with self.assertRaises(holt.HoltError) as caught:
@@ -340,6 +373,13 @@ class Resolver(Case):
 
     def test_slow_lookup_outlasts_an_attempt(self):
         self.assertEqual(self.connect_by_name(lambda: time.sleep(2.5)).create(self.path), self.path)
+
+    def test_hanging_name_leaves_time_for_the_next_endpoint(self):
+        answered = threading.Event()
+        self.addCleanup(answered.set)
+        self.connect_by_name(answered.wait)
+        client = self.connect(["holt.test:1", ENDPOINT], timeout=3600)  # An attempt would outlast the suite.
+        self.assertEqual(client.create(self.path), self.path)
 
     def test_known_address_outlasts_the_name_server_but_not_the_name(self):
         lookup = mock.Mock()

@@ -17,6 +17,8 @@ const REFUSAL_TIME = 5500;
 const EARLY_REFUSAL_TIME = 500;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
+/** How long a member that was left for not being ready has to show that it has a quorum. */
+const RETURN_WINDOW = 2000;
 /** Limits an attempt in the background. It gets no health checks, because they would keep the process alive. */
 const BACKGROUND_ATTEMPT = 3000;
 /** The most calls in flight that need a quorum. Half as many local reads are allowed in addition. */
@@ -143,6 +145,16 @@ export class Cluster {
     const width = platform.maxCalls?.(endpoints.preferred.url);
     this.#quorumCalls = new CallQueue(width ?? MAX_CALLS);
     this.#localReads = new CallQueue(width ?? MAX_CALLS / 2);
+    endpoints.confirm = (endpoint) => this.#confirm(endpoint);
+  }
+
+  async #confirm(endpoint: Endpoint): Promise<boolean> {
+    const sync = { method: "POST", route: "/v1/sync", background: true };
+    try {
+      return !("error" in (await this.#attemptWithLogin(sync, new Lifetime(), endpoint, new Stopwatch(), RETURN_WINDOW)));
+    } catch {
+      return false; // No token is available.
+    }
   }
 
   /** Warns, once for each client, that the deletion of a holder's znode would go unnoticed. */
@@ -208,7 +220,7 @@ export class Cluster {
           const result = await this.#attemptWithLogin<T>({ ...request, key }, unknown ? afterSending : beforeSending, endpoint, began, limit);
           completed = !("error" in result) || result.retry === "never";
           if (!("error" in result)) {
-            this.endpoints.preferred = endpoint;
+            this.endpoints.prefer(endpoint, began.startedAt);
             return result;
           }
           origins.set(result.error, endpoint);

@@ -1,6 +1,9 @@
 import { type Background, Lifetime, startTimer, type Stopwatch } from "./lifetime.js";
 import type { Platform } from "./platform.js";
 
+/** Keeps a member that is silent again and again from delaying requests again and again. */
+const MIN_RETURN_INTERVAL = 60_000;
+
 export interface Endpoint {
   readonly url: string;
   /** The times of the latest response and of the latest successful health check. */
@@ -37,7 +40,11 @@ function shuffled<T>(items: readonly T[]): T[] {
 export class Endpoints {
   readonly #all: Endpoint[];
   readonly #platform: Platform;
+  /** When requests last returned to a member that they had left. */
+  #returnedAt = -Infinity;
   preferred: Endpoint;
+  /** Resolves to whether a member shows soon that it has a quorum. */
+  confirm: (endpoint: Endpoint) => Promise<boolean> = () => Promise.resolve(false);
 
   constructor(endpoints: string | readonly string[], platform: Platform, shuffle = false) {
     const listed = splitEndpoints(endpoints).map(parseEndpoint);
@@ -68,7 +75,25 @@ export class Endpoints {
   /** Makes later requests start at another member. New connections would only add to an overload. */
   avoid(endpoint: Endpoint, sent: Stopwatch, throttled = false): void {
     if (!throttled) this.#platform.discard?.(endpoint.url, sent.startedAt);
-    if (this.preferred === endpoint) this.preferred = this.startingAt(endpoint)[1] ?? endpoint;
+    if (this.preferred === endpoint) this.prefer(this.startingAt(endpoint)[1] ?? endpoint, sent.startedAt);
+  }
+
+  /** Makes later requests start at an endpoint, unless they have returned to one after the given time. */
+  prefer(endpoint: Endpoint, since: number): void {
+    if (this.#returnedAt <= since) this.preferred = endpoint;
+  }
+
+  /**
+   * Moves later requests to a member that is ready. They return if the other one was only slower to recover. Otherwise
+   * each short loss of quorum would draw a fleet away from its nearby members for good.
+   */
+  async #leave(unready: Endpoint, ready: Endpoint, since: number): Promise<void> {
+    const leaves = this.preferred === unready && ready !== unready;
+    this.prefer(ready, since);
+    if (leaves && performance.now() - this.#returnedAt >= MIN_RETURN_INTERVAL && (await this.confirm(unready))) {
+      this.preferred = unready;
+      this.#returnedAt = performance.now();
+    }
   }
 
   /**
@@ -115,7 +140,7 @@ export class Endpoints {
     // During an election no member is ready, and moving would gain nothing.
     for (const other of this.single ? [endpoint] : this.startingAt(endpoint).slice(1)) {
       if (await this.#probe(other, patience)) {
-        this.preferred = other;
+        void this.#leave(endpoint, other, began);
         return "the member is not ready, but another member is";
       }
     }

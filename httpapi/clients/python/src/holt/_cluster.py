@@ -19,7 +19,7 @@ from typing import Any
 from ._credentials import Credentials
 from ._errors import BadArguments, HoltError, OutcomeUnknown, Unavailable, best_cause, rejection
 from ._http import NETWORK_ERRORS, Connection, Endpoint, Monitor
-from ._lifetime import Lifetime, PerProcess, Stopwatch, backoff, log
+from ._lifetime import Lifetime, PerProcess, Stopwatch, backoff, log, spawn
 from ._resolver import LookupPending
 
 MAX_RESPONSE = 64 << 20
@@ -35,6 +35,10 @@ EARLY_REFUSAL_TIME = 0.5
 """Long enough for another attempt after a member has refused a write within the announced timeout."""
 PATIENCE = 2.0
 """How long a member may be silent before it gets a health check, and how long that check may take."""
+RETURN_WINDOW = 2.0
+"""How long a member that was left for not being ready has to show that it has a quorum."""
+MIN_RETURN_INTERVAL = 60.0
+"""Keeps a member that is silent again and again from delaying requests again and again."""
 
 # These rejections come from the replicated state, which would have replayed the outcome of an earlier attempt.
 _SETTLING_CODES = {
@@ -106,6 +110,7 @@ class Cluster:
         self.endpoints = endpoints
         self.credentials = credentials
         self._preferred = endpoints[0]
+        self._returned_at = -math.inf  # When requests last returned to a member that they had left.
         self.reached = False  # Whether a member has ever responded, which shows that the endpoints are right.
         # Until a sync succeeds, each local read sends its own. No lock is held, so a fork cannot leave one locked.
         self.needs_sync = False
@@ -150,7 +155,31 @@ class Cluster:
         if not throttled:
             endpoint.discard(sent.started_at)
         if self._preferred is endpoint:
-            self._preferred = self._starting_at(endpoint)[1 % len(self.endpoints)]
+            self._prefer(self._starting_at(endpoint)[1 % len(self.endpoints)], sent.started_at)
+
+    def _prefer(self, endpoint: Endpoint, since: float) -> None:
+        """Makes later requests start at an endpoint, unless they have returned to one after the given time."""
+        with self._mutex.get():
+            if self._returned_at < since:
+                self._preferred = endpoint
+
+    def _leave(self, unready: Endpoint, ready: Endpoint, since: float) -> None:
+        """Moves later requests to a member that is ready. They return if the other one was only slower to recover.
+
+        Otherwise each short loss of quorum would draw a fleet away from its nearby members for good.
+        """
+        leaves = self._preferred is unready and ready is not unready
+        self._prefer(ready, since)
+        if leaves and time.monotonic() - self._returned_at >= MIN_RETURN_INTERVAL:
+            with contextlib.suppress(RuntimeError):  # No thread can be started while the interpreter exits.
+                spawn("return", lambda: self._return_if_confirmed(unready))
+
+    def _return_if_confirmed(self, endpoint: Endpoint) -> None:
+        with contextlib.suppress(_Failure, HoltError):
+            self._attempt(Request("POST", "/v1/sync"), endpoint, Stopwatch(), RETURN_WINDOW)
+            with self._mutex.get():
+                self._preferred = endpoint
+                self._returned_at = time.monotonic()
 
     def _starting_at(self, endpoint: Endpoint) -> list[Endpoint]:
         first = self.endpoints.index(endpoint)
@@ -202,7 +231,7 @@ class Cluster:
                     failure = caught
                     failure.error._endpoint = endpoint.url
                 else:
-                    self._preferred = endpoint
+                    self._prefer(endpoint, began.started_at)
                     return response
                 refused_early = failure.error.code == "no_leader" and not failure.retry_after
                 if not isinstance(failure.error.__cause__, LookupPending):
@@ -354,7 +383,7 @@ class Cluster:
                 others = self._starting_at(endpoint)[1:] or [endpoint]
             for other in others:  # During an election no member is ready, and moving would gain nothing.
                 if self._probe(other, lifetime, patience):
-                    self._preferred = other
+                    self._leave(endpoint, other, began)
                     endpoint.left_at = time.monotonic()
                     raise ConnectionError("the member is not ready, but another member is")
             checked = time.monotonic()
