@@ -194,11 +194,28 @@ func (h *Held) watchEntry() {
 				continue
 			}
 			h.warnOfUnreadableEntry(err)
-			background.Sleep(h.ctx, deniedPause)
+			h.pauseAfterRejection(err)
 		default:
 			pause(h.ctx, round, 0)
 		}
 	}
+}
+
+// pauseAfterRejection waits for deniedPause, or until the session ends. The session's events need no permission, so a holder
+// that may not read its entry still learns at once that its session was killed.
+func (h *Held) pauseAfterRejection(rejection error) {
+	ctx, cancel := context.WithTimeout(h.ctx, deniedPause)
+	defer cancel()
+	if errors.Is(rejection, NoAuth) {
+		for m, err := range h.session.Events(ctx, h.session.client.Zxid()) {
+			if errors.Is(err, SessionExpired) {
+				h.cancel(err)
+			} else if m.Kind == Ended {
+				return // The next read reports why the session has ended.
+			}
+		}
+	}
+	<-ctx.Done()
 }
 
 // warnOfUnreadableEntry logs, once for each client, that a deletion of the queue entry would go unnoticed.

@@ -13,9 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holt/httpapi/apitest"
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
 	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/background"
 	"holt/raftfsm/znode"
 	"holt/tests/testutil"
@@ -294,6 +296,8 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 					switch {
 					case r.Method == "POST" && strings.HasPrefix(r.URL.Path, "/v1/locks/"):
 						return jsonOf(r, 200, `{"path":"/a/s17-lock-0000000000","held":true,"fencing_token":18,"position":0}`)
+					case strings.HasSuffix(r.URL.Path, "/events"):
+						return problemOf(r, 403, wire.NoAuth, "")
 					case !strings.HasPrefix(r.URL.Path, "/v1/znodes/"):
 						return others(host, r)
 					case deleted.Load():
@@ -340,4 +344,31 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHolderThatMayNotReadItsEntryLearnsOfAKill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newMemCluster(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
+		root := cluster.connect(t, client.Config{Endpoints: []string{"a"}, User: "root", Password: "root"})
+		if _, err := root.SetPolicy(t.Context(), "/a", []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cd"}}); err != nil {
+			t.Fatal(err)
+		}
+		s, err := cluster.connect(t, client.Config{Endpoints: []string{"a"}}).OpenSession(t.Context(), 10*time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Leave()
+		held, err := s.Lock(t.Context(), "/a", client.LockOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if err := root.KillSession(t.Context(), s.Owner); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if err := held.Err(); !errors.Is(err, client.SessionExpired) {
+			t.Errorf("Err() = %v a second after the kill, want %v", err, client.SessionExpired)
+		}
+	})
 }

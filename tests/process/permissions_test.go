@@ -207,7 +207,7 @@ func (c *closedCluster) prepare(t *testing.T, given fixture, perms string, atRoo
 	return vars
 }
 
-// rowResult is what can be observed of one run of a row.
+// rowResult holds the observations of one run of a row.
 type rowResult struct {
 	output string // the statuses, and the output unless it varies by caller
 	tree   string
