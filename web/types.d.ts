@@ -69,7 +69,7 @@ interface Shell {
   notices: HTMLElement // the place for warnings, between the header and the view
   curl(lines: string[]): void // shows the curl commands equivalent to the current view
   announce(text: string): void // announces the text to screen readers
-  toast(text: string, options?: { kind?: "good" | "bad"; action?: { label: string; run(): void }; ms?: number }): Toast
+  toast(text: string, options?: { kind?: "good" | "warn" | "bad"; action?: { label: string; run(): void }; ms?: number }): Toast
   copy(text: string): void // copies to the clipboard and reports a failure in a toast
   showError(err: unknown): void // shows a toast with the error and the next step
 }
@@ -93,6 +93,7 @@ interface App {
   readOnly(): boolean
   externalUser?: string // the user of a login that a proxy or the browser adds
   identified?: Promise<string> // settles once externalUser is known
+  foreignLoginError?: string // why the server rejects a login that a proxy or the browser adds
   interruptedUser?: string // the user whose login became invalid, until the next sign-in
   previousUsersPath?: string // the path that was shown when the previous user left
 }
@@ -110,7 +111,7 @@ interface ZnodeSelection {
 
 interface ZnodeEvent { type: "NodeCreated" | "NodeDeleted" | "NodeDataChanged" | "NodeChildrenChanged"; path: string; cause?: string }
 interface LiveState {
-  name: "connecting" | "live" | "resuming" | "reset" | "no_leader" | "offline" | "signed_out"
+  name: "connecting" | "live" | "resuming" | "reset" | "no_leader" | "offline" | "signed_out" | "proxy_login"
   zxid: number
   leader: string
   degraded: string // describes what is wrong with the cluster; "" if all is well
@@ -329,5 +330,6 @@ interface ClientUsage {
   request_rate: number; byte_rate: number; rejection_rate: number; connections: number; streams: number; sessions: number; watches: number
 }
 interface Sample { name: string; labels: Record<string, string>; value: number }
-/** A line of the event log. n increases with each line. A line with a note is a remark, not an event. */
-interface EventLine { n: number; seen: number; zxid: number; epoch?: number; type?: string; path?: string; cause?: string; note?: string }
+/** A line of the event log. n increases with each line. A line with a note is a remark, not an event.
+ * history marks the changes from before the live events, and the note that follows them. */
+interface EventLine { n: number; seen: number; zxid: number; epoch?: number; type?: string; path?: string; cause?: string; note?: string; history?: boolean }

@@ -191,3 +191,15 @@ func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	p.Go(m.URL + "/ui/#/tree/never/there")
 	p.See("There is no znode at this path.")
 }
+
+func TestJSONSiblingsLineUp(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/state", `{"leaf":1,"object":{"inner":2},"array":[]}`)
+	p := chromium.Open(t, m.URL+"/ui/#/tree/state", Options{})
+	p.See(`"inner"`)
+	left := Eval[[]float64](p, `[...document.querySelectorAll(".json .key")].map((e) => e.getBoundingClientRect().left)`)
+	if len(left) != 4 || left[0] != left[1] || left[0] != left[3] || left[2] < left[0]+10 {
+		t.Errorf("the keys start at %v, want the third indented and the others aligned", left)
+	}
+}

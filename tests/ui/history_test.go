@@ -217,3 +217,16 @@ func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
 	Eval[bool](p, `document.querySelector(".plan details").open = true`)
 	d.See("oldxxx")
 }
+
+func TestTheNewestChangeIsExpandedOnlyIfItsSummaryIsAbridged(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/pool", "60")
+	put(t, m, "/pool", "80")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/pool?tab=history", Options{})
+	p.See("60 number → 80 number")
+	p.Until("no diff is expanded", `!document.querySelector(".changes [aria-expanded=true]")`)
+	put(t, m, "/pool", "min: 1\nmax: 80\n")
+	p.Reload()
+	p.See("Compared with version 1")
+}

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -146,4 +147,85 @@ func TestASessionIsFoundByItsHexadecimalID(t *testing.T) {
 	p.Go(m.URL + "/ui/#/sessions/0xb")
 	p.See("Session s11", "Only the member that it is connected to can list its watches.")
 	p.NotSee("0 watches")
+}
+
+// Locks, elections and services show their state, in their own outline and in that of an ancestor.
+func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
+	eachWay(t, onPhone, func(t *testing.T, o Options) {
+		s := securedSite(t)
+		c, err := client.New(client.Config{Endpoints: []string{s.URL}, User: s.user, Password: "secret-of-" + s.user})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		var sessions []*client.Session
+		for i, prefix := range []string{"z", "m", "a"} {
+			session, err := c.OpenNamedSession(t.Context(), fmt.Sprint("web-", i+1), 5*time.Minute)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(session.Leave)
+			sessions = append(sessions, session)
+			for path, data := range map[string]string{
+				"/app/leader/_c_" + prefix + "-latch-":                                  "",
+				"/app/rw/" + prefix + []string{"__rlock__", "__rlock__", "__lock__"}[i]: "",
+				"/app/api/" + prefix: fmt.Sprintf(`{"name":"checkout","zone":"eu-central","host":"10.0.1.%d","port":8080}`, i+1),
+			} {
+				making := client.Making{Mode: client.EphemeralSequential, Parents: true}
+				if _, err := session.Client().CreateAs(t.Context(), path, []byte(data), making); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		p := s.open("/app", o)
+		p.See("3 instances are up.", "Election: led by web-1. Next: web-2, then 1 more.", "Read-write lock: held by web-1, web-2. Next: web-3.")
+		p.Find("button", "Edit as YAML")
+		p.Until("each instance is marked, and its whole value is visible", `{
+			const rows = [...document.querySelectorAll(".children tbody tr")].filter((row) => row.textContent.includes("10.0.1."))
+			const fits = (e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight + 1
+			rows.length === 3 && rows.every((row) => row.querySelector(".mark").checkVisibility() && (innerWidth > 600 || fits(row.querySelector(".preview"))))
+		}`)
+		looksRight(p, "coordination in an outline")
+
+		p.Click("link", "leader")
+		awaitTable(p, "Leader _c_z", "Next _c_m", "Waiting 2 _c_a")
+		p.See("web-1 " + sessions[0].Owner)
+		p.Gone("button", "Edit as YAML")
+		looksRight(p, "an election")
+		if err := sessions[0].Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		awaitTable(p, "Leader _c_m", "Next _c_a")
+		p.See("Election: led by web-2. Next: web-3.")
+
+		s.send("POST", "/v1/queues/app/jobs", "sweep")
+		for path, headline := range map[string]string{"/app/api": "2 instances are up.", "/app/jobs": "Queue: 1 ready"} {
+			p.Go(s.URL + "/ui/#/tree" + path)
+			p.See(headline)
+			p.Gone("button", "Edit as YAML")
+		}
+		p.Go(s.URL + "/ui/#/tree/app")
+		p.Find("button", "Edit as YAML")
+		p.Within("group", "Actions").Click("button", "Delete")
+		p.See("This deletes 6 ephemeral znodes of 2 live sessions.")
+		p.Until("the word to type is marked", `document.querySelector("dialog label kbd").textContent === "app"`)
+		looksRight(p, "deleting ephemerals")
+	})
+}
+
+func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	const locks = 12
+	for i := range locks {
+		joinLockQueue(t, m, fmt.Sprint("master-", i), fmt.Sprintf("/shard-%d/lock-", i))
+	}
+	hold(t, m, "/workers/w1", "/workers/w2")
+	put(t, m, "/config/password", "hunter2")
+	p := chromium.Open(t, m.URL+"/ui/", Options{})
+	p.See("shard-11 Lock: held by master-11 (pid 4711).", "workers 2 instances are up.", "w2 empty")
+	p.NotSee("hunter2")
+	if n := Eval[int](p, `performance.getEntriesByType("resource").filter((r) => r.name.includes("shard-")).length`); n > 0 {
+		t.Errorf("%d requests name one of the locks, want none", n)
+	}
 }

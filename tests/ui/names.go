@@ -23,7 +23,7 @@ func RealNames() []Siblings {
 	provider := url.QueryEscape("dubbo://") + "*" + url.QueryEscape(":20880/org.shop.OrderService?anyhost=true&application=orders&dubbo=2.0.2"+
 		"&interface=org.shop.OrderService&methods=cancel,find,place&release=3.2.14&side=provider&timestamp=1766830000000")
 	return []Siblings{
-		{"/dubbo/org.shop.OrderService/providers", provider, []string{"10.42.3.117", "10.42.3.118", "10.42.7.117", "10.42.7.21"}, "", client.Ephemeral},
+		{"/dubbo/org.shop.OrderService/providers", provider, []string{"10.42.3.117", "10.42.3.118", "10.42.7.21", "10.42.7.117"}, "", client.Ephemeral},
 		{"/solr/live_nodes", "product-search-production-solrcloud-*.solrcloud-headless.search.svc.cluster.local:8983_solr", []string{"0", "1", "2"}, "", client.Ephemeral},
 		{"/curator/catalog", "_c_7c9e6679-7425-40de-944b-e07fc1f90ae7-__*", []string{"READ__0000000041", "WRIT__0000000042"}, "10.42.3.117", client.Ephemeral},
 		{

@@ -289,3 +289,23 @@ func TestAWriteCostsTheSameInALargeOutline(t *testing.T) {
 		t.Error("the download grows with the outline")
 	}
 }
+
+func TestListsAreInNaturalOrder(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	for _, name := range []string{"10", "2", "z-0000000001", "a-0000000002"} {
+		put(t, m, "/topic/"+name, "")
+	}
+	p := chromium.Open(t, m.URL+"/ui/#/tree/topic?open=/topic", Options{})
+	awaitTable(p, "2 ", "10 ", "z-", "a-")
+	put(t, m, "/topic/9", "")
+	awaitTable(p, "2 ", "9 ", "10 ", "z-", "a-")
+	awaitRows(p, "/ 1 child", "topic 5 children", "2", "9", "10", "z-0000000001 sequential", "a-0000000002 sequential")
+	p.See("Row 2 of 7. /topic has 5 children.")
+
+	joinLockQueue(t, m, "web", "/shard-10/lock-")
+	joinLockQueue(t, m, "web", "/shard-2/lock-")
+	p.Click("link", "Locks")
+	awaitTable(p, "/shard-2 ", "/shard-10 ")
+	p.See("Data: pid 4711", "as lock-0000000000")
+}

@@ -28,7 +28,7 @@ function serve(t, top, values, recursive = true) {
     s.onRequest()
     const [, route, path = "/"] = /^\/v1\/(\w+)(\/.+)?/.exec(decodeURIComponent(url.pathname))
     if (!tree.has(path)) return refused(zxid, 404, "no_node")
-    const lines = route === "tree" ? [path, ...below(path)].map((p) => describe(p, true)) : [listing(path, Object.fromEntries(url.searchParams))]
+    const lines = route === "tree" ? [path, ...below(path)].map((p) => describe(p, url.searchParams.has("include"))) : [listing(path, Object.fromEntries(url.searchParams))]
     const body = lines.map((line) => JSON.stringify(line) + "\n").join("")
     s.downloaded += body
     return told(zxid, body)
@@ -166,4 +166,12 @@ test("only a majority of long names widens their column", () => {
   assert.equal(nameColumnLength([4, 62, 6]), 32)
   assert.equal(nameColumnLength([6, 62]), 32)
   assert.equal(nameColumnLength([62, 70, 6]), 70)
+})
+
+test("children are in natural order unless they take several pages", async (t) => {
+  const numbered = (dir, n) => Object.fromEntries(Array.from({ length: n }, (_, i) => [`${dir}/${i}`, ""]))
+  const s = serve(t, "/d", numbered("/d", 11))
+  assert.deepEqual((await s.update()).slice(0, 3), ["/d/0=", "/d/1=", "/d/2="])
+  for (const path of Object.keys(numbered("/d", MAX_DESCENDANTS + 1))) s.put(path, "")
+  assert.deepEqual((await s.update()).slice(0, 3), ["/d/0=", "/d/1=", "/d/10="])
 })

@@ -1,5 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
+import { PAGE } from "../static/connection/directory.js"
 import { settle } from "./fake-streams.js"
 import { hold, name, story } from "./fake-tree.js"
 
@@ -332,4 +333,17 @@ test("the place of a row whose reading failed is asked for again", async (t) => 
   tree.failing = false
   await pass(10_000)
   assert.equal(at(), 400)
+})
+
+test("a directory is in natural order only while it fits into one page", async (t) => {
+  const { tree, live, store, names, pass } = story(t, 0)
+  for (let i = 0; i < PAGE; i++) tree.create(`/d/${i}`)
+  store.open("/d")
+  await pass()
+  assert.deepEqual([names(0, 3), store.directory("/d").indexOf("10")], [["0", "1", "2"], 10])
+  live.tell(tree.create(`/d/${PAGE}`))
+  await pass()
+  names(0, PAGE + 1)
+  await pass()
+  assert.deepEqual(names(0, PAGE + 1), Array.from({ length: PAGE + 1 }, (_, i) => String(i)).sort())
 })

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { ancestors, base, escape, extractPath, isBelow, join, parent, pathError, visible, visiblePath } from "../static/connection/path.js"
+import { ancestors, base, escape, extractPath, isBelow, join, parent, pathError, sortNaturally, visible, visiblePath } from "../static/connection/path.js"
 
 test("what the server refuses as a path is a mistake, and its nearest neighbour is none", () => {
   for (const [refused, accepted] of [
@@ -44,4 +44,18 @@ test("a path is found in what people have", () => {
 test("names that differ only in spaces look different", () => {
   const names = ["mode", "mode ", " mode", "mode  ", "mode␣", "a b", "a  b", "a\u00a0b", "/a /b"]
   assert.deepEqual(names.map(visiblePath), ["mode", "mode␣", "␣mode", "mode␣␣", "mode‹U+2423›", "a b", "a␣␣b", "a‹U+00A0›b", "/a␣/b"])
+})
+
+test("natural order compares numbers by value, and sequential names by their numbers alone", () => {
+  for (const want of [
+    ["0", "1", "2", "10", "11", "100"],
+    ["10.0.0.9:80", "10.0.0.10:80", "B", "a", "web", "web-2", "web-2a", "web-10"],
+    ["007", "07", "7", "99999999999999999998", "99999999999999999999"],
+    ["zone", "z-lock-0000000000", "f30000000001", "0000000002", "a__lock__0000000010", "0-lock-1000000000"],
+    ["ann-1766830001", "bob-1766830000"],
+    ["/a", "/a/2", "/a/2/z", "/a/10", "/a b", "/a2"],
+  ]) {
+    assert.deepEqual(sortNaturally([...want].reverse(), String), want)
+    assert.deepEqual(sortNaturally([...want].sort(), String), want)
+  }
 })

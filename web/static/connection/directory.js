@@ -1,7 +1,7 @@
 // The cached children of one expanded znode. When an event reports a change, the affected rows are read again from a
 // state that is at least as recent as the event.
 
-import { base, join, parent, sequence } from "./path.js"
+import { base, join, parent, sequence, sortNaturally } from "./path.js"
 import { reachableChildren, unreadableChild } from "./readable.js"
 
 export const PAGE = 200 // rows
@@ -17,7 +17,8 @@ const keys = /** @type {Record<Sort["by"], (r: Row) => number>} */ ({
 
 const fingerprint = (/** @type {Row} */ r) => JSON.stringify([r.stat, r.mode, r.ttl_ms])
 
-/** Implements Directory. Sorted by name, it has pages of PAGE rows. In any other order it has a single page.
+/** Implements Directory. Sorted by name, it has pages of PAGE rows, and a single one is in natural order.
+ * In any other order it has a single page.
  * @implements {Directory} */
 export class Dir {
   /** @param {import("./store.js").Store} store @param {string} path */
@@ -292,6 +293,7 @@ export class Dir {
     for (const g of results) {
       const old = this.pages.get(g.k)?.rows
       g.rows = g.children.map((/** @type {any} */ c) => this.row(c, g.zxid))
+      if (g.stat.num_children <= PAGE) g.rows = sortNaturally(g.rows, (/** @type {Row} */ r) => r.name)
       moved ||= !!old && (old.length !== g.rows.length || old.some((r, i) => r !== g.rows[i]))
     }
     for (const { k } of results) this.drop(k)

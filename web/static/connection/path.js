@@ -38,6 +38,24 @@ export function precedes(a, b) {
 /** Maps UTF-16 code units to UTF-8 order, in which surrogates sort last. @param {number} c */
 const rank = (c) => c === 47 ? -1 : c < 0xd800 ? c : c < 0xe000 ? c + 0x2000 : c - 0x800
 
+/** Returns a text whose tree order is the order in which people expect a path or a name. Numbers are compared by their
+ * values. Sequential znodes follow their other siblings, in the order of their numbers, regardless of their prefixes.
+ * @param {string} path */
+function naturalKey(path) {
+  const withLength = (/** @type {string} */ _, /** @type {string} */ digits) => String(digits.length).padStart(5, "0") + digits
+  const byValue = (/** @type {string} */ text) => text.replace(/0*(\d+)/g, withLength)
+  // Each key ends with the name itself, which tells 07 from 7.
+  return path.split("/").map((name) => `${isSequential(name) ? "1" + name.slice(-10) : "0"}${byValue(name)}\0${name}`).join("/")
+}
+
+/** Returns a copy of a list in natural order. Use it only for a complete list, because pages follow the order of the API.
+ * @template T @param {T[]} list @param {(item: T) => string} pathOf returns a path or a name */
+export function sortNaturally(list, pathOf) {
+  return list.map((item) => ({ item, key: naturalKey(pathOf(item)) }))
+    .sort((a, b) => (a.key === b.key ? 0 : precedes(a.key, b.key) ? -1 : 1))
+    .map(({ item }) => item)
+}
+
 /** Reports whether path is dir or one of its descendants. @param {string} path @param {string} dir */
 export function isBelow(path, dir) {
   return path === dir || path.startsWith(dir === "/" ? "/" : dir + "/")
@@ -121,6 +139,9 @@ export function sequence(name) {
   const m = /(\d{10,19})$/.exec(name)
   return m ? Number(m[1]) : -1
 }
+
+/** Reports whether a name ends with a sequence number. The leading zero tells that from a Unix time. @param {string} name */
+const isSequential = (name) => /0\d{9}$/.test(name) || isLockEntryName(name)
 
 /** Reports whether a path is named like a lock queue entry of holt, Curator or kazoo. @param {string} path */
 export const isLockEntryName = (path) => /((lock|latch)[-_]+|__(READ|WRIT)__)\d{10,}$/.test(path)

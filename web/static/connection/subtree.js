@@ -35,6 +35,13 @@ export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES
   return { lines: (await response.text()).split("\n").filter(Boolean).map((l) => JSON.parse(l)), zxid: response.zxid }
 }
 
+/** Reads the znodes of a subtree without their data. The caller must know that they are few.
+ * @param {App["api"]} api @param {string} path @param {number} [depth] @returns {Promise<Znode[]>} */
+export async function readStats(api, path, depth) {
+  const response = await api.request("GET", api.url("/v1/tree", path, { depth }))
+  return (await response.text()).split("\n").filter(Boolean).map((line) => JSON.parse(line))
+}
+
 /** Reads the recorded type of a znode, now or at an earlier zxid. Only an export has it, so it is undefined if the
  * server cannot export that state, as behind an HTTP/1.0 proxy.
  * @param {App} app @param {string} path @param {number} [at] @returns {Promise<string | undefined>} */

@@ -17,6 +17,9 @@ const CANDIDATE = /[^a-zA-Z](n_|candidate-)\d{10,}$/
 /** Reports whether a path is named like an entry of a lock, a semaphore or an election. @param {string} path */
 export const isEntryName = (path) => isLockEntryName(path) || CURATOR_LEASE.test(path) || CANDIDATE.test(path)
 
+/** The names of the kinds of locks. @type {Record<string, string>} */
+export const lockKinds = { lock: "lock", read_write: "read-write lock", semaphore: "semaphore", election: "election" }
+
 /** Returns the directories of the Curator semaphore to which an entry may belong. @param {string} path */
 const curatorDirectories = (path) => ["leases", "locks"].map((name) => parent(path).replace(/[^/]*$/, name))
 

@@ -11,7 +11,7 @@ import { age, moment } from "../tree/znode/stat.js"
 import { reconcile, poll } from "../widgets/poll.js"
 import { cell, POLL_MS, listing, lockLink, PAGE, shortZnodeLink, znodeLink } from "../widgets/listing.js"
 import { lockRoles } from "../locks/lock-roles.js"
-import { parent } from "../connection/path.js"
+import { parent, sortNaturally } from "../connection/path.js"
 import { pageSession } from "../connection/page-session.js"
 import { connectionDetails, connectionSummary, isElsewhere, publicName } from "./zookeeper-session.js"
 
@@ -104,7 +104,7 @@ function detail(app, owner, ended, close) {
       section.show([...locks].map((path) => ({ path })))
       section.element.hidden = !locks.size
     }
-    ephemerals.show(s.ephemerals.map((path) => ({ path })))
+    ephemerals.show(sortNaturally(s.ephemerals, String).map((path) => ({ path })))
     watches.show(s.watches)
     watches.element.hidden = isElsewhere(s) && !s.watches.length
   }, (err, body) => {

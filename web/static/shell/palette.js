@@ -4,7 +4,7 @@ import { nearestExisting } from "../widgets/helpers.js"
 import { createDialog } from "../tree/actions/create.js"
 import { field, fill, uniqueId, h } from "../widgets/dom.js"
 import { openDialog } from "../widgets/dialog.js"
-import { base, extractPath, join, parent, pathError, percentDecoded, visible, visiblePath } from "../connection/path.js"
+import { base, extractPath, join, parent, pathError, percentDecoded, sortNaturally, visible, visiblePath } from "../connection/path.js"
 import { notified } from "./notify.js"
 import { asProblem, errorMessage } from "../connection/problems.js"
 import { bookmarks, recent } from "./recent.js"
@@ -75,7 +75,7 @@ export function openPalette(app, below = "/") {
     const found = text === "/" ? knownPaths(app) : []
     try {
       const { children, next, denied } = await completions(app.api, dir, { prefix, limit: MAX_SUGGESTIONS }, signal)
-      for (const { name, unreadable, stat: { num_children: n } } of children) {
+      for (const { name, unreadable, stat: { num_children: n } } of next ? children : sortNaturally(children, (c) => c.name)) {
         const path = join(dir, name)
         found.push({ path, text: visiblePath(name), note: n ? `${count(n)} below` : "", next: n || unreadable ? path + "/" : path })
       }

@@ -99,11 +99,11 @@ export function treeView(app, address) {
     route.updateQuery({ open: opened(path()), sort: sort.by === "name" ? "" : sort.by, desc: sort.descending ? "1" : "" })
     order()
   }
-  /** @param {number} at @param {number} n @param {string} dir */
-  function showPosition(at, n, dir) {
-    const d = store.directory(dir)
+  /** @param {number} at @param {number} n @param {Row} [row] the znode at the cursor */
+  function showPosition(at, n, row) {
+    const children = row?.stat.num_children
     const text = `${app.live.paused ? "Paused. " : app.live.state.name !== "live" ? "No live updates. " : ""}Row ${count(at + 1)} of ${count(n)}. ` +
-      (d?.status === "ready" && !d.denied ? `${visiblePath(dir)} has ${plural(d.count, "child", "children")}.` : "")
+      (row && !row.unreadable ? `${visiblePath(row.path)} has ${children ? plural(children, "child", "children") : "no children"}.` : "")
     if (status.textContent !== text) status.textContent = text
     showTour()
   }

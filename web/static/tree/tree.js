@@ -13,7 +13,7 @@ const LEVEL_MAX = 50 // the maximum number of directories that * expands
 
 /** The callbacks of the tree: show a znode, run a command from a key or a click, a directory was expanded or collapsed,
  * and the cursor was positioned.
- * @typedef {{show: (path: string) => void, command: (key: string, path: string) => void, expansionChanged: () => void, cursorMoved: (at: number, of: number, dir: string) => void}} TreeCallbacks
+ * @typedef {{show: (path: string) => void, command: (key: string, path: string) => void, expansionChanged: () => void, cursorMoved: (at: number, of: number, row?: Row) => void}} TreeCallbacks
  * @typedef {import("./flat-tree.js").Item} Item */
 
 /** Returns the name of a key with its modifier, such as "Ctrl+Enter". @param {KeyboardEvent} e */
@@ -91,7 +91,7 @@ export class Tree {
     if (at >= last) items.set(at, flat.at(at))
     this.first = { path: items.get(from)?.path || "", at: from }
     this.render(items)
-    this.callbacks.cursorMoved(at, n, items.get(at)?.dir || "/")
+    this.callbacks.cursorMoved(at, n, items.get(at)?.row)
     this.app.store.setVisible([this.shown, ...[...items.values()].map((item) => item.path)].filter(Boolean))
   }
 

@@ -43,7 +43,7 @@ export function uniqueId(prefix = "x") {
 }
 
 /** Creates a label with its control below it.
- * @param {string} label @param {HTMLElement} control @param {string} [hint] */
+ * @param {string | (string | Node)[]} label @param {HTMLElement} control @param {string} [hint] */
 export function field(label, control, hint) {
   control.id ||= uniqueId("field")
   const note = hint ? h("small", { id: control.id + "-hint" }, hint) : null

@@ -7,12 +7,32 @@ import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
 import { asProblem, problemBox, errorMessage } from "../../connection/problems.js"
-import { subtreeSize, localError, topmost } from "../../connection/subtree.js"
+import { readStats, subtreeSize, localError, topmost } from "../../connection/subtree.js"
 import { count, plural, size } from "../../widgets/format.js"
 import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
 
 // The longest name that the user is asked to type as confirmation.
 const NAME_LIMIT = 40
+// The most znodes that are searched for ephemerals.
+const MAX_EXAMINED = 5000
+
+/** Returns the session of each ephemeral in the subtrees, or null if they are too large or cannot be read.
+ * @param {App} app @param {DeleteTarget[]} items */
+async function ephemeralOwners(app, items) {
+  if (total(items) > MAX_EXAMINED) return null
+  const znodes = await readEach(items, async (item) => (item.descendants ? readStats(app.api, item.path) : [item])).catch(() => null)
+  return znodes && znodes.flat().map(({ stat }) => stat.ephemeral_owner).filter(Boolean)
+}
+
+/** Warns about the ephemerals that a delete includes, or returns "". @param {string[] | null} owners */
+function ephemeralsWarning(owners) {
+  if (!owners) return "This also deletes any ephemeral znodes of live sessions, such as held locks. Their clients may not expect that."
+  const sessions = [...new Set(owners)]
+  if (!sessions.length) return ""
+  const deletes = `This deletes ${plural(owners.length, "ephemeral znode")}`
+  if (sessions.length === 1) return `${deletes} of a live session (${sessions[0]}). Its client may not expect that.`
+  return `${deletes} of ${count(sessions.length)} live sessions. Their clients may not expect that.`
+}
 
 /** Reads the stat of each path and the size of its subtree.
  * @param {App} app @param {string[]} paths @returns {Promise<DeleteTarget[]>} */
@@ -71,15 +91,17 @@ export function deleteDialog(app, paths) {
     return draw().catch((err) => fill(body, problemBox(err, refresh)))
   }
   async function draw() {
-    items = await inspect(app, tops)
-    const limits = await fetchLimits(app), n = total(items), bytes = items.reduce((s, x) => s + x.bytes, 0), name = base(items[0]?.path || "")
-    const huge = items.find((x) => x.descendants >= limits.tree_delete), owned = items.filter((x) => x.stat.ephemeral_owner)
+    const found = await inspect(app, tops)
+    const [limits, owners] = await Promise.all([fetchLimits(app), ephemeralOwners(app, found)])
+    items = found
+    const n = total(items), bytes = items.reduce((s, x) => s + x.bytes, 0), name = base(items[0]?.path || "")
+    const huge = items.find((x) => x.descendants >= limits.tree_delete)
     fits = n <= limits.tree_delete && items.length <= limits.txn_ops
     undoable = n <= UNDO_LIMITS.znodes && bytes <= UNDO_LIMITS.bytes
     word = n === items.length ? "" : items.length === 1 && name === visiblePath(name) && name.length <= NAME_LIMIT ? name : String(n)
     confirmation.value = ""
     const notes = [
-      owned.length > 0 && `This deletes ${plural(owned.length, "ephemeral znode")} of a live session (${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and possibly others" : ""}). Its client may not expect that.`,
+      ephemeralsWarning(owners),
       word && "Znodes added or changed below it in the meantime are deleted too.",
       !undoable && "This delete is too large to undo. The History tab of the parent can restore it while the history retains it.",
       !fits && !huge && "The znodes do not fit in one transaction, so they are deleted one by one.",
@@ -87,7 +109,7 @@ export function deleteDialog(app, paths) {
     fill(body, h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
       pathList(items.map((x) => x.path + (x.descendants ? ` and ${count(x.descendants)} below` : ""))), notes.map((t) => t && h("p", { class: "notice" }, t)),
       huge ? h("div", { class: "problem" }, pathText(huge.path), ` is too large: the limit is ${count(limits.tree_delete)} znodes. This command deletes it in steps, not atomically: `,
-        h("code", null, `holt rm -r --batch ${quote(huge.path)}`)) : word && field(`Type ${word} to delete`, confirmation))
+        h("code", null, `holt rm -r --batch ${quote(huge.path)}`)) : word && field(["Type ", h("kbd", null, word), " to delete"], confirmation))
     if (huge) items = []
     box.say(...(items.length ? [curl(...request(app, items))] : []))
     if (word) confirmation.focus()

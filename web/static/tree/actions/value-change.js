@@ -40,13 +40,14 @@ export function valueSummary(old, next, isParent) {
     next && valueView("ins", next))
 }
 
+/** Reports whether valueSummary cannot show all of a value. @param {Value | undefined} value */
+export const isAbridged = ({ data = "", encoding, size } = {}) => !!size || encoding === "base64" || data.length > SHOWN_LENGTH || data.includes("\n")
+
 /** Like valueSummary, but also offers the whole difference if the line cannot show it.
  * @param {Value | undefined} old @param {Value | undefined} next @param {boolean} [isParent]
  * @param {(value: any) => Promise<Value>} [readInFull] reads a value of which only the size is known */
 export function valueChange(old, next, isParent, readInFull) {
   const values = [old, next].filter((value) => value !== undefined)
-  const isAbridged = values.some(({ data = "", encoding, size }) =>
-    size || encoding === "base64" || data.length > SHOWN_LENGTH || data.includes("\n"))
   const diff = h("div")
   /** @param {ToggleEvent} event */
   async function showDiff({ newState }) {
@@ -60,7 +61,7 @@ export function valueChange(old, next, isParent, readInFull) {
   }
   return [
     valueSummary(old, next, isParent),
-    isAbridged && !values.some((value) => value.erased) && h("details", { ontoggle: showDiff },
+    values.some(isAbridged) && !values.some((value) => value.erased) && h("details", { ontoggle: showDiff },
       h("summary", { class: "quiet" }, "Show in full"),
       diff),
   ]

@@ -1,12 +1,14 @@
 // Reads the znodes that the outline shows, and afterwards only those that change.
 
 import { Withheld } from "../../connection/acl.js"
-import { base, isBelow, join, parent, precedes } from "../../connection/path.js"
+import { base, isBelow, join, parent, precedes, sortNaturally } from "../../connection/path.js"
 import { Problem } from "../../connection/problems.js"
 import { readEach } from "../../connection/reads.js"
 import { linesOf } from "../../connection/search.js"
+import { readStats } from "../../connection/subtree.js"
 import { getWithTypes } from "../../connection/types.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
+import { isEntryName } from "../../locks/lock-roles.js"
 import { isItem } from "./queue.js"
 
 export const MAX_CHILDREN = 50 // of a queue, or of a directory in a large subtree
@@ -14,6 +16,7 @@ export const MAX_CHILDREN = 50 // of a queue, or of a directory in a large subtr
 export const MAX_DESCENDANTS = 1000
 export const MAX_SUBTREE_BYTES = 1 << 20
 
+const MAX_ROOT_SERVICES = 10 // that start unfolded; each takes a request
 const MAX_STALE = 10000 // changed paths that are remembered; beyond that, everything is read again
 const RELIST_SHARE = 1 / 4 // if more of a directory's children have changed, one listing replaces their single reads
 
@@ -101,17 +104,30 @@ const readableChildren = ({ children }) => [...children.values()].filter((c) => 
 /** @param {Listing | undefined} listing */
 export const isQueue = (listing) => !!listing && [...listing.children.keys()].some(isItem)
 
+/** Reports whether znodes look like the instances of a service: all are ephemeral, and none is queued in a lock.
+ * @param {Znode[]} children */
+export const areInstances = (children) => children.length > 0 && children.every((c) => c.stat.ephemeral_owner && !isEntryName(c.path))
+
+/** Returns the children of the root that are small services. One request reads their children's stats, without any values.
+ * @param {App["api"]} api @param {Listing} top */
+async function servicesAtRoot(api, top) {
+  const znodes = await readStats(api, "/", 2).catch(() => [])
+  return readableChildren(top)
+    .filter((c) => c.stat.num_children <= MAX_CHILDREN && areInstances(znodes.filter((z) => parent(z.path) === c.path)))
+    .slice(0, MAX_ROOT_SERVICES)
+}
+
 /** Reports whether the children of a znode come and go, as the items of a queue and the entries of a busy lock do. The entries of
- * a lock that has never been released stay, as in an election.
+ * a lock that has never been released stay, as in an election, and so do the instances of a service.
  * @param {Znode} znode @param {Listing} listing */
 function hasTurnover({ stat }, listing) {
   const hasLostChildren = stat.cversion > stat.num_children
-  const isNumbered = (/** @type {Znode} */ c) => /0\d{9}$/.test(c.path) && (hasLostChildren || !c.stat.ephemeral_owner)
+  const isNumbered = (/** @type {Znode} */ c) => /0\d{9}$/.test(c.path) && (!c.stat.ephemeral_owner || (hasLostChildren && isEntryName(c.path)))
   return isQueue(listing) || readableChildren(listing).some(isNumbered)
 }
 
 /** The unfolded part of a subtree. A small subtree starts unfolded, except at the root, where it would reveal every value
- * in the cluster, and except for the znodes with turnover, which would keep moving the rows below them. */
+ * in the cluster, and except for the znodes with turnover, which would keep moving the rows below them. At the root, only services start unfolded. */
 export class Descendants {
   /** @param {App["api"]} api @param {string} path @param {Map<string, boolean>} choices whether the user has unfolded or folded a path */
   constructor(api, path, choices) {
@@ -122,6 +138,7 @@ export class Descendants {
     this.small = false
     /** The descendants with turnover, and whether each is a queue. They stay known while they are empty. */
     this.busy = /** @type {Map<string, boolean>} */ (new Map())
+    this.rootServices = /** @type {Set<string>} */ (new Set())
     this.topLimit = MAX_CHILDREN // the children of path that are listed, if not all of them are
     /** The changes since the last update began, or null if everything must be read. @type {Stale | null} */
     this.stale = null
@@ -129,13 +146,27 @@ export class Descendants {
 
   /** @param {Znode} znode */
   isUnfolded({ path, stat }, small = this.small) {
-    return stat.num_children > 0 && (this.choices.get(path) ?? (small && !isItem(path) && !this.busy.has(path)))
+    return stat.num_children > 0 && (this.choices.get(path) ?? (this.rootServices.has(path) || (small && !isItem(path) && !this.busy.has(path))))
+  }
+
+  /** Returns the listed children of a znode. They are in natural order unless they took several pages.
+   * @param {string} path */
+  childrenOf(path) {
+    const listing = this.listings.get(path)
+    if (!listing) return []
+    const isOnePage = !listing.more && (this.small || listing.children.size <= MAX_CHILDREN)
+    return isOnePage ? sortNaturally(readableChildren(listing), (c) => base(c.path)) : readableChildren(listing)
   }
 
   /** Returns the visible znodes in depth-first order. @returns {Znode[]} */
   znodes(path = this.path) {
+    return this.childrenOf(path).flatMap((c) => [c, ...(this.isUnfolded(c) ? this.znodes(c.path) : [])])
+  }
+
+  /** Reports whether a znode is known to be a service. @param {string} path */
+  isService(path) {
     const listing = this.listings.get(path)
-    return listing ? readableChildren(listing).flatMap((c) => [c, ...(this.isUnfolded(c) ? this.znodes(c.path) : [])]) : []
+    return !!listing && areInstances(readableChildren(listing))
   }
 
   /** Records an event, and reports whether it concerns the subtree. @param {ZnodeEvent} event */
@@ -174,7 +205,12 @@ export class Descendants {
     const top = await list(api, path, { limit: this.topLimit })
     const listings = new Map([[path, top]])
     const unlisted = readableChildren(top).reduce((n, c) => n + c.stat.num_children, top.more)
-    if (path === "/" || top.children.size + unlisted > MAX_DESCENDANTS) return { listings, small: false }
+    if (top.children.size + unlisted > MAX_DESCENDANTS) return { listings, small: false }
+    if (path === "/") {
+      // The children beyond the first page may have any number of their own.
+      if (unlisted && !top.more) this.rootServices = new Set((await servicesAtRoot(api, top)).map((c) => c.path))
+      return { listings, small: false }
+    }
     if (!unlisted) return { listings, small: true }
     // The server limits concurrent exports and refuses them over HTTP/1.0. The children can still be shown then.
     const subtree = await readSmallSubtree(api, path).catch(() => null)

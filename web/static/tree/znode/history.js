@@ -11,7 +11,7 @@ import { ancestors, base, isBelow, parent, visible, visiblePath } from "../../co
 import { poll, reconcile } from "../../widgets/poll.js"
 import { problemBox } from "../../connection/problems.js"
 import { restoreDialog, revertDialog, undoTransactionDialog } from "../actions/revert.js"
-import { valueReader, valueSummary } from "../actions/value-change.js"
+import { isAbridged, valueReader, valueSummary } from "../actions/value-change.js"
 import { age, moment } from "./stat.js"
 import { MAX_DESCENDANTS, readSmallSubtree } from "./children.js"
 
@@ -58,7 +58,7 @@ function changeList(app, path, { label, query, make, renew, show }) {
 /** Lists the changes of a znode, or of its whole subtree.
  * @param {App} app @param {string} path @param {boolean} recursive @param {() => void} onRevert */
 function changes(app, path, recursive, onRevert) {
-  let expandNext = !recursive // The newest change starts out expanded.
+  let expandNext = !recursive // The newest change starts out expanded, unless its summary says everything.
   const later = valueReader()
   /** The number of rows that a page has added to the list, and the reader of their values.
    * @type {WeakMap<HistoryPage, {rows: number, read: ReturnType<typeof versionReader>}>} */
@@ -91,8 +91,13 @@ function changes(app, path, recursive, onRevert) {
       if (!diff.hidden) load()
     }
     const diffButton = h("button", { type: "button", class: "small", "aria-expanded": "false", "aria-label": `Diff at ${subject}`, onclick: toggle }, "Diff")
-    if (expandNext) toggle()
+    const mayExpand = expandNext
     expandNext = false
+    /** @param {Value | undefined} old @param {Value | undefined} next */
+    function summarize(old, next) {
+      if (mayExpand && diff.hidden && [old, next].some(isAbridged)) toggle()
+      return valueSummary(old, next, isParent)
+    }
     // A version from before the history started can be read only from the start onwards.
     const target = { path, to: Math.max(c.zxid, since.zxid), recursive: false }
     const revert = writeButton("Return to this state…", `Return to this state, zxid ${c.zxid}`, () => revertDialog(app, target, onRevert))
@@ -103,8 +108,7 @@ function changes(app, path, recursive, onRevert) {
     const readVersion = joinBatch(page)
     const read = (/** @type {number} */ zxid) => readVersion(c.path, zxid)
     const isParent = listed.some((other) => other.path !== c.path && isBelow(other.path, c.path))
-    const values = c.op !== "erase" &&
-      later(() => changeSummary(c.op, read, c.zxid - 1, c.zxid, (old, next) => valueSummary(old, next, isParent)))
+    const values = c.op !== "erase" && later(() => changeSummary(c.op, read, c.zxid - 1, c.zxid, summarize))
     if (!recursive) {
       return h("li", null,
         h("div", { class: "row" },

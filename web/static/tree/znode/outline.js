@@ -10,7 +10,8 @@ import { quiet, tableHead } from "../../widgets/listing.js"
 import { reconcile } from "../../widgets/poll.js"
 import { InlineValue } from "../editor/inline-value.js"
 import { Descendants, isQueue, MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
-import { itemState, queueDepth, Queues } from "./queue.js"
+import { entryRole, Locks, lockSummary, sessionLabel } from "./outline-locks.js"
+import { isItem, itemState, queueDepth, Queues } from "./queue.js"
 import { age } from "./stat.js"
 
 const READ_INTERVAL = 500 // minimum ms between two reads
@@ -20,6 +21,9 @@ const MAX_INDENT = 8 // levels
 const INDENT_LENGTH = 2.5 // characters per level, as in style.css
 const MIN_PREVIEW_LENGTH = 24 // characters of a value that long names must leave visible
 const USUAL_NAME_LENGTH = 32 // characters; an unusually long name widens its column no further
+const ENTRY_NAME_LENGTH = 35 // characters that a lock entry needs for its role and the end of its name
+const MARK_LENGTH = 3 // characters that the mark of an ephemeral takes
+const MAX_SESSION_LENGTH = 36 // characters
 const FIRST_ROWS = 30 // drawn at once; the rows below the window follow in the next frame
 
 /** Chooses the paths to watch. A recursive watch makes the whole shared stream recursive, so it is the last resort.
@@ -38,6 +42,9 @@ export function nameColumnLength(lengths) {
   return Math.min(sorted.at(-1) || 0, Math.max(USUAL_NAME_LENGTH, 2 * median))
 }
 
+/** Describes a service. @param {number} instances */
+const serviceSummary = (instances) => `${plural(instances, "instance is", "instances are")} up.`
+
 class OutlineRow {
   /** @param {Outline} outline @param {string} path */
   constructor(outline, path) {
@@ -48,8 +55,11 @@ class OutlineRow {
     this.name = h("a", { class: "mono", href: link("tree", path) })
     this.fold = /** @type {HTMLButtonElement | null} */ (null)
     this.remark = h("small")
+    this.role = h("span", { hidden: true })
+    this.mark = h("span", { class: "mark", role: "img", "aria-label": "ephemeral", title: "ephemeral", "data-letter": "E", hidden: true })
+    this.session = h("td", { class: "session" })
     this.modified = h("td")
-    this.element = h("tr", null, h("th", { scope: "row" }, this.name), h("td", null, this.value.element, this.remark), this.modified)
+    this.element = h("tr", null, h("th", { scope: "row" }, this.role, this.name, this.mark), h("td", null, this.value.element, this.remark), this.session, this.modified)
     this.element.style.setProperty("--depth", String(this.depth))
     // The inputs from which the row and its name were last rendered.
     this.renderKey = this.siblingsKey = ""
@@ -57,25 +67,35 @@ class OutlineRow {
 
   /** @param {Znode} znode @param {number} epoch */
   show(znode, epoch) {
-    const { path, outline: { descendants, queues } } = this
+    const { path, outline: { descendants, queues, locks } } = this
     const { mtime, num_children: children, data_length: bytes, ephemeral_owner: owner } = znode.stat
     const unfolded = descendants.isUnfolded(znode), listing = descendants.listings.get(path)
     const item = queues.items.get(path)
-    const depth = queueDepth(queues.statuses.get(path), children)
-    const directory = (children > 0 || !!depth) && !item
+    const entry = locks.entries.get(path)
+    const summary = this.outline.summary(path, children)
+    const directory = (children > 0 || !!summary) && !item
     this.value.show(directory && !bytes && !this.value.editing ? null : znode, epoch)
-    const key = JSON.stringify([mtime, children, owner, unfolded, listing?.more, item, depth])
+    const key = JSON.stringify([mtime, children, owner, unfolded, listing?.more, item, summary, entry, znode.mode])
     if (key === this.renderKey) return
     this.renderKey = key
     this.element.classList.toggle("directory", directory)
     this.element.classList.toggle("item", !!item)
+    this.element.classList.toggle("owned", !!owner)
+    this.element.classList.toggle("instance", !!owner || (!directory && znode.mode.endsWith("ttl")))
+    this.element.classList.toggle("summarized", !!summary || descendants.busy.has(path))
     this.showFold(children > 0, unfolded)
-    this.remark.title = depth
+    this.mark.hidden = !owner
+    this.role.hidden = !entry
+    this.role.className = `action ${entry?.place ? "waiter" : "holder"}`
+    this.role.textContent = entry ? entryRole(entry) : ""
+    this.remark.title = summary
     fill(this.remark,
       item && itemState(item),
-      depth || (directory && !unfolded && plural(children, "child", "children")),
-      unfolded && !!listing?.more && ` Showing ${count(listing.children.size)} of ${count(children)} children.`,
-      !!owner && h("a", { href: link("sessions", owner), title: "The session that owns this ephemeral znode" }, owner))
+      summary || (directory && !unfolded && plural(children, "child", "children")),
+      unfolded && !!listing?.more && ` Showing ${count(listing.children.size)} of ${count(children)} children.`)
+    const label = entry ? sessionLabel(entry) : ""
+    this.session.title = label
+    fill(this.session, !!label && [h("bdi", null, label), " "], !!owner && h("a", { href: link("sessions", owner), title: "The session that owns this ephemeral znode" }, owner))
     fill(this.modified, age(mtime))
   }
 
@@ -84,7 +104,7 @@ class OutlineRow {
     if (foldable && !this.fold) {
       const onclick = () => this.outline.unfold(this.path, this.fold?.ariaExpanded !== "true")
       this.fold = h("button", { type: "button", class: "fold", "aria-label": `Children of ${visiblePath(this.path)}`, onclick })
-      this.name.before(this.fold)
+      this.role.before(this.fold)
     }
     if (!this.fold) return
     this.fold.hidden = !foldable
@@ -106,6 +126,7 @@ export class Outline {
     }
     this.descendants = new Descendants(app.api, path, choices)
     this.queues = new Queues(app, () => this.draw())
+    this.locks = new Locks(app, path, () => this.draw())
     this.epoch = app.api.epoch // of the descendants
     this.rows = /** @type {OutlineRow[]} */ ([])
     this.subscriptionKey = ""
@@ -113,15 +134,15 @@ export class Outline {
     // busy is set during a read and the pause after it. dirty means that another read must follow.
     this.busy = this.dirty = this.closed = false
     this.body = h("tbody", { onclick: (/** @type {MouseEvent} */ e) => this.onClick(e), onkeydown: (/** @type {KeyboardEvent} */ e) => this.onKey(e) })
-    this.table = h("table", { "aria-label": "Children", hidden: true }, tableHead(["Name", "Value", "Modified"]), this.body)
+    this.table = h("table", { "aria-label": "Children", hidden: true }, tableHead(["Name", "Value", "Session", "Modified"]), this.body)
     this.note = quiet("Loading…")
-    this.depth = h("p", { hidden: true })
+    this.headline = h("p", { class: "headline", hidden: true })
     this.more = button("Show more", () => {
       this.descendants.topLimit += MAX_CHILDREN
       this.readNow()
     })
     this.more.hidden = true
-    this.element = h("div", { class: "children" }, this.depth, this.table, this.note, this.more)
+    this.element = h("div", { class: "children" }, this.headline, this.table, this.note, this.more)
     this.redraw = () => this.draw()
     addEventListener("holt-readonly", this.redraw)
     this.unlisten = app.live.listen((m) => {
@@ -137,6 +158,7 @@ export class Outline {
   /** Reads everything again. */
   reload() {
     this.descendants.stale = null
+    this.locks.invalidate()
     this.readNow()
   }
 
@@ -213,6 +235,7 @@ export class Outline {
     const znodes = this.descendants.znodes()
     const queues = [this.path, ...znodes.map((z) => z.path)].filter((path) => busy.get(path) || isQueue(listings.get(path)))
     this.queues.follow(new Map(queues.map((path) => [path, listings.get(path)?.children.size || 1])))
+    this.locks.follow(znodes.filter((z) => z.stat.ephemeral_owner || (z.stat.num_children && !listings.has(z.path) && !isItem(z.path) && !busy.get(z.path))))
     const subscription = subscriptionFor(this.path, znodes), key = JSON.stringify(subscription)
     if (key !== this.subscriptionKey) this.app.live.subscribe("outline", { ...subscription, since: zxid })
     this.subscriptionKey = key
@@ -253,8 +276,21 @@ export class Outline {
     this.table.hidden = !rows.length
     this.table.classList.toggle("foldable", rows.some((row) => row.fold))
     const top = this.descendants.listings.get(this.path)
-    this.depth.textContent = queueDepth(this.queues.statuses.get(this.path), top ? top.children.size + top.more : 0)
-    this.depth.hidden = !this.depth.textContent
+    this.headline.textContent = this.summary(this.path, top ? top.children.size + top.more : 0)
+    this.headline.hidden = !this.headline.textContent
+    const sessionLength = Math.max(0, ...rows.map((row) => row.session.textContent?.length || 0))
+    this.table.classList.toggle("with-sessions", sessionLength > 0)
+    this.table.style.setProperty("--session-length", String(Math.min(sessionLength, MAX_SESSION_LENGTH)))
+  }
+
+  /** Describes the state of a queue, a lock or a service, or returns "".
+   * @param {string} path @param {number} children their number */
+  summary(path, children) {
+    const { descendants, locks, queues } = this
+    const lock = locks.summaries.get(path)
+    if (lock) return lockSummary(lock)
+    // The leases of a semaphore can have any name, so only the list of locks tells them from instances.
+    return locks.known && descendants.isService(path) ? serviceSummary(children) : queueDepth(queues.statuses.get(path), children)
   }
 
   /** Draws the names, and gives them the width that the values do not need. @param {Znode[]} znodes */
@@ -265,21 +301,27 @@ export class Outline {
       family.push(row)
       families.set(parent(row.path), family)
     }
-    const lengths = /** @type {number[]} */ ([])
+    // On a narrow screen, ephemerals have a line for their names anyway.
+    const lengths = /** @type {number[]} */ ([]), ephemeralLengths = /** @type {number[]} */ ([])
+    let entryLength = 0
     for (const family of families.values()) {
       const names = family.map((row) => visibleName(base(row.path))), key = names.join("/")
       family.forEach((row, i) => {
         // Names are sorted, so the most similar ones are nearby.
         if (row.siblingsKey !== key) showName(row.name, base(row.path), names.slice(Math.max(0, i - MAX_CHILDREN / 2), i + MAX_CHILDREN / 2))
         row.siblingsKey = key
-        lengths.push(names[i].length + row.depth * INDENT_LENGTH)
+        const indent = row.depth * INDENT_LENGTH
+        if (row.mark.hidden) lengths.push(indent + names[i].length)
+        else ephemeralLengths.push(indent + names[i].length + MARK_LENGTH)
+        if (!row.role.hidden) entryLength = Math.max(entryLength, indent + ENTRY_NAME_LENGTH)
       })
     }
-    const nameLength = nameColumnLength(lengths)
+    const nameLength = Math.max(entryLength, nameColumnLength([...lengths, ...ephemeralLengths]))
     const valueLength = Math.max(0, ...znodes.map(({ stat }) => (stat.ephemeral_owner ? MIN_PREVIEW_LENGTH : stat.data_length)))
     this.table.style.setProperty("--name-length", String(nameLength))
+    this.table.style.setProperty("--entry-length", String(entryLength))
     this.table.style.setProperty("--value-length", String(Math.min(valueLength, MIN_PREVIEW_LENGTH)))
-    this.table.classList.toggle("long-names", nameLength > MIN_PREVIEW_LENGTH)
+    this.table.classList.toggle("long-names", nameColumnLength(lengths) > MIN_PREVIEW_LENGTH)
   }
 
   close() {
@@ -287,6 +329,7 @@ export class Outline {
     clearTimeout(this.timer)
     this.unlisten()
     this.queues.close()
+    this.locks.close()
     removeEventListener("holt-readonly", this.redraw)
     for (const row of this.rows) row.value.stop()
     this.app.live.subscribe("outline", null)

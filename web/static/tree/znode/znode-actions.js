@@ -34,24 +34,25 @@ function downloadRaw(app, path) {
 }
 
 /** Returns the controls for a znode. The primary action of a directory is to edit its subtree, and that of any other
- * znode is to edit its data. edit is null while an editor is open.
+ * znode is to edit its data. A lock, a service or a queue has none, because its children belong to running programs.
+ * edit is null while an editor is open.
  *
  * Without the write permission, "Edit as YAML" and Delete move into the menu. They may still succeed, because a
  * descendant can be writable, and deleting depends on the parent.
  * @param {App} app @param {string} path
- * @param {{exists: boolean, ephemeral: boolean, directory: boolean, permissions: string,
+ * @param {{exists: boolean, ephemeral: boolean, directory: boolean, coordinates: boolean, permissions: string,
  *   edit: ((subtree: boolean) => void) | null, showQueue: () => void}} znode */
-export function znodeActions(app, path, { exists, ephemeral, directory, permissions, edit, showQueue }) {
+export function znodeActions(app, path, { exists, ephemeral, directory, coordinates, permissions, edit, showQueue }) {
   const writable = exists && !app.readOnly()
   const movable = writable && path !== "/"
   const mayWrite = permissions.includes("w")
   const mayCreate = writable && !ephemeral && permissions.includes("c")
   const editData = writable && edit && mayWrite && { label: directory ? "Edit data" : "Edit", run: () => edit(false) }
   const editSubtree = writable && edit && !ephemeral && { label: "Edit as YAML", run: () => edit(true) }
-  const [primary, secondary] = directory && mayWrite ? [editSubtree, editData] : [editData, editSubtree]
+  const primary = directory ? mayWrite && !coordinates && editSubtree : editData
   const remove = () => deleteDialog(app, [path])
   const items = () => [
-    secondary,
+    ...[editData, editSubtree].filter((action) => action !== primary),
     movable && { label: "Move", run: () => moveDialog(app, path) },
     movable && { label: "Duplicate", run: () => duplicateDialog(app, path) },
     movable && !mayWrite && { label: "Delete", run: remove },

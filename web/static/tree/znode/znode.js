@@ -17,6 +17,7 @@ import { statTable } from "./stat.js"
 import { recreateZnode, substituteLink } from "./missing-znode.js"
 import { MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
 import { isEntryName } from "../../locks/lock-roles.js"
+import { isItem } from "./queue.js"
 import { znodeActions } from "./znode-actions.js"
 import { Outline } from "./outline.js"
 import { InlineValue, shortValue } from "../editor/inline-value.js"
@@ -74,6 +75,8 @@ class Pane {
     /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
     this.acl = undefined
     this.children = /** @type {Outline | null} */ (null)
+    // Whether the children are the entries of a lock, the instances of a service or the items of a queue.
+    this.coordinates = false
     /** Whether the user has unfolded or folded each path in the outline. @type {Map<string, boolean>} */
     this.folds = new Map()
     // Shows the data if it is short.
@@ -115,7 +118,7 @@ class Pane {
     const focused = this.path && (document.activeElement === document.body || this.element.contains(document.activeElement))
     this.close()
     this.tabs.panel.classList.remove("flash")
-    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined })
+    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined, coordinates: false })
     this.folds = new Map()
     this.value = new InlineValue(this.app, path, () => this.renderData())
     fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
@@ -266,16 +269,20 @@ class Pane {
     this.app.shell.announce(`${visiblePath(this.path)} changed, version ${now.znode.stat.version}`)
   }
 
-  /** Offers the Lock tab, until another znode is shown, if a child is a queue entry. @param {Znode[]} children */
-  detectLock(children) {
-    if (children.some((c) => c.stat.ephemeral_owner && isEntryName(c.name ? join(this.path, c.name) : c.path))) this.tabs.offer("lock", true)
+  /** Adapts the actions to the children. If one is in a lock's queue, it offers the Lock tab until another znode is shown.
+   * @param {Znode[]} children */
+  onChildren(children) {
+    const pathOf = (/** @type {Znode} */ c) => (c.name ? join(this.path, c.name) : c.path)
+    if (children.some((c) => c.stat.ephemeral_owner && isEntryName(pathOf(c)))) this.tabs.offer("lock", true)
+    this.coordinates = children.length > 0 && children.every((c) => c.stat.ephemeral_owner || isItem(pathOf(c)))
+    this.renderHead()
   }
 
-  /** Calls detectLock on the tabs that have no outline. After a failure, the menu still leads to the queue. */
+  /** Calls onChildren on the tabs that have no outline. After a failure, the menu still leads to the queue. */
   async fetchChildren() {
     const { path } = this
     const { children = [] } = await this.app.api.get("/v1/children", path, { query: { limit: MAX_CHILDREN, include: "stat" } }).catch(() => ({}))
-    if (path === this.path) this.detectLock(children)
+    if (path === this.path) this.onChildren(children)
   }
 
   /** Fetches the znode's ACL and the caller's permissions. @param {ZnodeSnapshot} seen */
@@ -384,7 +391,7 @@ class Pane {
     if (this.children) this.children.element.hidden = this.tab !== "data" || !!this.editing
     if (shown === !!this.children || this.children?.typing()) return
     this.children?.close()
-    this.children = shown ? new Outline(this.app, this.path, this.folds, (children) => this.detectLock(children), () => this.render()) : null
+    this.children = shown ? new Outline(this.app, this.path, this.folds, (children) => this.onChildren(children), () => this.render()) : null
     if (this.children) this.content.append(this.children.element)
   }
 
@@ -394,7 +401,7 @@ class Pane {
     const owner = z?.stat.ephemeral_owner
     const ready = this.status === "ready"
     const directory = !!z && !z.stat.data_length && z.stat.num_children > 0 && z.stat.num_children <= MAX_DESCENDANTS
-    const key = JSON.stringify([path, directory, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
+    const key = JSON.stringify([path, directory, this.coordinates, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
     // Do not render the same header again, because that would lose the focus.
     if (key === this.headKey) return
     // A change of the same znode waits, so that it does not close the menu under the pointer.
@@ -404,7 +411,7 @@ class Pane {
     fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
       isLockEntry(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${duration(z.ttl_ms)}`)])
     const focused = this.actions.contains(document.activeElement)
-    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, directory, permissions: this.permissions,
+    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, directory, coordinates: this.coordinates, permissions: this.permissions,
       edit: this.editing ? null : (subtree) => this.edit(subtree), showQueue: () => this.pick("lock") }))
     if (focused) this.heading.focus()
   }
