@@ -1,7 +1,9 @@
 package ui
 
 import (
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"holt/tests/harness"
@@ -74,4 +76,55 @@ func TestOnePathFieldFiltersAndFollowsEvents(t *testing.T) {
 	action("Stop following")
 	action("Clear")
 	p.See("Not following any path. 0 events")
+}
+
+// A team member cannot read the history of the root, so the view must start at the team's subtree.
+func TestEventsOpenWithTheRecentPast(t *testing.T) {
+	t.Parallel()
+	s := securedSite(t)
+	s.put("/app/mode", "slow")
+	s.put("/app/mode", "fast")
+	send(t, s.Member, "root", "PUT", "/v1/znodes/secret", "hunter2")
+	var historyReads, valueReads atomic.Int64
+	release := make(chan struct{})
+	b := startProxy(t, s.Member)
+	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		if r.URL.Path == "/v1/znodes/app/mode" {
+			valueReads.Add(1)
+		}
+		if strings.HasPrefix(r.URL.Path, "/v1/history") {
+			historyReads.Add(1)
+			select {
+			case <-release:
+			case <-r.Context().Done():
+			}
+		}
+		return false
+	})
+	p := chromium.Open(t, b.URL+"/ui/#/events", Options{})
+	p.See("This cluster requires a login")
+	signInAs(p, s.user)
+	p.See("Following /app and below", "Live")
+	s.put("/app/fresh", "new")
+	p.See("Created /app/fresh new")
+	close(release)
+	p.See("Changed /app/mode fast", "Created /app/mode slow", "1 event, 3 earlier changes.")
+	p.Until("a mark separates the live events from the past", `/fresh.*Live events since.*omits ephemeral znodes.*fast.*slow/s.test(document.querySelector(".transactions").innerText)`)
+	p.NotSee("hunter2")
+	if historyReads.Load() != 1 || valueReads.Load() != 0 {
+		t.Errorf("the past took %d requests for the history and %d for values, want 1 and 0", historyReads.Load(), valueReads.Load())
+	}
+	looksRight(p, "events with their past")
+}
+
+func TestEventsOpenEmptyWithoutAHistory(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, harness.Env{"HOLT_HISTORY_BYTES": "0"})
+	put(t, m, "/old", "")
+	p := chromium.Open(t, m.URL+"/ui/#/events", Options{})
+	p.See("Following / and below", "Changes appear here as they happen", "Live")
+	put(t, m, "/new", "value")
+	p.See("Created /new value")
+	p.NotSee("/old", "history")
 }

@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { EventLog, LOG_MAX, ndjson } from "../static/events/events.js"
-import { settle, withPolicies } from "./fake-app.js"
+import { gate, settle, withPolicies } from "./fake-app.js"
 
 /** A live stream that says what it is told to. */
 function stream(api = withPolicies({})) {
@@ -79,4 +79,35 @@ test("the readable subtrees below a closed path are followed, and change with th
   log.follow("/shop")
   await settle()
   assert.equal(log.describe(), "There is nothing that you may read at or below /shop.")
+})
+
+/** Creates a log that follows /app. Its request for the history ends when respond is called with the changes. */
+async function followWithHistory() {
+  const api = withPolicies({})
+  const { get } = api
+  const history = gate()
+  api.get = (route, ...rest) => (route === "/v1/history" ? history.held.then((changes) => ({ changes })) : get(route, ...rest))
+  const live = stream(api)
+  const log = new EventLog(live)
+  log.follow("/app")
+  await settle()
+  const respond = (...paths) => (history.open(paths.map((path, i) => ({ zxid: 7 - i, time: 1, path, op: "delete" }))), settle())
+  return { live, log, respond, paths: () => log.select("", "").map((line) => line.path || "note") }
+}
+
+test("live events do not wait for the history, and a change that both report is listed once", async () => {
+  const { live, respond, paths } = await followWithHistory()
+  live.say({ kind: "events", zxid: 7, events: [event("/app/both", "NodeDeleted")] })
+  live.say({ kind: "events", zxid: 8, events: [event("/app/new")] })
+  assert.deepEqual(paths(), ["/app/both", "/app/new"])
+  await respond("/app/both", "/app/old", "/app/oldest")
+  assert.deepEqual(paths(), ["/app/oldest", "/app/old", "note", "/app/both", "/app/new"])
+})
+
+test("the history that one user requested is not shown to the next", async () => {
+  const { live, respond, paths } = await followWithHistory()
+  live.api.get = async () => ({ access: { may: "" } })
+  live.say({ kind: "reset", zxid: 9, reason: "login" })
+  await respond("/app/secret")
+  assert.deepEqual(paths(), [])
 })

@@ -1,17 +1,20 @@
-// The Events view: a log of the changes in a subtree since the user started following it.
+// The Events view: a log of the changes in a subtree since the user started following it, after the most recent
+// ones from the history.
 
 import { h } from "../widgets/dom.js"
-import { isBelow, visible, visiblePath } from "../connection/path.js"
+import { isBelow, sortNaturally, visible, visiblePath } from "../connection/path.js"
+import { errorMessage } from "../connection/problems.js"
 import { readableRoots } from "../connection/readable.js"
 import { readEach } from "../connection/reads.js"
 import { saveBlob } from "../widgets/download.js"
 import { button } from "../widgets/helpers.js"
 import { curl } from "../connection/curl.js"
-import { count, localTime, plural, timeOfDay } from "../widgets/format.js"
+import { count, localTime, plural, shortTime, timeOfDay } from "../widgets/format.js"
 import { page } from "../widgets/layout.js"
 import { reconcile } from "../widgets/poll.js"
 import { pathForm, PAGE, quiet, shortZnodeLink } from "../widgets/listing.js"
-import { valueOf } from "./values.js"
+import { MAX_VALUE_BYTES } from "../widgets/data/preview.js"
+import { pastValue, valueOf } from "./values.js"
 import { menuButton } from "../widgets/menu.js"
 
 // The maximum number of lines. The oldest are dropped in batches, because shifting the array for each line is slow.
@@ -23,11 +26,17 @@ const SHOW_EVERY = 200
 // The number of values that are read between two redraws, and the pause in ms after a failed read.
 const VALUE_BATCH = 20
 const RETRY_MS = 3000
-// The number of followed subtrees that are named.
+// The number of followed subtrees that are named, and whose history is read. Each of them takes a request.
 const ROOTS_SHOWN = 5
+// The number of changes that are read from the history.
+const PAST_CHANGES = 50
+// The errors that mean that the user has no history to see.
+const NO_HISTORY = ["history_expired", "no_node", "no_auth", "no_route", "bad_arguments"]
 
 /** The label and the class of each type of event. @type {Record<string, [string, string]>} */
 const types = { NodeCreated: ["Created", "add"], NodeDataChanged: ["Changed", "change"], NodeDeleted: ["Deleted", "remove"] }
+/** The type of event for each op in the history that has one. @type {Record<string, string>} */
+const typeOfOp = { create: "NodeCreated", set: "NodeDataChanged", delete: "NodeDeleted" }
 const resetReasons = /** @type {Record<string, string>} */ ({
   access: "your permissions changed",
   history: "the server's history does not go back that far",
@@ -36,12 +45,31 @@ const resetReasons = /** @type {Record<string, string>} */ ({
   restored: "the cluster was restored from a backup or wiped",
 })
 
+/** The elements of the values that have been read. @type {WeakMap<EventLine, HTMLElement>} */
+const values = new WeakMap()
+
+/** Selects the last changes up to a zxid from the history. @param {number} zxid */
+const pastQuery = (zxid) => ({ recursive: true, before: zxid + 1, limit: PAST_CHANGES, include: "data,type", max_data: MAX_VALUE_BYTES })
+
+/** Reads the last changes in some subtrees up to a zxid, oldest first.
+ * @param {App["api"]} api @param {string[]} roots @param {number} zxid */
+async function recentChanges(api, roots, zxid) {
+  const pages = await readEach(roots, (root) => api.get("/v1/history", root, { query: pastQuery(zxid) })
+    .catch((err) => (NO_HISTORY.includes(err.code) ? { changes: [] } : Promise.reject(err))))
+  const changes = pages.flatMap((/** @type {HistoryPage} */ page) => page.changes).sort((a, b) => b.zxid - a.zxid).slice(0, PAST_CHANGES)
+  return sortNaturally(changes, (c) => c.path).filter((c) => c.zxid > 0 && c.op in typeOfOp).sort((a, b) => a.zxid - b.zxid)
+}
+
 /** Records the events in a subtree, in order. */
 export class EventLog {
   /** @param {App["live"]} live */
   constructor(live) {
     this.live = live
     this.lines = /** @type {EventLine[]} */ ([])
+    // The changes from before the live events, and the note that separates the two.
+    this.past = /** @type {EventLine[]} */ ([])
+    // The request for those changes. It is replaced when they no longer belong to the path or the user.
+    this.pastRequest = /** @type {{zxid: number, sent: boolean} | null} */ (null)
     // The followed path, or "" if there is none.
     this.path = ""
     this.since = 0
@@ -65,6 +93,10 @@ export class EventLog {
     this.since = Date.now()
     this.roots = null
     this.live.subscribe("events", path ? { paths: [path], recursive: true } : null)
+    if (path) {
+      this.past = []
+      this.pastRequest = { zxid: this.live.api.zxid, sent: false }
+    }
     void this.followRoots(this.live.api.zxid)
     this.changed()
   }
@@ -79,11 +111,44 @@ export class EventLog {
       if (roots && lookup === this.lookups) {
         this.roots = roots
         if (roots.some((root) => root !== path)) live.subscribe("events", { paths: [path, ...roots], recursive: true, since })
+        void this.readPast(roots.slice(0, ROOTS_SHOWN))
         return this.changed()
       }
       if (live.state.name === "signed_out") return // the reset after the next login starts another lookup
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }
+  }
+
+  /** Reads the changes that precede the live events, once. The shared stream is not rewound for them, because that can
+   * reset every tab.
+   * @param {string[]} roots */
+  async readPast(roots) {
+    const { pastRequest: request, since, live: { api } } = this
+    if (!request || request.sent) return
+    request.sent = true
+    let note = `Live events since ${timeOfDay(since)} appear above. The changes below come from the history, which omits ephemeral znodes.`
+    let failed = false
+    const changes = await recentChanges(api, roots, request.zxid).catch((err) => {
+      note = `Earlier changes could not be read from the history. ${errorMessage(err)}`
+      failed = true
+      return []
+    })
+    if (request !== this.pastRequest || !(changes.length || failed)) return
+    this.past = changes.map((change) => {
+      const line = { n: ++this.n, seen: change.time, zxid: change.zxid, type: typeOfOp[change.op], path: change.path, history: true }
+      if (change.op !== "delete") values.set(line, pastValue(change))
+      return line
+    })
+    this.past.push({ n: ++this.n, seen: since, zxid: request.zxid, note, history: true })
+    this.changed()
+  }
+
+  /** Returns the lines from the history, without those that the stream has delivered too. */
+  earlier() {
+    const key = (/** @type {EventLine} */ line) => `${line.zxid} ${line.path}`
+    const start = this.past.at(-1)?.zxid ?? -1
+    const delivered = new Set(this.lines.filter((line) => line.path && line.zxid <= start).map(key))
+    return this.past.filter((line) => !delivered.has(key(line)))
   }
 
   /** Describes the followed subtrees. */
@@ -98,6 +163,8 @@ export class EventLog {
 
   clear() {
     this.lines = []
+    this.past = []
+    this.pastRequest = null
     this.dropped = 0
     this.changed()
   }
@@ -106,22 +173,27 @@ export class EventLog {
   onMessage(m) {
     if (this.path && m.kind === "events") for (const e of m.events) if (e.type in types && isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
     if (m.kind === "reset") void this.followRoots(m.zxid)
-    if (m.kind === "reset" && m.reason === "login") this.clear() // the new user may not be allowed to see these lines
-    else if (this.path && m.kind === "reset" && m.reason !== "policy") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
+    if (m.kind === "reset" && m.reason === "login") {
+      this.clear() // the new user may not be allowed to see these lines
+      this.since = Date.now()
+      this.pastRequest = { zxid: m.zxid, sent: false }
+    } else if (this.path && m.kind === "reset" && m.reason !== "policy") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
     this.changed()
   }
 
   /** @param {Omit<EventLine, "n" | "seen">} line */
   add(line) {
     this.lines.push({ n: ++this.n, seen: Date.now(), epoch: this.live.api.epoch, ...line })
-    if (this.lines.length > LOG_MAX) this.dropped += this.lines.splice(0, DROP_BATCH).length
+    if (this.lines.length <= LOG_MAX) return
+    this.dropped += this.lines.splice(0, DROP_BATCH).length
+    this.past = [] // it no longer borders on the live events
   }
 
   /** Returns all notes, and the events of a type whose path contains the text.
    * @param {string} type "" for all types
    * @param {string} text */
   select(type, text) {
-    return this.lines.filter((l) => l.note || ((!type || l.type === type) && l.path?.includes(text)))
+    return [...this.earlier(), ...this.lines].filter((l) => l.note || ((!type || l.type === type) && l.path?.includes(text)))
   }
 }
 
@@ -140,9 +212,6 @@ export function transactions(lines) {
   return groups.reverse()
 }
 
-/** The elements of the values that have been read. @type {WeakMap<EventLine, HTMLElement>} */
-const values = new WeakMap()
-
 /** @param {EventLine} line */
 function eventRow(line) {
   if (line.note) return h("li", { class: "bad" }, line.note)
@@ -153,6 +222,7 @@ function eventRow(line) {
 
 /** @param {HTMLElement} group @param {EventLine[]} lines */
 function updateGroup(group, lines) {
+  if (lines[0].note && lines[0].history) return group
   reconcile(group.children[1], lines, (line) => String(line.n), eventRow, (row, line) => {
     const value = values.get(line)
     if (value && !row.contains(value)) row.lastElementChild?.append(value)
@@ -160,9 +230,19 @@ function updateGroup(group, lines) {
   return group
 }
 
+/** Shows when a change happened, with its date unless that is today. The history lacks the time of some. @param {number} ms */
+function timeOf(ms) {
+  if (!ms) return h("small", null, "earlier")
+  const isToday = new Date(ms).toDateString() === new Date().toDateString()
+  return h("small", { title: localTime(ms) }, isToday ? timeOfDay(ms) : shortTime(ms))
+}
+
 /** @param {EventLine[]} lines */
-const createGroup = (lines) => updateGroup(h("li", null,
-  h("small", { title: localTime(lines[0].seen) }, timeOfDay(lines[0].seen)), h("ul"), h("small", null, `zxid ${lines[0].zxid}`)), lines)
+function createGroup(lines) {
+  const [{ seen, zxid, note, history }] = lines
+  if (note && history) return h("li", { class: "live-start" }, note)
+  return updateGroup(h("li", null, timeOf(seen), h("ul"), h("small", null, `zxid ${zxid}`)), lines)
+}
 
 /** @type {WeakMap<App, EventLog>} */
 const logs = new WeakMap()
@@ -226,18 +306,27 @@ export function eventsView(app, address) {
     reconcile(list, shown, (lines) => String(lines[0].n), createGroup, updateGroup)
     void readValues()
     more.hidden = all.length <= limit
-    empty.hidden = all.length > 0
-    empty.textContent = log.lines.length ? "No recorded event matches." : "Changes appear here as they happen, also while you use other views."
+    const earlier = log.earlier().filter((line) => line.path).length
+    const matching = all.filter((line) => !(line.note && line.history)).length
+    empty.hidden = matching > 0
+    empty.textContent = log.lines.length || earlier ? "No recorded event matches." : "Changes appear here as they happen, also while you use other views."
     const label = live.paused ? "Resume" : "Pause"
     if (pause.textContent !== label) pause.textContent = label
     state.textContent = [
       log.describe(),
       log.path && /^(conn|resu|off)/.test(live.state.name) && "Disconnected. Events will appear after reconnecting.",
       live.paused && `Paused; ${plural(live.waiting, "change")} waiting.`,
-      `${plural(log.lines.length, "event")}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
+      [
+        plural(log.lines.length, "event"),
+        earlier > 0 && plural(earlier, "earlier change"),
+        matching < log.lines.length + earlier && `${count(matching)} matching`,
+      ].filter(Boolean).join(", ") + ".",
       log.dropped > 0 && `${plural(log.dropped, "older event")} dropped.`].filter(Boolean).join(" ")
     const followed = log.roots?.length ? log.roots.slice(0, ROOTS_SHOWN) : [log.path || "/"]
-    app.shell.curl(followed.map((path) => curl("GET", app.api.url("/v1/watch", path, { recursive: true }), { flags: ["-N"] })))
+    app.shell.curl(followed.flatMap((path) => [
+      curl("GET", app.api.url("/v1/watch", path, { recursive: true }), { flags: ["-N"] }),
+      ...(earlier ? [curl("GET", app.api.url("/v1/history", path, { recursive: true, limit: PAST_CHANGES, include: "data" }))] : []),
+    ]))
   }
   log.changed = () => { timer ||= window.setTimeout(show, SHOW_EVERY) }
   show()

@@ -1,6 +1,7 @@
 // Reads the values that events wrote. The shared stream carries no data, which would burden every tab with every
 // value in the cluster, so only the values of the rows on display are fetched.
 
+import { bytesOf } from "../connection/api.js"
 import { asProblem } from "../connection/problems.js"
 import { withType } from "../connection/types.js"
 import { MAX_VALUE_BYTES, preview } from "../widgets/data/preview.js"
@@ -23,6 +24,13 @@ async function readVersion(api, { path, zxid }, at) {
   } finally {
     body.abort()
   }
+}
+
+/** Renders the value that a change in the history wrote. @param {HistoryChange} change */
+export function pastValue({ erased, data_length: omitted, ...value }) {
+  if (erased) return h("small", null, "erased")
+  const stat = { data_length: omitted ?? bytesOf(value).length }
+  return preview(/** @type {Znode} */ (/** @type {unknown} */ ({ ...value, stat })))
 }
 
 /** Renders the value that an event wrote, and never a later one. It throws if another attempt may succeed. The present
