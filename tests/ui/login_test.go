@@ -151,3 +151,63 @@ func TestThePageFollowsTheUser(t *testing.T) {
 	switchUser("bob", "ann")
 	p.Find("option", "/app/customer bookmark")
 }
+
+func TestAMadeUpLoginIsShownAsUnverified(t *testing.T) {
+	t.Parallel()
+	p := chromium.Open(t, serve(t, nil).URL+"/ui/", Options{})
+	signInAs(p, "ad min")
+	p.See("without verification", "accepts any password")
+	p.Until("no message reports a success", `!document.querySelector(".toast.good")`)
+	looksRight(p, "an unverified login")
+	p.Reload()
+	p.Click("button", "ad min (unverified)")
+	p.Within("dialog", "You are signed in").See("User ad min:", "(unverified)", "curl -u 'ad min' ")
+}
+
+func TestAnExpiredLoginAtAProxy(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{http.StatusFound, http.StatusUnauthorized} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			t.Parallel()
+			m := serve(t, nil)
+			put(t, m, "/app/colour", "blue")
+			b := startProxy(t, m)
+			p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
+			p.See("blue", "Live")
+			awaitPreload(p)
+			b.do(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
+				w.Header().Set("Location", "/authorize")
+				signIn(w, status)
+				return true
+			})
+			b.CloseClientConnections()
+			p.See("Signed out at the proxy", "your login there has probably expired")
+			p.Find("link", "Sign in again in a new tab")
+			typeValue(p, "/app/colour", "green")
+			p.Press("Enter")
+			p.See("A proxy did not let the request through.")
+			p.NotSee("may or may not")
+			looksRight(p, "an expired login at a proxy")
+
+			b.nothing()
+			p.See("Live")
+			p.NotSee("Sign in again in a new tab")
+			p.Click("button", "Save")
+			p.See("/app/colour saved.")
+			wantData(t, m, "/app/colour", "green")
+		})
+	}
+}
+
+func TestAnOpenClusterRejectsATokenFromAProxy(t *testing.T) {
+	t.Parallel()
+	b := startProxy(t, serve(t, nil))
+	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		r.Header.Set("Authorization", "Bearer eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.bm9uZQ")
+		return false
+	})
+	p := chromium.Open(t, b.URL+"/ui/", Options{})
+	p.See("A login from a proxy was rejected", "this member accepts no JWTs")
+	p.NotSee("requires a login")
+	looksRight(p, "a rejected token of a proxy")
+}

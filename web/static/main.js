@@ -11,7 +11,7 @@ import { serverUrl, visible, visiblePath } from "./connection/path.js"
 import { Live } from "./connection/live.js"
 import { Store } from "./connection/store.js"
 import { statusIndicator } from "./shell/status-indicator.js"
-import { dropInvalidLogin, savedLogin } from "./connection/login.js"
+import { dropInvalidLogin, isForeignLogin, savedLogin } from "./connection/login.js"
 import { loginButton, openLogin, signInView } from "./shell/login-button.js"
 import { stopNotifications } from "./shell/notify.js"
 import { discardUndoCopies } from "./tree/actions/undo.js"
@@ -140,8 +140,15 @@ function showViews(app, shell) {
     }
     document.title = [titles[address.section] || visiblePath(address.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
   }
+  /** @param {string} error */
+  function noteForeignLogin(error) {
+    if (error === (app.foreignLoginError || "")) return
+    app.foreignLoginError = error
+    if (section === "login") view?.update(app.route.address)
+  }
   let signedOutToast = /** @type {Toast | null} */ (null)
-  api.onLoginResult = (accepted) => {
+  api.onLoginResult = (accepted, reason) => {
+    if (!api.login && (accepted || reason)) noteForeignLogin(isForeignLogin(reason) ? reason : "")
     if (!accepted && api.login) {
       dropInvalidLogin(app) // repeating a rejected password would run into the limit on failed logins
       signedOutToast = shell.toast("You were signed out, because your login is no longer valid.",

@@ -74,3 +74,15 @@ test("a write without an idempotency key is sent once, and a lost response is an
   await assert.rejects(new Api().writeOnce("POST", "/v1/users/ann/tokens"), { code: "outcome_unknown" })
   assert.equal(requests, 1)
 })
+
+test("a redirected write has an unknown outcome, and the next one is not sent until the proxy lets a read through", async (t) => {
+  const redirect = () => ({ type: "opaqueredirect", status: 0, headers: new Headers() })
+  const success = () => new Response("{}", { headers: ours })
+  const sent = server(t, redirect, redirect, redirect, success)
+  const api = new Api()
+  const write = () => api.write("PUT", api.url("/v1/znodes", "/a"))
+  await assert.rejects(write(), (err) => err.code === "outcome_unknown" && errorMessage(err).includes("proxy"))
+  await assert.rejects(write(), { code: "proxy_login" })
+  await write()
+  assert.deepEqual(sent.map((request) => request.method), ["PUT", "GET", "GET", "GET", "PUT"])
+})

@@ -1,7 +1,7 @@
 // The HTTP client. Reads never return an older state than one already seen. A write is applied at most once, and its
 // outcome is reported as unknown if it cannot be determined.
 
-import { loginHeaders } from "./login.js"
+import { asksForLogin, isRedirect, loginHeaders } from "./login.js"
 import { escape, serverUrl } from "./path.js"
 import { Problem } from "./problems.js"
 
@@ -20,9 +20,11 @@ export class Api {
     this.zxid = 0 // the highest zxid in any response
     this.lineage = "" // identifies the cluster whose data is shown
     this.epoch = 0 // counts the wipes and restores, after which equal ETags no longer mean equal data
+    this.stoppedByProxy = false // whether a proxy has asked for its own login since the last response of holt
     /** Called with each error, and with null after each success. @type {(problem: Problem | null) => void} */
     this.onResult = () => {}
-    /** Called when a response shows whether the server accepts the current login, or its absence. @type {(accepted: boolean) => void} */
+    /** Called when a response shows whether the server accepts the current login, or its absence. reason explains a rejection.
+     * @type {(accepted: boolean, reason: string) => void} */
     this.onLoginResult = () => {}
     this.readOnly = () => false
   }
@@ -70,16 +72,21 @@ export class Api {
     /** @type {Response} */
     let r
     try {
-      r = await fetch(url, { method, headers, body, signal, cache: "no-store", redirect: "error" })
+      r = await fetch(url, { method, headers, body, signal, cache: "no-store", redirect: "manual" })
     } catch (err) {
       if (options.signal?.aborted) throw new Problem({ code: "cancelled" })
       throw this.reportFailure(new Problem({ code: "unreachable" }))
     }
-    if (v1 && !r.headers.has("Holt-Zxid")) throw this.reportFailure(proxyProblem(r, method))
+    if (isRedirect(r) || (v1 && !r.headers.has("Holt-Zxid"))) {
+      this.stoppedByProxy = asksForLogin(r)
+      throw this.reportFailure(proxyProblem(r, method))
+    }
+    if (v1) this.stoppedByProxy = false
     this.observeZxid(Number(r.headers.get("Holt-Zxid") || 0))
+    const problem = r.status >= 400 ? await problemOf(r, method) : null
     const usedCurrentLogin = v1 && (headers.get("Authorization") || "") === this.login
-    if (usedCurrentLogin && (r.ok || r.status === 401)) this.onLoginResult(r.ok)
-    if (r.status >= 400) throw this.reportFailure(await problemOf(r, method))
+    if (usedCurrentLogin && (r.ok || r.status === 401)) this.onLoginResult(r.ok, problem?.detail || "")
+    if (problem) throw this.reportFailure(problem)
     this.onResult(null)
     return {
       // A compressing proxy makes ETags weak, and If-Match does not accept weak ETags.
@@ -112,6 +119,7 @@ export class Api {
     for (;;) {
       try {
         if (epoch !== this.epoch) throw new Problem({ code: "replaced" })
+        if (this.stoppedByProxy) await this.checkProxyLogin()
         const response = await this.request(method, url, { ...options, headers })
         const text = await response.text()
         return { ...response, text: async () => text, json: async () => JSON.parse(text) }
@@ -123,10 +131,17 @@ export class Api {
           await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY * (0.5 + Math.random())))
           continue
         }
+        if (unknown && err.code === "proxy_login") throw new Problem({ code: "outcome_unknown", detail: "A proxy asks you to sign in again." })
         if (unknown && (retryable || INCONCLUSIVE_CODES.includes(err.code))) throw new Problem({ code: "outcome_unknown", status: 504 })
         throw err
       }
     }
+  }
+
+  /** Throws if a proxy still wants its own login. A redirect leaves the outcome of a write unknown, because a proxy may also
+   * redirect to an error page after a timeout. A write that is not sent has certainly failed. */
+  async checkProxyLogin() {
+    await this.get("/v1/whoami").catch((err) => (err.code === "proxy_login" ? Promise.reject(err) : null))
   }
 
   /** Sends a write to a route that accepts no idempotency key. It is never retried, and its outcome is unknown unless
@@ -134,6 +149,7 @@ export class Api {
    * @param {string} method @param {string} url @param {RequestOptions} [options] */
   async writeOnce(method, url, options) {
     if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
+    if (this.stoppedByProxy) await this.checkProxyLogin()
     try {
       const text = await (await this.request(method, url, options)).text()
       return { json: async () => JSON.parse(text) }
@@ -156,9 +172,11 @@ async function readBody(body) {
 /** Classifies a response that did not come from holt but, for example, from a proxy. A 4xx status means that the
  * request was rejected. Any other status leaves the outcome of a write unknown.
  * @param {Response} r @param {string} method */
-function proxyProblem({ status }, method) {
-  const code = method === "GET" || method === "HEAD" ? "unreachable" : status >= 400 && status < 500 ? "not_holt" : "outcome_unknown"
-  return new Problem({ code, detail: `The response, with status ${status}, did not come from holt.` })
+function proxyProblem(r, method) {
+  const { status } = r
+  const detail = isRedirect(r) ? "The request was redirected." : `The response, with status ${status}, did not come from holt.`
+  if (method === "GET" || method === "HEAD") return new Problem({ code: asksForLogin(r) ? "proxy_login" : "unreachable", detail })
+  return new Problem({ code: status >= 400 && status < 500 ? "not_holt" : "outcome_unknown", detail })
 }
 
 /** Parses an error response. @param {Response} r @param {string} method */

@@ -1,7 +1,7 @@
 // Finds a member to take the place of one that has failed. Each tab uses it for its requests, and the hub for the
 // shared stream.
 
-import { loginHeaders } from "./login.js"
+import { asksForLogin, loginHeaders } from "./login.js"
 import { serverUrl } from "./path.js"
 
 const PROBE_TIMEOUT = 3000 // ms
@@ -19,9 +19,10 @@ export async function probe(server) {
       headers: loginHeaders(""),
       signal: AbortSignal.timeout(PROBE_TIMEOUT),
       cache: "no-store",
+      redirect: "manual",
     })
     await response.arrayBuffer()
-    if (response.status === 401 || response.status === 403) return "denied"
+    if (asksForLogin(response)) return "denied"
     if (!response.headers.has("Holt-Zxid")) return "silent"
     return response.ok ? "ready" : "unready"
   } catch {

@@ -47,6 +47,7 @@ export class Live {
     this.unresponsive = false // whether the last request got no response
     this.leaderlessSince = Infinity // when the tab's own member began to report that it has no leader
     this.denied = false
+    this.needsProxyLogin = false // whether a proxy has stopped the poll; it may forbid any other route for good
     this.members = /** @type {{id: string, url: string}[]} */ ([]) // the candidates for a failover
     this.findings = /** @type {Finding[] | null} */ (null)
     this.healthChecks = this.lastHealthCheck = 0 // the numbers of the latest check, and of the latest that has completed
@@ -306,11 +307,12 @@ export class Live {
 
   /** Called with the result of every request that the UI sends. @param {import("./problems.js").Problem | null} p */
   onResult(p) {
-    const was = this.unresponsive
+    const was = this.unresponsive || this.needsProxyLogin
+    this.needsProxyLogin &&= this.api.stoppedByProxy
     if (!p || p.status > 0) this.markResponsive()
     else if (p.code === "unreachable") this.unresponsive = true
     this.denied = p?.code === "auth_failed"
-    if (was && !this.unresponsive) this.port?.postMessage({ kick: true }) // the stream may have broken without noticing
+    if (was && !this.unresponsive && !this.needsProxyLogin) this.port?.postMessage({ kick: true }) // the stream may have broken without noticing
     this.setState(p?.code === "no_leader" ? { leader: "" } : {})
   }
 
@@ -362,6 +364,11 @@ export class Live {
     this.polled = Date.now()
     const was = this.state.leader, id = ++this.healthChecks, headers = { "Holt-Zxid": "0" }
     const { leader, members = [], may_diagnose, lineage, zxid } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers })
+      .catch((err) => {
+        this.needsProxyLogin = err.code === "proxy_login"
+        this.setState()
+        throw err
+      })
     this.observeLineage(lineage, zxid) // a stream that had to wait for its member reports no lineage
     this.setMembers(members)
     this.leaderlessSince = leader ? Infinity : Math.min(this.leaderlessSince, Date.now())
@@ -426,6 +433,7 @@ export class Live {
 
   /** @param {LiveState} s @returns {LiveState["name"]} */
   stateName(s) {
+    if (this.needsProxyLogin) return "proxy_login"
     if (this.denied || this.link === "denied") return "signed_out"
     if (this.unresponsive || this.unanswered > 1 || this.link !== "open") return Date.now() - s.lastResponseAt > OFFLINE ? "offline" : this.opened ? "resuming" : "connecting"
     return this.resetting ? "reset" : s.leader ? "live" : "no_leader"

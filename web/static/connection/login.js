@@ -10,6 +10,13 @@ export const basicAuth = (user, password) => "Basic " + btoa(String.fromCharCode
  * @param {string} login the Authorization header, or "" @returns {Record<string, string>} */
 export const loginHeaders = (login) => ({ "X-Requested-With": "holt", ...(login && { Authorization: login }) })
 
+/** Reports whether a request that does not follow redirects got one. The API sends none. @param {Response} response */
+export const isRedirect = (response) => response.type === "opaqueredirect"
+
+/** Reports whether a response that did not come from holt is one with which proxies ask for their own login.
+ * @param {Response} response */
+export const asksForLogin = (response) => isRedirect(response) || response.status === 401 || response.status === 403
+
 /** Returns the user name in a Basic Authorization header, or "". Before a JWT, it may contain colons. @param {string} login */
 export function userOf(login) {
   const bytes = Uint8Array.from(atob(login.replace("Basic ", "")), (c) => c.charCodeAt(0))
@@ -62,3 +69,8 @@ function setLogin(app, login) {
 /** Returns the verified user among a caller's identities, or "". @param {Pick<WhoAmI, "identities">} whoAmI */
 export const verifiedUser = ({ identities }) => identities.find((i) => i.scheme === "user")?.id ||
   (identities.some((i) => i.scheme === "super") ? "Superuser" : "")
+
+/** Reports whether a request without a login was rejected for credentials that a proxy or the browser added. The server
+ * uses one error code for that and for a missing login, so only its reason tells them apart.
+ * @param {string} reason */
+export const isForeignLogin = (reason) => !!reason && !reason.includes("requires a login")

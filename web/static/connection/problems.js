@@ -52,6 +52,7 @@ const explanations = /** @type {Record<string, [string, string]>} */ ({
   disk_full: ["The cluster's disk is full. Only deletes work.", "Delete some znodes, or free disk space on the members."],
   unreachable: ["The server is not responding.", "Check that it is running and that you can reach it. The page keeps trying."],
   not_holt: ["A proxy or another intermediary rejected the request.", "You may need to sign in to it first."],
+  proxy_login: ["A proxy did not let the request through.", "Your login at the proxy has probably expired. Sign in there again."],
   replaced: ["The cluster was wiped or restored in the meantime.", "Cancel, check the new data, and try again."],
   cancelled: ["Stopped.", ""],
 })

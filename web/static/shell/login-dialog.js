@@ -1,12 +1,14 @@
 // The dialog for signing in and out. It also shows the identities that the server sees.
 
 import { input, rejectIf } from "../widgets/helpers.js"
-import { curl } from "../connection/curl.js"
+import { curl, quote } from "../connection/curl.js"
 import { openDialog } from "../widgets/dialog.js"
 import { field, fill, h } from "../widgets/dom.js"
 import { basicAuth, signIn, userOf, verifiedUser } from "../connection/login.js"
 import { visible } from "../connection/path.js"
 import { asProblem, errorMessage } from "../connection/problems.js"
+
+const WARNING_MS = 20000
 
 const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", user: "User", group: "Group", digest: "User", ip: "Address", x509: "Certificate", world: "Everyone" })
 
@@ -22,20 +24,23 @@ export function loginDialog(app) {
   openDialog({ title: app.api.login ? "You are signed in" : "Sign in", neverOutdated: true, buttons, body: [
     field("User", user), field("Password", password, "Unless the server has accounts or a users file, a mistyped password signs you in as a different identity."),
     field("Token", token, "Enter a token instead of a user and a password."),
-    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login).replace(/:.*/s, "")] : [] }))] })
+    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", quote(userOf(app.api.login).replace(/:.*/s, ""))] : [] }))] })
   app.api.get("/v1/whoami").then(({ identities }) => {
     fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
-      h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))),
+      h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))], scheme === "digest" && " (unverified)"))),
     !app.api.login && !!verifiedUser({ identities }) &&
       h("p", { class: "notice" }, "This login comes from a proxy or from the browser. To end it, sign out at the proxy or quit the browser."))
   }, (err) => fill(identityList, asProblem(err).code === "auth_failed" ? h("p", null, "You are not signed in.") : h("p", { class: "error" }, errorMessage(err))))
+
+  /** Reports whether the server rejected the entered login, and not one that a proxy put in its place. @param {unknown} err */
+  const isWrongLogin = (err) => asProblem(err).code === "auth_failed" && asProblem(err).detail !== app.foreignLoginError
 
   /** A token is also accepted as its user's password, so it is stored like any other login once that user is known. */
   async function submitToken() {
     const secret = token.value.trim()
     rejectIf(token, !/^[!-~]+$/.test(secret) && "A token contains only ASCII letters, digits and punctuation.")
     const { identities } = /** @type {WhoAmI} */ (await app.api.get("/v1/whoami", undefined, { headers: { Authorization: "Bearer " + secret } }).catch((err) => {
-      if (asProblem(err).code !== "auth_failed") throw err
+      if (!isWrongLogin(err)) throw err
       return { identities: [] }
     }))
     const name = identities.find((i) => i.scheme === "user")?.id || ""
@@ -48,13 +53,15 @@ export function loginDialog(app) {
     rejectIf(user, !user.value && "Enter a user name.")
     rejectIf(user, user.value.includes(":") && "A user name cannot contain a colon.")
     const login = basicAuth(user.value, password.value)
-    try {
-      await app.api.get("/v1/whoami", undefined, { headers: { Authorization: login } })
-    } catch (err) {
-      rejectIf(password, asProblem(err).code === "auth_failed" && "Wrong user name or password.")
+    const { identities } = /** @type {WhoAmI} */ (await app.api.get("/v1/whoami", undefined, { headers: { Authorization: login } }).catch((err) => {
+      rejectIf(password, isWrongLogin(err) && "Wrong user name or password.")
       throw err
-    }
+    }))
+    const isVerified = !!verifiedUser({ identities })
+    rejectIf(user, !isVerified && !identities.some((i) => i.scheme === "digest") && "The server did not receive this login. A proxy may have removed it.")
     signIn(app, login)
-    app.shell.toast(`Signed in as ${visible(user.value)}.`, { kind: "good" })
+    const name = visible(identities.find((i) => i.scheme === "user")?.id || user.value)
+    if (isVerified) app.shell.toast(`Signed in as ${name}.`, { kind: "good" })
+    else app.shell.toast(`Signed in as ${name} without verification: this cluster has no such account, and accepts any password. Only ACLs that name this user and password give you more access.`, { kind: "warn", ms: WARNING_MS })
   }
 }

@@ -15,6 +15,7 @@ export function statusText(s, paused, waiting) {
   const word = {
     connecting: "Connecting", live: `${isFailing(s) ? `${healthWord(s)} · ` : ""}Live${s.partial ? " (partial)" : ""}`, resuming: "Reconnecting",
     reset: "Reloading the tree", no_leader: "No leader: read-only", offline: `Offline: as of ${timeOfDay(s.lastResponseAt)}`, signed_out: "Signed out",
+    proxy_login: "Signed out at the proxy",
   }[s.name]
   return paused ? `Paused: ${plural(waiting, "change")} waiting${s.name !== "live" ? `. ${word}` : isFailing(s) ? `. ${healthWord(s)}` : ""}` : word
 }
@@ -28,6 +29,9 @@ export function statusIndicator(app, container) {
   const resume = h("button", { type: "button", class: "small resume", onclick: () => live.resume() }, "Resume")
   const health = h("span"), severity = h("strong")
   const notice = h("p", { class: "notice degraded", hidden: true }, severity, health, " ", h("a", { href: link("cluster") }, "Show the overview"))
+  // A new tab passes through the proxy's login, and this one keeps its unsaved text.
+  const proxyNotice = h("p", { class: "notice", hidden: true }, "A proxy redirects or rejects this page's requests, so your login there has probably expired. ",
+    h("a", { href: location.pathname, target: "_blank" }, "Sign in again in a new tab"), ", and this page will continue.")
   let frame = 0
   let announced = ""
   function draw() {
@@ -35,6 +39,7 @@ export function statusIndicator(app, container) {
     const s = live.state
     const name = live.paused ? "paused" : s.name === "live" && isFailing(s) ? "degraded" : s.name
     notice.hidden = !s.degraded || !["live", "reset", "no_leader"].includes(s.name) // otherwise the report is out of date
+    proxyNotice.hidden = s.name !== "proxy_login"
     document.body.dataset.severity = notice.hidden ? "" : s.severity
     severity.textContent = `${healthWord(s)}: `
     health.textContent = s.degraded
@@ -49,7 +54,7 @@ export function statusIndicator(app, container) {
     announced = news
   }
   live.listen(() => { frame ||= requestAnimationFrame(draw) })
-  shell.notices.prepend(notice)
+  shell.notices.prepend(proxyNotice, notice)
   container.append(indicator, resume)
   draw()
 }
