@@ -127,6 +127,9 @@ type Config struct {
 	Import Restorer
 	// Connections adds the connections of another protocol to the descriptions of sessions. It may be nil.
 	Connections ConnectionFinder
+	// JustResumed reports whether the process has just resumed from a pause during which clients may have repeated their writes
+	// at other members. Writes with an idempotency key that arrive meanwhile are refused. It may be nil, and must not block.
+	JustResumed func() bool
 
 	// AllowedHosts lists the names accepted in the Host header, in addition to IP addresses, localhost, the names below it
 	// and the hosts of members. Ports are ignored, "*.example.test" allows the names below that one, and "*" allows all.

@@ -58,6 +58,7 @@ func (p *pipeline) readLine(in *lineReader, memory *lineMemory) bool {
 		p.finishInput(err, in)
 		return false
 	}
+	afterPause := p.req.afterPause || p.req.api.justResumed()
 	in.dropLongBuffer()
 	if err == nil && len(bytes.TrimLeft(line, " \t\r")) == 0 {
 		memory.trim()
@@ -84,6 +85,10 @@ func (p *pipeline) readLine(in *lineReader, memory *lineMemory) bool {
 			p.finishAt(err, in)
 			return false
 		}
+	}
+	if afterPause && w.key != "" {
+		p.finishAt(pausedProblem(), in)
+		return false
 	}
 	memory.trim()
 	if !p.writes.Add(l, size, w.key, w.ops) {

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"net/textproto"
 	"strconv"
+
+	"holt/httpapi/wire"
 )
 
 // MaxIdempotencyKeyBytes bounds an Idempotency-Key, without its quotes.
@@ -28,10 +30,24 @@ func (req *request) readKey() error {
 		return badArguments("header Idempotency-Key is given more than once")
 	}
 	key, err := parseKey(values[0])
-	if req.endpoint.keyed {
-		req.key = key
+	if err != nil || !req.endpoint.keyed {
+		return err
 	}
-	return err
+	req.key = key
+	if req.afterPause {
+		return pausedProblem()
+	}
+	return nil
+}
+
+// justResumed implements the default of Config.JustResumed.
+func (a *API) justResumed() bool { return a.cfg.JustResumed != nil && a.cfg.JustResumed() }
+
+// pausedProblem refuses a keyed write that may have waited for a paused process. Its client may have repeated it at another member
+// long ago. If the outcome of that write has been evicted since, this copy would be applied over newer data.
+func pausedProblem() *problem {
+	return newProblem(wire.Behind, "this member has just resumed from a long pause, and does not apply the writes that waited for it; "+
+		"repeat the request with the same idempotency key")
 }
 
 // isHarmlessToRepeat reports whether a second delivery of the request does no damage, although it is executed again.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"holt/httpapi/apitest"
@@ -325,4 +326,31 @@ func TestAReplayIsOfAStateThatThisServerHas(t *testing.T) {
 	if now, err := s.State(); err != nil || now.Zxid != znode.Zxid(4) || now.Outcomes.Len() != 1 {
 		t.Errorf("the state is at %d with %d outcomes (%v)", now.Zxid, now.Outcomes.Len(), err)
 	}
+}
+
+func TestKeyedWritesAreRefusedJustAfterAPause(t *testing.T) {
+	var resumed atomic.Bool
+	s := start(t, func(c *apitest.Config) { c.JustResumed = resumed.Load })
+	id := read[wire.SessionOpened](s.do("POST /v1/sessions").is(201)).ID
+	resumed.Store(true)
+
+	before := s.bytes()
+	for _, request := range []string{"PUT /v1/znodes/x", "POST /v1/queues/q", "DELETE /v1/znodes/x"} {
+		if p := s.do(keyed(request, "k")).fails(503, wire.Behind); !p.Retryable {
+			t.Errorf("%s: the problem %+v is not retryable", request, p)
+		}
+	}
+	_, lines := s.run(`{"idempotency_key":"a","op":"put","path":"/a","data":""}` + "\n" + `{"op":"put","path":"/b","data":""}`)
+	if len(lines) != 1 || !lines[0].Ended || lines[0].Code != wire.Behind {
+		t.Errorf("the pipeline's response = %+v, want only its end, with the code behind", lines)
+	}
+	if s.bytes() != before {
+		t.Error("a refused write changed the state")
+	}
+
+	s.do("PUT /v1/znodes/unkeyed").is(201)
+	s.do(keyed("GET /v1/znodes/unkeyed", "k")).is(200)
+	s.do(keyed("POST /v1/sessions/"+id+"/keepalive", "k")).is(200)
+	resumed.Store(false)
+	s.do(keyed("PUT /v1/znodes/x", "k")).is(201)
 }

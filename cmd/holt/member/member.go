@@ -93,6 +93,7 @@ type member struct {
 
 	seed func() (*znode.State, error) // reads HOLT_SEED once; nil after loadSeed
 
+	pauses      pauseDetector
 	serving     atomic.Bool   // all components are open
 	inspections chan struct{} // holds a value for each part of a bundle that is being produced
 }
@@ -183,6 +184,8 @@ func (m *member) serve() error {
 	m.serving.Store(true)
 	m.wg.Go(func() { m.doctor.Run(m.ctx) })
 	m.wg.Go(func() { m.collector.Run(m.ctx, m.counters) })
+	m.pauses.started = time.Now()
+	m.wg.Go(func() { m.pauses.run(m.ctx) })
 	served := make(chan error, 1)
 	go func() { served <- m.server.Serve(m.listener) }()
 	m.wg.Go(func() { paceGC(m.ctx, m.historyHeadroom) })

@@ -72,6 +72,7 @@ func (m *member) openServer() error {
 		Service: clients, Cluster: clusterAdapter{m.node, m.registration}, Restore: m.node.Restore, Logger: m.log,
 		RestoreWithAccess: m.node.RestoreWithAccess, RestoreGuardingAccess: m.node.RestoreGuardingAccess, Import: m.importExact,
 		AllowedHosts: m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
+		JustResumed:               m.justResumed,
 		AllowLocalNames:           !isLoopback(m.cfg.HTTPAddr),
 		RestoreReturningPolicies:  m.node.RestoreReturningPolicies,
 		RequirePrecondition:       m.cfg.RequirePrecondition != preconditionOptional,

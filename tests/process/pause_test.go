@@ -1,0 +1,54 @@
+package process
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+)
+
+func TestAPausedMemberRefusesTheKeyedWritesThatWaitedForIt(t *testing.T) {
+	t.Parallel()
+	for members, want := range map[int]int{1: http.StatusCreated, 3: http.StatusServiceUnavailable} {
+		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
+			t.Parallel()
+			m := bin.NewCluster(t, members, nil).Start().Members[0]
+			put := func() (response func() (int, string)) {
+				conn, err := net.Dial("tcp", m.HTTPAddr)
+				if err != nil {
+					t.Fatal(err)
+				}
+				fmt.Fprintf(conn, "PUT /v1/znodes/x HTTP/1.1\r\nHost: %s\r\nIdempotency-Key: k\r\nContent-Length: 0\r\n\r\n", m.HTTPAddr)
+				return func() (int, string) {
+					defer conn.Close()
+					_ = conn.SetDeadline(time.Now().Add(harness.Patience))
+					res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+					if err != nil {
+						t.Fatal(err)
+					}
+					defer res.Body.Close()
+					body, _ := io.ReadAll(res.Body)
+					return res.StatusCode, string(body)
+				}
+			}
+			m.Signal(syscall.SIGSTOP)
+			response := put()
+			time.Sleep(11 * time.Second)
+			m.Signal(syscall.SIGCONT)
+			if status, body := response(); status != want || members > 1 && !strings.Contains(body, "long pause") {
+				t.Errorf("the write that waited got %d %s, want %d", status, body, want)
+			}
+			harness.Eventually(t, harness.SettleTime, "a retry succeeds", func() bool {
+				status, _ := put()()
+				return status == http.StatusCreated
+			})
+		})
+	}
+}
