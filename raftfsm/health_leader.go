@@ -41,6 +41,8 @@ type leaderHealth struct {
 	callers      callers
 	silentTerm   atomic.Uint64 // the term in which this member has fallen silent, or 0
 	resigning    atomic.Bool   // a trial or a resignation is running
+	// relayUnsupported means that the latest trial could not measure a running voter, because an older program had to relay it.
+	relayUnsupported atomic.Bool
 
 	// These fields are used only by the monitor's goroutine. Times are on the judge's clock.
 	term       uint64        // the latest term in which this member led

@@ -79,6 +79,7 @@ func (w *ward) cure() {
 	for i := range w.Len() {
 		w.applyDelay[i].Store(0)
 		w.Disk(i).Slow(0)
+		w.Disk(i).Stall(0)
 		w.Disk(i).Break(nil)
 		w.Disk(i).SetFree(1 << 60)
 	}

@@ -2,6 +2,7 @@ package raftfsm_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -294,5 +295,52 @@ func TestHealthWorksBesideOlderMembers(t *testing.T) {
 				})
 			})
 		})
+	}
+}
+
+// highestTerm returns the highest term of the running members.
+func (w *ward) highestTerm() (term uint64) {
+	for i := range w.Len() {
+		if n := w.Node(i); n != nil {
+			term = max(term, n.Stats().Term)
+		}
+	}
+	return term
+}
+
+// Renewals and linearizable reads need no disk, and no other leader could exist.
+func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
+	tier.Slow(t)
+	const stall = 25 * time.Second
+	for _, voters := range []int{2, 3, 5} {
+		for name, stalls := range map[string]func(leads bool) bool{
+			"the leader":    func(leads bool) bool { return leads },
+			"the followers": func(leads bool) bool { return !leads },
+			"all":           func(bool) bool { return true },
+		} {
+			t.Run(fmt.Sprintf("%s of %d voters", name, voters), func(t *testing.T) {
+				wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+					leader, term := w.Leader(), w.highestTerm()
+					h := w.open(leader, 10*time.Second)
+					for _, i := range w.Followers()[voters/2:] {
+						w.Crash(i)
+					}
+					for i := range w.Len() {
+						if stalls(i == leader) {
+							w.Disk(i).Stall(stall)
+						}
+					}
+					w.keepWriting(leader)
+					for begun := time.Now(); time.Since(begun) < stall+healthBound; time.Sleep(time.Second) {
+						if lease, err := w.keepalive(h, leader, time.Second); err != nil || !lease.Alive {
+							t.Fatalf("after %v, keepalive() = %+v, %v, want a live session", time.Since(begun), lease, err)
+						}
+					}
+					if now := w.highestTerm(); now != term {
+						t.Errorf("the term rose from %d to %d", term, now)
+					}
+				})
+			})
+		}
 	}
 }

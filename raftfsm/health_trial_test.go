@@ -172,3 +172,170 @@ func TestASlowLeaderStaysIfTheFasterVotersAreLowOnSpace(t *testing.T) {
 		w.checkUndisturbed(term)
 	})
 }
+
+// cutOffPartly cuts the leader off from as many followers as its lease allows, and returns the followers on both sides.
+func (w *ward) cutOffPartly() (leader int, loyal, cut []int) {
+	leader = w.Leader()
+	followers := w.Followers()
+	loyal, cut = followers[:w.Len()/2], followers[w.Len()/2:]
+	for _, i := range cut {
+		w.Cut(leader, i)
+	}
+	time.Sleep(healthBound)
+	return leader, loyal, cut
+}
+
+// checkStableUnderLargeWrites fails the test if a new term begins while all members forward large writes.
+func (w *ward) checkStableUnderLargeWrites() {
+	w.t.Helper()
+	term := w.highestTerm()
+	for i := range w.Len() {
+		if w.Node(i) != nil {
+			w.repeat(2*time.Second, func() { _, _ = w.anyhow(i, 5*time.Second, largeWrite(10_000)) })
+		}
+	}
+	time.Sleep(40 * time.Second)
+	if now := w.highestTerm(); now != term {
+		w.t.Errorf("the term rose from %d to %d", term, now)
+	}
+}
+
+func TestAPartlyCutOffLeaderGivesWayToASoundMajority(t *testing.T) {
+	tier.Slow(t)
+	for _, tt := range []struct {
+		name   string
+		voters int
+		within time.Duration
+		inject func(w *ward, leader, loyal int)
+	}{
+		{"large packets are lost", 3, 3 * healthBound, func(w *ward, leader, loyal int) { w.loseLargePackets(leader, loyal) }},
+		{"large packets are lost", 5, 3 * healthBound, func(w *ward, leader, loyal int) { w.loseLargePackets(leader, loyal) }},
+		{"the leader's disk hangs", 3, healthBound, func(w *ward, leader, _ int) { w.Disk(leader).Slow(hungSync) }},
+		{"a follower's disk is full", 5, 3 * healthBound, func(w *ward, _, loyal int) { w.Disk(loyal).Break(raftfsmtest.ErrNoSpace) }},
+		{"large packets are lost and all disks are slow", 3, time.Minute, func(w *ward, leader, loyal int) {
+			slowDown(w.Cluster, 1500*time.Millisecond)
+			w.loseLargePackets(leader, loyal)
+		}},
+	} {
+		t.Run(fmt.Sprintf("%s, %d voters", tt.name, tt.voters), func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{Members: tt.voters}, nil, func(t *testing.T, w *ward) {
+				leader, loyal, _ := w.cutOffPartly()
+				sound := loyal[len(loyal)-1]
+				h := w.open(sound, 10*time.Second)
+				w.keepRenewing(h, sound)
+				tt.inject(w, leader, loyal[0])
+				_, _ = w.anyhow(leader, 100*time.Millisecond, largeWrite(30_000))
+				if !w.succeeds(sound, tt.within, sequential("x")) {
+					t.Fatalf("no write succeeded within %v\n%s", tt.within, w.Describe())
+				}
+				w.checkStableUnderLargeWrites()
+				if !w.ended(h.owner).IsZero() {
+					t.Error("the session expired")
+				}
+			})
+		})
+	}
+}
+
+func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
+	tier.Slow(t)
+	type fault func(w *ward, i int)
+	sound := func(*ward, int) {}
+	full := func(w *ward, i int) { w.Disk(i).Break(raftfsmtest.ErrNoSpace) }
+	stall := func(w *ward, i int) { w.Disk(i).Stall(20*time.Second + time.Duration(i)*100*time.Millisecond) }
+	slow := func(w *ward, i int) { w.Disk(i).Slow(10 * time.Second) }
+	crash := func(w *ward, i int) { w.Crash(i) }
+	for _, tt := range []struct {
+		name               string
+		leader, loyal, cut fault
+	}{
+		{"the loyal followers are full", sound, full, sound},
+		{"the loyal followers are full and the others dead", sound, full, crash},
+		{"the loyal followers stall and the others are dead", sound, stall, crash},
+		{"all followers are full", sound, full, full},
+		{"all disks stall", stall, stall, stall},
+		{"all disks are slow", slow, slow, slow},
+		{"only the loyal followers are fast", stall, sound, stall},
+	} {
+		for _, voters := range []int{3, 5} {
+			t.Run(fmt.Sprintf("%s, %d voters", tt.name, voters), func(t *testing.T) {
+				wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+					leader, loyal, cut := w.cutOffPartly()
+					term := w.highestTerm()
+					for _, i := range cut {
+						tt.cut(w, i)
+					}
+					for _, i := range loyal {
+						tt.loyal(w, i)
+					}
+					tt.leader(w, leader)
+					w.keepWriting(leader)
+					time.Sleep(30 * time.Second)
+					if now, resigned := w.highestTerm(), w.Logged("giving up leadership"); now != term || resigned {
+						t.Errorf("the term went from %d to %d, and resigned = %t; want no change", term, now, resigned)
+					}
+				})
+			})
+		}
+	}
+}
+
+// An older member cannot relay a trial, so the leader stops its heartbeats as a last resort.
+func TestAPartlyCutOffLeaderWithAHungDiskGivesWayBesideOlderMembers(t *testing.T) {
+	tier.Slow(t)
+	wardStory(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *ward) {
+		if err := transfer(w.Cluster, w.Leader(), w.Name(0)); err != nil {
+			t.Fatal(err)
+		}
+		w.WaitLeader(1, 2)
+		leader, loyal, _ := w.cutOffPartly()
+		w.Disk(leader).Stall(2 * hungSync)
+		w.keepWriting(leader)
+		if !w.succeeds(loyal[0], hungSync, sequential("x")) {
+			t.Errorf("no write succeeded\n%s", w.Describe())
+		}
+	})
+}
+
+// The leader never learns of the writes, because all large ones are lost on their way to it.
+func TestAFollowerTakesOverFromAPartlyCutOffLeader(t *testing.T) {
+	tier.Slow(t)
+	for _, voters := range []int{3, 5} {
+		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(_ *testing.T, w *ward) {
+				leader, loyal, _ := w.cutOffPartly()
+				w.loseLargePackets(leader, loyal...)
+				w.before(time.Now().Add(3*healthBound), "a large write succeeds", func() bool {
+					return w.succeeds(loyal[0], time.Second, largeWrite(30_000))
+				})
+				w.checkStableUnderLargeWrites()
+			})
+		})
+	}
+}
+
+func TestLeadershipDoesNotCircleOverABadLink(t *testing.T) {
+	tier.Slow(t)
+	for _, tt := range []struct {
+		name   string
+		voters int
+		inject func(w *ward, leader int, followers []int)
+	}{
+		{"the third voter is low on space", 3, func(w *ward, _ int, followers []int) { w.Disk(followers[1]).SetFree(1) }},
+		{"the third voter is dead", 3, func(w *ward, _ int, followers []int) { w.Crash(followers[1]) }},
+		{"each end is cut off from another voter", 5, func(w *ward, leader int, followers []int) {
+			w.Cut(leader, followers[1])
+			w.Cut(followers[0], followers[2])
+			w.Disk(followers[3]).SetFree(1)
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{Members: tt.voters}, nil, func(_ *testing.T, w *ward) {
+				leader, followers := w.Leader(), w.Followers()
+				tt.inject(w, leader, followers)
+				w.loseLargePackets(leader, followers[0])
+				w.checkStableUnderLargeWrites()
+			})
+		})
+	}
+}

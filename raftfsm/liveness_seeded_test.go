@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -98,10 +100,7 @@ func (m maintenance) injectFault(victim, other int) {
 		other = (victim + 1) % m.Len()
 	}
 	delay := 100*time.Millisecond + m.upTo(3*time.Second)
-	faults := []struct {
-		name   string
-		inject func()
-	}{
+	faults := []namedFault{
 		{"slow disk", func() { m.Disk(victim).Slow(delay) }},
 		{"hung disk", func() { m.Disk(victim).Slow(hungSync) }},
 		{"full disk", func() { m.Disk(victim).Break(raftfsmtest.ErrNoSpace) }},
@@ -178,4 +177,134 @@ func (m maintenance) awaitAllVoters() {
 		}
 		return m.allHealthy()
 	})
+}
+
+// A bare majority keeps sound links among its members, and disks that are no worse than all others. Everything else may fail, and
+// is never repaired. In seeds 43 and 51, the leader is cut off from some voters and cannot commit with the rest.
+func TestASoundMajorityWritesWhateverFailsAroundIt(t *testing.T) {
+	tier.Slow(t)
+	seeds := tier.Seeds(t, 4)
+	if len(seeds) > 1 {
+		seeds = append(seeds, 43, 51)
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(seed, 1))
+			cfg := raftfsmtest.Config{Members: 3 + 2*rng.IntN(2), NonVoters: rng.IntN(2)}
+			wardStory(t, cfg, nil, func(t *testing.T, w *ward) {
+				m := maintenance{w, rng}
+				// The faults are chosen by role, so that a seed means the same whichever member was elected.
+				byRole := append([]int{w.Leader()}, w.Followers()...)
+				sound := byRole[1:][:cfg.Members/2+1]
+				if rng.IntN(4) == 0 {
+					sound = byRole[:cfg.Members/2+1]
+				}
+				h := w.open(sound[0], 10*time.Second)
+				w.keepRenewing(h, sound...)
+				sync, stall := maintenance{w, rand.New(rand.NewPCG(seed, 2))}.slowAllDisks()
+				m.breakAllBut(sound, byRole)
+				m.checkWrites(sound, selfRepairLimit+stall+40*sync, 2*healthBound+10*sync)
+				if !w.ended(h.owner).IsZero() {
+					t.Errorf("the session expired\n%s%s", w.Describe(), w.describeHealth())
+				}
+			})
+		})
+	}
+}
+
+// slowAllDisks may make all disks slow for good, or stall them once. It returns the duration of a sync and that of the stall.
+func (m maintenance) slowAllDisks() (sync, stall time.Duration) {
+	switch m.rng.IntN(4) {
+	case 0:
+		sync = 100*time.Millisecond + m.upTo(3*time.Second)
+	case 1:
+		stall = time.Second + m.upTo(25*time.Second)
+	}
+	m.t.Logf("all disks: syncs of %v, and a stall of %v", sync, stall)
+	for i := range m.Len() {
+		m.Disk(i).Slow(sync)
+		m.Disk(i).Stall(stall)
+	}
+	return sync, stall
+}
+
+// breakAllBut gives faults to some of the members and links outside the sound majority.
+func (m maintenance) breakAllBut(sound, members []int) {
+	m.t.Logf("the members by role are %v, and %v are sound", members, sound)
+	for role, i := range members {
+		if !slices.Contains(sound, i) && m.rng.IntN(3) == 0 {
+			m.breakMember(i)
+		}
+		for _, j := range members[:role] {
+			if inside := slices.Contains(sound, i) && slices.Contains(sound, j); !inside && m.rng.IntN(2) == 0 {
+				m.breakLink(j, i)
+			}
+		}
+	}
+}
+
+// namedFault is a fault that a seeded test may inject.
+type namedFault struct {
+	name   string
+	inject func()
+}
+
+func (m maintenance) breakMember(i int) {
+	faults := []namedFault{
+		{"slow disk", func() { m.Disk(i).Slow(3 * time.Second) }},
+		{"hung disk", func() { m.Disk(i).Stall(time.Hour) }},
+		{"stuck Apply", func() { m.applyDelay[i].Store(int64(time.Hour)) }},
+		{"freeze", func() { m.Freeze(i) }},
+	}
+	fault := faults[m.rng.IntN(len(faults))]
+	m.t.Logf("%s on %s", fault.name, m.Name(i))
+	fault.inject()
+}
+
+func (m maintenance) breakLink(from, to int) {
+	if m.rng.IntN(2) == 0 {
+		from, to = to, from
+	}
+	down := 100*time.Millisecond + m.upTo(3*time.Second)
+	up := 100*time.Millisecond + m.upTo(3*time.Second)
+	faults := []namedFault{
+		{"cut", func() { m.Cut(from, to) }},
+		{"one-way cut", func() { m.CutOneWay(from, to) }},
+		{"blocked dials", func() {
+			m.BlockDials(from, to)
+			m.Sever(from, to)
+		}},
+		{fmt.Sprint("delay of ", down/3), func() { m.SlowLink(from, to, down/3) }},
+		{"lost large packets", func() { m.loseLargePackets(from, to) }},
+		{fmt.Sprint("down for ", down, " and up for ", up), func() {
+			m.repeat(up, func() {
+				m.Cut(from, to)
+				time.Sleep(down)
+				m.Mend(from, to)
+			})
+		}},
+	}
+	fault := faults[m.rng.IntN(len(faults))]
+	m.t.Logf("from %s to %s: %s", m.Name(from), m.Name(to), fault.name)
+	fault.inject()
+}
+
+// checkWrites writes through the given members. Once the cluster has had time to repair itself, it fails the test if no write
+// succeeds for longer than maxGap.
+func (m maintenance) checkWrites(members []int, repair, maxGap time.Duration) {
+	var latest atomic.Pointer[time.Time]
+	latest.Store(new(time.Now()))
+	for _, i := range members {
+		m.repeat(500*time.Millisecond, func() {
+			if m.succeeds(i, maxGap, largeWrite(2000)) {
+				latest.Store(new(time.Now()))
+			}
+		})
+	}
+	time.Sleep(repair)
+	for begun := time.Now(); time.Since(begun) < 2*maxGap; time.Sleep(100 * time.Millisecond) {
+		if gap := time.Since(*latest.Load()); gap > maxGap {
+			m.t.Fatalf("no write has succeeded for %v\n%s%s", gap, m.Describe(), m.describeHealth())
+		}
+	}
 }

@@ -260,3 +260,59 @@ func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 		t.Errorf("saw a vote: %t, saw a leader: %t; want the power losses to cover the whole election", sawVote, sawLeader)
 	}
 }
+
+// A vote takes two syncs, which is longer than Config.RPCTimeout here.
+func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
+	tier.Slow(t)
+	for _, fault := range leaderFaults {
+		for _, voters := range []int{3, 5} {
+			for _, sync := range []time.Duration{3 * time.Second, 7 * time.Second} {
+				t.Run(fmt.Sprintf("%s, %d voters, %v", fault.name, voters, sync), func(t *testing.T) {
+					wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+						old, survivor, term := w.Leader(), w.Followers()[0], w.highestTerm()
+						slowDown(w.Cluster, sync)
+						fault.inject(w.Cluster, old)
+						if !w.succeeds(survivor, 12*sync, sequential("x")) {
+							t.Fatalf("no write succeeded within 12 syncs\n%s", w.Describe())
+						}
+						if terms := w.Node(survivor).Stats().Term - term; terms > 2 {
+							t.Errorf("the failover took %d terms, want at most 2", terms)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// The candidate waits for a voter whose disk hangs, and refuses pre-votes meanwhile. The third voter then returns.
+func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		old, fast, hung := w.Leader(), w.Followers()[0], w.Followers()[1]
+		w.Disk(hung).Stall(hungSync)
+		w.Crash(old)
+		time.Sleep(2 * time.Second)
+		w.Start(old)
+		if !w.succeeds(fast, time.Second, sequential("x")) {
+			t.Errorf("no write succeeded\n%s", w.Describe())
+		}
+	})
+}
+
+// The first voter to lose the leader gets a pre-vote from a voter whose disk then hangs. The last voter hears the leader for a
+// little longer, and so denies the first request.
+func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+		old, followers := w.Leader(), w.Followers()
+		candidate, hung, late := followers[0], followers[2], followers[3]
+		w.Disk(hung).Stall(hungSync)
+		for _, i := range followers[:3] {
+			w.Cut(old, i)
+		}
+		time.Sleep(heartbeat * 3 / 4)
+		w.Cut(old, late)
+		if !w.succeeds(candidate, healthBound, sequential("x")) {
+			t.Errorf("no write succeeded\n%s", w.Describe())
+		}
+	})
+}
