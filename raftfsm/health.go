@@ -92,6 +92,7 @@ type observation struct {
 	ready              bool // it has caught up since it started
 	alone              bool // the cluster has no other member
 	disputed, outvoted bool // see lineages
+	yielded            bool
 	applied            uint64
 	applying           bool
 	replaying          bool          // Raft is reading committed entries for Apply
@@ -379,6 +380,8 @@ func (j *judge) stallLimit(pace time.Duration) time.Duration {
 // decide returns the verdict for the latest observation.
 func (j *judge) decide() verdict {
 	switch {
+	case j.last.yielded:
+		return verdict{level: command.Sick, cause: command.CauseSecondCluster, since: j.now}
 	case j.last.outvoted:
 		return verdict{level: command.Sick, cause: command.CauseOtherCluster, since: j.now}
 	case j.last.disputed && j.last.role.leader == "" && j.quorumLost():
@@ -422,7 +425,9 @@ func (j *judge) recovering() bool {
 
 // fellBehind reports whether this member is sick because it stalled or lagged.
 func (j *judge) fellBehind() bool {
-	otherCauses := []command.HealthCause{command.CauseLeaderUnreachable, command.CauseOtherCluster, command.CauseLeaderStuck}
+	otherCauses := []command.HealthCause{
+		command.CauseLeaderUnreachable, command.CauseOtherCluster, command.CauseSecondCluster, command.CauseLeaderStuck,
+	}
 	return j.verdict.level == command.Sick && !slices.Contains(otherCauses, j.verdict.cause)
 }
 

@@ -98,7 +98,7 @@ func (n *Node) cancelOnLeaderChange(ctx context.Context, r role, cancel context.
 
 // onAsk handles another member's AskLeader request.
 func (n *Node) onAsk(ctx context.Context, _ peer.Peer, _ byte, payload []byte) ([]byte, error) {
-	if n.cfg.Sessions == nil || !n.leads() {
+	if n.cfg.Sessions == nil || !n.servesFollowers() {
 		return nil, errNotReady
 	}
 	return n.cfg.Sessions.OnAsk(ctx, payload)

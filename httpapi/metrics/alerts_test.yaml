@@ -802,3 +802,29 @@ tests:
         eval_time: 31m
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltDoctorWarns",alertstate="firing",severity="ticket",check="clock_skew",job="holt"}', value: 1}
+
+  - name: HoltSecondCluster
+    interval: 1m
+    input_series:
+      - {series: 'holt_raft_is_leader{job="holt",instance="holt-1:7070"}', values: '0 1x10'}
+      - {series: 'holt_raft_is_leader{job="holt",instance="holt-2:7070"}', values: '1x11'}
+      # The former leader is scraped once more after a handover.
+      - {series: 'holt_raft_is_leader{job="handover",instance="holt-1:7070"}', values: '1 1 0x9'}
+      - {series: 'holt_raft_is_leader{job="handover",instance="holt-2:7070"}', values: '0 1x10'}
+      # The samples of the former leader end without a mark that they are stale.
+      - {series: 'holt_raft_is_leader{job="vanished",instance="holt-1:7070"}', values: '1 1'}
+      - {series: 'holt_raft_is_leader{job="vanished",instance="holt-2:7070"}', values: '0 1x10'}
+      - {series: 'holt_raft_is_leader{job="two",namespace="a",instance="holt-1:7070"}', values: '1x11'}
+      - {series: 'holt_raft_is_leader{job="two",namespace="b",instance="holt-1:7070"}', values: '1x11'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltSecondCluster",alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: ALERTS{alertname="HoltSecondCluster",alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltSecondCluster",alertstate="firing",severity="page",job="holt"}', value: 1}
+      - expr: ALERTS{alertname="HoltSecondCluster",alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltSecondCluster",alertstate="firing",severity="page",job="holt"}', value: 1}

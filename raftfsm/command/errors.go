@@ -15,6 +15,12 @@ const (
 	// alone would bootstrap a second cluster.
 	RejoinAdvice = "move its data directory aside, and start it with the URL of a current member in HOLT_JOIN, " +
 		"and with HOLT_REPLACE=true if 'holt cluster' still lists it (on Kubernetes, delete its volume claim and its pod instead)"
+	// LostFounderProblem describes a member whose settings would found a cluster, but which members outside its list have dialed.
+	LostFounderProblem = "this member's data directory is new, but it belongs to an existing cluster, so it founds no new one"
+	// LostFounderAdvice is the remedy for LostFounderProblem.
+	LostFounderAdvice = "if its data directory is only misplaced, put it back and restart this member; if the directory is lost and the " +
+		"other members have a leader, restart this member with an empty one, HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN; " +
+		"if they have no quorum, see 'holt recover --help'; if the cluster was wiped on purpose, stop the callers and restart all founders"
 )
 
 // Errors with which a proposal can fail. All except ErrUnknown mean that the proposal was not applied and never will
@@ -33,6 +39,8 @@ var (
 	// ErrOtherCluster means that this member has no leader, and that a quorum of the voters has another lineage. It wraps ErrBehind.
 	ErrOtherCluster = fmt.Errorf("%w, because its data directory belongs to another cluster than those of a quorum of the voters; %s",
 		ErrBehind, LastCopyAdvice)
+	// ErrSecondCluster means that this member has given way to an older cluster that counts it as a voter. It wraps ErrOtherCluster.
+	ErrSecondCluster error = secondClusterError{}
 	// ErrLineageMismatch takes the place of ErrAlone if fewer voters have another lineage. It wraps ErrBehind.
 	ErrLineageMismatch = fmt.Errorf("%w, because there is no leader and the members' data directories belong to different clusters; see its log", ErrBehind)
 	// ErrShuttingDown means that this member is stopping.
@@ -45,6 +53,16 @@ var (
 	// ErrUnknown means that the command was proposed, and may have been applied or may still be applied later.
 	ErrUnknown = errors.New("the outcome is unknown")
 )
+
+// secondClusterError is the type of ErrSecondCluster, whose text does not include that of the error that it wraps.
+type secondClusterError struct{}
+
+func (secondClusterError) Error() string {
+	return "this member serves no clients, because it has formed a second cluster beside the one that it belongs to; " +
+		"use another member, and run 'holt doctor' for the remedy"
+}
+
+func (secondClusterError) Unwrap() error { return ErrOtherCluster }
 
 // NotDone reports whether err guarantees that the proposal was not applied and never will be.
 func NotDone(err error) bool {

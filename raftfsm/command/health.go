@@ -35,23 +35,25 @@ const (
 	CauseLeaderStuck       HealthCause = "leader_stuck"       // the leader adds no entries, although it waits for nothing
 	CauseOtherCluster      HealthCause = "other_cluster"      // a quorum of the voters has another lineage
 	CauseLineageMismatch   HealthCause = "lineage_mismatch"   // there is no leader, and fewer voters have another lineage
+	CauseSecondCluster     HealthCause = "second_cluster"     // an older cluster with a quorum counts this member as its voter
 )
 
 // LastCopyAdvice says how to save the tree of a member that has outlived its cluster.
 const LastCopyAdvice = "that directory may hold the last copy of the old data: to export it, stop the member, run 'holt recover' on a " +
 	"copy of the directory, start the member on that copy, and run 'holt export' (see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster)"
 
-// The remedies for CauseOtherCluster and CauseLineageMismatch.
+// The remedies for CauseOtherCluster, CauseLineageMismatch and CauseSecondCluster.
 const (
 	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, " + RejoinAdvice + "; " + LastCopyAdvice
 	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
+	SecondClusterAdvice   = "stop this member, " + RejoinAdvice + "; if the other cluster is the outdated one, stop its members and restart this one instead"
 )
 
 // HealthCauses returns all causes.
 func HealthCauses() []HealthCause {
 	return []HealthCause{
 		CauseNoQuorum, CauseLeaderUnreachable, CauseBehind, CauseDiskStalled, CauseApplyStuck, CauseOtherCluster,
-		CauseLineageMismatch, CauseLeaderStuck,
+		CauseLineageMismatch, CauseLeaderStuck, CauseSecondCluster,
 	}
 }
 
@@ -79,6 +81,7 @@ func (h Health) String() string {
 		CauseLeaderStuck:       "this member got stuck as the leader, and has added no entry to the log",
 		CauseOtherCluster:      "this member has had the data of another cluster than a quorum of the voters",
 		CauseLineageMismatch:   "this member and a voter have had the data of different clusters, without a leader",
+		CauseSecondCluster:     "this member formed a second cluster, and has given way to the one that it belongs to",
 	}[h.Cause]
 	return string(h.Cause) + ": " + explanation
 }

@@ -40,12 +40,13 @@ type Attachment struct {
 	Cluster string
 	// Heartbeat replaces Config.Heartbeat for this member, unless it is zero.
 	Heartbeat time.Duration
-	// Capacity, HoldUpgrade, AwaitData, AwaitImport and HasSeed are passed to raftfsm.Config.
+	// Capacity, HoldUpgrade, AwaitData, AwaitImport, HasSeed and Listen are passed to raftfsm.Config.
 	Capacity    raftfsm.Capacity
 	HoldUpgrade bool
 	AwaitData   bool
 	AwaitImport bool
 	HasSeed     bool
+	Listen      time.Duration
 	// Version, Inspect, Elected and Reconfigured are passed to raftfsm.Config. By default, each member has a version of its own.
 	Version      string
 	Inspect      func(ctx context.Context, topic string) ([]byte, error)

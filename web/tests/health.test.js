@@ -56,6 +56,7 @@ test("the header follows the worst finding, and repeats nothing", () => {
 test("voters of another lineage are not reported as unreachable", () => {
   for (const [unhealthy, want] of [
     ["other_cluster", "m1 serves no clients, because a quorum of its voters belongs to another cluster."],
+    ["second_cluster", "m1 serves no clients, because it has formed a second cluster."],
     ["lineage_mismatch", "There is no leader, and the members' data directories belong to different clusters."],
   ]) {
     const [self, ...voters] = members("oxxx")

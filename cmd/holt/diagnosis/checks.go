@@ -18,6 +18,7 @@ type check struct {
 
 // checks is in the order in which findings of equal severity are shown, causes before their effects.
 var checks = []check{
+	{"second_cluster", checkSecondCluster},
 	{"quorum", checkQuorum},
 	{"awaiting_data", checkAwaitingData},
 	{"digest", checkDigests},
@@ -78,15 +79,25 @@ func (f *finding) advise(format string, args ...any) *finding {
 	return f
 }
 
+// meaningfulChecks returns the names of the checks that the examining member can run, or nil if it can run all. The others would
+// judge an outdated membership, or take the members of another cluster for unreachable.
+func (e *Examination) meaningfulChecks() []string {
+	switch cause := e.ownCause(); {
+	case cause == command.CauseSecondCluster:
+		return []string{"second_cluster"}
+	case cause == command.CauseOtherCluster:
+		return []string{"quorum"}
+	case cause == command.CauseLineageMismatch, e.Outside:
+		return []string{"second_cluster", "quorum", "task_failing"}
+	}
+	return nil
+}
+
 // examine runs all checks.
 func examine(e *Examination) []finding {
 	var r reporter
 	for _, c := range checks {
-		if e.Outside && c.name != "quorum" && c.name != "task_failing" { // The others would judge an outdated membership.
-			continue
-		}
-		// A member of another lineage would count as unreachable.
-		if cause := e.ownCause(); c.name != "quorum" && (cause == command.CauseOtherCluster || cause == command.CauseLineageMismatch && c.name != "task_failing") {
+		if only := e.meaningfulChecks(); only != nil && !slices.Contains(only, c.name) {
 			continue
 		}
 		r.check = c.name

@@ -11,6 +11,7 @@ import (
 
 	"holt/cmd/holt/plural"
 	"holt/httpapi/wire"
+	"holt/raftfsm"
 	"holt/raftfsm/background"
 	"holt/raftfsm/command"
 	"holt/raftfsm/peer"
@@ -101,6 +102,23 @@ func (e *Examination) ownCause() command.HealthCause {
 	return ""
 }
 
+// checkSecondCluster reports what any member has learned about a second cluster.
+func checkSecondCluster(e *Examination, r *reporter) {
+	seen := map[string]bool{}
+	for m := range e.withFacts {
+		for _, failure := range m.Facts.Failures {
+			if failure.Name != raftfsm.SecondClusterTask || seen[failure.Problem] {
+				continue
+			}
+			seen[failure.Problem] = true
+			f := r.add(wire.Critical, cmp.Or(failure.Peer, m.Name), "%s", failure.Problem).advise("%s", failure.Action)
+			f.subject = failure.Problem
+			f.detail = failure.Error
+			f.Since = m.localTime(failure.Since)
+		}
+	}
+}
+
 func checkQuorum(e *Examination, r *reporter) {
 	all, silent, working := e.voters()
 	switch self, quorum := e.Status.Name, len(all)/2+1; {
@@ -151,7 +169,10 @@ func checkReachability(e *Examination, r *reporter) {
 		if cause := e.dialError(m.Name); cause != "" {
 			f.Summary += ": " + cause
 		}
-		switch {
+		switch refused, _ := errors.AsType[*peer.RefusedError](m.Err); {
+		case refused != nil && refused.Reason == peer.NotServing:
+			f.advise("%s is running but has not opened its data directory, so read its log; "+
+				"if it has lost that directory, it founds no second cluster, and logs how to replace it", m.Name)
 		case m.rejects():
 			f.advise("that address accepts connections, so check that holt is behind it, and %s; "+
 				"if it was started with an empty data directory, run 'holt doctor' with the endpoints of all members, "+
@@ -203,6 +224,9 @@ func checkTasks(e *Examination, r *reporter) {
 
 // reportedElsewhere reports whether another check covers a failure.
 func (e *Examination) reportedElsewhere(failure background.Failure) bool {
+	if failure.Name == raftfsm.SecondClusterTask {
+		return true
+	}
 	if failure.Peer == "" {
 		return failure.Name == "backups" // That check also hears from members of older releases.
 	}

@@ -11,6 +11,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
 
@@ -28,8 +29,9 @@ const (
 func checkAwaitingData(e *Examination, r *reporter) {
 	if e.Status.AwaitsData && !e.Status.AwaitsSeed { // A seed that is overdue appears as a failing task.
 		r.add(wire.Warning, "", "the cluster is awaiting data and serves no client, because a member was started with HOLT_AWAIT_DATA").
-			advise("if any member still has the data of the previous cluster, keep its data directory and follow 'holt recover --help'; " +
-				"otherwise run 'holt snapshot restore FILE' or 'holt import --exact'; to start with an empty tree, run 'holt snapshot save - | holt snapshot restore -'")
+			advise("do not restore while any member still has the data of the previous cluster: keep its data directory and start it; " +
+				"if those members elect a leader, stop this one, " + command.RejoinAdvice + "; if they are too few, follow 'holt recover --help'; " +
+				"if no member has the data, run 'holt snapshot restore FILE' or 'holt import --exact'; to start with an empty tree, run 'holt snapshot save - | holt snapshot restore -'")
 	}
 }
 

@@ -19,6 +19,8 @@ export function faultTolerance(members) {
 /** Describes a disagreement about the lineage, or returns "". Members of another lineage only seem to be unreachable.
  * @param {MemberHealth[]} members */
 export function lineageProblem(members) {
+  const yielded = members.find((m) => m.unhealthy === "second_cluster")
+  if (yielded) return `${visible(yielded.id)} serves no clients, because it has formed a second cluster.`
   const outvoted = members.find((m) => m.unhealthy === "other_cluster")
   if (outvoted) return `${visible(outvoted.id)} serves no clients, because a quorum of its voters belongs to another cluster.`
   return members.some((m) => m.unhealthy === "lineage_mismatch") ? "There is no leader, and the members' data directories belong to different clusters." : ""

@@ -144,6 +144,8 @@ func clusterProblems(r *wire.ClusterReport) (problems []string) {
 	switch ownCause(r) {
 	case command.CauseOtherCluster:
 		return []string{"member " + r.Name + " serves no clients, because a quorum of its voters belongs to another cluster, with a different lineage", command.OtherClusterAdvice}
+	case command.CauseSecondCluster:
+		return []string{"member " + r.Name + " serves no clients, because it has formed a second cluster beside the one that it belongs to", command.SecondClusterAdvice}
 	case command.CauseLineageMismatch:
 		return []string{"member " + r.Name + " has no leader, and the members' data directories belong to different clusters", command.LineageMismatchAdvice}
 	}

@@ -13,6 +13,15 @@ groups:
           summary: "{{ $labels.job }} has no leader: writes fail and sessions do not expire"
           description: "A quorum of voters must be able to reach each other. Check which members are down, and check the logs of the running members for election errors. Reads with consistency=local still work."
 
+      - alert: HoltSecondCluster
+        # The last sample of a former leader can stay visible for five minutes, so only those of the last minute count.
+        expr: count by (namespace, job) (holt_raft_is_leader == 1 and time() - timestamp(holt_raft_is_leader) < 60) > 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} leaders: its members may have split into clusters that grant the same locks"
+          description: "A member may have restarted with an empty data directory and founded a second cluster. Run holt doctor with the endpoints of all members, and follow its advice. Delete no data directory. If the job scrapes several clusters, give each its own job."
+
       - alert: HoltMemberDown
         expr: |
           up{job="holt"} == 0

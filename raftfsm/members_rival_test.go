@@ -1,0 +1,290 @@
+package raftfsm_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/background"
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+// claimBound is the time within which a second cluster must give way once the first has a leader that reaches it.
+const claimBound = 5 * time.Second
+
+// grown is a cluster that began with fewer members than it has, and holds the znode /kept.
+type grown struct {
+	*raftfsmtest.Cluster
+	t        *testing.T
+	settings [raftfsmtest.MaxMembers]raftfsmtest.Attachment // of each member's next start
+}
+
+func grownStory(t *testing.T, founders, voters int, tell func(t *testing.T, g *grown)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		g := &grown{t: t}
+		for i := range g.settings {
+			g.settings[i].Listen = raftfsm.ListenTime
+		}
+		g.Cluster = raftfsmtest.New(t, raftfsmtest.Config{Members: founders, Attach: func(i int) raftfsmtest.Attachment { return g.settings[i] }})
+		g.WaitReady()
+		for range voters - founders {
+			i := join(t, g.Cluster, 0, true)
+			g.Eventually("the new member votes", func() bool {
+				status, _ := listed(g.Cluster, i)
+				return status.Voter
+			})
+		}
+		must(t, g.Cluster, 0, plainPut("/kept"))
+		g.Converge()
+		tell(t, g)
+	})
+}
+
+func (g *grown) crash(members ...int) {
+	for _, i := range members {
+		g.Crash(i)
+	}
+}
+
+func (g *grown) start(members ...int) {
+	for _, i := range members {
+		g.Start(i)
+	}
+}
+
+// restartEmpty restarts founders with empty disks and unchanged settings.
+func (g *grown) restartEmpty(founders ...int) {
+	g.crash(founders...)
+	for _, i := range founders {
+		g.Empty(i)
+	}
+	g.start(founders...)
+}
+
+// checkKeepsData fails the test unless the members are running, and accept a write that needs /kept.
+func (g *grown) checkKeepsData(members ...int) {
+	g.t.Helper()
+	for _, i := range members {
+		if err := g.Fatal(i); err != nil {
+			g.t.Fatalf("%s, which has the data, stopped: %v", g.Name(i), err)
+		}
+		must(g.t, g.Cluster, i, plainPut("/kept/child"))
+	}
+}
+
+// checkYielded fails the test unless the members refuse all clients as a second cluster.
+func (g *grown) checkYielded(members ...int) {
+	g.t.Helper()
+	for _, i := range members {
+		n := g.Node(i)
+		_, localErr := n.State()
+		_, readErr := linearizable(g.t, g.Cluster, i, time.Second)
+		_, writeErr := propose(g.t, g.Cluster, i, time.Second, plainPut("/split"))
+		for _, err := range []error{localErr, readErr, writeErr} {
+			if !errors.Is(err, command.ErrSecondCluster) || !command.NotDone(err) {
+				g.t.Errorf("a request to %s = %v, want ErrSecondCluster", g.Name(i), err)
+			}
+		}
+		if h := n.Health(); h.Level != command.Sick || h.Cause != command.CauseSecondCluster {
+			g.t.Errorf("the health of %s = %+v, want it to be sick as a second cluster", g.Name(i), h)
+		}
+	}
+}
+
+// reports reports whether any member has a standing failure with the given text in its problem.
+func (g *grown) reports(problem string) bool {
+	return slices.ContainsFunc(g.Failures(), func(f background.Failure) bool { return strings.Contains(f.Problem, problem) })
+}
+
+func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		founders   int
+		empty, old []int
+		settings   raftfsmtest.Attachment
+	}{
+		{"a sole founder", 1, []int{0}, []int{1, 2}, raftfsmtest.Attachment{}},
+		{"a sole founder with another cluster ID", 1, []int{0}, []int{1, 2}, raftfsmtest.Attachment{Cluster: "another"}},
+		{"a sole founder that awaits data", 1, []int{0}, []int{1, 2}, raftfsmtest.Attachment{AwaitData: true}},
+		{"two of three founders", 3, []int{0, 1}, []int{2, 3, 4}, raftfsmtest.Attachment{Listen: raftfsm.ListenTime}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			grownStory(t, tt.founders, len(tt.empty)+len(tt.old), func(t *testing.T, g *grown) {
+				g.crash(tt.old...)
+				g.settings[0] = tt.settings
+				g.restartEmpty(tt.empty...)
+				g.WaitReady()
+				entries := len(g.Log(0))
+				g.start(tt.old...)
+				time.Sleep(claimBound)
+				g.checkYielded(tt.empty...)
+				g.checkKeepsData(tt.old...)
+				if !g.reports("m0 belongs to a second cluster") || !g.reports("m0 has formed a second cluster") {
+					t.Errorf("Failures() = %v, want both clusters to report the second one", g.Failures())
+				}
+				if got := len(g.Log(0)); got < entries {
+					t.Errorf("the founder's log has %d entries, want at least its %d", got, entries)
+				}
+
+				g.crash(tt.old...)
+				time.Sleep(claimBound)
+				g.checkYielded(tt.empty...)
+
+				g.start(tt.old...)
+				g.crash(tt.empty...)
+				g.settings[0] = raftfsmtest.Attachment{}
+				for _, i := range tt.empty {
+					g.Wipe(i)
+				}
+				g.start(tt.empty...)
+				g.checkKeepsData(tt.empty...)
+			})
+		})
+	}
+}
+
+// No claim reaches an observer that the first cluster does not know.
+func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
+	grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+		g.crash(1, 2)
+		g.restartEmpty(0)
+		g.WaitReady()
+		observer := join(t, g.Cluster, 0, false)
+		g.WaitReady()
+		g.start(1, 2)
+		time.Sleep(claimBound + healthBound)
+		_, readErr := linearizable(t, g.Cluster, observer, time.Second)
+		_, writeErr := propose(t, g.Cluster, observer, time.Second, plainPut("/split"))
+		if level := g.Node(observer).Health().Level; readErr == nil || writeErr == nil || level < command.Detached {
+			t.Errorf("a read = %v, a write = %v and the health level = %d, want errors and a detached member", readErr, writeErr, level)
+		}
+	})
+}
+
+func TestFoundersThatHearALaterMemberFoundNothing(t *testing.T) {
+	grownStory(t, 3, 5, func(t *testing.T, g *grown) {
+		g.restartEmpty(0, 1, 2)
+		time.Sleep(claimBound)
+		g.crash(3, 4) // A recovery begins by stopping the members that have the data.
+		time.Sleep(30 * time.Second)
+		if g.Leader() >= 0 || !g.reports(command.LostFounderProblem) || !g.Logged("m3,m4") {
+			t.Fatalf("Failures() = %v, want no leader and a report of the callers\n%s", g.Failures(), g.Describe())
+		}
+
+		g.crash(0, 1, 2)
+		g.start(0, 1, 2)
+		must(t, g.Cluster, g.WaitReady(), plainPut("/new"))
+	})
+}
+
+// The first leader of a new cluster has no lineage until it has waited for the reports of the silent members.
+func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
+	tier.Slow(t)
+	for _, delay := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond, 900 * time.Millisecond} {
+		t.Run(delay.String(), func(t *testing.T) {
+			grownStory(t, 3, 5, func(_ *testing.T, g *grown) {
+				g.Partition([]int{0, 1}, []int{2, 3, 4})
+				g.crash(2, 3, 4)
+				g.restartEmpty(0, 1)
+				g.WaitLeader()
+				time.Sleep(delay)
+				g.start(2, 3, 4)
+				g.Heal()
+				time.Sleep(claimBound)
+				g.checkKeepsData(2, 3, 4)
+			})
+		})
+	}
+}
+
+func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		rebuild  func(t *testing.T, g *grown)
+		returned []int
+		reported bool // the old members are a second cluster
+	}{
+		{"a wipe beside a stray member", func(*testing.T, *grown) {}, []int{1}, false},
+		{"a restore beside an old quorum", func(t *testing.T, g *grown) {
+			if _, err := g.Node(0).Restore(t.Context(), backup(t, 0), true); err != nil {
+				t.Fatal(err)
+			}
+		}, []int{1, 2}, true},
+		{"a longer history than that of an old quorum", func(t *testing.T, g *grown) {
+			for range 10 {
+				must(t, g.Cluster, 0, sequential("x"))
+			}
+		}, []int{1, 2}, true},
+		{"a voter that an old quorum does not know", func(t *testing.T, g *grown) {
+			i := join(t, g.Cluster, 0, true)
+			g.Eventually("the new member votes", func() bool {
+				status, _ := listed(g.Cluster, i)
+				return status.Voter
+			})
+		}, []int{1, 2}, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+				g.crash(1, 2)
+				g.restartEmpty(0)
+				g.WaitReady()
+				tt.rebuild(t, g)
+				g.start(tt.returned...)
+				time.Sleep(3 * claimBound)
+				must(t, g.Cluster, 0, plainPut("/new"))
+				if got := g.reports("counts member m0 as its voter"); got != tt.reported {
+					t.Errorf("the claim is reported = %t, want %t; Failures() = %v", got, tt.reported, g.Failures())
+				}
+				g.crash(tt.returned...)
+				time.Sleep(3 * claimBound)
+				if g.reports("counts member m0 as its voter") {
+					t.Error("the claim is still reported after the old members have stopped")
+				}
+			})
+		})
+	}
+}
+
+func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
+	grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
+		g.restartEmpty(0)
+		g.Partition([]int{0}, []int{1, 2})
+		g.Eventually("the founder is ready", g.Node(0).Ready)
+		g.Heal()
+		time.Sleep(claimBound)
+		seed := func() (*znode.State, error) { return backup(t, 0), nil }
+		if g.Node(0).Health().Level != command.Healthy || g.Node(0).Seed(t.Context(), seed) != nil {
+			t.Fatalf("the seed was not loaded; Health() = %v", g.Node(0).Health())
+		}
+		time.Sleep(claimBound)
+		must(t, g.Cluster, 0, plainPut("/new"))
+	})
+}
+
+// The founder that comes last is dialed by a member that has joined in the meantime.
+func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		listen := func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Listen: raftfsm.ListenTime} }
+		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Attach: listen})
+		c.Start(0)
+		time.Sleep(time.Minute)
+		c.Start(1)
+		c.WaitReady()
+		join(t, c, 0, false)
+		c.Start(2)
+		must(t, c, 2, plainPut("/new"))
+		c.Converge()
+		if c.Logged(command.LostFounderProblem) {
+			t.Error("the late founder reported a lost data directory")
+		}
+	})
+}
