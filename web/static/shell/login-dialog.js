@@ -1,7 +1,7 @@
 // The dialog for signing in and out. It also shows the identities that the server sees.
 
 import { input, rejectIf } from "../widgets/helpers.js"
-import { curl, quote } from "../connection/curl.js"
+import { curl } from "../connection/curl.js"
 import { openDialog } from "../widgets/dialog.js"
 import { field, fill, h } from "../widgets/dom.js"
 import { basicAuth, signIn, userOf, verifiedUser } from "../connection/login.js"
@@ -24,7 +24,7 @@ export function loginDialog(app) {
   openDialog({ title: app.api.login ? "You are signed in" : "Sign in", neverOutdated: true, buttons, body: [
     field("User", user), field("Password", password, "Unless the server has accounts or a users file, a mistyped password signs you in as a different identity."),
     field("Token", token, "Enter a token instead of a user and a password."),
-    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", quote(userOf(app.api.login).replace(/:.*/s, ""))] : [] }))] })
+    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login).replace(/:.*/s, "")] : [] }))] })
   app.api.get("/v1/whoami").then(({ identities }) => {
     fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
       h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))], scheme === "digest" && " (unverified)"))),
