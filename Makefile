@@ -225,7 +225,7 @@ soak: ## Restart and kill members under load for the duration SOAK, and fail if 
 	go run ./tests/soak -for $(SOAK)
 
 pictures: ## Update the screenshots that the manual shows
-	go run ./tests/ui/screenshots web/pictures tree-light conflict-dark locks-light cluster-dark
+	go run ./tests/ui/screenshots web/pictures tree-light conflict-dark coordination-light locks-light cluster-dark
 
 bench: ## Run every benchmark
 	go test -run='^$$' -bench=. -benchmem $(PACKAGES)

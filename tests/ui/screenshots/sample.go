@@ -70,6 +70,7 @@ func ephemerals(service int, owner string) []string {
 	return []string{
 		"/shop/services/web/", "/shop/services/search/", "/shop/leader/" + curator + "latch-", "/shop/locks/nightly-report/" + owner + "-lock-",
 		"/shop/locks/catalog/" + curator + []string{"__READ__", "__READ__", "__WRIT__"}[service], "/shop/locks/image-resizers/" + owner + ".shared4-lock-",
+		"/checkout/instances/", "/checkout/leader/" + curator + "latch-", "/checkout/migration/" + owner + "-lock-",
 	}
 }
 
