@@ -178,8 +178,11 @@ func (s *lateSignal) stopWatching(ctx context.Context) {
 // conclude returns the result of a subcommand that has finished its cleanup with err. It does not return after a late
 // Ctrl-C, which includes one during that cleanup.
 func (s *lateSignal) conclude(ctx context.Context, con *cli.Console, err error) error {
-	if s.calm && cancelledBySIGINT(ctx) && leash.InForeground() {
-		s.signal = syscall.SIGINT
+	if s.calm && leash.InForeground() {
+		awaitInterrupt(ctx, leash.Result{}) // The signal may not have cancelled ctx yet.
+		if cancelledBySIGINT(ctx) {
+			s.signal = syscall.SIGINT
+		}
 	}
 	if s.signal == 0 {
 		return err
