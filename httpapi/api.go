@@ -21,7 +21,7 @@ import (
 	"holt/sessions/service"
 )
 
-// API serves HTTP requests and is safe for concurrent use. It starts no background goroutines. Call EndStreams before
+// API serves HTTP requests and is safe for concurrent use. Its goroutines end with their requests. Call EndStreams before
 // shutting down its server.
 type API struct {
 	cfg           Config
@@ -38,6 +38,7 @@ type API struct {
 	locks         *locks.Table
 	pipelineLines atomic.Uint64
 	rawTypes      rawTypes
+	childFeeds    childFeeds
 
 	mux               chi.Router
 	readEndpoint      *endpoint // see shortcut

@@ -108,7 +108,7 @@ func (req *request) getChildData(l listing) error {
 // hashPage returns the tag of a page with data, and its last name if another page follows. findStart must have been
 // called. The tag consists of the number of children on the page and a hash, and is the same on every member.
 //
-// The hash covers only what the response shows, so a child that the caller may not read counts only in left_out. It
+// The hash covers only the contents of the response, so a child that the caller may not read counts only in left_out. It
 // includes the names, because the children of one transaction have the same zxids.
 func (req *request) hashPage(l listing, v service.View, path znode.Path) (tag znode.Tag, next string) {
 	var hash uint64
@@ -228,11 +228,12 @@ func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 // valid only until the next one is yielded.
 func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	return func(yield func(*znode.Znode) bool) {
+		guarded := v.Guarded()
 		for n := range v.Unchecked().Tree.ScanChildren(path, max(l.after, justBefore(l.prefix))) {
 			if !strings.HasPrefix(n.Name(), l.prefix) {
 				return
 			}
-			if !v.Can(n, acl.Read) {
+			if guarded && !v.Can(n, acl.Read) {
 				l.leftOut++
 				continue // The caller may learn only its name.
 			}

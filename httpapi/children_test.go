@@ -2,17 +2,13 @@ package httpapi_test
 
 import (
 	"fmt"
-	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
-	"holt/raftfsm/znode"
-	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -106,7 +102,7 @@ func TestConditionsOnAListingWithData(t *testing.T) {
 		"\nIf-None-Match: " + names:                                              200,
 		"\nIf-Match: " + tag:                                                     200,
 		"\nIf-Match: " + names:                                                   200,
-		"\nIf-Match: \"c03.1\"":                                                   412,
+		"\nIf-Match: \"c03.1\"":                                                  412,
 		"&at=2\nIf-None-Match: " + tag:                                           200,
 		",stat\nIf-None-Match: " + tag:                                           200,
 		",stat&wait=1m\nIf-None-Match: " + tag:                                   400,
@@ -168,50 +164,4 @@ func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
 	s.do(listInstances + condition).is(304)
 	s.do("PUT /v1/znodes/web/8-999").is(200)
 	s.do(listInstances+condition).is(200).has("Content-Length", "")
-}
-
-// BenchmarkWriteBesideIdlePolls shows what polls of 100 instances cost a write that does not concern them.
-func BenchmarkWriteBesideIdlePolls(b *testing.B) {
-	for _, polls := range []int{0, 1000} {
-		b.Run(fmt.Sprint("polls=", polls), func(b *testing.B) {
-			n := apitest.NewNode()
-			defer n.Close()
-			put := func(path string) {
-				op := znode.PutOp(znode.MustPath(path), "10.0.0.1:80")
-				op.Parents = true
-				if _, err := n.Propose(b.Context(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
-					b.Fatal(err)
-				}
-			}
-			for i := range 100 {
-				put(fmt.Sprint("/services/web/", i))
-			}
-			cfg := n.Config()
-			api, err := cfg.NewAPI()
-			if err != nil {
-				b.Fatal(err)
-			}
-			poll := func(tag string) string {
-				r := httptest.NewRequest("GET", "http://localhost/v1/children/services/web?include=data&wait=5m", nil)
-				r.Header.Set("If-None-Match", tag)
-				w := httptest.NewRecorder()
-				api.Handler().ServeHTTP(w, r)
-				return strings.Join(w.Header()["ETag"], "") //nolint:staticcheck // The handler uses this spelling.
-			}
-			tag := poll("")
-			var waiting sync.WaitGroup
-			defer waiting.Wait()
-			defer api.EndStreams()
-			for i := range polls {
-				waiting.Go(func() { poll(tag) })
-				testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}.Require(b, "a waiting poll", func() bool {
-					streams, _ := n.Hub.Streams()
-					return streams > i
-				})
-			}
-			for b.Loop() {
-				put("/services/other")
-			}
-		})
-	}
 }

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"math"
 	"net/textproto"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,15 +44,6 @@ func (of aspect) tag(s *znode.Stat) string {
 // format returns the ETag that consists of the two numbers in t, with its quotes.
 func (of aspect) format(t znode.Tag) string {
 	return `"` + tagPrefixes[of] + strconv.FormatInt(t.Version, 10) + "." + strconv.FormatUint(uint64(t.Czxid), 10) + `"`
-}
-
-// filter returns a filter that selects every event that can change this aspect of the znode at path.
-func (of aspect) filter(path znode.Path) service.Filter {
-	descends := of == documentAspect || of == childDataAspect
-	return service.Filter{
-		Paths: []znode.Path{path}, Recursive: descends,
-		Data: true, Children: of == childrenAspect, ACL: descends || of == aclAspect,
-	}
 }
 
 // get returns the znode at path if the caller may read this aspect of it.
@@ -146,7 +136,7 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 		return service.View{}, err
 	}
 	defer req.endWait(started)
-	sub, err := req.api.service.Observe(p.of.filter(p.path), after)
+	sub, err := p.observe(after)
 	if err != nil {
 		return service.View{}, err
 	}
@@ -159,7 +149,7 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 		changedAt := unknownZxid
 		select {
 		case <-sub.Ready():
-			if changedAt = takeMatching(sub, p.concerns); changedAt == 0 {
+			if changedAt = sub.take(); changedAt == 0 {
 				continue
 			}
 		case <-timeUp.C:
@@ -181,11 +171,33 @@ func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error)
 	}
 }
 
-// concerns reports whether a message can end the poll. No filter selects only the children of a znode, so a poll of their
-// data also receives the events of deeper znodes.
-func (p *poll) concerns(m *service.Message) bool {
-	isShallow := func(e znode.Event) bool { return e.Path.Depth() <= p.path.Depth()+1 }
-	return p.of != childDataAspect || slices.ContainsFunc(m.Events, isShallow)
+// pollFeed tells a poll when to examine the state again.
+type pollFeed interface {
+	// Ready receives a value when take may have something new.
+	Ready() <-chan struct{}
+	// take is like takeAll.
+	take() znode.Zxid
+	// Done is closed when the member shuts down.
+	Done() <-chan struct{}
+	Close()
+}
+
+// ownFeed is a pollFeed with a subscription of its own.
+type ownFeed struct{ *service.Feed }
+
+func (f ownFeed) take() znode.Zxid { return takeAll(f.Feed) }
+
+// observe returns a feed of the changes after a zxid that can end the poll. The feed must be closed.
+func (p *poll) observe(after znode.Zxid) (pollFeed, error) {
+	api := p.req.api
+	if p.of == childDataAspect {
+		return api.childFeeds.join(api.service, p.path, after)
+	}
+	feed, err := api.service.Observe(service.Filter{
+		Paths: []znode.Path{p.path}, Recursive: p.of == documentAspect,
+		Data: true, Children: p.of == childrenAspect, ACL: p.of == aclAspect || p.of == documentAspect,
+	}, after)
+	return ownFeed{feed}, err
 }
 
 // examineCurrent is like examine for the current state. It first checks that the caller may still read.

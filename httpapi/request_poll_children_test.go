@@ -1,0 +1,78 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+func TestIdlePollsOfInstancesDoNoWorkForOtherWrites(t *testing.T) {
+	tier.Race(t)
+	synctest.Test(t, func(t *testing.T) {
+		const polls, instances = 1000, 100
+		node := apitest.NewNode()
+		defer node.Close()
+		put := func(path string) {
+			op := znode.PutOp(znode.MustPath(path), "10.0.0.1:80")
+			op.Parents = true
+			propose(t, node, &znode.Txn{Ops: []znode.Op{op}})
+			synctest.Wait()
+		}
+		for i := range instances {
+			put(fmt.Sprint("/services/web/", i))
+		}
+		cfg := node.Config()
+		reader := countingReader{cfg.Reader, new(atomic.Int64)}
+		cfg.Reader = reader
+		api, err := cfg.NewAPI()
+		if err != nil {
+			t.Fatal(err)
+		}
+		poll := func(wait string, tag []string) *httptest.ResponseRecorder {
+			r := httptest.NewRequest("GET", "http://localhost/v1/children/services/web?include=data&wait="+wait, nil)
+			r.Header["If-None-Match"] = tag
+			w := httptest.NewRecorder()
+			api.Handler().ServeHTTP(w, r)
+			return w
+		}
+		tag := map[string][]string(poll("0s", nil).Header())["ETag"]
+		var waiting sync.WaitGroup
+		var changed atomic.Int64
+		waiting.Go(func() { poll("1s", tag) }) // This poll starts the subscription, which must outlast it.
+		synctest.Wait()
+		for range polls {
+			waiting.Go(func() {
+				if poll("5m", tag).Code == http.StatusOK {
+					changed.Add(1)
+				}
+			})
+			synctest.Wait()
+		}
+		time.Sleep(2 * time.Second)
+
+		before := reader.reads.Load()
+		for _, path := range []string{"/other", "/services", "/services/mail/0", "/services/web/0/below"} {
+			put(path)
+		}
+		if reads := reader.reads.Load() - before; reads != 0 {
+			t.Errorf("the polls read the state %d times for writes that do not concern them, want 0", reads)
+		}
+		put("/services/web/0")
+		if n := changed.Load(); n != polls {
+			t.Errorf("a change of an instance ended %d polls, want %d", n, polls)
+		}
+		waiting.Wait()
+		if subscriptions, _ := node.Hub.Streams(); subscriptions != 0 {
+			t.Errorf("%d subscriptions remain after the last poll, want 0", subscriptions)
+		}
+	})
+}
