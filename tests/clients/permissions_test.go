@@ -11,12 +11,14 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/raftfsm/acl"
 	"holt/tests/harness"
 )
 
 // unreadableHold is a part of the warning of a holder that may not read its queue entry.
 const unreadableHold = "lacks the read permission"
+
+// rootDigest is the digest of the user root with the password root.
+const rootDigest = "root:hQGiqqixK7L/dR10Eg82ID1r0ekqL0aINabgHUTzfCE="
 
 // grantor gives the anonymous drivers their permissions.
 type grantor struct {
@@ -33,7 +35,7 @@ func (g grantor) grant(path, perms string) {
 func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
-	m := bin.NewCluster(t, 1, harness.Env{"HOLT_SUPER": acl.DigestOf("root", "root").Name}).Start().Members[0]
+	m := bin.NewCluster(t, 1, harness.Env{"HOLT_SUPER": rootDigest}).Start().Members[0]
 	root, err := client.New(client.Config{Endpoints: []string{m.URL}, User: "root", Password: "root"})
 	check(t, err)
 	t.Cleanup(root.Close)

@@ -174,7 +174,9 @@ func (p *copyPlan) withHighCounters() []*client.TreeNode {
 // requireCounterPermissions fails if advanceCounters would be denied, which happens only after the copy has been made. The
 // copy of a znode is under the policy of its new path, and has the ACL of its source.
 func (p *copyPlan) requireCounterPermissions(ctx context.Context, c *client.Client) error {
-	lacks := func(grant *wire.Grant, letter string) bool { return grant != nil && !strings.Contains(grant.May, letter) }
+	lacks := func(grant *wire.Grant, letter string) bool {
+		return grant != nil && !strings.Contains(grant.May, letter)
+	}
 	for _, n := range p.withHighCounters() {
 		target := p.destination(n)
 		refuse := func(permission, source string) error {
