@@ -32,7 +32,7 @@ const (
 	flagContending electionFlags = 1 << iota
 	// flagTimedOut means that the voter has no leader or has not heard from it for a heartbeat timeout.
 	flagTimedOut
-	// flagLeaderless means that the voter has no leader, so it can grant a pre-vote.
+	// flagLeaderless means that the voter has no leader and a working disk, so it can grant a pre-vote.
 	flagLeaderless
 )
 
@@ -45,10 +45,13 @@ func (n *Node) electionFlags() (flags electionFlags) {
 	if n.voting.contending.Load() && !n.abstains() && !n.cfg.Storage.Stall.Stalled(n.cfg.Heartbeat) {
 		flags |= flagContending
 	}
-	if r.leader == "" {
-		flags |= flagTimedOut | flagLeaderless
-	} else if n.lastContact(false) >= n.cfg.Heartbeat {
+	if r.leader == "" || n.lastContact(false) >= n.cfg.Heartbeat {
 		flags |= flagTimedOut
+	}
+	// A former leader whose disk hangs is the first to be leaderless, but refuses pre-votes. If it counted, the voter whose turn
+	// it is would ask the others too early, and the library's random timers would choose the leader.
+	if r.leader == "" && !n.cfg.Storage.Stall.Stalled(n.cfg.MaxStall) {
+		flags |= flagLeaderless
 	}
 	return flags
 }

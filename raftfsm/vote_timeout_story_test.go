@@ -173,3 +173,22 @@ func countElections(c *raftfsmtest.Cluster) (n uint64) {
 	}
 	return n
 }
+
+// The leader falls silent, and is then the first voter without a leader. It grants no pre-vote, so the others must not count it.
+func TestTheAgreedVoterReplacesALeaderWhoseDiskHangs(t *testing.T) {
+	tier.Slow(t)
+	for range 20 { // The order in which the voters time out is random.
+		wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+			old, first := w.Leader(), w.Followers()[0]
+			for _, late := range w.Followers()[2:] {
+				w.SlowLink(old, late, heartbeat/5)
+			}
+			time.Sleep(time.Second)
+			w.Disk(old).Stall(hungSync)
+			_, _ = w.anyhow(old, time.Millisecond, sequential("x"))
+			if got := w.WaitLeader(old); got != first {
+				t.Errorf("%s leads, want %s, which has the lowest name among equal logs", w.Name(got), w.Name(first))
+			}
+		})
+	}
+}

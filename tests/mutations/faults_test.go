@@ -218,6 +218,12 @@ var faults = map[string][]mutation{
 		new:  "_ = l",
 		test: "TestAnEmptyClusterStopsNoMemberThatHasTheData",
 	}, {
+		name: "a voter whose disk hangs counts as able to grant a pre-vote",
+		pkg:  "raftfsm",
+		old:  "if r.leader == \"\" && !n.cfg.Storage.Stall.Stalled(n.cfg.MaxStall) {",
+		new:  "if r.leader == \"\" {",
+		test: "TestTheAgreedVoterReplacesALeaderWhoseDiskHangs",
+	}, {
 		name: "a failed vote request is not repeated",
 		pkg:  "raftfsm",
 		old:  "if err == nil || withheld ||",
