@@ -127,7 +127,7 @@ export function gate() {
   return { held, open }
 }
 
-/** Creates an API client that knows only policies. It takes the caller's permissions by the path of each policy. */
+/** Creates an API client that knows only policies and an empty history. It takes the caller's permissions by the path of each policy. */
 export function withPolicies(policies) {
   const within = (top) => Object.keys(policies).filter((path) => isBelow(path, top)).map((path) => ({ path, may: policies[path] }))
   const may = (path) => policies[path] ?? (path === "/" ? "cdrwa" : may(parent(path)))
@@ -136,6 +136,6 @@ export function withPolicies(policies) {
     zxid: 7,
     url: (_, path) => path,
     request: async (_, top) => ({ json: async () => ({ policies: within(top).filter((p) => p.may), left_out: within(top).filter((p) => !p.may).length }) }),
-    get: async (_, __, { query }) => ({ access: { may: may(query.path) } }),
+    get: async (route, _, { query }) => (route === "/v1/history" ? { changes: [] } : { access: { may: may(query.path) } }),
   }
 }
