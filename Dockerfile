@@ -20,7 +20,7 @@ COPY raftfsm raftfsm
 COPY sessions sessions
 COPY web web
 COPY LICENSE ./
-# The version that "holt version" and the metrics report. It is optional.
+# The version that "holt version" and the metrics report. The default is the number of the release.
 ARG VERSION=
 # The modification time of all files in the image, in seconds since 1970.
 ARG SOURCE_DATE_EPOCH=0

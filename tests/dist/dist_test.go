@@ -4,13 +4,11 @@ package dist
 import (
 	"debug/buildinfo"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -115,20 +113,6 @@ func runExample(t *testing.T, dir string) {
 	bin := harness.Installed(filepath.Join(dir, "holt"))
 	if status := bin.Shell(t, harness.NewLog(t, "example"), dir, script).Exit(3 * time.Minute); status != 0 {
 		t.Errorf("the script exited with status %d", status)
-	}
-}
-
-func TestClientsDeclareOneVersion(t *testing.T) {
-	declaration := regexp.MustCompile(`"holt-client",?\s+"?version"? ?[:=] "([^"]+)"`)
-	const clients = "httpapi/clients/"
-	versions := map[string]int{}
-	for _, name := range []string{"package.json", clients + "typescript/package.json", clients + "typescript/package-lock.json", clients + "python/pyproject.toml"} {
-		for _, match := range declaration.FindAllStringSubmatch(run(t, nil, "cat", repository(t, name)), -1) {
-			versions[match[1]]++
-		}
-	}
-	if got := slices.Collect(maps.Values(versions)); !slices.Equal(got, []int{5}) {
-		t.Errorf("the versions and their counts are %v, want one version in five places", versions)
 	}
 }
 

@@ -23,8 +23,10 @@ const (
 	Version12Commit = "c4638f5e"
 	// Version13Commit is the commit of the first release of cluster version 13.
 	Version13Commit = "847ac40e"
+	// Release14Commit is the commit of release 0.14.0.
+	Release14Commit = "696143ab"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "696143ab"
+	PreviousCommit = "4b4107ee"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -51,6 +53,9 @@ func BuildVersion12() (*Binary, error) { return buildCommit(Version12Commit, "HO
 
 // BuildVersion13 is like BuildReleased for Version13Commit and the variable HOLT_TEST_VERSION13.
 func BuildVersion13() (*Binary, error) { return buildCommit(Version13Commit, "HOLT_TEST_VERSION13") }
+
+// BuildRelease14 is like BuildReleased for Release14Commit and the variable HOLT_TEST_RELEASE14.
+func BuildRelease14() (*Binary, error) { return buildCommit(Release14Commit, "HOLT_TEST_RELEASE14") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

@@ -146,6 +146,14 @@ func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 	}
 }
 
+func TestAClusterGoesBackToRelease14(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildRelease14, 10, env)
+	}, 13)
+}
+
 func TestAClusterGoesBackToVersion13(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
