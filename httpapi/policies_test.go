@@ -205,9 +205,11 @@ func TestDenialOfAnImportNamesWhatTheTargetNeeds(t *testing.T) {
 func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 	s := startWithTeams(t)
 	s.do("PUT /v1/znodes/teams/pay/" + hush + "/x?parents=true" + basic("ann")).is(201)
+	s.do("PUT /v1/znodes/" + hush + basic("root")).is(201)
 	for _, request := range []string{
 		"PUT /v1/znodes/teams/pay/NAME/x" + basic("bob") + "\nIf-Match: *",
 		importAs("bob", "/teams/pay/NAME/x", leaf("/a", "")),
+		importAs("bob", "/NAME/x?parents=true", leaf("/a", "")),
 		importAs("bob", "/teams/pay/NAME/x?parents=true", leaf("/a", "")),
 		importAs("bob", "/teams/pay/NAME/x?parents=true", `{"path":"/a","mode":"ephemeral","data":""}`),
 	} {
