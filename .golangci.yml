@@ -185,6 +185,7 @@ linters:
             - holt/sessions/limits
             - holt/sessions/login
             - holt/sessions/service
+            - github.com/cespare/xxhash/v2
             - github.com/go-chi/chi/v5
         web:
           list-mode: strict
