@@ -136,7 +136,7 @@ func (n *Node) replaceDeadLeader(t peer.Target) {
 				}
 				// A voter whose log seems too short runs only after an election has failed.
 				eligible := canWin || r.term > deadTerm
-				busy := n.voting.election.activeWithin(min(electionStep, time.Since(lost)))
+				busy := n.voting.election.busy.activeWithin(min(electionStep, time.Since(lost)))
 				if eligible && !busy && r.term == before.term {
 					n.log.Info("the leader's process is gone: starting an election", "leader", t.Name)
 					if err := n.trans.ElectNow(); err != nil {

@@ -316,3 +316,42 @@ func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
 		}
 	})
 }
+
+// The first candidate needs either the voter whose disk hangs or the one that it cannot reach. Another voter reaches both ends.
+func TestACandidateThatWaitsForAHungVoterDoesNotBlockASoundMajority(t *testing.T) {
+	tier.Slow(t)
+	for _, fault := range leaderFaults {
+		t.Run(fault.name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+				old, followers := w.Leader(), w.Followers()
+				first, middle, far, hung := followers[0], followers[1], followers[2], followers[3]
+				w.Cut(first, far)
+				w.Disk(hung).Stall(2 * time.Minute)
+				fault.inject(w.Cluster, old)
+				if !w.succeeds(middle, 4*healthBound, sequential("x")) {
+					t.Errorf("no write succeeded\n%s", w.Describe())
+				}
+			})
+		})
+	}
+}
+
+// The candidate's own disk says nothing about how long the voters need.
+func TestAFastCandidateWaitsForTheSlowVotersThatItNeeds(t *testing.T) {
+	tier.Slow(t)
+	const sync = 4 * time.Second
+	for _, voters := range []int{3, 5} {
+		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+				old, followers, term := w.Leader(), w.Followers(), w.highestTerm()
+				for _, i := range followers[voters/2:] {
+					w.Disk(i).Slow(sync)
+				}
+				w.Crash(old)
+				if !w.succeeds(followers[0], 12*sync, sequential("x")) || w.highestTerm() > term+2 {
+					t.Errorf("want a write within 12 syncs and two terms after term %d\n%s", term, w.Describe())
+				}
+			})
+		})
+	}
+}

@@ -224,6 +224,12 @@ var faults = map[string][]mutation{
 		new:  "if r.leader == \"\" {",
 		test: "TestTheAgreedVoterReplacesALeaderWhoseDiskHangs",
 	}, {
+		name: "a candidate that waits for a hung voter refuses pre-votes for a minute",
+		pkg:  "raftfsm",
+		old:  "if time.Since(begun) > n.cfg.RPCTimeout {",
+		new:  "if false {",
+		test: "TestACandidateThatWaitsForAHungVoterDoesNotBlockASoundMajority",
+	}, {
 		name: "a failed vote request is not repeated",
 		pkg:  "raftfsm",
 		old:  "if err == nil || withheld ||",
