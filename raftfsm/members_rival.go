@@ -41,6 +41,15 @@ func secondClusterTask(problem string) background.Task {
 	}
 }
 
+// foreignCallerTask is only a warning. A member without a quorum cannot claim this one, and may be a stray of an earlier cluster.
+var foreignCallerTask = background.Task{
+	Name: "lineage", Problem: "a member of another cluster counts this member as its own, so this may be a second cluster",
+	Action: "if this member has restarted with an empty data directory by accident, stop it, and start the other members of the first " +
+		"cluster or see 'holt recover --help'; if the first cluster was wiped, restored or recovered on purpose, stop the caller, " +
+		command.RejoinAdvice,
+	Lapse: 10 * rivalCheckPause,
+}
+
 // claim tells a member that another cluster, which has a quorum without it, counts it as a voter. It is encoded as JSON, because
 // other versions may have different fields.
 type claim struct {
@@ -86,11 +95,15 @@ func (n *Node) watchRivals() {
 	tick := time.NewTicker(rivalCheckPause)
 	defer tick.Stop()
 	reported := make(map[string]*background.Status)
+	foreignCaller := background.Track(n.log, foreignCallerTask)
 	for {
 		select {
 		case <-tick.C:
 		case <-n.stop:
 			return
+		}
+		if name := n.mux.TakeForeignCaller(); name != "" && n.Ready() {
+			foreignCaller.Report(fmt.Errorf("%s keeps dialing it", name))
 		}
 		strangers := slices.DeleteFunc(n.others(), func(s server) bool { return !n.respondsAsStranger(s) })
 		rivals := askEach(strangers, n.contactRival)

@@ -288,3 +288,23 @@ func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
+	grownStory(t, 1, 2, func(t *testing.T, g *grown) {
+		const warning = "this may be a second cluster"
+		g.crash(1)
+		g.settings[0] = raftfsmtest.Attachment{Cluster: "another"}
+		g.restartEmpty(0)
+		g.start(1)
+		time.Sleep(claimBound)
+		must(t, g.Cluster, 0, plainPut("/new"))
+		if !g.reports(warning) {
+			t.Errorf("Failures() = %v, want a warning about the caller", g.Failures())
+		}
+		g.crash(1)
+		time.Sleep(2 * claimBound)
+		if g.reports(warning) {
+			t.Error("the warning remains after the caller has stopped")
+		}
+	})
+}

@@ -46,7 +46,8 @@ const LastCopyAdvice = "that directory may hold the last copy of the old data: t
 const (
 	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, " + RejoinAdvice + "; " + LastCopyAdvice
 	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
-	SecondClusterAdvice   = "stop this member, " + RejoinAdvice + "; if the other cluster is the outdated one, stop its members and restart this one instead"
+	SecondClusterAdvice   = "stop this member, " + RejoinAdvice + "; if the other cluster is the outdated one, stop its members and restart this one instead; " +
+		"to save what clients have written here, see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster"
 )
 
 // HealthCauses returns all causes.

@@ -110,7 +110,8 @@ func (v *view) merge(views []*view) {
 			v.add("endpoints", wire.Critical, "",
 				fmt.Sprintf("the endpoints belong to different clusters, so their clients share neither data nor locks: %s; %s", v.identity(), other.identity()),
 				"take the wrong endpoint away from all clients; if a member has lost its data directory and bootstrapped again, "+
-					"save its data with 'holt export', move its data directory aside, and start it with HOLT_REPLACE=true and HOLT_JOIN")
+					"stop it, move its data directory aside, and start it with HOLT_REPLACE=true and HOLT_JOIN; "+
+					"to save what clients have written there, see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster")
 		} else if !running[other.cluster.Name] {
 			running[other.cluster.Name] = true
 			v.addCutOffMember(other)
