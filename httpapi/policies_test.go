@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -164,8 +165,8 @@ func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
 		t.Errorf("the missing parent is %s, want /absent", p.Path)
 	}
 	p := s.do(importAs("ann", "/absent/pay?parents=true", leaf("/a", ""))).fails(403, wire.NoAuth)
-	if p.Path != "/absent" || !strings.Contains(p.Denial.Missing, "c") {
-		t.Errorf("the denial is %q, want the create permission on /absent", p.Detail)
+	if p.Path != "/absent" || p.Denial.Missing != "c" {
+		t.Errorf("the denial is %q, want only the create permission on /absent", p.Detail)
 	}
 
 	before := s.state()
@@ -176,6 +177,22 @@ func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
 
 	s.Fail(apitest.Faults{Old: before}) // This member has seen neither the parent nor the loss of r.
 	s.do(importAs("ann", "/teams/pay/recent/new?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+}
+
+// Beyond the lines that an import remembers, it checks each parent, which this caller may not read.
+func TestImportWithoutReadReportsAMissingParentBeyondTheRememberedLines(t *testing.T) {
+	tier.Long(t)
+	s := startWithTeams(t)
+	s.setPolicy("/teams/pay", modelGrants{"ann": "c"})
+	lines := []string{leaf("/", "")}
+	for i := range 200_010 {
+		lines = append(lines, leaf(fmt.Sprint("/", i), ""))
+	}
+	lines = append(lines, leaf("/200005/late", ""), leaf("/missing/late", ""))
+	p := s.do(importAs("ann", "/teams/pay/x", lines...)).fails(404, wire.NoNode)
+	if p.Path != "/teams/pay/x/missing" || p.Loaded.Made != 200_012 {
+		t.Errorf("the import failed at %s after creating %d znodes, want /teams/pay/x/missing and 200012", p.Path, p.Loaded.Made)
+	}
 }
 
 func TestImportNeedsCreatePermissionOnlyForACounterThatItRaises(t *testing.T) {

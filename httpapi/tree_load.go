@@ -456,25 +456,39 @@ func (l *treeLoad) await() error {
 		}
 		return &batchError{p, b.first}
 	case l.done.Lines == 0 && len(b.ops) > b.setupOps && end.res.Ops[b.setupOps].Loaded == znode.LoadedNot:
-		return &batchError{l.unusableParent(end.res.Zxid), b.first}
+		p := l.unusableParent(l.target.Parent(), end.res.Zxid)
+		if !l.parents {
+			p = suggestParents(p)
+		}
+		return &batchError{p, b.first}
 	}
 	l.addResults(end)
+	return l.requireCheckedParents(end)
+}
+
+// requireCheckedParents fails if an applied batch has skipped a znode for lack of a parent. The check that follows such a znode
+// rejects the batch, unless the caller may not read the parent.
+func (l *treeLoad) requireCheckedParents(end batchOutcome) error {
+	b := end.batch
+	for i := b.setupOps + 1; i < len(b.ops); i++ {
+		if b.ops[i].Kind != znode.Check || end.res.Ops[i-1].Loaded != znode.LoadedNot {
+			continue
+		}
+		if p := l.unusableParent(b.ops[i].Path, end.res.Zxid); p.Code == wire.NoNode {
+			return &batchError{p, b.first}
+		}
+	}
 	return nil
 }
 
-// unusableParent explains why the target was not loaded at zxid z. The policy has allowed the caller to create the target, so
-// the problem reveals no more about the parent than a create would.
-func (l *treeLoad) unusableParent(z znode.Zxid) *problem {
-	parent := l.target.Parent()
+// unusableParent explains why a child of parent was not loaded at zxid z. The policy has allowed the caller to create the child,
+// so the problem reveals no more about the parent than a create would.
+func (l *treeLoad) unusableParent(parent znode.Path, z znode.Zxid) *problem {
 	v, err := l.req.api.service.CatchUp(l.req.r.Context(), &l.req.caller, z)
 	if err != nil || v.IsWithinEphemeral(parent) {
 		return newProblem(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").atPath(parent, z)
 	}
-	p := newProblem(wire.NoNode, "znode "+parent.String()+" does not exist").atPath(parent, z)
-	if !l.parents {
-		p = suggestParents(p)
-	}
-	return p
+	return newProblem(wire.NoNode, "znode "+parent.String()+" does not exist").atPath(parent, z)
 }
 
 // abandon waits for the batch in flight and ignores its outcome. The request must not be reused before then.

@@ -50,9 +50,14 @@ func (s *Service) WriteImport(ctx context.Context, c *Caller, key string, target
 		return ops
 	})
 	if err == nil && res.Code == znode.NoAuth {
-		// If the policy denies the stand-in of an ancestor, it also denies the target's own op, for which r might do.
-		if r := &res.Ops[res.Failed]; r.Path == target && batch[res.Failed].Path != target && r.Denial.ByPolicy {
+		switch r := &res.Ops[res.Failed]; {
+		case r.Denial == nil || !r.Denial.ByPolicy:
+		case r.Path == target && batch[res.Failed].Path != target:
+			// If the policy denies the stand-in of an ancestor, it also denies the target's own op, for which r might do.
 			r.Denial = &znode.Denial{Missing: acl.Create | acl.Read, ByPolicy: true, Path: r.Denial.Path}
+		case !target.Covers(r.Path) && r.Denial.Missing == acl.Create|acl.Read:
+			// Only a missing ancestor has no stand-in, so r would not do.
+			r.Denial = &znode.Denial{Missing: acl.Create, ByPolicy: true, Path: r.Denial.Path}
 		}
 	}
 	return res, err
