@@ -6,8 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/processtest"
@@ -56,6 +58,95 @@ func TestRegisterDoesNotReplaceAPersistentZnode(t *testing.T) {
 			t.Errorf("with %q: exit status %d, %q", flag, status, out)
 		}
 	}
+}
+
+// registerUnreadable starts the command line of an instance that may not read its znode /a.
+const registerUnreadable = "holt register /a --acl world:anyone:c --data up "
+
+// rejectNextKeepalive makes a client lose a session that is still alive on the server. The result receives the session's ID.
+func (e *scriptEnv) rejectNextKeepalive() *atomic.Pointer[string] {
+	var lost atomic.Pointer[string]
+	e.server.Before(func(w http.ResponseWriter, r *http.Request) {
+		id, isKeepalive := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/v1/sessions/"), "/keepalive")
+		if isKeepalive && lost.CompareAndSwap(nil, &id) {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusGone)
+			_, _ = io.WriteString(w, `{"status":410,"code":"session_expired"}`)
+		}
+	})
+	return &lost
+}
+
+func TestRegisterNamesTheReadPermissionThatAReplacementNeeds(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	e.start(registerUnreadable + "-- sh program").Await("serving")
+	status, out := e.run(registerUnreadable + "-- echo ran")
+	if status != cli.ExitNotRun || !strings.Contains(out, "needs the read permission") {
+		t.Errorf("got status %d and %q, want %d and the missing permission", status, out, cli.ExitNotRun)
+	}
+}
+
+func TestRegisterWithoutReadWaitsQuietlyForAnotherZnode(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for name, instance := range map[string]struct {
+		flags    string
+		displace bool
+	}{
+		"after its session was lost": {"--keep-running --session-timeout 4s", true},
+		"before it has registered":   {"--check '[ -e healthy ]' --check-every 200ms", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := newScriptEnv(t, serverProgram)
+			p := e.start("holt register /a --data up " + instance.flags + " -- sh program")
+			p.Await("serving")
+			const create = `{"op":"create","path":"/a","data":"other","acl":[{"scheme":"world","id":"anyone","perms":"c"}]}`
+			if instance.displace {
+				e.run(`holt txn '[{"op":"delete","path":"/a"},` + create + `]'`)
+				e.rejectNextKeepalive()
+				p.Await("the session was lost")
+			} else {
+				e.run("holt txn '[" + create + "]'")
+				e.write("healthy", "")
+				p.Await("/a already exists")
+			}
+			var creates atomic.Int64
+			began := time.Now()
+			e.server.Before(func(_ http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodPost && r.URL.Path == "/v1/znodes/a" {
+					creates.Add(1)
+				}
+			})
+			time.Sleep(3 * time.Second)
+			// Besides the attempt every five seconds, the start of the watch and the new session may each cause one.
+			if got, most := creates.Load(), 4+int64(time.Since(began)/(5*time.Second)); got > most {
+				t.Errorf("%d creates within %v, want at most %d", got, time.Since(began), most)
+			}
+			e.awaitData("/a", "other")
+			e.server.Apply(znode.DeleteOp(znode.MustPath("/a")))
+			e.awaitData("/a", "up")
+		})
+	}
+}
+
+func TestRegisterWithoutReadReplacesTheZnodeOfItsLostSession(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	e.start(registerUnreadable + "--keep-running --session-timeout 4s -- sh program").Await("serving")
+	znodeA := func() *znode.Znode { return e.server.State().Tree.Get(znode.MustPath("/a")) }
+	processtest.Eventually(t, "the znode exists", func() bool { return znodeA() != nil })
+	firstOwner := znodeA().Owner()
+	lost := e.rejectNextKeepalive()
+	processtest.Eventually(t, "a new session owns the znode", func() bool {
+		if id := lost.Load(); id != nil {
+			e.run("holt session keepalive " + *id) // The znode must not depend on the expiry of that session.
+		}
+		n := znodeA()
+		return n != nil && n.Owner() != firstOwner
+	})
 }
 
 func TestOldInstanceLeavesItsSuccessorAlone(t *testing.T) {

@@ -23,6 +23,8 @@ const (
 	rewatchInterval = 5 * time.Second
 	// deniedPause is the time after which a registration asks again for a watch that was denied.
 	deniedPause = time.Minute
+	// unwatchedInterval is how often a registration that may not read its znode tries to create it.
+	unwatchedInterval = 5 * time.Second
 	// maxWithdrawalWait bounds the time by which an outage can prolong --drain.
 	maxWithdrawalWait = 2 * time.Second
 )
@@ -44,15 +46,16 @@ type registration struct {
 	healthy atomic.Bool
 	changed chan struct{} // receives a value when the health or the znode may have changed
 
-	unreadable atomic.Bool // whether the watch was denied within deniedPause, so that a read would be denied too
+	watchDenied atomic.Bool // whether the watch was denied within deniedPause, so that a read would be denied too
 
 	draining  atomic.Bool   // whether the znode must stay away regardless of the health
 	withdrawn chan struct{} // receives a value when a draining registration has no znode
 
 	// The remaining fields are used by one goroutine at a time.
-	session   *client.Session // nil while there is none
-	lastOwner string          // the session that last registered, or "" before the first registration
-	czxid     uint64          // the zxid at which this instance last created the znode
+	session    *client.Session // nil while there is none
+	lastOwner  string          // the session that last registered, or "" before the first registration
+	czxid      uint64          // the zxid at which this instance last created the znode
+	readDenied bool            // whether the last reconciliation had to do without a read
 }
 
 // setHealthy records the verdict of the health check.
@@ -90,25 +93,20 @@ func (r *registration) wake() {
 	}
 }
 
-// watchZnode requests a reconciliation whenever the znode may have been created or deleted. While the watch is denied,
-// it requests one every rewatchInterval.
+// watchZnode requests a reconciliation whenever the znode may have been created or deleted.
 func (r *registration) watchZnode(ctx context.Context) {
-	var denied time.Time
 	for {
-		if time.Since(denied) < deniedPause {
-			r.wake()
-		} else {
-			for m, err := range r.client.Watch(ctx, client.WatchOptions{Paths: []string{r.path}, Only: "data"}) {
-				r.unreadable.Store(errors.Is(err, client.NoAuth))
-				if r.unreadable.Load() {
-					denied = time.Now()
-				}
-				if err != nil || m.Kind != client.Bookmark {
-					r.wake()
-				}
+		for m, err := range r.client.Watch(ctx, client.WatchOptions{Paths: []string{r.path}, Only: "data"}) {
+			r.watchDenied.Store(errors.Is(err, client.NoAuth))
+			if err != nil || m.Kind != client.Bookmark {
+				r.wake()
 			}
 		}
-		if !background.Sleep(ctx, rewatchInterval) {
+		pause := rewatchInterval
+		if r.watchDenied.Load() {
+			pause = deniedPause
+		}
+		if !background.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -136,6 +134,9 @@ func (r *registration) reconcileOnChange(ctx context.Context) {
 			if lastErr == nil || client.CodeOf(err) != client.CodeOf(lastErr) {
 				r.log(err)
 			}
+		}
+		if r.readDenied && (err == nil || errors.Is(err, client.NoAuth)) {
+			retry = time.After(unwatchedInterval) // Even an open watch omits the deletion of an unreadable znode.
 		}
 		lastErr = err
 		select {
@@ -180,13 +181,14 @@ func (r *registration) ensureSession(ctx context.Context) (err error) {
 // updateZnode reads the znode and makes at most one write, which is conditional on what it read.
 func (r *registration) updateZnode(ctx context.Context) error {
 	c, healthy := r.session.Client(), r.healthy.Load() && !r.draining.Load()
-	if r.unreadable.Load() {
+	if r.readDenied = r.watchDenied.Load(); r.readDenied {
 		return r.updateUnreadableZnode(ctx, healthy)
 	}
 	var ops []wire.Op
 	switch z, err := c.Stat(ctx, r.path, client.Local); {
 	case errors.Is(err, client.NoNode):
 	case errors.Is(err, client.NoAuth):
+		r.readDenied = true
 		return r.updateUnreadableZnode(ctx, healthy)
 	case err != nil:
 		return err
@@ -217,24 +219,27 @@ func (r *registration) updateZnode(ctx context.Context) error {
 }
 
 // updateUnreadableZnode is for a caller that may create and delete the znode but not read it. It cannot see who owns
-// the znode, so it never replaces one, and it deletes only the one that it created.
-func (r *registration) updateUnreadableZnode(ctx context.Context, healthy bool) error {
+// the znode, so it deletes only the one that it created.
+func (r *registration) updateUnreadableZnode(ctx context.Context, healthy bool) (err error) {
 	c := r.session.Client()
-	if !healthy {
-		if r.czxid == 0 {
-			return nil
-		}
-		_, err := c.Txn(ctx, []wire.Op{{Op: "delete", Path: r.path, Czxid: &r.czxid}})
+	if r.czxid != 0 && (!healthy || r.lastOwner != r.session.Owner) {
+		_, err = c.Txn(ctx, []wire.Op{{Op: "delete", Path: r.path, Czxid: &r.czxid}})
 		if err == nil || errors.Is(err, client.NoNode) || errors.Is(err, client.BadVersion) {
 			r.czxid, err = 0, nil
 		}
+	}
+	if !healthy {
 		return err
 	}
+	// Even if the deletion has failed, the znode of a lost session disappears with that session.
 	w, err := c.CreateAs(ctx, r.path, r.data, client.Making{Mode: client.Ephemeral, Parents: true, ACL: r.acl})
-	if err == nil {
+	switch {
+	case err == nil:
 		r.lastOwner, r.czxid = r.session.Owner, w.Zxid
-	} else if errors.Is(err, client.NodeExists) && r.lastOwner == r.session.Owner {
-		return nil
+	case errors.Is(err, client.NodeExists) && r.lastOwner == "":
+		return cli.LocalProblem(wire.NoAuth, r.path, "%s already exists, and replacing an earlier instance needs the read permission on it", r.path)
+	case errors.Is(err, client.NodeExists):
+		return nil // The znode belongs to this instance or to a newer one.
 	}
 	return err
 }
