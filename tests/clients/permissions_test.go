@@ -45,6 +45,7 @@ func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	for _, language := range implementations {
 		for name, scenario := range map[string]func(*driver, grantor, string){
 			"lock": holderWithoutReadWarns, "interruption": holderOutlastsABriefDenial, "registration": registrationNeedsNoRead,
+			"login": holderOutlastsARejectedLogin,
 		} {
 			run := func(t *testing.T) {
 				scenario(startDriver(t, language, []*harness.Member{m}, callTimeout, steadySession), grantor{root, t}, "/"+language+"-"+name)
@@ -121,6 +122,30 @@ func holderOutlastsABriefDenial(d *driver, root grantor, path string) {
 			next.ServeHTTP(w, r)
 		}
 	})
+	d.requireNoticedDeletion(root, path, &denied)
+}
+
+// A 403 that follows a 401 does not show that the holder lacks a permission, because its credentials may be changing.
+func holderOutlastsARejectedLogin(d *driver, root grantor, path string) {
+	root.grant(path, "crd")
+	var rejected, denied atomic.Bool
+	d.proxies.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		isRead := r.Method == http.MethodGet && strings.Contains(r.URL.Path+r.URL.Query().Get("path"), path)
+		switch {
+		case isRead && !rejected.Swap(true):
+			refuse(w, http.StatusUnauthorized, "auth_failed", "")
+		case isRead && !denied.Swap(true):
+			refuse(w, http.StatusForbidden, "no_auth", "")
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+	d.requireNoticedDeletion(root, path, &denied)
+}
+
+// requireNoticedDeletion takes a lock, and deletes its queue entry once a read was denied. The holder must notice that
+// without a warning.
+func (d *driver) requireNoticedDeletion(root grantor, path string, denied *atomic.Bool) {
 	d.send("lock", path)
 	d.await("held", 1)
 	d.eventually("was denied", denied.Load)
