@@ -308,6 +308,20 @@ func (w *ward) highestTerm() (term uint64) {
 	return term
 }
 
+// The leader loses its lease while an append to its last follower waits for the leader's own disk.
+func TestAFormerLeaderWithAHungDiskStopsItsHeartbeats(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+		leader, followers := w.Leader(), w.Followers()
+		w.Disk(leader).Stall(time.Minute)
+		w.Crash(followers[3])
+		w.Cut(leader, followers[1])
+		w.Cut(leader, followers[2])
+		if !w.succeeds(followers[0], healthBound, sequential("x")) {
+			t.Errorf("no write succeeded\n%s", w.Describe())
+		}
+	})
+}
+
 // Renewals and linearizable reads need no disk, and no other leader could exist.
 func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 	tier.Slow(t)

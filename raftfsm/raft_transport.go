@@ -61,6 +61,11 @@ func (d memberTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, 
 	if d.node.health.leader.isSilentIn(req.Term) {
 		return errResigned
 	}
+	// The library stops a member's heartbeats only once the append to it has returned, which waits for this member's disk. If
+	// that hangs, a former leader would keep its follower from voting for another.
+	if isHeartbeat(req) && d.node.currentTerm() > 0 && !d.node.leads() {
+		return raft.ErrLeadershipLost
+	}
 	req = new(*req)
 	req.RPCHeader = d.node.withLineage(req.RPCHeader)
 	err := d.node.follower(id, at).appendEntries(d.NetworkTransport, req, resp)

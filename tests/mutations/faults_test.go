@@ -230,6 +230,12 @@ var faults = map[string][]mutation{
 		new:  "if false {",
 		test: "TestACandidateThatWaitsForAHungVoterDoesNotBlockASoundMajority",
 	}, {
+		name: "a former leader with a hung disk keeps sending heartbeats",
+		pkg:  "raftfsm",
+		old:  "d.node.currentTerm() > 0 && !d.node.leads()",
+		new:  "false",
+		test: "TestAFormerLeaderWithAHungDiskStopsItsHeartbeats",
+	}, {
 		name: "a failed vote request is not repeated",
 		pkg:  "raftfsm",
 		old:  "if err == nil || withheld ||",
