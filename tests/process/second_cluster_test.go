@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm"
 	"holt/tests/harness"
 	"holt/tests/tier"
 )
@@ -70,6 +69,9 @@ func restartEmpty(members []*harness.Member) {
 func servesEmptyTree(m *harness.Member) bool {
 	return m.Status("/v1/znodes/config") == http.StatusNotFound
 }
+
+// watchTime exceeds the time for which a founder listens, and that after which a leader claims it.
+const watchTime = 4 * time.Second
 
 // watchFor calls check repeatedly for the given time.
 func watchFor(d time.Duration, check func()) {
@@ -146,7 +148,7 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 				return empty[0].Log.Has(tt.logged)
 			})
 			startAll(membersNamed(c, tt.away))
-			watchFor(2*raftfsm.ListenTime, check)
+			watchFor(watchTime, check)
 			for _, m := range c.Members {
 				if m.Ended() {
 					t.Errorf("%s has exited", m.Name)
@@ -263,7 +265,7 @@ func TestADeliberateRebuildServesBesideOldMembers(t *testing.T) {
 			if len(strays) > 1 {
 				awaitDoctor(t, first, "counts member a as its voter")
 			}
-			watchFor(2*raftfsm.ListenTime, func() {
+			watchFor(watchTime, func() {
 				if _, err := first.Client().Put(t.Context(), "/new", nil, client.Any()); err != nil {
 					t.Fatalf("a write to the rebuilt cluster = %v", err)
 				}
