@@ -213,6 +213,22 @@ func TestCtrlCDuringTheCleanupAbortsTheScript(t *testing.T) {
 	}
 }
 
+func TestCtrlCWhileWaitingForTheOtherParticipantsAbortsTheScript(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, awaitRelease)
+	other := e.start("holt barrier together /x 2 -- sh program")
+	term := e.startOnTerminal("holt barrier together /x 2 -- echo finished; exit 42")
+	term.Await("finished")
+	const readyAndOther = 2
+	processtest.Eventually(t, "the participant has left", func() bool { return countChildren(e.server, "/x") == readyAndOther })
+	term.Type("\x03")
+	if status, sig := term.Exit(); sig != syscall.SIGINT {
+		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+	}
+	e.write("released", "")
+	other.Exit()
+}
+
 func TestSignalDuringTheBackgroundWaitSetsOnlyHoltsStatus(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
