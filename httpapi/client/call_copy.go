@@ -72,6 +72,9 @@ func (c *Client) patience() time.Duration {
 // isRead reports whether q changes nothing.
 func (q *call) isRead() bool { return !q.write || q.prefix == txnPath && q.idempotent }
 
+// needsQuorum reports whether a member that is cut off cannot serve q.
+func (q *call) needsQuorum() bool { return q.write || !q.mayBeStale() && !q.allowStale }
+
 // mayCopy reports whether q is cheap and safe to have in flight twice. Being idempotent is not enough: two transfers of the
 // leadership would cause two elections, and a late request for a lock would acquire it again.
 func (q *call) mayCopy() bool {
@@ -104,7 +107,7 @@ type watchedAttempt struct {
 func (c *Client) watchAttempt(ctx context.Context, q *call, endpoint string, move func(*watchedAttempt, turn)) *watchedAttempt {
 	w := &watchedAttempt{Client: c, q: q, endpoint: endpoint, began: time.Now(), number: c.silent.attempts.Add(1)}
 	w.served = &c.silent.servedLocally
-	if q.write || !q.mayBeStale() && !q.allowStale {
+	if q.needsQuorum() {
 		w.served = &c.silent.servedByQuorum
 	}
 	ctx, w.endSearch = context.WithCancel(ctx)
@@ -215,14 +218,9 @@ func (c *Client) probeOrMove(ctx context.Context, q *call, endpoint string, time
 
 // requestCopy is the second request of an attempt.
 type requestCopy struct {
-	abort   context.CancelCauseFunc
+	detachedRequest
 	settled atomic.Bool // set by the first of the two requests that settles the call
-	done    chan struct{}
-
-	// These fields are valid once done is closed.
-	response *response
-	err      *Error
-	won      bool // whether the copy has set settled
+	won     bool        // whether the copy has set settled; valid once done is closed
 }
 
 // sendOrCopy is like send, but sends one copy to a better member if this one stays silent. The caller must cancel ctx once
@@ -277,7 +275,7 @@ func (w *watchedAttempt) startCopy(ctx context.Context, t turn, abortOriginal co
 	if deadline, bounded := ctx.Deadline(); bounded && !q.isRead() {
 		ctx, release = context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	}
-	r := &requestCopy{done: make(chan struct{})}
+	r := &requestCopy{detachedRequest: detachedRequest{endpoint: t.member.endpoint, done: make(chan struct{})}}
 	ctx, r.abort = context.WithCancelCause(t.member.conn.attach(ctx))
 	overdue := time.AfterFunc(maxPatience, func() { w.silent.turn <- turn{} })
 	w.log.Debug("sending a copy of an unanswered request", "endpoint", w.endpoint, "to", t.member.endpoint)
@@ -300,12 +298,6 @@ func (w *watchedAttempt) startCopy(ctx context.Context, t turn, abortOriginal co
 		}
 	}()
 	return r
-}
-
-// abortWith waits for the copy, and aborts it if ctx ends first.
-func (r *requestCopy) abortWith(ctx context.Context) {
-	defer context.AfterFunc(ctx, func() { r.abort(context.Cause(ctx)) })()
-	<-r.done
 }
 
 // closeStream discards the unread body of a response, if it has one. The receiver may be nil.

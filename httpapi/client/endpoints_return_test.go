@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,15 +33,19 @@ func (s *twoSites) loseQuorum(outage, lag time.Duration) {
 	s.nearBack.Store(new(time.Now().Add(outage + lag)))
 }
 
-func (s *twoSites) answer(host string, r *http.Request) (*http.Response, error) {
-	back := s.farBack.Load()
+// back returns the time at which a member has a quorum again.
+func (s *twoSites) back(host string) time.Time {
 	if host == "near" {
-		back = s.nearBack.Load()
-		if r.URL.Path == "/v1/sync" {
-			s.nearSyncs.Add(1)
-		}
+		return *s.nearBack.Load()
 	}
-	if !background.Sleep(r.Context(), time.Until(*back)) {
+	return *s.farBack.Load()
+}
+
+func (s *twoSites) answer(host string, r *http.Request) (*http.Response, error) {
+	if host == "near" && r.URL.Path == "/v1/sync" {
+		s.nearSyncs.Add(1)
+	}
+	if !background.Sleep(r.Context(), time.Until(s.back(host))) {
 		return nil, r.Context().Err()
 	}
 	return (&conditionedMembers{healed: true}).RoundTrip(r)
@@ -151,6 +156,112 @@ func TestCallsDoNotReturnToAMemberThatIsCutOff(t *testing.T) {
 			if err != nil || holt.Endpoint() != "http://far" {
 				t.Errorf("the %s returned %v, and later calls start at %s; want success and far", name, err, holt.Endpoint())
 			}
+		})
+	}
+}
+
+// Each of these leaves the near member without a search: for the copy of a renewal, after a timeout, or after a refusal.
+func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
+	holdSession := func(ctx context.Context, c *client.Client) {
+		if s, err := c.OpenSession(ctx, 6*time.Second); err == nil {
+			<-ctx.Done()
+			s.Leave()
+		}
+	}
+	read := func(timeout time.Duration) func(context.Context, *client.Client) {
+		return func(ctx context.Context, c *client.Client) {
+			for background.Sleep(ctx, 100*time.Millisecond) {
+				ctx, cancel := context.WithTimeout(ctx, timeout)
+				_ = sampleCalls["read"](ctx, c)
+				cancel()
+			}
+		}
+	}
+	for _, test := range []struct {
+		name            string
+		use             func(context.Context, *client.Client)
+		outage, refusal time.Duration // A member refuses a request that it has held for the latter.
+	}{
+		{"copy of a renewal", holdSession, 400 * time.Millisecond, time.Hour},
+		{"renewal refused after its copy", holdSession, time.Second, 1300 * time.Millisecond},
+		{"unanswered renewal", holdSession, 3 * time.Second, time.Hour},
+		{"short deadline", read(time.Second), 3500 * time.Millisecond, time.Hour},
+		{"refused read", read(time.Minute), 6 * time.Second, 5 * time.Second},
+	} {
+		for lag, want := range map[time.Duration]string{time.Second: "http://near", time.Hour: "http://far"} {
+			t.Run(test.name+"/"+lag.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					sites := &twoSites{}
+					sites.loseQuorum(0, 0)
+					answer := func(host string, r *http.Request) (*http.Response, error) {
+						patience, cancel := context.WithTimeout(r.Context(), test.refusal)
+						defer cancel()
+						switch {
+						case !background.Sleep(patience, time.Until(sites.back(host))) && r.Context().Err() != nil:
+							return nil, r.Context().Err()
+						case patience.Err() != nil:
+							return problemOf(r, http.StatusServiceUnavailable, wire.NoLeader, "")
+						case strings.HasPrefix(r.URL.Path, "/v1/sessions"):
+							return jsonOf(r, http.StatusOK, `{"id":"x","timeout_ms":6000,"expires_in_ms":6000,"next_keepalive_ms":2000}`)
+						}
+						return sites.answer(host, r)
+					}
+					holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: answering(answer)}})
+					ctx, cancel := context.WithCancel(t.Context())
+					var user sync.WaitGroup
+					defer user.Wait()
+					defer cancel()
+					user.Go(func() { test.use(ctx, holt) })
+					time.Sleep(1950 * time.Millisecond) // The first renewal is about to be sent.
+					sites.loseQuorum(test.outage, lag)
+					time.Sleep(30 * time.Second)
+					if got := holt.Endpoint(); got != want {
+						t.Errorf("later calls start at %s, want %s", got, want)
+					}
+				})
+			})
+		}
+	}
+}
+
+// The far member takes a second for each response, so the watch acts on what it has seen before the return.
+func TestAWatchDoesNotUndoAReturn(t *testing.T) {
+	for name, write := range map[string]bool{"during its health check": true, "before its first event": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sites := &twoSites{}
+				sites.loseQuorum(0, 0)
+				answer := func(host string, r *http.Request) (*http.Response, error) {
+					if host == "far" {
+						background.Sleep(r.Context(), time.Second)
+					}
+					switch {
+					case r.URL.Path == "/v1/watch":
+						return streamOf(r, open(presentZxid), hang{})
+					case r.URL.Path == "/readyz" && time.Now().Before(sites.back(host)):
+						return problemOf(r, http.StatusServiceUnavailable, wire.NoLeader, "")
+					}
+					return sites.answer(host, r)
+				}
+				cfg := client.Config{Endpoints: []string{"near", "far"}, FirstSync: client.TrySync, HTTP: &http.Client{Transport: answering(answer)}}
+				holt := connect(t, cfg)
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+				var writer sync.WaitGroup
+				writer.Go(func() {
+					time.Sleep(time.Second)
+					sites.loseQuorum(3*time.Second, time.Second) // The first health check is due after 4.5 s.
+					if write {
+						_ = sampleCalls["keyless"](ctx, holt)
+					}
+				})
+				for range holt.Watch(ctx, client.WatchOptions{Paths: []string{"/a"}}) {
+				}
+				writer.Wait()
+				if got := holt.Endpoint(); got != "http://near" {
+					t.Errorf("later calls start at %s, want near", got)
+				}
+			})
 		})
 	}
 }

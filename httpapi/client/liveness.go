@@ -139,7 +139,7 @@ func (c *shared) runMonitor(m *monitor) {
 			c.discardConnections(m.endpoint, sent, true) // The other member may be behind the same endpoint.
 			if ready, _ := c.probe(m.ctx, alternative, interval); ready {
 				c.moveCalls(m.endpoint, alternative, sent)
-				c.returnIfConfirmed(m.endpoint, syncBefore(&call{}))
+				c.returnIfConfirmed(&call{})
 				m.cancel(errNotReady)
 				return
 			}

@@ -127,7 +127,9 @@ func (s *stream) run(ctx context.Context) {
 		}
 		// Detecting a bad member has already taken time, so there is no pause. A monitor may have chosen the next one.
 		if errors.Is(err, errUnresponsive) || errors.Is(err, errNotReady) || s.heard && errors.Is(err, errStreamIdle) {
-			s.endpoints.demote(endpoint)
+			if !errors.Is(err, errNotReady) { // That monitor has moved the calls itself, unless they have just returned.
+				s.endpoints.demote(endpoint)
+			}
 			endpoint = s.endpoints.list()[0]
 			continue
 		}

@@ -26,6 +26,7 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer s.monitorEndpoint(endpoint, s.silenceTimeout(s.lease), cancel)()
+	began := time.Now()
 	result := make(chan error, 1)
 	events := make(chan *sse.Event)
 	lib := s.newSSEClient(endpoint, cancel)
@@ -47,7 +48,7 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 		s.heardFrom(endpoint)
 		if !s.heard && s.first.mode != NoSync {
 			s.noteServed(s.q)
-			s.endpoints.prefer(endpoint) // A handler of the events should start at the member that sent them.
+			s.moveCalls(endpoint, endpoint, began) // A handler of the events should start at the member that sent them.
 		}
 		if err := s.handleEvent(e); err != nil {
 			err.Endpoint = endpoint

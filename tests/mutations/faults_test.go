@@ -138,6 +138,24 @@ var faults = map[string][]mutation{
 		new:  "",
 		test: "TestCallsReturnToAMemberThatRegainsTheQuorumToo",
 	}, {
+		name: "the copy of a renewal moves calls for good",
+		pkg:  "httpapi/client",
+		old:  "original.err.Code() != NoLeader",
+		new:  "true",
+		test: "TestCallsReturnHoweverTheOutageHasMovedThem",
+	}, {
+		name: "a refusal in a short outage moves calls for good",
+		pkg:  "httpapi/client",
+		old:  "d.begin(endpoint)",
+		new:  "",
+		test: "TestCallsReturnHoweverTheOutageHasMovedThem",
+	}, {
+		name: "a watch undoes the return to a member",
+		pkg:  "httpapi/client",
+		old:  "s.moveCalls(endpoint, endpoint, began)",
+		new:  "s.moveCalls(endpoint, endpoint, began.Add(time.Hour))",
+		test: "TestAWatchDoesNotUndoAReturn",
+	}, {
 		name: "calls return to a silent member again and again",
 		pkg:  "httpapi/client",
 		old:  " && time.Since(d.returned) >= minReturnInterval",
