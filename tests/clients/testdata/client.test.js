@@ -231,6 +231,25 @@ test("requests return only to a member that has a quorum", async ({ connect, rel
   await Promise.all([outage(true), outage(false)]);
 });
 
+test("requests return after a refusal or the copy of a renewal", async ({ connect, relay, path }) => {
+  const outage = async (holdsRenewals) => {
+    let synced = false;
+    let served = false;
+    // Until it gets a sync, the near member refuses writes or holds renewals.
+    const near = await relay((request) => {
+      if (request.url === "/v1/sync") synced = true;
+      else if (synced) served = true;
+      else if (!holdsRenewals) return { status: 503, headers: { "Holt-Zxid": "0" }, body: '{"code":"no_leader"}' };
+      else if (request.url.endsWith("/keepalive")) return new Promise(() => {});
+      return forward(request);
+    });
+    const client = connect({ endpoints: [near, await relay(forward)], sessionTimeout: 9000 });
+    await (holdsRenewals ? client.register(`${path}-instance`, "up") : client.create(path));
+    await eventually(async () => (await client.get("/")) && served);
+  };
+  await Promise.all([outage(true), outage(false)]);
+});
+
 /** Behaves like a member that has no znodes, unless a request asks for a recent state. `sync` may replace the response to a sync. */
 const laggingMember = (seen, sync) => async (request) => {
   if (request.url !== "/readyz") seen.push(request.url);

@@ -297,6 +297,35 @@ class Outcomes(Case):
         client.get("/")
         return served[-1]
 
+    def test_requests_return_after_a_refusal_or_the_copy_of_a_renewal(self):
+        for holds_renewals in (False, True):
+            with self.subTest(holds_renewals=holds_renewals):
+                self.check_return(holds_renewals)
+
+    def check_return(self, holds_renewals):
+        """Until it gets a sync, the near member refuses writes or holds renewals."""
+        synced, served = threading.Event(), threading.Event()
+
+        def near(method, target, headers, body):
+            if target == "/v1/sync":
+                synced.set()
+            elif synced.is_set():
+                served.set()
+            elif not holds_renewals:
+                return 503, {"Holt-Zxid": "0"}, b'{"code":"no_leader"}'
+            elif target.endswith("/keepalive"):
+                synced.wait(60)
+            return forward(method, target, headers, body)
+
+        client = self.connect([self.relay(near), ENDPOINT], session_timeout=9)
+        with mock.patch("holt._cluster.RETURN_WINDOW", 60):
+            if holds_renewals:
+                client.register(self.path + "-instance", "up")
+            else:
+                client.create(self.path)
+            self.assertTrue(synced.wait(30))
+        eventually(lambda: client.get("/") and served.is_set())
+
     def test_unknown_error_code_is_passed_on(self):
         url = self.relay(lambda *_: (409, {"Holt-Zxid": "1"}, b'{"code":"novel","detail":"new"}'))
         with self.assertRaises(holt.HoltError) as caught:

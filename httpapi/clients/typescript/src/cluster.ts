@@ -17,7 +17,7 @@ const REFUSAL_TIME = 5500;
 const EARLY_REFUSAL_TIME = 500;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
-/** How long a member that was left for not being ready has to show that it has a quorum. */
+/** How long a member that was left in an outage has to show that it has a quorum. */
 const RETURN_WINDOW = 2000;
 /** Limits an attempt in the background. It gets no health checks, because they would keep the process alive. */
 const BACKGROUND_ATTEMPT = 3000;
@@ -220,7 +220,9 @@ export class Cluster {
           const result = await this.#attemptWithLogin<T>({ ...request, key }, unknown ? afterSending : beforeSending, endpoint, began, limit);
           completed = !("error" in result) || result.retry === "never";
           if (!("error" in result)) {
+            if (request.copy && endpoint !== this.endpoints.preferred) this.endpoints.noteDeparture(this.endpoints.preferred);
             this.endpoints.prefer(endpoint, began.startedAt);
+            if (queue === this.#quorumCalls) void this.endpoints.noteQuorum();
             return result;
           }
           origins.set(result.error, endpoint);
@@ -235,6 +237,7 @@ export class Cluster {
           else if (pause === Infinity) last = result.error;
           if (hasTurn && last === result.error) queue.failure = last.message;
           (unknown ? afterSending : beforeSending).check();
+          if (result.error.code === "no_leader" || result.error.cause instanceof TimedOut) this.endpoints.noteDeparture(endpoint);
           this.endpoints.avoid(endpoint, attempt, result.error.code === "throttled");
           if (result.retry === "later") request.onRetry?.(last);
           if (result.retry === "later") pause = Math.min(pause, Math.max(backoff(round), result.retryAfter ?? 0));

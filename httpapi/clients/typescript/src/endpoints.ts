@@ -3,6 +3,8 @@ import type { Platform } from "./platform.js";
 
 /** Keeps a member that is silent again and again from delaying requests again and again. */
 const MIN_RETURN_INTERVAL = 60_000;
+/** How long a member that was left in an outage is remembered while no other one shows a quorum. */
+const MAX_SHORT_OUTAGE = 15_000;
 
 export interface Endpoint {
   readonly url: string;
@@ -42,6 +44,9 @@ export class Endpoints {
   readonly #platform: Platform;
   /** When requests last returned to a member that they had left. */
   #returnedAt = -Infinity;
+  /** The first member that they have left in an outage, until its sync. */
+  #departed: Endpoint | undefined;
+  #departedAt = -Infinity;
   preferred: Endpoint;
   /** Resolves to whether a member shows soon that it has a quorum. */
   confirm: (endpoint: Endpoint) => Promise<boolean> = () => Promise.resolve(false);
@@ -83,15 +88,25 @@ export class Endpoints {
     if (this.#returnedAt <= since) this.preferred = endpoint;
   }
 
+  /** Remembers a member that requests are about to leave, possibly because the whole cluster has no quorum. */
+  noteDeparture(endpoint: Endpoint): void {
+    const now = performance.now();
+    const isDue = now - this.#departedAt >= MAX_SHORT_OUTAGE && now - this.#returnedAt >= MIN_RETURN_INTERVAL;
+    if (isDue && this.preferred === endpoint && !this.single) {
+      this.#departed = endpoint;
+      this.#departedAt = now;
+    }
+  }
+
   /**
-   * Moves later requests to a member that is ready. They return if the other one was only slower to recover. Otherwise
-   * each short loss of quorum would draw a fleet away from its nearby members for good.
+   * Lets requests return to the member that they have left, if it was only slower to recover. Otherwise each short loss
+   * of quorum would draw a fleet away from its nearby members for good.
    */
-  async #leave(unready: Endpoint, ready: Endpoint, since: number): Promise<void> {
-    const leaves = this.preferred === unready && ready !== unready;
-    this.prefer(ready, since);
-    if (leaves && performance.now() - this.#returnedAt >= MIN_RETURN_INTERVAL && (await this.confirm(unready))) {
-      this.preferred = unready;
+  async noteQuorum(): Promise<void> {
+    const endpoint = this.#departed;
+    this.#departed = undefined;
+    if (endpoint && performance.now() - this.#departedAt < MAX_SHORT_OUTAGE && (await this.confirm(endpoint))) {
+      this.preferred = endpoint;
       this.#returnedAt = performance.now();
     }
   }
@@ -140,7 +155,9 @@ export class Endpoints {
     // During an election no member is ready, and moving would gain nothing.
     for (const other of this.single ? [endpoint] : this.startingAt(endpoint).slice(1)) {
       if (await this.#probe(other, patience)) {
-        void this.#leave(endpoint, other, began);
+        this.noteDeparture(endpoint);
+        this.prefer(other, began);
+        void this.noteQuorum();
         return "the member is not ready, but another member is";
       }
     }

@@ -36,7 +36,9 @@ EARLY_REFUSAL_TIME = 0.5
 PATIENCE = 2.0
 """How long a member may be silent before it gets a health check, and how long that check may take."""
 RETURN_WINDOW = 2.0
-"""How long a member that was left for not being ready has to show that it has a quorum."""
+"""How long a member that was left in an outage has to show that it has a quorum."""
+MAX_SHORT_OUTAGE = 15.0
+"""How long that member is remembered while no other one shows a quorum."""
 MIN_RETURN_INTERVAL = 60.0
 """Keeps a member that is silent again and again from delaying requests again and again."""
 
@@ -111,6 +113,8 @@ class Cluster:
         self.credentials = credentials
         self._preferred = endpoints[0]
         self._returned_at = -math.inf  # When requests last returned to a member that they had left.
+        self._departed: Endpoint | None = None  # The first member that they have left in an outage, until its sync.
+        self._departed_at = -math.inf
         self.reached = False  # Whether a member has ever responded, which shows that the endpoints are right.
         # Until a sync succeeds, each local read sends its own. No lock is held, so a fork cannot leave one locked.
         self.needs_sync = False
@@ -163,16 +167,24 @@ class Cluster:
             if self._returned_at < since:
                 self._preferred = endpoint
 
-    def _leave(self, unready: Endpoint, ready: Endpoint, since: float) -> None:
-        """Moves later requests to a member that is ready. They return if the other one was only slower to recover.
+    def _note_departure(self, endpoint: Endpoint) -> None:
+        """Remembers a member that requests are about to leave, possibly because the whole cluster has no quorum."""
+        with self._mutex.get():
+            now = time.monotonic()
+            is_due = now - self._departed_at >= MAX_SHORT_OUTAGE and now - self._returned_at >= MIN_RETURN_INTERVAL
+            if is_due and self._preferred is endpoint and len(self.endpoints) > 1:
+                self._departed, self._departed_at = endpoint, now
+
+    def _note_quorum(self) -> None:
+        """Lets requests return to the member that they have left, if it was only slower to recover.
 
         Otherwise each short loss of quorum would draw a fleet away from its nearby members for good.
         """
-        leaves = self._preferred is unready and ready is not unready
-        self._prefer(ready, since)
-        if leaves and time.monotonic() - self._returned_at >= MIN_RETURN_INTERVAL:
+        with self._mutex.get():
+            endpoint, self._departed = self._departed, None
+        if endpoint and time.monotonic() - self._departed_at < MAX_SHORT_OUTAGE:
             with contextlib.suppress(RuntimeError):  # No thread can be started while the interpreter exits.
-                spawn("return", lambda: self._return_if_confirmed(unready))
+                spawn("return", lambda: self._return_if_confirmed(endpoint))
 
     def _return_if_confirmed(self, endpoint: Endpoint) -> None:
         with contextlib.suppress(_Failure, HoltError):
@@ -231,7 +243,11 @@ class Cluster:
                     failure = caught
                     failure.error._endpoint = endpoint.url
                 else:
+                    if request.copy and endpoint is not (preferred := self._preferred):
+                        self._note_departure(preferred)
                     self._prefer(endpoint, began.started_at)
+                    if request.method != "GET" or request.query.get("consistency"):
+                        self._note_quorum()
                     return response
                 refused_early = failure.error.code == "no_leader" and not failure.retry_after
                 if not isinstance(failure.error.__cause__, LookupPending):
@@ -244,6 +260,8 @@ class Cluster:
                     transient = failure.later and isinstance(error, Unavailable)
                     error = best_cause(error, failure.error) if transient else failure.error
                 log.debug("trying another member: %s", failure.error)
+                if failure.error.code == "no_leader" or isinstance(failure.error.__cause__, TimeoutError):
+                    self._note_departure(endpoint)
                 self.avoid(endpoint, attempt, throttled=failure.error.code == "throttled")
                 if failure.later:
                     request.on_retry(error)
@@ -383,7 +401,9 @@ class Cluster:
                 others = self._starting_at(endpoint)[1:] or [endpoint]
             for other in others:  # During an election no member is ready, and moving would gain nothing.
                 if self._probe(other, lifetime, patience):
-                    self._leave(endpoint, other, began)
+                    self._note_departure(endpoint)
+                    self._prefer(other, began)
+                    self._note_quorum()
                     endpoint.left_at = time.monotonic()
                     raise ConnectionError("the member is not ready, but another member is")
             checked = time.monotonic()
