@@ -1461,6 +1461,20 @@ var faults = map[string][]mutation{
 		test:    "TestDenialOfASwapOrAnImportHidesWhichAncestorsExist",
 		testPkg: "httpapi",
 	}, {
+		name:    "the denial of a missing ancestor names the read permission",
+		pkg:     "sessions/service",
+		old:     "&znode.Denial{Missing: acl.Create, ByPolicy: true,",
+		new:     "&znode.Denial{Missing: acl.Create | acl.Read, ByPolicy: true,",
+		test:    "TestImportNeedsNoPermissionOnAncestors",
+		testPkg: "httpapi",
+	}, {
+		name:    "a registration without the read permission floods the log with creates",
+		pkg:     "cmd/holt/internal/runcmd",
+		old:     "time.After(unwatchedInterval)",
+		new:     "time.After(unwatchedInterval / 100)",
+		test:    "TestRegisterWithoutReadWaitsQuietlyForAnotherZnode",
+		testPkg: "cmd/holt",
+	}, {
 		name:    "a move leaves behind a counter that it may not copy",
 		pkg:     "cmd/holt/internal/treecmd",
 		old:     "plan.requireCounterPermissions(ctx, c); err != nil",
