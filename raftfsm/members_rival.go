@@ -45,7 +45,7 @@ func secondClusterTask(problem string) background.Task {
 var foreignCallerTask = background.Task{
 	Name: "lineage", Problem: "a member of another cluster counts this member as its own, so this may be a second cluster",
 	Action: "if this member has restarted with an empty data directory by accident, stop it, and start the other members of the first " +
-		"cluster or see 'holt recover --help'; if the first cluster was wiped, restored or recovered on purpose, stop the caller, " +
+		"cluster (see docs/troubleshooting.md#a-second-cluster); if the first cluster was wiped, restored or recovered on purpose, stop the caller, " +
 		command.RejoinAdvice,
 	Lapse: 10 * rivalCheckPause,
 }
