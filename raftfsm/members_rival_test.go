@@ -171,7 +171,10 @@ func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 
 func TestFoundersThatHearALaterMemberFoundNothing(t *testing.T) {
 	grownStory(t, 3, 5, func(t *testing.T, g *grown) {
+		g.crash(3, 4)
 		g.restartEmpty(0, 1, 2)
+		time.Sleep(raftfsm.ListenTime / 2)
+		g.start(3, 4)
 		time.Sleep(claimBound)
 		g.crash(3, 4) // A recovery begins by stopping the members that have the data.
 		time.Sleep(30 * time.Second)
