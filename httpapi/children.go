@@ -79,7 +79,7 @@ func (a *API) getChildren(req *request) error {
 
 // getChildData serves a listing with include=data, whose ETag covers the data of the children on its page.
 func (req *request) getChildData(l listing) error {
-	n, v, err := req.findZnode(childDataAspect)
+	n, v, err := req.findZnode(req.polledAspectOfPage())
 	if err != nil {
 		return err
 	}
@@ -103,6 +103,16 @@ func (req *request) getChildData(l listing) error {
 		return err
 	}
 	return req.writeChildren(v, path, &stat, l, next, offset)
+}
+
+// polledAspectOfPage returns the aspect for which a listing with include=data may wait. A client that has the ETag of the
+// names can wait for other names with the header Prefer, as on every other listing.
+func (req *request) polledAspectOfPage() aspect {
+	_, hasParameter := req.query.get("wait")
+	if names, err := req.knownVersions(childrenAspect); err == nil && len(names.exact) > 0 && !hasParameter {
+		return childrenAspect
+	}
+	return childDataAspect
 }
 
 // hashPage returns the tag of a page with data, and its last name if another page follows. findStart must have been

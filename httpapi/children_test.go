@@ -165,3 +165,17 @@ func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
 	s.do("PUT /v1/znodes/web/8-999").is(200)
 	s.do(listInstances+condition).is(200).has("Content-Length", "")
 }
+
+func TestAListingWithDataCanPreferToWaitForOtherNames(t *testing.T) {
+	s := startService(t)
+	const prefer = "\nPrefer: wait=60\nIf-None-Match: "
+	names := s.do("GET /v1/children/web").header.Get("ETag")
+	s.do(listInstances + "\nPrefer: wait=0\nIf-None-Match: " + names).is(200)
+	held := s.poll(listInstances + prefer + names)
+	s.do("PUT /v1/znodes/web/new\n\n10.0.0.9:80").is(201)
+	page := s.got(held).is(200)
+
+	held = s.poll(listInstances + prefer + page.header.Get("ETag"))
+	s.do("PUT /v1/znodes/web/new\n\n10.0.0.9:81").is(200)
+	s.got(held).is(200)
+}

@@ -19,7 +19,7 @@ import (
 // found is the paths of an answer of GET /v1/find, with "=" where it is in the data, and its end.
 func (a answer) found() (paths []string, end wire.FindEnd) {
 	a.t.Helper()
-	a.is(200).has("Content-Type", "application/x-ndjson")
+	a.is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	lines := strings.Split(strings.TrimSuffix(a.body, "\n"), "\n")
 	for _, line := range lines[:len(lines)-1] {
 		f := read[wire.Found](answer{t: a.t, body: line})

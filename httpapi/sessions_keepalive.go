@@ -146,7 +146,7 @@ func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 	body = wire.WithoutMark(body)
 	text := strings.TrimLeft(body, " \t\r\n")
 	lines := !strings.HasPrefix(text, "[")
-	if t := req.r.Header.Get("Content-Type"); text == "" && t != "" && !strings.HasPrefix(t, typeNDJSON[0]) {
+	if t := req.r.Header.Get("Content-Type"); text == "" && t != "" && !strings.HasPrefix(t, "application/x-ndjson") {
 		return nil, false, badArguments("the body is empty; expected session IDs") // as from curl -d "$UNSET"
 	}
 	parse := parseIDArray

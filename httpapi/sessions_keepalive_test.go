@@ -34,7 +34,7 @@ func TestManySessionsAreRenewedAtOnce(t *testing.T) {
 	list := `["` + strings.Join(ids, `", "`) + `"]`
 	check(read[[]wire.KeepaliveResult](s.do("POST /v1/keepalive\nContent-Type: application/json\n\n"+list).is(200).has("Content-Type", "application/json")))
 	lines := `"` + strings.Join(ids, "\"\n\n  \"") + "\"\r\n"
-	a := s.do("POST /v1/keepalive\nContent-Type: application/x-ndjson\n\n"+lines).is(200).has("Content-Type", "application/x-ndjson")
+	a := s.do("POST /v1/keepalive\nContent-Type: application/x-ndjson\n\n"+lines).is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	var results []wire.KeepaliveResult
 	for line := range strings.Lines(a.body) {
 		var r wire.KeepaliveResult

@@ -70,7 +70,7 @@ func grove(s *server) {
 // tree is the lines of GET /v1/tree.
 func (a answer) tree() (lines []wire.TreeLine) {
 	a.t.Helper()
-	a.is(200).has("Content-Type", "application/x-ndjson")
+	a.is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	for text := range strings.Lines(a.body) {
 		lines = append(lines, read[wire.TreeLine](answer{t: a.t, body: text}))
 	}

@@ -2116,6 +2116,18 @@ var faults = map[string][]mutation{
 		new:  "if utf8.ValidString(data) && false {",
 		test: "TestOnlyValidUTF8HasACharset",
 	}, {
+		name: "lines of JSON have no charset",
+		pkg:  "httpapi",
+		old:  `"application/x-ndjson; charset=utf-8"`,
+		new:  `"application/x-ndjson"`,
+		test: "TestManySessionsAreRenewedAtOnce",
+	}, {
+		name: "a listing with data cannot wait for other names",
+		pkg:  "httpapi",
+		old:  "len(names.exact) > 0 && !hasParameter",
+		new:  "len(names.exact) > 0 && !hasParameter && false",
+		test: "TestAListingWithDataCanPreferToWaitForOtherNames",
+	}, {
 		name: "a new value keeps the charset of the old one",
 		pkg:  "httpapi",
 		old:  "known == nil || known.version != version",

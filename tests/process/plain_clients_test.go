@@ -29,6 +29,8 @@ for text in ["Z\u00fcrich", "\u20ac5", "25 \u00b0C", "\u2713", "\u041c\u043e\u04
     assert http.get(znode).content == text.encode(), ascii(read.text)
     http.put(document.split("?")[0], data=("a: " + text).encode()).raise_for_status()
     assert text in http.get(document).text, ascii(http.get(document).text)
+    export = http.get(sys.argv[1] + "/v1/tree/city?include=data")
+    assert text in export.text, ascii(export.text)
 http.put(znode, data=b"\xff\xfe\x00").raise_for_status()
 read = http.get(znode)
 assert (read.content, read.encoding) == (b"\xff\xfe\x00", None), read.headers
