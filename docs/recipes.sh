@@ -5,8 +5,9 @@
 #     . /usr/share/holt/recipes.sh
 #     put /jobs sweep && take /jobs echo
 #
-# A PATH is the path of a znode as it is, without percent-encoding. Each function returns 0 only if it has succeeded.
-# POSIX has no local variables, so the functions overwrite the variables that they assign.
+# A PATH is the path of a znode, in which %XX stands for a byte, as in a URL. If a name may contain %, pass the result of
+# escape_path. Each function returns 0 only if it has succeeded. POSIX has no local variables, so the functions overwrite
+# the variables that they assign.
 
 # request CURL_ARGUMENT... sends a request, and repeats it under one idempotency key for up to five minutes. It sets code,
 # etag and body from the response, and error to the code of its problem.
@@ -18,7 +19,7 @@ request() {
 			-w '|%{size_download}|%header{etag}|%{http_code}' "$@") || reply='|0||000'
 		code=${reply##*|} reply=${reply%|*}
 		etag=${reply##*|} reply=${reply%|*}
-		body_bytes=${reply##*|} body=${reply%|*}
+		holt_bytes=${reply##*|} body=${reply%|*}
 		case $code in
 		2?? | 304) return 0 ;;
 		000 | 429 | 50[0234]) [ "$(date +%s)" -lt "$end" ] || { error=outcome_unknown; return 1; } ;;
@@ -49,7 +50,7 @@ repeatable() {
 	done
 }
 
-# escape_path PATH prints the path as a part of a URL. Otherwise, curl would take /c#d for /c.
+# escape_path TEXT prints the PATH of the znode that has exactly this path. It encodes every special character, including %.
 escape_path() {
 	case $1 in
 	/*[!/0-9A-Za-z._-]*) jq -rn --arg path "$1" '$path | split("/") | map(@uri) | join("/")' ;;
@@ -58,17 +59,23 @@ escape_path() {
 	esac
 }
 
+# url_path PATH prints the path as a part of a URL. It keeps each %XX and encodes the rest, or curl would take /c#d for /c.
+url_path() {
+	set -- "$(escape_path "$1")"
+	[ -n "$1" ] && printf '%s\n' "$1" | sed 's/%25\([0-9A-Fa-f][0-9A-Fa-f]\)/%\1/g'
+}
+
 # body_is_intact fails if the last response had a zero byte, which a shell variable cannot hold.
 body_is_intact() {
-	[ "$(printf %s "$body" | wc -c)" -eq "$body_bytes" ] || { echo 'the value contains a zero byte' >&2; return 1; }
+	[ "$(printf %s "$body" | wc -c)" -eq "$holt_bytes" ] || { echo 'the value contains a zero byte' >&2; return 1; }
 }
 
 # follow PATH COMMAND runs the command with the znode's value, and again after each change. It waits while the znode does
 # not exist, and returns only after an error.
 follow() {
-	followed=$(escape_path "$1") || return
+	holt_followed=$(url_path "$1") || return
 	seen=''
-	while request -H "If-None-Match: $seen" "$H/znodes$followed?wait=30s&consistency=linearizable" || [ "$error" = no_node ]; do
+	while request -H "If-None-Match: $seen" "$H/znodes$holt_followed?wait=30s&consistency=linearizable" || [ "$error" = no_node ]; do
 		case $code in
 		404) seen='' ;;
 		200)
@@ -90,22 +97,23 @@ plus() {
 
 # add_one PATH increments a counter, and sets n to the new value.
 add_one() {
-	target=$(escape_path "$1") || return
-	until request "$H/znodes$target?consistency=linearizable" && body_is_intact && n=$(plus 1 "$(printf %s "$body")") &&
-		request -X PUT -H "If-Match: ${etag:?}" -d "$n" "$H/znodes$target"; do
+	holt_path=$(url_path "$1") || return
+	until request "$H/znodes$holt_path?consistency=linearizable" && body_is_intact && n=$(plus 1 "$(printf %s "$body")") &&
+		request -X PUT -H "If-Match: ${etag:?}" -d "$n" "$H/znodes$holt_path"; do
 		[ "$error" = bad_version ] || return
 	done
 }
 
-# add AMOUNT [PATH] tries once to add to a counter with the holt command, and returns its status: 4 if another client wrote
-# first, and 5 if the outcome is unknown. The value must be no older than the ETag, so its read is linearizable.
+# add AMOUNT [ZNODE] tries once to add to a counter with the holt command, and returns its status: 4 if another client wrote
+# first, and 5 if the outcome is unknown. The value must be no older than the ETag, so its read is linearizable. ZNODE is a
+# path without percent-encoding, as for the holt command.
 add() {
-	target=${2-/visitors}
-	stat=$(holt stat "$target") && n=$(holt get --consistency linearizable "$target") && n=$(plus "$1" "$n") &&
-		holt set --tag "$(printf '%s\n' "$stat" | awk '$1 == "tag" { print $2 }')" "$target" -- "$n"
+	holt_path=${2-/visitors}
+	stat=$(holt stat "$holt_path") && n=$(holt get --consistency linearizable "$holt_path") && n=$(plus "$1" "$n") &&
+		holt set --tag "$(printf '%s\n' "$stat" | awk '$1 == "tag" { print $2 }')" "$holt_path" -- "$n"
 }
 
-# increment [PATH] increments a counter with the holt command. It tries again if another client wrote first.
+# increment [ZNODE] increments a counter with the holt command. It tries again if another client wrote first.
 increment() {
 	until add 1 "$@"; do
 		result=$?
@@ -118,34 +126,37 @@ increment() {
 # shellcheck disable=SC2034 # The caller reads fence.
 acquire() {
 	token='' fence=''
-	target=$(escape_path "$2") || return
-	while request -H "Holt-Session: $1" --data-raw "${3-}" "$H/locks$target?wait=10s" && [ "$code" = 202 ]; do :; done
+	holt_path=$(url_path "$2") || return
+	while request -H "Holt-Session: $1" --data-raw "${3-}" "$H/locks$holt_path?wait=10s" && [ "$code" = 202 ]; do :; done
 	[ "$code" = 200 ] && token=$(field .fencing_token) && fence=$(field '{op: "check", path, czxid: .fencing_token}')
 }
 
 # release SESSION PATH releases the hold that acquire has last returned.
 release() {
-	target=$(escape_path "$2") && request -X DELETE -H "Holt-Session: $1" "$H/locks$target?fencing_token=$token"
+	holt_path=$(url_path "$2") && request -X DELETE -H "Holt-Session: $1" "$H/locks$holt_path?fencing_token=$token"
 }
 
 # txn OPS applies a transaction. OPS is JSON: the ops, separated by commas.
 txn() { request --json "{\"ops\":[$1]}" "$H/txn"; }
 
-# put PATH TEXT adds an item to a queue.
-put() { target=$(escape_path "$1") && request --data-raw "$2" "$H/queues$target"; }
+# put PATH TEXT adds an item to a queue. PATH may end with ?acl=ENTRIES.
+put() {
+	holt_path=$(url_path "${1%%\?acl=*}") || return
+	request --data-raw "$2" "$H/queues$holt_path${1#"${1%%\?acl=*}"}"
+}
 
 # take PATH COMMAND waits up to 30 s for an item, and runs the command with its text. It renews the claim meanwhile, and
 # fails unless it has finished an item. A claim lasts for claim_seconds, or 60 s.
 take() {
-	target=$(escape_path "$1") || return
-	request "$H/queues$target?wait=30s&consistency=linearizable" && [ "$(field .ready)" = 1 ] || return
-	request --data-raw "$(uname -n):$$" "$H/claims$target?ttl=${claim_seconds:=60}s" && [ "$code" = 200 ] || return
-	claim="$target/$(field '.path | split("/")[-1] | @uri')?fencing_token=$(field .fencing_token)"
+	holt_path=$(url_path "$1") || return
+	request "$H/queues$holt_path?wait=30s&consistency=linearizable" && [ "$(field .ready)" = 1 ] || return
+	request --data-raw "$(uname -n):$$" "$H/claims$holt_path?ttl=${claim_seconds:=60}s" && [ "$code" = 200 ] || return
+	claim="$holt_path/$(field '.path | split("/")[-1] | @uri')?fencing_token=$(field .fencing_token)"
 	while sleep $((claim_seconds / 3)) && kill -0 $$ && request -X PUT "$H/claims$claim"; do :; done >/dev/null 2>&1 &
 	renewer=$! failure=''
 	# The dot protects a final newline from the command substitution.
-	if text=$(field 'select(.encoding == "utf8" and all(.data | explode[]; . != 0)) | .data + "."') && [ -n "$text" ]; then
-		"$2" "${text%.}" || failure="exit status $?"
+	if holt_item=$(field 'select(.encoding == "utf8" and all(.data | explode[]; . != 0)) | .data + "."') && [ -n "$holt_item" ]; then
+		"$2" "${holt_item%.}" || failure="exit status $?"
 	else
 		failure='the item is not text'
 	fi
@@ -156,7 +167,7 @@ take() {
 
 # pass PATH waits at a barrier. It succeeds only once holt has confirmed that the znode is gone.
 pass() {
-	target=$(escape_path "$1") || return
-	while request -H 'If-None-Match: *' "$H/znodes$target?wait=30s&consistency=linearizable" && [ "$code" = 304 ]; do :; done
+	holt_path=$(url_path "$1") || return
+	while request -H 'If-None-Match: *' "$H/znodes$holt_path?wait=30s&consistency=linearizable" && [ "$code" = 304 ]; do :; done
 	[ "$error" = no_node ]
 }

@@ -388,11 +388,14 @@ func TestTryingABusyLockLeavesItsQueue(t *testing.T) {
 	s := newRecipeShell(t)
 	m := bin.NewMember(t, "a").Start().Ready()
 	s.run(m.URL, `acquire "$(holt session open --session-timeout 10m)" /backup other`)
-	s.run(m.URL, "exec >output\n"+plainRecipe(t, "Try a lock once", 0))
+	s.run(m.URL, "! (\n"+plainRecipe(t, "Try a lock once", 0)+") >output")
 	if out := s.read("output"); out != "" {
 		t.Errorf("the recipe printed %q, want the job not to run", out)
 	}
 	s.run(m.URL, `request "$H/locks/backup" && [ "$(field '[.holders[].data, .waiting[]]')" = '["other"]' ]`)
+
+	failing := strings.NewReplacer("/backup", "/free", "&& echo", "&& ! echo").Replace(plainRecipe(t, "Try a lock once", 0))
+	s.run(m.URL, "! (\n"+failing+`) >output && [ -s output ] && [ -z "$(holt ls /free || :)" ]`)
 }
 
 func TestAJobUnderALockIsRenewedAndStopsWithItsSession(t *testing.T) {
@@ -406,16 +409,81 @@ func TestAJobUnderALockIsRenewedAndStopsWithItsSession(t *testing.T) {
 			keepalives.Add(1)
 		}
 	}, nil)
-	recipe := strings.NewReplacer("sleep 1 &", "echo $S >session; $1 &", "sleep 5", "sleep 0.1").Replace(plainRecipe(t, "Hold a lock during a job", 0))
+	recipe := strings.NewReplacer("sleep 1 &", "echo $S >session; $1 &", "sleep 2", "sleep 0.1").Replace(plainRecipe(t, "Hold a lock during a job", 0))
 	s.run(url, "! (\n"+recipe+`) && entries=$(holt ls /backup || :) && [ -z "$entries" ]`, "false")
 
-	keepalives.Store(0)
-	holder := s.start(url, recipe, "sleep 3600")
-	harness.Eventually(t, harness.SettleTime, "several keepalives", func() bool { return keepalives.Load() > 3 })
-	s.run(m.URL, `request -X DELETE "$H/sessions/$(cat session)"`)
-	if status := holder.Exit(harness.SettleTime); status == 0 {
-		t.Error("the recipe succeeded, although its session was closed during the job")
+	const graceful = "graceful() { trap 'exit 0' TERM; for _ in $(seq 3600); do sleep 1; done; }\n"
+	for _, job := range []string{"sleep 3600", "graceful"} {
+		keepalives.Store(0)
+		holder := s.start(url, graceful+recipe, job)
+		harness.Eventually(t, harness.SettleTime, "several keepalives", func() bool { return keepalives.Load() > 3 })
+		s.run(m.URL, `request -X DELETE "$H/sessions/$(cat session)"`)
+		if status := holder.Exit(harness.SettleTime); status == 0 {
+			t.Errorf("the recipe succeeded, although its session was closed during the job %q", job)
+		}
 	}
+}
+
+// Copies of a script often share a directory. Here, another copy overwrites each file as soon as curl has written it.
+func TestPlainRecipesReadNoResponseFromAFile(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	const otherCopy = `curl() {
+		command curl "$@" || return
+		while [ $# -gt 1 ]; do [ "$1" != -o ] || echo 7 >"$2"; shift; done
+	}
+	`
+	for heading, want := range map[string]string{"Counters": `^42$`, "Locks and elections": `^leading with token [0-9]`, "Barriers": `^through$`} {
+		s.run(m.URL, otherCopy+"(\n"+plainRecipe(t, heading, 0)+`) >output && grep -q "$1" output`, want)
+	}
+}
+
+func TestThePlainQueueRecipeLeavesAnItemThatIsNotText(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	s.run(m.URL, `printf '\377' >binary && request --data-binary @binary "$H/queues/jobs"`)
+	s.run(m.URL, "! (\n"+plainRecipe(t, "Queues", 0)+") && holt stat /jobs/item-0000000000")
+}
+
+func TestThePollOfInstancesPrintsNothingWhenItsWaitRunsOut(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	s := newRecipeShell(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	var timeouts atomic.Int32
+	url := startBalancer(t, []*harness.Member{m}, shortenWait, func(r *http.Response) error {
+		if r.StatusCode == http.StatusNotModified {
+			timeouts.Add(1)
+		}
+		return nil
+	})
+	s.run(m.URL, "holt set --parents /services/print/a 1")
+	s.start(url, strings.Replace(plainRecipe(t, "Service discovery", 1), "sleep 1", "sleep 0.1", 1)+"wait")
+	harness.Eventually(t, harness.SettleTime, "two timeouts", func() bool { return timeouts.Load() >= 2 })
+	if got, want := s.read("addresses"), `["1"]`+"\n"; got != want {
+		t.Errorf("the loop printed %q, want %q", got, want)
+	}
+}
+
+// Scripts that were written for the functions in an older manual pass parts of URLs, and have variables of their own.
+func TestRecipeFunctionsKeepEncodedPathsAndTheCallersVariables(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		for _, script := range []string{
+			`acquire "$S" /my%20lock me && [ -n "$(holt ls '/my lock')" ] && release "$S" /my%20lock`,
+			`holt create /café 1 && add_one /caf%c3%A9 && first() { [ "$1" = 2 ]; exit; } && (follow /caf%C3%A9 first)`,
+			`put /50%25 job && [ -n "$(holt ls /50%)" ] && take /50% true`,
+			`put '/guarded?acl=world:anyone:cdrw' job && [ "$(field .path)" = /guarded/item-0000000000 ]`,
+			`holt create '/a gate' && request() { echo "$3" >url; error=no_node; false; } && pass /a%20gate && grep -q '/a%20gate?' url`,
+		} {
+			s.run(m.URL, `S=$(holt session open --session-timeout 10m) target=mine text=mine; `+script+` && [ "$target $text" = 'mine mine' ]`)
+		}
+	})
 }
 
 func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
@@ -510,15 +578,16 @@ func TestStoredTextStaysText(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	backticked := func(page, start string) string { return manualText(t, page, "`("+regexp.QuoteMeta(start)+"[^`]*)`") }
-	// Each script gets a directory as $1, and a name or a value as $2.
+	// Each script gets a directory as $1, and a name or a value as $2. $P is the encoded path of that name.
 	byName := []string{
-		`holt set --parents "$1/$2" 1 && add_one "$1/$2" && increment "$1/$2" && [ "$(holt get "$1/$2")" = 3 ]`,
-		`holt set --parents "$1/$2" right && keep() { [ "$1" = right ]; exit; } && follow "$1/$2" keep`,
-		`put "$1/$2" job && [ -n "$(holt ls "$1/$2")" ] && take "$1/$2" true && [ -z "$(holt ls "$1/$2")" ]`,
-		`S=$(holt session open --session-timeout 10m) && acquire "$S" "$1/$2" me && [ -n "$(holt ls "$1/$2")" ] && release "$S" "$1/$2"`,
+		`holt set --parents "$1/$2" 1 && add_one "$(printf %s "$1/$2" | sed 's/%/%25/g')" && [ "$(holt get "$1/$2")" = 2 ]`,
+		`holt set --parents "$1/$2" 1 && add_one "$P" && increment "$1/$2" && [ "$(holt get "$1/$2")" = 3 ]`,
+		`holt set --parents "$1/$2" right && keep() { [ "$1" = right ]; exit; } && follow "$P" keep`,
+		`put "$P" job && [ -n "$(holt ls "$1/$2")" ] && take "$P" true && [ -z "$(holt ls "$1/$2")" ]`,
+		`S=$(holt session open --session-timeout 10m) && acquire "$S" "$P" me && [ -n "$(holt ls "$1/$2")" ] && release "$S" "$P"`,
 		`holt set --parents "$1/$2" right && export HOLT_ZXID=1 HOLT_PATH="$1/$2" && [ "$(` + backticked("recipes.md", "curl -fH") + `)" = right ]`,
 		manualText(t, "queues.md", `\$ (claimed\(\).*)`) + `
-			put "$1/$2" job && request -d me "$H/claims$(escape_path "$1/$2")?ttl=1m" && printf %s "$body" >claim && request -X DELETE "$H/queues$(claimed)"`,
+			put "$P" job && request -d me "$H/claims$P?ttl=1m" && printf %s "$body" >claim && request -X DELETE "$H/queues$(claimed)"`,
 		`holt set --parents "$1/tmp-$2" x && holt create "$1/keep" && ` +
 			strings.NewReplacer("ls /", "ls $1", "/NAME", "$1/NAME").Replace(backticked("troubleshooting.md", "holt ls / --prefix")) + ` && [ "$(holt ls "$1")" = keep ]`,
 		`holt set --parents "$1/$2/k" old && echo 'k: new' | holt apply "$1/$2" - >log && eval "$(tail -n 1 log)" && [ "$(holt get "$1/$2/k")" = old ]`,
@@ -538,7 +607,7 @@ func TestStoredTextStaysText(t *testing.T) {
 			for _, input := range inputs[:harness.Size(1, len(inputs))] {
 				for _, script := range scripts {
 					count++
-					s.run(m.URL, "("+script+") && [ ! -e marker ]", fmt.Sprint("/t", count), input)
+					s.run(m.URL, `P=$(escape_path "$1/$2"); (`+script+") && [ ! -e marker ]", fmt.Sprint("/t", count), input)
 				}
 			}
 		}
