@@ -40,7 +40,11 @@ func TestTheFlagsInTheManualAreThePrograms(t *testing.T) {
 	for _, page := range pages {
 		page = filepath.Join("docs", filepath.Base(page))
 		for _, m := range given.FindAllStringSubmatch(readFile(t, page), -1) {
-			check(page, m[1:2], m[2])
+			own, program, _ := strings.Cut(m[2], " -- ") // The flags after -- belong to the program that holt runs.
+			check(page, m[1:2], own)
+			for _, nested := range given.FindAllStringSubmatch(program, -1) {
+				check(page, nested[1:2], nested[2])
+			}
 		}
 	}
 	for _, row := range subcommandRows(t) {
