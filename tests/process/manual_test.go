@@ -109,12 +109,16 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 		}
 	}
 	fixed := regexp.MustCompile(`^\d`) // The other limits depend on the machine or the load.
-	for _, row := range tour.Rows(t, readFile(t, "docs/limits.md"), "| pool | what it counts | limit | when it is full |") {
+	for _, row := range tour.Rows(t, readFile(t, "docs/limits.md"), "| pool | what it counts | limit | when it is full | field |") {
 		if !fixed.MatchString(row[2]) {
 			continue
 		}
-		if got, want := tour.Quantities(t, row[2])[0], int64(m.Metric(`holt_pool_limit{pool="`+row[0]+`"}`)); got != want {
+		got := tour.Quantities(t, row[2])[0]
+		if want := int64(m.Metric(`holt_pool_limit{pool="` + row[0] + `"}`)); got != want {
 			t.Errorf("pool %s: docs/limits.md has %d, but the member reports %d", row[0], got, want)
+		}
+		if field := row[4]; field != "" && got != limits[field] {
+			t.Errorf("pool %s: docs/limits.md has %d, but the member reports %d for %s", row[0], got, limits[field], field)
 		}
 	}
 }
