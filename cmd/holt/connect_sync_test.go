@@ -64,7 +64,7 @@ func TestDemoteIgnoresTheListOfAMemberWithoutALeader(t *testing.T) {
 }
 
 func TestCommandsWithoutAQuorum(t *testing.T) {
-	const warning = "the result may be stale"
+	const warning = "holt: warning: no member has confirmed a quorum, so the result may be stale\n"
 	for _, c := range []struct {
 		variable, args string
 		exit           int

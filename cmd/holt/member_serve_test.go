@@ -26,7 +26,7 @@ func TestAnAddressInUseMayPass(t *testing.T) {
 		}
 		for _, variable := range []string{"HOLT_HTTP_ADDR", "HOLT_RAFT_ADDR"} {
 			s := processtest.Serve(t, "", dir, variable+"="+taken.Addr().String())
-			if code, _ := s.Exit(); code != cli.ExitTransient || !strings.Contains(s.Output(), variable) || !strings.Contains(s.Output(), "try again") {
+			if code, _ := s.Exit(); code != cli.ExitTransient || !strings.Contains(s.Output(), variable) || !strings.Contains(s.Output(), "is holt already running?") {
 				t.Errorf("%s, later %t: exit code %d, %s", variable, later, code, s.Output())
 			}
 		}

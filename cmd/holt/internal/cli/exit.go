@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/alecthomas/kong"
 
@@ -268,10 +269,12 @@ func FormatError(subcommand string, err error) string {
 		if rest, ok := strings.CutPrefix(err.Error(), "unknown flag -"); ok && !strings.HasPrefix(rest, "-") {
 			b.WriteString("; put -- before an argument that starts with a dash")
 		}
-		switch ExitCode(err) {
-		case ExitUsage:
+		switch status := ExitCode(err); {
+		case status == ExitUsage:
 			b.WriteString("; see '" + strings.TrimSpace("holt "+subcommand) + " --help'")
-		case ExitTransient:
+		case status == ExitTransient && errors.Is(err, syscall.EADDRINUSE):
+			b.WriteString("; is holt already running? Stop the process that uses this address or choose another address, and try again")
+		case status == ExitTransient:
 			b.WriteString("; the error may be transient, so try again")
 		}
 		return OneLine(b.String())

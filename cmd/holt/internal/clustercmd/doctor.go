@@ -159,9 +159,14 @@ func statusFindings(ctx context.Context, c *client.Client, report *wire.ClusterR
 // statusFindingsTimeout limits how much longer holt status takes because of the findings.
 const statusFindingsTimeout = 3 * time.Second
 
-// printStatusFindings prints one line for each finding, after the table.
-func printStatusFindings(con *cli.Console, findings []wire.Finding) {
+// printStatusFindings prints one line for each finding, after the table. If the cluster lacks a quorum, the command's
+// error names the unreachable voters, so the findings that would name them again are left to holt doctor.
+func printStatusFindings(con *cli.Console, findings []wire.Finding, lacksQuorum bool) {
 	for _, f := range findings {
+		namesUnreachable := f.Check == "member_unreachable" || f.Check == "quorum" && f.Member == ""
+		if lacksQuorum && namesUnreachable {
+			continue
+		}
 		fmt.Fprintf(con.Err, "%s: %s\n", cli.OneLine(string(f.Severity)), cli.Printable(f.Summary))
 	}
 	if len(findings) > 0 {

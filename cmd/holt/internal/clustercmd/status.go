@@ -40,7 +40,7 @@ func (cmd *Status) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		}{report, report.HistoryBytes, statusFindings(ctx, c, report)})
 	} else if ownCause(report) != command.CauseOtherCluster { // The table would show healthy voters as unreachable.
 		if err = errors.Join(writeStatus(con, report, time.Now()), con.Flush()); err == nil {
-			printStatusFindings(con, statusFindings(ctx, c, report))
+			printStatusFindings(con, statusFindings(ctx, c, report), quorumAdvice(report) != nil)
 		}
 	}
 	if problems := clusterProblems(report); err == nil && problems != nil {
@@ -98,10 +98,10 @@ func writeStatus(con *cli.Console, r *wire.ClusterReport, now time.Time) error {
 		footer += stateSizeLine(r.StateSize) + "\n"
 	}
 	if r.HistoryBytes > 0 {
-		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " in addition; a HOLT_HISTORY_BYTES below that size frees the excess\n"
+		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " (old versions of znodes, not included in the state size)\n"
 	}
 	if r.Lineage != "" {
-		footer += "backups have the lineage " + cli.OneLine(r.Lineage) + "\n"
+		footer += "lineage " + cli.OneLine(r.Lineage) + " (a random ID of this cluster)\n"
 	}
 	if r.ClusterVersion != 0 {
 		footer += clusterVersionLine(r) + "\n"
@@ -152,9 +152,12 @@ func clusterProblems(r *wire.ClusterReport) (problems []string) {
 	if r.Leader == "" {
 		problems = append(problems, "there is no leader")
 	}
+	advice := quorumAdvice(r)
 	for i := range r.Members {
 		m := &r.Members[i]
 		switch {
+		case advice != nil && m.Voter && !m.Reachable: // The advice names this member.
+		case advice != nil && m.Ready && command.HealthCause(m.Unhealthy) == command.CauseNoQuorum: // The advice gives the cause.
 		case !m.Reachable:
 			problems = append(problems, fmt.Sprintf("member %s is unreachable", m.ID))
 		case !m.Ready:
@@ -171,13 +174,10 @@ func clusterProblems(r *wire.ClusterReport) (problems []string) {
 		}
 	}
 	problems = append(problems, stateSizeProblems(r.StateSize)...)
-	if r.Leader == "" {
-		problems = append(problems, quorumAdvice(r)...)
-	}
-	return problems
+	return append(problems, advice...)
 }
 
-// quorumAdvice suggests the next step if too few voters are reachable to form a quorum, and otherwise returns nil.
+// quorumAdvice suggests the next step if there is no leader and too few voters are reachable to form a quorum, and otherwise returns nil.
 func quorumAdvice(r *wire.ClusterReport) []string {
 	voters, silent := 0, []string{}
 	for _, m := range r.Members {
@@ -188,7 +188,7 @@ func quorumAdvice(r *wire.ClusterReport) []string {
 			silent = append(silent, m.ID+" at "+m.RaftAddr)
 		}
 	}
-	if voters-len(silent) > voters/2 || voters == 0 {
+	if r.Leader != "" || voters-len(silent) > voters/2 || voters == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("member %s cannot reach %s: start the members that are down or, if they have moved, see 'holt readdress --help'",

@@ -42,6 +42,26 @@ func TestClusterProblems(t *testing.T) {
 	}
 }
 
+func TestStatusWithoutAQuorumNamesEachUnreachableVoterOnce(t *testing.T) {
+	report := &wire.ClusterReport{Name: "m1", Members: []wire.MemberReport{
+		{Member: wire.Member{ID: "m1", Voter: true}, Reachable: true, Ready: true, Unhealthy: "no_quorum"},
+		{Member: wire.Member{ID: "m2", Voter: true, RaftAddr: "host:7071"}},
+		{Member: wire.Member{ID: "m3", Observer: true}},
+	}}
+	var stderr strings.Builder
+	printStatusFindings(&cli.Console{Err: &stderr}, []wire.Finding{
+		{Check: "quorum", Summary: "m2 cannot be reached"},
+		{Check: "member_unreachable", Member: "m2", Summary: "m2 does not respond"},
+		{Check: "backups", Summary: "the last backup failed"},
+	}, quorumAdvice(report) != nil)
+	got := stderr.String() + strings.Join(clusterProblems(report), "; ")
+	for text, want := range map[string]int{"m2": 1, "m3 is unreachable": 1, "no_quorum": 0, "backup failed": 1, "holt doctor": 1} {
+		if n := strings.Count(got, text); n != want {
+			t.Errorf("%q appears %d times, want %d:\n%s", text, n, want, got)
+		}
+	}
+}
+
 func TestNumbersForPeople(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Hour: "0s", 59*time.Second + 999*time.Millisecond: "59s", time.Minute: "1m0s", time.Hour: "1h0m", 25*time.Hour + 59*time.Minute: "1d1h",
