@@ -44,7 +44,7 @@ func TestApply(t *testing.T) {
 		{args: "apply /new - --dry-run", in: "a: &x7", exit: 1, out: "(?s).*", err: "warning: line 1: the value is empty"},
 		{args: "apply /new - --dry-run --json", in: "a: &x7", exit: 1, out: "(?s).*", err: `{"warnings":["line 1: `},
 		{args: "apply /app - --json", err: `{"warnings":["the source is empty"]}`},
-		{args: "apply /app - --prune --no-values", in: "{x: s, z: s}", out: `~ /app/x\n- /app/y\n\+ /app/z\n` + applied, err: "/app keeps its own data"},
+		{args: "apply /app - --prune --no-values", in: "{x: s, z: s}", out: `~ /app/x\n- /app/y\n\+ /app/z\n` + applied, err: "/app is a mapping in the document"},
 		{args: "apply /app/x - --no-values --json --dry-run", in: ".: s", exit: 1, out: `{"action":"change","kind":"znode","name":"/app/x"}\n`},
 		{args: "apply /app - --diff", in: `{x: "é\n\e", y: a}`, out: `~ /app/x\n    @@.*\n     é\n    \+\\x1b\n~ /app/y: \(1 byte\) -> a\n` + applied},
 		{args: "apply /app/x - --diff --json --dry-run", in: `.: "é\n"`, exit: 1, out: `{.*"diff":\["@@.*","-é",".*No newline.*","\+é"\]}\n`},

@@ -105,9 +105,9 @@ func (all *warnings) list() (texts []string) {
 			w.text = fmt.Sprintf("line %d: %s", w.line, w.text)
 		}
 		if w.count == 1 {
-			texts = append(texts, w.text+" (1 place)")
+			texts = append(texts, w.text)
 		} else {
-			texts = append(texts, fmt.Sprintf("%s (%d places)", w.text, w.count))
+			texts = append(texts, fmt.Sprintf("%s (the first of %d places)", w.text, w.count))
 		}
 	}
 	return texts

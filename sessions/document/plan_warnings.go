@@ -91,7 +91,8 @@ func (p *Planner) warnOfShape(live *match, wanted *Znode, data string) {
 		warn("%s is added beside %s, which differs only in case and keeps its value", wanted.Path, live.twin)
 	case isTop && source.IsEmpty():
 	case !wanted.HasData && data != "" && (isWhole || !live.isParent()):
-		warn(`%s keeps its own data, so it is not read as this mapping; to clear the data, give the key "." an empty string`, wanted.Path)
+		warn(`%s is a mapping in the document, but the znode also has data, which stays and appears in reads; `+
+			`to clear that data, add ".": "" to the mapping`, wanted.Path)
 	case live.omitted > 0 && p.prune:
 		if isValue {
 			warn("%s keeps children that are in use, such as locks, so it is read as a mapping", wanted.Path)
