@@ -140,8 +140,10 @@ export function sequence(name) {
   return m ? Number(m[1]) : -1
 }
 
-/** Reports whether a name ends with a sequence number. The leading zero tells that from a Unix time. @param {string} name */
-const isSequential = (name) => /0\d{9}$/.test(name) || isLockEntryName(name)
+/** Reports whether a name ends with a sequence number. The leading zero tells that from a Unix time. After another digit,
+ * it takes four zeros, because a timestamp such as 20250110090000 also has one in that place.
+ * @param {string} name */
+export const isSequential = (name) => /((^|\D)0\d{9}|0000\d{6})$/.test(name) || isLockEntryName(name)
 
 /** Reports whether a path is named like a lock queue entry of holt, Curator or kazoo. @param {string} path */
 export const isLockEntryName = (path) => /((lock|latch)[-_]+|__(READ|WRIT)__)\d{10,}$/.test(path)
