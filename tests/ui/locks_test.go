@@ -228,4 +228,13 @@ func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testi
 	if n := Eval[int](p, `performance.getEntriesByType("resource").filter((r) => r.name.includes("shard-")).length`); n > 0 {
 		t.Errorf("%d requests name one of the locks, want none", n)
 	}
+
+	hold(t, m, "/late/first")
+	p.See("late 1 instance is up.", "first empty")
+
+	const host = "ip-10-0-1-23.eu-central-1.compute.internal"
+	joinLockQueue(t, m, host+":29547 backup.sh", "/nightly/lock-")
+	joinLockQueue(t, m, host+":1202 backup.sh", "/nightly/lock-")
+	p.Until("a folded lock shows its next waiter in full", `[...document.querySelectorAll(".children td > small")]
+		.some((e) => e.textContent.includes("Next:") && e.scrollWidth <= e.clientWidth)`)
 }

@@ -1,7 +1,7 @@
 // Reads the znodes that the outline shows, and afterwards only those that change.
 
 import { Withheld } from "../../connection/acl.js"
-import { base, isBelow, join, parent, precedes, sortNaturally } from "../../connection/path.js"
+import { base, isBelow, isSequential, join, parent, precedes, sortNaturally } from "../../connection/path.js"
 import { Problem } from "../../connection/problems.js"
 import { readEach } from "../../connection/reads.js"
 import { linesOf } from "../../connection/search.js"
@@ -108,21 +108,15 @@ export const isQueue = (listing) => !!listing && [...listing.children.keys()].so
  * @param {Znode[]} children */
 export const areInstances = (children) => children.length > 0 && children.every((c) => c.stat.ephemeral_owner && !isEntryName(c.path))
 
-/** Returns the children of the root that are small services. One request reads their children's stats, without any values.
- * @param {App["api"]} api @param {Listing} top */
-async function servicesAtRoot(api, top) {
-  const znodes = await readStats(api, "/", 2).catch(() => [])
-  return readableChildren(top)
-    .filter((c) => c.stat.num_children <= MAX_CHILDREN && areInstances(znodes.filter((z) => parent(z.path) === c.path)))
-    .slice(0, MAX_ROOT_SERVICES)
-}
+/** Counts the children and grandchildren of a znode, as far as its listing shows them. @param {Listing} listing */
+const twoLevels = (listing) => readableChildren(listing).reduce((n, c) => n + c.stat.num_children, listing.children.size + listing.more)
 
 /** Reports whether the children of a znode come and go, as the items of a queue and the entries of a busy lock do. The entries of
  * a lock that has never been released stay, as in an election, and so do the instances of a service.
  * @param {Znode} znode @param {Listing} listing */
 function hasTurnover({ stat }, listing) {
   const hasLostChildren = stat.cversion > stat.num_children
-  const isNumbered = (/** @type {Znode} */ c) => /0\d{9}$/.test(c.path) && (!c.stat.ephemeral_owner || (hasLostChildren && isEntryName(c.path)))
+  const isNumbered = (/** @type {Znode} */ c) => isSequential(c.path) && (!c.stat.ephemeral_owner || (hasLostChildren && isEntryName(c.path)))
   return isQueue(listing) || readableChildren(listing).some(isNumbered)
 }
 
@@ -138,7 +132,8 @@ export class Descendants {
     this.small = false
     /** The descendants with turnover, and whether each is a queue. They stay known while they are empty. */
     this.busy = /** @type {Map<string, boolean>} */ (new Map())
-    this.rootServices = /** @type {Set<string>} */ (new Set())
+    /** The directories at the root that have been examined, and whether each starts unfolded as a service. */
+    this.rootServices = /** @type {Map<string, boolean>} */ (new Map())
     this.topLimit = MAX_CHILDREN // the children of path that are listed, if not all of them are
     /** The changes since the last update began, or null if everything must be read. @type {Stale | null} */
     this.stale = null
@@ -146,7 +141,7 @@ export class Descendants {
 
   /** @param {Znode} znode */
   isUnfolded({ path, stat }, small = this.small) {
-    return stat.num_children > 0 && (this.choices.get(path) ?? (this.rootServices.has(path) || (small && !isItem(path) && !this.busy.has(path))))
+    return stat.num_children > 0 && (this.choices.get(path) ?? (this.rootServices.get(path) || (small && !isItem(path) && !this.busy.has(path))))
   }
 
   /** Returns the listed children of a znode. They are in natural order unless they took several pages.
@@ -190,6 +185,7 @@ export class Descendants {
       const unfolded = small && await this.walk(listings, stale || nothingStale(), true)
       this.listings = unfolded || await this.walk(listings, stale || nothingStale(), false) || listings
       this.small = !!unfolded
+      if (await this.findRootServices()) this.listings = await this.walk(this.listings, nothingStale(), false) || this.listings
       for (const path of this.busy.keys()) if (this.busy.size > MAX_DESCENDANTS) this.busy.delete(path)
     } catch (err) {
       if (!stale) this.stale = null
@@ -199,19 +195,30 @@ export class Descendants {
     }
   }
 
+  /** Examines each directory at the root when it first has children, and reports whether it found a small service.
+   * One request reads the stats of two levels, without any values. */
+  async findRootServices() {
+    const { rootServices } = this
+    const top = this.listings.get("/")
+    // The children beyond the first page may have any number of their own.
+    if (!top || top.more || twoLevels(top) > MAX_DESCENDANTS || rootServices.size > MAX_DESCENDANTS) return false
+    const children = readableChildren(top)
+    const unknown = children.filter((c) => c.stat.num_children && !rootServices.has(c.path))
+    if (!unknown.length) return false
+    const znodes = await readStats(this.api, "/", 2).catch(() => [])
+    const room = Math.max(0, MAX_ROOT_SERVICES - children.filter((c) => rootServices.get(c.path)).length)
+    const found = unknown.filter((c) => c.stat.num_children <= MAX_CHILDREN && areInstances(znodes.filter((z) => parent(z.path) === c.path))).slice(0, room)
+    for (const c of unknown) rootServices.set(c.path, found.includes(c))
+    return found.length > 0
+  }
+
   /** Lists the children, and all other descendants if the subtree is small. */
   async readAll() {
     const { api, path } = this
     const top = await list(api, path, { limit: this.topLimit })
     const listings = new Map([[path, top]])
-    const unlisted = readableChildren(top).reduce((n, c) => n + c.stat.num_children, top.more)
-    if (top.children.size + unlisted > MAX_DESCENDANTS) return { listings, small: false }
-    if (path === "/") {
-      // The children beyond the first page may have any number of their own.
-      if (unlisted && !top.more) this.rootServices = new Set((await servicesAtRoot(api, top)).map((c) => c.path))
-      return { listings, small: false }
-    }
-    if (!unlisted) return { listings, small: true }
+    if (path === "/" || twoLevels(top) > MAX_DESCENDANTS) return { listings, small: false }
+    if (twoLevels(top) === top.children.size) return { listings, small: true }
     // The server limits concurrent exports and refuses them over HTTP/1.0. The children can still be shown then.
     const subtree = await readSmallSubtree(api, path).catch(() => null)
     for (const znode of subtree || []) {

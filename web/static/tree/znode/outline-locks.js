@@ -1,15 +1,17 @@
 // The holders and waiters of the locks, elections and semaphores in an outline.
 
-import { visible } from "../../connection/path.js"
+import { parent, visible } from "../../connection/path.js"
+import { asProblem } from "../../connection/problems.js"
 import { lockKinds } from "../../locks/lock-roles.js"
 import { count } from "../../widgets/format.js"
 import { POLL_MS } from "../../widgets/listing.js"
 
-const MAX_LOCKS = 100 // of one outline
+const MAX_LOCKS = 1000 // in the subtree, including those below folded rows; the server lists no more
 const MAX_ENTRIES = 100 // holders of each lock, and as many waiters; the server lists no more
 const HOLDERS_NAMED = 3 // in the summary of a lock
 const DATA_LENGTH = 40 // characters of an entry's data that a summary shows
 const PAUSE_FACTOR = 3 // the pause after a read, as a multiple of its duration
+const OUTAGE_CODES = ["unreachable", "no_leader"] // the errors after which the page says that it may be out of date
 const ZOOKEEPER_SESSION = "zookeeper" // the name of every session of a ZooKeeper client
 
 /** An entry of a lock. place is 0 for a holder, and counts the waiters from 1.
@@ -55,7 +57,8 @@ export class Locks {
     this.onRead = onRead
     this.summaries = /** @type {Map<string, LockSummary>} */ (new Map())
     this.entries = /** @type {Map<string, PlacedEntry>} */ (new Map())
-    this.known = false // whether a read has ended
+    this.known = false // whether the last read listed every lock
+    this.outdated = false // whether the rows have changed since the last read began
     this.rows = /** @type {Znode[]} */ ([]) // those that may belong to a lock
     // busy is set during a read and the pause after it. stale means that another read must follow, and due that the next poll must read.
     this.busy = this.stale = this.due = this.closed = false
@@ -71,13 +74,14 @@ export class Locks {
     this.rows = rows
     const changed = rows.filter(({ stat }, i) => stat.mzxid !== before[i]?.stat.mzxid || stat.pzxid !== before[i].stat.pzxid)
     const hasSamePaths = rows.length === before.length && rows.every(({ path }, i) => path === before[i].path)
+    this.outdated ||= !hasSamePaths || changed.length > 0
     if (this.stale || !hasSamePaths || changed.some(({ path }) => this.summaries.has(path) || this.entries.has(path))) void this.read()
     else this.due ||= changed.some(({ stat }) => !stat.ephemeral_owner)
   }
 
   /** Makes the next call of follow read the locks again. */
   invalidate() {
-    this.stale = true
+    this.stale = this.outdated = true
   }
 
   async read() {
@@ -85,24 +89,36 @@ export class Locks {
     if (this.busy || this.closed) return
     this.busy = true
     const began = Date.now()
-    this.due = false
+    const { outdated } = this
+    this.due = this.outdated = false
     const entries = this.rows.some(({ stat }) => stat.ephemeral_owner) ? MAX_ENTRIES : HOLDERS_NAMED
     const query = { all: true, path: this.path, limit: MAX_LOCKS, entries }
-    // After a failure, the entries are shown as plain znodes, because an old holder would mislead.
-    const page = this.rows.length ? await this.app.api.get("/v1/locks", undefined, { query }).catch(() => null) : { locks: [] }
-    const locks = /** @type {LockSummary[]} */ (page?.locks || [])
-    this.due ||= !page
-    this.known = true
-    this.summaries = new Map(locks.map((lock) => [lock.path, lock]))
-    this.entries = new Map(locks.flatMap(({ kind, holders, waiting }) => [
-      ...holders.map((entry) => ({ ...entry, kind, place: 0 })),
-      ...waiting.map((entry, i) => ({ ...entry, kind, place: i + 1 })),
-    ]).map((entry) => [entry.path, entry]))
+    try {
+      const { locks, next } = this.rows.length ? await this.app.api.get("/v1/locks", undefined, { query }) : { locks: [], next: "" }
+      this.keep(locks, !next)
+    } catch (err) {
+      this.due = true
+      // An outage leaves the last state on display, like the rest of the page. Otherwise, an old holder would mislead.
+      if (outdated || !OUTAGE_CODES.includes(asProblem(err).code)) this.keep([], false)
+    }
     this.onRead()
     setTimeout(() => {
       this.busy = false
       if (this.stale) void this.read()
     }, Math.min(POLL_MS, PAUSE_FACTOR * (Date.now() - began)))
+  }
+
+  /** Keeps the locks that the outline shows. Those deep below a folded row are no reason to poll.
+   * @param {LockSummary[]} all @param {boolean} complete whether the subtree has no others */
+  keep(all, complete) {
+    const shown = new Set(this.rows.flatMap(({ path }) => [path, parent(path)]))
+    const locks = all.filter((lock) => shown.has(lock.path) || [...lock.holders, ...lock.waiting].some(({ path }) => shown.has(parent(path))))
+    this.known = complete
+    this.summaries = new Map(locks.map((lock) => [lock.path, lock]))
+    this.entries = new Map(locks.flatMap(({ kind, holders, waiting }) => [
+      ...holders.map((entry) => ({ ...entry, kind, place: 0 })),
+      ...waiting.map((entry, i) => ({ ...entry, kind, place: i + 1 })),
+    ]).map((entry) => [entry.path, entry]))
   }
 
   close() {

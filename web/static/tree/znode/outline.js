@@ -83,6 +83,7 @@ class OutlineRow {
     this.element.classList.toggle("owned", !!owner)
     this.element.classList.toggle("instance", !!owner || (!directory && znode.mode.endsWith("ttl")))
     this.element.classList.toggle("summarized", !!summary || descendants.busy.has(path))
+    this.element.classList.toggle("folded-lock", !unfolded && locks.summaries.has(path))
     this.showFold(children > 0, unfolded)
     this.mark.hidden = !owner
     this.role.hidden = !entry

@@ -1,0 +1,69 @@
+import test from "node:test"
+import assert from "node:assert/strict"
+import { Locks } from "../static/tree/znode/outline-locks.js"
+import { POLL_MS } from "../static/widgets/listing.js"
+import { page, refused, settle, told } from "./fake-app.js"
+
+const lockAt = (path) => ({ path, kind: "lock", holders: [{ path: `${path}/lock-0000000000` }], waiting: [] })
+const folded = (path, pzxid = 1) => ({ path, stat: { mzxid: 1, pzxid, num_children: 1 } })
+
+/** Follows some rows of the root's outline on a server that has locks at the given paths. Setting fail replaces its responses. */
+async function follow(t, rows, paths) {
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval"] })
+  const s = { requests: 0, fail: null, poll }
+  const { app } = page(t, (_, url) => {
+    s.requests++
+    const limit = Number(url.searchParams.get("limit"))
+    return s.fail?.() || told(1, { locks: paths.slice(0, limit).map(lockAt), next: paths[limit] || "" })
+  })
+  const locks = new Locks({ ...app, live: { paused: false } }, "/", () => {})
+  t.after(() => locks.close())
+  async function poll() {
+    t.mock.timers.tick(POLL_MS)
+    await settle()
+  }
+  locks.follow(rows)
+  await settle()
+  return Object.assign(s, { locks })
+}
+
+const nested = (n) => Array.from({ length: n }, (_, i) => `/apps/shard-${i}`)
+
+test("the locks below a folded row do not crowd out one that is shown", async (t) => {
+  const { locks } = await follow(t, [folded("/apps"), folded("/master")], [...nested(500), "/master"])
+  assert.deepEqual([...locks.summaries.keys()], ["/master"])
+  assert.equal(locks.known, true)
+})
+
+test("an incomplete list does not rule out a lock", async (t) => {
+  const { locks } = await follow(t, [folded("/apps")], nested(1001))
+  assert.equal(locks.known, false)
+})
+
+test("locks that no row shows are not polled", async (t) => {
+  const s = await follow(t, [folded("/apps")], nested(1))
+  await s.poll()
+  await s.poll()
+  assert.equal(s.requests, 1)
+})
+
+test("an outage keeps the holders until their rows change", async (t) => {
+  const s = await follow(t, [folded("/master")], ["/master"])
+  s.fail = () => Promise.reject(new TypeError("failed to fetch"))
+  await s.poll()
+  assert.equal(s.requests, 2)
+  assert.equal(s.locks.summaries.size, 1)
+  s.locks.follow([folded("/master", 2)])
+  await s.poll()
+  assert.equal(s.locks.summaries.size, 0)
+})
+
+test("after any other failure, the locks are unknown until a read succeeds", async (t) => {
+  const s = await follow(t, [folded("/master")], ["/master"])
+  s.fail = () => refused(1, 500, "internal")
+  await s.poll()
+  assert.deepEqual([s.locks.summaries.size, s.locks.known], [0, false])
+  s.fail = null
+  await s.poll()
+  assert.deepEqual([s.locks.summaries.size, s.locks.known], [1, true])
+})
