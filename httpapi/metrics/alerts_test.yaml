@@ -12,6 +12,8 @@ tests:
       - {series: 'holt_raft_has_leader{job="holt",instance="holt-1:7070"}', values: '1x200'}
       - {series: 'holt_raft_has_leader{job="holt",instance="holt-2:7070"}', values: '1x200'}
       - {series: 'holt_raft_has_leader{job="holt",instance="holt-3:7070"}', values: '1x200'}
+      - {series: 'holt_raft_is_leader{job="holt",instance="holt-1:7070"}', values: '1x100 0x99'}
+      - {series: 'holt_raft_is_leader{job="holt",instance="holt-2:7070"}', values: '0x99 1x100'}
       - {series: 'holt_ready{job="holt",instance="holt-1:7070"}', values: '1x200'}
       - {series: 'holt_ready{job="holt",instance="holt-2:7070"}', values: '1x200'}
       - {series: 'holt_ready{job="holt",instance="holt-3:7070"}', values: '1x200'}
