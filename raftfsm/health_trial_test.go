@@ -339,3 +339,14 @@ func TestLeadershipDoesNotCircleOverABadLink(t *testing.T) {
 		})
 	}
 }
+
+// The follower receives the whole log, so the leader could hand over to it. That would only move the bad link under the new leader.
+func TestAFollowerDoesNotReplaceALeaderThatHasAQuorum(t *testing.T) {
+	tier.Slow(t)
+	wardStory(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *ward) {
+		leader, followers := w.Leader(), w.Followers()
+		w.Disk(followers[1]).SetFree(1)
+		w.LoseLargePackets(followers[0], leader, 1400)
+		w.checkStableUnderLargeWrites()
+	})
+}

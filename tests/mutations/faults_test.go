@@ -300,7 +300,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "return name != self && !result.CutOff",
 		new:  "return false",
-		test: "TestLeadershipDoesNotCircleOverABadLink",
+		test: "TestAFollowerDoesNotReplaceALeaderThatHasAQuorum",
 	}, {
 		name: "a failed handover keeps holding back entries",
 		pkg:  "raftfsm",
