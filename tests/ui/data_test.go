@@ -193,6 +193,7 @@ func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 }
 
 func TestJSONSiblingsLineUp(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/state", `{"leaf":1,"object":{"inner":2},"array":[]}`)

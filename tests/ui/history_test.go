@@ -219,6 +219,7 @@ func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
 }
 
 func TestTheNewestChangeIsExpandedOnlyIfItsSummaryIsAbridged(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/pool", "60")

@@ -214,6 +214,7 @@ func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 }
 
 func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	const locks = 12

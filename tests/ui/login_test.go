@@ -201,6 +201,7 @@ func TestAnExpiredLoginAtAProxy(t *testing.T) {
 }
 
 func TestAnOpenClusterRejectsATokenFromAProxy(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := startProxy(t, serve(t, nil))
 	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {

@@ -12,7 +12,13 @@ import (
 func moreAction(p *Page, item string) {
 	p.t.Helper()
 	p.AwaitZnode() // the menu depends on the znode
-	p.Click("button", "More actions")
+	// A click is lost if the page replaces the button between the press and the release, as when the permissions arrive.
+	for range 3 {
+		p.Click("button", "More actions")
+		if p.Has("menu", "More actions") {
+			break
+		}
+	}
 	p.Click("menuitem menuitemcheckbox", item)
 }
 
