@@ -98,7 +98,7 @@ func writeStatus(con *cli.Console, r *wire.ClusterReport, now time.Time) error {
 		footer += stateSizeLine(r.StateSize) + "\n"
 	}
 	if r.HistoryBytes > 0 {
-		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " (old versions of znodes, not included in the state size)\n"
+		footer += "history size " + cli.FormatSize(uint64(r.HistoryBytes)) + " (old versions of znodes, in addition to the state size)\n"
 	}
 	if r.Lineage != "" {
 		footer += "lineage " + cli.OneLine(r.Lineage) + " (a random ID of this cluster)\n"
