@@ -149,6 +149,7 @@ func TestCreate(t *testing.T) {
 		{args: "create /new two", out: "/new\n", at: "/new=two"},
 		{args: "create /new - --json", in: "two", out: `{"path":"/new","stat":{.*}}\n`, at: "/new=two"},
 		{args: "create /app two --ttl 1m", exit: cli.ExitPrecondition, err: "keeps its mode and TTL", at: "/app=one"},
+		{args: "create -e /app two", exit: cli.ExitPrecondition, err: "wait until that session ends", at: "/app=one"},
 		{args: "create /app two", exit: cli.ExitPrecondition, err: "(node_exists)", at: "/app=one"},
 		{args: "create /no/parent", exit: cli.ExitNotFound, err: "holt create: znode /no does not exist (no_node)"},
 		{args: "create --sequential /app/job- two", out: "/app/job-0000000002\n", at: "/app/job-0000000002=two"},

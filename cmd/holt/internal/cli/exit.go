@@ -301,6 +301,17 @@ func FormatError(subcommand string, err error) string {
 	return OneLine(b.String())
 }
 
+// Describe returns the text of err for a warning or a note. Unlike FormatError, it gives no advice. It omits the HTTP request
+// that a client's error names.
+func Describe(err error) string {
+	var failed *client.Error
+	if !errors.As(err, &failed) {
+		return err.Error()
+	}
+	before, after := textAround(err, failed)
+	return fmt.Sprintf("%s%s (%s)%s", before, detailOf(failed), failed.Code(), after)
+}
+
 // textAround returns the text that err adds before and after the client's error that it wraps.
 func textAround(err error, failed *client.Error) (before, after string) {
 	before, after, found := strings.Cut(err.Error(), failed.Error())

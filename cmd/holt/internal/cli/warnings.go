@@ -42,4 +42,10 @@ func (h warningHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler. The names of groups are not printed.
 func (h warningHandler) WithGroup(string) slog.Handler { return h }
 
-func formatAttr(a slog.Attr) string { return "; " + a.Key + ": " + a.Value.Resolve().String() }
+func formatAttr(a slog.Attr) string {
+	value := a.Value.Resolve()
+	if err, ok := value.Any().(error); ok {
+		return "; " + a.Key + ": " + Describe(err)
+	}
+	return "; " + a.Key + ": " + value.String()
+}

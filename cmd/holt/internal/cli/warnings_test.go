@@ -5,6 +5,9 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
 )
 
 func TestClientWarningsArePlainLines(t *testing.T) {
@@ -13,6 +16,12 @@ func TestClientWarningsArePlainLines(t *testing.T) {
 	logger.Info("this is not a warning")
 	logger.With("lock", "/a").Warn("the entry is unreadable", "error", errors.New("denied"))
 	if want := "holt: warning: the entry is unreadable; lock: /a; error: denied\n"; stderr.String() != want {
+		t.Errorf("standard error = %q, want %q", &stderr, want)
+	}
+
+	stderr.Reset()
+	logger.Warn("the watch keeps trying", "error", &client.Error{Op: "GET /v1/watch", Problem: wire.Problem{Code: wire.NoLeader, Detail: "there is no leader"}})
+	if want := "holt: warning: the watch keeps trying; error: there is no leader (no_leader)\n"; stderr.String() != want {
 		t.Errorf("standard error = %q, want %q", &stderr, want)
 	}
 

@@ -56,7 +56,7 @@ func (cmd *Doctor) Run(ctx context.Context, con *cli.Console) error {
 	if best.err != nil {
 		for _, v := range views {
 			if v.err.Error() != best.err.Error() && !cmd.JSON {
-				fmt.Fprintf(con.Err, "note: %s: %s\n", cli.Printable(v.url), cli.Printable(v.err.Error()))
+				fmt.Fprintf(con.Err, "note: %s\n", cli.Printable(describeFailure(v.url, v.err)))
 			}
 		}
 		cmd.explainLogin(con, best.err)
@@ -64,6 +64,15 @@ func (cmd *Doctor) Run(ctx context.Context, con *cli.Console) error {
 	}
 	best.merge(views)
 	return cmd.show(ctx, con, best.client, &wire.Diagnosis{Findings: best.findings})
+}
+
+// describeFailure says why the endpoint gave no diagnosis, and names the endpoint unless the error does.
+func describeFailure(url string, err error) string {
+	text := cli.Describe(err)
+	if strings.Contains(text, url) {
+		return text
+	}
+	return url + ": " + text
 }
 
 // explainLogin prints a note if err may come from a member that cannot verify the caller's account. Such a member makes each
@@ -160,13 +169,12 @@ func statusFindings(ctx context.Context, c *client.Client, report *wire.ClusterR
 const statusFindingsTimeout = 3 * time.Second
 
 // printStatusFindings prints one line for each finding, after the table. If the cluster lacks a quorum, the command's
-// error names the unreachable voters, so the findings that would name them again are left to holt doctor.
+// error says so, and the finding that would repeat it is omitted.
 func printStatusFindings(con *cli.Console, findings []wire.Finding, lacksQuorum bool) {
+	if lacksQuorum {
+		findings = slices.DeleteFunc(slices.Clone(findings), func(f wire.Finding) bool { return f.Check == "quorum" && f.Member == "" })
+	}
 	for _, f := range findings {
-		namesUnreachable := f.Check == "member_unreachable" || f.Check == "quorum" && f.Member == ""
-		if lacksQuorum && namesUnreachable {
-			continue
-		}
 		fmt.Fprintf(con.Err, "%s: %s\n", cli.OneLine(string(f.Severity)), cli.Printable(f.Summary))
 	}
 	if len(findings) > 0 {

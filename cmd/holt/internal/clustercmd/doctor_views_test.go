@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
 
@@ -43,6 +44,19 @@ func TestViewsAreMerged(t *testing.T) {
 		best.merge(tt.views)
 		if got := fmt.Sprint(best.findings); !strings.Contains(got, tt.want) || strings.Contains(got, tt.absent) {
 			t.Errorf("%s: findings = %s, want %q and not %q", name, got, tt.want, tt.absent)
+		}
+	}
+}
+
+func TestTheDoctorNamesAFailedEndpointOnce(t *testing.T) {
+	const url = "http://127.0.0.1:1"
+	for detail, want := range map[string]string{
+		"no response from " + url: "no response from " + url + " (no_leader)",
+		"there is no leader":      url + ": there is no leader (no_leader)",
+	} {
+		err := &client.Error{Op: "GET /v1/diagnosis", Problem: wire.Problem{Code: wire.NoLeader, Detail: detail}}
+		if got := describeFailure(url, err); got != want {
+			t.Errorf("describeFailure = %q, want %q", got, want)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestClusterProblems(t *testing.T) {
 	}
 }
 
-func TestStatusWithoutAQuorumNamesEachUnreachableVoterOnce(t *testing.T) {
+func TestStatusWithoutAQuorumGivesEachCauseOnce(t *testing.T) {
 	report := &wire.ClusterReport{Name: "m1", Members: []wire.MemberReport{
 		{Member: wire.Member{ID: "m1", Voter: true}, Reachable: true, Ready: true, Unhealthy: "no_quorum"},
 		{Member: wire.Member{ID: "m2", Voter: true, RaftAddr: "host:7071"}},
@@ -51,14 +51,24 @@ func TestStatusWithoutAQuorumNamesEachUnreachableVoterOnce(t *testing.T) {
 	var stderr strings.Builder
 	printStatusFindings(&cli.Console{Err: &stderr}, []wire.Finding{
 		{Check: "quorum", Summary: "m2 cannot be reached"},
-		{Check: "member_unreachable", Member: "m2", Summary: "m2 does not respond"},
+		{Check: "member_unreachable", Member: "m2", Summary: "m2 does not respond: authentication failed"},
 		{Check: "backups", Summary: "the last backup failed"},
 	}, quorumAdvice(report) != nil)
 	got := stderr.String() + strings.Join(clusterProblems(report), "; ")
-	for text, want := range map[string]int{"m2": 1, "m3 is unreachable": 1, "no_quorum": 0, "backup failed": 1, "holt doctor": 1} {
+	for text, want := range map[string]int{
+		"m2": 2, "authentication failed": 1, "writes fail": 1, "m3 is unreachable": 1, "no_quorum": 0, "backup failed": 1, "holt doctor": 1,
+	} {
 		if n := strings.Count(got, text); n != want {
 			t.Errorf("%q appears %d times, want %d:\n%s", text, n, want, got)
 		}
+	}
+}
+
+func TestStatusMentionsTheDoctorOnlyAfterAFinding(t *testing.T) {
+	var stderr strings.Builder
+	printStatusFindings(&cli.Console{Err: &stderr}, []wire.Finding{{Check: "quorum", Summary: "m2 cannot be reached"}}, true)
+	if stderr.Len() > 0 {
+		t.Errorf("standard error = %q, want nothing", &stderr)
 	}
 }
 
