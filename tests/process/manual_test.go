@@ -108,6 +108,14 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 			t.Errorf("%s: docs/limits.md has %d, but the member reports %d for %s", row[0], got, want, row[2])
 		}
 	}
+	// The manual gives these limits as fractions of others.
+	for pool, want := range map[string]int64{
+		"sessions": limits["sessions"] * 15 / 16, "watches": limits["watches"] * 15 / 16, "stream_paths": limits["all_stream_paths"] * 3 / 4,
+	} {
+		if got := int64(m.Metric(`holt_pool_limit{pool="` + pool + `"}`)); got != want {
+			t.Errorf("pool %s: the member reports %d, but docs/limits.md implies %d", pool, got, want)
+		}
+	}
 	fixed := regexp.MustCompile(`^\d`) // The other limits depend on the machine or the load.
 	for _, row := range tour.Rows(t, readFile(t, "docs/limits.md"), "| pool | what it counts | limit | when it is full | field |") {
 		if !fixed.MatchString(row[2]) {
