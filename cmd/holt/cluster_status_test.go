@@ -53,7 +53,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	s.Node.Fail(apitest.Faults{NoLeader: true, Others: []httpapi.Member{{ID: "n2", RaftAddr: "old:7071", Voter: true}}})
 	exit, out, err := holt(t.Context(), "", "status")
 	if exit != cli.ExitFailed || err != "holt status: there is no leader; "+
-		"member n1 cannot reach n2 at old:7071, so writes fail: start the members that are down or, if they have moved, see 'holt readdress --help'\n" ||
+		"member n1 cannot reach n2 at old:7071, so its writes fail: start the members that are down or, if they have moved, see 'holt readdress --help'\n" ||
 		!strings.Contains(out, "n2      follower  no answer  -") {
 		t.Errorf("exit %d, said %q, printed\n%s", exit, err, out)
 	}

@@ -191,7 +191,7 @@ func quorumAdvice(r *wire.ClusterReport) []string {
 	if r.Leader != "" || voters-len(silent) > voters/2 || voters == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("member %s cannot reach %s, so writes fail: start the members that are down or, if they have moved, see 'holt readdress --help'",
+	return []string{fmt.Sprintf("member %s cannot reach %s, so its writes fail: start the members that are down or, if they have moved, see 'holt readdress --help'",
 		r.Name, strings.Join(silent, ", "))}
 }
 

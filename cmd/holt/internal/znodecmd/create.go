@@ -85,10 +85,9 @@ func (cmd *Create) create(ctx context.Context, c *client.Client, con *cli.Consol
 	}
 	w, err := c.CreateAs(ctx, cmd.Path, data, how)
 	switch {
-	case errors.Is(err, client.NodeExists) && cmd.Ephemeral:
-		return cli.WithAdvice(err, "if 'holt stat' shows that it is an ephemeral of another session, wait until that session ends")
 	case errors.Is(err, client.NodeExists) && (how.Mode != client.Persistent || cmd.Mode != ""):
-		return cli.WithAdvice(err, "it keeps its mode and TTL, also after 'holt set'; to change them, delete and create it in one 'holt txn'")
+		return cli.WithAdvice(err, "if 'holt stat' shows that another session owns it, wait until that session ends; "+
+			"otherwise it keeps its mode and TTL until you delete and create it in one 'holt txn'")
 	case err != nil:
 		return cli.SuggestParents(err)
 	}
