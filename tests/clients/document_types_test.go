@@ -107,9 +107,9 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 				body, err := json.Marshal(source)
 				check(t, err)
 				written := call(documentCall{Method: "write", Path: path, Body: string(body), Values: "typed", Slashes: "escape", Prune: true})
-				// By chance, the second document can replace the number 1.10 with the string "1.10", which deserves its warning.
+				// By chance, the second document can replace the number 1.10 with the string "1.10", or 0.0 with -0.0. Both deserve their warnings.
 				unexpected := func(warning string) bool {
-					return round == 0 || !strings.Contains(warning, "keeps its text but changes")
+					return round == 0 || !strings.Contains(warning, "keeps its text but changes") && !strings.Contains(warning, "keeps the stored spelling")
 				}
 				if written.Message != "" || slices.ContainsFunc(written.Warnings, unexpected) {
 					t.Errorf("writing %s: %s %q", path, written.Message, written.Warnings)
