@@ -89,6 +89,8 @@ func TestAComparisonCopiesATypeAndUndoesThat(t *testing.T) {
 	p.See("Undone.")
 	s.wantDocument("/b", `{"pin":1234}`)
 	p.Go(s.URL + "/ui/#/tree/b/pin?tab=history")
+	p.See("1234 string → 1234 number")
+	p.Click("button", "Diff at zxid 3")
 	p.See("Its type changes from string to number.")
 }
 
