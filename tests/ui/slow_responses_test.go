@@ -200,6 +200,28 @@ func TestAZnodeIsMadeWhileItIsSaidToBeMissing(t *testing.T) {
 	}
 }
 
+func TestAMissingZnodeKeepsItsRestoreButtonWhileItIsReadAgain(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	const createAndDelete = `{"ops":[{"op":"create","path":"/gone"},{"op":"delete","path":"/gone"}]}`
+	s.send("POST", "/v1/txn", createAndDelete)
+	b := startProxy(t, s.Member)
+	p := chromium.Open(t, b.URL+"/ui/#/tree/gone", Options{})
+	awaitZxid(p, "1")
+	p.See("Nearest parent: /", "Restore…")
+	Eval[bool](p, `window.vanished = false, new MutationObserver(() => {
+		vanished ||= !/Nearest parent.*Restore…/.test(document.querySelector(".znode").textContent)
+	}).observe(document.body, { childList: true, subtree: true }), true`)
+	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Path == "/v1/history/gone" })
+	defer close(leave)
+	s.send("POST", "/v1/txn", createAndDelete)
+	<-come
+	if Eval[bool](p, "vanished") {
+		t.Error("the nearest parent or the button vanished while the history was read again")
+	}
+}
+
 // A read that fails with a transient error is retried, regardless of other events.
 func TestAReadThatIsRefusedIsTriedAgain(t *testing.T) {
 	tier.Long(t)

@@ -14,7 +14,7 @@ import { link } from "../../shell/route.js"
 import { localTime, count, size, duration } from "../../widgets/format.js"
 import { viewer } from "../../widgets/data/viewers.js"
 import { statTable } from "./stat.js"
-import { recreateZnode, substituteLink } from "./missing-znode.js"
+import { linkSubstitute, recreateZnode } from "./missing-znode.js"
 import { MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
 import { isEntryName } from "../../locks/lock-roles.js"
 import { isItem } from "./queue.js"
@@ -92,6 +92,8 @@ class Pane {
     this.panels = {}
     this.queue = /** @type {ReturnType<Poll> | null} */ (null)
     this.history = /** @type {{changed(): void} | null} */ (null)
+    /** What the note suggests while the znode does not exist. @type {{substitute: HTMLElement, deletion: HTMLElement} | null} */
+    this.hints = null
     this.crumbs = h("ol")
     this.heading = h("h2", { tabindex: -1 })
     this.decoded = h("p", { class: "decoded" })
@@ -118,7 +120,7 @@ class Pane {
     const focused = this.path && (document.activeElement === document.body || this.element.contains(document.activeElement))
     this.close()
     this.tabs.panel.classList.remove("flash")
-    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined, coordinates: false })
+    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined, coordinates: false, hints: null })
     this.folds = new Map()
     this.value = new InlineValue(this.app, path, () => this.renderData())
     fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
@@ -429,9 +431,11 @@ class Pane {
     else if (this.status === "deleted") showNotice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
     else if (this.problem) showNotice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
     else fill(this.note)
-    if (this.status === "missing") this.note.append(substituteLink(app, path))
-    if (this.status !== "missing" && (this.status !== "deleted" || this.editing)) return
-    const deletion = this.note.appendChild(h("div"))
+    if (this.status !== "missing" && (this.status !== "deleted" || this.editing)) return void (this.hints = null)
+    // The previous hints stay until the new ones have been read, so that their link and button do not vanish under the pointer.
+    const { substitute, deletion } = this.hints ??= { substitute: h("p"), deletion: h("div") }
+    if (this.status === "missing") linkSubstitute(app, path, this.note.appendChild(substitute))
+    this.note.append(deletion)
     import("./history.js").then(async (m) => fill(deletion, await m.deletionNotice(app, path, () => this.path && this.read())), () => {})
   }
 
