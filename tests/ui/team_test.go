@@ -161,6 +161,8 @@ func TestATeamEditsDeletesUndoesAndImportsAtTheRootOfItsSubtree(t *testing.T) {
 	d.See("1 new")
 	d.Click("button", "Import")
 	p.See("1 created")
+	// While the subtree was deleted, the tree had nothing to show below /teams, and it may not have been read again yet.
+	p.See("teams no access any other children are hidden pay")
 	if text, err := p.Text(); err != nil || denial.MatchString(text) {
 		t.Errorf("the page shows a denial: %s %v", text, err)
 	}
