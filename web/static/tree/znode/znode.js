@@ -92,7 +92,7 @@ class Pane {
     this.panels = {}
     this.queue = /** @type {ReturnType<Poll> | null} */ (null)
     this.history = /** @type {{changed(): void} | null} */ (null)
-    /** What the note suggests while the znode does not exist. @type {{substitute: HTMLElement, deletion: HTMLElement} | null} */
+    /** The link and the deletion notice of a missing znode. @type {{substitute: HTMLElement, deletion: HTMLElement} | null} */
     this.hints = null
     this.crumbs = h("ol")
     this.heading = h("h2", { tabindex: -1 })
