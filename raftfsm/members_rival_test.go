@@ -209,6 +209,7 @@ func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 }
 
 func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
+	tier.Slow(t)
 	for _, tt := range []struct {
 		name     string
 		rebuild  func(t *testing.T, g *grown)

@@ -9,11 +9,13 @@ import (
 
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // A follower whose connection to a partitioned leader is full may become the next leader. It must not block on that
 // connection.
 func TestAFullConnectionToALostLeaderDoesNotHoldUpTheNext(t *testing.T) {
+	tier.Slow(t)
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, followers := c.Leader(), c.Followers()
 		for _, f := range followers {

@@ -10,6 +10,7 @@ import (
 
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // onDisks runs a story on quick disks and on slow ones. The network takes no time, so an entry takes one sync.
@@ -59,6 +60,7 @@ func TestLingeringInVainDoesNotSlowALockDown(t *testing.T) {
 
 // Without lingering, a write that arrives at a random time waits for the entry in flight, which adds at most half an entry.
 func TestUnrelatedWritersHardlyWaitForEachOther(t *testing.T) {
+	tier.Slow(t)
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {
 		const writes = 300
 		var writers sync.WaitGroup

@@ -199,6 +199,7 @@ func messages(sub *watch.Subscription) string {
 // The leader changes while thousands of znodes are being reaped and clients are updating some of them. Znodes that were
 // updated in time or have children remain, all others are deleted, and all members agree.
 func TestAChangeOfLeaderInTheMiddleReapsWhatIsDueAndNothingElse(t *testing.T) {
+	tier.Slow(t)
 	const many, ttl = 1500, 20 * time.Second
 	changes := map[string]func(c *reaped, leader int){
 		"crash":     func(c *reaped, leader int) { c.Crash(leader) },

@@ -19,6 +19,7 @@ import (
 // The members of a new cluster start in any order, and some crash or stay away. Every state that one of them serves has the
 // newest rules, a lineage and settings.
 func TestEveryFirstStartServesOnlyUnderTheNewestRules(t *testing.T) {
+	tier.Slow(t)
 	for _, seed := range tier.Seeds(t, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

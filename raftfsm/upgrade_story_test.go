@@ -12,6 +12,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // programs holds the log version that each member will support at its next start.
@@ -107,6 +108,7 @@ func TestARollingUpgrade(t *testing.T) {
 // While the last member that may be old is down, its version is unknown, so nothing newer is written. Once the log uses
 // the new version, a downgrade is impossible and a member that is down no longer blocks anything.
 func TestAMemberThatIsAwayHoldsTheUpgradeUp(t *testing.T) {
+	tier.Slow(t)
 	versions := programs{2, 2, 1}
 	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)

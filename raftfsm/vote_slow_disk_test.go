@@ -114,6 +114,7 @@ func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 // Three voters need the slow one for a quorum, and so wait for its disk. Five voters do not, even if it is the first to
 // run for election or its disk has hung.
 func TestFailoverWithOneSlowVoter(t *testing.T) {
+	tier.Slow(t)
 	tests := []struct {
 		voters      int
 		sync, limit time.Duration

@@ -230,6 +230,7 @@ func TestSnapshotSaveRefusesATerminal(t *testing.T) {
 
 // The test follows "A full tree" in docs/troubleshooting.md.
 func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		name, parent string
 		count, bytes int

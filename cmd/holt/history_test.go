@@ -97,6 +97,7 @@ func TestLongHistoryIsReadInFewPages(t *testing.T) {
 }
 
 func TestAdviceForATooLargeRevertRestoresTheSubtree(t *testing.T) {
+	tier.Slow(t)
 	const tooMany = service.MaxRevertChanges + 1
 	for _, c := range []struct {
 		name                      string

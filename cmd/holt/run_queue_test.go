@@ -421,6 +421,7 @@ func TestAProgramThatCannotStartClaimsNothing(t *testing.T) {
 }
 
 func TestQueueStatusCountsALongQueueOrSaysWhatItOmits(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		name           string
 		items, delayed int

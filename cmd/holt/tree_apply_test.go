@@ -347,6 +347,7 @@ func runApplication(t *testing.T, s *clienttest.Server, random *rand.Rand) {
 }
 
 func TestUndoingRandomReleasesKeepsTheApplicationsData(t *testing.T) {
+	tier.Slow(t)
 	for _, seed := range tier.SeedRange(t, 5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { undoRandomReleases(t, rand.New(rand.NewPCG(seed, 0))) })
 	}

@@ -378,6 +378,7 @@ func createEmpty(path znode.Path) znode.Op {
 }
 
 func TestRmBatchFinishesBesideOtherClients(t *testing.T) {
+	tier.Slow(t)
 	const items = 15_000
 	consume := func(s *clienttest.Server, queue string) {
 		for head := range s.State().Tree.Children(znode.MustPath(queue), "") {

@@ -13,6 +13,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/tests/tier"
 )
 
 // told is a message in short, such as open@3 or @4.
@@ -290,6 +291,7 @@ func TestWatchHeedsRetry(t *testing.T) {
 
 // A stream that was open goes on trying for as long as it takes.
 func TestWatchOutlivesALongAbsence(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
 		began := time.Now()
