@@ -21,9 +21,10 @@ CONCURRENT = $(addprefix ./,cmd/holt/bench httpapi/client httpapi/client/recipes
 # "make install" puts Node.js here if the system's is too old.
 export PATH := $(CURDIR)/.cache/node/bin:$(PATH)
 
-# Tests compile with the same flags as the README, the Dockerfile and tests/harness, so that they share the build cache.
-# Only the race detector needs a second compilation.
-ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -ldflags=-w'
+# "make build", the tests and tests/harness compile with the same flags, so that they share the build cache. Only the race
+# detector needs a second compilation. A build is faster without the debugger's tables, which stack traces and profiles do not need.
+BUILD_FLAGS = -trimpath -gcflags=all=-dwarf=false -ldflags=-w
+ALIKE = CGO_ENABLED=0 GOFLAGS='$(BUILD_FLAGS) -buildvcs=false'
 TEST = $(ALIKE) go test -vet=off
 # The runner is "go test" with a report of its progress. The timeout leaves room for a slow machine.
 RUNNER = .cache/bin/runner
@@ -41,7 +42,7 @@ LONG_PARTS = $(addprefix long-,packages seeds restarts race race-raft fuzz proce
 .PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build: ## Build ./holt
-	CGO_ENABLED=0 go build -trimpath -o holt ./cmd/holt
+	CGO_ENABLED=0 $(ROOMY) go build $(BUILD_FLAGS) -o holt ./cmd/holt
 
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.* ## /\1 /p' Makefile | while read -r target text; do printf '%-18s%s\n' "$$target" "$$text"; done

@@ -54,7 +54,7 @@ func (p userProject) followReadme() {
 			p.t.Errorf("README.md on %s: %s", where, fault)
 		}
 	}
-	start := regexp.MustCompile(`(?m)^(.*go build .*) && (.*)$`).FindStringSubmatch(readme)
+	start := regexp.MustCompile(`(?m)^(make build) && (.*)$`).FindStringSubmatch(readme)
 	cmd := exec.Command("bash", "-c", start[1]+" && exec "+start[2])
 	cmd.Dir, cmd.Env = p.dir, append(os.Environ(), "CGO_ENABLED=1")
 	single := processtest.Start(p.t, cmd)

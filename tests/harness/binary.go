@@ -62,8 +62,8 @@ func (b *Binary) Command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// GoFlags matches the build flags in the Makefile. Only -trimpath affects the compiler, as in the README's build.
-const GoFlags = "-trimpath -buildvcs=false -ldflags=-w"
+// GoFlags matches the build flags in the Makefile. Only the first two affect the compiler.
+const GoFlags = "-trimpath -gcflags=all=-dwarf=false -ldflags=-w -buildvcs=false"
 
 // GoEnv returns the environment variables that let the unit tests, the black-box tests, the documentation examples and
 // the image share a build cache, so that each package is compiled only once.

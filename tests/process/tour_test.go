@@ -23,7 +23,7 @@ func TestTheTourOfTheReadme(t *testing.T) {
 	checkout := filepath.Join(t.TempDir(), "holt")
 	copySources(t, bin.Root, checkout)
 	readme := readFile(t, "README.md")
-	start := regexp.MustCompile(`(?m)^(CGO_ENABLED=0 go build .*) && (\./holt serve)$`).FindStringSubmatch(readme)
+	start := regexp.MustCompile(`(?m)^(make build) && (\./holt serve)$`).FindStringSubmatch(readme)
 	if start == nil {
 		t.Fatal("the README has no command that builds and starts holt")
 	}
