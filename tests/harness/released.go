@@ -25,8 +25,10 @@ const (
 	Version13Commit = "847ac40e"
 	// Release14Commit is the commit of release 0.14.0.
 	Release14Commit = "696143ab"
+	// Release15Commit is the commit of release 0.15.0.
+	Release15Commit = "4b4107ee"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "4b4107ee"
+	PreviousCommit = "96368e61"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -56,6 +58,9 @@ func BuildVersion13() (*Binary, error) { return buildCommit(Version13Commit, "HO
 
 // BuildRelease14 is like BuildReleased for Release14Commit and the variable HOLT_TEST_RELEASE14.
 func BuildRelease14() (*Binary, error) { return buildCommit(Release14Commit, "HOLT_TEST_RELEASE14") }
+
+// BuildRelease15 is like BuildReleased for Release15Commit and the variable HOLT_TEST_RELEASE15.
+func BuildRelease15() (*Binary, error) { return buildCommit(Release15Commit, "HOLT_TEST_RELEASE15") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

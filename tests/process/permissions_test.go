@@ -474,10 +474,11 @@ func TestEverySubcommandHasARowOfPermissions(t *testing.T) {
 	}
 }
 
-func TestKeyedSwapOfATeamIsReplayedByThePreviousRelease(t *testing.T) {
+// Release 0.15.0 is the last that denies a team these writes at the root of its subtree.
+func TestKeyedSwapOfATeamIsReplayedByRelease15(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := startPreviousRelease(t, harness.Env{})
+	c := startRelease15(t, harness.Env{})
 	upgraded, previous := c.Members[0], c.Members[1]
 	c.restart(upgraded, syscall.SIGTERM, bin)
 	setup := &closedCluster{Member: c.Leader()}

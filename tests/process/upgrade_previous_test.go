@@ -34,6 +34,11 @@ func startPreviousRelease(t *testing.T, env harness.Env) *mixedCluster {
 	return startRelease(t, harness.BuildPrevious, 10, env)
 }
 
+// startRelease15 is like startPreviousRelease for release 0.15.0.
+func startRelease15(t *testing.T, env harness.Env) *mixedCluster {
+	return startRelease(t, harness.BuildRelease15, 10, env)
+}
+
 // startVersion8Release is like startPreviousRelease for the release of cluster version 8.
 func startVersion8Release(t *testing.T, env harness.Env) *mixedCluster {
 	return startRelease(t, harness.BuildVersion8, 8, env)
@@ -144,6 +149,12 @@ func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 	for _, next := range []int{0, 1, 0, 2, 0} {
 		o.awaitSuccess("holt cluster transfer " + c.Members[next].Name)
 	}
+}
+
+func TestAClusterGoesBackToRelease15(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, startRelease15, 13)
 }
 
 func TestAClusterGoesBackToRelease14(t *testing.T) {
