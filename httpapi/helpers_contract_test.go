@@ -101,9 +101,6 @@ func checkReleased(in openapi3filter.RequestValidationInput, status int, header 
 	if err != nil {
 		return err
 	}
-	if strings.Contains(in.Request.Header.Get("Prefer"), "timeout-ms") { // That release does not have this preference.
-		return nil
-	}
 	item := doc.Paths.Find(in.Route.Path)
 	if item == nil || item.GetOperation(in.Route.Method) == nil {
 		return nil

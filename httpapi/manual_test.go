@@ -53,7 +53,7 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 		"User name, group name and password":                        {znode.MaxAccountNameBytes, acl.MaxGroupBytes, login.MaxPasswordBytes},
 		"Policies":                                                  {znode.MaxPolicies, znode.MaxPolicyBytes},
 		"Quotas":                                                    {znode.MaxQuotas},
-		"Records of ended sessions":                                 {znode.MaxTombstones, znode.TombstoneTime},
+		"Records of ended sessions":                                 {znode.MaxTombstones},
 
 		"Znodes of a [document](documents.md), or of all that a transaction checks, counting ephemerals": {znode.MaxDocumentZnodes},
 

@@ -5113,6 +5113,15 @@ components:
         The ETag of the list of children, of the form `"c<cversion>.<czxid>"`. With `include=data`, it is instead a hash
         of the page's children, `next` and `left_out`, which has no order and does not cover `stat`. Older members do not
         send that kind, and reject a long poll that has it with 400. With any other `include`, there is no ETag.
+
+        These rules apply to a long poll with `include=data`:
+
+        - The poll ends when a child on the page is created, deleted or written, or when `next` or `left_out` changes.
+          Writing a child that the caller may not read does not end it.
+        - A change of a policy takes effect when the next child changes, or when the wait ends.
+        - With the ETag of a plain listing, `Prefer: wait` waits only for other names, and `wait=` gets 400.
+        - Because the hash has no order, a poll confirms a difference with a quorum. Without `wait`, a lagging member can
+          return an older list, as with any local read.
       schema: {type: string, pattern: '^"c[0-9]+\.[0-9]+"$'}
     Link:
       description: The URL of the next page, if there is one.

@@ -89,14 +89,23 @@ func TestTheExitStatusesInTheManualAreThePrograms(t *testing.T) {
 
 func TestManualHasTheLimitsOfAMember(t *testing.T) {
 	t.Parallel()
-	m := bin.NewMember(t, "a").Start().Ready()
+	m := bin.NewMember(t, "a")
+	delete(m.Env, "HOLT_DISK_RESERVE")
+	m.Env["HOLT_ZOOKEEPER_ADDR"] = "127.0.0.1:0"
+	m.Start().Ready()
 	_, _, body := m.Get("/v1/limits")
 	var limits map[string]int64
 	if err := json.Unmarshal([]byte(body), &limits); err != nil {
 		t.Fatal(err)
 	}
+	page := readFile(t, "docs/limits.md")
+	for field := range limits {
+		if !strings.Contains(page, "`"+field+"`") {
+			t.Errorf("docs/limits.md does not name the field %s", field)
+		}
+	}
 	limits["ttl_ms"] /= 365 * 24 * 3600 * 1000 // The manual gives whole years.
-	for _, row := range tour.Rows(t, readFile(t, "docs/limits.md"), "| limit | value | field |") {
+	for _, row := range tour.Rows(t, page, "| limit | value | field |") {
 		if row[2] == "" {
 			continue // See TestManualHasTheUnreportedLimits in package httpapi.
 		}
@@ -117,7 +126,7 @@ func TestManualHasTheLimitsOfAMember(t *testing.T) {
 		}
 	}
 	fixed := regexp.MustCompile(`^\d`) // The other limits depend on the machine or the load.
-	for _, row := range tour.Rows(t, readFile(t, "docs/limits.md"), "| pool | what it counts | limit | when it is full | field |") {
+	for _, row := range tour.Rows(t, page, "| pool | what it counts | limit | when it is full | field |") {
 		if !fixed.MatchString(row[2]) {
 			continue
 		}
