@@ -122,7 +122,7 @@ func (req *request) decode(v any, limit int, form string) error {
 	if t := req.r.Header.Get("Content-Type"); t != "" {
 		media, _, err := mime.ParseMediaType(t)
 		if err != nil || media != "application/json" && !strings.HasSuffix(media, "+json") {
-			return badArguments("Content-Type must be application/json (curl --json), not " + quoted(t))
+			return badArguments("Content-Type must be application/json (curl -H 'Content-Type: application/json'), not " + quoted(t))
 		}
 	}
 	body, err := req.body(limit)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holt/tests/harness"
+	"holt/tests/needs"
 	"holt/tests/tier"
 	"holt/tests/tour"
 )
@@ -21,6 +22,17 @@ const examplesTime = 4 * time.Minute
 func TestTheExamplesOfTheManual(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
+	runManual(t, runExamples)
+}
+
+func TestTheManualInZsh(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	runManual(t, runExamplesInZsh)
+}
+
+// runManual passes the examples of each page to run, in a subtest.
+func runManual(t *testing.T, run func(t *testing.T, page, dir, setUp string, steps []tour.Step, limit time.Duration)) {
 	files, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +57,7 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 			case !strings.HasPrefix(steps[0].Command, "holt serve"):
 				setUp += startMember(t, "holt serve")
 			}
-			runExamples(t, name, t.TempDir(), setUp, steps, examplesTime)
+			run(t, name, t.TempDir(), setUp, steps, examplesTime)
 		})
 	}
 	if commands < 100 {
@@ -68,7 +80,8 @@ func afterTheTour(t *testing.T) string {
 // a job of the shell, so that examples can use "wait" and "jobs". It exits with the script's PID namespace.
 func startMember(t *testing.T, serve string) string {
 	return fmt.Sprintf(`(HOLT_DATA_DIR=%[1]q/data %[2]s >%[1]q/log 2>&1 &)
-curl -sSf --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:7070/readyz || { cat %[1]q/log; exit 1; }
+for _ in $(seq 300); do curl -sf http://127.0.0.1:7070/readyz && break; sleep 0.2; done
+curl -sSf http://127.0.0.1:7070/readyz || { cat %[1]q/log; exit 1; }
 `, t.TempDir(), serve)
 }
 
@@ -83,8 +96,23 @@ for _ in $(seq 300); do curl -s http://127.0.0.1:7070/v1/cluster | grep -q '"clu
 // runExamples runs setUp and then the steps in dir, and reports every step whose output differs from the page.
 func runExamples(t *testing.T, page, dir, setUp string, steps []tour.Step, limit time.Duration) {
 	t.Helper()
+	compareExamples(t, page, dir, setUp+tour.Script(steps), steps, limit)
+}
+
+// runExamplesInZsh is like runExamples, but an interactive zsh reads the steps, as if a reader had pasted them. Such a
+// shell expands its history, rejects a pattern without a match, and has no comments. It still runs setUp in bash.
+func runExamplesInZsh(t *testing.T, page, dir, setUp string, steps []tour.Step, limit time.Duration) {
+	t.Helper()
+	needs.Program(t, "zsh")
+	const zsh = "PS1= PS2= zsh -f -i -o extendedglob +o zle +o monitor +o bgnice +o promptsp +o promptcr"
+	compareExamples(t, page, dir, setUp+zsh+" <<'END_OF_PAGE'\n"+tour.Script(steps)+"END_OF_PAGE\n", steps, limit)
+}
+
+// compareExamples runs a script that contains the steps, and compares its output with theirs.
+func compareExamples(t *testing.T, page, dir, script string, steps []tour.Step, limit time.Duration) {
+	t.Helper()
 	log := harness.NewLog(t, page)
-	if code := bin.Shell(t, log, dir, setUp+tour.Script(steps)).Exit(limit); code == 99 {
+	if code := bin.Shell(t, log, dir, script).Exit(limit); code == 99 {
 		t.Fatal("could not create a network namespace for the shell")
 	}
 	for _, fault := range tour.Compare(steps, log.String()) {

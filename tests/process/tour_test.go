@@ -1,6 +1,7 @@
 package process
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -32,6 +33,13 @@ func TestTheTourOfTheReadme(t *testing.T) {
 		t.Fatalf("the README has only %d commands", len(steps))
 	}
 	runExamples(t, "README.md", checkout, start[1]+" || exit\n"+startMember(t, start[2]), steps, tourTime)
+}
+
+func TestTheTourOfTheReadmeInZsh(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	setUp := fmt.Sprintf("ln -s %q holt\n", bin.Path) + startMember(t, "./holt serve")
+	runExamplesInZsh(t, "README.md", t.TempDir(), setUp, tour.Steps(readFile(t, "README.md")), examplesTime)
 }
 
 // writeProgram writes the first Go block of a page to dir/main.go, if that block is a complete program.
