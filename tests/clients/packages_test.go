@@ -8,9 +8,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"holt/tests/harness"
+	"holt/tests/needs"
 	"holt/tests/tier"
 )
 
@@ -100,29 +103,75 @@ func TestPackagesWorkWithThePreviousRelease(t *testing.T) {
 	t.Run("loss of a lock", func(t *testing.T) { testLossOfALock(t, previous) })
 }
 
-// The packages install from a git URL, for which npm downloads the compiler.
-func TestPackagesInstallFromAGitURL(t *testing.T) {
+// cloneClients returns a new repository with the clients' sources. It copies the working tree, so that a test sees
+// changes that are not committed.
+func cloneClients(t *testing.T) string {
+	t.Helper()
+	clone := t.TempDir()
+	check(t, shell(clone, `
+		git init --quiet
+		git -C "$ROOT" ls-files --cached --others --exclude-standard package.json .gitignore LICENSE httpapi/clients |
+			tar -C "$ROOT" -c --exclude node_modules --files-from - | tar -x
+		git add .
+		git -c user.name=test -c user.email=test@example.com commit --quiet --message copy`))
+	return clone
+}
+
+// documentedInstallation returns the commands that match a pattern on a page, with the path of a new clone in them.
+func documentedInstallation(t *testing.T, page, pattern string) string {
+	t.Helper()
+	commands := regexp.MustCompile(pattern).FindString(readPage(t, page))
+	if commands == "" {
+		t.Fatalf("%s has no commands that match %s", page, pattern)
+	}
+	return strings.ReplaceAll(commands, "/path/to/holt", cloneClients(t))
+}
+
+func TestPythonPackageInstallsFromAClone(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	// The repository is a copy of the working tree, so that the test sees changes that are not committed.
+	install := documentedInstallation(t, "clients.md", `pip install "git.*`)
 	check(t, shell(t.TempDir(), `
-		git init --quiet repository
-		git -C "$ROOT" ls-files --cached --others --exclude-standard package.json .gitignore LICENSE httpapi/clients |
-			tar -C "$ROOT" -c --files-from - | tar -x -C repository
-		git -C repository add .
-		git -C repository -c user.name=test -c user.email=test@example.com commit --quiet --message copy
-		url=git+file://$PWD/repository
-		export HOLT_ENDPOINTS=`+m.URL+`
+		"$PYTHON" -m `+install+` --quiet --no-index --no-build-isolation --target site
+		HOLT_ENDPOINTS=`+m.URL+` PYTHONPATH=site "$PYTHON" -c 'import holt; holt.Client().put("/greeting", "hello")'`))
+}
 
-		"$PYTHON" -m pip install --quiet --no-index --no-build-isolation --target site "$url#subdirectory=httpapi/clients/python"
-		PYTHONPATH=site "$PYTHON" -c 'import holt; holt.Client().put("/greeting", "hello")'
-
-		echo '{}' >package.json
-		npm install --prefer-offline --no-audit --no-fund "$url"
-		script='import { Client } from "holt-client"; console.log((await new Client().get("/greeting")).text)'
-		[ "$(node --input-type=module --eval "$script")" = hello ]`))
+// The test downloads each version of npm, the compiler, and a Node.js that all those versions support.
+func TestTypeScriptPackageInstallsFromAClone(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	needs.Program(t, "micromamba")
+	tools := t.TempDir()
+	check(t, shell(tools, `
+		micromamba create --quiet --yes --prefix "$PWD/node" --channel conda-forge nodejs=24
+		for version in 10 11 12; do
+			PATH=$PWD/node/bin:$PATH npm install --no-audit --no-fund --prefix $version npm@$version
+		done`))
+	m := bin.NewMember(t, "a").Start().Ready()
+	const tarball = `(    npm .*\n)+`
+	for _, tt := range []struct {
+		name, page, pattern string
+		versions            []string
+	}{
+		{"tarball", "clients.md", tarball, []string{"10", "11", "12"}},
+		{"README", "../httpapi/clients/typescript/README.md", tarball, []string{"12"}},
+		{"git URL", "clients.md", `npm install git\+file:[\w/]+`, []string{"10", "11"}},
+	} {
+		for _, version := range tt.versions {
+			t.Run(tt.name+" with npm "+version, func(t *testing.T) {
+				check(t, shell(t.TempDir(), `
+					PATH=`+tools+`/`+version+`/node_modules/.bin:`+tools+`/node/bin:$PATH
+					export HOLT_ENDPOINTS=`+m.URL+` npm_config_audit=false npm_config_prefer_offline=true
+					[[ $(npm --version) == `+version+`.* ]]
+					echo '{}' >package.json
+					`+documentedInstallation(t, tt.page, tt.pattern)+`
+					node --input-type=module --eval 'import { Client } from "holt-client"; await new Client().get("/")'
+					node --eval 'new (require("holt-client").Client)().get("/")'`))
+			})
+		}
+	}
 }
 
 // pip keeps the installed package if the new commit declares the same version.
