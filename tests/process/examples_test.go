@@ -105,7 +105,9 @@ func runExamplesInZsh(t *testing.T, page, dir, setUp string, steps []tour.Step, 
 	t.Helper()
 	needs.Program(t, "zsh")
 	const zsh = "PS1= PS2= zsh -f -i -o extendedglob +o zle +o monitor +o bgnice +o promptsp +o promptcr"
-	compareExamples(t, page, dir, setUp+zsh+" <<'END_OF_PAGE'\n"+tour.Script(steps)+"END_OF_PAGE\n", steps, limit)
+	// The braces keep a command from taking the rest of the page for its input.
+	input := "{\n" + tour.Script(steps) + "} </dev/null\n"
+	compareExamples(t, page, dir, setUp+zsh+" <<'END_OF_PAGE'\n"+input+"END_OF_PAGE\n", steps, limit)
 }
 
 // compareExamples runs a script that contains the steps, and compares its output with theirs.

@@ -243,19 +243,27 @@ func requireSequencesContinue(t *testing.T, conn *zk.Conn, tree map[string]clien
 }
 
 func TestARunbookStepStopsWhenOneServerFails(t *testing.T) {
+	checkFailingSteps(t, "bash")
+}
+
+func TestARunbookStepStopsInZsh(t *testing.T) {
+	tier.Integration(t)
 	needs.Program(t, "zsh")
+	checkFailingSteps(t, "zsh")
+}
+
+// checkFailingSteps runs steps of the runbook in a shell, with stand-ins that fail for one server.
+func checkFailingSteps(t *testing.T, shell string) {
 	const standIns = `ssh() { test "$1" != zk2; }; rsync() { :; }; holt() { echo "holt $1"; return 1; }; mkdir -p way-back/version-2` + "\n"
 	steps := readRunbook(t)
 	for step, want := range map[string]string{
 		switchSection + " 3": "holt import\n", switchSection + " 4": "", switchSection + " 5": "", switchSection + " 6": "holt session\n",
 		wayBackSection + " 4": "", wayBackSection + " 5": "",
 	} {
-		for _, shell := range []string{"bash", "zsh"} {
-			cmd := exec.CommandContext(t.Context(), shell, "-u", "-c", standIns+steps[switchSection+" 0"]+steps[step])
-			cmd.Dir = t.TempDir()
-			if out, err := cmd.Output(); err == nil || string(out) != want {
-				t.Errorf("in %s, %s printed %q and returned %v, want %q and an error", shell, step, out, err, want)
-			}
+		cmd := exec.CommandContext(t.Context(), shell, "-u", "-c", standIns+steps[switchSection+" 0"]+steps[step])
+		cmd.Dir = t.TempDir()
+		if out, err := cmd.Output(); err == nil || string(out) != want {
+			t.Errorf("%s printed %q and returned %v, want %q and an error", step, out, err, want)
 		}
 	}
 }
