@@ -133,7 +133,7 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	if err := os.WriteFile(file, []byte("it's\n\"new\" \\ $HOME"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	line := strings.Replace(lines(p)[0], "@FILE", "@"+file, 1)
+	line := strings.Replace(lines(p)[0], "< FILE", "< "+file, 1)
 	run(line, "200")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != "it's\n\"new\" \\ $HOME" {
 		t.Errorf("it holds %q", body)

@@ -100,5 +100,5 @@ export function backupDialog(app, warning) {
   openDialog({ title: "Download a backup", buttons: [{ label: "Download", kind: "main", run: () => download(app, url, name) }], body: [
     h("p", null, `The backup holds the whole state of member ${visible(app.config.member)}. `, h("code", null, "holt snapshot restore"), " restores it."),
     warning && h("p", { class: "notice" }, warning),
-    h("p", { class: "notice" }, "The file is not encrypted, and contains the data of every znode regardless of its ACL."), equivalent(curl("GET", url, { flags: ["-o", name] }))] })
+    h("p", { class: "notice" }, "The file is not encrypted, and contains the data of every znode regardless of its ACL."), equivalent(curl("GET", url, { flags: ["-f", "-o", name] }))] })
 }

@@ -2,11 +2,11 @@
 
 import { visible } from "./path.js"
 
-/** Quotes an argument for any POSIX shell. Invisible characters are written as a call of printf, because dash reads the
- * $'…' of bash as ordinary quotes, and would run a part of the text.
+/** Quotes an argument for zsh and any POSIX shell. Invisible characters are written as a call of printf, because dash
+ * reads the $'…' of bash as ordinary quotes, and would run a part of the text.
  * @param {string} s */
 export function quote(s) {
-  if (/^[\w./:=@%+,-]+$/.test(s)) return s
+  if (/^[\w./:@%+,-]+$/.test(s)) return s // zsh expands =word, so = needs quotes
   if (visible(s) === s) return `'${s.replaceAll("'", `'\\''`)}'`
   let end = s.length
   while (s[end - 1] === "\n") end-- // A command substitution drops final newlines.
@@ -18,8 +18,8 @@ export function quote(s) {
   return `"$(printf '${format}')"` + (end < s.length ? `'${s.slice(end)}'` : "")
 }
 
-/** Builds a command, as in curl("PUT", url, {headers: {"If-Match": tag}, data: "text"}). json is sent with --json, and
- * file names a file to send as the body.
+/** Builds a command, as in curl("PUT", url, {headers: {"If-Match": tag}, data: "text"}). json is a value, and file
+ * the name of a file, to send as the body. The command works from curl 7.61 on.
  * @param {string} method @param {string} url
  * @param {{headers?: Record<string, string>, data?: string, json?: unknown, file?: string, flags?: string[]}} [options] */
 export function curl(method, url, options = {}) {
@@ -29,8 +29,9 @@ export function curl(method, url, options = {}) {
   else if (method !== "GET" && !(method === "POST" && sends)) words.push("-X", method)
   words.push(quote(new URL(url, location.href).href))
   for (const [k, v] of Object.entries(options.headers || {})) words.push("-H", quote(`${k}: ${v}`))
-  if (options.json !== undefined) words.push("--json", quote(JSON.stringify(options.json)))
+  if (options.json !== undefined) words.push("-H", quote("Content-Type: application/json"), "--data-raw", quote(JSON.stringify(options.json)))
   if (options.data !== undefined) words.push("--data-raw", quote(options.data))
-  if (options.file !== undefined) words.push("--data-binary", quote("@" + options.file))
+  // The shell opens the file, because older versions of curl send an empty body if it is missing.
+  if (options.file !== undefined) words.push("--data-binary", "@-", "<", quote(options.file))
   return words.join(" ")
 }

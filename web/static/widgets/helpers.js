@@ -85,13 +85,20 @@ export function checkbox(text) {
   return { box, element: h("div", { class: "field" }, h("label", null, box, " ", text)) }
 }
 
-/** Creates a box for the curl commands that are equivalent to a dialog's action. It starts closed.
+/** Creates a box for the curl commands that are equivalent to a dialog's action. It starts closed. say takes commands,
+ * and elements with remarks. A remark is never a shell comment, because an interactive zsh would run it.
  * @param {...string} initial */
 export function curlBox(...initial) {
-  const pre = h("pre", { tabindex: 0 })
-  const say = (/** @type {string[]} */ ...lines) => fill(pre, lines.slice(0, LIST_LIMIT).map((l) => l.length > LINE_LIMIT ? `# ${size(l.length)}: too long to show` : l).join("\n"))
+  const body = h("div")
+  /** @param {string | HTMLElement} line */
+  function render(line) {
+    if (typeof line !== "string") return line
+    if (line.length > LINE_LIMIT) return h("p", null, `A command of ${size(line.length)} is too long to show.`)
+    return h("pre", { tabindex: 0 }, line)
+  }
+  const say = (/** @type {(string | HTMLElement)[]} */ ...lines) => fill(body, lines.slice(0, LIST_LIMIT).map(render))
   say(...initial)
-  return { element: h("details", null, h("summary", { class: "quiet" }, "Equivalent curl commands"), pre), say }
+  return { element: h("details", null, h("summary", { class: "quiet" }, "Equivalent curl commands"), body), say }
 }
 
 /** Unmarks the znodes that match the predicate. @param {App} app @param {(path: string) => any} matches */

@@ -2,7 +2,7 @@
 
 import { Withheld } from "../../connection/acl.js"
 import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "../../widgets/helpers.js"
-import { curl, quote } from "../../connection/curl.js"
+import { curl } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { download, saveBlob } from "../../widgets/download.js"
@@ -216,7 +216,7 @@ export function importDialog(app, path) {
     if (!trees.length) return
     const id = ++latest
     previewState = ""
-    box.say(...trees.flatMap((t) => [...(trees[1] ? [`# send only the lines for ${quote(t[0].path)}:`] : []),
+    box.say(...trees.flatMap((t) => [...(trees[1] ? [h("p", null, "Send only the lines for ", pathText(t[0].path), ":")] : []),
       curl("PUT", url(t), { headers: { "Content-Type": "application/x-ndjson" }, file: file.files?.[0].name })]))
     fill(view, progress())
     const { rows, state } = pathError(to.value) ? { rows: pathError(to.value), state: "" } : await loadPreview()
