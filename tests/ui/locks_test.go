@@ -178,7 +178,7 @@ func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 			}
 		}
 		p := s.open("/app", o)
-		p.See("3 instances are up.", "Election: led by web-1. Next: web-2, then 1 more.", "Read-write lock: held by web-1, web-2. Next: web-3.")
+		p.See("3 live ephemerals.", "Election: led by web-1. Next: web-2, then 1 more.", "Read-write lock: held by web-1, web-2. Next: web-3.")
 		p.Find("button", "Edit as YAML")
 		p.Until("each instance is marked, and its whole value is visible", `{
 			const rows = [...document.querySelectorAll(".children tbody tr")].filter((row) => row.textContent.includes("10.0.1."))
@@ -199,7 +199,7 @@ func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 		p.See("Election: led by web-2. Next: web-3.")
 
 		s.send("POST", "/v1/queues/app/jobs", "sweep")
-		for path, headline := range map[string]string{"/app/api": "2 instances are up.", "/app/jobs": "Queue: 1 ready"} {
+		for path, headline := range map[string]string{"/app/api": "2 live ephemerals.", "/app/jobs": "Queue: 1 ready"} {
 			p.Go(s.URL + "/ui/#/tree" + path)
 			p.See(headline)
 			p.Gone("button", "Edit as YAML")
@@ -224,14 +224,14 @@ func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testi
 	hold(t, m, "/workers/w1", "/workers/w2")
 	put(t, m, "/config/password", "hunter2")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	p.See("shard-11 Lock: held by master-11 (pid 4711).", "workers 2 instances are up.", "w2 empty")
+	p.See("shard-11 Lock: held by master-11 (pid 4711).", "workers 2 live ephemerals.", "w2 empty")
 	p.NotSee("hunter2")
 	if n := Eval[int](p, `performance.getEntriesByType("resource").filter((r) => r.name.includes("shard-")).length`); n > 0 {
 		t.Errorf("%d requests name one of the locks, want none", n)
 	}
 
 	hold(t, m, "/late/first")
-	p.See("late 1 instance is up.", "first empty")
+	p.See("late 1 live ephemeral.", "first empty")
 
 	const host = "ip-10-0-1-23.eu-central-1.compute.internal"
 	joinLockQueue(t, m, host+":29547 backup.sh", "/nightly/lock-")

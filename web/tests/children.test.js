@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { MAX_VALUE_BYTES, previewText } from "../static/widgets/data/preview.js"
 import { base, parent } from "../static/connection/path.js"
-import { Descendants, MAX_CHILDREN, MAX_DESCENDANTS, MAX_SUBTREE_BYTES, readSmallSubtree } from "../static/tree/znode/children.js"
+import { Descendants, ephemeralSummary, MAX_CHILDREN, MAX_DESCENDANTS, MAX_SUBTREE_BYTES, readSmallSubtree } from "../static/tree/znode/children.js"
 import { nameColumnLength } from "../static/tree/znode/outline.js"
 import { page, refused, told } from "./fake-app.js"
 
@@ -174,4 +174,14 @@ test("children are in natural order unless they take several pages", async (t) =
   assert.deepEqual((await s.update()).slice(0, 3), ["/d/0=", "/d/1=", "/d/2="])
   for (const path of Object.keys(numbered("/d", MAX_DESCENDANTS + 1))) s.put(path, "")
   assert.deepEqual((await s.update()).slice(0, 3), ["/d/0=", "/d/1=", "/d/10="])
+})
+
+test("a summary counts only the children that are known to be ephemeral", () => {
+  const child = (path, owner) => [path, { path, stat: { ephemeral_owner: owner } }]
+  const summary = (children, more = 0) => ephemeralSummary({ children: new Map(children), more })
+  const two = [child("/d/a", "s1"), child("/d/b", "s1")]
+  assert.equal(summary(two), "2 live ephemerals.")
+  assert.equal(summary(two, 5), "At least 2 live ephemerals.")
+  assert.equal(summary([two[0], ["/d/unreadable", null]]), "At least 1 live ephemeral.")
+  assert.equal(summary([...two, child("/d/config", "")]), "")
 })

@@ -46,12 +46,15 @@ test("names that differ only in spaces look different", () => {
   assert.deepEqual(names.map(visiblePath), ["mode", "mode␣", "␣mode", "mode␣␣", "mode‹U+2423›", "a b", "a␣␣b", "a‹U+00A0›b", "/a␣/b"])
 })
 
-test("natural order compares numbers by value, and sequential names by their numbers alone", () => {
+test("natural order compares numbers by value, and sequential names by their priorities and numbers", () => {
   for (const want of [
     ["0", "1", "2", "10", "11", "100"],
     ["10.0.0.9:80", "10.0.0.10:80", "B", "a", "web", "web-2", "web-2a", "web-10"],
     ["007", "07", "7", "99999999999999999998", "99999999999999999999"],
     ["zone", "z-lock-0000000000", "f30000000001", "0000000002", "a__lock__0000000010", "0-lock-1000000000"],
+    ["entry-001-0000000002", "entry-100-0000000001", "entry-100-0000000003", "entry-900-0000000000"],
+    ["queue-0FFFFFFFF0000000003", "queue-1000000090000000002", "queue-10000000A0000000001", "queue-1000000100000000000"],
+    ["queue-|19B76DAA809|0000000001", "queue-|19B76DAA80A|0000000000"],
     ["ann-1766830001", "bob-1766830000"],
     ["20240201090000", "20241115090000", "20250110090000", "20251201090000"],
     ["s-1699999999999", "s-1700123456789", "s-1701234567890"],

@@ -55,7 +55,7 @@ func shots() []shot {
 		{name: "history", url: "#/tree/shop/config/gateway?tab=history", act: func(_ *fixture, p *ui.Page) { p.See("Diff"); p.NotSee("Loading") }},
 		{name: "acl", url: tree + "&tab=access", act: sees("Edit ACL")},
 		{name: "lock", url: "#/tree/shop/locks/catalog?tab=lock", act: sees("Holder")},
-		{name: "coordination", url: "#/tree/checkout?" + open, act: sees("Election: led by web-1", "3 instances are up.")},
+		{name: "coordination", url: "#/tree/checkout?" + open, act: sees("Election: led by web-1", "3 live ephemerals.")},
 		{name: "election", url: "#/tree/shop/leader?" + open, act: sees("Election: led by web-1")},
 		{name: "edit", url: tree, act: edits},
 		{name: "difference", url: tree, act: differs},

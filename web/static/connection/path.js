@@ -38,14 +38,21 @@ export function precedes(a, b) {
 /** Maps UTF-16 code units to UTF-8 order, in which surrogates sort last. @param {number} c */
 const rank = (c) => c === 47 ? -1 : c < 0xd800 ? c : c < 0xe000 ? c + 0x2000 : c - 0x800
 
+// An item of kazoo's queues, or of Curator's priority or delay queue. Its rank precedes its sequence number.
+const RANKED_ITEM = /^(entry-\d{3}-|queue-[01][\dA-F]{8}|queue-\|[\dA-F]{11}\|)\d{10}$/
+
 /** Returns a text whose tree order is the order in which people expect a path or a name. Numbers are compared by their
  * values. Sequential znodes follow their other siblings, in the order of their numbers, regardless of their prefixes.
+ * The items of a priority queue keep the order of their names, in which they are served.
  * @param {string} path */
 function naturalKey(path) {
   const withLength = (/** @type {string} */ _, /** @type {string} */ digits) => String(digits.length).padStart(5, "0") + digits
   const byValue = (/** @type {string} */ text) => text.replace(/0*(\d+)/g, withLength)
   // Each key ends with the name itself, which tells 07 from 7.
-  return path.split("/").map((name) => `${isSequential(name) ? "1" + name.slice(-10) : "0"}${byValue(name)}\0${name}`).join("/")
+  return path.split("/").map((name) => {
+    if (RANKED_ITEM.test(name)) return "2" + name
+    return `${isSequential(name) ? "1" + name.slice(-10) : "0"}${byValue(name)}\0${name}`
+  }).join("/")
 }
 
 /** Returns a copy of a list in natural order. Use it only for a complete list, because pages follow the order of the API.

@@ -8,6 +8,7 @@ import { linesOf } from "../../connection/search.js"
 import { readStats } from "../../connection/subtree.js"
 import { getWithTypes } from "../../connection/types.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
+import { plural } from "../../widgets/format.js"
 import { isEntryName } from "../../locks/lock-roles.js"
 import { isItem } from "./queue.js"
 
@@ -108,6 +109,17 @@ export const isQueue = (listing) => !!listing && [...listing.children.keys()].so
  * @param {Znode[]} children */
 export const areInstances = (children) => children.length > 0 && children.every((c) => c.stat.ephemeral_owner && !isEntryName(c.path))
 
+/** Counts the children in a listing that shows only ephemerals, or returns "". It does not say what they stand for,
+ * because instances, claims and the members of a barrier look alike.
+ * @param {Listing | undefined} listing */
+export function ephemeralSummary(listing) {
+  if (!listing) return ""
+  const known = readableChildren(listing)
+  if (!areInstances(known)) return ""
+  const hasOthers = known.length < listing.children.size + listing.more
+  return `${hasOthers ? "At least " : ""}${plural(known.length, "live ephemeral")}.`
+}
+
 /** Counts the children and grandchildren of a znode, as far as its listing shows them. @param {Listing} listing */
 const twoLevels = (listing) => readableChildren(listing).reduce((n, c) => n + c.stat.num_children, listing.children.size + listing.more)
 
@@ -156,12 +168,6 @@ export class Descendants {
   /** Returns the visible znodes in depth-first order. @returns {Znode[]} */
   znodes(path = this.path) {
     return this.childrenOf(path).flatMap((c) => [c, ...(this.isUnfolded(c) ? this.znodes(c.path) : [])])
-  }
-
-  /** Reports whether a znode is known to be a service. @param {string} path */
-  isService(path) {
-    const listing = this.listings.get(path)
-    return !!listing && areInstances(readableChildren(listing))
   }
 
   /** Records an event, and reports whether it concerns the subtree. @param {ZnodeEvent} event */

@@ -9,7 +9,7 @@ import { button, showName } from "../../widgets/helpers.js"
 import { quiet, tableHead } from "../../widgets/listing.js"
 import { reconcile } from "../../widgets/poll.js"
 import { InlineValue } from "../editor/inline-value.js"
-import { Descendants, isQueue, MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
+import { Descendants, ephemeralSummary, isQueue, MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
 import { entryRole, Locks, lockSummary, sessionLabel } from "./outline-locks.js"
 import { isItem, itemState, queueDepth, Queues } from "./queue.js"
 import { age } from "./stat.js"
@@ -41,9 +41,6 @@ export function nameColumnLength(lengths) {
   const median = sorted[(sorted.length - 1) >> 1] || 0
   return Math.min(sorted.at(-1) || 0, Math.max(USUAL_NAME_LENGTH, 2 * median))
 }
-
-/** Describes a service. @param {number} instances */
-const serviceSummary = (instances) => `${plural(instances, "instance is", "instances are")} up.`
 
 class OutlineRow {
   /** @param {Outline} outline @param {string} path */
@@ -284,14 +281,14 @@ export class Outline {
     this.table.style.setProperty("--session-length", String(Math.min(sessionLength, MAX_SESSION_LENGTH)))
   }
 
-  /** Describes the state of a queue, a lock or a service, or returns "".
+  /** Describes the state of a queue, a lock or a directory of ephemerals, or returns "".
    * @param {string} path @param {number} children their number */
   summary(path, children) {
     const { descendants, locks, queues } = this
     const lock = locks.summaries.get(path)
     if (lock) return lockSummary(lock)
-    // The leases of a semaphore can have any name, so only the list of locks tells them from instances.
-    return locks.known && descendants.isService(path) ? serviceSummary(children) : queueDepth(queues.statuses.get(path), children)
+    // The leases of a semaphore can have any name, so only the list of locks tells them from other ephemerals.
+    return (locks.known && ephemeralSummary(descendants.listings.get(path))) || queueDepth(queues.statuses.get(path), children)
   }
 
   /** Draws the names, and gives them the width that the values do not need. @param {Znode[]} znodes */
