@@ -1,8 +1,10 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { execFileSync } from "node:child_process"
+import { execFileSync, spawnSync } from "node:child_process"
 import { curl, quote } from "../static/connection/curl.js"
 import { Api } from "../static/connection/api.js"
+import { curlBox } from "../static/widgets/helpers.js"
+import { page } from "./fake-app.js"
 
 const hostile = [
   "plain", "", "a b", "it's", `"'\\'"`, "$(touch attacked)", "`id`", "${HOME}", "!!", "a;b&c|d>e<f", "{a,b}", "[1-3]", "*?", "~", "~root", "-rf", "--help", "@file", "#no",
@@ -39,4 +41,38 @@ test("a line for curl does what the page does, whatever a znode is called", () =
     assert.deepEqual(rest.slice(2), ["-H", 'If-Match: "1.2"', "--data-raw", name])
     assert.deepEqual(JSON.parse(words(curl("POST", "/v1/txn", { json: { ops: [name] } })).at(-1)), { ops: [name] })
   }
+})
+
+for (const [shell, flags, setup] of [
+  ["zsh", ["-f", "-i"], "setopt extendedglob nomatch banghist magicequalsubst rcquotes braceccl nointeractivecomments"],
+  ["bash", ["--norc", "--noediting", "-i"], "set -H"],
+]) {
+  test(`quoted text survives being pasted into an interactive ${shell}`, (t) => {
+    const texts = [...hostile, "=ls", "a==ls", "^a", "a#", "a''b", "'", "{ab}", "<1-2>", '"\t', "!ls", '"!ls', ")\t", "!ls"]
+    const input = `${setup}\nprintf '%s\\0' ${texts.map(quote).join(" ")}\n`
+    // A detached shell has no terminal, and therefore reads its input.
+    const env = { PATH: process.env.PATH, LC_ALL: "C.UTF-8", HISTFILE: "" }
+    const { error, stdout, stderr } = spawnSync(shell, flags, { input, env, detached: true, encoding: "utf8" })
+    if (error?.code === "ENOENT" && process.env.CI !== "true") return t.skip(`${shell} is not installed`)
+    assert.deepEqual(stdout.split("\0").slice(0, -1), texts, stderr)
+  })
+}
+
+test("JSON is sent without --json, which needs curl 7.82", () => {
+  globalThis.location = new URL("http://x/ui/")
+  assert.deepEqual(words(curl("POST", "/v1/txn", { json: {} })), ["http://x/v1/txn", "-H", "Content-Type: application/json", "--data-raw", "{}"])
+})
+
+test("curl does not run if the file with the body is missing", () => {
+  globalThis.location = new URL("http://x/ui/")
+  const { status, stdout } = spawnSync("sh", ["-c", `curl() { echo sent; }; ${curl("PUT", "/v1/znodes/a", { file: "no such file" })}`])
+  assert.notEqual(status, 0)
+  assert.equal(String(stdout), "")
+})
+
+test("a remark about a command is not among the commands", (t) => {
+  page(t, () => {})
+  const { element } = curlBox("curl short", "curl " + "long".repeat(2000))
+  assert.deepEqual(element.all().filter((e) => e.tag === "pre").map((e) => e.textContent), ["curl short"])
+  assert.match(element.textContent, /too long to show/)
 })
