@@ -301,8 +301,7 @@ interface ListingSpec {
   complete?(body: any): Promise<void> // adds to a response whatever else the rows need
   rows(body: any): any[] // extracts the rows from a response
   key(row: any): string
-  make(row: any): HTMLElement
-  updateRow?(element: HTMLElement, row: any): void // updates a row that is already shown
+  make(row: any): HTMLElement // is called at each refresh, and must follow the rules of patch
   link(after?: string): string // links to the page after the given row, or to the first page
   after(): string | undefined // the row that precedes the current page; undefined on the first page
   stale?(body: HTMLElement): void // called when a refresh fails, so the rows may be out of date
@@ -333,3 +332,6 @@ interface Sample { name: string; labels: Record<string, string>; value: number }
 /** A line of the event log. n increases with each line. A line with a note is a remark, not an event.
  * history marks the changes from before the live events, and the note that follows them. */
 interface EventLine { n: number; seen: number; zxid: number; epoch?: number; type?: string; path?: string; cause?: string; note?: string; history?: boolean }
+
+/** One way to show a znode's data. show always returns the same element, which keeps the user's state when the data changes. */
+interface Presentation<T> { show(data: T): HTMLElement }

@@ -39,8 +39,36 @@ func (p *Page) ClickWith(modifier, role, name string) {
 	p.clicks(query{role, name}, input.MouseButtonLeft, 1, modifiers[modifier])
 }
 
+// Hold presses the mouse button on an element. The returned function releases it, without moving the pointer.
+func (p *Page) Hold(role, name string) (release func()) {
+	p.t.Helper()
+	event := p.pointAt(query{role, name}, 0)
+	event.Button = input.MouseButtonLeft
+	event.ClickCount = 1
+	p.mouse(input.DispatchMouseEventTypeMousePressed, event)
+	return func() { p.mouse(input.DispatchMouseEventTypeMouseReleased, event) }
+}
+
 func (p *Page) clicks(q query, button input.MouseButton, count int64, held kb.Modifier) {
 	p.t.Helper()
+	event := p.pointAt(q, held)
+	event.Button = button
+	for event.ClickCount = 1; event.ClickCount <= count; event.ClickCount++ {
+		p.mouse(input.DispatchMouseEventTypeMousePressed, event)
+		p.mouse(input.DispatchMouseEventTypeMouseReleased, event)
+	}
+}
+
+func (p *Page) mouse(kind input.DispatchMouseEventType, event input.DispatchMouseEventParams) {
+	p.t.Helper()
+	event.Type = kind
+	do(p, input.DispatchMouseEvent, event)
+}
+
+// pointAt moves the pointer to an element once that can be clicked, and returns an event with its position.
+func (p *Page) pointAt(q query, held kb.Modifier) input.DispatchMouseEventParams {
+	p.t.Helper()
+	event := input.DispatchMouseEventParams{Modifiers: int64(held)}
 	p.until(fmt.Sprintf("%v can be clicked", q), func() (bool, string) {
 		e, err := p.find(q)
 		if err != nil {
@@ -49,24 +77,11 @@ func (p *Page) clicks(q query, button input.MouseButton, count int64, held kb.Mo
 		if e.disabled {
 			return false, "it is disabled"
 		}
-		x, y, err := p.clickPoint(e)
-		if err != nil {
-			return false, err.Error()
-		}
-		event := input.DispatchMouseEventParams{X: x, Y: y, Modifiers: int64(held), Type: input.DispatchMouseEventTypeMouseMoved}
-		_, err = try(p, input.DispatchMouseEvent, event)
-		for n := int64(1); n <= count && err == nil; n++ {
-			event.Button, event.ClickCount, event.Type = button, n, input.DispatchMouseEventTypeMousePressed
-			if _, err = try(p, input.DispatchMouseEvent, event); err == nil {
-				event.Type = input.DispatchMouseEventTypeMouseReleased
-				_, err = try(p, input.DispatchMouseEvent, event)
-			}
-		}
-		if err != nil { // a partial click must not be retried
-			p.t.Fatalf("clicking %v: %v", q, err)
-		}
-		return true, ""
+		event.X, event.Y, err = p.clickPoint(e)
+		return err == nil, text(err)
 	})
+	p.mouse(input.DispatchMouseEventTypeMouseMoved, event)
+	return event
 }
 
 // visibleCenter returns the centre of the part of a box that its scrolling ancestors do not clip. The text of an

@@ -12,13 +12,7 @@ import (
 func moreAction(p *Page, item string) {
 	p.t.Helper()
 	p.AwaitZnode() // the menu depends on the znode
-	// A click is lost if the page replaces the button between the press and the release, as when the permissions arrive.
-	for range 3 {
-		p.Click("button", "More actions")
-		if p.Has("menu", "More actions") {
-			break
-		}
-	}
+	p.Click("button", "More actions")
 	p.Click("menuitem menuitemcheckbox", item)
 }
 

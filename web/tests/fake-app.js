@@ -4,12 +4,44 @@ import { Api } from "../static/connection/api.js"
 import { isBelow, parent } from "../static/connection/path.js"
 import "./polyfills.js"
 
-class Element {
+class Node {
+  parent = null
+  get parentNode() {
+    return this.parent
+  }
+  get nextSibling() {
+    return this.parent.nodes[this.parent.nodes.indexOf(this) + 1] || null
+  }
+  contains(e) {
+    return !!e && (e === this || this.contains(e.parent))
+  }
+  remove() {
+    if (this.parent) this.parent.nodes = this.parent.nodes.filter((n) => n !== this)
+    this.parent = null
+  }
+}
+
+class Text extends Node {
+  nodeName = "#text"
+  constructor(text) {
+    super()
+    this.nodeValue = String(text)
+  }
+}
+
+class Element extends Node {
   constructor(tag) {
-    Object.assign(this, { tag, parent: null, nodes: [], attributes: {}, heard: {}, dataset: {}, value: "", files: [], checked: false, classList: { add() {}, remove() {}, toggle() {} } })
+    super()
+    Object.assign(this, { tag, nodeName: tag.toUpperCase(), nodes: [], attributes: {}, heard: {}, dataset: {}, value: "", files: [], checked: false, classList: { add() {}, remove() {}, toggle() {} } })
+  }
+  get childNodes() {
+    return this.nodes
+  }
+  get firstChild() {
+    return this.nodes[0] || null
   }
   get textContent() {
-    return this.nodes.map((n) => (n instanceof Element ? n.textContent : String(n))).join("")
+    return this.nodes.map((n) => n.nodeValue ?? n.textContent).join("")
   }
   set textContent(text) {
     this.replaceChildren(text)
@@ -20,15 +52,11 @@ class Element {
   get firstElementChild() {
     return this.children[0] || null
   }
-  contains(e) {
-    return e === this || this.all().includes(e)
-  }
   get isConnected() {
     return this === document.body || !!this.parent?.isConnected
   }
   append(...nodes) {
-    for (const n of nodes) if (n instanceof Element) n.remove(), n.parent = this
-    this.nodes.push(...nodes)
+    for (const n of nodes) this.insertBefore(n instanceof Node ? n : new Text(n), null)
   }
   prepend(...nodes) {
     const old = this.nodes.splice(0)
@@ -44,18 +72,20 @@ class Element {
     this.nodes = []
     this.append(...nodes)
   }
-  remove() {
-    if (this.parent) this.parent.nodes = this.parent.nodes.filter((n) => n !== this)
-    this.parent = null
-  }
   all() {
     return this.children.flatMap((c) => [c, ...c.all()])
   }
   addEventListener(type, fn) {
-    ;(this.heard[type] ||= []).push(fn)
+    ;(this.heard[type] ||= new Set()).add(fn)
   }
   fire(type, more) {
-    for (const fn of this.heard[type] || []) fn({ target: this, preventDefault() {}, ...more })
+    for (const fn of this.heard[type] || []) fn({ type, target: this, currentTarget: this, preventDefault() {}, ...more })
+  }
+  getAttributeNames() {
+    return Object.keys(this.attributes)
+  }
+  getAttribute(name) {
+    return this.attributes[name] ?? null
   }
   setAttribute(name, value) {
     this.attributes[name] = value
@@ -87,7 +117,7 @@ export async function settle() {
 /** Creates a fake app whose requests are handled by answer(method, url, request). @param {import("node:test").TestContext} t */
 export function page(t, answer) {
   const body = new Element("body")
-  Object.assign(globalThis, { window: globalThis, document: { body, hidden: false, createElement: (tag) => new Element(tag), createElementNS: (_, tag) => new Element(tag), querySelector: () => null }, location: new URL("http://x/ui/"), addEventListener() {}, removeEventListener() {}, dispatchEvent() {}, confirm: () => true })
+  Object.assign(globalThis, { window: globalThis, Element, document: { body, hidden: false, createTextNode: (text) => new Text(text), createElement: (tag) => new Element(tag), createElementNS: (_, tag) => new Element(tag), querySelector: () => null }, location: new URL("http://x/ui/"), addEventListener() {}, removeEventListener() {}, dispatchEvent() {}, confirm: () => true })
   t.mock.method(globalThis, "fetch", async (url, ask) => answer(ask.method, new URL(url, "http://x"), ask))
   const said = [], gone = [], api = new Api()
   const app = {

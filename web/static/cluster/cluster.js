@@ -1,7 +1,7 @@
 // The Cluster view. It begins with the overview of the whole cluster: the members, the findings, the timeline and the load.
 // The clients, readiness and limits of the member that serves the UI follow.
 
-import { h, fill } from "../widgets/dom.js"
+import { fill, h, patch } from "../widgets/dom.js"
 import { visible } from "../connection/path.js"
 import { curl } from "../connection/curl.js"
 import { fetchLimits } from "../widgets/helpers.js"
@@ -25,7 +25,7 @@ await new Promise((done) => document.head.append(h("link", { rel: "stylesheet", 
  * @template T @param {string} title @param {() => Promise<T>} read @param {(got: T) => any} show */
 function foldedCard(title, read, show, ms = POLL_MS) {
   const content = h("div")
-  const ontoggle = () => fill(content, element.open && poll(ms, read, (got, body) => fill(body, show(got))).element)
+  const ontoggle = () => fill(content, element.open && poll(ms, read, (got, body) => patch(body, show(got))).element)
   const element = h("details", { class: "card", ontoggle }, h("summary", null, title), content)
   return element
 }

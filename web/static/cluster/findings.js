@@ -1,6 +1,6 @@
 // The findings of the server's checks, as holt doctor prints them, and the timeline.
 
-import { h, fill } from "../widgets/dom.js"
+import { fill, h, patch } from "../widgets/dom.js"
 import { count, duration } from "../widgets/format.js"
 import { sentence } from "../connection/health.js"
 import { button } from "../widgets/helpers.js"
@@ -28,21 +28,12 @@ function findingItem(app, f) {
   // Removing a member is left to the Repair dialog, which explains the effect on the quorum.
   const command = (/** @type {string} */ text) => h("span", { class: "command" }, h("code", null, text),
     !text.startsWith("holt cluster remove") && iconButton("copy", `Copy ${text}`, () => app.shell.copy(text), "bare"))
-  return h("li", { class: `finding ${f.severity}` }, h("details", { open: f.severity === "critical" },
-    h("summary", null, h("strong", { class: "severity" }, severityNames[f.severity] || f.severity), " ", h("span", { class: "headline" })),
+  const [headline, detail] = sentence(f).split(/: (.*)/s)
+  const key = JSON.stringify([f.check, f.member, f.severity, f.since])
+  return h("li", { class: `finding ${f.severity}`, "data-key": key }, h("details", { open: f.severity === "critical" },
+    h("summary", null, h("strong", { class: "severity" }, severityNames[f.severity] || f.severity), " ", h("span", { class: "headline" }, detail ? headline + "." : headline)),
     h("p", null, h("strong", null, "Next: "), splitCommands(visible(f.action)).map((part, i) => (i % 2 ? command(part) : part))),
-    h("p", { class: "detail quiet" }), quiet(h("code", null, f.check), " · since ", moment(Date.parse(f.since)))))
-}
-
-/** The summary may contain a measurement. Updating it in place keeps the focus on the finding's buttons.
- * @param {HTMLElement} item @param {Finding} f */
-function updateFinding(item, f) {
-  const [headline, detail = ""] = sentence(f).split(/: (.*)/s)
-  for (const [selector, text] of [[".headline", detail ? headline + "." : headline], [".detail", detail]]) {
-    const part = /** @type {HTMLElement} */ (item.querySelector(selector))
-    if (part.textContent !== text) part.textContent = text
-  }
-  return item
+    h("p", { class: "detail quiet" }, detail), quiet(h("code", null, f.check), " · since ", moment(Date.parse(f.since)))))
 }
 
 /** @param {TimelineEntry} e */
@@ -89,10 +80,8 @@ export function diagnosisCards(app) {
     if (!list.isConnected) fill(body, list, note, folded)
     const { findings } = result
     const problems = findings?.filter((f) => f.severity !== "info") || [], remarks = findings?.filter((f) => f.severity === "info") || []
-    const key = (/** @type {Finding} */ f) => JSON.stringify([f.check, f.member, f.severity, f.since, f.action, f.summary.replace(/[\d.]+(?= )/g, "")])
-    const make = (/** @type {Finding} */ f) => updateFinding(findingItem(app, f), f)
-    reconcile(list, problems, key, make, updateFinding)
-    reconcile(notes, remarks, key, make, updateFinding)
+    patch(list, problems.map((f) => findingItem(app, f)))
+    patch(notes, remarks.map((f) => findingItem(app, f)))
     folded.hidden = !remarks.length
     fill(notesTitle, `Notes and accepted findings (${count(remarks.length)})`)
     fill(note, findings ? !problems.length && "Nothing needs attention." : "Sign in as a superuser or as a member of the monitor group to see all findings and the timeline.")

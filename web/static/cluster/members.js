@@ -1,6 +1,6 @@
 // The table of the members.
 
-import { h, fill } from "../widgets/dom.js"
+import { fill, h, patch } from "../widgets/dom.js"
 import { count, duration, plural, size } from "../widgets/format.js"
 import { degradation, faultTolerance, lineageProblem } from "../connection/health.js"
 import { button, writeButton } from "../widgets/helpers.js"
@@ -8,7 +8,7 @@ import { card } from "../widgets/layout.js"
 import { cell, labelled, POLL_MS, tableHead } from "../widgets/listing.js"
 import { backupDialog, backupWarning, fetchCluster, repairDialog, transferDialog } from "./member-actions.js"
 import { visible } from "../connection/path.js"
-import { poll, reconcile } from "../widgets/poll.js"
+import { poll } from "../widgets/poll.js"
 import { stateSize } from "./quotas.js"
 import { age } from "../tree/znode/stat.js"
 
@@ -30,20 +30,17 @@ export function actionFor(c, m) {
   return c.leader && m.voter && !m.leader && m.ready && !m.unhealthy ? "transfer" : ""
 }
 
-/** Fills the cells that have no controls. @param {HTMLElement} row @param {Member} m */
-function updateRow(row, m) {
-  fill(row.children[1], state(m), m.reachable && m.lag > 0 && h("small", null, ` ${count(m.lag)} behind`))
-  fill(row.children[2], role(m))
+/** Creates the cells for the figures that only a reachable member reports. @param {Member} m */
+function reportedCells(m) {
   const reported = [[size(m.disk_free_bytes), m.disk_full && h("strong", { class: "bad" }, " full")],
     m.snapshot_time ? age(m.snapshot_time) : "none yet", visible(m.version), duration(m.uptime_ms)]
-  reported.forEach((value, i) => fill(row.children[4 + i], m.reachable && value))
-  return row
+  return reported.map((value) => cell(m.reachable && value))
 }
 
 /** Creates the card of the members. It refreshes itself.
  * @param {App} app @param {() => void} onChange called after the user has changed the cluster */
 export function membersCard(app, onChange) {
-  const summary = h("p"), rows = h("tbody"), table = h("table", { class: "wide members", "aria-label": "Members" }), footer = h("div", { class: "title quiet" })
+  const summary = h("p"), table = h("table", { class: "wide members", "aria-label": "Members" }), footer = h("div", { class: "title quiet" })
   let warning = ""
   const backup = button("Download a backup…", () => backupDialog(app, warning))
   backup.hidden = true
@@ -53,21 +50,20 @@ export function membersCard(app, onChange) {
     const name = visible(m.id), action = actionFor(c, m)
     const control = action === "repair" ? writeButton("Repair…", `Repair ${name}`, () => repairDialog(app, m.id, onChange))
       : action === "transfer" && writeButton("Make leader…", `Make leader: ${name}`, () => transferDialog(app, m.id, onChange))
-    return updateRow(labelled(names, h("tr", null, h("th", { scope: "row" }, h("bdi", null, name), m.id === c.name && h("small", null, " (this member)")), cell(), cell(),
+    return labelled(names, h("tr", { "data-key": m.id },
+      h("th", { scope: "row" }, h("bdi", null, name), m.id === c.name && h("small", null, " (this member)")),
+      cell(state(m), m.reachable && m.lag > 0 && h("small", null, ` ${count(m.lag)} behind`)),
+      cell(role(m)),
       cell(/^https?:/.test(m.url) && [h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br")], h("small", null, `Raft ${visible(m.raft_addr)}`)),
-      cell(), cell(), cell(), cell(), c.may_administer && cell(control))), m)
+      reportedCells(m),
+      c.may_administer && cell(control)))
   }
   const { element, now } = poll(POLL_MS, () => fetchCluster(app), (/** @type {Cluster} */ c, body) => {
-    if (!table.isConnected) {
-      table.append(tableHead(columns), rows)
-      fill(body, summary, table, footer)
-    }
+    fill(body, summary, table, footer)
     const names = c.may_administer ? [...columns, "Actions"] : columns
-    table.tHead?.replaceWith(tableHead(names))
+    patch(table, tableHead(names), h("tbody", null, c.members.map((m) => makeRow(c, m, names))))
     backup.hidden = !c.may_administer
     warning = backupWarning(c)
-    const key = (/** @type {Member} */ m) => JSON.stringify([m.id, m.url, m.raft_addr, c.name, c.may_administer, actionFor(c, m)])
-    reconcile(rows, c.members, key, (m) => makeRow(c, m, names), updateRow)
     const problem = degradation(c.members, true)
     summary.className = `verdict ${!c.leader ? "critical" : problem ? "warning" : "healthy"}`
     fill(summary, c.leader ? problem || `All members are healthy. ${faultTolerance(c.members)}`

@@ -4,7 +4,7 @@ import { button, pathText } from "../widgets/helpers.js"
 import { copyDifferences, copyObstacle, other } from "./compare-copy.js"
 import { openDialog } from "../widgets/dialog.js"
 import { differenceView } from "./compare-detail.js"
-import { fill, h, field } from "../widgets/dom.js"
+import { field, fill, h, patch } from "../widgets/dom.js"
 import { filterBar, searchInput } from "../widgets/layout.js"
 import { visible, visiblePath } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
@@ -83,7 +83,7 @@ export function differenceList(app, c, onChange, compareAgain) {
     function recount() {
       const n = deep ? size(d) - 1 : 0
       below.textContent = n ? `and ${count(n)} below` : ""
-      fill(tools, actions(d, (to) => copy(d, to, e)))
+      patch(tools, actions(d, (to) => copy(d, to, e)))
     }
     recount()
     return e
@@ -205,12 +205,12 @@ export function differenceList(app, c, onChange, compareAgain) {
   /** Updates the counts above the list. */
   function updateCounts() {
     kinds.forEach((k, i) => {
-      fill(chips[i], h("span", { class: `sign ${k}`, "aria-hidden": "true" }, signs[k]), ` ${count(c.counts[k])} ${names[k]}`)
+      patch(chips[i], h("span", { class: `sign ${k}`, "aria-hidden": "true" }, signs[k]), ` ${count(c.counts[k])} ${names[k]}`)
       chips[i].setAttribute("aria-pressed", String(kind === k))
     })
     same.textContent = `${count(c.counts.same)} identical`
     element.hidden = !c.differences.length && !c.refreshedSame.size
-    if (!bulkActions.contains(document.activeElement)) fill(bulkActions, !app.readOnly() && !c.running && c.differences.length > 1 && targets().map((w) => button(`Copy all to ${w.toUpperCase()}…`, () => copyAll(w))))
+    if (!bulkActions.contains(document.activeElement)) patch(bulkActions, !app.readOnly() && !c.running && c.differences.length > 1 && targets().map((w) => button(`Copy all to ${w.toUpperCase()}…`, () => copyAll(w))))
   }
   function grow() {
     all.grow()

@@ -7,7 +7,6 @@ import { wrappedName } from "../widgets/helpers.js"
 import { filterBar, page, searchInput } from "../widgets/layout.js"
 import { cell, listing, lockLink, PAGE, shortZnodeLink } from "../widgets/listing.js"
 import { base, lockEntrySuffix, parent, sortNaturally, visible, visiblePath } from "../connection/path.js"
-import { reconcile } from "../widgets/poll.js"
 import { link } from "../shell/route.js"
 import { age } from "../tree/znode/stat.js"
 import { lockKinds } from "./lock-roles.js"
@@ -19,27 +18,28 @@ const SUFFIX_LENGTH = 12 // characters at the end of an unusual name that stand 
 function entry(lock, e) {
   const client = [e.name, e.user && `user ${e.user}`, e.from].filter(Boolean).join(", ")
   const mode = lock.kind === "read_write" && h("span", { class: "badge" }, e.mode === "shared" ? "read" : "write")
-  return h("div", { class: "entry" }, h("a", { href: link("sessions", e.owner) }, e.owner), " ", wrappedName(client), " ", mode, " ",
+  return h("div", { class: "entry", "data-key": e.path }, h("a", { href: link("sessions", e.owner) }, e.owner), " ", wrappedName(client), " ", mode, " ",
     e === lock.waiting[0] && h("span", { class: "badge" }, "next"),
-    e.data && e.encoding === "utf8" ? h("div", { class: "quiet wraps" }, "Data: ", wrappedName(e.data)) : null,
+    e.data && e.encoding === "utf8" ? h("div", { class: "quiet wraps", "data-key": "data" }, "Data: ", wrappedName(e.data)) : null,
     h("div", { class: "quiet wraps" }, "Joined ", age(e.since), " as ",
       h("a", { href: link("tree", e.path), title: visiblePath(e.path) }, lockEntrySuffix(e.path) || visible(base(e.path).slice(-SUFFIX_LENGTH)))))
 }
 
-/** Fills a cell with the first entries, and the number of the others.
- * @param {Element} td @param {LockSummary} lock @param {LockEntry[]} entries @param {number} total */
-function showEntries(td, lock, entries, total) {
-  const rest = total > entries.length ? [`and ${count(total - entries.length)} more`] : total ? [] : ["none"]
-  reconcile(td, [...entries, ...rest], (e) => JSON.stringify([e, e === entries[0]]), (e) => (typeof e === "string" ? h("div", { class: "quiet" }, e) : entry(lock, e)))
+/** Creates a cell with the first entries, and the number of the others.
+ * @param {LockSummary} lock @param {LockEntry[]} entries @param {number} total */
+function entriesCell(lock, entries, total) {
+  const rest = total > entries.length ? `and ${count(total - entries.length)} more` : !total && "none"
+  return cell(entries.map((e) => entry(lock, e)), rest && h("div", { class: "quiet" }, rest))
 }
 
-/** @param {HTMLElement} row @param {LockSummary} lock */
-function updateRow(row, lock) {
-  const [, kind, holders, waiters] = row.children
-  fill(kind, lockKinds[lock.kind] || visible(lock.kind), lock.limit ? h("div", { class: "quiet" }, `${count(lock.holder_count)} of ${count(lock.limit)} in use`) : null)
-  showEntries(holders, lock, lock.holders, lock.holder_count)
-  showEntries(waiters, lock, lock.waiting, lock.waiter_count)
-  return row
+/** @param {LockSummary} lock */
+function lockRow(lock) {
+  const usage = !!lock.limit && h("div", { class: "quiet" }, `${count(lock.holder_count)} of ${count(lock.limit)} in use`)
+  return h("tr", null,
+    h("th", { scope: "row" }, (hasQueue(lock) ? lockLink : shortZnodeLink)(lock.path)),
+    cell(lockKinds[lock.kind] || visible(lock.kind), usage),
+    entriesCell(lock, lock.holders, lock.holder_count),
+    entriesCell(lock, lock.waiting, lock.waiter_count))
 }
 
 /** Reports whether the znode's Lock tab shows the same queue. It does not for the semaphores of ZooKeeper clients.
@@ -61,11 +61,11 @@ export function locksView(app, address) {
     if (filter.value.trim() !== (param("text") || "")) filter.value = param("text") || ""
     // The visible rows belong to a different query, so the list is replaced.
     fill(list, listing(app, {
-      label: "Locks", noun: ["lock", "locks"], columns: ["Path", "Kind", "Held by", "Waiting"], wide: true, url, updateRow,
+      label: "Locks", noun: ["lock", "locks"], columns: ["Path", "Kind", "Held by", "Waiting"], wide: true, url,
       after: () => param("after"), link: (after) => link("locks", "", { text: param("text"), after }),
       rows: (body) => (body.next || param("after") ? body.locks : sortNaturally(body.locks, (/** @type {LockSummary} */ lock) => lock.path)),
-      key: (lock) => `${lock.kind} ${lock.path}`,
-      make: (lock) => updateRow(h("tr", null, h("th", { scope: "row" }, (hasQueue(lock) ? lockLink : shortZnodeLink)(lock.path)), cell(), cell(), cell()), lock),
+      key: (lock) => lock.path,
+      make: lockRow,
     }).element)
     app.shell.curl([curl("GET", url())])
   }

@@ -1,6 +1,6 @@
 // The Sessions view: the live sessions, and the details of the selected one.
 
-import { field, fill, h } from "../widgets/dom.js"
+import { field, fill, h, patch } from "../widgets/dom.js"
 import { link } from "../shell/route.js"
 import { curl } from "../connection/curl.js"
 import { openDialog } from "../widgets/dialog.js"
@@ -97,7 +97,7 @@ function detail(app, owner, ended, close) {
     button.hidden = app.readOnly()
     fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], s.user && ["User ", pathText(s.user), ". "], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     countdown(left, s.expires_in_ms)
-    fill(connection, connectionDetails(app, s))
+    patch(connection, connectionDetails(app, s))
     connection.hidden = !connection.textContent
     for (const [section, role] of /** @type {const} */ ([[held, "held"], [awaited, "waiting"]])) {
       const locks = new Set(s.ephemerals.filter((path) => s.roleOf(path) === role).map(parent))
@@ -129,19 +129,25 @@ async function addLockRoles(app, sessions) {
   for (const s of sessions) s.roleOf = roleOf
 }
 
-/** Fills the cells that can change while a session exists. @param {HTMLElement} row @param {SessionRow} s */
-function updateRow(row, s) {
-  const { holds: { ephemerals, first } = { ephemerals: 0, first: [] }, roleOf, expires_in_ms } = s
-  const [, nameCell, , holdsCell, waitsCell, , , expiresCell] = /** @type {HTMLElement[]} */ ([...row.children])
-  const more = ephemerals > first.length ? [`${count(ephemerals - first.length)} more held or awaited`] : []
-  const key = (/** @type {string} */ path) => `${roleOf(path)} ${path}`
-  const line = (/** @type {string} */ text) => text[0] !== "/" ? h("div", { class: "quiet" }, text)
-    : h("div", null, roleOf(text) ? lockLink(parent(text)) : shortZnodeLink(text), roleOf(text) === "unknown" && h("small", null, " may be waiting"))
-  reconcile(holdsCell, [...first.filter((path) => roleOf(path) !== "waiting"), ...more], key, line)
-  reconcile(waitsCell, first.filter((path) => roleOf(path) === "waiting"), key, line)
-  fill(nameCell, s.name && wrappedName(s.name), s.user && h("div", null, "user ", wrappedName(s.user)), connectionSummary(s) && h("div", { class: "quiet" }, connectionSummary(s)))
-  countdown(expiresCell, expires_in_ms)
-  return row
+/** @param {App} app @param {SessionRow} s @param {string} href the link to the session's details */
+function sessionRow(app, s, href) {
+  const { holds: { ephemerals, first } = { ephemerals: 0, first: [] }, roleOf } = s
+  const more = ephemerals > first.length && h("div", { class: "quiet" }, `${count(ephemerals - first.length)} more held or awaited`)
+  const line = (/** @type {string} */ path) => h("div", { "data-key": roleOf(path) ? parent(path) : path },
+    roleOf(path) ? lockLink(parent(path)) : shortZnodeLink(path),
+    roleOf(path) === "unknown" && h("small", null, " may be waiting"))
+  const connection = connectionSummary(s)
+  const expires = cell()
+  countdown(expires, s.expires_in_ms)
+  return h("tr", null,
+    h("th", { scope: "row" }, h("a", { href }, s.owner), " ", ownBadge(app, s.owner)),
+    cell(s.name && wrappedName(s.name), s.user && h("div", null, "user ", wrappedName(s.user)), connection && h("div", { class: "quiet" }, connection)),
+    cell(s.from),
+    cell(first.filter((path) => roleOf(path) !== "waiting").map(line), more),
+    cell(first.filter((path) => roleOf(path) === "waiting").map(line)),
+    cell(age(s.opened)),
+    cell(duration(s.timeout_ms)),
+    expires)
 }
 
 /** @param {App} app @param {ViewAddress} address @returns {View} */
@@ -152,11 +158,10 @@ export function sessionsView(app, address) {
   filter.value = query().text || ""
   const sort = h("select", { onchange: applyFilter }, Object.entries(sorts).map(([value, text]) => h("option", { value }, text)))
   const make = () => listing(app, {
-    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Waits for", "Opened", "Timeout", "Expires in"], wide: true, url, stale: stopCountdowns, updateRow,
+    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Waits for", "Opened", "Timeout", "Expires in"], wide: true, url, stale: stopCountdowns,
     complete: (body) => addLockRoles(app, body.sessions),
     after: () => query().after, rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", address.path, { ...query(), after }),
-    make: (/** @type {SessionRow} */ s) => updateRow(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", ownBadge(app, s.owner)),
-      cell(), cell(s.from), cell(), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
+    make: (s) => sessionRow(app, s, link("sessions", s.owner, query())),
   })
   let list = make()
   const chosen = h("div"), rows = h("div", null, list.element)

@@ -1,7 +1,8 @@
 // The frame around every view: banner, header, navigation, warnings, curl commands, toasts and help.
 
+import { completeClicks } from "../widgets/clicks.js"
 import { copyText } from "../widgets/clipboard.js"
-import { h, fill } from "../widgets/dom.js"
+import { fill, h, patch } from "../widgets/dom.js"
 import { link } from "./route.js"
 import { visible } from "../connection/path.js"
 import { errorMessage } from "../connection/problems.js"
@@ -81,6 +82,7 @@ export function makeShell(config, settings) {
       h("nav", { "aria-label": "Sections" }, links),
       tools),
     notices, main, footer, toasts, liveRegion)
+  completeClicks()
 
   return {
     member(name) {
@@ -92,10 +94,7 @@ export function makeShell(config, settings) {
       fill(liveRegion)
     },
     curl(list) {
-      const all = list.join("\n")
-      if (lines.dataset.all === all) return
-      lines.dataset.all = all
-      fill(lines, list.map((line) => h("div", null, h("pre", null, line), iconButton("copy", "Copy " + line, () => copy(line), "bare"))))
+      patch(lines, list.map((line) => h("div", { "data-key": line }, h("pre", null, line), iconButton("copy", "Copy " + line, () => copy(line), "bare"))))
     },
     announce(text) {
       liveRegion.textContent = liveRegion.textContent === text ? text + "\u00a0" : text

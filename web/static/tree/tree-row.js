@@ -1,7 +1,7 @@
 // Renders one row of the tree, and tracks the marked rows.
 
-import { showName } from "../widgets/helpers.js"
-import { fill, uniqueId, h } from "../widgets/dom.js"
+import { elidedName } from "../widgets/helpers.js"
+import { fill, h, patch, uniqueId } from "../widgets/dom.js"
 import { sequence } from "../connection/path.js"
 import { errorMessage } from "../connection/problems.js"
 import { link } from "../shell/route.js"
@@ -126,7 +126,7 @@ export class TreeRow {
     write(this.tick, state.marked ? "✓" : "")
     const nameKey = row ? [row.name, ...state.siblings].join("/") : ""
     if (!row) write(this.name, note ? noteText(note) : "…")
-    else if (this.nameKey !== nameKey) showName(this.name, row.name, state.siblings)
+    else if (this.nameKey !== nameKey) patch(this.name, elidedName(row.name, state.siblings))
     this.nameKey = nameKey
     write(this.value, (stat && state.by && !row.unreadable && values[state.by]?.(stat)) || "")
     write(this.childCount, n ? count(n) : "")

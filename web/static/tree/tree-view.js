@@ -8,7 +8,7 @@ import { createDialog } from "./actions/create.js"
 import { duplicateDialog, moveDialog } from "./actions/move.js"
 import { deleteDialog } from "./actions/delete.js"
 import { exportSelection, importDialog } from "./znode/znode-actions.js"
-import { fill, uniqueId, h } from "../widgets/dom.js"
+import { h, patch, uniqueId } from "../widgets/dom.js"
 import { createTour } from "./tour.js"
 import { menuButton, openMenu } from "../widgets/menu.js"
 import { openPalette } from "../shell/palette.js"
@@ -153,7 +153,7 @@ export function treeView(app, address) {
   function updateActions() {
     const list = selection.list()
     marks.hidden = !list.length
-    fill(marks, `${count(list.length)} marked`, !app.readOnly() && button("Delete", () => deleteDialog(app, list)), button("Export", () => exportSelection(app, list)),
+    patch(marks, `${count(list.length)} marked`, !app.readOnly() && button("Delete", () => deleteDialog(app, list)), button("Export", () => exportSelection(app, list)),
       list.length === 2 && button("Compare", () => route.go(link("compare", "", { a: list[0], b: list[1] }))),
       button("Clear", () => { selection.clear(); tree.element.focus() }))
   }

@@ -40,6 +40,7 @@ export class Tree {
     this.rows = new Map()
     /** The row that receives keyboard commands. Its path is "" until its page is loaded. */
     this.cursor = { path: "/", at: 0 }
+    this.pressed = /** @type {Element | null} */ (null) // the row on which a mouse button last went down
     this.shown = ""
     this.target = "" // a path to move to as soon as its position is known
     this.first = { path: "", at: 0 } // the top row, which stays in place when rows are inserted above it
@@ -98,8 +99,14 @@ export class Tree {
   /** @param {Map<number, Item>} items */
   render(items) {
     const keys = new Set([...items.values()].map((item) => item.key))
-    const spare = [...this.rows.values()].filter((r) => !keys.has(r.key))
-    spare.forEach((r) => this.rows.delete(r.key))
+    const spare = []
+    for (const r of this.rows.values()) {
+      if (keys.has(r.key)) continue
+      this.rows.delete(r.key)
+      // If the pressed row were recycled, its click would reach another znode.
+      if (r.element === this.pressed) r.element.remove()
+      else spare.push(r)
+    }
     /** The names of the rendered rows, by directory. @type {Record<string, string[]>} */
     const names = {}
     for (const { dir, row } of items.values()) if (row) (names[dir] ||= []).push(visiblePath(row.name))
@@ -277,6 +284,7 @@ export class Tree {
 
   /** Keeps the focus on the tree itself, because rows are recycled. @param {MouseEvent} e */
   onMouseDown(e) {
+    this.pressed = /** @type {Element} */ (e.target).closest(".trow")
     this.target = ""
     if (e.target === this.element || /** @type {Element} */ (e.target).closest("a")) return
     e.preventDefault()

@@ -1,13 +1,13 @@
 // The Watches view: the watches of sessions, and the open event streams.
 
-import { h, fill } from "../widgets/dom.js"
+import { fill, h, patch } from "../widgets/dom.js"
 import { isBelow, visible } from "../connection/path.js"
 import { link } from "../shell/route.js"
 import { curl } from "../connection/curl.js"
 import { count, plural } from "../widgets/format.js"
 import { pathForm, cell, labelled, listing, PAGE, POLL_MS, quiet, shortZnodeLink, tableHead } from "../widgets/listing.js"
 import { card, page } from "../widgets/layout.js"
-import { poll, reconcile } from "../widgets/poll.js"
+import { poll } from "../widgets/poll.js"
 import { age } from "../tree/znode/stat.js"
 
 const PATHS_SHOWN = 3 // per stream
@@ -51,7 +51,7 @@ function streamRow({ paths, recursive, owner, address, opened }) {
     !paths.length && h("small", null, "Only paths that you have no permission to read"),
     paths.slice(0, PATHS_SHOWN).map((path) => h("div", null, shortZnodeLink(path), recursive && h("small", null, " recursive"))),
     paths.length > PATHS_SHOWN && h("small", null, `and ${count(paths.length - PATHS_SHOWN)} more`)]
-  return labelled(streamColumns, h("tr", null, h("th", { scope: "row" }, visible(address || "unknown")), cell(watched), cell(age(Date.parse(opened)))))
+  return labelled(streamColumns, h("tr", { "data-key": `${address} ${opened}` }, h("th", { scope: "row" }, visible(address || "unknown")), cell(watched), cell(age(Date.parse(opened)))))
 }
 
 /** Lists the open streams of this member, or only those that cover a path. @param {App} app @param {string} path */
@@ -61,10 +61,9 @@ function streamList(app, path) {
   const covers = (/** @type {OpenStream} */ s) => !path || s.paths.some((p) => (s.recursive ? isBelow(path, p) : p === path))
   return poll(POLL_MS, async () => (await app.api.request("GET", streamsUrl(app))).json(), (result, body) => {
     const all = /** @type {OpenStream[]} */ (result.streams)
-    // Streams have no ID, so identical ones are told apart by their position.
-    const streams = all.filter(covers).map((s, i) => ({ ...s, key: JSON.stringify([i, s]) }))
+    const streams = all.filter(covers)
     if (!table.isConnected) fill(body, summary, table)
-    reconcile(rows, streams, (s) => s.key, streamRow)
+    patch(rows, streams.map(streamRow))
     table.hidden = !streams.length
     fill(summary, `Member ${visible(result.member)} serves ${plural(result.count, "stream")}, including the web UI's. Other members have their own. `,
       result.count > all.length && `Only ${count(all.length)} are listed. `, path && `${plural(streams.length, "stream covers", "streams cover")} this path.`)

@@ -1,4 +1,4 @@
-// Helpers that create DOM elements. Text is always inserted as text and never parsed as markup.
+// Helpers that create and update DOM elements. Text is always inserted as text and never parsed as markup.
 
 const SVG = "http://www.w3.org/2000/svg"
 const svgTags = new Set(["svg", "path", "polyline", "line", "rect", "circle", "g", "title"])
@@ -13,6 +13,21 @@ function flatten(children, flat = []) {
   return flat
 }
 
+/** The listeners that h has given to each element, by event type. patch exchanges them.
+ * @type {WeakMap<Element, Record<string, (event: Event) => void>>} */
+const listeners = new WeakMap()
+
+/** @param {Event} event */
+function callListener(event) {
+  listeners.get(/** @type {Element} */ (event.currentTarget))?.[event.type]?.(event)
+}
+
+/** @param {Element} e @param {string} type @param {(event: Event) => void} listener */
+function listen(e, type, listener) {
+  listeners.set(e, { ...listeners.get(e), [type]: listener })
+  e.addEventListener(type, callListener)
+}
+
 /** Creates an element, as in h("button", {class: "go", onclick: f, disabled: false}, "text", child). Props that start
  * with "on" are event listeners, and true sets an empty attribute. Props and children that are false, null or
  * undefined are omitted.
@@ -23,7 +38,7 @@ export function h(tag, props, ...children) {
   for (const name in props) {
     const value = props[name]
     if (value === false || value === null || value === undefined) continue
-    if (name.startsWith("on")) e.addEventListener(name.slice(2), value)
+    if (name.startsWith("on")) listen(e, name.slice(2), value)
     else if (name === "value" || name === "checked" || name === "indeterminate") e[name] = value
     else e.setAttribute(name, value === true ? "" : String(value))
   }
@@ -31,9 +46,67 @@ export function h(tag, props, ...children) {
   return e
 }
 
-/** Replaces the children of an element. @param {Element} e @param {...any} children */
+/** @param {any[]} children @returns {ChildNode[]} */
+const toNodes = (children) => flatten(children).map((child) => (child.nodeName ? child : document.createTextNode(child)))
+
+/** Replaces the children of an element. A node that is already one of them stays in the document, and keeps the focus.
+ * @param {Element} e @param {...any} children */
 export function fill(e, ...children) {
-  e.replaceChildren(...flatten(children))
+  const nodes = new Set(toNodes(children))
+  for (const old of [...e.childNodes]) if (!nodes.has(old)) old.remove()
+  let next = e.firstChild
+  for (const node of nodes) {
+    // Moving the focused node would blur it, so its siblings move around it.
+    const stays = node === next || (node.parentNode === e && node.contains(document.activeElement))
+    if (stays) next = node.nextSibling
+    else e.insertBefore(node, next)
+  }
+}
+
+/** Makes the content of an element equal to newly created children. An existing node with the same identity stays, and
+ * takes over the attributes, listeners and content of the new one. That keeps the focus, a selection and a click in progress.
+ *
+ * Any of the new nodes may be discarded, so do not keep a reference to one: a listener finds its element in
+ * event.currentTarget. Use fill for form fields, and for elements that update themselves.
+ * @param {Element} e @param {...any} children */
+export function patch(e, ...children) {
+  /** The existing nodes of each identity, with the first one last. @type {Map<string, ChildNode[]>} */
+  const existing = new Map()
+  for (const node of [...e.childNodes].reverse()) {
+    const id = identity(node)
+    if (!existing.has(id)) existing.set(id, [])
+    existing.get(id)?.push(node)
+  }
+  fill(e, toNodes(children).map((node) => {
+    const kept = existing.get(identity(node))?.pop()
+    if (!kept) return node
+    if (kept instanceof Element) patchElement(kept, /** @type {Element} */ (node))
+    else if (kept.nodeValue !== node.nodeValue) kept.nodeValue = node.nodeValue
+    return kept
+  }))
+}
+
+/** Identifies a node among its siblings by its data-key, or else by its class. A control is identified by its label
+ * instead of its class, so that it never turns into another action under the pointer.
+ * @param {Node} node */
+function identity(node) {
+  if (!(node instanceof Element)) return node.nodeName
+  const isControl = node.nodeName === "BUTTON" || node.nodeName === "A"
+  const name = isControl ? node.getAttribute("aria-label") ?? node.textContent : node.getAttribute("class")
+  return `${node.nodeName} ${node.getAttribute("data-key") ?? name}`
+}
+
+/** @param {Element} kept @param {Element} model */
+function patchElement(kept, model) {
+  for (const name of [...kept.getAttributeNames(), ...model.getAttributeNames()]) {
+    if (name === "open") continue // The user decides whether details are open.
+    const value = model.getAttribute(name)
+    if (value === null) kept.removeAttribute(name)
+    else if (value !== kept.getAttribute(name)) kept.setAttribute(name, value)
+  }
+  listeners.delete(kept)
+  for (const [type, listener] of Object.entries(listeners.get(model) || {})) listen(kept, type, listener)
+  patch(kept, [...model.childNodes])
 }
 
 let ids = 0

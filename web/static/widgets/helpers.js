@@ -1,6 +1,6 @@
 // Small controls and request helpers that dialogs and views share.
 
-import { fill, h } from "./dom.js"
+import { h, patch } from "./dom.js"
 import { nameParts } from "./elision.js"
 import { ancestors, decodedName, pathError, percentDecoded, visible, visiblePath } from "../connection/path.js"
 import { link } from "../shell/route.js"
@@ -36,13 +36,6 @@ export function elidedName(name, siblings = []) {
   if (text.length <= SHORT_NAME) return h("bdi", { class: "short", title: decoded || null }, text)
   return h("bdi", { class: "short", title: decoded ? `${text}\n\nDecoded name: ${decoded}` : text }, h("span", { class: "sr-only" }, text),
     h("span", { class: text.length > LONG_NAME && siblings.length > 1 ? "parts long" : "parts", "aria-hidden": "true" }, nameParts(text, siblings).map((p) => h("span", { class: p.kept && "kept", "data-text": p.text }))))
-}
-
-/** Fills an element with elidedName(). It keeps an equal child, because replacing that would lose a click in progress.
- * @param {Element} e @param {string} name @param {string[]} siblings */
-export function showName(e, name, siblings) {
-  const rendered = elidedName(name, siblings)
-  if (!rendered.isEqualNode(e.firstChild)) fill(e, rendered)
 }
 
 /** Renders a name in full, on several lines if necessary. Only a very long name is elided. @param {string} name */
@@ -89,14 +82,14 @@ export function checkbox(text) {
  * and elements with remarks. A remark is never a shell comment, because an interactive zsh would run it.
  * @param {...string} initial */
 export function curlBox(...initial) {
-  const body = h("div")
+  const body = h("div", { class: "commands" })
   /** @param {string | HTMLElement} line */
   function render(line) {
     if (typeof line !== "string") return line
     if (line.length > LINE_LIMIT) return h("p", null, `A command of ${size(line.length)} is too long to show.`)
     return h("pre", { tabindex: 0 }, line)
   }
-  const say = (/** @type {(string | HTMLElement)[]} */ ...lines) => fill(body, lines.slice(0, LIST_LIMIT).map(render))
+  const say = (/** @type {(string | HTMLElement)[]} */ ...lines) => patch(body, lines.slice(0, LIST_LIMIT).map(render))
   say(...initial)
   return { element: h("details", null, h("summary", { class: "quiet" }, "Equivalent curl commands"), body), say }
 }

@@ -1,12 +1,12 @@
 // Tables for the server's paginated lists, and helpers for their cells.
 
-import { field, h, fill } from "./dom.js"
+import { field, fill, h, patch } from "./dom.js"
 import { input, pathText, wrappedName } from "./helpers.js"
 import { filterBar } from "./layout.js"
 import { extractPath, pathError } from "../connection/path.js"
 import { link } from "../shell/route.js"
 import { localTime, plural } from "./format.js"
-import { reconcile, poll } from "./poll.js"
+import { poll } from "./poll.js"
 import { iconButton } from "./icons.js"
 
 // Rows per page.
@@ -74,10 +74,14 @@ export function listing(app, l) {
     const list = l.rows(result)
     const after = l.after()
     if (!table.isConnected) fill(body, table, pages)
-    reconcile(rows, list, l.key, (r) => labelled(l.columns, l.make(r)), l.updateRow)
+    patch(rows, list.map((item) => {
+      const row = labelled(l.columns, l.make(item))
+      row.setAttribute("data-key", l.key(item))
+      return row
+    }))
     table.hidden = !list.length
     fill(asOf, `${list.length ? plural(list.length, ...l.noun) : `No ${l.noun[1]}`}${after || result.next ? " on this page" : ""}, as of ${localTime(Date.now())}.`)
-    fill(pages, after && h("a", { href: l.link() }, "First page"), result.next && h("a", { href: l.link(result.next) }, "Next page"))
+    patch(pages, after && h("a", { href: l.link() }, "First page"), result.next && h("a", { href: l.link(result.next) }, "Next page"))
   }, (_, body) => l.stale?.(body))
   element.prepend(h("div", { class: "row as-of" }, asOf, iconButton("refresh", "Refresh", now, "bare push")))
   return { element, now }

@@ -38,20 +38,24 @@ export function openMenu(label, items, owner, anchor) {
   return menu
 }
 
+// Clicking a button while its menu is open dismisses the menu before the click event, which must not reopen it.
+let dismissing = false
+
+/** @param {Event} e */
+const buttonOf = (e) => /** @type {HTMLElement} */ (e.currentTarget)
+
 /** Creates a button that opens a menu.
  * @param {import("./icons.js").IconName} iconName @param {string} label the accessible name of the button and the menu
  * @param {() => MenuItem[]} items called each time the menu opens */
 export function menuButton(iconName, label, items) {
-  // Clicking the button while the menu is open dismisses the menu before the click event, which must not reopen it.
-  let dismissing = false
-  function open() {
+  /** @param {HTMLElement} button */
+  function open(button) {
     button.ariaExpanded = "true"
     button.focus()
     openMenu(label, items(), button, button).addEventListener("beforetoggle", () => { button.ariaExpanded = "false" })
   }
-  const button = h("button", { type: "button", class: "icon-button menu-button", "aria-label": label, title: label, "aria-haspopup": "menu", "aria-expanded": "false",
-    onpointerdown: () => { dismissing = button.ariaExpanded === "true" },
-    onclick: (/** @type {MouseEvent} */ e) => { if (!dismissing || !e.detail) open() },
-    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "ArrowDown") e.preventDefault(), open() } }, icon(iconName))
-  return button
+  return h("button", { type: "button", class: "icon-button menu-button", "aria-label": label, title: label, "aria-haspopup": "menu", "aria-expanded": "false",
+    onpointerdown: (/** @type {PointerEvent} */ e) => { dismissing = buttonOf(e).ariaExpanded === "true" },
+    onclick: (/** @type {MouseEvent} */ e) => { if (!dismissing || !e.detail) open(buttonOf(e)) },
+    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "ArrowDown") e.preventDefault(), open(buttonOf(e)) } }, icon(iconName))
 }

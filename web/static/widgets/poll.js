@@ -1,6 +1,6 @@
 // Polls for data while it is visible.
 
-import { h, fill } from "./dom.js"
+import { fill, h, patch } from "./dom.js"
 import { problemBox, errorMessage } from "../connection/problems.js"
 import { localTime } from "./format.js"
 
@@ -48,7 +48,7 @@ export function poll(ms, read, show, onError) {
       if (id !== latest) return
       completed = id
       const replacement = onError?.(err, body) || (!lastSuccess && problemBox(err, now))
-      fill(error, replacement)
+      patch(error, replacement)
       setFailure(replacement ? "" : errorMessage(err))
     }
     wait(id)
@@ -75,19 +75,12 @@ export function poll(ms, read, show, onError) {
  * focus and clicks in progress are not disturbed.
  * @type {Reconcile} */
 export function reconcile(parent, list, key, make, renew) {
-  const keys = new Set(list.map(key))
-  const before = new Map()
-  for (const e of /** @type {HTMLElement[]} */ ([...parent.children])) {
-    if (keys.has(e.dataset.key || "")) before.set(e.dataset.key, e)
-    else e.remove()
-  }
-  let next = parent.firstElementChild
-  for (const item of list) {
+  const before = new Map(/** @type {HTMLElement[]} */ ([...parent.children]).map((e) => [e.dataset.key, e]))
+  fill(parent, list.map((item) => {
     const k = key(item)
     const e = before.get(k) || make(item)
     if (before.has(k)) renew?.(e, item)
     e.dataset.key = k
-    if (e === next) next = e.nextElementSibling
-    else parent.insertBefore(e, next)
-  }
+    return e
+  }))
 }

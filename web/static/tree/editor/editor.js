@@ -1,6 +1,6 @@
 // The editor for the data of a znode. It shows a diff before saving, and only overwrites the version that it read.
 
-import { fill, h } from "../../widgets/dom.js"
+import { fill, h, patch } from "../../widgets/dom.js"
 import { aclForRecreate } from "../../connection/acl.js"
 import { checkWritable } from "../../widgets/helpers.js"
 import { bytesOf, etagOf } from "../../connection/api.js"
@@ -123,7 +123,7 @@ export class Editor {
     this.areaBox.hidden = this.kinds.hidden = this.file !== null
     this.finder.hidden = this.file !== null || !this.area.keepsLineEndings
     this.area.value = text || ""
-    fill(this.hex, this.file?.length ? hexView(this.file) : null)
+    fill(this.hex, this.file?.length ? hexView().show(this.file) : null)
     fill(this.notice)
     this.describe(draft)
     this.check()
@@ -202,7 +202,7 @@ export class Editor {
     this.formatter.hidden = !all.format
     this.area.highlight(this.kind)
     this.area.mark(all.found)
-    fill(this.errors, errorList(all.found, (m) => this.area.goTo(m)) || (all.validMessage && h("p", { class: "quiet" }, all.validMessage)))
+    patch(this.errors, errorList(all.found, (m) => this.area.goTo(m)) || (all.validMessage && h("p", { class: "quiet" }, all.validMessage)))
     return all
   }
 
@@ -317,7 +317,7 @@ export class Editor {
   async reportRead() {
     const { pendingRead } = this
     /** @param {string} text @param {string} [label] @param {() => void} [onclick] */
-    const showNotice = (text, label, onclick) => fill(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
+    const showNotice = (text, label, onclick) => patch(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
     if (pendingRead === null) return showNotice(`This znode was deleted while you were editing.${this.lastRead?.znode.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.recreate())
     if (!pendingRead) return
     const { version } = pendingRead.znode.stat

@@ -7,7 +7,7 @@ import { describeTypeChange, planEdit, typeOf, typeToRecord, withType, writeValu
 import { isLiteral, preview } from "../../widgets/data/preview.js"
 import { check, detect, kinds } from "../../widgets/data/viewers.js"
 import { openDialog } from "../../widgets/dialog.js"
-import { fill, h } from "../../widgets/dom.js"
+import { fill, h, patch } from "../../widgets/dom.js"
 import { button, input, pathText } from "../../widgets/helpers.js"
 import { iconButton } from "../../widgets/icons.js"
 import { offerUndo, undo } from "../actions/undo.js"
@@ -78,13 +78,16 @@ export class InlineValue {
     const key = [current?.epoch, current?.stat.mzxid, current?.encoding, current?.type, editable].join()
     if (key === this.renderKey) return
     this.renderKey = key
-    if (!editable) return fill(element, current && h("div", { class: "preview" }, preview(current)))
-    // Reusing the button keeps the focus, and a click in progress.
-    const control = element.querySelector("button.preview") ||
-      h("button", { type: "button", class: "preview", onclick: () => this.open(), onkeydown: (/** @type {KeyboardEvent} */ e) => this.onButtonKey(e) })
-    control.replaceChildren(preview(current))
-    control.setAttribute("aria-label", `Value of ${visiblePath(this.path)}: ${control.textContent}`)
-    if (!control.parentNode) element.replaceChildren(control)
+    if (!editable) return patch(element, current && h("div", { class: "preview" }, preview(current)))
+    const content = preview(current)
+    patch(element, h("button", {
+      type: "button",
+      class: "preview",
+      "data-key": "value",
+      "aria-label": `Value of ${visiblePath(this.path)}: ${content.textContent}`,
+      onclick: () => this.open(),
+      onkeydown: (/** @type {KeyboardEvent} */ e) => this.onButtonKey(e),
+    }, content))
   }
 
   focus() {

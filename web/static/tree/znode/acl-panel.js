@@ -3,7 +3,7 @@
 import { aclEditor, aclTable, permissionTable } from "../../access/acl-editor.js"
 import { button, checkWritable, pathText, progress, writeButton } from "../../widgets/helpers.js"
 import { openDialog } from "../../widgets/dialog.js"
-import { fill, h } from "../../widgets/dom.js"
+import { h, patch } from "../../widgets/dom.js"
 import { quiet, znodeLink } from "../../widgets/listing.js"
 import { policyDialog, policyInEffect } from "../../access/policies.js"
 import { asProblem, problemBox } from "../../connection/problems.js"
@@ -19,7 +19,7 @@ export function aclPanel(app, path, onChange) {
       const [response, { access, identities }, policy] = await Promise.all([app.api.request("GET", app.api.url("/v1/acl", path)),
         /** @type {Promise<WhoAmI>} */ (app.api.get("/v1/whoami", undefined, { query: { path } })), policyInEffect(app, path)])
       const { acl, may } = await response.json(), superuser = identities.some((i) => i.scheme === "super")
-      fill(element, h("h3", null, "Your permissions"), accessTable(access),
+      patch(element, h("h3", null, "Your permissions"), accessTable(access),
         quiet(superuser ? "You are a superuser, so you pass every policy and ACL." : policy ? "An operation must pass both the policy and the ACL." : "No policy covers this path, so the ACL alone decides."),
         h("h3", null, "ACL"), aclTable("ACL", acl), quiet("This ACL applies to this znode only. Children have their own."),
         !app.readOnly() && (may.includes("a") ? button("Edit ACL", () => edit(app, path, acl, response.etag, changed)) : h("p", { class: "notice" }, "You have no permission to edit this ACL.")),
@@ -28,7 +28,7 @@ export function aclPanel(app, path, onChange) {
           : quiet("A policy protects a whole subtree, including the znodes that are created later.", !superuser && " Only a superuser can set one here."),
         (superuser || policy?.may.includes("a")) && writeButton(policy?.path === path ? "Edit policy" : "Set a policy here", "", () => policyDialog(app, path, policy, changed)))
     } catch (err) {
-      fill(element, problemBox(err, read))
+      patch(element, problemBox(err, read))
     }
   }
   void read()

@@ -5,14 +5,14 @@ import { dataOf } from "../../connection/api.js"
 import { readType } from "../../connection/subtree.js"
 import { nearestExisting, txn } from "../../widgets/helpers.js"
 import { createDialog, withParents } from "../actions/create.js"
-import { fill } from "../../widgets/dom.js"
+import { h } from "../../widgets/dom.js"
 import { znodeLink } from "../../widgets/listing.js"
 import { base, isBelow, parent } from "../../connection/path.js"
 
-/** Looks up an existing substitute for a missing path, and fills e with a link to it.
- * @param {App} app @param {string} path @param {HTMLElement} e */
-export function linkSubstitute(app, path, e) {
-  nearestExisting(app, path).then((near) => fill(e, near && [isBelow(path, near) ? "Nearest parent: " : "The percent-decoded path exists: ", znodeLink(near)]))
+/** Looks up an existing substitute for a missing path, and links to it. @param {App} app @param {string} path */
+export async function substituteLink(app, path) {
+  const near = await nearestExisting(app, path)
+  return near && h("p", null, isBelow(path, near) ? "Nearest parent: " : "The percent-decoded path exists: ", znodeLink(near))
 }
 
 /** Creates a deleted znode with its previous mode, and with its type if the history still has that. An ephemeral becomes

@@ -3,9 +3,9 @@
 import { base, escape, parent, visibleName, visiblePath } from "../../connection/path.js"
 import { errorMessage } from "../../connection/problems.js"
 import { link } from "../../shell/route.js"
-import { fill, h } from "../../widgets/dom.js"
+import { fill, h, patch } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
-import { button, showName } from "../../widgets/helpers.js"
+import { button, elidedName } from "../../widgets/helpers.js"
 import { quiet, tableHead } from "../../widgets/listing.js"
 import { reconcile } from "../../widgets/poll.js"
 import { InlineValue } from "../editor/inline-value.js"
@@ -87,13 +87,13 @@ class OutlineRow {
     this.role.className = `action ${entry?.place ? "waiter" : "holder"}`
     this.role.textContent = entry ? entryRole(entry) : ""
     this.remark.title = summary
-    fill(this.remark,
+    patch(this.remark,
       item && itemState(item),
       summary || (directory && !unfolded && plural(children, "child", "children")),
       unfolded && !!listing?.more && ` Showing ${count(listing.children.size)} of ${count(children)} children.`)
     const label = entry ? sessionLabel(entry) : ""
     this.session.title = label
-    fill(this.session, !!label && [h("bdi", null, label), " "], !!owner && h("a", { href: link("sessions", owner), title: "The session that owns this ephemeral znode" }, owner))
+    patch(this.session, !!label && [h("bdi", null, label), " "], !!owner && h("a", { href: link("sessions", owner), title: "The session that owns this ephemeral znode" }, owner))
     fill(this.modified, age(mtime))
   }
 
@@ -306,7 +306,7 @@ export class Outline {
       const names = family.map((row) => visibleName(base(row.path))), key = names.join("/")
       family.forEach((row, i) => {
         // Names are sorted, so the most similar ones are nearby.
-        if (row.siblingsKey !== key) showName(row.name, base(row.path), names.slice(Math.max(0, i - MAX_CHILDREN / 2), i + MAX_CHILDREN / 2))
+        if (row.siblingsKey !== key) patch(row.name, elidedName(base(row.path), names.slice(Math.max(0, i - MAX_CHILDREN / 2), i + MAX_CHILDREN / 2)))
         row.siblingsKey = key
         const indent = row.depth * INDENT_LENGTH
         if (row.mark.hidden) lengths.push(indent + names[i].length)

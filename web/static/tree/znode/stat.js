@@ -1,6 +1,6 @@
 // The Stat tab, which explains each field of a znode's stat.
 
-import { h, fill } from "../../widgets/dom.js"
+import { h } from "../../widgets/dom.js"
 import { link } from "../../shell/route.js"
 import { ago, localTime, count, plural, duration, size } from "../../widgets/format.js"
 
@@ -17,8 +17,8 @@ export function age(ms) {
     for (const e of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("time[data-ms]"))) e.textContent = ago(Number(e.dataset.ms))
   }, REFRESH_MS)
   // Formatting the tooltip is the most expensive part of a table row, so it waits until it is needed.
-  const element = h("time", { datetime: new Date(ms).toISOString(), "data-ms": ms, onpointerenter: () => { element.title = localTime(ms) } }, ago(ms))
-  return element
+  const onpointerenter = (/** @type {{currentTarget: HTMLElement}} */ e) => { e.currentTarget.title = localTime(ms) }
+  return h("time", { datetime: new Date(ms).toISOString(), "data-ms": ms, onpointerenter }, ago(ms))
 }
 
 /** @param {number} n */
@@ -59,21 +59,9 @@ function lines(z) {
   ]
 }
 
-/** Creates the table. update shows a newer stat and highlights the fields that changed.
- * @param {App} _app @param {Znode} z @returns {HTMLElement & {update(z: Znode): void}} */
-export function statTable(_app, z) {
+/** Creates the table. @param {Znode} z */
+export function statTable(z) {
   const rows = lines(z).map(([fields, label, value, words]) =>
     h("tr", null, h("th", { scope: "row" }, label, " ", h("code", { class: "quiet" }, fields)), h("td", null, value), h("td", { class: "quiet" }, words)))
-  /** @param {Znode} z */
-  function update(z) {
-    lines(z).forEach(([, , value, words], i) => {
-      const [, cell, explanation] = rows[i].children
-      fill(explanation, words)
-      if (cell.textContent === (value.textContent ?? value)) return
-      fill(cell, value)
-      cell.classList.remove("flash")
-      requestAnimationFrame(() => cell.classList.add("flash"))
-    })
-  }
-  return Object.assign(h("table", { class: "stat", "aria-label": "Stat" }, h("tbody", null, rows)), { update })
+  return h("table", { class: "stat", "aria-label": "Stat" }, h("tbody", null, rows))
 }

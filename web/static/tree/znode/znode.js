@@ -1,20 +1,19 @@
 // The pane that shows one znode: its data, history, stat, lock queue, watches, ACL and actions. It follows changes
 // while it is shown.
 
-import { fill, h, tabs } from "../../widgets/dom.js"
+import { fill, h, patch, tabs } from "../../widgets/dom.js"
 import { ancestors, base, decodedName, isLockEntry, join, parent, visiblePath } from "../../connection/path.js"
 import { bytesOf } from "../../connection/api.js"
 import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "../../connection/problems.js"
 import { withType } from "../../connection/types.js"
-import { lastAuthor } from "./author.js"
+import { DataPanel } from "./data-panel.js"
 import { denialNotice } from "./denial.js"
 import { curl } from "../../connection/curl.js"
 import { remember } from "../../shell/recent.js"
 import { link } from "../../shell/route.js"
-import { localTime, count, size, duration } from "../../widgets/format.js"
-import { viewer } from "../../widgets/data/viewers.js"
+import { duration } from "../../widgets/format.js"
 import { statTable } from "./stat.js"
-import { linkSubstitute, recreateZnode } from "./missing-znode.js"
+import { recreateZnode, substituteLink } from "./missing-znode.js"
 import { MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
 import { isEntryName } from "../../locks/lock-roles.js"
 import { isItem } from "./queue.js"
@@ -81,19 +80,17 @@ class Pane {
     this.folds = new Map()
     // Shows the data if it is short.
     this.value = /** @type {InlineValue | null} */ (null)
-    this.editsInPlace = false
-    // The data from which the viewer was last rendered.
-    this.shownBytes = /** @type {Bytes | null} */ (null)
-    // The inputs from which the header was last rendered.
-    this.headKey = ""
+    this.data = /** @type {DataPanel | null} */ (null)
     this.renderHeadLater = () => this.renderHead()
     this.editing = /** @type {import("../editor/editor.js").Editor | null} */ (null)
     /** The rendered content of each tab. @type {Record<string, HTMLElement>} */
     this.panels = {}
     this.queue = /** @type {ReturnType<Poll> | null} */ (null)
     this.history = /** @type {{changed(): void} | null} */ (null)
-    /** The link and the deletion notice of a missing znode. @type {{substitute: HTMLElement, deletion: HTMLElement} | null} */
-    this.hints = null
+    /** The hints about a missing or unreadable znode, by name. @type {Record<string, HTMLElement>} */
+    this.hints = {}
+    this.message = h("div")
+    this.stat = h("div")
     this.crumbs = h("ol")
     this.heading = h("h2", { tabindex: -1 })
     this.decoded = h("p", { class: "decoded" })
@@ -120,9 +117,14 @@ class Pane {
     const focused = this.path && (document.activeElement === document.body || this.element.contains(document.activeElement))
     this.close()
     this.tabs.panel.classList.remove("flash")
-    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined, coordinates: false, hints: null })
+    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined, coordinates: false, hints: {} })
     this.folds = new Map()
-    this.value = new InlineValue(this.app, path, () => this.renderData())
+    this.value = new InlineValue(this.app, path, () => this.render())
+    this.data = new DataPanel(this.app, this.value, () => {
+      this.loadLarge = true
+      this.read()
+    })
+    fill(this.actions) // A control or a menu of the previous znode must not act on this one.
     fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
       href: link("tree", p), "aria-current": p === path ? "page" : null,
       onclick: (/** @type {MouseEvent} */ e) => {
@@ -220,7 +222,7 @@ class Pane {
       clearTimeout(this.timer)
       this.timer = window.setTimeout(() => this.retry(), this.denial() ? DENIED_RETRY_MS : RETRY_MS)
       if (!this.snapshot) this.status = "failed"
-      // Do not render the same error again, because that would lose the focus.
+      // Do not render the same error again, because that would repeat the requests for its hints.
       if (!known) this.render()
     } finally {
       if (this.reading === reading) this.reading = null
@@ -253,9 +255,7 @@ class Pane {
   onRead(now) {
     const before = this.snapshot
     if (!before) void remember(this.app, this.path)
-    if (!this.editing && !this.value?.editing && (this.status !== "ready" || before?.etag !== now.etag || before.bytes !== now.bytes)) delete this.panels.data
     Object.assign(this, { snapshot: now, status: "ready", problem: null })
-    delete this.panels.stat
     if (before?.epoch !== now.epoch) for (const tab of ["history", "access"]) delete this.panels[tab]
     if (this.panels.lock) this.queue?.now()
     if (this.panels.history) this.history?.changed()
@@ -313,7 +313,7 @@ class Pane {
   /** Shows a tab. @param {string} id */
   showTab(id) {
     // Hidden lists are not refreshed.
-    if (id !== this.tab) for (const list of ["watches", "lock", "history", "stat", "quotas"]) delete this.panels[list]
+    if (id !== this.tab) for (const list of ["watches", "lock", "history", "stat"]) delete this.panels[list]
     this.tab = id
     if (id === "lock") this.tabs.offer("lock", true)
     this.tabs.mark(id)
@@ -371,21 +371,12 @@ class Pane {
     this.app.shell.curl(this.curl())
     this.showChildren(this.tab === "data" && this.status === "ready" && !this.editing && !!this.snapshot?.znode.stat.num_children)
     if (!this.snapshot) return
-    const focused = this.value?.element.contains(document.activeElement)
-    const editable = this.status === "ready" && !this.app.readOnly() && this.permissions.includes("w") && !!shortValue(this.snapshot.znode)
-    if (editable !== this.editsInPlace && !this.editing && !this.value?.editing) delete this.panels.data
-    this.editsInPlace = editable
-    const element = (this.panels[this.tab] ||= this.createPanel(this.snapshot))
-    if (this.tabs.panel.firstChild === element) return
-    fill(this.tabs.panel, element)
-    if (focused) this.value?.focus()
-  }
-
-  /** Catches up with the changes that were held back while the user was typing. */
-  renderData() {
-    // Replacing an unchanged panel would lose the click that closed the text field.
-    if (!this.editing && (this.shownBytes !== this.snapshot?.bytes || !this.editsInPlace)) delete this.panels.data
-    this.render()
+    const { znode } = this.snapshot
+    const editsInPlace = this.status === "ready" && !this.app.readOnly() && this.permissions.includes("w") && !!shortValue(znode)
+    if (this.tab === "data" && !this.editing) this.data?.show(this.snapshot, editsInPlace)
+    if (this.tab === "stat") patch(this.stat, statTable(znode))
+    this.panels[this.tab] ||= this.createPanel(znode)
+    fill(this.tabs.panel, this.panels[this.tab])
   }
 
   /** Shows or removes the outline. It survives while one of its values is being edited. @param {boolean} shown */
@@ -403,40 +394,50 @@ class Pane {
     const owner = z?.stat.ephemeral_owner
     const ready = this.status === "ready"
     const directory = !!z && !z.stat.data_length && z.stat.num_children > 0 && z.stat.num_children <= MAX_DESCENDANTS
-    const key = JSON.stringify([path, directory, this.coordinates, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.permissions])
-    // Do not render the same header again, because that would lose the focus.
-    if (key === this.headKey) return
-    // A change of the same znode waits, so that it does not close the menu under the pointer.
+    // A change waits, so that it does not close the menu under the pointer.
     const menu = this.actions.querySelector(":popover-open")
-    if (menu && JSON.parse(this.headKey)[0] === path) return menu.addEventListener("toggle", this.renderHeadLater)
-    this.headKey = key
-    fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
+    if (menu) return menu.addEventListener("toggle", this.renderHeadLater)
+    patch(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
       isLockEntry(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${duration(z.ttl_ms)}`)])
     const focused = this.actions.contains(document.activeElement)
-    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, directory, coordinates: this.coordinates, permissions: this.permissions,
+    patch(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, directory, coordinates: this.coordinates, permissions: this.permissions,
       edit: this.editing ? null : (subtree) => this.edit(subtree), showQueue: () => this.pick("lock") }))
-    if (focused) this.heading.focus()
+    if (focused && !this.actions.contains(document.activeElement)) this.heading.focus()
   }
 
-  renderNote() {
+  /** Returns the message about a znode that is not shown as usual, if any. */
+  statusMessage() {
     /** @param {string} text @param {string} label @param {() => void} onclick */
-    const showNotice = (text, label, onclick) => fill(this.note, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
-    const { app, path } = this, denial = this.denial(), retry = () => this.read()
+    const notice = (text, label, onclick) => h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label))
+    const retry = () => this.read()
     const make = () => recreateZnode(this.app, this.path, this.snapshot, this.acl, () => this.path && this.read())
     const create = this.app.readOnly() || this.editing ? "" : "Create it"
-    if (this.status === "loading") fill(this.note, h("p", { class: "quiet" }, "Loading…"))
-    else if (this.status === "missing") showNotice("There is no znode at this path.", create, make)
-    else if (denial) fill(this.note, denialNotice(app, path, denial))
-    else if (this.status === "failed") fill(this.note, problemBox(this.problem, retry))
-    else if (this.status === "deleted") showNotice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
-    else if (this.problem) showNotice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
-    else fill(this.note)
-    if (this.status !== "missing" && (this.status !== "deleted" || this.editing)) return void (this.hints = null)
-    // The previous hints stay until the new ones have been read, so that their link and button do not vanish under the pointer.
-    const { substitute, deletion } = this.hints ??= { substitute: h("p"), deletion: h("div") }
-    if (this.status === "missing") linkSubstitute(app, path, this.note.appendChild(substitute))
-    this.note.append(deletion)
-    import("./history.js").then(async (m) => fill(deletion, await m.deletionNotice(app, path, () => this.path && this.read())), () => {})
+    if (this.status === "loading") return h("p", { class: "quiet" }, "Loading…")
+    if (this.status === "missing") return notice("There is no znode at this path.", create, make)
+    if (this.denial()) return null
+    if (this.status === "failed") return problemBox(this.problem, retry)
+    if (this.status === "deleted") return notice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
+    return this.problem && notice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
+  }
+
+  /** Shows the status message and its hints. A hint that still applies stays while it is read again. */
+  renderNote() {
+    const { app, path, hints: previous } = this
+    const denial = this.denial()
+    this.hints = {}
+    /** @param {string} name @param {Promise<any>} content @param {HTMLElement} [placeholder] */
+    const hint = (name, content, placeholder) => {
+      const element = previous[name] || h("div", null, placeholder)
+      this.hints[name] = element
+      content.then((children) => patch(element, children), () => {})
+    }
+    if (this.status === "missing") hint("substitute", substituteLink(app, path))
+    else if (denial) hint("denial", denialNotice(app, path, denial), h("p", { class: "quiet" }, "Loading…"))
+    if (this.status === "missing" || (this.status === "deleted" && !this.editing)) {
+      hint("deletion", import("./history.js").then((m) => m.deletionNotice(app, path, () => this.path && this.read())))
+    }
+    patch(this.message, this.statusMessage())
+    fill(this.note, this.message, Object.values(this.hints))
   }
 
   renderAsOf() {
@@ -445,32 +446,18 @@ class Pane {
     this.asOf.textContent = !this.snapshot || this.status === "deleted" ? "" : !now ? "No live updates: this may be out of date." : live.paused ? "Paused: this may be out of date." : ""
   }
 
-  /** Creates the content of the current tab. @param {ZnodeSnapshot} seen */
-  createPanel({ znode, bytes }) {
-    const { app, path } = this, { version, mtime, data_length } = znode.stat
+  /** Creates the content of the current tab. @param {Znode} znode */
+  createPanel(znode) {
+    const { app, path } = this
     if (this.tab === "watches") return lazyPanel(import("../../watches/watches.js"), (m) => m.znodeWatches(app, path))
     if (this.tab === "access") return lazyPanel(import("./acl-panel.js"), (m) => m.aclPanel(app, path, () => { this.permissionsKey = ""; this.read() }))
     if (this.tab === "history") return lazyPanel(import("./history.js"), (m) => (this.history = m.historyPanel(app, znode)).element)
     if (this.tab === "lock") return lazyPanel(import("../../locks/lock.js"), (m) => (this.queue = m.lockQueue(app, path)).element)
     if (this.tab === "stat") {
-      // The quotas refresh themselves, so they outlive the table, which is replaced at each change.
-      this.panels.quotas ||= lazyPanel(import("../../cluster/quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
-      return h("div", null, statTable(app, znode), this.panels.quotas)
+      const quotas = lazyPanel(import("../../cluster/quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
+      return h("div", null, this.stat, quotas)
     }
-    const hasType = !!znode.type && (data_length > 0 || znode.type !== "string")
-    const summary = h("p", { class: "quiet" },
-      `Version ${count(version)}`,
-      mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)],
-      lastAuthor(app, znode),
-      hasType ? `. Type: ${znode.type}.` : !data_length && !znode.stat.num_children && ". No data.")
-    this.shownBytes = this.value?.editing ? null : bytes
-    if (this.value?.editing) return h("div", null, summary, this.value.element)
-    this.value?.render()
-    // A value that the user has just cleared stays on the page, which keeps the focus and Ctrl+Z.
-    if (!data_length) return this.editsInPlace && this.value?.lastSave ? h("div", null, summary, this.value.element) : summary
-    return h("div", null, summary,
-      bytes ? viewer(app, bytes, { stored: this.editsInPlace ? this.value?.element : undefined }) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
-        h("button", { type: "button", onclick: () => { this.loadLarge = true; this.read() } }, "Load it anyway")))
+    return /** @type {DataPanel} */ (this.data).element
   }
 
   curl() {

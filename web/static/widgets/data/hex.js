@@ -1,6 +1,6 @@
 // A hex dump with offsets and ASCII.
 
-import { h } from "../dom.js"
+import { fill, h, patch } from "../dom.js"
 import { count, plural } from "../format.js"
 
 // Bytes per page.
@@ -18,17 +18,26 @@ export function hexLines(bytes, from, to) {
   return lines.join("\n")
 }
 
-/** Shows a paginated hex dump. @param {Uint8Array} bytes */
-export function hexView(bytes) {
+/** Creates a paginated hex dump, which stays on its page. @returns {Presentation<Uint8Array>} */
+export function hexView() {
+  let bytes = /** @type {Uint8Array} */ (new Uint8Array())
   const pre = h("pre", { class: "hex", tabindex: 0, role: "region", "aria-label": "Bytes in hexadecimal" })
   const where = h("span", { role: "status" })
-  const pages = Math.ceil(bytes.length / PAGE)
-  const page = h("input", { type: "number", min: 1, max: pages, value: "1", "aria-label": "Page", oninput: show })
-  function show() {
+  const page = h("input", { type: "number", min: 1, value: "1", "aria-label": "Page", oninput: () => show(bytes) })
+  const pager = h("p", { class: "row" })
+  const element = h("div")
+  /** @param {Uint8Array} latest */
+  function show(latest) {
+    const pages = Math.ceil(latest.length / PAGE)
+    if (latest !== bytes && Number(page.value) > pages) page.value = String(pages)
+    bytes = latest
     const at = (Math.min(Math.max(Number(page.value) || 1, 1), pages) - 1) * PAGE
-    pre.textContent = hexLines(bytes, at, at + PAGE)
-    where.textContent = `Bytes ${count(at)} to ${count(Math.min(at + PAGE, bytes.length) - 1)} of ${plural(bytes.length, "byte")}`
+    page.max = String(pages)
+    patch(pre, hexLines(bytes, at, at + PAGE))
+    patch(where, `Bytes ${count(at)} to ${count(Math.min(at + PAGE, bytes.length) - 1)} of ${plural(bytes.length, "byte")}`)
+    fill(pager, "Page", page, ` of ${count(pages)}. `, where)
+    fill(element, pages > 1 && pager, pre)
+    return element
   }
-  show()
-  return h("div", null, pages > 1 && h("p", { class: "row" }, "Page", page, ` of ${count(pages)}. `, where), pre)
+  return { show }
 }

@@ -1,7 +1,7 @@
 // Checks, formats and shows JSON as it is written: numbers keep their digits, and duplicate keys are preserved.
 
 import { setClipboard, clampRange } from "../clipboard.js"
-import { h } from "../dom.js"
+import { h, patch } from "../dom.js"
 import { errorAt, escapeLine } from "./text.js"
 import { count } from "../format.js"
 
@@ -11,6 +11,8 @@ const MEMBERS_PER_PAGE = 500
 // scanned once per level.
 const INITIAL_ROWS = 200
 const INITIAL_SCAN = 4 << 20
+// The number of rows to which the initially expanded values may grow before the last ones are collapsed.
+const MAX_AUTOMATIC_ROWS = 2000
 // The maximum number of characters shown of a string.
 const MAX_STRING = 4000
 // The number of characters in the preview of a collapsed value.
@@ -100,12 +102,19 @@ export function jsonMembers(text, object, from, max) {
   }
 }
 
-/** Shows valid JSON as a collapsible tree. Collapsed values are not rendered. @param {string} text */
-export function jsonView(text) {
-  let left = INITIAL_ROWS
-  let ahead = INITIAL_SCAN
-  /** The range of each element in the text, including its key. @type {WeakMap<Element, [from: number, end: number]>} */
-  const ranges = new WeakMap()
+/** How an object or an array is shown. chosen is set once the user has changed that, limit is the number of members to
+ * show, and members has their folds by key.
+ * @typedef {{open?: boolean, chosen?: boolean, limit?: number, members?: Map<string, Fold>}} Fold */
+
+/** Creates a collapsible tree for valid JSON. Collapsed values are not rendered. A value keeps its fold for as long as
+ * its key or index exists.
+ * @returns {Presentation<string>} */
+export function jsonView() {
+  const view = h("ul", { class: "code json", translate: "no", oncopy: copied })
+  const root = /** @type {Fold} */ ({})
+  let text = ""
+  // The cost of the current render. The last two count only the values that the user has not chosen to expand.
+  let spent = { rows: 0, automaticRows: 0, scanned: 0 }
   /** Copies the selection as JSON, including the punctuation that is not shown. A selection within one value is copied
    * as displayed.
    * @param {ClipboardEvent} e */
@@ -115,43 +124,62 @@ export function jsonView(text) {
     const over = range?.commonAncestorContainer
     const near = over instanceof Element ? over.closest("ul, li") : null
     if (!range || range.collapsed || !near || !view.contains(near)) return
-    const items = near.localName === "li" ? [near] : [...near.children].filter((li) => ranges.has(li) && range.intersectsNode(li))
-    const [first, last] = [items[0], items.at(-1)].map((li) => li && ranges.get(li))
-    if (first && last) setClipboard(e, jsonFormat(text.slice(first[0], last[1])))
+    const items = (near.localName === "li" ? [near] : [...near.children]).filter((li) => li.hasAttribute("data-from") && range.intersectsNode(li))
+    const from = items[0]?.getAttribute("data-from")
+    const end = items.at(-1)?.getAttribute("data-end")
+    if (from && end) setClipboard(e, jsonFormat(text.slice(Number(from), Number(end))))
   }
-  /** @param {number} start @param {number} end @param {string} label */
-  function item(start, end, label) {
+  /** @param {Fold} fold @param {Fold} change */
+  function choose(fold, change) {
+    Object.assign(fold, change, { chosen: true })
+    show(text)
+  }
+  /** Decides whether a value that the user has not touched is expanded. @param {Fold} fold @param {number} length of its text */
+  function opensAutomatically(fold, length) {
+    if (!(fold.open ?? spent.rows < INITIAL_ROWS)) return false
+    spent.scanned += length
+    return spent.scanned < INITIAL_SCAN && spent.automaticRows < MAX_AUTOMATIC_ROWS
+  }
+  /** @param {{from: number, start: number, end: number}} offsets of the key, the value and its end
+   * @param {string} label @param {Fold} fold */
+  function item({ from, start, end }, label, fold) {
     const raw = (/** @type {number} */ max) => escapeLine(text.slice(start, Math.min(end, start + max))) + (end - start > max ? `… (${count(end - start)} characters)` : "")
     const key = label && h("bdi", { class: "key" }, label)
+    const props = { "data-key": label, "data-from": from, "data-end": end }
     const object = text[start] === "{"
-    if (!object && text[start] !== "[") return h("li", null, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(MAX_STRING)))
-    const list = h("ul", { hidden: true })
-    const folded = h("bdi", { class: "quiet" }, raw(PREVIEW))
-    const button = h("button", { type: "button", class: "fold", "aria-expanded": "false", onclick: toggle }, key || (object ? "object" : "array"))
-    function toggle() {
-      list.hidden = !list.hidden
-      button.setAttribute("aria-expanded", String(!list.hidden))
-      folded.textContent = list.hidden ? raw(PREVIEW) : ""
-      if (!list.firstChild) grow(list, object, start + 1, 0)
-    }
-    if (left > 0 && (ahead -= end - start) > 0) toggle()
-    return h("li", null, button, !key && " ", folded, list)
+    if (!object && text[start] !== "[") return h("li", props, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(MAX_STRING)))
+    if (!fold.chosen) fold.open = opensAutomatically(fold, end - start)
+    const onclick = () => choose(fold, { open: !fold.open })
+    return h("li", props,
+      h("button", { type: "button", class: "fold", "aria-expanded": String(fold.open), onclick }, key || (object ? "object" : "array")),
+      !key && " ",
+      fold.open ? memberList(object, start + 1, fold) : h("bdi", { class: "quiet" }, raw(PREVIEW)))
   }
-  /** @param {HTMLElement} list @param {boolean} object @param {number} from
-   * @param {number} n the index of the first member */
-  function grow(list, object, from, n) {
-    const { members, next } = jsonMembers(text, object, from, MEMBERS_PER_PAGE)
-    left -= members.length
-    for (const [i, m] of members.entries()) {
-      const li = item(m.start, m.end, `${object ? escapeLine(m.key.slice(0, MAX_STRING)) : n + i}: `)
-      ranges.set(li, [m.from, m.end])
-      list.append(li)
-    }
-    const more = h("button", { type: "button", onclick: () => { more.remove(); grow(list, object, next, n + MEMBERS_PER_PAGE) } }, `Show more (${count(n + MEMBERS_PER_PAGE)} shown)`)
-    if (next > 0) list.append(h("li", null, more))
+  /** @param {boolean} object @param {number} from @param {Fold} fold @returns {HTMLElement} */
+  function memberList(object, from, fold) {
+    const { limit = MEMBERS_PER_PAGE } = fold
+    const { members, next } = jsonMembers(text, object, from, limit)
+    spent.rows += members.length
+    if (!fold.chosen) spent.automaticRows += members.length
+    const folds = /** @type {Map<string, Fold>} */ (new Map())
+    const items = members.map((member, i) => {
+      const label = `${object ? escapeLine(member.key.slice(0, MAX_STRING)) : i}: `
+      const id = folds.has(label) ? label + i : label // An object may repeat a key.
+      const memberFold = fold.members?.get(id) || {}
+      folds.set(id, memberFold)
+      return item(member, label, memberFold)
+    })
+    fold.members = folds
+    const onclick = () => choose(fold, { limit: limit + MEMBERS_PER_PAGE })
+    const more = next > 0 && h("li", null, h("button", { type: "button", onclick }, `Show more (${count(limit)} shown)`))
+    return h("ul", null, items, more)
   }
-  const all = item(token(text, 0)[1], text.length, "")
-  ranges.set(all, [0, text.length])
-  const view = h("ul", { class: "code json", translate: "no", oncopy: copied }, all)
-  return view
+  /** @param {string} latest */
+  function show(latest) {
+    text = latest
+    spent = { rows: 0, automaticRows: 0, scanned: 0 }
+    patch(view, item({ from: 0, start: token(text, 0)[1], end: text.length }, "", root))
+    return view
+  }
+  return { show }
 }

@@ -2,7 +2,7 @@
 // handle.
 
 import { setClipboard, clampRange } from "../clipboard.js"
-import { h } from "../dom.js"
+import { h, patch } from "../dom.js"
 import { visible } from "../../connection/path.js"
 import { count } from "../format.js"
 
@@ -52,31 +52,45 @@ function storedText(range, code, text) {
   return text.includes("\u2039U+") ? all : all.replace(escapes, (_, hex) => String.fromCodePoint(parseInt(hex, 16)))
 }
 
-/** Shows a text with line wrapping. highlight may add colours to each line.
- * @param {string} text @param {(line: string) => any} [highlight] */
-export function textView(text, highlight = (line) => line) {
+/** Creates a view of a text with line wrapping, which keeps the portions that the user has asked for.
+ * @param {(line: string) => any} [highlight] may add colours to each line @returns {Presentation<string>} */
+export function textView(highlight = (line) => line) {
+  let text = ""
+  let at = 0 // the offset of the next portion
+  let portions = 1
   const code = h("div", { class: "code", translate: "no", oncopy: (/** @type {ClipboardEvent} */ e) => {
     const range = getSelection()?.getRangeAt(0)
     if (range && !range.collapsed) setClipboard(e, storedText(range, code, text))
   } })
-  const more = h("button", { type: "button", onclick: grow })
-  const crlf = lineEnd(text) === "\r\n"
-  let at = 0
-  function grow() {
+  const more = h("button", { type: "button", onclick: () => {
+    portions++
+    code.append(...nextPortion())
+  } })
+  const element = h("div", null, code, more)
+  function nextPortion() {
+    const crlf = lineEnd(text) === "\r\n"
     const until = at + STEP_CHARS
-    for (let n = 0; n < STEP_LINES && at < until && (at < text.length || !at); n++) {
+    const rows = []
+    while (rows.length < STEP_LINES && at < until && (at < text.length || !at)) {
       const starts = !at || text[at - 1] === "\n"
       const end = (text.indexOf("\n", at) + 1 || text.length + 1) - 1
       const last = end - at <= PIECE
       const line = escapeLine(last ? text.slice(at, crlf && end < text.length ? end - 1 : end) : text.slice(at, at + PIECE))
-      code.append(h("div", { class: starts ? "ln" : "ln cont" }, last && starts ? highlight(line) : line, line ? null : h("br")))
+      rows.push(h("div", { class: starts ? "ln" : "ln cont" }, last && starts ? highlight(line) : line, line ? null : h("br")))
       at = last ? end + 1 : at + PIECE
     }
     more.hidden = at >= text.length
-    more.textContent = `Show more: ${count(at)} of ${count(text.length)} characters shown`
+    patch(more, `Show more: ${count(at)} of ${count(text.length)} characters shown`)
+    return rows
   }
-  grow()
-  return h("div", null, code, more)
+  return {
+    show(latest) {
+      text = latest
+      at = 0
+      patch(code, Array.from({ length: portions }, nextPortion))
+      return element
+    },
+  }
 }
 
 /** Describes how the displayed text differs from the stored text. @param {string} text */

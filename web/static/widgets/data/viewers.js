@@ -1,7 +1,7 @@
 // Detects the kind of a znode's data and shows it, either formatted or as it is stored.
 
 import { base64 } from "../../connection/api.js"
-import { fill, h } from "../dom.js"
+import { fill, h, patch } from "../dom.js"
 import { size } from "../format.js"
 import { displayNotes, textOf, textView } from "./text.js"
 import { jsonFormat, jsonErrors, jsonView } from "./json.js"
@@ -65,42 +65,80 @@ function kindOf(text) {
   return lines.length > 1 && lines.filter((l) => /^\s*[\w./-]+\s*=/.test(l)).length / lines.length > 0.6 ? "properties" : "text"
 }
 
-/** Shows data, with buttons to switch the presentation. The choice is remembered for each kind.
- * @param {App} app @param {Bytes} bytes
- * @param {{decompressed?: boolean, stored?: HTMLElement}} [options] whether the bytes were decompressed, and an element
- *   that shows the stored text
- * @returns {HTMLElement} */
-export function viewer(app, bytes, { decompressed, stored } = {}) {
-  const { kind, text } = detect(bytes)
-  if (kind === "empty") return h("p", { class: "quiet" }, "No data: 0 bytes.")
-  const { found, format } = check(kind, text || "")
-  const image = imageType(bytes), setting = "view." + (image ? "image" : kind)
-  const modes = [image ? "Image" : "", kind === "gzip" && !decompressed ? "Decompressed" : "", format ? "Pretty" : "", text === undefined ? "" : "As stored", "Hex"].filter(Boolean)
-  const body = h("div")
-  const note = h("p", { class: "quiet" })
-  const buttons = modes.map((w) => h("button", { type: "button", class: "small", onclick: () => { app.settings.set(setting, w); show(w) } }, w))
-  /** @param {string} mode */
-  function show(mode) {
-    modes.forEach((w, i) => buttons[i].setAttribute("aria-pressed", String(w === mode)))
-    const shown = mode === "Hex" || mode === "Image" ? undefined : text
-    note.textContent = displayNotes(shown || "")
-    // Decompression gets its own element, because it may finish after the user has switched to another presentation.
-    const container = h("div")
-    if (mode === "Decompressed") showDecompressed(app, bytes, container)
-    fill(body, mode === "Decompressed" ? container : mode === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : mode === "As stored" ? stored || textView(shown, kind === "yaml" ? highlightYaml : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
+/** Shows data, with buttons to switch the presentation. The choice is remembered for each kind. */
+export class Viewer {
+  /** @param {App} app @param {boolean} [decompressed] whether it shows the content of gzip data */
+  constructor(app, decompressed = false) {
+    this.app = app
+    this.decompressed = decompressed
+    this.chosenMode = ""
+    this.json = jsonView()
+    this.text = textView()
+    this.yaml = textView(highlightYaml)
+    this.hex = hexView()
+    this.gzip = /** @type {Presentation<Bytes> | null} */ (null)
+    this.bar = h("p", { class: "row" })
+    this.note = h("p", { class: "quiet" })
+    this.element = h("div", { class: "viewer" })
   }
-  const chosen = app.settings.get(setting)
-  show(modes.includes(chosen) ? chosen : modes[0])
-  return h("div", { class: "viewer" }, h("p", { class: "row" }, `${image?.replace("+xml", "").toUpperCase() || kinds[kind]}, ${size(bytes.length)}`, h("span", { role: "group", "aria-label": "View as", class: "segments push" }, buttons),
-      iconButton("copy", text === undefined ? "Copy as base64" : "Copy data", () => app.shell.copy(text ?? base64(bytes)), "bare")),
-    errorList(found), note, body)
+
+  /** Shows data that is not empty, and returns the viewer's element.
+   * @param {Bytes} bytes @param {HTMLElement} [stored] an element that shows the stored text */
+  show(bytes, stored) {
+    const { app } = this
+    const { kind, text } = detect(bytes)
+    const { found, format } = check(kind, text || "")
+    const image = imageType(bytes)
+    /** The modes that suit the data, with the default first. @type {Record<string, () => HTMLElement>} */
+    const renderers = {}
+    if (image) renderers.Image = () => imageView(bytes)
+    if (kind === "gzip" && !this.decompressed) renderers.Decompressed = () => (this.gzip ||= gzipView(app)).show(bytes)
+    if (text && format) renderers.Pretty = () => (kind === "json" ? this.json.show(text) : this.text.show(format(text)))
+    if (text) renderers["As stored"] = () => stored || (kind === "yaml" ? this.yaml : this.text).show(text)
+    renderers.Hex = () => this.hex.show(bytes)
+
+    const modes = Object.keys(renderers)
+    const setting = "view." + (image ? "image" : kind)
+    const mode = [this.chosenMode, app.settings.get(setting)].find((m) => modes.includes(m)) || modes[0]
+    const buttons = modes.map((m) => h("button", { type: "button", class: "small", "aria-pressed": String(m === mode), onclick: () => {
+      this.chosenMode = m
+      app.settings.set(setting, m)
+      this.show(bytes, stored)
+    } }, m))
+    patch(this.bar,
+      `${image?.replace("+xml", "").toUpperCase() || kinds[kind]}, ${size(bytes.length)}`,
+      h("span", { role: "group", "aria-label": "View as", class: "segments push" }, buttons),
+      iconButton("copy", text === undefined ? "Copy as base64" : "Copy data", () => app.shell.copy(text ?? base64(bytes)), "bare"))
+    this.note.textContent = mode === "Hex" || mode === "Image" ? "" : displayNotes(text || "")
+    fill(this.element, this.bar, errorList(found), this.note, renderers[mode]())
+    return this.element
+  }
 }
 
-/** Decompresses gzip data and shows it. @param {App} app @param {Bytes} bytes @param {HTMLElement} into */
-async function showDecompressed(app, bytes, into) {
-  const { bytes: all, complete } = await decompress(bytes)
-  if (all.length) fill(into, h("p", { class: "quiet" }, complete ? "Decompressed from gzip." : `Only the first ${size(all.length)} were decompressed, because the data is too large or corrupt.`), viewer(app, all, { decompressed: true }))
-  else fill(into, h("p", { class: "notice" }, "This looks like gzip, but cannot be decompressed: it is corrupt or incomplete."), hexView(bytes))
+/** Creates a view of the content of gzip data. The previous content stays until the next has been decompressed.
+ * @param {App} app @returns {Presentation<Bytes>} */
+function gzipView(app) {
+  const element = h("div")
+  const viewer = new Viewer(app, true)
+  // The numbers of the latest decompression and of the one that is shown. An older result is ignored.
+  let latest = 0
+  let shown = 0
+  /** @param {Bytes} compressed */
+  async function update(compressed) {
+    const id = ++latest
+    const { bytes, complete } = await decompress(compressed)
+    if (id < shown) return
+    shown = id
+    const note = complete ? "Decompressed from gzip." : `Only the first ${size(bytes.length)} were decompressed, because the data is too large or corrupt.`
+    if (bytes.length) fill(element, h("p", { class: "quiet" }, note), viewer.show(bytes))
+    else fill(element, h("p", { class: "notice" }, "This looks like gzip, but cannot be decompressed: it is corrupt or incomplete."), viewer.hex.show(compressed))
+  }
+  return {
+    show(compressed) {
+      void update(compressed)
+      return element
+    },
+  }
 }
 
 /** Lists errors, and calls go with the one that the user clicks.

@@ -1,0 +1,206 @@
+package ui
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+
+	"holt/tests/tier"
+)
+
+// busySite returns an open cluster that contains one znode, and a page that shows it.
+func busySite(t *testing.T, path, data string) (site, *Page) {
+	t.Helper()
+	s := site{Member: serve(t, nil), t: t}
+	s.put(path, data)
+	p := s.open(path, Options{})
+	p.AwaitZnode()
+	return s, p
+}
+
+// clickDuring presses a control, calls change, and releases the control. change must wait until the page shows its
+// effect. The control must keep the focus meanwhile.
+func clickDuring(p *Page, role, name string, change func()) {
+	p.t.Helper()
+	release := p.Hold(role, name)
+	change()
+	p.Focused(role, name)
+	release()
+}
+
+// rewrite returns a function that sets the data of the znode on the page, and waits for the given version.
+func rewrite(s site, p *Page, path, data string, version int) func() {
+	return func() {
+		s.put(path, data)
+		p.See(fmt.Sprintf("Version %d,", version))
+	}
+}
+
+func TestAClickSurvivesAWrite(t *testing.T) {
+	t.Parallel()
+	s, p := busySite(t, "/jobs", "")
+	clickDuring(p, "button", "More actions", func() {
+		s.send("POST", "/v1/queues/jobs", "sweep")
+		p.See("Queue: 1 ready")
+	})
+	p.Find("menuitem", "Edit data") // Only the menu of a directory has this item.
+	p.Press("Escape")
+	p.Focused("button", "More actions")
+
+	// The new key moves the button away from the pointer.
+	s.put("/jobs", `{"hosts":["a","b"]}`)
+	clickDuring(p, "button", "hosts", rewrite(s, p, "/jobs", `{"phase":"starting","hosts":["a","b"]}`, 2))
+	p.See(`["a","b"]`)
+	s.put("/jobs", `{"phase":"running","hosts":["a","c"]}`)
+	p.See("running", `["a","c"]`)
+
+	clickDuring(p, "button", "Hex", rewrite(s, p, "/jobs", "AB", 4))
+	p.See("41 42")
+}
+
+func TestAViewerKeepsItsState(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	t.Run("page of a hex dump", func(t *testing.T) {
+		zeros := strings.Repeat("\x00", 4096)
+		s, p := busySite(t, "/a", zeros+"old")
+		p.Fill("Page", "2")
+		s.put("/a", zeros+"new")
+		p.See("00001000 6e 65 77")
+		p.Focused("spinbutton", "Page")
+	})
+	t.Run("portions of a text", func(t *testing.T) {
+		lines := strings.Repeat("line\n", 2000)
+		s, p := busySite(t, "/a", lines+"old")
+		p.Click("button", "Show more")
+		s.put("/a", lines+"new")
+		p.Until("the last line is current", `document.querySelector(".ln:last-child").textContent === "new"`)
+	})
+	t.Run("members of an array", func(t *testing.T) {
+		head := "[" + strings.Repeat("0,", 500)
+		s, p := busySite(t, "/a", head+"1]")
+		clickDuring(p, "button", "Show more", rewrite(s, p, "/a", head+"2]", 1))
+		p.See("500: 2")
+		s.put("/a", head+"3]")
+		p.See("500: 3")
+	})
+	t.Run("folds of compressed JSON", func(t *testing.T) {
+		s, p := busySite(t, "/a", packed(`{"hosts":[1,2]}`))
+		p.Click("button", "hosts")
+		s.put("/a", packed(`{"hosts":[1,3]}`))
+		p.See("[1,3]")
+		p.Focused("button", "hosts")
+	})
+}
+
+func TestEachViewKeepsItsControls(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	t.Run("short value", func(t *testing.T) {
+		s, p := busySite(t, "/a", "old")
+		clickDuring(p, "button", "Value of /a", rewrite(s, p, "/a", "new", 1))
+		p.Value("Value of /a", "new")
+	})
+	t.Run("large value", func(t *testing.T) {
+		large := strings.Repeat("\x00", 300<<10)
+		s, p := busySite(t, "/a", large)
+		clickDuring(p, "button", "Load it anyway", rewrite(s, p, "/a", "AB"+large, 1))
+		p.See("41 42")
+	})
+	t.Run("editor", func(t *testing.T) {
+		s, p := busySite(t, "/a", "base")
+		p.Click("button", "Edit")
+		p.Fill("Data of /a", "mine")
+		s.put("/a", "first")
+		clickDuring(p, "button", "Compare", func() {
+			s.put("/a", "their second")
+			p.See("Someone else saved version 2")
+		})
+		p.See("their second")
+	})
+	t.Run("outline", func(t *testing.T) {
+		s, p := busySite(t, "/a", "")
+		owner := hold(t, s.Member, "/a/up").Owner
+		clickDuring(p.Within("table", "Children"), "link", owner, func() {
+			s.put("/a/up", "changed data")
+			p.See("changed data")
+		})
+		p.See("1 ephemeral znode")
+	})
+	t.Run("stat", func(t *testing.T) {
+		s := site{Member: serve(t, nil), t: t}
+		owner := hold(t, s.Member, "/up").Owner
+		p := s.open("/up?tab=stat", Options{})
+		clickDuring(p.Within("table", "Stat"), "link", owner, func() {
+			s.put("/up", "new")
+			p.See("modified once")
+		})
+		p.See("1 ephemeral znode")
+	})
+	t.Run("tree", func(t *testing.T) {
+		s, p := busySite(t, "/a", "")
+		s.put("/last", "")
+		release := p.Hold("treeitem", "last")
+		s.put("/inserted", "")
+		p.Find("treeitem", "inserted")
+		release()
+		p.Find("heading", "last")
+	})
+	t.Run("events", func(t *testing.T) {
+		s, p := busySite(t, "/first", "")
+		p.Click("link", "Events")
+		clickDuring(p, "link", "/first", func() {
+			s.put("/second", "")
+			p.See("/second")
+		})
+		p.Find("heading", "first")
+	})
+	t.Run("locks", func(t *testing.T) {
+		s, p := busySite(t, "/a", "")
+		owner := joinLockQueue(t, s.Member, "holder", "/a/lock-").Owner
+		p.Click("link", "Locks")
+		clickDuring(p.Within("table", "Locks"), "link", owner, func() {
+			s.put("/a/lock-0000000000", "changed data")
+			p.See("changed data")
+		})
+		p.See("1 held lock")
+	})
+	t.Run("next page", func(t *testing.T) {
+		s, p := busySite(t, "/a", "")
+		for i := range 202 {
+			s.send("POST", fmt.Sprintf("/v1/sessions?timeout=10m&name=worker-%d", i), "")
+		}
+		p.Click("link", "Sessions")
+		clickDuring(p, "link", "Next page", func() {
+			s.send("DELETE", "/v1/sessions/"+Eval[string](p, `document.querySelector("tbody a").textContent`), "")
+			p.See("worker-200")
+		})
+		p.See("1 session on this page", "worker-201")
+	})
+}
+
+func TestACancelledPressDoesNothing(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	t.Run("released outside the window", func(t *testing.T) {
+		s, p := busySite(t, "/a", "old")
+		p.Hold("button", "Hex")
+		outside := input.DispatchMouseEventParams{X: -10, Y: -10, Button: input.MouseButtonLeft, ClickCount: 1}
+		p.mouse(input.DispatchMouseEventTypeMouseMoved, outside)
+		p.mouse(input.DispatchMouseEventTypeMouseReleased, outside)
+		s.put("/a", "new")
+		p.Find("button", "Value of /a: new")
+	})
+	t.Run("permission lost", func(t *testing.T) {
+		s, p := busySite(t, "/a", "old")
+		release := p.Hold("button", "Create child")
+		s.send("PUT", "/v1/acl/a", `{"acl":[{"scheme":"world","id":"anyone","perms":"drwa"}]}`)
+		s.put("/a", "second")
+		p.Gone("button", "Create child")
+		release()
+		s.put("/a", "third")
+		p.Find("button", "Value of /a: third") // A dialog or the editor would hide it.
+	})
+}
