@@ -61,7 +61,7 @@ type claim struct {
 
 // outranks reports whether a cluster with the given voters and zxid is evidently an offshoot of the claimant: the claimant has
 // all of its voters and more, and a history that is at least as long. Two clusters therefore never outrank each other. A cluster
-// that was restored, recovered or seeded is not outranked either, because its zxids start above those of its predecessor.
+// that was restored, recovered or seeded is not outranked by its predecessor either, because its zxids start higher.
 func (c *claim) outranks(voters []server, zxid znode.Zxid) bool {
 	hasOwnVoter := slices.ContainsFunc(voters, func(s server) bool { return !slices.Contains(c.Voters, s.Name) })
 	return !hasOwnVoter && len(voters) < len(c.Voters) && zxid <= c.Zxid
@@ -178,7 +178,8 @@ func (n *Node) sendClaim(ctx context.Context, conn *peer.Conn) {
 	_, _ = conn.Call(ctx, kindClaim, payload) // The next round repeats it. An older release does not know this kind.
 }
 
-// onClaim makes this member refuse clients if the claimant outranks its cluster. Any other claim is only reported.
+// onClaim makes this member refuse clients if the claimant outranks its cluster, unless the member has a seed. Any other
+// claim is only reported.
 func (n *Node) onClaim(_ context.Context, from peer.Peer, _ byte, payload []byte) ([]byte, error) {
 	var c claim
 	if err := json.Unmarshal(payload, &c); err != nil {
@@ -193,7 +194,9 @@ func (n *Node) onClaim(_ context.Context, from peer.Peer, _ byte, payload []byte
 		return nil, nil // This member has rejoined since the claimant asked it.
 	}
 	evidence := fmt.Errorf("%s leads a cluster with the lineage %s and %d voters", from.Name, c.Lineage, len(c.Voters))
-	if n.lineages.yielded.Load() || c.outranks(n.voters(), state.Zxid) {
+	// A seed takes its zxid from the clock, so a claimant that is ahead of a seeded cluster may be younger and empty.
+	outranked := !n.cfg.HasSeed && c.outranks(n.voters(), state.Zxid)
+	if outranked || n.lineages.yielded.Load() {
 		n.lineages.yielded.Store(true)
 		n.claims.yielded.Report(evidence)
 	} else {

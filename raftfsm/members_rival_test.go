@@ -274,6 +274,33 @@ func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
 	})
 }
 
+// The cluster shrinks to m0. While m0 is down, the removed founders start empty, and their seed gives them the higher zxid.
+func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
+	grownStory(t, 3, 3, func(t *testing.T, g *grown) {
+		for _, i := range []int{1, 2} {
+			if err := removeMember(t, g.Cluster, 0, i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		g.checkKeepsData(0)
+		g.crash(0)
+		for i := range g.settings {
+			g.settings[i] = raftfsmtest.Attachment{HasSeed: true}
+		}
+		g.restartEmpty(1, 2)
+		seed := func() (*znode.State, error) { return backup(t, 0), nil }
+		if err := g.Node(g.WaitReady()).Seed(t.Context(), seed); err != nil {
+			t.Fatal(err)
+		}
+		g.start(0)
+		time.Sleep(claimBound)
+		g.checkKeepsData(0)
+		if !g.reports("counts member m0 as its voter") {
+			t.Errorf("Failures() = %v, want a report of the claim", g.Failures())
+		}
+	})
+}
+
 // The founder that comes last is dialed by a member that has joined in the meantime.
 func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
