@@ -36,17 +36,15 @@ const (
 func secondClusterTask(problem string) background.Task {
 	return background.Task{
 		Name: SecondClusterTask, Problem: problem, Severe: true,
-		Action: "find the cluster that has the current data by running 'holt status' against a member of each; " +
-			"stop each member of the other cluster, " + command.RejoinAdvice,
+		Action: command.CompareAdvice + "; then stop each member of the outdated cluster, " + command.RejoinAdvice,
 	}
 }
 
 // foreignCallerTask is only a warning. A member without a quorum cannot claim this one, and may be a stray of an earlier cluster.
 var foreignCallerTask = background.Task{
 	Name: "lineage", Problem: "a member of another cluster counts this member as its own, so this may be a second cluster",
-	Action: "if this member has restarted with an empty data directory by accident, stop it, and start the other members of the first " +
-		"cluster (see docs/troubleshooting.md#a-second-cluster); if the first cluster was wiped, restored or recovered on purpose, stop the caller, " +
-		command.RejoinAdvice,
+	Action: command.CompareAdvice + "; if the caller has that data, stop this member, and start the other members of the caller's " +
+		"cluster (see docs/troubleshooting.md#a-second-cluster); if this member has it, stop the caller, " + command.RejoinAdvice,
 	Lapse: 10 * rivalCheckPause,
 }
 

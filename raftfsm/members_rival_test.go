@@ -181,6 +181,9 @@ func TestFoundersThatHearALaterMemberFoundNothing(t *testing.T) {
 		if g.Leader() >= 0 || !g.reports(command.LostFounderProblem) || !g.Logged("m3,m4") {
 			t.Fatalf("Failures() = %v, want no leader and a report of the callers\n%s", g.Failures(), g.Describe())
 		}
+		if !g.Logged("a name that this member's HOLT_CLUSTER lacks") { // The founders cannot tell these callers from misnamed ones.
+			t.Errorf("Failures() = %v, want the advice to cover a misnamed member", g.Failures())
+		}
 
 		g.crash(0, 1, 2)
 		g.start(0, 1, 2)
@@ -274,6 +277,21 @@ func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
 	})
 }
 
+func TestAClaimDoesNotPrecedeTheSeedOfAnotherMember(t *testing.T) {
+	grownStory(t, 3, 5, func(t *testing.T, g *grown) {
+		g.crash(2, 3, 4)
+		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
+		g.restartEmpty(0, 1)
+		g.WaitReady()
+		g.Node(1).Reports(t.Context()) // m1 learns of the seed.
+		g.start(2, 3, 4)
+		time.Sleep(claimBound)
+		if h := g.Node(1).Health(); h.Level != command.Healthy {
+			t.Errorf("Health() = %+v, want m1 to stay healthy while it awaits the seed", h)
+		}
+	})
+}
+
 // The cluster shrinks to m0. While m0 is down, the removed founders start empty, and their seed gives them the higher zxid.
 func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
 	grownStory(t, 3, 3, func(t *testing.T, g *grown) {
@@ -338,4 +356,38 @@ func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
 			t.Error("the warning remains after the caller has stopped")
 		}
 	})
+}
+
+func TestAdviceAboutTwoClustersStartsWithAComparison(t *testing.T) {
+	check := func(t *testing.T, advice string) {
+		t.Helper()
+		if strings.Contains(advice, "aside") && !strings.HasPrefix(advice, "first find out which cluster has the current data") {
+			t.Errorf("the advice %q gives up a data directory, want it to start with a comparison of the clusters", advice)
+		}
+	}
+	check(t, command.OtherClusterAdvice)
+	for _, tt := range []struct {
+		problem  string
+		settings raftfsmtest.Attachment
+		returned []int
+	}{
+		{"m0 has formed a second cluster", raftfsmtest.Attachment{}, []int{1, 2}},
+		{"this may be a second cluster", raftfsmtest.Attachment{Cluster: "another"}, []int{1}},
+		{"belong to different clusters", raftfsmtest.Attachment{}, []int{1}},
+	} {
+		t.Run(tt.problem, func(t *testing.T) {
+			grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+				g.crash(1, 2)
+				g.settings[0] = tt.settings
+				g.restartEmpty(0)
+				g.WaitReady()
+				g.start(tt.returned...)
+				g.Eventually("a member reports the problem", func() bool { return g.reports(tt.problem) })
+				time.Sleep(claimBound)
+				for _, failure := range g.Failures() {
+					check(t, failure.Action)
+				}
+			})
+		})
+	}
 }

@@ -14,13 +14,16 @@ const (
 	// RejoinAdvice brings back a stopped member whose data directory is of no use. With its usual settings, a member that began
 	// alone would bootstrap a second cluster.
 	RejoinAdvice = "move its data directory aside, and start it with the URL of a current member in HOLT_JOIN, " +
-		"and with HOLT_REPLACE=true if 'holt cluster' still lists it (on Kubernetes, delete its volume claim and its pod instead)"
+		"and with HOLT_REPLACE=true if 'holt cluster' still lists it " +
+		"(on Kubernetes, take a snapshot of its volume, and delete its volume claim and its pod instead)"
 	// LostFounderProblem describes a member whose settings would found a cluster, but which members outside its list have dialed.
 	LostFounderProblem = "this member's data directory is new, but it belongs to an existing cluster, so it founds no new one"
 	// LostFounderAdvice is the remedy for LostFounderProblem.
 	LostFounderAdvice = "if its data directory is only misplaced, put it back and restart this member; if the directory is lost and the " +
 		"other members have a leader, restart this member with an empty one, HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN; " +
-		"if they have no quorum, see 'holt recover --help'; if the cluster was wiped on purpose, stop the callers and restart all founders"
+		"if they have no quorum, see 'holt recover --help'; if the cluster was wiped on purpose, stop the callers and restart all founders; " +
+		"if the cluster has never run, a caller was started under a name that this member's HOLT_CLUSTER lacks: " +
+		"correct that caller's settings, give it a new data directory, and then restart this member, which remembers the call"
 )
 
 // Errors with which a proposal can fail. All except ErrUnknown mean that the proposal was not applied and never will

@@ -42,12 +42,18 @@ const (
 const LastCopyAdvice = "that directory may hold the last copy of the old data: to export it, stop the member, run 'holt recover' on a " +
 	"copy of the directory, start the member on that copy, and run 'holt export' (see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster)"
 
+// CompareAdvice is the first step of every remedy that gives up one of two clusters. No member can tell which of them the
+// operator needs, not even one that has given way.
+const CompareAdvice = "first find out which cluster has the current data: compare the output of 'holt export' from a member of each, " +
+	"because an empty cluster can have the higher zxid (if a member refuses, see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster)"
+
 // The remedies for CauseOtherCluster, CauseLineageMismatch and CauseSecondCluster.
 const (
-	OtherClusterAdvice    = "if the voters were wiped or rebuilt on purpose, stop this member, " + RejoinAdvice + "; " + LastCopyAdvice
+	OtherClusterAdvice = CompareAdvice + "; if this member has that data, keep its directory, which may hold the last copy, and see " +
+		"'holt recover --help'; if the other voters have it, stop this member, " + RejoinAdvice
 	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
-	SecondClusterAdvice   = "stop this member, " + RejoinAdvice + "; if the other cluster is the outdated one, stop its members and restart this one instead; " +
-		"to save what clients have written here, see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster"
+	SecondClusterAdvice   = CompareAdvice + "; if this member has that data, stop the members of the other cluster and restart this one; " +
+		"if the other cluster has it, stop this member, " + RejoinAdvice
 )
 
 // HealthCauses returns all causes.

@@ -200,6 +200,12 @@ var faults = map[string][]mutation{
 		new:  "",
 		test: "TestASecondClusterGivesWayWhenTheFirstReturns",
 	}, {
+		name: "a seeded member gives way to a younger cluster",
+		pkg:  "raftfsm",
+		old:  "!n.cfg.HasSeed && c.outranks",
+		new:  "c.outranks",
+		test: "TestAYoungerSeededClusterDoesNotStopASeededMember",
+	}, {
 		name: "a cluster gives way to a shorter history",
 		pkg:  "raftfsm",
 		old:  " && zxid <= c.Zxid",
@@ -222,7 +228,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "if !ready || n.AwaitsSeed(state) {",
 		new:  "if !ready {",
-		test: "TestAClaimDoesNotPrecedeASeed",
+		test: "TestAClaimDoesNotPrecedeTheSeedOfAnotherMember",
 	}, {
 		name: "a second cluster commits the writes of its observers",
 		pkg:  "raftfsm",

@@ -304,5 +304,5 @@ func TestDoctorComparesTheEndpoints(t *testing.T) {
 	odd.Wipe()
 	delete(odd.Env, "HOLT_CLUSTER")
 	odd.Start().Ready()
-	await(c.URLs(0), "CRITICAL endpoints", "different clusters")
+	await(c.URLs(0), "CRITICAL endpoints", "different clusters", "next: first find out which cluster has the current data")
 }

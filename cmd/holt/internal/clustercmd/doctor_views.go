@@ -13,6 +13,7 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
 )
 
 // stragglerWait is how long holt doctor waits for the other endpoints once one has responded.
@@ -109,9 +110,8 @@ func (v *view) merge(views []*view) {
 		if !sameCluster(v.cluster, other.cluster) {
 			v.add("endpoints", wire.Critical, "",
 				fmt.Sprintf("the endpoints belong to different clusters, so their clients share neither data nor locks: %s; %s", v.identity(), other.identity()),
-				"take the wrong endpoint away from all clients; if a member has lost its data directory and bootstrapped again, "+
-					"stop it, move its data directory aside, and start it with HOLT_REPLACE=true and HOLT_JOIN; "+
-					"to save what clients have written there, see docs/troubleshooting.md#export-the-data-of-a-wiped-cluster")
+				command.CompareAdvice+"; then take the other cluster's endpoints away from the clients; "+
+					"if that cluster was founded by accident, stop each of its members, "+command.RejoinAdvice)
 		} else if !running[other.cluster.Name] {
 			running[other.cluster.Name] = true
 			v.addCutOffMember(other)
