@@ -116,7 +116,7 @@ func (a *API) putSnapshot(req *request) error {
 		return err
 	}
 	if req.r.ContentLength > MaxRestoreBytes {
-		return hangUp(tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, req.r.ContentLength))
+		return hangUp(restoreTooLarge(req.r.ContentLength))
 	}
 	if err := req.requireAlive(); err != nil {
 		return err
@@ -160,6 +160,12 @@ func notEmpty(s service.View) error {
 		"); use ?replace=true to replace them with the backup and end all sessions").atPath(znode.Root, s.Zxid)
 }
 
+// restoreTooLarge describes a backup that exceeds MaxRestoreBytes. size is -1 if it is unknown.
+func restoreTooLarge(size int64) *problem {
+	return tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes; "+
+		"to load the znodes of a larger one, see docs/backups.md#a-backup-that-is-too-large-to-restore", MaxRestoreBytes, size)
+}
+
 // readBackup reads and validates the body.
 func (req *request) readBackup() (*znode.State, error) {
 	defer req.readUntilEnding()()
@@ -179,7 +185,7 @@ func (req *request) readBackup() (*znode.State, error) {
 	case err == nil:
 		return s, nil
 	case errors.Is(err, errTooLarge):
-		return nil, hangUp(tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, -1))
+		return nil, hangUp(restoreTooLarge(-1))
 	case errors.Is(err, znode.ErrStateTooLarge):
 		_, _ = io.Copy(io.Discard, body) // The client may not read the response until it has sent everything.
 		return nil, hangUp(backupTooLarge())

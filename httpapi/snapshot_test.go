@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -304,4 +305,12 @@ func TestAWriteForAnotherLineageIsRefused(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\nHolt-Lineage: 00000000000000ff").fails(503, wire.Behind)
 	s.do("PUT /v1/znodes/a\nHolt-Lineage: " + apitest.Lineage.String()).is(201)
+}
+
+func TestAnOversizedBackupIsRefusedWithTheWayOut(t *testing.T) {
+	c := start(t).dial()
+	c.say("PUT /v1/snapshot HTTP/1.1", "Host: localhost", fmt.Sprint("Content-Length: ", int64(httpapi.MaxRestoreBytes+1)), "")
+	if p := c.hear("PUT").fails(413, wire.TooLarge); !strings.Contains(p.Detail, "docs/backups.md#") {
+		t.Errorf("the detail is %q, want a link to the manual", p.Detail)
+	}
 }

@@ -48,6 +48,16 @@ func (c Config) capacity() raftfsm.Capacity {
 	return raftfsm.Capacity{QuotaBytes: quota, HistoryBytes: c.HistoryBytes.Bytes, HasHistoryBytes: c.HistoryBytes.IsSet}
 }
 
+// warnOfUnrestorableBackups warns if the size limit lets the state outgrow the largest backup that a restore accepts.
+func (m *member) warnOfUnrestorableBackups() {
+	if quota := m.cfg.capacity().QuotaBytes; quota > httpapi.MaxRestoreBytes {
+		m.log.Warn("HOLT_QUOTA_BYTES allows backups that are too large to restore",
+			"quota_bytes", quota, "restore_bytes", int64(httpapi.MaxRestoreBytes),
+			"next", "lower the limit, or prepare to load such a backup with 'holt export --from-snapshot' and 'holt import', "+
+				"which lose its policies, accounts and quotas (see docs/backups.md#a-backup-that-is-too-large-to-restore)")
+	}
+}
+
 func (c Config) checkCapacity() error {
 	switch {
 	case c.QuotaBytes.IsSet && (c.QuotaBytes.Bytes < 1 || c.QuotaBytes.Bytes > znode.MaxSettingBytes):

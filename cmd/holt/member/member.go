@@ -181,6 +181,7 @@ func (m *member) serve() error {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
 	m.recordStart()
+	m.warnOfUnrestorableBackups()
 	m.serving.Store(true)
 	m.wg.Go(func() { m.doctor.Run(m.ctx) })
 	m.wg.Go(func() { m.collector.Run(m.ctx, m.counters) })

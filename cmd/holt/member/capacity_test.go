@@ -1,0 +1,21 @@
+package member
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"holt/cmd/holt/processtest"
+)
+
+func TestASizeLimitAboveThatOfARestoreCausesAWarning(t *testing.T) {
+	for limit, want := range map[string]bool{"8GiB": false, "8193MiB": true} {
+		s := processtest.Serve(t, "", "HOLT_QUOTA_BYTES="+limit)
+		s.Ready()
+		s.Signal(syscall.SIGTERM)
+		s.Exit()
+		if got := strings.Contains(s.Output(), "too large to restore"); got != want {
+			t.Errorf("with a limit of %s, the member warns = %t, want %t:\n%s", limit, got, want, s.Output())
+		}
+	}
+}
