@@ -123,6 +123,9 @@ func (r *rawTypes) of(n *znode.Znode, s *znode.Stat) []string {
 
 // typeOfData names the charset of valid UTF-8, because HTTP libraries otherwise guess one or assume Latin-1.
 func typeOfData(data string) []string {
+	if strings.HasPrefix(data, "\uFEFF") {
+		return typeBytes // Python's requests removes a byte order mark only if the response names no charset.
+	}
 	if utf8.ValidString(data) {
 		return typeText
 	}

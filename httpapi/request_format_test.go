@@ -13,6 +13,7 @@ func TestOnlyValidUTF8HasACharset(t *testing.T) {
 	for _, c := range []struct{ data, want string }{
 		{"", text}, {"Zürich", text}, {"\x00", text}, {"Z\xfcrich", binary}, {"\xed\xa0\x80", binary},
 		{long + "ü", text}, {long + "x\xc3", binary}, {long + "ab", text}, // These have the same length.
+		{"\uFEFF{}", binary}, {"\uFEFF" + long, binary}, {"a\uFEFF", text}, // Only a leading U+FEFF is a byte order mark.
 	} {
 		s.do("PUT /v1/znodes/a\n\n" + c.data).is(200)
 		s.do("GET /v1/znodes/a").says(c.data).has("Content-Type", c.want).
