@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -67,6 +68,38 @@ func TestWhereAnExportIsWrittenTo(t *testing.T) {
 	}
 	if left, err := filepath.Glob(at(".*")); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestOutputGoesToAPipeThatHasNoPath(t *testing.T) {
+	serve(t)
+	for _, command := range []string{"export /app -o", "snapshot save", "render - -o"} {
+		for _, kind := range []string{"a pipe", "a socket that is standard output"} {
+			var stderr strings.Builder
+			con := &cli.Console{In: strings.NewReader(`{{get "/app"}}`), Out: io.Discard, Err: &stderr}
+			var fds [2]int
+			var err error
+			if kind == "a pipe" {
+				err = syscall.Pipe(fds[:])
+			} else {
+				fds, err = syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := os.NewFile(uintptr(fds[0]), "reader")
+			w := os.NewFile(uintptr(fds[1]), "writer")
+			if kind != "a pipe" {
+				con.Out = w
+			}
+			exit := execute(t.Context(), &commands{}, strings.Fields(fmt.Sprintf("%s /dev/fd/%d", command, fds[1])), con)
+			w.Close()
+			got, err := io.ReadAll(r) // The output is small enough for the kernel's buffer.
+			r.Close()
+			if exit != cli.ExitDone || err != nil || !strings.Contains(string(got), "one") {
+				t.Errorf("holt %s to %s exited with %d (%s) and sent %q, %v; want the data", command, kind, exit, &stderr, got, err)
+			}
+		}
 	}
 }
 

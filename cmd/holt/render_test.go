@@ -46,6 +46,7 @@ func TestRenderArguments(t *testing.T) {
 		{args: "render t --watch", exit: cli.ExitUsage, err: "require --output"},
 		{args: "render t -o t", exit: cli.ExitUsage, err: "the template itself"},
 		{args: "render t -o .", exit: cli.ExitUsage, err: "not a regular file"},
+		{args: "render t -o /dev/null --check true", exit: cli.ExitUsage, err: "must be a regular file"},
 		{args: "render t -o none/out --watch", exit: cli.ExitUsage, err: "not an accessible directory"},
 		{args: "render t -o out --mode 999", exit: cli.ExitUsage, err: "--mode"},
 		{args: "render t -o out --debounce=-1s", exit: cli.ExitUsage, err: "--debounce"},

@@ -137,14 +137,16 @@ func TestWithoutASuperuserFindingsNameNoPath(t *testing.T) {
 func TestABundleCanGoToStandardOutput(t *testing.T) {
 	t.Parallel()
 	leader := bin.NewCluster(t, 2, nil).Start().Leader()
-	doctor := bin.Command(t.Context(), "doctor", "--bundle", "-", "--endpoints", leader.URL)
-	var findings strings.Builder
-	doctor.Stderr = &findings
-	archive, err := doctor.Output()
-	if doctor.ProcessState.ExitCode() != findingsStatus || !strings.Contains(findings.String(), "two voters") {
-		t.Fatalf("holt doctor returned %v and printed %q, want a warning about two voters", err, &findings)
-	}
-	if name := "member-" + leader.Name + "/recent.log"; !bytes.Contains(gunzipped(t, archive), []byte(name)) {
-		t.Errorf("the archive lacks %s", name)
+	for _, output := range []string{"-", "/dev/stdout"} {
+		doctor := bin.Command(t.Context(), "doctor", "--bundle", output, "--endpoints", leader.URL)
+		var findings strings.Builder
+		doctor.Stderr = &findings
+		archive, err := doctor.Output()
+		if doctor.ProcessState.ExitCode() != findingsStatus || !strings.Contains(findings.String(), "two voters") {
+			t.Fatalf("holt doctor --bundle %s returned %v and printed %q, want a warning about two voters", output, err, &findings)
+		}
+		if name := "member-" + leader.Name + "/recent.log"; !bytes.Contains(gunzipped(t, archive), []byte(name)) {
+			t.Errorf("the archive in %s lacks %s", output, name)
+		}
 	}
 }

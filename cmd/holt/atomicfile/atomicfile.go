@@ -77,6 +77,9 @@ const maxLinks = 40
 
 // resolveLinks follows symbolic links and returns the final name. The FileInfo is nil if that file does not exist.
 func resolveLinks(name string) (string, fs.FileInfo, error) {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return name, info, nil // Only the kernel can follow a link such as /dev/stdout to a pipe, which has no path.
+	}
 	for range maxLinks {
 		info, err := os.Lstat(name)
 		if errors.Is(err, fs.ErrNotExist) {

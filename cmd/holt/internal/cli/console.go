@@ -62,12 +62,31 @@ func (con *Console) warn(text string) {
 // Stdio is the file name that means standard input or standard output.
 const Stdio = "-"
 
+// IsStdout reports whether file is Stdio, or a name such as /dev/stdout for the pipe or socket that is standard output.
+// Opening that name would fail for a socket, and for a pipe of another user.
+func (con *Console) IsStdout(file string) bool {
+	if file == Stdio {
+		return true
+	}
+	out, ok := con.under.(*os.File)
+	if !ok {
+		return false
+	}
+	named, err := os.Stat(file)
+	if err != nil || named.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
+		return false
+	}
+	own, err := out.Stat()
+	return err == nil && os.SameFile(named, own)
+}
+
 // Save calls write to produce a file atomically, or to write to standard output, and shows the progress.
 func (con *Console) Save(subcommand, file string, write func(io.Writer) error) error {
-	shown := con.Progress(subcommand, file == Stdio)
+	toStdout := con.IsStdout(file)
+	shown := con.Progress(subcommand, toStdout)
 	defer shown.End()
 	counted := func(w io.Writer) error { return write(io.MultiWriter(w, shown)) }
-	if file == Stdio {
+	if toStdout {
 		return errors.Join(counted(con.Out), con.Flush())
 	}
 	return atomicfile.Write(file, counted)

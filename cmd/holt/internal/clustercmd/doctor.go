@@ -88,7 +88,7 @@ func (cmd *Doctor) explainLogin(con *cli.Console, err error) {
 func (cmd *Doctor) show(ctx context.Context, con *cli.Console, c *client.Client, diagnosis *wire.Diagnosis) (err error) {
 	problems := withoutNotes(diagnosis.Findings)
 	report := con
-	if cmd.Bundle == cli.Stdio {
+	if con.IsStdout(cmd.Bundle) {
 		report = &cli.Console{Out: con.Err, Err: con.Err}
 	}
 	if cmd.JSON {
@@ -135,7 +135,7 @@ func (cmd *Doctor) printFindings(con *cli.Console, all, problems []wire.Finding)
 }
 
 func (cmd *Doctor) saveBundle(ctx context.Context, con *cli.Console, c *client.Client) error {
-	if cmd.Bundle == cli.Stdio {
+	if con.IsStdout(cmd.Bundle) {
 		return c.Bundle(ctx, con.Out)
 	}
 	if err := con.Flush(); err != nil { // The bundle takes seconds.

@@ -1,9 +1,11 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/signal"
@@ -30,7 +32,7 @@ type Render struct {
 	supervising
 	cli.ClientFlags
 	Template       string             `arg:"" help:"The Go template file, or - for standard input." completes:"file"`
-	Output         string             `short:"o" placeholder:"FILE" completes:"file" help:"The file to write, atomically and only if its contents change (default: standard output)."`
+	Output         string             `short:"o" placeholder:"FILE" completes:"file" help:"The file to write, atomically and only if its contents change (default: standard output). A pipe is written directly."`
 	Watch          bool               `help:"Keep running, and render again whenever a znode that the template reads changes."`
 	Check          string             `placeholder:"CMD" help:"A shell command that validates the new contents, which are in the temporary file $$HOLT_FILE. The output file is replaced only if it succeeds."`
 	Reload         string             `placeholder:"CMD" empty:"ok" help:"A shell command to run after the output file has been replaced."`
@@ -83,10 +85,13 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 	}
 	if file == nil {
 		result, err := tmpl.Render(ctx, c, cmd.Consistency)
-		if err == nil {
-			_, err = con.Out.Write(result.Text)
+		if err != nil {
+			return err
 		}
-		return err
+		return con.Save("render", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error {
+			_, err := w.Write(result.Text)
+			return err
+		})
 	}
 	if file.shell, err = newShellRunner(&cmd.ClientFlags, con); err != nil {
 		return err
@@ -153,16 +158,25 @@ func (cmd *Render) rereadTemplate(ctx context.Context, con *cli.Console, current
 	return current
 }
 
-// outputFile validates the flags and returns the file to maintain, or nil for standard output.
+// writesToStream reports whether the output is standard output, a pipe or a terminal, none of which can be replaced.
+func (cmd *Render) writesToStream() bool {
+	if cmd.Output == "" || cmd.Output == cli.Stdio {
+		return true
+	}
+	info, err := os.Stat(cmd.Output)
+	return err == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket|fs.ModeCharDevice) != 0
+}
+
+// outputFile validates the flags and returns the file to maintain, or nil for a stream.
 func (cmd *Render) outputFile() (_ *renderedFile, err error) {
 	switch {
 	case cmd.Debounce < 0 || cmd.Debounce > time.Hour:
 		return nil, cli.Usagef("--debounce must be between 0s and 1h")
 	case cmd.CommandTimeout <= 0:
 		return nil, cli.Usagef("--command-timeout must be positive")
-	case cmd.Output != "" && cmd.Output != cli.Stdio:
+	case !cmd.writesToStream():
 	case cmd.Watch || cmd.Check != "" || cmd.Reload != "" || cmd.Mode != "":
-		return nil, cli.Usagef("--watch, --check, --reload and --mode require --output FILE")
+		return nil, cli.Usagef("--watch, --check, --reload and --mode require --output FILE, which must be a regular file")
 	default:
 		return nil, nil
 	}
