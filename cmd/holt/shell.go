@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -32,6 +33,7 @@ type shellCmd struct {
 func (*shellCmd) Help() string {
 	return `Each line is one subcommand, such as: ls /app. Quotes, backslashes and # comments work as in a POSIX shell. Nothing is
 expanded, so $HOME and * stay as typed. Pipes, redirections and other operators are errors unless you quote them.
+Unlike in zkCli.sh, JSON needs single quotes: set /app '{"port":80}'.
 
 Tab completes subcommands, flags and znode paths, and the arrow keys recall earlier lines. Ctrl-C interrupts the running
 subcommand. Type exit or press Ctrl-D to leave.
@@ -92,7 +94,8 @@ func runLines(ctx context.Context, con *cli.Console, interactive bool, next func
 		if err != nil {
 			return fmt.Errorf("reading line %d: %w", number, err)
 		}
-		words, err := shellwords.Split(strings.TrimPrefix(line, setting.ByteOrderMark))
+		line = strings.TrimPrefix(line, setting.ByteOrderMark)
+		words, err := shellwords.Split(line)
 		if len(words) == 1 && (words[0] == "exit" || words[0] == "quit") {
 			break
 		}
@@ -103,6 +106,11 @@ func runLines(ctx context.Context, con *cli.Console, interactive bool, next func
 			fmt.Fprintln(con.Err, cli.FormatError("shell", fmt.Errorf("syntax error: %w", err)))
 			status = cli.ExitUsage
 		case len(words) > 0:
+			// With --json, standard error carries only JSON.
+			if shellwords.AltersJSON(line) && !slices.Contains(words, "--json") {
+				fmt.Fprintf(con.Err, "holt shell: warning: the JSON in line %d loses its double quotes, as in a POSIX shell; "+
+					"to keep them, put it in single quotes: '{\"a\":1}'\n", number)
+			}
 			status = runLine(ctx, con, words)
 		}
 	}

@@ -61,3 +61,27 @@ func TestAnUnclosedQuoteRunsNothing(t *testing.T) {
 		t.Errorf("at a prompt: %v, said %q, printed %q", result, said.String(), out.String())
 	}
 }
+
+func TestTheShellWarnsWhenItRemovesQuotesFromJSON(t *testing.T) {
+	s := serve(t)
+	for _, tt := range []struct {
+		typed, stored string
+		warns         bool
+	}{
+		{`{"a":"b c"}`, `{a:b c}`, true},
+		{`["1"]`, `[1]`, true},
+		{`"{"a":1}"`, `{a:1}`, true},
+		{`{"a":1} --json`, `{a:1}`, false},
+		{`'{"a":1}'`, `{"a":1}`, false},
+		{`"{\"a\":1}"`, `{"a":1}`, false},
+		{`'["it'"'"'s"]'`, `["it's"]`, false},
+		{`"[1, 2]"`, `[1, 2]`, false},
+		{`"text" # {"a":1}`, `text`, false},
+		{`}{`, `}{`, false},
+	} {
+		_, stderr := ends(t, cli.ExitDone, "set /app "+tt.typed, "shell")
+		if got := dataAt(s, "/app"); got != tt.stored || strings.Contains(stderr, "single quotes") != tt.warns {
+			t.Errorf("set /app %s stored %s and printed %q, want %s and a warning: %t", tt.typed, got, stderr, tt.stored, tt.warns)
+		}
+	}
+}

@@ -2,8 +2,10 @@
 package shellwords
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -19,7 +21,7 @@ func Split(line string) ([]string, error) {
 		return nil, fmt.Errorf("column %d: unexpected control character %q", i+1, line[i])
 	}
 	var words []string
-	for word, err := range syntax.NewParser(syntax.Variant(syntax.LangPOSIX)).WordsSeq(strings.NewReader(line)) {
+	for word, err := range parseWords(line) {
 		var parseErr syntax.ParseError
 		if errors.As(err, &parseErr) {
 			return nil, fmt.Errorf("column %d: %s", parseErr.Pos.Offset()+1, parseErr.Text)
@@ -34,6 +36,31 @@ func Split(line string) ([]string, error) {
 		words = append(words, text.String())
 	}
 	return words, nil
+}
+
+func parseWords(line string) iter.Seq2[*syntax.Word, error] {
+	return syntax.NewParser(syntax.Variant(syntax.LangPOSIX)).WordsSeq(strings.NewReader(line))
+}
+
+// AltersJSON reports whether a word of the line has a JSON object or array that is valid as typed, and from which Split
+// removes quotes.
+func AltersJSON(line string) bool {
+	for word, err := range parseWords(line) {
+		var text strings.Builder
+		if err != nil || unquote(&text, line, word.Parts, false) != nil {
+			return false
+		}
+		typed := line[word.Pos().Offset():word.End().Offset()]
+		start := strings.IndexAny(typed, "{[")
+		end := strings.LastIndexAny(typed, "}]")
+		if start < 0 || end < start {
+			continue
+		}
+		if value := typed[start : end+1]; json.Valid([]byte(value)) && !strings.Contains(text.String(), value) {
+			return true
+		}
+	}
+	return false
 }
 
 // unquote appends the value of parts, which were parsed from line, to text.

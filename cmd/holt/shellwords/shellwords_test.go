@@ -45,6 +45,7 @@ func FuzzQuotingRoundTrips(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
+		AltersJSON(text)
 		if words, err := Split(text); err != nil && words != nil {
 			t.Fatalf("Split(%q) returned both %q and %v", text, words, err)
 		}
