@@ -93,6 +93,10 @@ func workingForm(args []string) string {
 		return "the web UI needs no command: every member serves it, by default at " + cli.DefaultEndpoint + "/ui/ after 'holt serve'"
 	case args[0] == "get" && hasFlag("-r", "-R", "--recursive", "-recurse", "--prefix"):
 		return "get reads one znode; use 'holt export PATH --format yaml' for the values of a subtree, or 'holt ls -R PATH' for its paths"
+	case (args[0] == "set" || args[0] == "put") && hasFlag("--ttl", "-ttl", "-t"):
+		return "a znode gets its TTL when it is created: use 'holt create --ttl 10s PATH DATA'; each 'holt set' then restarts the TTL"
+	case (args[0] == "set" || args[0] == "put") && hasFlag("--lease", "--ephemeral", "-e"):
+		return "a znode is tied to a session when it is created: use 'holt create --ephemeral --session ID PATH DATA'"
 	case args[0] == "apply" && hasFlag("-f", "--file", "--filename", "-i", "--input"):
 		return "the file is the second argument: " + applyForm
 	}
