@@ -143,6 +143,8 @@ func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeL
 	var in wire.TreeLine
 	if preserve || !codec.ScanTreeLine(text, &in) { // The scanner discards most of the stat.
 		switch in, err = codec.DecodeTreeLine(text); {
+		case errors.Is(err, codec.ErrIncompleteExport):
+			return l, badArguments(err.Error())
 		case errors.Is(err, wire.ErrCut):
 			return l, badArguments(err.Error() + ": write each znode on one line with path, mode and data, as jq -c . does")
 		case err != nil:

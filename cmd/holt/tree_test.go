@@ -203,6 +203,12 @@ func TestAnExportThatIsCutOff(t *testing.T) {
 		}
 		piped, _ := ends(t, cli.ExitUnreachable, "", "export", "/app")
 		s.Before(nil)
+		for _, command := range []string{"import /copy", "import /copy --dry-run", "diff - /app"} {
+			exit, _, stderr := holt(t.Context(), piped, strings.Fields(command)...)
+			if exit == cli.ExitDone || !strings.Contains(stderr, "'holt export' failed") || strings.Contains(stderr, "correct the export") {
+				t.Errorf("%s: holt %s exited with %d and printed %q, want it to blame the failed export", name, command, exit, stderr)
+			}
+		}
 		for _, input := range []string{piped, ""} {
 			if exit, out, _ := holt(t.Context(), input, "import", "/copy"); exit == cli.ExitDone {
 				t.Errorf("%s: the import of %q succeeded with %q, want an error", name, input, out)

@@ -2,15 +2,26 @@ package codec
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"holt/httpapi/wire"
 )
 
+// IncompleteExportLine ends an export that has broken off. It is not JSON, so every release refuses to import it.
+const IncompleteExportLine = "the export is incomplete"
+
+// ErrIncompleteExport is the error of DecodeTreeLine for IncompleteExportLine.
+var ErrIncompleteExport = errors.New("the export is incomplete, because 'holt export' failed at this point")
+
 // DecodeTreeLine is wire.Decode for a line of a tree import. It ignores unknown fields in the stat, which a later release
 // may have exported.
 func DecodeTreeLine(text string) (wire.TreeLine, error) {
+	if strings.TrimSpace(text) == IncompleteExportLine {
+		return wire.TreeLine{}, ErrIncompleteExport
+	}
 	var in struct {
 		wire.TreeLine
 		Stat json.RawMessage `json:"stat"`

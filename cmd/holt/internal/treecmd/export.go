@@ -12,6 +12,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
+	"holt/httpapi/codec"
 	"holt/raftfsm/znode"
 	"holt/sessions/document"
 )
@@ -178,16 +179,13 @@ func (cmd *Export) exportBackup(ctx context.Context, con *cli.Console, query cli
 	})
 }
 
-// incompleteMark ends an export that has broken off. It is not JSON, so every release refuses to import it.
-const incompleteMark = "the export is incomplete\n"
-
 // save calls write to produce the output, and marks the output if write fails. A pipe does not carry the exit status, so its
 // reader would otherwise take the lines for a whole export. An empty output needs no mark, because imports reject it.
 func (cmd *Export) save(con *cli.Console, done *exportReport, write func(io.Writer) error) error {
 	return con.Save("export", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error {
 		err := write(w)
 		if err != nil && done.Bytes > 0 {
-			_, _ = io.WriteString(w, incompleteMark) // If this fails too, the reader is gone.
+			_, _ = fmt.Fprintln(w, codec.IncompleteExportLine) // If this fails too, the reader is gone.
 		}
 		return err
 	})

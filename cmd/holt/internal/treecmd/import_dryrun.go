@@ -14,6 +14,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi"
 	"holt/httpapi/client"
+	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -207,6 +208,8 @@ var foreignExport = regexp.MustCompile(`(?i)^\W*\[\s*\{\s*"(key|flags|value|Lock
 func (cmd *Import) adviseOnInvalidExport(p *wire.Problem) string {
 	const advice = "correct the export and run the import again"
 	switch {
+	case strings.Contains(p.Detail, codec.IncompleteExportLine):
+		return "repeat the export, and then the import"
 	case foreignExport.MatchString(strings.ReplaceAll(cmd.inputStart, "\x00", "")): // UTF-16 has zeros between the letters.
 		return "this looks like an export of Consul or etcd, so convert it as docs/from-etcd-consul.md shows"
 	case p.Code != wire.BadArguments, p.Loaded != nil && p.Loaded.Lines > 0:
