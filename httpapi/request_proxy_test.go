@@ -90,6 +90,7 @@ func TestWhatIsNoRequestIsToldAsAProblem(t *testing.T) {
 		"GET /v1/znodes/100% HTTP/1.1\r\nHost: localhost\r\n\r\n":                                                  {400, wire.BadArguments, "%25"},
 		"GET /v1/znodes/a HTTP/1.1\r\n\r\n":                                                                        {400, wire.BadArguments, "missing required Host"},
 		"GET / HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", httpapi.MaxHeaderBytes+8192) + "\r\n\r\n": {431, wire.TooLarge, strconv.Itoa(httpapi.MaxHeaderBytes)},
+		"GET / HTTP/1.1\r\nHost: localhost\r\n" + strings.Repeat("X: x\r\n", 7000) + "\r\n":                        {431, wire.TooLarge, "too many lines"},
 		"PUT /v1/znodes/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: gzip\r\n\r\n":                          {501, wire.NotImplemented, "transfer encoding"},
 	} {
 		c := s.dial()
@@ -111,6 +112,7 @@ func TestBodiesThatAreMeantOtherwise(t *testing.T) {
 	for request, says := range map[string]string{
 		"POST /v1/sessions\nContent-Type: application/json\n\n{\"timeout\":\"10s\"}":                       "?timeout=",
 		"POST /v1/txn\nContent-Type: application/json\n\n[{\"op\":\"create\",\"path\":\"/a\"}]":            `{"ops":[`,
+		"POST /v1/txn\nContent-Type: application/x-www-form-urlencoded\n\n{}":                              "curl -H 'Content-Type: application/json'",
 		"POST /v1/cluster/leader\nContent-Type: application/json\n\n\"n2\"":                                `{"id":"n2"}`,
 		"POST /v1/sessions/0123456789abcdef0123456789abcdef/watches\nContent-Type: application/json\n\n[]": `{"path":`,
 	} {

@@ -33,6 +33,7 @@ const (
 		"both with the session's ID in the header Holt-Session"
 	healthAdvice = wire.HTTPAdvice + "GET /readyz reports whether the member can serve requests, and GET /livez whether it is alive"
 	txnAdvice    = wire.HTTPAdvice + "apply several ops atomically with POST /v1/txn"
+	syncAdvice   = wire.HTTPAdvice + "POST /v1/sync takes no path, and brings the member's whole tree up to date"
 )
 
 // wordSeparators removes the separators within a name, so that prev_index and prevIndex are the same guess.
@@ -68,6 +69,8 @@ func adviseOnRoute(path string) string {
 			if fallback == routeAdvice {
 				return childrenAdvice
 			}
+		case "sync":
+			return syncAdvice
 		case "lock", "mutex":
 			return lockAdvice
 		}

@@ -42,8 +42,9 @@ func TestAWrongGuessGetsTheHintThatFits(t *testing.T) {
 			"POST /v1/znodes/worker?mode=ephemeral&session=ID", "POST /v1/locks/app?session_id=ID", "PUT /v1/znodes/app?acquire=ID",
 			"PUT /v1/znodes/worker?ephemeral",
 		},
-		"/readyz": {"GET /health", "GET /healthz", "GET /v1/readyz", "GET /commands/ruok", "GET /-/ready"},
-		"/v1/txn": {"POST /v1/multi", "POST /v3/kv/txn", "POST /txn", "POST /v1/transactions"},
+		"POST /v1/sync ": {"POST /v1/sync/app", "GET /v1/sync/app/status", "POST /v1/sync/", "POST /sync"},
+		"/readyz":        {"GET /health", "GET /healthz", "GET /v1/readyz", "GET /commands/ruok", "GET /-/ready"},
+		"/v1/txn":        {"POST /v1/multi", "POST /v3/kv/txn", "POST /txn", "POST /v1/transactions"},
 		"": {
 			"GET /v1/znodes/app/missing", "GET /v1/znodes/app?wait=6m", "GET /v1/znodes/?format=xml", "GET /v1/children/app?limt=1",
 			"PUT /v1/txn", "POST /v1/sessions?version=1",
