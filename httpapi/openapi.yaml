@@ -49,8 +49,8 @@ info:
     `?recursive=`, is true. Durations have a unit, as in `30s`, `7d` or `PT1M`.
     Responses are never partial. A GET with `Range: bytes=N-`, where N is above 0, gets 400 unless it has `If-Range`,
     because the client would join the parts of two versions. Any other `Range` is ignored.
-    Before any of these rules apply, a request that is not valid HTTP gets 400, and a request whose headers exceed the
-    size limit gets 431.
+    Before any of these rules apply, a request that is not valid HTTP gets 400, and a request whose headers are too
+    large or too many gets 431.
 servers:
   - {url: /, description: "The member that served this document."}
 security: [{}, {login: []}, {token: []}]
@@ -71,7 +71,8 @@ paths:
       description: |
         Returns the raw data, or JSON if the request has `Accept: application/json` or `format=json`. The ETag covers
         only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
-        If raw data is valid UTF-8, its `Content-Type` is `application/octet-stream; charset=utf-8`.
+        If raw data is valid UTF-8 and does not begin with a byte order mark, its `Content-Type` is
+        `application/octet-stream; charset=utf-8`.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/at"}
@@ -345,7 +346,8 @@ paths:
       description: |
         Returns the raw data, or JSON if the request has `Accept: application/json` or `format=json`. The ETag covers
         only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
-        If raw data is valid UTF-8, its `Content-Type` is `application/octet-stream; charset=utf-8`.
+        If raw data is valid UTF-8 and does not begin with a byte order mark, its `Content-Type` is
+        `application/octet-stream; charset=utf-8`.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/at"}
@@ -3848,6 +3850,8 @@ paths:
 
         Warning: everything written since the backup was taken is lost. Unless `replace` is true, the request is
         rejected with 409 `not_empty` if the tree contains any znode other than the root.
+
+        A backup of more than 8 GiB (`restore_bytes` in `/v1/limits`) gets 413.
       parameters:
         - name: replace
           in: query
