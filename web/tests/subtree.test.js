@@ -143,3 +143,7 @@ test("isExport distinguishes exports from documents", () => {
   for (const text of ["path: /a", '{"path":"/a"}', '{"path":"/a","data":"","port":1}', '{\n"a": 1}', "[1]", "null"]) assert.ok(!isExport("app.json", text), text)
   assert.ok(isExport("tree.ndjson", "broken"))
 })
+
+test("the last line of a failed export is reported as such", () => {
+  assert.match(parseLines("the export is incomplete\n").errors[0].text, /Repeat the export/)
+})

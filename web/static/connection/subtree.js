@@ -14,6 +14,8 @@ const MAX_ERRORS = 100
 // The maximum number of paths named in a message.
 const SAMPLE_SIZE = 5
 const MASKED = "The ACL lacks its password hashes. Export it again as a user with admin permission on this znode."
+const FAILED_EXPORT_LINE = "the export is incomplete" // the last line that a failed holt export writes
+const INCOMPLETE = "The export is incomplete, because holt export failed at this point. Repeat the export."
 const NO_OBJECT = "Not a JSON object with a path."
 
 /** Creates the error for a request that the UI itself rejects. @type {Subtree["localError"]} */
@@ -109,6 +111,7 @@ export function parseLines(text) {
       error = validateLine(v) || orderError(v.path, treeOf) || (isMasked(v.acl) ? MASKED : "")
     } catch (err) {
       error = err instanceof SyntaxError ? NO_OBJECT : "The data is not valid base64."
+      if (typeof one === "string" && one.trim() === FAILED_EXPORT_LINE) error = INCOMPLETE
     }
     if (error && errors.push({ line: i + 1, text: error }) >= MAX_ERRORS) break
     if (error) continue
