@@ -6,7 +6,7 @@
 // contains only "…" matches any number of lines. All other code blocks are ignored.
 //
 // A command that ends with "{" continues up to a line that contains only "}". One that ends with "; do" continues up to a
-// line that starts with "done".
+// line that starts with "done". One that ends with a backslash continues on the next line.
 //
 // A line of the form "<!-- test: COMMAND -->" outside a code block is a set-up step. It is invisible to the reader, it runs
 // in order with the examples, and its output is ignored.
@@ -48,6 +48,8 @@ func Steps(page string) []Step {
 			if line == closing || closing == "done" && strings.HasPrefix(line, "done ") {
 				closing = ""
 			}
+		case strings.HasSuffix(lines[i-1], `\`) && len(steps[len(steps)-1].Output) == 0:
+			steps[len(steps)-1].Command += "\n" + line
 		case strings.HasPrefix(line, "$ "):
 			steps = append(steps, Step{Line: i + 1, Command: line[2:]})
 			closing = closingOf(line)

@@ -76,3 +76,10 @@ func TestALoopContinuesUpToItsUnindentedEnd(t *testing.T) {
 		t.Errorf("Steps() = %+v, want the loop and its output", steps)
 	}
 }
+
+func TestABackslashContinuesOnlyACommand(t *testing.T) {
+	steps := Steps("```sh\n$ echo \\\n  a \\\n  b\noutput \\\n$ next\n```\n")
+	if len(steps) != 2 || steps[0].Command != "echo \\\n  a \\\n  b" || !slices.Equal(steps[0].Output, []string{`output \`}) {
+		t.Errorf("Steps() = %+v, want a command of three lines with one line of output, and a second command", steps)
+	}
+}
