@@ -1,86 +1,128 @@
 # shellcheck shell=sh
-# Shell functions for holt's HTTP API. recipes.md describes them. They need a POSIX shell, curl 7.84 or later, and jq.
+# Shell functions for holt's HTTP API. recipes.md describes them. They need a POSIX shell, jq, and
+# curl 7.61 or later.
 #
-#     H=http://127.0.0.1:7070/v1
+#     HOLT_ENDPOINTS=http://m1:7070,http://m2:7070,http://m3:7070
 #     . /usr/share/holt/recipes.sh
+#     request /znodes/colour -X PUT -d blue
 #     put /jobs sweep && take /jobs echo
 #
-# A PATH is the path of a znode, in which %XX stands for a byte, as in a URL. If a name may contain %, pass the result of
-# escape_path. Each function returns 0 only if it has succeeded. POSIX has no local variables, so the functions overwrite
-# the variables that they assign.
+# If H is set, as in H=http://m1:7070/v1, it is the only member, and HOLT_ENDPOINTS is ignored.
+#
+# A ROUTE is the part of a URL after /v1. A ZNODE is the exact path of a znode. A PATH is such a
+# path in which %XX stands for a byte, as in a URL; escape_path turns a ZNODE into a PATH.
+#
+# Each function returns 0 only if it has succeeded. POSIX has no local variables, so a function
+# overwrites the variables that it assigns, unless its body is in parentheses.
+#
+# The sections are: requests, paths, recipes, sessions, streams, and the internals of request.
 
-# request CURL_ARGUMENT... sends a request, and repeats it under one idempotency key for up to five minutes. It sets code,
-# etag and body from the response, and error to the code of its problem.
+# --- Requests ---
+
+# request [ROUTE] CURL_ARGUMENT... sends a request, and repeats it under one idempotency key for
+# holt_retry_seconds, or five minutes. With a ROUTE, each retry goes to the next member. Without
+# one, the arguments must include a URL. It sets code, etag and body from the response, and error to
+# the code of its problem.
 request() {
-	(repeatable "$@") || { code=000 etag='' body='' error=bad_arguments; return 1; }
-	key=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ') end=$(($(date +%s) + 300)) error=''
-	while :; do
-		reply=$(curl -sS --path-as-is -m 45 -H "Idempotency-Key: ${key:?}" \
-			-w '|%{size_download}|%header{etag}|%{http_code}' "$@") || reply='|0||000'
-		code=${reply##*|} reply=${reply%|*}
-		etag=${reply##*|} reply=${reply%|*}
-		holt_bytes=${reply##*|} body=${reply%|*}
+	key=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
+	end=$(($(date +%s) + ${holt_retry_seconds:-300}))
+	error=bad_arguments # This stays if not even the first attempt can be sent.
+
+	while holt_attempt "$@"; do
 		case $code in
-		2?? | 304) return 0 ;;
-		000 | 429 | 50[0234]) [ "$(date +%s)" -lt "$end" ] || { error=outcome_unknown; return 1; } ;;
-		*) error=$(field .code); return 1 ;;
+		2?? | 304)
+			error=''
+			return 0
+			;;
+		000 | 429 | 500 | 502 | 503 | 504)
+			error=outcome_unknown
+			holt_explain
+			;;
+		*)
+			error=$(field .code 2>/dev/null) || error=''
+			holt_error_is_expected "$1" || holt_explain
+			return 1
+			;;
 		esac
+
+		if holt_is_route "$1"; then
+			holt_next_member
+		fi
+		[ "$(date +%s)" -lt "$end" ] || break
 		sleep 1
 	done
+
+	if [ "$error" = outcome_unknown ]; then
+		echo 'holt: the outcome of the request is unknown' >&2
+	fi
+	return 1
 }
 
-# field FILTER applies a filter of jq to the last response.
-field() { printf %s "$body" | jq -cr "$1"; }
-
-# repeatable CURL_ARGUMENT... fails if curl would read a pipe, because a retry would then send an empty value.
-repeatable() {
-	option=''
-	for word; do
-		case "$option $word" in
-		'--data-raw '*) file='' ;;
-		'--data-urlencode '*@* | '-F '*=[@\<]* | '--form '*=[@\<]*) file=${word#*[@<]} ;;
-		*' @'* | *' -'*[dH]@*) file=${word#*@} ;;
-		*' -'*[TK]?*) file=${word#*[TK]} ;;
-		-*[TK]' '* | '--upload-file '* | '--config '*) file=$word ;;
-		*) file='' ;;
-		esac
-		case $file in - | . | /dev/stdin | /dev/fd/*) false ;; *) [ ! -p "$file" ] ;; esac ||
-			{ echo 'request: a retry cannot read a pipe again; save the data to a file first' >&2; return 1; }
-		option=$word
-	done
+# holt_allow ERROR COMMAND... runs a command such as request, and silently accepts that one error.
+holt_allow() {
+	holt_allowed_error=$1
+	shift
+	error=''
+	holt_result=0
+	"$@" || [ "$error" = "$holt_allowed_error" ] || holt_result=1
+	holt_allowed_error=''
+	return "$holt_result"
 }
 
-# escape_path TEXT prints the PATH of the znode that has exactly this path. It encodes every special character, including %.
-escape_path() {
-	case $1 in
-	/*[!/0-9A-Za-z._-]*) jq -rn --arg path "$1" '$path | split("/") | map(@uri) | join("/")' ;;
-	/*) printf %s "$1" ;;
-	*) echo 'a path must start with /' >&2; return 1 ;;
-	esac
-}
-
-# url_path PATH prints the path as a part of a URL. It keeps each %XX and encodes the rest, or curl would take /c#d for /c.
-url_path() {
-	set -- "$(escape_path "$1")"
-	[ -n "$1" ] && printf '%s\n' "$1" | sed 's/%25\([0-9A-Fa-f][0-9A-Fa-f]\)/%\1/g'
+# field FILTER [JQ_ARGUMENT...] applies a filter of jq to the last response.
+field() {
+	printf %s "$body" | jq -cr "$@"
 }
 
 # body_is_intact fails if the last response had a zero byte, which a shell variable cannot hold.
 body_is_intact() {
-	[ "$(printf %s "$body" | wc -c)" -eq "$holt_bytes" ] || { echo 'the value contains a zero byte' >&2; return 1; }
+	[ "$(printf %s "$body" | wc -c)" -eq "$holt_bytes" ] ||
+		holt_fail 'the value contains a zero byte'
 }
 
-# follow PATH COMMAND runs the command with the znode's value, and again after each change. It waits while the znode does
-# not exist, and returns only after an error.
+# holt_fail MESSAGE prints the message to standard error, and fails.
+holt_fail() {
+	printf '%s\n' "$1" >&2
+	return 1
+}
+
+# --- Paths ---
+
+# escape_path ZNODE prints the PATH of a znode. It encodes every special character, including %.
+escape_path() {
+	case $1 in
+	/*[!/0-9A-Za-z._-]*) jq -rn --arg path "$1" '$path | split("/") | map(@uri) | join("/")' ;;
+	/*) printf %s "$1" ;;
+	*) holt_fail 'a path must start with /' ;;
+	esac
+}
+
+# url_path PATH prints the path as a part of a URL. It keeps each %XX and encodes the rest, or curl
+# would take /c#d for /c.
+url_path() (
+	escaped=$(escape_path "$1") || return 1
+	printf '%s\n' "$escaped" | sed 's/%25\([0-9A-Fa-f][0-9A-Fa-f]\)/%\1/g'
+)
+
+# --- Recipes ---
+#
+# In this section, "${H-}/znodes" is a URL if H is set, and otherwise a ROUTE.
+
+# follow PATH COMMAND runs the command with the znode's value, and again after each change. It waits
+# while the znode does not exist, and returns only after an error.
 follow() {
-	holt_followed=$(url_path "$1") || return
+	holt_followed=$(url_path "$1") || return 1
+	holt_poll="/znodes$holt_followed?wait=30s&consistency=linearizable"
 	seen=''
-	while request -H "If-None-Match: $seen" "$H/znodes$holt_followed?wait=30s&consistency=linearizable" || [ "$error" = no_node ]; do
+	while holt_allow no_node request "${H-}$holt_poll" -H "If-None-Match: $seen"; do
 		case $code in
 		404) seen='' ;;
 		200)
-			[ "${etag:-$seen}" != "$seen" ] || { echo 'a proxy removes ETags' >&2; return 1; }
-			body_is_intact || return
+			if [ -z "$etag" ] || [ "$etag" = "$seen" ]; then
+				echo 'a proxy removes ETags' >&2
+				return 1
+			fi
+			body_is_intact || return 1
 			seen=$etag
 			"$2" "$body"
 			;;
@@ -89,7 +131,8 @@ follow() {
 	return 1
 }
 
-# plus A B prints the sum of two integers. It rejects any other text, which $((...)) would evaluate as code.
+# plus A B prints the sum of two integers. It rejects any other text, which $((...)) would evaluate
+# as code.
 plus() {
 	# shellcheck disable=SC2003
 	expr "$1" + "$2" || [ $? = 1 ] # expr exits with 1 if the sum is 0.
@@ -97,23 +140,31 @@ plus() {
 
 # add_one PATH increments a counter, and sets n to the new value.
 add_one() {
-	holt_path=$(url_path "$1") || return
-	until request "$H/znodes$holt_path?consistency=linearizable" && body_is_intact && n=$(plus 1 "$(printf %s "$body")") &&
-		request -X PUT -H "If-Match: ${etag:?}" -d "$n" "$H/znodes$holt_path"; do
-		[ "$error" = bad_version ] || return
+	holt_path=$(url_path "$1") || return 1
+	while true; do
+		request "${H-}/znodes$holt_path?consistency=linearizable" || return 1
+		body_is_intact || return 1
+		n=$(plus 1 "$(printf %s "$body")") || return 1
+		holt_allow bad_version request "${H-}/znodes$holt_path" \
+			-X PUT -H "If-Match: ${etag:?}" -d "$n" || return 1
+		[ "$error" = bad_version ] || return 0
 	done
 }
 
-# add AMOUNT [ZNODE] tries once to add to a counter with the holt command, and returns its status: 4 if another client wrote
-# first, and 5 if the outcome is unknown. The value must be no older than the ETag, so its read is linearizable. ZNODE is a
-# path without percent-encoding, as for the holt command.
+# add AMOUNT [ZNODE] tries once to add to a counter with the holt command, and returns its status:
+# 4 if another client wrote first, and 5 if the outcome is unknown. The value must be no older than
+# the ETag, so its read is linearizable.
 add() {
 	holt_path=${2-/visitors}
-	stat=$(holt stat "$holt_path") && n=$(holt get --consistency linearizable "$holt_path") && n=$(plus "$1" "$n") &&
-		holt set --tag "$(printf '%s\n' "$stat" | awk '$1 == "tag" { print $2 }')" "$holt_path" -- "$n"
+	stat=$(holt stat "$holt_path") || return $?
+	holt_tag=$(printf '%s\n' "$stat" | awk '$1 == "tag" { print $2 }')
+	n=$(holt get --consistency linearizable "$holt_path") || return $?
+	n=$(plus "$1" "$n") || return 1
+	holt set --tag "$holt_tag" "$holt_path" -- "$n"
 }
 
-# increment [ZNODE] increments a counter with the holt command. It tries again if another client wrote first.
+# increment [ZNODE] increments a counter with the holt command. It tries again if another client
+# wrote first.
 increment() {
 	until add 1 "$@"; do
 		result=$?
@@ -121,53 +172,498 @@ increment() {
 	done
 }
 
-# acquire SESSION PATH DATA waits until the session holds the lock or leads the election. It sets token, and fence to an
-# op that lets a transaction succeed only during this hold.
+# acquire SESSION PATH DATA waits until the session holds the lock or leads the election. It sets
+# token, and fence to an op that lets a transaction succeed only during this hold.
 # shellcheck disable=SC2034 # The caller reads fence.
 acquire() {
-	token='' fence=''
-	holt_path=$(url_path "$2") || return
-	while request -H "Holt-Session: $1" --data-raw "${3-}" "$H/locks$holt_path?wait=10s" && [ "$code" = 202 ]; do :; done
-	[ "$code" = 200 ] && token=$(field .fencing_token) && fence=$(field '{op: "check", path, czxid: .fencing_token}')
+	token=''
+	fence=''
+	holt_path=$(url_path "$2") || return 1
+	while request "${H-}/locks$holt_path?wait=10s" -H "Holt-Session: $1" --data-raw "${3-}"; do
+		[ "$code" = 202 ] || break # 202 means that the session is still waiting.
+	done
+	[ "$code" = 200 ] || return 1
+	token=$(field .fencing_token) || return $?
+	fence=$(field '{op: "check", path, czxid: .fencing_token}')
 }
 
 # release SESSION PATH releases the hold that acquire has last returned.
 release() {
-	holt_path=$(url_path "$2") && request -X DELETE -H "Holt-Session: $1" "$H/locks$holt_path?fencing_token=$token"
+	holt_path=$(url_path "$2") || return 1
+	request "${H-}/locks$holt_path?fencing_token=$token" -X DELETE -H "Holt-Session: $1"
 }
 
 # txn OPS applies a transaction. OPS is JSON: the ops, separated by commas.
-txn() { request --json "{\"ops\":[$1]}" "$H/txn"; }
+txn() {
+	request "${H-}/txn" -H 'Content-Type: application/json' --data-raw "{\"ops\":[$1]}"
+}
+
+# holt_op KIND ZNODE [TEXT] prints an op for txn, such as {"op":"delete","path":"/a"}.
+holt_op() {
+	if [ $# -lt 3 ]; then
+		jq -cn --arg op "$1" --arg path "$2" '{$op, $path}'
+	else
+		jq -cn --arg op "$1" --arg path "$2" --arg data "$3" '{$op, $path, $data}'
+	fi
+}
 
 # put PATH TEXT adds an item to a queue. PATH may end with ?acl=ENTRIES.
 put() {
-	holt_path=$(url_path "${1%%\?acl=*}") || return
-	request --data-raw "$2" "$H/queues$holt_path${1#"${1%%\?acl=*}"}"
+	holt_queue=${1%%\?acl=*}
+	holt_query=${1#"$holt_queue"}
+	holt_path=$(url_path "$holt_queue") || return 1
+	request "${H-}/queues$holt_path$holt_query" --data-raw "$2"
 }
 
-# take PATH COMMAND waits up to 30 s for an item, and runs the command with its text. It renews the claim meanwhile, and
-# fails unless it has finished an item. A claim lasts for claim_seconds, or 60 s.
+# take PATH COMMAND waits up to 30 s for an item, and runs the command with its text. It renews the
+# claim meanwhile, and fails unless it has finished an item.
 take() {
-	holt_path=$(url_path "$1") || return
-	request "$H/queues$holt_path?wait=30s&consistency=linearizable" && [ "$(field .ready)" = 1 ] || return
-	request --data-raw "$(uname -n):$$" "$H/claims$holt_path?ttl=${claim_seconds:=60}s" && [ "$code" = 200 ] || return
-	claim="$holt_path/$(field '.path | split("/")[-1] | @uri')?fencing_token=$(field .fencing_token)"
-	while sleep $((claim_seconds / 3)) && kill -0 $$ && request -X PUT "$H/claims$claim"; do :; done >/dev/null 2>&1 &
-	renewer=$! failure=''
-	# The dot protects a final newline from the command substitution.
-	if holt_item=$(field 'select(.encoding == "utf8" and all(.data | explode[]; . != 0)) | .data + "."') && [ -n "$holt_item" ]; then
+	holt_claim_item "$1" || return 1
+	holt_keep_claim >/dev/null 2>&1 &
+	renewer=$!
+
+	failure=''
+	if field '.encoding == "utf8" and all(.data | explode[]; . != 0)' -e >/dev/null; then
+		holt_item=$(field '.data + "."') # The dot protects a final newline from $(...).
 		"$2" "${holt_item%.}" || failure="exit status $?"
 	else
 		failure='the item is not text'
 	fi
-	kill "$renewer" 2>/dev/null || :
-	[ -z "$failure" ] || { request -X DELETE -d "$failure" "$H/claims$claim&delay=10s"; return 1; }
-	request -X DELETE "$H/queues$claim"
+	kill "$renewer" 2>/dev/null || true
+
+	if [ -n "$failure" ]; then
+		request "${H-}/claims$claim&delay=10s" -X DELETE -d "$failure" # This returns the item.
+		return 1
+	fi
+	request "${H-}/queues$claim" -X DELETE
+}
+
+# holt_claim_item PATH waits for an item, and claims it for claim_seconds, or 60 s. It sets claim to
+# the item's path and fencing token, as a part of a URL.
+holt_claim_item() {
+	holt_path=$(url_path "$1") || return 1
+	request "${H-}/queues$holt_path?wait=30s&consistency=linearizable" || return 1
+	[ "$(field .ready)" = 1 ] || return 1
+
+	claim_seconds=${claim_seconds:-60}
+	request "${H-}/claims$holt_path?ttl=${claim_seconds}s" --data-raw "$(uname -n):$$" || return 1
+	[ "$code" = 200 ] || return 1 # Another worker has claimed the item first.
+	holt_name=$(field '.path | split("/") | last | @uri')
+	claim="$holt_path/$holt_name?fencing_token=$(field .fencing_token)"
+}
+
+# holt_keep_claim renews the claim until it is lost or the script has exited.
+holt_keep_claim() {
+	while sleep $((claim_seconds / 3)) && kill -0 $$; do
+		request "${H-}/claims$claim" -X PUT || break
+	done
 }
 
 # pass PATH waits at a barrier. It succeeds only once holt has confirmed that the znode is gone.
 pass() {
-	holt_path=$(url_path "$1") || return
-	while request -H 'If-None-Match: *' "$H/znodes$holt_path?wait=30s&consistency=linearizable" && [ "$code" = 304 ]; do :; done
+	holt_path=$(url_path "$1") || return 1
+	holt_barrier="/znodes$holt_path?wait=30s&consistency=linearizable"
+	while holt_allow no_node request "${H-}$holt_barrier" -H 'If-None-Match: *'; do
+		[ "$code" = 304 ] || break # 304 means that the znode still exists.
+	done
 	[ "$error" = no_node ]
+}
+
+# --- Sessions ---
+
+# holt_on_exit COMMAND replaces the script's traps, so that the command runs when the script ends,
+# also after a signal.
+holt_on_exit() {
+	# shellcheck disable=SC2064 # The argument must be expanded now.
+	trap "$1" EXIT
+	trap 'exit 129' HUP
+	trap 'exit 130' INT
+	trap 'exit 141' PIPE
+	trap 'exit 143' TERM
+}
+
+# holt_open_session opens a session with a timeout of 30 s, and sets holt_session to its ID.
+holt_open_session() {
+	holt_highest_zxid=0 # The cluster may have been wiped since the previous session.
+	holt_session_position=''
+	request '/sessions?timeout=30s' -X POST || return 1
+	holt_session=$(field .id)
+}
+
+# holt_renew_session sends a keepalive, and fails unless holt has acknowledged it.
+holt_renew_session() {
+	request "/sessions/$holt_session/keepalive" -X POST
+}
+
+# holt_keep_session renews the session until it has ended or the script has exited.
+holt_keep_session() {
+	while sleep 3 && kill -0 $$; do
+		if ! holt_renew_session && [ "$error" = session_expired ]; then
+			break
+		fi
+	done
+}
+
+# holt_close_session closes the session, if there is one. It gives up soon and never fails, because
+# the session expires anyway.
+holt_close_session() (
+	[ -n "${holt_session-}" ] || return 0
+	holt_retry_seconds=10
+	# The zxid 0 lets a wiped cluster respond too.
+	holt_allow session_expired request "/sessions/$holt_session" -X DELETE -H 'Holt-Zxid: 0' || true
+)
+
+# holt_watch_children ZNODE reads a znode's children, and sets a one-shot watch for the session.
+holt_watch_children() {
+	holt_watch=$(jq -cn --arg path "$1" '{$path, mode: "children"}')
+	request "/sessions/$holt_session/watches" -H 'Content-Type: application/json' -d "$holt_watch"
+}
+
+# holt_await_watch renews the session until one of its watches may have fired.
+holt_await_watch() {
+	holt_fired=no
+	while [ "$holt_fired" = no ]; do
+		holt_renew_session || return 1
+		# The stream ends after one change, or after 5 s, when the next keepalive is due.
+		if ! holt_open_stream "/sessions/$holt_session/events?once=true" \
+			-H "Last-Event-ID: $holt_session_position" --max-time 5 --no-show-error; then
+			sleep 1 # Without a stream, let the caller read again once a second.
+			holt_renew_session
+			return $?
+		fi
+		while holt_read_message; do
+			holt_session_position=${holt_id:-$holt_session_position}
+			case $holt_event in
+			change | reset) holt_fired=yes ;;
+			esac
+		done
+		holt_close_stream
+	done
+}
+
+# --- Streams ---
+
+# holt_open_stream ROUTE [CURL_ARGUMENT...] opens an event stream as file descriptor 9, on the
+# member that has served the last request. It sets holt_lineage, which identifies the cluster.
+holt_open_stream() {
+	holt_resolve_route "$1" || return 1
+	shift
+
+	# A named pipe lets this shell read the stream itself. The reader in a pipeline would be a
+	# subshell, which continues to consume events after the script has been killed.
+	holt_directory=$(mktemp -d) || return 1
+	mkfifo "$holt_directory/stream" || return 1
+	# An idle stream has a bookmark every 15 s, so 30 s of silence mean that the member is lost.
+	printf 'url = %s\n' "$holt_url" |
+		curl --config - -sS --globoff --path-as-is --no-buffer --connect-timeout 5 --speed-time 30 \
+			--include --suppress-connect-headers "$@" >"$holt_directory/stream" &
+	holt_stream_pid=$!
+	exec 9<"$holt_directory/stream"
+	rm -r "$holt_directory"
+
+	holt_read_stream_headers
+	if [ "$code" != 200 ]; then
+		body=$(cat <&9)
+		error=$(field .code 2>/dev/null) || error=''
+		holt_explain
+		holt_close_stream
+		holt_next_member
+		return 1
+	fi
+}
+
+# holt_read_stream_headers reads up to the first empty line, and sets code and holt_lineage.
+# shellcheck disable=SC2034 # The script reads holt_lineage.
+holt_read_stream_headers() {
+	code=000
+	holt_lineage=''
+	holt_separators=$(printf ' \r')
+	while IFS=$holt_separators read -r holt_name holt_value holt_rest <&9; do
+		case $holt_name in
+		HTTP/*) code=$holt_value ;;
+		[Hh]olt-[Ll]ineage:) holt_lineage=$holt_value ;;
+		'') break ;;
+		esac
+	done
+}
+
+# holt_read_message waits for the next complete message, and sets holt_event, holt_id and holt_data.
+# It fails at the end of the stream.
+holt_read_message() {
+	holt_event=change # A change is the only message that does not name its event.
+	holt_id=''
+	holt_data=''
+	while IFS=' ' read -r holt_name holt_value <&9; do
+		case $holt_name in
+		event:) holt_event=$holt_value ;;
+		id:) holt_id=$holt_value ;;
+		data:) holt_data=$holt_value ;;
+		'') [ -z "$holt_data" ] || return 0 ;; # An empty line ends a message or a comment.
+		esac
+	done
+	return 1
+}
+
+# holt_close_stream closes the stream, if there is one.
+holt_close_stream() {
+	[ -n "${holt_stream_pid-}" ] || return 0
+	kill "$holt_stream_pid" 2>/dev/null || true
+	holt_stream_pid=''
+	exec 9<&-
+}
+
+# --- The internals of request: attempts ---
+
+# holt_attempt [ROUTE] CURL_ARGUMENT... sends a request once. Without a complete response, code is
+# 000. It fails only if the request cannot be sent at all, so that a retry is useless.
+holt_attempt() {
+	code=000
+	etag=''
+	body=''
+	repeatable "$@" || return 1
+	if holt_is_route "${1-}"; then
+		holt_attempt_route "$@"
+	else
+		holt_exchange curl --max-time 45 "$@"
+	fi
+}
+
+# holt_is_route ARGUMENT reports whether the first argument of request is a ROUTE.
+holt_is_route() {
+	case $1 in
+	/*) return 0 ;;
+	*) return 1 ;;
+	esac
+}
+
+# holt_attempt_route ROUTE CURL_ARGUMENT... sends a request to the current member.
+holt_attempt_route() {
+	holt_resolve_route "$1" || return 1
+	# The limit is short, so that a session outlasts a frozen member.
+	holt_limit=$(($(holt_wait_seconds "$1") + 5))
+	holt_choose_zxid "$@"
+	shift
+	holt_exchange holt_private_curl --connect-timeout 5 --max-time "$holt_limit" "$@" \
+		-H "Prefer: timeout-ms=${holt_limit}000" -H "Holt-Zxid: $holt_required_zxid" || return 1
+	if [ "${holt_zxid:-0}" -gt "$holt_highest_zxid" ]; then
+		holt_highest_zxid=$holt_zxid
+	fi
+}
+
+# holt_choose_zxid ROUTE CURL_ARGUMENT... sets holt_required_zxid, with which the member must catch
+# up first, so that the script never reads an older state than it has seen.
+holt_choose_zxid() {
+	holt_required_zxid=$holt_highest_zxid
+	# These requests ask the leader anyway. Without a zxid, they also work after a wipe.
+	case $1 in
+	*[?\&]consistency=linearizable* | /sync | /sessions/*/keepalive) holt_required_zxid='' ;;
+	esac
+	for holt_argument; do
+		case $holt_argument in
+		[Hh]olt-[Zz]xid:*) holt_required_zxid='' ;; # The caller sends its own.
+		esac
+	done
+}
+
+# holt_wait_seconds ROUTE prints how long the route's parameter wait lets a member wait.
+holt_wait_seconds() (
+	case $1 in
+	*[?\&]wait=*) duration=${1##*[?\&]wait=} ;;
+	*) duration=0s ;;
+	esac
+	duration=${duration%%\&*}
+	case $duration in
+	[0-9]s | [1-9][0-9]s | [1-9][0-9][0-9]s) echo "${duration%s}" ;;
+	*) echo 300 ;; # For another unit, assume the longest wait that holt allows.
+	esac
+)
+
+# holt_error_is_expected FIRST_ARGUMENT reports whether the caller of request wants no message.
+holt_error_is_expected() {
+	if [ -n "$error" ] && [ "$error" = "${holt_allowed_error-}" ]; then
+		return 0
+	fi
+	case $code in
+	404 | 409 | 410 | 412) ! holt_is_route "$1" ;; # A caller with a URL tests for these itself.
+	*) return 1 ;;
+	esac
+}
+
+# holt_explain prints holt's explanation of the last response.
+holt_explain() (
+	[ "$code" != 000 ] || return 0 # curl has already printed why there is no response.
+	detail=$(field '.detail // empty' 2>/dev/null) || detail=''
+	printf 'holt: %s (status %s)\n' "${detail:-unexpected response}" "$code" >&2
+)
+
+# --- The internals of request: members ---
+#
+# holt_members contains the members' base URLs, each followed by a space. The first one is current.
+
+# holt_resolve_route ROUTE sets holt_url to the route's URL on the current member.
+holt_resolve_route() {
+	if [ "${H-},${HOLT_ENDPOINTS-}" != "${holt_members_source-}" ]; then
+		holt_members_source=''
+		holt_members=$(holt_list_members) || return 1
+		holt_members_source="${H-},${HOLT_ENDPOINTS-}"
+		holt_highest_zxid=0
+	fi
+	holt_url=${holt_members%% *}$1
+	case $holt_url in
+	*' '* | *[[:cntrl:]]* | *'#'*) holt_fail 'request: encode the path with escape_path' ;;
+	esac
+}
+
+# holt_next_member moves the current member to the end of the list.
+holt_next_member() {
+	holt_members="${holt_members#* }${holt_members%% *} "
+}
+
+# holt_list_members prints the first value of holt_members.
+holt_list_members() {
+	if [ -n "${H-}" ]; then
+		printf '%s ' "$H"
+		return 0
+	fi
+	printf %s "${HOLT_ENDPOINTS-}" | awk -v RS=, '
+		NF > 0 {
+			url = $1
+			if (url !~ "://") url = "http://" url
+			sub("/+$", "", url)
+			if (NF > 1 || tolower(url) !~ "^https?://[^/?#@]+$") exit 1
+			printf "%s/v1 ", url
+		}
+		END { if (url == "") printf "http://127.0.0.1:7070/v1 " }
+	' || holt_fail 'HOLT_ENDPOINTS must be a comma-separated list of [http[s]://]HOST[:PORT]'
+}
+
+# --- The internals of request: curl ---
+
+# holt_exchange CURL CURL_ARGUMENT... runs curl, or a function in its place. If the response is
+# complete, it sets body, holt_bytes, code, etag and holt_zxid. It fails like holt_attempt.
+holt_exchange() {
+	holt_curl_version=${holt_curl_version:-$(curl --version)} || return 1
+	holt_zxid=''
+	holt_curl_status=0
+	reply=$(holt_print_response "$@") || holt_curl_status=$?
+	case $holt_curl_status in
+	0) ;;
+	2 | 3 | 26 | 58 | 77) return 1 ;; # curl rejects an option, the URL or a local file.
+	126 | 127) return 1 ;;            # curl cannot be started.
+	*) return 0 ;;                    # The transfer has failed, even if it began with status 200.
+	esac
+
+	# The body may contain the separator, so take the fields from the end.
+	holt_zxid=${reply##*'|'}
+	reply=${reply%'|'*}
+	etag=${reply##*'|'}
+	reply=${reply%'|'*}
+	code=${reply##*'|'}
+	reply=${reply%'|'*}
+	holt_bytes=${reply##*'|'}
+	body=${reply%'|'*}
+}
+
+# holt_print_response CURL CURL_ARGUMENT... prints BODY|SIZE|STATUS|ETAG|ZXID.
+holt_print_response() (
+	holt_curl=$1
+	shift
+	set -- -sS --path-as-is -H "Idempotency-Key: ${key:?}" "$@"
+	holt_format='|%{size_download}|%{http_code}'
+
+	case $holt_curl_version in
+	'curl 7.'[0-7]* | 'curl 7.8'[0-3]*)
+		# Before 7.84, curl has no %header. Capture the headers through descriptor 3, while the
+		# body reaches this function's output through descriptor 4.
+		exec 4>&1
+		holt_headers=$("$holt_curl" -w "$holt_format" -D /dev/fd/3 "$@" 3>&1 >&4) || return $?
+		printf %s "$holt_headers" | tr -d '\r' | awk '
+			{ header[tolower($1)] = $2 }
+			END { printf "|%s|%s", header["etag:"], header["holt-zxid:"] }'
+		;;
+	*) "$holt_curl" -w "$holt_format|%header{etag}|%header{holt-zxid}" "$@" ;;
+	esac
+)
+
+# holt_private_curl CURL_ARGUMENT... runs curl on holt_url. A session's ID is a secret, and other
+# users can see a process's arguments, so the URL and Holt-Session go through standard input.
+holt_private_curl() (
+	holt_secret=''
+	holt_previous=''
+	for holt_argument; do
+		shift
+		case "$holt_previous=$holt_argument" in
+		'-H=Holt-Session: '*[!0-9a-f]*) ;; # This is no ID, and holt will say so.
+		'-H=Holt-Session: '*)
+			holt_secret=${holt_argument#* }
+			holt_argument='Holt-Session:' # curl drops a header without a value.
+			;;
+		esac
+		set -- "$@" "$holt_argument"
+		holt_previous=$holt_argument
+	done
+	printf 'url = %s\nheader = "Holt-Session: %s"\n' "$holt_url" "$holt_secret" |
+		curl --config - --globoff "$@"
+)
+
+# repeatable CURL_ARGUMENT... fails unless curl can read each of its input files on every attempt.
+repeatable() (
+	set -- "$@" '' # Now even the last option has a value.
+	while [ $# -gt 1 ]; do
+		option=$1
+		shift
+		case $option in
+		--*=*) # --data=@file means --data @file.
+			set -- "${option%%=*}" "${option#*=}" "$@"
+			;;
+		-[dFHKT]?*) # -d@file means -d @file.
+			value=${option#-?}
+			set -- "${option%"$value"}" "$value" "$@"
+			;;
+		-[0-6aBfgGiIjJklLnNOpqRsSvZ#]?*) # These flags have no value, so -sT means -s -T.
+			set -- "-${option#-?}" "$@"
+			;;
+		-[dFHKT] | --data* | --json | --form | --*header | --config | --upload-file | --url-query)
+			holt_check_option "$option" "$1" || return 1
+			shift
+			;;
+		esac
+	done
+)
+
+# holt_check_option OPTION VALUE checks the file that an option of curl reads, if there is one.
+holt_check_option() {
+	case $1 in
+	--data-raw) ;;
+	-K | --config | -T | --upload-file) holt_check_file "$2" ;;
+	-F | --form) # NAME=@FILE or NAME=<FILE, and perhaps ;type=TYPE
+		holt_content=${2#*=}
+		holt_content=${holt_content%%;*}
+		case $holt_content in [@\<]*) holt_check_file "${holt_content#?}" ;; esac
+		;;
+	--data-urlencode | --url-query) # NAME@FILE, but not NAME=TEXT
+		case ${2%%=*} in *@*) holt_check_file "${2#*@}" ;; esac
+		;;
+	*) # @FILE
+		case $2 in @*) holt_check_file "${2#@}" ;; esac
+		;;
+	esac
+}
+
+# holt_check_file FILE fails if curl could send an empty value instead of the file. A pipe is empty
+# after the first attempt, and an older curl takes a missing file for an empty one.
+holt_check_file() {
+	if holt_is_pipe "$1"; then
+		holt_fail 'request: a retry cannot read a pipe again; save the data to a file first'
+	elif [ ! -r "$1" ] || [ -d "$1" ]; then
+		holt_fail "request: curl cannot read the file $1"
+	fi
+}
+
+# holt_is_pipe FILE reports whether curl would read a pipe or its standard input.
+holt_is_pipe() {
+	case $1 in
+	- | . | /dev/stdin | /dev/fd/*) return 0 ;;
+	*) [ -p "$1" ] ;;
+	esac
 }

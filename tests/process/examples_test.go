@@ -51,7 +51,7 @@ func runManual(t *testing.T, run func(t *testing.T, page, dir, setUp string, ste
 			case name == "tutorial.md":
 				setUp = afterTheTour(t)
 			case name == "recipes.md":
-				setUp += startMember(t, "holt serve") + fmt.Sprintf("cp %q .\n", filepath.Join(bin.Root, "docs", "recipes.sh"))
+				setUp += startMember(t, "holt serve") + fmt.Sprintf("cp %q/docs/*.sh .\n", bin.Root)
 			case name == "documents.md":
 				setUp += startThreeMembers(t)
 			case !strings.HasPrefix(steps[0].Command, "holt serve"):

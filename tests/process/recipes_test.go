@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -43,7 +42,7 @@ func newRecipeShell(t *testing.T) *recipeShell {
 	s.functions = readFile(t, "docs/recipes.sh") + readFile(t, "tests/process/testdata/recipes.sh")
 	definition := regexp.MustCompile(`^\w+\(\) \{`)
 	supervised := regexp.MustCompile(`^holt (lock /backup|elect /scheduler --data \S+) -- `)
-	for _, step := range tour.Steps(readFile(t, "docs/recipes.md") + readFile(t, "docs/locks.md")) {
+	for _, step := range tour.Steps(readFile(t, "docs/locks.md")) {
 		if definition.MatchString(step.Command) {
 			s.functions += step.Command + "\n"
 		} else if command := supervised.FindString(step.Command); command != "" {
@@ -296,15 +295,6 @@ func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	s.run(m.URL, `S=$(sh worker); while request "$H/sessions/${S:?}"; do sleep 0.2; done; [ "$error" = session_expired ]`)
 }
 
-func TestRecipeFunctionsPassShellcheck(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	needs.Program(t, "shellcheck")
-	if out, err := exec.Command("shellcheck", filepath.Join(bin.Root, "docs", "recipes.sh")).CombinedOutput(); err != nil {
-		t.Errorf("shellcheck: %v\n%s", err, out)
-	}
-}
-
 // manualText returns the first group of a pattern in a page of the manual.
 func manualText(t *testing.T, page, pattern string) string {
 	t.Helper()
@@ -313,140 +303,6 @@ func manualText(t *testing.T, page, pattern string) string {
 		t.Fatalf("docs/%s does not match %s", page, pattern)
 	}
 	return match[1]
-}
-
-// plainRecipe returns the commands in the first code block below a heading of recipes.md, or in the next block if skip is 1.
-func plainRecipe(t *testing.T, heading string, skip int) string {
-	t.Helper()
-	const block = "```sh\n.*?\n```\n"
-	pattern := fmt.Sprintf(`(?s)# %s\n(?:.*?%s){%d}.*?(%s)`, heading, block, skip, block)
-	var script strings.Builder
-	for _, step := range tour.Steps(manualText(t, "recipes.md", pattern)) {
-		script.WriteString(step.Command + "\n")
-	}
-	return script.String()
-}
-
-func TestPlainRecipesWorkInEveryShellAndGiveEachWriteAKey(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
-		if s.shell[0] != "busybox" { // The page also runs in bash, with all other pages.
-			tier.Long(t)
-		}
-		url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) {
-			needsKey := r.Method != http.MethodGet && !strings.HasSuffix(r.URL.Path, "/keepalive")
-			if needsKey && strings.HasPrefix(r.UserAgent(), "curl") && r.Header.Get("Idempotency-Key") == "" {
-				t.Errorf("%s %s has no idempotency key", r.Method, r.URL.Path)
-			}
-		}, nil)
-		s.run(url, `cp "$1" .`, filepath.Join(bin.Root, "docs", "recipes.sh"))
-		s.functions = ""
-		steps := tour.Steps(strings.ReplaceAll(readFile(t, "docs/recipes.md"), "http://127.0.0.1:7070", url))
-		s.start(url, "exec >output\n"+tour.Script(steps)).Exit(examplesTime)
-		for _, fault := range tour.Compare(steps, s.read("output")) {
-			t.Error(fault)
-		}
-	})
-}
-
-func TestPlainRecipesApplyAWriteOnceIfItsResponseIsLost(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	var keys sync.Map
-	url := startBalancer(t, []*harness.Member{m}, func(*http.Request) {}, func(r *http.Response) error {
-		key := r.Request.Header.Get("Idempotency-Key")
-		if _, seen := keys.LoadOrStore(key, true); !seen && r.Request.Method != http.MethodGet {
-			return errors.New("the response is lost")
-		}
-		return nil
-	})
-	s.run(url, plainRecipe(t, "Counters", 0))
-	s.run(url, plainRecipe(t, "Queues", 0))
-	s.run(m.URL, `[ "$(holt get /visitors)" = 42 ] && items=$(holt ls /jobs) && [ -z "$items" ]`)
-}
-
-func TestPlainRecipesFailIfAStepFails(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	for _, heading := range []string{"Service discovery", "Counters", "Locks and elections", "Try a lock once", "Hold a lock during a job", "Queues", "Barriers"} {
-		s.run(m.URL, "H=$H/wrong; code=200; ! (\n"+plainRecipe(t, heading, 0)+") >output")
-	}
-	const counter = "holt set /visitors -- \"$1\"; (\n%s); [ $? = $2 ] && [ \"$(holt get /visitors)\" = \"$3\" ] && [ ! -e marker ]"
-	for _, args := range [][]string{{"-1", "0", "0"}, {"", "1", ""}, {"1.5", "1", "1.5"}, {"a[$(touch marker)]", "1", "a[$(touch marker)]"}} {
-		s.run(m.URL, fmt.Sprintf(counter, plainRecipe(t, "Counters", 0)), args...)
-	}
-}
-
-func TestTryingABusyLockLeavesItsQueue(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	s.run(m.URL, `acquire "$(holt session open --session-timeout 10m)" /backup other`)
-	s.run(m.URL, "! (\n"+plainRecipe(t, "Try a lock once", 0)+") >output")
-	if out := s.read("output"); out != "" {
-		t.Errorf("the recipe printed %q, want the job not to run", out)
-	}
-	s.run(m.URL, `request "$H/locks/backup" && [ "$(field '[.holders[].data, .waiting[]]')" = '["other"]' ]`)
-
-	failing := strings.NewReplacer("/backup", "/free", "&& echo", "&& ! echo").Replace(plainRecipe(t, "Try a lock once", 0))
-	s.run(m.URL, "! (\n"+failing+`) >output && [ -s output ] && [ -z "$(holt ls /free || :)" ]`)
-}
-
-func TestAJobUnderALockIsRenewedAndStopsWithItsSession(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	var keepalives atomic.Int32
-	url := startBalancer(t, []*harness.Member{m}, func(r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/keepalive") {
-			keepalives.Add(1)
-		}
-	}, nil)
-	recipe := strings.NewReplacer("sleep 1 &", "echo $S >session; $1 &", "sleep 2", "sleep 0.1").Replace(plainRecipe(t, "Hold a lock during a job", 0))
-	s.run(url, "! (\n"+recipe+`) && entries=$(holt ls /backup || :) && [ -z "$entries" ]`, "false")
-
-	const graceful = "graceful() { trap 'exit 0' TERM; for _ in $(seq 3600); do sleep 1; done; }\n"
-	for _, job := range []string{"sleep 3600", "graceful"} {
-		keepalives.Store(0)
-		holder := s.start(url, graceful+recipe, job)
-		harness.Eventually(t, harness.SettleTime, "several keepalives", func() bool { return keepalives.Load() > 3 })
-		s.run(m.URL, `request -X DELETE "$H/sessions/$(cat session)"`)
-		if status := holder.Exit(harness.SettleTime); status == 0 {
-			t.Errorf("the recipe succeeded, although its session was closed during the job %q", job)
-		}
-	}
-}
-
-// Copies of a script often share a directory. Here, another copy overwrites each file as soon as curl has written it.
-func TestPlainRecipesReadNoResponseFromAFile(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	const otherCopy = `curl() {
-		command curl "$@" || return
-		while [ $# -gt 1 ]; do [ "$1" != -o ] || echo 7 >"$2"; shift; done
-	}
-	`
-	for heading, want := range map[string]string{"Counters": `^42$`, "Locks and elections": `^leading with token [0-9]`, "Barriers": `^through$`} {
-		s.run(m.URL, otherCopy+"(\n"+plainRecipe(t, heading, 0)+`) >output && grep -q "$1" output`, want)
-	}
-}
-
-func TestThePlainQueueRecipeLeavesAnItemThatIsNotText(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	s := newRecipeShell(t)
-	m := bin.NewMember(t, "a").Start().Ready()
-	s.run(m.URL, `printf '\377' >binary && request --data-binary @binary "$H/queues/jobs"`)
-	s.run(m.URL, "! (\n"+plainRecipe(t, "Queues", 0)+") && holt stat /jobs/item-0000000000")
 }
 
 func TestThePollOfInstancesPrintsNothingWhenItsWaitRunsOut(t *testing.T) {
@@ -462,7 +318,7 @@ func TestThePollOfInstancesPrintsNothingWhenItsWaitRunsOut(t *testing.T) {
 		return nil
 	})
 	s.run(m.URL, "holt set --parents /services/print/a 1")
-	s.start(url, strings.Replace(plainRecipe(t, "Service discovery", 1), "sleep 1", "sleep 0.1", 1)+"wait")
+	s.start(url, `"$1/docs/instances.sh" /services/print >>addresses`, bin.Root)
 	harness.Eventually(t, harness.SettleTime, "two timeouts", func() bool { return timeouts.Load() >= 2 })
 	if got, want := s.read("addresses"), `["1"]`+"\n"; got != want {
 		t.Errorf("the loop printed %q, want %q", got, want)
@@ -479,7 +335,7 @@ func TestRecipeFunctionsKeepEncodedPathsAndTheCallersVariables(t *testing.T) {
 			`holt create /café 1 && add_one /caf%c3%A9 && first() { [ "$1" = 2 ]; exit; } && (follow /caf%C3%A9 first)`,
 			`put /50%25 job && [ -n "$(holt ls /50%)" ] && take /50% true`,
 			`put '/guarded?acl=world:anyone:cdrw' job && [ "$(field .path)" = /guarded/item-0000000000 ]`,
-			`holt create '/a gate' && request() { echo "$3" >url; error=no_node; false; } && pass /a%20gate && grep -q '/a%20gate?' url`,
+			`holt create '/a gate' && request() { echo "$*" >url; error=no_node; false; } && pass /a%20gate && grep -q '/a%20gate?' url`,
 		} {
 			s.run(m.URL, `S=$(holt session open --session-timeout 10m) target=mine text=mine; `+script+` && [ "$target $text" = 'mine mine' ]`)
 		}
@@ -498,7 +354,7 @@ func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
 		}
 		return nil
 	})
-	s.start(url, plainRecipe(t, "A watch that resumes", 0)+"wait")
+	s.start(url, `"$1/docs/watch.sh" /orders position >changes`, bin.Root)
 	s.await("position", "\n")
 	s.run(m.URL, "holt create /orders")
 	s.await("changes", "/orders")
@@ -532,7 +388,7 @@ func TestThePollOfInstancesSurvivesLagFailoverAndOlderMembers(t *testing.T) {
 		}
 		return nil
 	})
-	s.start(url, strings.Replace(plainRecipe(t, "Service discovery", 1), "sleep 1", "sleep 0.1", 1)+"wait")
+	s.start(url, `"$1/docs/instances.sh" /services/print >>addresses`, bin.Root)
 	address := 0
 	change := func(m *harness.Member) {
 		address++

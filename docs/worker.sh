@@ -1,0 +1,57 @@
+#!/bin/sh
+# Runs COMMAND for each task that the master of the subtree ROOT assigns to this worker, with the
+# task's text as the last argument. After a failure, a task can run twice, but only one exit status
+# is recorded. The script exits with status 1 once its session is lost. master.sh lists the znodes.
+set -eu
+. "$(dirname "$0")/recipes.sh"
+[ $# -ge 2 ] || holt_fail 'usage: worker.sh ROOT COMMAND [ARGUMENT...]'
+root=${1:?}
+root=${root%/}
+shift
+command -v "$1" >/dev/null || holt_fail "command not found: $1"
+
+# A list has one name on each line. A name may contain spaces and wildcards, but no newline.
+set -f
+IFS='
+'
+
+# join_workers creates both znodes atomically, so the master never sees one without the other.
+join_workers() {
+	ops=$(jq -n --arg presence "$presence" --arg inbox "$inbox" '{ops: [
+		{op: "create", path: $presence, parents: true, mode: "ephemeral"},
+		{op: "create", path: $inbox, parents: true}
+	]}')
+	request /txn -H "Holt-Session: $holt_session" -H 'Content-Type: application/json' -d "$ops"
+}
+
+# record_result TASK STATUS fails if this worker counts as dead, because another may have the task.
+record_result() {
+	still_alive=$(holt_op check "$presence")
+	delete_task=$(holt_op delete "$inbox/$1")
+	write_result=$(holt_op put "$root/status/$1" "$2")
+	txn "$still_alive, $delete_task, $write_result" || holt_fail "the result of $1 is not confirmed"
+}
+
+holt_on_exit holt_close_session
+holt_open_session
+name=worker-$(field .owner) # No other session ever has this owner.
+presence=$root/workers/$name
+inbox=$root/assign/$name
+join_workers
+holt_keep_session >/dev/null 2>&1 & # A task may take longer than the session's timeout.
+
+# Each pass sets a one-shot watch as it reads, so any later assignment causes another pass.
+while true; do
+	holt_watch_children "$inbox"
+	for task in $(field '.children[]'); do
+		request "/znodes$(escape_path "$inbox/$task")"
+		exit_status=0
+		if body_is_intact; then
+			command "$@" "$body" || exit_status=$?
+		else
+			exit_status=126 # As in a shell, this means that the command could not be run.
+		fi
+		record_result "$task" "$exit_status"
+	done
+	holt_await_watch
+done
