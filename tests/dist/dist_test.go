@@ -142,6 +142,11 @@ func TestInstalledFromThePackage(t *testing.T) {
 		checkLicences(t, filepath.Join(root, "usr", "bin", "holt"), manual)
 		run(t, nil, "test", "-x", filepath.Join(manual, "docs", "example", "run"))
 		run(t, nil, "cmp", repository(t, "docs/recipes.sh"), filepath.Join(root, "usr", "share", "holt", "recipes.sh"))
+		for _, name := range []string{"register.sh", "instances.sh", "config.sh", "watch.sh", "counter.sh", "master.sh", "worker.sh"} {
+			script := filepath.Join(root, "usr", "share", "holt", name)
+			run(t, nil, "cmp", repository(t, "docs/"+name), script)
+			run(t, nil, "test", "-x", script)
+		}
 		committed := strings.TrimSpace(run(t, nil, "git", "log", "-1", "--format=@%ct"))
 		if newer := run(t, nil, "find", root, "-type", "f", "-newermt", committed, "-print", "-quit"); newer != "" {
 			t.Errorf("the package is not reproducible, because a file has the time of the build: %s", newer)

@@ -40,8 +40,8 @@ contents:
     packager: rpm
   - src: completion/holt.fish
     dst: /usr/share/fish/vendor_completions.d/holt.fish
-  - src: manual/docs/recipes.sh
-    dst: /usr/share/holt/recipes.sh # some systems leave out /usr/share/doc
+  - src: manual/docs/*.sh
+    dst: /usr/share/holt/ # some systems leave out /usr/share/doc
   - src: LICENSE
     dst: /usr/share/doc/holt/copyright
   - src: THIRD_PARTY_LICENSES
