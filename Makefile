@@ -35,7 +35,7 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-LONG_PARTS = $(addprefix long-,packages seeds restarts race race-raft fuzz processes zookeeper containers libraries page overload day dist platforms clients mutations)
+LONG_PARTS = $(addprefix long-,packages seeds restarts race race-raft fuzz processes curl zookeeper containers libraries page overload day dist platforms clients mutations)
 
 .PHONY: $(LONG_PARTS) processes slow download
 .PHONY: help runner installed test-integration integration peers mutate
@@ -86,7 +86,11 @@ $(filter-out long-mutations,$(LONG_PARTS)): export HOLT_TEST_FIRST_SEED = $(FIRS
 
 long-processes:
 	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, go install"
-	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests/process
+	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h -skip=TestScriptsWithOtherCurls ./tests/process
+
+long-curl:
+	@echo "$@: the shell scripts with five other versions of curl"
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h -run=TestScriptsWithOtherCurls ./tests/process
 
 long-containers:
 	@echo "$@: each fault on each container, the development guide, helm install"
@@ -163,6 +167,7 @@ ifdef LONG
 	./tests/scripts/install-kubernetes
 	./tests/scripts/install-compose
 	./tests/scripts/install-traefik
+	./tests/scripts/install-curl
 	./tests/scripts/install-browsers
 	./tests/zookeeper/install
 	./tests/scripts/install-packages python3-certifi python3-dateutil python3-six python3-urllib3
