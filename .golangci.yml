@@ -369,6 +369,7 @@ linters:
             - github.com/chromedp/chromedp
             - github.com/go-zookeeper/zk
             - github.com/oasdiff/yaml
+            - mvdan.cc/sh/v3/syntax # parses the commands of the manual
   exclusions:
     presets: [std-error-handling] # Close, Flush, Print and similar
     rules:
