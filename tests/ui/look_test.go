@@ -10,7 +10,7 @@ import (
 func openCurl(p *Page) {
 	p.t.Helper()
 	p.Until("the curl commands are expanded", `{
-		const drawer = document.querySelector("dialog[open] details:has(> pre)") || document.querySelector("footer .curl")
+		const drawer = document.querySelector("dialog[open] details:has(> .commands)") || document.querySelector("footer .curl")
 		!!drawer && (drawer.open = true)
 	}`)
 }
