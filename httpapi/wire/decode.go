@@ -60,11 +60,13 @@ var ErrCut = errors.New("it ends in the middle")
 // WithoutMark removes the byte order mark that some editors put at the start of a file.
 func WithoutMark(text string) string { return strings.TrimPrefix(text, "\uFEFF") }
 
-// fieldOf returns the JSON path of a field that has the wrong type. It drops the names of embedded structs, which
-// encoding/json includes.
+// fieldOf returns the JSON path of a field that has the wrong type. It drops the names of embedded structs and the indexes
+// of arrays, which some versions of encoding/json include.
 func fieldOf(wrong *json.UnmarshalTypeError) string {
-	names := strings.Split(wrong.Field, ".")
-	return strings.Join(slices.DeleteFunc(names, func(name string) bool { return name != strings.ToLower(name) }), ".")
+	names := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
+		return name != strings.ToLower(name) || strings.Trim(name, "0123456789") == ""
+	})
+	return strings.Join(names, ".")
 }
 
 // truncate shortens text that may quote the input to a length that suits an error message.
