@@ -156,3 +156,29 @@ func TestRestoreGivesUpOnAMemberThatFreezesDuringTheUpload(t *testing.T) {
 		}
 	})
 }
+
+// lateContext ends some time after its deadline, as a context does whose timer has yet to fire.
+type lateContext struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
+
+func TestNoAttemptBeginsAfterTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := lateContext{t.Context(), time.Now().Add(time.Second)}
+		n := &network{answer: func(host string, r *http.Request) (*http.Response, error) {
+			if time.Until(ctx.deadline) <= 0 {
+				t.Errorf("a request to %s began after the deadline", host)
+			}
+			time.Sleep(time.Until(ctx.deadline))
+			return nil, context.DeadlineExceeded
+		}}
+		c := must(client.New(client.Config{Endpoints: []string{"a", "b", "c"}, HTTP: &http.Client{Transport: n}}))
+		defer c.Close()
+		if _, err := c.Get(ctx, "/a", client.Local); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Get() = %v, want a timeout", err)
+		}
+	})
+}
