@@ -9,10 +9,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"holt/tests/testutil"
 )
 
 // connect returns both ends of a new connection to l. The first is wrapped.
-func connect(t *testing.T, l net.Listener, wrap func(net.Conn) net.Conn) (c, peer net.Conn) {
+func connect(t testing.TB, l net.Listener, wrap func(net.Conn) net.Conn) (c, peer net.Conn) {
 	t.Helper()
 	peer, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
@@ -27,50 +29,83 @@ func connect(t *testing.T, l net.Listener, wrap func(net.Conn) net.Conn) (c, pee
 	return c, peer
 }
 
-func TestAnUrgentConnectionOvertakesTheOthers(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+func TestReadsOfOtherConnectionsMakeAnUrgentOneTryAgain(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	const others, workPerRead, attempts = 1500, 100 * time.Microsecond, 10
-	var conns, peers []net.Conn
-	for range others {
-		c, peer := connect(t, l, Wrap)
-		conns, peers = append(conns, c), append(peers, peer)
-	}
+	other, otherPeer := connect(t, l, Wrap)
 	c, peer := connect(t, l, WrapUrgent)
-	// Without the nudges, the urgent connection is among the last in every attempt. With them, it can be late if this
-	// goroutine is preempted while it writes.
-	for range attempts {
-		var readers sync.WaitGroup
-		var served, servedBefore atomic.Int64
-		read := func(c net.Conn) {
-			if n, err := c.Read(make([]byte, 1)); n != 1 {
-				t.Errorf("the read failed: %v", err)
-			}
+	var attempts atomic.Int64
+	in := &c.(*conn).in
+	in.attempt = func(fd uintptr) bool {
+		attempts.Add(1)
+		return in.read(fd)
+	}
+	var reader sync.WaitGroup
+	reader.Go(func() { readByte(t, c) })
+	defer reader.Wait()
+	defer writeByte(t, peer)
+
+	// The urgent connection has no input, so the kernel gives it no reason to try again.
+	testutil.Poller{Timeout: time.Minute, Interval: time.Millisecond}.Require(t, "the urgent connection has tried several reads", func() bool {
+		for range readsPerClockCheck {
+			writeByte(t, otherPeer)
+			readByte(t, other)
 		}
-		for _, c := range conns {
+		return attempts.Load() > 3
+	})
+}
+
+func readByte(t testing.TB, c net.Conn) {
+	if _, err := c.Read(make([]byte, 1)); err != nil {
+		t.Errorf("Read() = %v, want one byte", err)
+	}
+}
+
+func writeByte(t testing.TB, c net.Conn) {
+	if _, err := c.Write([]byte{1}); err != nil {
+		t.Errorf("Write() = %v, want no error", err)
+	}
+}
+
+// BenchmarkUrgentConnection gives input to many connections, then to an ordinary one, and last to an urgent one. It reports
+// the percentage of the many that are served before each of those two.
+func BenchmarkUrgentConnection(b *testing.B) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer l.Close()
+	const others, workPerRead = 1500, 100 * time.Microsecond
+	conns := make([]net.Conn, others+2)
+	peers := make([]net.Conn, others+2)
+	for i := range others + 1 {
+		conns[i], peers[i] = connect(b, l, Wrap)
+	}
+	conns[others+1], peers[others+1] = connect(b, l, WrapUrgent)
+	servedBefore := make([]int64, len(conns))
+	for b.Loop() {
+		var readers sync.WaitGroup
+		var served atomic.Int64
+		for i, c := range conns {
 			readers.Go(func() {
-				read(c)
+				readByte(b, c)
+				servedBefore[i] += served.Add(1) - 1
 				for start := time.Now(); time.Since(start) < workPerRead; {
 				}
-				served.Add(1)
 			})
 		}
-		readers.Go(func() { read(c); servedBefore.Store(served.Load()) })
 		time.Sleep(nudgeInterval) // The readers begin to wait.
-		for _, p := range append(peers, peer) {
-			if _, err := p.Write([]byte{1}); err != nil {
-				t.Fatal(err)
-			}
+		for _, peer := range peers {
+			writeByte(b, peer)
 		}
-		if readers.Wait(); servedBefore.Load() < others*2/3 {
-			return
-		}
+		readers.Wait()
 	}
-	t.Error("the urgent connection always waited for most of the others")
+	b.ReportMetric(100*float64(servedBefore[others])/float64(others*b.N), "%before/ordinary")
+	b.ReportMetric(100*float64(servedBefore[others+1])/float64(others*b.N), "%before/urgent")
 }
 
 func TestAClosedConnectionIsNoLongerUrgent(t *testing.T) {
