@@ -33,6 +33,7 @@ jobs:
       fail-fast: false
       matrix:
         runner: [macos-15, ubuntu-24.04-arm]
+        go: ["1.26", stable]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     steps:
@@ -41,6 +42,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: ${{ matrix.go }}
           check-latest: true
       - run: make test
