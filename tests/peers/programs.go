@@ -89,7 +89,8 @@ func programGroups() [][]program {
 			{"write-64k", "writes of 64 KiB", 12, 20, randomValue(64 << 10), writeNextChild, 1},
 			{"large-write", "writes of 256 KiB", 6, 20, large, writeNextChild, 1},
 			{"write-900k", "writes of 900 KiB", 3, 20, randomValue(900 << 10), writeNextChild, 1},
-			{"write-beside", "five clients write 100 bytes beside one that writes 300 KiB", 6, 6, randomValue(300 << 10), writeBesideLargeValues, 1},
+			{"write-beside", "five clients write 100 bytes beside one that writes 300 KiB to a follower", 6, 6, randomValue(300 << 10), writeBesideLargeValues(clientAtFollower), 1},
+			{"write-beside-leader", "five clients write 100 bytes beside one that writes 300 KiB to the leader", 6, 6, randomValue(300 << 10), writeBesideLargeValues(clientAtLeader), 1},
 		},
 	}
 }
@@ -204,12 +205,22 @@ func writeScattered(w *worker) error {
 	return w.doAll(multi(writes...))
 }
 
-func writeBesideLargeValues(w *worker) error {
-	value := w.distinctValue()
-	if w.uncounted = w.id == 0; !w.uncounted {
-		value = value[:100]
+// The clients of a program connect to the three members in turn, beginning with the one after the leader.
+const (
+	clientAtFollower = 0
+	clientAtLeader   = 2
+)
+
+// writeBesideLargeValues returns a step in which one client writes the whole value, and only the others' small writes count.
+func writeBesideLargeValues(largeWriter int) func(*worker) error {
+	return func(w *worker) error {
+		value := w.distinctValue()
+		w.uncounted = w.id == largeWriter
+		if !w.uncounted {
+			value = value[:100]
+		}
+		return w.doAll(client.Request{Op: client.SetData, Path: w.children[w.id], Data: value})
 	}
-	return w.doAll(client.Request{Op: client.SetData, Path: w.children[w.id], Data: value})
 }
 
 // createAndDelete is the step of the latency experiment in the same paper.
