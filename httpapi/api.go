@@ -39,6 +39,7 @@ type API struct {
 	pipelineLines atomic.Uint64
 	rawTypes      rawTypes
 	childFeeds    childFeeds
+	pageReaders   pageReaders
 
 	mux               chi.Router
 	readEndpoint      *endpoint // see shortcut

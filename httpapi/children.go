@@ -3,14 +3,11 @@ package httpapi
 import (
 	"iter"
 	"math"
-	"math/bits"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/cespare/xxhash/v2"
 
 	"holt/httpapi/codec"
 	"holt/raftfsm/acl"
@@ -25,8 +22,9 @@ type listing struct {
 	offset        int // the number of children to skip; excludes after and prefix
 	after         string
 	prefix        string
-	codec.Include     // the fields to send for each child
-	leftOut       int // the children skipped so far because the caller may not read them
+	codec.Include      // the fields to send for each child
+	leftOut       int  // the children skipped so far because the caller may not read them
+	unchecked     bool // whether to disregard permissions, for a page whose callers are checked separately
 
 	names znode.NameCursor // the page, if the request asks only for names
 }
@@ -75,87 +73,6 @@ func (a *API) getChildren(req *request) error {
 		l.names, next = l.pageOfNames(s.Unchecked().Tree, path, offset)
 	}
 	return req.writeChildren(s, path, &stat, l, next, offset)
-}
-
-// getChildData serves a listing with include=data, whose ETag covers the data of the children on its page.
-func (req *request) getChildData(l listing) error {
-	n, v, err := req.findZnode(req.polledAspectOfPage())
-	if err != nil {
-		return err
-	}
-	known, err := req.knownVersions(childDataAspect)
-	if err != nil {
-		return err
-	}
-	path, stat := n.Path(), n.Stat()
-	offset := l.findStart(v, path, int(stat.NumChildren))
-	tag, next := req.hashPage(l, v, path)
-	current := childDataAspect.format(tag)
-	if err := req.checkPageMatch(current, n, v.Zxid); err != nil {
-		return err
-	}
-	req.setZxid(v.Zxid)
-	req.Header()["ETag"] = []string{current}
-	if known.includePage(tag) {
-		return req.notModified()
-	}
-	if err := req.reserveResponse(l.estimateBytes(int(stat.NumChildren) - offset)); err != nil {
-		return err
-	}
-	return req.writeChildren(v, path, &stat, l, next, offset)
-}
-
-// polledAspectOfPage returns the aspect for which a listing with include=data may wait. A client that has the ETag of the
-// names can wait for other names with the header Prefer, as on every other listing.
-func (req *request) polledAspectOfPage() aspect {
-	_, hasParameter := req.query.get("wait")
-	if names, err := req.knownVersions(childrenAspect); err == nil && len(names.exact) > 0 && !hasParameter {
-		return childrenAspect
-	}
-	return childDataAspect
-}
-
-// hashPage returns the tag of a page with data, and its last name if another page follows. findStart must have been
-// called. The tag consists of the number of children on the page and a hash, and is the same on every member.
-//
-// The hash covers only the contents of the response, so a child that the caller may not read counts only in left_out. It
-// includes the names, because the children of one transaction have the same zxids.
-func (req *request) hashPage(l listing, v service.View, path znode.Path) (tag znode.Tag, next string) {
-	var hash uint64
-	var last string
-	count, leftOutBeforeLast := 0, 0
-	for n := range l.in(v, path) {
-		if l.limit > 0 && count == l.limit {
-			next = last
-			l.leftOut = leftOutBeforeLast // The next page counts the omitted children that follow.
-			break
-		}
-		last = n.Name()
-		leftOutBeforeLast = l.leftOut
-		hash = mixHash(hash, xxhash.Sum64String(last))
-		hash = mixHash(hash, uint64(n.Czxid()))
-		hash = mixHash(hash, uint64(n.Mzxid()))
-		count++
-		switch {
-		case count == countBatch:
-			req.beginCompute()
-		case count%countBatch == 0:
-			req.yieldCompute()
-		}
-	}
-	if count >= countBatch {
-		req.endCompute()
-	}
-	hash = mixHash(hash, xxhash.Sum64String(next))
-	hash = mixHash(hash, uint64(l.leftOut))
-	return znode.Tag{Version: int64(count), Czxid: znode.Zxid(hash >> 1)}, next // An ETag holds numbers of 63 bits.
-}
-
-// mixHash adds a number to a hash. It folds the two halves of a product, so every bit of the input affects the result.
-func mixHash(hash, n uint64) uint64 {
-	const golden = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
-	high, low := bits.Mul64(hash^n, golden)
-	return high ^ low
 }
 
 func (req *request) listing() (l listing, err error) {
@@ -238,7 +155,7 @@ func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 // valid only until the next one is yielded.
 func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	return func(yield func(*znode.Znode) bool) {
-		guarded := v.Guarded()
+		guarded := v.Guarded() && !l.unchecked
 		for n := range v.Unchecked().Tree.ScanChildren(path, max(l.after, justBefore(l.prefix))) {
 			if !strings.HasPrefix(n.Name(), l.prefix) {
 				return
@@ -294,36 +211,51 @@ func (l *listing) next(v service.View, path znode.Path) (last string) {
 
 // writeChildren streams a wire.Children or a wire.ChildrenWith.
 func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.Stat, l listing, next string, offset int) error {
-	if next != "" {
-		target := "/v1/children"
-		if !path.IsRoot() {
-			target += escapePath(path.String())
-		}
-		req.linkNext(target, next)
-	}
+	req.linkNextChildren(path, next)
 	w := req.begin(http.StatusOK)
 	defer w.free()
-	w.b = codec.AppendString(append(w.b, `{"path":`...), path.String())
-	w.b = append(w.b, `,"children":[`...)
+	w.b = appendListingStart(w.b, path)
+	l.leftOut = 0
 	if l.wantsContents() {
-		l.appendContents(w, v, path, next)
+		l.appendContents(w, v, path, next, 0)
 	} else {
 		w.appendNames(l.names)
 	}
-	w.b = codec.AppendStat(append(w.b, `],"stat":`...), stat)
-	w.b = codec.AppendString(append(w.b, `,"next":`...), next)
-	w.b = strconv.AppendInt(append(w.b, `,"offset":`...), int64(offset), 10)
-	if l.leftOut > 0 {
-		w.b = strconv.AppendInt(append(w.b, `,"left_out":`...), int64(l.leftOut), 10)
-	}
-	w.b = append(w.b, '}', '\n')
+	w.b = appendListingEnd(w.b, stat, next, offset, l.leftOut)
 	return w.end()
 }
 
-// appendContents appends the children of a page with contents as the elements of an array, and counts l.leftOut.
-func (l *listing) appendContents(w *streamedResponse, v service.View, path znode.Path, next string) {
-	written := 0
-	l.leftOut = 0
+// linkNextChildren sets the Link header if another page follows.
+func (req *request) linkNextChildren(path znode.Path, next string) {
+	if next == "" {
+		return
+	}
+	target := "/v1/children"
+	if !path.IsRoot() {
+		target += escapePath(path.String())
+	}
+	req.linkNext(target, next)
+}
+
+// appendListingStart appends the part of a listing that precedes the first child.
+func appendListingStart(b []byte, path znode.Path) []byte {
+	b = codec.AppendString(append(b, `{"path":`...), path.String())
+	return append(b, `,"children":[`...)
+}
+
+// appendListingEnd appends the part of a listing that follows the last child.
+func appendListingEnd(b []byte, stat *znode.Stat, next string, offset, leftOut int) []byte {
+	b = codec.AppendStat(append(b, `],"stat":`...), stat)
+	b = codec.AppendString(append(b, `,"next":`...), next)
+	b = strconv.AppendInt(append(b, `,"offset":`...), int64(offset), 10)
+	if leftOut > 0 {
+		b = strconv.AppendInt(append(b, `,"left_out":`...), int64(leftOut), 10)
+	}
+	return append(b, '}', '\n')
+}
+
+// appendContents appends the children of a page with contents to an array that has written elements, and counts l.leftOut.
+func (l *listing) appendContents(w *streamedResponse, v service.View, path znode.Path, next string, written int) {
 	for n := range l.in(v, path) {
 		if !w.comma(written) || l.Data && !w.reserveFor(n) {
 			break

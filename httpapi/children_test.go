@@ -129,13 +129,18 @@ func TestConditionsOnAListingWithData(t *testing.T) {
 }
 
 func TestPollOfInstancesOnALaggingMemberReportsNoOlderList(t *testing.T) {
+	t.Run("with a page of its own", func(t *testing.T) { pollLaggingMember(t, "") })
+	t.Run("with a shared page", func(t *testing.T) { pollLaggingMember(t, basic("ann")) })
+}
+
+func pollLaggingMember(t *testing.T, login string) {
 	s := startService(t)
 	old, err := s.State()
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.do("DELETE /v1/znodes/web/b").is(204)
-	poll := listInstances + "&wait=0s" + s.ifChanged(listInstances)
+	poll := listInstances + "&wait=0s" + login + s.ifChanged(listInstances+login)
 
 	s.Fail(apitest.Faults{Old: old})
 	s.do(poll).is(304)

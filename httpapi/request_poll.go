@@ -222,12 +222,14 @@ type poll struct {
 	known knownVersions
 	// caughtUp means that this member is known to have reached the state from which the client has its ETag.
 	caughtUp bool
+	// since is the oldest state that may still be examined. Any state that has the last change will do, so that the polls of
+	// a document or a page share one scan even while other subtrees are written.
+	since znode.Zxid
 
-	page listing // for childDataAspect
+	page *pagePoll // for childDataAspect
 
 	// The remaining fields are for documentAspect.
 	reader    *service.DocumentReader
-	since     znode.Zxid        // the oldest state that may still be examined
 	changed   *service.Document // the document that ends the poll, or nil
 	unchanged znode.DocumentTag // the tag of the last document that did not
 }
@@ -240,26 +242,29 @@ func (req *request) newPoll(path znode.Path, of aspect) (*poll, error) {
 			"send the ETag of the previous response, and check that no proxy replaces or removes it")
 	}
 	consistency, _ := req.consistency() // The read has validated it.
-	p := &poll{req: req, path: path, of: of, known: known, caughtUp: consistency == service.Linearizable}
-	if err == nil && of == childDataAspect {
-		p.page, err = req.listing()
-	}
-	return p, err
+	return &poll{req: req, path: path, of: of, known: known, caughtUp: consistency == service.Linearizable}, err
 }
+
+// needsConfirmation reports whether a difference might only mean that this member lags. See examine.
+func (p *poll) needsConfirmation() bool { return !p.caughtUp && !p.known.isEmpty() }
 
 // examine reports whether the poll ends, and returns the view that decided it. On a lagging member, an older version
 // looks like a change, and a znode that has yet to be created looks deleted. A difference that is not provably newer
 // than the client's ETag therefore counts only if it remains in a linearizable state.
 func (p *poll) examine(v service.View, changedAt znode.Zxid) (_ service.View, done bool, err error) {
-	if p.of == documentAspect {
-		done, err = p.documentDiffers(v, changedAt)
-	} else {
+	p.since = max(p.since, changedAt)
+	switch p.of {
+	case documentAspect:
+		done, err = p.documentDiffers(v)
+	case childDataAspect:
+		done, err = p.pageDiffers(v)
+	default:
 		done, err = p.znodeDiffers(v)
 	}
 	if err != nil {
 		return v, true, err // A caller that may not read the znode must not learn when it changes either.
 	}
-	if !done || p.caughtUp || p.known.isEmpty() {
+	if !done || !p.needsConfirmation() {
 		return v, done, nil
 	}
 	if v, err = p.req.api.service.Latest(p.req.r.Context(), &p.req.caller); err == nil {
@@ -274,32 +279,23 @@ func (p *poll) examine(v service.View, changedAt znode.Zxid) (_ service.View, do
 
 func (p *poll) znodeDiffers(v service.View) (bool, error) {
 	n, err := p.of.get(v, p.path)
-	if err != nil && service.ErrorOf(err).Code != service.NoNode {
-		return false, err
-	}
-	if n == nil {
-		return !p.known.isEmpty(), nil
-	}
-	if p.of == childDataAspect {
-		return p.known.isEmpty() || p.pageDiffers(v, n), nil
+	if err != nil {
+		return p.absenceDiffers(err)
 	}
 	stat := n.Stat()
 	p.caughtUp = p.caughtUp || p.known.reachedBy(&stat)
 	return !p.known.include(&stat), nil
 }
 
-// pageDiffers never sets caughtUp, because a hash does not tell which of two pages is newer.
-func (p *poll) pageDiffers(v service.View, parent *znode.Znode) bool {
-	page := p.page // findStart modifies it.
-	page.findStart(v, p.path, int(parent.NumChildren()))
-	tag, _ := p.req.hashPage(page, v, p.path)
-	return !p.known.includePage(tag)
+// absenceDiffers handles the failure to get the znode. A missing znode differs from every ETag.
+func (p *poll) absenceDiffers(err error) (bool, error) {
+	if service.ErrorOf(err).Code != service.NoNode {
+		return false, err
+	}
+	return !p.known.isEmpty(), nil
 }
 
-// documentDiffers accepts any state that has the last change of the subtree, so that the polls of a path share one walk
-// even while other subtrees are written.
-func (p *poll) documentDiffers(v service.View, changedAt znode.Zxid) (bool, error) {
-	p.since = max(p.since, changedAt)
+func (p *poll) documentDiffers(v service.View) (bool, error) {
 	d, err := p.reader.Read(v, p.since, p.known.includeDocument)
 	if err != nil {
 		return false, err

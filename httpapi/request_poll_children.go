@@ -3,10 +3,78 @@ package httpapi
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
+
+// pagePoll is the part of a poll that follows a page of children with their data.
+type pagePoll struct {
+	listing
+	reader *pageReader // nil once the poll has had to scan for itself
+	found  pageFinding
+}
+
+// pageFinding records what the last examination of a page has found out about the response. It has a body only if the poll
+// ends, because waiting requests must keep none in memory.
+type pageFinding struct {
+	shared    *sharedPage // the response
+	isChanged bool        // the page differs in the examined view, but is not shared
+
+	isUnchanged bool // the page had the client's tag at zxid
+	zxid        znode.Zxid
+	tag         znode.Tag
+}
+
+// pageDiffers never sets caughtUp, because a hash does not tell which of two pages is newer.
+func (p *poll) pageDiffers(v service.View) (bool, error) {
+	found := &p.page.found
+	*found = pageFinding{}
+	parent, err := v.Get(p.path)
+	if err != nil {
+		return p.absenceDiffers(err)
+	}
+	shared, err := p.readSharedPage(v)
+	switch {
+	case err != nil:
+		return false, err
+	case shared == nil:
+		p.page.reader = nil
+		scan := p.page.startScan(v, parent)
+		found.isChanged = p.known.isEmpty() || !p.known.includePage(p.req.finishScan(&scan))
+		return found.isChanged, nil
+	case p.known.includePage(shared.tag):
+		*found = pageFinding{isUnchanged: true, zxid: shared.zxid, tag: shared.tag}
+		return false, nil
+	case !p.needsConfirmation():
+		found.shared = shared
+	}
+	return true, nil
+}
+
+// readSharedPage returns nil if the poll cannot share a page. The page has a body if it ends the poll. The memory for that is
+// reserved first, so that a poll holds no body while it waits for memory.
+func (p *poll) readSharedPage(v service.View) (*sharedPage, error) {
+	req, reader := p.req, p.page.reader
+	if reader == nil {
+		return nil, nil
+	}
+	endsPoll := func(page *sharedPage) bool {
+		return page != nil && !p.known.includePage(page.tag) && !p.needsConfirmation()
+	}
+	page := reader.read(req, v, p.since, false)
+	if !endsPoll(page) {
+		return page, nil
+	}
+	if err := req.reserveResponse(page.size); err != nil {
+		return nil, err
+	}
+	if page = reader.read(req, v, p.since, true); !endsPoll(page) {
+		req.responseMemory.Release(&req.caller) // The page may have changed back, and the poll then waits again.
+	}
+	return page, nil
+}
 
 // childFeeds wakes the polls that wait for a change of a znode's children or their data. No filter selects only the
 // children, so it subscribes to the subtree and drops the events of deeper znodes. The polls of a path share that
@@ -23,6 +91,8 @@ type sharedFeed struct {
 	polls   map[*childFeed]struct{}
 	stop    chan struct{}
 	stopped chan struct{}
+	// changedAt is the zxid of the last change that was forwarded, or unknownZxid. It begins as the subscription's start.
+	changedAt atomic.Uint64
 }
 
 // childFeed is the pollFeed of one poll.
@@ -38,7 +108,9 @@ func (c *childFeeds) join(s *service.Service, path znode.Path, after znode.Zxid)
 	defer c.mu.Unlock()
 	f := &childFeed{all: c, shared: c.byPath[path.String()], ready: make(chan struct{}, 1)}
 	if f.shared != nil {
-		f.signal() // The subscription may already have delivered a change that the poll has not seen.
+		if f.take() > after {
+			f.signal() // The subscription has already passed a change that the poll may not have seen.
+		}
 		f.shared.polls[f] = struct{}{}
 		return f, nil
 	}
@@ -50,6 +122,7 @@ func (c *childFeeds) join(s *service.Service, path znode.Path, after znode.Zxid)
 		feed: feed, path: path, polls: map[*childFeed]struct{}{f: {}},
 		stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
+	f.shared.changedAt.Store(uint64(after))
 	if c.byPath == nil {
 		c.byPath = make(map[string]*sharedFeed)
 	}
@@ -71,9 +144,11 @@ func (c *childFeeds) forward(shared *sharedFeed) {
 			return
 		case <-shared.feed.Ready():
 		}
-		if takeMatching(shared.feed, concernsPolls) == 0 {
+		changedAt := takeMatching(shared.feed, concernsPolls)
+		if changedAt == 0 {
 			continue
 		}
+		shared.changedAt.Store(uint64(changedAt))
 		c.mu.Lock()
 		for f := range shared.polls {
 			f.signal()
@@ -90,7 +165,7 @@ func (f *childFeed) signal() {
 }
 
 func (f *childFeed) Ready() <-chan struct{} { return f.ready }
-func (f *childFeed) take() znode.Zxid       { return unknownZxid }
+func (f *childFeed) take() znode.Zxid       { return znode.Zxid(f.shared.changedAt.Load()) }
 func (f *childFeed) Done() <-chan struct{}  { return f.shared.feed.Done() }
 
 // Close removes the poll. The last poll of a path also ends the subscription.

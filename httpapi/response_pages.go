@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"holt/raftfsm/znode"
@@ -48,6 +49,7 @@ type streamedResponse struct {
 	req    *request
 	status int
 	lent   *[]byte
+	large  *largeBuffer // replaces lent after canBuffer has outgrown it
 	b      []byte
 
 	computing bool  // whether the response has a turn on a CPU
@@ -56,6 +58,27 @@ type streamedResponse struct {
 
 // minStreamedBytes is the least that a response of several parts reserves. It bounds the number of such responses.
 const minStreamedBytes = 256 << 10
+
+// largeBuffer is as large as that reservation.
+type largeBuffer [minStreamedBytes]byte
+
+var largeBuffers = sync.Pool{New: func() any { return new(largeBuffer) }}
+
+// canBuffer is for a response whose header is not yet known. It reports whether about size more bytes may be appended without
+// a write. Beyond flushBytes, it takes the memory and the turn on a CPU that a response of several parts would have.
+func (w *streamedResponse) canBuffer(size int) bool {
+	if w.large == nil && len(w.b) >= flushBytes {
+		if w.err = w.req.reserveResponse(minStreamedBytes); w.err != nil {
+			return false
+		}
+		w.beginCompute()
+		*w.lent = w.b
+		w.large = largeBuffers.Get().(*largeBuffer)
+		w.b = append(w.large[:0], w.b...)
+	}
+	const maxEscapeBytes = len(`\u0000`)
+	return len(w.b)+maxEscapeBytes*size <= minStreamedBytes
+}
 
 // beginCompute takes a turn on a CPU, which lasts until the next part is written.
 func (w *streamedResponse) beginCompute() {
@@ -93,10 +116,14 @@ func (req *request) begin(status int) *streamedResponse {
 	return &streamedResponse{req: req, status: status, lent: b, b: *b}
 }
 
-// free returns the buffer to the pool.
+// free returns the buffers to their pools.
 func (w *streamedResponse) free() {
 	w.endCompute()
-	*w.lent = w.b
+	if w.large != nil {
+		largeBuffers.Put(w.large)
+	} else {
+		*w.lent = w.b
+	}
 	releaseBuffer(w.lent)
 }
 

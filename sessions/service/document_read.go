@@ -31,9 +31,7 @@ type Document struct {
 	// Body may be nil if the caller already has a document with this tag.
 	Body []byte
 
-	// samples has a znode for each ACL and each policy in the document. A caller that may read them may read all of it.
-	samples  []*znode.Znode
-	policies *znode.Policies // those for which the samples were chosen
+	access AccessSample
 }
 
 // DocumentReader reads one document in one format. Concurrent requests share it, so that one of them walks and encodes
@@ -100,8 +98,8 @@ func (r *DocumentReader) Read(v View, since znode.Zxid, known func(znode.Documen
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.last.Value()
-	if last != nil && last.Zxid >= since && last.policies == v.state.Policies && isComplete(last) {
-		return last, v.requireReadable(last.samples...)
+	if last != nil && last.Zxid >= since && last.access.AppliesTo(v) && isComplete(last) {
+		return last, v.requireReadable(last.access.znodes...)
 	}
 	walk := documentWalk{view: v}
 	defer walk.end()
@@ -204,9 +202,7 @@ func (w *documentWalk) end() {
 // summarize returns the document at path without its body, if the caller may read all of it.
 func (w *documentWalk) summarize(path znode.Path) (*Document, error) {
 	v := w.view
-	d := &Document{Zxid: v.Zxid, policies: v.state.Policies}
-	type protection struct{ own, policy acl.List }
-	sampled := make(map[protection]bool)
+	d := &Document{Zxid: v.Zxid, access: v.NewAccessSample()}
 	guarded := v.Guarded()
 	return d, w.each(path, func(n *znode.Znode) error {
 		if n.Owner() != 0 {
@@ -216,11 +212,7 @@ func (w *documentWalk) summarize(path znode.Path) (*Document, error) {
 		if !guarded {
 			return nil
 		}
-		policy, _ := d.policies.Nearest(n.Path())
-		if p := (protection{n.ACL(), policy.ACL}); !sampled[p] {
-			sampled[p] = true
-			d.samples = append(d.samples, v.state.Tree.Get(n.Path()))
-		}
+		d.access.Add(v, n)
 		return v.requireReadable(n)
 	})
 }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"iter"
+	"slices"
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
@@ -68,6 +69,45 @@ func (v View) GetACL(path znode.Path) (*znode.Znode, error) {
 // reading, and so must the ACL of its znode or, if there is none, of the nearest ancestor that exists.
 func (v View) CanSee(p znode.Path) bool {
 	return v.PolicyAllows(p, acl.Read) && (!v.state.Tree.Guarded() || v.aclAllows(v.nearestZnode(p), acl.Read))
+}
+
+// AccessSample stands for a set of znodes whose contents several callers share. It has one of them for each combination of
+// an ACL and a policy, so a caller that may read those may read the whole set. It keeps no state in memory.
+type AccessSample struct {
+	znodes     []*znode.Znode
+	sampled    map[protection]bool
+	policies   *znode.Policies // those for which the znodes were chosen
+	restoredAt znode.Zxid
+}
+
+// protection is everything that decides access to a znode.
+type protection struct{ own, policy acl.List }
+
+// NewAccessSample returns an empty sample of the state of v.
+func (v View) NewAccessSample() AccessSample {
+	return AccessSample{sampled: make(map[protection]bool), policies: v.state.Policies, restoredAt: v.RestoredAt()}
+}
+
+// Add adds n to the set. v must be the view that created the sample.
+func (s *AccessSample) Add(v View, n *znode.Znode) {
+	if !v.Guarded() {
+		return
+	}
+	policy, _ := s.policies.Nearest(n.Path())
+	if p := (protection{n.ACL(), policy.ACL}); !s.sampled[p] {
+		s.sampled[p] = true
+		s.znodes = append(s.znodes, v.state.Tree.Get(n.Path())) // A scan reuses n.
+	}
+}
+
+// AppliesTo reports whether no change of a policy and no restore separates the sample from v.
+func (s *AccessSample) AppliesTo(v View) bool {
+	return s.policies == v.state.Policies && s.restoredAt == v.RestoredAt()
+}
+
+// CanReadAll reports whether the sample proves that the caller may read every znode of its set.
+func (v View) CanReadAll(s *AccessSample) bool {
+	return s.AppliesTo(v) && !slices.ContainsFunc(s.znodes, func(n *znode.Znode) bool { return !v.Can(n, acl.Read) })
 }
 
 // AnyDepth is the depth for a Walk without a limit.

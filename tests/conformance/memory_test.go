@@ -110,6 +110,7 @@ func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 		"poll for a new znode":      httpWaiter("GET /v1/znodes/absent?wait=5m"),
 		"poll of data":              httpWaiter(unchanged + "GET /v1/znodes/app?wait=5m"),
 		"poll of children":          httpWaiter(unchanged + "GET /v1/children/app?wait=5m"),
+		"poll of instances":         httpWaiter(unchanged + "GET /v1/children/app?include=data&wait=5m"),
 		"poll of an ACL":            httpWaiter(unchanged + "GET /v1/acl/app?wait=5m"),
 		"poll of a lock":            httpWaiter(unchanged + "GET /v1/locks/app/lock?wait=5m"),
 		"lock waiter":               httpWaiter("Holt-Session: {session}\nPOST /v1/locks/app/lock?wait=5m&holder=h{n}"),

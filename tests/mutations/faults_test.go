@@ -603,6 +603,24 @@ var faults = map[string][]mutation{
 		testPkg: "httpapi",
 	}},
 	"Reads": {{
+		name: "a shared page is older than the change",
+		pkg:  "httpapi",
+		old:  " && last.zxid >= since",
+		new:  "",
+		test: "TestSharedPagesEqualUnsharedOnes",
+	}, {
+		name: "a shared page keeps an old stat",
+		pkg:  "httpapi",
+		old:  "last.pageContents == page.pageContents",
+		new:  "last.tag == page.tag",
+		test: "TestSharedPagesEqualUnsharedOnes",
+	}, {
+		name: "a poll of a shared page misses a change while it subscribes",
+		pkg:  "httpapi",
+		old:  "f.take() > after",
+		new:  "false",
+		test: "TestAPollNoticesAChangeJustBeforeItJoinsTheOthers",
+	}, {
 		name:    "a command starts without a sync",
 		pkg:     "cmd/holt/internal/cli",
 		old:     "f.firstSync = client.TrySync",
@@ -1439,6 +1457,18 @@ var faults = map[string][]mutation{
 		test: "TestFurtherLeapsSpareOnlyARenewedZnode",
 	}},
 	"Permissions": {{
+		name: "a shared page skips the check of permissions",
+		pkg:  "httpapi",
+		old:  " || !v.CanReadAll(&page.access)",
+		new:  "",
+		test: "TestSharedPagesEqualUnsharedOnes",
+	}, {
+		name: "a shared page reveals an unreadable child that follows it",
+		pkg:  "httpapi",
+		old:  "page.access.Add(v, v.Unchecked().Tree.Nth(scan.path, scan.start+scan.count))",
+		new:  "",
+		test: "TestSharedPagesEqualUnsharedOnes",
+	}, {
 		name:    "a conditional PUT needs the read permission on the parent",
 		pkg:     "sessions/service",
 		old:     "if v.PolicyAllows(op.Path.Parent(), acl.Read) {",
@@ -1761,7 +1791,7 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a shared read ignores a new policy",
 		pkg:  "sessions/service",
-		old:  " && last.policies == v.state.Policies",
+		old:  " && last.access.AppliesTo(v)",
 		new:  "",
 		test: "TestReadersShareAWalkButNotItsPermissions",
 	}, {
@@ -1819,14 +1849,14 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a shared read skips the permissions",
 		pkg:  "sessions/service",
-		old:  "v.requireReadable(last.samples...)",
+		old:  "v.requireReadable(last.access.znodes...)",
 		new:  "nil",
 		test: "TestReadersShareAWalkButNotItsPermissions",
 	}, {
 		name: "a poll believes a lagging member",
 		pkg:  "httpapi",
-		old:  "!done || p.caughtUp ||",
-		new:  "true ||",
+		old:  "!done || !p.needsConfirmation()",
+		new:  "true",
 		test: "TestDocumentOnALaggingMember",
 	}, {
 		name: "overlapping writes mix their keys",

@@ -1,0 +1,334 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+	"weak"
+
+	"holt/httpapi/apitest"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+// registry is a member without sockets, with a service at /web whose instances belong to one session. It runs in virtual time.
+type registry struct {
+	*apitest.Node
+	t       *testing.T
+	handler http.Handler
+	session znode.SessionKey
+	// afterRead, if set, runs between each read of the state and its use.
+	afterRead func()
+}
+
+func newRegistry(t *testing.T) *registry {
+	r := &registry{Node: apitest.NewNode(), t: t, session: znode.SessionKey{1}}
+	t.Cleanup(r.Close)
+	cfg := r.Config()
+	cfg.Reader = r
+	api, err := cfg.NewAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.handler = api.Handler()
+	propose(t, r.Node, &znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(r.session, 30_000)}})
+	r.apply(znode.PutOp(znode.MustPath("/web"), ""))
+	return r
+}
+
+func (r *registry) State() (*znode.State, error) {
+	if r.afterRead != nil {
+		defer r.afterRead()
+	}
+	return r.Node.State()
+}
+
+// apply applies an op as the superuser. It may be rejected.
+func (r *registry) apply(op znode.Op) {
+	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	if _, err := r.Propose(context.Background(), &znode.Txn{Who: super, Session: &r.session, Ops: []znode.Op{op}}); err != nil {
+		r.t.Error(err)
+	}
+}
+
+func (r *registry) register(name, data string) {
+	r.apply(znode.CreateOp(znode.MustPath("/web/"+name), data, znode.Ephemeral))
+}
+
+// readableBy returns an ACL for the given users, or the open one if there are none.
+func readableBy(users ...string) acl.List {
+	var entries []acl.Entry
+	for _, user := range users {
+		entries = append(entries, acl.Entry{ID: acl.DigestOf(user, user), Perms: acl.Read})
+	}
+	l, _ := acl.NewList(entries)
+	return l
+}
+
+// listingCall is a request for the instances.
+type listingCall struct {
+	*httptest.ResponseRecorder
+	stall  chan struct{}      // if set, delays the writes until it is closed
+	buffer weak.Pointer[byte] // the memory from which the member wrote last
+	done   chan struct{}
+}
+
+func (c *listingCall) Write(b []byte) (int, error) {
+	c.buffer = weak.Make(&b[0])
+	if c.stall != nil {
+		<-c.stall
+	}
+	return c.ResponseRecorder.Write(b)
+}
+
+func (c *listingCall) isDone() bool {
+	synctest.Wait()
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *listingCall) tag() string {
+	return strings.Join(map[string][]string(c.Header())["ETag"], "")
+}
+
+func (c *listingCall) String() string {
+	return fmt.Sprintln(c.Code, c.tag(), c.Header()["Holt-Zxid"], c.Header()["Link"], c.Body)
+}
+
+// list starts a request, and returns when it has ended or waits. The user and the ETag may be empty.
+func (r *registry) list(user, query, tag string) *listingCall {
+	req := httptest.NewRequestWithContext(r.t.Context(), "GET", "http://localhost/v1/children/web?include=data"+query, nil)
+	req.Header.Set("If-None-Match", tag)
+	if user != "" {
+		req.SetBasicAuth(user, user)
+	}
+	c := &listingCall{ResponseRecorder: httptest.NewRecorder(), done: make(chan struct{})}
+	go func() {
+		defer close(c.done)
+		r.handler.ServeHTTP(c, req)
+	}()
+	synctest.Wait()
+	return c
+}
+
+// changeRandomly makes one change, and reports whether it is of a kind that wakes polls.
+func (r *registry) changeRandomly(random *rand.Rand) (wakesPolls bool) {
+	parent := znode.MustPath("/web")
+	child := parent.Child(fmt.Sprintf("%c%d", 'a'+random.IntN(2), random.IntN(3)))
+	target := child
+	if random.IntN(5) == 0 {
+		target = parent
+	}
+	data := []string{"", "10.0.0.1:80", `{"é":"<"}`, "\xff"}[random.IntN(4)]
+	readers := readableBy([][]string{nil, nil, {"ann"}, {"ann", "bob"}}[random.IntN(4)]...)
+	switch kind := random.IntN(40); {
+	case kind < 8:
+		r.register(child.Name(), data)
+	case kind < 15:
+		r.apply(znode.PutOp(target, data))
+	case kind < 17:
+		r.apply(znode.PutOp(child.Child("below"), data))
+	case kind < 22:
+		r.apply(znode.DeleteTreeOp(child))
+	case kind < 30:
+		r.apply(znode.SetACLOp(target, readers))
+	case kind < 33:
+		r.apply(znode.SetPolicyOp(target, readers))
+		return false
+	case kind < 38:
+		r.apply(znode.RemovePolicyOp(target))
+		return false
+	default:
+		r.apply(znode.PutOp(znode.MustPath("/elsewhere"), data))
+	}
+	return true
+}
+
+// A request without a wait never shares its page, so it is the reference.
+func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
+	type follower struct {
+		user, query, tag string
+		poll             *listingCall
+		mayBeBehind      bool // whether a policy has changed during the poll
+	}
+	for _, seed := range tier.Seeds(t, 2) {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			var followers []*follower
+			for _, query := range []string{"", "&limit=2", "&limit=2&after=a0", "&limit=1&offset=2", "&prefix=b", "&consistency=linearizable"} {
+				for _, user := range []string{"ann", "bob", ""} {
+					followers = append(followers, &follower{user: user, query: query})
+				}
+			}
+			random := rand.New(rand.NewPCG(seed, 0))
+			for step := range 200 {
+				wakesPolls := r.changeRandomly(random)
+				for _, f := range followers {
+					want := r.list(f.user, f.query, "")
+					require := func(kind string, got *listingCall) {
+						if got.String() != want.String() {
+							t.Fatalf("seed %d, step %d: %s of %q by %q returned\n%vwant\n%v", seed, step, kind, f.query, f.user, got, want)
+						}
+					}
+					require("a new poll", r.list(f.user, f.query+"&wait=1m", ""))
+					f.mayBeBehind = f.mayBeBehind || !wakesPolls
+					switch {
+					case f.poll == nil:
+					case f.poll.isDone():
+						require("a waiting poll", f.poll)
+						f.poll = nil
+					case f.tag != want.tag() && !f.mayBeBehind:
+						t.Fatalf("seed %d, step %d: the poll of %q by %q missed a change", seed, step, f.query, f.user)
+					}
+					if f.poll == nil && want.Code == http.StatusOK {
+						f.tag = want.tag()
+						f.mayBeBehind = false
+						f.poll = r.list(f.user, f.query+"&wait=1m", f.tag)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
+	tier.Race(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // A collection may discard a page between two polls.
+	for _, consistency := range []string{"local", "linearizable"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			r.afterRead = func() { r.apply(znode.PutOp(znode.MustPath("/elsewhere"), "")) }
+			r.apply(znode.SetPolicyOp(znode.MustPath("/web"), readableBy("ann", "bob")))
+			r.register("a", "10.0.0.1:80")
+			query := "&wait=1m&consistency=" + consistency
+			slow := r.list("ann", query, r.list("ann", "", "").tag())
+			slow.stall = make(chan struct{})
+			var polls []*listingCall
+			for range 20 {
+				polls = append(polls, r.list("bob", query, r.list("bob", "", "").tag()))
+			}
+
+			r.register("b", "10.0.0.2:80")
+			for _, poll := range polls {
+				if !poll.isDone() || !strings.Contains(poll.Body.String(), "10.0.0.2") {
+					t.Errorf("beside a slow reader, a %s poll has %v, want the new instance", consistency, poll)
+				}
+				if poll.buffer != slow.buffer {
+					t.Errorf("a %s poll has encoded the page again", consistency)
+				}
+				// A local poll needs the state that has confirmed its change.
+				if consistency == "linearizable" && poll.Header().Get("Holt-Zxid") != slow.Header().Get("Holt-Zxid") {
+					t.Error("a linearizable poll has scanned another state")
+				}
+			}
+			close(slow.stall)
+
+			waiting := r.list("bob", query, polls[0].tag())
+			runtime.GC()
+			if waiting.isDone() || slow.buffer.Value() != nil {
+				t.Error("the next poll does not wait, or keeps the body in memory")
+			}
+		})
+	}
+}
+
+// The sizes lie around the limits of the buffers and of a shared page.
+func TestPagesOfAllSizesAreTheSameOnEveryPath(t *testing.T) {
+	for _, data := range []string{"", strings.Repeat("x", 1000), strings.Repeat("x", 6000), strings.Repeat("\x01", 2000), strings.Repeat("x", 17_000)} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			for i := range 50 {
+				r.register(fmt.Sprintf("%02d", i), data)
+				if i%5 == 1 {
+					r.apply(znode.SetACLOp(znode.MustPath(fmt.Sprintf("/web/%02d", i)), readableBy("ann")))
+				}
+			}
+			for _, user := range []string{"ann", "bob"} {
+				for _, query := range []string{"", "&limit=37", "&limit=38&offset=1"} {
+					streamed := r.list(user, query, `"c01.1"`)
+					for _, wait := range []string{"", "&wait=1m"} {
+						if got := r.list(user, query+wait, ""); got.Code != http.StatusOK || got.String() != streamed.String() {
+							t.Errorf("with values of %d bytes, %s got %.100v for %q, want %.100v", len(data), user, got, query+wait, streamed)
+						}
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestARestoreWakesThePollsOfASharedPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRegistry(t)
+		r.apply(znode.PutOp(znode.MustPath("/web/a"), "old"))
+		backup, _ := r.State()
+		r.apply(znode.PutOp(znode.MustPath("/web/a"), "new"))
+		tag := r.list("", "", "").tag()
+		polls := []*listingCall{r.list("", "&wait=1m", tag), r.list("", "&wait=1m", tag)}
+		r.list("", "&wait=1m", "") // The page now has a body.
+		if _, err := r.Restore(t.Context(), backup, true); err != nil {
+			t.Fatal(err)
+		}
+		want := r.list("", "", "")
+		for _, poll := range polls {
+			if !poll.isDone() || poll.String() != want.String() {
+				t.Errorf("after the restore, a poll has %v, want %v", poll, want)
+			}
+		}
+	})
+}
+
+// The change follows each read of the state in turn, and the subscription of another poll delivers it at once.
+func TestAPollNoticesAChangeJustBeforeItJoinsTheOthers(t *testing.T) {
+	for changeAfter, reads := 1, 1; changeAfter <= reads; changeAfter++ {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			r.list("", "&wait=1m&prefix=x", r.list("", "&prefix=x", "").tag())
+			tag := r.list("", "", "").tag()
+			var count atomic.Int64
+			r.afterRead = func() {
+				if int(count.Add(1)) == changeAfter {
+					r.register("a", "10.0.0.1:80")
+					time.Sleep(time.Millisecond)
+				}
+			}
+			poll := r.list("", "&wait=1m", tag)
+			time.Sleep(time.Second)
+			synctest.Wait()
+			r.afterRead = nil
+			if reads = int(count.Load()); reads >= changeAfter && !poll.isDone() {
+				t.Errorf("the poll missed a change after read %d of the state", changeAfter)
+			}
+		})
+	}
+}
+
+// A poll can move to a member of another release, so the way to compute an ETag must not change.
+func TestETagsOfPagesAreStable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRegistry(t)
+		for _, name := range []string{"a", "b", "c", "d"} {
+			r.register(name, "10.0.0.1:80")
+		}
+		r.apply(znode.SetACLOp(znode.MustPath("/web/b"), readableBy("ann")))
+		for user, want := range map[string]string{"ann": `"c02.1964142285478721441"`, "bob": `"c02.6437759299677936971"`} {
+			if got := r.list(user, "&limit=2&wait=1m", "").tag(); got != want {
+				t.Errorf("the ETag for %s is %s, want %s", user, got, want)
+			}
+		}
+	})
+}
