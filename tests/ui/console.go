@@ -76,7 +76,9 @@ func (f *faults) record(event any) {
 		f.add(text)
 	case *log.EventEntryAdded:
 		ours := e.Entry.Source != log.EntrySourceNetwork || strings.Contains(e.Entry.URL, "/ui/") && strings.Contains(e.Entry.Text, "404")
-		if ours && (e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning) {
+		// After a slow response, a page behind a proxy probes the member's own address, which rejects its origin.
+		blockedProbe := strings.Contains(e.Entry.Text, "/readyz' from origin")
+		if ours && !blockedProbe && (e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning) {
 			f.add(string(e.Entry.Source) + ": " + e.Entry.Text + " " + e.Entry.URL)
 		}
 	}

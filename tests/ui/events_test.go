@@ -102,7 +102,6 @@ func TestEventsOpenWithTheRecentPast(t *testing.T) {
 		return false
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/events", Options{})
-	p.Expect("CORS") // After a slow response, the page tries to reach the member without the proxy.
 	p.See("This cluster requires a login")
 	signInAs(p, s.user)
 	p.See("Following /app and below", "Live")

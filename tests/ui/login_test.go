@@ -173,7 +173,6 @@ func TestAnExpiredLoginAtAProxy(t *testing.T) {
 			put(t, m, "/app/colour", "blue")
 			b := startProxy(t, m)
 			p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
-			p.Expect("CORS") // After a slow response, the page tries to reach the member without the proxy.
 			p.See("blue", "Live")
 			awaitPreload(p)
 			b.do(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {

@@ -109,7 +109,7 @@ export const isQueue = (listing) => !!listing && [...listing.children.keys()].so
  * @param {Znode[]} children */
 export const areInstances = (children) => children.length > 0 && children.every((c) => c.stat.ephemeral_owner && !isEntryName(c.path))
 
-/** Counts the children in a listing that shows only ephemerals, or returns "". It does not say what they stand for,
+/** Counts the children in a listing that shows only ephemerals, or returns "". It does not name their purpose,
  * because instances, claims and the members of a barrier look alike.
  * @param {Listing | undefined} listing */
 export function ephemeralSummary(listing) {
