@@ -1,6 +1,7 @@
 #!/bin/sh
 # Waits until it is the master of the subtree ROOT, and then assigns tasks to the workers in turn.
 # It exits with status 1 when it finds that it is no longer the master. See also worker.sh.
+# Every request moves to another member by itself if one fails.
 #
 #     ROOT/master              the election
 #     ROOT/workers/WORKER      an ephemeral for each live worker
@@ -19,7 +20,8 @@ set -f
 IFS='
 '
 
-# apply_as_master OPS applies a transaction only if this script is still the master.
+# apply_as_master OPS applies a transaction only if this script is still the master. acquire
+# has set fence to an op that checks this.
 apply_as_master() {
 	if ! txn "$fence, $1"; then
 		# One faulty or withdrawn task must not stop the others, so test the fence on its own.

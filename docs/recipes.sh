@@ -548,9 +548,13 @@ holt_exchange() {
 	reply=$(holt_print_response "$@") || holt_curl_status=$?
 	case $holt_curl_status in
 	0) ;;
-	2 | 3 | 26 | 58 | 77) return 1 ;; # curl rejects an option, the URL or a local file.
-	126 | 127) return 1 ;;            # curl cannot be started.
-	*) return 0 ;;                    # The transfer has failed, even if it began with status 200.
+	2 | 3 | 26 | 58 | 77 | 126 | 127)
+		# curl cannot start, or rejects an option, a URL or a file. It takes a stray argument for a
+		# second URL, so it may already have received a status for the first.
+		case $reply in *'|'[1-5][0-9][0-9]*) error=outcome_unknown ;; esac
+		return 1
+		;;
+	*) return 0 ;; # The transfer has failed, even if it began with status 200.
 	esac
 
 	# The body may contain the separator, so take the fields from the end.

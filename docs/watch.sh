@@ -14,8 +14,13 @@ fi
 
 # holt responds with a reset to a position that is not a zxid.
 ask_for_reset() {
-	position=wiped
+	position=invalid
 	lineage=''
+}
+
+# A member that lags may send no lineage.
+is_another_cluster() {
+	[ -n "$lineage" ] && [ -n "$holt_lineage" ] && [ "$lineage" != "$holt_lineage" ]
 }
 
 print_messages() {
@@ -24,7 +29,7 @@ print_messages() {
 		change | reset) printf '%s %s\n' "$holt_event" "$holt_data" ;;
 		esac
 		position=$holt_id
-		lineage=$holt_lineage
+		lineage=${holt_lineage:-$lineage}
 		echo "$position $lineage" >"$file.new"
 		mv -- "$file.new" "$file"
 	done
@@ -33,12 +38,12 @@ print_messages() {
 follow_one_stream() {
 	# A sync finds a member that has caught up. Only a wiped cluster is then behind the position.
 	request /sync -X POST || return 0
-	if [ "$position" != wiped ] && [ "${position:-0}" -gt "$holt_zxid" ]; then
+	if [ "$position" != invalid ] && [ "${position:-0}" -gt "$holt_zxid" ]; then
 		ask_for_reset
 	fi
 
 	holt_open_stream "$stream" -H "Last-Event-ID: $position" || return 0
-	if [ -n "$lineage" ] && [ "$lineage" != "$holt_lineage" ]; then
+	if is_another_cluster; then
 		ask_for_reset # The cluster was wiped, and has already passed the position.
 	else
 		print_messages

@@ -34,11 +34,13 @@ record_result() {
 
 holt_on_exit holt_close_session
 holt_open_session
-name=worker-$(field .owner) # No other session ever has this owner.
+name=worker-$(field .owner) # The last response has the session's unique public name.
 presence=$root/workers/$name
 inbox=$root/assign/$name
 join_workers
-holt_keep_session >/dev/null 2>&1 & # A task may take longer than the session's timeout.
+
+# A task may outlast the session's timeout, so renew it in the background until this script exits.
+holt_keep_session >/dev/null 2>&1 &
 
 # Each pass sets a one-shot watch as it reads, so any later assignment causes another pass.
 while true; do

@@ -347,8 +347,11 @@ func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
 	t.Parallel()
 	s := newRecipeShell(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	var isCut atomic.Bool
-	url := startBalancer(t, []*harness.Member{m}, func(*http.Request) {}, func(*http.Response) error {
+	var isCut, isLagging atomic.Bool
+	url := startBalancer(t, []*harness.Member{m}, func(*http.Request) {}, func(r *http.Response) error {
+		if isLagging.Load() {
+			r.Header.Del("Holt-Lineage") // A member that still waits for the position begins its stream without this header.
+		}
 		if isCut.Load() {
 			return errors.New("the member is unreachable")
 		}
@@ -363,6 +366,7 @@ func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
 	m.Exit(harness.SettleTime)
 	m.Start().Ready()
 	s.run(m.URL, `holt create '/orders/$(touch marker)  "x"'`)
+	isLagging.Store(true)
 	isCut.Store(false)
 	s.await("changes", `/orders/$(touch marker)  \"x\"`)
 	if changes := s.read("changes"); strings.Count(changes, "\n") != 2 {

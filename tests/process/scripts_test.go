@@ -266,8 +266,10 @@ func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 		}
 	}
 	advance(30)
-	master := r.start("master.sh", scriptRoot)
-	worker := r.start("worker.sh", scriptRoot, "true")
+	// A write that is in flight during the wipe is refused for as long as it is retried.
+	const impatient = `export holt_retry_seconds=20; exec shell "$@"`
+	master := r.call(impatient, "master.sh", scriptRoot)
+	worker := r.call(impatient, "worker.sh", scriptRoot, "true")
 	r.put(scriptRoot+"/tasks/one", "")
 	r.awaitChildren(scriptRoot+"/status", 1)
 	f := r.startFollowing()
@@ -544,6 +546,8 @@ func testRequestArguments(t *testing.T, tools scriptTools) {
 		r.call(`request "$1" -X PUT`, route).wantExit(1, "escape_path")
 	}
 	r.wantData("/a", "old")
+	r.call(`request "$1/v1/znodes/stray" -X PUT -d two '{words' || echo "$error"`, member).wantOutput("outcome_unknown")
+	r.wantData("/stray", "two")
 	for _, text := range []string{"hello @bob", "-Tuesday", "Holt-Session: abc", "a|200|b"} {
 		r.call(`request /znodes/b -XPUT -d "$1"; request /znodes/b; printf '%s\n' "$body"`, text).wantOutput(text)
 	}
