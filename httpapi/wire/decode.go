@@ -63,10 +63,15 @@ func WithoutMark(text string) string { return strings.TrimPrefix(text, "\uFEFF")
 // fieldOf returns the JSON path of a field that has the wrong type. It drops the names of embedded structs and the indexes
 // of arrays, which some versions of encoding/json include.
 func fieldOf(wrong *json.UnmarshalTypeError) string {
-	names := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
-		return name != strings.ToLower(name) || strings.Trim(name, "0123456789") == ""
-	})
-	return strings.Join(names, ".")
+	names := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool { return strings.Trim(name, "0123456789") == "" })
+	var path []string
+	for i, name := range names {
+		// The last name is never that of a struct, but it may have the capitals of the input.
+		if lower := strings.ToLower(name); name == lower || i == len(names)-1 {
+			path = append(path, lower)
+		}
+	}
+	return strings.Join(path, ".")
 }
 
 // truncate shortens text that may quote the input to a length that suits an error message.
