@@ -56,7 +56,7 @@ func (req *request) pollChildData(l listing) error {
 		return err
 	}
 	p.page = &pagePoll{listing: l}
-	if len(req.r.Header["If-Match"]) == 0 { // That condition needs the parent itself.
+	if req.needsChangedPage() {
 		p.page.reader = reader
 	}
 	if v, err = p.run(v); err != nil {
@@ -79,6 +79,9 @@ func (req *request) pollChildData(l listing) error {
 	return req.writeChildData(l, v, parent, &p.known)
 }
 
+// needsChangedPage reports whether the response has a body whenever the page differs from that in If-None-Match.
+func (req *request) needsChangedPage() bool { return !req.head && len(req.r.Header["If-Match"]) == 0 }
+
 func (req *request) setPageVersion(z znode.Zxid, tag znode.Tag) {
 	req.setZxid(z)
 	req.Header()["ETag"] = []string{childDataAspect.format(tag)}
@@ -93,7 +96,7 @@ func (req *request) writeChildData(l listing, v service.View, parent *znode.Znod
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = appendListingStart(w.b, path)
-	if known.isEmpty() && len(req.r.Header["If-Match"]) == 0 && !req.head {
+	if known.isEmpty() && req.needsChangedPage() {
 		if err := req.reserveResponse(size); err != nil {
 			return err
 		}
@@ -114,9 +117,14 @@ func (req *request) writeChildData(l listing, v service.View, parent *znode.Znod
 		return err
 	}
 	req.linkNextChildren(path, scan.next)
-	if !rest.isComplete {
-		rest.appendContents(w, v, path, scan.next, rest.count)
+	if rest.isComplete {
+		w.b = appendListingEnd(w.b, &stat, scan.next, scan.start, scan.leftOut)
+		return w.writeAll(w.b)
 	}
+	if len(w.b) > flushBytes && !w.writeParts(w.b) {
+		return w.err
+	}
+	rest.appendContents(w, v, path, scan.next, rest.count)
 	w.b = appendListingEnd(w.b, &stat, scan.next, scan.start, scan.leftOut)
 	return w.end()
 }

@@ -43,7 +43,9 @@ func (req *request) writeSharedPage(path znode.Path, page *sharedPage) error {
 	defer runtime.KeepAlive(page) // Other polls can use the body for as long as it is in memory anyway.
 	req.setPageVersion(page.zxid, page.tag)
 	req.linkNextChildren(path, page.next)
-	return req.writeJSON(http.StatusOK, page.body)
+	w := req.begin(http.StatusOK)
+	defer w.free()
+	return w.writeAll(page.body)
 }
 
 // pageKey holds the parameters that select a page.
@@ -92,7 +94,7 @@ type pageReader struct {
 	pageKey
 	users int
 
-	mu   sync.Mutex               // guards last, and is held while a page is scanned or encoded
+	mu   sync.Mutex               // guards last, and is held while a page is scanned or encoded, which never blocks
 	last weak.Pointer[sharedPage] // weak, so that waiting requests keep no body in memory
 }
 
@@ -124,7 +126,7 @@ func (r *pageReader) readUnchecked(req *request, v service.View, since znode.Zxi
 	scan := l.startScan(v, parent)
 	page := summarizePage(scan, parent, last)
 	if withBody && page.needsEncoding() {
-		req.computeIfLarge(page.size, func() { page.encode(scan) })
+		page.encode(scan)
 	}
 	r.last = weak.Make(page)
 	return page

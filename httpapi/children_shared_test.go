@@ -15,9 +15,11 @@ import (
 	"time"
 	"weak"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/tests/tier"
 )
 
@@ -25,7 +27,7 @@ import (
 type registry struct {
 	*apitest.Node
 	t       *testing.T
-	handler http.Handler
+	api     *httpapi.API
 	session znode.SessionKey
 	// afterRead, if set, runs between each read of the state and its use.
 	afterRead func()
@@ -40,7 +42,7 @@ func newRegistry(t *testing.T) *registry {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.handler = api.Handler()
+	r.api = api
 	propose(t, r.Node, &znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(r.session, 30_000)}})
 	r.apply(znode.PutOp(znode.MustPath("/web"), ""))
 	return r
@@ -119,7 +121,7 @@ func (r *registry) list(user, query, tag string) *listingCall {
 	c := &listingCall{ResponseRecorder: httptest.NewRecorder(), done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
-		r.handler.ServeHTTP(c, req)
+		r.api.Handler().ServeHTTP(c, req)
 	}()
 	synctest.Wait()
 	return c
@@ -330,5 +332,79 @@ func TestETagsOfPagesAreStable(t *testing.T) {
 				t.Errorf("the ETag for %s is %s, want %s", user, got, want)
 			}
 		}
+	})
+}
+
+func TestAPollThatWaitsForACPUDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRegistry(t)
+		r.register("a", strings.Repeat("x", 100_000))
+		tag := r.list("", "", "").tag()
+		table := httpapi.LimitsOf(r.api)
+		for range table.Limit(limits.Compute) {
+			if err := table.Acquire(limits.Compute); err != nil {
+				t.Fatal(err)
+			}
+			defer table.Release(limits.Compute)
+		}
+		if r.list("ann", "&wait=1m", "").isDone() {
+			t.Error("a large page was encoded without a turn on a CPU")
+		}
+		if other := r.list("bob", "&wait=0s", tag); other.Code != http.StatusNotModified {
+			t.Errorf("another poll of the page has %v, want 304", other)
+		}
+	})
+}
+
+// slowLink is a client that reads 1,000 bytes a second. It checks each write against its deadline.
+type slowLink struct {
+	*httptest.ResponseRecorder
+	t        *testing.T
+	deadline time.Time
+}
+
+func (l *slowLink) SetReadDeadline(time.Time) error { return nil }
+
+func (l *slowLink) SetWriteDeadline(deadline time.Time) error {
+	l.deadline = deadline
+	return nil
+}
+
+func (l *slowLink) Write(b []byte) (int, error) {
+	needed := time.Duration(len(b)) * time.Millisecond
+	if left := time.Until(l.deadline); left < needed || left > httpapi.DefaultAnswerTimeout {
+		l.t.Errorf("a write has %v, want between %v and %v", left, needed, httpapi.DefaultAnswerTimeout)
+	}
+	time.Sleep(needed)
+	return l.ResponseRecorder.Write(b)
+}
+
+func TestALargePageOutlastsASlowLink(t *testing.T) {
+	for _, query := range []string{"", "&limit=200", "&limit=200&wait=5m"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			for i := range 300 {
+				r.register(fmt.Sprint(i), strings.Repeat("x", 1000))
+			}
+			link := &slowLink{ResponseRecorder: httptest.NewRecorder(), t: t}
+			r.api.Handler().ServeHTTP(link, httptest.NewRequest("GET", "http://localhost/v1/children/web?include=data"+query, nil))
+			if link.Body.Len() < 200_000 {
+				t.Errorf("the response to %q has only %d bytes", query, link.Body.Len())
+			}
+		})
+	}
+}
+
+func TestOnlyAPollWithALargeBodyNeedsMemory(t *testing.T) {
+	withClients(t, smallBudget, func(c *testClients) {
+		for i := range 5 {
+			c.do(hog, fmt.Sprintf("PUT /v1/znodes/web/%d?parents\n\n%s", i, strings.Repeat("x", 10_000))).is(201)
+		}
+		const poll = " /v1/children/web?include=data&wait=1m"
+		c.flood(hog, testBudget/50_000, "GET"+poll+"\nUnread: true")
+		time.Sleep(2 * limits.MaxQueueWait)
+		c.do(hog, "GET"+poll).is(429)
+		c.do(hog, "GET"+poll+"&limit=2").is(200)
+		c.do(hog, "HEAD"+poll+"&limit=3").is(200)
 	})
 }

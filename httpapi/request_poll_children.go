@@ -67,13 +67,22 @@ func (p *poll) readSharedPage(v service.View) (*sharedPage, error) {
 	if !endsPoll(page) {
 		return page, nil
 	}
-	if err := req.reserveResponse(page.size); err != nil {
-		return nil, err
+	bytesToEncode := 0
+	if page.needsEncoding() {
+		bytesToEncode = page.size
 	}
-	if page = reader.read(req, v, p.since, true); !endsPoll(page) {
+	if page.size > flushBytes {
+		if err := req.reserveResponse(minStreamedBytes); err != nil {
+			return nil, err
+		}
+	}
+	// The turn on a CPU comes before the reader's mutex. Otherwise, all polls would wait for the turn of the busiest client.
+	var encoded *sharedPage
+	req.computeIfLarge(bytesToEncode, func() { encoded = reader.read(req, v, p.since, true) })
+	if !endsPoll(encoded) {
 		req.responseMemory.Release(&req.caller) // The page may have changed back, and the poll then waits again.
 	}
-	return page, nil
+	return encoded, nil
 }
 
 // childFeeds wakes the polls that wait for a change of a znode's children or their data. No filter selects only the

@@ -171,6 +171,32 @@ func (w *streamedResponse) write() bool {
 	return err == nil
 }
 
+// writeParts is like write for output that has outgrown flushBytes, and then empties the buffer. Each part has its own
+// deadline, so the response outlasts a slow link but not a client that has stopped reading.
+func (w *streamedResponse) writeParts(output []byte) bool {
+	buffer := w.b[:0]
+	defer func() { w.b = buffer }()
+	for w.b = range slices.Chunk(output, flushBytes) {
+		if !w.write() {
+			return false
+		}
+	}
+	return true
+}
+
+// writeAll sends the complete body of a response that has not begun.
+func (w *streamedResponse) writeAll(body []byte) error {
+	if len(body) <= flushBytes {
+		return w.req.writeJSON(w.status, body)
+	}
+	if err := w.req.reserveResponse(minStreamedBytes); err != nil {
+		return err
+	}
+	w.req.Header()["Content-Length"] = []string{strconv.Itoa(len(body))}
+	w.writeParts(body)
+	return w.err
+}
+
 // end sends the rest of the response.
 func (w *streamedResponse) end() error {
 	w.endCompute()
