@@ -103,6 +103,28 @@ func TestOutputGoesToAPipeThatHasNoPath(t *testing.T) {
 	}
 }
 
+func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
+	serve(t)
+	for _, command := range []string{"export /app -o", "snapshot save", "render - -o"} {
+		log, err := os.CreateTemp(t.TempDir(), "log")
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(log, "earlier")
+		con := &cli.Console{In: strings.NewReader(`{{get "/app"}}`), Out: log, Err: io.Discard}
+		name := log.Name() + ".link" // On Linux, /dev/stdout is such a link.
+		if err := os.Symlink(log.Name(), name); err != nil {
+			t.Fatal(err)
+		}
+		exit := execute(t.Context(), &commands{}, append(strings.Fields(command), name), con)
+		log.Close()
+		got, err := os.ReadFile(log.Name())
+		if exit != cli.ExitDone || !strings.HasPrefix(string(got), "earlier") || !strings.Contains(string(got), "one") {
+			t.Errorf("holt %s exited with %d and left %q, %v; want the earlier text and the data", command, exit, got, err)
+		}
+	}
+}
+
 // Data is stored as it was given, also where it is no text.
 func TestArgumentsAreBytes(t *testing.T) {
 	tryAll(t, []verbCase{

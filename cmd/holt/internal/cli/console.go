@@ -62,8 +62,8 @@ func (con *Console) warn(text string) {
 // Stdio is the file name that means standard input or standard output.
 const Stdio = "-"
 
-// IsStdout reports whether file is Stdio, or a name such as /dev/stdout for the pipe or socket that is standard output.
-// Opening that name would fail for a socket, and for a pipe of another user.
+// IsStdout reports whether file is Stdio, or a name such as /dev/stdout for the pipe, socket or file that is standard output.
+// Opening that name would fail for a socket and for a pipe of another user, and replacing it would destroy a log.
 func (con *Console) IsStdout(file string) bool {
 	if file == Stdio {
 		return true
@@ -73,7 +73,7 @@ func (con *Console) IsStdout(file string) bool {
 		return false
 	}
 	named, err := os.Stat(file)
-	if err != nil || named.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
+	if err != nil || named.Mode()&os.ModeDevice != 0 {
 		return false
 	}
 	own, err := out.Stat()

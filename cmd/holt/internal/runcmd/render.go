@@ -75,7 +75,7 @@ func (cmd *Render) Run(ctx context.Context, con *cli.Console, c *client.Client) 
 		takeOverHangups(hangups)
 		defer signal.Stop(hangups)
 	}
-	file, err := cmd.outputFile()
+	file, err := cmd.outputFile(con)
 	if err != nil {
 		return err
 	}
@@ -159,8 +159,8 @@ func (cmd *Render) rereadTemplate(ctx context.Context, con *cli.Console, current
 }
 
 // writesToStream reports whether the output is standard output, a pipe or a terminal, none of which can be replaced.
-func (cmd *Render) writesToStream() bool {
-	if cmd.Output == "" || cmd.Output == cli.Stdio {
+func (cmd *Render) writesToStream(con *cli.Console) bool {
+	if cmd.Output == "" || con.IsStdout(cmd.Output) {
 		return true
 	}
 	info, err := os.Stat(cmd.Output)
@@ -168,13 +168,13 @@ func (cmd *Render) writesToStream() bool {
 }
 
 // outputFile validates the flags and returns the file to maintain, or nil for a stream.
-func (cmd *Render) outputFile() (_ *renderedFile, err error) {
+func (cmd *Render) outputFile(con *cli.Console) (_ *renderedFile, err error) {
 	switch {
 	case cmd.Debounce < 0 || cmd.Debounce > time.Hour:
 		return nil, cli.Usagef("--debounce must be between 0s and 1h")
 	case cmd.CommandTimeout <= 0:
 		return nil, cli.Usagef("--command-timeout must be positive")
-	case !cmd.writesToStream():
+	case !cmd.writesToStream(con):
 	case cmd.Watch || cmd.Check != "" || cmd.Reload != "" || cmd.Mode != "":
 		return nil, cli.Usagef("--watch, --check, --reload and --mode require --output FILE, which must be a regular file")
 	default:

@@ -113,7 +113,7 @@ func backupDestination(ctx context.Context, con *cli.Console, name string, recip
 			return nil, cli.Usagef("refusing to write a backup to a terminal, which would damage it; " +
 				"name a file or redirect the output, and run docker exec, kubectl exec or ssh without -t")
 		}
-		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && !overwrite && name != cli.Stdio {
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && !overwrite && !con.IsStdout(name) {
 			return nil, exists
 		}
 		return func(write func(io.Writer) error) error {
