@@ -52,8 +52,8 @@ const (
 	OtherClusterAdvice = CompareAdvice + "; if this member has that data, keep its directory, which may hold the last copy, and see " +
 		"'holt recover --help'; if the other voters have it, stop this member, " + RejoinAdvice
 	LineageMismatchAdvice = "start the members that are down, and compare the lineages in the members' logs to find the data directories that are current"
-	SecondClusterAdvice   = CompareAdvice + "; if this member has that data, stop the members of the other cluster and restart this one; " +
-		"if the other cluster has it, stop this member, " + RejoinAdvice
+	SecondClusterAdvice   = CompareAdvice + "; if the member that serves no clients has that data, stop the members of the other cluster " +
+		"and restart it; if the other cluster has the data, stop the member that serves no clients, " + RejoinAdvice
 )
 
 // HealthCauses returns all causes.
