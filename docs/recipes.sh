@@ -348,18 +348,9 @@ holt_await_watch() {
 holt_open_stream() {
 	holt_resolve_route "$1" || return 1
 	shift
-
-	# A named pipe lets this shell read the stream itself. The reader in a pipeline would be a
-	# subshell, which continues to consume events after the script has been killed.
-	holt_directory=$(mktemp -d) || return 1
-	mkfifo "$holt_directory/stream" || return 1
 	# An idle stream has a bookmark every 15 s, so 30 s of silence mean that the member is lost.
-	printf 'url = %s\n' "$holt_url" |
-		curl --config - -sS --globoff --path-as-is --no-buffer --connect-timeout 5 --speed-time 30 \
-			--include --suppress-connect-headers "$@" >"$holt_directory/stream" &
-	holt_stream_pid=$!
-	exec 9<"$holt_directory/stream"
-	rm -r "$holt_directory"
+	holt_start_curl --no-buffer --include --suppress-connect-headers \
+		--connect-timeout 5 --speed-time 30 "$@" || return 1
 
 	holt_read_stream_headers
 	if [ "$code" != 200 ]; then
@@ -370,6 +361,26 @@ holt_open_stream() {
 		holt_next_member
 		return 1
 	fi
+}
+
+# holt_start_curl CURL_ARGUMENT... requests holt_url in the background, and lets this shell read the
+# output from descriptor 9. The reader in a pipeline would be a subshell, which continues to consume
+# events after the script has been killed.
+holt_start_curl() {
+	holt_directory=$(mktemp -d) || return 1
+	holt_pipe=$holt_directory/stream
+	mkfifo "$holt_pipe" || return 1
+
+	# Opening one end of a pipe waits for the other, and in BusyBox the exit of any child breaks off
+	# that wait. So open both ends first.
+	exec 9<>"$holt_pipe"
+	# shellcheck disable=SC2094 # This reads and writes the same pipe on purpose.
+	{
+		exec 9<"$holt_pipe"
+		printf 'url = %s\n' "$holt_url" | curl --config - -sS --globoff --path-as-is "$@" 9<&- &
+		holt_stream_pid=$!
+	} >"$holt_pipe"
+	rm -r "$holt_directory"
 }
 
 # holt_read_stream_headers reads up to the first empty line, and sets code and holt_lineage.

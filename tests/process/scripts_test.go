@@ -125,6 +125,23 @@ func TestTheRecipesPagePrintsTheShippedScripts(t *testing.T) {
 	}
 }
 
+// In BusyBox, the exit of a child interrupts a shell that waits to open a pipe. A function plays curl, so that many rounds are cheap.
+func TestAStreamOpensWhileChildrenExit(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `set -e
+			curl() { read -r url; printf 'HTTP/1.1 200 OK\r\n\r\ndata: whole\n\ndata: cut off\n'; }
+			for round in $(seq 100); do
+				holt_open_stream /watch
+				holt_read_message
+				[ "$holt_data" = whole ]
+				if holt_read_message; then exit 1; fi
+				holt_close_stream
+			done`)
+	})
+}
+
 func TestScriptsPassShellcheck(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
