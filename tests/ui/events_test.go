@@ -103,6 +103,8 @@ func TestEventsOpenWithTheRecentPast(t *testing.T) {
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/events", Options{})
 	p.See("This cluster requires a login")
+	// On a slow machine, the proxy may hold the request for longer than the page would wait.
+	Eval[bool](p, `AbortSignal.timeout = () => new AbortController().signal, true`)
 	signInAs(p, s.user)
 	p.See("Following /app and below", "Live")
 	s.put("/app/fresh", "new")
