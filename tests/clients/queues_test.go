@@ -74,7 +74,8 @@ func TestExamplesOfTheQueuesPage(t *testing.T) {
 			job() { request -H 'If-None-Match: "0"' "$H/znodes/long/item-0000000000/taken?wait=40s" && [ $code = 200 ] && echo renewed; }
 			put /long a && take /long job`},
 		"a\nb": {"sh", "-c", shellRecipes(t) + `put /full a && put /full b && request -X PUT --json '{"count":3,"bytes":2,"hard":true}' $H/quotas/full &&
-			! put /full c && take /full echo && holt queue work /full --wait 0s -- cat && holt ls /full`},
+			! put /full c 2>/dev/null && [ "$error" = quota_exceeded ] &&
+			take /full echo && holt queue work /full --wait 0s -- cat && holt ls /full`},
 	} {
 		if out, err := command(t, env, args[0], args[1:]...).CombinedOutput(); err != nil || string(out) != want {
 			t.Errorf("%s ended with %v and printed %q, want %q", args[0], err, out, want)
