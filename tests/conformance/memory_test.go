@@ -27,8 +27,7 @@ func httpWaiter(request httpRequest) waiter {
 		target = w.placeholders.Replace(strings.ReplaceAll(target, "{n}", fmt.Sprint(i)))
 		conn := w.dial(httpAddr)
 		if strings.Contains(header, "{etag}") {
-			path, _, _ := strings.Cut(target, "?")
-			fmt.Fprintf(conn, "HEAD %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
+			fmt.Fprintf(conn, "HEAD %s HTTP/1.1\r\nHost: localhost\r\n\r\n", strings.Replace(target, "wait=5m", "wait=0s", 1))
 			res, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead})
 			w.check(err)
 			header = strings.ReplaceAll(header, "{etag}", res.Header.Get("ETag"))

@@ -2172,20 +2172,20 @@ var faults = map[string][]mutation{
 	}, {
 		name: "the ETag of instances ignores their data",
 		pkg:  "httpapi",
-		old:  "hash = mixHash(hash, uint64(n.Mzxid()))",
+		old:  "s.hash = mixHash(s.hash, uint64(n.Mzxid()))",
 		new:  "",
 		test: "TestPollOfInstancesEndsOnlyWhenItsPageChanges",
 	}, {
 		name: "the ETag of instances ignores their names",
 		pkg:  "httpapi",
-		old:  "hash = mixHash(hash, xxhash.Sum64String(last))",
+		old:  "s.hash = mixHash(s.hash, xxhash.Sum64String(s.after))",
 		new:  "",
 		test: "TestETagOfInstancesTellsSiblingsOfOneTransactionApart",
 	}, {
 		name: "a lagging member reports an older list of instances",
 		pkg:  "httpapi",
-		old:  "\treturn !p.known.includePage(tag)",
-		new:  "\tp.caughtUp = true\n\treturn !p.known.includePage(tag)",
+		old:  "found := &p.page.found",
+		new:  "\tp.caughtUp = true\n\tfound := &p.page.found",
 		test: "TestPollOfInstancesOnALaggingMemberReportsNoOlderList",
 	}, {
 		name: "a deeper write wakes the polls of instances",

@@ -15,7 +15,6 @@ import (
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
-	"holt/raftfsm/acl"
 	"holt/tests/harness"
 )
 
@@ -33,7 +32,8 @@ func startPolledService(t testing.TB, instances int) *polledService {
 	s.root, err = client.New(client.Config{Endpoints: s.URLs(0), User: "root", Password: "root"})
 	s.require(err)
 	t.Cleanup(func() { s.root.Close() })
-	_, err = s.root.SetPolicy(t.Context(), "/app", []wire.ACLEntry{{Scheme: "digest", ID: acl.DigestOf("ann", "ann").Name, Perms: "r"}})
+	const annDigest = "ann:sJFyGPfHsG2eFJ35Vs+yJ/xfYJVAGpCBwgPW3pdL8CQ="
+	_, err = s.root.SetPolicy(t.Context(), "/app", []wire.ACLEntry{{Scheme: "digest", ID: annDigest, Perms: "r"}})
 	s.require(err)
 	session, err := s.root.OpenSession(t.Context(), 5*time.Minute)
 	s.require(err)
