@@ -1,6 +1,8 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { EventLog, LOG_MAX, ndjson } from "../static/events/events.js"
+import { Problem } from "../static/connection/problems.js"
+import { Clock } from "./fake-clock.js"
 import { gate, settle, withPolicies } from "./fake-app.js"
 
 /** A live stream that says what it is told to. */
@@ -110,4 +112,25 @@ test("the history that one user requested is not shown to the next", async () =>
   live.say({ kind: "reset", zxid: 9, reason: "login" })
   await respond("/app/secret")
   assert.deepEqual(paths(), [])
+})
+
+test("the history is read again while the server does not respond", async (t) => {
+  const clock = new Clock(t)
+  for (const [code, retries] of [["unreachable", true], ["auth_failed", false]]) {
+    for (const paths of [[], ["/app/old"]]) {
+      const api = withPolicies({})
+      const { get } = api
+      api.get = (route, ...rest) => (route === "/v1/history" ? Promise.reject(new Problem({ code })) : get(route, ...rest))
+      const log = new EventLog(stream(api))
+      const showsError = () => log.past.some((line) => line.note?.includes("could not be read"))
+      log.follow("/app")
+      await settle()
+      assert.ok(showsError())
+      api.get = async () => ({ changes: paths.map((path) => ({ zxid: 7, time: 1, path, op: "delete" })) })
+      clock.pass(60000)
+      await settle()
+      assert.equal(showsError(), !retries, code)
+      assert.deepEqual(log.past.flatMap((line) => line.path || []), retries ? paths : [])
+    }
+  }
 })

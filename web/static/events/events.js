@@ -119,8 +119,8 @@ export class EventLog {
     }
   }
 
-  /** Reads the changes that precede the live events, once. The shared stream is not rewound for them, because that can
-   * reset every tab.
+  /** Reads the changes that precede the live events, and tries again after a transient error. The shared stream is not
+   * rewound for them, because that can reset every tab.
    * @param {string[]} roots */
   async readPast(roots) {
     const { pastRequest: request, since, live: { api } } = this
@@ -128,18 +128,23 @@ export class EventLog {
     request.sent = true
     let note = `Live events since ${timeOfDay(since)} appear above. The changes below come from the history, which omits ephemeral znodes.`
     let failed = false
+    const retry = () => {
+      request.sent = false
+      if (request === this.pastRequest) void this.readPast(roots)
+    }
     const changes = await recentChanges(api, roots, request.zxid).catch((err) => {
       note = `Earlier changes could not be read from the history. ${errorMessage(err)}`
       failed = true
+      if (err.code === "unreachable" || err.body?.retryable) setTimeout(retry, RETRY_MS)
       return []
     })
-    if (request !== this.pastRequest || !(changes.length || failed)) return
+    if (request !== this.pastRequest) return
     this.past = changes.map((change) => {
       const line = { n: ++this.n, seen: change.time, zxid: change.zxid, type: typeOfOp[change.op], path: change.path, history: true }
       if (change.op !== "delete") values.set(line, pastValue(change))
       return line
     })
-    this.past.push({ n: ++this.n, seen: since, zxid: request.zxid, note, history: true })
+    if (changes.length || failed) this.past.push({ n: ++this.n, seen: since, zxid: request.zxid, note, history: true })
     this.changed()
   }
 
@@ -187,6 +192,7 @@ export class EventLog {
     if (this.lines.length <= LOG_MAX) return
     this.dropped += this.lines.splice(0, DROP_BATCH).length
     this.past = [] // it no longer borders on the live events
+    this.pastRequest = null
   }
 
   /** Returns all notes, and the events of a type whose path contains the text.
