@@ -94,6 +94,10 @@ class Element extends Node {
   removeAttribute(name) {
     delete this.attributes[name]
   }
+  /** Supports only [attribute] selectors. */
+  closest(selector) {
+    return selector.slice(1, -1) in this.attributes ? this : this.parent?.closest(selector)
+  }
   querySelector() {
     return null
   }

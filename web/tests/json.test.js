@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict"
 import { test } from "node:test"
-import { jsonFormat, jsonMembers, jsonErrors } from "../static/widgets/data/json.js"
+import { jsonFormat, jsonMembers, jsonErrors, jsonView } from "../static/widgets/data/json.js"
+import { page } from "./fake-app.js"
 
 /** @param {string} text */
 const parses = (text) => {
@@ -70,4 +71,28 @@ test("depth and length do no harm", () => {
   assert.equal(jsonMembers(deep, false, 1, 10).members.length, 1)
   assert.deepEqual(jsonErrors('"' + "x".repeat(2 << 20) + '"'), [])
   assert.equal(jsonErrors(`[${"1,".repeat(300000)}1]`).length, 0)
+})
+
+test("a fold renders only its own value, from the latest text", (t) => {
+  const { body, click } = page(t, () => {})
+  const view = jsonView()
+  const large = Array(400).fill(0)
+  body.append(view.show(JSON.stringify({ small: [1], large })))
+  view.show(JSON.stringify({ added: true, small: [2], large }))
+  const created = t.mock.method(document, "createElement")
+  click('"small":')
+  assert.match(body.textContent, /"small": \[2\]"large"/)
+  click('"small":')
+  assert.match(body.textContent, /"small": 0: 2"large"/)
+  assert.ok(created.mock.callCount() < large.length, `${created.mock.callCount()} elements were created`)
+})
+
+test("the button that shows more members stays, and so keeps the focus", (t) => {
+  const { body } = page(t, () => {})
+  body.append(jsonView().show(JSON.stringify(Array(1001).fill(0))))
+  const more = body.all().at(-1)
+  more.fire("click")
+  assert.ok(more.isConnected)
+  more.fire("click")
+  assert.match(body.textContent, /1000: 0$/)
 })

@@ -129,11 +129,6 @@ export function jsonView() {
     const end = items.at(-1)?.getAttribute("data-end")
     if (from && end) setClipboard(e, jsonFormat(text.slice(Number(from), Number(end))))
   }
-  /** @param {Fold} fold @param {Fold} change */
-  function choose(fold, change) {
-    Object.assign(fold, change, { chosen: true })
-    show(text)
-  }
   /** Decides whether a value that the user has not touched is expanded. @param {Fold} fold @param {number} length of its text */
   function opensAutomatically(fold, length) {
     if (!(fold.open ?? spent.rows < INITIAL_ROWS)) return false
@@ -149,14 +144,22 @@ export function jsonView() {
     const object = text[start] === "{"
     if (!object && text[start] !== "[") return h("li", props, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(MAX_STRING)))
     if (!fold.chosen) fold.open = opensAutomatically(fold, end - start)
-    const onclick = () => choose(fold, { open: !fold.open })
+    /** Applies the user's choice, and renders only this value again. @param {Event} e @param {Fold} change */
+    function choose(e, change) {
+      const row = /** @type {Element} */ (e.currentTarget).closest("[data-from]")
+      Object.assign(fold, change, { chosen: true })
+      spent = { rows: spent.rows, automaticRows: 0, scanned: 0 }
+      if (row) patch(row, [...item({ from, start, end }, label, fold).childNodes])
+    }
+    const onclick = (/** @type {Event} */ e) => choose(e, { open: !fold.open })
     return h("li", props,
       h("button", { type: "button", class: "fold", "aria-expanded": String(fold.open), onclick }, key || (object ? "object" : "array")),
       !key && " ",
-      fold.open ? memberList(object, start + 1, fold) : h("bdi", { class: "quiet" }, raw(PREVIEW)))
+      fold.open ? memberList(object, start + 1, fold, choose) : h("bdi", { class: "quiet" }, raw(PREVIEW)))
   }
-  /** @param {boolean} object @param {number} from @param {Fold} fold @returns {HTMLElement} */
-  function memberList(object, from, fold) {
+  /** @param {boolean} object @param {number} from @param {Fold} fold
+   * @param {(e: Event, change: Fold) => void} choose @returns {HTMLElement} */
+  function memberList(object, from, fold, choose) {
     const { limit = MEMBERS_PER_PAGE } = fold
     const { members, next } = jsonMembers(text, object, from, limit)
     spent.rows += members.length
@@ -170,8 +173,8 @@ export function jsonView() {
       return item(member, label, memberFold)
     })
     fold.members = folds
-    const onclick = () => choose(fold, { limit: limit + MEMBERS_PER_PAGE })
-    const more = next > 0 && h("li", null, h("button", { type: "button", onclick }, `Show more (${count(limit)} shown)`))
+    const onclick = (/** @type {Event} */ e) => choose(e, { limit: limit + MEMBERS_PER_PAGE })
+    const more = next > 0 && h("li", null, h("button", { type: "button", "data-key": "more", onclick }, `Show more (${count(limit)} shown)`))
     return h("ul", null, items, more)
   }
   /** @param {string} latest */
