@@ -193,6 +193,16 @@ func TestACancelledPressDoesNothing(t *testing.T) {
 		s.put("/a", "new")
 		p.Find("button", "Value of /a: new")
 	})
+	t.Run("covered by a dialog", func(t *testing.T) {
+		s, p := busySite(t, "/a", "old")
+		release := p.Hold("button", "Hex")
+		p.Press("Control+k")
+		p.Find("dialog", "Go to a path")
+		release()
+		rewrite(s, p, "/a", "new", 1)()
+		p.Press("Escape")
+		p.Find("button", "Value of /a: new")
+	})
 	t.Run("permission lost", func(t *testing.T) {
 		s, p := busySite(t, "/a", "old")
 		release := p.Hold("button", "Create child")
@@ -202,5 +212,100 @@ func TestACancelledPressDoesNothing(t *testing.T) {
 		release()
 		s.put("/a", "third")
 		p.Find("button", "Value of /a: third") // A dialog or the editor would hide it.
+	})
+}
+
+// The label of a change pushes a row's link aside, so that the release lands on the row.
+func TestAClickActsOnce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s, p := busySite(t, "/a", "")
+	path := "/" + strings.Repeat("long-name-", 10)
+	owner := hold(t, s.Member, path).Owner
+	const row = `document.querySelector(".trow:has(a)")`
+	p.Until("the row has no label", row+`?.querySelector(".changed").textContent === ""`)
+	release := p.Hold("link", "ephemeral, owner "+owner)
+	Eval[bool](p, `{ const now = performance.now(); performance.now = () => now } true`) // The next label does not fade.
+	s.put(path, "new")
+	p.Until("the row has a label", row+`.textContent.includes("changed")`)
+	release()
+	p.See("1 ephemeral znode")
+	Eval[bool](p, `history.back(), true`)
+	p.Until("the previous znode is shown", `document.querySelector(".znode h2")?.textContent === "a"`)
+}
+
+// A change reaches the tree's model one frame before it reaches the rows.
+func TestTheTreeActsOnTheRowThatItShows(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for name, act := range map[string]func(*Page){
+		"key": func(p *Page) { p.Press("Delete") },
+		"click": func(p *Page) {
+			p.Click("treeitem", "second")
+			p.Press("Delete")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, p := busySite(t, "/first", "")
+			s.put("/second", "")
+			s.put("/third", "")
+			p.Find("treeitem", "third")
+			p.Click("treeitem", "second")
+			p.Find("heading", "second")
+			// The next frame never comes.
+			Eval[bool](p, `import("/ui/tree/tree.js").then(({ Tree }) => {
+				Tree.prototype.draw = function () {
+					cancelAnimationFrame(this.frame)
+					this.frame = -1
+					window.model = this.flat
+				}
+				return true
+			})`)
+			drop(t, s.Member, "/first")
+			p.Until("the model has changed", `window.model?.find("/second") === 1`)
+			act(p)
+			p.Within("dialog", "Delete a znode").See("1 znode")
+			if got := Eval[string](p, `document.querySelector("dialog").innerText`); !strings.Contains(got, "/second") {
+				t.Errorf("the dialog says %q, want it to name /second", got)
+			}
+		})
+	}
+}
+
+func TestASelectionSurvivesAnUpdate(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	selectDuring := func(p *Page, selector, text string, change func()) {
+		p.t.Helper()
+		p.Until("the text is selected", `{
+			const e = [...document.querySelectorAll(`+quote(selector)+`)].find((e) => e.textContent === `+quote(text)+`)
+			!!e && (getSelection().selectAllChildren(e), true)
+		}`)
+		change()
+		if got := Eval[string](p, `String(getSelection())`); got != text {
+			p.t.Errorf("the selection is %q, want %q", got, text)
+		}
+	}
+	t.Run("line of a text", func(t *testing.T) {
+		s, p := busySite(t, "/a", "one\ntwo\n")
+		selectDuring(p, ".ln", "two", rewrite(s, p, "/a", "zero\none\ntwo\n", 1))
+	})
+	t.Run("name of a session", func(t *testing.T) {
+		s, p := busySite(t, "/a", "")
+		p.Go(s.URL + "/ui/#/sessions/" + joinLockQueue(t, s.Member, "holder", "/a/lock-").Owner)
+		selectDuring(p, "p strong bdi", "holder", func() {
+			drop(t, s.Member, "/a/lock-0000000000")
+			p.See("0 ephemeral znodes")
+		})
+	})
+	t.Run("data of a lock holder", func(t *testing.T) {
+		s, p := busySite(t, "/a", "")
+		joinLockQueue(t, s.Member, "holder", "/a/lock-")
+		s.put("/a/lock-0000000000", "host-1")
+		p.Click("tab", "Lock")
+		selectDuring(p, ".wide .quiet bdi", "host-1", func() {
+			joinLockQueue(t, s.Member, "waiter", "/a/lock-")
+			p.See("1 holding, 1 waiting.")
+		})
 	})
 }

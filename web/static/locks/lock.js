@@ -1,7 +1,7 @@
 // The Lock tab, which shows the children of a znode as a lock queue: the holders, then the waiters.
 
 import { elidedName, wrappedName } from "../widgets/helpers.js"
-import { fill, h } from "../widgets/dom.js"
+import { fill, h, patch } from "../widgets/dom.js"
 import { cell, tableHead, labelled, PAGE, quiet } from "../widgets/listing.js"
 import { grantReaders } from "./lock-roles.js"
 import { base } from "../connection/path.js"
@@ -26,7 +26,7 @@ const row = (p) => h("tr", null, h("th", { scope: "row" }),
 function updateRow(tr, p) {
   fill(tr.children[0], p.position, p.mode === "shared" && h("small", null, p.limit ? ` shared by ${count(p.limit)}` : " shared"))
   const data = p.encoding === "base64" ? "binary data" : p.data || ""
-  fill(tr.children[4].children[1], data && wrappedName(data.length > DATA_MAX ? data.slice(0, DATA_MAX - 1) + "…" : data))
+  patch(tr.children[4].children[1], data && wrappedName(data.length > DATA_MAX ? data.slice(0, DATA_MAX - 1) + "…" : data))
   return tr
 }
 

@@ -70,7 +70,6 @@ const urlOf = (app, owner) => app.api.url("/v1/sessions/" + encodeURIComponent(o
  * @param {App} app @param {string} owner @param {() => void} ended @param {() => void} close */
 function detail(app, owner, ended, close) {
   const url = urlOf(app, owner)
-  const left = h("strong")
   const facts = h("p"), connection = h("p")
   const held = pathSection("held lock", "held locks")
   const awaited = pathSection("awaited lock", "awaited locks")
@@ -95,8 +94,9 @@ function detail(app, owner, ended, close) {
     if (!last) fill(body, facts, connection, h("div", { class: "pair" }, held.element, awaited.element, ephemerals.element, watches.element))
     last = s
     button.hidden = app.readOnly()
-    fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], s.user && ["User ", pathText(s.user), ". "], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
+    const left = h("strong")
     countdown(left, s.expires_in_ms)
+    patch(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], s.user && ["User ", pathText(s.user), ". "], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     patch(connection, connectionDetails(app, s))
     connection.hidden = !connection.textContent
     for (const [section, role] of /** @type {const} */ ([[held, "held"], [awaited, "waiting"]])) {

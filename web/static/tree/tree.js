@@ -66,6 +66,11 @@ export class Tree {
     this.frame ||= requestAnimationFrame(() => this.paint())
   }
 
+  /** Paints a pending change now. Until then, the index of a row or of the cursor may belong to another znode. */
+  flush() {
+    if (this.frame) this.paint()
+  }
+
   /** Renders the visible rows. */
   paint() {
     cancelAnimationFrame(this.frame)
@@ -240,6 +245,7 @@ export class Tree {
   /** @param {KeyboardEvent} e */
   onKey(e) {
     if (e.target !== this.element) return
+    this.flush()
     const key = chordOf(e)
     if (this.target && viewCommands[key]) return // the cursor has not reached the shown znode, so the view acts on that
     const at = this.cursor.at
@@ -296,6 +302,9 @@ export class Tree {
     const on = (/** @type {string} */ what) => /** @type {Element} */ (e.target).closest(what)
     const row = [...this.rows.values()].find((r) => r.element === on(".trow"))
     if (!row || on("a")) return
+    const { key } = row
+    this.flush()
+    if (this.rows.get(key) !== row) return
     const item = this.flat.at(row.at)
     const was = this.cursor.at
     this.go(row.at)

@@ -3,6 +3,15 @@
 const CONTROLS = "a, button, summary, label, [role=treeitem], .inline-value > .preview"
 const MAX_DRIFT = 5 // px that the pointer may move during a click
 
+/** @param {{x: number, y: number}} press @param {MouseEvent} release */
+const hasMoved = ({ x, y }, release) => Math.hypot(release.clientX - x, release.clientY - y) > MAX_DRIFT
+
+/** Reports whether a control is shown, enabled and not behind a dialog. @param {Element} control */
+function isUsable(control) {
+  const topmost = [...document.querySelectorAll("dialog[open]")].at(-1) || document.body
+  return topmost.contains(control) && control.getClientRects().length > 0 && !control.matches(":disabled")
+}
+
 /** Makes a click reach the control on which it began, as long as that is still shown. Dragging the pointer away or
  * scrolling cancels a click as usual. */
 export function completeClicks() {
@@ -14,7 +23,13 @@ export function completeClicks() {
     pending = control && e.button === 0 ? { control, target, x: e.clientX, y: e.clientY } : null
   }, true)
   addEventListener("click", (e) => {
-    if (pending && e.composedPath().includes(pending.control)) pending = null
+    if (!pending) return
+    if (e.composedPath().includes(pending.control)) pending = null
+    else if (e.detail > 0 && !hasMoved(pending, e)) {
+      // The browser has chosen an ancestor of the control, such as its row, which must not act too.
+      e.stopPropagation()
+      e.preventDefault()
+    }
   }, true)
   for (const type of ["contextmenu", "dragstart", "wheel"]) addEventListener(type, () => { pending = null }, true)
   // The timeout lets the browser deliver its own click first.
@@ -24,10 +39,8 @@ export function completeClicks() {
   function complete(press, release) {
     if (!press || press !== pending) return
     pending = null
-    const { control, target, x, y } = press
-    const hasMoved = Math.hypot(release.clientX - x, release.clientY - y) > MAX_DRIFT
-    const isUsable = control.getClientRects().length > 0 && !control.matches(":disabled")
-    if (hasMoved || !isUsable) return
+    const { control, target } = press
+    if (hasMoved(press, release) || !isUsable(control)) return
     const receiver = control.contains(target) ? target : control
     receiver.dispatchEvent(new MouseEvent("click", release))
   }

@@ -76,7 +76,8 @@ export function textView(highlight = (line) => line) {
       const end = (text.indexOf("\n", at) + 1 || text.length + 1) - 1
       const last = end - at <= PIECE
       const line = escapeLine(last ? text.slice(at, crlf && end < text.length ? end - 1 : end) : text.slice(at, at + PIECE))
-      rows.push(h("div", { class: starts ? "ln" : "ln cont" }, last && starts ? highlight(line) : line, line ? null : h("br")))
+      // The key keeps a selection on its text when lines are inserted above it.
+      rows.push(h("div", { class: starts ? "ln" : "ln cont", "data-key": line }, last && starts ? highlight(line) : line, line ? null : h("br")))
       at = last ? end + 1 : at + PIECE
     }
     more.hidden = at >= text.length
