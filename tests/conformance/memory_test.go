@@ -22,12 +22,13 @@ type waiter func(w *world, i int) net.Conn
 
 // httpWaiter sends a request in which {n} stands for its number and {etag} for the current ETag of its target.
 func httpWaiter(request httpRequest) waiter {
+	const asRoot = "Host: localhost\r\nAuthorization: Basic cm9vdDpyb290\r\n"
 	return func(w *world, i int) net.Conn {
 		header, method, target, body := request.parts()
 		target = w.placeholders.Replace(strings.ReplaceAll(target, "{n}", fmt.Sprint(i)))
 		conn := w.dial(httpAddr)
 		if strings.Contains(header, "{etag}") {
-			fmt.Fprintf(conn, "HEAD %s HTTP/1.1\r\nHost: localhost\r\n\r\n", strings.Replace(target, "wait=5m", "wait=0s", 1))
+			fmt.Fprintf(conn, "HEAD %s HTTP/1.1\r\n"+asRoot+"\r\n", strings.Replace(target, "wait=5m", "wait=0s", 1))
 			res, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead})
 			w.check(err)
 			header = strings.ReplaceAll(header, "{etag}", res.Header.Get("ETag"))
@@ -35,7 +36,7 @@ func httpWaiter(request httpRequest) waiter {
 		if header == "" {
 			header = fmt.Sprint("Content-Length: ", len(body))
 		}
-		fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic cm9vdDpyb290\r\n%s\r\n\r\n%s",
+		fmt.Fprintf(conn, "%s %s HTTP/1.1\r\n"+asRoot+"%s\r\n\r\n%s",
 			method, target, w.placeholders.Replace(header), body)
 		return conn
 	}
