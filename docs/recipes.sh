@@ -27,6 +27,7 @@ request() {
 	key=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
 	end=$(($(date +%s) + ${holt_retry_seconds:-300}))
 	error=bad_arguments # This stays if not even the first attempt can be sent.
+	holt_in_doubt=no    # Whether an earlier attempt may have been applied.
 
 	while holt_attempt "$@"; do
 		case $code in
@@ -37,11 +38,17 @@ request() {
 		000 | 429 | 500 | 502 | 503 | 504)
 			error=outcome_unknown
 			holt_explain
+			if holt_may_write "$@" && holt_may_be_applied; then
+				holt_in_doubt=yes
+			fi
 			;;
 		*)
 			error=$(field .code 2>/dev/null) || error=''
+			if [ "$holt_in_doubt" = yes ] && ! holt_error_is_authoritative; then
+				error=outcome_unknown
+			fi
 			holt_error_is_expected "$1" || holt_explain
-			return 1
+			break
 			;;
 		esac
 
@@ -52,7 +59,7 @@ request() {
 		sleep 1
 	done
 
-	if [ "$error" = outcome_unknown ]; then
+	if [ "$error" = outcome_unknown ] && holt_may_write "$@"; then
 		echo 'holt: the outcome of the request is unknown' >&2
 	fi
 	return 1
@@ -488,6 +495,40 @@ holt_wait_seconds() (
 	*) echo 300 ;; # For another unit, assume the longest wait that holt allows.
 	esac
 )
+
+# --- The internals of request: errors ---
+
+# holt_may_write ARGUMENT... reports whether a request has any option but -H, and so may be a write.
+holt_may_write() {
+	for holt_argument; do
+		case $holt_argument in
+		-H) ;;
+		-*) return 0 ;;
+		esac
+	done
+	return 1
+}
+
+# holt_may_be_applied reports whether the last attempt, which has failed, may have had an effect.
+holt_may_be_applied() {
+	case $holt_curl_status in
+	5 | 6 | 7 | 35 | 60) return 1 ;; # curl could not resolve a name, connect, or set up TLS.
+	esac
+	case $(field .code 2>/dev/null) in
+	throttled | no_leader | behind | shutting_down) return 1 ;;
+	*) return 0 ;;
+	esac
+}
+
+# holt_error_is_authoritative reports whether the error also applies to all earlier attempts.
+# A refusal such as 401, or a proxy's 404, says nothing about them.
+holt_error_is_authoritative() {
+	case $error in
+	no_node | node_exists | not_empty | no_children_for_ephemerals) return 0 ;;
+	bad_version | too_large | session_expired | idempotency_mismatch) return 0 ;;
+	*) return 1 ;;
+	esac
+}
 
 # holt_error_is_expected FIRST_ARGUMENT reports whether the caller of request wants no message.
 holt_error_is_expected() {

@@ -142,6 +142,45 @@ func TestAStreamOpensWhileChildrenExit(t *testing.T) {
 	})
 }
 
+func TestARefusedRetryLeavesTheOutcomeUnknown(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	serve := func(status int, body string) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if status == 0 {
+				panic(http.ErrAbortHandler)
+			}
+			http.Error(w, body, status)
+		}))
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	lost := serve(0, "")
+	denied := serve(http.StatusForbidden, `{"code":"no_auth"}`)
+	failedHandshake := strings.Replace(denied, "http:", "https:", 1)
+	const script = `set -eu
+		unset H
+		sleep() { :; }
+		request /znodes/a $1 || echo "error: $error"
+		[ "$error" = "$2" ]`
+	s := newRecipeShell(t)
+	for _, tt := range []struct {
+		members       []string
+		options, want string
+	}{
+		{[]string{lost, denied}, "-d 1", "outcome_unknown"},
+		{[]string{lost, failedHandshake, denied}, "-sXDELETE", "outcome_unknown"},
+		{[]string{lost, serve(http.StatusNotFound, "from a proxy")}, "-d 1", "outcome_unknown"},
+		{[]string{serve(http.StatusServiceUnavailable, "from a proxy"), denied}, "-d 1", "outcome_unknown"},
+		{[]string{lost, serve(http.StatusPreconditionFailed, `{"code":"bad_version"}`)}, "-d 1", "bad_version"},
+		{[]string{serve(http.StatusServiceUnavailable, `{"code":"no_leader"}`), denied}, "-d 1", "no_auth"},
+		{[]string{failedHandshake, denied}, "-d 1", "no_auth"},
+		{[]string{lost, denied}, "-H Accept:text/plain", "no_auth"},
+	} {
+		s.run(strings.Join(tt.members, ","), script, tt.options, tt.want)
+	}
+}
+
 func TestScriptsPassShellcheck(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
