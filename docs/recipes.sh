@@ -67,12 +67,16 @@ request() {
 
 # holt_allow ERROR COMMAND... runs a command such as request, and silently accepts that one error.
 holt_allow() {
-	holt_allowed_error=$1
+	# This is a stack of words, because the command may call holt_allow too.
+	holt_allowed_errors="$1 ${holt_allowed_errors-}"
 	shift
 	error=''
-	holt_result=0
-	"$@" || [ "$error" = "$holt_allowed_error" ] || holt_result=1
-	holt_allowed_error=''
+	if "$@" || [ "$error" = "${holt_allowed_errors%% *}" ]; then
+		holt_result=0
+	else
+		holt_result=1
+	fi
+	holt_allowed_errors=${holt_allowed_errors#* }
 	return "$holt_result"
 }
 
@@ -532,9 +536,9 @@ holt_error_is_authoritative() {
 
 # holt_error_is_expected FIRST_ARGUMENT reports whether the caller of request wants no message.
 holt_error_is_expected() {
-	if [ -n "$error" ] && [ "$error" = "${holt_allowed_error-}" ]; then
-		return 0
-	fi
+	case " ${holt_allowed_errors-}" in
+	*" $error "*) return 0 ;;
+	esac
 	case $code in
 	404 | 409 | 410 | 412) ! holt_is_route "$1" ;; # A caller with a URL tests for these itself.
 	*) return 1 ;;

@@ -622,7 +622,12 @@ func testRequestArguments(t *testing.T, tools scriptTools) {
 		r.call("holt_retry_seconds=2; "+call+` || echo "$error"`, broken+"/v1").wantOutput("outcome_unknown")
 	}
 
-	r.call(`request /znodes/none`).wantExit(1, "does not exist")
+	// follow calls holt_allow too.
+	r.put("/binary", "a\x00b")
+	r.call(`holt_allow no_auth follow /binary echo`).wantExit(1, "zero byte")
+	r.call(`holt_allow bad_arguments follow /a//b echo 2>&1; echo accepted`).wantOutput("accepted")
+
+	r.call(`holt_allow no_node true; request /znodes/none`).wantExit(1, "does not exist")
 	r.call(`request "$1/v1/znodes/a?wrong=1"`, member).wantExit(1, "wrong")
 	r.call(`holt_open_stream '/watch/?wrong=1'`).wantExit(1, "wrong")
 	r.call(`request /znodes/none?wait=7s || echo "$error"`).wantOutput("no_node")
