@@ -15,6 +15,9 @@ read_listing() {
 
 holt_allow no_node request "$listing" # Fail at the start if the path or the login is wrong.
 
+# After a wipe, an ETag can stand for another list, so never repeat a poll that has failed.
+# The next read goes to the next member, without an ETag.
+holt_retry_seconds=0
 etag='' # Each request sets this. It is empty after an error.
 printed=''
 while true; do

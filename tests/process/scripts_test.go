@@ -339,28 +339,34 @@ func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 	master.wantExit(1, "holt: ")
 	worker.wantExit(1, "holt: ")
 
-	// The next cluster passes that position before the watch connects. The config gets the ETag that it had before.
+	// The next cluster passes that position before the watch connects. The config and the list get the ETags that they had before.
 	for _, script := range []*runningScript{f.register, f.instances, f.config, f.watch} {
 		script.stop("KILL")
 	}
 	var isOpen atomic.Bool
-	var refusals atomic.Int32
+	var refusedPaths sync.Map
 	r.endpoints = []string{r.proxy(r.members[0], func(w http.ResponseWriter, req *http.Request, member http.Handler) {
 		if !isOpen.Load() {
-			refusals.Add(1)
+			refusedPaths.Store(req.URL.Path, true)
 			panic(http.ErrAbortHandler)
 		}
 		member.ServeHTTP(w, req)
 	})}
-	r.start("config.sh", "/first", "first")
+	r.start("config.sh", "/service/first", "first")
+	instances := r.start("instances.sh", "/service")
 	for _, value := range []string{"blue", "green"} {
 		isOpen.Store(false)
-		refusals.Store(0)
+		refusedPaths.Clear()
 		wipe()
-		r.put("/first", value)
-		r.await("a poll has failed", func() bool { return refusals.Load() > 0 })
+		r.put("/service/first", value)
+		r.await("both polls have failed", func() bool {
+			_, configFailed := refusedPaths.Load("/v1/znodes/service/first")
+			_, listFailed := refusedPaths.Load("/v1/children/service")
+			return configFailed && listFailed
+		})
 		isOpen.Store(true)
 		r.await("the file contains "+value, func() bool { return r.read("first") == value })
+		instances.awaitOutput(value)
 	}
 	advance(r.savedPosition())
 	r.start("watch.sh", scriptOrders, "position").awaitOutput("reset")
