@@ -6,6 +6,7 @@ set -eu
 # The value arrives as JSON, because a shell variable cannot hold a zero byte.
 poll="/znodes$(escape_path "$1")?format=json&wait=10s&consistency=linearizable"
 file=$2
+[ ! -d "$file" ] || holt_fail "$file is a directory"
 new_file=$file.$$
 trap 'rm -f -- "$new_file"' EXIT
 

@@ -5,6 +5,7 @@ set -eu
 [ $# = 2 ] || holt_fail 'usage: watch.sh ZNODE FILE'
 stream="/watch$(escape_path "$1")?recursive=true"
 file=$2
+[ ! -d "$file" ] || holt_fail "$file is a directory"
 
 position='' # The ID of the last message, which is a zxid.
 lineage=''  # The cluster to which that position belongs.

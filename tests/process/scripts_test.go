@@ -665,6 +665,8 @@ func testScriptValues(t *testing.T, tools scriptTools) {
 		r.start(args...).wantExit(1, "(status 400)")
 	}
 	r.start("worker.sh", "/crew", "no-such-program").wantExit(1, "command not found")
+	r.start("config.sh", "/config", "bin").wantExit(1, "bin is a directory")
+	r.start("watch.sh", "/orders", "bin").wantExit(1, "bin is a directory")
 
 	r.start("config.sh", "/config", "config")
 	for _, value := range []string{"a\x00b\n\n", "\xff\x00\xfe", "", "\ufeff" + awkwardValues[0]} {
