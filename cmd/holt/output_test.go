@@ -125,6 +125,21 @@ func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 	}
 }
 
+func TestABackupStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
+	serve(t)
+	file, err := os.CreateTemp(t.TempDir(), "backup")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	execute(t.Context(), &commands{}, []string{"snapshot", "save", "-"}, &cli.Console{Out: file, Err: file})
+	var stderr strings.Builder
+	con := &cli.Console{Out: io.Discard, Err: &stderr}
+	if exit := execute(t.Context(), &commands{}, []string{"snapshot", "verify", file.Name()}, con); exit != cli.ExitDone {
+		t.Errorf("holt snapshot verify exited with %d (%s), want 0", exit, &stderr)
+	}
+}
+
 // Data is stored as it was given, also where it is no text.
 func TestArgumentsAreBytes(t *testing.T) {
 	tryAll(t, []verbCase{

@@ -68,16 +68,28 @@ func (con *Console) IsStdout(file string) bool {
 	if file == Stdio {
 		return true
 	}
-	out, ok := con.under.(*os.File)
+	named, err := os.Stat(file)
+	return err == nil && con.writesTo(named)
+}
+
+// MergesStreams reports whether standard error goes to the same pipe, socket or file as standard output, as after 2>&1.
+func (con *Console) MergesStreams() bool {
+	stderr, ok := con.Err.(*os.File)
 	if !ok {
 		return false
 	}
-	named, err := os.Stat(file)
-	if err != nil || named.Mode()&os.ModeDevice != 0 {
+	info, err := stderr.Stat()
+	return err == nil && con.writesTo(info)
+}
+
+// writesTo reports whether standard output is the given pipe, socket or file.
+func (con *Console) writesTo(info os.FileInfo) bool {
+	out, ok := con.under.(*os.File)
+	if !ok || info.Mode()&os.ModeDevice != 0 {
 		return false
 	}
 	own, err := out.Stat()
-	return err == nil && os.SameFile(named, own)
+	return err == nil && os.SameFile(info, own)
 }
 
 // Save calls write to produce a file atomically, or to write to standard output, and shows the progress.

@@ -74,6 +74,8 @@ func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *cli.Console, c *client
 	switch {
 	case err != nil:
 		return err
+	case con.IsStdout(cmd.File) && con.MergesStreams():
+		return nil // The summary would damage the backup.
 	case cmd.JSON:
 		return cli.WriteJSON(con.Err, done)
 	}
