@@ -66,7 +66,7 @@ func (req *request) pollChildData(l listing) error {
 	case found.shared != nil:
 		return req.writeSharedPage(path, found.shared)
 	case found.isUnchanged:
-		req.setPageVersion(found.zxid, found.tag)
+		req.setPageVersion(found.zxid, childDataAspect.format(found.tag))
 		return req.notModified()
 	}
 	parent, err := v.Get(path)
@@ -82,9 +82,9 @@ func (req *request) pollChildData(l listing) error {
 // needsChangedPage reports whether the response has a body whenever the page differs from that in If-None-Match.
 func (req *request) needsChangedPage() bool { return !req.head && len(req.r.Header["If-Match"]) == 0 }
 
-func (req *request) setPageVersion(z znode.Zxid, tag znode.Tag) {
+func (req *request) setPageVersion(z znode.Zxid, etag string) {
 	req.setZxid(z)
-	req.Header()["ETag"] = []string{childDataAspect.format(tag)}
+	req.Header()["ETag"] = []string{etag}
 }
 
 // writeChildData responds with the page that the caller sees in v. The ETag precedes the body, so the children that do not fit
@@ -106,10 +106,11 @@ func (req *request) writeChildData(l listing, v service.View, parent *znode.Znod
 	}
 	rest := scan
 	tag := req.finishScan(&scan)
-	if err := req.checkPageMatch(childDataAspect.format(tag), parent, v.Zxid); err != nil {
+	etag := childDataAspect.format(tag)
+	if err := req.checkPageMatch(etag, parent, v.Zxid); err != nil {
 		return err
 	}
-	req.setPageVersion(v.Zxid, tag)
+	req.setPageVersion(v.Zxid, etag)
 	if known.includePage(tag) {
 		return req.notModified()
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"holt/httpapi/codec"
@@ -41,7 +42,7 @@ func (p *sharedPage) needsEncoding() bool { return p.body == nil && !p.isTooLarg
 
 func (req *request) writeSharedPage(path znode.Path, page *sharedPage) error {
 	defer runtime.KeepAlive(page) // Other polls can use the body for as long as it is in memory anyway.
-	req.setPageVersion(page.zxid, page.tag)
+	req.setPageVersion(page.zxid, childDataAspect.format(page.tag))
 	req.linkNextChildren(path, page.next)
 	w := req.begin(http.StatusOK)
 	defer w.free()
@@ -58,7 +59,7 @@ type pageKey struct {
 // pageReaders holds the readers that are in use. The limits on requests and streams bound their number. The zero value is
 // ready for use.
 type pageReaders struct {
-	mu    sync.Mutex // guards byKey, and the users of each of its values
+	mu    sync.Mutex // guards byKey, and is held while the users of one of its values change
 	byKey map[pageKey]*pageReader
 }
 
@@ -75,15 +76,14 @@ func (set *pageReaders) open(path znode.Path, l *listing) *pageReader {
 		r = &pageReader{pageKey: key}
 		set.byKey[key] = r
 	}
-	r.users++
+	r.users.Add(1)
 	return r
 }
 
 func (set *pageReaders) close(r *pageReader) {
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	r.users--
-	if r.users == 0 {
+	if r.users.Add(-1) == 0 {
 		delete(set.byKey, r.pageKey)
 	}
 }
@@ -92,11 +92,15 @@ func (set *pageReaders) close(r *pageReader) {
 // others only check their permissions.
 type pageReader struct {
 	pageKey
-	users int
+	users atomic.Int32
 
 	mu   sync.Mutex               // guards last, and is held while a page is scanned or encoded, which never blocks
 	last weak.Pointer[sharedPage] // weak, so that waiting requests keep no body in memory
 }
+
+// isShared reports whether the page has several polls. A single one is faster with a scan of its own, which samples no
+// permissions and encodes into a pooled buffer.
+func (r *pageReader) isShared() bool { return r.users.Load() > 1 }
 
 // read returns the page in any state of at least the zxid since. It returns nil if the caller needs a scan of its own,
 // because the page is too large, has just been deleted, or involves a znode that the caller may not read.

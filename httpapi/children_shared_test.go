@@ -127,6 +127,13 @@ func (r *registry) list(user, query, tag string) *listingCall {
 	return c
 }
 
+// startSharing starts a poll that no change of the page ends, so that later polls of that page are never alone.
+func (r *registry) startSharing(query string) {
+	if r.list("ann", "&wait=5m"+query, "*").isDone() {
+		r.t.Fatalf("the poll of %q does not wait", query)
+	}
+}
+
 // changeRandomly makes one change, and reports whether it is of a kind that wakes polls.
 func (r *registry) changeRandomly(random *rand.Rand) (wakesPolls bool) {
 	parent := znode.MustPath("/web")
@@ -216,6 +223,7 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 			r.afterRead = func() { r.apply(znode.PutOp(znode.MustPath("/elsewhere"), "")) }
 			r.apply(znode.SetPolicyOp(znode.MustPath("/web"), readableBy("ann", "bob")))
 			r.register("a", "10.0.0.1:80")
+			r.startSharing("")
 			query := "&wait=1m&consistency=" + consistency
 			slow := r.list("ann", query, r.list("ann", "", "").tag())
 			slow.stall = make(chan struct{})
@@ -259,15 +267,19 @@ func TestPagesOfAllSizesAreTheSameOnEveryPath(t *testing.T) {
 					r.apply(znode.SetACLOp(znode.MustPath(fmt.Sprintf("/web/%02d", i)), readableBy("ann")))
 				}
 			}
-			for _, user := range []string{"ann", "bob"} {
-				for _, query := range []string{"", "&limit=37", "&limit=38&offset=1"} {
-					streamed := r.list(user, query, `"c01.1"`)
-					for _, wait := range []string{"", "&wait=1m"} {
+			for _, query := range []string{"", "&limit=37", "&limit=38&offset=1"} {
+				compare := func(kind, wait string) {
+					for _, user := range []string{"ann", "bob"} {
+						streamed := r.list(user, query, `"c01.1"`)
 						if got := r.list(user, query+wait, ""); got.Code != http.StatusOK || got.String() != streamed.String() {
-							t.Errorf("with values of %d bytes, %s got %.100v for %q, want %.100v", len(data), user, got, query+wait, streamed)
+							t.Errorf("with values of %d bytes, %s of %q by %s got %.100v, want %.100v", len(data), kind, query, user, got, streamed)
 						}
 					}
 				}
+				compare("a listing", "")
+				compare("a single poll", "&wait=1m")
+				r.startSharing(query)
+				compare("a shared poll", "&wait=1m")
 			}
 		})
 	}
@@ -281,6 +293,7 @@ func TestARestoreWakesThePollsOfASharedPage(t *testing.T) {
 		r.apply(znode.PutOp(znode.MustPath("/web/a"), "new"))
 		tag := r.list("", "", "").tag()
 		polls := []*listingCall{r.list("", "&wait=1m", tag), r.list("", "&wait=1m", tag)}
+		r.startSharing("")
 		r.list("", "&wait=1m", "") // The page now has a body.
 		if _, err := r.Restore(t.Context(), backup, true); err != nil {
 			t.Fatal(err)
@@ -340,6 +353,7 @@ func TestAPollThatWaitsForACPUDelaysNoOther(t *testing.T) {
 		r := newRegistry(t)
 		r.register("a", strings.Repeat("x", 100_000))
 		tag := r.list("", "", "").tag()
+		r.startSharing("")
 		table := httpapi.LimitsOf(r.api)
 		for range table.Limit(limits.Compute) {
 			if err := table.Acquire(limits.Compute); err != nil {
@@ -386,6 +400,7 @@ func TestALargePageOutlastsASlowLink(t *testing.T) {
 			for i := range 300 {
 				r.register(fmt.Sprint(i), strings.Repeat("x", 1000))
 			}
+			r.startSharing("&limit=200")
 			link := &slowLink{ResponseRecorder: httptest.NewRecorder(), t: t}
 			r.api.Handler().ServeHTTP(link, httptest.NewRequest("GET", "http://localhost/v1/children/web?include=data"+query, nil))
 			if link.Body.Len() < 200_000 {
@@ -401,6 +416,9 @@ func TestOnlyAPollWithALargeBodyNeedsMemory(t *testing.T) {
 			c.do(hog, fmt.Sprintf("PUT /v1/znodes/web/%d?parents\n\n%s", i, strings.Repeat("x", 10_000))).is(201)
 		}
 		const poll = " /v1/children/web?include=data&wait=1m"
+		for _, page := range []string{"&limit=2", "&limit=3"} {
+			c.flood(operator, 1, "GET"+poll+page+"\nIf-None-Match: *") // The page is now shared.
+		}
 		c.flood(hog, testBudget/50_000, "GET"+poll+"\nUnread: true")
 		time.Sleep(2 * limits.MaxQueueWait)
 		c.do(hog, "GET"+poll).is(429)

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -141,17 +142,22 @@ func pollLaggingMember(t *testing.T, login string) {
 	}
 	s.do("DELETE /v1/znodes/web/b").is(204)
 	poll := listInstances + "&wait=0s" + login + s.ifChanged(listInstances+login)
+	other := s.poll(listInstances + "&wait=1m\nIf-None-Match: *" + login) // A single poll would share nothing.
 
-	s.Fail(apitest.Faults{Old: old})
-	s.do(poll).is(304)
 	s.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
 	s.do(poll).fails(503, wire.NoLeader)
+	s.Fail(apitest.Faults{Old: old})
+	s.do(poll).is(304)
 	s.Fail(apitest.Faults{})
 	s.do("PUT /v1/znodes/web/a\n\nnew").is(200)
+	runtime.GC() // This discards the shared page, which is newer than any that a lagging member could have.
 	s.Fail(apitest.Faults{Old: old})
 	if body := s.do(poll).is(200).body; !strings.Contains(body, "new") {
 		t.Errorf("the poll returned %s, want the latest list", body)
 	}
+	s.Fail(apitest.Faults{})
+	s.do("DELETE /v1/znodes/web?recursive" + basic("ann"))
+	s.got(other).fails(404, wire.NoNode)
 }
 
 func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {

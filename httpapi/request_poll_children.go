@@ -12,7 +12,7 @@ import (
 // pagePoll is the part of a poll that follows a page of children with their data.
 type pagePoll struct {
 	listing
-	reader *pageReader // nil once the poll has had to scan for itself
+	reader *pageReader // nil once a shared page has proved useless for this poll
 	found  pageFinding
 }
 
@@ -40,7 +40,6 @@ func (p *poll) pageDiffers(v service.View) (bool, error) {
 	case err != nil:
 		return false, err
 	case shared == nil:
-		p.page.reader = nil
 		scan := p.page.startScan(v, parent)
 		found.isChanged = p.known.isEmpty() || !p.known.includePage(p.req.finishScan(&scan))
 		return found.isChanged, nil
@@ -57,13 +56,16 @@ func (p *poll) pageDiffers(v service.View) (bool, error) {
 // reserved first, so that a poll holds no body while it waits for memory.
 func (p *poll) readSharedPage(v service.View) (*sharedPage, error) {
 	req, reader := p.req, p.page.reader
-	if reader == nil {
+	if reader == nil || !reader.isShared() {
 		return nil, nil
 	}
 	endsPoll := func(page *sharedPage) bool {
 		return page != nil && !p.known.includePage(page.tag) && !p.needsConfirmation()
 	}
 	page := reader.read(req, v, p.since, false)
+	if page == nil {
+		p.page.reader = nil
+	}
 	if !endsPoll(page) {
 		return page, nil
 	}
