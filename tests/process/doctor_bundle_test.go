@@ -149,4 +149,8 @@ func TestABundleCanGoToStandardOutput(t *testing.T) {
 			t.Errorf("the archive in %s lacks %s", output, name)
 		}
 	}
+	merged, _ := bin.Command(t.Context(), "doctor", "--bundle", "-", "--endpoints", leader.URL).CombinedOutput()
+	if !bytes.Contains(gunzipped(t, merged), []byte("two voters")) {
+		t.Error("after 2>&1, the archive lacks the findings")
+	}
 }

@@ -90,6 +90,9 @@ func (cmd *Doctor) show(ctx context.Context, con *cli.Console, c *client.Client,
 	report := con
 	if con.IsStdout(cmd.Bundle) {
 		report = &cli.Console{Out: con.Err, Err: con.Err}
+		if con.MergesStreams() {
+			report.Out = io.Discard // The findings would damage the bundle, which has them too.
+		}
 	}
 	if cmd.JSON {
 		err = cli.WriteJSON(report.Out, diagnosis)
