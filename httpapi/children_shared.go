@@ -59,7 +59,7 @@ type pageKey struct {
 // pageReaders holds the readers that are in use. The limits on requests and streams bound their number. The zero value is
 // ready for use.
 type pageReaders struct {
-	mu    sync.Mutex // guards byKey, and is held while the users of one of its values change
+	mu    sync.Mutex // guards byKey, and the users of each of its values
 	byKey map[pageKey]*pageReader
 }
 
@@ -76,14 +76,18 @@ func (set *pageReaders) open(path znode.Path, l *listing) *pageReader {
 		r = &pageReader{pageKey: key}
 		set.byKey[key] = r
 	}
-	r.users.Add(1)
+	r.users++
+	if r.users > 1 {
+		r.isShared.Store(true)
+	}
 	return r
 }
 
 func (set *pageReaders) close(r *pageReader) {
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	if r.users.Add(-1) == 0 {
+	r.users--
+	if r.users == 0 {
 		delete(set.byKey, r.pageKey)
 	}
 }
@@ -92,15 +96,14 @@ func (set *pageReaders) close(r *pageReader) {
 // others only check their permissions.
 type pageReader struct {
 	pageKey
-	users atomic.Int32
+	users int
+	// isShared is set when a second poll arrives, and stays set for the last one that a change wakes. A single poll is faster
+	// with a scan of its own, which samples no permissions and encodes into a pooled buffer.
+	isShared atomic.Bool
 
 	mu   sync.Mutex               // guards last, and is held while a page is scanned or encoded, which never blocks
 	last weak.Pointer[sharedPage] // weak, so that waiting requests keep no body in memory
 }
-
-// isShared reports whether the page has several polls. A single one is faster with a scan of its own, which samples no
-// permissions and encodes into a pooled buffer.
-func (r *pageReader) isShared() bool { return r.users.Load() > 1 }
 
 // read returns the page in any state of at least the zxid since. It returns nil if the caller needs a scan of its own,
 // because the page is too large, has just been deleted, or involves a znode that the caller may not read.

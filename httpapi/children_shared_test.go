@@ -179,6 +179,7 @@ func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
 			r := newRegistry(t)
 			var followers []*follower
 			for _, query := range []string{"", "&limit=2", "&limit=2&after=a0", "&limit=1&offset=2", "&prefix=b", "&consistency=linearizable"} {
+				r.startSharing(query)
 				for _, user := range []string{"ann", "bob", ""} {
 					followers = append(followers, &follower{user: user, query: query})
 				}
@@ -223,7 +224,6 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 			r.afterRead = func() { r.apply(znode.PutOp(znode.MustPath("/elsewhere"), "")) }
 			r.apply(znode.SetPolicyOp(znode.MustPath("/web"), readableBy("ann", "bob")))
 			r.register("a", "10.0.0.1:80")
-			r.startSharing("")
 			query := "&wait=1m&consistency=" + consistency
 			slow := r.list("ann", query, r.list("ann", "", "").tag())
 			slow.stall = make(chan struct{})
@@ -245,6 +245,7 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 					t.Error("a linearizable poll has scanned another state")
 				}
 			}
+			r.startSharing("")
 			close(slow.stall)
 
 			waiting := r.list("bob", query, polls[0].tag())
@@ -280,6 +281,25 @@ func TestPagesOfAllSizesAreTheSameOnEveryPath(t *testing.T) {
 				compare("a single poll", "&wait=1m")
 				r.startSharing(query)
 				compare("a shared poll", "&wait=1m")
+			}
+		})
+	}
+}
+
+func TestPollsOfASharedPageEndWithoutANewPage(t *testing.T) {
+	parent := znode.MustPath("/web")
+	for want, end := range map[int]func(*registry){
+		http.StatusNotModified: func(*registry) { time.Sleep(time.Minute) },
+		http.StatusForbidden:   func(r *registry) { r.apply(znode.SetACLOp(parent, readableBy("ann"))) },
+		http.StatusNotFound:    func(r *registry) { r.apply(znode.DeleteTreeOp(parent)) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			r.startSharing("")
+			poll := r.list("bob", "&wait=1m", r.list("bob", "", "").tag())
+			end(r)
+			if !poll.isDone() || poll.Code != want {
+				t.Errorf("the poll has %v, want %d", poll, want)
 			}
 		})
 	}
@@ -340,6 +360,7 @@ func TestETagsOfPagesAreStable(t *testing.T) {
 			r.register(name, "10.0.0.1:80")
 		}
 		r.apply(znode.SetACLOp(znode.MustPath("/web/b"), readableBy("ann")))
+		r.startSharing("&limit=2")
 		for user, want := range map[string]string{"ann": `"c02.1964142285478721441"`, "bob": `"c02.6437759299677936971"`} {
 			if got := r.list(user, "&limit=2&wait=1m", "").tag(); got != want {
 				t.Errorf("the ETag for %s is %s, want %s", user, got, want)

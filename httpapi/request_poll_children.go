@@ -56,7 +56,7 @@ func (p *poll) pageDiffers(v service.View) (bool, error) {
 // reserved first, so that a poll holds no body while it waits for memory.
 func (p *poll) readSharedPage(v service.View) (*sharedPage, error) {
 	req, reader := p.req, p.page.reader
-	if reader == nil || !reader.isShared() {
+	if reader == nil || !reader.isShared.Load() {
 		return nil, nil
 	}
 	endsPoll := func(page *sharedPage) bool {
