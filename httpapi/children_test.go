@@ -143,6 +143,11 @@ func pollLaggingMember(t *testing.T, login string) {
 	s.do("DELETE /v1/znodes/web/b").is(204)
 	poll := listInstances + "&wait=0s" + login + s.ifChanged(listInstances+login)
 	other := s.poll(listInstances + "&wait=1m\nIf-None-Match: *" + login) // A single poll would share nothing.
+	defer func() {
+		s.Fail(apitest.Faults{})
+		s.do("DELETE /v1/znodes/web?recursive" + basic("ann"))
+		s.got(other).fails(404, wire.NoNode)
+	}()
 
 	s.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
 	s.do(poll).fails(503, wire.NoLeader)
@@ -155,9 +160,6 @@ func pollLaggingMember(t *testing.T, login string) {
 	if body := s.do(poll).is(200).body; !strings.Contains(body, "new") {
 		t.Errorf("the poll returned %s, want the latest list", body)
 	}
-	s.Fail(apitest.Faults{})
-	s.do("DELETE /v1/znodes/web?recursive" + basic("ann"))
-	s.got(other).fails(404, wire.NoNode)
 }
 
 func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
