@@ -4994,14 +4994,14 @@ components:
       name: since
       in: query
       description: |
-        Starts the stream after this zxid. If the history does not reach back that far, the stream sends a `reset`.
+        Starts the stream after this zxid. If the event buffer does not reach back that far, the stream sends a `reset`.
       schema: {type: integer, format: int64, minimum: 0}
     HoltLineage:
       name: Holt-Lineage
       in: header
       description: |
         The `Holt-Lineage` of the stream that is resumed. A cluster with another lineage responds with 503 `behind`, unless
-        the position is older than its history, as after a restore or a recovery. The stream then starts with a `reset`.
+        the position is older than its event buffer, as after a restore or a recovery. The stream then starts with a `reset`.
         Any write may also carry this header, and gets 503 `behind` from a cluster with another lineage.
       schema: {type: string}
     LastEventID:

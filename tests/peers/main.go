@@ -3,7 +3,7 @@
 //
 // Every server is a child process that listens on loopback and syncs its data to a temporary directory. Each suite
 // starts the clusters of all services together and then alternates between them, so that changes in the machine's speed
-// affect all services alike. docs/benchmarks.md describes the method.
+// affect all services alike. docs/design/comparison.md describes the method.
 //
 // The exit status is 1 if a measurement failed, and 2 if the flags are invalid.
 package main

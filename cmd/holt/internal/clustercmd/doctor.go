@@ -91,7 +91,7 @@ func (cmd *Doctor) show(ctx context.Context, con *cli.Console, c *client.Client,
 	if con.IsStdout(cmd.Bundle) {
 		report = &cli.Console{Out: con.Err, Err: con.Err}
 		if con.MergesStreams() {
-			report.Out = io.Discard // The findings would damage the bundle, which has them too.
+			report.Out = io.Discard // The findings would damage the bundle, which has those of the member.
 		}
 	}
 	if cmd.JSON {
