@@ -23,12 +23,14 @@ func addMember(t *testing.T, c *raftfsmtest.Cluster, via int, m command.MemberSp
 	}
 }
 
-// join starts another machine and adds it through member via.
+// join starts another machine and adds it through member via. It waits until the machine knows that it is a member,
+// because WaitReady and Converge ignore it until then.
 func join(t *testing.T, c *raftfsmtest.Cluster, via int, voter bool) int {
 	t.Helper()
 	i := c.AddHost()
 	c.Start(i)
 	addMember(t, c, via, c.Spec(i, voter))
+	c.Eventually(c.Name(i)+" knows that it is a member", c.Node(i).IsMember)
 	return i
 }
 
@@ -121,7 +123,9 @@ func TestTheFirstOfAClusterThatGrewLeadsAsSteadilyAsAnyOther(t *testing.T) {
 func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
-		i := join(t, c, f, true)
+		i := c.AddHost()
+		c.Start(i)
+		addMember(t, c, f, c.Spec(i, true))
 		all := c.Node(f).Status().Members
 		m := all[len(all)-1]
 		if len(all) != 4 || m.Name != c.Name(i) || m.URL != "http://m3" || m.RaftAddr != "m3:7" || m.Voter || m.Observer {
