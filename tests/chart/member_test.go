@@ -257,7 +257,7 @@ func TestAMemberRunsWithEveryValue(t *testing.T) {
 			req.SetBasicAuth("admin", password)
 		})
 		if status != http.StatusOK {
-			t.Errorf("a client that uses the name %s got %d: %s", host, status, body)
+			t.Errorf("a client that uses the name %s got %d %s, want 200", host, status, body)
 		}
 	}
 
@@ -272,7 +272,7 @@ func TestAMemberRunsWithEveryValue(t *testing.T) {
 		req.SetBasicAuth(credential("username"), credential("password"))
 	})
 	if !strings.Contains(body, "holt_voters 1") {
-		t.Errorf("the scrape got %d: %s", status, body)
+		t.Errorf("the scrape returned %d without holt_voters 1: %s", status, body)
 	}
 	if !strings.Contains(body, `holt_subtree_quota_usage{kind="hard",path="/pay"`) {
 		t.Error("the scrape lacks the quota of /pay, which the scraper may not read")

@@ -91,7 +91,7 @@ func parseObjects(t *testing.T, text string) (all objects) {
 func parse(t *testing.T, text string) (n node) {
 	t.Helper()
 	if _, err := yaml.Unmarshal([]byte(text), &n.value, yaml.DecodeOpts{}); err != nil {
-		t.Fatalf("%v in:\n%s", err, text)
+		t.Fatalf("parsing YAML failed with %v:\n%s", err, text)
 	}
 	return n
 }

@@ -19,11 +19,12 @@ func TestTheChartPassesLint(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {productionValues}, {productionValues, everyValue}} {
 		if _, err := helm(t, append([]string{"lint", chartDir, "--strict", imageValue}, flags...)...); err != nil {
-			t.Error(err)
+			t.Errorf("the chart does not pass the linter: %v", err)
 		}
 	}
 }
 
+// With its default values, the chart renders the expected objects, with three replicas and the default limits and ports.
 func TestDefaultValues(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt")
@@ -102,7 +103,7 @@ func TestBadValuesAreRejected(t *testing.T) {
 	} {
 		_, err := helm(t, "template", chartDir, imageValue, "--set="+c.values)
 		if err == nil {
-			t.Errorf("%s was accepted", c.values)
+			t.Errorf("the invalid values %s were accepted", c.values)
 			continue
 		}
 		_, message, _ := strings.Cut(err.Error(), "Error:")
@@ -179,7 +180,7 @@ func TestSecretsAppearOnlyInSecrets(t *testing.T) {
 		for key, value := range secret.data() {
 			text := o.String()
 			if o.id() != secret.id() && (strings.Contains(text, value) || strings.Contains(text, secret.text("data "+key))) {
-				t.Errorf("%s contains %s", o.id(), key)
+				t.Errorf("%s contains the value of the secret %s", o.id(), key)
 			}
 		}
 	}

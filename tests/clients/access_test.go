@@ -41,7 +41,7 @@ var (
 )
 
 // openBalancer starts a balancer that leaves open connections alone, as a Kubernetes Service does. New ones go to the first
-// member until the driver is told to spread them, and then to each member in turn, whatever its health.
+// member until d.spread is set, and then to each member in turn, regardless of its health.
 func openBalancer(d *driver, addresses []string) string {
 	var turn atomic.Int64
 	target := func() string {
@@ -107,7 +107,7 @@ func put(t testing.TB, c *client.Client, path, data string) {
 }
 
 // testFollowerFails fails the follower to which the clients have their connections. Each client must keep its session and
-// its place in a lock queue, and see a new value.
+// its position in a lock queue, and see a new value.
 func testFollowerFails(t *testing.T, disrupt disruption, ways ...access) {
 	requirePackages(t)
 	cluster := bin.NewSplit(t, 3, nil).Start()
@@ -193,6 +193,8 @@ func TestARenewalTriesEveryAddress(t *testing.T) {
 	}
 }
 
+// Clients keep their sessions, lock queue positions and live values through a member list, a TCP balancer, a DNS name,
+// nginx and HAProxy.
 func TestEveryAccessSurvivesAFailedFollower(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

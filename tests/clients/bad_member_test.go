@@ -431,11 +431,15 @@ func runMatrix(t *testing.T, fault memberFault, role string, secure bool) {
 	}
 }
 
+// Subcommands, shell recipes and short programs see the latest write, although their first endpoint is a partitioned
+// follower.
 func TestScriptsBesideAFollowerThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	runMatrix(t, cutOffMember, "follower", false)
 }
 
+// Subcommands, shell recipes and short programs see the latest write under each fault of their first endpoint, as
+// follower and as leader.
 func TestScriptsBesideAnyBadMember(t *testing.T) {
 	tier.Long(t)
 	for _, fault := range memberFaults {

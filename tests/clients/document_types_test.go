@@ -112,7 +112,8 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 					return round == 0 || !strings.Contains(warning, "keeps its text but changes") && !strings.Contains(warning, "keeps the stored spelling")
 				}
 				if written.Message != "" || slices.ContainsFunc(written.Warnings, unexpected) {
-					t.Errorf("writing %s: %s %q", path, written.Message, written.Warnings)
+					t.Errorf("writing %s returned the error %q and the warnings %q, want no error and no unexpected warning",
+						path, written.Message, written.Warnings)
 				}
 				read := call(documentCall{Method: "read", Path: path, Slashes: "escape"})
 				for key, want := range parseDocument(t, string(body)) {
@@ -130,7 +131,7 @@ func TestRandomJSONIsReadEqualAndWrittenBackUnchanged(t *testing.T) {
 				} {
 					back.Path, back.Slashes, back.Prune = path, "escape", true
 					if got := call(back); got.Message != "" || got.Transaction != 0 || len(got.Changed) > 0 {
-						t.Fatalf("writing %s back as %s returned %+v; its source is %s", path, form, got, body)
+						t.Fatalf("writing %s back as %s returned %+v, want no change; its source is %s", path, form, got, body)
 					}
 				}
 			}

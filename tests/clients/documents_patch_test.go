@@ -66,7 +66,7 @@ func TestPatchesSurviveLostResponsesAndLeaders(t *testing.T) {
 			if status := increment(relays, name, counts[name].Load()); status == http.StatusOK {
 				counts[name].Add(1)
 			} else if status != http.StatusPreconditionFailed || name != "shared" {
-				t.Errorf("the patch of %s has the status %d", name, status)
+				t.Errorf("the patch of %s has the status %d, want 200, or 412 for the shared counter", name, status)
 			}
 		})
 	}

@@ -20,7 +20,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// Without a history, the events of a burst lack their data.
+// A live document never shows half an update. While the document is invalid, deleted or unreadable, it keeps the last
+// good value and is marked stale. The history is disabled, so the events of a burst lack their data.
 func TestLiveDocumentShowsOnlyWholeGoodReleases(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
@@ -122,7 +123,7 @@ func TestRandomDocumentsAreWrittenBackUnchanged(t *testing.T) {
 		for _, query := range []string{"", "values=text", "format=yaml", "format=yaml&values=text"} {
 			_, _, body := m.Get("/v1/documents" + root + "?" + query)
 			if written, err := c.PutDocument(t.Context(), root, body, client.DocumentOptions{Prune: true}); err != nil || len(written.Changes) > 0 {
-				t.Fatalf("writing back %s?%s returned %+v, %v", root, query, written, err)
+				t.Fatalf("writing back %s?%s returned %+v, %v, want no changes", root, query, written, err)
 			}
 		}
 	}
@@ -216,7 +217,7 @@ func TestDocumentSwapsSurviveLostResponsesAndLeaders(t *testing.T) {
 			if _, err := c.PutDocument(ctx, "/ledger", l, client.DocumentOptions{If: client.Tag(d.Tag), Prune: true}); err == nil {
 				swaps.Add(1)
 			} else if !errors.Is(err, client.BadVersion) {
-				t.Errorf("PutDocument() = %v", err)
+				t.Errorf("PutDocument() = %v, want nil or bad_version", err)
 			}
 		})
 	}

@@ -150,7 +150,7 @@ func (d *driver) printed(first string) (lines [][]string) {
 }
 
 // await waits for the nth line that begins with the given word and returns its remaining words. It fails the test as
-// soon as a command fails, unless that is what it waits for.
+// soon as a command fails, unless it is waiting for that failure.
 func (d *driver) await(first string, n int) []string {
 	d.t.Helper()
 	patience := time.Minute

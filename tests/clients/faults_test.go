@@ -103,7 +103,7 @@ func checkOneHolder(t *testing.T, drivers []*driver, word string) {
 	slices.SortFunc(holds, func(a, b hold) int { return cmp.Compare(a.token, b.token) })
 	for i, next := range holds[1:] {
 		if previous := holds[i]; next.token == previous.token || next.start < previous.end {
-			t.Errorf("two holders: %+v and %+v", previous, next)
+			t.Errorf("two clients held the lock at once or with the same token: %+v and %+v", previous, next)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func TestNewLiveValueDoesNotDownloadTheOthers(t *testing.T) {
 			d.awaitValue("new", "current")
 		}
 		if received := d.proxies[0].received.Load(); received >= 2*int64(len(large)) {
-			t.Errorf("the client received %d bytes for a value of %d", received, len(large))
+			t.Errorf("the client received %d bytes for a value of %d, want the value downloaded only once", received, len(large))
 		}
 	})
 }
@@ -115,7 +115,8 @@ func followMany(t *testing.T, language string, n int, f fault) *driver {
 	return d
 }
 
-// There are enough values for a URL that the proxy rejects.
+// 700 live values use a bounded number of threads and connections. A single URL with all their paths would be too long
+// for the proxy.
 func TestLiveValuesShareStreams(t *testing.T) {
 	t.Parallel()
 	for _, language := range []string{"python", "typescript"} {
@@ -170,7 +171,7 @@ func TestLiveDocumentIsReadOnlyWhenNecessary(t *testing.T) {
 		d.send("document", path)
 		d.awaitLast("value", "0", "current")
 		if received := d.proxies[0].received.Load(); received >= 2*int64(len(large)) {
-			t.Errorf("the client received %d bytes for a document of %d", received, len(large))
+			t.Errorf("the client received %d bytes for a document of %d, want the document downloaded only once", received, len(large))
 		}
 
 		session := openSession(t, c)

@@ -1,8 +1,8 @@
 // Package clients tests the Go, Python and TypeScript clients against real members. The Python and TypeScript packages
 // are built as for a release and installed outside the checkout.
 //
-// The shared scenarios control each client through a driver: a small program that reads commands and prints what
-// happens. See driver_test.go.
+// The shared scenarios control each client through a driver: a small program that reads commands and prints their
+// results. See driver_test.go.
 package clients
 
 import (

@@ -19,7 +19,7 @@ import (
 	"holt/tests/harness"
 )
 
-// fault is what a proxy does to the requests that pass it.
+// fault is the way in which a proxy disturbs requests.
 type fault int
 
 const (

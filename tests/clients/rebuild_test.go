@@ -112,7 +112,7 @@ func (d *drill) restore() {
 	}
 	for _, client := range d.drivers {
 		if token := number(d.t, client.await("held", 2)[0]); token <= d.lastToken {
-			d.t.Errorf("%s got the fencing token %d after %d", client.name, token, d.lastToken)
+			d.t.Errorf("%s got the fencing token %d, want more than the lost cluster's %d", client.name, token, d.lastToken)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := startDrill(t, server, 1)
 			d.rebuild()
-			d.render.Await("holt render says what to do", func() bool { return d.render.Log.Has("restore its backup", "restart the client") })
+			d.render.Await("holt render suggests a remedy", func() bool { return d.render.Log.Has("restore its backup", "restart the client") })
 			d.restore()
 		})
 	}
@@ -161,7 +161,7 @@ func TestWatchesDoNotResumeInAWipedCluster(t *testing.T) {
 	for range 100 {
 		put(t, c, "/other", "")
 	}
-	d.render.Await("holt render says what to do", func() bool { return d.render.Log.Has("restart the client") })
+	d.render.Await("holt render suggests a remedy", func() bool { return d.render.Log.Has("restart the client") })
 	for _, client := range d.drivers {
 		client.awaitValue("strict", "stale")
 	}
@@ -180,8 +180,9 @@ func TestWatchesDoNotResumeInAWipedCluster(t *testing.T) {
 	d.awaitClients("recovered")
 }
 
-// Only one member has the variable, and it is restarted without it. Curator forgets its last zxid when it gives up its
-// session, so nothing but the cluster's state keeps it from the empty tree.
+// Clients, including Curator, wait for the restore of a rebuilt cluster of three. Only one member has HOLT_AWAIT_DATA,
+// and it is restarted without it. Curator forgets its last zxid when it gives up its session, so only the cluster's state
+// keeps it from the empty tree.
 func TestDisasterDrill(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -216,7 +217,7 @@ func TestDisasterDrill(t *testing.T) {
 		if words := strings.Fields(line); len(words) == 3 && words[0] == "read" {
 			token := number(t, words[2])
 			if words[1] == "default" || token < last {
-				t.Errorf("after the token %d, Curator printed %q", last, line)
+				t.Errorf("after the token %d, Curator printed %q, want restored data and no lower token", last, line)
 			}
 			last = token
 		}

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// tests/docker has the long version of this test, with containers, a browser and kazoo.
+// Running clients switch to the seed's data and get higher fencing tokens after a wipe. tests/docker has the long version
+// of this test, with containers, a browser and kazoo.
 func TestClientsOutlastAWipeWithASeed(t *testing.T) {
 	t.Parallel()
 	d := startDrill(t, bin, 1)
@@ -20,7 +21,7 @@ func TestClientsOutlastAWipeWithASeed(t *testing.T) {
 	}
 	for _, client := range d.drivers {
 		if token := number(t, client.await("held", 2)[0]); token <= d.lastToken {
-			t.Errorf("%s got the fencing token %d after %d", client.name, token, d.lastToken)
+			t.Errorf("%s got the fencing token %d after %d, want a higher one", client.name, token, d.lastToken)
 		}
 	}
 }

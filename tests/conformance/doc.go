@@ -7,7 +7,7 @@
 //
 // A row is first sent by a caller that may do everything it needs, and must succeed. The effects of that run decide
 // which rules apply: a request that stores data must obey the data limit, one that grows the tree must obey quotas, and
-// so on. A row therefore declares only what cannot be observed, and is subject to every rule that it is not exempt from.
+// so on. A row therefore declares only the facts that cannot be observed, and is subject to every rule that it is not exempt from.
 //
 // coverage_test.go fails if a route or a transaction op in openapi.yaml, or an opcode that the server implements, has
 // no row.

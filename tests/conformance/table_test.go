@@ -13,7 +13,7 @@ import (
 // row is one request, with the facts about it that cannot be observed.
 type row struct {
 	request request
-	// access says what happens if the caller has no permission on /app. accessByACL, if set, replaces it for the case
+	// access is the outcome if the caller has no permission on /app. accessByACL, if set, replaces it for the case
 	// that an ACL and not a policy withholds the permission.
 	access, accessByACL access
 	// audit is the op of the request's line in the audit log, or "" if a success is not recorded.
@@ -31,7 +31,7 @@ type access int
 
 const (
 	denied        access = iota + 1 // The request is rejected with no_auth.
-	filtered                        // The request succeeds, and omits what the caller may not read.
+	filtered                        // The request succeeds, and omits the data that the caller may not read.
 	unaffected                      // The request concerns no znode that the caller does not own.
 	superuserOnly                   // Only the superuser may send the request.
 )
@@ -167,7 +167,7 @@ func TestEveryRuleHoldsForEveryRequest(t *testing.T) {
 	}
 }
 
-// checkAllowed makes sure that a row can show a violation: it succeeds, and reveals what a restriction has to hide.
+// checkAllowed makes sure that a row can show a violation: it succeeds, and reveals the data that a restriction has to hide.
 func checkAllowed(t *testing.T, r *row, o *outcome) {
 	wantCode(t, o, ok)
 	if r.access == 0 {

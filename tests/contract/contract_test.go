@@ -1,4 +1,4 @@
-// Package contract holds openapi.yaml to a linter. tests/clients/run uses clients that are generated from it.
+// Package contract lints openapi.yaml. tests/clients/run uses clients that are generated from it.
 package contract
 
 import (
@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(needs.Main(m)) }
 
-// document is where openapi.yaml is.
-func document(t *testing.T) string {
+// specPath returns the path of openapi.yaml.
+func specPath(t *testing.T) string {
 	t.Helper()
 	root, err := harness.FindRoot()
 	if err != nil {
@@ -26,18 +26,18 @@ func document(t *testing.T) string {
 	return filepath.Join(root, "openapi.yaml")
 }
 
-// Redocly's recommended rules find no error.
+// openapi.yaml has no errors under Redocly's recommended rules.
 func TestTheLinterFindsNoError(t *testing.T) {
 	tier.Integration(t)
-	file := document(t)
+	file := specPath(t)
 	redocly := filepath.Join(filepath.Dir(file), "tests/npm/node_modules/.bin/redocly")
 	needs.Program(t, "node")
 	needs.Program(t, redocly)
 	cmd := exec.CommandContext(t.Context(), redocly, "lint", "--extends=recommended", "--format=json", file)
 	cmd.Dir = t.TempDir()
-	cmd.Env = append(os.Environ(), "REDOCLY_TELEMETRY=off", "REDOCLY_SUPPRESS_UPDATE_NOTICE=true") // it asks nobody else
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &said
+	cmd.Env = append(os.Environ(), "REDOCLY_TELEMETRY=off", "REDOCLY_SUPPRESS_UPDATE_NOTICE=true") // Keep Redocly off the network.
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	err := cmd.Run()
 	var report struct {
 		Totals   struct{ Errors int }
@@ -46,15 +46,15 @@ func TestTheLinterFindsNoError(t *testing.T) {
 			Location                  []struct{ Pointer string }
 		}
 	}
-	if bad := json.Unmarshal(out.Bytes(), &report); bad != nil {
-		t.Fatalf("%v, %v: %s%s", err, bad, out.Bytes(), said.Bytes())
+	if decodeErr := json.Unmarshal(out.Bytes(), &report); decodeErr != nil {
+		t.Fatalf("redocly returned %v, and its report is not valid JSON (%v): %s%s", err, decodeErr, out.Bytes(), stderr.Bytes())
 	}
 	for _, p := range report.Problems {
 		if p.Severity == "error" {
-			t.Errorf("%s: %s %v", p.RuleID, p.Message, p.Location)
+			t.Errorf("openapi.yaml violates the rule %s: %s %v", p.RuleID, p.Message, p.Location)
 		}
 	}
 	if err != nil || report.Totals.Errors > 0 {
-		t.Errorf("%d errors, %v: %s", report.Totals.Errors, err, said.Bytes())
+		t.Errorf("redocly found %d errors and returned %v, want none: %s", report.Totals.Errors, err, stderr.Bytes())
 	}
 }

@@ -36,14 +36,15 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 	}
 }
 
+// The default cluster of docker-compose.yml serves clients, and survives container faults and recreation.
 func TestTheClusterOfTheComposeFile(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
 		{"a clean start is ready for development", aCleanStartIsReadyForDevelopment},
-		{"its members are where it says", membersAreWhereItSays},
+		{"members have the published URLs", membersHaveThePublishedURLs},
 		{"the web UI shows the tree and survives the leader", theWebUIShowsTheTree},
 		{"each member serves ZooKeeper clients", membersServeZooKeeperClients},
-		{"a script goes on whatever happens to a member", aScriptGoesOn},
+		{"a workload survives container faults", aWorkloadSurvivesContainerFaults},
 		{"down and up keeps the data", downAndUpKeepsTheData},
 	})
 }
@@ -52,8 +53,8 @@ func TestComposeProfilesAndLossOfQuorum(t *testing.T) {
 	tier.Long(t)
 	runScenarios(t, []scenario{
 		{"an observer joins by profile", anObserverJoins},
-		{"others speak TLS by profile", othersSpeakTLS},
-		{"members are taken away one by one", membersAreTakenAway},
+		{"the TLS profile accepts writes", theTLSProfileAcceptsWrites},
+		{"quorum is lost and regained", quorumIsLostAndRegained},
 	})
 }
 
@@ -97,7 +98,7 @@ func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
 		_, err := docker.Docker("exec", container(t, "holt-1"), "/holt", "doctor")
 		return err == nil
 	})
-	leader := leading(t, c)
+	leader := awaitLeader(t, c)
 	p := browser.Open(t, leader.URL+"/ui/", ui.Options{NoRoute: true})
 	p.Until("the findings have arrived", `performance.getEntriesByType("resource").some((e) => e.name.endsWith("/v1/diagnosis"))`)
 	p.Until("all modules are loaded", `performance.getEntriesByName("whole").length > 0`)
@@ -117,28 +118,28 @@ func theWebUIShowsTheTree(t *testing.T, c *harness.Cluster) {
 	p.Find("treeitem", "without-the-leader")
 	p.See("Degraded: " + leader.Name + " is unreachable.")
 	must(t, "start", id)
-	ready(t, leader)
+	awaitReady(t, leader)
 }
 
-// Each port is that of the member it is said to be, under the URL that all members tell clients.
-func membersAreWhereItSays(t *testing.T, c *harness.Cluster) {
+// Each published port reaches the expected member, and every member lists all three as voters with those URLs.
+func membersHaveThePublishedURLs(t *testing.T, c *harness.Cluster) {
 	for _, m := range c.Members {
-		said, err := m.Client().Cluster(t.Context())
+		status, err := m.Client().Cluster(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if said.Name != m.Name || len(said.Members) != len(c.Members) {
-			t.Errorf("at %s is %s, which knows %+v", m.URL, said.Name, said.Members)
+		if status.Name != m.Name || len(status.Members) != len(c.Members) {
+			t.Errorf("%s reaches %s with the members %+v, want %s with %d members", m.URL, status.Name, status.Members, m.Name, len(c.Members))
 		}
-		for i, other := range said.Members {
+		for i, other := range status.Members {
 			if want := c.Members[i]; other.ID != want.Name || other.URL != want.URL || !other.Voter {
-				t.Errorf("%s says of %s: %+v", m.Name, want.Name, other)
+				t.Errorf("%s lists %+v, want the voter %s at %s", m.Name, other, want.Name, want.URL)
 			}
 		}
 	}
 }
 
-// down and up again, another container for each member: what was written is there, by all names.
+// The data survives the replacement of all containers, and can be read from both the host and the Compose network.
 func downAndUpKeepsTheData(t *testing.T, c *harness.Cluster) {
 	if _, err := c.Client(1).Put(t.Context(), "/kept", []byte("in three volumes"), client.Any()); err != nil {
 		t.Fatal(err)
@@ -147,62 +148,63 @@ func downAndUpKeepsTheData(t *testing.T, c *harness.Cluster) {
 	compose(t, "down")
 	compose(t, "up", "--detach")
 	for _, m := range c.Members {
-		ready(t, m)
+		awaitReady(t, m)
 		z, err := m.Client().Get(t.Context(), "/kept", client.Linearizable)
 		if err != nil || string(z.Data) != "in three volumes" {
-			t.Errorf("on %s: %v, %v", m.Name, z, err)
+			t.Errorf("Get(/kept) on %s = %v, %v, want the data from before the restart", m.Name, z, err)
 		}
 	}
 	if after := c.Zxid(); after < before {
-		t.Errorf("zxid %d, and %d after it", before, after)
+		t.Errorf("the zxid fell from %d to %d across down and up", before, after)
 	}
 	c.Equal()
 
-	// The names and addresses in the network of the containers are for their clients there.
+	// A client in the Compose network uses the service name.
 	out, err := docker.Docker("run", "--rm", "--network="+network, "holt", "get", "--endpoints=http://holt-2:7070", "/kept")
 	if err != nil || out != "in three volumes" {
-		t.Errorf("asked from a container: %q, %v", out, err)
+		t.Errorf("holt get in a container returned %q, %v, want the data from before the restart", out, err)
 	}
 }
 
-// A member less: two of three go on. One alone serves what it has and takes nothing; it is not healthy, and lives.
-func membersAreTakenAway(t *testing.T, c *harness.Cluster) {
-	one := c.Members[0].Client()
+// Two of three members accept writes. A single member is unhealthy but live, and serves local reads. The cluster recovers
+// when the others return.
+func quorumIsLostAndRegained(t *testing.T, c *harness.Cluster) {
+	cl := c.Members[0].Client()
 	compose(t, "rm", "--stop", "--force", "holt-3")
-	if _, err := one.Put(t.Context(), "/two", []byte("of three"), client.Any()); err != nil {
-		t.Errorf("a write with two of three: %v", err)
+	if _, err := cl.Put(t.Context(), "/two", []byte("of three"), client.Any()); err != nil {
+		t.Errorf("a write with two of three members failed: %v", err)
 	}
 	compose(t, "stop", "holt-2")
 	id := container(t, "holt-1")
 	awaitHealth(t, id, "unhealthy")
 	must(t, "exec", id, "/holt", "health", "--live")
 	if status, _, body := c.Members[0].Get("/v1/znodes/two"); status != http.StatusOK || body != "of three" {
-		t.Errorf("a local read of the last one: %d %q", status, body)
+		t.Errorf("a local read on the last member returned %d %q, want 200 with the written data", status, body)
 	}
 	compose(t, "up", "--detach")
 	awaitHealth(t, id, "healthy")
 	for _, m := range c.Members {
-		ready(t, m)
+		awaitReady(t, m)
 		if z, err := m.Client().Get(t.Context(), "/two", client.Linearizable); err != nil || string(z.Data) != "of three" {
-			t.Errorf("on %s: %v, %v", m.Name, z, err)
+			t.Errorf("Get(/two) on %s = %v, %v, want the written data", m.Name, z, err)
 		}
 	}
 	c.Equal()
 }
 
-// The fourth member joins by itself, serves, and decides nothing: without it all goes on, and with it alone nothing does.
+// The observer profile adds a fourth member that serves clients but does not vote. Writes continue while it is down.
 func anObserverJoins(t *testing.T, c *harness.Cluster) {
-	s := startScript(t, c, "/observed")
+	s := startWorkload(t, c, "/observed")
 	compose(t, "--profile", "observer", "up", "--detach")
-	healthy(t, "holt-4")
-	s.goOn(faultWrites)
+	awaitHealthy(t, "holt-4")
+	s.awaitWrites(faultWrites)
 	observer := harness.Elsewhere(t, "holt-4", "http://localhost:7073")
 	if _, err := observer.Client().Put(t.Context(), "/through", []byte("the observer"), client.Any()); err != nil {
-		t.Errorf("a write that it passes on: %v", err)
+		t.Errorf("a write through the observer failed: %v", err)
 	}
 	z, err := observer.Client().Get(t.Context(), "/through", client.Linearizable)
 	if err != nil || string(z.Data) != "the observer" {
-		t.Errorf("a linearizable read: %v, %v", z, err)
+		t.Errorf("a linearizable read on the observer returned %v, %v, want the written data", z, err)
 	}
 	members, err := c.Client(0).Cluster(t.Context())
 	if err != nil {
@@ -210,35 +212,35 @@ func anObserverJoins(t *testing.T, c *harness.Cluster) {
 	}
 	for _, m := range members.Members {
 		if m.Voter == (m.ID == "holt-4") {
-			t.Errorf("%s votes: %v", m.ID, m.Voter)
+			t.Errorf("%s has Voter = %v, want true for every member except holt-4", m.ID, m.Voter)
 		}
 	}
 	if len(members.Members) != 4 {
-		t.Errorf("members: %+v", members.Members)
+		t.Errorf("the members are %+v, want 4", members.Members)
 	}
 	id := container(t, "holt-4")
 	must(t, "kill", id)
-	s.goOn(faultWrites)
+	s.awaitWrites(faultWrites)
 	must(t, "start", id)
-	ready(t, observer)
-	s.holds()
+	awaitReady(t, observer)
+	s.verify()
 	harness.Together(t, append(c.Members, observer)...).Equal()
 	compose(t, "--profile", "observer", "rm", "--stop", "--force", "holt-4")
 }
 
-// The members of another profile speak TLS alone, with certificates that are made when they first come up.
-func othersSpeakTLS(t *testing.T, _ *harness.Cluster) {
+// The members of the tls profile serve HTTPS with certificates that are generated at the first start.
+func theTLSProfileAcceptsWrites(t *testing.T, _ *harness.Cluster) {
 	services := []string{"tls-1", "tls-2", "tls-3"}
 	compose(t, append([]string{"--profile", "tls", "up", "--detach"}, services...)...)
 	for _, s := range services {
-		healthy(t, s)
+		awaitHealthy(t, s)
 	}
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	must(t, "cp", container(t, services[0])+":/certs/ca.crt", file)
 	text, err := os.ReadFile(file)
 	roots := x509.NewCertPool()
 	if err != nil || !roots.AppendCertsFromPEM(text) {
-		t.Fatalf("the CA: %v", err)
+		t.Fatalf("the CA file is unreadable or has no certificate (error: %v)", err)
 	}
 	c, err := client.New(client.Config{Endpoints: []string{"https://localhost:7441", "https://localhost:7442", "https://localhost:7443"}, TLS: &tls.Config{RootCAs: roots}})
 	if err != nil {
@@ -246,26 +248,27 @@ func othersSpeakTLS(t *testing.T, _ *harness.Cluster) {
 	}
 	defer c.Close()
 	if _, err := c.Put(t.Context(), "/encrypted", nil, client.Any()); err != nil {
-		t.Errorf("a write: %v", err)
+		t.Errorf("a write over TLS failed: %v", err)
 	}
 	compose(t, append([]string{"--profile", "tls", "rm", "--stop", "--force", "certs"}, services...)...)
 }
 
-// What compose makes of the file, with all its profiles: nothing is published to other machines, and every member is confined.
-func TestTheComposeFileIsCareful(t *testing.T) {
+// With all profiles enabled, ports are published only on loopback. Every holt container has a read-only root, no
+// capabilities and no way to gain privileges.
+func TestTheComposeFileConfinesItsContainers(t *testing.T) {
 	t.Parallel()
 	out := compose(t, "--profile", "observer", "--profile", "metrics", "--profile", "tls", "config")
 	if services := compose(t, "--profile", "observer", "--profile", "metrics", "--profile", "tls", "config", "--services"); len(strings.Fields(services)) != 9 {
-		t.Errorf("services: %s", services)
+		t.Errorf("the services are %s, want 9", services)
 	}
 	for _, line := range regexp.MustCompile(`(?m)^ +- .*/tcp$`).FindAllString(out, -1) {
 		if !strings.Contains(line, "127.0.0.1:") {
-			t.Errorf("a port that is not on loopback: %s", line)
+			t.Errorf("a port is published beyond loopback: %s", line)
 		}
 	}
 	for setting, want := range map[string]int{"read_only: true": 8, "no-new-privileges:true": 8, "- ALL": 8, "127.0.0.1:": 11, "image:": 1} {
 		if n := strings.Count(out, setting); n != want {
-			t.Errorf("%q is there %d times, want %d:\n%s", setting, n, want, out)
+			t.Errorf("%q appears in the configuration %d times, want %d:\n%s", setting, n, want, out)
 		}
 	}
 }

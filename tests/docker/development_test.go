@@ -84,7 +84,7 @@ func (p userProject) compose(args ...string) string {
 func (p userProject) awaitLog(service, text string) {
 	p.t.Helper()
 	harness.Eventually(p.t, harness.ReadyTime, service+" logs "+text, func() bool {
-		rest(p.t.Context(), healthPause)
+		sleep(p.t.Context(), healthPause)
 		return strings.Contains(p.compose("logs", service), text)
 	})
 }
@@ -150,7 +150,7 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	upWith := func(mode string) {
 		p.write("seed.yaml", strings.Replace(developmentExample(t, "Seed the cluster"), "strict", mode, 1))
 		p.compose("up", "--detach", "holt-1", "holt-2", "holt-3")
-		ready(t, c.Members[0])
+		awaitReady(t, c.Members[0])
 	}
 	upWith("strict")
 	drivers, watchers := startApplications(t, c)
@@ -198,6 +198,8 @@ func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	p.awaitLog("app", "relaxed")
 }
 
+// An invalid HOLT_SEED in .env is explained in the log. A seed directory, a custom peer secret and HOLT_CORS_ORIGINS work
+// together.
 func TestVariablesOfTheComposeFile(t *testing.T) {
 	p, first := newClone(t), cluster(t).Members[0]
 	p.compose("up", "--wait", "holt-1", "holt-2")
@@ -223,7 +225,7 @@ func TestVariablesOfTheComposeFile(t *testing.T) {
 	check(t, err)
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK || res.Header.Get("Access-Control-Allow-Origin") == "" {
-		t.Errorf("a front end's request got %s with %v", res.Status, res.Header)
+		t.Errorf("a front end's request got %s with %v, want 200 with Access-Control-Allow-Origin", res.Status, res.Header)
 	}
 }
 

@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	// faultTime is how long what can be healed lasts, at least: some elections, and less than the session's timeout.
+	// faultTime is the minimum duration of a pause or a network fault. It allows several elections, but is less than the
+	// session timeout.
 	faultTime = 2 * time.Second
-	// faultWrites have to be acknowledged while it lasts, and again after.
+	// faultWrites is the number of writes that must be acknowledged during a fault, and again after it.
 	faultWrites = 30
 )
 
-// fault is what is done to a container, and how it is undone.
+// fault describes how to disrupt a container and how to repair it.
 type fault struct {
-	name  string
-	begin func(t *testing.T, service, id string)
-	mend  func(t *testing.T, service, id string) // nil where Docker brings the container back
-	lasts time.Duration
+	name   string
+	begin  func(t *testing.T, service, id string)
+	repair func(t *testing.T, service, id string) // nil if Docker restarts the container
+	lasts  time.Duration
 }
 
-// faults of all kinds.
 func faults() []fault {
 	run := func(args ...string) func(*testing.T, string, string) {
 		return func(t *testing.T, _, id string) { t.Helper(); must(t, append(args, id)...) }
@@ -37,18 +37,18 @@ func faults() []fault {
 		}
 	}
 	return []fault{
-		{name: "killed", begin: run("kill"), mend: run("start")},
+		{name: "killed", begin: run("kill"), repair: run("start")},
 		{name: "crashed", begin: crash},
 		{name: "restarted", begin: run("restart", "--time=30")},
-		{name: "paused", begin: run("pause"), mend: run("unpause"), lasts: faultTime},
-		{name: "off the network", begin: disconnect, mend: connect, lasts: faultTime},
-		// One-way loss: it hears all and cannot be heard, or the other way round. The loopback of its health check is not touched.
-		{name: "mute", begin: firewall("-A", "OUTPUT", "-o", "eth+", "-j", "DROP"), mend: firewall("-F", "OUTPUT"), lasts: faultTime},
-		{name: "deaf", begin: firewall("-A", "INPUT", "-i", "eth+", "-j", "DROP"), mend: firewall("-F", "INPUT"), lasts: faultTime},
+		{name: "paused", begin: run("pause"), repair: run("unpause"), lasts: faultTime},
+		{name: "off the network", begin: disconnect, repair: connect, lasts: faultTime},
+		// These faults drop packets in one direction. They spare the loopback interface, which the health check uses.
+		{name: "unable to send", begin: firewall("-A", "OUTPUT", "-o", "eth+", "-j", "DROP"), repair: firewall("-F", "OUTPUT"), lasts: faultTime},
+		{name: "unable to receive", begin: firewall("-A", "INPUT", "-i", "eth+", "-j", "DROP"), repair: firewall("-F", "INPUT"), lasts: faultTime},
 	}
 }
 
-// crash kills the process behind Docker's back.
+// crash kills the container's process directly, so that Docker applies its restart policy.
 func crash(t *testing.T, _, id string) {
 	t.Helper()
 	if err := syscall.Kill(pid(t, id), syscall.SIGKILL); err != nil {
@@ -66,47 +66,48 @@ func connect(t *testing.T, service, id string) {
 	must(t, "network", "connect", "--alias="+service, network, id)
 }
 
-// Every fault comes over the leader while a script goes on as if nothing was, and over the others too in long runs.
-func aScriptGoesOn(t *testing.T, c *harness.Cluster) {
-	s := startScript(t, c, "/besieged")
-	s.goOn(faultWrites)
+// The workload makes progress and loses nothing while each fault hits the leader. Long runs apply the faults to the
+// followers too.
+func aWorkloadSurvivesContainerFaults(t *testing.T, c *harness.Cluster) {
+	s := startWorkload(t, c, "/besieged")
+	s.awaitWrites(faultWrites)
 	for _, f := range faults() {
 		victims := leaderFirst(t, c)
 		if !harness.Long() {
 			victims = victims[:1]
 		}
 		for _, m := range victims {
-			besiege(t, m, s, f)
+			injectFault(t, m, s, f)
 		}
 	}
-	s.holds()
+	s.verify()
 }
 
-// besiege lets a fault come over a member.
-func besiege(t *testing.T, m *harness.Member, s *script, f fault) {
+// injectFault applies a fault to a member and repairs it. Writes must succeed both during and after the fault.
+func injectFault(t *testing.T, m *harness.Member, s *workload, f fault) {
 	t.Helper()
 	id := container(t, m.Name)
-	s.longest()
-	over := time.After(f.lasts)
+	s.takeLongestGap()
+	elapsed := time.After(f.lasts)
 	f.begin(t, m.Name, id)
-	s.goOn(faultWrites)
-	<-over
-	gap := s.longest()
-	if f.mend != nil {
-		f.mend(t, m.Name, id)
+	s.awaitWrites(faultWrites)
+	<-elapsed
+	gap := s.takeLongestGap()
+	if f.repair != nil {
+		f.repair(t, m.Name, id)
 	}
-	ready(t, m)
-	s.goOn(faultWrites)
-	t.Logf("%s is %s: %v without a write, %v while it came back", m.Name, f.name, gap.Round(time.Millisecond), s.longest().Round(time.Millisecond))
+	awaitReady(t, m)
+	s.awaitWrites(faultWrites)
+	t.Logf("%s is %s: %v without a write, %v while it came back", m.Name, f.name, gap.Round(time.Millisecond), s.takeLongestGap().Round(time.Millisecond))
 }
 
-// leaderFirst are all members, the leader first.
+// leaderFirst returns all members, starting with the leader.
 func leaderFirst(t *testing.T, c *harness.Cluster) []*harness.Member {
 	t.Helper()
-	leads := leading(t, c)
-	all := []*harness.Member{leads}
+	leader := awaitLeader(t, c)
+	all := []*harness.Member{leader}
 	for _, m := range c.Members {
-		if m != leads {
+		if m != leader {
 			all = append(all, m)
 		}
 	}

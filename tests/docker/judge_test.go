@@ -11,29 +11,30 @@ import (
 	"holt/tests/harness"
 )
 
-// holds ends the script and checks, on every member, that nothing is lost of what was acknowledged, and nothing was done twice.
-func (s *script) holds() {
+// verify stops the workload. It checks that the session survived, and that every member and stream has each acknowledged
+// write exactly once.
+func (s *workload) verify() {
 	s.t.Helper()
 	var status int
-	harness.Eventually(s.t, harness.SettleTime, "the session answers", func() bool {
-		status, _, _ = s.c.Members[0].Get("/v1/sessions/" + s.lease)
+	harness.Eventually(s.t, harness.SettleTime, "a member reports the session's state", func() bool {
+		status, _, _ = s.c.Members[0].Get("/v1/sessions/" + s.sessionID)
 		return status == http.StatusOK || status == http.StatusGone
 	})
 	if status == http.StatusGone {
-		s.t.Error("the session is over")
+		s.t.Error("the session expired although it was being renewed")
 	}
-	for _, m := range s.c.Members { // The session expires soon after the script has ended.
-		if _, err := m.Client().Stat(s.t.Context(), s.at+"/alive", client.Linearizable); err != nil {
-			s.t.Errorf("the session's ephemeral on %s: %v", m.Name, err)
+	for _, m := range s.c.Members { // The session expires soon after the workload has ended.
+		if _, err := m.Client().Stat(s.t.Context(), s.root+"/alive", client.Linearizable); err != nil {
+			s.t.Errorf("reading the session's ephemeral znode on %s failed: %v", m.Name, err)
 		}
 	}
 	s.end()
 	bytes := s.c.Equal()
 	for _, m := range s.c.Members {
-		s.holdsOn(m)
+		s.verifyMember(m)
 	}
 	var paths []string
-	for _, z := range s.made {
+	for _, z := range s.created {
 		paths = append(paths, z.path)
 	}
 	slices.Sort(paths)
@@ -41,50 +42,51 @@ func (s *script) holds() {
 		s.t.Errorf("%d names were acknowledged twice", twice)
 	}
 	for _, f := range s.streams {
-		s.told(f)
+		s.verifyStream(f)
 	}
-	s.t.Logf("%d znodes, counted to %d, %d reads, %d renewals of the session: all members have it all, in states of %d bytes", len(s.made),
+	s.t.Logf("%d znodes, %d increments, %d reads and %d renewals; all members have the same state of %d bytes", len(s.created),
 		s.counted, s.reads, s.renewed, bytes)
 }
 
-// holdsOn checks one member.
-func (s *script) holdsOn(m *harness.Member) {
+// verifyMember checks the sequential znodes and the counter on one member.
+func (s *workload) verifyMember(m *harness.Member) {
 	s.t.Helper()
 	c := m.Client()
 	if _, err := c.Sync(s.t.Context()); err != nil {
 		s.t.Fatalf("sync on %s: %v", m.Name, err)
 	}
-	there, seen := map[string]string{}, map[string]bool{}
-	for child, err := range c.AllChildren(s.t.Context(), s.at+"/log", client.ChildrenQuery{WithData: true}) {
+	stored, seen := map[string]string{}, map[string]bool{}
+	for child, err := range c.AllChildren(s.t.Context(), s.root+"/log", client.ChildrenQuery{WithData: true}) {
 		if err != nil {
 			s.t.Fatalf("reading from %s: %v", m.Name, err)
 		}
 		if seen[string(child.Data)] {
 			s.t.Errorf("%q was written twice, on %s", child.Data, m.Name)
 		}
-		there[s.at+"/log/"+child.Name], seen[string(child.Data)] = string(child.Data), true
+		stored[s.root+"/log/"+child.Name], seen[string(child.Data)] = string(child.Data), true
 	}
-	for _, z := range s.made {
-		if got, ok := there[z.path]; !ok || got != z.data {
+	for _, z := range s.created {
+		if got, ok := stored[z.path]; !ok || got != z.data {
 			s.t.Errorf("%s was acknowledged with %q and is %q (%v) on %s", z.path, z.data, got, ok, m.Name)
 		}
 	}
-	// Each writer and the one who counts may have been stopped before it was answered.
-	if len(there) > len(s.made)+writers {
-		s.t.Errorf("%d znodes on %s, %d were acknowledged", len(there), m.Name, len(s.made))
+	// Each writer, including the counter's, may have been stopped with one write in flight.
+	if len(stored) > len(s.created)+writers {
+		s.t.Errorf("found %d znodes on %s, want the %d acknowledged ones and at most one more per writer", len(stored), m.Name, len(s.created))
 	}
-	count, err := c.Get(s.t.Context(), s.at+"/count", client.Local)
+	count, err := c.Get(s.t.Context(), s.root+"/count", client.Local)
 	if err != nil || count.Stat.Version < s.counted || count.Stat.Version > s.counted+1 || string(count.Data) != strconv.FormatInt(count.Stat.Version, 10) {
-		s.t.Errorf("counted to %d, on %s it is %v: %v", s.counted, m.Name, count, err)
+		s.t.Errorf("after %d increments, the counter on %s is %v (error: %v), want that count or one more as both data and version",
+			s.counted, m.Name, count, err)
 	}
 }
 
-// told checks that a stream told of every znode once, in the order of zxids, over all its connections, and never said that something
-// may be missing.
-func (s *script) told(f *harness.Follower) {
+// verifyStream checks that a stream reported every creation once and in zxid order, across all its connections and
+// without a reset.
+func (s *workload) verifyStream(f *harness.Follower) {
 	s.t.Helper()
 	var last znode
-	for _, z := range s.made {
+	for _, z := range s.created {
 		if len(z.zxid) > len(last.zxid) || len(z.zxid) == len(last.zxid) && z.zxid > last.zxid {
 			last = z
 		}
@@ -94,13 +96,13 @@ func (s *script) told(f *harness.Follower) {
 	var position uint64
 	at := map[string]string{} // path → zxid
 	for _, m := range f.Messages() {
-		var said struct {
+		var data struct {
 			Zxid   uint64
 			Reason string
 			Events []struct{ Type, Path string }
 		}
-		if err := json.Unmarshal([]byte(m.Data), &said); err != nil {
-			s.t.Fatalf("%s: %v", m.Data, err)
+		if err := json.Unmarshal([]byte(m.Data), &data); err != nil {
+			s.t.Fatalf("decoding the message %s: %v", m.Data, err)
 		}
 		if m.Event == "reset" {
 			s.t.Errorf("the stream was reset: %s", m.Data)
@@ -108,19 +110,19 @@ func (s *script) told(f *harness.Follower) {
 		if m.Event != "message" {
 			continue
 		}
-		if said.Zxid <= position {
-			s.t.Errorf("zxid %d after %d", said.Zxid, position)
+		if data.Zxid <= position {
+			s.t.Errorf("the stream sent zxid %d after %d, want increasing zxids", data.Zxid, position)
 		}
-		position = said.Zxid
-		for _, e := range said.Events {
+		position = data.Zxid
+		for _, e := range data.Events {
 			if e.Type == "NodeCreated" {
-				at[e.Path] = strconv.FormatUint(said.Zxid, 10)
+				at[e.Path] = strconv.FormatUint(data.Zxid, 10)
 			}
 		}
 	}
-	for _, z := range s.made {
+	for _, z := range s.created {
 		if at[z.path] != z.zxid {
-			s.t.Errorf("%s was made at %s, the stream told of it at %q", z.path, z.zxid, at[z.path])
+			s.t.Errorf("%s was created at zxid %s, but the stream reported it at %q", z.path, z.zxid, at[z.path])
 		}
 	}
 	s.t.Logf("a stream of %d messages over %d connections: nothing missing, nothing twice", len(f.Messages()), len(f.Connections()))

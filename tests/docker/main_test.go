@@ -1,4 +1,4 @@
-// Package docker holds the container stories: the project's own Dockerfile and docker-compose.yml on a real engine.
+// Package docker tests the project's Dockerfile and docker-compose.yml on a real Docker engine.
 package docker
 
 import (
@@ -10,7 +10,7 @@ import (
 	"holt/tests/tier"
 )
 
-// docker is the engine that all stories share.
+// docker is the engine that all tests share.
 var docker *engine.Engine
 
 func TestMain(m *testing.M) {

@@ -39,7 +39,7 @@ func (p userProject) follow(text string) (output string) {
 		}
 		output = p.shell(command + " --detach")
 		for _, m := range cluster(p.t).Members {
-			ready(p.t, m)
+			awaitReady(p.t, m)
 		}
 	}
 	return output

@@ -19,7 +19,7 @@ var services = []struct{ name, url string }{
 	{"holt-1", "http://localhost:7070"}, {"holt-2", "http://localhost:7071"}, {"holt-3", "http://localhost:7072"},
 }
 
-// must runs a docker command.
+// must runs a docker command that must succeed, and returns its output.
 func must(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := docker.Docker(args...)
@@ -29,19 +29,19 @@ func must(t *testing.T, args ...string) string {
 	return out
 }
 
-// version is what all images of the stories are built as, so that they are built once.
+// version is the version of every image in these tests, so that one build serves them all.
 const version = "1.2.3"
 
-// built builds the image holt, once. Compose then finds the layers of its own images in the cache.
-var built = sync.OnceValue(func() error {
+// buildOnce builds the image holt, once. Compose then finds the layers of its own images in the cache.
+var buildOnce = sync.OnceValue(func() error {
 	_, err := docker.Docker("build", "--build-arg=VERSION="+version, "--tag=holt", ".")
 	return err
 })
 
-// build is built for a story.
+// build calls buildOnce and fails the test on an error.
 func build(t *testing.T) {
 	t.Helper()
-	if err := built(); err != nil {
+	if err := buildOnce(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -56,8 +56,8 @@ func compose(t *testing.T, args ...string) string {
 	return out
 }
 
-// up brings the three members up on empty volumes, as docker-compose up does in a fresh clone, and waits until Docker calls
-// them healthy. With the test they go.
+// up starts the three members on empty volumes, as in a fresh clone, and waits until they are healthy. They are removed
+// when the test ends.
 func up(t *testing.T) {
 	t.Helper()
 	t.Cleanup(func() {
@@ -66,17 +66,17 @@ func up(t *testing.T) {
 			t.Log(out, err)
 		}
 		if _, err := docker.Compose(nil, "--profile", "observer", "down", "--volumes", "--timeout=1"); err != nil {
-			t.Error(err)
+			t.Errorf("removing the containers: %v", err)
 		}
 	})
 	build(t)
 	compose(t, "up", "--detach")
 	for _, s := range services {
-		healthy(t, s.name)
+		awaitHealthy(t, s.name)
 	}
 }
 
-// cluster is the three members as their clients on the host see them.
+// cluster returns the three members as their clients on the host see them.
 func cluster(t *testing.T) *harness.Cluster {
 	var members []*harness.Member
 	for _, s := range services {
@@ -85,7 +85,7 @@ func cluster(t *testing.T) *harness.Cluster {
 	return harness.Together(t, members...)
 }
 
-// container is the id of a service's container.
+// container returns the ID of a service's container.
 func container(t *testing.T, service string) string {
 	t.Helper()
 	id, err := docker.Container(service)
@@ -95,13 +95,14 @@ func container(t *testing.T, service string) string {
 	return id
 }
 
-// healthy waits until Docker's own check of a service says so.
-func healthy(t *testing.T, service string) {
+// awaitHealthy waits until a service passes its Docker health check.
+func awaitHealthy(t *testing.T, service string) {
 	t.Helper()
 	awaitHealth(t, container(t, service), "healthy")
 }
 
-// healthPause is how long to wait between two looks at a container's health, which changes every few seconds: each look is a process.
+// healthPause is the interval for polling a container's health. Each poll starts a process, and the status changes only
+// every few seconds.
 const healthPause = time.Second
 
 func awaitHealth(t *testing.T, id, want string) {
@@ -110,33 +111,33 @@ func awaitHealth(t *testing.T, id, want string) {
 		if must(t, "inspect", "--format", "{{.State.Health.Status}}", id) == want {
 			return true
 		}
-		rest(t.Context(), healthPause)
+		sleep(t.Context(), healthPause)
 		return false
 	})
 }
 
-// ready waits until a member takes requests, which its health shows only some seconds later.
-func ready(t *testing.T, m *harness.Member) {
+// awaitReady waits until a member accepts requests. Docker's health status follows some seconds later.
+func awaitReady(t *testing.T, m *harness.Member) {
 	t.Helper()
 	harness.Eventually(t, harness.ReadyTime, m.Name+" is ready", func() bool { return m.Status("/readyz") == http.StatusOK })
 }
 
-// leading waits until a member says that it leads.
-func leading(t *testing.T, c *harness.Cluster) *harness.Member {
+// awaitLeader waits until a member reports that it is the leader, and returns it.
+func awaitLeader(t *testing.T, c *harness.Cluster) *harness.Member {
 	t.Helper()
-	var leads *harness.Member
+	var leader *harness.Member
 	harness.Eventually(t, harness.SettleTime, "there is a leader", func() bool {
 		for _, m := range c.Members {
 			if m.Metric("holt_raft_is_leader") == 1 {
-				leads = m
+				leader = m
 			}
 		}
-		return leads != nil
+		return leader != nil
 	})
-	return leads
+	return leader
 }
 
-// processStatus are the lines of /proc/PID/status, by name.
+// processStatus returns the lines of /proc/PID/status, by name.
 func processStatus(t *testing.T, pid int) map[string]string {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -151,8 +152,8 @@ func processStatus(t *testing.T, pid int) map[string]string {
 	return out
 }
 
-// inspected is what docker image inspect tells.
-type inspected struct {
+// imageInfo holds part of the output of docker image inspect.
+type imageInfo struct {
 	Size   int64
 	RootFS struct{ Layers []string }
 	Config struct {
@@ -167,16 +168,16 @@ type inspected struct {
 	}
 }
 
-func inspect(t *testing.T, image string) inspected {
+func inspect(t *testing.T, image string) imageInfo {
 	t.Helper()
-	var all []inspected
+	var all []imageInfo
 	if err := json.Unmarshal([]byte(must(t, "image", "inspect", image)), &all); err != nil || len(all) != 1 {
-		t.Fatalf("image %s: %d of them, %v", image, len(all), err)
+		t.Fatalf("inspecting %s returned %d images (decoding error: %v), want 1", image, len(all), err)
 	}
 	return all[0]
 }
 
-// pid is a container's process.
+// pid returns the ID of a container's main process.
 func pid(t *testing.T, id string) int {
 	t.Helper()
 	p, err := docker.Pid(id)
@@ -186,5 +187,5 @@ func pid(t *testing.T, id string) int {
 	return p
 }
 
-// network of the compose project.
+// network is the name of the Compose project's network.
 const network = engine.Network

@@ -18,72 +18,73 @@ import (
 )
 
 const (
-	// writers write at once, as many to each member, and each rests between two writes.
-	writers   = 6
-	writeRest = 50 * time.Millisecond
-	// homeAgain is after how many writes a writer looks for its own member again.
-	homeAgain = 60
-	// patience is how long one member is given for an answer before the next is asked.
-	patience = time.Second
-	// sessionTimeout is that of the session that is held.
+	// writers is the number of concurrent writers, spread evenly over the members. Each sleeps for writePause between
+	// writes.
+	writers    = 6
+	writePause = 50 * time.Millisecond
+	// failBackEvery is the number of writes after which a writer returns to its preferred member.
+	failBackEvery = 60
+	// attemptTimeout is how long to wait for one member before trying the next.
+	attemptTimeout = time.Second
+	// sessionTimeout is the timeout of the workload's session.
 	sessionTimeout = 10 * time.Second
 )
 
-// script is a program that uses the cluster: it writes, reads, holds a session and follows a stream. Whoever does not answer it is
-// left for the next one, with the same key.
-type script struct {
-	t     *testing.T
-	at    string // the znode that all of it is below
-	c     *harness.Cluster
-	http  *http.Client
-	stop  context.CancelFunc
-	wg    sync.WaitGroup
-	lease string // the session's id
+// workload imitates an application that writes, reads, keeps a session alive and follows streams. If a member does not
+// respond, it retries on the next one with the same idempotency key.
+type workload struct {
+	t         *testing.T
+	root      string // the root of the workload's subtree
+	c         *harness.Cluster
+	http      *http.Client
+	stop      context.CancelFunc
+	wg        sync.WaitGroup
+	sessionID string
 
 	streams []*harness.Follower
 
-	mu      sync.Mutex // guards what follows
-	made    []znode
+	mu      sync.Mutex // guards the fields below
+	created []znode
 	lastAck time.Time
-	gap     time.Duration // the longest without an acknowledged write since it was last asked for
+	gap     time.Duration // the longest time without an acknowledged write since takeLongestGap was called
 	counted int64
 	renewed int
 	reads   int
 }
 
-// znode is one that was acknowledged.
+// znode records an acknowledged creation.
 type znode struct {
 	path, data string
 	zxid       string
 }
 
-// answer is what a member said.
-type answer struct {
+// response is a member's HTTP response.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// startScript begins to use the cluster, below a znode that is not there yet.
-func startScript(t *testing.T, c *harness.Cluster, at string) *script {
+// startWorkload starts a workload under the path at, which must not exist yet.
+func startWorkload(t *testing.T, c *harness.Cluster, at string) *workload {
 	t.Helper()
 	start := c.Zxid()
 	transport := &http.Transport{MaxIdleConnsPerHost: 2 * writers}
 	t.Cleanup(transport.CloseIdleConnections)
 	ctx, stop := context.WithCancel(context.Background())
-	s := &script{t: t, at: at, c: c, http: &http.Client{Transport: transport}, stop: stop, lastAck: time.Now()}
+	s := &workload{t: t, root: at, c: c, http: &http.Client{Transport: transport}, stop: stop, lastAck: time.Now()}
 	t.Cleanup(s.end)
-	s.keyed(ctx, nil, http.StatusCreated, http.MethodPut, "/v1/znodes"+at, nil, "")
-	s.keyed(ctx, nil, http.StatusCreated, http.MethodPut, "/v1/znodes"+at+"/log", nil, "")
-	s.keyed(ctx, nil, http.StatusCreated, http.MethodPut, "/v1/znodes"+at+"/count", nil, "0")
+	s.keyedWrite(ctx, nil, http.StatusCreated, http.MethodPut, "/v1/znodes"+at, nil, "")
+	s.keyedWrite(ctx, nil, http.StatusCreated, http.MethodPut, "/v1/znodes"+at+"/log", nil, "")
+	s.keyedWrite(ctx, nil, http.StatusCreated, http.MethodPut, "/v1/znodes"+at+"/count", nil, "0")
 	var opened struct{ ID string }
-	if err := json.Unmarshal(s.keyed(ctx, nil, http.StatusCreated, http.MethodPost, "/v1/sessions?timeout="+sessionTimeout.String(), nil, "").body,
+	if err := json.Unmarshal(s.keyedWrite(ctx, nil, http.StatusCreated, http.MethodPost, "/v1/sessions?timeout="+sessionTimeout.String(), nil, "").body,
 		&opened); err != nil {
 		t.Fatal(err)
 	}
-	s.lease = opened.ID
+	s.sessionID = opened.ID
 	s.wg.Go(func() { s.renew(ctx) })
-	s.keyed(ctx, nil, http.StatusCreated, http.MethodPost, "/v1/znodes"+at+"/alive?mode=ephemeral", http.Header{"Holt-Session": {s.lease}}, "")
+	s.keyedWrite(ctx, nil, http.StatusCreated, http.MethodPost, "/v1/znodes"+at+"/alive?mode=ephemeral", http.Header{"Holt-Session": {s.sessionID}}, "")
 	for i := range c.Members {
 		s.streams = append(s.streams, c.Follow(i, fmt.Sprintf("/v1/watch%s/log?recursive=true&since=%d", at, start)).Open())
 	}
@@ -95,45 +96,46 @@ func startScript(t *testing.T, c *harness.Cluster, at string) *script {
 	return s
 }
 
-// end stops all but the streams.
-func (s *script) end() {
+// end stops everything except the streams.
+func (s *workload) end() {
 	s.stop()
 	s.wg.Wait()
 }
 
-// attempt asks one member.
-func (s *script) attempt(ctx context.Context, m *harness.Member, method, target string, header http.Header, body string) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// attempt sends a request to one member.
+func (s *workload) attempt(ctx context.Context, m *harness.Member, method, target string, header http.Header, body string) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, m.URL+target, bytes.NewBufferString(body))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if header != nil {
 		req.Header = header.Clone()
 	}
 	res, err := s.http.Do(req)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
-	return answer{res.StatusCode, res.Header, b}, err
+	return response{res.StatusCode, res.Header, b}, err
 }
 
-// keyed asks for a write until there is a definite answer. All attempts carry one key, so it is done once.
-func (s *script) keyed(ctx context.Context, at *int, want int, method, target string, header http.Header, body string) answer {
+// keyedWrite is like retry, but all attempts carry one idempotency key, so the write is applied once.
+func (s *workload) keyedWrite(ctx context.Context, at *int, want int, method, target string, header http.Header, body string) response {
 	h := header.Clone()
 	if h == nil {
 		h = http.Header{}
 	}
 	h.Set("Idempotency-Key", rand.Text())
-	return s.insist(ctx, at, want, method, target, h, body)
+	return s.retry(ctx, at, want, method, target, h, body)
 }
 
-// insist asks one member after another until there is a definite answer, which has to be of this status. It begins with the member
-// of number at, and leaves there the one that answered; where at is nil with any. The answer is empty if ctx ended before.
-func (s *script) insist(ctx context.Context, at *int, want int, method, target string, header http.Header, body string) answer {
+// retry sends a request to each member in turn until it gets a definite response, which must have the status want. It
+// starts at the index *at, or at a random one if at is nil, and leaves the responding member's index there. It returns
+// the zero response if ctx is canceled first.
+func (s *workload) retry(ctx context.Context, at *int, want int, method, target string, header http.Header, body string) response {
 	var last string
 	deadline := time.Now().Add(harness.SettleTime)
 	if at == nil {
@@ -144,22 +146,22 @@ func (s *script) insist(ctx context.Context, at *int, want int, method, target s
 		a, err := s.attempt(ctx, s.c.Members[*at], method, target, header, body)
 		if err == nil && a.status < http.StatusInternalServerError && a.status != http.StatusTooManyRequests {
 			if a.status != want {
-				s.t.Errorf("%s %s: %d %s, want %d", method, target, a.status, a.body, want)
+				s.t.Errorf("%s %s returned %d %s, want %d", method, target, a.status, a.body, want)
 			}
 			return a
 		}
 		last = fmt.Sprintf("%d %s %v", a.status, a.body, err)
 		if time.Now().After(deadline) {
-			s.t.Errorf("%s %s: no definite answer within %v; last %s", method, target, harness.SettleTime, last)
-			return answer{}
+			s.t.Errorf("%s %s: no definite response within %v; last %s", method, target, harness.SettleTime, last)
+			return response{}
 		}
-		rest(ctx, writeRest)
+		sleep(ctx, writePause)
 	}
-	return answer{}
+	return response{}
 }
 
-// rest waits; false when it is time to end.
-func rest(ctx context.Context, pause time.Duration) bool {
+// sleep waits for pause. It returns false if ctx is canceled first.
+func sleep(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -168,39 +170,39 @@ func rest(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// acked notes an acknowledged write.
-func (s *script) acked() {
+// acked records the time of an acknowledged write. The caller must hold s.mu.
+func (s *workload) acked() {
 	now := time.Now()
 	s.gap = max(s.gap, now.Sub(s.lastAck))
 	s.lastAck = now
 }
 
-// write makes sequential znodes, each with data of its own. Each writer has a member it likes to ask, and looks only now and then
-// whether that one answers again. So not all wait for one in trouble, and how long nothing is written is the cluster's doing.
-func (s *script) write(ctx context.Context, writer int) {
+// write creates sequential znodes with unique data. The writers return to their preferred members at different times, so
+// they never all wait for a faulty one. A gap in the writes therefore measures the cluster and not the clients.
+func (s *workload) write(ctx context.Context, writer int) {
 	at := 0
-	for n := 0; rest(ctx, writeRest); n++ {
-		if n%homeAgain == writer*homeAgain/writers || n == 0 {
+	for n := 0; sleep(ctx, writePause); n++ {
+		if n%failBackEvery == writer*failBackEvery/writers || n == 0 {
 			at = writer % len(s.c.Members)
 		}
 		data := fmt.Sprintf("%d of writer %d", n, writer)
-		a := s.keyed(ctx, &at, http.StatusCreated, http.MethodPost, "/v1/znodes"+s.at+"/log/n-?mode=persistent_sequential", nil, data)
-		var made struct{ Path string }
-		if a.status == 0 || json.Unmarshal(a.body, &made) != nil {
+		a := s.keyedWrite(ctx, &at, http.StatusCreated, http.MethodPost, "/v1/znodes"+s.root+"/log/n-?mode=persistent_sequential", nil, data)
+		var created struct{ Path string }
+		if a.status == 0 || json.Unmarshal(a.body, &created) != nil {
 			return
 		}
 		s.mu.Lock()
-		s.made = append(s.made, znode{made.Path, data, a.header.Get("Holt-Zxid")})
+		s.created = append(s.created, znode{created.Path, data, a.header.Get("Holt-Zxid")})
 		s.acked()
 		s.mu.Unlock()
 	}
 }
 
-// count counts up a znode by compare and set. Nobody else does: it must be done each time, and once.
-func (s *script) count(ctx context.Context) {
-	for n := int64(0); rest(ctx, 5*writeRest); n++ {
+// count increments a znode with compare-and-swap. It is the only writer of that znode, so every increment must succeed.
+func (s *workload) count(ctx context.Context) {
+	for n := int64(0); sleep(ctx, 5*writePause); n++ {
 		tag := http.Header{"If-Match": {strconv.FormatInt(n, 10)}}
-		if a := s.keyed(ctx, nil, http.StatusOK, http.MethodPut, "/v1/znodes"+s.at+"/count", tag, strconv.FormatInt(n+1, 10)); a.status != http.StatusOK {
+		if a := s.keyedWrite(ctx, nil, http.StatusOK, http.MethodPut, "/v1/znodes"+s.root+"/count", tag, strconv.FormatInt(n+1, 10)); a.status != http.StatusOK {
 			return
 		}
 		s.mu.Lock()
@@ -209,19 +211,19 @@ func (s *script) count(ctx context.Context) {
 	}
 }
 
-// read reads what was acknowledged, from anybody.
-func (s *script) read(ctx context.Context) {
-	for rest(ctx, writeRest) {
+// read reads recently acknowledged znodes from random members and checks their data.
+func (s *workload) read(ctx context.Context) {
+	for sleep(ctx, writePause) {
 		s.mu.Lock()
 		var z znode
-		if len(s.made) > 0 {
-			z = s.made[len(s.made)-1-mathrand.IntN(min(len(s.made), 10))]
+		if len(s.created) > 0 {
+			z = s.created[len(s.created)-1-mathrand.IntN(min(len(s.created), 10))]
 		}
 		s.mu.Unlock()
 		if z.path == "" {
 			continue
 		}
-		a := s.insist(ctx, nil, http.StatusOK, http.MethodGet, "/v1/znodes"+z.path, http.Header{"Holt-Zxid": {z.zxid}}, "")
+		a := s.retry(ctx, nil, http.StatusOK, http.MethodGet, "/v1/znodes"+z.path, http.Header{"Holt-Zxid": {z.zxid}}, "")
 		if a.status == http.StatusOK && string(a.body) != z.data {
 			s.t.Errorf("%s was acknowledged with %q and is read as %q", z.path, z.data, a.body)
 		}
@@ -231,10 +233,10 @@ func (s *script) read(ctx context.Context) {
 	}
 }
 
-// renew holds the session.
-func (s *script) renew(ctx context.Context) {
-	for rest(ctx, sessionTimeout/10) {
-		if a := s.insist(ctx, nil, http.StatusOK, http.MethodPost, "/v1/sessions/"+s.lease+"/keepalive", nil, ""); a.status == http.StatusOK {
+// renew keeps the session alive.
+func (s *workload) renew(ctx context.Context) {
+	for sleep(ctx, sessionTimeout/10) {
+		if a := s.retry(ctx, nil, http.StatusOK, http.MethodPost, "/v1/sessions/"+s.sessionID+"/keepalive", nil, ""); a.status == http.StatusOK {
 			s.mu.Lock()
 			s.renewed++
 			s.mu.Unlock()
@@ -242,21 +244,21 @@ func (s *script) renew(ctx context.Context) {
 	}
 }
 
-// goOn waits until n further writes were acknowledged.
-func (s *script) goOn(n int) {
+// awaitWrites waits until n more writes are acknowledged.
+func (s *workload) awaitWrites(n int) {
 	s.t.Helper()
 	from := s.writes()
 	harness.Eventually(s.t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return s.writes() >= from+n || s.t.Failed() })
 }
 
-func (s *script) writes() int {
+func (s *workload) writes() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.made)
+	return len(s.created)
 }
 
-// longest is the longest time without an acknowledged write since the last call.
-func (s *script) longest() time.Duration {
+// takeLongestGap returns the longest time without an acknowledged write since the last call.
+func (s *workload) takeLongestGap() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	gap := s.gap

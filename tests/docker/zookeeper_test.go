@@ -20,7 +20,7 @@ func membersServeZooKeeperClients(t *testing.T, c *harness.Cluster) {
 			t.Fatal(err)
 		}
 		if z, err := m.Client().Get(t.Context(), path, client.Linearizable); err != nil || string(z.Data) != m.Name {
-			t.Errorf("on %s: %v, %v", m.Name, z, err)
+			t.Errorf("an HTTP read on %s returned %v, %v, want the data written over ZooKeeper's protocol", m.Name, z, err)
 		}
 		conn.Close()
 	}

@@ -32,8 +32,8 @@ const (
 	// readyTime limits how long the server may take to become ready. It is generous because Java can start slowly on a
 	// busy machine.
 	readyTime = 5 * time.Minute
-	// askTime is the timeout of one readiness probe, and askPause is the interval between probes.
-	askTime, askPause = 2 * time.Second, 100 * time.Millisecond
+	// probeTimeout is the timeout of one readiness probe, and probeInterval is the time between probes.
+	probeTimeout, probeInterval = 2 * time.Second, 100 * time.Millisecond
 	// endTime limits how long the server may take to exit after it is killed.
 	endTime = time.Minute
 	// sessionTimeout is long enough for the tests' sessions to survive a restart, even if their clients do not
@@ -83,8 +83,8 @@ func New(t testing.TB, properties ...string) *Server {
 	t.Cleanup(func() {
 		s.Kill()
 		if t.Failed() {
-			said, _ := os.ReadFile(s.log)
-			t.Logf("the end of what ZooKeeper said:\n%s", said[max(0, len(said)-shownLog):])
+			output, _ := os.ReadFile(s.log)
+			t.Logf("the end of ZooKeeper's log:\n%s", output[max(0, len(output)-shownLog):])
 		}
 	})
 	return s
@@ -161,11 +161,11 @@ func (s *Server) awaitServing() {
 	for deadline := time.Now().Add(readyTime); s.Mode() == ""; {
 		select {
 		case <-s.done:
-			s.t.Fatal("ZooKeeper has ended")
-		case <-time.After(askPause):
+			s.t.Fatal("ZooKeeper exited before it was ready")
+		case <-time.After(probeInterval):
 		}
 		if time.Now().After(deadline) {
-			s.t.Fatalf("ZooKeeper does not serve within %v", readyTime)
+			s.t.Fatalf("ZooKeeper was not ready within %v", readyTime)
 		}
 	}
 	s.Client().Close()
@@ -175,22 +175,22 @@ func (s *Server) awaitServing() {
 // server that is still starting may accept a client connection and never respond. The client library would then wait for
 // minutes, during which other sessions could expire.
 func (s *Server) Mode() string {
-	c, err := net.DialTimeout("tcp", s.Addr, askTime)
+	c, err := net.DialTimeout("tcp", s.Addr, probeTimeout)
 	if err != nil {
 		return ""
 	}
 	defer c.Close()
-	if c.SetDeadline(time.Now().Add(askTime)) != nil {
+	if c.SetDeadline(time.Now().Add(probeTimeout)) != nil {
 		return ""
 	}
 	if _, err := io.WriteString(c, "srvr"); err != nil {
 		return ""
 	}
-	said, err := io.ReadAll(c)
+	output, err := io.ReadAll(c)
 	if err != nil {
 		return ""
 	}
-	_, rest, _ := strings.Cut(string(said), "Mode: ")
+	_, rest, _ := strings.Cut(string(output), "Mode: ")
 	mode, _, _ := strings.Cut(rest, "\n")
 	return mode
 }
@@ -206,7 +206,7 @@ func (s *Server) Kill() {
 	case <-s.done:
 		s.cmd = nil
 	case <-time.After(endTime):
-		s.t.Fatalf("ZooKeeper, process %d, does not end", s.cmd.Process.Pid)
+		s.t.Fatalf("ZooKeeper (process %d) did not exit after SIGKILL", s.cmd.Process.Pid)
 	}
 }
 
@@ -226,10 +226,10 @@ func (s *Server) Client() *zk.Conn {
 				return c
 			}
 		case <-s.done:
-			said, _ := os.ReadFile(s.log)
-			s.t.Fatalf("ZooKeeper has ended:\n%s", said[max(0, len(said)-shownLog):])
+			output, _ := os.ReadFile(s.log)
+			s.t.Fatalf("ZooKeeper exited before it opened a session:\n%s", output[max(0, len(output)-shownLog):])
 		case <-deadline:
-			s.t.Fatalf("ZooKeeper gives no session within %v", readyTime)
+			s.t.Fatalf("ZooKeeper opened no session within %v", readyTime)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (c *cluster) wantMembers(voters, observers string) {
 	// The Service may still lead to a removed pod, or to one that has not applied the last change.
 	for deadline := time.Now().Add(stepTime); got != want; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.t.Fatalf("got  %s\nwant %s", got, want)
+			c.t.Fatalf("the membership is\n%s\nwant\n%s", got, want)
 		}
 		cl, err := holt.Cluster(c.t.Context())
 		check(c.t, err)
@@ -110,7 +110,7 @@ func (c *cluster) holdLock() (finish func()) {
 	return func() {
 		writeFile(c.t, stopFile, "", 0o600)
 		if status := kazoo.Exit(stepTime); status != 0 {
-			c.t.Errorf("kazoo exited with status %d", status)
+			c.t.Errorf("kazoo exited with status %d, want 0", status)
 		}
 		c.t.Logf("the sessions of kazoo reconnected %d times", strings.Count(log.String(), "SUSPENDED"))
 	}
@@ -127,7 +127,7 @@ func (c *cluster) enableSASL() (logIn func()) {
 		cmd := exec.Command(python, filepath.Join(c.root, "tests/zookeeper/testdata/kazoo_logins.py"), "holt:2181")
 		cmd.Stdin = strings.NewReader("create DIGEST-MD5 secret /sasl\nread DIGEST-MD5 wrong /sasl\n")
 		if out, err := cmd.Output(); string(out) != "<sasl:kafka>\n<AuthFailedError>\n" {
-			c.t.Errorf("the SASL logins printed %q, error %v", out, err)
+			c.t.Errorf("the SASL logins printed %q, error %v, want one success and one AuthFailedError", out, err)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (c *cluster) serveTokenKeys() {
 	c.t.Cleanup(func() { server.Close() })
 	c.background.Go(func() {
 		if err := server.ServeTLS(l, filepath.Join(dir, "api.crt"), filepath.Join(dir, "api.key")); !errors.Is(err, http.ErrServerClosed) {
-			c.t.Error(err)
+			c.t.Errorf("serving the token keys: %v", err)
 		}
 	})
 }

@@ -15,14 +15,14 @@ import (
 const (
 	three = "holt-0 holt-1 holt-2"
 	five  = three + " holt-3 holt-4"
-	// temptationTime is how long a test watches pods that must not join or bootstrap. It exceeds all of holt's grace periods.
-	temptationTime = 20 * time.Second
+	// observationTime is how long a test watches pods that must not join or bootstrap. It exceeds all of holt's grace periods.
+	observationTime = 20 * time.Second
 )
 
-// wantWaiting checks that the pods are still not ready after temptationTime.
+// wantWaiting checks that the pods are still not ready after observationTime.
 func (c *cluster) wantWaiting(names ...string) {
 	c.t.Helper()
-	time.Sleep(temptationTime)
+	time.Sleep(observationTime)
 	for _, name := range names {
 		if p := c.pods[name]; p.passes(p.container().ReadinessProbe) || p.log.Has("bootstrapping") {
 			c.t.Fatalf("%s is ready or has bootstrapped a cluster", name)
@@ -180,7 +180,7 @@ func TestPodsMoveToTLSAndRetainedVolumesFollow(t *testing.T) {
 		check(c.t, err)
 		for _, m := range cl.Members {
 			if !strings.HasPrefix(m.URL, "https://") {
-				c.t.Errorf("%s has the URL %s", m.ID, m.URL)
+				c.t.Errorf("%s has the URL %s, want https", m.ID, m.URL)
 			}
 		}
 	})

@@ -1,7 +1,7 @@
 // Command module copies the files tracked by git to a directory and renames the module to HOST/PATH. If the copy is
 // published at that path, "go get" and "go install" work without a replace directive.
 //
-//	go run ./tests/module HOST/PATH FOLDER
+//	go run ./tests/module HOST/PATH DIR
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 
 func main() {
 	if len(os.Args) != 3 {
-		fmt.Fprintln(os.Stderr, "usage: go run ./tests/module HOST/PATH FOLDER")
+		fmt.Fprintln(os.Stderr, "usage: go run ./tests/module HOST/PATH DIR")
 		os.Exit(2)
 	}
 	if err := write(os.Args[1], os.Args[2]); err != nil {
@@ -27,22 +27,22 @@ func main() {
 }
 
 // write copies the current checkout to a directory that must be empty or not exist, and gives the module the new name.
-func write(name, folder string) error {
-	if there, err := os.ReadDir(folder); err == nil && len(there) > 0 {
-		return fmt.Errorf("%s is not empty", folder)
+func write(name, dir string) error {
+	if entries, err := os.ReadDir(dir); err == nil && len(entries) > 0 {
+		return fmt.Errorf("%s is not empty", dir)
 	}
 	old, err := command(".", "go", "list", "-m")
 	if err != nil {
 		return err
 	}
 	old = strings.TrimSpace(old)
-	if err := copyFile("go.mod", filepath.Join(folder, "go.mod"), old, name); err != nil {
+	if err := copyFile("go.mod", filepath.Join(dir, "go.mod"), old, name); err != nil {
 		return err
 	}
-	if _, err := command(folder, "go", "mod", "edit", "-module="+name); err != nil {
+	if _, err := command(dir, "go", "mod", "edit", "-module="+name); err != nil {
 		return err
 	}
-	if _, err := command(folder, "go", "list", "-m"); err != nil {
+	if _, err := command(dir, "go", "list", "-m"); err != nil {
 		return err // Reject an invalid module name before copying the other files.
 	}
 	files, err := command(".", "git", "ls-files", "-z", "--", ":!go.mod")
@@ -50,7 +50,7 @@ func write(name, folder string) error {
 		return err
 	}
 	for file := range strings.SplitSeq(strings.TrimSuffix(files, "\x00"), "\x00") {
-		if err := copyFile(file, filepath.Join(folder, file), old, name); err != nil {
+		if err := copyFile(file, filepath.Join(dir, file), old, name); err != nil {
 			return err
 		}
 	}

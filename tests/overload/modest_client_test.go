@@ -104,7 +104,7 @@ func (m *modestClient) value(n int64) []byte { return fmt.Appendf(nil, "%010d", 
 
 func (m *modestClient) check(what string, err error) {
 	if err != nil && m.ctx.Err() == nil && m.failures.Add(1) <= maxReported {
-		m.t.Errorf("%s: %s: %v", m.path, what, err)
+		m.t.Errorf("modest client %s: %s failed: %v", m.path, what, err)
 	}
 }
 

@@ -47,6 +47,8 @@ var (
 // patience limits every wait. It allows for a heavily loaded machine.
 const patience = 5 * time.Minute
 
+// For each bug, the modest clients see no rejection, the member stays within its memory, and holt top names the buggy
+// client.
 func TestOneBuggyClientOnOneMember(t *testing.T) {
 	s := scaledDown
 	if harness.Long() {
@@ -62,7 +64,8 @@ func TestOneBuggyClientOnOneMember(t *testing.T) {
 	}
 }
 
-// The buggy client alternates between the leader and a follower from one bug to the next.
+// This is TestOneBuggyClientOnOneMember for a cluster. The buggy client alternates between the leader and a follower from
+// one bug to the next.
 func TestOneBuggyClientOnThreeMembers(t *testing.T) {
 	s, selected := scaledDown, bugs[:1]
 	if harness.Long() {
@@ -229,13 +232,13 @@ func restartAndCleanUp(t *testing.T, m *harness.Member, s scale) {
 	}
 	data := []byte(megabyte[:300<<10])
 	if _, err := c.Put(t.Context(), "/more", data, client.Any()); !errors.Is(err, client.QuotaExceeded) {
-		t.Errorf("a write to the full tree returned %v", err)
+		t.Errorf("a write to the full tree returned %v, want quota_exceeded", err)
 	}
 	if out, status := holt(t, []string{m.URL}, "rm", "-r", "--batch", "/junk"); status != 0 {
 		t.Fatalf("holt rm exited with status %d: %s", status, out)
 	}
 	if _, err := c.Put(t.Context(), "/more", data, client.Any()); err != nil {
-		t.Errorf("a write after the clean-up returned %v", err)
+		t.Errorf("a write after the clean-up returned %v, want success", err)
 	}
 }
 
@@ -251,7 +254,8 @@ func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
 	memory, cpu = peak()-memory, m.Metric("process_cpu_seconds_total")-cpu
 	t.Logf("status %d after %.2f CPU seconds and %d MiB", res.StatusCode, cpu, memory>>20)
 	if res.StatusCode/100 != 4 || cpu > 1 || memory > 256<<20 {
-		t.Error("want a 4xx status within 1 CPU second and 256 MiB")
+		t.Errorf("the oversized transaction returned %d after %.2f CPU seconds and %d MiB, want 4xx within 1 second and 256 MiB",
+			res.StatusCode, cpu, memory>>20)
 	}
 }
 

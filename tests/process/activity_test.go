@@ -26,6 +26,8 @@ func awaitTimeline(t *testing.T, m *harness.Member, texts ...string) (timeline w
 	return timeline
 }
 
+// Another team may not read the diagnosis timeline, which names files and sessions. It may read the load samples, which
+// name neither.
 func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "payroll-backups")
@@ -36,7 +38,7 @@ func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	o.awaitSuccess("holt user add pager --group oncall --new-password-file team.pw")
 	o.awaitSuccess("holt set --parents /payroll/key value && holt policy set /payroll group:pay:cdrwa")
 	if status, body := sendAsUser(t, m, "root", "root", "POST", "/v1/sessions?timeout=2s&name=payroll-job", ""); status != http.StatusCreated {
-		t.Fatalf("opening a session: %d %s", status, body)
+		t.Fatalf("opening a session returned %d %s, want 201", status, body)
 	}
 	awaitTimeline(t, m, "a started", "a became the leader", "scheduled backup", "payroll-backups", "1 session expired")
 
@@ -59,7 +61,7 @@ func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	}
 	for user, password := range map[string]string{"root": "root", "pager": "secret", "searcher": "secret"} {
 		if _, body := sendAsUser(t, m, user, password, "GET", "/v1/cluster?verbose=true", ""); strings.Contains(body, "may_administer") != (user == "root") {
-			t.Errorf("the report for %s is %s", user, body)
+			t.Errorf("the report for %s is %s, want may_administer only for root", user, body)
 		}
 	}
 }

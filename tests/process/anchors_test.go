@@ -12,14 +12,14 @@ import (
 	"testing"
 )
 
-// Links in a page, the file and the heading they lead to; and what is no link: blocks of code.
+// These patterns match a link to a heading, a fenced code block and a heading.
 var (
 	anchored = regexp.MustCompile(`\]\(([^)#:]*)#([^)]+)\)`)
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
 	heading  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 )
 
-// anchors are what a page's headings are called in links, as GitHub does it.
+// anchors returns the anchors that GitHub generates for a page's headings.
 func anchors(page string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(page, ""), -1) {
@@ -38,7 +38,7 @@ func TestAnchorsAreNamedAsOnGitHub(t *testing.T) {
 	got := anchors("# 503 `behind`\n## A, b & c-d\n```sh\n# no heading\n```\n## Again\n### Again\n")
 	want := []string{"503-behind", "a-b--c-d", "again", "again-1"}
 	if names := slices.Sorted(maps.Keys(got)); !slices.Equal(names, want) {
-		t.Errorf("%q, want %q", names, want)
+		t.Errorf("anchors() = %q, want %q", names, want)
 	}
 }
 
@@ -56,7 +56,7 @@ func allPages(t *testing.T) []string {
 	return pages
 }
 
-// Every link to a heading, in the same page or in another, leads to one that is there.
+// Every link to a heading, in the same page or another, names a heading that exists.
 func TestTheLinksToHeadingsLeadSomewhere(t *testing.T) {
 	checked := 0
 	for _, page := range allPages(t) {
@@ -76,7 +76,7 @@ func TestTheLinksToHeadingsLeadSomewhere(t *testing.T) {
 		}
 	}
 	if checked < 10 {
-		t.Errorf("only %d links to headings", checked)
+		t.Errorf("found %d links to headings, want at least 10", checked)
 	}
 }
 

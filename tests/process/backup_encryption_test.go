@@ -42,10 +42,10 @@ func TestEncryptedBackupsWorkWithTheAgeProgramAndDamagedOnesChangeNothing(t *tes
 	o.wantFailure("holt snapshot restore --replace encrypted", "--identity")
 	o.wantFailure("holt snapshot restore --replace encrypted --identity other.txt", "other keys")
 	if status, out := o.run("holt diff encrypted /a --identity key.txt"); status != 1 || out != "~ /a (data)" {
-		t.Errorf("the diff exits with status %d:\n%s", status, out)
+		t.Errorf("the diff exits with status %d, want 1 and a difference in the data of /a:\n%s", status, out)
 	}
 	if got := o.must("holt snapshot restore --replace encrypted --identity key.txt >/dev/null && holt get /a"); got != "saved" {
-		t.Errorf("after the restore, /a holds %q", got)
+		t.Errorf("after the restore, /a holds %q, want the saved value", got)
 	}
 	header, row, _ := strings.Cut(o.must("holt set /a later && holt history /a"), "\n")
 	if strings.Index(header, "TIME") != strings.Index(row, "  ")+2 {

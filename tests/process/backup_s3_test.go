@@ -76,7 +76,7 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 			m.Env["HOLT_"+use+"_CERT"], m.Env["HOLT_"+use+"_KEY"] = filepath.Join(certs, m.Name+".crt"), filepath.Join(certs, m.Name+".key")
 		}
 		m.Env["HOLT_PEER_TLS_CA"], m.Env["HOLT_CLUSTER"] = filepath.Join(certs, "ca.crt"), strings.ReplaceAll(m.Env["HOLT_CLUSTER"], "http://", "https://")
-		m.URL, m.TLS = "https://"+m.HTTPAddr, trusting(t, certs)
+		m.URL, m.TLS = "https://"+m.HTTPAddr, clientTLSConfig(t, certs)
 	}
 	c.Start()
 	maps.Copy(o.env, harness.Env{"HOLT_ENDPOINTS": strings.Join(c.URLs(0), ","), "HOLT_CA": "certs/ca.crt", "HOLT_USER": "root", "HOLT_PASSWORD_FILE": "password"})
@@ -146,13 +146,13 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 		o.must(restore + " --with-access")
 
 		if got := o.must("holt get /teams/pay/secret --user ann --consistency linearizable"); got != "hunter2" {
-			t.Errorf("the team reads %q", got)
+			t.Errorf("after the restore, the team reads %q, want its secret", got)
 		}
 		o.wantFailure("holt get /teams/pay/secret --user monitor", "no read permission")
 		o.must("holt quota get /teams/pay")
 		next := token()
 		if next <= highest {
-			t.Errorf("the fencing token went from %d to %d", highest, next)
+			t.Errorf("the fencing token went from %d to %d, want an increase", highest, next)
 		}
 		highest = next
 		harness.Eventually(t, zktest.Patience, "the ZooKeeper client has a new session", func() bool {
@@ -161,7 +161,7 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 		})
 		lostSession = zooKeeper.SessionID()
 		if _, err := session.Client().Create(t.Context(), "/late", nil, client.Ephemeral); !errors.Is(err, client.SessionExpired) {
-			t.Errorf("a write of a lost session: %v", err)
+			t.Errorf("a write in a session of the lost cluster returned %v, want session_expired", err)
 		}
 	}
 }
@@ -187,10 +187,10 @@ func TestBadBucketsAndCredentialsChangeNothing(t *testing.T) {
 		o.wantFailure(command, message)
 	}
 	if got := o.must("holt get /a && holt export /a --from-snapshot s3://backups/manual/first"); !strings.HasPrefix(got, "current") || !strings.Contains(got, "saved") {
-		t.Errorf("the cluster and the backup hold %s", got)
+		t.Errorf("the cluster and the backup hold %s, want the values current and saved", got)
 	}
 	if listed := o.list("s3://backups/manual"); len(listed) != 1 || listed[0].Zxid != 1 || listed[0].Lineage == "" {
-		t.Errorf("the prefix holds %+v", listed)
+		t.Errorf("the prefix holds %+v, want one backup at zxid 1 with a lineage", listed)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestMemoryStaysFlatWhileAMillionZnodesAreUploaded(t *testing.T) {
 	o.must(`{ echo '{"path":"/big","mode":"persistent","data":""}'; seq -f '{"path":"/big/%07.0f","mode":"persistent","data":"` +
 		strings.Repeat("x", 256) + `"}' 1000000; } | holt import /big`)
 	m.Kill()
-	// The collector keeps little garbage, so that the heap shows what the upload holds.
+	// The collector keeps little garbage, so that the heap shows the upload's memory.
 	maps.Copy(m.Env, harness.Env{"GOGC": "5", "HOLT_BACKUP_DIR": location, "HOLT_BACKUP_EVERY": "1h", "HOLT_BACKUP_RECIPIENTS": o.newKey()})
 	m.Start().Ready()
 	var peak float64

@@ -20,8 +20,8 @@ import (
 	"holt/tests/tier"
 )
 
-// snapshotVerb runs a verb of holt snapshot, which must end with the code.
-func snapshotVerb(t *testing.T, code int, args ...string) string {
+// runSnapshot runs a subcommand of holt snapshot, checks its exit status, and returns its output.
+func runSnapshot(t *testing.T, code int, args ...string) string {
 	t.Helper()
 	got, out := holt(t, append([]string{"snapshot"}, args...)...)
 	if got != code {
@@ -30,13 +30,13 @@ func snapshotVerb(t *testing.T, code int, args ...string) string {
 	return out
 }
 
-// endpoints is the flag that names all members of a cluster, beginning with one.
+// endpoints returns an --endpoints flag that lists all members, starting at the index first.
 func endpoints(c *harness.Cluster, first int) string {
 	return "--endpoints=" + strings.Join(c.URLs(first), ",")
 }
 
-// decoded is the state in a backup.
-func decoded(t *testing.T, file string) *znode.State {
+// readBackup decodes a backup file.
+func readBackup(t *testing.T, file string) *znode.State {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -44,13 +44,13 @@ func decoded(t *testing.T, file string) *znode.State {
 	}
 	s, err := znode.DecodeState(bytes.NewReader(b))
 	if err != nil {
-		t.Fatalf("%s: %v", file, err)
+		t.Fatalf("decoding the backup %s: %v", file, err)
 	}
 	return s
 }
 
-// noise writes so many znodes of 100 kB that do not compress.
-func noise(t *testing.T, c *harness.Cluster, under string, n int) {
+// writeRandomZnodes creates a znode with n children. Each holds 100 kB of incompressible data.
+func writeRandomZnodes(t *testing.T, c *harness.Cluster, under string, n int) {
 	t.Helper()
 	cl := c.Client(0)
 	source := rand.NewChaCha8([32]byte{byte(len(under))})
@@ -66,11 +66,13 @@ func noise(t *testing.T, c *harness.Cluster, under string, n int) {
 	}
 }
 
-// A backup is taken from a cluster that is written to while members die, checked, looked at, and restored where there is nothing yet.
+// Backups are saved under write load, each with a different member down. They pass verify and inspect, and the last one
+// restores all persistent znodes into a new cluster. Overwriting a file needs --force, and overwriting a tree needs
+// --replace.
 func TestABackupOfABusyClusterIsRestoredIntoAFreshOne(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144"}).Start()
-	noise(t, c, "/before", 20)
+	writeRandomZnodes(t, c, "/before", 20)
 	session, err := c.Client(0).OpenSession(t.Context(), time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -79,65 +81,65 @@ func TestABackupOfABusyClusterIsRestoredIntoAFreshOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := startLoad(t, c)
-	l.goOn(100)
+	l.awaitWrites(100)
 	dir := t.TempDir()
 	var files []string
 	for i, m := range append(c.Followers(), c.Leader()) {
 		file := filepath.Join(dir, fmt.Sprintf("%d.snapshot", i))
 		m.Kill()
-		snapshotVerb(t, 0, "save", file, endpoints(c, i))
+		runSnapshot(t, 0, "save", file, endpoints(c, i))
 		files = append(files, file)
 		m.Start().Ready()
-		l.goOn(50)
+		l.awaitWrites(50)
 	}
 	l.end()
 	for _, file := range files {
-		s := decoded(t, file)
-		if out := snapshotVerb(t, 0, "verify", file); !strings.Contains(out, "is intact") {
-			t.Error(out)
+		s := readBackup(t, file)
+		if out := runSnapshot(t, 0, "verify", file); !strings.Contains(out, "is intact") {
+			t.Errorf("holt snapshot verify did not report an intact backup:\n%s", out)
 		}
-		out := snapshotVerb(t, 0, "inspect", file)
-		for _, says := range []string{fmt.Sprintf("zxid         %d\n", s.Zxid), "1, with 1 ephemeral", "/before\n"} {
-			if !strings.Contains(out, says) {
-				t.Errorf("inspect does not say %q:\n%s", says, out)
+		out := runSnapshot(t, 0, "inspect", file)
+		for _, want := range []string{fmt.Sprintf("zxid         %d\n", s.Zxid), "1, with 1 ephemeral", "/before\n"} {
+			if !strings.Contains(out, want) {
+				t.Errorf("the output of holt snapshot inspect lacks %q:\n%s", want, out)
 			}
 		}
 	}
-	if out := snapshotVerb(t, 2, "save", files[0], endpoints(c, 0)); !strings.Contains(out, "--force") {
-		t.Error(out)
+	if out := runSnapshot(t, 2, "save", files[0], endpoints(c, 0)); !strings.Contains(out, "--force") {
+		t.Errorf("saving over an existing file did not suggest --force:\n%s", out)
 	}
-	snapshotVerb(t, 0, "save", files[0], endpoints(c, 0), "--force")
+	runSnapshot(t, 0, "save", files[0], endpoints(c, 0), "--force")
 
 	fresh := bin.NewCluster(t, 3, nil).Start()
 	file := files[len(files)-1]
-	s := decoded(t, file)
-	snapshotVerb(t, 0, "restore", file, endpoints(fresh, 1))
+	s := readBackup(t, file)
+	runSnapshot(t, 0, "restore", file, endpoints(fresh, 1))
 	fresh.Equal()
 	if z := fresh.Zxid(); z <= uint64(s.Zxid) {
-		t.Errorf("restored at zxid %d, the backup is of %d", z, s.Zxid)
+		t.Errorf("the zxid after the restore is %d, want more than the backup's %d", z, s.Zxid)
 	}
-	got := decodedFrom(t, fresh)
+	got := downloadState(t, fresh)
 	for n := range s.Tree.All() {
-		is := got.Tree.Get(n.Path())
+		current := got.Tree.Get(n.Path())
 		switch {
 		case n.Owner() != 0:
-			if is != nil {
-				t.Errorf("%s was ephemeral, and is there", n.Path())
+			if current != nil {
+				t.Errorf("the ephemeral znode %s was restored, want it omitted", n.Path())
 			}
-		case is == nil || is.Data() != n.Data() || is.Version() != n.Version() || is.Czxid() != n.Czxid():
-			t.Errorf("%s is not as it was", n.Path())
+		case current == nil || current.Data() != n.Data() || current.Version() != n.Version() || current.Czxid() != n.Czxid():
+			t.Errorf("after the restore, %s is missing or differs from the backup in its data, version or czxid", n.Path())
 		}
 	}
-	if out := snapshotVerb(t, exitRefused, "restore", file, endpoints(fresh, 0)); !strings.Contains(out, "--replace") {
-		t.Errorf("over a tree that is not empty:\n%s", out)
+	if out := runSnapshot(t, exitRefused, "restore", file, endpoints(fresh, 0)); !strings.Contains(out, "--replace") {
+		t.Errorf("restoring over a non-empty tree did not suggest --replace:\n%s", out)
 	}
 }
 
-// exitRefused is the exit code of a command that a member refused.
+// exitRefused is the exit status of a subcommand whose request a member refused.
 const exitRefused = 7
 
-// decodedFrom is the state of the first member.
-func decodedFrom(t *testing.T, c *harness.Cluster) *znode.State {
+// downloadState fetches a snapshot from the first member and decodes it.
+func downloadState(t *testing.T, c *harness.Cluster) *znode.State {
 	t.Helper()
 	var b bytes.Buffer
 	if _, err := c.Client(0).Snapshot(t.Context(), &b); err != nil {
@@ -150,8 +152,8 @@ func decodedFrom(t *testing.T, c *harness.Cluster) *znode.State {
 	return s
 }
 
-// The tree of a running cluster is replaced. Whoever followed it, on whichever member, is told: streams that it is another, sessions
-// that they are over, held answers what there is now. Zxids go on.
+// Restoring over the tree of a running cluster affects the clients of every member: streams get a reset, sessions expire,
+// and long polls return the restored data. Old ETags no longer match, and zxids keep increasing.
 func TestARunningClusterIsRestored(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -166,7 +168,7 @@ func TestARunningClusterIsRestored(t *testing.T) {
 	}
 	put("old")
 	file := filepath.Join(t.TempDir(), "backup")
-	snapshotVerb(t, 0, "save", file, endpoints(c, 0), "--consistency=linearizable")
+	runSnapshot(t, 0, "save", file, endpoints(c, 0), "--consistency=linearizable")
 	put("newer")
 	put("new")
 	c.Equal()
@@ -205,38 +207,38 @@ func TestARunningClusterIsRestored(t *testing.T) {
 		}()
 	}
 	for _, m := range c.Members {
-		harness.Eventually(t, endTime, "the answer is held", func() bool { return m.Metric("holt_streams") >= 2 })
+		harness.Eventually(t, endTime, "the long poll is waiting", func() bool { return m.Metric("holt_streams") >= 2 })
 	}
 	before := c.Zxid()
-	snapshotVerb(t, 0, "restore", file, endpoints(c, 2), "--replace")
+	runSnapshot(t, 0, "restore", file, endpoints(c, 2), "--replace")
 	c.Equal()
 	z := c.Zxid()
 	if z <= before {
-		t.Errorf("zxid %d after %d", z, before)
+		t.Errorf("the zxid after the restore is %d, want more than %d", z, before)
 	}
 	for range c.Members {
 		if p := <-polls; p.body != "old" || p.tag == tag {
-			t.Errorf("a held answer: %+v", p)
+			t.Errorf("the long poll returned %+v, want the restored data with a new ETag", p)
 		}
 	}
 	for i, f := range follows {
-		f.Await(endTime, "it is told of the restore", func(m harness.Message) bool {
+		f.Await(endTime, "the reset after the restore", func(m harness.Message) bool {
 			return m.Event == "reset" && strings.Contains(m.Data, `"reason":"restored"`)
 		})
 		renewed, err := c.Members[i].Client().Keepalive(t.Context(), sessions[i].ID)
 		if err != nil || !errors.Is(renewed[0].Err, client.SessionExpired) {
-			t.Errorf("a keepalive after the restore: %v, %v", renewed, err)
+			t.Errorf("Keepalive() after the restore = %v, %v, want session_expired", renewed, err)
 		}
 	}
-	// The tag of before fits nothing any more, and nobody overwrites what they have not read.
+	// An old ETag must not let a client overwrite restored data that it has not read.
 	if _, err := cl.Put(t.Context(), "/a", []byte("lost"), client.Tag(tag)); !errors.Is(err, client.BadVersion) {
-		t.Errorf("with a tag of before: %v", err)
+		t.Errorf("Put() with an ETag from before the restore = %v, want bad_version", err)
 	}
 	if w := put("after"); w.Zxid <= z {
-		t.Errorf("the first write after %d has zxid %d", z, w.Zxid)
+		t.Errorf("the first write after zxid %d has zxid %d, want a higher one", z, w.Zxid)
 	}
 	for _, f := range follows {
-		f.Await(endTime, "the stream goes on", func(m harness.Message) bool { return strings.Contains(m.Data, "NodeDataChanged") })
+		f.Await(endTime, "the first change after the restore", func(m harness.Message) bool { return strings.Contains(m.Data, "NodeDataChanged") })
 	}
 	for _, m := range c.Members {
 		m.Restart()
@@ -247,12 +249,12 @@ func TestARunningClusterIsRestored(t *testing.T) {
 	c.Equal()
 }
 
-// restoredZnodes is how many of 100 kB there are in the trees that are restored while members are killed.
+// restoredZnodes is the number of 100 kB children in each tree that is restored while a member is killed.
 const restoredZnodes = 60
 
-// Members are killed in the middle of restores, the leader or a follower. Afterwards all hold the one tree or all the other, and who
-// was told that it is done, or that it is not, was told the truth.
-func TestARestoreIsKilled(t *testing.T) {
+// The leader or a follower is killed during a restore. Afterwards, all members have either the whole old tree or the
+// whole new one, and a definite success or failure reported to the client matches that tree.
+func TestARestoreIsAtomicWhenAMemberIsKilled(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "4194304"}).Start()
@@ -268,24 +270,24 @@ func TestARestoreIsKilled(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		noise(t, c, "/of-"+which, restoredZnodes)
+		writeRandomZnodes(t, c, "/of-"+which, restoredZnodes)
 		files[which] = filepath.Join(dir, which)
-		snapshotVerb(t, 0, "save", files[which], endpoints(c, 0), "--consistency=linearizable")
+		runSnapshot(t, 0, "save", files[which], endpoints(c, 0), "--consistency=linearizable")
 	}
-	is, outcomes := "two", map[string]int{}
+	current, outcomes := "two", map[string]int{}
 	victims := []string{"the leader", "a follower"}
 	if harness.Long() {
 		victims = append(victims, "the follower it is sent to", "the leader it is sent to")
 	}
-	for round, who := range victims {
-		next := map[string]string{"one": "two", "two": "one"}[is]
+	for round, role := range victims {
+		next := map[string]string{"one": "two", "two": "one"}[current]
 		backup, err := os.ReadFile(files[next])
 		if err != nil {
 			t.Fatal(err)
 		}
 		leader, followers := c.Leader(), c.Followers()
 		through, victim := followers[0], leader
-		switch who {
+		switch role {
 		case "a follower":
 			victim = followers[1]
 		case "the follower it is sent to":
@@ -293,7 +295,7 @@ func TestARestoreIsKilled(t *testing.T) {
 		case "the leader it is sent to":
 			through = leader
 		}
-		from := victim.Metric("holt_raft_last_index") // before any piece of it can be there
+		from := victim.Metric("holt_raft_last_index") // Read the index before the restore adds entries.
 		ended := make(chan error, 1)
 		go func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -301,7 +303,7 @@ func TestARestoreIsKilled(t *testing.T) {
 			_, err := through.Client().Restore(ctx, bytes.NewReader(backup), true)
 			ended <- err
 		}()
-		harness.Eventually(t, harness.SettleTime, "pieces are in the log", func() bool {
+		harness.Eventually(t, harness.SettleTime, "part of the backup is in the log", func() bool {
 			return victim.Metric("holt_raft_last_index") > from+float64(3+6*round)
 		})
 		victim.Kill()
@@ -311,54 +313,56 @@ func TestARestoreIsKilled(t *testing.T) {
 			m.Ready()
 		}
 		c.Equal()
-		s := decodedFrom(t, c)
-		was := is
-		is = s.Tree.Get(znode.MustPath("/which")).Data()
+		s := downloadState(t, c)
+		previous := current
+		current = s.Tree.Get(znode.MustPath("/which")).Data()
 		for _, other := range []string{"one", "two"} {
 			n := s.Tree.Get(znode.MustPath("/of-" + other))
-			if (n != nil) != (other == is) || n != nil && n.NumChildren() != restoredZnodes {
-				t.Fatalf("%s: the tree is %q, and /of-%s is %v", who, is, other, n)
+			if (n != nil) != (other == current) || n != nil && n.NumChildren() != restoredZnodes {
+				t.Fatalf("after killing %s, /which is %q and /of-%s is %v, want all of one tree and none of the other", role, current, other, n)
 			}
 		}
 		switch {
 		case err == nil:
-			outcomes[who+": done"]++
+			outcomes[role+": done"]++
 		case errors.Is(err, client.OutcomeUnknown):
-			outcomes[who+": unknown"]++
+			outcomes[role+": unknown"]++
 		default:
-			outcomes[who+": not done"]++
+			outcomes[role+": not done"]++
 		}
-		if err == nil && is == was || err != nil && is != was && !errors.Is(err, client.OutcomeUnknown) {
-			t.Errorf("%s: %v, and the tree went from %q to %q", who, err, was, is)
+		if err == nil && current == previous || err != nil && current != previous && !errors.Is(err, client.OutcomeUnknown) {
+			t.Errorf("after killing %s, Restore() = %v, which contradicts the change of the tree from %q to %q", role, err, previous, current)
 		}
 		if err == nil {
 			continue
 		}
-		// Whatever is left of it ends with its term, or in half a minute: another must not be held up by it for longer.
+		// An abandoned restore is discarded when its term ends or after 30 seconds, so it cannot block the next one for
+		// longer.
 		harness.Eventually(t, harness.SettleTime, "the next restore", func() bool {
 			_, err := c.Client(0).Restore(t.Context(), bytes.NewReader(backup), true)
 			if err != nil {
-				time.Sleep(time.Second) // each try sends all of it
+				time.Sleep(time.Second) // Each attempt uploads the whole backup.
 			}
 			return err == nil
 		})
-		is = next
+		current = next
 	}
 	t.Log(outcomes)
 	c.Equal()
 }
 
-// What is wrong with a backup is found by verify, and by the member it is sent to, wherever it is.
+// A backup that is truncated or has a flipped bit, at any of 12 offsets, fails verification. A member refuses to restore
+// it and changes nothing.
 func TestADamagedBackupIsFound(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 1, nil).Start()
-	noise(t, c, "/made", 3)
+	writeRandomZnodes(t, c, "/made", 3)
 	if _, err := c.Client(0).OpenSession(t.Context(), time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	file, bad := filepath.Join(dir, "good"), filepath.Join(dir, "bad")
-	snapshotVerb(t, 0, "save", file, endpoints(c, 0))
+	runSnapshot(t, 0, "save", file, endpoints(c, 0))
 	good, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -368,23 +372,23 @@ func TestADamagedBackupIsFound(t *testing.T) {
 		at := i * (len(good) - 1) / 11
 		flipped := bytes.Clone(good)
 		flipped[at] ^= 1 << (i % 8)
-		for what, b := range map[string][]byte{"cut": good[:at], "flipped": flipped} {
+		for damage, b := range map[string][]byte{"cut": good[:at], "flipped": flipped} {
 			if err := os.WriteFile(bad, b, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			snapshotVerb(t, 1, "verify", bad)
+			runSnapshot(t, 1, "verify", bad)
 			if _, err := c.Client(0).Restore(t.Context(), bytes.NewReader(b), true); !errors.Is(err, client.BadArguments) {
-				t.Errorf("%s at %d: %v", what, at, err)
+				t.Errorf("Restore() of a backup %s at offset %d = %v, want bad_arguments", damage, at, err)
 			}
 		}
 	}
-	snapshotVerb(t, 2, "restore", bad, endpoints(c, 0), "--replace")
+	runSnapshot(t, 2, "restore", bad, endpoints(c, 0), "--replace")
 	if z := c.Zxid(); z != before {
-		t.Errorf("something was done: zxid %d after %d", z, before)
+		t.Errorf("the zxid after the refused restores is %d, want it unchanged at %d", z, before)
 	}
 }
 
-// A member writes backups by itself, and what it wrote is what it held.
+// A member backs up each new state on schedule, also after a restart, and keeps only the newest HOLT_BACKUP_KEEP files.
 func TestScheduledBackupsAreWritten(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "backups")
@@ -410,19 +414,19 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		harness.Eventually(t, endTime, "a backup of it", func() bool {
+		harness.Eventually(t, endTime, "a backup contains the write", func() bool {
 			name, n := newest()
 			return n <= 2 && strings.Contains(name, fmt.Sprintf("holt-%020d-", w.Zxid))
 		})
 	}
 	harness.Eventually(t, endTime, "no more than two are kept", func() bool { _, n := newest(); return n == 2 })
 	name, _ := newest()
-	snapshotVerb(t, 0, "verify", name)
-	if s := decoded(t, name); s.Tree.Get(znode.MustPath("/a")).Data() != "3" {
-		t.Error("the newest backup holds something else")
+	runSnapshot(t, 0, "verify", name)
+	if s := readBackup(t, name); s.Tree.Get(znode.MustPath("/a")).Data() != "3" {
+		t.Error("the newest backup lacks the last write to /a")
 	}
 	if m.Metric("holt_backup_last_success_timestamp_seconds") < float64(time.Now().Add(-time.Minute).Unix()) || m.Metric("holt_backup_failures_total") != 0 {
-		t.Error("the numbers say something else")
+		t.Error("the backup metrics show a failure or no success in the last minute, want a recent success and no failures")
 	}
 }
 

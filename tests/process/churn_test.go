@@ -19,38 +19,38 @@ import (
 )
 
 const (
-	// churnPause is how long a writer rests between two writes: even a long run must fit in the history, which is what
-	// streams are compared with.
+	// churnPause is a writer's pause between writes. Even a long run must fit in the members' history, against which
+	// streams are checked.
 	churnPause = 20 * time.Millisecond
-	// churnPatience is how long a writer waits for the outcome of a write.
-	churnPatience = 5 * time.Second
-	// shelves are the znodes that stay, each with as many places below it where children come and go.
-	shelves, places = 4, 3
+	// churnTimeout is how long a writer waits for the outcome of a write.
+	churnTimeout = 5 * time.Second
+	// The tree has churnParents permanent znodes, each with up to churnChildren children that are created and deleted.
+	churnParents, churnChildren = 4, 3
 )
 
-func shelf(i int) string { return fmt.Sprintf("/app/shelf%d", i) }
+func churnParent(i int) string { return fmt.Sprintf("/app/shelf%d", i) }
 
-func place(i, j int) string { return fmt.Sprintf("%s/place%d", shelf(i), j) }
+func churnChild(i, j int) string { return fmt.Sprintf("%s/place%d", churnParent(i), j) }
 
-// churn makes, changes and deletes znodes of a small tree through all members, and remembers what was acknowledged.
+// churn creates, changes and deletes the znodes of a small tree through all members, and records the acknowledged writes.
 type churn struct {
 	t    *testing.T
 	c    *harness.Cluster
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
-	acked map[uint64][]string
-	doubt int // writes without an answer
+	mu      sync.Mutex // guards the fields below
+	acked   map[uint64][]string
+	unknown int // writes with an unknown outcome
 }
 
-// startChurn begins to write, with two writers on each member, which ask the others when theirs cannot answer.
+// startChurn starts two writers for each member. They fail over to the other members.
 func startChurn(t *testing.T, c *harness.Cluster) *churn {
 	t.Helper()
 	ch := &churn{t: t, c: c, acked: map[uint64][]string{}}
 	create := []wire.Op{{Op: "create", Path: "/app"}}
-	for i := range shelves {
-		create = append(create, wire.Op{Op: "create", Path: shelf(i)})
+	for i := range churnParents {
+		create = append(create, wire.Op{Op: "create", Path: churnParent(i)})
 	}
 	if _, err := c.Client(0).Txn(t.Context(), create); err != nil {
 		t.Fatal(err)
@@ -64,19 +64,20 @@ func startChurn(t *testing.T, c *harness.Cluster) *churn {
 	return ch
 }
 
-// run writes until ctx ends. It asks the member of this number first, and the next one when that gave no answer.
+// run writes until ctx is canceled. It starts at the member with the index first, and moves to the next after an unknown
+// outcome.
 func (ch *churn) run(ctx context.Context, first int) {
-	rest := time.NewTicker(churnPause)
-	defer rest.Stop()
+	pause := time.NewTicker(churnPause)
+	defer pause.Stop()
 	for ; ctx.Err() == nil; first++ {
-		c, err := client.New(client.Config{Endpoints: ch.c.URLs(first % len(ch.c.Members)), Timeout: churnPatience})
+		c, err := client.New(client.Config{Endpoints: ch.c.URLs(first % len(ch.c.Members)), Timeout: churnTimeout})
 		if err != nil {
-			ch.t.Error(err)
+			ch.t.Errorf("creating the client: %v", err)
 			return
 		}
 		for ctx.Err() == nil && ch.write(ctx, c) {
 			select {
-			case <-rest.C:
+			case <-pause.C:
 			case <-ctx.Done():
 			}
 		}
@@ -84,10 +85,10 @@ func (ch *churn) run(ctx context.Context, first int) {
 	}
 }
 
-// write does one thing somewhere and says whether there was an answer.
+// write sends one random write. It returns false if the outcome is unknown.
 func (ch *churn) write(ctx context.Context, c *client.Client) bool {
-	i, j := rand.IntN(shelves), rand.IntN(places)
-	at, other := place(i, j), place(rand.IntN(shelves), rand.IntN(places))
+	i, j := rand.IntN(churnParents), rand.IntN(churnChildren)
+	at, other := churnChild(i, j), churnChild(rand.IntN(churnParents), rand.IntN(churnChildren))
 	var err error
 	switch rand.IntN(6) {
 	case 0, 1:
@@ -97,15 +98,15 @@ func (ch *churn) write(ctx context.Context, c *client.Client) bool {
 		}
 	case 2:
 		var w *client.Written
-		if w, err = c.Put(ctx, shelf(i), []byte("set"), client.Exists()); err == nil {
-			ch.ack(w.Zxid, "NodeDataChanged "+shelf(i))
+		if w, err = c.Put(ctx, churnParent(i), []byte("set"), client.Exists()); err == nil {
+			ch.ack(w.Zxid, "NodeDataChanged "+churnParent(i))
 		}
 	case 3:
 		var z uint64
 		if z, err = c.Delete(ctx, at, client.Any()); err == nil {
 			ch.ack(z, "NodeDeleted "+at)
 		}
-	default: // one goes, another comes
+	default: // Move a child in one transaction.
 		if at == other {
 			return true
 		}
@@ -120,12 +121,12 @@ func (ch *churn) write(ctx context.Context, c *client.Client) bool {
 	case err == nil, errors.Is(err, client.NodeExists), errors.Is(err, client.NoNode), ctx.Err() != nil:
 	case errors.Is(err, client.OutcomeUnknown):
 		ch.mu.Lock()
-		ch.doubt++
+		ch.unknown++
 		ch.mu.Unlock()
 		return false
 	case errors.Is(err, client.Unreachable), errors.Is(err, client.NoLeader), errors.Is(err, client.Behind):
 	default:
-		ch.t.Errorf("a write at %s: %v", at, err)
+		ch.t.Errorf("a write to %s failed unexpectedly: %v", at, err)
 	}
 	return true
 }
@@ -145,31 +146,32 @@ func (ch *churn) count() int {
 	return len(ch.acked)
 }
 
-// goOn waits until this many further writes were acknowledged.
-func (ch *churn) goOn(n int) {
+// awaitWrites waits until n more writes are acknowledged.
+func (ch *churn) awaitWrites(n int) {
 	ch.t.Helper()
 	from := ch.count()
 	harness.Eventually(ch.t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return ch.count() >= from+n })
 }
 
-// end stops the writers and gives the last zxid that was acknowledged to one of them, of a transaction that touches
-// every place.
+// end stops the writers, and then writes and deletes every child so that every stream gets a final event. It returns the
+// last zxid.
 func (ch *churn) end() uint64 {
 	ch.t.Helper()
 	ch.stop()
 	ch.wg.Wait()
 	c := ch.c.Client(0)
 	var last uint64
-	for i := range shelves {
-		for j := range places {
-			last = ch.touch(c, place(i, j))
+	for i := range churnParents {
+		for j := range churnChildren {
+			last = ch.touch(c, churnChild(i, j))
 		}
 	}
-	ch.t.Logf("%d writes acknowledged, %d without an answer", len(ch.acked), ch.doubt)
+	ch.t.Logf("%d writes acknowledged, %d with an unknown outcome", len(ch.acked), ch.unknown)
 	return last
 }
 
-// touch makes a znode and deletes it, and gives the zxid of that. A write whose writer was stopped may still be on its way, and delete it before.
+// touch writes and deletes a znode, and returns the zxid of the deletion. It retries if a stopped writer's request, still
+// in flight, deletes the znode first.
 func (ch *churn) touch(c *client.Client, at string) uint64 {
 	ch.t.Helper()
 	for {
@@ -185,8 +187,8 @@ func (ch *churn) touch(c *client.Client, at string) uint64 {
 	}
 }
 
-// holds checks that all that was acknowledged happened, at its zxid, and as it was asked for.
-func (ch *churn) holds(truth *properties.Truth) {
+// verify checks that the history has the expected events at the zxid of every acknowledged write.
+func (ch *churn) verify(truth *properties.Truth) {
 	ch.t.Helper()
 	happened := map[uint64][]string{}
 	for _, r := range truth.Records {

@@ -54,6 +54,8 @@ func writesInTheFuture(t *testing.T, m *harness.Member) bool {
 	return time.Until(time.UnixMilli(mtime)) > clockError/2
 }
 
+// The previous release writes data while its clock is far ahead. After a restart or a restore with a correct clock, TTLs,
+// queue delays and holt once work again.
 func TestTimePassesAgainInDataFromTheFuture(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -31,7 +31,7 @@ func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 					"--endpoints", endpoints, "--", bin.Path, "get", "/cron/job", "--consistency", "linearizable", "--timeout", "1m")
 				var err error
 				if outputs[host], err = cmd.CombinedOutput(); err != nil {
-					t.Errorf("host %d: %v: %s", host, err, outputs[host])
+					t.Errorf("holt once on host %d failed: %v: %s", host, err, outputs[host])
 				}
 			})
 		}
@@ -42,7 +42,7 @@ func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 				continue
 			}
 			if err := json.Unmarshal(out, &record); err != nil {
-				t.Fatalf("the job printed %q", out)
+				t.Fatalf("the job printed %q, want a JSON record", out)
 			}
 			starts = append(starts, record.Start)
 		}
@@ -73,7 +73,7 @@ func TestOnceRunsEachPeriodOnOneHostWhileMembersAreKilled(t *testing.T) {
 	for i, a := range all {
 		for _, b := range all[:i] {
 			if distance := a.Sub(b).Abs(); distance < period*9/10 {
-				t.Errorf("two runs started only %v apart", distance)
+				t.Errorf("two runs started only %v apart, want at least 90%% of the period", distance)
 			}
 		}
 	}

@@ -37,8 +37,8 @@ func putValues(t *testing.T, c *client.Client, prefix string, count int) {
 	}
 }
 
-// An entry whose type changed from command to no-op used to erase an acknowledged lock. The member then passed the entry on
-// to a lagging one, and together they granted the lock a second time.
+// A member must refuse to start if a bit flip has turned a command into a no-op. Otherwise it would forget an
+// acknowledged lock, pass the entry to a lagging member, and grant the lock a second time.
 func TestAFlippedEntryTypeDoesNotEraseALock(t *testing.T) {
 	t.Parallel()
 	const lock = "/lock-in-a-damaged-entry"

@@ -14,7 +14,7 @@ import (
 	"holt/tests/harness"
 )
 
-// The files in a data folder the stories damage.
+// The files of a data directory that these tests damage.
 const (
 	logFile      = "raft.db"
 	journalFile  = "raft.journal"
@@ -24,9 +24,9 @@ const (
 // boltPage is the size of a page of the log file on the machines the tests run on, in bytes.
 const boltPage = 4096
 
-// lived is the folder of a member that has written for a while and was killed, and once more since. The first start moved what it had written
-// from the journal to the log file.
-func lived(t *testing.T, name string) *harness.Member {
+// stoppedMemberWithData returns a killed member whose log file holds 200 znodes and the marker. It restarts the member
+// once, which moves the entries from the journal to the log file.
+func stoppedMemberWithData(t *testing.T, name string) *harness.Member {
 	t.Helper()
 	m := bin.NewMember(t, name).Start().Ready()
 	c := m.Client()
@@ -43,74 +43,76 @@ func lived(t *testing.T, name string) *harness.Member {
 	return m
 }
 
-// marker is data that is found again in the log file.
+// marker is znode data that tests can search for in a member's files.
 const marker = "a sentence that is in one entry alone"
 
-func TestDamageToAFolderIsRefused(t *testing.T) {
+// The member exits with a message that names the directory, the damage and the remedy. Its files keep their sizes.
+func TestAMemberRefusesADamagedDataDirectory(t *testing.T) {
 	t.Parallel()
-	model, other := lived(t, "model"), lived(t, "other")
+	original, other := stoppedMemberWithData(t, "model"), stoppedMemberWithData(t, "other")
 	for name, c := range map[string]struct {
-		damage func(t *testing.T, dir string)
-		says   string
+		damage      func(t *testing.T, dir string)
+		wantMessage string
 	}{
-		"the log is empty": {func(t *testing.T, dir string) { truncate(t, filepath.Join(dir, logFile), 0) }, "may have voted"},
-		"the log is gone":  {func(t *testing.T, dir string) { remove(t, filepath.Join(dir, logFile)) }, "may have voted"},
-		"the log is cut":   {halve, "cut short"},
-		"a page is zeroed": {zeroPages, "damaged"},
-		"the log is no log": {func(t *testing.T, dir string) {
+		"the log is empty":     {func(t *testing.T, dir string) { truncate(t, filepath.Join(dir, logFile), 0) }, "may have voted"},
+		"the log is missing":   {func(t *testing.T, dir string) { remove(t, filepath.Join(dir, logFile)) }, "may have voted"},
+		"the log is truncated": {truncateLog, "cut short"},
+		"a page is zeroed":     {zeroPages, "damaged"},
+		"the log is garbage": {func(t *testing.T, dir string) {
 			write(t, filepath.Join(dir, logFile), bytes.Repeat([]byte("no log "), 9000))
 		}, logFile},
-		"the log is another's":     {func(t *testing.T, dir string) { copyFile(t, other.Dir, dir, logFile) }, "does not belong"},
-		"the journal is gone":      {func(t *testing.T, dir string) { remove(t, filepath.Join(dir, journalFile)) }, "missing"},
-		"the journal is cut":       {func(t *testing.T, dir string) { truncate(t, filepath.Join(dir, journalFile), 1*mib) }, "cut short"},
-		"the journal is another's": {func(t *testing.T, dir string) { copyFile(t, other.Dir, dir, journalFile) }, "does not belong"},
-		"the identity is another's": {func(t *testing.T, dir string) { copyFile(t, other.Dir, dir, identityFile) },
+		"the log is from another member":     {func(t *testing.T, dir string) { copyFile(t, other.Dir, dir, logFile) }, "does not belong"},
+		"the journal is missing":             {func(t *testing.T, dir string) { remove(t, filepath.Join(dir, journalFile)) }, "missing"},
+		"the journal is truncated":           {func(t *testing.T, dir string) { truncate(t, filepath.Join(dir, journalFile), 1*mib) }, "cut short"},
+		"the journal is from another member": {func(t *testing.T, dir string) { copyFile(t, other.Dir, dir, journalFile) }, "does not belong"},
+		"the identity is from another member": {func(t *testing.T, dir string) { copyFile(t, other.Dir, dir, identityFile) },
 			"belongs to member"},
-		"the identity is gone":   {func(t *testing.T, dir string) { remove(t, filepath.Join(dir, identityFile)) }, "no identity file"},
-		"the identity is broken": {func(t *testing.T, dir string) { write(t, filepath.Join(dir, identityFile), []byte("{")) }, identityFile},
+		"the identity is missing":   {func(t *testing.T, dir string) { remove(t, filepath.Join(dir, identityFile)) }, "no identity file"},
+		"the identity is malformed": {func(t *testing.T, dir string) { write(t, filepath.Join(dir, identityFile), []byte("{")) }, identityFile},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := bin.NewMember(t, model.Name)
-			if err := os.CopyFS(m.Dir, os.DirFS(model.Dir)); err != nil {
+			m := bin.NewMember(t, original.Name)
+			if err := os.CopyFS(m.Dir, os.DirFS(original.Dir)); err != nil {
 				t.Fatal(err)
 			}
 			c.damage(t, m.Dir)
-			before := folder(t, m.Dir)
+			before := fileSizes(t, m.Dir)
 			if code := m.Start().Exit(endTime); code != exitStorage {
 				t.Errorf("exit code %d, want %d", code, exitStorage)
 			}
-			if !m.Log.Has(m.Dir, c.says, "what to do: ") {
-				t.Errorf("want a message with the folder, %q and what to do:\n%s", c.says, m.Log)
+			if !m.Log.Has(m.Dir, c.wantMessage, "what to do: ") {
+				t.Errorf("the log lacks a message with the directory, %q and a remedy:\n%s", c.wantMessage, m.Log)
 			}
 			if strings.Contains(m.Log.String(), "goroutine ") {
-				t.Errorf("the message shows a stack:\n%s", m.Log)
+				t.Errorf("the log contains a stack trace, want only a message:\n%s", m.Log)
 			}
-			if after := folder(t, m.Dir); after != before {
-				t.Errorf("the folder was changed from %s to %s", before, after)
+			if after := fileSizes(t, m.Dir); after != before {
+				t.Errorf("the refused start changed the file sizes from %s to %s", before, after)
 			}
 		})
 	}
 }
 
+// This is the control for TestAMemberRefusesADamagedDataDirectory: copying a data directory does not damage it.
 func TestTheUndamagedCopyStarts(t *testing.T) {
 	t.Parallel()
-	model := lived(t, "model")
-	m := bin.NewMember(t, model.Name)
-	if err := os.CopyFS(m.Dir, os.DirFS(model.Dir)); err != nil {
+	original := stoppedMemberWithData(t, "model")
+	m := bin.NewMember(t, original.Name)
+	if err := os.CopyFS(m.Dir, os.DirFS(original.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	// Its log says where it listens.
-	m.Env["HOLT_RAFT_ADDR"], m.Env["HOLT_HTTP_ADDR"] = model.Env["HOLT_RAFT_ADDR"], model.Env["HOLT_HTTP_ADDR"]
-	m.URL = model.URL
+	// The copied Raft log contains the original member's addresses.
+	m.Env["HOLT_RAFT_ADDR"], m.Env["HOLT_HTTP_ADDR"] = original.Env["HOLT_RAFT_ADDR"], original.Env["HOLT_HTTP_ADDR"]
+	m.URL = original.URL
 	z, err := m.Start().Ready().Client().Get(t.Context(), "/marked", client.Linearizable)
 	if err != nil || string(z.Data) != marker {
-		t.Fatalf("%v, %v", z, err)
+		t.Fatalf("Get(/marked) on the copy = %v, %v, want %q", z, err, marker)
 	}
 }
 
 func TestOneFlippedByteInAnEntryIsNeverServed(t *testing.T) {
 	t.Parallel()
-	m := lived(t, "flipped")
+	m := stoppedMemberWithData(t, "flipped")
 	path := filepath.Join(m.Dir, logFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -135,12 +137,12 @@ func TestOneFlippedByteInAnEntryIsNeverServed(t *testing.T) {
 		t.Errorf("exit code %d, want %d", code, exitStorage)
 	}
 	if !m.Log.Has("replace the member") && !m.Log.Has("what to do: ") {
-		t.Errorf("the message does not say what to do:\n%s", m.Log)
+		t.Errorf("the message suggests no remedy:\n%s", m.Log)
 	}
 }
 
-// folder lists the files of a data folder with their sizes.
-func folder(t *testing.T, dir string) string {
+// fileSizes returns the names and sizes of the files in a directory, as JSON.
+func fileSizes(t *testing.T, dir string) string {
 	t.Helper()
 	sizes := map[string]int64{}
 	list, err := os.ReadDir(dir)
@@ -160,8 +162,8 @@ func folder(t *testing.T, dir string) string {
 	return string(b)
 }
 
-// halve cuts the file in the middle of what is written; behind that is room that was only reserved.
-func halve(t *testing.T, dir string) {
+// truncateLog cuts the log file in the middle of its data, not counting the preallocated space at its end.
+func truncateLog(t *testing.T, dir string) {
 	path := filepath.Join(dir, logFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -170,7 +172,7 @@ func halve(t *testing.T, dir string) {
 	truncate(t, path, int64(len(bytes.TrimRight(b, "\x00")))/2/boltPage*boltPage)
 }
 
-// zeroPages zeroes a page that is in use: one of those with data, which are the most by far.
+// zeroPages zeroes the pages of the log file that contain the marker.
 func zeroPages(t *testing.T, dir string) {
 	path := filepath.Join(dir, logFile)
 	b, err := os.ReadFile(path)
@@ -178,7 +180,7 @@ func zeroPages(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	at := bytes.Index(b, []byte(marker)) / boltPage * boltPage
-	for at > 0 { // every copy of the page, as only one of them is in use
+	for at > 0 { // Zero every copy, because only one of them is in use.
 		clear(b[at : at+boltPage])
 		if at = bytes.Index(b, []byte(marker)); at > 0 {
 			at = at / boltPage * boltPage

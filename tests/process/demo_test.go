@@ -15,8 +15,8 @@ import (
 // demoTime bounds the demonstration for each round of kills.
 const demoTime = 5 * time.Minute
 
-// A master, a worker and a member are killed in turn, and one is cut off, each with tasks under way. What the tasks change tells that each was done
-// once, to whoever asks.
+// holt demo master-worker kills a master, a worker and a member, and causes a partition, all with tasks in flight. Both
+// its output and the ledger in the tree must show that each task ran once.
 func TestTheMasterWorkerSystemDoesEachTaskOnce(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -31,14 +31,14 @@ kill -INT $demo; wait $demo
 echo "ended with $?, left $(ls "$TMPDIR" | wc -l)"
 `
 	log := harness.NewLog(t, "the demonstration")
-	folder := t.TempDir()
+	dir := t.TempDir()
 	rounds := kills(t) / defaultKills
 	before := "PATH=" + filepath.Dir(bin.Path) + ":$PATH ROUNDS=" + strconv.Itoa(rounds) + "\nexport TMPDIR=$PWD/tmp; mkdir tmp\n"
-	shell := bin.Shell(t, log, folder, before+script)
+	shell := bin.Shell(t, log, dir, before+script)
 	shell.Exit(time.Duration(rounds) * demoTime)
-	for _, told := range []string{"each was done once", "refused by the fencing token", "refused by its completion mark", "ended with 0, left 0"} {
-		if !log.Has(told) {
-			t.Errorf("it does not say: %s", told)
+	for _, want := range []string{"each was done once", "refused by the fencing token", "refused by its completion mark", "ended with 0, left 0"} {
+		if !log.Has(want) {
+			t.Errorf("the demo's output lacks %q", want)
 		}
 	}
 	var ledger struct{ Children []struct{ Data string } }
@@ -52,10 +52,10 @@ echo "ended with $?, left $(ls "$TMPDIR" | wc -l)"
 	times := map[string]int{}
 	for _, line := range ledger.Children {
 		if times[line.Data]++; times[line.Data] > 1 {
-			t.Errorf("%s was done again", line.Data)
+			t.Errorf("the ledger lists the task %s more than once", line.Data)
 		}
 	}
 	if !log.Has(strconv.Itoa(len(times))+" tasks, and", "each was done once") || len(times) < 3 {
-		t.Errorf("the ledger has %d tasks", len(times))
+		t.Errorf("the ledger has %d tasks, want at least 3 and the number that the demo printed", len(times))
 	}
 }

@@ -36,7 +36,7 @@ func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 	for range rounds {
 		for ; deleted < n; deleted++ {
 			if _, err := c.Delete(t.Context(), fmt.Sprintf("/noise%d", deleted), client.Any()); err != nil {
-				t.Fatalf("delete %d of %d: %v", deleted, n, err)
+				t.Fatalf("delete %d of %d failed on the full disk: %v", deleted, n, err)
 			}
 		}
 		harness.Eventually(t, harness.SettleTime, "writes succeed again", func() bool {
@@ -59,7 +59,8 @@ func fillNoise(ctx context.Context, c *client.Client, first, end int) (int, erro
 	return end, nil
 }
 
-// The sizes are a sixteenth of the defaults. The history is configured, so that all of it is open to the ten znodes.
+// On a small disk, a member shrinks its history so that overwrites keep succeeding. The sizes are a sixteenth of the
+// defaults. HOLT_HISTORY_BYTES is set explicitly, so that the ten znodes may use the whole history.
 func TestTheHistoryGivesWayToASmallDisk(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -17,23 +17,26 @@ import (
 
 const mib = 1 << 20
 
-// The disk that becomes full, what must be left of it, and what somebody else puts there, in bytes: with that alone there is too little room,
-// whatever the member gives back of its own. It looks once a second; the rest is several times what a quick machine writes meanwhile.
+// These are the sizes in bytes of the disk, of the member's reserve, and of a ballast file. The ballast alone leaves less
+// than the reserve, however much space the member frees. The member checks once a second, and the remaining space is
+// several times as much as a fast machine writes in that time.
 const smallDisk, smallReserve, smallBallast = 192 * mib, 96 * mib, 104 * mib
 
-// fill writes znodes of 16 KiB until an error comes, and gives how many were acknowledged.
-func fill(ctx context.Context, c *client.Client, most int) (int, error) {
-	for i := range most {
-		if _, err := c.Put(ctx, fmt.Sprintf("/fill%d", i), filling(i), client.Any()); err != nil {
+// fill writes up to limit znodes of 16 KiB, stops at the first error, and returns the number of acknowledged writes.
+func fill(ctx context.Context, c *client.Client, limit int) (int, error) {
+	for i := range limit {
+		if _, err := c.Put(ctx, fmt.Sprintf("/fill%d", i), fillData(i), client.Any()); err != nil {
 			return i, err
 		}
 	}
-	return most, nil
+	return limit, nil
 }
 
-func filling(i int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%08d", i), 2048) }
+func fillData(i int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%08d", i), 2048) }
 
-func TestBeforeTheDiskIsFullOnlyDeletesAreTaken(t *testing.T) {
+// Below HOLT_DISK_RESERVE, sets and creates fail with disk_full. They succeed again without a restart once space is
+// freed.
+func TestANearlyFullDiskAllowsOnlyReadsAndDeletes(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	m := bin.NewMember(t, "small")
@@ -49,28 +52,28 @@ func TestBeforeTheDiskIsFullOnlyDeletesAreTaken(t *testing.T) {
 	if again, err := fill(t.Context(), c, 100_000); !errors.Is(err, client.DiskFull) {
 		t.Fatalf("after %d writes: %v, want disk_full", again, err)
 	}
-	_, err = c.Put(t.Context(), "/fill0", filling(0), client.Any())
+	_, err = c.Put(t.Context(), "/fill0", fillData(0), client.Any())
 	var e *client.Error
 	if errors.As(err, &e); e.Problem.Status != 507 {
-		t.Errorf("status %d, want 507", e.Problem.Status)
+		t.Errorf("a set on the full disk returned status %d, want 507", e.Problem.Status)
 	}
 	for _, i := range []int{0, n / 2, n - 1} {
 		z, err := c.Get(t.Context(), fmt.Sprintf("/fill%d", i), client.Linearizable)
-		if err != nil || !bytes.Equal(z.Data, filling(i)) {
-			t.Errorf("what was acknowledged cannot be read: %v", err)
+		if err != nil || !bytes.Equal(z.Data, fillData(i)) {
+			t.Errorf("the acknowledged znode /fill%d is unreadable or has the wrong data (error: %v)", i, err)
 		}
 	}
 	if _, err := c.Create(t.Context(), "/more", nil, client.Persistent); !errors.Is(err, client.DiskFull) {
-		t.Errorf("a create: %v, want disk_full", err)
+		t.Errorf("Create() = %v, want disk_full", err)
 	}
 	if _, err := c.Delete(t.Context(), "/fill0", client.Any()); err != nil {
-		t.Errorf("a delete: %v", err)
+		t.Errorf("Delete() on the full disk = %v, want success", err)
 	}
 
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, harness.SettleTime, "writes are taken again", func() bool {
+	harness.Eventually(t, harness.SettleTime, "writes are accepted again", func() bool {
 		_, err := c.Put(t.Context(), "/more", []byte("room"), client.Any())
 		return err == nil
 	})
@@ -81,15 +84,17 @@ func TestBeforeTheDiskIsFullOnlyDeletesAreTaken(t *testing.T) {
 		t.Error("the member blamed a client for its full disk")
 	}
 	if _, err := c.Get(t.Context(), "/fill0", client.Linearizable); !errors.Is(err, client.NoNode) {
-		t.Errorf("the deleted znode: %v, want no_node", err)
+		t.Errorf("Get() of the deleted znode = %v, want no_node", err)
 	}
 }
 
+// A member that runs into ENOSPC accepts writes again once space is freed, and has every acknowledged write after a
+// restart.
 func TestADiskThatIsReallyFullLosesNothing(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	m := bin.NewMember(t, "full")
-	m.Env["HOLT_DISK_RESERVE"] = "1" // nobody looks ahead: the write itself fails
+	m.Env["HOLT_DISK_RESERVE"] = "1" // Without a reserve, the write itself fails.
 	m.StartOnSmallDisk(48 * mib).Ready()
 	disk := m.Disk()
 	ballast := filepath.Join(disk, "ballast")
@@ -111,7 +116,7 @@ func TestADiskThatIsReallyFullLosesNothing(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, harness.SettleTime, "writes are taken again", func() bool {
+	harness.Eventually(t, harness.SettleTime, "writes are accepted again", func() bool {
 		_, err := c.Put(t.Context(), "/more", []byte("room"), client.Any())
 		return err == nil
 	})
@@ -125,11 +130,11 @@ func TestADiskThatIsReallyFullLosesNothing(t *testing.T) {
 	again := m.Start().Ready().Client()
 	for i := range n {
 		z, err := again.Get(t.Context(), fmt.Sprintf("/fill%d", i), client.Local)
-		if err != nil || !bytes.Equal(z.Data, filling(i)) {
+		if err != nil || !bytes.Equal(z.Data, fillData(i)) {
 			t.Fatalf("write %d of %d was acknowledged and is lost: %v", i, n, err)
 		}
 	}
 	if _, err := again.Get(t.Context(), "/more", client.Local); err != nil {
-		t.Errorf("what was written after there was room again: %v", err)
+		t.Errorf("reading the znode that was written after space was freed failed: %v", err)
 	}
 }

@@ -44,7 +44,7 @@ func bundleFiles(t *testing.T, path string) map[string]string {
 		}
 		content, readErr := io.ReadAll(archive)
 		if err != nil || readErr != nil {
-			t.Fatal(err, readErr)
+			t.Fatalf("reading the bundle failed: header error %v, content error %v", err, readErr)
 		}
 		if strings.HasSuffix(header.Name, ".pprof") {
 			content = gunzipped(t, content)
@@ -78,12 +78,12 @@ func TestABundleHasNoSecretsAndOtherTeamsLearnNothing(t *testing.T) {
 	for _, target := range []string{"/v1/diagnosis", "/v1/diagnosis/bundle"} {
 		status, body := sendAsUser(t, m, "searcher", "PLANTED-password", "GET", target, "")
 		if status != http.StatusForbidden || strings.Contains(body, "payroll") || m.Status(target) == http.StatusOK {
-			t.Errorf("%s gives another team %d %s, and an anonymous caller %d", target, status, body, m.Status(target))
+			t.Errorf("%s gives another team %d %s, and an anonymous caller %d, want both refused without any path", target, status, body, m.Status(target))
 		}
 	}
 	_, out := o.run("export HOLT_USER=searcher HOLT_PASSWORD_FILE=searcher.pw; holt status; holt status --json; holt doctor --bundle denied.tar.gz; ls")
 	if strings.Contains(out, "payroll") || strings.Contains(out, "denied.tar.gz") || !strings.Contains(out, "HOLT_MONITOR_GROUP") {
-		t.Errorf("another team sees:\n%s", out)
+		t.Errorf("another team should see a hint about HOLT_MONITOR_GROUP, and no path or bundle, but got:\n%s", out)
 	}
 
 	var files map[string]string
@@ -110,7 +110,7 @@ func TestABundleHasNoSecretsAndOtherTeamsLearnNothing(t *testing.T) {
 	for name, content := range files {
 		for _, secret := range secrets {
 			if strings.Contains(content, secret) {
-				t.Errorf("%s contains %q", name, secret)
+				t.Errorf("%s in the bundle contains the secret %q", name, secret)
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func TestWithoutASuperuserFindingsNameNoPath(t *testing.T) {
 	o.awaitFinding(wire.Warning, "quota", "/payroll")
 	o.must("holt set --acl digest:" + rootDigest + ":cdrwa /payroll x")
 	if status, _, body := m.Get("/v1/diagnosis"); status != http.StatusOK || strings.Contains(body, "payroll") {
-		t.Errorf("the findings: %d %s", status, body)
+		t.Errorf("GET /v1/diagnosis returned %d %s, want 200 without the quota's path", status, body)
 	}
 	if status := m.Status("/v1/diagnosis/bundle"); status == http.StatusOK {
 		t.Error("an anonymous caller gets the bundle")

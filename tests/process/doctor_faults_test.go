@@ -23,6 +23,8 @@ func skipTime(t *testing.T, c *harness.Cluster, d time.Duration) {
 	}
 }
 
+// All three members apply different data. holt doctor reports that no majority agrees, and the restore that it advises
+// repairs the cluster.
 func TestDoctorGuidesThroughDifferingStates(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -42,7 +44,7 @@ func TestDoctorGuidesThroughDifferingStates(t *testing.T) {
 	o.awaitCleared("digest")
 	c.Equal()
 	if got := o.must("holt get /a"); got != "before" {
-		t.Errorf("/a = %q after the restore", got)
+		t.Errorf("/a = %q after the restore, want the value in the backup", got)
 	}
 	if level := o.member.Sum(`holt_diagnosis_level\{check="digest"\}`); level != 0 {
 		t.Errorf("holt_diagnosis_level = %v, want 0", level)
@@ -72,7 +74,7 @@ func TestDoctorReportsAMemberThatHasNotCaughtUp(t *testing.T) {
 	o, slow := newOnCall(t, c.Leader()), c.Followers()[0]
 	slow.Kill()
 	l := startLoad(t, c.Of(o.member))
-	l.goOn(3000)
+	l.awaitWrites(3000)
 	l.end()
 	injectFault(t, slow, "slow", "700ms")
 	slow.StartAs(nil, variant, "serve")

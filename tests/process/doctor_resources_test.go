@@ -129,7 +129,7 @@ func TestDoctorReportsASlowDisk(t *testing.T) {
 	const writes = "for i in $(seq 16); do holt set /a $i || exit; done"
 	o.must(writes)
 	o.awaitFinding(wire.Warning, "slow_disk", "the disk of a takes")
-	restartInOrder(m)
+	restartGracefully(m)
 	o.must(writes)
 	o.awaitCleared("slow_disk")
 }
@@ -199,6 +199,7 @@ func TestDoctorReportsThrottledClients(t *testing.T) {
 	o.awaitCleared("throttled_clients")
 }
 
+// holt doctor warns of a member that accepts anonymous clients from the network, until it has a superuser.
 // The member listens on all interfaces of a network namespace that has only loopback.
 func TestDoctorReportsAnOpenCluster(t *testing.T) {
 	tier.Long(t)
@@ -222,6 +223,6 @@ holt doctor --user root --password-file <(echo root) --json >after; grep finding
 	dir := t.TempDir()
 	if status := bin.Shell(t, log, dir, script).Exit(harness.SettleTime); status != 0 {
 		served, _ := os.ReadFile(filepath.Join(dir, "log"))
-		t.Errorf("exit status %d; the member logged:\n%s", status, served)
+		t.Errorf("the script exited with status %d, want 0; the member logged:\n%s", status, served)
 	}
 }

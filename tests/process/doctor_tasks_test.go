@@ -73,7 +73,7 @@ func TestDoctorReportsEachFailingTask(t *testing.T) {
 		o.must(fmt.Sprintf("rm -f %[1]s && mv -T %[1]s.good %[1]s && %s", tt.path, change))
 		o.awaitCleared("task_failing")
 		if got := taskMetric(m, tt.task); got != 0 {
-			t.Errorf("after the repair, the metric of %s is %v", tt.task, got)
+			t.Errorf("after the repair, the metric of %s is %v, want 0", tt.task, got)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestDoctorReportsACrashLoop(t *testing.T) {
 	}
 	o := newOnCall(t, m)
 	o.awaitFailingTask(m, "process", "restarted 3 times")
-	restartInOrder(m)
+	restartGracefully(m)
 	o.awaitCleared("task_failing")
 	if _, _, timeline := m.Get("/v1/diagnosis/timeline"); strings.Count(timeline, "a started") != 5 || strings.Count(timeline, "crashed") != 3 {
 		t.Errorf("the timeline is %s, want five starts, three of them after a crash", timeline)
@@ -106,6 +106,8 @@ func TestDoctorReportsFollowersThatCannotReachEachOther(t *testing.T) {
 	o.awaitCleared("task_failing")
 }
 
+// Two of three members restart with empty data directories. The finding advises holt recover, and clears when the
+// directories return.
 func TestDoctorReportsTooManyNewDirectories(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -145,6 +147,8 @@ func fullPipe(t *testing.T) (path string, pipe *os.File) {
 	return path, pipe
 }
 
+// A member keeps serving, and can still exit, while its log and audit output is a full or broken pipe. holt doctor
+// reports the blockage.
 func TestMemberDoesNotWaitForItsOutput(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a")
@@ -179,6 +183,6 @@ func TestMemberDoesNotWaitForItsOutput(t *testing.T) {
 	m.Env["HOLT_USERS_FILE"] = filepath.Join(t.TempDir(), "missing")
 	startBlocked()
 	if status := m.Exit(time.Minute); status <= 0 {
-		t.Errorf("a member that cannot start exited with status %d", status)
+		t.Errorf("a member that cannot start exited with status %d, want a positive status", status)
 	}
 }

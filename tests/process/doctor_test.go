@@ -136,7 +136,7 @@ func TestARemovedMemberDoesNotReportALostLeader(t *testing.T) {
 	o.must("holt cluster remove c --endpoints " + c.Members[0].URL)
 	o.awaitFinding(wire.Critical, "quorum", "c has been removed")
 	if all := o.findings(); len(all) != 1 {
-		t.Errorf("got further findings: %+v", all)
+		t.Errorf("the findings are %+v, want only the removal", all)
 	}
 }
 
@@ -167,15 +167,15 @@ func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 			f := o.awaitFinding(wire.Critical, "quorum", "b and c cannot be reached")
 			o.must(o.advised(f, "holt recover") + " && " + o.advised(f, "holt readdress"))
 			if first := o.findings()[0]; first.Check != "quorum" {
-				t.Errorf("the first finding is %+v", first)
+				t.Errorf("the first finding is %+v, want the check quorum", first)
 			}
 			if _, out := o.run("holt doctor --bundle b.tar.gz >/dev/null; tar tzf b.tar.gz"); !strings.Contains(out, "member-a/recent.log") || !strings.Contains(out, "member-b/errors.txt") {
-				t.Errorf("the bundle contains:\n%s", out)
+				t.Errorf("the bundle should contain a's log and b's errors, but contains:\n%s", out)
 			}
 			if name == "logins" {
 				o.wantFailure("env -u HOLT_USER -u HOLT_PASSWORD_FILE holt doctor --token-file pager.token", "superuser")
 				if status := c.Members[0].Status("/v1/diagnosis"); status != http.StatusUnauthorized {
-					t.Errorf("an anonymous caller gets status %d", status)
+					t.Errorf("an anonymous caller gets status %d, want 401", status)
 				}
 			}
 
@@ -195,7 +195,7 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 	lock := zk.NewLock(zktest.Connect(t, time.Minute, c.Addrs()...), "/locks/zookeeper", zk.WorldACL(zk.PermAll))
 	o.awaitSuccess("holt doctor")
 	for began := time.Now(); time.Since(began) < 15*time.Second; { // This is three times the lag that is reported.
-		l.goOn(50)
+		l.awaitWrites(50)
 		for range 20 {
 			if err := errors.Join(lock.Lock(), lock.Unlock()); err != nil {
 				t.Fatal(err)
@@ -203,7 +203,7 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 		}
 		for _, m := range c.Members {
 			if status, out := o.run("holt doctor --endpoints " + m.URL); status != 0 || out != "all is well (--all shows 1 note)" {
-				t.Fatalf("member %s: exit status %d\n%s", m.Name, status, out)
+				t.Fatalf("holt doctor on %s exited with %d, want 0 and only one note:\n%s", m.Name, status, out)
 			}
 		}
 	}
@@ -232,7 +232,7 @@ func TestDoctorGuidesThroughAnUpgrade(t *testing.T) {
 	c.restart(c.Members[0], syscall.SIGTERM, bin)
 	o.awaitFinding(wire.Warning, "mixed_versions", "on b and c")
 	if _, out := o.run("holt doctor --bundle b.tar.gz >/dev/null; tar xzOf b.tar.gz holt-bundle/member-b/errors.txt"); !strings.Contains(out, "runs a release that does not report this") {
-		t.Errorf("the bundle says about b:\n%s", out)
+		t.Errorf("the bundle should explain that b runs an older release, but says:\n%s", out)
 	}
 	o.awaitCleared("settings", "member_unreachable", "upgrade_held")
 
@@ -265,10 +265,12 @@ func TestDoctorReportsDifferingSettings(t *testing.T) {
 		}
 		delete(odd.Env, variable)
 	}
-	restartInOrder(odd)
+	restartGracefully(odd)
 	o.awaitCleared("settings", "member_unreachable")
 }
 
+// Given several endpoints, holt doctor tells a member with the wrong peer secret from a dead one, and notices endpoints
+// of different clusters.
 func TestDoctorComparesTheEndpoints(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

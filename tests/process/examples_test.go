@@ -16,7 +16,7 @@ import (
 // examplesTime limits the examples of one page.
 const examplesTime = 4 * time.Minute
 
-// Every example under docs/ prints what its page shows. Each page runs as one bash script in an empty directory, with holt
+// Every example under docs/ prints the output that its page shows. Each page runs as one bash script in an empty directory, with holt
 // on the PATH and a new member at the default address. A page whose first command is "holt serve" starts its own member.
 // The tutorial instead begins where the README's tour ends.
 func TestTheExamplesOfTheManual(t *testing.T) {
@@ -118,6 +118,6 @@ func compareExamples(t *testing.T, page, dir, script string, steps []tour.Step, 
 		t.Fatal("could not create a network namespace for the shell")
 	}
 	for _, fault := range tour.Compare(steps, log.String()) {
-		t.Errorf("%s, %s", page, fault)
+		t.Errorf("an example differs from its page: %s, %s", page, fault)
 	}
 }

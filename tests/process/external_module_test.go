@@ -13,49 +13,50 @@ import (
 	"holt/tests/tier"
 )
 
-// elsewhere is a folder outside the checkout, with Go's own folders and a host that serves a local git repository.
-type elsewhere struct {
+// externalWorkspace is a directory outside the checkout with its own module cache and GOBIN. Git maps gitHost to the
+// repositories in it.
+type externalWorkspace struct {
 	t       *testing.T
-	folder  string
+	root    string
 	environ []string
 }
 
 const gitHost = "git.example/team/"
 
-func newElsewhere(t *testing.T) *elsewhere {
+func newExternalWorkspace(t *testing.T) *externalWorkspace {
 	t.Helper()
 	modules, err := exec.Command("go", "env", "GOMODCACHE").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := t.TempDir()
+	root := t.TempDir()
 	environ := append(os.Environ(), harness.GoEnv()...)
 	environ = append(environ,
-		"GOMODCACHE="+filepath.Join(folder, "modules"), "GOBIN="+filepath.Join(folder, "bin"),
+		"GOMODCACHE="+filepath.Join(root, "modules"), "GOBIN="+filepath.Join(root, "bin"),
 		"GOFLAGS=-modcacherw "+harness.GoFlags, "GOWORK=off", "GOGC=400",
-		// Other modules are here already, and were compared with their sums then.
+		// Dependencies come from the local module cache, which has already verified their checksums.
 		"GOPROXY=file://"+filepath.Join(strings.TrimSpace(string(modules)), "cache", "download"), "GOSUMDB=off",
 		"GOPRIVATE="+strings.TrimSuffix(gitHost, "/team/"),
-		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+folder+"/.insteadOf", "GIT_CONFIG_VALUE_0=https://"+gitHost,
+		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+root+"/.insteadOf", "GIT_CONFIG_VALUE_0=https://"+gitHost,
 		"GIT_AUTHOR_NAME=a", "GIT_AUTHOR_EMAIL=a@b.example", "GIT_COMMITTER_NAME=a", "GIT_COMMITTER_EMAIL=a@b.example",
 	)
-	return &elsewhere{t: t, folder: folder, environ: environ}
+	return &externalWorkspace{t: t, root: root, environ: environ}
 }
 
-// run runs a program in a folder below it and gives what it prints.
-func (e *elsewhere) run(dir, program string, args ...string) string {
+// run runs a program in a subdirectory of the workspace and returns its output.
+func (e *externalWorkspace) run(dir, program string, args ...string) string {
 	e.t.Helper()
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env = filepath.Join(e.folder, dir), e.environ
+	cmd.Dir, cmd.Env = filepath.Join(e.root, dir), e.environ
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		e.t.Fatalf("%s: %v\n%s", cmd, err, out)
+		e.t.Fatalf("%s failed: %v\n%s", cmd, err, out)
 	}
 	return string(out)
 }
 
-// publish makes a folder below it a repository with one commit and a tag.
-func (e *elsewhere) publish(dir string) {
+// publish turns a subdirectory into a git repository with one commit, tagged v1.2.3.
+func (e *externalWorkspace) publish(dir string) {
 	e.t.Helper()
 	e.run(dir, "git", "init", "--quiet", "--initial-branch=main")
 	e.run(dir, "git", "add", "--all", "--force")
@@ -63,14 +64,15 @@ func (e *elsewhere) publish(dir string) {
 	e.run(dir, "git", "tag", "v1.2.3")
 }
 
-// The lines of the manual make a program in a module of its own that uses the client, wherever the repository lies.
-func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
+// The commands in docs/go-client.md set up a separate module that fetches holt from a git host. The tutorial's program
+// runs in that module.
+func TestAnExternalModuleCanUseTheGoClient(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	e := newElsewhere(t)
-	copySources(t, bin.Root, filepath.Join(e.folder, "holt"))
+	e := newExternalWorkspace(t)
+	copySources(t, bin.Root, filepath.Join(e.root, "holt"))
 	e.publish("holt")
-	if err := os.Mkdir(filepath.Join(e.folder, "hello"), 0o755); err != nil {
+	if err := os.Mkdir(filepath.Join(e.root, "hello"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	_, lines, ok := strings.Cut(readFile(t, "docs/go-client.md"), "```sh\n")
@@ -84,9 +86,9 @@ func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 	if _, err := m.Client().Create(t.Context(), "/colour", []byte("green"), client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	writeProgram(t, strings.ReplaceAll(readFile(t, "docs/tutorial.md"), "127.0.0.1:7070", m.HTTPAddr), filepath.Join(e.folder, "hello", "cmd"))
+	writeProgram(t, strings.ReplaceAll(readFile(t, "docs/tutorial.md"), "127.0.0.1:7070", m.HTTPAddr), filepath.Join(e.root, "hello", "cmd"))
 	if out := e.run("hello", "go", "run", "./cmd"); out != "was green - changed: true\n" {
-		t.Errorf("the tutorial's program printed %q", out)
+		t.Errorf("the tutorial's program printed %q, want it to report that it changed the value green", out)
 	}
 }
 
@@ -94,35 +96,36 @@ func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	e := newElsewhere(t)
-	copySources(t, bin.Root, filepath.Join(e.folder, "sources"))
+	e := newExternalWorkspace(t)
+	copySources(t, bin.Root, filepath.Join(e.root, "sources"))
 	e.publish("sources")
 	e.run("sources", "make", "module", "NAME="+gitHost+"holt.git", "TO=../holt")
 	e.publish("holt")
 	const program = gitHost + "holt.git/cmd/holt@v1.2.3"
 	e.run(".", "go", "install", program)
 	if out := e.run(".", filepath.Join("bin", "holt"), "version"); !strings.HasPrefix(out, "holt v1.2.3 ") {
-		t.Errorf("holt version: %q", out)
+		t.Errorf("holt version printed %q, want version v1.2.3", out)
 	}
 }
 
-// What the page on the client shows of Go stands in the package's examples, which run.
-func TestTheGoOfTheManualIsInTheExamples(t *testing.T) {
+// Every Go block in the pages on the client, locks, recipes and queues also appears in an example or in the demo, which
+// other tests run.
+func TestTheManualsGoSnippetsAppearInExamples(t *testing.T) {
 	examples := unindented(readFile(t, "httpapi/client/example_test.go") + readFile(t, "httpapi/client/recipes/example_test.go") +
-		readFile(t, "cmd/holt/demo/worker.go") + readFile(t, "cmd/holt/demo/master.go")) // which the demonstration runs
+		readFile(t, "cmd/holt/demo/worker.go") + readFile(t, "cmd/holt/demo/master.go"))
 	pages := readFile(t, "docs/go-client.md") + readFile(t, "docs/locks.md") + readFile(t, "docs/recipes.md") + readFile(t, "docs/queues.md")
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages, -1)
 	if len(blocks) < 5 {
-		t.Fatalf("only %d pieces of Go", len(blocks))
+		t.Fatalf("found %d Go blocks in the manual, want at least 5", len(blocks))
 	}
 	for _, block := range blocks {
 		if !strings.Contains(examples, unindented(block[1])) {
-			t.Errorf("no example has\n%s", block[1])
+			t.Errorf("no example contains this block of the manual:\n%s", block[1])
 		}
 	}
 }
 
-// unindented is Go without the space before each line.
+// unindented removes indentation and blank lines.
 func unindented(text string) string {
 	return regexp.MustCompile(`(?m)^\s+`).ReplaceAllString(text, "")
 }

@@ -57,12 +57,13 @@ func openFirstSession(t *testing.T, m *harness.Member) string {
 func clusterOf(t *testing.T, m *harness.Member) (cluster wire.Cluster) {
 	t.Helper()
 	if _, _, body := m.Get("/v1/cluster"); json.Unmarshal([]byte(body), &cluster) != nil {
-		t.Fatalf("GET /v1/cluster on %s returned %q", m.Name, body)
+		t.Fatalf("GET /v1/cluster on %s returned %q, want JSON", m.Name, body)
 	}
 	return cluster
 }
 
-// A quorum starts in a random order, and some of its members restart. No request after the first successful one needs a retry.
+// A new cluster supports all requests as soon as it has served one: none of them needs a retry. Its quorum starts in a
+// random order, and some members restart.
 func TestANewClusterIsWholeFromItsFirstResponse(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.SeedRange(t, harness.Size[uint64](2, 8)) {
@@ -114,12 +115,14 @@ func TestANewClusterIsWholeFromItsFirstResponse(t *testing.T) {
 	}
 }
 
+// A new cluster that mixes this release and the previous one reaches the previous release's cluster version.
 func TestAFirstStartWithThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	startMixedClusters(t, harness.BuildPrevious, newestVersion)
 }
 
+// A new cluster that includes members of an older release reaches that release's cluster version.
 func TestAFirstStartWithOlderReleases(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

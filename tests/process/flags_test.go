@@ -55,6 +55,6 @@ func TestTheFlagsInTheManualAreThePrograms(t *testing.T) {
 		check("docs/cli.md", subcommands, row[1])
 	}
 	if checked < 50 {
-		t.Errorf("only %d flags", checked)
+		t.Errorf("found %d flags in the manual, want at least 50", checked)
 	}
 }

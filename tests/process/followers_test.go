@@ -115,7 +115,7 @@ func (f *pollerFleet) poll(ctx context.Context, url, tag string, value *atomic.I
 	_, number, _ := strings.Cut(string(start), "value-")
 	_, _ = fmt.Sscanf(number, "%d", &seen) // The initial value counts as 0.
 	if before := value.Swap(seen); seen < before {
-		f.t.Errorf("a poller saw the value %d after %d", seen, before)
+		f.t.Errorf("a poller saw the value %d after %d, want no older value", seen, before)
 	}
 	return res.Header.Get("ETag"), nil
 }
@@ -173,7 +173,7 @@ func (s *polledService) writeElsewhere() (stop func()) {
 	writer.Go(func() {
 		for !stopped.Load() {
 			if _, err := s.root.Put(s.t.Context(), "/elsewhere", nil, client.Any()); err != nil {
-				s.t.Error(err)
+				s.t.Errorf("a background write failed: %v", err)
 			}
 			time.Sleep(20 * time.Millisecond)
 		}

@@ -11,19 +11,19 @@ import (
 	"holt/httpapi/client"
 )
 
-// A frozen member still takes connections. A client may lose one write to it, but not all that follow.
-func TestTheGoClientLeavesAMemberThatDoesNotAnswer(t *testing.T) {
+// A frozen member still accepts connections. The client may waste one write on it, but must send the next one elsewhere.
+func TestTheGoClientAvoidsAFrozenMemberAfterOneWrite(t *testing.T) {
 	t.Parallel()
-	const patience = 8 * time.Second // of which the first write takes most
+	const timeout = 8 * time.Second // The first write after the freeze uses most of this.
 	c := bin.NewCluster(t, 3, nil).Start()
 	frozen := c.Followers()[0]
 	at := slices.Index(c.Members, frozen)
-	one, err := client.New(client.Config{Endpoints: c.URLs(at), Timeout: patience})
+	cl, err := client.New(client.Config{Endpoints: c.URLs(at), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer one.Close()
-	if _, err := one.Put(t.Context(), "/n", nil, client.Any()); err != nil {
+	defer cl.Close()
+	if _, err := cl.Put(t.Context(), "/n", nil, client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	frozen.Signal(syscall.SIGSTOP)
@@ -34,10 +34,10 @@ func TestTheGoClientLeavesAMemberThatDoesNotAnswer(t *testing.T) {
 			attempts.Add(1)
 		}
 	}})
-	if _, err := one.Put(ctx, "/n", nil, client.Any()); attempts.Swap(0) == 0 {
+	if _, err := cl.Put(ctx, "/n", nil, client.Any()); attempts.Swap(0) == 0 {
 		t.Fatalf("the first write did not try the frozen member (error: %v)", err)
 	}
-	if _, err := one.Put(ctx, "/n", nil, client.Any()); err != nil || attempts.Load() > 0 {
-		t.Errorf("the next write tried the frozen member %d times (error: %v)", attempts.Load(), err)
+	if _, err := cl.Put(ctx, "/n", nil, client.Any()); err != nil || attempts.Load() > 0 {
+		t.Errorf("the next write tried the frozen member %d times (error: %v), want success without trying it", attempts.Load(), err)
 	}
 }

@@ -39,7 +39,7 @@ func watchWithClient(t *testing.T, c *client.Client, path string) *goWatch {
 				return
 			}
 			w.mu.Lock()
-			note(t, w.recording, harness.Message{ID: strconv.FormatUint(m.Zxid, 10), Event: nameOf(m), Data: string(m.JSON)})
+			recordMessage(t, w.recording, harness.Message{ID: strconv.FormatUint(m.Zxid, 10), Event: nameOf(m), Data: string(m.JSON)})
 			w.mu.Unlock()
 		}
 	})
@@ -52,18 +52,18 @@ func (w *goWatch) stop() {
 	w.wg.Wait()
 }
 
-// judge checks the recording with judgeStream.
-func (w *goWatch) judge(truth *properties.Truth) {
+// verify is the equivalent of checkStream for the Go client's watch.
+func (w *goWatch) verify(truth *properties.Truth) {
 	w.t.Helper()
 	last := lastFor(truth, w.filter)
-	harness.Eventually(w.t, harness.SettleTime, "the Go client is told of the last transaction", func() bool {
+	harness.Eventually(w.t, harness.SettleTime, "the Go client has received the last transaction", func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return w.recording.Position() >= last
 	})
 	w.stop()
 	if err := properties.All(truth, w.recording); err != nil {
-		w.t.Error(err)
+		w.t.Errorf("the Go client's watch violates a guarantee: %v", err)
 	}
 	messages := 0
 	for _, s := range w.recording.Steps {
@@ -71,7 +71,7 @@ func (w *goWatch) judge(truth *properties.Truth) {
 			messages++
 		}
 		if s.Kind == properties.Reset {
-			w.t.Errorf("the Go client: the history was long enough, and still: %v", s)
+			w.t.Errorf("the Go client's watch was reset although the history was long enough: %v", s)
 		}
 	}
 	w.t.Logf("%d messages of the Go client: nothing missing, nothing twice", messages)

@@ -16,7 +16,7 @@ import (
 	"holt/tests/harness"
 )
 
-// A user deletes 5,000 znodes by mistake. After every member has been killed, an operator finds out who did it, and
+// A user deletes 5,000 znodes by mistake. After every member has been killed, an operator identifies the user, and
 // restores the subtree with its ACLs in one step.
 func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest}).Start()
@@ -56,11 +56,11 @@ func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 	}
 	zxid, _ := strconv.Atoi(deletion[1])
 	if out := as("root", "revert", "/app", "-R", "--to", strconv.Itoa(zxid-1)); !strings.HasPrefix(out, "5000 created") {
-		t.Errorf("the revert printed %s", out)
+		t.Errorf("holt revert printed %s, want 5000 created znodes", out)
 	}
 	as("root", "diff", "@"+export, "/app", "--consistency", "linearizable")
 	if got := as("bob", "get", "/unrelated"); got != "newer" {
-		t.Errorf("the later write is now %q", got)
+		t.Errorf("after the revert, /unrelated holds %q, want it unchanged", got)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 		for _, other := range c.Members { // An old member stops if an author reaches its log.
 			put(other, "mixed")
 			if _, err := other.Client().History(t.Context(), "/config", client.HistoryQuery{}); !errors.Is(err, client.HistoryExpired) && !errors.Is(err, client.NoRoute) {
-				t.Fatalf("member %s answers a request for the history too early: %v", other.Name, err)
+				t.Fatalf("History() on %s before the last upgrade = %v, want history_expired or no_route", other.Name, err)
 			}
 		}
 		m.Signal(syscall.SIGTERM)
@@ -118,13 +118,13 @@ func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 	for _, m := range c.Members {
 		history, err := m.Client().History(t.Context(), "/config", client.HistoryQuery{})
 		if err != nil || len(history.Changes) != 2 || history.Changes[0].Address == "" || history.Changes[1].Address != "" {
-			t.Errorf("member %s has the history %+v: %v", m.Name, history, err)
+			t.Errorf("History() on %s = %+v, %v, want two changes, only the newer one with an address", m.Name, history, err)
 		}
 		if z, err := m.Client().At(client.AtZxid(last-1)).Get(t.Context(), "/config", client.Local); err != nil || string(z.Data) != "mixed" {
-			t.Errorf("member %s reads %+v before the last write: %v", m.Name, z, err)
+			t.Errorf("on %s, a read just before the last write returned %+v, %v, want the value mixed", m.Name, z, err)
 		}
 		if _, err := m.Client().At(client.AtZxid(early)).Get(t.Context(), "/config", client.Local); !errors.Is(err, client.HistoryExpired) {
-			t.Errorf("member %s reads a state before the upgrade: %v", m.Name, err)
+			t.Errorf("on %s, a read at a zxid before the upgrade returned %v, want history_expired", m.Name, err)
 		}
 	}
 }

@@ -24,66 +24,67 @@ import (
 const (
 	// attackGoroutines is the least number of goroutines that the attackers must add to the server.
 	attackGoroutines = 20
-	// slack is how much later than it promises the server may give up on somebody: as long as a busy machine needs.
+	// slack is added to the server's timeouts to allow for a busy machine.
 	slack = time.Minute
-	// lull is how long after the server should have given up somebody reads who read nothing before.
-	lull = 10 * time.Second
-	// spareGoroutines is how many more goroutines than before there may be afterwards: of connections between answers.
+	// readDelay is how long after the server's timeout a client that has read nothing starts to read.
+	readDelay = 10 * time.Second
+	// spareGoroutines is the number of extra goroutines that may remain after a test, for idle connections.
 	spareGoroutines = 3
 )
 
 const (
-	// header is the server's time for a header.
-	header = 5 * time.Second
-	// attempts is how often an attacker comes at most who was not heard out.
-	attempts = 10
+	// headerTimeout is the server's timeout for reading a request header.
+	headerTimeout = 5 * time.Second
+	// maxAttempts limits the attempts to send a request that the server is too slow to read.
+	maxAttempts = 10
 )
 
-// errUnheard: the server's time was up before it had read what was there. So slow is only a machine that is busy with much else.
-var errUnheard = errors.New("the server did not hear it out")
+// errServerTooSlow means that the server timed out before it read bytes that had been sent. This happens only on a busy
+// machine.
+var errServerTooSlow = errors.New("the server timed out before it read the request")
 
-// attack is one way to be a bad client. It sends what it likes, and then waits for the server to end the connection.
+// attack describes a misbehaving client, which sends some bytes and then waits for the server to close the connection.
 type attack struct {
 	send   func(c *net.TCPConn)
-	status int           // of the first answer; 0: none, or any
-	within time.Duration // by when the server must have ended the connection; 0: it need not, the attacker hangs up
+	status int           // the expected status of the first response, or 0 to skip the check
+	within time.Duration // the time in which the server must close the connection, or 0 if the client closes it
 }
 
-// attacks are all of them, against a server with these times.
-func attacks(body, answer time.Duration) map[string]attack {
+// attacks returns the attacks on a server with the given timeouts, by name.
+func attacks(bodyTimeout, responseTimeout time.Duration) map[string]attack {
 	const head = "PUT /v1/znodes/attacked HTTP/1.1\r\nHost: localhost\r\n"
 	return map[string]attack{
-		"half a request line":    {say("GET /v1/zn"), 0, header},
-		"half a header":          {say(head + "X-Half: "), 0, header},
-		"half a body":            {say(head + "Content-Length: 1000\r\n\r\nhalf"), 400, body},
-		"no body":                {say(head + "Content-Length: 1000\r\n\r\n"), 400, body},
-		"half a chunk":           {say(head + "Transfer-Encoding: chunked\r\n\r\nff\r\nhalf"), 400, body},
-		"a header, byte by byte": {slowly(head), 0, header},
-		"a body, byte by byte":   {slowly(strings.Repeat("x", 100), head+"Content-Length: 1000\r\n\r\n"), 400, body},
-		"a huge header":          {say(head + "X-Huge: " + strings.Repeat("x", 1<<20) + "\r\n\r\n"), 431, header},
-		"10,000 header lines":    {say(head + strings.Repeat("X-Line: x\r\n", 10_000) + "\r\n"), 431, header},
-		"a huge path":            {say("GET /v1/znodes/" + strings.Repeat("x", 1<<20) + " HTTP/1.1\r\nHost: localhost\r\n\r\n"), 431, header},
-		"a huge body, announced": {say(head + "Content-Length: 10000000000\r\n\r\n" + strings.Repeat("x", 1<<16)), 413, body},
-		"a huge body, in chunks": {say(head + "Transfer-Encoding: chunked\r\n\r\n" +
-			strings.Repeat("10000\r\n"+strings.Repeat("x", 1<<16)+"\r\n", 200)), 413, body},
-		"garbage": {say(strings.Repeat("\x00\xff garbage \r\n", 1000)), 400, header},
-		"a request smuggled": {say("PUT /v1/znodes/smuggled HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n" +
+		"half a request line":    {sendAtOnce("GET /v1/zn"), 0, headerTimeout},
+		"half a header":          {sendAtOnce(head + "X-Half: "), 0, headerTimeout},
+		"half a body":            {sendAtOnce(head + "Content-Length: 1000\r\n\r\nhalf"), 400, bodyTimeout},
+		"no body":                {sendAtOnce(head + "Content-Length: 1000\r\n\r\n"), 400, bodyTimeout},
+		"half a chunk":           {sendAtOnce(head + "Transfer-Encoding: chunked\r\n\r\nff\r\nhalf"), 400, bodyTimeout},
+		"a header, byte by byte": {sendSlowly(head), 0, headerTimeout},
+		"a body, byte by byte":   {sendSlowly(strings.Repeat("x", 100), head+"Content-Length: 1000\r\n\r\n"), 400, bodyTimeout},
+		"a huge header":          {sendAtOnce(head + "X-Huge: " + strings.Repeat("x", 1<<20) + "\r\n\r\n"), 431, headerTimeout},
+		"10,000 header lines":    {sendAtOnce(head + strings.Repeat("X-Line: x\r\n", 10_000) + "\r\n"), 431, headerTimeout},
+		"a huge path":            {sendAtOnce("GET /v1/znodes/" + strings.Repeat("x", 1<<20) + " HTTP/1.1\r\nHost: localhost\r\n\r\n"), 431, headerTimeout},
+		"a huge body, announced": {sendAtOnce(head + "Content-Length: 10000000000\r\n\r\n" + strings.Repeat("x", 1<<16)), 413, bodyTimeout},
+		"a huge body, in chunks": {sendAtOnce(head + "Transfer-Encoding: chunked\r\n\r\n" +
+			strings.Repeat("10000\r\n"+strings.Repeat("x", 1<<16)+"\r\n", 200)), 413, bodyTimeout},
+		"garbage": {sendAtOnce(strings.Repeat("\x00\xff garbage \r\n", 1000)), 400, headerTimeout},
+		"a request smuggled": {sendAtOnce("PUT /v1/znodes/smuggled HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n" +
 			"0\r\n\r\nPUT /v1/znodes/attacked HTTP/1.1\r\n\r\n"),
-			0, body},
-		"two lengths":          {say(head + "Content-Length: 4\r\nContent-Length: 5\r\n\r\n12345"), 400, header},
-		"garbage in pipeline":  {say("GET /v1/znodes HTTP/1.1\r\nHost: localhost\r\n\r\n" + strings.Repeat("\x01garbage", 100) + "\r\n\r\n"), 200, header},
-		"answers never read":   {unread, 0, answer},
-		"a hang-up in between": {say("GET /v1/znodes/large HTTP/1.1\r\nHost: localhost\r\n\r\n"), 0, 0},
+			0, bodyTimeout},
+		"two lengths":          {sendAtOnce(head + "Content-Length: 4\r\nContent-Length: 5\r\n\r\n12345"), 400, headerTimeout},
+		"garbage in pipeline":  {sendAtOnce("GET /v1/znodes HTTP/1.1\r\nHost: localhost\r\n\r\n" + strings.Repeat("\x01garbage", 100) + "\r\n\r\n"), 200, headerTimeout},
+		"responses never read": {requestWithoutReading, 0, responseTimeout},
+		"an early disconnect":  {sendAtOnce("GET /v1/znodes/large HTTP/1.1\r\nHost: localhost\r\n\r\n"), 0, 0},
 	}
 }
 
-// say sends text at once.
-func say(text string) func(*net.TCPConn) {
+// sendAtOnce returns a function that sends text in one write.
+func sendAtOnce(text string) func(*net.TCPConn) {
 	return func(c *net.TCPConn) { _, _ = io.WriteString(c, text) } // the server may hang up meanwhile
 }
 
-// slowly sends first at once, and then a byte a second for as long as the server listens.
-func slowly(text string, first ...string) func(*net.TCPConn) {
+// sendSlowly returns a function that sends first at once, and then text at one byte per second until a write fails.
+func sendSlowly(text string, first ...string) func(*net.TCPConn) {
 	return func(c *net.TCPConn) {
 		_, _ = io.WriteString(c, strings.Join(first, ""))
 		tick := time.NewTicker(time.Second)
@@ -97,13 +98,13 @@ func slowly(text string, first ...string) func(*net.TCPConn) {
 	}
 }
 
-// unread asks for far more than the buffers between hold, and reads nothing.
-func unread(c *net.TCPConn) {
+// requestWithoutReading requests far more data than the socket buffers hold.
+func requestWithoutReading(c *net.TCPConn) {
 	_, _ = io.WriteString(c, strings.Repeat("GET /v1/znodes/large HTTP/1.1\r\nHost: localhost\r\n\r\n", 40))
 }
 
-// carryOut does the attack once and says what was not as it should be.
-func (a attack) carryOut(addr string, limits time.Duration) error {
+// run performs the attack once. It returns an error if the server does not react as expected.
+func (a attack) run(addr string, limits time.Duration) error {
 	begun := time.Now()
 	nc, err := net.DialTimeout("tcp", addr, slack)
 	if err != nil {
@@ -122,31 +123,31 @@ func (a attack) carryOut(addr string, limits time.Duration) error {
 	}
 	if a.status == 0 {
 		sent.Wait()
-		return a.ended(io.Copy(io.Discard, slowReader{c, begun.Add(a.within + lull)}))
+		return a.checkClosed(io.Copy(io.Discard, slowReader{c, begun.Add(a.within + readDelay)}))
 	}
 	r := bufio.NewReader(c)
 	res, err := http.ReadResponse(r, nil)
 	cut := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-	if time.Since(begun) >= header && (cut || err == nil && res.StatusCode != a.status) {
-		return errUnheard
+	if time.Since(begun) >= headerTimeout && (cut || err == nil && res.StatusCode != a.status) {
+		return errServerTooSlow
 	}
 	if err != nil {
-		return fmt.Errorf("no answer after %v: %w", time.Since(begun), err)
+		return fmt.Errorf("no response after %v: %w", time.Since(begun), err)
 	}
 	if res.StatusCode != a.status {
 		return fmt.Errorf("status %d, want %d", res.StatusCode, a.status)
 	}
 	_, _ = io.Copy(io.Discard, res.Body)
-	err = a.ended(io.Copy(io.Discard, r))
+	err = a.checkClosed(io.Copy(io.Discard, r))
 	nc.Close()
 	sent.Wait()
 	return err
 }
 
-// ended judges how the reading of the rest ended: by the server's doing, or not in time.
-func (a attack) ended(_ int64, err error) error {
+// checkClosed takes the result of draining the connection, and returns an error if the server did not close it in time.
+func (a attack) checkClosed(_ int64, err error) error {
 	if errors.Is(err, errNotEnded) || isTimeout(err) {
-		return fmt.Errorf("the server has not ended the connection after %v", a.within+slack)
+		return fmt.Errorf("the server has not closed the connection after %v", a.within+slack)
 	}
 	return nil
 }
@@ -156,10 +157,10 @@ func isTimeout(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// errNotEnded: the server still sends when it should have given up.
+// errNotEnded means that the server is still sending after its timeout.
 var errNotEnded = errors.New("still open")
 
-// slowReader reads nothing before its time, when the server should have given up.
+// slowReader delays all reads until the time from, by which the server should have closed the connection.
 type slowReader struct {
 	c    *net.TCPConn
 	from time.Time
@@ -172,14 +173,16 @@ func (s slowReader) Read(p []byte) (int, error) {
 	return s.c.Read(p)
 }
 
-func TestHostileClientsDisturbNobodyAndLeaveNothing(t *testing.T) {
+// Many clients send incomplete, slow, oversized or malformed requests. The server closes their connections, applies none
+// of the refused writes, and keeps serving a well-behaved client.
+func TestHostileClientsNeitherBlockWritesNorLeakGoroutines(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	harness.Apart(t, hostileClients)
 }
 
 func hostileClients(t *testing.T) {
-	crowd := harness.Size(4, 20) // the number of concurrent attackers of each kind
+	attackersPerKind := harness.Size(4, 20) // the number of concurrent attackers of each kind
 	m := bin.NewMember(t, "besieged").Start().Ready()
 	c := m.Client()
 	if _, err := c.Put(t.Context(), "/large", bytes.Repeat([]byte("x"), 1<<20), client.Any()); err != nil {
@@ -190,38 +193,38 @@ func hostileClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Close()
-	body, answer := time.Duration(limits.BodyTimeoutMs)*time.Millisecond, time.Duration(limits.AnswerTimeoutMs)*time.Millisecond
-	before := goroutines(t, m)
+	bodyTimeout, responseTimeout := time.Duration(limits.BodyTimeoutMs)*time.Millisecond, time.Duration(limits.AnswerTimeoutMs)*time.Millisecond
+	before := idleGoroutines(t, m)
 
 	var wg sync.WaitGroup
-	for name, a := range attacks(body, answer) {
-		for range crowd {
+	for name, a := range attacks(bodyTimeout, responseTimeout) {
+		for range attackersPerKind {
 			wg.Go(func() {
-				err := errUnheard
-				for n := 0; n < attempts && err == errUnheard; n++ {
-					err = a.carryOut(m.HTTPAddr, a.within+slack)
+				err := errServerTooSlow
+				for n := 0; n < maxAttempts && err == errServerTooSlow; n++ {
+					err = a.run(m.HTTPAddr, a.within+slack)
 				}
 				if err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("attack %q: %v", name, err)
 				}
 			})
 		}
 	}
-	over := make(chan struct{})
-	go func() { wg.Wait(); close(over) }()
+	finished := make(chan struct{})
+	go func() { wg.Wait(); close(finished) }()
 	var served int
 	var slowest time.Duration
 	during := 0.0
-	for done := false; !done; { // somebody who behaves goes on meanwhile
+	for done := false; !done; { // A well-behaved client keeps writing.
 		begun := time.Now()
 		if _, err := c.Put(t.Context(), "/well-behaved", nil, client.Any()); err != nil {
-			t.Errorf("a well-behaved client is refused meanwhile: %v", err)
+			t.Errorf("a well-behaved client's write failed during the attacks: %v", err)
 		}
 		slowest = max(slowest, time.Since(begun))
 		served++
 		during = max(during, m.Metric("go_goroutines"))
 		select {
-		case <-over:
+		case <-finished:
 			done = true
 		case <-time.After(100 * time.Millisecond):
 		}
@@ -230,25 +233,25 @@ func hostileClients(t *testing.T) {
 	t.Logf("%d writes of a well-behaved client meanwhile, the slowest took %v; goroutines: %v before, %v at most", served,
 		slowest.Round(time.Millisecond), before, during)
 	if during < before+attackGoroutines {
-		t.Errorf("there were never more than %v goroutines: nobody attacked", during)
+		t.Errorf("the server had at most %v goroutines, want at least %v as evidence of the attacks", during, before+attackGoroutines)
 	}
 	harness.Eventually(t, slack, fmt.Sprintf("at most %v goroutines again", before+spareGoroutines), func() bool {
 		return m.Metric("go_goroutines") <= before+spareGoroutines
 	})
 	if m.Ended() {
-		t.Error("the member has ended")
+		t.Error("the member exited during the attacks")
 	}
 	if _, err := m.Client().Get(t.Context(), "/attacked", client.Linearizable); !errors.Is(err, client.NoNode) {
-		t.Errorf("a request that was refused has changed something: %v", err)
+		t.Errorf("Get() of the znode that only refused requests wrote = %v, want no_node", err)
 	}
 }
 
-// goroutines is how many the member has when nobody asks anything.
-func goroutines(t *testing.T, m *harness.Member) float64 {
+// idleGoroutines returns the lowest of several samples of the member's goroutine count.
+func idleGoroutines(t *testing.T, m *harness.Member) float64 {
 	t.Helper()
 	least := math.Inf(1)
 	for range 10 { // a connection that has just ended may still count
-		if n := m.Metric("go_goroutines"); n > 0 { // else a busy machine gave no answer in time
+		if n := m.Metric("go_goroutines"); n > 0 { // Zero means that the request timed out on a busy machine.
 			least = min(least, n)
 		}
 	}
@@ -284,11 +287,11 @@ func TestTooLargeNamesTheLimitAndKeepsTheConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	if res.StatusCode != http.StatusRequestEntityTooLarge || p.Code != "too_large" || p.Limit != 1<<20 || p.Size != int64(size) {
-		t.Errorf("%d %+v", res.StatusCode, p)
+		t.Errorf("an oversized PUT returned %d %+v, want 413 too_large with the limit and the size", res.StatusCode, p)
 	}
 	_, _ = io.Copy(io.Discard, res.Body)
 	fmt.Fprint(nc, "GET /v1/znodes HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if res, err = http.ReadResponse(r, nil); err != nil || res.StatusCode != http.StatusOK {
-		t.Errorf("the next request on the connection: %v", err)
+		t.Errorf("the next request on the connection did not return 200 (error: %v)", err)
 	}
 }

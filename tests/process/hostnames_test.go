@@ -13,9 +13,9 @@ import (
 	"holt/tests/tier"
 )
 
-// portEverywhere is a port that is free on all addresses. It is below those that the kernel gives to connections, one of which might
-// have it by the time that a member listens.
-func portEverywhere(t *testing.T) int {
+// freeWildcardPort returns a port that is free on all addresses. It is below the ephemeral range, so that no outgoing
+// connection takes it before a member listens.
+func freeWildcardPort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
 		port := 16000 + rand.IntN(16000)
@@ -30,14 +30,14 @@ func portEverywhere(t *testing.T) int {
 	return 0
 }
 
-// Members are known to each other by host names, which are looked up at each connection; what a member listens on is
-// its own business.
+// HOLT_CLUSTER can list host names that differ from the listen addresses. Every member accepts writes, and a restarted
+// follower reconnects.
 func TestMembersAreKnownByHostName(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)
 	var list []string
 	for _, m := range c.Members {
-		port := portEverywhere(t)
+		port := freeWildcardPort(t)
 		m.Env["HOLT_RAFT_ADDR"] = fmt.Sprintf("0.0.0.0:%d", port)
 		list = append(list, fmt.Sprintf("%s=localhost:%d=%s", m.Name, port, m.URL))
 	}
@@ -47,7 +47,7 @@ func TestMembersAreKnownByHostName(t *testing.T) {
 	c.Start()
 	for i, m := range c.Members {
 		if _, err := c.Client(i).Put(t.Context(), "/by-"+m.Name, []byte("x"), client.CreateOnly()); err != nil {
-			t.Errorf("through member %s: %v", m.Name, err)
+			t.Errorf("a write through member %s failed: %v", m.Name, err)
 		}
 	}
 	follower := c.Followers()[0]
@@ -84,6 +84,6 @@ kill -9 "${pid[${leader#m}]}"
 until holt set /after x; do sleep 0.2; done
 `, filepath.Dir(bin.Path))
 	if status := bin.Shell(t, harness.NewLog(t, "script"), t.TempDir(), script).Exit(harness.SettleTime); status != 0 {
-		t.Errorf("exit status %d", status)
+		t.Errorf("the script exited with status %d, want 0", status)
 	}
 }

@@ -58,7 +58,7 @@ func TestTheBrowserHowTo(t *testing.T) {
 		.then(r => r.status + " " + r.headers.get("Znode-Version"), () => "blocked")
 		.then(text => document.getElementById("config").textContent = text); true`
 	shows(`{"/config":"blue"}`)
-	restartInOrder(m)
+	restartGracefully(m)
 	set("/config/size", "9")
 	shows(`{"/config":"blue","/config/size":"9"}`)
 	run[bool](p, write)

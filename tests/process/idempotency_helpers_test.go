@@ -18,30 +18,31 @@ import (
 )
 
 const (
-	// keyedWriters is how many write at once.
+	// keyedWriters is the number of concurrent writers.
 	keyedWriters = 16
-	// keyedPause is how long each rests between two writes.
+	// keyedPause is a writer's average pause between two writes.
 	keyedPause = 20 * time.Millisecond
-	// attemptTime is how long one member is given to answer, frozen or not.
+	// attemptTime is the timeout of one request to one member, which may be frozen.
 	attemptTime = 2 * time.Second
-	// hangUpTime is within which a client that hangs up does so: before, while or after the member did what it was asked for.
+	// hangUpTime is the longest delay before a deliberate disconnect. It is short, so that the disconnect can come
+	// before, while or after the member applies the write.
 	hangUpTime = 8 * time.Millisecond
-	// hangUpOneIn and askAgainOneIn say how often an attempt is hung up on, and how often what was answered is asked for again.
-	hangUpOneIn, askAgainOneIn = 6, 4
-	// loseOneIn is how often a definite answer is taken for one that never came.
+	// One attempt in hangUpOneIn disconnects early, and one completed write in resendOneIn is sent again.
+	hangUpOneIn, resendOneIn = 6, 4
+	// One definite response in loseOneIn is discarded, as if the network had lost it.
 	loseOneIn = 20
-	// killPace is how long a round of killing takes, at least.
+	// killPace is the minimum duration of a round of faults.
 	killPace = time.Second
 )
 
-// keyedWrite is a write to be done once.
+// keyedWrite is a write request with an idempotency key.
 type keyedWrite struct {
 	method, target, session, body, key string
 }
 
-func (w keyedWrite) String() string { return w.method + " " + w.target + " under " + w.key }
+func (w keyedWrite) String() string { return w.method + " " + w.target + " with key " + w.key }
 
-// outcome is a definite answer.
+// outcome is the response to a keyedWrite.
 type outcome struct {
 	status   int
 	body     string
@@ -50,60 +51,60 @@ type outcome struct {
 	replayed bool
 }
 
-// same compares what was answered, whenever it was.
+// same reports whether two responses are equal, ignoring whether they were replayed.
 func (o outcome) same(other outcome) bool {
 	return o.status == other.status && o.body == other.body && o.zxid == other.zxid && o.tag == other.tag
 }
 
-// insistent sends writes to random members until there is a definite answer. Now and then it hangs up before one can come, and asks
-// again after it came.
-type insistent struct {
+// retryingWriter sends each write to random members until it gets a definite response. At random, it also disconnects
+// early, discards responses, and resends completed writes.
+type retryingWriter struct {
 	t    *testing.T
 	c    *harness.Cluster
 	http *http.Client
 
-	done     atomic.Int64 // writes with a definite answer
-	replayed atomic.Int64 // those of them whose first definite answer was one that had been lost
-	lost     atomic.Int64 // attempts without an answer, or without a definite one
-	again    atomic.Int64 // writes that were asked for again after their answer
+	done     atomic.Int64 // writes with a definite response
+	replayed atomic.Int64 // writes whose first accepted response was a replay of a lost one
+	lost     atomic.Int64 // attempts without a definite response
+	resent   atomic.Int64 // writes that were sent again after they had completed
 }
 
-func newInsistent(t *testing.T, c *harness.Cluster) *insistent {
+func newRetryingWriter(t *testing.T, c *harness.Cluster) *retryingWriter {
 	transport := &http.Transport{MaxIdleConnsPerHost: 2 * keyedWriters}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &insistent{t: t, c: c, http: &http.Client{Transport: transport}}
+	return &retryingWriter{t: t, c: c, http: &http.Client{Transport: transport}}
 }
 
-// do gives the definite answer to w, false if there was none within the time that a cluster takes to settle.
-func (i *insistent) do(w keyedWrite) (outcome, bool) {
+// do retries w until it gets a definite response. After harness.SettleTime, it fails the test and returns false.
+func (rw *retryingWriter) do(w keyedWrite) (outcome, bool) {
 	deadline := time.Now().Add(harness.SettleTime)
 	for time.Now().Before(deadline) {
-		patience := attemptTime
+		timeout := attemptTime
 		if rand.IntN(hangUpOneIn) == 0 {
-			patience = rand.N(hangUpTime)
+			timeout = rand.N(hangUpTime)
 		}
-		o, err := i.attempt(i.c.Members[rand.IntN(len(i.c.Members))], w, patience)
-		answered := err == nil && definite(o.status)
-		if answered && rand.IntN(loseOneIn) > 0 {
+		o, err := rw.attempt(rw.c.Members[rand.IntN(len(rw.c.Members))], w, timeout)
+		responded := err == nil && definite(o.status)
+		if responded && rand.IntN(loseOneIn) > 0 {
 			return o, true
 		}
-		i.lost.Add(1)
-		if !answered && (err == nil || patience == attemptTime) { // nobody to write to for the moment
+		rw.lost.Add(1)
+		if !responded && (err == nil || timeout == attemptTime) { // The member is unavailable, so back off.
 			<-time.After(rand.N(2 * keyedPause))
 		}
 	}
-	i.t.Errorf("%v: no definite answer within %v", w, harness.SettleTime)
+	rw.t.Errorf("%v: no definite response within %v", w, harness.SettleTime)
 	return outcome{}, false
 }
 
-// definite says whether a status tells what became of a write.
+// definite reports whether a response with this status is the final outcome of a write.
 func definite(status int) bool {
 	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests
 }
 
 // attempt sends w to one member.
-func (i *insistent) attempt(m *harness.Member, w keyedWrite, patience time.Duration) (outcome, error) {
-	ctx, cancel := context.WithTimeout(i.t.Context(), patience)
+func (rw *retryingWriter) attempt(m *harness.Member, w keyedWrite, timeout time.Duration) (outcome, error) {
+	ctx, cancel := context.WithTimeout(rw.t.Context(), timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, w.method, m.URL+w.target, bytes.NewReader([]byte(w.body)))
 	if err != nil {
@@ -113,7 +114,7 @@ func (i *insistent) attempt(m *harness.Member, w keyedWrite, patience time.Durat
 	if w.session != "" {
 		req.Header.Set("Holt-Session", w.session)
 	}
-	res, err := i.http.Do(req)
+	res, err := rw.http.Do(req)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -125,45 +126,45 @@ func (i *insistent) attempt(m *harness.Member, w keyedWrite, patience time.Durat
 	return outcome{res.StatusCode, string(body), res.Header.Get("Holt-Zxid"), res.Header.Get("Etag"), res.Header.Get("Idempotent-Replayed") == "true"}, nil
 }
 
-// must does w, of which there is only one answer that can be right, if it is done once. Sometimes it is asked for again later: the
-// answer is the same then.
-func (i *insistent) must(w keyedWrite, status int) (outcome, bool) {
-	first, ok := i.do(w)
+// mustWrite completes w and checks its status. At random, it then resends w and checks that the same response is
+// replayed.
+func (rw *retryingWriter) mustWrite(w keyedWrite, status int) (outcome, bool) {
+	first, ok := rw.do(w)
 	if !ok {
 		return first, false
 	}
-	i.done.Add(1)
+	rw.done.Add(1)
 	if first.replayed {
-		i.replayed.Add(1)
+		rw.replayed.Add(1)
 	}
 	if first.status != status {
-		i.t.Errorf("%v: %d %s, want %d", w, first.status, first.body, status)
+		rw.t.Errorf("%v returned %d %s, want status %d", w, first.status, first.body, status)
 		return first, false
 	}
-	if rand.IntN(askAgainOneIn) > 0 {
+	if rand.IntN(resendOneIn) > 0 {
 		return first, true
 	}
-	i.again.Add(1)
-	second, ok := i.do(w)
+	rw.resent.Add(1)
+	second, ok := rw.do(w)
 	if ok && (!second.replayed || !second.same(first)) {
-		i.t.Errorf("%v: first %+v, and then %+v", w, first, second)
+		rw.t.Errorf("resending %v returned %+v, want a replay of %+v", w, second, first)
 	}
 	return first, ok
 }
 
-// log says what it was like, and fails a test that lost no answers: it would have shown nothing.
-func (i *insistent) log() {
-	i.t.Helper()
-	i.t.Logf("%d writes through random members: %d attempts without a definite answer, after which %d were answered with what had been done before; %d asked again",
-		i.done.Load(), i.lost.Load(), i.replayed.Load(), i.again.Load())
-	if i.replayed.Load() == 0 {
-		i.t.Error("no answer was lost of what was done: this test shows nothing")
+// checkReplays logs the counters, and fails the test if no lost response was replayed.
+func (rw *retryingWriter) checkReplays() {
+	rw.t.Helper()
+	rw.t.Logf("%d writes through random members: %d attempts without a definite response, %d lost responses replayed, %d writes resent",
+		rw.done.Load(), rw.lost.Load(), rw.replayed.Load(), rw.resent.Load())
+	if rw.replayed.Load() == 0 {
+		rw.t.Error("no lost response was replayed, so the test did not exercise idempotency keys")
 	}
 }
 
-// besiegeWhile kills or freezes a random member each second or so, while work goes on: rounds times, after which work is asked to stop.
-// done counts what work has done.
-func besiegeWhile(t *testing.T, c *harness.Cluster, rounds int, done *atomic.Int64, work func(ctx context.Context, worker int)) {
+// runWorkersUnderFaults runs work in keyedWriters goroutines, and kills or freezes one member in each round. After the
+// last round, it cancels the workers' context and waits for them. The workers must count their writes in done.
+func runWorkersUnderFaults(t *testing.T, c *harness.Cluster, rounds int, done *atomic.Int64, work func(ctx context.Context, worker int)) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -172,14 +173,14 @@ func besiegeWhile(t *testing.T, c *harness.Cluster, rounds int, done *atomic.Int
 	for worker := range keyedWriters {
 		wg.Go(func() { work(ctx, worker) })
 	}
-	goOn := func(n int64) {
+	awaitWrites := func(n int64) {
 		t.Helper()
 		from := done.Load()
 		harness.Eventually(t, harness.SettleTime, fmt.Sprintf("%d further writes", n), func() bool { return done.Load() >= from+n || t.Failed() })
 	}
 	pace := time.NewTicker(killPace)
 	defer pace.Stop()
-	goOn(2 * keyedWriters)
+	awaitWrites(2 * keyedWriters)
 	for round := 0; round < rounds && !t.Failed(); round++ {
 		victim := c.Members[rand.IntN(len(c.Members))]
 		if round%3 == 0 {
@@ -187,21 +188,21 @@ func besiegeWhile(t *testing.T, c *harness.Cluster, rounds int, done *atomic.Int
 		}
 		if round%3 == 1 {
 			victim.Signal(syscall.SIGSTOP)
-			goOn(4 * keyedWriters)
+			awaitWrites(4 * keyedWriters)
 			victim.Signal(syscall.SIGCONT)
 		} else {
 			victim.Kill()
-			goOn(4 * keyedWriters)
+			awaitWrites(4 * keyedWriters)
 			victim.Start()
 		}
 		victim.Ready()
 		<-pace.C
 	}
-	goOn(2 * keyedWriters)
+	awaitWrites(2 * keyedWriters)
 }
 
-// rest waits between two writes; false when it is time to stop.
-func rest(ctx context.Context) bool {
+// pauseBetweenWrites sleeps for a random time. It returns false if ctx is canceled first.
+func pauseBetweenWrites(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -210,7 +211,7 @@ func rest(ctx context.Context) bool {
 	}
 }
 
-// childrenOf are the names of all children of a znode with their data, as a majority knows them.
+// childrenOf returns the data of a znode's children by name, using a linearizable read.
 func childrenOf(t *testing.T, c *harness.Cluster, path string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -223,8 +224,8 @@ func childrenOf(t *testing.T, c *harness.Cluster, path string) map[string]string
 	return all
 }
 
-// repeats are the values that are there more than once.
-func repeats(all map[string]string) []string {
+// duplicateValues describes the values that occur more than once.
+func duplicateValues(all map[string]string) []string {
 	seen := map[string]int{}
 	for _, data := range all {
 		seen[data]++

@@ -22,98 +22,101 @@ import (
 
 var linearizableWithData = client.ChildrenQuery{WithData: true, Consistency: client.Linearizable}
 
-// hasty is how long a client of the Go client's is in the mood to wait.
-const hasty = 2 * time.Second
+// goClientTimeout is the timeout of the writers that use the Go client.
+const goClientTimeout = 2 * time.Second
 
-// Jobs are put into a queue by many, while members die and freeze and connections break. Whoever gets no answer asks again, anybody.
-// In the end each job is there once, under the name that its writer was told.
-func TestAQueueHasEachJobOnceWhateverDies(t *testing.T) {
+// Many writers create sequential znodes with idempotency keys, and retry on any member, while members are killed or
+// frozen and connections break. Each job must exist exactly once, under the name that its writer received.
+func TestRetriedSequentialCreatesApplyOnceUnderFaults(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144"}).Start()
 	if _, err := c.Client(0).Create(t.Context(), "/queue", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	w := newInsistent(t, c)
+	w := newRetryingWriter(t, c)
 	var mu sync.Mutex
-	told := map[string]string{} // name → data
-	note := func(path, data string) {
+	acknowledged := map[string]string{} // name → data
+	record := func(path, data string) {
 		mu.Lock()
 		defer mu.Unlock()
-		if other, ok := told[path]; ok {
-			t.Errorf("%s is the name of %q and of %q", path, other, data)
+		if other, ok := acknowledged[path]; ok {
+			t.Errorf("the path %s was returned for both %q and %q", path, other, data)
 		}
-		told[path] = data
+		acknowledged[path] = data
 	}
 	begun := time.Now()
-	besiegeWhile(t, c, kills(t), &w.done, func(ctx context.Context, worker int) {
+	runWorkersUnderFaults(t, c, kills(t), &w.done, func(ctx context.Context, worker int) {
 		if worker%2 == 0 {
-			queueWithClient(ctx, w, worker, note)
+			queueWithClient(ctx, w, worker, record)
 			return
 		}
-		for n := 0; rest(ctx); n++ {
+		for n := 0; pauseBetweenWrites(ctx); n++ {
 			data := fmt.Sprintf("job %d of %d", n, worker)
-			o, ok := w.must(keyedWrite{method: http.MethodPost, target: "/v1/znodes/queue/job-?mode=persistent_sequential", body: data, key: rand.Text()}, 201)
-			var made wire.Written
-			if !ok || json.Unmarshal([]byte(o.body), &made) != nil {
+			o, ok := w.mustWrite(keyedWrite{method: http.MethodPost, target: "/v1/znodes/queue/job-?mode=persistent_sequential", body: data, key: rand.Text()}, 201)
+			var created wire.Written
+			if !ok || json.Unmarshal([]byte(o.body), &created) != nil {
 				return
 			}
-			note(made.Path, data)
+			record(created.Path, data)
 		}
 	})
-	w.log()
+	w.checkReplays()
 
-	there := childrenOf(t, c, "/queue")
-	if len(there) != len(told) || len(there) < 10*keyedWriters {
-		t.Errorf("%d jobs were put into the queue, %d are in it: %v are there more than once", len(told), len(there), repeats(there))
+	children := childrenOf(t, c, "/queue")
+	if len(children) != len(acknowledged) || len(children) < 10*keyedWriters {
+		t.Errorf("%d jobs were acknowledged and %d exist, want equal counts of at least %d; duplicates: %v",
+			len(acknowledged), len(children), 10*keyedWriters, duplicateValues(children))
 	}
-	for path, data := range told {
-		if got, ok := there[strings.TrimPrefix(path, "/queue/")]; !ok || got != data {
-			t.Errorf("%s is %q (there: %v), its writer was told %q", path, got, ok, data)
+	for path, data := range acknowledged {
+		if got, ok := children[strings.TrimPrefix(path, "/queue/")]; !ok || got != data {
+			t.Errorf("%s holds %q (exists: %v), want the acknowledged %q", path, got, ok, data)
 		}
 	}
 	c.Equal()
-	t.Logf("%d jobs, each once, within %v", len(there), time.Since(begun).Round(time.Millisecond))
+	t.Logf("%d jobs, each once, within %v", len(children), time.Since(begun).Round(time.Millisecond))
 }
 
-// queueWithClient puts jobs into the queue with the Go client, whose own keys are used when it has given up.
-func queueWithClient(ctx context.Context, w *insistent, worker int, note func(path, data string)) {
-	c, err := client.New(client.Config{Endpoints: w.c.URLs(worker), Timeout: hasty})
+// queueWithClient creates jobs with the Go client. It retries a failed call with the idempotency key from the client's
+// error.
+func queueWithClient(ctx context.Context, w *retryingWriter, worker int, record func(path, data string)) {
+	c, err := client.New(client.Config{Endpoints: w.c.URLs(worker), Timeout: goClientTimeout})
 	if err != nil {
-		w.t.Error(err)
+		w.t.Errorf("creating the client: %v", err)
 		return
 	}
 	defer c.Close()
-	for n := 0; rest(ctx); n++ {
+	for n := 0; pauseBetweenWrites(ctx); n++ {
 		data := fmt.Sprintf("job %d of %d", n, worker)
-		patience, asker := hangUpTime, c
+		timeout, caller := hangUpTime, c
 		if n%hangUpOneIn > 0 {
-			patience = harness.SettleTime
+			timeout = harness.SettleTime
 		}
-		for deadline := time.Now().Add(harness.SettleTime); ; patience = harness.SettleTime {
-			short, cancel := context.WithTimeout(w.t.Context(), patience)
-			made, err := asker.Create(short, "/queue/job-", []byte(data), client.PersistentSequential)
+		for deadline := time.Now().Add(harness.SettleTime); ; timeout = harness.SettleTime {
+			short, cancel := context.WithTimeout(w.t.Context(), timeout)
+			created, err := caller.Create(short, "/queue/job-", []byte(data), client.PersistentSequential)
 			cancel()
 			if err == nil {
 				w.done.Add(1)
-				if made.Replayed {
+				if created.Replayed {
 					w.replayed.Add(1)
 				}
-				note(made.Path, data)
+				record(created.Path, data)
 				break
 			}
 			w.lost.Add(1)
 			var e *client.Error
 			if !errors.As(err, &e) || e.Key == "" || e.Problem.Status != 0 && definite(e.Problem.Status) || time.Now().After(deadline) {
-				w.t.Errorf("the Go client: %v", err)
+				w.t.Errorf("Create() = %v, want success before the deadline, and only retryable errors with a key until then", err)
 				return
 			}
-			asker = c.Keyed(e.Key)
+			caller = c.Keyed(e.Key)
 		}
 	}
 }
 
-// Every kind of write is done once: a second time would be refused, or would show in what is counted.
-func TestEveryWriteIsDoneOnceWhateverDies(t *testing.T) {
+// Creates, sets, deletes, transactions and session requests are retried with idempotency keys while members are killed or
+// frozen. A write that was applied twice would return another status, or show in a znode's version or the session count.
+func TestEveryKindOfRetriedWriteAppliesOnceUnderFaults(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144"}).Start()
 	for _, p := range []string{"/count", "/live"} {
@@ -121,38 +124,39 @@ func TestEveryWriteIsDoneOnceWhateverDies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w := newInsistent(t, c)
+	w := newRetryingWriter(t, c)
 	var counted, open atomic.Int64
-	besiegeWhile(t, c, kills(t), &w.done, func(ctx context.Context, worker int) {
-		for n := 0; rest(ctx); n++ {
-			if !w.life(fmt.Sprintf("/live/%d", worker), n%2 == 0, &counted, &open) {
+	runWorkersUnderFaults(t, c, kills(t), &w.done, func(ctx context.Context, worker int) {
+		for n := 0; pauseBetweenWrites(ctx); n++ {
+			if !w.writeEveryKind(fmt.Sprintf("/live/%d", worker), n%2 == 0, &counted, &open) {
 				return
 			}
 		}
 	})
-	w.log()
-	one := c.Client(0)
-	count, err := one.Get(t.Context(), "/count", client.Linearizable)
+	w.checkReplays()
+	cl := c.Client(0)
+	count, err := cl.Get(t.Context(), "/count", client.Linearizable)
 	if err != nil || count.Stat.Version != counted.Load() {
-		t.Errorf("set %d times, the version is %d: %v", counted.Load(), count.Stat.Version, err)
+		t.Errorf("after %d sets, the version is %d (error: %v), want one version per set", counted.Load(), count.Stat.Version, err)
 	}
 	if left := childrenOf(t, c, "/live"); len(left) > 0 {
-		t.Errorf("what was deleted is there: %v", left)
+		t.Errorf("deleted znodes still exist: %v", left)
 	}
 	c.Equal()
 	if n := c.Members[0].Metric("holt_sessions"); n != float64(open.Load()) {
-		t.Errorf("%v sessions, %d were opened and not closed", n, open.Load())
+		t.Errorf("holt_sessions = %v, want the %d sessions that were left open", n, open.Load())
 	}
 	t.Logf("%d sets of one znode, %d sessions left open", counted.Load(), open.Load())
 }
 
-// life does one of each write, in the order of a life; false when that must end.
-func (i *insistent) life(at string, closes bool, counted, open *atomic.Int64) bool {
+// writeEveryKind opens a session, builds and deletes a subtree, and closes the session if closes is set. It reports
+// whether every write had the expected status.
+func (rw *retryingWriter) writeEveryKind(at string, closes bool, counted, open *atomic.Int64) bool {
 	do := func(status int, method, target, session, body string) bool {
-		_, ok := i.must(keyedWrite{method, target, session, body, rand.Text()}, status)
+		_, ok := rw.mustWrite(keyedWrite{method, target, session, body, rand.Text()}, status)
 		return ok
 	}
-	o, ok := i.must(keyedWrite{method: http.MethodPost, target: "/v1/sessions?timeout=5m", key: rand.Text()}, 201)
+	o, ok := rw.mustWrite(keyedWrite{method: http.MethodPost, target: "/v1/sessions?timeout=5m", key: rand.Text()}, 201)
 	var session wire.SessionOpened
 	if !ok || json.Unmarshal([]byte(o.body), &session) != nil {
 		return false
@@ -181,8 +185,9 @@ func (i *insistent) life(at string, closes bool, counted, open *atomic.Int64) bo
 	return do(204, http.MethodDelete, "/v1/sessions/"+session.ID, "", "")
 }
 
-// The member that carried a write out dies before anybody has read its answer. Another one has it.
-func TestTheAnswerOfALeaderThatDiedIsAtTheOthers(t *testing.T) {
+// The leader is killed after it has committed a write, but before the client reads the response. Every member replays
+// that response to a retry with the same idempotency key.
+func TestAKilledLeadersResponseIsReplayedByEveryMember(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	if _, err := c.Client(0).Create(t.Context(), "/queue", nil, client.Persistent); err != nil {
@@ -200,132 +205,135 @@ func TestTheAnswerOfALeaderThatDiedIsAtTheOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range others {
-		harness.Eventually(t, endTime, "it is carried out", func() bool { return m.Status("/v1/znodes/queue/job-0000000000") == http.StatusOK })
+		harness.Eventually(t, endTime, "the follower has applied the write", func() bool { return m.Status("/v1/znodes/queue/job-0000000000") == http.StatusOK })
 	}
-	leader.Kill() // with the answer in the socket, at most
+	leader.Kill() // The response has not been read.
 
-	w := newInsistent(t, c)
+	w := newRetryingWriter(t, c)
 	first, ok := w.do(write)
 	if !ok || first.status != http.StatusCreated || !first.replayed || !strings.Contains(first.body, `"path":"/queue/job-0000000000"`) {
-		t.Errorf("%+v", first)
+		t.Errorf("the retry returned %+v, want a replayed 201 for /queue/job-0000000000", first)
 	}
 	leader.Start().Ready()
 	for _, m := range c.Members {
 		if o, err := w.attempt(m, write, harness.SettleTime); err != nil || !o.replayed || !o.same(first) {
-			t.Errorf("member %s: %+v, %v", m.Name, o, err)
+			t.Errorf("the retry on %s returned %+v, %v, want a replay of %+v", m.Name, o, err, first)
 		}
 	}
-	if there := childrenOf(t, c, "/queue"); len(there) != 1 {
-		t.Errorf("it was done %d times", len(there))
+	if children := childrenOf(t, c, "/queue"); len(children) != 1 {
+		t.Errorf("the write created %d znodes, want 1", len(children))
 	}
 }
 
-// Many ask for the same at once, everywhere. It is done once, and all are told the same.
-func TestTheSameWriteFromEverywhereAtOnceIsOne(t *testing.T) {
+// Concurrent requests with one idempotency key are sent to all members. All get the same response, and all but one are
+// marked as replayed.
+func TestConcurrentWritesWithOneKeyApplyOnce(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
-	w := newInsistent(t, c)
+	w := newRetryingWriter(t, c)
 	for round := range 10 {
 		write := keyedWrite{method: http.MethodPost, target: "/v1/znodes/job-?mode=persistent_sequential", key: fmt.Sprintf("round %d", round)}
 		write.key = strings.ReplaceAll(write.key, " ", "-")
-		answers := make([]outcome, 8*len(c.Members))
+		responses := make([]outcome, 8*len(c.Members))
 		var wg sync.WaitGroup
-		for n := range answers {
+		for n := range responses {
 			wg.Go(func() {
 				var err error
-				if answers[n], err = w.attempt(c.Members[n%len(c.Members)], write, harness.SettleTime); err != nil {
-					t.Error(err)
+				if responses[n], err = w.attempt(c.Members[n%len(c.Members)], write, harness.SettleTime); err != nil {
+					t.Errorf("sending the write: %v", err)
 				}
 			})
 		}
 		wg.Wait()
 		original := 0
-		for _, a := range answers {
+		for _, a := range responses {
 			if !a.replayed {
 				original++
 			}
-			if a.status != http.StatusCreated || !a.same(answers[0]) {
-				t.Errorf("%+v, and %+v", a, answers[0])
+			if a.status != http.StatusCreated || !a.same(responses[0]) {
+				t.Errorf("a request returned %+v, want status 201 and the same response as %+v", a, responses[0])
 			}
 		}
 		if original != 1 {
-			t.Errorf("%d answers say that they are the first", original)
+			t.Errorf("%d responses are not marked as replayed, want 1", original)
 		}
 	}
-	if there := childrenOf(t, c, "/"); len(there) != 10 {
-		t.Errorf("%d znodes of 10 writes", len(there))
+	if children := childrenOf(t, c, "/"); len(children) != 10 {
+		t.Errorf("10 distinct writes created %d znodes, want 10", len(children))
 	}
 }
 
-// Outcomes are part of the state: they are in the snapshot that a member is sent, and there after all were down.
-func TestOutcomesAreWhereverTheStateIs(t *testing.T) {
+// The stored responses of keyed writes, including refusals, are replayed by a member that caught up from a snapshot, and
+// by all members after a full restart. A different write with a used key is still refused.
+func TestIdempotencyKeysSurviveSnapshotsAndRestarts(t *testing.T) {
 	t.Parallel()
 	const writes = 100
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"}).Start()
-	w := newInsistent(t, c)
-	away := c.Followers()[0]
-	away.Kill()
-	var made [writes]keyedWrite
-	var answers [writes]outcome
-	for n := range made {
-		made[n] = keyedWrite{method: http.MethodPost, target: "/v1/znodes/job-?mode=persistent_sequential", body: fmt.Sprint(n), key: fmt.Sprintf("key-%d", n)}
-		if n%10 == 9 { // which is refused, and that is an outcome, too
-			made[n].target = "/v1/znodes/no/such/parent"
+	w := newRetryingWriter(t, c)
+	lagging := c.Followers()[0]
+	lagging.Kill()
+	var requests [writes]keyedWrite
+	var responses [writes]outcome
+	for n := range requests {
+		requests[n] = keyedWrite{method: http.MethodPost, target: "/v1/znodes/job-?mode=persistent_sequential", body: fmt.Sprint(n), key: fmt.Sprintf("key-%d", n)}
+		if n%10 == 9 { // This write is refused, and the refusal is stored too.
+			requests[n].target = "/v1/znodes/no/such/parent"
 		}
 		var ok bool
-		if answers[n], ok = w.do(made[n]); !ok {
+		if responses[n], ok = w.do(requests[n]); !ok {
 			return
 		}
 	}
 	leader := c.Leader()
-	one, index := leader.Client(), leader.Metric("holt_raft_last_index")
+	cl, index := leader.Client(), leader.Metric("holt_raft_last_index")
 	data := make([]byte, 16<<10)
-	for i := 0; i%50 > 0 || leader.Metric("holt_raft_last_index") < index+400; i++ {
-		if _, err := one.Put(t.Context(), "/big", data, client.Any()); err != nil {
+	for n := 0; n%50 > 0 || leader.Metric("holt_raft_last_index") < index+400; n++ {
+		if _, err := cl.Put(t.Context(), "/big", data, client.Any()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := one.Create(t.Context(), "/no", nil, client.Persistent); err != nil {
+	if _, err := cl.Create(t.Context(), "/no", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := one.Create(t.Context(), "/no/such", nil, client.Persistent); err != nil {
+	if _, err := cl.Create(t.Context(), "/no/such", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	away.Start().Ready()
-	caughtUpBySnapshot(t, away)
-	remembered := func(members ...*harness.Member) {
+	lagging.Start().Ready()
+	awaitSnapshotRestored(t, lagging)
+	checkReplayed := func(members ...*harness.Member) {
 		t.Helper()
 		for _, m := range members {
-			for n, write := range made {
-				if o, err := w.attempt(m, write, harness.SettleTime); err != nil || !o.replayed || !o.same(answers[n]) {
-					t.Errorf("%v at member %s: %+v, %v; at first %+v", write, m.Name, o, err, answers[n])
+			for n, write := range requests {
+				if o, err := w.attempt(m, write, harness.SettleTime); err != nil || !o.replayed || !o.same(responses[n]) {
+					t.Errorf("retrying %v on %s returned %+v, %v, want a replay of %+v", write, m.Name, o, err, responses[n])
 				}
 			}
 		}
 	}
-	remembered(away)
+	checkReplayed(lagging)
 	for _, m := range c.Members {
 		m.Kill()
 	}
 	c.Start()
-	remembered(c.Members...)
+	checkReplayed(c.Members...)
 
 	before := c.Zxid()
-	other := made[0]
+	other := requests[0]
 	other.body = "something else"
 	for _, m := range c.Members {
 		if o, err := w.attempt(m, other, harness.SettleTime); err != nil || o.status != http.StatusUnprocessableEntity || problemCode(o.body) != string(wire.IdempotencyMismatch) {
-			t.Errorf("another write under the same key: %+v, %v", o, err)
+			t.Errorf("a different write with the same key returned %+v, %v, want 422 idempotency_mismatch", o, err)
 		}
 	}
 	c.Equal()
 	if now := c.Zxid(); now != before {
-		t.Errorf("what was done before, or refused, moved the zxid from %d to %d", before, now)
+		t.Errorf("refused writes moved the zxid from %d to %d, want it unchanged", before, now)
 	}
 }
 
-// A session is opened once, and whoever opened it, and did not hear of it, gets it.
-func TestASessionWhoseOpeningWasNotHeardIsNotLost(t *testing.T) {
+// Opening a session again with the same idempotency key returns the same usable session, even after the leader is killed.
+// Once that session is closed, the retry fails with session_expired.
+func TestARetriedOpenSessionReturnsTheSameSession(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	leader := c.Leader()
@@ -338,13 +346,13 @@ func TestASessionWhoseOpeningWasNotHeardIsNotLost(t *testing.T) {
 	if _, err := fmt.Fprintf(conn, "POST /v1/sessions?timeout=1m HTTP/1.1\r\nHost: localhost\r\nIdempotency-Key: %s\r\n\r\n", key); err != nil {
 		t.Fatal(err)
 	}
-	res, err := http.ReadResponse(bufio.NewReader(conn), nil) // so that there is something to compare with
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil) // Read the response only to compare the retry with it.
 	if err != nil {
 		t.Fatal(err)
 	}
 	var first wire.SessionOpened
 	if err := json.NewDecoder(res.Body).Decode(&first); err != nil || first.ID == "" {
-		t.Fatalf("status %d: %v", res.StatusCode, err)
+		t.Fatalf("opening a session returned status %d without an ID (decoding error: %v)", res.StatusCode, err)
 	}
 	leader.Kill()
 	again, err := c.Client(0).Keyed(key).OpenSession(t.Context(), time.Minute)
@@ -353,16 +361,16 @@ func TestASessionWhoseOpeningWasNotHeardIsNotLost(t *testing.T) {
 	}
 	defer again.Leave()
 	if string(again.ID) != first.ID {
-		t.Errorf("another session was opened: %s, not %s", again.Owner, first.Owner)
+		t.Errorf("the retry returned session %s, want %s", again.Owner, first.Owner)
 	}
 	if _, err := again.Client().Create(t.Context(), "/alive", nil, client.Ephemeral); err != nil {
-		t.Error(err)
+		t.Errorf("creating an ephemeral znode in the session failed: %v", err)
 	}
 	leader.Start().Ready()
 	if err := again.Close(t.Context()); err != nil {
-		t.Error(err)
+		t.Errorf("closing the session failed: %v", err)
 	}
 	if _, err := c.Client(0).Keyed(key).OpenSession(t.Context(), time.Minute); !errors.Is(err, client.SessionExpired) {
-		t.Errorf("once it is closed: %v", err)
+		t.Errorf("OpenSession() with the key of a closed session = %v, want session_expired", err)
 	}
 }

@@ -78,7 +78,7 @@ func TestAPodLogsInAcrossRotationsOfTheKubernetesSigningKey(t *testing.T) {
 		t.Helper()
 		err := conn.AddAuth("digest", []byte("jwt:"+token))
 		if data, _, getErr := conn.Get("/pay/secret"); string(data) != "hunter2" {
-			t.Fatalf("over ZooKeeper's protocol: got %q, %v", data, errors.Join(err, getErr))
+			t.Fatalf("a read over ZooKeeper's protocol returned %q, %v, want the secret", data, errors.Join(err, getErr))
 		}
 	}
 	if _, _, err := conn.Get("/pay/secret"); !errors.Is(err, zk.ErrNoAuth) {

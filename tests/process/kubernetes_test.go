@@ -10,7 +10,7 @@ import (
 	"holt/tests/harness"
 )
 
-// statefulSet is what of docs/kubernetes.yaml a process can have without Kubernetes.
+// statefulSet holds the fields of docs/kubernetes.yaml that can be tested without Kubernetes.
 type statefulSet struct {
 	Kind string
 	Spec struct {
@@ -31,7 +31,8 @@ type statefulSet struct {
 	}
 }
 
-// The members of the Kubernetes page are a cluster, once the names of its pods lead to addresses of this machine.
+// Processes with the variables of docs/kubernetes.yaml form a cluster when pod names are replaced by local addresses.
+// They pass the probes, accept the Service's host names, and admit a member configured as in docs/kubernetes.md.
 func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 	t.Parallel()
 	var set statefulSet
@@ -75,14 +76,14 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.Host = "holt-client:7070" // as clients in the cluster ask
+			r.Host = "holt-client:7070" // the name that clients in the same namespace use
 			resp, err := http.DefaultClient.Do(r)
 			if err != nil {
 				t.Fatal(err)
 			}
 			resp.Body.Close()
 			if resp.StatusCode != http.StatusOK {
-				t.Errorf("%s: %s", path, resp.Status)
+				t.Errorf("GET %s returned %s, want 200", path, resp.Status)
 			}
 		}
 	}
@@ -94,7 +95,7 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
-			t.Errorf("a client in another namespace, using %s: %s", host, resp.Status)
+			t.Errorf("a request for the host %s returned %s, want 200", host, resp.Status)
 		}
 	}
 

@@ -137,12 +137,13 @@ func TestLargeWritesWaitUntilThePreviousReleaseHasLeft(t *testing.T) {
 		for _, w := range writes {
 			status, body := sendAsUser(t, upgraded, "root", "root", w.method, w.target, w.body)
 			if status != http.StatusServiceUnavailable || !strings.Contains(body, "cluster version 9") {
-				t.Errorf("%s %.40s in a mixed cluster: %d %.300s", w.method, w.target, status, body)
+				t.Errorf("%s %.40s in a mixed cluster returned %d %.300s, want 503 with the required cluster version",
+					w.method, w.target, status, body)
 			}
 		}
 	}
 	if limits := c.mustSend(upgraded, "GET", "/v1/limits", ""); !strings.Contains(limits, `"txn_ops":1024,`) {
-		t.Errorf("the limits of a mixed cluster are %.200s", limits)
+		t.Errorf("the limits of a mixed cluster are %.200s, want txn_ops 1024", limits)
 	}
 	c.awaitComparison(c.Members[1:]...)
 

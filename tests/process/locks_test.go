@@ -22,7 +22,8 @@ import (
 	"holt/tests/tier"
 )
 
-// lockCommand is holt lock with a command in sh, which writes its process ids into a folder of its own.
+// lockCommand returns a holt command that uses the given endpoints. It runs in a new directory, where its children can
+// write PID files.
 func lockCommand(t *testing.T, urls []string, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := bin.Command(t.Context(), args...)
@@ -32,11 +33,11 @@ func lockCommand(t *testing.T, urls []string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// pids waits until so many processes have written who they are, and gives them.
-func pids(t *testing.T, folder string, n int) (all []int) {
+// awaitPIDs waits until dir has n PID files, and returns the process IDs.
+func awaitPIDs(t *testing.T, dir string, n int) (all []int) {
 	t.Helper()
 	harness.Eventually(t, harness.SettleTime, fmt.Sprintf("%d processes run", n), func() bool {
-		files, _ := filepath.Glob(filepath.Join(folder, "*.pid"))
+		files, _ := filepath.Glob(filepath.Join(dir, "*.pid"))
 		all = nil
 		for _, file := range files {
 			text, _ := os.ReadFile(file)
@@ -49,29 +50,30 @@ func pids(t *testing.T, folder string, n int) (all []int) {
 	return all
 }
 
-// alive says whether a process runs that is not only waited for.
+// alive reports whether a process exists and is not a zombie.
 func alive(pid int) bool {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !strings.Contains(string(text), ") Z ")
 }
 
-// family is a command that ignores TERM, and so do a child of it and a grandchild in a session of its own.
-const family = `trap "" TERM; sh -c 'echo $$ >child.pid; while :; do sleep 0.1; done' &
+// stubbornProcessTree is a script that ignores SIGTERM, as do its two children. One of them runs in its own Unix session.
+const stubbornProcessTree = `trap "" TERM; sh -c 'echo $$ >child.pid; while :; do sleep 0.1; done' &
 setsid sh -c 'echo $$ >stray.pid; while :; do sleep 0.1; done' &
 echo $$ >own.pid; while :; do sleep 0.1; done`
 
-// Whatever becomes of holt lock, the command and all that it started are dead before the next can hold the lock.
-func TestTheChildThatOutlivesItsLock(t *testing.T) {
+// If holt lock is killed or frozen, its command and all the command's descendants are dead before another client gets the
+// lock.
+func TestALockedCommandIsKilledBeforeTheNextClientGetsTheLock(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone").Start().Ready()
-	for what, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "stopped": syscall.SIGSTOP} {
-		t.Run(what, func(t *testing.T) {
+	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "stopped": syscall.SIGSTOP} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cmd := lockCommand(t, []string{m.URL}, "lock", "/"+what, "--session-timeout", "12s", "--", "sh", "-c", family)
+			cmd := lockCommand(t, []string{m.URL}, "lock", "/"+name, "--session-timeout", "12s", "--", "sh", "-c", stubbornProcessTree)
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			all := pids(t, cmd.Dir, 3)
+			all := awaitPIDs(t, cmd.Dir, 3)
 			ctx, cancel := context.WithTimeout(t.Context(), harness.SettleTime)
 			defer cancel()
 			session, err := m.Client().OpenSession(ctx, 0)
@@ -81,30 +83,31 @@ func TestTheChildThatOutlivesItsLock(t *testing.T) {
 			if err := cmd.Process.Signal(signal); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := session.Mutex("/" + what).Lock(ctx); err != nil {
+			if _, err := session.Mutex("/" + name).Lock(ctx); err != nil {
 				t.Fatal(err)
 			}
 			for _, pid := range all {
 				if alive(pid) {
-					t.Errorf("%d of %v runs while another holds the lock", pid, all)
+					t.Errorf("process %d of %v is still running although another client holds the lock", pid, all)
 				}
 			}
 			_ = cmd.Process.Kill()
-			_ = cmd.Wait() // by a signal
+			_ = cmd.Wait() // The error only reports the signal.
 		})
 	}
 }
 
-// A command that ends leaves nobody behind who goes on without the lock.
-func TestTheGrandchildThatIsNotKilled(t *testing.T) {
+// When its command exits, holt lock kills the remaining descendants before it releases the lock, and exits with the
+// command's status.
+func TestLockKillsLeftoverProcessesBeforeReleasing(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone").Start().Ready()
-	const leaves = `setsid sh -c 'trap "" TERM; echo $$ >stray.pid; while :; do sleep 0.1; done' & while [ ! -s stray.pid ]; do sleep 0.01; done; exit 5`
-	cmd := lockCommand(t, []string{m.URL}, "lock", "/a", "--session-timeout", "12s", "--", "sh", "-c", leaves)
+	const script = `setsid sh -c 'trap "" TERM; echo $$ >stray.pid; while :; do sleep 0.1; done' & while [ ! -s stray.pid ]; do sleep 0.01; done; exit 5`
+	cmd := lockCommand(t, []string{m.URL}, "lock", "/a", "--session-timeout", "12s", "--", "sh", "-c", script)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stray := pids(t, cmd.Dir, 1)
+	stray := awaitPIDs(t, cmd.Dir, 1)
 	session, err := m.Client().OpenSession(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)
@@ -113,24 +116,25 @@ func TestTheGrandchildThatIsNotKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	if alive(stray[0]) {
-		t.Error("it runs while another holds the lock")
+		t.Error("the command's background process is still running although another client holds the lock")
 	}
-	endsWith(t, cmd, 5)
+	wantExitStatus(t, cmd, 5)
 }
 
-// endsWith checks the exit code of a command that was started.
-func endsWith(t *testing.T, cmd *exec.Cmd, code int) {
+// wantExitStatus waits for a command and checks that it exits with the given nonzero status.
+func wantExitStatus(t *testing.T, cmd *exec.Cmd, code int) {
 	t.Helper()
 	err := cmd.Wait()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != code {
-		t.Errorf("it ends with %v, want %d", err, code)
+		t.Errorf("Wait() = %v, want exit status %d", err, code)
 	}
 }
 
-// outlives has a command hold a lock while a member is away for longer than its session lasts without a renewal. That is long here, as in all
-// of these stories: a machine that is busy enough keeps a client from renewing for seconds, and then the command is rightly ended.
-func outlives(t *testing.T, victim func(c *harness.Cluster) *harness.Member) {
+// testLockSurvivesKill checks that a command under holt lock keeps running while one member is down for longer than the
+// session timeout. The timeouts in this file are long, because a busy machine can delay renewals for seconds, and holt
+// lock would then be right to kill the command.
+func testLockSurvivesKill(t *testing.T, victim func(c *harness.Cluster) *harness.Member) {
 	t.Parallel()
 	const timeout = 15 * time.Second
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -138,36 +142,36 @@ func outlives(t *testing.T, victim func(c *harness.Cluster) *harness.Member) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	own := pids(t, cmd.Dir, 1)
+	own := awaitPIDs(t, cmd.Dir, 1)
 	victim(c).Kill()
 	time.Sleep(timeout + time.Second)
 	if !alive(own[0]) {
-		t.Error("the command was ended")
+		t.Error("the command was terminated, want it to keep running while a quorum is available")
 	}
 	if err := os.WriteFile(filepath.Join(cmd.Dir, "end"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	endsWith(t, cmd, 5)
+	wantExitStatus(t, cmd, 5)
 }
 
-// The member that dies is the one that the holder talks to.
-func TestTheLockLostWithOneOfThreeMembers(t *testing.T) {
-	outlives(t, func(c *harness.Cluster) *harness.Member { return c.Members[0] })
+// The killed member is the one to which holt lock is connected.
+func TestALockSurvivesTheLossOfTheHoldersMember(t *testing.T) {
+	testLockSurvivesKill(t, func(c *harness.Cluster) *harness.Member { return c.Members[0] })
 }
 
-// The member that dies is the leader, which knew when the session was renewed.
-func TestTheRenewalThatStopsAtAnElection(t *testing.T) {
-	outlives(t, (*harness.Cluster).Leader)
+// Only the leader knows when the holder's session was last renewed.
+func TestALockSurvivesTheLossOfTheLeader(t *testing.T) {
+	testLockSurvivesKill(t, (*harness.Cluster).Leader)
 }
 
-// guarded is what a lock guards: it refuses whoever comes with a lesser token than it has seen.
-type guarded struct {
+// fencedCounter is a resource protected by a lock. It refuses a fencing token that is lower than one it has seen.
+type fencedCounter struct {
 	mu             sync.Mutex
 	token, updates uint64
 }
 
-// read and write are the two halves of an update: between them another could come.
-func (g *guarded) read(token uint64) (uint64, bool) {
+// read is the first half of an increment, and write is the second. Another client can run between them.
+func (g *fencedCounter) read(token uint64) (uint64, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if token < g.token {
@@ -177,7 +181,7 @@ func (g *guarded) read(token uint64) (uint64, bool) {
 	return g.updates, true
 }
 
-func (g *guarded) write(token, value uint64) bool {
+func (g *fencedCounter) write(token, value uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if token < g.token {
@@ -187,23 +191,24 @@ func (g *guarded) write(token, value uint64) bool {
 	return true
 }
 
-// holding is who holds a lock by their own account.
-type holding struct {
+// lockHolder is a client that believes that it has acquired the lock.
+type lockHolder struct {
 	session  *client.Session
 	released atomic.Bool
 }
 
-// With the token checked, no update is lost, while leaders are killed, stopped and cut off, and holders go on after their session is over; and each wait ends.
-// Nobody gets the lock before the one before has given it back, or knows that it may be lost.
+// A counter that checks fencing tokens loses no increment while leaders are killed, frozen and partitioned, and while one
+// holder keeps working after its session has expired. No client gets the lock until the previous holder has released it
+// or knows that its session may be lost.
 func TestNoUpdateIsLostUnderALock(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := bin.NewSplit(t, 3, nil).Start()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var what guarded
+	var resource fencedCounter
 	var done, late atomic.Uint64
-	var last atomic.Pointer[holding]
+	var last atomic.Pointer[lockHolder]
 	var workers sync.WaitGroup
 	for i := range 6 {
 		workers.Go(func() {
@@ -217,17 +222,17 @@ func TestNoUpdateIsLostUnderALock(t *testing.T) {
 					if err != nil {
 						break
 					}
-					me := &holding{session: session}
+					me := &lockHolder{session: session}
 					if before := last.Swap(me); before != nil && !before.released.Load() && before.session.Err() == nil && session.Err() == nil {
-						t.Error("two hold the lock")
+						t.Error("two clients with live sessions hold the lock at once")
 					}
-					was, ok := what.read(held.Token)
+					value, ok := resource.read(held.Token)
 					if i == 0 && turn%2 == 0 {
-						session.Leave()             // as if it had been stopped,
-						time.Sleep(3 * time.Second) // until others hold the lock,
-						late.Add(1)                 // and does not notice
+						session.Leave()             // Stop renewing, like a frozen process.
+						time.Sleep(3 * time.Second) // Other clients get the lock in this time.
+						late.Add(1)                 // Continue as if the lock were still held.
 					}
-					if ok && what.write(held.Token, was+1) {
+					if ok && resource.write(held.Token, value+1) {
 						done.Add(1)
 					}
 					me.released.Store(true)
@@ -235,29 +240,30 @@ func TestNoUpdateIsLostUnderALock(t *testing.T) {
 						break
 					}
 				}
-				_ = session.Close(context.WithoutCancel(ctx)) // it may be over
+				_ = session.Close(context.WithoutCancel(ctx)) // The session may have expired.
 			}
 		})
 	}
-	for _, happens := range []func(leader *harness.Member){
+	for _, fault := range []func(leader *harness.Member){
 		func(m *harness.Member) { m.Kill(); c.StartMember(m).Ready() },
 		func(m *harness.Member) { m.Signal(syscall.SIGSTOP); time.Sleep(time.Second); m.Signal(syscall.SIGCONT) },
 		func(m *harness.Member) { c.Isolate(m); time.Sleep(time.Second); c.Heal() },
 	} {
 		time.Sleep(2 * time.Second)
-		happens(c.Leader())
+		fault(c.Leader())
 	}
-	harness.Eventually(t, harness.SettleTime, "holders came late, and others went on", func() bool { return late.Load() >= 2 && done.Load() > 100 })
+	harness.Eventually(t, harness.SettleTime, "two holders have outlived their sessions and over 100 updates have succeeded", func() bool { return late.Load() >= 2 && done.Load() > 100 })
 	stop()
 	workers.Wait()
-	if what.updates != done.Load() {
-		t.Errorf("%d updates were done, %d are there", done.Load(), what.updates)
+	if resource.updates != done.Load() {
+		t.Errorf("the counter is %d after %d successful increments, want them equal", resource.updates, done.Load())
 	}
-	t.Logf("%d updates, %d by holders that came too late", done.Load(), late.Load())
+	t.Logf("%d updates, %d by holders whose sessions had expired", done.Load(), late.Load())
 }
 
-// Whoever waits keeps the place when the member dies that they waited at, and asks again elsewhere.
-func TestThePlaceInTheQueueLostByABrokenConnection(t *testing.T) {
+// Three clients wait for a lock, each on a different member. After one member is killed, they still get the lock in their
+// original order.
+func TestALockWaiterKeepsItsPositionWhenItsMemberIsKilled(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	ctx := t.Context()
@@ -273,22 +279,22 @@ func TestThePlaceInTheQueueLostByABrokenConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	order := make(chan int, 3)
-	waits := func(i int) {
+	lockAndUnlock := func(i int) {
 		held, err := open(i).Mutex("/a").Lock(ctx)
 		if err != nil {
-			t.Errorf("%d: %v", i, err)
+			t.Errorf("waiter %d: Lock() = %v, want success", i, err)
 			return
 		}
 		order <- i
 		if err := held.Unlock(ctx); err != nil {
-			t.Errorf("%d: %v", i, err)
+			t.Errorf("waiter %d: Unlock() = %v, want success", i, err)
 		}
 	}
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i := range 3 {
-		all.Go(func() { waits(i) })
-		harness.Eventually(t, harness.SettleTime, "it stands in the queue", func() bool {
+		all.Go(func() { lockAndUnlock(i) })
+		harness.Eventually(t, harness.SettleTime, "the waiter is queued", func() bool {
 			s, err := c.Client(0).Stat(ctx, "/a", client.Linearizable)
 			return err == nil && s.Stat.NumChildren == int64(i+2)
 		})
@@ -299,13 +305,13 @@ func TestThePlaceInTheQueueLostByABrokenConnection(t *testing.T) {
 	}
 	for want := range 3 {
 		if got := <-order; got != want {
-			t.Errorf("%d is the next, not %d", got, want)
+			t.Errorf("waiter %d got the lock next, want waiter %d", got, want)
 		}
 	}
 }
 
-// A server is registered for as long as it runs and passes its check.
-func TestAServerIsRegisteredWhileItIsWell(t *testing.T) {
+// holt register creates its znode whenever the --check command passes, and deletes it whenever the check fails.
+func TestAServerIsRegisteredOnlyWhileItsCheckPasses(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone").Start().Ready()
 	cmd := lockCommand(t, []string{m.URL}, "register", "/servers/one", "--data", "10.0.0.1:80", "--check", "[ -e well ]", "--check-every", "100ms", "--",
@@ -313,30 +319,31 @@ func TestAServerIsRegisteredWhileItIsWell(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	there := func(want int) func() bool {
+	hasStatus := func(want int) func() bool {
 		return func() bool { return m.Status("/v1/znodes/servers/one") == want }
 	}
-	well, end := filepath.Join(cmd.Dir, "well"), filepath.Join(cmd.Dir, "end")
+	healthyFile, end := filepath.Join(cmd.Dir, "well"), filepath.Join(cmd.Dir, "end")
 	for range 2 {
-		if err := os.WriteFile(well, nil, 0o600); err != nil {
+		if err := os.WriteFile(healthyFile, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		harness.Eventually(t, harness.SettleTime, "it is registered", there(200))
-		if err := os.Remove(well); err != nil {
+		harness.Eventually(t, harness.SettleTime, "the server is registered", hasStatus(200))
+		if err := os.Remove(healthyFile); err != nil {
 			t.Fatal(err)
 		}
-		harness.Eventually(t, harness.SettleTime, "it is not, while the check fails", there(404))
+		harness.Eventually(t, harness.SettleTime, "the server is deregistered", hasStatus(404))
 	}
 	if err := os.WriteFile(end, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := cmd.Wait(); err != nil {
-		t.Error(err)
+		t.Errorf("holt register failed after its command exited normally: %v", err)
 	}
 }
 
-// Of 1,000 who wait at three members, a release wakes the next alone, and costs two requests: itself, and the answer to that one.
-func TestAReleaseAmongAThousand(t *testing.T) {
+// With 1,000 waiters on three members, a release wakes only the next waiter. It completes two requests: the release
+// itself and that waiter's long poll.
+func TestALockReleaseWakesOneOfAThousandWaiters(t *testing.T) {
 	t.Parallel()
 	const many, releases, locks = 1000, 5, `holt_http_requests_total\{.*route="/v1/locks/.*`
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -344,20 +351,20 @@ func TestAReleaseAmongAThousand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := func(method string, i int) int {
+	request := func(method string, i int) int {
 		q := fmt.Sprintf("%s/v1/locks/a?holder=%d", c.Members[i%3].URL, i)
 		if method == http.MethodPost {
 			q += "&wait=5m"
 		}
 		r, err := http.NewRequest(method, q, nil)
 		if err != nil {
-			t.Error(err)
+			t.Errorf("building the lock request: %v", err)
 			return 0
 		}
 		r.Header.Set("Holt-Session", string(session.ID))
 		res, err := http.DefaultClient.Do(r)
 		if err != nil {
-			t.Error(err)
+			t.Errorf("sending the lock request: %v", err)
 			return 0
 		}
 		defer res.Body.Close()
@@ -370,27 +377,28 @@ func TestAReleaseAmongAThousand(t *testing.T) {
 		}
 		return sum
 	}
-	harness.Eventually(t, harness.SettleTime, "there are locks", func() bool { return ask(http.MethodPost, 0) == 200 })
+	harness.Eventually(t, harness.SettleTime, "the first holder has the lock", func() bool { return request(http.MethodPost, 0) == 200 })
 	turns := make(chan int, many)
 	var all sync.WaitGroup
 	defer all.Wait()
-	defer func() { _ = session.Close(context.WithoutCancel(t.Context())) }() // which ends all that wait
+	defer func() { _ = session.Close(context.WithoutCancel(t.Context())) }() // This ends the remaining long polls.
 	for i := range many {
 		all.Go(func() {
-			if ask(http.MethodPost, i+1) == 200 {
+			if request(http.MethodPost, i+1) == 200 {
 				turns <- i + 1
 			}
 		})
 	}
-	harness.Eventually(t, harness.SettleTime, "all wait", func() bool { return counted("holt_long_polls") == many })
+	harness.Eventually(t, harness.SettleTime, "all waiters are queued", func() bool { return counted("holt_long_polls") == many })
 	requests, woken, holder := counted(locks), counted("holt_lock_wakeups_total"), 0
 	for range releases {
-		if status := ask(http.MethodDelete, holder); status != 204 {
-			t.Fatalf("the release is answered %d", status)
+		if status := request(http.MethodDelete, holder); status != 204 {
+			t.Fatalf("releasing the lock returned %d, want 204", status)
 		}
 		holder = <-turns
 	}
 	if r, w, p := counted(locks)-requests, counted("holt_lock_wakeups_total")-woken, counted("holt_long_polls"); r != 2*releases || w != releases || p != many-releases {
-		t.Errorf("%d releases were %d requests and woke %d; %d wait", releases, r, w, p)
+		t.Errorf("%d releases completed %d requests, woke %d waiters and left %d, want %d, %d and %d",
+			releases, r, w, p, 2*releases, releases, many-releases)
 	}
 }

@@ -12,42 +12,43 @@ import (
 	"holt/tests/harness"
 )
 
-// Where a login is required and super alone may change the members, a server joins all the same; users are added while it runs.
+// A member joins with the peer secret, although the cluster requires a login and only the superuser may change its
+// membership. A user added to the users file can log in without a restart.
 func TestAServerJoinsAProtectedCluster(t *testing.T) {
 	t.Parallel()
-	list := filepath.Join(t.TempDir(), "users")
+	usersFile := filepath.Join(t.TempDir(), "users")
 	run := func(password string, args ...string) string {
 		t.Helper()
 		cmd := bin.Command(t.Context(), args...)
-		cmd.Stdin, cmd.Env = strings.NewReader(password), append(cmd.Env, "HOLT_USERS_FILE="+list)
+		cmd.Stdin, cmd.Env = strings.NewReader(password), append(cmd.Env, "HOLT_USERS_FILE="+usersFile)
 		out, err := cmd.Output()
 		if err != nil {
-			t.Fatalf("holt %v: %v", args, err)
+			t.Fatalf("holt %v failed: %v", args, err)
 		}
 		return strings.TrimSpace(string(out))
 	}
 	run("ann", "user", "add", "ann")
-	c := bin.NewGrowing(t, 2, harness.Env{"HOLT_USERS_FILE": list, "HOLT_REQUIRE_LOGIN": "true", "HOLT_SUPER": run("root", "digest", "root")})
+	c := bin.NewGrowing(t, 2, harness.Env{"HOLT_USERS_FILE": usersFile, "HOLT_REQUIRE_LOGIN": "true", "HOLT_SUPER": run("root", "digest", "root")})
 	for _, m := range c.Members {
 		m.Start()
 	}
 	as := func(user string) *client.Client {
-		all, err := client.New(client.Config{Endpoints: c.URLs(1), User: user, Password: user, Timeout: harness.Patience})
+		cl, err := client.New(client.Config{Endpoints: c.URLs(1), User: user, Password: user, Timeout: harness.Patience})
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(all.Close)
-		return all
+		t.Cleanup(cl.Close)
+		return cl
 	}
 	c.Members[1].Ready()
 	if _, err := as("ann").Put(t.Context(), "/a", nil, client.Any()); err != nil {
-		t.Error(err)
+		t.Errorf("a write by a listed user failed: %v", err)
 	}
 	if _, err := as("bob").Get(t.Context(), "/a", client.Local); !errors.Is(err, client.AuthFailed) {
-		t.Errorf("bob is not on the list: %v", err)
+		t.Errorf("Get() by an unlisted user = %v, want auth_failed", err)
 	}
 	run("bob", "user", "add", "bob")
-	harness.Eventually(t, harness.SettleTime, "bob is let in", func() bool {
+	harness.Eventually(t, harness.SettleTime, "bob can log in", func() bool {
 		_, err := as("bob").Get(t.Context(), "/a", client.Local)
 		return err == nil
 	})
@@ -71,6 +72,6 @@ func TestAServerJoinsWithOnlyItsCertificate(t *testing.T) {
 	}
 	c.Start()
 	if _, err := c.Client(1).Get(t.Context(), "/", client.Local); !errors.Is(err, client.AuthFailed) {
-		t.Errorf("an anonymous read was not rejected: %v", err)
+		t.Errorf("an anonymous read returned %v, want auth_failed", err)
 	}
 }

@@ -1,6 +1,6 @@
-// Package process holds the black-box stories: the built program as processes, with real disks and ports, killed, starved
-// and lied to. Stories run side by side, since most of them wait for time, elections and disks: each has members, addresses
-// and folders of its own, and measures nothing that others on the machine could change.
+// Package process holds black-box tests that run the built binary with real disks and ports, and subject it to kills,
+// exhausted resources and invalid input. Most tests run in parallel, because they mainly wait for timeouts, elections and
+// disks. Each has its own members, addresses and directories, and must not depend on the machine's load.
 package process
 
 import (

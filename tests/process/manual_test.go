@@ -34,13 +34,13 @@ func helpOf(t *testing.T, args ...string) string {
 // variable is one row of the configuration.
 type variable struct{ preset, meaning string }
 
-func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
+func TestTheManualsConfigurationMatchesTheHelpOfServe(t *testing.T) {
 	help := helpOf(t, "serve")
 	_, help, _ = strings.Cut(help, "--help")
 	help, _, _ = strings.Cut(help, "\nExit status")
 	flag := regexp.MustCompile(`(?m)^ +--([a-z-]+)(?:=\S+)?\s`)
 	starts := flag.FindAllStringSubmatchIndex(help, -1)
-	says := map[string]variable{}
+	inHelp := map[string]variable{}
 	for i, at := range starts {
 		end := len(help)
 		if i+1 < len(starts) {
@@ -49,20 +49,20 @@ func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
 		name := "HOLT_" + strings.ToUpper(strings.ReplaceAll(help[at[2]:at[3]], "-", "_"))
 		text := strings.Join(strings.Fields(help[at[1]:end]), " ")
 		meaning, preset, _ := strings.Cut(text, " [")
-		says[name] = variable{strings.TrimSuffix(preset, "]"), meaning}
+		inHelp[name] = variable{strings.TrimSuffix(preset, "]"), meaning}
 	}
-	if len(says) < 10 {
-		t.Fatalf("only %d flags in the help:\n%s", len(says), help)
+	if len(inHelp) < 10 {
+		t.Fatalf("only %d flags in the help:\n%s", len(inHelp), help)
 	}
 	withoutLinks := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`).ReplaceAllString(readFile(t, "docs/configuration.md"), "$1")
 	for _, row := range tour.Rows(t, withoutLinks, "| variable | default | meaning |") {
-		want, ok := says[row[0]]
+		want, ok := inHelp[row[0]]
 		if got := (variable{row[1], row[2]}); !ok || got != want {
 			t.Errorf("%s: the manual says %+v, the program %+v", row[0], got, want)
 		}
-		delete(says, row[0])
+		delete(inHelp, row[0])
 	}
-	for name := range says {
+	for name := range inHelp {
 		t.Errorf("%s is not in the manual", name)
 	}
 }
@@ -72,18 +72,18 @@ func TestTheExitStatusesInTheManualAreThePrograms(t *testing.T) {
 	if !ok {
 		t.Fatal("holt help lists no exit statuses")
 	}
-	says := map[string]string{}
+	inHelp := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^  (\d+) +(.*(?:\n   .*)*)`).FindAllStringSubmatch(help, -1) {
-		says[m[1]] = strings.Join(strings.Fields(m[2]), " ")
+		inHelp[m[1]] = strings.Join(strings.Fields(m[2]), " ")
 	}
 	for _, row := range tour.Rows(t, readFile(t, "docs/cli.md"), "| status | meaning |") {
-		if says[row[0]] != row[1] {
-			t.Errorf("%s: the manual says %q, the program %q", row[0], row[1], says[row[0]])
+		if inHelp[row[0]] != row[1] {
+			t.Errorf("%s: the manual says %q, the program %q", row[0], row[1], inHelp[row[0]])
 		}
-		delete(says, row[0])
+		delete(inHelp, row[0])
 	}
-	for code, meaning := range says {
-		t.Errorf("%s, %s, is not in the manual", code, meaning)
+	for code, meaning := range inHelp {
+		t.Errorf("the exit status %s (%s) is not in the manual", code, meaning)
 	}
 }
 
@@ -148,28 +148,28 @@ func subcommandRows(t *testing.T) [][]string {
 
 func TestTheSubcommandsInTheManualAreThePrograms(t *testing.T) {
 	help := helpOf(t)
-	says := map[string]bool{}
+	inHelp := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z-]+)?)  `).FindAllStringSubmatch(help, -1) {
-		says[m[1]] = true
+		inHelp[m[1]] = true
 	}
-	if len(says) < 10 {
-		t.Fatalf("only %d commands in the help:\n%s", len(says), help)
+	if len(inHelp) < 10 {
+		t.Fatalf("only %d commands in the help:\n%s", len(inHelp), help)
 	}
 	for _, row := range subcommandRows(t) {
 		for _, m := range regexp.MustCompile(`\bholt ([a-z]+(?: [a-z][a-z-]+)?)`).FindAllStringSubmatch(row[0], -1) {
-			if !says[m[1]] {
+			if !inHelp[m[1]] {
 				t.Errorf("holt help does not list %s, or the manual lists it twice", m[1])
 			}
-			delete(says, m[1])
+			delete(inHelp, m[1])
 		}
 	}
-	for name := range says {
+	for name := range inHelp {
 		t.Errorf("holt %s is not in docs/cli.md", name)
 	}
 }
 
-// contract returns the set of routes in openapi.yaml, each in the form "METHOD /path".
-func contract(t *testing.T) map[string]bool {
+// specRoutes returns the set of routes in openapi.yaml, each in the form "METHOD /path".
+func specRoutes(t *testing.T) map[string]bool {
 	t.Helper()
 	routes, path := map[string]bool{}, ""
 	_, paths, ok := strings.Cut(readFile(t, "openapi.yaml"), "\npaths:\n")
@@ -192,8 +192,8 @@ func contract(t *testing.T) map[string]bool {
 	return routes
 }
 
-func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
-	routes := contract(t)
+func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
+	routes := specRoutes(t)
 	named := map[string]bool{}
 	for _, m := range regexp.MustCompile("`(GET|HEAD|PUT|POST|DELETE) (/[^`?]*)[^`]*`").FindAllStringSubmatch(readFile(t, "docs/http.md"), -1) {
 		route, takesPath := strings.CutSuffix(m[2], "{path}")

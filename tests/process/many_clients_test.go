@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// fewClients and manyClients are how many live in this process, the latter in long runs.
+	// fewClients and manyClients are the numbers of clients in short and long runs.
 	fewClients, manyClients = 100, 5000
-	// openAtOnce is how many of them begin at a time.
+	// openAtOnce limits the clients that start concurrently.
 	openAtOnce = 32
-	// mostGoroutines and mostMemory bound what one of them takes, in goroutines and bytes.
-	mostGoroutines, mostMemory = 24, 256 << 10
+	// maxClientGoroutines and maxClientMemory, in bytes, limit the cost of one client.
+	maxClientGoroutines, maxClientMemory = 24, 256 << 10
 )
 
-// Clients with a session, a lock and a watch each live in one process. What each takes is bounded, and said.
+// Many Go clients, each with a session, a lock and a watch, run in one process. Each uses a bounded amount of goroutines
+// and memory, and all receive an event.
 func TestManyClientsLiveInOneProcess(t *testing.T) {
 	n := fewClients
 	if harness.Long() {
@@ -33,57 +34,57 @@ func TestManyClientsLiveInOneProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, end := context.WithCancel(t.Context())
-	before, memory := runtime.NumGoroutine(), used()
-	var open, heard, all sync.WaitGroup
-	places := make(chan struct{}, openAtOnce)
+	before, memory := runtime.NumGoroutine(), memoryInUse()
+	var open, notified, all sync.WaitGroup
+	slots := make(chan struct{}, openAtOnce)
 	open.Add(n)
-	heard.Add(n)
+	notified.Add(n)
 	for i := range n {
 		all.Go(func() {
-			places <- struct{}{}
+			slots <- struct{}{}
 			s, err := holt.OpenSession(ctx, 5*time.Minute)
 			if err == nil {
 				_, err = s.Lock(ctx, fmt.Sprint("/lock-", i), client.LockOptions{})
 			}
 			if err != nil {
-				t.Error(err)
+				t.Errorf("opening a session and taking its lock: %v", err)
 				open.Done()
-				heard.Done()
-				<-places
+				notified.Done()
+				<-slots
 				return
 			}
 			for message, err := range s.Client().Watch(ctx, client.WatchOptions{Paths: []string{"/news"}}) {
 				switch {
 				case ctx.Err() != nil:
 				case err != nil:
-					t.Error(err)
+					t.Errorf("the watch failed: %v", err)
 				case message.Kind == client.Open:
-					<-places
+					<-slots
 					open.Done()
 				case message.Kind == client.Changed:
-					heard.Done()
+					notified.Done()
 				}
 			}
-			s.Leave() // its end goes with the member's
+			s.Leave() // The member is discarded, so the session need not be closed.
 		})
 	}
 	open.Wait()
 	harness.Eventually(t, harness.SettleTime, "every lock is watched, too", func() bool { return m.Metric("holt_streams") >= float64(2*n) })
-	goroutines, bytes := (runtime.NumGoroutine()-before)/n, (used()-memory)/n
+	goroutines, bytes := (runtime.NumGoroutine()-before)/n, (memoryInUse()-memory)/n
 	t.Logf("%d clients with a session, a lock and a watch each: %d goroutines and %d bytes a client", n, goroutines, bytes)
-	if goroutines > mostGoroutines || bytes > mostMemory {
-		t.Errorf("that is more than %d goroutines or %d bytes", mostGoroutines, mostMemory)
+	if goroutines > maxClientGoroutines || bytes > maxClientMemory {
+		t.Errorf("a client uses %d goroutines and %d bytes, want at most %d and %d", goroutines, bytes, maxClientGoroutines, maxClientMemory)
 	}
 	if _, err := holt.Put(t.Context(), "/news", []byte("all hear it"), client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	heard.Wait()
+	notified.Wait()
 	end()
 	all.Wait()
 }
 
-// used is the memory that is in use, with stacks, in bytes.
-func used() int {
+// memoryInUse returns the bytes of heap and stack in use after a garbage collection.
+func memoryInUse() int {
 	runtime.GC()
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)

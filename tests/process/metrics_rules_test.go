@@ -78,7 +78,7 @@ func TestAlertsAndPanelsUseOnlyMetricsAndLabelsThatExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	if status := m.Status("/v1/znodes/a"); status != http.StatusOK {
-		t.Fatalf("reading a znode: status %d", status)
+		t.Fatalf("reading a znode returned status %d, want 200", status)
 	}
 	exposed := exposedLabels(t, m)
 	requests := exposed["holt_http_requests_total"]
@@ -145,6 +145,7 @@ func TestTheHealthyScenarioFeedsEveryAlert(t *testing.T) {
 	}
 }
 
+// Every aggregation in an alert groups by namespace and job, and every dashboard query filters by both.
 func TestQueriesKeepClustersApart(t *testing.T) {
 	t.Parallel()
 	for _, q := range alertQueries(t) {
@@ -178,7 +179,7 @@ func TestAlertsFireBesideHealthyClusters(t *testing.T) {
 		return strings.ReplaceAll(text, `job="holt`, `namespace="`+namespace+`",job="`+job)
 	}
 	neighbors := moved(series, "b", "app") + moved(series, "a", "second")
-	tests := strings.Replace(header, "alerts.yaml]", seeing("alerts.yaml")+"]", 1)
+	tests := strings.Replace(header, "alerts.yaml]", monitoringFile("alerts.yaml")+"]", 1)
 	for _, fault := range faults {
 		tests += "\n  - name: " + strings.Replace(moved(fault, "a", "app"), seriesKey, seriesKey+neighbors, 1)
 	}
@@ -196,7 +197,7 @@ rule_files: [%q]
 scrape_configs:
   - {job_name: holt, static_configs: [{targets: [%q, %q, %q]}]}
   - {job_name: holt-observers, static_configs: [{targets: [%q]}]}
-`, seeing("alerts.yaml"), voters[0].HTTPAddr, voters[1].HTTPAddr, voters[2].HTTPAddr, observer.HTTPAddr))
+`, monitoringFile("alerts.yaml"), voters[0].HTTPAddr, voters[1].HTTPAddr, voters[2].HTTPAddr, observer.HTTPAddr))
 	return startPrometheusWith(t, config)
 }
 
@@ -215,7 +216,7 @@ func startPrometheusWith(t *testing.T, config string) func(query string) []strin
 		}
 		status, _, body := server.Get("/api/v1/query?query=" + url.QueryEscape(query))
 		if status != http.StatusOK || json.Unmarshal([]byte(body), &response) != nil {
-			t.Fatalf("%s: status %d: %s", query, status, body)
+			t.Fatalf("the query %s returned status %d, want 200 with JSON: %s", query, status, body)
 		}
 		for _, r := range response.Data.Result {
 			labels = append(labels, string(r.Metric))
@@ -224,6 +225,8 @@ func startPrometheusWith(t *testing.T, config string) func(query string) []strin
 	}
 }
 
+// With a real Prometheus, a rolling restart and a dead observer fire no alert. A follower with slow syncs fires
+// HoltMemberLags and shows in the lag panel.
 func TestPrometheusAlertsOnlyOnRealLag(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -241,8 +244,8 @@ func TestPrometheusAlertsOnlyOnRealLag(t *testing.T) {
 		i := max(0, slices.Index(waiting, c.Leader())) // Restarting the leader first causes the most elections.
 		m := waiting[i]
 		waiting = slices.Delete(waiting, i, i+1)
-		restartInOrder(m)
-		l.goOn(500)
+		restartGracefully(m)
+		l.awaitWrites(500)
 	}
 	time.Sleep(160 * time.Second) // This covers a scrape and the two minutes of HoltPeersMissing.
 	await(`count(increase(holt_raft_applied_index{job="holt"}[2m]) > 2000) == 3`)

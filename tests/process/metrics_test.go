@@ -23,8 +23,8 @@ import (
 	"holt/tests/tour"
 )
 
-// seeing is the folder of what Prometheus and Grafana are to know.
-func seeing(file string) string { return filepath.Join(bin.Root, "httpapi", "metrics", file) }
+// monitoringFile returns the path of one of the files for Prometheus and Grafana.
+func monitoringFile(file string) string { return filepath.Join(bin.Root, "httpapi", "metrics", file) }
 
 // promtool runs Prometheus' own checks.
 func promtool(t *testing.T, stdin string, args ...string) string {
@@ -40,7 +40,7 @@ func promtool(t *testing.T, stdin string, args ...string) string {
 	return string(out)
 }
 
-// families are the metrics in an exposition, with their types.
+// families returns the type of each metric in an exposition, by name.
 func families(exposition string) map[string]string {
 	out := make(map[string]string)
 	for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`).FindAllStringSubmatch(exposition, -1) {
@@ -49,19 +49,19 @@ func families(exposition string) map[string]string {
 	return out
 }
 
-// samples are its values, by name and labels as they are written there.
+// samples scrapes a member and returns its values, keyed by name and labels as they appear in the exposition.
 func samples(t *testing.T, m *harness.Member) map[string]float64 {
 	t.Helper()
 	status, _, body := m.Get("/metrics")
 	if status != 200 {
-		t.Fatalf("/metrics answers %d", status)
+		t.Fatalf("/metrics returned %d, want 200", status)
 	}
 	out := make(map[string]float64)
 	for line := range strings.Lines(body) {
 		if i := strings.LastIndexByte(line, ' '); i > 0 && line[0] != '#' {
 			v, err := strconv.ParseFloat(strings.TrimSpace(line[i:]), 64)
 			if err != nil {
-				t.Fatalf("%q: %v", line, err)
+				t.Fatalf("parsing the sample %q: %v", line, err)
 			}
 			out[line[:i]] = v
 		}
@@ -69,16 +69,16 @@ func samples(t *testing.T, m *harness.Member) map[string]float64 {
 	return out
 }
 
-// lateMetrics need something to be set up before they are there.
-var lateMetrics = regexp.MustCompile(`^holt_(backup|certificate|zookeeper)_`)
+// optionalMetrics matches the metrics that exist only if their feature is configured.
+var optionalMetrics = regexp.MustCompile(`^holt_(backup|certificate|zookeeper)_`)
 
-// named are the metrics that an expression or a text names. A number of a histogram is the histogram.
-func named(text string, there map[string]string) []string {
+// metricNames returns the metrics named in text. It maps the series of a histogram to the histogram's name.
+func metricNames(text string, types map[string]string) []string {
 	text = regexp.MustCompile(`"[^"]*"`).ReplaceAllString(text, "")
 	var out []string
 	for _, name := range regexp.MustCompile(`\b(?:holt|go|process)_[a-z0-9_]*[a-z0-9]`).FindAllString(text, -1) {
 		for _, suffix := range []string{"_bucket", "_sum", "_count"} {
-			if base, ok := strings.CutSuffix(name, suffix); ok && there[base] == "histogram" {
+			if base, ok := strings.CutSuffix(name, suffix); ok && types[base] == "histogram" {
 				name = base
 			}
 		}
@@ -87,8 +87,9 @@ func named(text string, there map[string]string) []string {
 	return out
 }
 
-// What a member says is what the manual lists, is named by Prometheus' rules, and has no label of what clients called things.
-func TestMetricsAreWhatTheManualSaysAndNamedByTheRules(t *testing.T) {
+// A member exports exactly the metrics in docs/metrics.md, apart from optional ones. They pass promtool's checks, and a
+// znode that was only written does not appear in a label.
+func TestMetricsMatchTheManualAndPassPromtool(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	m := bin.NewMember(t, "counted").Start().Ready()
@@ -99,45 +100,45 @@ func TestMetricsAreWhatTheManualSaysAndNamedByTheRules(t *testing.T) {
 		_, err := m.Client().SetQuota(t.Context(), "/limited", wire.QuotaLimits{Count: new(int64(1))})
 		return err == nil
 	})
-	_, _, said := m.Get("/metrics")
-	if out := promtool(t, said, "check", "metrics"); strings.TrimSpace(out) != "" {
-		t.Errorf("promtool finds:\n%s", out)
+	_, _, exposition := m.Get("/metrics")
+	if out := promtool(t, exposition, "check", "metrics"); strings.TrimSpace(out) != "" {
+		t.Errorf("promtool check metrics reported problems:\n%s", out)
 	}
-	if strings.Contains(said, "secretpath") {
-		t.Error("a label holds a path")
+	if strings.Contains(exposition, "secretpath") {
+		t.Error("the metrics reveal the path /secretpath")
 	}
-	there := families(said)
+	types := families(exposition)
 	var listed []string
 	for _, row := range tour.Rows(t, readFile(t, "docs/metrics.md"), "| metric | meaning |") {
-		listed = append(listed, named(row[0], there)...)
+		listed = append(listed, metricNames(row[0], types)...)
 	}
 	for _, name := range listed {
-		if there[name] == "" && !lateMetrics.MatchString(name) {
-			t.Errorf("the manual lists %s, which there is not", name)
+		if types[name] == "" && !optionalMetrics.MatchString(name) {
+			t.Errorf("the manual lists %s, but the member does not export it", name)
 		}
 	}
-	for name := range there {
+	for name := range types {
 		if strings.HasPrefix(name, "holt_") && !slices.Contains(listed, name) {
 			t.Errorf("the manual does not list %s", name)
 		}
 	}
 }
 
-func TestAlarmsSoundWhenTheyShould(t *testing.T) {
+func TestEveryAlertHasAPassingRuleTest(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	promtool(t, "", "check", "rules", seeing("alerts.yaml"))
-	promtool(t, "", "test", "rules", seeing("alerts_test.yaml"), seeing("alerts_days_test.yaml"))
-	promtool(t, "", "check", "config", seeing("prometheus.yaml"))
+	promtool(t, "", "check", "rules", monitoringFile("alerts.yaml"))
+	promtool(t, "", "test", "rules", monitoringFile("alerts_test.yaml"), monitoringFile("alerts_days_test.yaml"))
+	promtool(t, "", "check", "config", monitoringFile("prometheus.yaml"))
 	rules := readFile(t, "httpapi/metrics/alerts.yaml")
 	tested := readFile(t, "httpapi/metrics/alerts_test.yaml") + readFile(t, "httpapi/metrics/alerts_days_test.yaml")
 	alerts := regexp.MustCompile(`(?m)^      - alert: (\w+)$`).FindAllStringSubmatch(rules, -1)
 	if len(alerts) < 20 {
-		t.Fatalf("only %d alarms", len(alerts))
+		t.Fatalf("found %d alerts, want at least 20", len(alerts))
 	}
 	for _, a := range alerts {
 		if !strings.Contains(tested, fmt.Sprintf("ALERTS{alertname=%q,alertstate=\"firing\",severity", a[1])) {
-			t.Errorf("%s is not shown to sound", a[1])
+			t.Errorf("no rule test makes the alert %s fire", a[1])
 		}
 	}
 }
@@ -166,7 +167,7 @@ func readDashboard(t *testing.T) (d dashboard) {
 	return d
 }
 
-// expressions are those of the dashboard, with what its variables stand for, and the panels they are in.
+// expressions maps each query of the dashboard, with its variables substituted, to the title of its panel.
 func expressions(t *testing.T) map[string]string {
 	t.Helper()
 	out := make(map[string]string)
@@ -182,29 +183,30 @@ func expressions(t *testing.T) map[string]string {
 	return out
 }
 
-func TestTheDashboardCanBeShown(t *testing.T) {
+func TestTheDashboardHasAValidLayoutAndQueries(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	d := readDashboard(t)
 	if d.Title == "" || d.UID == "" || d.SchemaVersion < 36 || len(d.Templating.List) != 3 || d.Templating.List[1].Name != "job" {
-		t.Errorf("the dashboard is %q %q of schema %d with variables %v", d.Title, d.UID, d.SchemaVersion, d.Templating.List)
+		t.Errorf("the dashboard has title %q, UID %q, schema %d and variables %v, want a title, a UID, schema 36 or later, and job as the second of 3 variables",
+			d.Title, d.UID, d.SchemaVersion, d.Templating.List)
 	}
 	ids, cells := make(map[int]bool), make(map[[2]int]string)
 	for _, p := range d.Panels {
 		if p.ID == 0 || ids[p.ID] || p.Title == "" || !slices.Contains([]string{"row", "stat", "timeseries"}, p.Type) {
-			t.Errorf("panel %d, %q, is a %q", p.ID, p.Title, p.Type)
+			t.Errorf("panel %d, %q, has type %q, want a unique ID, a title and a supported type", p.ID, p.Title, p.Type)
 		}
 		ids[p.ID] = true
 		if (p.Type == "row") != (len(p.Targets) == 0) || p.Type != "row" && p.Datasource["uid"] != "${datasource}" {
-			t.Errorf("panel %q has %d queries of %v", p.Title, len(p.Targets), p.Datasource)
+			t.Errorf("panel %q has %d queries on %v, want none for a row and otherwise some on ${datasource}", p.Title, len(p.Targets), p.Datasource)
 		}
 		if p.GridPos.X+p.GridPos.W > 24 || p.GridPos.W < 1 || p.GridPos.H < 1 {
-			t.Errorf("panel %q is at %+v", p.Title, p.GridPos)
+			t.Errorf("panel %q is at %+v, want a non-empty area within 24 columns", p.Title, p.GridPos)
 		}
 		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
 			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
 				if other := cells[[2]int{x, y}]; other != "" {
-					t.Fatalf("panels %q and %q are in the same place", other, p.Title)
+					t.Fatalf("panels %q and %q overlap", other, p.Title)
 				}
 				cells[[2]int{x, y}] = p.Title
 			}
@@ -222,6 +224,6 @@ func TestTheDashboardCanBeShown(t *testing.T) {
 	}
 	promtool(t, "", "check", "rules", file)
 	if len(all) < 60 {
-		t.Errorf("only %d queries", len(all))
+		t.Errorf("the dashboard has %d queries, want at least 60", len(all))
 	}
 }

@@ -11,21 +11,20 @@ import (
 	"holt/tests/harness"
 )
 
-// sum adds a number of all members.
+// sum returns the total of a metric over all members.
 func sum(t *testing.T, c *harness.Cluster, name string) (total float64) {
 	t.Helper()
 	for _, m := range c.Members {
 		v, ok := samples(t, m)[name]
 		if !ok {
-			t.Fatalf("%s does not tell %s", m.Name, name)
+			t.Fatalf("%s does not export %s", m.Name, name)
 		}
 		total += v
 	}
 	return total
 }
 
-// A cluster is written to, a session ends, a stream is read: the numbers say so.
-func TestTheNumbersTellWhatWasDone(t *testing.T) {
+func TestMetricsCountWritesSessionsAndStreams(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	follower := c.Followers()[0]
@@ -37,43 +36,43 @@ func TestTheNumbersTellWhatWasDone(t *testing.T) {
 		}
 	}
 	if _, err := follower.Client().Create(t.Context(), "/a", nil, client.Persistent); err == nil {
-		t.Fatal("it was created twice")
+		t.Fatal("Create() of an existing znode succeeded, want an error")
 	}
-	status, answer := sendOnce(t, http.MethodPost, follower.URL+"/v1/sessions", "", "")
+	status, body := sendOnce(t, http.MethodPost, follower.URL+"/v1/sessions", "", "")
 	if status != http.StatusCreated {
-		t.Fatal(status, answer)
+		t.Fatalf("opening a session returned %d %s, want 201", status, body)
 	}
 	var session struct{ ID string }
-	if err := json.Unmarshal([]byte(answer), &session); err != nil {
+	if err := json.Unmarshal([]byte(body), &session); err != nil {
 		t.Fatal(err)
 	}
-	if status, answer := sendOnce(t, http.MethodPost, follower.URL+"/v1/sessions/"+session.ID+"/keepalive", "", ""); status != http.StatusOK {
-		t.Fatal(status, answer)
+	if status, body := sendOnce(t, http.MethodPost, follower.URL+"/v1/sessions/"+session.ID+"/keepalive", "", ""); status != http.StatusOK {
+		t.Fatalf("the keepalive returned %d %s, want 200", status, body)
 	}
-	if status, answer := sendOnce(t, http.MethodDelete, follower.URL+"/v1/sessions/"+session.ID, "", ""); status != http.StatusNoContent {
-		t.Fatal(status, answer)
+	if status, body := sendOnce(t, http.MethodDelete, follower.URL+"/v1/sessions/"+session.ID, "", ""); status != http.StatusNoContent {
+		t.Fatalf("closing the session returned %d %s, want 204", status, body)
 	}
-	f.Await(harness.SettleTime, "the last change", tells("NodeDataChanged", "/a"))
+	f.Await(harness.SettleTime, "the last change", hasEvent("NodeDataChanged", "/a"))
 	if n := sum(t, c, `holt_writes_total{outcome="done"}`) - done; n != 7 {
-		t.Errorf("%v writes done, not 7", n)
+		t.Errorf("the metrics count %v applied writes, want 7", n)
 	}
 	if n := sum(t, c, `holt_writes_total{outcome="refused"}`); n != 1 {
-		t.Errorf("%v writes refused, not 1", n)
+		t.Errorf("the metrics count %v refused writes, want 1", n)
 	}
 	if n := samples(t, follower)["holt_forwarded_commands_total"] - forwarded; n < 8 {
-		t.Errorf("%v commands forwarded, not 8", n)
+		t.Errorf("the metrics count %v forwarded commands, want at least 8", n)
 	}
 	if n := sum(t, c, "holt_session_renewals_total"); n != 1 {
-		t.Errorf("%v renewals, not 1", n)
+		t.Errorf("the metrics count %v renewals, want 1", n)
 	}
-	harness.Eventually(t, harness.SettleTime, "every member counts what the cluster did", func() bool {
+	harness.Eventually(t, harness.SettleTime, "every member has counted the opened and closed session", func() bool {
 		return sum(t, c, "holt_sessions_opened_total") == 3 && sum(t, c, `holt_sessions_ended_total{reason="closed"}`) == 3
 	})
-	harness.Eventually(t, harness.SettleTime, "one stream is open", func() bool { // it is left for another one when it is silent for a while
+	harness.Eventually(t, harness.SettleTime, "one stream is open", func() bool { // The client replaces a stream that stays idle.
 		return sum(t, c, `holt_event_streams{of="paths"}`) == 1
 	})
 	if messages := sum(t, c, "holt_event_stream_messages_total"); messages < 1 {
-		t.Errorf("the streams sent %v messages", messages)
+		t.Errorf("the metrics count %v stream messages, want at least 1", messages)
 	}
 	for _, m := range c.Members {
 		// Two followers can be ready before they have connected to each other.
@@ -81,17 +80,17 @@ func TestTheNumbersTellWhatWasDone(t *testing.T) {
 		now := samples(t, m)
 		for name, want := range map[string]float64{"holt_members": 3, "holt_voters": 3, "holt_raft_has_leader": 1, "holt_ready": 1} {
 			if now[name] != want {
-				t.Errorf("%s: %s is %v, not %v", m.Name, name, now[name], want)
+				t.Errorf("%s: %s is %v, want %v", m.Name, name, now[name], want)
 			}
 		}
 		if now["holt_log_file_bytes"] == 0 || now["holt_log_entries"] == 0 || now["holt_apply_duration_seconds_count"] == 0 || now["holt_raft_leader_changes_total"] == 0 {
-			t.Errorf("%s tells nothing of its log: %v", m.Name, now)
+			t.Errorf("%s reports zero for its log size, log entries, applies or leader changes: %v", m.Name, now)
 		}
 	}
 }
 
-// lines are the entries of a member's log with a message, as JSON.
-func lines(t *testing.T, m *harness.Member, message string) (out []map[string]any) {
+// logEntries returns the decoded lines of a member's JSON log that have the given message.
+func logEntries(t *testing.T, m *harness.Member, message string) (out []map[string]any) {
 	t.Helper()
 	for line := range strings.Lines(m.Log.String()) {
 		var l map[string]any
@@ -102,13 +101,13 @@ func lines(t *testing.T, m *harness.Member, message string) (out []map[string]an
 	return out
 }
 
-// An operator looks for one request: the member that was asked says which transaction it made, and under which number it was
-// proposed; the leader, in which entry that number is.
+// An operator can trace a request ID through the logs. The receiving member logs its zxid and proposal number, and the
+// leader logs the Raft entry with that proposal. No log contains the data or the idempotency key.
 func TestARequestIsFoundInTheLogsOfTheMembers(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_LOG_FORMAT": "json", "HOLT_LOG_LEVEL": "debug", "HOLT_ACCESS_LOG": "true"}).Start()
-	asked, leader := c.Followers()[0], c.Leader()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, asked.URL+"/v1/znodes/a", strings.NewReader("topsecret"))
+	follower, leader := c.Followers()[0], c.Leader()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, follower.URL+"/v1/znodes/a", strings.NewReader("topsecret"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,13 +119,13 @@ func TestARequestIsFoundInTheLogsOfTheMembers(t *testing.T) {
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusCreated || res.Header.Get("X-Request-Id") != "ticket-4711" {
-		t.Fatalf("%s %v", res.Status, res.Header)
+		t.Fatalf("the PUT returned %s %v, want 201 with the same X-Request-Id", res.Status, res.Header)
 	}
-	find := func(m *harness.Member, message string, is func(map[string]any) bool) (found map[string]any) {
+	find := func(m *harness.Member, message string, matches func(map[string]any) bool) (found map[string]any) {
 		t.Helper()
 		harness.Eventually(t, harness.SettleTime, m.Name+" has logged the "+message, func() bool {
-			for _, l := range lines(t, m, message) {
-				if is(l) {
+			for _, l := range logEntries(t, m, message) {
+				if matches(l) {
 					found = l
 				}
 			}
@@ -134,18 +133,18 @@ func TestARequestIsFoundInTheLogsOfTheMembers(t *testing.T) {
 		})
 		return found
 	}
-	request := find(asked, "request", func(l map[string]any) bool { return l["request_id"] == "ticket-4711" })
+	request := find(follower, "request", func(l map[string]any) bool { return l["request_id"] == "ticket-4711" })
 	if request["level"] != "INFO" || request["status"] != 201.0 || request["route"] != "/v1/znodes/*" || request["method"] != "PUT" {
-		t.Errorf("the request: %v", request)
+		t.Errorf("the request was logged as %v, want level INFO, status 201, the route and the method", request)
 	}
-	proposal := find(asked, "proposal", func(l map[string]any) bool { return l["zxid"] == request["zxid"] })
+	proposal := find(follower, "proposal", func(l map[string]any) bool { return l["zxid"] == request["zxid"] })
 	entry := find(leader, "entry", func(l map[string]any) bool {
 		all, _ := l["from"].([]any)
 		for _, one := range all {
 			origin, seqs, _ := strings.Cut(one.(string), ":")
 			var first, last float64
 			if _, err := fmt.Sscanf(seqs, "%f-%f", &first, &last); err != nil {
-				t.Fatalf("%v: %v", l, err)
+				t.Fatalf("parsing the proposal range in %v: %v", l, err)
 			}
 			if seq := proposal["seq"].(float64); origin == proposal["origin"] && first <= seq && seq <= last {
 				return true
@@ -154,7 +153,7 @@ func TestARequestIsFoundInTheLogsOfTheMembers(t *testing.T) {
 		return false
 	})
 	if entry["index"] == nil || entry["term"] == nil {
-		t.Errorf("the entry: %v", entry)
+		t.Errorf("the Raft entry was logged as %v, want an index and a term", entry)
 	}
 	for _, m := range c.Members {
 		if m.Log.Has("topsecret") {

@@ -405,7 +405,7 @@ func TestEveryRouteNamesThePermissionThatIsMissing(t *testing.T) {
 		for letter := range strings.SplitSeq(row.needs, "") {
 			got := c.run(t, runRequests, row, limitedUser, strings.ReplaceAll(row.needs, letter, ""), true)
 			if d := got.denial; d == nil || !strings.Contains(d.Missing, letter) || !strings.HasSuffix(d.Path, "/p") {
-				t.Errorf("without %q, %q gets\n%s", letter, row.do, got.raw)
+				t.Errorf("without the permission %q, %q should be denied with that permission and its path, but got\n%s", letter, row.do, got.raw)
 			}
 		}
 	}
@@ -474,7 +474,8 @@ func TestEverySubcommandHasARowOfPermissions(t *testing.T) {
 	}
 }
 
-// Release 0.15.0 is the last that denies a team these writes at the root of its subtree.
+// A team's conditional write with an idempotency key gets the same response when it is retried on a member of the other
+// release. Release 0.15.0 is the last that denies a team these writes at the root of its subtree.
 func TestKeyedSwapOfATeamIsReplayedByRelease15(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

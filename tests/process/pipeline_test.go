@@ -20,8 +20,9 @@ import (
 	"holt/tests/tier"
 )
 
-// Lines are done in the order they were sent in, once, over any number of connections, members and leaders: line n makes child n.
-func TestAPipelineKeepsItsOrderWhateverDies(t *testing.T) {
+// Pipeline lines with idempotency keys are applied once and in order, across broken connections and killed or frozen
+// members. Line n must therefore create the sequential child n.
+func TestAPipelineKeepsItsOrderUnderFaults(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "1048576"}).Start()
 	writers := make([]*pipeWriter, pipeWriters)
@@ -32,7 +33,7 @@ func TestAPipelineKeepsItsOrderWhateverDies(t *testing.T) {
 		}
 		writers[i] = &pipeWriter{t: t, c: c, number: i, done: &done}
 	}
-	besiegeWhile(t, c, kills(t), &done, func(ctx context.Context, worker int) {
+	runWorkersUnderFaults(t, c, kills(t), &done, func(ctx context.Context, worker int) {
 		switch {
 		case worker == 0:
 			writers[worker].runWithClient(ctx)
@@ -43,45 +44,47 @@ func TestAPipelineKeepsItsOrderWhateverDies(t *testing.T) {
 	replayed := 0
 	for i, w := range writers {
 		replayed += w.replayed
-		t.Logf("pipeline %d: %d lines over %d connections, %d answers were given again", i, w.answered, w.connected, w.replayed)
-		there := childrenOf(t, c, fmt.Sprintf("/pipe%d", i))
-		if len(there) != w.answered || w.answered < 10*pipeBurst {
-			t.Errorf("pipeline %d: %d lines were answered, %d are done", i, w.answered, len(there))
+		t.Logf("pipeline %d: %d lines over %d connections, %d responses were replayed", i, w.acknowledged, w.connected, w.replayed)
+		children := childrenOf(t, c, fmt.Sprintf("/pipe%d", i))
+		if len(children) != w.acknowledged || w.acknowledged < 10*pipeBurst {
+			t.Errorf("pipeline %d: %d lines were acknowledged and %d applied, want equal counts of at least %d",
+				i, w.acknowledged, len(children), 10*pipeBurst)
 		}
-		for n := range w.answered {
-			if got := there[strings.TrimPrefix(pipeJob(i, n), fmt.Sprintf("/pipe%d/", i))]; got != fmt.Sprint(n) {
-				t.Fatalf("pipeline %d: child %d was made by line %q", i, n, got)
+		for n := range w.acknowledged {
+			if got := children[strings.TrimPrefix(pipeJob(i, n), fmt.Sprintf("/pipe%d/", i))]; got != fmt.Sprint(n) {
+				t.Fatalf("pipeline %d: child %d was created by line %q, want the line with the same number", i, n, got)
 			}
 		}
 	}
 	if replayed == 0 {
-		t.Error("no answer was lost of what was done: this test shows nothing")
+		t.Error("no lost response was replayed, so the test did not exercise retries")
 	}
 	c.Equal()
 }
 
-// Whoever waits for an answer before sending the next line gets it, on any member, over any protocol, and with curl.
-func TestAPipelineAnswersWhileItIsBeingSent(t *testing.T) {
+// A client can wait for each response before it sends the next line. This works on every member, over HTTP/1.1 and h2c,
+// and with curl.
+func TestAPipelineRespondsBeforeItsRequestEnds(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	for _, m := range c.Members {
 		for _, protocol := range pipeProtocols {
-			p := openPipeNow(t, protocol, m)
+			p := mustOpenPipe(t, protocol, m)
 			for n := range 3 {
-				p.say(t, fmt.Sprintf(`{"id":"%s","op":"create","path":"/n-","mode":"persistent_sequential"}`+"\n", protocol))
-				if a := p.hear(t); a.Code != "ok" || a.Line != uint64(n+1) || string(a.ID) != `"`+protocol+`"` {
-					t.Errorf("%s: %+v", protocol, a)
+				p.mustSend(t, fmt.Sprintf(`{"id":"%s","op":"create","path":"/n-","mode":"persistent_sequential"}`+"\n", protocol))
+				if a := p.mustReceive(t); a.Code != "ok" || a.Line != uint64(n+1) || string(a.ID) != `"`+protocol+`"` {
+					t.Errorf("%s: line %d returned %+v, want ok with its line number and ID", protocol, n+1, a)
 				}
 			}
 			if open := m.Metric("holt_pipelines"); open != 1 {
-				t.Errorf("%s: %v pipelines are open", protocol, open)
+				t.Errorf("%s: holt_pipelines = %v, want 1", protocol, open)
 			}
 			_ = p.in.Close()
 			if _, err := p.next(); err != io.EOF {
-				t.Errorf("%s: behind the last answer: %v", protocol, err)
+				t.Errorf("%s: reading after the last response returned %v, want EOF", protocol, err)
 			}
-			harness.Eventually(t, endTime, "it is closed", func() bool { return m.Metric("holt_pipelines") == 0 })
+			harness.Eventually(t, endTime, "the pipeline is closed", func() bool { return m.Metric("holt_pipelines") == 0 })
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.SettleTime)
@@ -98,30 +101,31 @@ func TestAPipelineAnswersWhileItIsBeingSent(t *testing.T) {
 	if err := curl.Start(); err != nil {
 		t.Fatal(err)
 	}
-	answers := bufio.NewScanner(out)
+	responses := bufio.NewScanner(out)
 	for _, line := range []string{`{"id":1,"op":"create","path":"/by-curl"}`, `{"id":2,"op":"get","path":"/by-curl"}`} {
 		if _, err := io.WriteString(in, line+"\n"); err != nil {
 			t.Fatal(err)
 		}
-		if !answers.Scan() || !strings.Contains(answers.Text(), `"code":"ok"`) {
-			t.Errorf("%s: %s", line, answers.Text())
+		if !responses.Scan() || !strings.Contains(responses.Text(), `"code":"ok"`) {
+			t.Errorf("sending %s through curl returned %q, want ok", line, responses.Text())
 		}
 	}
 	_ = in.Close()
-	if err := errors.Join(curl.Wait(), answers.Err()); err != nil {
-		t.Error(err)
+	if err := errors.Join(curl.Wait(), responses.Err()); err != nil {
+		t.Errorf("curl failed: %v", err)
 	}
-	if there := childrenOf(t, c, "/"); len(there) != 3*3*len(pipeProtocols)+1 {
-		t.Errorf("%d znodes: %v", len(there), there)
+	if children := childrenOf(t, c, "/"); len(children) != 3*3*len(pipeProtocols)+1 {
+		t.Errorf("the pipelines created %d znodes, want one for each create: %v", len(children), children)
 	}
 }
 
-// Whatever is sent as a line answers for itself and leaves the others alone.
+// A malformed or refused pipeline line gets its own error, changes nothing, and does not affect the next line. A line cut
+// off by a disconnect is ignored, but the last line of a complete body needs no newline.
 func TestBrokenLinesChangeNothing(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
-	one := m.Client()
-	if _, err := one.Create(t.Context(), "/z", nil, client.Persistent); err != nil {
+	cl := m.Client()
+	if _, err := cl.Create(t.Context(), "/z", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
 	deep := strings.Repeat("[", 100_000) + strings.Repeat("]", 100_000)
@@ -138,21 +142,21 @@ func TestBrokenLinesChangeNothing(t *testing.T) {
 		{`{"op":"create","path":"/x","mode":"ephemeral"}`, wire.BadArguments},
 	}
 	for _, protocol := range pipeProtocols {
-		p := openPipeNow(t, protocol, m)
-		before := one.Zxid()
+		p := mustOpenPipe(t, protocol, m)
+		before := cl.Zxid()
 		for _, line := range lines {
-			p.say(t, line.text+"\n\n \n"+`{"id":"well","op":"get","path":"/z"}`+"\n")
-			if a := p.hear(t); a.Code != line.code || a.Status < 400 || a.Detail == "" {
-				t.Errorf("%s: %.60s: %+v", protocol, line.text, a)
+			p.mustSend(t, line.text+"\n\n \n"+`{"id":"well","op":"get","path":"/z"}`+"\n")
+			if a := p.mustReceive(t); a.Code != line.code || a.Status < 400 || a.Detail == "" {
+				t.Errorf("%s: the line %.60s returned %+v, want %s with an error status and a detail", protocol, line.text, a, line.code)
 			}
-			if a := p.hear(t); a.Code != "ok" || string(a.ID) != `"well"` || a.Zxid != before {
-				t.Errorf("%s: behind %.60s: %+v", protocol, line.text, a)
+			if a := p.mustReceive(t); a.Code != "ok" || string(a.ID) != `"well"` || a.Zxid != before {
+				t.Errorf("%s: the read after %.60s returned %+v, want ok at an unchanged zxid", protocol, line.text, a)
 			}
 		}
-		p.say(t, `{"op":"set","path":"/z","data":"half a line`)
+		p.mustSend(t, `{"op":"set","path":"/z","data":"half a line`)
 		p.close()
 	}
-	// The end of a line that nobody ended.
+	// Send a complete body whose last line has no newline.
 	conn, err := net.DialTimeout("tcp", m.HTTPAddr, endTime)
 	if err != nil {
 		t.Fatal(err)
@@ -162,49 +166,49 @@ func TestBrokenLinesChangeNothing(t *testing.T) {
 	if _, err := fmt.Fprintf(conn, "POST /v1/pipeline HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(last), last); err != nil {
 		t.Fatal(err)
 	}
-	whole, err := io.ReadAll(conn)
-	if err != nil || !strings.Contains(string(whole), `"code":"ok"`) {
-		t.Errorf("%v: %s", err, whole)
+	response, err := io.ReadAll(conn)
+	if err != nil || !strings.Contains(string(response), `"code":"ok"`) {
+		t.Errorf("a last line without a newline did not return ok (read error: %v): %s", err, response)
 	}
-	z, err := one.Get(t.Context(), "/z", client.Linearizable)
+	z, err := cl.Get(t.Context(), "/z", client.Linearizable)
 	if err != nil || string(z.Data) != "no newline" || z.Stat.Version != 1 {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Get(/z) = %+v, %v, want version 1 with the data of the last line", z, err)
 	}
-	if there := childrenOf(t, m.Alone(), "/"); len(there) != 1 {
-		t.Errorf("made by lines that were refused: %v", there)
+	if children := childrenOf(t, m.Alone(), "/"); len(children) != 1 {
+		t.Errorf("the root has the children %v, want only z", children)
 	}
 }
 
-// A line without an end is told so, costs what a line may cost, and nobody else anything.
+// A line that never ends closes its pipeline with too_large. The member does not buffer all of it, and stays ready.
 func TestALineWithoutAnEndEndsThePipeline(t *testing.T) {
 	t.Parallel()
-	const dear = 256 << 20
+	const maxMemory = 256 << 20
 	m := bin.NewMember(t, "a").Start().Ready()
 	for _, protocol := range pipeProtocols {
-		last := sayWithoutEnd(t, m, protocol)
-		for n := 1; n < attempts && last.Code == wire.BadArguments; n++ {
-			last = sayWithoutEnd(t, m, protocol) // a busy machine had not taken so much when the time for a line was up
+		last := sendEndlessLine(t, m, protocol)
+		for n := 1; n < maxAttempts && last.Code == wire.BadArguments; n++ {
+			last = sendEndlessLine(t, m, protocol) // On a busy machine, the line timed out before it reached the size limit.
 		}
 		if !last.Ended || last.Answered != 1 || last.Code != wire.TooLarge {
-			t.Errorf("%s: the last line is %+v", protocol, last)
+			t.Errorf("%s: the last response is %+v, want the pipeline to end with too_large after one line", protocol, last)
 		}
 	}
-	if used := residentBytes(t, m.Pid); used > dear {
-		t.Errorf("the member has %d MiB in use", used>>20)
+	if used := residentBytes(t, m.Pid); used > maxMemory {
+		t.Errorf("the member uses %d MiB, want at most %d", used>>20, maxMemory>>20)
 	}
 	if m.Status("/readyz") != http.StatusOK {
-		t.Error("it is not ready any more")
+		t.Error("the member is no longer ready after the endless lines")
 	}
 }
 
-// sayWithoutEnd sends a line and then one that does not end for long, and gives the last answer.
-func sayWithoutEnd(t *testing.T, m *harness.Member, protocol string) (last pipeAnswer) {
+// sendEndlessLine sends a valid line and then 256 MiB without a newline. It returns the last response.
+func sendEndlessLine(t *testing.T, m *harness.Member, protocol string) (last pipeResponse) {
 	t.Helper()
 	const sent = 256 << 20
-	p := openPipeNow(t, protocol, m)
+	p := mustOpenPipe(t, protocol, m)
 	defer p.close()
-	p.say(t, `{"op":"exists","path":"/"}`+"\n")
-	p.hear(t)
+	p.mustSend(t, `{"op":"exists","path":"/"}`+"\n")
+	p.mustReceive(t)
 	go func() {
 		chunk := []byte(strings.Repeat("x", 1<<20))
 		for n := 0; n < sent; n += len(chunk) {
@@ -224,15 +228,14 @@ func sayWithoutEnd(t *testing.T, m *harness.Member, protocol string) (last pipeA
 }
 
 const (
-	// fewLines and manyLines are how many pass through one pipeline, the latter in long runs.
+	// fewLines and manyLines are the numbers of lines sent through one pipeline in short and long runs.
 	fewLines, manyLines = 300_000, 10_000_000
-	// moreMemory is how much more a member may have in use after all of them than after the first third: what the garbage
-	// collector leaves for a while.
-	moreMemory = 96 << 20
+	// maxMemoryGrowth is how much a member's memory may grow after the first third of the lines. It allows for
+	// uncollected garbage.
+	maxMemoryGrowth = 96 << 20
 )
 
-// However many lines pass through, the member that carries them out needs no more memory than before.
-func TestManyLinesTakeNoMemory(t *testing.T) {
+func TestMemoryDoesNotGrowWithTheNumberOfPipelineLines(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	lines := fewLines
@@ -243,7 +246,7 @@ func TestManyLinesTakeNoMemory(t *testing.T) {
 	if _, err := m.Client().Create(t.Context(), "/z", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	p := openPipeNow(t, "HTTP/1.1", m)
+	p := mustOpenPipe(t, "HTTP/1.1", m)
 	go func() {
 		out := bufio.NewWriterSize(p.in, 64<<10)
 		data := strings.Repeat("x", 100)
@@ -259,12 +262,12 @@ func TestManyLinesTakeNoMemory(t *testing.T) {
 	begun := time.Now()
 	var early, late int64
 	for n := range lines {
-		line, err := p.answers.ReadSlice('\n')
+		line, err := p.responses.ReadSlice('\n')
 		if err != nil {
-			t.Fatalf("behind %d lines: %v", n, err)
+			t.Fatalf("reading a response failed after %d lines: %v", n, err)
 		}
 		if !strings.HasPrefix(string(line), fmt.Sprintf(`{"line":%d,"id":%d,`, n+1, n)) || !strings.Contains(string(line), `"code":"ok"`) {
-			t.Fatalf("line %d: %s", n+1, line)
+			t.Fatalf("line %d returned %s, want ok with its line number and ID", n+1, line)
 		}
 		if n%(lines/300) == 0 {
 			used := residentBytes(t, m.Pid)
@@ -277,11 +280,11 @@ func TestManyLinesTakeNoMemory(t *testing.T) {
 	took := time.Since(begun)
 	t.Logf("%d lines in %v, %.0f a second; %d MiB in use at most after a third of them, %d MiB after all", lines, took.Round(time.Millisecond),
 		float64(lines)/took.Seconds(), early>>20, late>>20)
-	if late > early+moreMemory {
-		t.Errorf("the member's memory grew from %d to %d MiB", early>>20, late>>20)
+	if late > early+maxMemoryGrowth {
+		t.Errorf("the member's memory grew from %d to %d MiB, want growth of at most %d MiB", early>>20, late>>20, maxMemoryGrowth>>20)
 	}
 	z, err := m.Client().Get(t.Context(), "/z", client.Linearizable)
 	if err != nil || z.Stat.Version != int64(lines) {
-		t.Errorf("%d lines made version %d: %v", lines, z.Stat.Version, err)
+		t.Errorf("after %d sets, the version is %d (error: %v), want one version per set", lines, z.Stat.Version, err)
 	}
 }

@@ -17,29 +17,29 @@ import (
 	"holt/tests/harness"
 )
 
-// pipeProtocols are what a pipeline runs over.
+// pipeProtocols lists the protocols over which pipelines are tested.
 var pipeProtocols = []string{"HTTP/1.1", "h2c"}
 
-// pipeSilence is how long a pipeline may say nothing until it is given up: its member may be frozen.
-const pipeSilence = 2 * time.Second
+// pipeIdleTimeout is how long a client waits for data before it abandons a pipeline, whose member may be frozen.
+const pipeIdleTimeout = 2 * time.Second
 
-// pipe is both ends of a pipeline.
+// pipe holds the request and response streams of a pipeline.
 type pipe struct {
-	in      *io.PipeWriter
-	answers *bufio.Reader
-	body    io.ReadCloser
-	cancel  context.CancelFunc
-	alarm   *time.Timer
+	in        *io.PipeWriter
+	responses *bufio.Reader
+	body      io.ReadCloser
+	cancel    context.CancelFunc
+	idleTimer *time.Timer
 }
 
-// pipeAnswer is a line of the answer: a result, or the end.
-type pipeAnswer struct {
+// pipeResponse is one line of a pipeline's response: a result or the final summary.
+type pipeResponse struct {
 	wire.PipelineResult
 	Ended    bool   `json:"ended"`
 	Answered uint64 `json:"answered"`
 }
 
-// pipeTransport speaks one protocol and no other.
+// pipeTransport returns a transport that uses only the given protocol.
 func pipeTransport(t *testing.T, protocol string) *http.Transport {
 	tr := &http.Transport{Protocols: new(http.Protocols)}
 	tr.Protocols.SetHTTP1(protocol == "HTTP/1.1")
@@ -48,12 +48,12 @@ func pipeTransport(t *testing.T, protocol string) *http.Transport {
 	return tr
 }
 
-// openPipe opens a pipeline at a member; it is closed when ctx ends, or when nothing comes for as long as silence.
-func openPipe(ctx context.Context, tr *http.Transport, m *harness.Member, silence time.Duration) (*pipe, error) {
+// openPipe opens a pipeline to a member. It is closed when ctx is canceled, or when no data arrives for idleTimeout.
+func openPipe(ctx context.Context, tr *http.Transport, m *harness.Member, idleTimeout time.Duration) (*pipe, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	body, in := io.Pipe()
-	p := &pipe{in: in, cancel: cancel, alarm: time.AfterFunc(silence, cancel)}
-	// A Transport waits for the body that it is reading before it says that the connection broke.
+	p := &pipe{in: in, cancel: cancel, idleTimer: time.AfterFunc(idleTimeout, cancel)}
+	// A Transport does not report a broken connection until its read of the request body returns.
 	context.AfterFunc(ctx, func() { in.CloseWithError(context.Cause(ctx)) })
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, m.URL+"/v1/pipeline", body)
 	if err != nil {
@@ -70,44 +70,44 @@ func openPipe(ctx context.Context, tr *http.Transport, m *harness.Member, silenc
 		p.close()
 		return nil, fmt.Errorf("status %d", res.StatusCode)
 	}
-	p.answers = bufio.NewReaderSize(alarmedBody{res.Body, p.alarm, silence}, 64<<10)
+	p.responses = bufio.NewReaderSize(idleTimeoutReader{res.Body, p.idleTimer, idleTimeout}, 64<<10)
 	return p, nil
 }
 
-// next is the next line of the answer.
-func (p *pipe) next() (a pipeAnswer, err error) {
-	line, err := p.answers.ReadBytes('\n')
+// next reads and decodes the next response line.
+func (p *pipe) next() (a pipeResponse, err error) {
+	line, err := p.responses.ReadBytes('\n')
 	if err != nil {
 		return a, err
 	}
 	return a, json.Unmarshal(line, &a)
 }
 
-// close breaks it off.
+// close aborts the pipeline.
 func (p *pipe) close() {
-	p.alarm.Stop()
+	p.idleTimer.Stop()
 	p.cancel()
 	_ = p.in.CloseWithError(io.ErrUnexpectedEOF)
 	_ = p.body.Close()
 }
 
-// alarmedBody puts the alarm off with everything that is read.
-type alarmedBody struct {
-	r       io.Reader
-	alarm   *time.Timer
-	silence time.Duration
+// idleTimeoutReader resets a timer whenever it reads data.
+type idleTimeoutReader struct {
+	r           io.Reader
+	idleTimer   *time.Timer
+	idleTimeout time.Duration
 }
 
-func (a alarmedBody) Read(p []byte) (int, error) {
+func (a idleTimeoutReader) Read(p []byte) (int, error) {
 	n, err := a.r.Read(p)
 	if n > 0 {
-		a.alarm.Reset(a.silence)
+		a.idleTimer.Reset(a.idleTimeout)
 	}
 	return n, err
 }
 
-// openPipeNow is openPipe for a test that goes on only with it.
-func openPipeNow(t *testing.T, protocol string, m *harness.Member) *pipe {
+// mustOpenPipe is like openPipe, but fails the test on an error and closes the pipeline when the test ends.
+func mustOpenPipe(t *testing.T, protocol string, m *harness.Member) *pipe {
 	t.Helper()
 	p, err := openPipe(t.Context(), pipeTransport(t, protocol), m, harness.SettleTime)
 	if err != nil {
@@ -117,25 +117,25 @@ func openPipeNow(t *testing.T, protocol string, m *harness.Member) *pipe {
 	return p
 }
 
-// say sends a line, or what is none.
-func (p *pipe) say(t *testing.T, text string) {
+// mustSend sends text, which need not be a complete or valid line.
+func (p *pipe) mustSend(t *testing.T, text string) {
 	t.Helper()
 	if _, err := io.WriteString(p.in, text); err != nil {
-		t.Fatalf("it takes no more: %v", err)
+		t.Fatalf("writing to the pipeline: %v", err)
 	}
 }
 
-// hear is the next answer.
-func (p *pipe) hear(t *testing.T) pipeAnswer {
+// mustReceive returns the next response.
+func (p *pipe) mustReceive(t *testing.T) pipeResponse {
 	t.Helper()
 	a, err := p.next()
 	if err != nil {
-		t.Fatalf("there is no answer: %v", err)
+		t.Fatalf("reading a response from the pipeline: %v", err)
 	}
 	return a
 }
 
-// residentBytes is how much memory of its own a process has in use: without what it has mapped of files.
+// residentBytes returns the anonymous resident memory of a process, which excludes mapped files.
 func residentBytes(t *testing.T, pid int) int64 {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -151,6 +151,6 @@ func residentBytes(t *testing.T, pid int) int64 {
 			return kb << 10
 		}
 	}
-	t.Fatal("the kernel does not say how much memory a process has in use")
+	t.Fatalf("/proc/%d/status has no RssAnon line", pid)
 	return 0
 }

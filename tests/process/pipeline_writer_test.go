@@ -17,65 +17,65 @@ import (
 )
 
 const (
-	// pipeWriters is how many pipelines there are at once.
+	// pipeWriters is the number of concurrent pipelines.
 	pipeWriters = 4
-	// pipeBurst is how many lines of one are sent together, one burst each keyedPause.
+	// pipeBurst is the number of lines that a writer sends between two pauses.
 	pipeBurst = 20
-	// pipeLife is when a connection breaks at the latest, by its client's own doing.
-	pipeLife = 800 * time.Millisecond
-	// pipeWindow bounds the lines of one that have no answer.
+	// pipeLifetime is the longest time before a writer deliberately breaks its connection.
+	pipeLifetime = 800 * time.Millisecond
+	// pipeWindow limits a writer's unacknowledged lines.
 	pipeWindow = 1000
-	// pipeLoseOneIn is how often a connection breaks with an answer on its way, by its client's own doing.
+	// For one response in pipeLoseOneIn, a writer discards the response and breaks its connection.
 	pipeLoseOneIn = 200
 )
 
-// pipeJob is what line n of a writer makes, if it is done in its turn.
+// pipeJob returns the path that a writer's line n creates if all lines are applied in order.
 func pipeJob(writer, n int) string { return fmt.Sprintf("/pipe%d/n-%010d", writer, n) }
 
-// pipeLine is line n of a writer: it makes the next of many children, and says so in their parent.
+// pipeLine returns a writer's line n, a transaction that creates a sequential child and stores n in the parent.
 func pipeLine(writer, n int) string {
 	return fmt.Sprintf(`{"id":%d,"idempotency_key":"w%d-%d","txn":[{"op":"create","path":"/pipe%d/n-","mode":"persistent_sequential","data":"%d"},{"op":"set","path":"/pipe%d","data":"%d"}]}`+"\n",
 		n, writer, n, writer, n, writer, n)
 }
 
-// pipeWriter sends lines in order, and after a break again from the first that has no answer.
+// pipeWriter sends lines in order. After a disconnect, it resumes at the first unacknowledged line.
 type pipeWriter struct {
 	t      *testing.T
 	c      *harness.Cluster
 	number int
 	done   *atomic.Int64
 
-	answered  int    // lines with a definite answer: all before this one
-	zxid      uint64 // of the last
-	replayed  int
-	connected int
+	acknowledged int    // the number of acknowledged lines
+	zxid         uint64 // the zxid of the last acknowledged line
+	replayed     int
+	connected    int
 }
 
-// run sends lines until ctx ends, and then waits until all that were sent have their answers.
+// run sends new lines until ctx is canceled, and then retries until all of them are acknowledged.
 func (w *pipeWriter) run(ctx context.Context) {
 	transports := make([]*http.Transport, len(pipeProtocols))
 	for i, p := range pipeProtocols {
 		transports[i] = pipeTransport(w.t, p)
 	}
 	sent := 0
-	moved := time.Now()
-	for ctx.Err() == nil || w.answered < sent {
-		if time.Since(moved) > harness.SettleTime {
-			w.t.Errorf("pipeline %d: no answer for %v", w.number, harness.SettleTime)
+	lastProgress := time.Now()
+	for ctx.Err() == nil || w.acknowledged < sent {
+		if time.Since(lastProgress) > harness.SettleTime {
+			w.t.Errorf("pipeline %d: no response for %v", w.number, harness.SettleTime)
 			return
 		}
-		before := w.answered
-		p, err := openPipe(w.t.Context(), transports[w.connected%len(transports)], w.c.Members[rand.IntN(len(w.c.Members))], pipeSilence)
+		before := w.acknowledged
+		p, err := openPipe(w.t.Context(), transports[w.connected%len(transports)], w.c.Members[rand.IntN(len(w.c.Members))], pipeIdleTimeout)
 		if err != nil {
 			<-time.After(keyedPause)
 			continue
 		}
 		w.connected++
-		end := time.AfterFunc(pipeLife/4+rand.N(pipeLife*3/4), p.cancel)
+		end := time.AfterFunc(pipeLifetime/4+rand.N(pipeLifetime*3/4), p.cancel)
 		var sender sync.WaitGroup
 		var acked atomic.Int64
-		acked.Store(int64(w.answered))
-		sender.Go(func() { sent = max(sent, w.send(ctx, p, w.answered, sent, &acked)) })
+		acked.Store(int64(w.acknowledged))
+		sender.Go(func() { sent = max(sent, w.send(ctx, p, w.acknowledged, sent, &acked)) })
 		ok := w.receive(p, &acked)
 		p.close()
 		end.Stop()
@@ -83,13 +83,14 @@ func (w *pipeWriter) run(ctx context.Context) {
 		if !ok {
 			return
 		}
-		if w.answered > before {
-			moved = time.Now()
+		if w.acknowledged > before {
+			lastProgress = time.Now()
 		}
 	}
 }
 
-// send sends lines from one on: again those up to known, and new ones until ctx ends. It gives how many there are now.
+// send resends the lines in [from, known), and then sends new ones until ctx is canceled. It returns the number of the
+// next line.
 func (w *pipeWriter) send(ctx context.Context, p *pipe, from, known int, acked *atomic.Int64) int {
 	n := from
 	for {
@@ -111,7 +112,7 @@ func (w *pipeWriter) send(ctx context.Context, p *pipe, from, known int, acked *
 	}
 }
 
-// receive takes answers until there are no more; false if one cannot be right.
+// receive reads responses until the connection ends or must be replaced. It returns false if a response is wrong.
 func (w *pipeWriter) receive(p *pipe, acked *atomic.Int64) bool {
 	for {
 		a, err := p.next()
@@ -119,33 +120,33 @@ func (w *pipeWriter) receive(p *pipe, acked *atomic.Int64) bool {
 		case err != nil, a.Ended:
 			return true
 		case a.Code == wire.OutcomeUnknown, a.Code == wire.NoLeader, a.Code == wire.ShuttingDown, a.Code == wire.Throttled:
-			return true // nothing behind it is done
+			return true // No later line is applied.
 		case rand.IntN(pipeLoseOneIn) == 0:
 			return true // as if the connection had ended just before
-		case !w.take(a.PipelineResult):
+		case !w.accept(a.PipelineResult):
 			return false
 		}
-		acked.Store(int64(w.answered))
+		acked.Store(int64(w.acknowledged))
 	}
 }
 
-// take takes the answer to the next line, and says whether it can be right.
-func (w *pipeWriter) take(a wire.PipelineResult) bool {
-	path := pipeJob(w.number, w.answered)
-	if a.Code != "ok" || string(a.ID) != fmt.Sprint(w.answered) || a.Zxid <= w.zxid || !strings.Contains(string(a.Results), `"`+path+`"`) {
-		w.t.Errorf("pipeline %d, line %d, behind zxid %d: %+v %s", w.number, w.answered, w.zxid, a, a.Results)
+// accept checks and counts the response to the next line, and reports whether it is correct.
+func (w *pipeWriter) accept(a wire.PipelineResult) bool {
+	path := pipeJob(w.number, w.acknowledged)
+	if a.Code != "ok" || string(a.ID) != fmt.Sprint(w.acknowledged) || a.Zxid <= w.zxid || !strings.Contains(string(a.Results), `"`+path+`"`) {
+		w.t.Errorf("pipeline %d: line %d returned %+v %s, want ok for %s at a zxid above %d", w.number, w.acknowledged, a, a.Results, path, w.zxid)
 		return false
 	}
 	if a.Replayed {
 		w.replayed++
 	}
 	w.zxid = a.Zxid
-	w.answered++
+	w.acknowledged++
 	w.done.Add(1)
 	return true
 }
 
-// runWithClient is run with the Go client, which does all of that itself.
+// runWithClient is like run, but uses the Go client, which reconnects and resends by itself.
 func (w *pipeWriter) runWithClient(ctx context.Context) {
 	c := w.c.Client(w.number)
 	p := c.Pipeline(w.t.Context())
@@ -170,12 +171,12 @@ func (w *pipeWriter) runWithClient(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			w.t.Errorf("pipeline %d, behind line %d: %v", w.number, w.answered, err)
+			w.t.Errorf("pipeline %d: Receive() failed after %d lines: %v", w.number, w.acknowledged, err)
 			return
 		}
 		a, err := r.Decode()
-		if err != nil || !w.take(a) {
-			w.t.Errorf("pipeline %d: %s, %v", w.number, r.Text, err)
+		if err != nil || !w.accept(a) {
+			w.t.Errorf("pipeline %d: unexpected response %s (decoding error: %v)", w.number, r.Text, err)
 			return
 		}
 	}
@@ -185,5 +186,5 @@ func (w *pipeWriter) runWithClient(ctx context.Context) {
 // machine, each restart would leave time for more lines, which would make the next restart slower.
 func pauseAfter(line int) time.Duration {
 	const fastLines = 10_000
-	return min(keyedPause*time.Duration(1+max(line-fastLines, 0)/500), pipeLife/2)
+	return min(keyedPause*time.Duration(1+max(line-fastLines, 0)/500), pipeLifetime/2)
 }

@@ -22,7 +22,7 @@ func TestAPolicyGovernsZooKeeperClients(t *testing.T) {
 		"/v1/policies/pay": `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`,
 	} {
 		if status, response := sendAsUser(t, m, "root", "root", http.MethodPut, target, body); status >= 300 {
-			t.Fatalf("%s: %d %s", target, status, response)
+			t.Fatalf("PUT %s returned %d %s, want success", target, status, response)
 		}
 	}
 	owner, stranger := zktest.Connect(t, time.Minute, zktest.Addr(m)), zktest.Connect(t, time.Minute, zktest.Addr(m))
@@ -48,7 +48,7 @@ func TestAPolicyGovernsZooKeeperClients(t *testing.T) {
 			"delete":   func() error { return stranger.Delete(path, -1) },
 		} {
 			if err := try(); !errors.Is(err, zk.ErrNoAuth) {
-				t.Errorf("%s of %s: %v", name, path, err)
+				t.Errorf("%s of %s returned %v, want ErrNoAuth", name, path, err)
 			}
 		}
 	}

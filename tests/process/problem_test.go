@@ -2,7 +2,7 @@ package process
 
 import "encoding/json"
 
-// problemCode is the code of a problem's body; "" if it is none.
+// problemCode returns the error code in a response body, or "" if it has none.
 func problemCode(body string) string {
 	var p struct{ Code string }
 	if json.Unmarshal([]byte(body), &p) != nil {

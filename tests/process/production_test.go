@@ -12,7 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The commands and files are those of the page. Only the addresses and directories are replaced.
+// The commands and files of docs/production.md start a cluster; only addresses and directories are replaced. Prometheus
+// detects an outage, and two members that lose their disks refuse writes instead of serving an empty tree.
 func TestTheProductionPage(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -32,7 +33,7 @@ func TestTheProductionPage(t *testing.T) {
 		cmd.Dir, cmd.Env = dir, bin.Command(t.Context()).Env
 		out, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s: %v\n%s", script, err, out)
+			t.Fatalf("the script %q failed: %v\n%s", script, err, out)
 		}
 		return strings.TrimSpace(string(out))
 	}
@@ -59,7 +60,7 @@ func TestTheProductionPage(t *testing.T) {
 	shell(login)
 	login, _, _ = strings.Cut(login, "\nholt ")
 
-	shell(fmt.Sprintf("cp certs/ca.crt %q .", seeing("alerts.yaml")))
+	shell(fmt.Sprintf("cp certs/ca.crt %q .", monitoringFile("alerts.yaml")))
 	config := filepath.Join(dir, "prometheus.yaml")
 	write(t, config, []byte(strings.ReplaceAll(block("Scrape the members", "yaml"), "15s", "1s")))
 	survivor := c.Members[0]
@@ -81,7 +82,7 @@ func TestTheProductionPage(t *testing.T) {
 	}
 	harness.Eventually(t, harness.SettleTime, "the empty members have a leader", func() bool { return len(query("holt_raft_has_leader == 1")) == 2 })
 	if out := shell(login + "\n! holt set /second-cluster x --timeout 3s"); !strings.Contains(out, "awaiting data") {
-		t.Errorf("a write to the empty members printed %q, want that they await data", out)
+		t.Errorf("a write to the empty members printed %q, want a message that they are awaiting data", out)
 	}
 	survivor.Start().AwaitLog("belong to different clusters")
 	if out := shell(login + "\nholt doctor || :"); !strings.Contains(out, "holt recover") {

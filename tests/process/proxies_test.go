@@ -19,15 +19,15 @@ import (
 	"holt/tests/tier"
 )
 
-// nginxFrame is what a configuration of nginx has around the settings of docs/proxies.md.
+// nginxFrame wraps the settings of docs/proxies.md in a complete nginx configuration.
 const nginxFrame = `daemon off; master_process off; pid nginx.pid; error_log stderr warn; events {}
 http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path f; uwsgi_temp_path u; scgi_temp_path s;
 %s
 }
 `
 
-// printed is the first block of code below a heading of docs/proxies.md.
-func printed(t *testing.T, heading string) string {
+// proxySettings returns the first code block under a heading of docs/proxies.md.
+func proxySettings(t *testing.T, heading string) string {
 	t.Helper()
 	_, rest, ok := strings.Cut(readFile(t, "docs/proxies.md"), "\n## "+heading)
 	_, block, indented := strings.Cut(rest, "\n\n    ")
@@ -38,22 +38,23 @@ func printed(t *testing.T, heading string) string {
 	return strings.ReplaceAll(block, "\n    ", "\n")
 }
 
-// What clients do works through proxies that are set up as the manual says, but for TLS.
+// Reads, writes, long polls, watches, imports and pipelines work through nginx and HAProxy with the manual's settings,
+// minus TLS. Under a path prefix, the Location header includes the prefix and the web UI loads.
 func TestProxiesAsTheManualSetsThemUp(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	m := bin.NewMember(t, "behind").Start().Ready()
 	t.Run("nginx", func(t *testing.T) {
-		throughProxy(t, startNginx(t, m, printed(t, "nginx"), "/readyz"), "/nginx")
+		checkClientThroughProxy(t, startNginx(t, m, proxySettings(t, "nginx"), "/readyz"), "/nginx")
 	})
 	t.Run("haproxy", func(t *testing.T) {
-		conf := printed(t, "HAProxy") + "\n"
-		throughProxy(t, startProxy(t, m, "haproxy", conf, "/readyz", "-db", "-f", "conf"), "/haproxy")
+		conf := proxySettings(t, "HAProxy") + "\n"
+		checkClientThroughProxy(t, startProxy(t, m, "haproxy", conf, "/readyz", "-db", "-f", "conf"), "/haproxy")
 	})
 	t.Run("below a path", func(t *testing.T) {
-		below := printed(t, "Below a path")
+		below := proxySettings(t, "Below a path")
 		below, _, _ = strings.Cut(below, "  # the other settings")
-		conf := strings.NewReplacer("location / {", below, "proxy_pass http://holt;", "").Replace(printed(t, "nginx"))
+		conf := strings.NewReplacer("location / {", below, "proxy_pass http://holt;", "").Replace(proxySettings(t, "nginx"))
 		url := startNginx(t, m, conf, "/coordination/readyz") + "/coordination"
 		res, err := http.Post(url+"/v1/znodes/below", "", strings.NewReader("x"))
 		if err != nil {
@@ -61,18 +62,19 @@ func TestProxiesAsTheManualSetsThemUp(t *testing.T) {
 		}
 		res.Body.Close()
 		if at := res.Header.Get("Location"); res.StatusCode != http.StatusCreated || !strings.HasSuffix(at, "/coordination/v1/znodes/below") {
-			t.Errorf("a znode is made with %s, at %q", res.Status, at)
+			t.Errorf("creating a znode returned %s with Location %q, want 201 and a location with the prefix", res.Status, at)
 		}
 		if res, err = http.Get(url + "/ui/"); err != nil {
 			t.Fatal(err)
 		}
 		defer res.Body.Close()
 		if res.StatusCode != http.StatusOK {
-			t.Errorf("the page answers %s", res.Status)
+			t.Errorf("the web UI returned %s, want 200", res.Status)
 		}
 	})
 }
 
+// Clients work through nginx with the manual's settings for members that serve TLS.
 func TestNginxBeforeTLSMembers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -82,11 +84,12 @@ func TestNginxBeforeTLSMembers(t *testing.T) {
 	m.Env["HOLT_TLS_CERT"] = filepath.Join(dir, "m1.crt")
 	m.Env["HOLT_TLS_KEY"] = filepath.Join(dir, "m1.key")
 	m.Start()
-	secure := strings.ReplaceAll(printed(t, "nginx before TLS members"), "/etc/holt", dir)
-	throughProxy(t, startNginx(t, m, strings.Replace(printed(t, "nginx"), "proxy_pass http://holt;", secure, 1), "/readyz"), "/nginx")
+	secure := strings.ReplaceAll(proxySettings(t, "nginx before TLS members"), "/etc/holt", dir)
+	checkClientThroughProxy(t, startNginx(t, m, strings.Replace(proxySettings(t, "nginx"), "proxy_pass http://holt;", secure, 1), "/readyz"), "/nginx")
 }
 
-// The client is in the trusted range too, so a proxy that only appended to the header would not be enough.
+// The history records the client's real address despite a forged X-Forwarded-For. The client is in the trusted range too,
+// so a proxy that only appended to the header would not be enough.
 func TestAClientCannotChooseItsAddressBehindTheManualsProxies(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -115,9 +118,9 @@ func TestAClientCannotChooseItsAddressBehindTheManualsProxies(t *testing.T) {
 			t.Errorf("the history is %s, want %s", body, want)
 		}
 	}
-	t.Run("nginx", func(t *testing.T) { check(t, startNginx(t, m, printed(t, "nginx"), "/readyz"), "/nginx") })
+	t.Run("nginx", func(t *testing.T) { check(t, startNginx(t, m, proxySettings(t, "nginx"), "/readyz"), "/nginx") })
 	t.Run("haproxy", func(t *testing.T) {
-		check(t, startProxy(t, m, "haproxy", printed(t, "HAProxy")+"\n", "/readyz", "-db", "-f", "conf"), "/haproxy")
+		check(t, startProxy(t, m, "haproxy", proxySettings(t, "HAProxy")+"\n", "/readyz", "-db", "-f", "conf"), "/haproxy")
 	})
 }
 
@@ -127,12 +130,13 @@ func startNginx(t *testing.T, m *harness.Member, settings, ready string) (url st
 	return startProxy(t, m, "nginx", fmt.Sprintf(nginxFrame, settings), ready, "-e", "stderr", "-p", ".", "-c", "conf")
 }
 
-// startProxy runs a proxy of its own in front of m, which stands for all three members, until the path answers 200.
+// startProxy starts a proxy in front of m, which replaces all three members in conf. It waits until the path ready
+// returns 200.
 func startProxy(t *testing.T, m *harness.Member, name, conf, ready string, args ...string) (url string) {
 	t.Helper()
 	program := filepath.Join(bin.Root, ".cache/bin", name)
 	needs.Program(t, program)
-	addr := bin.NewMember(t, filepath.Base(t.Name())).HTTPAddr // of its own, like a member's
+	addr := bin.NewMember(t, filepath.Base(t.Name())).HTTPAddr // The member is never started; it only provides a free address.
 	conf = strings.NewReplacer("m1:7070", m.HTTPAddr, "m2:7070", m.HTTPAddr, "m3:7070", m.HTTPAddr,
 		"443 ssl http2", addr, ":443 ssl crt both.pem alpn h2,http/1.1", addr).Replace(conf)
 	dir := t.TempDir()
@@ -141,8 +145,8 @@ func startProxy(t *testing.T, m *harness.Member, name, conf, ready string, args 
 	}
 	cmd := exec.Command(program, args...)
 	cmd.Dir = dir
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +154,7 @@ func startProxy(t *testing.T, m *harness.Member, name, conf, ready string, args 
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		if t.Failed() {
-			t.Logf("%s with\n%s\nsaid\n%s", name, conf, said.String())
+			t.Logf("%s with\n%s\nlogged\n%s", name, conf, stderr.String())
 		}
 	})
 	harness.Eventually(t, harness.ReadyTime, name+" serves", func() bool {
@@ -164,32 +168,32 @@ func startProxy(t *testing.T, m *harness.Member, name, conf, ready string, args 
 	return "http://" + addr
 }
 
-// throughProxy does what clients do, below a path of its own.
-func throughProxy(t *testing.T, url, path string) {
+// checkClientThroughProxy sends each kind of request to the proxy at url, using the subtree at path.
+func checkClientThroughProxy(t *testing.T, url, path string) {
 	c, err := client.New(client.Config{Endpoints: []string{url}, Timeout: harness.ReadyTime})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	made, err := c.Put(t.Context(), path, []byte("one"), client.CreateOnly())
+	created, err := c.Put(t.Context(), path, []byte("one"), client.CreateOnly())
 	if err != nil {
 		t.Fatal(err)
 	}
 	read, err := c.Get(t.Context(), path, client.Local)
-	if err != nil || read.Tag != made.Tag {
-		t.Fatalf("read %+v, %v; made %+v", read, err, made)
+	if err != nil || read.Tag != created.Tag {
+		t.Fatalf("Get() = %+v, %v, want the ETag of the write %+v", read, err, created)
 	}
 	polled := make(chan string, 1)
 	go func() { polled <- longPoll(url+"/v1/znodes"+path+"?wait=1m", read.Tag) }()
 	if _, err := c.Put(t.Context(), path, []byte("two"), client.Tag(read.Tag)); err != nil {
-		t.Errorf("a conditional write: %v", err)
+		t.Errorf("a conditional write failed: %v", err)
 	}
 	if got := <-polled; got != "two" {
-		t.Errorf("a long poll: %s", got)
+		t.Errorf("the long poll returned %q, want the new data", got)
 	}
-	for event, err := range c.Watch(t.Context(), client.WatchOptions{Paths: []string{path}, Since: &made.Zxid}) {
+	for event, err := range c.Watch(t.Context(), client.WatchOptions{Paths: []string{path}, Since: &created.Zxid}) {
 		if err != nil {
-			t.Fatalf("a stream: %v", err)
+			t.Fatalf("the watch failed: %v", err)
 		}
 		if len(event.Events) > 0 {
 			break // the second write
@@ -200,12 +204,12 @@ func throughProxy(t *testing.T, url, path string) {
 		return io.NopCloser(strings.NewReader(export)), nil
 	}, client.LoadOptions{})
 	if err != nil || done.Made != 1 {
-		t.Errorf("an import: %+v, %v", done, err)
+		t.Errorf("LoadTree() = %+v, %v, want one created znode", done, err)
 	}
-	pipelineThrough(t, c, path)
+	checkPipeline(t, c, path)
 }
 
-// longPoll waits for data that has another tag.
+// longPoll waits until a znode's ETag differs from tag. It returns the new data or the text of an error.
 func longPoll(url, tag string) string {
 	r, err := http.NewRequest(http.MethodGet, url, nil)
 	if err != nil {
@@ -224,8 +228,8 @@ func longPoll(url, tag string) string {
 	return string(body)
 }
 
-// pipelineThrough sends a line, waits for its answer, and sends the rest.
-func pipelineThrough(t *testing.T, c *client.Client, path string) {
+// checkPipeline sends one line, waits for its response, and then sends the rest. Every line must succeed.
+func checkPipeline(t *testing.T, c *client.Client, path string) {
 	const lines = 1000
 	p := c.Pipeline(t.Context())
 	defer p.Close()
@@ -247,7 +251,7 @@ func pipelineThrough(t *testing.T, c *client.Client, path string) {
 			close(first)
 		}
 		if err != nil || r.Code != "ok" {
-			t.Fatalf("line %d of a pipeline: %s, %v", i, r.Text, err)
+			t.Fatalf("pipeline line %d returned %s, %v, want ok", i, r.Text, err)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func startZooKeeperBalancer(t *testing.T, c *zktest.Cluster) string {
 		changes = append(changes, fmt.Sprintf("m%d:2181 port 7070", i+1), fmt.Sprintf("%s addr %s port %s", zktest.Addr(m), host, port))
 	}
 	file := filepath.Join(t.TempDir(), "conf")
-	write(t, file, []byte(strings.NewReplacer(changes...).Replace(printed(t, "The ZooKeeper port"))+"\n"))
+	write(t, file, []byte(strings.NewReplacer(changes...).Replace(proxySettings(t, "The ZooKeeper port"))+"\n"))
 	bin.StartProgram(t, nil, program, "-db", "-f", file)
 	harness.Eventually(t, harness.ReadyTime, "the balancer serves", func() bool { return zktest.Word(addr, "isro") == "rw" })
 	return addr

@@ -105,7 +105,7 @@ func (load queueLoad) run(b *testing.B) {
 					err = item.Done(b.Context())
 				}
 				if err != nil {
-					b.Error(err)
+					b.Errorf("a worker failed: %v", err)
 				}
 			}
 		})
@@ -232,7 +232,7 @@ func (w *waitingWorkers) wait(poll workerPoll) (answered func()) {
 	for _, queue := range w.queues {
 		workers.Go(func() {
 			if err := w.poll(poll, queue); err != nil && w.b.Context().Err() == nil {
-				w.b.Error(err)
+				w.b.Errorf("waiting for an item: %v", err)
 			}
 		})
 	}

@@ -12,13 +12,13 @@ import (
 	"holt/tests/harness"
 )
 
-// rawStream is a connection with a stream, read as bytes, head and chunks included.
+// rawStream reads an event stream as raw bytes, including the HTTP header and chunk framing.
 type rawStream struct {
 	conn *net.TCPConn
 	got  bytes.Buffer
 }
 
-// dialStream asks a member for a stream. The connection is closed with the test.
+// dialStream requests a stream from a member. The connection is closed when the test ends.
 func dialStream(t *testing.T, m *harness.Member, target string) *rawStream {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", m.HTTPAddr, endTime)
@@ -32,8 +32,8 @@ func dialStream(t *testing.T, m *harness.Member, target string) *rawStream {
 	return &rawStream{conn: c.(*net.TCPConn)}
 }
 
-// here is all that has come, without waiting for more than what the kernel already has.
-func (s *rawStream) here(t *testing.T) string {
+// received returns all bytes that have arrived so far, without blocking.
+func (s *rawStream) received(t *testing.T) string {
 	t.Helper()
 	raw, err := s.conn.SyscallConn()
 	if err != nil {
@@ -42,27 +42,27 @@ func (s *rawStream) here(t *testing.T) string {
 	buf := make([]byte, 64<<10)
 	for {
 		var n int
-		var why error
+		var readErr error
 		if err := raw.Read(func(fd uintptr) bool {
-			n, why = syscall.Read(int(fd), buf) // the descriptor never blocks
+			n, readErr = syscall.Read(int(fd), buf) // the descriptor never blocks
 			return true
 		}); err != nil {
 			t.Fatal(err)
 		}
 		switch {
-		case errors.Is(why, syscall.EAGAIN):
+		case errors.Is(readErr, syscall.EAGAIN):
 			return s.got.String()
-		case errors.Is(why, syscall.EINTR):
-		case why != nil || n == 0:
-			t.Fatalf("the stream ended: %v", why)
+		case errors.Is(readErr, syscall.EINTR):
+		case readErr != nil || n == 0:
+			t.Fatalf("the stream ended: %v", readErr)
 		default:
 			s.got.Write(buf[:n])
 		}
 	}
 }
 
-// await waits until the stream has said something.
-func (s *rawStream) await(t *testing.T, what string) {
+// await waits until the stream contains text.
+func (s *rawStream) await(t *testing.T, text string) {
 	t.Helper()
-	harness.Eventually(t, endTime, what, func() bool { return strings.Contains(s.here(t), what) })
+	harness.Eventually(t, endTime, text, func() bool { return strings.Contains(s.received(t), text) })
 }

@@ -11,12 +11,13 @@ import (
 	"holt/tests/tier"
 )
 
-// All members get other addresses at once, as when a rack is moved. They say what is to be done, and lose nothing by it. Each has the secret
-// from elsewhere, as people save it.
-func TestAllMembersHaveMovedAtOnce(t *testing.T) {
+// All members get new addresses at once, as when a rack is moved. Their log and holt status suggest holt readdress, which
+// restores the cluster with its data. The peer secret is given in three ways: as a variable, in a Unix text file and in a
+// Windows one.
+func TestReaddressRecoversAClusterWhoseMembersAllMoved(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := bin.NewCluster(t, 3, harness.Env{"HOLT_HEARTBEAT": "2s"}) // nobody's office is to end for want of a processor
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_HEARTBEAT": "2s"}) // A busy CPU must not cause an election.
 	secret := c.Members[0].Env["HOLT_PEER_SECRET"]
 	for i, text := range []string{secret + "\n", "\ufeff" + secret + "\r\n"} {
 		m, file := c.Members[i+1], filepath.Join(t.TempDir(), "secret.txt")
@@ -40,28 +41,28 @@ func TestAllMembersHaveMovedAtOnce(t *testing.T) {
 		m.Start()
 	}
 	lost := c.Members[0].Listening()
-	harness.Eventually(t, harness.SettleTime, "the log says what to do", func() bool { return lost.Log.Has("there is no leader", "b at ", "holt readdress") })
+	harness.Eventually(t, harness.SettleTime, "the log suggests holt readdress", func() bool { return lost.Log.Has("there is no leader", "b at ", "holt readdress") })
 	newOnCall(t, lost).awaitFailingTask(lost, "registration", "failed to register")
 	out, err := bin.Command(t.Context(), "status", "--endpoints", lost.URL).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "c at ") || !strings.Contains(string(out), "holt readdress") {
-		t.Errorf("holt status: %v\n%s", err, out)
+		t.Errorf("holt status returned %v, want a failure that names member c and suggests holt readdress:\n%s", err, out)
 	}
 	for _, m := range c.Members {
 		m.Kill()
 		if code, out := holt(t, "readdress", "--data-dir", m.Dir, strings.Join(list, ", ")); code != 0 || !strings.Contains(out, m.RaftAddr) {
-			t.Fatalf("holt readdress: exit code %d\n%s", code, out)
+			t.Fatalf("holt readdress exited with %d, want 0 and the new address:\n%s", code, out)
 		}
 	}
 	c.Start()
 	if z, err := c.Client(1).Get(t.Context(), "/kept", client.Linearizable); err != nil || string(z.Data) != "all of it" {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Get(/kept) after the move = %+v, %v, want the old data", z, err)
 	}
 	if _, err := c.Client(2).Put(t.Context(), "/kept", []byte("and more"), client.Any()); err != nil {
-		t.Error(err)
+		t.Errorf("a write after the move failed: %v", err)
 	}
 	for _, m := range c.Members {
-		if is := c.Known(m.Name); is.RaftAddr != m.RaftAddr || is.URL != m.URL {
-			t.Errorf("%s is known as %+v", m.Name, is)
+		if known := c.Known(m.Name); known.RaftAddr != m.RaftAddr || known.URL != m.URL {
+			t.Errorf("%s is listed as %+v, want its new addresses", m.Name, known)
 		}
 	}
 }

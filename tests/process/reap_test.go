@@ -14,39 +14,39 @@ import (
 )
 
 const (
-	// shortLife is the time to live of the znodes in these stories.
-	shortLife = 3 * time.Second
-	// keptLife is that of the one that is kept alive: longer than members that die and freeze hold up its sets.
-	keptLife = 2 * shortLife
+	// shortTTL is the TTL of most znodes in these tests.
+	shortTTL = 3 * time.Second
+	// refreshedTTL is the TTL of the znode that is kept alive. It exceeds the time for which a killed or frozen member
+	// delays writes.
+	refreshedTTL = 2 * shortTTL
 )
 
-// mortal is a znode with a TTL whose end is awaited.
-type mortal struct {
+// expiringZnode is a TTL or container znode that the cluster is expected to delete.
+type expiringZnode struct {
 	path string
-	set  time.Time // when its data was last set: before the request was sent
+	set  time.Time // taken just before the last write was sent
 }
 
-// made makes one.
-func made(t *testing.T, c *client.Client, path string, ttl time.Duration) mortal {
+func createWithTTL(t *testing.T, c *client.Client, path string, ttl time.Duration) expiringZnode {
 	t.Helper()
-	m := mortal{path: path, set: time.Now()}
+	m := expiringZnode{path: path, set: time.Now()}
 	if _, err := c.CreateAs(t.Context(), path, nil, client.Making{Mode: client.PersistentWithTTL, TTL: ttl}); err != nil {
 		t.Fatal(err)
 	}
 	return m
 }
 
-// keep sets it again and again, on whichever member answers, until ctx ends.
-func (m *mortal) keep(ctx context.Context, t *testing.T, c *harness.Cluster) {
+// keepRefreshing sets the znode's data through each member in turn until ctx is canceled.
+func (m *expiringZnode) keepRefreshing(ctx context.Context, t *testing.T, c *harness.Cluster) {
 	for i := 0; ctx.Err() == nil; i++ {
 		begun := time.Now()
 		status, body := send(t.Context(), http.MethodPost, c.Members[i%len(c.Members)].URL+"/v1/txn", "", `{"ops":[{"op":"set","path":"`+m.path+`","data":""}]}`)
 		switch status {
 		case http.StatusOK:
 			m.set = begun
-			<-time.After(shortLife / 10)
+			<-time.After(shortTTL / 10)
 		case http.StatusNotFound:
-			t.Errorf("what is set all the time: %s", body)
+			t.Errorf("the znode expired although it was being refreshed: %s", body)
 			return
 		default:
 			<-time.After(keyedPause)
@@ -54,90 +54,91 @@ func (m *mortal) keep(ctx context.Context, t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// goes waits for a deletion and holds it to when it was due: no earlier than the TTL after the set was sent. All members of a test have
-// one clock.
-func (m mortal) goes(t *testing.T, f *harness.Follower, ttl time.Duration) {
+// awaitDeletion waits for the znode's deletion, and checks that it came at least ttl after the last write. The test and
+// all members share one clock.
+func (m expiringZnode) awaitDeletion(t *testing.T, f *harness.Follower, ttl time.Duration) {
 	t.Helper()
-	told := f.Await(ttl+endTime, "the end of "+m.path, tells("NodeDeleted", m.path))
-	lived := told.At.Sub(m.set)
-	if lived < ttl {
-		t.Errorf("%s went after %v, its time to live is %v", m.path, lived, ttl)
+	deletion := f.Await(ttl+endTime, "the deletion of "+m.path, hasEvent("NodeDeleted", m.path))
+	lifetime := deletion.At.Sub(m.set)
+	if lifetime < ttl {
+		t.Errorf("%s was deleted after %v, want at least %v", m.path, lifetime, ttl)
 	}
-	t.Logf("%s lived %v", m.path, lived.Round(time.Millisecond))
+	t.Logf("%s lived %v", m.path, lifetime.Round(time.Millisecond))
 }
 
-// A znode with a TTL goes when it has not been set for so long, and nobody makes that earlier: not the death of the leader, not a
-// restart of all.
-func TestAZnodeWithATTLGoesWhenItsTimeHasCome(t *testing.T) {
+// A znode with a TTL is deleted once it has no children and has not been written for that long. A killed leader, a frozen
+// leader or a full restart never makes it expire early.
+func TestATTLZnodeExpiresButNeverEarly(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
-	one := c.Client(0)
-	if _, err := one.Create(t.Context(), "/t", nil, client.Persistent); err != nil {
+	cl := c.Client(0)
+	if _, err := cl.Create(t.Context(), "/t", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
 	f := c.Follow(1, "/v1/watch/t?recursive=true").Open()
-	quiet := made(t, one, "/t/quiet", shortLife)
-	parent := made(t, one, "/t/parent", shortLife)
-	if _, err := one.Create(t.Context(), "/t/parent/child", nil, client.Persistent); err != nil {
+	quiet := createWithTTL(t, cl, "/t/quiet", shortTTL)
+	parent := createWithTTL(t, cl, "/t/parent", shortTTL)
+	if _, err := cl.Create(t.Context(), "/t/parent/child", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	kept := made(t, one, "/t/kept", keptLife)
+	refreshed := createWithTTL(t, cl, "/t/kept", refreshedTTL)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	wg.Go(func() { kept.keep(ctx, t, c) })
-	quiet.goes(t, f, shortLife)
+	wg.Go(func() { refreshed.keepRefreshing(ctx, t, c) })
+	quiet.awaitDeletion(t, f, shortTTL)
 
 	leader := c.Leader()
-	dying := made(t, one, "/t/dying", shortLife)
+	duringKill := createWithTTL(t, cl, "/t/dying", shortTTL)
 	leader.Kill()
-	dying.goes(t, f, shortLife)
+	duringKill.awaitDeletion(t, f, shortTTL)
 	leader.Start().Ready()
 
 	frozen := c.Leader()
-	frosty := made(t, one, "/t/frosty", shortLife)
+	duringFreeze := createWithTTL(t, cl, "/t/frosty", shortTTL)
 	frozen.Signal(syscall.SIGSTOP)
-	frosty.goes(t, f, shortLife)
+	duringFreeze.awaitDeletion(t, f, shortTTL)
 	frozen.Signal(syscall.SIGCONT)
 	frozen.Ready()
 
-	if _, err := one.Stat(t.Context(), "/t/parent", client.Linearizable); err != nil {
-		t.Errorf("with a child it stays: %v", err)
+	if _, err := cl.Stat(t.Context(), "/t/parent", client.Linearizable); err != nil {
+		t.Errorf("Stat() of a TTL znode with a child = %v, want it to exist", err)
 	}
 	parent.set = time.Now()
-	if _, err := one.Delete(t.Context(), "/t/parent/child", client.Any()); err != nil {
+	if _, err := cl.Delete(t.Context(), "/t/parent/child", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	parent.goes(t, f, 0) // it is due at once when it has none any more, or after its time
+	parent.awaitDeletion(t, f, 0) // Without its child, the znode may be deleted at once.
 
 	stop()
 	wg.Wait()
-	down := made(t, one, "/t/down", shortLife)
+	duringRestart := createWithTTL(t, cl, "/t/down", shortTTL)
 	for _, m := range c.Members {
 		m.Kill()
 	}
 	c.Start()
-	kept.goes(t, f, keptLife)
-	down.goes(t, f, shortLife)
+	refreshed.awaitDeletion(t, f, refreshedTTL)
+	duringRestart.awaitDeletion(t, f, shortTTL)
 	c.Equal()
 }
 
-// A container goes some time after its last child, and then the container around it, whoever leads.
-func TestAContainerGoesAfterItsLastChildWhoeverLeads(t *testing.T) {
+// A container is deleted no sooner than ContainerLinger after its last child, and its parent container follows even if
+// the leader is killed. A container that gets a new child, or has not had one yet, remains.
+func TestEmptiedContainersAreDeletedAcrossALeaderKill(t *testing.T) {
 	t.Parallel()
 	const linger = znode.ContainerLinger * time.Millisecond
 	c := bin.NewCluster(t, 3, nil).Start()
-	one := c.Client(0)
+	cl := c.Client(0)
 	for _, p := range []string{"/c", "/c/outer", "/c/outer/inner", "/c/used", "/c/unused"} {
 		mode := client.Container
 		if p == "/c" {
 			mode = client.Persistent
 		}
-		if _, err := one.Create(t.Context(), p, nil, mode); err != nil {
+		if _, err := cl.Create(t.Context(), p, nil, mode); err != nil {
 			t.Fatal(err)
 		}
 	}
 	f := c.Follow(1, "/v1/watch/c?recursive=true").Open()
-	s, err := one.OpenSession(t.Context(), time.Minute)
+	s, err := cl.OpenSession(t.Context(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,22 +147,22 @@ func TestAContainerGoesAfterItsLastChildWhoeverLeads(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	inner := mortal{path: "/c/outer/inner", set: time.Now()}
+	inner := expiringZnode{path: "/c/outer/inner", set: time.Now()}
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := one.Create(t.Context(), "/c/used/again", nil, client.Persistent); err != nil {
+	if _, err := cl.Create(t.Context(), "/c/used/again", nil, client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	inner.goes(t, f, linger)
-	outer := mortal{path: "/c/outer", set: inner.set.Add(linger)}
+	inner.awaitDeletion(t, f, linger)
+	outer := expiringZnode{path: "/c/outer", set: inner.set.Add(linger)}
 	leader := c.Leader()
 	leader.Kill()
-	outer.goes(t, f, linger)
+	outer.awaitDeletion(t, f, linger)
 	leader.Start().Ready()
 	for _, p := range []string{"/c/used", "/c/unused"} {
-		if _, err := one.Stat(t.Context(), p, client.Linearizable); err != nil {
-			t.Errorf("%s is used again, or never was and has a while for it: %v", p, err)
+		if _, err := cl.Stat(t.Context(), p, client.Linearizable); err != nil {
+			t.Errorf("Stat(%q) = %v, want a reused or still unused container to exist", p, err)
 		}
 	}
 	c.Equal()

@@ -16,14 +16,14 @@ import (
 	"holt/tests/properties"
 )
 
-// said is the data of any message of a stream.
-type said struct {
+// messageData is the JSON data of any kind of stream message.
+type messageData struct {
 	Zxid   uint64
 	Leader *string
 	Reason string
 	Owner  string
 	State  string
-	Path   string // of a state
+	Path   string // set in a state message
 	Events []struct {
 		Type, Path, Cause, Data, Encoding string
 		Version                           int64
@@ -31,50 +31,50 @@ type said struct {
 	}
 }
 
-// parsed is the data of a message and holds it to what all messages have in common.
-func parsed(t *testing.T, m harness.Message) said {
+// parseMessage decodes a message. Except for a state message, it also checks that the ID equals the zxid.
+func parseMessage(t *testing.T, m harness.Message) messageData {
 	t.Helper()
-	var s said
+	var s messageData
 	if err := json.Unmarshal([]byte(m.Data), &s); err != nil {
-		t.Fatalf("message %q: %v: %s", m.Event, err, m.Data)
+		t.Fatalf("decoding a %q message: %v: %s", m.Event, err, m.Data)
 	}
 	if m.Event != "state" && m.ID != strconv.FormatUint(s.Zxid, 10) {
-		t.Errorf("message %q of zxid %d has id %q", m.Event, s.Zxid, m.ID)
+		t.Errorf("the %q message at zxid %d has the ID %q, want the zxid", m.Event, s.Zxid, m.ID)
 	}
 	return s
 }
 
-// eventsOf are the events of a message as the domain has them.
-func eventsOf(t *testing.T, s said) []znode.Event {
+// eventsOf converts the events of a message to znode.Event values.
+func eventsOf(t *testing.T, s messageData) []znode.Event {
 	t.Helper()
 	var out []znode.Event
 	for _, e := range s.Events {
 		p, err := znode.ParsePath(e.Path)
 		if err != nil {
-			t.Fatalf("event at %q: %v", e.Path, err)
+			t.Fatalf("an event has the invalid path %q: %v", e.Path, err)
 		}
 		types := map[string]znode.EventType{"NodeCreated": znode.NodeCreated, "NodeDeleted": znode.NodeDeleted,
 			"NodeDataChanged": znode.NodeDataChanged, "NodeChildrenChanged": znode.NodeChildrenChanged}
 		causes := map[string]znode.Reason{"": 0, "session_expired": znode.Expired, "session_closed": znode.Closed,
 			"session_killed": znode.Killed}
 		kind, known := types[e.Type]
-		cause, why := causes[e.Cause]
-		if !known || !why {
-			t.Fatalf("event of type %q with cause %q", e.Type, e.Cause)
+		cause, knownCause := causes[e.Cause]
+		if !known || !knownCause {
+			t.Fatalf("an event has an unknown type or cause: type %q, cause %q", e.Type, e.Cause)
 		}
 		out = append(out, znode.Event{Type: kind, Path: p, Cause: cause})
 	}
 	return out
 }
 
-// recording is what a follower was sent, as the properties judge it. It is one of a filter of paths; that of a session's
-// stream too, whose filter says what its watches tell.
+// recording converts the messages that f received into a Recording. filter selects paths. For a session's stream, it must
+// match the same events as the session's watches.
 func recording(t *testing.T, f *harness.Follower, filter properties.Filter) *properties.Recording {
 	t.Helper()
 	r := &properties.Recording{Name: f.Target, Filter: filter}
 	for i, c := range f.Connections() {
 		if c.Status != http.StatusOK {
-			continue // it brought nothing; who may be refused is not the matter here
+			continue // A refused connection delivered no messages.
 		}
 		where := fmt.Sprintf("connection %d, to %s", i, c.Member)
 		last := c.LastID
@@ -91,16 +91,16 @@ func recording(t *testing.T, f *harness.Follower, filter properties.Filter) *pro
 			r.Begin(where)
 		}
 		for _, m := range c.Messages {
-			note(t, r, m.Message)
+			recordMessage(t, r, m.Message)
 		}
 	}
 	return r
 }
 
-// note adds a message to a recording.
-func note(t *testing.T, r *properties.Recording, m harness.Message) {
+// recordMessage adds a message to a recording.
+func recordMessage(t *testing.T, r *properties.Recording, m harness.Message) {
 	t.Helper()
-	s := parsed(t, m)
+	s := parseMessage(t, m)
 	z := znode.Zxid(s.Zxid)
 	switch m.Event {
 	case "open":
@@ -113,11 +113,11 @@ func note(t *testing.T, r *properties.Recording, m harness.Message) {
 		r.Reset(z, s.Reason, eventsOf(t, s)...)
 	case "state", "session":
 	default:
-		t.Errorf("a message of the name %q", m.Event)
+		t.Errorf("the stream sent a message of the unknown kind %q", m.Event)
 	}
 }
 
-// pathFilter is a filter of both kinds of events.
+// pathFilter returns a filter for data events, child events or both on the given paths.
 func pathFilter(t *testing.T, recursive, data, children bool, paths ...string) properties.Filter {
 	t.Helper()
 	f := properties.Filter{Recursive: recursive, Data: data, Children: children}
@@ -131,8 +131,8 @@ func pathFilter(t *testing.T, recursive, data, children bool, paths ...string) p
 	return f
 }
 
-// readTruth asks every member what all transactions did, up to zxid last, the last that did anything, and fails unless
-// they say the same. now is a zxid that nobody has passed.
+// readTruth reads the events of all transactions from every member, and checks that the members agree. last is the zxid
+// of the last transaction with events, and now is a zxid that no member has passed.
 func readTruth(t *testing.T, c *harness.Cluster, last, now uint64) *properties.Truth {
 	t.Helper()
 	var all [][]znode.Record
@@ -141,7 +141,7 @@ func readTruth(t *testing.T, c *harness.Cluster, last, now uint64) *properties.T
 	}
 	for i, other := range all[1:] {
 		if fmt.Sprint(other) != fmt.Sprint(all[0]) {
-			t.Errorf("members %s and %s tell different stories, of %d and %d transactions", c.Members[0].Name, c.Members[i+1].Name,
+			t.Errorf("members %s and %s report different histories, of %d and %d transactions", c.Members[0].Name, c.Members[i+1].Name,
 				len(all[0]), len(other))
 		}
 	}
@@ -152,7 +152,7 @@ func readTruth(t *testing.T, c *harness.Cluster, last, now uint64) *properties.T
 	return truth
 }
 
-// historyOf is all that happened up to last, as a member tells it to a stream from the beginning.
+// historyOf reads a member's events from the first transaction up to the zxid last.
 func historyOf(t *testing.T, m *harness.Member, last uint64) []znode.Record {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, m.URL+"/v1/watch?path=/&recursive=true&since=0", nil)
@@ -169,11 +169,11 @@ func historyOf(t *testing.T, m *harness.Member, last uint64) []znode.Record {
 	for {
 		message, err := stream.Next()
 		if err != nil {
-			t.Fatalf("reading all of %s, which has told %d transactions: %v", m.Name, len(out), err)
+			t.Fatalf("reading the history of %s failed after %d transactions: %v", m.Name, len(out), err)
 		}
-		s := parsed(t, message)
+		s := parseMessage(t, message)
 		if message.Event == "reset" {
-			t.Fatalf("%s no longer knows all that happened: the test wrote too much", m.Name)
+			t.Fatalf("%s has trimmed its history because the test wrote too much", m.Name)
 		}
 		if message.Event == "message" {
 			out = append(out, znode.Record{Zxid: znode.Zxid(s.Zxid), Events: withParents(eventsOf(t, s))})
@@ -184,8 +184,8 @@ func historyOf(t *testing.T, m *harness.Member, last uint64) []znode.Record {
 	}
 }
 
-// withParents adds to the events of one transaction what parents are told of their children: once, behind the last of
-// them, unless the parent went in between.
+// withParents adds the NodeChildrenChanged events that a recursive watch omits from a transaction. A parent gets one,
+// after the last creation or deletion of a child. A parent that is deleted and recreated counts as a new one.
 func withParents(events []znode.Event) []znode.Event {
 	var out []znode.Event
 	for _, e := range events {
@@ -212,9 +212,9 @@ func lastIndex(events []znode.Event, want znode.Event) int {
 	return -1
 }
 
-// judgeStream waits until the follower has been sent the last there is for it, stops it and holds all of it to what
-// streams promise. It gives how many streams there were, one after another.
-func judgeStream(t *testing.T, truth *properties.Truth, f *harness.Follower, filter properties.Filter) (opened int) {
+// checkStream waits until f has received its last matching event, stops it, and checks its messages against all stream
+// guarantees. It returns the number of streams that f opened.
+func checkStream(t *testing.T, truth *properties.Truth, f *harness.Follower, filter properties.Filter) (opened int) {
 	t.Helper()
 	last := lastFor(truth, filter)
 	f.Await(harness.SettleTime, fmt.Sprintf("the message of zxid %d", last), func(m harness.Message) bool {
@@ -224,7 +224,7 @@ func judgeStream(t *testing.T, truth *properties.Truth, f *harness.Follower, fil
 	f.Stop()
 	r := recording(t, f, filter)
 	if err := properties.All(truth, r); err != nil {
-		t.Error(err)
+		t.Errorf("the stream violates a guarantee: %v", err)
 	}
 	messages := 0
 	for _, s := range r.Steps {
@@ -234,17 +234,17 @@ func judgeStream(t *testing.T, truth *properties.Truth, f *harness.Follower, fil
 		case properties.Message:
 			messages++
 		case properties.Reset:
-			t.Errorf("%s: the history was long enough, and still: %v", f.Target, s)
+			t.Errorf("%s was reset although the history was long enough: %v", f.Target, s)
 		}
 	}
 	if messages == 0 {
-		t.Errorf("%s: without messages nothing is proven", f.Target)
+		t.Errorf("%s delivered no messages, so there is nothing to check", f.Target)
 	}
 	t.Logf("%d streams, %d messages: nothing missing, nothing twice: %s", opened, messages, f.Target)
 	return opened
 }
 
-// lastFor is the zxid of the last transaction that a filter asks for.
+// lastFor returns the zxid of the last transaction that matches filter.
 func lastFor(truth *properties.Truth, filter properties.Filter) znode.Zxid {
 	for _, r := range slices.Backward(truth.Records) {
 		if len(filter.Of(&r)) > 0 {
@@ -254,7 +254,7 @@ func lastFor(truth *properties.Truth, filter properties.Filter) znode.Zxid {
 	return 0
 }
 
-func TestParentsAreToldOncePerTransaction(t *testing.T) {
+func TestWithParentsAddsOneChildEventPerParent(t *testing.T) {
 	event := func(s string) znode.Event {
 		name, path, _ := strings.Cut(s, " ")
 		p, err := znode.ParsePath(path)
@@ -270,7 +270,7 @@ func TestParentsAreToldOncePerTransaction(t *testing.T) {
 		}
 		return out
 	}
-	for told, want := range map[string]string{
+	for events, want := range map[string]string{
 		"set /a":                               "set /a",
 		"new /a":                               "new /a, list /",
 		"new /a/b, new /a/c":                   "new /a/b, new /a/c, list /a",
@@ -279,8 +279,8 @@ func TestParentsAreToldOncePerTransaction(t *testing.T) {
 		"gone /a/b, gone /a, new /a, new /a/b": "gone /a/b, list /a, gone /a, new /a, list /, new /a/b, list /a",
 		"new /x, new /a/b, new /y":             "new /x, new /a/b, list /a, new /y, list /",
 	} {
-		if got := withParents(parse(told)); !slices.Equal(got, parse(want)) {
-			t.Errorf("%s: %v, want %v", told, got, parse(want))
+		if got := withParents(parse(events)); !slices.Equal(got, parse(want)) {
+			t.Errorf("withParents(%s) = %v, want %v", events, got, parse(want))
 		}
 	}
 }

@@ -54,7 +54,7 @@ func TestAReplacedMemberThatRestartsDoesNotTakeItsNameBack(t *testing.T) {
 	o := newOnCall(t, old)
 	f := o.awaitFinding(wire.Critical, "quorum", "c hears from no leader")
 	o.awaitSuccess(o.advised(f, "holt cluster") + " --endpoints " + c.Members[0].URL + " | grep -F " + m.URL)
-	restartInOrder(m) // HOLT_REPLACE is still set.
+	restartGracefully(m) // HOLT_REPLACE is still set.
 	awaitWrite(t, m, "/after")
 	if known := now.Known("c"); known.RaftAddr != m.RaftAddr || !known.Voter {
 		t.Errorf("the member is %+v, want a voter at %s", known, m.RaftAddr)
@@ -75,10 +75,10 @@ func TestTwoDeadMembersOfFiveAreReplacedAtOnce(t *testing.T) {
 	followers[1].Kill()
 	followers[2].Kill()
 	awaitWrite(t, first, "/after") // This needs the votes of both replacements.
-	restartInOrder(second)
+	restartGracefully(second)
 	c.Of(followers[3], first, second).Equal()
 	if status := second.Status("/v1/znodes/before"); status != 200 {
-		t.Errorf("reading an earlier write: status %d", status)
+		t.Errorf("reading a write from before the replacements returned status %d, want 200", status)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestAReplacementWaitsWhileTwoOfThreeMembersAreDead(t *testing.T) {
 	c.Members[1].Kill()
 	c.Members[2].Kill()
 	m := newReplacement(t, c.Members[2]).Start()
-	harness.Eventually(t, harness.SettleTime, "it waits for a leader", func() bool { return m.Log.Has("no leader responds") })
+	harness.Eventually(t, harness.SettleTime, "the replacement waits for a leader", func() bool { return m.Log.Has("no leader responds") })
 	wantNoDataDirectory(t, m)
 	c.Members[1].Start()
 	c.Of(c.Members[0], m.Ready()).Votes(harness.SettleTime, m)
@@ -105,7 +105,7 @@ func TestAMemberOfAClosedClusterWithTLSIsReplaced(t *testing.T) {
 		certificates(t, dir, m.Name+"="+host)
 		delete(m.Env, "HOLT_PEER_SECRET")
 		cert, key := fmt.Sprintf("%s/%s.crt", dir, m.Name), fmt.Sprintf("%s/%s.key", dir, m.Name)
-		m.URL, m.TLS = "https://"+m.HTTPAddr, trusting(t, dir)
+		m.URL, m.TLS = "https://"+m.HTTPAddr, clientTLSConfig(t, dir)
 		maps.Copy(m.Env, harness.Env{
 			"HOLT_TLS_CERT": cert, "HOLT_TLS_KEY": key, "HOLT_TLS_CLIENT_CA": dir + "/ca.crt", "HOLT_URL": m.URL,
 			"HOLT_PEER_TLS_CERT": cert, "HOLT_PEER_TLS_KEY": key, "HOLT_PEER_TLS_CA": dir + "/ca.crt",
@@ -123,7 +123,7 @@ func TestAMemberOfAClosedClusterWithTLSIsReplaced(t *testing.T) {
 	foreign := secure(newReplacement(t, c.Members[2]), t.TempDir()) // Its certificate is from another CA.
 	foreign.Env["HOLT_CA"] = dir + "/ca.crt"
 	foreign.Start()
-	harness.Eventually(t, harness.SettleTime, "the cluster rejects it", func() bool { return foreign.Log.Has("peer certificate was not accepted") })
+	harness.Eventually(t, harness.SettleTime, "the cluster rejects the foreign certificate", func() bool { return foreign.Log.Has("peer certificate was not accepted") })
 	wantNoDataDirectory(t, foreign)
 
 	m := secure(newReplacement(t, c.Members[2]), dir).Start().Ready()
@@ -146,6 +146,6 @@ func TestAReplacementWithANewNameChangesNothing(t *testing.T) {
 	}
 	wantNoDataDirectory(t, dead)
 	if known := c.Known("c"); !known.Voter {
-		t.Errorf("the dead member is now %+v", known)
+		t.Errorf("the dead member is now %+v, want it still listed as a voter", known)
 	}
 }

@@ -64,7 +64,7 @@ await holt set --endpoints 127.0.0.3:7370 /new yes
 await holt get --endpoints 127.0.0.3:7370 /kept
 `, filepath.Dir(bin.Path))
 	if status := bin.Shell(t, harness.NewLog(t, "script"), dir, script).Exit(2 * harness.SettleTime); status != 0 {
-		t.Errorf("exit status %d", status)
+		t.Errorf("the script exited with status %d, want 0", status)
 	}
 }
 
@@ -84,7 +84,7 @@ func newReplacement(t *testing.T, old *harness.Member) *harness.Member {
 func wantNoDataDirectory(t *testing.T, m *harness.Member) {
 	t.Helper()
 	if _, err := os.Stat(m.Dir); !os.IsNotExist(err) {
-		t.Errorf("the data directory was created: %v", err)
+		t.Errorf("Stat() of the data directory = %v, want it not to exist", err)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestARunningMemberIsNotReplaced(t *testing.T) {
 	wantRefusal(newReplacement(t, c.Members[2]), "is still running")
 	for _, m := range c.Members {
 		if known := c.Known(m.Name); !known.Voter || known.URL != m.URL {
-			t.Errorf("member %s is now %+v", m.Name, known)
+			t.Errorf("member %s is now %+v, want a voter at its original URL", m.Name, known)
 		}
 	}
 }
@@ -129,11 +129,11 @@ func TestReplacementsNeverBootstrapACluster(t *testing.T) {
 		m.Start()
 	}
 	for _, m := range replacements {
-		harness.Eventually(t, harness.SettleTime, "it waits for the cluster", func() bool { return m.Log.Has("cannot reach the cluster to join") })
+		harness.Eventually(t, harness.SettleTime, "the replacement waits for the cluster", func() bool { return m.Log.Has("cannot reach the cluster to join") })
 	}
 	c.Members[0].Start()
 	for _, m := range replacements { // The third message comes after twice the time that a bootstrap waits for a missing member.
-		harness.Eventually(t, harness.SettleTime, "it waits for a leader", func() bool { return strings.Count(m.Log.String(), "no leader responds") >= 3 })
+		harness.Eventually(t, harness.SettleTime, "the replacement waits for a leader", func() bool { return strings.Count(m.Log.String(), "no leader responds") >= 3 })
 		m.Signal(syscall.SIGTERM)
 		m.Exit(endTime)
 		wantNoDataDirectory(t, m)
@@ -146,7 +146,7 @@ func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"}).Start()
 	l := startLoad(t, c)
-	l.goOn(300)
+	l.awaitWrites(300)
 	old := c.Leader()
 	others := c.Followers()
 	old.Signal(syscall.SIGSTOP)
@@ -154,7 +154,7 @@ func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	now := c.Of(append(others, m)...)
 	now.Votes(harness.SettleTime, m)
 	old.Signal(syscall.SIGCONT)
-	l.goOn(100)
+	l.awaitWrites(100)
 	leader, survivor := now.Leader(), m
 	if leader == m {
 		survivor = others[0]
@@ -163,13 +163,13 @@ func TestAReplacedMemberThatReturnsLosesNoWrite(t *testing.T) {
 	awaitWrite(t, survivor, "/after")
 	leader.Start().Ready()
 	if known := now.Known(m.Name); known.RaftAddr != m.RaftAddr || !known.Voter {
-		t.Errorf("the member is %+v", known)
+		t.Errorf("the member is %+v, want a voter at the replacement's address", known)
 	}
 	old.Kill()
-	l.goOn(100)
+	l.awaitWrites(100)
 	l.end()
 	l.c = now
-	l.holds()
+	l.verify()
 }
 
 func TestAReplacementNeedsNoSuperuser(t *testing.T) {

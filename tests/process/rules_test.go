@@ -11,9 +11,9 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Two programs want one lock, an ephemeral znode. Who did not get it is told who has it, who lost its session is not told that it still holds it, and who
-// made a znode recognizes it by that alone.
-func TestALockIsNobodysByMistake(t *testing.T) {
+// Two sessions compete for one ephemeral znode. The loser's error names the owner, and the winner can identify its znode
+// by the czxid. After the winner's session is killed, a retry of its create returns 410 instead of replaying the success.
+func TestAnEphemeralLockNeverMisreportsItsOwner(t *testing.T) {
 	m := bin.NewMember(t, "m1").Start().Ready()
 	c := m.Client()
 	open := func() *client.Session {
@@ -35,23 +35,23 @@ func TestALockIsNobodysByMistake(t *testing.T) {
 	}
 	held, failed := lock(ann)
 	if failed != nil {
-		t.Fatal(failed)
+		t.Fatalf("ann could not take the free lock: %v", failed)
 	}
 	if _, failed = lock(bob); failed == nil || failed.Code() != client.NodeExists || failed.Problem.EphemeralOwner == nil || *failed.Problem.EphemeralOwner != ann.Owner {
-		t.Errorf("bob wants the lock that ann has: %v", failed)
+		t.Errorf("bob's attempt to take ann's lock returned %v, want node_exists with ann as the owner", failed)
 	}
-	still := held.Stat.Czxid
+	czxid := held.Stat.Czxid
 	data := "ann's"
-	if _, err := ann.Client().Txn(t.Context(), []wire.Op{{Op: "set", Path: "/lock", Data: &data, Czxid: &still}, {Op: "check", Path: "/lock", Czxid: &still}}); err != nil {
-		t.Errorf("it is still the one that ann made: %v", err)
+	if _, err := ann.Client().Txn(t.Context(), []wire.Op{{Op: "set", Path: "/lock", Data: &data, Czxid: &czxid}, {Op: "check", Path: "/lock", Czxid: &czxid}}); err != nil {
+		t.Errorf("a transaction conditional on the czxid of ann's znode failed: %v", err)
 	}
-	if status, answer := sendOnce(t, http.MethodDelete, m.URL+"/v1/sessions/"+ann.Owner, "", ""); status != http.StatusNoContent {
-		t.Fatalf("ann's session is ended: %d %s", status, answer)
+	if status, body := sendOnce(t, http.MethodDelete, m.URL+"/v1/sessions/"+ann.Owner, "", ""); status != http.StatusNoContent {
+		t.Fatalf("killing ann's session returned %d %s, want 204", status, body)
 	}
-	// Another run of ann's program, which had no answer, asks under the same key.
-	status, answer := sendBy(t.Context(), http.DefaultClient, http.MethodPut, m.URL+"/v1/znodes/lock?mode=ephemeral", string(ann.ID), "lock-of-"+ann.Owner, "")
+	// Retry the create with the same idempotency key, as if its response had been lost.
+	status, body := sendBy(t.Context(), http.DefaultClient, http.MethodPut, m.URL+"/v1/znodes/lock?mode=ephemeral", string(ann.ID), "lock-of-"+ann.Owner, "")
 	var p wire.Problem
-	if err := json.Unmarshal([]byte(answer), &p); err != nil || status != http.StatusGone || !p.Done || p.Zxid != still {
-		t.Errorf("ann is told %d %s, %v; want 410, and that it was done at zxid %d", status, answer, err, still)
+	if err := json.Unmarshal([]byte(body), &p); err != nil || status != http.StatusGone || !p.Done || p.Zxid != czxid {
+		t.Errorf("the retry returned %d %s (decoding error: %v), want 410 with done set and zxid %d", status, body, err, czxid)
 	}
 }

@@ -34,6 +34,8 @@ type runbooks struct {
 	messages   chan client.Message
 }
 
+// The manual's rotations, replacements, moves and recoveries work in any order on one cluster. No write is lost, and an
+// application keeps its session and lock except across a recovery or a rebuild.
 func TestRunbooksInARandomOrder(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -101,7 +103,7 @@ func startRunbooks(t *testing.T, seed uint64) *runbooks {
 	r.env["HOLT_ENDPOINTS"] = strings.Join(urls, ",")
 	certificates(t, r.dir, r.hosts...)
 	for _, m := range r.members {
-		m.TLS = trusting(t, r.dir)
+		m.TLS = clientTLSConfig(t, r.dir)
 		m.Env["HOLT_CLUSTER"] = r.clusterList()
 		m.Start()
 	}
@@ -323,7 +325,7 @@ func (r *runbooks) checkApplication(mayHaveEnded bool) {
 	}
 	path := r.unique("/steps/")
 	if _, err := r.session.Client().Put(r.t.Context(), path, nil, client.Any()); err != nil || r.session.Err() != nil {
-		r.t.Fatalf("Put() = %v, and the session's Err() = %v", err, r.session.Err())
+		r.t.Fatalf("Put() = %v, and the session's Err() = %v, want nil for both", err, r.session.Err())
 	}
 	if got := r.must(showEphemerals); got != r.ephemerals {
 		r.t.Fatalf("the lock and the registration are:\n%s\nwant:\n%s", got, r.ephemerals)

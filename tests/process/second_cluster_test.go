@@ -100,7 +100,7 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 		c := founded(1, 2, nil)(t)
 		killAll(c.Members)
 		survivor := c.Members[1]
-		recoverFolder(t, survivor, "HOLT_AWAIT_DATA")
+		recoverDataDir(t, survivor, "HOLT_AWAIT_DATA")
 		delete(survivor.Env, "HOLT_JOIN")
 		survivor.Start().Ready()
 		for _, m := range membersNamed(c, "ac") {
@@ -158,6 +158,8 @@ func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 	}
 }
 
+// Wiped founders bootstrap a second cluster while the other members are down. When those return, the second cluster stops
+// serving, and holt doctor reports it on every member.
 func TestASecondClusterGivesWayAndIsNamed(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -236,7 +238,7 @@ func TestADeliberateRebuildServesBesideOldMembers(t *testing.T) {
 		}, "b", true},
 		{"a recovery", founded(3, 0, nil), func(t *testing.T, c *harness.Cluster) {
 			killAll(c.Members)
-			recoverFolder(t, c.Members[0])
+			recoverDataDir(t, c.Members[0])
 			c.Members[0].Start()
 		}, "bc", true},
 		{"a restore", founded(1, 2, nil), func(t *testing.T, c *harness.Cluster) {
@@ -267,13 +269,15 @@ func TestADeliberateRebuildServesBesideOldMembers(t *testing.T) {
 			}
 			watchFor(watchTime, func() {
 				if _, err := first.Client().Put(t.Context(), "/new", nil, client.Any()); err != nil {
-					t.Fatalf("a write to the rebuilt cluster = %v", err)
+					t.Fatalf("a write to the rebuilt cluster failed: %v", err)
 				}
 			})
 		})
 	}
 }
 
+// Before it bootstraps, a member with peer credentials listens for members of an existing cluster. A restart, or a member
+// without credentials, skips that wait.
 func TestOnlyAFirstStartWithPeerCredentialsListens(t *testing.T) {
 	t.Parallel()
 	const listening = "listening for members of an existing cluster"

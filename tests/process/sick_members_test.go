@@ -149,7 +149,7 @@ func (w *lockWaiters) awaitCause(fault time.Time, cause string) {
 	}
 }
 
-// checkWaitsEnded checks that the victim has ended the stream in order and the long poll with 503.
+// checkWaitsEnded checks that the victim has ended the stream cleanly and the long poll with 503.
 func (w *lockWaiters) checkWaitsEnded() {
 	w.t.Helper()
 	harness.Eventually(w.t, sickPatience, "the stream and the long poll end", func() bool { return len(w.ended) == 2 })
@@ -167,11 +167,13 @@ func (w *lockWaiters) release(fault time.Time) {
 	w.await(fault, "all waiters have their locks", func() bool { return len(w.acquired) == cap(w.acquired) })
 	for range cap(w.acquired) {
 		if err := <-w.acquired; err != nil {
-			w.t.Error(err)
+			w.t.Errorf("a waiter did not get its lock: %v", err)
 		}
 	}
 }
 
+// While its disk is hung or full, a follower sends its waiting clients to other members. It serves again once the disk
+// recovers.
 func TestAFollowerWithAFailingDiskStepsAsideAndReturns(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -266,6 +268,7 @@ func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	}
 }
 
+// After all members were frozen together, none may consider itself unhealthy and turn its clients away.
 func TestAPauseOfAllMembersIsNotASickness(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

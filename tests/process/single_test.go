@@ -15,20 +15,20 @@ import (
 	"holt/tests/harness"
 )
 
-// endTime bounds how long a process may take to end by itself.
+// endTime limits the wait for a process to exit, and most other waits in this package.
 const endTime = 3 * time.Minute
 
-// The exit codes the stories meet.
+// The exit statuses that these tests expect.
 const (
 	exitUsage   = 2
 	exitStorage = 8
 )
 
-func TestAMemberAloneKeepsWhatItAcknowledged(t *testing.T) {
+func TestASingleMemberKeepsAcknowledgedWritesAfterAKill(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone").Start().Ready()
 	c := m.Client()
-	acked := make(chan string, 1<<20) // more than there can be by then: it is killed while it is written to
+	acked := make(chan string, 1<<20) // large enough that the writer is still running at the kill
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	go func() { // writes until the member is gone
@@ -43,7 +43,7 @@ func TestAMemberAloneKeepsWhatItAcknowledged(t *testing.T) {
 	}()
 	harness.Eventually(t, endTime, "a hundred writes", func() bool { return len(acked) >= 100 })
 	m.Kill()
-	stop() // a write that is under way would be sent again once the member is back, and more after it
+	stop() // Otherwise the write in flight would be retried after the restart, and more would follow.
 
 	m.Start().Ready()
 	i := 0
@@ -57,10 +57,10 @@ func TestAMemberAloneKeepsWhatItAcknowledged(t *testing.T) {
 		}
 		i++
 	}
-	t.Logf("%d writes, all there", i)
+	t.Logf("all %d writes survived", i)
 }
 
-func TestSIGTERMStopsInOrder(t *testing.T) {
+func TestSIGTERMAndSIGINTStopAMemberCleanly(t *testing.T) {
 	t.Parallel()
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		m := bin.NewMember(t, "orderly").Start().Ready()
@@ -73,12 +73,12 @@ func TestSIGTERMStopsInOrder(t *testing.T) {
 		}
 		z, err := m.Start().Ready().Client().Get(t.Context(), "/kept", client.Local)
 		if err != nil || string(z.Data) != "yes" {
-			t.Errorf("%v: after the restart: %v, %v", s, z, err)
+			t.Errorf("after the signal %q and a restart, Get(/kept) = %v, %v, want the written data", s, z, err)
 		}
 	}
 }
 
-func TestTwoProcessesNeverShareAFolder(t *testing.T) {
+func TestTwoProcessesNeverShareADataDirectory(t *testing.T) {
 	t.Parallel()
 	first := bin.NewMember(t, "first").Start().Ready()
 	second := bin.NewMember(t, "first")
@@ -87,13 +87,14 @@ func TestTwoProcessesNeverShareAFolder(t *testing.T) {
 		t.Errorf("exit code %d, want %d", code, exitStorage)
 	}
 	if !second.Log.Has(first.Dir, "what to do: stop the other process") {
-		t.Errorf("the message does not say what to do:\n%s", second.Log)
+		t.Errorf("the message lacks the directory or the remedy:\n%s", second.Log)
 	}
 	if _, err := first.Client().Put(t.Context(), "/still", nil, client.Any()); err != nil {
 		t.Errorf("the first member was disturbed: %v", err)
 	}
 }
 
+// A member restarts under its stored name if HOLT_NAME is empty, and refuses to start under another name.
 func TestAMemberKeepsItsName(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alpha").Start().Ready()
@@ -101,7 +102,7 @@ func TestAMemberKeepsItsName(t *testing.T) {
 	m.Env["HOLT_NAME"] = ""
 	m.Start().Ready()
 	if cl, err := m.Client().Cluster(t.Context()); err != nil || cl.Name != "alpha" {
-		t.Errorf("unset, the name is %+v, %v; want alpha", cl, err)
+		t.Errorf("with an empty HOLT_NAME, Cluster() = %+v, %v, want the name alpha", cl, err)
 	}
 	m.Kill()
 	m.Env["HOLT_NAME"] = "beta"
@@ -109,12 +110,12 @@ func TestAMemberKeepsItsName(t *testing.T) {
 		t.Errorf("under another name: exit code %d, want %d", code, exitStorage)
 	}
 	if !m.Log.Has("alpha", "beta", "what to do") {
-		t.Errorf("the message names not both names, or no remedy:\n%s", m.Log)
+		t.Errorf("the message should contain both names and a remedy:\n%s", m.Log)
 	}
 }
 
-// What is for the first start and is given on a later one is left aside, and not without a word.
-func TestALaterStartSaysWhatItLeavesAside(t *testing.T) {
+// HOLT_JOIN and HOLT_CLUSTER apply only to a member's first start.
+func TestARestartLogsThatBootstrapSettingsAreIgnored(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "later").Start().Ready()
 	m.Kill()
@@ -128,12 +129,12 @@ func TestALaterStartSaysWhatItLeavesAside(t *testing.T) {
 	m.AwaitLog("HOLT_CLUSTER applies only to the first start")
 }
 
-func TestConfigurationIsRefused(t *testing.T) {
+func TestAnInvalidConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
 	const secret = "tooshort"
 	for name, c := range map[string]struct {
-		env  harness.Env
-		says string
+		env         harness.Env
+		wantMessage string
 	}{
 		"misspelt variable":     {harness.Env{"HOLT_DATADIR": "/nowhere"}, "HOLT_DATADIR"},
 		"no secret, all hosts":  {harness.Env{"HOLT_RAFT_ADDR": "0.0.0.0:0"}, "HOLT_PEER_SECRET is required"},
@@ -157,8 +158,8 @@ func TestConfigurationIsRefused(t *testing.T) {
 			if code := m.Start().Exit(endTime); code != exitUsage {
 				t.Errorf("exit code %d, want %d", code, exitUsage)
 			}
-			if !m.Log.Has(c.says) || strings.Contains(m.Log.String(), secret) {
-				t.Errorf("want a message with %q and without the secret:\n%s", c.says, m.Log)
+			if !m.Log.Has(c.wantMessage) || strings.Contains(m.Log.String(), secret) {
+				t.Errorf("want a message with %q and without the secret:\n%s", c.wantMessage, m.Log)
 			}
 		})
 	}
@@ -174,11 +175,11 @@ func TestAnEmptyVariableIsUnset(t *testing.T) {
 	m.Start().Ready()
 }
 
-func TestAMemberWithAnotherSecretStaysOutside(t *testing.T) {
+func TestAMemberWithTheWrongPeerSecretCannotJoin(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)
-	stranger := c.Members[2]
-	stranger.Env["HOLT_PEER_SECRET"] = "not what the others have"
+	outsider := c.Members[2]
+	outsider.Env["HOLT_PEER_SECRET"] = "not what the others have"
 	for _, m := range c.Members {
 		m.Start()
 	}
@@ -189,8 +190,8 @@ func TestAMemberWithAnotherSecretStaysOutside(t *testing.T) {
 	if _, err := inside[0].Client().Put(t.Context(), "/secret", []byte("of two"), client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	stranger.Listening()
-	harness.Eventually(t, endTime, "somebody logs the refusal", func() bool {
+	outsider.Listening()
+	harness.Eventually(t, endTime, "a member logs the refusal", func() bool {
 		for _, m := range c.Members {
 			if m.Log.Has("authentication failed") {
 				return true
@@ -198,14 +199,14 @@ func TestAMemberWithAnotherSecretStaysOutside(t *testing.T) {
 		}
 		return false
 	})
-	if status, _, body := stranger.Get("/v1/znodes/secret"); status != http.StatusServiceUnavailable {
-		t.Errorf("the stranger answers %d %q, want 503: it never heard of a leader", status, body)
+	if status, _, body := outsider.Get("/v1/znodes/secret"); status != http.StatusServiceUnavailable {
+		t.Errorf("a read on the member with the wrong secret returned %d %q, want 503", status, body)
 	}
-	if status := stranger.Status("/readyz"); status == http.StatusOK {
-		t.Error("the stranger is ready")
+	if status := outsider.Status("/readyz"); status == http.StatusOK {
+		t.Error("the member with the wrong secret is ready")
 	}
 	for _, m := range c.Members {
-		for _, s := range []string{stranger.Env["HOLT_PEER_SECRET"], inside[0].Env["HOLT_PEER_SECRET"]} {
+		for _, s := range []string{outsider.Env["HOLT_PEER_SECRET"], inside[0].Env["HOLT_PEER_SECRET"]} {
 			if strings.Contains(m.Log.String(), s) {
 				t.Errorf("member %s logged a secret", m.Name)
 			}
@@ -213,26 +214,26 @@ func TestAMemberWithAnotherSecretStaysOutside(t *testing.T) {
 	}
 }
 
-// Every limit has a name and a value where a client can look it up.
-func TestAMemberTellsItsLimits(t *testing.T) {
+// /v1/limits has a positive value for every limit, and includes the limits on waiting writes and disk space.
+func TestAMemberReportsItsLimits(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	_, _, body := m.Get("/v1/limits")
 	var limits map[string]int64
 	if err := json.Unmarshal([]byte(body), &limits); err != nil {
-		t.Fatalf("%v: %s", err, body)
+		t.Fatalf("decoding /v1/limits: %v: %s", err, body)
 	}
 	for name, value := range limits {
 		if value <= 0 {
-			t.Errorf("%s is %d", name, value)
+			t.Errorf("the limit %s is %d, want a positive value", name, value)
 		}
 	}
 	if limits["waiting_writes"] == 0 || limits["disk_reserve_bytes"] == 0 {
-		t.Errorf("the limits of the core are missing: %s", body)
+		t.Errorf("/v1/limits lacks waiting_writes or disk_reserve_bytes: %s", body)
 	}
 }
 
-// The unit restarts a member after any status except that of an invalid configuration.
+// The systemd unit restarts a member after any status except that of an invalid configuration.
 func TestACrashUnderTheUnitDoesNotLookLikeAnInvalidConfiguration(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a")

@@ -16,14 +16,15 @@ import (
 	"holt/tests/tier"
 )
 
-// snapshotDir is where a data folder has its snapshots.
+// snapshotDir is the subdirectory of a data directory that holds the snapshots.
 const snapshotDir = "snapshots"
 
 // smallSnapshots has members take snapshots often, so that their logs are short.
 var smallSnapshots = harness.Env{"HOLT_SNAPSHOT_BYTES": "262144"}
 
-// outgrow writes a state of some 4 MB through m, and so much more that the logs do not reach back to where they began.
-func outgrow(t *testing.T, m *harness.Member) {
+// writeUntilLogIsCompacted writes about 4 MB of znodes through m, and then enough entries that members with
+// smallSnapshots drop the start of their logs.
+func writeUntilLogIsCompacted(t *testing.T, m *harness.Member) {
 	t.Helper()
 	c, data := m.Client(), make([]byte, 800<<10)
 	for i := range 500 {
@@ -38,67 +39,70 @@ func outgrow(t *testing.T, m *harness.Member) {
 	}
 }
 
-// unanswered is a cluster whose leader waits for a member to answer to a snapshot. That member has installed it, and its answer does not arrive.
-func unanswered(t *testing.T) (c *harness.Split, behind *harness.Member, kill func()) {
+// startWithUnacknowledgedSnapshot starts a cluster in which a follower has installed a snapshot, but its acknowledgment
+// to the leader is blocked. kill kills that follower and discards the acknowledgment.
+func startWithUnacknowledgedSnapshot(t *testing.T) (c *harness.Split, lagging *harness.Member, kill func()) {
 	t.Helper()
 	c = bin.NewSplit(t, 3, smallSnapshots).Start()
-	behind = c.Followers()[0]
-	behind.Kill()
-	outgrow(t, c.Leader())
-	kill = c.Unheard(behind, mib) // which nothing else comes to
-	c.StartMember(behind)
-	harness.Eventually(t, harness.SettleTime, "the snapshot is installed", func() bool { return behind.Log.Has("restored a snapshot") })
-	return c, behind, kill
+	lagging = c.Followers()[0]
+	lagging.Kill()
+	writeUntilLogIsCompacted(t, c.Leader())
+	kill = c.Unheard(lagging, mib) // Only the snapshot exceeds this size.
+	c.StartMember(lagging)
+	harness.Eventually(t, harness.SettleTime, "the snapshot is installed", func() bool { return lagging.Log.Has("restored a snapshot") })
+	return c, lagging, kill
 }
 
-// The leader sends a snapshot until it is answered. The member that has it, and was killed before it could say so, takes it again.
-func TestAMemberIsKilledBetweenInstallingASnapshotAndAnswering(t *testing.T) {
+// The leader resends a snapshot until it is acknowledged. A member that was killed after installing it must accept it
+// again and catch up.
+func TestAMemberKilledBeforeAcknowledgingASnapshotCatchesUp(t *testing.T) {
 	tier.Integration(t)
-	c, behind, kill := unanswered(t)
+	c, lagging, kill := startWithUnacknowledgedSnapshot(t)
 	leader := c.Leader()
 	kill()
-	c.StartMember(behind).Ready()
+	c.StartMember(lagging).Ready()
 	c.Equal()
 	if c.Leader() != leader {
-		t.Error("the leader has changed, and another one knows nothing of the answer that was lost: nothing is tested")
+		t.Error("the leader changed, so the test did not exercise the lost acknowledgment")
 	}
 
-	// After all have stopped, one alone knows what it lacks, and says it.
+	// When the member restarts alone, it must report that it is behind.
 	for _, m := range c.Members {
 		m.Kill()
 	}
-	c.StartMember(behind).Listening()
-	status, _, body := behind.Get("/v1/znodes/small")
+	c.StartMember(lagging).Listening()
+	status, _, body := lagging.Get("/v1/znodes/small")
 	if status != http.StatusServiceUnavailable || problemCode(body) != "behind" || !strings.Contains(body, "a majority of the members must be running") {
-		t.Errorf("a member alone: %d %s", status, body)
+		t.Errorf("a read on the lone member returned %d %s, want 503 behind with a hint to start a majority", status, body)
 	}
 }
 
-// Compose and systemd wait for 30 s. A member has minutes to install a snapshot of this size, and this one is frozen.
+// A leader must stop cleanly on SIGTERM while a frozen member has not acknowledged a snapshot. That transfer has a
+// timeout of minutes, but Compose and systemd wait only 30 seconds.
 func TestALeaderIsStoppedWhileAFrozenMemberInstallsASnapshot(t *testing.T) {
 	tier.Integration(t)
-	c, frozen, _ := unanswered(t)
+	c, frozen, _ := startWithUnacknowledgedSnapshot(t)
 	frozen.Signal(syscall.SIGSTOP)
 	leader := c.Leader()
 	leader.Signal(syscall.SIGTERM)
 	begun := time.Now()
 	if code := leader.Exit(endTime); code != 0 || !leader.Log.Has("msg=stopped") {
-		t.Errorf("exit code %d; want 0, and that all of it has ended", code)
+		t.Errorf("the leader exited with %d, want 0 and msg=stopped in its log", code)
 	}
 	t.Logf("stopped after %v", time.Since(begun).Round(time.Millisecond))
 }
 
-func TestAByteOfEachSnapshotIsFlipped(t *testing.T) {
+func TestAMemberRefusesToStartIfEverySnapshotIsDamaged(t *testing.T) {
 	m := bin.NewMember(t, "flipped")
 	m.Env["HOLT_SNAPSHOT_BYTES"] = smallSnapshots["HOLT_SNAPSHOT_BYTES"]
 	m.Start().Ready()
-	outgrow(t, m)
+	writeUntilLogIsCompacted(t, m)
 	m.Kill()
 	states, err := filepath.Glob(filepath.Join(m.Dir, snapshotDir, "*-*-*[0-9]", "state.bin"))
 	if err != nil || len(states) == 0 {
 		t.Fatalf("there are no snapshots: %v", err)
 	}
-	for _, s := range states { // in the older ones, too: where the log reaches back to one of them, the member goes on from that, and is right
+	for _, s := range states { // Damage the older ones too, or the member could start from one that its log still covers.
 		b, err := os.ReadFile(s)
 		if err != nil {
 			t.Fatal(err)
@@ -106,14 +110,14 @@ func TestAByteOfEachSnapshotIsFlipped(t *testing.T) {
 		b[len(b)/2] ^= 1
 		write(t, s, b)
 	}
-	before := folder(t, m.Dir)
+	before := fileSizes(t, m.Dir)
 	if code := m.Start().Exit(endTime); code != exitStorage {
 		t.Errorf("exit code %d, want %d", code, exitStorage)
 	}
 	if !m.Log.Has(filepath.Join(m.Dir, snapshotDir), "cannot be read", "what to do: ") || m.Log.Has("goroutine ") {
-		t.Errorf("it does not say what is wrong and what to do, or shows a stack:\n%s", m.Log)
+		t.Errorf("the log should name the damage and a remedy, without a stack trace:\n%s", m.Log)
 	}
-	if after := folder(t, m.Dir); after != before {
-		t.Errorf("the folder was changed from %s to %s", before, after)
+	if after := fileSizes(t, m.Dir); after != before {
+		t.Errorf("the refused start changed the file sizes from %s to %s", before, after)
 	}
 }

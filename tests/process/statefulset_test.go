@@ -184,7 +184,7 @@ func TestAPodWithADamagedVolumeAdvisesDeletingItsClaim(t *testing.T) {
 	}
 	p.start(0)
 	if m.Exit(harness.ReadyTime) == 0 || !m.Log.Has("delete the pod's volume claim") {
-		t.Errorf("the pod printed:\n%s", m.Log)
+		t.Errorf("the pod should fail and advise deleting its volume claim, but printed:\n%s", m.Log)
 	}
 }
 

@@ -14,16 +14,18 @@ import (
 	"holt/tests/tier"
 )
 
-// quorumTime is by when a member without a majority has noticed.
+// quorumTime is long enough for a member to notice that it has lost its quorum.
 const quorumTime = 2 * time.Second
 
-// tells says whether a message has an event.
-func tells(event, path string) func(harness.Message) bool {
+// hasEvent returns a predicate that matches a message with the given event type and path.
+func hasEvent(event, path string) func(harness.Message) bool {
 	part := fmt.Sprintf(`{"type":%q,"path":%q`, event, path)
 	return func(m harness.Message) bool { return m.Event == "message" && strings.Contains(m.Data, part) }
 }
 
-func TestAMemberThatStopsEndsItsStreamsInOrder(t *testing.T) {
+// On SIGTERM, each stream ends with a bookmark and a retry delay, and resumes on another member. A waiting long poll gets
+// 503.
+func TestAStoppingMemberClosesItsStreamsCleanly(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	stopped := c.Leader()
@@ -51,19 +53,20 @@ func TestAMemberThatStopsEndsItsStreamsInOrder(t *testing.T) {
 	if code := stopped.Exit(endTime); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
-	if status := <-poll; status != http.StatusServiceUnavailable { // 404 when its time was up: it must not hold the stop up
-		t.Errorf("the long poll was answered with %d, want 503: another member can take it", status)
+	if status := <-poll; status != http.StatusServiceUnavailable { // 404 would mean that the shutdown waited for the poll's timeout.
+		t.Errorf("the long poll returned %d, want 503 so that the client tries another member", status)
 	}
 	if _, err := c.Client(first+1).Put(t.Context(), "/n", nil, client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range followers {
-		f.Await(harness.SettleTime, "the event", tells("NodeCreated", "/n"))
-		farewell := f.Connections()[0]
-		last := farewell.Messages[len(farewell.Messages)-1]
-		if !farewell.InOrder || last.Event != "bookmark" || farewell.Retry <= 0 {
-			t.Errorf("the stream of the stopped member ended in order: %v, with a %s, retry %v; want a bookmark and a retry", farewell.InOrder,
-				last.Event, farewell.Retry)
+		f.Await(harness.SettleTime, "the event", hasEvent("NodeCreated", "/n"))
+		conn := f.Connections()[0]
+		last := conn.Messages[len(conn.Messages)-1]
+		if !conn.InOrder || last.Event != "bookmark" || conn.Retry <= 0 {
+			t.Errorf("the stream ended (cleanly: %v) with a %s message and retry %v, want a clean end, a bookmark and a retry delay",
+				conn.InOrder,
+				last.Event, conn.Retry)
 		}
 	}
 }
@@ -71,8 +74,8 @@ func TestAMemberThatStopsEndsItsStreamsInOrder(t *testing.T) {
 func TestAStreamOpensWhereThereIsNoLeader(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
-	left, others := c.Members[0], c.Members[1:]
-	if _, err := left.Client().Put(t.Context(), "/n", nil, client.Any()); err != nil {
+	survivor, others := c.Members[0], c.Members[1:]
+	if _, err := survivor.Client().Put(t.Context(), "/n", nil, client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	before := c.Zxid()
@@ -80,58 +83,60 @@ func TestAStreamOpensWhereThereIsNoLeader(t *testing.T) {
 		m.Kill()
 	}
 	harness.Eventually(t, endTime, "the member notices that it is alone", func() bool {
-		return left.Status("/readyz") == http.StatusServiceUnavailable
+		return survivor.Status("/readyz") == http.StatusServiceUnavailable
 	})
-	lonely := left.Alone()
-	f := lonely.Follow(0, "/v1/watch/n?recursive=true&initial=true")
+	alone := survivor.Alone()
+	f := alone.Follow(0, "/v1/watch/n?recursive=true&initial=true")
 	open := f.Await(harness.SettleTime, "open", func(m harness.Message) bool { return m.Event == "open" })
-	if s := parsed(t, open.Message); s.Leader == nil || *s.Leader != "" || s.Zxid < before {
+	if s := parseMessage(t, open.Message); s.Leader == nil || *s.Leader != "" || s.Zxid < before {
 		t.Errorf(`open without a leader: %s, want leader "" and a zxid of at least %d`, open.Data, before)
 	}
-	if first := f.Messages()[0]; first.Event != "state" || parsed(t, first.Message).Path != "/n" {
-		t.Errorf("the present state comes first, also without a leader: %+v", first)
+	if first := f.Messages()[0]; first.Event != "state" || parseMessage(t, first.Message).Path != "/n" {
+		t.Errorf("the first message without a leader is %+v, want the state of /n", first)
 	}
 	others[0].Start().Ready()
-	if _, err := left.Client().Put(t.Context(), "/n/later", nil, client.Any()); err != nil {
+	if _, err := survivor.Client().Put(t.Context(), "/n/later", nil, client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	f.Await(harness.SettleTime, "what happened when there was one again", tells("NodeCreated", "/n/later"))
+	f.Await(harness.SettleTime, "the first event after the election", hasEvent("NodeCreated", "/n/later"))
 	harness.Eventually(t, harness.SettleTime, "a new stream names the leader", func() bool {
-		g := lonely.Follow(0, "/v1/watch/n").Open()
+		g := alone.Follow(0, "/v1/watch/n").Open()
 		defer g.Stop()
-		return *parsed(t, g.Messages()[0].Message).Leader != ""
+		return *parseMessage(t, g.Messages()[0].Message).Leader != ""
 	})
 }
 
-// A member that was sent a snapshot has not seen the log in between, but it knows what happened all the same.
-func TestAStreamGoesOnWhereASnapshotWasInstalled(t *testing.T) {
+// A member that catches up from a snapshot never applies the entries that it missed, but still delivers their events to a
+// resumed stream.
+func TestAStreamResumesOnAMemberThatInstalledASnapshot(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"}).Start()
 	ch := startChurn(t, c)
-	away := c.Followers()[0]
-	f := away.Alone().Follow(0, "/v1/watch/app?recursive=true").Open()
-	ch.goOn(50)
-	index := away.Metric("holt_raft_last_index")
-	away.Kill()
+	lagging := c.Followers()[0]
+	f := lagging.Alone().Follow(0, "/v1/watch/app?recursive=true").Open()
+	ch.awaitWrites(50)
+	index := lagging.Metric("holt_raft_last_index")
+	lagging.Kill()
 	leader := c.Leader()
-	// Entries of 16 KiB, until the leader's log no longer reaches back to where the member was.
+	// Write entries of 16 KiB until the leader has compacted the entries that the killed member needs.
 	for i := 0; i%50 > 0 || leader.Metric("holt_raft_last_index") < index+400; i++ {
 		if _, err := leader.Client().Put(t.Context(), fmt.Sprintf("/big%d", i%8), make([]byte, 16<<10), client.Any()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ch.goOn(50)
-	away.Start().Ready()
-	caughtUpBySnapshot(t, away)
-	ch.goOn(50)
+	ch.awaitWrites(50)
+	lagging.Start().Ready()
+	awaitSnapshotRestored(t, lagging)
+	ch.awaitWrites(50)
 	truth := readTruth(t, c, ch.end(), c.Zxid())
-	ch.holds(truth)
-	if opened := judgeStream(t, truth, f, pathFilter(t, true, true, false, "/app")); opened < 2 {
+	ch.verify(truth)
+	if opened := checkStream(t, truth, f, pathFilter(t, true, true, false, "/app")); opened < 2 {
 		t.Error("the stream was never resumed")
 	}
 }
 
-// A member on the wrong side of a partition tells nothing that is not so, and nobody's session dies of it.
+// The leader and then a follower are isolated. The isolated member acknowledges no keepalive, no renewed session expires,
+// and every stream delivers each event once and in order.
 func TestStreamsAndSessionsInAPartition(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -141,7 +146,7 @@ func TestStreamsAndSessionsInAPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	ch := startChurn(t, c)
-	alive := keepAlive(t, c, flockSize, siegeTimeout, "/live")
+	alive := keepAlive(t, c, liveSessions, liveSessionTimeout, "/live")
 	var stay, move []*harness.Follower
 	target := "/v1/watch/app?recursive=true"
 	for i, m := range c.Members {
@@ -149,26 +154,26 @@ func TestStreamsAndSessionsInAPartition(t *testing.T) {
 		move = append(move, c.FollowMoving(i, target, 500*time.Millisecond).Open())
 	}
 	for i := range 2 {
-		cut, wait := c.Leader(), 2*siegeTimeout // by then an old leader would have expired everybody, could it still act
+		isolated, wait := c.Leader(), 2*liveSessionTimeout // long enough for the old leader to try to expire every session
 		if i == 1 {
-			cut, wait = c.Followers()[0], quorumTime
+			isolated, wait = c.Followers()[0], quorumTime
 		}
-		s.Isolate(cut)
+		s.Isolate(isolated)
 		<-time.After(wait)
-		ch.goOn(50)
-		status, body := send(t.Context(), http.MethodPost, cut.URL+"/v1/sessions/"+alive.leases[0].ID+"/keepalive", "", "")
+		ch.awaitWrites(50)
+		status, body := send(t.Context(), http.MethodPost, isolated.URL+"/v1/sessions/"+alive.sessions[0].ID+"/keepalive", "", "")
 		if status == http.StatusOK {
-			t.Errorf("%s acknowledged a renewal without a majority: %s", cut.Name, body)
+			t.Errorf("%s acknowledged a renewal without a majority: %s", isolated.Name, body)
 		}
 		s.Heal()
-		cut.Ready()
+		isolated.Ready()
 	}
-	alive.live("/live")
+	alive.checkAlive("/live")
 	alive.expire("/live")
 	truth := readTruth(t, c, ch.end(), c.Zxid())
-	ch.holds(truth)
+	ch.verify(truth)
 	for _, f := range append(stay, move...) {
-		judgeStream(t, truth, f, pathFilter(t, true, true, false, "/app")) // some were never cut
+		checkStream(t, truth, f, pathFilter(t, true, true, false, "/app")) // Some streams never had to reconnect.
 	}
 }
 
@@ -182,10 +187,10 @@ func TestATransactionIsOneMessage(t *testing.T) {
 		{Op: "set", Path: "/a/b", Data: &data}, {Op: "create", Path: "/d"}}); err != nil {
 		t.Fatal(err)
 	}
-	got := f.Await(endTime, "the message", tells("NodeCreated", "/a"))
+	got := f.Await(endTime, "the message", hasEvent("NodeCreated", "/a"))
 	want := fmt.Sprintf(`{"zxid":%s,"events":[{"type":"NodeCreated","path":"/a"},{"type":"NodeCreated","path":"/a/b"},`+
 		`{"type":"NodeChildrenChanged","path":"/a"},{"type":"NodeDataChanged","path":"/a/b"},{"type":"NodeChildrenChanged","path":"/"}]}`, got.ID)
 	if got.Data != want {
-		t.Errorf("%s\nwant\n%s", got.Data, want)
+		t.Errorf("the transaction's message is\n%s\nwant\n%s", got.Data, want)
 	}
 }

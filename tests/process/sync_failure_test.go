@@ -17,15 +17,15 @@ import (
 	"holt/tests/tier"
 )
 
-// A write or a sync of the disk fails under a member, be it of the journal or of what lies behind it. It ends, and what it had acknowledged is
-// there when it starts again.
-func TestADiskThatFailsEndsTheMemberAndTakesNothing(t *testing.T) {
+// strace makes writes or syncs of the journal and the log file fail with EIO. The member exits, and has every
+// acknowledged write after a restart.
+func TestADiskErrorStopsTheMemberWithoutLosingWrites(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	needs.Program(t, "strace")
 	for round := range max(1, kills(t)/defaultKills) {
 		for _, call := range []string{"fdatasync", "pwrite64"} {
-			at := 40 + 25*round // of those of one thread; a start has fewer
+			at := 40 + 25*round // Calls are counted per thread, and startup needs fewer than this.
 			t.Run(fmt.Sprint(call, " ", at), func(t *testing.T) { failAt(t, call, at) })
 		}
 	}
@@ -78,7 +78,8 @@ func TestAMemberSyncsItsFilesBeforeItAcknowledgesOrVotes(t *testing.T) {
 	})
 }
 
-// failAt has a system call fail from one on, counted for each thread.
+// failAt runs a member in which each thread's system call fails from its at-th use on, and checks the exit and the
+// restart.
 func failAt(t *testing.T, call string, at int) {
 	t.Helper()
 	m := bin.NewMember(t, "failing")
@@ -89,13 +90,13 @@ func failAt(t *testing.T, call string, at int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	n, data := 0, bytes.Repeat([]byte{'x'}, 40_000) // the journal is full now and then
+	n, data := 0, bytes.Repeat([]byte{'x'}, 40_000) // large enough to fill the journal several times
 	for ; err == nil && n < 10_000; n++ {
 		_, err = c.Put(t.Context(), fmt.Sprintf("/n%d", n), data, client.Any())
 	}
 	n-- // the last was not acknowledged
 	if code := m.Exit(endTime); code != exitStorage || !m.Log.Has("input/output error") {
-		t.Errorf("after %d writes it ended with code %d, want %d and the reason", n, code, exitStorage)
+		t.Errorf("after %d writes, the member exited with %d, want %d and the I/O error in its log", n, code, exitStorage)
 	}
 	again := m.Start().Ready().Client()
 	for i := range n {
@@ -103,11 +104,11 @@ func failAt(t *testing.T, call string, at int) {
 			t.Fatalf("write %d of %d was acknowledged and is lost: %v", i, n, err)
 		}
 	}
-	t.Logf("%d writes, all there", n)
+	t.Logf("all %d writes survived", n)
 	m.Kill()
 }
 
-// What was acknowledged a moment ago lies in the journal alone.
+// Recently acknowledged writes exist only in the journal, so a member must refuse to start if it is damaged.
 func TestAFlippedByteInTheJournalIsFound(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "flipped").Start().Ready()
@@ -130,6 +131,6 @@ func TestAFlippedByteInTheJournalIsFound(t *testing.T) {
 	b[at] ^= 1
 	write(t, path, b)
 	if code := m.Start().Exit(endTime); code != exitStorage || !m.Log.Has(path, "cannot be read", "what to do: ") {
-		t.Errorf("exit code %d, want %d, and what to do:\n%s", code, exitStorage, m.Log)
+		t.Errorf("the member exited with %d, want %d and a message with the file and a remedy:\n%s", code, exitStorage, m.Log)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"holt/tests/harness"
 )
 
-// certificates has holt certs make them in a folder.
+// certificates runs holt certs to create certificates in dir.
 func certificates(t *testing.T, dir string, args ...string) {
 	t.Helper()
 	if out, err := bin.Command(t.Context(), append([]string{"certs", dir}, args...)...).CombinedOutput(); err != nil {
@@ -26,8 +26,8 @@ func certificates(t *testing.T, dir string, args ...string) {
 	}
 }
 
-// trusting is what a client has that trusts the CA in a folder.
-func trusting(t *testing.T, dir string) *tls.Config {
+// clientTLSConfig returns a client configuration that trusts the CA in dir.
+func clientTLSConfig(t *testing.T, dir string) *tls.Config {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	roots := x509.NewCertPool()
@@ -37,15 +37,15 @@ func trusting(t *testing.T, dir string) *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// restartInOrder stops a member as its service manager does, and starts it again.
-func restartInOrder(m *harness.Member) {
+// restartGracefully stops a member with SIGTERM, as a service manager does, and starts it again.
+func restartGracefully(m *harness.Member) {
 	m.Signal(syscall.SIGTERM)
 	m.Exit(harness.ReadyTime)
 	m.Start().Ready()
 }
 
-// A cluster in plain moves to TLS member by member, and then its certificates are replaced, under writes and with a session: no request fails, nothing
-// is lost, and from then on whoever comes without a good certificate is refused, with a line in the log that says why.
+// A plaintext cluster moves to TLS one member at a time, and then renews its certificates. No write fails or is lost, and
+// a session survives. Afterwards, plaintext connections are refused, and the Raft port logs the cause.
 func TestAClusterMovesToTLSUnderLoad(t *testing.T) {
 	t.Parallel()
 	c, dir := bin.NewCluster(t, 3, nil), t.TempDir()
@@ -57,7 +57,7 @@ func TestAClusterMovesToTLSUnderLoad(t *testing.T) {
 	certificates(t, dir, names...)
 	c.Start()
 	for _, m := range c.Members {
-		m.Later, m.TLS = []string{"https://" + m.HTTPAddr}, trusting(t, dir)
+		m.Later, m.TLS = []string{"https://" + m.HTTPAddr}, clientTLSConfig(t, dir)
 	}
 	l := startLoad(t, c)
 	s, err := c.Client(0).OpenSession(t.Context(), harness.SettleTime)
@@ -74,40 +74,41 @@ func TestAClusterMovesToTLSUnderLoad(t *testing.T) {
 			m.Env["HOLT_"+use+"_OPTIONAL"] = "true"
 		}
 		m.Env["HOLT_PEER_TLS_CA"] = filepath.Join(dir, "ca.crt")
-		restartInOrder(m)
-		l.goOn(50)
+		restartGracefully(m)
+		l.awaitWrites(50)
 	}
 	for _, m := range c.Members {
-		harness.Eventually(t, harness.SettleTime, "all that the others say to "+m.Name+" is encrypted", func() bool { return m.Metric("holt_peers_plain") == 0 })
+		harness.Eventually(t, harness.SettleTime, "all peer traffic to "+m.Name+" is encrypted", func() bool { return m.Metric("holt_peers_plain") == 0 })
 	}
 	for _, m := range c.Members {
 		delete(m.Env, "HOLT_TLS_OPTIONAL")
 		delete(m.Env, "HOLT_PEER_TLS_OPTIONAL")
 		m.URL, m.Later = m.Later[0], []string{m.URL}
-		restartInOrder(m)
-		l.goOn(50)
+		restartGracefully(m)
+		l.awaitWrites(50)
 	}
 
 	certificates(t, dir, "--renew")
 	for _, m := range c.Members {
-		isRenewed(t, m, filepath.Join(dir, m.Name+".crt"))
-		l.goOn(50)
+		awaitCertificate(t, m, filepath.Join(dir, m.Name+".crt"))
+		l.awaitWrites(50)
 	}
-	restartInOrder(c.Followers()[0]) // which the others then know by its new certificate
-	l.goOn(50)
+	restartGracefully(c.Followers()[0]) // Its peers must accept its new certificate.
+	l.awaitWrites(50)
 	l.end()
 	if l.unknown > 0 || len(l.refused) > 0 || s.Err() != nil {
-		t.Errorf("%d writes without an answer, %d refused; the session: %v", l.unknown, len(l.refused), s.Err())
+		t.Errorf("%d writes had an unknown outcome, %d were refused, and the session's error is %v, want 0, 0 and nil",
+			l.unknown, len(l.refused), s.Err())
 	}
 	if _, err := c.Client(1).Get(t.Context(), "/alive", client.Linearizable); err != nil {
-		t.Errorf("what the session holds: %v", err)
+		t.Errorf("reading the session's ephemeral znode failed: %v", err)
 	}
-	l.holds()
-	strangersAreRefused(t, c.Members[0])
+	l.verify()
+	checkPlaintextRefused(t, c.Members[0])
 }
 
-// isRenewed waits until a member serves with the certificate that is in a file.
-func isRenewed(t *testing.T, m *harness.Member, file string) {
+// awaitCertificate waits until a member serves the certificate in file.
+func awaitCertificate(t *testing.T, m *harness.Member, file string) {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(file, strings.TrimSuffix(file, ".crt")+".key")
 	if err != nil {
@@ -123,8 +124,8 @@ func isRenewed(t *testing.T, m *harness.Member, file string) {
 	})
 }
 
-// strangersAreRefused comes to the ports of a member that wants TLS as those who do not belong there.
-func strangersAreRefused(t *testing.T, m *harness.Member) {
+// checkPlaintextRefused checks that a member refuses plaintext on its HTTP and Raft ports.
+func checkPlaintextRefused(t *testing.T, m *harness.Member) {
 	t.Helper()
 	res, err := http.Get("http://" + m.HTTPAddr + "/v1/znodes/")
 	if err != nil {
@@ -132,10 +133,10 @@ func strangersAreRefused(t *testing.T, m *harness.Member) {
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusMisdirectedRequest {
-		t.Errorf("plain HTTP is answered %s", res.Status)
+		t.Errorf("a plaintext HTTP request returned %s, want 421", res.Status)
 	}
-	for cause, said := range map[string]string{
-		"cause=plain":    "HOLT\x01R" + strings.Repeat("x", 40), // as a member does without TLS
+	for cause, greeting := range map[string]string{
+		"cause=plain":    "HOLT\x01R" + strings.Repeat("x", 40), // the greeting of a member without TLS
 		"cause=stranger": "\x00\x00\x00\x00 as raft does",
 	} {
 		conn, err := net.DialTimeout("tcp", m.RaftAddr, harness.ReadyTime)
@@ -143,9 +144,9 @@ func strangersAreRefused(t *testing.T, m *harness.Member) {
 			t.Fatal(err)
 		}
 		conn.SetDeadline(time.Now().Add(harness.ReadyTime))
-		fmt.Fprint(conn, said)
+		fmt.Fprint(conn, greeting)
 		if got, _ := io.ReadAll(conn); len(got) > 0 {
-			t.Errorf("%q is answered %q", said, got)
+			t.Errorf("sending %q to the Raft port returned %q, want no response", greeting, got)
 		}
 		conn.Close()
 		harness.Eventually(t, harness.SettleTime, "the log has a line with "+cause, func() bool { return m.Log.Has("connection refused", cause) })

@@ -17,7 +17,7 @@ import (
 // tourTime limits the README's tour, which includes building holt.
 const tourTime = 8 * time.Minute
 
-// The README's first command builds and starts holt in a checkout, and its examples then print what it shows.
+// The README's first command builds and starts holt in a checkout, and its examples then print the output shown.
 func TestTheTourOfTheReadme(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

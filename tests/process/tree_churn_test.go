@@ -12,30 +12,30 @@ import (
 )
 
 const (
-	// treeWriters write while a tree is exported, to treeSlots znodes at each of its ends.
+	// During an export, treeWriters writers change treeSlots znodes at each end of the tree.
 	treeWriters, treeSlots = 4, 100
-	// treePause is how long each rests between two writes.
+	// treePause is a writer's pause between writes.
 	treePause = 2 * time.Millisecond
 )
 
-// change is what a transaction left of a znode.
+// change is the state of a znode after a transaction.
 type change struct {
-	zxid  uint64
-	data  string
-	there bool
+	zxid   uint64
+	data   string
+	exists bool
 }
 
-// treeChurn changes znodes while a tree is exported, and remembers what was at which zxid.
+// treeChurn changes znodes during an export, and records their state at each zxid.
 type treeChurn struct {
 	t *testing.T
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	changes map[string][]change
-	busy    bool               // an export is under way
-	took    [2][]time.Duration // of writes, without an export and with one
+	busy    bool               // an export is running
+	took    [2][]time.Duration // write latencies without and with a concurrent export
 }
 
-func (ch *treeChurn) note(begun time.Time, zxid uint64, paths []string, data string, there bool) {
+func (ch *treeChurn) record(begun time.Time, zxid uint64, paths []string, data string, exists bool) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	kind := 0
@@ -44,17 +44,17 @@ func (ch *treeChurn) note(begun time.Time, zxid uint64, paths []string, data str
 	}
 	ch.took[kind] = append(ch.took[kind], time.Since(begun))
 	for _, p := range paths {
-		ch.changes[p] = append(ch.changes[p], change{zxid, data, there})
+		ch.changes[p] = append(ch.changes[p], change{zxid, data, exists})
 	}
 }
 
-func (ch *treeChurn) exporting(is bool) {
+func (ch *treeChurn) exporting(busy bool) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	ch.busy = is
+	ch.busy = busy
 }
 
-// write does one transaction of two changes at opposite ends of the tree, or one of one.
+// write creates, sets or deletes two znodes at opposite ends of the tree in one transaction.
 func (ch *treeChurn) write(c *client.Client, writer, n int) {
 	// Each writer has slots of its own, so that none is refused.
 	slot := writer + treeWriters*rand.IntN(treeSlots/treeWriters)
@@ -65,10 +65,10 @@ func (ch *treeChurn) write(c *client.Client, writer, n int) {
 	begun := time.Now()
 	ch.mu.Lock()
 	last := ch.changes[paths[0]]
-	there := len(last) > 0 && last[len(last)-1].there
+	exists := len(last) > 0 && last[len(last)-1].exists
 	ch.mu.Unlock()
 	switch {
-	case !there:
+	case !exists:
 		done, err = c.Txn(ch.t.Context(), []wire.Op{{Op: "create", Path: paths[0], Data: &data}, {Op: "create", Path: paths[1], Data: &data}})
 	case n%3 == 0:
 		done, err = c.Txn(ch.t.Context(), []wire.Op{{Op: "delete", Path: paths[0]}, {Op: "delete", Path: paths[1]}})
@@ -76,20 +76,20 @@ func (ch *treeChurn) write(c *client.Client, writer, n int) {
 		done, err = c.Txn(ch.t.Context(), []wire.Op{{Op: "set", Path: paths[0], Data: &data}, {Op: "set", Path: paths[1], Data: &data}})
 	}
 	if err != nil {
-		ch.t.Errorf("a write: %v", err)
+		ch.t.Errorf("a transaction failed: %v", err)
 		return
 	}
-	ch.note(begun, done.Zxid, paths, data, !there || n%3 != 0)
+	ch.record(begun, done.Zxid, paths, data, !exists || n%3 != 0)
 }
 
-// at is what the churn left at a zxid.
+// at returns the data of the changing znodes that existed at zxid, by path.
 func (ch *treeChurn) at(zxid uint64) map[string]string {
 	out := map[string]string{}
 	for path, all := range ch.changes {
 		for _, c := range all {
 			switch {
 			case c.zxid > zxid:
-			case c.there:
+			case c.exists:
 				out[path] = c.data
 			default:
 				delete(out, path)

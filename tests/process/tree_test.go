@@ -24,43 +24,43 @@ import (
 )
 
 const (
-	// unbufferedZnodes are more than the buffers of a connection take.
+	// unbufferedZnodes is the size of a tree whose export does not fit in a connection's buffers.
 	unbufferedZnodes = 50_000
-	// perShelf is how many of them are below one.
-	perShelf = 1000
+	// znodesPerGroup is the size of each subtree that fillTree creates in one transaction.
+	znodesPerGroup = 1000
 )
 
-// fillTree makes a tree of n znodes at a path that does not exist yet.
+// fillTree creates a znode at path with n descendants.
 func fillTree(t *testing.T, m *harness.Member, path string, n int) {
 	t.Helper()
-	p := openPipeNow(t, "HTTP/1.1", m)
-	lines := n / perShelf
+	p := mustOpenPipe(t, "HTTP/1.1", m)
+	lines := n / znodesPerGroup
 	go func() {
 		fmt.Fprintf(p.in, `{"op":"create","path":"%s"}`+"\n", path)
-		for shelf := range lines {
+		for group := range lines {
 			var ops strings.Builder
-			for i := range perShelf - 1 {
-				fmt.Fprintf(&ops, `,{"op":"create","path":"%s/%05d/%d","data":"znode %d of shelf %d"}`, path, shelf, i, i, shelf)
+			for i := range znodesPerGroup - 1 {
+				fmt.Fprintf(&ops, `,{"op":"create","path":"%s/%05d/%d","data":"znode %d of shelf %d"}`, path, group, i, i, group)
 			}
-			fmt.Fprintf(p.in, `{"txn":[{"op":"create","path":"%s/%05d"}%s]}`+"\n", path, shelf, &ops)
+			fmt.Fprintf(p.in, `{"txn":[{"op":"create","path":"%s/%05d"}%s]}`+"\n", path, group, &ops)
 		}
 		_ = p.in.Close()
 	}()
 	for range lines + 1 {
-		if a := p.hear(t); a.Code != "ok" {
-			t.Fatalf("%+v", a)
+		if a := p.mustReceive(t); a.Code != "ok" {
+			t.Fatalf("a pipeline line that fills the tree returned %+v, want ok", a)
 		}
 	}
 }
 
-// exported is what an export says of the znodes that are being changed.
+// exported holds an export's zxid and line count, and the data of the znodes that treeChurn changes.
 type exported struct {
-	zxid  uint64
-	lines int64
-	moved map[string]string
+	zxid    uint64
+	lines   int64
+	churned map[string]string
 }
 
-// export reads the whole tree, and holds each stat to the zxid of all.
+// export reads the subtree /t, and checks that no znode is newer than the export's zxid.
 func export(t *testing.T, c *client.Client) exported {
 	t.Helper()
 	tree, err := c.Tree(t.Context(), "/t", client.TreeQuery{WithData: true})
@@ -68,7 +68,7 @@ func export(t *testing.T, c *client.Client) exported {
 		t.Fatal(err)
 	}
 	defer tree.Close()
-	out := exported{zxid: tree.Zxid, moved: map[string]string{}}
+	out := exported{zxid: tree.Zxid, churned: map[string]string{}}
 	for {
 		line, err := tree.Next()
 		if err == io.EOF {
@@ -83,16 +83,17 @@ func export(t *testing.T, c *client.Client) exported {
 			t.Fatal(err)
 		}
 		if last := max(n.Stat.Czxid, n.Stat.Mzxid, n.Stat.Pzxid); last > tree.Zxid {
-			t.Errorf("%s was changed at zxid %d, the export is of %d", n.Path, last, tree.Zxid)
+			t.Errorf("%s was changed at zxid %d, after the export's zxid %d", n.Path, last, tree.Zxid)
 		}
 		if strings.HasPrefix(n.Path, "/t/a/") || strings.HasPrefix(n.Path, "/t/z/") {
-			out.moved[n.Path] = string(n.Data)
+			out.churned[n.Path] = string(n.Data)
 		}
 	}
 }
 
-// A tree is exported while it is being changed at both ends: what comes is what was there at one zxid, on any member.
-func TestAnExportIsOfOneMomentWhateverIsWritten(t *testing.T) {
+// Transactions change the first and last subtrees of a tree during its export. On every member, the export must match the
+// state at a single zxid.
+func TestAnExportIsConsistentUnderConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	znodes := harness.Size(8000, 1_000_000)
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -120,10 +121,10 @@ func TestAnExportIsOfOneMomentWhateverIsWritten(t *testing.T) {
 	for round := range harness.Size(3, 6) {
 		from := c.Zxid()
 		harness.Eventually(t, harness.SettleTime, "further writes", func() bool { return c.Zxid() > from+100 || t.Failed() })
-		one := c.Members[round%len(c.Members)].Client()
+		cl := c.Members[round%len(c.Members)].Client()
 		begun := time.Now()
 		ch.exporting(true)
-		e := export(t, one)
+		e := export(t, cl)
 		ch.exporting(false)
 		t.Logf("%d znodes at zxid %d in %v", e.lines, e.zxid, time.Since(begun).Round(time.Millisecond))
 		exports = append(exports, e)
@@ -133,27 +134,29 @@ func TestAnExportIsOfOneMomentWhateverIsWritten(t *testing.T) {
 	for _, e := range exports {
 		want := ch.at(e.zxid)
 		if len(want) == 0 || e.lines != int64(len(want)+znodes+4) {
-			t.Errorf("%d lines at zxid %d, %d znodes come and go", e.lines, e.zxid, len(want))
+			t.Errorf("the export at zxid %d has %d lines, want %d fixed znodes and %d changing ones, which must not be 0",
+				e.zxid, e.lines, znodes+4, len(want))
 		}
 		for p, data := range want {
-			if e.moved[p] != data {
-				t.Errorf("at zxid %d %s was %q, the export has %q", e.zxid, p, data, e.moved[p])
+			if e.churned[p] != data {
+				t.Errorf("at zxid %d %s was %q, the export has %q", e.zxid, p, data, e.churned[p])
 			}
 		}
-		if len(e.moved) != len(want) {
-			t.Errorf("at zxid %d there were %d, the export has %d", e.zxid, len(want), len(e.moved))
+		if len(e.churned) != len(want) {
+			t.Errorf("at zxid %d, %d of the changing znodes existed, but the export has %d", e.zxid, len(want), len(e.churned))
 		}
 	}
 	for kind, name := range []string{"without", "with"} {
 		all := ch.took[kind]
 		slices.Sort(all)
 		if len(all) > 0 {
-			t.Logf("%d writes %s an export under way: half within %v, 99 of 100 within %v, all within %v", len(all), name, all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
+			t.Logf("%d writes %s a concurrent export: median %v, p99 %v, maximum %v",
+				len(all), name, all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
 		}
 	}
 }
 
-// runHolt runs a verb against members, and gives its exit code and what it printed.
+// runHolt runs a subcommand against a cluster, and returns its exit status and combined output.
 func runHolt(t *testing.T, c *harness.Cluster, args ...string) (int, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), harness.SettleTime)
@@ -167,7 +170,7 @@ func runHolt(t *testing.T, c *harness.Cluster, args ...string) (int, string) {
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// mustHolt is runHolt of what must succeed.
+// mustHolt is like runHolt, but fails the test unless the subcommand succeeds.
 func mustHolt(t *testing.T, c *harness.Cluster, args ...string) string {
 	t.Helper()
 	code, out := runHolt(t, c, args...)
@@ -177,10 +180,10 @@ func mustHolt(t *testing.T, c *harness.Cluster, args ...string) string {
 	return out
 }
 
-// allKinds makes a znode of each kind below /t, and a session whose ephemeral is there.
-func allKinds(t *testing.T, c *harness.Cluster) {
+// createEveryKindOfZnode creates binary, Unicode, container, TTL, sequential and ephemeral znodes under /t.
+func createEveryKindOfZnode(t *testing.T, c *harness.Cluster) {
 	t.Helper()
-	one := c.Client(0)
+	cl := c.Client(0)
 	binary := []byte{0, 0xff, '\n', 0x80}
 	for _, z := range []struct {
 		path string
@@ -196,14 +199,14 @@ func allKinds(t *testing.T, c *harness.Cluster) {
 		{"/t/queue/n-", nil, client.Making{Mode: client.PersistentSequential}},
 		{"/t/queue/n-", nil, client.Making{Mode: client.PersistentSequential}},
 	} {
-		if _, err := one.CreateAs(t.Context(), z.path, z.data, z.how); err != nil {
+		if _, err := cl.CreateAs(t.Context(), z.path, z.data, z.how); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := one.Delete(t.Context(), "/t/queue/n-0000000001", client.Any()); err != nil {
+	if _, err := cl.Delete(t.Context(), "/t/queue/n-0000000001", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	s, err := one.OpenSession(t.Context(), time.Minute)
+	s, err := cl.OpenSession(t.Context(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,55 +216,56 @@ func allKinds(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// A tree moves to another cluster, while members of that die, and is the same there.
+// An export is imported into another cluster, whose leader is killed during the import. The copy equals the original,
+// including sequence counters, except for the ephemeral znode. A second import changes nothing.
 func TestATreeMovesToAnotherCluster(t *testing.T) {
 	t.Parallel()
 	from, to := bin.NewMember(t, "a").Start().Ready().Alone(), bin.NewCluster(t, 3, nil).Start()
 	fillTree(t, from.Members[0], "/t", harness.Size(15_000, 30_000))
-	allKinds(t, from)
+	createEveryKindOfZnode(t, from)
 	file := filepath.Join(t.TempDir(), "tree")
 	t.Log(mustHolt(t, from, "export", "/t", "-o", file))
 
-	one, leader := to.Client(1), to.Leader()
+	cl, leader := to.Client(1), to.Leader()
 	imported := make(chan string, 1)
 	go func() {
 		code, out := runHolt(t, to, "import", "/copy/of/t", "--parents", "-i", file)
 		imported <- fmt.Sprintf("exit code %d\n%s", code, out)
 	}()
-	harness.Eventually(t, harness.SettleTime, "some of it is there", func() bool {
-		n, err := one.CountTree(t.Context(), "/copy/of/t", client.Local)
-		return err == nil && n.Descendants > perShelf
+	harness.Eventually(t, harness.SettleTime, "part of the tree is imported", func() bool {
+		n, err := cl.CountTree(t.Context(), "/copy/of/t", client.Local)
+		return err == nil && n.Descendants > znodesPerGroup
 	})
 	leader.Kill()
-	if said := <-imported; !strings.HasPrefix(said, "exit code 0\n") || !strings.Contains(said, "/copy/of/t/queue/here") {
-		t.Errorf("the import: %s", said)
+	if output := <-imported; !strings.HasPrefix(output, "exit code 0\n") || !strings.Contains(output, "/copy/of/t/queue/here") {
+		t.Errorf("holt import should succeed and name the skipped ephemeral znode, but got %s", output)
 	}
 	leader.Start().Ready()
 
 	both := []string{from.Members[0].URL + "/t", to.Members[0].URL + "/copy/of/t"}
 	if code, out := runHolt(t, to, "diff", "--consistency", "linearizable", "--no-ephemerals", "--counters", both[0], both[1]); code != 0 {
-		t.Errorf("they differ: %d\n%.2000s", code, out)
+		t.Errorf("holt diff of the original and the copy exited with %d, want 0:\n%.2000s", code, out)
 	}
 	if code, out := runHolt(t, to, "diff", "--consistency", "linearizable", "@"+file, both[1]); code != 1 || out != "- /copy/of/t/queue/here\n" {
-		t.Errorf("with ephemerals: %d\n%.2000s", code, out)
+		t.Errorf("holt diff with ephemeral znodes exited with %d, want 1 and only the ephemeral znode:\n%.2000s", code, out)
 	}
-	made, err := one.Create(t.Context(), "/copy/of/t/queue/n-", nil, client.PersistentSequential)
-	if err != nil || made.Path != "/copy/of/t/queue/n-0000000003" {
-		t.Errorf("names go on with %+v, %v", made, err)
+	created, err := cl.Create(t.Context(), "/copy/of/t/queue/n-", nil, client.PersistentSequential)
+	if err != nil || created.Path != "/copy/of/t/queue/n-0000000003" {
+		t.Errorf("a sequential Create() in the copy = %+v, %v, want sequence number 3", created, err)
 	}
 	again := mustHolt(t, to, "import", "/copy/of/t", "-i", file, "--json")
 	if !strings.Contains(again, `"made":0`) || !strings.Contains(again, `"changed":0`) {
-		t.Errorf("imported again: %s", again)
+		t.Errorf("the second import printed %s, want no created or changed znodes", again)
 	}
 	to.Equal()
 }
 
-// halfway is a body that breaks off.
-type halfway struct{ r io.Reader }
+// failingReader returns errBroken instead of io.EOF.
+type failingReader struct{ r io.Reader }
 
-var errBroken = errors.New("broken off by the test")
+var errBroken = errors.New("interrupted by the test")
 
-func (h halfway) Read(p []byte) (int, error) {
+func (h failingReader) Read(p []byte) (int, error) {
 	n, err := h.r.Read(p)
 	if err == io.EOF {
 		err = errBroken
@@ -269,13 +273,13 @@ func (h halfway) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// An import that breaks off has loaded whole lines from the beginning, or none; sent again, it goes on. An export that breaks off
-// is no export.
-func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
+// An interrupted import loads only complete lines, and repeating it loads the rest. Importing a truncated file fails, and
+// so does an export whose member is killed.
+func TestImportResumesAfterATruncatedStream(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
-	alone, one := m.Alone(), m.Client()
+	alone, cl := m.Alone(), m.Client()
 	fillTree(t, m, "/t", unbufferedZnodes)
 	file := filepath.Join(t.TempDir(), "tree")
 	mustHolt(t, alone, "export", "/t", "-o", file)
@@ -285,29 +289,29 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 	}
 	halves := []int{len(whole) / 2, len(whole)/2 + 17}
 	for _, half := range halves[:harness.Size(1, 2)] {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, m.URL+"/v1/tree/copy", halfway{bytes.NewReader(whole[:half])})
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, m.URL+"/v1/tree/copy", failingReader{bytes.NewReader(whole[:half])})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if res, err := http.DefaultClient.Do(req); err == nil {
 			res.Body.Close()
-			t.Errorf("a body that broke off was answered with %d", res.StatusCode)
+			t.Errorf("a request with an interrupted body returned status %d, want a transport error", res.StatusCode)
 		}
 	}
-	part, err := one.CountTree(t.Context(), "/copy", client.Linearizable)
+	part, err := cl.CountTree(t.Context(), "/copy", client.Linearizable)
 	if err != nil || part.Descendants == 0 || part.Descendants >= unbufferedZnodes {
-		t.Fatalf("%+v, %v", part, err)
+		t.Fatalf("CountTree() after the interrupted import = %+v, %v, want some but not all of the znodes", part, err)
 	}
 	if code, out := runHolt(t, alone, "diff", "/t", "/copy"); code != 1 || strings.Contains(out, "+ ") || strings.Contains(out, "~ ") {
-		t.Errorf("of half a tree all there is should be of it: %d\n%.1000s", code, out)
+		t.Errorf("holt diff of the partial copy exited with %d, want 1 and only missing znodes:\n%.1000s", code, out)
 	}
 	var rest wire.TreeLoaded
-	said := mustHolt(t, alone, "import", "/copy", "-i", file, "--json")
-	if err := json.Unmarshal([]byte(said), &rest); err != nil || rest.Same <= part.Descendants || rest.Made == 0 || rest.Same+rest.Made != rest.Lines {
-		t.Errorf("with %d there already, at least: %s", part.Descendants+1, said)
+	output := mustHolt(t, alone, "import", "/copy", "-i", file, "--json")
+	if err := json.Unmarshal([]byte(output), &rest); err != nil || rest.Same <= part.Descendants || rest.Made == 0 || rest.Same+rest.Made != rest.Lines {
+		t.Errorf("the second import should keep at least %d znodes and create the rest, but printed %s", part.Descendants+1, output)
 	}
 	if code, out := runHolt(t, alone, "diff", "/t", "/copy"); code != 0 {
-		t.Errorf("they differ: %d\n%.1000s", code, out)
+		t.Errorf("holt diff after the second import exited with %d, want 0:\n%.1000s", code, out)
 	}
 
 	cut := filepath.Join(t.TempDir(), "cut")
@@ -315,9 +319,9 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, out := runHolt(t, alone, "import", "/cut", "-i", cut); code == 0 || !strings.Contains(out, "line ") {
-		t.Errorf("half a file: exit code %d, %s", code, out)
+		t.Errorf("importing a truncated file exited with %d, want a failure that names the line:\n%s", code, out)
 	}
-	// A member dies while it is asked for a tree that it has not told to the end.
+	// Kill the member in the middle of an export.
 	export := bin.Command(t.Context(), "export", "/t", "--endpoints", m.URL)
 	out, err := export.StdoutPipe()
 	if err != nil {
@@ -335,6 +339,6 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := export.Wait(); err == nil || n+64<<10 >= int64(len(whole)) {
-		t.Errorf("an export that broke off behind %d of %d bytes: %v", n+64<<10, len(whole), err)
+		t.Errorf("the interrupted export wrote %d of %d bytes and returned %v, want partial output and an error", n+64<<10, len(whole), err)
 	}
 }

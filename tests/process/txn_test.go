@@ -14,8 +14,8 @@ import (
 	"holt/tests/harness"
 )
 
-// A listing with data is of one state, so two children that only change together are never seen apart.
-func TestNobodySeesHalfATransactionWhileMembersAreKilled(t *testing.T) {
+// Transactions always set two children together. Every listing must show both with the same data, version and mzxid.
+func TestReadersNeverSeeHalfATransactionWhileMembersAreKilled(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"}).Start()
 	ops := []wire.Op{{Op: "create", Path: "/pair"}, {Op: "create", Path: "/pair/left"}, {Op: "create", Path: "/pair/right"}}
@@ -42,11 +42,11 @@ func TestNobodySeesHalfATransactionWhileMembersAreKilled(t *testing.T) {
 			for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 				p, err := reader.Children(ctx, "/pair", client.ChildrenQuery{WithData: true, WithStat: true})
 				if err != nil {
-					continue // it may be dead at the moment
+					continue // The member may be restarting.
 				}
 				left, right := p.Children[0], p.Children[1]
 				if string(left.Data) != string(right.Data) || left.Stat.Mzxid != right.Stat.Mzxid || left.Stat.Version != right.Stat.Version {
-					t.Errorf("seen apart: %s in version %d at %d, %s in version %d at %d", left.Data, left.Stat.Version, left.Stat.Mzxid,
+					t.Errorf("a listing shows half a transaction: %s in version %d at %d, %s in version %d at %d", left.Data, left.Stat.Version, left.Stat.Mzxid,
 						right.Data, right.Stat.Version, right.Stat.Mzxid)
 					return
 				}
@@ -67,7 +67,7 @@ func TestNobodySeesHalfATransactionWhileMembersAreKilled(t *testing.T) {
 	wg.Wait()
 	t.Logf("%d transactions acknowledged, %d reads saw %d different states", written.Load(), seen.Load(), changes.Load())
 	if changes.Load() < 10 {
-		t.Error("the reads saw hardly any change: they prove nothing")
+		t.Errorf("the readers saw %d changes, want at least 10 for a meaningful test", changes.Load())
 	}
 	c.Equal()
 }

@@ -83,7 +83,7 @@ func (c *mixedCluster) mustSend(m *harness.Member, method, target, body string) 
 	c.t.Helper()
 	status, response := sendAsUser(c.t, m, "root", "root", method, target, body)
 	if status >= http.StatusMultipleChoices {
-		c.t.Fatalf("%s %s: %d %s", method, target, status, response)
+		c.t.Fatalf("%s %s returned %d %s, want success", method, target, status, response)
 	}
 	return response
 }
@@ -139,7 +139,7 @@ func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 		writers.Go(func() {
 			for ctx.Err() == nil {
 				if status, body := sendAsUser(t, m, "root", "root", "PUT", "/v1/znodes/"+m.Name, "x"); status/100 != 2 {
-					t.Errorf("a write through %s got %d: %s", m.Name, status, body)
+					t.Errorf("a write through %s returned %d %s, want success", m.Name, status, body)
 					return
 				}
 			}
@@ -246,7 +246,7 @@ func (c *mixedCluster) keepLockAndStream() (verify func()) {
 			t.Errorf("the lock was lost: %s", entries)
 		}
 		if err := lock.Unlock(t.Context()); err != nil {
-			t.Error(err)
+			t.Errorf("Unlock() = %v, want nil", err)
 		}
 	}
 }
@@ -293,7 +293,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 		if i > 0 && version < newestVersion {
 			status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/cluster/upgrade", "")
 			if status != http.StatusConflict || !strings.Contains(body, fmt.Sprintf("member %s supports only version %d", m.Name, version)) {
-				t.Errorf("an upgrade in a mixed cluster: %d %s", status, body)
+				t.Errorf("an upgrade in a mixed cluster returned %d %s, want 409 with the name of the old member", status, body)
 			}
 		}
 		c.restart(m, syscall.SIGTERM, bin)
@@ -306,7 +306,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	c.mustSend(c.Members[0], "PUT", "/v1/documents/document", `{"a":1,"b":1}`)
 	c.mustSend(c.Members[0], "PUT", "/v1/documents/document?prune=true", `{"a":1,"c":1}`)
 	if status, body := sendAsUser(t, c.Members[0], "root", "root", "POST", "/v1/txn", `{"ops":[{"op":"check","path":"/none","document":"d0.0"}]}`); version < 12 && status != http.StatusServiceUnavailable {
-		t.Errorf("the check of a document returned %d %s before the version was raised", status, body)
+		t.Errorf("the check of a document returned %d %s before the version was raised, want 503", status, body)
 	}
 	// Version 13 would record types.
 	const typed = `{"empty":{},"none":null}`
@@ -330,7 +330,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	wantAllWrites()
 	for _, m := range c.Members {
 		if status, body := sendAsUser(t, m, "ann", "a long password", "GET", "/v1/znodes/pay/secret", ""); body != "after the snapshots" {
-			t.Errorf("back on the previous release, member %s responds with %d %s", m.Name, status, body)
+			t.Errorf("back on the previous release, member %s responds with %d %s, want the value written after the snapshots", m.Name, status, body)
 		}
 	}
 	c.snapshot(c.Members...)
@@ -340,7 +340,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 		c.restart(m, syscall.SIGKILL, bin)
 	}
 	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":13`) {
-		t.Errorf("after the upgrade, the cluster is %s", body)
+		t.Errorf("after the upgrade, the cluster is %s, want cluster version 13", body)
 	}
 	c.mustSend(c.Members[0], "PUT", "/v1/documents/typed", typed)
 	c.snapshot(c.Members...)

@@ -35,7 +35,7 @@ func TestProgramsOfThePreviousReleaseKeepWorking(t *testing.T) {
 		cmd.Env = append(os.Environ(), "ROOT="+bin.Root, "HOLT_TEST_LONG=1")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Errorf("%s: %v\n%s", script, err, out)
+			t.Errorf("the script %q failed: %v\n%s", script, err, out)
 		}
 		return string(out)
 	}

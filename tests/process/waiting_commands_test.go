@@ -70,7 +70,7 @@ func (h *commandHost) run(script string) {
 	cmd := exec.CommandContext(h.t.Context(), "timeout", "120", "sh", "-ec", script)
 	cmd.Dir, cmd.Env = h.dir, h.env
 	if out, err := cmd.CombinedOutput(); err != nil {
-		h.t.Fatalf("%s: %v\n%s", script, err, out)
+		h.t.Fatalf("the script %q failed: %v\n%s", script, err, out)
 	}
 }
 
@@ -80,7 +80,7 @@ func (h *commandHost) await(condition string) {
 }
 
 // survivesFault starts every waiting subcommand with additional variables, causes a fault, and then checks that each of
-// them still notices what it is waiting for.
+// them still notices the change that it is waiting for.
 func survivesFault(h *commandHost, env []string, fault func()) {
 	h.run("holt barrier raise /barrier --timeout 1m; holt set /config original --timeout 1m")
 	holder := h.start(`holt lock /lock --session-timeout 2m -- sh -c 'echo locked; until [ -e unlock ]; do sleep 0.2; done'`)
@@ -147,7 +147,7 @@ func TestWaitingCommandsSurviveRotatedCredentials(t *testing.T) {
 		address, _, _ := strings.Cut(m.HTTPAddr, ":")
 		h.run("rm -rf new; holt certs new alone=" + address + " --client worker; echo " + password + " >new/password\n" +
 			"holt user add bob --users-file users --password-file new/password; mv new/* .")
-		m.TLS = trusting(t, h.dir)
+		m.TLS = clientTLSConfig(t, h.dir)
 	}
 	issueCredentials("first")
 	m.Env["HOLT_TLS_CERT"], m.Env["HOLT_TLS_KEY"], m.Env["HOLT_TLS_CLIENT_CA"] = file("alone.crt"), file("alone.key"), file("ca.crt")

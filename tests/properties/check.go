@@ -35,17 +35,17 @@ func Filtered(t *Truth, r *Recording) error {
 	for i, s := range r.Steps {
 		for _, e := range s.Events {
 			if r.Filter.Session == 0 && !r.Filter.wants(e) {
-				return r.fault("filter", i, "%s of %s was not asked for", e.Type, e.Path)
+				return r.fault("filter", i, "%s of %s does not match the filter", e.Type, e.Path)
 			}
-			if s.Kind == Message && r.Filter.Session != 0 && !told(t.record(s.Zxid), r.Filter.Session, e) {
-				return r.fault("filter", i, "%s of %s is not for %s", e.Type, e.Path, r.Filter.Session)
+			if s.Kind == Message && r.Filter.Session != 0 && !addressedTo(t.record(s.Zxid), r.Filter.Session, e) {
+				return r.fault("filter", i, "%s of %s is not addressed to %s", e.Type, e.Path, r.Filter.Session)
 			}
 		}
 	}
 	return nil
 }
 
-func told(rec *znode.Record, o znode.Owner, e znode.Event) bool {
+func addressedTo(rec *znode.Record, o znode.Owner, e znode.Event) bool {
 	if rec == nil {
 		return false
 	}
@@ -61,7 +61,7 @@ func Ordered(_ *Truth, r *Recording) error {
 		case s.Kind == Reset && s.Reason == ReasonRestored:
 			last = min(last, s.Zxid)
 		case s.Kind == Message && s.Zxid <= last:
-			return r.fault("ordered", i, "a message of zxid %d after one of %d", s.Zxid, last)
+			return r.fault("ordered", i, "a message of zxid %d follows one of %d", s.Zxid, last)
 		case s.Kind == Message:
 			last = s.Zxid
 		}
@@ -82,14 +82,14 @@ func Unique(t *Truth, r *Recording) error {
 				happened[e]++
 			}
 		}
-		came := got[s.Zxid]
-		if came == nil {
-			came = map[znode.Event]int{}
-			got[s.Zxid] = came
+		delivered := got[s.Zxid]
+		if delivered == nil {
+			delivered = map[znode.Event]int{}
+			got[s.Zxid] = delivered
 		}
 		for _, e := range s.Events {
-			if came[e]++; came[e] > max(happened[e], 1) {
-				return r.fault("unique", i, "%s of %s at zxid %d came %d times and happened %d times", e.Type, e.Path, s.Zxid, came[e], happened[e])
+			if delivered[e]++; delivered[e] > max(happened[e], 1) {
+				return r.fault("unique", i, "%s of %s at zxid %d was delivered %d times but occurred %d times", e.Type, e.Path, s.Zxid, delivered[e], happened[e])
 			}
 		}
 	}
@@ -117,23 +117,23 @@ func Atomic(t *Truth, r *Recording) error {
 // zxid must be one that the cluster has reached, it must not decrease, and later messages must have higher zxids. Only
 // a reset with ReasonRestored may move the stream backward.
 func Bookmarkable(t *Truth, r *Recording) error {
-	var stood, said znode.Zxid
+	var position, announced znode.Zxid
 	for i, s := range r.Steps {
 		switch {
 		case s.Kind == Connected || s.Kind == ConnectedAfresh:
 			continue
 		case s.Zxid > t.Last:
-			return r.fault("bookmarkable", i, "the cluster has come to %d and no further", t.Last)
+			return r.fault("bookmarkable", i, "the cluster has only reached zxid %d", t.Last)
 		case s.Kind == Reset && s.Reason == ReasonRestored:
-			stood, said = s.Zxid, s.Zxid
-		case s.Kind == Message && s.Zxid <= said:
-			return r.fault("bookmarkable", i, "a message of zxid %d after all up to %d was said to have come", s.Zxid, said)
-		case s.Kind != Message && s.Zxid < stood:
-			return r.fault("bookmarkable", i, "the stream was at %d before", stood)
+			position, announced = s.Zxid, s.Zxid
+		case s.Kind == Message && s.Zxid <= announced:
+			return r.fault("bookmarkable", i, "a message of zxid %d arrived after the stream had reported completeness up to %d", s.Zxid, announced)
+		case s.Kind != Message && s.Zxid < position:
+			return r.fault("bookmarkable", i, "the stream moved backward from zxid %d", position)
 		case s.Kind != Message:
-			said = s.Zxid
+			announced = s.Zxid
 		}
-		stood = max(stood, s.Zxid)
+		position = max(position, s.Zxid)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func Resumable(t *Truth, r *Recording) error {
 		switch s.Kind {
 		case Connected:
 			if i > 0 && s.Zxid != position {
-				return r.fault("resumable", i, "the watcher stood at %d", position)
+				return r.fault("resumable", i, "the watcher should have resumed at its position %d", position)
 			}
 			at, resumed, begun = s.Zxid, true, false
 		case ConnectedAfresh, Reset:
@@ -160,7 +160,7 @@ func Resumable(t *Truth, r *Recording) error {
 			continue
 		}
 		if s.Zxid < at || s.Kind == Message && s.Zxid == at {
-			return r.fault("resumable", i, "the stream was resumed at %d", at)
+			return r.fault("resumable", i, "the step does not follow zxid %d, at which the stream was resumed", at)
 		}
 		if s.Kind == Message {
 			begun = true

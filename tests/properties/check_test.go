@@ -8,8 +8,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// course is what happens in these tests, a transaction a line, beginning at zxid 1. The session s1 is told of /a.
-func course(t *testing.T) *Truth {
+// sampleTruth returns the history that these tests use. Each call of apply is one transaction, starting at zxid 1.
+// Session s1 watches the subtree /a and the children of the root.
+func sampleTruth(t *testing.T) *Truth {
 	t.Helper()
 	p := znode.MustPath
 	key := znode.SessionKey{1}
@@ -18,7 +19,7 @@ func course(t *testing.T) *Truth {
 	apply := func(s *znode.SessionKey, ops ...znode.Op) {
 		m.Advance(int64(m.Zxid()), 1)
 		if r := m.Apply(&znode.Txn{Ops: ops, Session: s}); r.Code != znode.OK {
-			t.Fatalf("%s", r.Code)
+			t.Fatalf("Apply() = %s, want OK", r.Code)
 		}
 		w.Publish(m.State())
 	}
@@ -45,8 +46,9 @@ func course(t *testing.T) *Truth {
 	return truth
 }
 
-// ideal is what a watcher should receive that begins at one zxid and reconnects at others.
-func ideal(truth *Truth, f Filter, from znode.Zxid, reconnects ...znode.Zxid) *Recording {
+// correctRecording returns the recording of a faultless stream that starts after the zxid from and reconnects at the
+// given zxids.
+func correctRecording(truth *Truth, f Filter, from znode.Zxid, reconnects ...znode.Zxid) *Recording {
 	r := &Recording{Name: "test", Filter: f}
 	r.Resume(from, "m0")
 	r.Open(from)
@@ -70,23 +72,23 @@ var (
 	session  = Filter{Session: 1}
 )
 
-func TestWhatShouldComePasses(t *testing.T) {
-	truth := course(t)
+func TestCorrectRecordingsPassAllChecks(t *testing.T) {
+	truth := sampleTruth(t)
 	for _, f := range []Filter{subtree, exact, children, session, {Paths: []znode.Path{znode.Root}, Recursive: true, Data: true}} {
 		for from := range truth.Last {
-			r := ideal(truth, f, from, 6, 9, 14)
+			r := correctRecording(truth, f, from, 6, 9, 14)
 			if err := All(truth, r); err != nil {
 				t.Fatal(err)
 			}
 			if from < 12 && len(r.received()) == 0 {
-				t.Errorf("filter %+v from %d: only %v", f, from, r.Steps)
+				t.Errorf("the recording for filter %+v from zxid %d has no events to check: %v", f, from, r.Steps)
 			}
 		}
 	}
 }
 
-func TestAFilterAsksForWhatTheContractSays(t *testing.T) {
-	truth := course(t)
+func TestAFilterSelectsTheMatchingEventsOfATransaction(t *testing.T) {
+	truth := sampleTruth(t)
 	tests := []struct {
 		name   string
 		filter Filter
@@ -99,16 +101,16 @@ func TestAFilterAsksForWhatTheContractSays(t *testing.T) {
 		{"children", children, 15, "NodeChildrenChanged /a NodeDeleted /a NodeChildrenChanged /"},
 		{"the session's end", exact, 14, "NodeChildrenChanged /a"},
 		{"the session's end, from the root", Filter{Paths: []znode.Path{znode.Root}, Recursive: true, Data: true}, 14, "NodeDeleted /a/e"},
-		{"told", session, 14, "SessionEnded /"},
-		{"told once", session, 4, "NodeCreated /a NodeChildrenChanged /"},
-		{"not told again", session, 5, ""},
+		{"a session receives its own end", session, 14, "SessionEnded /"},
+		{"a one-shot watch fires", session, 4, "NodeCreated /a NodeChildrenChanged /"},
+		{"a one-shot watch does not fire again", session, 5, ""},
 	}
 	for _, tt := range tests {
 		var got []string
 		for _, e := range tt.filter.Of(truth.record(tt.zxid)) {
 			got = append(got, e.Type.String()+" "+e.Path.String())
 		}
-		// The order of events is the domain's, and not what this is about.
+		// This test does not check the order of the events.
 		want := strings.Fields(strings.ReplaceAll(tt.want, " /", "|/"))
 		for i := range got {
 			got[i] = strings.ReplaceAll(got[i], " /", "|/")
@@ -116,13 +118,13 @@ func TestAFilterAsksForWhatTheContractSays(t *testing.T) {
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
-			t.Errorf("%s at %d: %v, want %v", tt.name, tt.zxid, got, want)
+			t.Errorf("%s: Of(zxid %d) = %v, want %v", tt.name, tt.zxid, got, want)
 		}
 	}
 }
 
-func TestAResetCoversWhatTheHistoryHasForgotten(t *testing.T) {
-	whole := course(t)
+func TestAResetIsValidOnlyIfTheHistoryWasTrimmed(t *testing.T) {
+	whole := sampleTruth(t)
 	truth, err := NewTruth(whole.Records, whole.Last, []Floor{{At: 12, Zxid: 9}, {At: 14, Zxid: 11}})
 	if err != nil {
 		t.Fatal(err)
@@ -130,14 +132,14 @@ func TestAResetCoversWhatTheHistoryHasForgotten(t *testing.T) {
 	tests := []struct {
 		at, to znode.Zxid
 		reason string
-		fine   bool
+		valid  bool
 	}{
 		{5, 12, ReasonHistory, true},
 		{8, 13, ReasonLagged, true},
-		{9, 13, ReasonLagged, false}, // the history of 13 begins behind 9
+		{9, 13, ReasonLagged, false}, // At zxid 13, the history still has everything after 9.
 		{10, 14, ReasonLagged, true},
 		{11, 14, ReasonLagged, false},
-		{5, 11, ReasonHistory, true}, // a stream may go on from the floor itself
+		{5, 11, ReasonHistory, true}, // A stream may continue from the floor itself.
 		{5, 10, ReasonHistory, false},
 	}
 	for _, tt := range tests {
@@ -150,29 +152,30 @@ func TestAResetCoversWhatTheHistoryHasForgotten(t *testing.T) {
 				r.Message(z, events)
 			}
 		}
-		if err := All(truth, r); (err == nil) != tt.fine {
-			t.Errorf("from %d to %d, %s: %v", tt.at, tt.to, tt.reason, err)
+		if err := All(truth, r); (err == nil) != tt.valid {
+			t.Errorf("All() with a reset from %d to %d for %s = %v, want valid = %v", tt.at, tt.to, tt.reason, err, tt.valid)
 		}
 	}
 }
 
-func TestAResetLeadsBackOnlyToAClusterThatWasNeverThere(t *testing.T) {
-	truth := course(t)
+// The events after such a reset must still be delivered.
+func TestARestoredResetMayRewindAStreamThatIsAheadOfTheCluster(t *testing.T) {
+	truth := sampleTruth(t)
 	r := &Recording{Name: "test", Filter: exact}
 	r.Resume(100, "m0")
 	r.Reset(7, ReasonRestored)
 	r.Open(7)
 	r.Message(8, exact.Of(truth.record(8)))
 	if err := All(truth, r); err != nil {
-		t.Error(err)
+		t.Errorf("All() = %v, want nil for a reset from a zxid that the cluster never reached", err)
 	}
 	r.Bookmark(9)
 	if err := Reliable(truth, r); err == nil {
-		t.Error("what follows the reset is owed as ever")
+		t.Error("Reliable() = nil, want an error for the event that is missing after the reset")
 	}
 }
 
-func TestATruthThatContradictsItselfIsRefused(t *testing.T) {
+func TestNewTruthRejectsInconsistentRecords(t *testing.T) {
 	ev := func(ty znode.EventType, p string) znode.Event { return znode.Event{Type: ty, Path: znode.MustPath(p)} }
 	tests := []struct {
 		name   string
@@ -180,27 +183,27 @@ func TestATruthThatContradictsItselfIsRefused(t *testing.T) {
 	}{
 		{"created twice", []znode.Event{ev(znode.NodeCreated, "/a"), ev(znode.NodeCreated, "/a")}},
 		{"created without a parent", []znode.Event{ev(znode.NodeCreated, "/a/b")}},
-		{"deleted where none is", []znode.Event{ev(znode.NodeDeleted, "/a")}},
+		{"missing znode deleted", []znode.Event{ev(znode.NodeDeleted, "/a")}},
 		{"deleted with children", []znode.Event{ev(znode.NodeCreated, "/a"), ev(znode.NodeCreated, "/a/b"), ev(znode.NodeDeleted, "/a")}},
-		{"set where none is", []znode.Event{ev(znode.NodeDataChanged, "/a")}},
-		{"children of none", []znode.Event{ev(znode.NodeChildrenChanged, "/a")}},
+		{"missing znode set", []znode.Event{ev(znode.NodeDataChanged, "/a")}},
+		{"children of a missing znode changed", []znode.Event{ev(znode.NodeChildrenChanged, "/a")}},
 	}
 	for _, tt := range tests {
 		for split := range len(tt.events) { // in one transaction, and in two
 			records := []znode.Record{{Zxid: 1, Events: tt.events[:split]}, {Zxid: 2, Events: tt.events[split:]}}
 			if _, err := NewTruth(records, 2, nil); err == nil {
-				t.Errorf("%s is a truth", tt.name)
+				t.Errorf("%s: NewTruth() succeeded, want an error", tt.name)
 			}
 		}
 	}
 	for _, zxids := range [][2]znode.Zxid{{2, 1}, {1, 1}, {1, 3}} {
 		if _, err := NewTruth([]znode.Record{{Zxid: zxids[0]}, {Zxid: zxids[1]}}, 2, nil); err == nil {
-			t.Errorf("zxids %v, the last is 2, are a truth", zxids)
+			t.Errorf("NewTruth() with the zxids %v and the last zxid 2 succeeded, want an error", zxids)
 		}
 	}
 }
 
-func TestAWitnessThatMissedSomethingSaysSo(t *testing.T) {
+func TestAWitnessThatMissedTrimmedTransactionsReturnsAnError(t *testing.T) {
 	m := znode.NewMachine()
 	data := strings.Repeat("x", 4000)
 	ops := make([]znode.Op, znode.LegacyTxnOps)
@@ -211,7 +214,7 @@ func TestAWitnessThatMissedSomethingSaysSo(t *testing.T) {
 	apply := func(ops ...znode.Op) {
 		m.Advance(1, 1)
 		if r := m.Apply(&znode.Txn{Ops: ops}); r.Code != znode.OK {
-			t.Fatal(r.Code)
+			t.Fatalf("Apply() = %s, want OK", r.Code)
 		}
 		all.Publish(m.State())
 	}
@@ -221,38 +224,38 @@ func TestAWitnessThatMissedSomethingSaysSo(t *testing.T) {
 	}
 	truth, err := all.Truth()
 	if err != nil || len(truth.Records) != 7 || truth.Last != 7 || len(truth.Floors) == 0 {
-		t.Errorf("%+v, %v", truth, err)
+		t.Errorf("Truth() after seeing every state = %+v, %v, want 7 records and a floor", truth, err)
 	}
 	late.Publish(m.State())
 	if _, err := late.Truth(); err == nil {
-		t.Error("the first transactions are in no history any more")
+		t.Error("Truth() succeeded although the first transactions were trimmed before the witness saw them")
 	}
 }
 
-func TestFiredPlaysWatchesThrough(t *testing.T) {
-	truth := course(t)
+func TestFiredAcceptsOnlyWatchesThatExplainASessionsEvents(t *testing.T) {
+	truth := sampleTruth(t)
 	right := []Watch{
 		{Path: znode.MustPath("/a"), Mode: znode.PersistentRecursive, Set: 2},
 		{Path: znode.Root, Mode: znode.ChildrenWatch, Set: 3},
 	}
 	if err := Fired(truth, 1, right); err != nil {
-		t.Error(err)
+		t.Errorf("Fired() with the session's real watches = %v, want nil", err)
 	}
 	wrong := map[string]func(w []Watch) []Watch{
-		"a watch nobody set":      func(w []Watch) []Watch { return w[:1] },
-		"one that never fired":    func(w []Watch) []Watch { return append(w, Watch{znode.MustPath("/b"), znode.DataWatch, 7, 0}) },
-		"set later than it was":   func(w []Watch) []Watch { w[0].Set = 6; return w },
-		"removed before it was":   func(w []Watch) []Watch { w[0].Removed = 9; return w },
-		"of another mode":         func(w []Watch) []Watch { w[0].Mode = znode.PersistentWatch; return w },
-		"one that fires again":    func(w []Watch) []Watch { w[1].Mode = znode.PersistentWatch; return w },
-		"set again once it fired": func(w []Watch) []Watch { return append(w, Watch{znode.Root, znode.ChildrenWatch, 4, 0}) },
+		"an event without a watch":                func(w []Watch) []Watch { return w[:1] },
+		"a watch that never fired":                func(w []Watch) []Watch { return append(w, Watch{znode.MustPath("/b"), znode.DataWatch, 7, 0}) },
+		"a watch set too late":                    func(w []Watch) []Watch { w[0].Set = 6; return w },
+		"a watch removed too early":               func(w []Watch) []Watch { w[0].Removed = 9; return w },
+		"a watch with the wrong mode":             func(w []Watch) []Watch { w[0].Mode = znode.PersistentWatch; return w },
+		"a persistent watch that fired only once": func(w []Watch) []Watch { w[1].Mode = znode.PersistentWatch; return w },
+		"a renewed watch that did not fire again": func(w []Watch) []Watch { return append(w, Watch{znode.Root, znode.ChildrenWatch, 4, 0}) },
 	}
 	for name, change := range wrong {
 		if Fired(truth, 1, change(slices.Clone(right))) == nil {
-			t.Errorf("%s: nothing found", name)
+			t.Errorf("%s: Fired() = nil, want an error", name)
 		}
 	}
 	if err := Fired(truth, 2, nil); err != nil {
-		t.Errorf("a session that never was: %v", err)
+		t.Errorf("Fired() for an unknown session without watches = %v, want nil", err)
 	}
 }

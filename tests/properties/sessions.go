@@ -28,17 +28,17 @@ func Told(t *Truth, r *Recording) error {
 			n = len(r.Filter.Of(rec))
 		}
 		if len(s.Events) != n {
-			return r.fault("told", i, "%s was told %d events, not %d", o, n, len(s.Events))
+			return r.fault("told", i, "session %s should have received %d events, but received %d", o, n, len(s.Events))
 		}
 		if slices.ContainsFunc(s.Events, func(e znode.Event) bool { return e.Type == znode.SessionEnded }) {
 			ended = s.Zxid
 		}
 	}
 	got := r.received()
-	for _, piece := range r.owed() {
+	for _, piece := range r.requiredRanges() {
 		for i := t.index(piece.from + 1); i < len(t.Records) && t.Records[i].Zxid <= piece.to; i++ {
 			if z := t.Records[i].Zxid; got[z] == nil && len(r.Filter.Of(&t.Records[i])) > 0 {
-				return r.fault("told", r.passing(z), "zxid %d was told to %s", z, o)
+				return r.fault("told", r.firstStepAt(z), "the stream lacks the events of zxid %d for session %s", z, o)
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func Fired(t *Truth, o znode.Owner, watches []Watch) error {
 			}
 		}
 		if !slices.Equal(got, want) {
-			return fmt.Errorf("fired: zxid %d told %s events %v, its watches are about %v: %s", rec.Zxid, o, got, want,
+			return fmt.Errorf("fired: zxid %d sent session %s the events %v, but its watches match %v: %s", rec.Zxid, o, got, want,
 				Step{Kind: Message, Zxid: rec.Zxid, Events: rec.Events})
 		}
 	}

@@ -13,39 +13,39 @@ func IsCreate(t *Truth, r *Recording) error {
 		if s.Kind != Message {
 			continue
 		}
-		there := map[znode.Path]bool{} // existence of each path after the events seen so far in this message
+		exists := map[znode.Path]bool{} // existence of each path after the events seen so far in this message
 		for _, e := range s.Events {
 			if e.Type == znode.SessionEnded {
 				continue
 			}
 			l := t.at(e.Path.String(), s.Zxid)
 			// Determine whether the znode was present, and whether it was absent, at any point in the transaction.
-			was, wasNot := l.before || l.created, !l.before || l.deleted
+			present, absent := l.before || l.created, !l.before || l.deleted
 			if r.Filter.Session == 0 && r.Filter.Data { // The message contains every creation and deletion.
-				is, known := there[e.Path]
+				existsNow, known := exists[e.Path]
 				if !known {
-					is = l.before
+					existsNow = l.before
 				}
-				was, wasNot = is, !is
+				present, absent = existsNow, !existsNow
 			}
-			if e.Type == znode.NodeCreated && !wasNot {
-				return r.fault("is-create", i, "%s was there when it was created", e.Path)
+			if e.Type == znode.NodeCreated && !absent {
+				return r.fault("is-create", i, "a creation was reported for %s, which already existed", e.Path)
 			}
-			if e.Type != znode.NodeCreated && !was {
-				return r.fault("is-create", i, "%s was not there for %s", e.Path, e.Type)
+			if e.Type != znode.NodeCreated && !present {
+				return r.fault("is-create", i, "%s did not exist when %s was reported", e.Path, e.Type)
 			}
-			there[e.Path] = e.Type != znode.NodeDeleted
+			exists[e.Path] = e.Type != znode.NodeDeleted
 		}
 	}
 	return nil
 }
 
-// stretch is a zxid range (from, to] in which the watcher must receive every matching event.
-type stretch struct{ from, to znode.Zxid }
+// zxidRange is a zxid range (from, to] in which the watcher must receive every matching event.
+type zxidRange struct{ from, to znode.Zxid }
 
-// owed returns the ranges from the start of the recording to its end, excluding the gaps covered by resets.
-func (r *Recording) owed() []stretch {
-	var out []stretch
+// requiredRanges returns the ranges from the start of the recording to its end, excluding the gaps covered by resets.
+func (r *Recording) requiredRanges() []zxidRange {
+	var out []zxidRange
 	var position znode.Zxid
 	begun := false
 	for _, s := range r.Steps {
@@ -53,9 +53,9 @@ func (r *Recording) owed() []stretch {
 		case s.Kind == ConnectedAfresh:
 			continue
 		case !begun:
-			out, begun = append(out, stretch{s.Zxid, s.Zxid}), true
+			out, begun = append(out, zxidRange{s.Zxid, s.Zxid}), true
 		case s.Kind == Reset:
-			out = append(out, stretch{s.Zxid, s.Zxid})
+			out = append(out, zxidRange{s.Zxid, s.Zxid})
 		}
 		position = s.after(position)
 		if s.Kind != Connected {
@@ -81,14 +81,14 @@ func (r *Recording) received() map[znode.Zxid][]znode.Event {
 // in gaps covered by a reset.
 func Reliable(t *Truth, r *Recording) error {
 	got := r.received()
-	for _, piece := range r.owed() {
+	for _, piece := range r.requiredRanges() {
 		for i := t.index(piece.from + 1); i < len(t.Records) && t.Records[i].Zxid <= piece.to; i++ {
 			rec := &t.Records[i]
 			events := slices.Clone(got[rec.Zxid])
 			for _, e := range r.Filter.Of(rec) {
 				k := slices.Index(events, e)
 				if k < 0 {
-					return r.fault("reliable", r.passing(rec.Zxid), "%s of %s at zxid %d is missing, the stream is owed all of (%d, %d]",
+					return r.fault("reliable", r.firstStepAt(rec.Zxid), "%s of %s at zxid %d is missing, want every event in (%d, %d]",
 						e.Type, e.Path, rec.Zxid, piece.from, piece.to)
 				}
 				events = slices.Delete(events, k, k+1)
@@ -98,8 +98,8 @@ func Reliable(t *Truth, r *Recording) error {
 	return nil
 }
 
-// passing returns the index of the first step that reached z, for use in error messages.
-func (r *Recording) passing(z znode.Zxid) int {
+// firstStepAt returns the index of the first step that reached z, for use in error messages.
+func (r *Recording) firstStepAt(z znode.Zxid) int {
 	i := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Kind != Connected && s.Zxid >= z })
 	return max(i, 0)
 }
@@ -116,19 +116,19 @@ func ResetJustified(t *Truth, r *Recording) error {
 		switch s.Reason {
 		case ReasonRestored:
 			if position <= s.Zxid {
-				return r.fault("reset-justified", i, "the cluster has been at %d", position)
+				return r.fault("reset-justified", i, "the reset claims a restore, but the cluster has reached the stream's position %d", position)
 			}
 		case ReasonHistory, ReasonLagged:
 			if s.Zxid <= position {
-				return r.fault("reset-justified", i, "the stream stood at %d", position)
+				return r.fault("reset-justified", i, "the reset does not advance the stream from zxid %d", position)
 			}
 			// The stream continues either from the state that was examined or from the floor of that state's history.
 			cut := slices.ContainsFunc(t.Floors, func(f Floor) bool { return f.Zxid == s.Zxid })
 			if floor := t.floor(s.Zxid); position >= floor && !cut {
-				return r.fault("reset-justified", i, "the stream stood at %d and the history of %d reached back to %d", position, s.Zxid, floor)
+				return r.fault("reset-justified", i, "the reset was unnecessary: the stream was at %d, and the history at %d reached back to %d", position, s.Zxid, floor)
 			}
 		default:
-			return r.fault("reset-justified", i, "%q is no reason", s.Reason)
+			return r.fault("reset-justified", i, "the reset has the unknown reason %q", s.Reason)
 		}
 		position = s.Zxid
 	}

@@ -19,7 +19,7 @@ type Truth struct {
 	// Floors lists the successive floors of the history, sorted by zxid.
 	Floors []Floor
 
-	lives map[string][]life // creations and deletions of each path, sorted by zxid
+	existences map[string][]existence // creations and deletions of each path, sorted by zxid
 }
 
 // Floor is a zxid after which the retained history was complete.
@@ -28,8 +28,8 @@ type Floor struct {
 	Zxid znode.Zxid // the history contained all events after this zxid
 }
 
-// life describes the effect of one transaction on the existence of one path.
-type life struct {
+// existence describes the effect of one transaction on the existence of one path.
+type existence struct {
 	zxid    znode.Zxid
 	before  bool // the znode existed before the transaction
 	after   bool
@@ -41,15 +41,15 @@ type life struct {
 // existing znode is created, a missing znode is deleted or modified, a znode is created without a parent, or a znode
 // with children is deleted.
 func NewTruth(records []znode.Record, last znode.Zxid, floors []Floor) (*Truth, error) {
-	t := &Truth{Records: records, Last: last, Floors: floors, lives: map[string][]life{"/": {{after: true}}}}
+	t := &Truth{Records: records, Last: last, Floors: floors, existences: map[string][]existence{"/": {{after: true}}}}
 	children := map[string]int{}
 	for i := range records {
 		r := &records[i]
 		if i > 0 && r.Zxid <= records[i-1].Zxid || r.Zxid > last {
-			return nil, fmt.Errorf("truth: record of zxid %d behind that of %d, the last is %d", r.Zxid, records[max(0, i-1)].Zxid, last)
+			return nil, fmt.Errorf("truth: the record of zxid %d follows that of %d, want increasing zxids up to %d", r.Zxid, records[max(0, i-1)].Zxid, last)
 		}
 		for _, e := range r.Events {
-			if fault := t.happen(r.Zxid, e, children); fault != "" {
+			if fault := t.apply(r.Zxid, e, children); fault != "" {
 				return nil, fmt.Errorf("truth: %s of %s at zxid %d: %s", e.Type, e.Path, r.Zxid, fault)
 			}
 		}
@@ -57,8 +57,8 @@ func NewTruth(records []znode.Record, last znode.Zxid, floors []Floor) (*Truth, 
 	return t, nil
 }
 
-// happen applies e to t.lives and to the child counts. It returns the reason why e is invalid, or "" if e is valid.
-func (t *Truth) happen(z znode.Zxid, e znode.Event, children map[string]int) string {
+// apply applies e to t.existences and to the child counts. It returns the reason why e is invalid, or "" if e is valid.
+func (t *Truth) apply(z znode.Zxid, e znode.Event, children map[string]int) string {
 	if e.Type == znode.SessionEnded {
 		return ""
 	}
@@ -67,59 +67,59 @@ func (t *Truth) happen(z znode.Zxid, e znode.Event, children map[string]int) str
 	switch e.Type {
 	case znode.NodeCreated:
 		if l.after {
-			return "it is there"
+			return "the znode already exists"
 		}
 		if !t.now(parent, z).after {
-			return "it has no parent"
+			return "the znode has no parent"
 		}
 		l.after, l.created = true, true
 		children[parent]++
 	case znode.NodeDeleted:
 		if !l.after {
-			return "it is not there"
+			return "the znode does not exist"
 		}
 		if children[p] > 0 {
-			return "it has children"
+			return "the znode has children"
 		}
 		l.after, l.deleted = false, true
 		children[parent]--
 	default:
 		if !l.after {
-			return "it is not there"
+			return "the znode does not exist"
 		}
 		return ""
 	}
-	if all := t.lives[p]; len(all) > 0 && all[len(all)-1].zxid == z {
+	if all := t.existences[p]; len(all) > 0 && all[len(all)-1].zxid == z {
 		all[len(all)-1] = l
 	} else {
-		t.lives[p] = append(all, l)
+		t.existences[p] = append(all, l)
 	}
 	return ""
 }
 
-// now returns the effect that transaction z has had on p so far. It is used while t.lives is being built.
-func (t *Truth) now(p string, z znode.Zxid) life {
-	all := t.lives[p]
+// now returns the effect that transaction z has had on p so far. It is used while t.existences is being built.
+func (t *Truth) now(p string, z znode.Zxid) existence {
+	all := t.existences[p]
 	if len(all) == 0 {
-		return life{zxid: z}
+		return existence{zxid: z}
 	}
 	l := all[len(all)-1]
 	if l.zxid != z {
-		l = life{zxid: z, before: l.after, after: l.after}
+		l = existence{zxid: z, before: l.after, after: l.after}
 	}
 	return l
 }
 
 // at returns the effect of transaction z on p.
-func (t *Truth) at(p string, z znode.Zxid) life {
-	all := t.lives[p]
+func (t *Truth) at(p string, z znode.Zxid) existence {
+	all := t.existences[p]
 	i := sort.Search(len(all), func(i int) bool { return all[i].zxid > z })
 	if i == 0 {
-		return life{zxid: z}
+		return existence{zxid: z}
 	}
 	l := all[i-1]
 	if l.zxid != z {
-		l = life{zxid: z, before: l.after, after: l.after}
+		l = existence{zxid: z, before: l.after, after: l.after}
 	}
 	return l
 }
@@ -166,7 +166,7 @@ type Witness struct {
 	records []znode.Record
 	floors  []Floor
 	last    znode.Zxid
-	hole    error
+	gapErr  error
 }
 
 // Publish records a state that a member has reached.
@@ -179,7 +179,7 @@ func (w *Witness) Publish(s *znode.State) {
 	}
 	records, whole := s.History.After(w.last)
 	if !whole {
-		w.hole = fmt.Errorf("truth: nobody has seen what happened after %d, the history of %d begins at %d", w.last, s.Zxid, s.History.Floor())
+		w.gapErr = fmt.Errorf("truth: the transactions after %d were not observed, and the history at %d begins at %d", w.last, s.Zxid, s.History.Floor())
 		return
 	}
 	for r := range records {
@@ -206,8 +206,8 @@ func (w *Witness) sawFloor(at, floor znode.Zxid) {
 func (w *Witness) Truth() (*Truth, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.hole != nil {
-		return nil, w.hole
+	if w.gapErr != nil {
+		return nil, w.gapErr
 	}
 	return NewTruth(slices.Clone(w.records), w.last, slices.Clone(w.floors))
 }

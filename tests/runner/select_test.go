@@ -31,10 +31,11 @@ func TestOnlyMarkedTestsAreSelected(t *testing.T) {
 	}
 }
 
+// Only tests may call tier.Slow and tier.Integration. The runner could not select the callers of a helper that did.
 func TestNoHelperOfTheRepositoryHasAMark(t *testing.T) {
 	for _, mark := range []string{"Slow", "Integration"} {
 		if _, err := selectTests(os.DirFS("../.."), mark); err != nil {
-			t.Error(err)
+			t.Errorf("selectTests(%q) = %v, want nil", mark, err)
 		}
 	}
 }

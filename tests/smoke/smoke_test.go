@@ -90,6 +90,6 @@ func dependOnSources(t *testing.T, root string) {
 func check(t *testing.T, step string, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: %v", step, err)
+		t.Fatalf("%s failed: %v", step, err)
 	}
 }

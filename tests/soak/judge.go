@@ -59,11 +59,11 @@ func fit(stretches [][][2]float64) (l line) {
 // stretches splits a member's samples at each disruption. It drops the samples taken during the warm-up, during a
 // disruption and during the settling time that follows. Disk usage survives restarts, so disruptions are ignored if
 // onDisk is set.
-func stretches(taken []sample, fates []fate, quantity int, onDisk bool, length time.Duration) (out [][][2]float64) {
+func stretches(taken []sample, disruptions []disruption, quantity int, onDisk bool, length time.Duration) (out [][][2]float64) {
 	passed := -1 // number of disruptions before the current stretch
 	for _, s := range taken {
 		n, counts := 0, s.at >= length/warmUp
-		for _, f := range fates {
+		for _, f := range disruptions {
 			if s.at >= f.from && !onDisk {
 				n++
 				counts = counts && s.at >= f.to+length/settling
@@ -81,24 +81,24 @@ func stretches(taken []sample, fates []fate, quantity int, onDisk bool, length t
 	return out
 }
 
-// leastPoints is the minimum number of samples needed to fit a line.
-const leastPoints = 20
+// minPoints is the minimum number of samples needed to fit a line.
+const minPoints = 20
 
 // report prints the table of results and fails the run if any quantity grew by more than its tolerance.
-func report(s *stage, w *watcher, length time.Duration) {
+func report(s *standaloneTB, w *watcher, length time.Duration) {
 	t := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(t, "member\tnumber\tstart\tend\trise\tmay rise\tin an hour\t\t\n")
 	for i, m := range w.c.Members {
 		for k, q := range quantities() {
-			l := fit(stretches(w.taken[i], w.fates, k, q.metric == "", length))
-			if l.points < leastPoints {
-				s.Errorf("%s of %s: only %d samples", q.name, m.Name, l.points)
+			l := fit(stretches(w.taken[i], w.disruptions, k, q.metric == "", length))
+			if l.points < minPoints {
+				s.Errorf("%s of %s has only %d samples, too few to fit a line", q.name, m.Name, l.points)
 				continue
 			}
 			verdict := ""
 			if rise := l.end - l.start; rise > q.tolerance {
 				verdict = "GROWS"
-				s.Errorf("%s of member %s rose by %.1f %s, from %.1f: more than %.0f", q.name, m.Name, rise, q.unitIs, l.start, q.tolerance)
+				s.Errorf("%s of member %s rose by %.1f %s, from %.1f; want at most %.0f", q.name, m.Name, rise, q.unitName, l.start, q.tolerance)
 			}
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", m.Name, q.name, show(l.start, q), show(l.end, q), show(l.end-l.start, q),
 				show(q.tolerance, q), show(l.slope, q), verdict)
@@ -108,8 +108,8 @@ func report(s *stage, w *watcher, length time.Duration) {
 }
 
 func show(v float64, q quantity) string {
-	if q.unitIs == "" {
+	if q.unitName == "" {
 		return fmt.Sprintf("%.1f", v)
 	}
-	return fmt.Sprintf("%.1f %s", v, q.unitIs)
+	return fmt.Sprintf("%.1f %s", v, q.unitName)
 }

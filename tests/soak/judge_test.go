@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A line is found through the stretches between restarts, whatever height each of them has, and noise does not tilt it.
+// fit finds the common slope of the stretches between restarts, despite their different baselines and random noise.
 func TestFit(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	tests := []struct {
@@ -18,7 +18,7 @@ func TestFit(t *testing.T) {
 	}{
 		{"flat", []float64{50}, 0, 0},
 		{"one stretch that grows", []float64{50}, 30, 2},
-		{"restarts that give all back", []float64{50, 40, 30}, 30, 2},
+		{"restarts that free the memory", []float64{50, 40, 30}, 30, 2},
 		{"restarts that look like growth", []float64{30, 40, 50}, 0, 2},
 	}
 	for _, tt := range tests {
@@ -34,21 +34,22 @@ func TestFit(t *testing.T) {
 		}
 		l := fit(all)
 		if math.Abs(l.slope-tt.slope) > 2 {
-			t.Errorf("%s: a slope of %.2f, want %.0f", tt.name, l.slope, tt.slope)
+			t.Errorf("%s: fit() has the slope %.2f, want %.0f", tt.name, l.slope, tt.slope)
 		}
 		if rise := l.end - l.start; math.Abs(rise-l.slope*(hours-0.001)) > 0.01 || l.points != 400*len(tt.heights) {
-			t.Errorf("%s: %+v", tt.name, l)
+			t.Errorf("%s: fit() = %+v, want a rise that matches its slope and 400 points per stretch", tt.name, l)
 		}
 	}
 	if l := fit([][][2]float64{nil, {}}); l.points != 0 || l.slope != 0 {
-		t.Errorf("of nothing: %+v", l)
+		t.Errorf("fit() without samples = %+v, want no points and no slope", l)
 	}
 }
 
-// What a process takes while it warms up does not count, nor what it does during a trouble and a while after; on the disk it does.
+// stretches omits the samples of the warm-up. For a process metric, but not for a disk metric, it also omits those during
+// and shortly after a fault.
 func TestStretches(t *testing.T) {
 	const length = 150 * time.Second
-	fates := []fate{{from: 10 * time.Second, to: 25 * time.Second}, {from: 80 * time.Second, to: 90 * time.Second}}
+	disruptions := []disruption{{from: 10 * time.Second, to: 25 * time.Second}, {from: 80 * time.Second, to: 90 * time.Second}}
 	var taken []sample
 	for at := time.Second; at <= length; at += time.Second {
 		taken = append(taken, sample{at: at, values: []float64{at.Seconds()}})
@@ -59,25 +60,26 @@ func TestStretches(t *testing.T) {
 		}
 		return n
 	}
-	// The first trouble is over for 10 s at 35 s, which is later than the warm-up.
-	if n := count(stretches(taken, fates, 0, false, length)); len(n) != 2 || n[0] != 45 || n[1] != 51 {
-		t.Errorf("of the process: %v", n)
+	// The first stretch starts at 35 s, which is 10 s after the first fault and later than the warm-up.
+	if n := count(stretches(taken, disruptions, 0, false, length)); len(n) != 2 || n[0] != 45 || n[1] != 51 {
+		t.Errorf("the stretches of a process metric have %v samples, want [45 51]", n)
 	}
-	if n := count(stretches(taken, fates, 0, true, length)); len(n) != 1 || n[0] != 121 {
-		t.Errorf("on the disk: %v", n)
+	if n := count(stretches(taken, disruptions, 0, true, length)); len(n) != 1 || n[0] != 121 {
+		t.Errorf("the stretches of a disk metric have %v samples, want [121]", n)
 	}
 }
 
+// metric sums a metric's samples over all labels, and reports false for a missing or malformed metric.
 func TestMetric(t *testing.T) {
 	const body = "# HELP a is a\na 3\nab 4\nb{of=\"x y\"} 5\nb{of=\"z\"} 6.5\nc +Inf\nd broken\n"
 	for name, want := range map[string]float64{"a": 3, "ab": 4, "b": 11.5} {
 		if v, ok := metric(body, name); !ok || v != want {
-			t.Errorf("%s is %v, %t; want %v", name, v, ok, want)
+			t.Errorf("metric(%q) = %v, %t, want %v", name, v, ok, want)
 		}
 	}
 	for _, name := range []string{"e", "d", "of"} {
 		if v, ok := metric(body, name); ok {
-			t.Errorf("%s is %v", name, v)
+			t.Errorf("metric(%q) = %v, true, want false", name, v)
 		}
 	}
 }

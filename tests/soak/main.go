@@ -39,21 +39,21 @@ func main() {
 	length := flag.Duration("for", 10*time.Minute, "how long to run")
 	flag.Parse()
 	if *length < minTime || flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "soak: run it for %v at least, as in -for 10m, and without further words\n", minTime)
+		fmt.Fprintf(os.Stderr, "soak: -for must be at least %v, and no other arguments are allowed\n", minTime)
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	s := &stage{ctx: ctx}
-	if err := s.play(func() { soak(s, *length) }); err != nil {
+	s := &standaloneTB{ctx: ctx}
+	if err := s.run(func() { soak(s, *length) }); err != nil {
 		fmt.Fprintln(os.Stderr, "soak:", err)
 		os.Exit(1)
 	}
-	fmt.Println("Nothing grew, nothing was lost.")
+	fmt.Println("No resource grew beyond its tolerance, and no write was lost.")
 }
 
 // soak performs a run of the given length.
-func soak(s *stage, length time.Duration) {
+func soak(s *standaloneTB, length time.Duration) {
 	bin, err := harness.Build()
 	if err != nil {
 		s.Fatal(err)
@@ -63,7 +63,7 @@ func soak(s *stage, length time.Duration) {
 	env := harness.Env{"HOLT_SNAPSHOT_BYTES": snapshotBytes, "HOLT_HISTORY_BYTES": "4MiB", "HOLT_DIGEST_EVERY": "10s", "HOLT_LOG_LEVEL": "warn"}
 	c := bin.NewCluster(s, members, env).Start()
 
-	idle := rested(s, c)
+	idle := idleValues(s, c)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, length)
 	defer cancel()
@@ -73,8 +73,8 @@ func soak(s *stage, length time.Duration) {
 	w.start(ctx)
 	s.Cleanup(func() { cancel(); l.wg.Wait(); w.wg.Wait() })
 
-	s.Logf("%v, of which the first %v are for warming up", length, length/warmUp)
-	w.fates = trouble(ctx, s, c, began, length)
+	s.Logf("running for %v, including a warm-up of %v", length, length/warmUp)
+	w.disruptions = disrupt(ctx, s, c, began, length)
 	<-ctx.Done()
 	l.wg.Wait()
 	w.wg.Wait()
@@ -82,7 +82,7 @@ func soak(s *stage, length time.Duration) {
 		s.Error("interrupted")
 	}
 	report(s, w, length)
-	fmt.Printf("\n%v with %s.\n%s\n", time.Since(began).Round(time.Second), told(w.fates), l)
+	fmt.Printf("\n%v with %s.\n%s\n", time.Since(began).Round(time.Second), describeDisruptions(w.disruptions), l)
 	if s.ctx.Err() == nil {
 		l.check()
 		l.close()
@@ -90,41 +90,41 @@ func soak(s *stage, length time.Duration) {
 	}
 }
 
-// gone lists the metrics that must drop to zero after all clients have disconnected.
-var gone = []string{"holt_sessions", "holt_event_streams", "holt_long_polls"}
+// clientMetrics lists the metrics that must drop to zero after all clients have disconnected.
+var clientMetrics = []string{"holt_sessions", "holt_event_streams", "holt_long_polls"}
 
-// kept lists the metrics that are nonzero on an idle member, with the amount by which each may exceed its idle value
-// after all clients have disconnected. Members that have been busy keep more peer connections open, up to five in each
-// direction.
-var kept = map[string]float64{"go_goroutines": 32, "process_open_fds": 16}
+// idleTolerances lists the metrics that are nonzero on an idle member, with the amount by which each may exceed its idle
+// value after all clients have disconnected. Members that have been busy keep more peer connections open, up to five in
+// each direction.
+var idleTolerances = map[string]float64{"go_goroutines": 32, "process_open_fds": 16}
 
-// rested returns the highest value of each metric in kept across the members, which must be idle.
-func rested(s *stage, c *harness.Cluster) map[string]float64 {
+// idleValues returns the highest value of each metric in idleTolerances across the members, which must be idle.
+func idleValues(s *standaloneTB, c *harness.Cluster) map[string]float64 {
 	idle := map[string]float64{}
-	for what := range kept {
+	for name := range idleTolerances {
 		for _, m := range c.Members {
-			idle[what] = max(idle[what], now(m, what))
+			idle[name] = max(idle[name], currentMetric(m, name))
 		}
 	}
 	return idle
 }
 
 // awaitQuiet waits until the members have released all resources held for clients, and then compares their states.
-func awaitQuiet(s *stage, c *harness.Cluster, idle map[string]float64) {
+func awaitQuiet(s *standaloneTB, c *harness.Cluster, idle map[string]float64) {
 	for _, m := range c.Members {
-		for _, what := range gone {
-			harness.Eventually(s, harness.SettleTime, fmt.Sprintf("member %s has none of %s", m.Name, what), func() bool { return now(m, what) == 0 })
+		for _, name := range clientMetrics {
+			harness.Eventually(s, harness.SettleTime, fmt.Sprintf("member %s reports 0 for %s", m.Name, name), func() bool { return currentMetric(m, name) == 0 })
 		}
-		for what, more := range kept {
-			is := func() bool { v := now(m, what); return v >= 0 && v <= idle[what]+more }
-			harness.Eventually(s, harness.SettleTime, fmt.Sprintf("%s of member %s is at %.0f again, or little more", what, m.Name, idle[what]), is)
+		for name, tolerance := range idleTolerances {
+			nearIdle := func() bool { v := currentMetric(m, name); return v >= 0 && v <= idle[name]+tolerance }
+			harness.Eventually(s, harness.SettleTime, fmt.Sprintf("%s of member %s is close to its idle value %.0f", name, m.Name, idle[name]), nearIdle)
 		}
 		if failing := m.Sum("holt_task_failing.*"); failing != 0 {
 			s.Errorf("member %s has %v failing tasks", m.Name, failing)
 		}
-		if now(m, "holt_digest_index") <= 0 || now(m, "holt_digest_disputed") != 0 {
-			s.Errorf("the members' states were not compared while they ran, or with no result")
+		if currentMetric(m, "holt_digest_index") <= 0 || currentMetric(m, "holt_digest_disputed") != 0 {
+			s.Errorf("the members never compared their digests, or the comparison is disputed")
 		}
 	}
-	fmt.Printf("All clients have gone without a trace, and the members hold the same, %d bytes.\n", c.Equal())
+	fmt.Printf("The members have released all client resources, and have the same state of %d bytes.\n", c.Equal())
 }

@@ -25,10 +25,10 @@ const (
 
 // quantity is a measure of resource usage that must not grow.
 type quantity struct {
-	name   string
-	metric string // metric name, or "" for the disk usage of the data directory
-	unit   float64
-	unitIs string
+	name     string
+	metric   string // metric name, or "" for the disk usage of the data directory
+	unit     float64
+	unitName string
 	// tolerance is how far the fitted line may rise between the end of the warm-up and the end of the run, in the
 	// quantity's unit. It covers a healthy member's random variation and the filling of bounded stores (outcomes are
 	// kept for ten minutes and ended sessions for an hour). A leak of 100 bytes per operation or one goroutine per
@@ -42,7 +42,7 @@ const mib = 1 << 20
 func quantities() []quantity {
 	return []quantity{
 		{"resident memory", "process_resident_memory_bytes", mib, "MiB", 32},
-		{"heap, as the collector aims at", "go_memstats_next_gc_bytes", mib, "MiB", 24},
+		{"heap goal of the garbage collector", "go_memstats_next_gc_bytes", mib, "MiB", 24},
 		{"goroutines", "go_goroutines", 1, "", 40},
 		{"open files", "process_open_fds", 1, "", 40},
 		{"disk", "", mib, "MiB", 32},
@@ -57,11 +57,11 @@ type sample struct {
 
 // watcher samples all members periodically.
 type watcher struct {
-	c     *harness.Cluster
-	every time.Duration
-	wg    sync.WaitGroup
-	fates []fate     // disruptions during the run
-	taken [][]sample // samples per member, owned by that member's goroutine until wg is done
+	c           *harness.Cluster
+	every       time.Duration
+	wg          sync.WaitGroup
+	disruptions []disruption // disruptions during the run
+	taken       [][]sample   // samples per member, owned by that member's goroutine until wg is done
 }
 
 func newWatcher(c *harness.Cluster, length time.Duration) *watcher {
@@ -124,8 +124,8 @@ func metric(body, name string) (sum float64, ok bool) {
 	return sum, ok
 }
 
-// now returns the current value of a member's metric, or -1 if the value is unavailable.
-func now(m *harness.Member, name string) float64 {
+// currentMetric returns the current value of a member's metric, or -1 if the value is unavailable.
+func currentMetric(m *harness.Member, name string) float64 {
 	_, _, body := m.Get("/metrics")
 	if v, ok := metric(body, name); ok {
 		return v

@@ -21,18 +21,18 @@ const (
 	pipeLines = 300
 )
 
-// scribed returns the path of a random scribe's znode.
-func scribed() string { return fmt.Sprintf("/scribes/%d", rand.IntN(scribes)) }
+// randomWriterPath returns the path of a random keyed writer's znode.
+func randomWriterPath() string { return fmt.Sprintf("/scribes/%d", rand.IntN(keyedWriters)) }
 
 func read(how client.Consistency) func(*load, context.Context, *client.Client, int) error {
 	return func(_ *load, ctx context.Context, c *client.Client, _ int) error {
-		_, err := c.Get(ctx, scribed(), how)
+		_, err := c.Get(ctx, randomWriterPath(), how)
 		return err
 	}
 }
 
-// visit opens a session, creates ephemeral znodes and sets a watch. It then closes the session or leaves it to expire.
-func visit(_ *load, ctx context.Context, c *client.Client, _ int) error {
+// useSession opens a session, creates ephemeral znodes and sets a watch. It then closes the session or leaves it to expire.
+func useSession(_ *load, ctx context.Context, c *client.Client, _ int) error {
 	s, err := c.OpenSession(ctx, time.Second+rand.N(4*time.Second))
 	if err != nil {
 		return err
@@ -40,22 +40,22 @@ func visit(_ *load, ctx context.Context, c *client.Client, _ int) error {
 	defer s.Leave()
 	for range 3 {
 		if _, err := s.Client().Create(ctx, "/visitors/", []byte(s.Owner), client.EphemeralSequential); err != nil {
-			return lost(s, err)
+			return tolerateLostSession(s, err)
 		}
 	}
-	if _, err := s.SetWatch(ctx, scribed(), client.WatchPersistent); err != nil {
-		return lost(s, err)
+	if _, err := s.SetWatch(ctx, randomWriterPath(), client.WatchPersistent); err != nil {
+		return tolerateLostSession(s, err)
 	}
-	rest(ctx, rand.N(4*time.Second))
+	sleep(ctx, rand.N(4*time.Second))
 	if rand.IntN(3) == 0 {
 		return nil
 	}
-	return lost(s, s.Close(context.WithoutCancel(ctx)))
+	return tolerateLostSession(s, s.Close(context.WithoutCancel(ctx)))
 }
 
-// lost converts err to a timeout, which the run tolerates, if the session has ended. A session can expire when it
-// cannot be renewed during a disruption.
-func lost(s *client.Session, err error) error {
+// tolerateLostSession converts err to a timeout, which the run tolerates, if the session has ended. A session can expire
+// when it cannot be renewed during a disruption.
+func tolerateLostSession(s *client.Session, err error) error {
 	if err != nil && s.Err() != nil {
 		return context.DeadlineExceeded
 	}
@@ -63,10 +63,10 @@ func lost(s *client.Session, err error) error {
 }
 
 // stream follows a watch stream for a random time.
-func stream(_ *load, ctx context.Context, c *client.Client, who int) error {
+func stream(_ *load, ctx context.Context, c *client.Client, index int) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+rand.N(20*time.Second))
 	defer cancel()
-	want := client.WatchOptions{Paths: []string{"/scribes", "/visitors"}, Recursive: true, Data: who%2 == 0, Initial: who%3 == 0}
+	want := client.WatchOptions{Paths: []string{"/scribes", "/visitors"}, Recursive: true, Data: index%2 == 0, Initial: index%3 == 0}
 	for _, err := range c.Watch(ctx, want) {
 		if err != nil && ctx.Err() == nil {
 			return err
@@ -76,9 +76,9 @@ func stream(_ *load, ctx context.Context, c *client.Client, who int) error {
 }
 
 // poll waits for a change with a long poll.
-func poll(_ *load, ctx context.Context, c *client.Client, who int) error {
-	at := scribed()
-	if who%2 == 0 {
+func poll(_ *load, ctx context.Context, c *client.Client, index int) error {
+	at := randomWriterPath()
+	if index%2 == 0 {
 		at = "/trees" // This znode rarely changes.
 	}
 	z, err := c.Get(ctx, at, client.Local)
@@ -93,8 +93,8 @@ func poll(_ *load, ctx context.Context, c *client.Client, who int) error {
 }
 
 // tree loads a tree, reads it and deletes it.
-func tree(_ *load, ctx context.Context, c *client.Client, who int) error {
-	at := fmt.Sprintf("/trees/%d", who)
+func tree(_ *load, ctx context.Context, c *client.Client, index int) error {
+	at := fmt.Sprintf("/trees/%d", index)
 	var lines strings.Builder
 	fmt.Fprintf(&lines, `{"path":%q,"mode":"persistent","data":"","encoding":"utf8"}`+"\n", at)
 	for i := range largeTree {
@@ -116,7 +116,7 @@ func tree(_ *load, ctx context.Context, c *client.Client, who int) error {
 		}
 	}
 	if _ = t.Close(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: a tree that broke off: %w", context.DeadlineExceeded, err)
+		return fmt.Errorf("%w: the export was interrupted: %w", context.DeadlineExceeded, err)
 	}
 	if n != largeTree+1 {
 		return fmt.Errorf("a tree of %d znodes has %d lines", largeTree+1, n)
@@ -175,7 +175,7 @@ func pipeline(_ *load, ctx context.Context, c *client.Client, _ int) error {
 		}
 	}
 	if n != pipeLines {
-		return fmt.Errorf("%d of %d lines were answered", n, pipeLines)
+		return fmt.Errorf("only %d of %d pipeline lines got a response", n, pipeLines)
 	}
 	return <-sent
 }

@@ -35,7 +35,7 @@ func SeedRange(t testing.TB, count uint64) []uint64 {
 func number(t testing.TB, variable string) uint64 {
 	n, err := strconv.ParseUint(cmp.Or(os.Getenv(variable), "0"), 10, 63)
 	if err != nil {
-		t.Fatalf("%s: %v", variable, err)
+		t.Fatalf("%s is not a valid number: %v", variable, err)
 	}
 	return n
 }

@@ -40,7 +40,7 @@ func IntegrationPackage() {
 	}
 }
 
-// Long marks an expensive test whose claim a cheaper test shows in part. It may need whatever an integration test needs.
+// Long marks an expensive test whose claim a cheaper test shows in part. It may have an integration test's requirements.
 func Long(t testing.TB) {
 	t.Helper()
 	if !LongEnabled() {

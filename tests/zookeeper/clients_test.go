@@ -68,13 +68,13 @@ func testGoZooKeeper(t *testing.T, c *zktest.Cluster) {
 		}
 	}
 	if data, stat, err := conn.Get("/me"); err != nil || data != nil || stat.EphemeralOwner != session || conn.SessionID() != session {
-		t.Fatalf("the ephemeral of session %d has the data %q and %+v: %v", session, data, stat, err)
+		t.Fatalf("the ephemeral of session %d has the data %q and %+v (error: %v), want null data and the same session", session, data, stat, err)
 	}
 	setOverHTTP(t, c, "/me", "from HTTP")
 	select {
 	case e := <-changed:
 		if e.Type != zk.EventNodeDataChanged {
-			t.Errorf("the watch reported %+v", e)
+			t.Errorf("the watch reported %+v, want a data change", e)
 		}
 	case <-time.After(zktest.Patience):
 		t.Fatal("the watch did not survive the reconnect")
@@ -139,7 +139,7 @@ func testSharedLock(t *testing.T, c *zktest.Cluster, program *zktest.Program) {
 
 	program.Ask("lock", "acquired")
 	if _, err := session.Mutex("/lock").TryLock(ctx); !errors.Is(err, client.Locked) {
-		t.Fatalf("trying the lock that the program holds: %v", err)
+		t.Fatalf("TryLock() while the program holds the lock = %v, want locked", err)
 	}
 	var held *client.Held
 	granted := make(chan error, 1)
@@ -204,7 +204,7 @@ func testZkCli(t *testing.T, c *zktest.Cluster) {
 	cli.Ask("ls /", "[zookeeper]")
 	cli.Send("quit")
 	if status := cli.Exit(zktest.Patience); status != 0 {
-		t.Errorf("zkCli exited with status %d", status)
+		t.Errorf("zkCli exited with status %d, want 0", status)
 	}
 }
 
@@ -221,7 +221,7 @@ func testCClient(t *testing.T, c *zktest.Cluster) {
 	executable := filepath.Join(t.TempDir(), "client")
 	compile := exec.Command("gcc", "-Wall", "-DTHREADED", "-o", executable, testdata("client.c"), "-lzookeeper_mt", "-lpthread")
 	if out, err := compile.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("compiling the C client failed: %v\n%s", err, out)
 	}
 	checkUnderFaults(c, c.Run("the C client", nil, executable, c.ConnectString()))
 	awaitDeleted(t, c, "/me")

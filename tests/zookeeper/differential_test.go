@@ -127,11 +127,11 @@ func (c *comparison) closeSession(client int) {
 func (c *comparison) compare(client int, unordered bool, exchange func(*target) ([]frame, error)) {
 	wantFrames, err := exchange(c.want)
 	if err != nil {
-		c.t.Fatalf("ZooKeeper: %v", err)
+		c.t.Fatalf("the exchange with ZooKeeper failed: %v", err)
 	}
 	gotFrames, err := exchange(c.got)
 	if err != nil {
-		c.t.Errorf("holt: %v", err)
+		c.t.Errorf("the exchange with holt failed: %v", err)
 	}
 	want, got := c.want.describeAll(client, wantFrames, unordered), c.got.describeAll(client, gotFrames, unordered)
 	for i, line := range want {
@@ -211,7 +211,7 @@ func changesTree(r *result) bool {
 	return slices.ContainsFunc(r.items, func(item result) bool { return changesTree(&item) })
 }
 
-// dependsOnTree reports whether a server has to look at the tree to answer a request. If not, the response may carry
+// dependsOnTree reports whether a server has to look at the tree to handle a request. If not, the response may carry
 // any zxid.
 func dependsOnTree(r *rawRequest) bool {
 	switch r.op {

@@ -97,7 +97,7 @@ func compareWords(t *testing.T, zooKeeper, member string) {
 			slices.Sort(got)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("%s:\n%s\n\nZooKeeper:\n%s", word, strings.Join(got, "\n"), strings.Join(want, "\n"))
+			t.Errorf("holt's response to %s has the form:\n%s\n\nwant ZooKeeper's:\n%s", word, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 	want, got := zktest.Word(zooKeeper, "mntr"), zktest.Word(member, "mntr")
@@ -124,7 +124,7 @@ func TestGoZooKeeperParsesTheWords(t *testing.T) {
 	addrs := zktest.Start(t, bin, 1, harness.Env{"HOLT_ZOOKEEPER_WORDS": "*"}).Addrs()
 	conn := zktest.Connect(t, zktest.Patience, addrs...)
 	if stats, ok := zk.FLWSrvr(addrs, zktest.Patience); !ok || stats[0].Mode != zk.ModeStandalone {
-		t.Errorf("FLWSrvr() = %+v, %v", stats[0], ok)
+		t.Errorf("FLWSrvr() = %+v, %v, want the mode standalone", stats[0], ok)
 	}
 	servers, _ := zk.FLWCons(addrs, zktest.Patience) // As with ZooKeeper, the line of the asking connection does not parse.
 	if !slices.ContainsFunc(servers[0].Clients, func(c *zk.ServerClient) bool { return c.SessionID == conn.SessionID() }) {

@@ -63,7 +63,7 @@ func TestHistoriesUnderFaults(t *testing.T) {
 	}
 }
 
-// recordAndCheck runs the workers against a new cluster while injectFaults runs, and checks what they saw.
+// recordAndCheck runs the workers against a new cluster while injectFaults runs, and checks their histories.
 func recordAndCheck(t *testing.T, injectFaults func(c *zktest.Cluster, awaitWrites func())) {
 	c := zktest.Start(t, bin, 3, nil)
 	paths := []string{sessionsPath, counterPath}
@@ -88,7 +88,7 @@ func recordAndCheck(t *testing.T, injectFaults func(c *zktest.Cluster, awaitWrit
 		workers = append(workers, w)
 		running.Go(func() {
 			if err := w.run(ctx); err != nil {
-				t.Errorf("worker %d: %v", w.id, err)
+				t.Errorf("worker %d failed: %v", w.id, err)
 			}
 		})
 	}

@@ -15,7 +15,7 @@ const oneShot = -1
 // It avoids the cases in which ZooKeeper 3.8.0 differs from later versions, which holt follows:
 //   - A client uses one watch mode per path, because in 3.8.0 one mode replaces another.
 //   - Every ACL allows reading, because 3.8.0 does not check that for exists and for events.
-//   - A multi contains no create2, which 3.8.0 answers without a stat.
+//   - A multi contains no create2, for which 3.8.0 returns no stat.
 //   - There is no checkWatches, which in 3.8.0 also finds the watches of other connections.
 //   - check appears only in a multi. Anywhere else, it corrupts the transaction log of 3.8.0.
 //

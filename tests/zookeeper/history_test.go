@@ -21,7 +21,7 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// checkHistory checks what the workers saw against each other and against the transactions that really happened.
+// checkHistory checks the workers' histories against each other and against the transactions that really happened.
 func checkHistory(t *testing.T, truth *properties.Truth, workers []*worker) {
 	changes := changesByPath{}
 	for _, r := range truth.Records {
@@ -54,7 +54,7 @@ func checkHistory(t *testing.T, truth *properties.Truth, workers []*worker) {
 			watchErr = checkRecursiveWatch(truth, w)
 		}
 		if err := errors.Join(checkResponses(changes, w), watchErr, checkSessions(changes, deleted, w)); err != nil {
-			t.Errorf("worker %d: %v", w.id, err)
+			t.Errorf("the history of worker %d violates a guarantee: %v", w.id, err)
 		}
 	}
 
@@ -72,7 +72,7 @@ func checkHistory(t *testing.T, truth *properties.Truth, workers []*worker) {
 		t.Error("the history has too little in it to prove anything")
 	}
 	if result := porcupine.CheckOperationsTimeout(registerModel(), ops, zktest.Patience); result != porcupine.Ok {
-		t.Errorf("the check for linearizability returned %v", result)
+		t.Errorf("the check for linearizability returned %v, want Ok", result)
 	}
 }
 
@@ -362,7 +362,7 @@ func TestRegisterModelRejectsLateWrites(t *testing.T) {
 		for _, second := range []register{old, written} {
 			history := []porcupine.Operation{write, read(3, first), read(5, second)}
 			if got := porcupine.CheckOperations(registerModel(), history); got != (first == second) {
-				t.Errorf("reading %v and then %v: linearizable is %t", first, second, got)
+				t.Errorf("reading %v and then %v: linearizable is %t, want true only for equal reads", first, second, got)
 			}
 		}
 	}

@@ -54,6 +54,6 @@ func testKazooSuite(t *testing.T, c *zktest.Cluster) {
 	}
 	t.Log(summary[0])
 	if passed, _ := strconv.Atoi(summary[1]); passed < minKazooTests {
-		t.Errorf("only %d tests ran", passed)
+		t.Errorf("%d of kazoo's tests passed, want at least %d", passed, minKazooTests)
 	}
 }

@@ -32,7 +32,7 @@ func (c *comparison) compareLarge(client int, what string, requests ...rawReques
 	for side, s := range []*target{c.want, c.got} {
 		frames, err := s.clients[client].pipeline(requests...)
 		if err != nil {
-			c.t.Fatalf("%s, on %s: %.300v", what, []string{"ZooKeeper", "holt"}[side], err)
+			c.t.Fatalf("%s failed on %s: %.300v", what, []string{"ZooKeeper", "holt"}[side], err)
 		}
 		for _, f := range frames {
 			if changesTree(&f.result) {
@@ -158,14 +158,14 @@ func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 		}
 		found, _, deleted, err := conn.ExistsW(lock(partitions - 1))
 		if !found || err != nil {
-			t.Fatalf("ExistsW() = %v, %v", found, err)
+			t.Fatalf("ExistsW() = %v, %v, want true, nil", found, err)
 		}
 		bystanders.Go(func() {
 			var slowest time.Duration
 			for deadline := time.Now().Add(zktest.Patience); len(deleted) == 0 && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 				begun := time.Now()
 				if _, err := conn.Set(own, nil, -1); err != nil {
-					t.Errorf("a write of bystander %d: %v", i, err)
+					t.Errorf("a write of bystander %d failed: %v", i, err)
 					return
 				}
 				slowest = max(slowest, time.Since(begun))

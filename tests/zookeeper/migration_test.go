@@ -43,7 +43,7 @@ func TestImportPreservesWhatClientsSee(t *testing.T) {
 			c := zktest.Start(t, bin, 1, nil)
 			flags = append(flags, "--preserve")
 			if output, ok := runImport(t, c, append(flags, "--dry-run")...); !ok || !strings.Contains(output, "4 created, 0 updated") {
-				t.Errorf("the dry run printed:\n%s", output)
+				t.Errorf("the dry run should succeed and report 4 created znodes, but printed:\n%s", output)
 			}
 			if output, ok := runImport(t, c, flags...); !ok {
 				t.Fatalf("the import failed:\n%s", output)
@@ -52,14 +52,14 @@ func TestImportPreservesWhatClientsSee(t *testing.T) {
 			check(t, conn.AddAuth("digest", []byte("ann:secret")))
 			for path, got := range viewZnodes(t, conn) {
 				if w := want[path]; got.preserved != w.preserved || !bytes.Equal(got.data, w.data) || got.czxid>>32 <= w.czxid>>32 {
-					t.Errorf("%s is %+v in holt and %+v in ZooKeeper", path, got, w)
+					t.Errorf("%s is %+v in holt and %+v in ZooKeeper, want the same data, versions and times in a later epoch", path, got, w)
 				}
 			}
 		})
 	}
 	want, password := viewZnodes(t, source), writeFile(t, t.TempDir(), "password", "secret\n")
 	if output, ok := runImport(t, zktest.Start(t, bin, 1, nil), "--from-zookeeper", server.Addr); ok || !strings.Contains(output, "--zookeeper-user") {
-		t.Errorf("an anonymous import of a protected znode printed:\n%s", output)
+		t.Errorf("an anonymous import of a protected znode should fail and suggest --zookeeper-user, but printed:\n%s", output)
 	}
 	compare("live", want, "--from-zookeeper", server.Addr, "--zookeeper-user", "ann", "--zookeeper-password-file", password)
 	compare("transaction log", want, "--from-zookeeper", server.Copy())
@@ -99,15 +99,15 @@ func TestZooKeeperZnodeStaysUsableOverHTTP(t *testing.T) {
 	setOverHTTP(t, c, "/zookeeper/config", "ours")
 	conn := zktest.Connect(t, roomyTimeout, c.Addrs()...)
 	if data, _, err := conn.Get("/zookeeper/config"); err != nil || len(data) > 0 {
-		t.Errorf("a ZooKeeper client reads the ensemble's configuration as %q: %v", data, err)
+		t.Errorf("Get(/zookeeper/config) over ZooKeeper's protocol = %q, %v, want the empty system znode", data, err)
 	}
 	if names, stat, err := conn.Children("/"); err != nil || len(names) != 1 || stat.NumChildren != 1 {
-		t.Errorf("the root has the children %q and %+v: %v", names, stat, err)
+		t.Errorf("Children(/) = %q, %+v, %v, want one child", names, stat, err)
 	}
 	if conn.Delete("/zookeeper/config", -1) == nil {
 		t.Error("a ZooKeeper client deleted /zookeeper/config")
 	}
 	if got, err := c.Client(0).Get(t.Context(), "/zookeeper/config", client.Linearizable); err != nil || string(got.Data) != "ours" {
-		t.Errorf("an HTTP client reads %+v: %v", got, err)
+		t.Errorf("Get(/zookeeper/config) over HTTP = %+v, %v, want the data written over HTTP", got, err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// An operator who asks one member still finds the connection and the watches of a client of another member.
+// Querying one member also shows the connection and the watches of a client of another member.
 func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
 	t.Parallel()
 	c := zktest.Start(t, bin, 3, nil)

@@ -66,10 +66,10 @@ func TestAHeaderFromAnUntrustedAddressIsRejected(t *testing.T) {
 	t.Parallel()
 	member := zktest.Start(t, bin, 1, harness.Env{"HOLT_PROXY_PROTOCOL": "true", "HOLT_TRUSTED_PROXIES": "192.0.2.100"}).Members[0]
 	if response := exchangeWithHeader(t, zktest.Addr(member), "192.0.2.1", "ruok"); response != "" {
-		t.Errorf("the ZooKeeper port answered %q", response)
+		t.Errorf("the ZooKeeper port responded to an untrusted PROXY header with %q, want no response", response)
 	}
 	host := strings.TrimPrefix(member.URL, "http://")
 	if response := exchangeWithHeader(t, host, "192.0.2.1", "GET /readyz HTTP/1.0\r\n\r\n"); strings.Contains(response, " 200 ") {
-		t.Errorf("the HTTP port answered %.40q", response)
+		t.Errorf("the HTTP port responded to an untrusted PROXY header with %.40q, want a rejection", response)
 	}
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // runbookStandIns replace the programs with which the runbook reaches other machines. The directory HOST in the working
-// directory stands for /var/lib/zookeeper on that host, and the test carries out the systemctl commands that are recorded.
+// directory stands for /var/lib/zookeeper on that host, and the test executes the systemctl commands that are recorded.
 const runbookStandIns = `
 ssh() {
 	local host=$1; shift
@@ -210,7 +210,7 @@ func TestRunbookRoundTrip(t *testing.T) {
 	}
 	conn := q.Servers[0].Client()
 	if limits, _, err := conn.Get("/zookeeper/quota/container/zookeeper_limits"); string(limits) != "count=5,bytes=-1" {
-		t.Errorf("the quota came back as %q (%v)", limits, err)
+		t.Errorf("the quota came back as %q (%v), want count=5,bytes=-1", limits, err)
 	}
 	requireSequencesContinue(t, conn, after, c.Zxid())
 	requireHealthyLogs(t, q, "3.8")

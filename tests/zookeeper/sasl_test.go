@@ -124,7 +124,7 @@ func TestSASLLoginsOfRealClients(t *testing.T) {
 func askExactly(t *testing.T, p *zktest.Program, command, want string) {
 	t.Helper()
 	p.Send(command)
-	p.Await("the program answers "+command, func() bool { return p.Printed(">\n") })
+	p.Await("the program responds to "+command, func() bool { return p.Printed(">\n") })
 	if !p.Printed("<" + want + ">\n") {
 		t.Fatalf("the result of %q is not %q", command, want)
 	}

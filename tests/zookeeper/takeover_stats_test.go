@@ -46,7 +46,7 @@ func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 	watches := 0
 	for i, c := range clients {
 		if frames := resume(t, c, servers[(i+1)%len(servers)].Addr); len(frames) != 1 {
-			t.Errorf("session %#x received %+v when it restored its watches", c.session, frames)
+			t.Errorf("session %#x received %+v when it restored its watches, want no events", c.session, frames)
 		}
 		watches += len(c.watches[dataWatches]) + len(c.watches[childWatches])
 	}
@@ -87,7 +87,7 @@ func runLiveSequences(t *testing.T, addrs []string, firstSeed, n uint64) (client
 		clients = append(clients, s.clients[:]...)
 		running.Go(func() {
 			if err := runLiveSequence(s, newGenerator(seed, fmt.Sprintf("/seed-%d", seed))); err != nil {
-				t.Errorf("seed %d: %v", seed, err)
+				t.Errorf("the sequence with seed %d failed: %v", seed, err)
 			}
 		})
 	}

@@ -94,7 +94,7 @@ func (x *takeover) childOwners(path string) map[string]int64 {
 	defer conn.Close()
 	names, _, err := conn.Children(path)
 	if err != nil || len(names) == 0 {
-		x.t.Fatalf("Children(%s) = %q, %v", path, names, err)
+		x.t.Fatalf("Children(%s) = %q, %v, want at least one child", path, names, err)
 	}
 	owners := map[string]int64{}
 	for _, name := range names {

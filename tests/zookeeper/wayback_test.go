@@ -79,7 +79,7 @@ func requireWayBack(t *testing.T, c *zktest.Cluster, cli *superuserCLI, version,
 		if stat.Pzxid != want[at].stat.Pzxid {
 			created++
 			if stat.Pzxid <= holtStat.Pzxid {
-				t.Errorf("ZooKeeper issued zxid %#x after holt issued %#x", stat.Pzxid, holtStat.Pzxid)
+				t.Errorf("ZooKeeper issued zxid %#x after holt issued %#x, want a higher one", stat.Pzxid, holtStat.Pzxid)
 			}
 		}
 	}
@@ -217,7 +217,7 @@ func TestExportedACLsGuardZooKeeper(t *testing.T) {
 				}
 			}
 			if entries, _, err := conn.GetACL("/sasl"); formatACL(entries) != "sasl:kafka:31,world:anyone:1" {
-				t.Errorf("the ACL of /sasl is %v (%v)", entries, err)
+				t.Errorf("the ACL of /sasl is %v (%v), want its sasl and world entries unchanged", entries, err)
 			}
 		}
 		return readable
@@ -255,6 +255,8 @@ func TestExportWarnsThatZooKeeperRequiresNoLogin(t *testing.T) {
 	requireText(t, cli.run(0, "export", "--to-zookeeper", t.TempDir()), "WARNING: this cluster requires a login")
 }
 
+// holt diff compares a cluster or a backup with a zk:// address. It reports each kind of difference, and fails on an
+// unreadable or missing znode.
 func TestDiffWithARunningZooKeeper(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

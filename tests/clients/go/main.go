@@ -38,7 +38,7 @@ func run(ctx context.Context, url string) error {
 	}
 	none, err := c.GetZnodeWithResponse(ctx, "none", &api.GetZnodeParams{})
 	if err != nil || none.ApplicationproblemJSON404 == nil || none.ApplicationproblemJSON404.Code != api.CodeNoNode {
-		return fmt.Errorf("reading what is not there: %v, %+v", err, none)
+		return fmt.Errorf("reading a missing znode: %v, %+v", err, none)
 	}
 	return errors.Join(useDocument(ctx, c), useQueue(ctx, c))
 }

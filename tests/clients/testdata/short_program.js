@@ -1,4 +1,4 @@
-// Does what its argument says below $P, and then prints $P/d/v. bad_member_test.go runs it.
+// Runs the operation that its argument names below $P, and then prints $P/d/v. bad_member_test.go runs it.
 
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";

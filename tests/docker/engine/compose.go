@@ -38,7 +38,7 @@ func (e *Engine) Pid(container string) (int, error) {
 	}
 	pid, err := strconv.Atoi(s)
 	if err == nil && pid == 0 {
-		err = fmt.Errorf("container %s does not run", container)
+		err = fmt.Errorf("container %s is not running", container)
 	}
 	return pid, err
 }

@@ -35,8 +35,8 @@ type Engine struct {
 	ended   chan struct{} // closed when dockerd has exited
 }
 
-// inside starts the engine in the current namespaces, calls run and stops the engine. It returns the exit status.
-func inside(dir string, run func(*Engine) int) int {
+// runInside starts the engine in the current namespaces, calls run and stops the engine. It returns the exit status.
+func runInside(dir string, run func(*Engine) int) int {
 	e, err := start(dir)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -100,9 +100,9 @@ func (e *Engine) await() error {
 		}
 		select {
 		case <-e.ended:
-			return fmt.Errorf("the engine has ended; it said:\n%s", e.said())
+			return fmt.Errorf("the engine exited; its log ends with:\n%s", e.logTail())
 		case <-deadline:
-			return fmt.Errorf("the engine does not answer after %v: %w; it said:\n%s", startTime, err, e.said())
+			return fmt.Errorf("the engine did not respond within %v: %w; its log ends with:\n%s", startTime, err, e.logTail())
 		case <-tick.C:
 		}
 	}
@@ -111,20 +111,20 @@ func (e *Engine) await() error {
 // stop shuts down the engine. Any remaining containers are killed when the namespaces are destroyed.
 func (e *Engine) stop() error {
 	if err := e.dockerd.Process.Signal(os.Interrupt); err != nil {
-		return fmt.Errorf("the engine: %w; it said:\n%s", err, e.said())
+		return fmt.Errorf("stopping the engine: %w; its log ends with:\n%s", err, e.logTail())
 	}
 	select {
 	case <-e.ended:
 		return nil
 	case <-time.After(stopTime):
-		return fmt.Errorf("the engine has not ended after %v; it said:\n%s", stopTime, e.said())
+		return fmt.Errorf("the engine did not exit within %v; its log ends with:\n%s", stopTime, e.logTail())
 	}
 }
 
 func (e *Engine) logFile() string { return filepath.Join(e.dir, "dockerd.log") }
 
-// said returns the end of the engine's log.
-func (e *Engine) said() string {
+// logTail returns the end of the engine's log.
+func (e *Engine) logTail() string {
 	b, err := os.ReadFile(e.logFile())
 	if err != nil {
 		return err.Error()
@@ -147,10 +147,10 @@ func (e *Engine) run(env []string, name string, args ...string) (string, error) 
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Env = e.Root, append(append([]string{}, e.env...), env...)
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &said
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s%s", name, strings.Join(args, " "), err, out.String(), said.String())
+		return "", fmt.Errorf("%s %s: %w\n%s%s", name, strings.Join(args, " "), err, out.String(), stderr.String())
 	}
 	return strings.TrimRight(out.String(), "\n"), nil
 }

@@ -28,12 +28,12 @@ func Tools() []string {
 // returns the exit status. If a tool or a privilege is missing, the tests are skipped (see needs.Whole).
 func Main(run func(*Engine) int) int {
 	if dir := os.Getenv(insideVariable); dir != "" {
-		return inside(dir, run)
+		return runInside(dir, run)
 	}
-	if err := possible(); err != nil {
+	if err := checkRequirements(); err != nil {
 		return needs.Whole(err.Error())
 	}
-	code, err := again()
+	code, err := reexec()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -41,8 +41,8 @@ func Main(run func(*Engine) int) int {
 	return code
 }
 
-// possible returns an error that names a missing requirement, or nil if an engine can run.
-func possible() error {
+// checkRequirements returns an error that names a missing requirement, or nil if an engine can run.
+func checkRequirements() error {
 	if os.Geteuid() != 0 {
 		return errors.New("root, which an engine needs")
 	}
@@ -71,8 +71,8 @@ const prelude = `mount --make-rprivate / && mount -t proc proc /proc && mount -t
 "$0" "$@"
 exit $?`
 
-// again re-executes the current program in new namespaces and returns its exit status.
-func again() (int, error) {
+// reexec re-executes the current program in new namespaces and returns its exit status.
+func reexec() (int, error) {
 	// Keep the name short, because the length of a socket path is limited.
 	dir, err := os.MkdirTemp("", "holt-docker-")
 	if err != nil {
@@ -91,13 +91,13 @@ func again() (int, error) {
 	cmd.SysProcAttr = harness.Namespaces(namespaces)
 	processtest.KillWithParent(cmd.SysProcAttr)
 	err = cmd.Run()
-	err = errors.Join(tolerate(err), os.RemoveAll(dir))
+	err = errors.Join(ignoreExitStatus(err), os.RemoveAll(dir))
 	removeGroups(filepath.Base(dir))
 	return cmd.ProcessState.ExitCode(), err
 }
 
-// tolerate returns nil if err only reports a nonzero exit status, and err otherwise.
-func tolerate(err error) error {
+// ignoreExitStatus returns nil if err only reports a nonzero exit status, and err otherwise.
+func ignoreExitStatus(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() >= 0 {
 		return nil
