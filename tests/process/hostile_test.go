@@ -146,7 +146,7 @@ func (a attack) run(addr string, limits time.Duration) error {
 
 // checkClosed takes the result of draining the connection, and returns an error if the server did not close it in time.
 func (a attack) checkClosed(_ int64, err error) error {
-	if errors.Is(err, errNotEnded) || isTimeout(err) {
+	if isTimeout(err) {
 		return fmt.Errorf("the server has not closed the connection after %v", a.within+slack)
 	}
 	return nil
@@ -156,9 +156,6 @@ func isTimeout(err error) bool {
 	var ne net.Error
 	return errors.As(err, &ne) && ne.Timeout()
 }
-
-// errNotEnded means that the server is still sending after its timeout.
-var errNotEnded = errors.New("still open")
 
 // slowReader delays all reads until the time from, by which the server should have closed the connection.
 type slowReader struct {
