@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -210,6 +211,41 @@ func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
 						f.poll = r.list(f.user, f.query+"&wait=1m", f.tag)
 					}
 				}
+			}
+		})
+	}
+}
+
+// The parameters come from openapi.yaml, so a new one fails this test until it has an example.
+func TestSharedPagesRespectEveryParameter(t *testing.T) {
+	examples := map[string]string{"limit": "1", "offset": "1", "after": "b", "prefix": "b"}
+	selectsNoChildren := []string{"include", "wait", "consistency", "at"}
+	doc, err := document()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, parameter := range doc.Paths.Find("/v1/children/{path}").Get.Parameters {
+		name := parameter.Value.Name
+		if parameter.Value.In != "query" || slices.Contains(selectsNoChildren, name) {
+			continue
+		}
+		if examples[name] == "" {
+			t.Fatalf("parameter %s has no example; if it selects children, add it to pageRange and to this test", name)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			r := newRegistry(t)
+			for _, child := range []string{"a", "b", "c"} {
+				r.register(child, "10.0.0.1:80")
+			}
+			query := "&" + name + "=" + examples[name]
+			want := r.list("", query, "")
+			if want.Code != http.StatusOK || want.String() == r.list("", "", "").String() {
+				t.Fatalf("the listing with %q returned %vwant only some of the children", query, want)
+			}
+			r.startSharing("")
+			r.startSharing(query)
+			if got := r.list("", query+"&wait=1m", ""); got.String() != want.String() {
+				t.Errorf("a shared poll with %q returned\n%vwant\n%v", query, got, want)
 			}
 		})
 	}
