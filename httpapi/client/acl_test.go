@@ -9,7 +9,7 @@ import (
 	"holt/httpapi/client/clienttest"
 )
 
-// What one client makes for itself, another does not read, until the ACL says so.
+// Another user can read a protected znode only after its ACL has been changed, and sees only masked password hashes.
 func TestACLs(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
@@ -26,7 +26,7 @@ func TestACLs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := bob.Get(ctx, "/a", client.Local); !errors.Is(err, client.NoAuth) {
-		t.Errorf("bob reads it: %v", err)
+		t.Errorf("bob's Get() = %v, want no_auth", err)
 	}
 	before, err := ann.ACL(ctx, "/a", client.Linearizable)
 	if err != nil {
@@ -40,10 +40,10 @@ func TestACLs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := ann.SetACL(ctx, "/a", entries, client.Tag(before.Stat.ACLTag())); !errors.Is(err, client.BadVersion) {
-		t.Errorf("an ACL that was changed since is replaced: %v", err)
+		t.Errorf("SetACL() with a stale ETag = %v, want bad_version", err)
 	}
 	if z, err := bob.Get(ctx, "/a", client.Local); err != nil || string(z.Data) != "x" {
-		t.Errorf("bob reads %v, %v", z, err)
+		t.Errorf("bob's Get() = %v, %v, want x", z, err)
 	}
 	masked := func(c *client.Client) int64 {
 		tree, err := c.Tree(ctx, "/a", client.TreeQuery{WithACL: true})
@@ -56,21 +56,21 @@ func TestACLs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, err := client.ParseTreeLine(line); err != nil || len(n.ACL) != 2 {
-			t.Errorf("the line is %s, %v", line, err)
+			t.Errorf("the exported line is %s (%v), want two ACL entries", line, err)
 		}
 		if _, err := tree.Next(); err != io.EOF {
-			t.Error(err)
+			t.Errorf("Next() after the last line = %v, want EOF", err)
 		}
 		return tree.Masked()
 	}
 	if masked(ann) != 0 || masked(bob) != 1 {
-		t.Error("the hashes are not told to whom they should be, or it is not said")
+		t.Error("Masked() is wrong, want 0 for ann and 1 for bob")
 	}
 	page, err := bob.Children(ctx, "/", client.ChildrenQuery{WithACL: true})
 	if err != nil || len(page.Children) != 1 || page.Children[0].ACL[0].ID != "ann:x" {
-		t.Errorf("the children are %+v, %v", page, err)
+		t.Errorf("Children() = %+v, %v, want one child with the masked ID ann:x", page, err)
 	}
 	if me, err := bob.WhoAmI(ctx); err != nil || me[0].Scheme != "digest" {
-		t.Errorf("bob is %v, %v", me, err)
+		t.Errorf("WhoAmI() = %v, %v, want a digest identity first", me, err)
 	}
 }

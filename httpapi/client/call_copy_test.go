@@ -89,7 +89,8 @@ func TestBusyCallersLeaveOnlyABadMember(t *testing.T) {
 	}
 }
 
-// The original gets its response after 4 s, and its copy at once or after another 3 s. Every retry is denied.
+// A slow request is copied to another member, and the call's result depends on both responses. The original gets its
+// response after 4 s, and its copy at once or after another 3 s. Every retry is denied.
 func TestResultOfARequestAndItsCopy(t *testing.T) {
 	const early, middle, late = 2 * time.Second, 4 * time.Second, 5 * time.Second
 	statuses := map[client.Code]int{client.NoNode: 404, client.AuthFailed: 401, client.NoAuth: 403, client.NoLeader: 503, client.OutcomeUnknown: 504}
@@ -139,7 +140,7 @@ func TestResultOfARequestAndItsCopy(t *testing.T) {
 			holt := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: members}})
 			err := sampleCalls[c.call](t.Context(), holt)
 			if took := time.Since(began); client.CodeOf(err) != c.want || c.wantAt > 0 && took != c.wantAt {
-				t.Errorf("%+v: the call returned %v after %v", c, err, took)
+				t.Errorf("%+v: the call returned %v after %v, want %q (after %v, unless that is 0)", c, err, took, c.want, c.wantAt)
 			}
 		})
 	}
@@ -152,7 +153,7 @@ func TestEveryKindOfCallLeavesAFrozenMember(t *testing.T) {
 		var frozen atomic.Value // the endpoint that swallows all requests
 		direct := &http.Transport{DialContext: cluster.dial}
 		defer direct.CloseIdleConnections()
-		holt := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: answering(
+		holt := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: responder(
 			func(host string, r *http.Request) (*http.Response, error) {
 				if frozen.Load() == "http://"+host {
 					<-r.Context().Done()
@@ -237,6 +238,7 @@ func TestBusyWritersLeaveAFrozenMemberBehindOneAddress(t *testing.T) {
 	}
 }
 
+// A response whose body arrives slowly is not requested again from another member.
 func TestSlowDownloadIsNotSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := &network{answer: func(_ string, r *http.Request) (*http.Response, error) { return streamOf(r, "{", 6*time.Second, "}") }}
@@ -288,7 +290,7 @@ func TestWriteIsNotCopiedWhileASlowDiskExplainsTheSilence(t *testing.T) {
 				}
 				return direct.RoundTrip(r)
 			}
-			holt := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: answering(delayFirst)}})
+			holt := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: responder(delayFirst)}})
 			began := time.Now()
 			if _, err := holt.Put(t.Context(), "/a", nil, client.Any()); err != nil || time.Since(began) != want {
 				t.Errorf("at a pace of %v, Put() = %v after %v, want success after %v", pace, err, time.Since(began), want)

@@ -22,98 +22,96 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A write is sent again, under one key, until there is a definite answer. Only where there is none before time is up, and
-// an attempt may have been carried out, is it unknown.
-func TestWhatBecomesOfAWrite(t *testing.T) {
-	ok, replay := step{status: 200}, step{status: 200, again: true}
+// The outcome is reported as unknown only if an attempt may have been applied and no retry settles it.
+func TestWriteIsRetriedWithOneKeyUntilItsOutcomeIsKnown(t *testing.T) {
+	ok, replay := step{status: 200}, step{status: 200, replayed: true}
 	reset, refused, hang := step{err: errReset}, step{err: errDial}, step{hang: true}
 	problem := func(status int, code wire.Code) step { return step{status: status, code: code} }
 	noLeader, unknown := problem(503, wire.NoLeader), problem(504, wire.OutcomeUnknown)
 	forbidden, wrong := problem(403, wire.NoAuth), problem(412, wire.BadVersion)
 	for _, c := range []struct {
-		name  string
-		a, b  []step
-		asked string // hosts, as far as that is looked at
-		want  client.Code
-		again bool          // Replayed
-		least time.Duration // of the 5 s that there are
-		early time.Duration // Config.Unreachable
+		name        string
+		a, b        []step
+		asked       string // the expected sequence of hosts, or "" for any
+		want        client.Code
+		replayed    bool
+		least       time.Duration // the minimum duration, within the timeout of 5s
+		unreachable time.Duration // Config.Unreachable
 	}{
-		{name: "well", a: []step{ok}, asked: "a"},
-		{name: "cut off before it was done", a: []step{reset}, b: []step{ok}, asked: "ab"},
-		{name: "cut off after it was done", a: []step{reset}, b: []step{replay}, asked: "ab", again: true},
-		{name: "cut off by the only member", a: []step{reset, reset, replay}, asked: "aaa", again: true},
-		{name: "unknown, then replayed", a: []step{unknown}, b: []step{replay}, asked: "ab", again: true},
-		{name: "unknown, then refused before it was done", a: []step{unknown}, b: []step{wrong}, asked: "ab", want: client.BadVersion},
-		{name: "no leader, then done", a: []step{noLeader, ok}, b: []step{noLeader}, asked: "aba"},
-		{name: "a gateway's 502 and 503", a: []step{{status: 502}, replay}, b: []step{{status: 503}}, asked: "aba", again: true},
-		{name: "a member that breaks down on it", a: []step{problem(500, wire.Internal)}, b: []step{replay}, asked: "ab", again: true},
-		{name: "all break down on it", a: []step{problem(500, wire.Internal)}, b: []step{problem(500, wire.Internal)}, asked: "ab", want: client.ErrUnknown},
+		{name: "success", a: []step{ok}, asked: "a"},
+		{name: "reset before it was applied", a: []step{reset}, b: []step{ok}, asked: "ab"},
+		{name: "reset after it was applied", a: []step{reset}, b: []step{replay}, asked: "ab", replayed: true},
+		{name: "reset by the only member", a: []step{reset, reset, replay}, asked: "aaa", replayed: true},
+		{name: "unknown, then replayed", a: []step{unknown}, b: []step{replay}, asked: "ab", replayed: true},
+		{name: "unknown, then rejected", a: []step{unknown}, b: []step{wrong}, asked: "ab", want: client.BadVersion},
+		{name: "no leader, then success", a: []step{noLeader, ok}, b: []step{noLeader}, asked: "aba"},
+		{name: "a gateway's 502 and 503", a: []step{{status: 502}, replay}, b: []step{{status: 503}}, asked: "aba", replayed: true},
+		{name: "internal error on one member", a: []step{problem(500, wire.Internal)}, b: []step{replay}, asked: "ab", replayed: true},
+		{name: "internal error on all members", a: []step{problem(500, wire.Internal)}, b: []step{problem(500, wire.Internal)}, asked: "ab", want: client.ErrUnknown},
 		{name: "throttled", a: []step{{status: 429, code: wire.Throttled, after: "3"}, ok}, asked: "aa", least: 3 * time.Second},
-		{name: "nobody listens, then somebody", a: []step{refused, refused, ok}, b: []step{refused}, asked: "ababa"},
-		{name: "a member that hangs", a: []step{hang}, b: []step{replay}, asked: "ab", again: true, least: 3750 * time.Millisecond},
+		{name: "unreachable, then success", a: []step{refused, refused, ok}, b: []step{refused}, asked: "ababa"},
+		{name: "a member that hangs", a: []step{hang}, b: []step{replay}, asked: "ab", replayed: true, least: 3750 * time.Millisecond},
 
-		{name: "refused", a: []step{wrong}, asked: "a", want: client.BadVersion},
-		{name: "refused for what it is", a: []step{problem(400, wire.BadArguments)}, asked: "a", want: client.BadArguments},
+		{name: "version conflict", a: []step{wrong}, asked: "a", want: client.BadVersion},
+		{name: "invalid request", a: []step{problem(400, wire.BadArguments)}, asked: "a", want: client.BadArguments},
 		{name: "forbidden", a: []step{forbidden}, asked: "a", want: client.NoAuth},
-		{name: "the key of another", a: []step{problem(422, wire.IdempotencyMismatch)}, asked: "a", want: client.IdempotencyMismatch},
+		{name: "key of another request", a: []step{problem(422, wire.IdempotencyMismatch)}, asked: "a", want: client.IdempotencyMismatch},
 
-		{name: "no leader, ever", a: []step{noLeader}, b: []step{noLeader}, want: client.NoLeader, least: 4 * time.Second},
-		{name: "nobody listens, ever", a: []step{refused}, b: []step{refused}, want: client.Unreachable, least: 4 * time.Second},
-		{name: "cut off, and no leader since", a: []step{reset, noLeader}, b: []step{noLeader}, want: client.ErrUnknown, least: 4 * time.Second},
-		{name: "cut off, and nobody listens since", a: []step{reset, refused}, b: []step{refused}, want: client.ErrUnknown, least: 4 * time.Second, early: time.Second},
-		{name: "cut off, and the session is over since", a: []step{reset}, b: []step{problem(410, wire.SessionExpired)}, asked: "ab", want: client.SessionExpired},
-		{name: "cut off, and the key is another's since", a: []step{reset}, b: []step{problem(422, wire.IdempotencyMismatch)}, asked: "ab", want: client.IdempotencyMismatch},
-		{name: "always cut off", a: []step{reset}, b: []step{reset}, want: client.ErrUnknown, least: 4 * time.Second},
+		{name: "never a leader", a: []step{noLeader}, b: []step{noLeader}, want: client.NoLeader, least: 4 * time.Second},
+		{name: "always unreachable", a: []step{refused}, b: []step{refused}, want: client.Unreachable, least: 4 * time.Second},
+		{name: "reset, then no leader", a: []step{reset, noLeader}, b: []step{noLeader}, want: client.ErrUnknown, least: 4 * time.Second},
+		{name: "reset, then unreachable", a: []step{reset, refused}, b: []step{refused}, want: client.ErrUnknown, least: 4 * time.Second, unreachable: time.Second},
+		{name: "reset, then session expired", a: []step{reset}, b: []step{problem(410, wire.SessionExpired)}, asked: "ab", want: client.SessionExpired},
+		{name: "reset, then key mismatch", a: []step{reset}, b: []step{problem(422, wire.IdempotencyMismatch)}, asked: "ab", want: client.IdempotencyMismatch},
+		{name: "always reset", a: []step{reset}, b: []step{reset}, want: client.ErrUnknown, least: 4 * time.Second},
 		{name: "all hang", a: []step{hang}, b: []step{hang}, asked: "ab", want: client.ErrUnknown, least: 5 * time.Second},
 		{name: "no leader, then it hangs", a: []step{noLeader, hang}, want: client.ErrUnknown, least: 5 * time.Second},
-		// That others will not look into it does not say that the first did not do it.
-		{name: "cut off, then forbidden", a: []step{reset, forbidden}, b: []step{forbidden}, asked: "abba", want: client.ErrUnknown},
-		{name: "cut off, then not holt", a: []step{reset, {status: 404}}, b: []step{{status: 404}}, asked: "abba", want: client.ErrUnknown},
-		{name: "cut off, then forbidden long ago", a: []step{reset}, b: []step{{status: 403, code: wire.NoAuth, again: true}}, asked: "ab", want: client.NoAuth, again: true},
+		// A retry that is rejected before it is proposed proves nothing about the first attempt.
+		{name: "reset, then forbidden", a: []step{reset, forbidden}, b: []step{forbidden}, asked: "abba", want: client.ErrUnknown},
+		{name: "reset, then not holt", a: []step{reset, {status: 404}}, b: []step{{status: 404}}, asked: "abba", want: client.ErrUnknown},
+		{name: "reset, then a replayed denial", a: []step{reset}, b: []step{{status: 403, code: wire.NoAuth, replayed: true}}, asked: "ab", want: client.NoAuth, replayed: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				net := &script{steps: map[string][]step{"a": c.a, "b": c.b}}
 				cfg := client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: net}, Timeout: 5 * time.Second,
-					Unreachable: c.early}
+					Unreachable: c.unreachable}
 				if c.b == nil {
 					cfg.Endpoints = []string{"a"}
 				}
 				began := time.Now()
 				w, err := connect(t, cfg).Put(t.Context(), "/a", nil, client.Any())
 				if took := time.Since(began); took < c.least || took > 5*time.Second {
-					t.Errorf("took %v, at least %v of 5 s were expected", took, c.least)
+					t.Errorf("Put() took %v, want between %v and 5s", took, c.least)
 				}
 				var e *client.Error
 				switch {
-				case c.want == "" && (err != nil || w.Replayed != c.again):
-					t.Errorf("%+v, %v; Replayed should be %v", w, err, c.again)
-				case c.want != "" && (!errors.As(err, &e) || !errors.Is(err, c.want) || e.Key != net.keys[0] || e.Replayed != c.again):
-					t.Errorf("error %+v, want %s with the key %s", err, c.want, net.keys[0])
+				case c.want == "" && (err != nil || w.Replayed != c.replayed):
+					t.Errorf("Put() = %+v, %v, want success with Replayed = %v", w, err, c.replayed)
+				case c.want != "" && (!errors.As(err, &e) || !errors.Is(err, c.want) || e.Key != net.keys[0] || e.Replayed != c.replayed):
+					t.Errorf("Put() = %+v, want %s with the key %s", err, c.want, net.keys[0])
 				}
 				if got := strings.Join(net.asked, ""); c.asked != "" && got != c.asked {
-					t.Errorf("asked %s, want %s", got, c.asked)
+					t.Errorf("the requests went to %s, want %s", got, c.asked)
 				}
 				if keys := slices.Compact(net.keys); len(keys) != 1 || len(keys[0]) < 22 {
-					t.Errorf("keys %q, want one of 128 bits", keys)
+					t.Errorf("the attempts used the keys %q, want one key of 128 bits", keys)
 				}
 			})
 		})
 	}
 }
 
-// The end of the caller's patience leaves the same two answers.
-func TestAWriteThatIsGivenUp(t *testing.T) {
+func TestTimedOutWriteIsUnknownOnlyIfItMayHaveBeenApplied(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		step    step
 		unknown bool
 	}{
-		{"not sent to anybody", step{err: errDial}, false},
-		{"refused so far", step{status: 503, code: wire.NoLeader}, false},
-		{"under way", step{hang: true}, true},
-		{"broken off so far", step{err: errReset}, true},
+		{"never sent", step{err: errDial}, false},
+		{"always rejected", step{status: 503, code: wire.NoLeader}, false},
+		{"in flight", step{hang: true}, true},
+		{"always reset", step{err: errReset}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -123,7 +121,7 @@ func TestAWriteThatIsGivenUp(t *testing.T) {
 				defer cancel()
 				_, err := cl.Delete(ctx, "/a", client.Any())
 				if err == nil || errors.Is(err, client.ErrUnknown) != c.unknown {
-					t.Errorf("error %v; unknown should be %v", err, c.unknown)
+					t.Errorf("Delete() = %v, want an error with unknown outcome = %v", err, c.unknown)
 				}
 			})
 		})
@@ -141,7 +139,7 @@ func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 		}
 		var first *client.Error
 		if err := remove(cl, step{err: errReset}); !errors.As(err, &first) || first.Code() != client.OutcomeUnknown {
-			t.Fatalf("after a broken connection: %v", err)
+			t.Fatalf("Delete() over a broken connection = %v, want an unknown outcome", err)
 		}
 		for _, c := range []struct {
 			name     string
@@ -163,21 +161,21 @@ func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 	})
 }
 
-// The servers forget outcomes, so that a caller with all the time in the world is told before they may have.
-func TestAWriteIsNotSentAgainForEver(t *testing.T) {
+// This applies however long the client's timeout is, because a later retry could be applied twice.
+func TestWriteRetriesStopBeforeStoredOutcomesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{err: errReset}}}}
 		cl := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}, Timeout: 24 * time.Hour})
 		began := time.Now()
 		_, err := cl.Put(t.Context(), "/a", nil, client.Any())
 		if took := time.Since(began); !errors.Is(err, client.ErrUnknown) || took > 9*time.Minute || took < 4*time.Minute {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("after %v, Put() = %v, want an unknown outcome after 4m to 9m", took, err)
 		}
 	})
 }
 
-// Each kind of write has a key of its own each time, or the caller's; what may be done twice has none.
-func TestWhoHasAKey(t *testing.T) {
+// Each such call generates a new key, unless Keyed supplies one or Keyless disables it. Invalid keys are not sent.
+func TestOnlyNonIdempotentCallsSendAKey(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
 	ops := func(names ...string) (all []wire.Op) {
@@ -211,10 +209,10 @@ func TestWhoHasAKey(t *testing.T) {
 	seen := map[string]string{}
 	for _, step := range steps {
 		n := len(s.Requests())
-		_ = step.do(c) // whatever comes of it
+		_ = step.do(c) // Only the request matters.
 		key := s.Requests()[n].Header.Get("Idempotency-Key")
 		if (key != "") != step.key || seen[key] != "" {
-			t.Errorf("%s: key %q, that of %q", step.name, key, seen[key])
+			t.Errorf("%s sent the key %q (used before by %q), want a new key = %t", step.name, key, seen[key], step.key)
 		}
 		if seen[key] = step.name; key == "" {
 			delete(seen, "")
@@ -222,73 +220,73 @@ func TestWhoHasAKey(t *testing.T) {
 		n = len(s.Requests())
 		_ = step.do(c.Keyless())
 		if key = s.Requests()[n].Header.Get("Idempotency-Key"); key != "" {
-			t.Errorf("%s without a key: %q", step.name, key)
+			t.Errorf("Keyless().%s sent the key %q, want none", step.name, key)
 		}
 		n = len(s.Requests())
 		_ = step.do(c.Keyed("mine"))
 		if key = s.Requests()[n].Header.Get("Idempotency-Key"); step.key && key != "mine" {
-			t.Errorf("%s with my key: %q", step.name, key)
+			t.Errorf("Keyed(\"mine\").%s sent the key %q, want mine", step.name, key)
 		}
 	}
 	for _, key := range []string{"a b", "ä", "", strings.Repeat("k", client.MaxKey+1), "a\nb"} {
 		n := len(s.Requests())
 		_, err := c.Keyed(key).Put(ctx, "/b", nil, client.Any())
 		if sent := len(s.Requests()) > n; sent != (key == "") || key != "" && !errors.Is(err, client.BadArguments) {
-			t.Errorf("key %q: sent %v, %v", key, sent, err)
+			t.Errorf("Put() with the key %q: sent = %v, error %v, want only the empty key to be accepted", key, sent, err)
 		}
 	}
 }
 
-// A member that did the write and lost the answer is asked again, and says what it said then.
-func TestLostAnswers(t *testing.T) {
+func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
 	s.Apply(znode.CreateOp(znode.MustPath("/q"), "", znode.Persistent))
 	s.Lose(2)
 	w, err := c.Create(ctx, "/q/job-", []byte("x"), client.PersistentSequential)
 	if err != nil || w.Path != "/q/job-0000000000" || !w.Replayed || !w.Created {
-		t.Errorf("Create = %+v, %v", w, err)
+		t.Errorf("Create() = %+v, %v, want a replayed create of /q/job-0000000000", w, err)
 	}
 	s.Lose(1)
 	if w, err := c.Put(ctx, "/q", []byte("two"), client.Version(0)); err != nil || w.Stat.Version != 1 || !w.Replayed {
-		t.Errorf("Put = %+v, %v", w, err)
+		t.Errorf("Put() = %+v, %v, want a replay with version 1", w, err)
 	}
 	s.Lose(1)
 	if _, err := c.Delete(ctx, w.Path, client.Any()); err != nil {
-		t.Errorf("Delete: %v", err)
+		t.Errorf("Delete() = %v, want nil", err)
 	}
 	s.Lose(1)
 	if _, err := c.Delete(ctx, w.Path, client.Any()); !errors.Is(err, client.NoNode) {
-		t.Errorf("Delete of nothing: %v", err)
+		t.Errorf("Delete() of a missing znode = %v, want no_node", err)
 	}
 	s.Lose(1)
 	if done, err := c.Txn(ctx, []wire.Op{{Op: "create", Path: "/q/a"}, {Op: "get", Path: "/q"}}); err != nil || !done.Replayed ||
 		len(done.Results) != 2 || done.Results[1].Data == nil || *done.Results[1].Data != "two" {
-		t.Errorf("Txn = %+v, %v", done, err)
+		t.Errorf("Txn() = %+v, %v, want a replay whose get returns two", done, err)
 	}
 	s.Lose(1)
 	if _, err := c.DeleteTree(ctx, "/q", client.Any()); err != nil || s.State().Tree.Len() != 1 {
-		t.Errorf("DeleteTree: %v, %d znodes are left", err, s.State().Tree.Len())
+		t.Errorf("DeleteTree() = %v and left %d znodes, want only the root", err, s.State().Tree.Len())
 	}
 
-	s.Lose(1) // without a key nobody dares to ask
+	s.Lose(1) // A write without a key is not retried.
 	if _, err := c.Keyless().Put(ctx, "/a", nil, client.CreateOnly()); !errors.Is(err, client.ErrUnknown) {
-		t.Errorf("Put without a key: %v", err)
+		t.Errorf("Put() without a key = %v, want an unknown outcome", err)
 	}
 	first, err := c.Keyed("mine").Put(ctx, "/a", []byte("one"), client.Any())
 	if err != nil || first.Replayed {
-		t.Errorf("Put with my key: %+v, %v", first, err)
+		t.Errorf("Put() with a new key = %+v, %v, want success without a replay", first, err)
 	}
-	again, err := c.Keyed("mine").Put(ctx, "/a", []byte("one"), client.Any())
-	if err != nil || !again.Replayed || again.Zxid != first.Zxid {
-		t.Errorf("Put with my key again: %+v, %v", again, err)
+	replayed, err := c.Keyed("mine").Put(ctx, "/a", []byte("one"), client.Any())
+	if err != nil || !replayed.Replayed || replayed.Zxid != first.Zxid {
+		t.Errorf("the repeated Put() = %+v, %v, want a replay at zxid %d", replayed, err, first.Zxid)
 	}
 	if _, err := c.Keyed("mine").Put(ctx, "/a", []byte("two"), client.Any()); !errors.Is(err, client.IdempotencyMismatch) {
-		t.Errorf("another Put with my key: %v", err)
+		t.Errorf("a different Put() with the same key = %v, want idempotency_mismatch", err)
 	}
 }
 
-// The session whose opening was not heard of is the one that is given, and it is renewed.
+// If the response to OpenSession is lost, the retry returns the same session and renews it. Errors do not reveal the key,
+// which gives access to the session.
 func TestASessionIsOpenedOnce(t *testing.T) {
 	s, c := serve(t)
 	s.Lose(2)
@@ -305,13 +303,13 @@ func TestASessionIsOpenedOnce(t *testing.T) {
 		owners = append(owners, row.Owner)
 	}
 	if !slices.Equal(owners, []string{one.Owner}) {
-		t.Errorf("sessions %q, given was %s", owners, one.Owner)
+		t.Errorf("the sessions are %q, want only %s", owners, one.Owner)
 	}
 	if w, err := one.Client().Create(t.Context(), "/e", nil, client.Ephemeral); err != nil || w.Stat.EphemeralOwner != one.Owner {
-		t.Errorf("Create in its name: %+v, %v", w, err)
+		t.Errorf("Create() = %+v, %v, want a znode that the session owns", w, err)
 	}
 	if s.Node.Renewed() == 0 {
-		t.Error("it was not renewed: it may be over by now")
+		t.Error("the replayed session was not renewed, although it might have expired")
 	}
 
 	two, err := c.Keyed("my-session").OpenSession(t.Context(), 10*time.Second)
@@ -321,31 +319,30 @@ func TestASessionIsOpenedOnce(t *testing.T) {
 	two.Leave()
 	three, err := c.Keyed("my-session").OpenSession(t.Context(), 10*time.Second)
 	if err != nil || three.ID != two.ID {
-		t.Fatalf("opened again: %+v, %v", three, err)
+		t.Fatalf("OpenSession() with the same key = %+v, %v, want the same session", three, err)
 	}
 	if err := three.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Keyed("my-session").OpenSession(t.Context(), 10*time.Second); !errors.Is(err, client.SessionExpired) {
-		t.Errorf("opened once more: %v", err)
+		t.Errorf("OpenSession() with the key of a closed session = %v, want session_expired", err)
 	}
 	s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	var e *client.Error
 	var asked atomic.Int32
-	ctx, giveUp := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/sessions" && asked.Add(1) == 2 { // the first is answered
-			giveUp()
+		if r.URL.Path == "/v1/sessions" && asked.Add(1) == 2 { // Cancel during the first retry.
+			cancel()
 		}
 	})
 	_, err = c.OpenSession(ctx, time.Second)
 	if !errors.As(err, &e) || e.Code() != client.OutcomeUnknown || e.Key != "" {
-		t.Errorf("the key of a session is in its error: %+v", e)
+		t.Errorf("OpenSession() = %+v, want an unknown outcome without the key", e)
 	}
 }
 
-// A watch whose removal was not heard of is removed.
-func TestAWatchIsRemovedOnce(t *testing.T) {
+func TestRemoveWatchSucceedsAfterALostResponse(t *testing.T) {
 	s, c := serve(t)
 	one, err := c.OpenSession(t.Context(), 10*time.Second)
 	if err != nil {
@@ -357,55 +354,53 @@ func TestAWatchIsRemovedOnce(t *testing.T) {
 	}
 	s.Lose(1)
 	if err := one.RemoveWatch(t.Context(), "/a", ""); err != nil {
-		t.Errorf("removed, and the answer lost: %v", err)
+		t.Errorf("RemoveWatch() with a lost response = %v, want nil", err)
 	}
 	if err := one.RemoveWatch(t.Context(), "/a", ""); !errors.Is(err, client.NoWatch) {
-		t.Errorf("removed again: %v", err)
+		t.Errorf("a second RemoveWatch() = %v, want no_watch", err)
 	}
 }
 
-// Who is given up while a connection is still being made has sent nothing.
-func TestGivenUpWhileConnecting(t *testing.T) {
-	over := make(chan struct{})
-	t.Cleanup(func() { close(over) })
-	ctx, giveUp := context.WithCancel(t.Context())
+func TestWriteCanceledWhileConnectingIsNotUnknown(t *testing.T) {
+	testEnded := make(chan struct{})
+	t.Cleanup(func() { close(testEnded) })
+	ctx, cancel := context.WithCancel(t.Context())
 	stuck := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
-		giveUp()
-		<-over
-		return nil, errors.New("the test is over")
+		cancel()
+		<-testEnded
+		return nil, errors.New("the test has ended")
 	}}
 	c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: stuck}})
 	_, err := c.Put(ctx, "/a", nil, client.Any())
 	if !errors.Is(err, context.Canceled) || errors.Is(err, client.OutcomeUnknown) {
-		t.Errorf("error %v", err)
+		t.Errorf("Put() = %v, want a cancellation and no unknown outcome", err)
 	}
 }
 
-// net/http sends a request with a key again by itself when a connection that was used before breaks. That it could not
-// connect then does not mean that nothing was sent.
-func TestSentAndThenNotConnected(t *testing.T) {
+// net/http resends a keyed request if a reused connection breaks. A dial error then does not mean that nothing was sent.
+func TestDialErrorOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- answerOneOfTwo(ln) }()
-	c := connect(t, client.Config{Endpoints: []string{ln.Addr().String()}, Timeout: patience})
+	go func() { done <- respondOnceThenClose(ln) }()
+	c := connect(t, client.Config{Endpoints: []string{ln.Addr().String()}, Timeout: shortTimeout})
 	if _, err := c.Put(t.Context(), "/a", nil, client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	_, err = c.Put(t.Context(), "/a", nil, client.Any())
 	if !errors.Is(err, client.ErrUnknown) {
-		t.Errorf("error %v", err)
+		t.Errorf("Put() = %v, want an unknown outcome", err)
 	}
 	if err := <-done; err != nil {
-		t.Error(err)
+		t.Errorf("the fake server failed: %v", err)
 	}
 }
 
-// answerOneOfTwo answers the first request of a connection and breaks it at the second, when nobody listens any more.
-func answerOneOfTwo(ln net.Listener) error {
+// respondOnceThenClose responds to the first request, stops listening, and closes the connection after reading the second.
+func respondOnceThenClose(ln net.Listener) error {
 	conn, err := ln.Accept()
 	if err != nil {
 		return err

@@ -197,7 +197,7 @@ func TestFirstSyncChoosesAMember(t *testing.T) {
 	}
 }
 
-func TestOnlyAResultIsCalledStale(t *testing.T) {
+func TestOnlyAServedReadWarnsOfStaleness(t *testing.T) {
 	for _, c := range []struct {
 		endpoints, path string
 		how             client.Consistency
@@ -215,7 +215,7 @@ func TestOnlyAResultIsCalledStale(t *testing.T) {
 			began := time.Now()
 			_, err := holt.Get(t.Context(), c.path, c.how)
 			if took := time.Since(began); !errors.Is(err, c.want) || (log.String() != "") != c.warns || took > 15*time.Second {
-				t.Errorf("%+v: Get() = %v after %v, with the warnings %q", c, err, took, log)
+				t.Errorf("%+v: Get() = %v after %v, with the warnings %q; want %s within 15s and a warning = %t", c, err, took, log, c.want, c.warns)
 			}
 		})
 	}
@@ -277,6 +277,7 @@ func TestRequireSyncOutlastsAnElection(t *testing.T) {
 	})
 }
 
+// Writes, keepalives and cluster calls reach a good member promptly, and sync only where that helps to choose one.
 func TestCallsThatCannotBeStale(t *testing.T) {
 	put := func(ctx context.Context, c *client.Client) error {
 		_, err := c.Put(ctx, "/a", nil, client.Any())
@@ -373,6 +374,7 @@ func TestFirstSyncKeepsItsConnection(t *testing.T) {
 	}
 }
 
+// After a definite no_leader, frozen or wiped members must not turn the result into another error.
 func TestRefusedWriteStaysRefused(t *testing.T) {
 	for _, endpoints := range []string{"cutoff", "cutoff frozen dead", "cutoff frozen1 frozen2", "cutoff1 cutoff2 frozen", "cutoff wiped1 wiped2"} {
 		for _, mode := range []client.FirstSync{client.NoSync, client.TrySync} {
@@ -428,7 +430,7 @@ func TestLongPollOutlastsAFailedSync(t *testing.T) {
 			time.AfterFunc(time.Minute, members.heal)
 			z, err := holt.Await(t.Context(), "/a", "", c.wait)
 			if client.CodeOf(err) != c.want || err == nil && string(z.Data) != strconv.Itoa(presentZxid) {
-				t.Errorf("%+v: Await() = %v, %v", c, z, err)
+				t.Errorf("%+v: Await() = %v, %v, want the code %q, or current data if that is empty", c, z, err, c.want)
 			}
 		})
 	}

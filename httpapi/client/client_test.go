@@ -51,56 +51,56 @@ func TestConfigIsChecked(t *testing.T) {
 		"negative time-out": {Endpoints: []string{"a"}, Timeout: -1},
 	} {
 		if _, err := client.New(cfg); err == nil {
-			t.Errorf("%s: New(%v) took it", name, cfg)
+			t.Errorf("%s: New(%v) succeeded, want an error", name, cfg)
 		}
 	}
 }
 
-// A znode's life through the client, each step seeing what the ones before it did.
-func TestLifeOfAZnode(t *testing.T) {
+// A znode is created, read, updated and deleted, with preconditions that hold and that fail.
+func TestZnodeLifecycle(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
 
-	made, err := c.Create(ctx, "/app", []byte("one"), client.Persistent)
-	if err != nil || !made.Created || made.Path != "/app" || made.Stat.DataLength != 3 || made.Zxid != 1 {
-		t.Fatalf("Create = %+v, %v", made, err)
+	created, err := c.Create(ctx, "/app", []byte("one"), client.Persistent)
+	if err != nil || !created.Created || created.Path != "/app" || created.Stat.DataLength != 3 || created.Zxid != 1 {
+		t.Fatalf("Create() = %+v, %v, want /app with 3 bytes at zxid 1", created, err)
 	}
 	if _, err := c.Create(ctx, "/app", nil, client.Persistent); !errors.Is(err, client.NodeExists) {
-		t.Errorf("Create again: %v", err)
+		t.Errorf("a second Create() = %v, want node_exists", err)
 	}
 	if _, err := c.Create(ctx, "/no/parent", nil, client.Persistent); !errors.Is(err, client.NoNode) {
-		t.Errorf("Create without a parent: %v", err)
+		t.Errorf("Create() without a parent = %v, want no_node", err)
 	}
 	z, err := c.Get(ctx, "/app", client.Linearizable)
-	if err != nil || string(z.Data) != "one" || z.Stat != made.Stat || z.Tag != made.Tag || z.Tag == "" {
-		t.Fatalf("Get = %+v, %v; made %+v", z, err, made)
+	if err != nil || string(z.Data) != "one" || z.Stat != created.Stat || z.Tag != created.Tag || z.Tag == "" {
+		t.Fatalf("Get() = %+v, %v, want data one and the stat and ETag of %+v", z, err, created)
 	}
 	two, err := c.Put(ctx, "/app", []byte("two"), client.Tag(z.Tag))
 	if err != nil || two.Created || two.Stat.Version != 1 {
-		t.Fatalf("Put with the tag read = %+v, %v", two, err)
+		t.Fatalf("Put() with the current ETag = %+v, %v, want an update to version 1", two, err)
 	}
 	if _, err := c.Put(ctx, "/app", nil, client.Tag(z.Tag)); !errors.Is(err, client.BadVersion) {
-		t.Errorf("Put with an old tag: %v", err)
+		t.Errorf("Put() with a stale ETag = %v, want bad_version", err)
 	}
 	if _, err := c.Put(ctx, "/app", nil, client.CreateOnly()); !errors.Is(err, client.NodeExists) {
-		t.Errorf("Put, create only: %v", err)
+		t.Errorf("Put() with CreateOnly = %v, want node_exists", err)
 	}
 	if _, err := c.Put(ctx, "/none", nil, client.Exists()); !errors.Is(err, client.NoNode) {
-		t.Errorf("Put of what must exist: %v", err)
+		t.Errorf("Put() of a missing znode with Exists = %v, want no_node", err)
 	}
 	st, err := c.Stat(ctx, "/app", client.Local)
 	if err != nil || st.Data != nil || st.Stat != two.Stat {
 		t.Errorf("Stat = %+v, %v; want %+v", st, err, two.Stat)
 	}
 	if _, err := c.Delete(ctx, "/app", client.Version(0)); !errors.Is(err, client.BadVersion) {
-		t.Errorf("Delete of an old version: %v", err)
+		t.Errorf("Delete() with a stale version = %v, want bad_version", err)
 	}
 	zxid, err := c.Delete(ctx, "/app", client.Version(1))
 	if err != nil || zxid != uint64(s.State().Zxid) || c.Zxid() != zxid {
-		t.Errorf("Delete = %d, %v; the client has seen %d", zxid, err, c.Zxid())
+		t.Errorf("Delete() = %d, %v and Zxid() = %d, want the server's zxid from both", zxid, err, c.Zxid())
 	}
 	if _, err := c.Stat(ctx, "/app", client.Local); !errors.Is(err, client.NoNode) {
-		t.Errorf("Stat of nothing: %v", err)
+		t.Errorf("Stat() of the deleted znode = %v, want no_node", err)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestSequentialNames(t *testing.T) {
 	}
 }
 
-// What a caller writes as a path is what arrives, whatever characters it has.
+// The client escapes special characters in paths, and does not clean invalid paths.
 func TestPathsArriveAsWritten(t *testing.T) {
 	_, c := serve(t)
 	for _, path := range []string{"/a b", "/a?b=c", "/a#b", "/a%2Fb", "/ä€😀", "/a+b", "/a;b,c", "/a:b@c", `/a"b\c`, "/..."} {
@@ -121,16 +121,16 @@ func TestPathsArriveAsWritten(t *testing.T) {
 			t.Fatalf("Create %q: %v", path, err)
 		}
 		if z, err := c.Get(t.Context(), path, client.Local); err != nil || string(z.Data) != path {
-			t.Errorf("Get %q = %+v, %v", path, z, err)
+			t.Errorf("Get(%q) = %+v, %v, want the path as data", path, z, err)
 		}
 	}
 	for _, path := range []string{"a", "/a/../b", "//", "/a/", "/."} {
 		_, err := c.Get(t.Context(), path, client.Local)
 		if !errors.Is(err, client.BadArguments) {
-			t.Errorf("Get %q: %v", path, err)
+			t.Errorf("Get(%q) = %v, want bad_arguments", path, err)
 		}
 		if _, err := c.Stat(t.Context(), path, client.Local); !errors.Is(err, client.BadArguments) {
-			t.Errorf("Stat %q: %v", path, err)
+			t.Errorf("Stat(%q) = %v, want bad_arguments", path, err)
 		}
 	}
 }
@@ -151,29 +151,29 @@ func TestChildrenPageByPage(t *testing.T) {
 				t.Fatal(err)
 			}
 			if child.Stat == nil || child.Stat.DataLength != 3 || string(child.Data) != strings.ToUpper(child.Name) {
-				t.Fatalf("child %+v", child)
+				t.Fatalf("got the child %+v, want a stat and its upper-case name as data", child)
 			}
 			got = append(got, child.Name)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("limit %d: %v", limit, got)
+			t.Errorf("AllChildren() with limit %d = %v, want %v", limit, got, want)
 		}
 	}
 	p, err := c.Children(t.Context(), "/d", client.ChildrenQuery{Limit: 3, After: "n09", Prefix: "n1"})
 	if err != nil || p.Next != "n12" || p.Stat.NumChildren != 25 || len(p.Children) != 3 || p.Children[0].Name != "n10" {
-		t.Errorf("Children = %+v, %v", p, err)
+		t.Errorf("Children() = %+v, %v, want n10 to n12 of 25", p, err)
 	}
 	if p, err = c.Children(t.Context(), "/d", client.ChildrenQuery{Limit: 3, Offset: 20}); err != nil || p.Offset != 20 || p.Next != "n22" || p.Children[0].Name != "n20" {
-		t.Errorf("Children by offset = %+v, %v", p, err)
+		t.Errorf("Children() at offset 20 = %+v, %v, want n20 to n22", p, err)
 	}
-	behind := 0
+	count := 0
 	for child, err := range c.AllChildren(t.Context(), "/d", client.ChildrenQuery{Limit: 2, Offset: 20}) {
-		if behind++; err != nil || child.Name != want[19+behind] {
-			t.Errorf("child %d behind the offset is %+v, %v", behind, child, err)
+		if count++; err != nil || child.Name != want[19+count] {
+			t.Errorf("child %d after the offset is %+v, %v, want the names from n20 in order", count, child, err)
 		}
 	}
-	if behind != 5 {
-		t.Errorf("%d children behind the offset, want 5", behind)
+	if count != 5 {
+		t.Errorf("got %d children after the offset, want 5", count)
 	}
 	for range c.AllChildren(t.Context(), "/d", client.ChildrenQuery{Limit: 1}) {
 		break // a caller may stop early
@@ -181,43 +181,43 @@ func TestChildrenPageByPage(t *testing.T) {
 	n := 0
 	for _, err := range c.AllChildren(t.Context(), "/none", client.ChildrenQuery{}) {
 		if n++; !errors.Is(err, client.NoNode) {
-			t.Errorf("AllChildren of nothing: %v", err)
+			t.Errorf("AllChildren() of a missing znode = %v, want no_node", err)
 		}
 	}
 	if n != 1 {
-		t.Errorf("AllChildren of nothing yields %d times", n)
+		t.Errorf("AllChildren() of a missing znode yielded %d times, want 1", n)
 	}
 }
 
-func TestTransactionsAndTheRest(t *testing.T) {
+func TestTxnSyncClusterLimitsAndSnapshotCalls(t *testing.T) {
 	s, c := serve(t)
 	ctx, data := t.Context(), "AAE="
 	done, err := c.Txn(ctx, []wire.Op{{Op: "create", Path: "/a", Data: &data, Encoding: wire.Base64}, {Op: "create", Path: "/a/b"}})
 	if err != nil || len(done.Results) != 2 || done.Zxid != 1 {
-		t.Fatalf("Txn = %+v, %v", done, err)
+		t.Fatalf("Txn() = %+v, %v, want 2 results at zxid 1", done, err)
 	}
 	if got := s.State().Tree.Get(znode.MustPath("/a")).Data(); got != "\x00\x01" {
-		t.Errorf("data %q", got)
+		t.Errorf("/a contains %q, want the bytes 0 and 1", got)
 	}
 	if _, err := c.Txn(ctx, []wire.Op{{Op: "delete", Path: "/a"}}); !errors.Is(err, client.NotEmpty) {
-		t.Errorf("Txn refused: %v", err)
+		t.Errorf("Txn() that deletes a parent = %v, want not_empty", err)
 	}
-	if z, err := c.Sync(ctx); err != nil || z != 2 { // that the second was refused is kept
-		t.Errorf("Sync = %d, %v", z, err)
+	if z, err := c.Sync(ctx); err != nil || z != 2 { // Storing the rejection has used a zxid.
+		t.Errorf("Sync() = %d, %v, want 2", z, err)
 	}
 	if cl, err := c.Cluster(ctx); err != nil || cl.Leader != "n1" || len(cl.Members) != 1 {
-		t.Errorf("Cluster = %+v, %v", cl, err)
+		t.Errorf("Cluster() = %+v, %v, want n1 as the only member and leader", cl, err)
 	}
 	if l, err := c.Limits(ctx); err != nil || l.DataBytes != znode.DefaultDataBytes {
-		t.Errorf("Limits = %v, %v", l, err)
+		t.Errorf("Limits() = %v, %v, want the default data limit", l, err)
 	}
 	var b bytes.Buffer
 	if n, err := c.Snapshot(ctx, &b); err != nil || n < 8 || int(n) != b.Len() {
-		t.Errorf("Snapshot = %d, %v, %d bytes", n, err, b.Len())
+		t.Errorf("Snapshot() = %d, %v and wrote %d bytes, want equal counts of at least 8", n, err, b.Len())
 	}
 }
 
-// What one call has seen the next asks for, but not where the member's own view is wanted.
+// Cluster is an exception, because it asks for the member's own view.
 func TestSendsTheHighestZxidSeen(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -241,27 +241,27 @@ func TestSendsTheHighestZxidSeen(t *testing.T) {
 	}
 }
 
-func TestAnswersThatAreNotHolts(t *testing.T) {
+func TestForeignOrOversizedResponsesAreUnexpected(t *testing.T) {
 	s, _ := serve(t)
-	c := connect(t, client.Config{Endpoints: []string{s.URL}, Timeout: time.Minute}) // some answers are long
-	for name, answer := range map[string]http.HandlerFunc{
+	c := connect(t, client.Config{Endpoints: []string{s.URL}, Timeout: time.Minute}) // Some responses are large.
+	for name, handler := range map[string]http.HandlerFunc{
 		"a web page":  func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) },
 		"a redirect":  func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/elsewhere", http.StatusFound) },
 		"a plain 404": func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) },
-		"far too long": func(w http.ResponseWriter, r *http.Request) {
+		"oversized Content-Length": func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Length", "99999999999")
 			w.WriteHeader(http.StatusOK)
 		},
-		"longer than it says it may be": func(w http.ResponseWriter, r *http.Request) {
+		"oversized chunked body": func(w http.ResponseWriter, r *http.Request) {
 			chunk := make([]byte, 1<<20)
 			for range client.MaxDataAnswer>>20 + 1 {
 				w.Write(chunk)
 			}
 		},
 	} {
-		s.Before(answer)
+		s.Before(handler)
 		if _, err := c.Get(t.Context(), "/a", client.Local); !errors.Is(err, client.Unexpected) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Get() = %v, want %v", name, err, client.Unexpected)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 				var wg sync.WaitGroup
 				wg.Go(func() {
 					if _, err := candidate.Election("/leader").Campaign(ctx, []byte("second")); err != nil {
-						t.Errorf("Campaign() = %v", err)
+						t.Errorf("Campaign() = %v, want nil", err)
 					}
 				})
 				var observed []string
@@ -132,7 +132,7 @@ func TestALongPollOutlivesShortJWTs(t *testing.T) {
 			must(c.Put(t.Context(), "/ready", nil, client.CreateOnly()))
 		})
 		if _, err := c.Await(t.Context(), "/ready", "", time.Hour); err != nil {
-			t.Errorf("Await() = %v", err)
+			t.Errorf("Await() = %v, want nil", err)
 		}
 	})
 }

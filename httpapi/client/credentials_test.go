@@ -102,7 +102,7 @@ func TestWaitersSurviveATLSRotation(t *testing.T) {
 			select {
 			case <-reconnected.Done():
 			case err := <-done:
-				t.Fatalf("the call returned %v", err)
+				t.Fatalf("the call returned %v, want it to reconnect", err)
 			case <-time.After(30 * time.Second):
 				t.Fatal("the call did not reconnect")
 			}
@@ -111,7 +111,7 @@ func TestWaitersSurviveATLSRotation(t *testing.T) {
 				select {
 				case err := <-done:
 					if err != nil {
-						t.Error(err)
+						t.Errorf("the call returned %v after the release, want nil", err)
 					}
 					return
 				case <-time.After(10 * time.Millisecond):
@@ -135,7 +135,7 @@ func TestAConnectionThatOutlivesItsCertificateIsReplaced(t *testing.T) {
 		}
 	})
 	if _, err := c.Put(t.Context(), "/a", nil, client.Any()); err != nil {
-		t.Error(err)
+		t.Errorf("Put() = %v, want success with the renewed certificate", err)
 	}
 }
 

@@ -24,7 +24,7 @@ type twoSites struct {
 func connectToTwoSites(t *testing.T) (*client.Client, *twoSites) {
 	sites := &twoSites{}
 	sites.loseQuorum(0, 0)
-	return connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: answering(sites.answer)}}), sites
+	return connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: responder(sites.answer)}}), sites
 }
 
 // loseQuorum starts an outage, which ends for the near member lag later than for the other.
@@ -88,6 +88,7 @@ func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 	}
 }
 
+// After a second outage within a minute, calls stay at the far member instead of moving back to the near one.
 func TestCallsReturnAtMostOnceAMinute(t *testing.T) {
 	for pause, want := range map[time.Duration]string{45 * time.Second: "http://far", time.Minute: "http://near"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -104,7 +105,7 @@ func TestCallsReturnAtMostOnceAMinute(t *testing.T) {
 	}
 }
 
-func TestHealthCheckOfAWaitMovesCallsForGoodOnlyFromAMemberWithoutAQuorum(t *testing.T) {
+func TestFailedHealthCheckMovesCallsUnlessTheMemberRegainsTheQuorum(t *testing.T) {
 	for lag, want := range map[time.Duration]string{5 * time.Second: "http://near", time.Hour: "http://far"} {
 		synctest.Test(t, func(t *testing.T) {
 			sites := &twoSites{}
@@ -118,7 +119,7 @@ func TestHealthCheckOfAWaitMovesCallsForGoodOnlyFromAMemberWithoutAQuorum(t *tes
 				}
 				return sites.answer(host, r)
 			}
-			holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: answering(answer)}})
+			holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: responder(answer)}})
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 			for range holt.Watch(ctx, client.WatchOptions{Paths: []string{"/a"}}) {
@@ -150,7 +151,7 @@ func TestCallsDoNotReturnToAMemberThatIsCutOff(t *testing.T) {
 				}
 				return res, err
 			}
-			holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: answering(answer)}})
+			holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: responder(answer)}})
 			err := call(t.Context(), holt)
 			time.Sleep(5 * time.Second)
 			if err != nil || holt.Endpoint() != "http://far" {
@@ -194,19 +195,19 @@ func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
 					sites := &twoSites{}
 					sites.loseQuorum(0, 0)
 					answer := func(host string, r *http.Request) (*http.Response, error) {
-						patience, cancel := context.WithTimeout(r.Context(), test.refusal)
+						holding, cancel := context.WithTimeout(r.Context(), test.refusal)
 						defer cancel()
 						switch {
-						case !background.Sleep(patience, time.Until(sites.back(host))) && r.Context().Err() != nil:
+						case !background.Sleep(holding, time.Until(sites.back(host))) && r.Context().Err() != nil:
 							return nil, r.Context().Err()
-						case patience.Err() != nil:
+						case holding.Err() != nil:
 							return problemOf(r, http.StatusServiceUnavailable, wire.NoLeader, "")
 						case strings.HasPrefix(r.URL.Path, "/v1/sessions"):
 							return jsonOf(r, http.StatusOK, `{"id":"x","timeout_ms":6000,"expires_in_ms":6000,"next_keepalive_ms":2000}`)
 						}
 						return sites.answer(host, r)
 					}
-					holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: answering(answer)}})
+					holt := connect(t, client.Config{Endpoints: []string{"near", "far"}, HTTP: &http.Client{Transport: responder(answer)}})
 					ctx, cancel := context.WithCancel(t.Context())
 					var user sync.WaitGroup
 					defer user.Wait()
@@ -224,7 +225,8 @@ func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
 	}
 }
 
-// The far member takes a second for each response, so the watch acts on what it has seen before the return.
+// Once calls have moved back to the near member, a watch must not move them away again. The far member takes a second for
+// each response, so the watch acts on outdated information.
 func TestAWatchDoesNotUndoAReturn(t *testing.T) {
 	for name, write := range map[string]bool{"during its health check": true, "before its first event": false} {
 		t.Run(name, func(t *testing.T) {
@@ -243,7 +245,7 @@ func TestAWatchDoesNotUndoAReturn(t *testing.T) {
 					}
 					return sites.answer(host, r)
 				}
-				cfg := client.Config{Endpoints: []string{"near", "far"}, FirstSync: client.TrySync, HTTP: &http.Client{Transport: answering(answer)}}
+				cfg := client.Config{Endpoints: []string{"near", "far"}, FirstSync: client.TrySync, HTTP: &http.Client{Transport: responder(answer)}}
 				holt := connect(t, cfg)
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()

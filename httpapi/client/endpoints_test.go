@@ -16,7 +16,7 @@ func TestDiscoveryIgnoresUnsafeURLs(t *testing.T) {
 		{"http://a", "http://localhost", false},
 	} {
 		if got := safeToFollow(tt.source, tt.learned); got != tt.safe {
-			t.Errorf("safeToFollow(%s, %s) = %v", tt.source, tt.learned, got)
+			t.Errorf("safeToFollow(%s, %s) = %v, want %v", tt.source, tt.learned, got, tt.safe)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// script is a network in memory: host a, b or c answers its next step, the last one for ever.
+// script is an in-memory transport. Each host responds with its next step, and repeats the last one forever.
 type script struct {
 	steps map[string][]step
 	asked []string // the hosts, in order
@@ -28,13 +28,13 @@ type script struct {
 }
 
 type step struct {
-	status int
-	code   wire.Code
-	again  bool   // Idempotent-Replayed
-	after  string // Retry-After
-	err    error
-	hang   bool
-	slow   time.Duration // before the answer
+	status   int
+	code     wire.Code
+	replayed bool   // Idempotent-Replayed
+	after    string // Retry-After
+	err      error
+	hang     bool
+	slow     time.Duration // the delay before the response
 }
 
 var errDial = &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
@@ -66,7 +66,7 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	body, _ := json.Marshal(wire.Written{Path: "/a"})
 	h := http.Header{"Holt-Zxid": {"7"}}
-	if now.again {
+	if now.replayed {
 		h.Set("Idempotent-Replayed", "true")
 	}
 	if now.after != "" {
@@ -84,20 +84,20 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 		ContentLength: int64(len(body)), Request: r}, nil
 }
 
-// Reads, and writes without a key.
-func TestWhereACallGoesOn(t *testing.T) {
+// Transient errors move a read to the next member. A write without a key moves only if it was certainly not applied.
+func TestFailoverOfReadsAndKeylessWrites(t *testing.T) {
 	ok := []step{{status: 200}}
 	problem := func(status int, code wire.Code) []step { return []step{{status: status, code: code}} }
 	fails := func(err error) []step { return []step{{err: err}} }
 	for _, c := range []struct {
 		name  string
 		a, b  []step
-		asked string      // hosts, of a read
+		asked string      // the hosts that a read must try
 		read  client.Code // "" is success
 		write client.Code
 		stays bool // a write is not sent to b
 	}{
-		{name: "well", a: ok, b: ok, asked: "a", stays: true},
+		{name: "success", a: ok, b: ok, asked: "a", stays: true},
 		{name: "no connection", a: fails(errDial), b: ok, asked: "ab"},
 		{name: "broken after sending", a: fails(errReset), b: ok, asked: "ab", write: client.ErrUnknown, stays: true},
 		{name: "no leader", a: problem(503, wire.NoLeader), b: ok, asked: "ab"},
@@ -130,34 +130,34 @@ func TestWhereACallGoesOn(t *testing.T) {
 					_, err = cl.Keyless().Put(t.Context(), "/a", nil, client.Version(3))
 				}
 				if client.CodeOf(err) != want || (err == nil) != (want == "") {
-					t.Errorf("error %v, want %q", err, want)
+					t.Errorf("the call returned %v, want %q", err, want)
 				}
 				if got := strings.Join(net.asked, ""); got != asked {
-					t.Errorf("asked %s, want %s", got, asked)
+					t.Errorf("the requests went to %s, want %s", got, asked)
 				}
 			})
 		}
 	}
 }
 
-// Where nobody can answer, the client goes round with growing pauses until its time is up, or a member is back.
+// While no member can serve a read, the client retries with backoff until one recovers or the timeout expires.
 func TestPausesAndTimeouts(t *testing.T) {
 	noLeader := step{status: 503, code: wire.NoLeader}
 	for _, c := range []struct {
-		name         string
-		cfg          client.Config
-		steps        []step
-		want         client.Code
-		least, most  time.Duration
-		asked, under int // requests: at least, at most
+		name            string
+		cfg             client.Config
+		steps           []step
+		want            client.Code
+		least, most     time.Duration
+		asked, maxAsked int // the minimum and maximum number of requests
 	}{
 		{"an election", client.Config{}, []step{noLeader, noLeader, noLeader, {status: 200}}, "", 150 * time.Millisecond, 400 * time.Millisecond, 4, 4},
-		{"Retry-After is kept", client.Config{}, []step{{status: 503, code: wire.NoLeader, after: "3"}, {status: 200}}, "", 3 * time.Second, 3 * time.Second, 2, 2},
-		{"a Retry-After beyond the end", client.Config{}, []step{{status: 503, code: wire.NoLeader, after: "60"}}, client.NoLeader, 0, 0, 1, 1},
+		{"Retry-After is respected", client.Config{}, []step{{status: 503, code: wire.NoLeader, after: "3"}, {status: 200}}, "", 3 * time.Second, 3 * time.Second, 2, 2},
+		{"a Retry-After beyond the timeout", client.Config{}, []step{{status: 503, code: wire.NoLeader, after: "60"}}, client.NoLeader, 0, 0, 1, 1},
 		{"never a leader", client.Config{}, []step{noLeader}, client.NoLeader, 4 * time.Second, 5 * time.Second, 6, 20},
 		{"never a connection", client.Config{}, []step{{err: errDial}}, client.Unreachable, 4 * time.Second, 5 * time.Second, 6, 20},
-		{"never a connection, told to give up early", client.Config{Unreachable: time.Second}, []step{{err: errDial}}, client.Unreachable, time.Second, 2 * time.Second, 4, 10},
-		{"early is not for members that answer", client.Config{Unreachable: time.Second}, []step{noLeader}, client.NoLeader, 4 * time.Second, 5 * time.Second, 6, 20},
+		{"never a connection, with Unreachable set", client.Config{Unreachable: time.Second}, []step{{err: errDial}}, client.Unreachable, time.Second, 2 * time.Second, 4, 10},
+		{"Unreachable does not apply to members that respond", client.Config{Unreachable: time.Second}, []step{noLeader}, client.NoLeader, 4 * time.Second, 5 * time.Second, 6, 20},
 		{"a slow member", client.Config{}, []step{{hang: true}, {status: 200}}, "", 2500 * time.Millisecond, 2600 * time.Millisecond, 2, 2},
 		{"a hanging member", client.Config{}, []step{{hang: true}}, client.Unreachable, 5 * time.Second, 5 * time.Second, 2, 2},
 	} {
@@ -169,45 +169,44 @@ func TestPausesAndTimeouts(t *testing.T) {
 				_, err := connect(t, c.cfg).Get(t.Context(), "/a", client.Linearizable)
 				took := time.Since(began)
 				if client.CodeOf(err) != c.want || (err == nil) != (c.want == "") {
-					t.Errorf("error %v, want %q", err, c.want)
+					t.Errorf("Get() = %v, want %q", err, c.want)
 				}
 				if took < c.least || took > c.most {
 					t.Errorf("took %v, want %v to %v", took, c.least, c.most)
 				}
-				if n := len(net.asked); n < c.asked || n > c.under {
-					t.Errorf("asked %d times, want %d to %d", n, c.asked, c.under)
+				if n := len(net.asked); n < c.asked || n > c.maxAsked {
+					t.Errorf("sent %d requests, want %d to %d", n, c.asked, c.maxAsked)
 				}
 			})
 		})
 	}
 }
 
-// A write without a key that hangs ends as unknown when time is up, and nobody else is asked.
+// The write is not sent to another member.
 func TestHangingKeylessWriteIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{hang: true}}, "b": {{status: 200}}}}
 		c := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: net}, Timeout: 5 * time.Second})
 		_, err := c.Keyless().Put(t.Context(), "/a", nil, client.CreateOnly())
 		if !errors.Is(err, client.ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) || !slices.Equal(net.asked, []string{"a"}) {
-			t.Errorf("error %v, asked %v", err, net.asked)
+			t.Errorf("Put() = %v after requests to %v, want an unknown outcome at the deadline, after only a", err, net.asked)
 		}
 	})
 }
 
-// A member that takes long to say that there is no leader is not asked again with too little time left to hear it: the
-// write was not done, and that stays the answer.
-func TestNotDoneStaysNotDone(t *testing.T) {
+// A retry that timed out would turn a definite failure into an unknown outcome.
+func TestSlowRejectionIsNotRetriedWithTooLittleTimeLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &script{steps: map[string][]step{"a": {{status: 503, code: wire.NoLeader, slow: 3 * time.Second}}}}
 		c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}, Timeout: 5 * time.Second})
 		_, err := c.Put(t.Context(), "/a", nil, client.Any())
 		if !errors.Is(err, client.NoLeader) || len(net.asked) != 1 {
-			t.Errorf("error %v, asked %v", err, net.asked)
+			t.Errorf("Put() = %v after requests to %v, want no_leader after one", err, net.asked)
 		}
 	})
 }
 
-// A context that is over before anything was sent leaves no doubt: nothing was done.
+// A write whose context is already cancelled sends nothing, so its outcome is not unknown.
 func TestCancelledBeforeSending(t *testing.T) {
 	net := &script{steps: map[string][]step{"a": {{status: 200}}}}
 	c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}})
@@ -215,12 +214,11 @@ func TestCancelledBeforeSending(t *testing.T) {
 	cancel()
 	_, err := c.Put(ctx, "/a", nil, client.Any())
 	if errors.Is(err, client.ErrUnknown) || !errors.Is(err, context.Canceled) || net.asked != nil {
-		t.Errorf("error %v, asked %v", err, net.asked)
+		t.Errorf("Put() = %v after requests to %v, want a cancellation and no request", err, net.asked)
 	}
 }
 
-// The member that answered is asked first the next time.
-func TestStaysWithTheMemberThatAnswered(t *testing.T) {
+func TestClientStaysWithTheMemberThatResponded(t *testing.T) {
 	net := &script{steps: map[string][]step{"a": {{err: errDial}}, "b": {{status: 200}}}}
 	c := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: net}})
 	for range 3 {
@@ -229,18 +227,19 @@ func TestStaysWithTheMemberThatAnswered(t *testing.T) {
 		}
 	}
 	if want := []string{"a", "b", "b", "b"}; !slices.Equal(net.asked, want) {
-		t.Errorf("asked %v, want %v", net.asked, want)
+		t.Errorf("the requests went to %v, want %v", net.asked, want)
 	}
 }
 
-// The same over real connections: a member that is gone, one that breaks off after it did the write.
+// Over real sockets, the client skips a stopped member, does not resend an aborted keyless write, and detects a truncated
+// snapshot.
 func TestRealConnections(t *testing.T) {
 	gone, up := clienttest.New(), clienttest.New()
 	gone.Close()
 	defer up.Close()
 	c := connect(t, client.Config{Endpoints: []string{gone.URL, up.URL}, Timeout: time.Minute})
 	if _, err := c.Put(t.Context(), "/a", []byte("x"), client.CreateOnly()); err != nil {
-		t.Fatalf("Put with one member gone: %v", err)
+		t.Fatalf("Put() with one member stopped = %v, want nil", err)
 	}
 
 	before := len(up.Requests())
@@ -249,10 +248,10 @@ func TestRealConnections(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	if _, err := c.Keyless().Put(t.Context(), "/a", []byte("y"), client.Any()); !errors.Is(err, client.ErrUnknown) {
-		t.Errorf("Put that broke off: %v", err)
+		t.Errorf("an aborted Put() = %v, want an unknown outcome", err)
 	}
 	if n := len(up.Requests()) - before; n != 1 {
-		t.Errorf("it was sent %d times", n)
+		t.Errorf("the keyless write was sent %d times, want 1", n)
 	}
 
 	up.Before(func(w http.ResponseWriter, _ *http.Request) {
@@ -260,6 +259,6 @@ func TestRealConnections(t *testing.T) {
 		w.Write([]byte("half a snap"))
 	})
 	if _, err := c.Snapshot(t.Context(), io.Discard); err == nil {
-		t.Error("half a snapshot was taken for a whole one")
+		t.Error("Snapshot() of a truncated response succeeded, want an error")
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"holt/httpapi/client"
 )
 
-func TestFind(t *testing.T) {
+func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 	_, c := serve(t)
-	if _, err := c.LoadTree(t.Context(), "/copy", lines(12_000), client.LoadOptions{}); err != nil { // more than a member gives at once
+	if _, err := c.LoadTree(t.Context(), "/copy", lines(12_000), client.LoadOptions{}); err != nil { // more than one page
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{"0": 12_000, "/COPY/00119": 100, "none": 0} {
@@ -30,13 +30,13 @@ func TestFind(t *testing.T) {
 	}
 	for f, err := range c.Find(t.Context(), "/", client.FindQuery{Text: "11999", In: "data", Consistency: client.Linearizable}) {
 		if err != nil || f.Path != "/copy/0011999" || f.Excerpt != "11999" || f.In != "data" {
-			t.Errorf("found %+v, %v", f, err)
+			t.Errorf("Find() = %+v, %v, want a match in the data of /copy/0011999", f, err)
 		}
 		break
 	}
 	for _, err := range c.Find(t.Context(), "/none", client.FindQuery{Text: "x"}) {
 		if !errors.Is(err, client.NoNode) {
-			t.Errorf("below nothing: %v", err)
+			t.Errorf("Find() below a missing znode = %v, want no_node", err)
 		}
 	}
 }

@@ -39,8 +39,8 @@ func TestDelayedLockRequestsChangeNothing(t *testing.T) {
 		duplicate := r.Clone(t.Context())
 		duplicate.Body = http.NoBody
 		s.ServeHTTP(httptest.NewRecorder(), duplicate)
-		if _, err := c.Stat(t.Context(), second.Path, client.Local); err != nil || places(s) != 1 {
-			t.Errorf("after a duplicate %s the queue has %d entries; reading the holder's: %v", r.Method, places(s), err)
+		if _, err := c.Stat(t.Context(), second.Path, client.Local); err != nil || queueLength(s) != 1 {
+			t.Errorf("after a duplicate %s, the queue has %d entries and Stat() of the holder's = %v, want 1 and nil", r.Method, queueLength(s), err)
 		}
 	}
 	if duplicates != 2 {
@@ -67,6 +67,6 @@ func TestLockWorksWithAMemberThatRejectsIdempotencyKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := held.Unlock(t.Context()); err != nil {
-		t.Error(err)
+		t.Errorf("Unlock() = %v, want nil", err)
 	}
 }

@@ -23,16 +23,16 @@ import (
 	"holt/tests/testutil"
 )
 
-// A lock's context lasts as long as the session is renewed, and ends before the servers could end the session: its timeout after they last heard of it.
-func TestALockEndsBeforeAnotherCanHaveIt(t *testing.T) {
+// The context lasts while keepalives succeed, and ends at most one session timeout after the last of them.
+func TestLockContextEndsBeforeTheSessionCanExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		others := h.answer
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
 			switch {
 			case r.Method == "POST" && strings.HasPrefix(r.URL.Path, "/v1/locks/"):
 				return jsonOf(r, 200, `{"path":"/a/s17-lock-0000000000","held":true,"fencing_token":18,"expires_in_ms":6000,"position":0}`)
-			case r.Method == "GET": // the place, which does not change
+			case r.Method == "GET": // the poll of the queue entry, which never changes
 				<-r.Context().Done()
 				return nil, r.Context().Err()
 			}
@@ -41,32 +41,31 @@ func TestALockEndsBeforeAnotherCanHaveIt(t *testing.T) {
 		s := opened(t, h)
 		lock, err := s.Mutex("/a").Lock(t.Context())
 		if err != nil || lock.Token != 18 {
-			t.Fatalf("%+v, %v", lock, err)
+			t.Fatalf("Lock() = %+v, %v, want token 18", lock, err)
 		}
-		var heard time.Time
+		var lastRenewal time.Time
 		h.renewals(func(_ string, r *http.Request) (*http.Response, error) {
-			heard = time.Now()
+			lastRenewal = time.Now()
 			return renewed(r)
 		})
 		time.Sleep(time.Minute)
 		if lock.Context().Err() != nil {
-			t.Errorf("it has ended: %v", context.Cause(lock.Context()))
+			t.Errorf("the lock was lost although keepalives succeed: %v", context.Cause(lock.Context()))
 		}
 		h.renewals(func(string, *http.Request) (*http.Response, error) { return nil, errReset })
 		<-lock.Context().Done()
-		if late := time.Since(heard) - s.Timeout; late > 0 || !errors.Is(context.Cause(lock.Context()), client.SessionExpired) {
-			t.Errorf("it ended %v late: %v", late, context.Cause(lock.Context()))
+		if late := time.Since(lastRenewal) - s.Timeout; late > 0 || !errors.Is(context.Cause(lock.Context()), client.SessionExpired) {
+			t.Errorf("the context ended %v after the timeout with %v, want no delay and session_expired", late, context.Cause(lock.Context()))
 		}
 	})
 }
 
-// A place that cannot be given back goes with its session. Until then it is tried now and then, and afterwards no more.
-func TestAPlaceThatCannotBeGivenBack(t *testing.T) {
+func TestRemovalOfAQueueEntryIsRetriedUntilTheSessionCloses(t *testing.T) {
 	for status, code := range map[int]wire.Code{503: wire.NoLeader, 403: wire.NoAuth} {
 		synctest.Test(t, func(t *testing.T) {
 			const many = 1000
 			var tries atomic.Int64
-			h := newHouse()
+			h := newFakeSessionCluster()
 			others := h.answer
 			h.answer = func(host string, r *http.Request) (*http.Response, error) {
 				switch {
@@ -91,14 +90,14 @@ func TestAPlaceThatCannotBeGivenBack(t *testing.T) {
 			before := tries.Load()
 			time.Sleep(time.Minute)
 			if before < 2 || before >= many || tries.Load() != before {
-				t.Errorf("%s: tried %d times in 3 s, and %d more after the session", code, before, tries.Load()-before)
+				t.Errorf("%s: got %d attempts in 3s and %d after Close, want a few and then none", code, before, tries.Load()-before)
 			}
 		})
 	}
 }
 
-// places are how many stand in the queue of /a.
-func places(s *clienttest.Server) int64 {
+// queueLength returns the number of entries in the lock queue of /a.
+func queueLength(s *clienttest.Server) int64 {
 	n := s.State().Tree.Get(znode.MustPath("/a"))
 	if n == nil {
 		return 0
@@ -106,14 +105,14 @@ func places(s *clienttest.Server) int64 {
 	return int64(n.NumChildren())
 }
 
-// becomes waits until so many stand there.
-func becomes(t *testing.T, s *clienttest.Server, want int64) {
+// awaitQueueLength waits until the lock queue of /a has the given length.
+func awaitQueueLength(t *testing.T, s *clienttest.Server, want int64) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%d stand in the queue", want), func() bool { return places(s) == want })
+	eventually(t, fmt.Sprintf("the queue has %d entries", want), func() bool { return queueLength(s) == want })
 }
 
-// Whoever gave up waiting stayed in the queue, and nobody behind ever got the lock.
-func TestTheWaiterThatGaveUpAndStayed(t *testing.T) {
+// The entry of a failed TryLock or a cancelled Lock would otherwise block all later waiters.
+func TestAbandonedLockRequestLeavesTheQueue(t *testing.T) {
 	s, c := serve(t)
 	session, err := c.OpenSession(t.Context(), time.Minute)
 	if err != nil {
@@ -125,25 +124,24 @@ func TestTheWaiterThatGaveUpAndStayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := m.TryLock(t.Context()); !errors.Is(err, client.Locked) {
-		t.Errorf("TryLock of a lock that is held: %v", err)
+		t.Errorf("TryLock() of a held lock = %v, want %v", err, client.Locked)
 	}
-	becomes(t, s, 1)
+	awaitQueueLength(t, s, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {
 		_, err := m.Lock(ctx)
 		ended <- err
 	}()
-	becomes(t, s, 2)
+	awaitQueueLength(t, s, 2)
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("Lock given up: %v", err)
+		t.Errorf("a cancelled Lock() = %v, want context.Canceled", err)
 	}
-	becomes(t, s, 1)
+	awaitQueueLength(t, s, 1)
 }
 
-// A lock whose answer was lost was held by nobody who knew of it.
-func TestTheLockOfALostAnswer(t *testing.T) {
+func TestLockAndUnlockSurviveLostResponses(t *testing.T) {
 	s, c := serve(t)
 	session, err := c.OpenSession(t.Context(), time.Minute)
 	if err != nil {
@@ -152,56 +150,56 @@ func TestTheLockOfALostAnswer(t *testing.T) {
 	defer session.Leave()
 	s.Lose(1)
 	held, err := session.Mutex("/a").Lock(t.Context())
-	if err != nil || places(s) != 1 {
-		t.Fatalf("%v, and %d stand in the queue", err, places(s))
+	if err != nil || queueLength(s) != 1 {
+		t.Fatalf("Lock() = %v with %d queue entries, want nil and 1", err, queueLength(s))
 	}
 	s.Lose(1)
-	if err := held.Unlock(t.Context()); err != nil || places(s) != 0 {
-		t.Errorf("%v, and %d stand in the queue", err, places(s))
+	if err := held.Unlock(t.Context()); err != nil || queueLength(s) != 0 {
+		t.Errorf("Unlock() = %v with %d queue entries, want nil and 0", err, queueLength(s))
 	}
 }
 
-func TestLocksThatAreShared(t *testing.T) {
+func TestExclusiveLockWaitsForAllSharedHolders(t *testing.T) {
 	s, c := serve(t)
 	session, err := c.OpenSession(t.Context(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer session.Leave()
-	for what, lock := range map[string]func(context.Context) (*client.Held, error){
+	for name, lock := range map[string]func(context.Context) (*client.Held, error){
 		"readers": session.RWMutex("/a").RLock, "semaphore": session.Semaphore("/a", 2).Acquire,
 	} {
 		var held []*client.Held
 		for range 2 {
 			h, err := lock(t.Context())
 			if err != nil {
-				t.Fatalf("%s: %v", what, err)
+				t.Fatalf("%s: acquiring a shared lock: %v", name, err)
 			}
 			held = append(held, h)
 		}
-		alone := make(chan *client.Held)
+		exclusive := make(chan *client.Held)
 		go func() {
 			h, err := session.RWMutex("/a").Lock(t.Context())
 			if err != nil {
-				t.Error(err)
+				t.Errorf("Lock() = %v, want nil", err)
 			}
-			alone <- h
+			exclusive <- h
 		}()
-		becomes(t, s, 3)
+		awaitQueueLength(t, s, 3)
 		for _, h := range held {
 			select {
-			case <-alone:
-				t.Fatalf("%s: another holds it alone meanwhile", what)
+			case <-exclusive:
+				t.Fatalf("%s: the exclusive lock was granted while a shared one was held", name)
 			default:
 			}
 			if err := h.Unlock(t.Context()); err != nil {
-				t.Error(err)
+				t.Errorf("Unlock() = %v, want nil", err)
 			}
 		}
-		if err := (<-alone).Unlock(t.Context()); err != nil {
-			t.Error(err)
+		if err := (<-exclusive).Unlock(t.Context()); err != nil {
+			t.Errorf("Unlock() = %v, want nil", err)
 		}
-		becomes(t, s, 0)
+		awaitQueueLength(t, s, 0)
 	}
 }
 
@@ -290,7 +288,7 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 				began := time.Now()
 				var rejections atomic.Int64
 				var deleted atomic.Bool
-				h := newHouse()
+				h := newFakeSessionCluster()
 				others := h.answer
 				h.answer = func(host string, r *http.Request) (*http.Response, error) {
 					switch {

@@ -19,29 +19,29 @@ func TestMembersAreAddedAndRemoved(t *testing.T) {
 	observer := false
 	cl, err := c.AddMember(t.Context(), wire.NewMember{ID: "a/b", RaftAddr: "b:7071", URL: "http://b:7070", Voter: &observer})
 	if err != nil || len(cl.Members) != 2 || cl.Members[1].ID != "a/b" || cl.Members[1].Voter || !cl.Members[1].Observer {
-		t.Errorf("%+v, %v", cl, err)
+		t.Errorf("AddMember() = %+v, %v, want the observer a/b as second member", cl, err)
 	}
 	if cl, err = c.Transfer(t.Context(), "a/b"); err != nil || cl.Leader != "a/b" {
-		t.Errorf("%+v, %v", cl, err)
+		t.Errorf("Transfer() = %+v, %v, want leader a/b", cl, err)
 	}
 	report, err := c.ClusterReport(t.Context())
 	if err != nil || len(report.Members) != 2 || !report.Members[0].Reachable || report.Members[1].Reachable {
-		t.Errorf("%+v, %v", report, err)
+		t.Errorf("ClusterReport() = %+v, %v, want two members, only the first reachable", report, err)
 	}
 	s.Lose(1)
 	if err := c.RemoveMember(t.Context(), "a/b"); err != nil {
-		t.Errorf("its first answer was lost, and it is removed: %v", err)
+		t.Errorf("RemoveMember() with a lost response = %v, want nil", err)
 	}
 	if err := c.RemoveMember(t.Context(), "a/b"); !errors.Is(err, client.NoMember) {
-		t.Errorf("it was none: %v", err)
+		t.Errorf("a second RemoveMember() = %v, want no_member", err)
 	}
 	if cl, err := c.Cluster(t.Context()); err != nil || len(cl.Members) != 1 {
-		t.Errorf("%+v, %v", cl, err)
+		t.Errorf("Cluster() = %+v, %v, want one member", cl, err)
 	}
 }
 
-// Another change of the members is waited for; one that is not safe, is not.
-func TestAChangeWaitsForTheOneBeforeIt(t *testing.T) {
+// An unsafe change is not retried.
+func TestMembershipChangeIsRetriedWhileAnotherIsInProgress(t *testing.T) {
 	tier.Slow(t)
 	s, c := serve(t)
 	n2 := []httpapi.Member{{ID: "n2"}}
@@ -53,14 +53,14 @@ func TestAChangeWaitsForTheOneBeforeIt(t *testing.T) {
 		}
 	})
 	if err := c.RemoveMember(t.Context(), "n2"); err != nil || asked != 2 {
-		t.Errorf("asked %d times: %v", asked, err)
+		t.Errorf("after %d requests, RemoveMember() = %v, want nil after 2", asked, err)
 	}
-	s.Node.Fail(apitest.Faults{Change: command.Refuse(command.ChangeUnsafe, "n3 does not answer")})
+	s.Node.Fail(apitest.Faults{Change: command.Refuse(command.ChangeUnsafe, "n3 does not respond")})
 	before := len(s.Requests())
-	if err := c.RemoveMember(t.Context(), "n2"); !errors.Is(err, client.ReconfigUnsafe) || !strings.Contains(err.Error(), "n3 does not answer") {
-		t.Error(err)
+	if err := c.RemoveMember(t.Context(), "n2"); !errors.Is(err, client.ReconfigUnsafe) || !strings.Contains(err.Error(), "n3 does not respond") {
+		t.Errorf("RemoveMember() = %v, want reconfig_unsafe with the server's reason", err)
 	}
 	if n := len(s.Requests()) - before; n != 1 {
-		t.Errorf("%d requests", n)
+		t.Errorf("the unsafe change was sent %d times, want 1", n)
 	}
 }

@@ -13,35 +13,35 @@ import (
 	"holt/httpapi/wire"
 )
 
-// network is a cluster in memory: who is asked is noted, and answers as the test says.
+// network is an in-memory transport that records its requests and lets the test respond to them.
 type network struct {
-	answer answering
+	answer responder
 
 	mu    sync.Mutex // guards asked
 	asked []string   // host, and Last-Event-ID or since
 }
 
-// answering is how a host answers.
-type answering func(host string, r *http.Request) (*http.Response, error)
+// responder produces a host's response to a request.
+type responder func(host string, r *http.Request) (*http.Response, error)
 
-func (f answering) RoundTrip(r *http.Request) (*http.Response, error) { return f(r.URL.Host, r) }
+func (f responder) RoundTrip(r *http.Request) (*http.Response, error) { return f(r.URL.Host, r) }
 
-// hosts is who was asked so far, in order, and from where the stream was to go on.
+// hosts returns the host of each request so far, followed by its resume position if it had one.
 func (n *network) hosts() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.asked)
 }
 
-// count is how many were asked so far.
+// count returns the number of recorded requests.
 func (n *network) count() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.asked)
 }
 
-// forget begins hosts anew.
-func (n *network) forget() {
+// clearRequests clears the recorded requests.
+func (n *network) clearRequests() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = nil
@@ -61,10 +61,10 @@ func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
 	return n.answer(r.URL.Host, r)
 }
 
-// hang is a part of a stream that lasts until the client goes.
+// hang is a part of a stream that blocks until the client disconnects.
 type hang struct{}
 
-// streamOf is an answer that sends parts: text, pauses, an error that breaks it off, or hang. Then it ends well.
+// streamOf returns an event stream that plays its parts and then ends. A part is a string, a pause, an error or hang.
 func streamOf(r *http.Request, parts ...any) (*http.Response, error) {
 	return &http.Response{StatusCode: 200, Header: http.Header{"Content-Type": {"text/event-stream"}}, Request: r,
 		Body: io.NopCloser(&feed{ctx: r.Context(), parts: parts})}, nil
@@ -109,7 +109,7 @@ func (f *feed) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// The messages of a stream as the server writes them.
+// These functions format events as the server does.
 func open(z int) string { return named("open", z, `,"leader":"a"`) }
 func bookmark(z int, leader string) string {
 	return named("bookmark", z, fmt.Sprintf(`,"leader":%q`, leader))

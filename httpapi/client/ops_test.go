@@ -14,8 +14,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Ops made of bytes and preconditions do what Create, Put and Delete do, and data that JSON cannot carry arrives as it is.
-func TestOpsOfBytes(t *testing.T) {
+// Data that is not UTF-8 also survives in a hand-built op, in both a transaction and a pipeline.
+func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 	s, c := serve(t)
 	ctx, raw := t.Context(), "caf\xe9"
 	if _, err := c.Txn(ctx, []wire.Op{
@@ -28,27 +28,27 @@ func TestOpsOfBytes(t *testing.T) {
 	}
 	a, err := c.Get(ctx, "/a", client.Local)
 	if err != nil || string(a.Data) != raw {
-		t.Fatalf("stored %q, %v", a.Data, err)
+		t.Fatalf("Get() = %q, %v, want %q", a.Data, err, raw)
 	}
 	old := client.SetOp("/a", []byte("new"), client.Tag(a.Tag))
 	if _, err := c.Txn(ctx, []wire.Op{old, {Op: "set", Path: "/b", Data: &raw}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.State().Tree.Get(znode.MustPath("/b")).Data(); got != raw {
-		t.Errorf("an op with text that is none stored %q", got)
+		t.Errorf("the transaction stored %q, want %q", got, raw)
 	}
 	if _, err := c.Txn(ctx, []wire.Op{old}); !errors.Is(err, client.BadVersion) {
-		t.Errorf("with a tag that is over: %v", err)
+		t.Errorf("Txn() with a stale ETag = %v, want bad_version", err)
 	}
 	for _, op := range []wire.Op{
 		client.SetOp("/a", nil, client.Tag("no tag")), client.DeleteOp("/a", client.Tag("0.x")), client.DeleteOp("/a", client.CreateOnly()),
 	} {
 		if _, err := c.Txn(ctx, []wire.Op{op}); !errors.Is(err, client.BadArguments) {
-			t.Errorf("%+v: %v", op, err)
+			t.Errorf("Txn(%+v) = %v, want bad_arguments", op, err)
 		}
 	}
 	if _, err := c.Txn(ctx, []wire.Op{client.DeleteOp("/a", client.Version(1))}); err != nil {
-		t.Error(err)
+		t.Errorf("Txn() that deletes version 1 = %v, want nil", err)
 	}
 	p := c.Pipeline(ctx)
 	if err := p.Send(wire.PipelineLine{Op: wire.Op{Op: "set", Path: "/b", Data: &raw}}); err != nil {
@@ -61,12 +61,11 @@ func TestOpsOfBytes(t *testing.T) {
 		}
 	}
 	if got := s.State().Tree.Get(znode.MustPath("/b")).Data(); got != raw {
-		t.Errorf("a line with text that is none stored %q", got)
+		t.Errorf("the pipeline stored %q, want %q", got, raw)
 	}
 }
 
-// Who cancels a call hears of that alone, whatever kind of call it is; time that is up is no cancel.
-func TestOneSOwnCancelIsNothingElse(t *testing.T) {
+func TestCancellationAndTimeoutAreDistinctErrors(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()
 	c, err := client.New(client.Config{Endpoints: []string{silent.URL}, Timeout: 100 * time.Millisecond})
@@ -80,12 +79,12 @@ func TestOneSOwnCancelIsNothingElse(t *testing.T) {
 		"backup": func(ctx context.Context) error { _, _, err := c.Backup(ctx, io.Discard); return err },
 	} {
 		if err := call(t.Context()); !errors.Is(err, client.Unreachable) || errors.Is(err, context.Canceled) {
-			t.Errorf("%s, too late: %v", name, err)
+			t.Errorf("%s returned %v at the timeout, want only Unreachable", name, err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if err := call(ctx); !errors.Is(err, context.Canceled) || errors.Is(err, client.Unreachable) {
-			t.Errorf("%s, cancelled: %v", name, err)
+			t.Errorf("%s returned %v when cancelled, want only context.Canceled", name, err)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"holt/tests/tier"
 )
 
-// script is a server whose connections of a pipeline behave as told, one after the other; the last goes on for ever.
+// script returns a client whose server handles each pipeline connection with the next function, and repeats the last one.
 func script(t *testing.T, timeout time.Duration, conns ...func(w http.ResponseWriter, lines *bufio.Scanner)) *Client {
 	t.Helper()
 	taken := make(chan func(http.ResponseWriter, *bufio.Scanner), len(conns))
@@ -41,44 +41,43 @@ func script(t *testing.T, timeout time.Duration, conns ...func(w http.ResponseWr
 	return c
 }
 
-// vanish takes a line and breaks the connection: nobody knows what became of the line.
-func vanish(w http.ResponseWriter, lines *bufio.Scanner) {
+// readLineAndAbort reads a line and aborts the connection, which leaves the line's outcome unknown.
+func readLineAndAbort(w http.ResponseWriter, lines *bufio.Scanner) {
 	lines.Scan()
-	breakOff(w)
+	abortConnection(w)
 }
 
-// breakOff breaks the connection. Without the deadline net/http would wait for more of the request first.
-func breakOff(w http.ResponseWriter) {
+// abortConnection breaks the connection. Without the deadline net/http would wait for more of the request first.
+func abortConnection(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now())
 	panic(http.ErrAbortHandler)
 }
 
-// ends is a member that ends the pipeline before it carries anything out.
-func ends(w http.ResponseWriter, lines *bufio.Scanner) {
+// endWithShutdown ends the pipeline without applying a line.
+func endWithShutdown(w http.ResponseWriter, lines *bufio.Scanner) {
 	lines.Scan()
 	fmt.Fprintln(w, `{"ended":true,"answered":0,"code":"shutting_down","status":503,"detail":""}`)
 }
 
-// says is a member that answers the line with a refusal.
-func says(code string, status int) func(http.ResponseWriter, *bufio.Scanner) {
+// rejectWith returns a handler that rejects the first line.
+func rejectWith(code string, status int) func(http.ResponseWriter, *bufio.Scanner) {
 	return func(w http.ResponseWriter, lines *bufio.Scanner) {
 		lines.Scan()
 		fmt.Fprintf(w, `{"line":1,"zxid":1,"code":"%s","status":%d,"detail":""}`+"\n", code, status)
 	}
 }
 
-// What was sent over a connection that broke stays in doubt, whatever is said over the next: that it carried nothing out, that it
-// would not.
-func TestWhatWasSentBeforeStaysInDoubt(t *testing.T) {
+// A line that was sent over a broken connection may have been applied, even if the next connection applies nothing.
+func TestPipelineOutcomeStaysUnknownAfterAFailedRetry(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		conns []func(http.ResponseWriter, *bufio.Scanner)
 		want  Code
 	}{
-		"broken, then ended":       {[]func(http.ResponseWriter, *bufio.Scanner){vanish, ends}, OutcomeUnknown},
-		"broken, then a full disk": {[]func(http.ResponseWriter, *bufio.Scanner){vanish, says("disk_full", 507)}, OutcomeUnknown},
-		"ended alone":              {[]func(http.ResponseWriter, *bufio.Scanner){ends}, ShuttingDown},
+		"broken, then ended":       {[]func(http.ResponseWriter, *bufio.Scanner){readLineAndAbort, endWithShutdown}, OutcomeUnknown},
+		"broken, then a full disk": {[]func(http.ResponseWriter, *bufio.Scanner){readLineAndAbort, rejectWith("disk_full", 507)}, OutcomeUnknown},
+		"only ended":               {[]func(http.ResponseWriter, *bufio.Scanner){endWithShutdown}, ShuttingDown},
 	} {
 		p := script(t, 2*time.Second, tt.conns...).Pipeline(t.Context())
 		if err := p.SendText([]byte(`{"op":"create","path":"/a"}`)); err != nil {
@@ -86,23 +85,23 @@ func TestWhatWasSentBeforeStaysInDoubt(t *testing.T) {
 		}
 		r, err := p.Receive()
 		if CodeOf(err) != tt.want {
-			t.Errorf("%s: answer %s, %v; want %s", name, r.Text, err, tt.want)
+			t.Errorf("%s: Receive() = %s, %v, want %s", name, r.Text, err, tt.want)
 		}
 		p.Close()
 	}
 	// Nothing was sent before this refusal.
-	p := script(t, time.Minute, says("disk_full", 507)).Pipeline(t.Context())
+	p := script(t, time.Minute, rejectWith("disk_full", 507)).Pipeline(t.Context())
 	defer p.Close()
 	if err := p.SendText([]byte(`{"op":"create","path":"/a"}`)); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := p.Receive(); err != nil || r.Code != DiskFull {
-		t.Errorf("a full disk: answer %s, %v", r.Text, err)
+		t.Errorf("Receive() = %s, %v, want a disk_full result", r.Text, err)
 	}
 }
 
-// Which line is cut is said by the caller's count, not by that of a connection that began later.
-func TestWhichLineIsCut(t *testing.T) {
+// The error uses the caller's line number, not that of the current connection.
+func TestIncompleteLineIsNumberedAcrossReconnections(t *testing.T) {
 	cut := func(w http.ResponseWriter, lines *bufio.Scanner) {
 		lines.Scan()
 		fmt.Fprintln(w, `{"line":1,"zxid":1,"code":"bad_arguments","status":400,"detail":""}`)
@@ -112,7 +111,7 @@ func TestWhichLineIsCut(t *testing.T) {
 		lines.Scan()
 		fmt.Fprintln(w, `{"line":1,"zxid":1,"code":"ok"}`)
 		_ = http.NewResponseController(w).Flush()
-		breakOff(w)
+		abortConnection(w)
 	}
 	p := script(t, time.Minute, answered, cut).Pipeline(t.Context())
 	defer p.Close()
@@ -121,15 +120,15 @@ func TestWhichLineIsCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r, err := p.Receive(); err != nil || string(r.Code) != tt.code {
-			t.Fatalf("answer %s, %v", r.Text, err)
+			t.Fatalf("Receive() = %s, %v, want %s", r.Text, err, tt.code)
 		}
 	}
 	if _, err := p.Receive(); CodeOf(err) != BadArguments || !strings.Contains(err.Error(), "line 2 ends in the middle") {
-		t.Errorf("%v", err)
+		t.Errorf("Receive() = %v, want bad_arguments for line 2", err)
 	}
 }
 
-// A line is not sent again when the members may have forgotten that they carried it out.
+// A line is not resent once its stored outcome may have expired.
 func TestALineIsNotSentAgainTooLate(t *testing.T) {
 	var p *Pipeline
 	sent := make(chan struct{})
@@ -140,11 +139,11 @@ func TestALineIsNotSentAgainTooLate(t *testing.T) {
 			p.mu.Lock()
 			p.queue[0].sent = p.queue[0].sent.Add(-maxRetryAge - time.Second)
 			p.mu.Unlock()
-			breakOff(w)
+			abortConnection(w)
 		},
 		func(w http.ResponseWriter, lines *bufio.Scanner) {
 			if lines.Scan() {
-				t.Errorf("sent again: %s", lines.Text())
+				t.Errorf("a line older than maxRetryAge was resent: %s", lines.Text())
 			}
 		})
 	p = c.Pipeline(t.Context())
@@ -155,12 +154,11 @@ func TestALineIsNotSentAgainTooLate(t *testing.T) {
 	close(sent)
 	r, err := p.Receive()
 	if !errors.Is(err, OutcomeUnknown) || errors.Is(err, io.EOF) {
-		t.Errorf("answer %s, %v", r.Text, err)
+		t.Errorf("Receive() = %s, %v, want an unknown outcome", r.Text, err)
 	}
 }
 
-// Where nobody took a connection nothing is in doubt.
-func TestNobodyTookTheLines(t *testing.T) {
+func TestPipelineThatNeverConnectedReportsUnreachable(t *testing.T) {
 	s := httptest.NewServer(http.NotFoundHandler())
 	s.Close()
 	c, err := New(Config{Endpoints: []string{s.URL}, Timeout: 200 * time.Millisecond})
@@ -174,6 +172,6 @@ func TestNobodyTookTheLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := p.Receive(); CodeOf(err) != Unreachable {
-		t.Errorf("%v", err)
+		t.Errorf("Receive() = %v, want %v", err, Unreachable)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"holt/tests/tier"
 )
 
-// goProxy is httputil.ReverseProxy as it comes: of a request's body it discards what it has not passed on when the answer begins.
+// goProxy starts a default httputil.ReverseProxy, which discards the unread request body when the response begins.
 func goProxy(t *testing.T, to string) string {
 	t.Helper()
 	u, err := url.Parse(to)
@@ -31,8 +31,8 @@ func goProxy(t *testing.T, to string) string {
 	return p.URL
 }
 
-// holdingProxy passes a request on once it has all of it, as nginx does by default.
-func holdingProxy(t *testing.T, to string) string {
+// bufferingProxy buffers each request completely before forwarding it, as nginx does by default.
+func bufferingProxy(t *testing.T, to string) string {
 	t.Helper()
 	u, err := url.Parse(to)
 	if err != nil {
@@ -51,8 +51,8 @@ func holdingProxy(t *testing.T, to string) string {
 	return p.URL
 }
 
-// speaksPlain makes the server one that does not know numbered lines.
-func speaksPlain(s *clienttest.Server) {
+// rejectCheckedLines makes the server reject wire.CheckedLines, as an older release does.
+func rejectCheckedLines(s *clienttest.Server) {
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Content-Type") == wire.CheckedLines {
 			_ = http.NewResponseController(w).EnableFullDuplex()
@@ -75,7 +75,8 @@ func line(i int) string {
 	return fmt.Sprintf(`{%s"op":"create","path":"/n%d","data":"%s"}`, id, i, data)
 }
 
-// sendAll sends lines and holds every answer that says ok to what the server has. It gives how many there were, and what ended it.
+// sendAll sends lines and checks each result against the server's state. It returns the number of results and the final
+// error.
 func sendAll(t *testing.T, s *clienttest.Server, endpoint string, lines int) (int, error) {
 	t.Helper()
 	c, err := client.New(client.Config{Endpoints: []string{endpoint}, Timeout: 20 * time.Second})
@@ -107,15 +108,16 @@ func sendAll(t *testing.T, s *clienttest.Server, endpoint string, lines int) (in
 			want = fmt.Sprintf(`"n%d"`, i)
 		}
 		if err != nil || a.Line != uint64(i) || a.Code != "ok" || string(a.ID) != want {
-			t.Fatalf("answer %d: %s, %v", i, r.Text, err)
+			t.Fatalf("result %d is %s (%v), want ok with that line number and ID %q", i, r.Text, err, want)
 		}
 		if n := s.State().Tree.Get(znode.MustPath(fmt.Sprintf("/n%d", i))); n == nil || !strings.Contains(line(i), `"`+n.Data()+`"`) {
-			t.Fatalf("line %d was called done and was not: %v", i, n)
+			t.Fatalf("line %d was acknowledged, but its znode is %v", i, n)
 		}
 	}
 }
 
-// What a proxy does to an open request costs no line, and no line is done that was not sent.
+// Every line is applied intact through a proxy that discards parts of the request. Without a proxy, this also holds for a
+// server that lacks checked lines.
 func TestPipelineBehindProxies(t *testing.T) {
 	t.Parallel()
 	const lines = 6000
@@ -132,25 +134,25 @@ func TestPipelineBehindProxies(t *testing.T) {
 				s := clienttest.New()
 				t.Cleanup(s.Close)
 				if plain {
-					speaksPlain(s)
+					rejectCheckedLines(s)
 				}
 				if n, err := sendAll(t, s, proxy(t, s.URL), lines); n != lines || err != nil {
-					t.Errorf("%d answers, %v", n, err)
+					t.Errorf("got %d results and %v, want %d and no error", n, err, lines)
 				}
 				if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != lines {
-					t.Errorf("%d znodes of %d lines", n, lines)
+					t.Errorf("the pipeline created %d znodes, want %d", n, lines)
 				}
 			})
 		}
 	}
 }
 
-// Through a proxy that waits for the end of a request a line has its answer before the next is sent, too.
-func TestPipelineBehindAProxyThatHolds(t *testing.T) {
+// Each result arrives before the next line is sent, although the proxy waits for the end of each request.
+func TestPipelineBehindABufferingProxy(t *testing.T) {
 	t.Parallel()
 	s := clienttest.New()
 	t.Cleanup(s.Close)
-	c, err := client.New(client.Config{Endpoints: []string{holdingProxy(t, s.URL)}, Timeout: 4 * time.Second})
+	c, err := client.New(client.Config{Endpoints: []string{bufferingProxy(t, s.URL)}, Timeout: 4 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,21 +164,21 @@ func TestPipelineBehindAProxyThatHolds(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r, err := p.Receive(); err != nil || r.Code != "ok" {
-			t.Fatalf("line %d: %s, %v", i, r.Text, err)
+			t.Fatalf("line %d: Receive() = %s, %v, want ok", i, r.Text, err)
 		}
 	}
 }
 
-// A member that does not know numbered lines, behind a proxy that drops some: what is missing is not called done.
+// Even if the member does not support checked lines, a line that the proxy drops is never acknowledged.
 func TestPlainPipelineBehindAProxyThatDiscards(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	s := clienttest.New()
 	t.Cleanup(s.Close)
-	speaksPlain(s)
+	rejectCheckedLines(s)
 	const lines = 20_000
 	n, err := sendAll(t, s, goProxy(t, s.URL), lines)
 	if n < lines && client.CodeOf(err) != client.OutcomeUnknown {
-		t.Errorf("%d answers, %v", n, err)
+		t.Errorf("got %d results and %v, want all results or an unknown outcome", n, err)
 	}
 }

@@ -24,13 +24,13 @@ import (
 	"holt/tests/tier"
 )
 
-// numbered is a line that makes the next znode of a queue.
+// numbered returns a line that creates a sequential child of /q.
 func numbered(id int) wire.PipelineLine {
 	return wire.PipelineLine{ID: json.RawMessage(fmt.Sprint(id)), Op: wire.Op{Op: "create", Path: "/q/n-", Mode: "persistent_sequential"}}
 }
 
-// piped is the pipeline of a client of a server with /q.
-func piped(t *testing.T, endpoints ...string) *client.Client {
+// connectAndCreateQueue connects a client and creates /q.
+func connectAndCreateQueue(t *testing.T, endpoints ...string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Config{Endpoints: endpoints, Timeout: 5 * time.Second})
 	if err != nil {
@@ -43,17 +43,17 @@ func piped(t *testing.T, endpoints ...string) *client.Client {
 	return c
 }
 
-// answers receives the answers to n numbered lines, which must have made n znodes in their order, and gives how many were replayed.
-func answers(t *testing.T, p *client.Pipeline, n int) (replayed int) {
+// checkResults checks that n numbered lines have created n znodes in order, and returns the number of replayed results.
+func checkResults(t *testing.T, p *client.Pipeline, n int) (replayed int) {
 	t.Helper()
 	for i := range n {
 		r, err := p.Receive()
 		if err != nil {
-			t.Fatalf("answer %d: %v", i, err)
+			t.Fatalf("receiving result %d: %v", i, err)
 		}
 		res, err := r.Decode()
 		if err != nil || r.Code != "ok" || res.Line != uint64(i+1) || string(res.ID) != fmt.Sprint(i) || res.Result.Path != fmt.Sprintf("/q/n-%010d", i) {
-			t.Fatalf("answer %d: %s, %v", i, r.Text, err)
+			t.Fatalf("result %d is %s (%v), want ok with that ID and sequence number", i, r.Text, err)
 		}
 		if res.Replayed {
 			replayed++
@@ -62,34 +62,34 @@ func answers(t *testing.T, p *client.Pipeline, n int) (replayed int) {
 	return replayed
 }
 
-func TestPipelineAnswersEachLineOnce(t *testing.T) {
+func TestPipelineReturnsOneResultPerLine(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	p := piped(t, s.URL).Pipeline(t.Context())
+	p := connectAndCreateQueue(t, s.URL).Pipeline(t.Context())
 	defer p.Close()
 	const lines = 3000
 	go func() {
 		for i := range lines {
 			if err := p.Send(numbered(i)); err != nil {
-				t.Error(err)
+				t.Errorf("Send() = %v, want nil", err)
 			}
 		}
 		p.CloseSend()
 	}()
-	answers(t, p, lines)
+	checkResults(t, p, lines)
 	if _, err := p.Receive(); err != io.EOF {
-		t.Errorf("behind the last answer: %v", err)
+		t.Errorf("Receive() after the last result = %v, want EOF", err)
 	}
 	if err := p.Send(numbered(0)); err == nil {
-		t.Error("a line behind CloseSend was taken")
+		t.Error("Send() after CloseSend() succeeded, want an error")
 	}
 }
 
-// A line that is refused is answered, and the rest goes on. Keys and ids are the caller's where there are any.
-func TestPipelineLines(t *testing.T) {
+// A rejected line does not end the pipeline, and a line's own idempotency key is kept. The text must be exactly one line.
+func TestPipelineSendText(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	c := piped(t, s.URL)
+	c := connectAndCreateQueue(t, s.URL)
 	p := c.Pipeline(t.Context())
 	defer p.Close()
 	for _, tt := range []struct{ line, want string }{
@@ -108,24 +108,24 @@ func TestPipelineLines(t *testing.T) {
 		}
 		r, err := p.Receive()
 		if err != nil || !strings.Contains(string(r.Text), tt.want) {
-			t.Errorf("%s: %s, %v", tt.line, r.Text, err)
+			t.Errorf("the line %s returned %s, %v, want %s", tt.line, r.Text, err, tt.want)
 		}
 	}
 	for _, line := range []string{"", "  ", "{}\n{}"} {
 		if err := p.SendText([]byte(line)); !errors.Is(err, client.BadArguments) {
-			t.Errorf("%q: %v", line, err)
+			t.Errorf("SendText(%q) = %v, want bad_arguments", line, err)
 		}
 	}
 	if c.Zxid() < uint64(s.State().Tree.Get(znode.MustPath("/q")).Stat().Mzxid) {
-		t.Errorf("the client has seen %d", c.Zxid())
+		t.Errorf("Zxid() = %d, want at least that of the last write", c.Zxid())
 	}
 }
 
-// A line that ends in the middle ends the pipeline: what follows may be its rest, and is not sent again.
-func TestPipelineEndsAtALineThatIsCut(t *testing.T) {
+// The following lines may belong to that value, so the client must not resend them.
+func TestPipelineEndsAtAnIncompleteJSONValue(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	c := piped(t, s.URL)
+	c := connectAndCreateQueue(t, s.URL)
 	var asked atomic.Int32
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/pipeline" {
@@ -138,56 +138,56 @@ func TestPipelineEndsAtALineThatIsCut(t *testing.T) {
 		defer p.CloseSend()
 		for _, text := range []string{`{"op":"get","path":"/q"}`, `{"txn":[`, `{"op":"create","path":"/x"},`, `{"op":"create","path":"/y"}`, `]}`} {
 			if p.SendText([]byte(text)) != nil {
-				return // which it may say by then
+				return // The pipeline may already have ended.
 			}
 		}
 	}()
 	for _, want := range []client.Code{"ok", client.BadArguments} {
 		if r, err := p.Receive(); err != nil || r.Code != want {
-			t.Fatalf("%s, %v", r.Text, err)
+			t.Fatalf("Receive() = %s, %v, want %s", r.Text, err, want)
 		}
 	}
 	r, err := p.Receive()
 	if !errors.Is(err, client.BadArguments) || !strings.Contains(err.Error(), "line 2 ") || !strings.Contains(err.Error(), "jq -c .") {
-		t.Errorf("%s, %v", r.Text, err)
+		t.Errorf("Receive() = %s, %v, want bad_arguments that names line 2 and jq -c", r.Text, err)
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != 1 || asked.Load() != 1 {
-		t.Errorf("%d znodes, %d requests", n, asked.Load())
+		t.Errorf("got %d znodes and %d requests, want 1 and 1", n, asked.Load())
 	}
 }
 
-// cutter passes connections on, and cuts each off after some bytes.
-type cutter struct {
+// flakyProxy is a TCP proxy that closes each connection after a random number of bytes.
+type flakyProxy struct {
 	net.Listener
 	to   string
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards rnd and cuts
 	rnd  *rand.Rand
 	cuts int
 	all  sync.WaitGroup
 }
 
-func newCutter(t *testing.T, to string) *cutter {
+func newFlakyProxy(t *testing.T, to string) *flakyProxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &cutter{Listener: l, to: strings.TrimPrefix(to, "http://"), rnd: rand.New(rand.NewPCG(7, 7))}
+	k := &flakyProxy{Listener: l, to: strings.TrimPrefix(to, "http://"), rnd: rand.New(rand.NewPCG(7, 7))}
 	k.all.Go(func() {
 		for {
 			c, err := l.Accept()
 			if err != nil {
 				return
 			}
-			k.all.Go(func() { k.pass(c) })
+			k.all.Go(func() { k.relay(c) })
 		}
 	})
 	t.Cleanup(func() { l.Close(); k.all.Wait() })
 	return k
 }
 
-// pass cuts a connection in either direction, wherever that falls.
-func (k *cutter) pass(c net.Conn) {
+// relay relays a connection until either direction reaches its byte limit.
+func (k *flakyProxy) relay(c net.Conn) {
 	defer c.Close()
 	up, err := net.Dial("tcp", k.to)
 	if err != nil {
@@ -195,92 +195,91 @@ func (k *cutter) pass(c net.Conn) {
 	}
 	defer up.Close()
 	k.mu.Lock()
-	there, back := 200_000+k.rnd.Int64N(2_000_000), 500+k.rnd.Int64N(200_000)
+	requestBytes, responseBytes := 200_000+k.rnd.Int64N(2_000_000), 500+k.rnd.Int64N(200_000)
 	k.mu.Unlock()
 	var both sync.WaitGroup
-	both.Go(func() { _, _ = io.CopyN(up, c, there); up.Close(); c.Close() })
-	both.Go(func() { _, _ = io.CopyN(c, up, back); up.Close(); c.Close() })
+	both.Go(func() { _, _ = io.CopyN(up, c, requestBytes); up.Close(); c.Close() })
+	both.Go(func() { _, _ = io.CopyN(c, up, responseBytes); up.Close(); c.Close() })
 	both.Wait()
 	k.mu.Lock()
 	k.cuts++
 	k.mu.Unlock()
 }
 
-// However often the connection breaks, and wherever: every line is done once, in its order, and answered once.
+// Wherever the connection breaks, each line is applied once, in order, and gets one result.
 func TestPipelineOverAConnectionThatBreaks(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	k := newCutter(t, s.URL)
-	c := piped(t, "http://"+k.Addr().String())
+	k := newFlakyProxy(t, s.URL)
+	c := connectAndCreateQueue(t, "http://"+k.Addr().String())
 	const lines = 5000
 	p := c.Pipeline(t.Context())
 	defer p.Close()
 	go func() {
 		for i := range lines {
 			if err := p.Send(numbered(i)); err != nil {
-				t.Error(err)
+				t.Errorf("Send() = %v, want nil", err)
 				return
 			}
 		}
 		p.CloseSend()
 	}()
-	replayed := answers(t, p, lines)
+	replayed := checkResults(t, p, lines)
 	if _, err := p.Receive(); err != io.EOF {
-		t.Error(err)
+		t.Errorf("Receive() after the last result = %v, want EOF", err)
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/q")).Stat().NumChildren; n != lines {
-		t.Errorf("%d znodes for %d lines", n, lines)
+		t.Errorf("the pipeline created %d znodes, want %d", n, lines)
 	}
 	p.Close()
 	c.Close()
 	if k.mu.Lock(); k.cuts < 5 || replayed == 0 {
-		t.Errorf("the connection broke %d times, %d answers were given again: that shows little", k.cuts, replayed)
+		t.Errorf("got %d broken connections and %d replays, want at least 5 and 1 for a meaningful test", k.cuts, replayed)
 	}
 	k.mu.Unlock()
 }
 
-// What the first member says it did not do, or does not know, the next is asked.
-func TestPipelineGoesOnElsewhere(t *testing.T) {
+func TestPipelineRetriesTransientErrorsAndUnknownOutcomes(t *testing.T) {
 	for _, fault := range []apitest.Faults{
 		{Propose: command.ErrNoLeader}, {Propose: command.ErrShuttingDown}, {Swallow: command.ErrUnknown}, {Swallow: errors.New("a bug")},
 	} {
 		s := clienttest.New()
-		c := piped(t, s.URL)
+		c := connectAndCreateQueue(t, s.URL)
 		p := c.Pipeline(t.Context())
 		if err := p.Send(numbered(0)); err != nil {
 			t.Fatal(err)
 		}
-		answers(t, p, 1)
+		checkResults(t, p, 1)
 		s.Node.Fail(fault)
 		asked := s.Node.Asked()
 		if err := p.Send(numbered(1)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "it was tried", func() bool { return s.Node.Asked() > asked })
+		eventually(t, "the line is proposed", func() bool { return s.Node.Asked() > asked })
 		s.Node.Fail(apitest.Faults{})
 		p.CloseSend()
 		r, err := p.Receive()
 		if err != nil {
-			t.Fatalf("%+v: %v", fault, err)
+			t.Fatalf("with the fault %+v, Receive() = %v, want a result", fault, err)
 		}
 		if res, err := r.Decode(); err != nil || res.Line != 2 || res.Result.Path != "/q/n-0000000001" || res.Replayed != (fault.Swallow != nil) {
-			t.Errorf("%+v: %s, %v", fault, r.Text, err)
+			t.Errorf("with the fault %+v, got %s, %v, want /q/n-0000000001 for line 2, replayed only after a lost result", fault, r.Text, err)
 		}
 		if n := s.State().Tree.Get(znode.MustPath("/q")).Stat().NumChildren; n != 2 {
-			t.Errorf("%+v: %d znodes", fault, n)
+			t.Errorf("with the fault %+v, there are %d znodes, want 2", fault, n)
 		}
 		p.Close()
 		s.Close()
 	}
 }
 
-// Whom nobody answers is told what is known of the lines.
+// When a pipeline fails, its error shows whether the lines may have been applied.
 func TestPipelineGivesUp(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	s := clienttest.New()
 	defer s.Close()
-	c, err := client.New(client.Config{Endpoints: []string{s.URL}, Timeout: patience})
+	c, err := client.New(client.Config{Endpoints: []string{s.URL}, Timeout: shortTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +287,7 @@ func TestPipelineGivesUp(t *testing.T) {
 	if _, err := c.Put(t.Context(), "/q", nil, client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	t.Run("it takes lines and does not answer", func(t *testing.T) {
+	t.Run("server accepts lines and never responds", func(t *testing.T) {
 		p := c.Pipeline(t.Context())
 		defer p.Close()
 		s.Node.Fail(apitest.Faults{Hold: true})
@@ -297,13 +296,13 @@ func TestPipelineGivesUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := p.Receive(); !errors.Is(err, client.OutcomeUnknown) {
-			t.Errorf("%v", err)
+			t.Errorf("Receive() = %v, want an unknown outcome", err)
 		}
 		if err := p.Send(numbered(1)); !errors.Is(err, client.OutcomeUnknown) {
-			t.Errorf("%v", err)
+			t.Errorf("Send() = %v, want an unknown outcome", err)
 		}
 	})
-	t.Run("it refuses the request", func(t *testing.T) {
+	t.Run("server rejects the request", func(t *testing.T) {
 		s.Before(func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(http.StatusBadRequest) })
 		defer s.Before(nil)
 		p := c.Pipeline(t.Context())
@@ -312,10 +311,10 @@ func TestPipelineGivesUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := p.Receive(); err == nil || client.CodeOf(err) == "" {
-			t.Errorf("%v", err)
+			t.Errorf("Receive() = %v, want an error with a code", err)
 		}
 	})
-	t.Run("it is not holt", func(t *testing.T) {
+	t.Run("server is not holt", func(t *testing.T) {
 		s.Before(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "hello\n") })
 		defer s.Before(nil)
 		p := c.Pipeline(t.Context())
@@ -324,10 +323,10 @@ func TestPipelineGivesUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := p.Receive(); !errors.Is(err, client.OutcomeUnknown) {
-			t.Errorf("%v", err)
+			t.Errorf("Receive() = %v, want an unknown outcome", err)
 		}
 	})
-	t.Run("nobody is there", func(t *testing.T) {
+	t.Run("server is unreachable", func(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -343,31 +342,31 @@ func TestPipelineGivesUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := p.Receive(); !errors.Is(err, client.Unreachable) {
-			t.Errorf("%v", err)
+			t.Errorf("Receive() = %v, want %v", err, client.Unreachable)
 		}
 	})
-	t.Run("the caller ends it", func(t *testing.T) {
+	t.Run("caller closes the pipeline", func(t *testing.T) {
 		p := c.Pipeline(t.Context())
 		p.Close()
 		if _, err := p.Receive(); err == nil || err == io.EOF {
-			t.Errorf("%v", err)
+			t.Errorf("Receive() after Close() = %v, want an error other than EOF", err)
 		}
 	})
 }
 
-// Without keys a line is sent once: a connection that breaks leaves what was sent unknown.
+// Without keys, a broken connection leaves the outcome of the sent lines unknown.
 func TestKeylessPipelineSendsOnce(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	c := piped(t, s.URL)
+	c := connectAndCreateQueue(t, s.URL)
 	p := c.Keyless().Pipeline(t.Context())
 	defer p.Close()
 	if err := p.Send(numbered(0)); err != nil {
 		t.Fatal(err)
 	}
-	answers(t, p, 1)
-	if s.State().Outcomes.Len() > 1 { // that of piped
-		t.Error("it had a key")
+	checkResults(t, p, 1)
+	if s.State().Outcomes.Len() > 1 { // One belongs to the creation of /q.
+		t.Error("the server stored an outcome for a keyless line")
 	}
 	s.Node.Fail(apitest.Faults{Hold: true})
 	defer s.Node.Fail(apitest.Faults{})
@@ -375,18 +374,17 @@ func TestKeylessPipelineSendsOnce(t *testing.T) {
 	if err := p.Send(numbered(1)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is under way", func() bool { return s.Node.Asked() > asked })
+	eventually(t, "the line is in flight", func() bool { return s.Node.Asked() > asked })
 	s.CloseClientConnections()
 	if _, err := p.Receive(); !errors.Is(err, client.OutcomeUnknown) {
-		t.Errorf("%v", err)
+		t.Errorf("Receive() = %v, want an unknown outcome", err)
 	}
 }
 
-// A pipeline that has nothing to say is cut off by the server, and goes on when it has.
-func TestPipelineThatIsIdle(t *testing.T) {
+func TestPipelineReconnectsAfterAnIdleConnectionCloses(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	c := piped(t, s.URL)
+	c := connectAndCreateQueue(t, s.URL)
 	p := c.Pipeline(t.Context())
 	defer p.Close()
 	for i := range 3 {
@@ -395,17 +393,16 @@ func TestPipelineThatIsIdle(t *testing.T) {
 		}
 		r, err := p.Receive()
 		if res, _ := r.Decode(); err != nil || res.Result == nil || res.Result.Path != fmt.Sprintf("/q/n-%010d", i) || res.Line != uint64(i+1) {
-			t.Fatalf("%s, %v", r.Text, err)
+			t.Fatalf("Receive() = %s, %v, want sequence number %d for the next line", r.Text, err, i)
 		}
 		s.CloseClientConnections()
 	}
 }
 
-// Send waits where too many lines have no answer.
-func TestPipelineSendsOnlySoMuch(t *testing.T) {
+func TestPipelineSendBlocksAtMaxUnanswered(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
-	c := piped(t, s.URL)
+	c := connectAndCreateQueue(t, s.URL)
 	s.Node.Fail(apitest.Faults{Hold: true})
 	p := c.Pipeline(t.Context())
 	defer p.Close()
@@ -422,18 +419,19 @@ func TestPipelineSendsOnlySoMuch(t *testing.T) {
 	}()
 	select {
 	case <-sent:
-		t.Error("all were taken")
+		t.Error("Send() accepted more than MaxUnanswered lines without blocking")
 	case <-time.After(100 * time.Millisecond):
 	}
 	s.Node.Fail(apitest.Faults{})
-	answers(t, p, client.MaxUnanswered+1)
+	checkResults(t, p, client.MaxUnanswered+1)
 	if n := <-sent; n != client.MaxUnanswered+1 {
-		t.Errorf("%d were taken", n)
+		t.Errorf("Send() accepted %d lines, want %d", n, client.MaxUnanswered+1)
 	}
 }
 
-// patience is the timeout of a client that is to give up: no member takes as long for one answer, on whatever machine.
-const patience = 2 * time.Second
+// shortTimeout is the timeout of a client that is expected to give up. It exceeds the time of one response even on a slow
+// machine.
+const shortTimeout = 2 * time.Second
 
 // eventually waits until f is true.
 func eventually(t *testing.T, what string, f func() bool) {

@@ -12,7 +12,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A session's life with a server: its ephemerals, its watches and what they tell, its end.
+// Against a real server, a session creates an ephemeral znode, sets and removes watches, receives their events and is
+// killed.
 func TestSessionWithAServer(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -22,38 +23,38 @@ func TestSessionWithAServer(t *testing.T) {
 	}
 	defer one.Leave()
 	if w, err := one.Client().Create(ctx, "/e", []byte("me"), client.Ephemeral); err != nil || w.Stat.EphemeralOwner != one.Owner {
-		t.Fatalf("Create = %+v, %v", w, err)
+		t.Fatalf("Create() = %+v, %v, want a znode that the session owns", w, err)
 	}
 	if w, err := one.SetWatch(ctx, "/e", client.WatchData); err != nil || string(w.Data) != "me" || !w.Exists || w.Zxid == 0 {
-		t.Errorf("SetWatch data = %+v, %v", w, err)
+		t.Errorf("SetWatch(data) = %+v, %v, want the data me and a zxid", w, err)
 	}
 	if w, err := one.SetWatch(ctx, "/", client.WatchChildren); err != nil || !slices.Equal(w.Children, []string{"e"}) || w.Stat.NumChildren != 1 {
-		t.Errorf("SetWatch children = %+v, %v", w, err)
+		t.Errorf("SetWatch(children) = %+v, %v, want the child e", w, err)
 	}
 	if w, err := one.SetWatch(ctx, "/none", client.WatchExists); err != nil || w.Exists {
-		t.Errorf("SetWatch exists = %+v, %v", w, err)
+		t.Errorf("SetWatch(exists) = %+v, %v, want Exists = false", w, err)
 	}
 	if _, err := one.SetWatch(ctx, "/none", client.WatchData); !errors.Is(err, client.NoNode) {
-		t.Errorf("SetWatch of nothing: %v", err)
+		t.Errorf("SetWatch(data) of a missing znode = %v, want no_node", err)
 	}
 	if ws, err := one.Watches(ctx); err != nil || len(ws) != 3 {
-		t.Errorf("Watches = %v, %v", ws, err)
+		t.Errorf("Watches() = %v, %v, want 3", ws, err)
 	}
 	if err := one.RemoveWatch(ctx, "/", client.WatchChildren); err != nil {
-		t.Errorf("RemoveWatch: %v", err)
+		t.Errorf("RemoveWatch() = %v, want nil", err)
 	}
 	if err := one.RemoveWatch(ctx, "/", ""); !errors.Is(err, client.NoWatch) {
-		t.Errorf("RemoveWatch again: %v", err)
+		t.Errorf("a second RemoveWatch() = %v, want no_watch", err)
 	}
 	s.Apply(znode.PutOp(znode.MustPath("/e"), "you"))
 	s.Apply(znode.PutOp(znode.MustPath("/none"), ""))
 	s.Apply(znode.PutOp(znode.MustPath("/none"), "fired already"))
 	if look, err := c.Session(ctx, one.Owner); err != nil || !slices.Equal(look.Ephemerals, []string{"/e"}) || len(look.Watches) != 0 {
-		t.Errorf("Session = %+v, %v", look, err)
+		t.Errorf("Session() = %+v, %v, want the ephemeral /e and no watches", look, err)
 	}
 	if many, err := c.Keepalive(ctx, one.ID, "00112233445566778899aabbccddeeff"); err != nil || many[0].Err != nil ||
 		many[0].ExpiresIn <= 0 || !errors.Is(many[1].Err, client.SessionExpired) {
-		t.Errorf("Keepalive = %+v, %v", many, err)
+		t.Errorf("Keepalive() = %+v, %v, want the first session renewed and the second expired", many, err)
 	}
 
 	var got []string
@@ -74,17 +75,17 @@ func TestSessionWithAServer(t *testing.T) {
 		}
 	}
 	if want := []string{"NodeDataChanged /e", "NodeCreated /none", one.Owner + " killed"}; !slices.Equal(got, want) {
-		t.Errorf("told %q, want %q", got, want)
+		t.Errorf("received %q, want %q", got, want)
 	}
 	if _, err := one.Client().Put(ctx, "/late", nil, client.Any()); !errors.Is(err, client.SessionExpired) {
-		t.Errorf("Put in its name: %v", err)
+		t.Errorf("Put() in the killed session = %v, want session_expired", err)
 	}
 	if err := one.Close(ctx); !errors.Is(err, client.SessionExpired) {
-		t.Errorf("Close: %v", err)
+		t.Errorf("Close() of the killed session = %v, want session_expired", err)
 	}
 }
 
-func TestSessionsPageByPage(t *testing.T) {
+func TestSessionsListsAllOpenSessions(t *testing.T) {
 	_, c := serve(t)
 	var want, got []string
 	for range 3 {
@@ -105,11 +106,11 @@ func TestSessionsPageByPage(t *testing.T) {
 		t.Errorf("Sessions: %q, want %q", got, want)
 	}
 	if _, err := c.Session(t.Context(), "s999"); !errors.Is(err, client.SessionExpired) {
-		t.Errorf("Session of nobody: %v", err)
+		t.Errorf("Session() of an unknown name = %v, want session_expired", err)
 	}
 }
 
-// A stream from a server: the present, the past, what comes.
+// Against a real server, a watch delivers the initial state and live changes, and replays earlier ones with Since.
 func TestWatchWithAServer(t *testing.T) {
 	s, c := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/a"), "one", znode.Persistent))
@@ -119,7 +120,7 @@ func TestWatchWithAServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = append(got, told(m)+" "+string(m.Data))
+		got = append(got, summarize(m)+" "+string(m.Data))
 		if m.Kind == client.Open {
 			put("two")
 		}
@@ -129,46 +130,46 @@ func TestWatchWithAServer(t *testing.T) {
 		}
 	}
 	if want := []string{"state@0/a one", "open@1 ", "@2 ", "two"}; !slices.Equal(got, want) {
-		t.Errorf("told %q, want %q", got, want)
+		t.Errorf("received %q, want %q", got, want)
 	}
 	if c.Zxid() != 2 {
-		t.Errorf("the client has seen %d", c.Zxid())
+		t.Errorf("Zxid() = %d, want 2", c.Zxid())
 	}
 	put("three")
 	since := uint64(1)
 	got, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}, Since: &since}, 3)
 	if want := []string{"open@1", "@2", "@3"}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("told %q, %v; want %q", got, err, want)
+		t.Errorf("received %q, %v; want %q", got, err, want)
 	}
 	if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"a"}}, 3); !errors.Is(err, client.BadArguments) {
-		t.Errorf("a path without its slash: %v", err)
+		t.Errorf("Watch() of a relative path = %v, want bad_arguments", err)
 	}
 	if _, err := listen(t.Context(), c, client.WatchOptions{}, 3); !errors.Is(err, client.BadArguments) {
-		t.Errorf("no path: %v", err)
+		t.Errorf("Watch() without a path = %v, want bad_arguments", err)
 	}
 }
 
-// A long poll is held until there is something new.
+// Await and AwaitChildren return when the znode differs from the given ETag, or when the wait or the context ends.
 func TestAwait(t *testing.T) {
 	s, c := serve(t)
 	ctx, long, short := t.Context(), 10*time.Second, 30*time.Millisecond
 	s.Apply(znode.CreateOp(znode.MustPath("/a"), "one", znode.Persistent))
 	z, err := c.Await(ctx, "/a", "", long)
 	if err != nil || string(z.Data) != "one" {
-		t.Fatalf("Await what is there = %+v, %v", z, err)
+		t.Fatalf("Await() of an existing znode = %+v, %v, want the data one", z, err)
 	}
 	if _, err := c.Await(ctx, "/a", z.Tag, short); !errors.Is(err, client.NotModified) {
-		t.Errorf("Await what does not come: %v", err)
+		t.Errorf("Await() without a change = %v, want NotModified", err)
 	}
 	if _, err := c.Await(ctx, "/b", "", short); !errors.Is(err, client.NoNode) {
-		t.Errorf("Await a znode that does not come: %v", err)
+		t.Errorf("Await() of a znode that is never created = %v, want no_node", err)
 	}
 	p, err := c.Children(ctx, "/", client.ChildrenQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.AwaitChildren(ctx, "/", client.ChildrenQuery{}, p.Tag, short); !errors.Is(err, client.NotModified) {
-		t.Errorf("AwaitChildren that do not come: %v", err)
+		t.Errorf("AwaitChildren() without a change = %v, want NotModified", err)
 	}
 
 	type result struct {
@@ -184,20 +185,20 @@ func TestAwait(t *testing.T) {
 	}()
 	s.Apply(znode.PutOp(znode.MustPath("/a"), "two"))
 	if r := <-results; r.err != nil || r.z == nil || string(r.z.Data) != "two" {
-		t.Errorf("Await = %+v", r)
+		t.Errorf("Await() = %+v, want the data two", r)
 	}
 	s.Apply(znode.CreateOp(znode.MustPath("/b"), "", znode.Persistent))
 	if r := <-results; r.err != nil || r.p == nil || len(r.p.Children) != 2 {
-		t.Errorf("AwaitChildren = %+v", r)
+		t.Errorf("AwaitChildren() = %+v, want 2 children", r)
 	}
 	s.Apply(znode.DeleteOp(znode.MustPath("/b")))
 	if _, err := c.Await(ctx, "/b", `"0.3"`, long); !errors.Is(err, client.NoNode) {
-		t.Errorf("Await what is gone: %v", err)
+		t.Errorf("Await() of a deleted znode = %v, want no_node", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, short)
 	defer cancel()
 	if _, err := c.Await(ctx, "/b", "", long); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("Await with a context that ends: %v", err)
+		t.Errorf("Await() beyond the context's deadline = %v, want DeadlineExceeded", err)
 	}
 }
 
@@ -210,9 +211,9 @@ func TestTxnOfASession(t *testing.T) {
 	}
 	defer s.Leave()
 	if done, err := s.Client().Txn(t.Context(), []wire.Op{{Op: "create", Path: "/e", Mode: "ephemeral"}}); err != nil || done.Results[0].Stat.EphemeralOwner != s.Owner {
-		t.Errorf("Txn = %+v, %v", done, err)
+		t.Errorf("Txn() = %+v, %v, want a znode that the session owns", done, err)
 	}
 	if _, err := c.Txn(t.Context(), []wire.Op{{Op: "create", Path: "/f", Mode: "ephemeral"}}); !errors.Is(err, client.BadArguments) {
-		t.Errorf("Txn without a session: %v", err)
+		t.Errorf("Txn() without a session = %v, want bad_arguments", err)
 	}
 }

@@ -109,7 +109,7 @@ func (s *leaseServer) requireAlive(sessions []*client.Session) {
 	s.t.Helper()
 	for i, session := range sessions {
 		if err := session.Err(); err != nil {
-			s.t.Fatalf("session %d: %v", i, err)
+			s.t.Fatalf("session %d was lost: %v", i, err)
 		}
 	}
 }
@@ -137,11 +137,12 @@ func TestBatchIsSplitAtTheServersLimit(t *testing.T) {
 		s := newLeaseServer(t)
 		s.open(10_002, 6*time.Second)
 		if got := s.requestsDuring(2 * time.Second); got != "[10000 2]" && got != "[2 10000]" {
-			t.Errorf("the requests had %s sessions", got)
+			t.Errorf("the requests had %s sessions, want 10000 and 2", got)
 		}
 	})
 }
 
+// A session with a longer timeout joins the others' batch only when its own keepalive is nearly due.
 func TestLongSessionJoinsOnlyWhenNearlyDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
@@ -177,7 +178,7 @@ func TestEndedSessionLeavesItsBatch(t *testing.T) {
 		sessions := s.open(3, 6*time.Second)
 		s.requireRequests(2*time.Second, "[3]")
 		if e, ok := errors.AsType[*client.Error](sessions[0].Err()); !isLost(sessions[0]) || !ok || e.Problem.Reason != "killed" {
-			t.Errorf("the killed session reports %v", sessions[0].Err())
+			t.Errorf("the killed session reports %v, want a loss with the reason killed", sessions[0].Err())
 		}
 		s.requireRequests(8*time.Second, "[2 2 2 2]")
 		s.requireAlive(sessions[1:])
@@ -238,6 +239,7 @@ func TestSessionsSurviveFailedBatches(t *testing.T) {
 	}
 }
 
+// Leave returns immediately, and a batch in flight continues for the remaining sessions.
 func TestLeavingDuringABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
@@ -258,12 +260,13 @@ func TestLeavingDuringABatch(t *testing.T) {
 		others[0].Leave()
 		others[1].Leave()
 		if waited := time.Since(start) - 2*time.Second; waited != 0 {
-			t.Errorf("Leave waited %v", waited)
+			t.Errorf("Leave() took %v, want 0", waited)
 		}
 		s.requireRequests(time.Minute, "[]")
 	})
 }
 
+// With a frozen member, batches keep the live sessions alive and report the killed one.
 func TestBatchesWithTheRealAPI(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t)
@@ -280,7 +283,7 @@ func TestBatchesWithTheRealAPI(t *testing.T) {
 		cluster.members["a"].frozen.Store(true)
 		time.Sleep(time.Minute)
 		if !isLost(sessions[0]) || sessions[1].Err() != nil || sessions[2].Err() != nil {
-			t.Errorf("the sessions report %v, %v and %v", sessions[0].Err(), sessions[1].Err(), sessions[2].Err())
+			t.Errorf("the sessions report %v, %v and %v, want only the first to be lost", sessions[0].Err(), sessions[1].Err(), sessions[2].Err())
 		}
 	})
 }

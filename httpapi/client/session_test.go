@@ -19,24 +19,24 @@ import (
 
 const secret = "000102030405060708090a0b0c0d0e0f"
 
-// house is a cluster that has one session, of 6 s, to be renewed every 2 s.
-type house struct {
+// fakeSessionCluster is a fake cluster with one session, which has a timeout of 6s and is renewed every 2s.
+type fakeSessionCluster struct {
 	network
 	closes []string // hosts that were asked to close it
 
 	changing sync.Mutex // guards renew
-	renew    answering  // nil: acknowledged at once
+	renew    responder  // nil: acknowledged at once
 }
 
-// renewals sets how renewals are answered from now on.
-func (h *house) renewals(f answering) {
+// renewals sets the responder for later keepalives.
+func (h *fakeSessionCluster) renewals(f responder) {
 	h.changing.Lock()
 	defer h.changing.Unlock()
 	h.renew = f
 }
 
-func newHouse() *house {
-	h := &house{}
+func newFakeSessionCluster() *fakeSessionCluster {
+	h := &fakeSessionCluster{}
 	h.answer = func(host string, r *http.Request) (*http.Response, error) {
 		switch {
 		case r.Method == "POST" && r.URL.Path == "/v1/sessions":
@@ -67,13 +67,13 @@ func jsonOf(r *http.Request, status int, body string) (*http.Response, error) {
 		Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-// opened opens a session in the house.
-func opened(t *testing.T, h *house) *client.Session {
+// opened opens the fake cluster's session.
+func opened(t *testing.T, h *fakeSessionCluster) *client.Session {
 	t.Helper()
 	c := connect(t, client.Config{Endpoints: []string{"a", "b", "c"}, HTTP: &http.Client{Transport: h}, Timeout: 10 * time.Second})
 	s, err := c.OpenSession(t.Context(), 6*time.Second)
 	if err != nil || s.ID != secret || s.Owner != "s17" || s.Timeout != 6*time.Second {
-		t.Fatalf("OpenSession = %+v, %v", s, err)
+		t.Fatalf("OpenSession() = %+v, %v, want s17 with a timeout of 6s", s, err)
 	}
 	t.Cleanup(s.Leave)
 	return s
@@ -88,33 +88,33 @@ func isLost(s *client.Session) bool {
 	}
 }
 
-// A session stays alive for as long as it is renewed; closed, it is over, and nothing renews it any more.
+// A session sends keepalives until it is closed.
 func TestSessionRenewsItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		s := opened(t, h)
 		time.Sleep(time.Hour)
 		if s.Err() != nil || isLost(s) || s.Left() < 3*time.Second {
-			t.Errorf("after an hour: %v, %v left", s.Err(), s.Left())
+			t.Errorf("after an hour, Err() = %v and Left() = %v, want a live session with at least 3s", s.Err(), s.Left())
 		}
 		if n := h.count(); n < 1700 || n > 1900 {
-			t.Errorf("renewed %d times in an hour", n)
+			t.Errorf("sent %d keepalives in an hour, want about 1800", n)
 		}
 		if err := s.Close(t.Context()); err != nil || len(h.closes) != 1 {
-			t.Errorf("Close: %v", err)
+			t.Errorf("Close() = %v, want nil after one request", err)
 		}
 		n := h.count()
 		time.Sleep(time.Minute)
 		if h.count() != n || !errors.Is(s.Err(), client.SessionExpired) || isLost(s) {
-			t.Errorf("after Close: %d requests, %v", h.count()-n, s.Err())
+			t.Errorf("after Close(), got %d requests and Err() = %v, want none and session_expired, without Lost", h.count()-n, s.Err())
 		}
 	})
 }
 
-// With one member hanging and one behind a gateway that gave it up the third renews it.
+// If one member hangs and a gateway returns 502 for another, keepalives move to the third.
 func TestSessionIsRenewedElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		h.renewals(func(host string, r *http.Request) (*http.Response, error) {
 			switch host {
 			case "a":
@@ -128,64 +128,64 @@ func TestSessionIsRenewedElsewhere(t *testing.T) {
 		s := opened(t, h)
 		time.Sleep(time.Minute)
 		if s.Err() != nil || isLost(s) {
-			t.Error(s.Err())
+			t.Errorf("the session was lost although one member works: %v", s.Err())
 		}
 		if a := slices.Index(h.hosts()[2:], "a"); a >= 0 {
-			t.Errorf("the member that hangs is asked again: %q", h.hosts())
+			t.Errorf("the keepalives went to %q, want no second one to the hanging member a", h.hosts())
 		}
 	})
 }
 
-// Without an acknowledgement for its timeout the session is lost: at that moment, for good, even if the servers come
-// back and would still know it. Nothing is sent in its name any more.
+// A session is lost exactly one timeout after its last acknowledged keepalive. It stays lost even if the servers return, and
+// its client sends no more writes.
 func TestSessionIsLostWithoutAcknowledgement(t *testing.T) {
-	for name, away := range map[string]answering{
-		"nobody there": func(string, *http.Request) (*http.Response, error) { return nil, errDial },
-		"no leader":    func(_ string, r *http.Request) (*http.Response, error) { return problemOf(r, 503, wire.NoLeader, "") },
-		"a bug":        func(_ string, r *http.Request) (*http.Response, error) { return problemOf(r, 500, wire.Internal, "") },
-		"no answer": func(_ string, r *http.Request) (*http.Response, error) {
+	for name, failing := range map[string]responder{
+		"unreachable":    func(string, *http.Request) (*http.Response, error) { return nil, errDial },
+		"no leader":      func(_ string, r *http.Request) (*http.Response, error) { return problemOf(r, 503, wire.NoLeader, "") },
+		"internal error": func(_ string, r *http.Request) (*http.Response, error) { return problemOf(r, 500, wire.Internal, "") },
+		"no response": func(_ string, r *http.Request) (*http.Response, error) {
 			<-r.Context().Done()
 			return nil, r.Context().Err()
 		},
-		"an answer that comes too late": func(_ string, r *http.Request) (*http.Response, error) {
+		"late response": func(_ string, r *http.Request) (*http.Response, error) {
 			time.Sleep(7 * time.Second)
 			return renewed(r)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := newHouse()
+				h := newFakeSessionCluster()
 				h.renewals(nil)
 				s := opened(t, h)
-				time.Sleep(2*time.Second + time.Millisecond) // the last that is acknowledged is sent after 2 s
-				h.renewals(away)
+				time.Sleep(2*time.Second + time.Millisecond) // The last acknowledged keepalive is sent at 2s.
+				h.renewals(failing)
 				time.Sleep(6*time.Second - 2*time.Millisecond)
 				if isLost(s) || s.Err() != nil {
-					t.Fatalf("lost too early: %v", s.Err())
+					t.Fatalf("the session was lost before its timeout: %v", s.Err())
 				}
 				time.Sleep(2 * time.Millisecond)
 				if synctest.Wait(); !isLost(s) || !errors.Is(s.Err(), client.SessionExpired) || s.Left() != 0 {
-					t.Fatalf("not lost in time: %v", s.Err())
+					t.Fatalf("after the timeout, Err() = %v, want a lost session", s.Err())
 				}
-				h.renewals(nil) // they are back
+				h.renewals(nil) // The servers recover.
 				time.Sleep(time.Minute)
 				n := h.count()
 				_, err := s.Client().Create(t.Context(), "/a", nil, client.Ephemeral)
 				if !errors.Is(err, client.SessionExpired) || h.count() != n || s.Err() == nil {
-					t.Errorf("Create in its name: %v, %d requests", err, h.count()-n)
+					t.Errorf("Create() in the lost session = %v after %d requests, want session_expired and none", err, h.count()-n)
 				}
 				if err := s.Close(t.Context()); err != nil {
-					t.Errorf("Close: %v", err)
+					t.Errorf("Close() = %v, want nil", err)
 				}
 			})
 		})
 	}
 }
 
-// A renewal counts from when it was sent: an answer that took 3 s leaves 3 s.
-func TestSessionCountsFromTheSending(t *testing.T) {
+// A keepalive whose response takes 1s leaves 5s of a 6s lease.
+func TestRenewedLeaseCountsFromTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		h.renewals(func(_ string, r *http.Request) (*http.Response, error) {
 			select {
 			case <-time.After(time.Second):
@@ -197,7 +197,7 @@ func TestSessionCountsFromTheSending(t *testing.T) {
 		s := opened(t, h)
 		time.Sleep(3*time.Second + time.Millisecond)
 		if left := s.Left(); left > 5*time.Second || left < 4900*time.Millisecond {
-			t.Errorf("%v left", left)
+			t.Errorf("Left() = %v, want about 5s", left)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestSessionCountsFromTheSending(t *testing.T) {
 // The leader may have started the lease as soon as the request was sent, however late its response arrives.
 func TestANewSessionCountsItsLeaseFromTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		respond := h.answer
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
 			time.Sleep(time.Second)
@@ -217,31 +217,30 @@ func TestANewSessionCountsItsLeaseFromTheRequest(t *testing.T) {
 	})
 }
 
-// A process that was stopped for longer than the timeout knows on waking, before any timer went off.
-func TestSessionLooksAtTheClock(t *testing.T) {
+// As in a suspended process, the keepalive does not return in time. Its late response must not revive the session.
+func TestSessionExpiresWhileItsKeepaliveIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		blocked := make(chan struct{})
 		h.renewals(func(_ string, r *http.Request) (*http.Response, error) {
-			<-blocked // whatever its context says, as while the process is stopped
+			<-blocked // ignores its context, like a suspended process
 			return renewed(r)
 		})
 		s := opened(t, h)
 		time.Sleep(time.Minute)
 		if !errors.Is(s.Err(), client.SessionExpired) || !isLost(s) {
-			t.Errorf("%v", s.Err())
+			t.Errorf("Err() = %v, want session_expired and a lost session", s.Err())
 		}
 		close(blocked)
 		if synctest.Wait(); s.Err() == nil {
-			t.Error("a late answer brought it back")
+			t.Error("a late response revived the session")
 		}
 	})
 }
 
-// The servers say that it is over: it is, at once, and the reason is kept.
-func TestSessionThatTheServersEnded(t *testing.T) {
+func TestSessionIsLostWithTheReasonFromTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		h.renewals(func(_ string, r *http.Request) (*http.Response, error) {
 			return problemOf(r, 410, wire.SessionExpired, "killed")
 		})
@@ -249,17 +248,17 @@ func TestSessionThatTheServersEnded(t *testing.T) {
 		<-s.Lost()
 		var e *client.Error
 		if !errors.As(s.Err(), &e) || e.Problem.Reason != "killed" {
-			t.Errorf("%v", s.Err())
+			t.Errorf("Err() = %v, want the reason killed", s.Err())
 		}
 	})
 }
 
-// Opening and closing are sent again where their outcome is not known: a second session ends by itself, and one that is
-// closed already is closed.
+// Both calls are retried after an unknown outcome. A retried Close succeeds if it finds the session closed, and stays
+// unknown if it finds no leader.
 func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
-		well := h.answer
+		h := newFakeSessionCluster()
+		healthy := h.answer
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
 			if host == "a" {
 				return nil, errReset
@@ -267,10 +266,10 @@ func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 			if r.Method == "DELETE" {
 				return problemOf(r, 410, wire.SessionExpired, "closed")
 			}
-			return well(host, r)
+			return healthy(host, r)
 		}
 		s := opened(t, h)
-		h.forget()
+		h.clearRequests()
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
 			if host == "b" {
 				return nil, errReset
@@ -278,13 +277,13 @@ func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 			return problemOf(r, 410, wire.SessionExpired, "closed")
 		}
 		if err := s.Close(t.Context()); err != nil || !slices.Equal(h.hosts(), []string{"b", "c"}) {
-			t.Errorf("Close: %v, asked %q", err, h.hosts())
+			t.Errorf("Close() = %v after requests to %q, want nil after b and c", err, h.hosts())
 		}
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {
 			return problemOf(r, 410, wire.SessionExpired, "expired")
 		}
 		if err := s.Close(t.Context()); !errors.Is(err, client.SessionExpired) {
-			t.Errorf("Close of one that had expired: %v", err)
+			t.Errorf("Close() of an expired session = %v, want session_expired", err)
 		}
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
 			if host == "b" {
@@ -293,7 +292,7 @@ func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 			return problemOf(r, 503, wire.NoLeader, "")
 		}
 		if err := s.Close(t.Context()); !errors.Is(err, client.ErrUnknown) {
-			t.Errorf("Close that broke off once, and was refused then: %v", err)
+			t.Errorf("Close() after a reset and then no leader = %v, want an unknown outcome", err)
 		}
 	})
 }
@@ -305,7 +304,7 @@ func TestClosePassesAFrozenMember(t *testing.T) {
 		"after applying it":  func(r *http.Request) (*http.Response, error) { return problemOf(r, 410, wire.SessionExpired, "closed") },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := newHouse()
+			h := newFakeSessionCluster()
 			s := opened(t, h)
 			h.answer = func(host string, r *http.Request) (*http.Response, error) {
 				if host == "c" {
@@ -317,15 +316,17 @@ func TestClosePassesAFrozenMember(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			if err := s.Close(ctx); err != nil {
-				t.Errorf("frozen %s: %v", name, err)
+				t.Errorf("with a member frozen %s, Close() = %v, want nil", name, err)
 			}
 		})
 	}
 }
 
+// Close sends copies of a slow request to other members. If one gets no response, a rejection of the original proves
+// nothing.
 func TestCloseIsUnknownAfterAnUnansweredCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		s := opened(t, h)
 		rejectAt := time.Now().Add(3 * time.Second)
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
@@ -341,10 +342,10 @@ func TestCloseIsUnknownAfterAnUnansweredCopy(t *testing.T) {
 	})
 }
 
-// Requests of a session say so, those of others do not, and nothing ever prints the id.
-func TestSessionIDs(t *testing.T) {
+// Only a session's own requests carry its ID, and neither errors nor formatting reveal it.
+func TestSessionIDIsSentButNeverPrinted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		s := opened(t, h)
 		var sent []string
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {
@@ -353,77 +354,77 @@ func TestSessionIDs(t *testing.T) {
 		}
 		c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: h}, Timeout: time.Millisecond})
 		ctx := t.Context()
-		_, e1 := s.Client().Keyless().Put(ctx, "/a", nil, client.Any()) // which is sent once
+		_, e1 := s.Client().Keyless().Put(ctx, "/a", nil, client.Any()) // Keyless prevents retries.
 		_, e2 := c.As(secret).Keyless().Put(ctx, "/a", nil, client.Any())
 		_, e3 := c.Keyless().Put(ctx, "/a", nil, client.Any())
 		if want := []string{secret, secret, ""}; !slices.Equal(sent, want) {
-			t.Errorf("sent %q", sent)
+			t.Errorf("sent the Holt-Session headers %q, want %q", sent, want)
 		}
 		_, e4 := c.Session(ctx, secret)
 		_, e5 := c.Keepalive(ctx, secret)
 		e6 := c.CloseSession(ctx, secret)
 		for i, err := range []error{e1, e2, e3, e4, e5, e6} {
 			if err == nil || strings.Contains(fmt.Sprintf("%v %+v", err, err), secret) {
-				t.Errorf("error %d: %v", i, err)
+				t.Errorf("call %d returned %v, want an error without the session ID", i, err)
 			}
 		}
 		if p := fmt.Sprintf("%v %+v %s %#v", s.ID, s.ID, s.ID, s.ID); strings.Contains(p, secret) {
-			t.Errorf("it prints as %s", p)
+			t.Errorf("the ID is formatted as %s, want it redacted", p)
 		}
 	})
 }
 
-// Many sessions are renewed in one request; what became of each is told.
+// Keepalive renews several sessions in one request, and returns a result for each.
 func TestKeepaliveOfMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
+		h := newFakeSessionCluster()
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {
 			body, _ := io.ReadAll(r.Body)
 			if r.URL.Path != "/v1/keepalive" || string(body) != `["x","y"]` {
-				t.Errorf("%s %s", r.URL.Path, body)
+				t.Errorf("the request is %s %s, want /v1/keepalive with x and y", r.URL.Path, body)
 			}
 			return jsonOf(r, 200, `[{"id":"x","timeout_ms":6000,"expires_in_ms":5000,"next_keepalive_ms":2000},{"id":"y","code":"session_expired","reason":"closed"}]`)
 		}
 		c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: h}})
 		got, err := c.Keepalive(t.Context(), "x", "y")
 		if err != nil || got[0].Err != nil || got[0].Next != 2*time.Second || !errors.Is(got[1].Err, client.SessionExpired) {
-			t.Errorf("%+v, %v", got, err)
+			t.Errorf("Keepalive() = %+v, %v, want x due again in 2s and y expired", got, err)
 		}
 	})
 }
 
-// The events of a session begin where it began, and end with it.
+// Events starts at the session's creation, resumes after a broken connection and ends with the session.
 func TestSessionEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse()
-		well := h.answer
+		h := newFakeSessionCluster()
+		healthy := h.answer
 		h.answer = func(host string, r *http.Request) (*http.Response, error) {
 			switch {
 			case !strings.HasSuffix(r.URL.Path, "/events"):
-				return well(host, r)
+				return healthy(host, r)
 			case r.Header.Get("Last-Event-ID") == "":
 				return streamOf(r, open(17), change(18), io.ErrUnexpectedEOF)
 			}
 			return streamOf(r, open(18), named("session", 30, `,"owner":"s17","state":"killed"`))
 		}
 		s := opened(t, h)
-		h.forget()
+		h.clearRequests()
 		var got []string
 		for m, err := range s.Events(t.Context(), 0) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got = append(got, told(m))
+			got = append(got, summarize(m))
 		}
 		if want := []string{"open@17", "@18", "session@30:killed"}; !slices.Equal(got, want) || !slices.Equal(h.hosts(), []string{"a since 17", "b 18 since 17"}) {
-			t.Errorf("told %q, asked %q", got, h.hosts())
+			t.Errorf("received %q from %q, want %q from a and then from b at 18", got, h.hosts(), want)
 		}
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {
 			return problemOf(r, 410, wire.SessionExpired, "killed")
 		}
 		for _, err := range s.Events(t.Context(), 0) {
 			if !errors.Is(err, client.SessionExpired) || strings.Contains(err.Error(), secret) {
-				t.Errorf("of one that is over: %v", err)
+				t.Errorf("Events() of a killed session = %v, want session_expired without the ID", err)
 			}
 		}
 	})

@@ -16,8 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
-// told is a message in short, such as open@3 or @4.
-func told(m client.Message) string {
+// summarize abbreviates a message, for example to open@3 or @4.
+func summarize(m client.Message) string {
 	s := fmt.Sprintf("%s@%d", m.Kind, m.Zxid)
 	if m.Znode != nil {
 		s += m.Znode.Path
@@ -28,27 +28,26 @@ func told(m client.Message) string {
 	return s
 }
 
-// watching makes a client of hosts a, b and c.
+// watching returns a client of the hosts a, b and c.
 func watching(t *testing.T, n *network) *client.Client {
 	return connect(t, client.Config{Endpoints: []string{"a", "b", "c"}, HTTP: &http.Client{Transport: n}, Timeout: 10 * time.Second})
 }
 
-// listen takes messages until there are enough of them, or an error.
+// listen collects messages until it has the given number, the watch ends or an error occurs.
 func listen(ctx context.Context, c *client.Client, want client.WatchOptions, enough int) (got []string, err error) {
 	for m, err := range c.Watch(ctx, want) {
 		if err != nil {
 			return got, err
 		}
-		if got = append(got, told(m)); len(got) == enough {
+		if got = append(got, summarize(m)); len(got) == enough {
 			return got, nil
 		}
 	}
 	return got, nil
 }
 
-// A member that breaks off in the middle of a message, one that is gone, one that sends again what was told: the
-// stream goes on where it was, on the next member, and tells everything once.
-func TestWatchGoesOnElsewhere(t *testing.T) {
+// The first member breaks off in a message, the second is down, and the third repeats events. Each event is delivered once.
+func TestWatchResumesOnAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
 		n.answer = func(host string, r *http.Request) (*http.Response, error) {
@@ -63,13 +62,13 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 		c := watching(t, n)
 		got, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 6)
 		if want := []string{"open@3", "@4", "@5", "@6", "bookmark@9", "@10"}; err != nil || !slices.Equal(got, want) {
-			t.Errorf("told %q, %v; want %q", got, err, want)
+			t.Errorf("received %q, %v; want %q", got, err, want)
 		}
 		if want := []string{"a", "b 5", "c 5"}; !slices.Equal(n.hosts(), want) {
-			t.Errorf("asked %q, want %q", n.hosts(), want)
+			t.Errorf("requested %q, want %q", n.hosts(), want)
 		}
 		if c.Zxid() != 10 {
-			t.Errorf("the client has seen %d", c.Zxid())
+			t.Errorf("Zxid() = %d, want 10", c.Zxid())
 		}
 	})
 }
@@ -93,7 +92,7 @@ func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
 		next := uint64(3)
 		for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}}) {
 			if err != nil || m.Zxid != next {
-				t.Fatalf("got %s, %v; want zxid %d", told(m), err, next)
+				t.Fatalf("got %s, %v; want zxid %d", summarize(m), err, next)
 			}
 			if next++; next > last {
 				break
@@ -102,7 +101,7 @@ func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
 	})
 }
 
-// Wherever a connection breaks, nothing is lost, and nothing is told twice.
+// Wherever the connection breaks, no event is lost or delivered twice.
 func TestWatchCutAnywhere(t *testing.T) {
 	whole := open(3) + change(4) + ": a comment\n\n" + bookmark(5, "a") + change(6) + change(7)
 	want := []string{"@4", "@6", "@7"}
@@ -132,14 +131,14 @@ func TestWatchCutAnywhere(t *testing.T) {
 					t.Fatal(err)
 				}
 				if m.Kind == client.Changed {
-					got = append(got, told(m))
+					got = append(got, summarize(m))
 				}
 				if m.Zxid == 7 {
 					break
 				}
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("cut at %d: told %q", cut, got)
+				t.Errorf("with a break at byte %d, received %q, want %q", cut, got, want)
 			}
 		})
 	}
@@ -161,7 +160,7 @@ func TestWatchReset(t *testing.T) {
 		c := watching(t, n)
 		got, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 6)
 		if want := []string{"open@30", "@31", "reset@40:lagged", "@41", "reset@90:restored", "@91"}; err != nil || !slices.Equal(got, want) {
-			t.Errorf("told %q, %v; want %q", got, err, want)
+			t.Errorf("received %q, %v; want %q", got, err, want)
 		}
 		if c.Zxid() != 91 {
 			t.Errorf("Zxid() = %d, want 91", c.Zxid())
@@ -183,7 +182,7 @@ func TestAResetThatIsReadLateDoesNotLowerTheZxid(t *testing.T) {
 	})
 }
 
-// A server that is silent for 20 s is given up; one that only sends comments is not.
+// The watch leaves a server that is silent for 20s. Comments count as activity.
 func TestWatchNoticesSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -196,15 +195,15 @@ func TestWatchNoticesSilence(t *testing.T) {
 		began := time.Now()
 		got, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 2)
 		if want := []string{"open@3", "@4"}; err != nil || !slices.Equal(got, want) || !slices.Equal(n.hosts(), []string{"a", "b 3"}) {
-			t.Errorf("told %q, %v, asked %q", got, err, n.hosts())
+			t.Errorf("received %q, %v from %q, want %q from a and then b", got, err, n.hosts(), want)
 		}
 		if took := time.Since(began); took < (19+19+20)*time.Second || took > (19+19+21)*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the watch moved after %v, want 58s to 59s", took)
 		}
 	})
 }
 
-// A member that does not even answer is given up sooner.
+// The watch leaves a member that sends no response headers for 5s.
 func TestWatchNoticesAMemberThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -217,10 +216,10 @@ func TestWatchNoticesAMemberThatHangs(t *testing.T) {
 		}
 		began := time.Now()
 		if got, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 1); err != nil || got[0] != "open@3" {
-			t.Errorf("told %q, %v", got, err)
+			t.Errorf("received %q, %v, want open@3", got, err)
 		}
 		if took := time.Since(began); took != 5*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the watch opened after %v, want 5s", took)
 		}
 	})
 }
@@ -258,7 +257,7 @@ func TestWatchLeavesAMemberThatIsCutOff(t *testing.T) {
 	}
 }
 
-// The pause a server asks for is kept, and not by all clients alike.
+// Before it reconnects, the client waits for the server's retry interval plus jitter.
 func TestWatchHeedsRetry(t *testing.T) {
 	took := map[time.Duration]bool{}
 	for range 5 {
@@ -275,22 +274,22 @@ func TestWatchHeedsRetry(t *testing.T) {
 			}
 			c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: n}})
 			if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 2); err != nil {
-				t.Error(err)
+				t.Errorf("Watch() = %v, want two messages", err)
 			}
 		})
 	}
 	for d := range took {
 		if d < 8*time.Second || d > 10*time.Second+time.Millisecond {
-			t.Errorf("a pause of %v", d)
+			t.Errorf("the client paused for %v, want 8s to 10s", d)
 		}
 	}
 	if len(took) < 2 {
-		t.Errorf("all clients paused alike: %v", took)
+		t.Errorf("the pauses were %v, want them to vary", took)
 	}
 }
 
-// A stream that was open goes on trying for as long as it takes.
-func TestWatchOutlivesALongAbsence(t *testing.T) {
+// Once a watch has opened, it keeps reconnecting beyond the client's timeout.
+func TestWatchOutlastsALongOutage(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{}
@@ -308,10 +307,10 @@ func TestWatchOutlivesALongAbsence(t *testing.T) {
 		}
 		got, err := listen(t.Context(), watching(t, n), client.WatchOptions{Paths: []string{"/a"}}, 2)
 		if err != nil || !slices.Equal(got, []string{"open@3", "@4"}) {
-			t.Errorf("told %q, %v", got, err)
+			t.Errorf("received %q, %v, want open@3 and @4", got, err)
 		}
 		if n.count() > 3*2*3600 || n.count() < 3600 {
-			t.Errorf("asked %d times in an hour", n.count())
+			t.Errorf("sent %d requests in an hour, want 1 to 6 a second", n.count())
 		}
 	})
 }

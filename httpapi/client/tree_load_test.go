@@ -15,7 +15,7 @@ import (
 )
 
 // Once an attempt of a load may have been applied, later refusals do not turn the load into a failure.
-func TestALoadInDoubtStaysSo(t *testing.T) {
+func TestLoadOutcomeStaysUnknownAfterRejectedRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		attempts := 0
 		proxy := scriptedProxy(func(w http.ResponseWriter, r *http.Request) error {
@@ -40,7 +40,7 @@ func TestALoadInDoubtStaysSo(t *testing.T) {
 	})
 }
 
-// scriptedProxy is a transport that responds with what the function writes, unless the function returns an error.
+// scriptedProxy is a transport that responds with the function's output, unless the function returns an error.
 type scriptedProxy func(http.ResponseWriter, *http.Request) error
 
 func (p scriptedProxy) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -93,7 +93,7 @@ func TestLoadPassesAProxyThatDoesNotForwardHealthChecks(t *testing.T) {
 			})
 			c := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: proxy}})
 			if _, err := c.LoadTree(t.Context(), "/t", lines(3), client.LoadOptions{}); err != nil {
-				t.Errorf("with status %d for /readyz: %v", status, err)
+				t.Errorf("with status %d for /readyz, LoadTree() = %v, want nil", status, err)
 			}
 		})
 	}

@@ -17,7 +17,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// lines opens a tree of n znodes below /t again and again.
+// lines returns a function that opens the import lines of n znodes, rooted at /t.
 func lines(n int) func() (io.ReadCloser, error) {
 	return func() (io.ReadCloser, error) {
 		r, w := io.Pipe()
@@ -41,15 +41,15 @@ func TestATreeIsReadAndLoaded(t *testing.T) {
 	s, c := serve(t)
 	done, err := c.LoadTree(t.Context(), "/copy", lines(1000), client.LoadOptions{})
 	if err != nil || done.Made != 1000 || done.Lines != 1000 || done.Replayed || done.Zxid != uint64(s.State().Zxid) {
-		t.Fatalf("LoadTree = %+v, %v", done, err)
+		t.Fatalf("LoadTree() = %+v, %v, want 1000 znodes created", done, err)
 	}
 	count, err := c.CountTree(t.Context(), "/copy", client.Linearizable)
 	if err != nil || count.Descendants != 999 || count.Bytes != 2890 || count.Zxid != done.Zxid {
-		t.Errorf("CountTree = %+v, %v", count, err)
+		t.Errorf("CountTree() = %+v, %v, want 999 descendants and 2890 bytes at the import's zxid", count, err)
 	}
 	tree, err := c.Tree(t.Context(), "/copy", client.TreeQuery{WithData: true})
 	if err != nil || tree.Zxid != done.Zxid {
-		t.Fatal(tree, err)
+		t.Fatalf("Tree() = %v, %v, want zxid %d", tree, err, done.Zxid)
 	}
 	defer tree.Close()
 	for i := range 1000 {
@@ -59,11 +59,11 @@ func TestATreeIsReadAndLoaded(t *testing.T) {
 		}
 		n, err := client.ParseTreeLine(line)
 		if err != nil || string(n.Data) != fmt.Sprint(i) || n.Mode != client.Persistent || n.Stat == nil {
-			t.Fatalf("line %d is %s: %+v, %v", i, line, n, err)
+			t.Fatalf("line %d is %s, parsed as %+v, %v, want a persistent znode with a stat and its index as data", i, line, n, err)
 		}
 	}
 	if line, err := tree.Next(); err != io.EOF || tree.Lines() != 1000 {
-		t.Errorf("behind the last of %d: %s, %v", tree.Lines(), line, err)
+		t.Errorf("after %d lines, Next() = %s, %v, want EOF after 1000", tree.Lines(), line, err)
 	}
 	depth := 0
 	if tree, err = c.Tree(t.Context(), "/copy", client.TreeQuery{Depth: &depth}); err != nil {
@@ -71,41 +71,41 @@ func TestATreeIsReadAndLoaded(t *testing.T) {
 	}
 	defer tree.Close()
 	if line, err := tree.Next(); err != nil || strings.Contains(string(line), `"data"`) {
-		t.Errorf("%s, %v", line, err)
+		t.Errorf("Next() = %s, %v, want a line without data", line, err)
 	}
 	if _, err := tree.Next(); err != io.EOF {
-		t.Error(err)
+		t.Errorf("the second Next() at depth 0 = %v, want EOF", err)
 	}
 	for path, want := range map[string]error{"/none": client.NoNode, "x": client.BadArguments} {
 		if _, err := c.Tree(t.Context(), path, client.TreeQuery{}); !errors.Is(err, want) {
-			t.Errorf("Tree of %s: %v", path, err)
+			t.Errorf("Tree(%s) = %v, want %v", path, err, want)
 		}
 		if _, err := c.CountTree(t.Context(), path, client.Local); !errors.Is(err, want) {
-			t.Errorf("CountTree of %s: %v", path, err)
+			t.Errorf("CountTree(%s) = %v, want %v", path, err, want)
 		}
 		if _, err := c.LoadTree(t.Context(), path+"/y", lines(2), client.LoadOptions{}); !errors.Is(err, want) {
-			t.Errorf("LoadTree to %s: %v", path, err)
+			t.Errorf("LoadTree(%s/y) = %v, want %v", path, err, want)
 		}
 	}
 }
 
-func TestLinesOfATreeThatAreNone(t *testing.T) {
+func TestInvalidTreeLinesAreRejected(t *testing.T) {
 	for _, line := range []string{``, `7`, `{}`, `{"path":"a"}`, `{"path":"/a","data":"="  ,"encoding":"base64"}`, `{"path":"/a","data":"","encoding":"x"}`, `{"path":"/a"`} {
 		if n, err := client.ParseTreeLine([]byte(line)); err == nil {
-			t.Errorf("%s is %+v", line, n)
+			t.Errorf("ParseTreeLine(%s) = %+v, want an error", line, n)
 		}
 	}
 	long := client.NewTreeLines(strings.NewReader("{}\n" + strings.Repeat("x", client.MaxTreeLine+100_000) + "\n{}"))
 	if _, err := long.Next(); err != nil {
-		t.Error(err)
+		t.Errorf("Next() of a short line = %v, want nil", err)
 	}
 	if _, err := long.Next(); err == nil || err == io.EOF {
-		t.Errorf("a line too long: %v", err)
+		t.Errorf("Next() of an oversized line = %v, want an error other than EOF", err)
 	}
 }
 
-// A load goes on at the next member when one is gone, is told of one that is nobody, and all is made once.
-func TestALoadGoesOnAtTheNextMember(t *testing.T) {
+// The import meets a stopped member, an aborted connection and an unknown outcome.
+func TestLoadTreeRetriesAndCreatesEachZnodeOnce(t *testing.T) {
 	s := clienttest.New()
 	t.Cleanup(s.Close)
 	gone := clienttest.New()
@@ -120,19 +120,19 @@ func TestALoadGoesOnAtTheNextMember(t *testing.T) {
 		case 1:
 			io.CopyN(io.Discard, r.Body, 1000)
 			panic(http.ErrAbortHandler)
-		case 2: // it has loaded some when it loses its leader
+		case 2: // A batch is applied, but its result is lost.
 			s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 			time.AfterFunc(200*time.Millisecond, func() { s.Node.Fail(apitest.Faults{}) })
 		}
 	})
 	done, err := c.LoadTree(t.Context(), "/copy", lines(3000), client.LoadOptions{})
 	if err != nil || done.Made != 3000 || tries.Load() != 2 {
-		t.Errorf("LoadTree = %+v, %v, after %d tries", done, err, tries.Load())
+		t.Errorf("LoadTree() = %+v, %v after %d attempts, want 3000 znodes created after 2", done, err, tries.Load())
 	}
 }
 
-// What cannot be opened twice ends with what broke it.
-func TestALoadThatCannotBeSentAgain(t *testing.T) {
+// If the source cannot be reopened for a retry, the outcome is unknown. An error in reading it is returned to the caller.
+func TestLoadTreeWithAFailingSource(t *testing.T) {
 	s, c := serve(t)
 	s.Lose(1)
 	opened := 0
@@ -143,7 +143,7 @@ func TestALoadThatCannotBeSentAgain(t *testing.T) {
 		return lines(10)()
 	}, client.LoadOptions{})
 	if !errors.Is(err, client.OutcomeUnknown) || opened < 2 {
-		t.Errorf("%v, opened %d times", err, opened)
+		t.Errorf("LoadTree() = %v after opening the source %d times, want an unknown outcome after at least 2", err, opened)
 	}
 	s.Before(nil)
 	_, err = c.LoadTree(t.Context(), "/copy", func() (io.ReadCloser, error) {
@@ -155,26 +155,25 @@ func TestALoadThatCannotBeSentAgain(t *testing.T) {
 		return r, nil
 	}, client.LoadOptions{})
 	if err == nil || !strings.Contains(err.Error(), "the disk is gone") || client.CodeOf(err) != "" {
-		t.Errorf("%v", err)
+		t.Errorf("LoadTree() = %v, want the source's error without a code", err)
 	}
 }
 
-// A load under a key of its own is replayed.
-func TestALoadUnderAKeyOfItsOwn(t *testing.T) {
+func TestLoadTreeWithASuppliedKeyIsReplayed(t *testing.T) {
 	s, c := serve(t)
 	for i := range 2 {
 		done, err := c.Keyed("move").LoadTree(t.Context(), "/copy", lines(700), client.LoadOptions{})
 		if err != nil || done.Made != 700 || done.Replayed != (i == 1) {
-			t.Errorf("LoadTree = %+v, %v", done, err)
+			t.Errorf("LoadTree() = %+v, %v, want 700 znodes created and Replayed = %t", done, err, i == 1)
 		}
 		s.Apply(znode.SetOp(znode.MustPath("/copy"), "since"))
 	}
 	if _, err := c.Keyed("move").LoadTree(t.Context(), "/copy", lines(3), client.LoadOptions{}); !errors.Is(err, client.IdempotencyMismatch) {
-		t.Errorf("another load under the key: %v", err)
+		t.Errorf("a different import with the same key = %v, want idempotency_mismatch", err)
 	}
 }
 
-// A million znodes in and out; run it with -benchtime 1x.
+// BenchmarkMillionZnodes imports and exports a million znodes. Run it with -benchtime 1x.
 func BenchmarkMillionZnodes(b *testing.B) {
 	const n = 1_000_000
 	s := clienttest.New()
@@ -191,7 +190,7 @@ func BenchmarkMillionZnodes(b *testing.B) {
 		began := time.Now()
 		done, err := c.LoadTree(b.Context(), fmt.Sprintf("/copy%d", round), lines(n), client.LoadOptions{})
 		if err != nil || done.Made != n {
-			b.Fatal(done, err)
+			b.Fatalf("LoadTree() = %+v, %v, want all znodes created", done, err)
 		}
 		in += time.Since(began)
 		began = time.Now()
@@ -203,11 +202,11 @@ func BenchmarkMillionZnodes(b *testing.B) {
 			_, err = tree.Next()
 		}
 		if err != io.EOF || tree.Lines() != n {
-			b.Fatal(tree.Lines(), err)
+			b.Fatalf("the export ended after %d lines with %v, want all lines and EOF", tree.Lines(), err)
 		}
 		tree.Close()
 		out += time.Since(began)
 	}
 	b.ReportMetric(n*float64(round)/in.Seconds(), "loaded/s")
-	b.ReportMetric(n*float64(round)/out.Seconds(), "told/s")
+	b.ReportMetric(n*float64(round)/out.Seconds(), "exported/s")
 }

@@ -28,7 +28,7 @@ func newAccountServer(t *testing.T) (url string, root *client.Client) {
 	return server.URL, root
 }
 
-func TestAPipelineSurvivesARotationButNotARemoval(t *testing.T) {
+func TestPipelineSurvivesATokenRotationButNotTheUsersRemoval(t *testing.T) {
 	t.Parallel()
 	ctx, file := t.Context(), filepath.Join(t.TempDir(), "token")
 	url, root := newAccountServer(t)
@@ -44,7 +44,7 @@ func TestAPipelineSurvivesARotationButNotARemoval(t *testing.T) {
 		must(0, p.SendText(fmt.Appendf(nil, `{"op":"create","path":"/%d"}`, n)))
 		r, err := p.Receive()
 		if err == nil && r.Code != "ok" {
-			t.Fatalf("line %d: %s", n, r.Text)
+			t.Fatalf("line %d returned %s, want ok", n, r.Text)
 		}
 		return err
 	}
@@ -56,7 +56,7 @@ func TestAPipelineSurvivesARotationButNotARemoval(t *testing.T) {
 	must(0, create(3))
 	must(0, root.RemoveUser(ctx, "bot"))
 	if err := create(4); !errors.Is(err, client.AuthFailed) {
-		t.Errorf("after the removal: %v", err)
+		t.Errorf("after the user's removal, Receive() = %v, want auth_failed", err)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestInvalidTokensAreRejectedWithoutBeingShown(t *testing.T) {
 	} {
 		cfg.Endpoints = []string{"127.0.0.1:1"}
 		if _, err := client.New(cfg); err == nil || strings.Contains(err.Error(), "hush") {
-			t.Errorf("%+v: %v", cfg, err)
+			t.Errorf("New(%+v) = %v, want an error without the token", cfg, err)
 		}
 	}
 }

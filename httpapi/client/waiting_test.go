@@ -242,7 +242,7 @@ func TestWaitersGiveUpAfterARevocation(t *testing.T) {
 		select {
 		case err := <-done:
 			if !errors.Is(err, client.AuthFailed) && !errors.Is(err, client.SessionExpired) {
-				r.t.Errorf("the call returned %v", err)
+				r.t.Errorf("the call returned %v, want auth_failed or session_expired", err)
 			}
 		case <-time.After(time.Minute):
 			r.t.Error("the call is still waiting")
@@ -256,14 +256,14 @@ func TestAWaitThatNeverWorkedFailsQuickly(t *testing.T) {
 		r.password.Store("other")
 		start := time.Now()
 		if _, err := r.client.Await(t.Context(), "/new", "", time.Hour); !errors.Is(err, client.AuthFailed) {
-			t.Errorf("with a wrong password: %v", err)
+			t.Errorf("with a wrong password, Await() = %v, want auth_failed", err)
 		}
 		r.members["a"].stop()
 		if _, err := r.client.Await(t.Context(), "/new", "", time.Hour); !errors.Is(err, client.Unreachable) {
-			t.Errorf("with a wrong address: %v", err)
+			t.Errorf("with the member stopped, Await() = %v, want Unreachable", err)
 		}
 		if took := time.Since(start); took > 4*time.Second {
-			t.Errorf("failing took %v", took)
+			t.Errorf("the two calls took %v, want at most 4s", took)
 		}
 	})
 }
@@ -274,7 +274,7 @@ func TestAFailoverDoesNotExtendAWait(t *testing.T) {
 		time.AfterFunc(5*time.Second, func() { r.members["a"].frozen.Store(true) })
 		start := time.Now()
 		if _, err := r.client.Await(t.Context(), "/new", "", 20*time.Second); !errors.Is(err, client.NoNode) || time.Since(start) != 20*time.Second {
-			t.Errorf("after %v: %v", time.Since(start), err)
+			t.Errorf("after %v, Await() = %v, want no_node after 20s", time.Since(start), err)
 		}
 	})
 }
@@ -286,12 +286,12 @@ func TestWaitersLeaveAnIsolatedMemberOnlyForAReadyOne(t *testing.T) {
 		b.isolated.Store(true)
 		time.Sleep(12 * time.Second)
 		if synctest.Wait(); a.waiting.Load() != 1 || b.waiting.Load() != 0 {
-			r.t.Errorf("with no member ready, %d wait at a and %d at b", a.waiting.Load(), b.waiting.Load())
+			r.t.Errorf("with no member ready, %d wait at a and %d at b, want 1 and 0", a.waiting.Load(), b.waiting.Load())
 		}
 		b.isolated.Store(false)
 		time.Sleep(client.DefaultSilenceTimeout / 2)
 		if synctest.Wait(); a.waiting.Load() != 0 || b.waiting.Load() != 1 {
-			r.t.Errorf("with b ready, %d wait at a and %d at b", a.waiting.Load(), b.waiting.Load())
+			r.t.Errorf("with b ready, %d wait at a and %d at b, want 0 and 1", a.waiting.Load(), b.waiting.Load())
 		}
 		r.release()
 		r.expect(done, time.Millisecond, nil)
@@ -306,7 +306,7 @@ func TestWaitersShareTheirHealthChecks(t *testing.T) {
 		for range 2000 {
 			waiters.Go(func() {
 				if _, err := r.client.Await(t.Context(), "/new", "", time.Hour); err != nil {
-					t.Error(err)
+					t.Errorf("Await() = %v, want nil", err)
 				}
 			})
 		}
@@ -319,7 +319,7 @@ func TestWaitersShareTheirHealthChecks(t *testing.T) {
 		waiters.Wait()
 		time.Sleep(time.Minute)
 		if probes := r.members["b"].probes.Load(); probes != 0 {
-			t.Errorf("%d health checks after the last wait ended", probes)
+			t.Errorf("%d health checks after the last wait ended, want 0", probes)
 		}
 	})
 }
@@ -351,12 +351,12 @@ func TestARotationNeitherRepeatsNorFailsAnUnknownWrite(t *testing.T) {
 					r.members["a"].frozen.Store(false)
 				}))
 				if err := write(t.Context(), r.client); !errors.Is(err, client.OutcomeUnknown) {
-					t.Errorf("the interrupted write returned %v", err)
+					t.Errorf("the interrupted write returned %v, want an unknown outcome", err)
 				}
 				r.password.Store("newer")
 				r.savePassword("newer")
 				if err := write(t.Context(), r.client); err != nil {
-					t.Errorf("the first write after another rotation returned %v", err)
+					t.Errorf("the first write after another rotation returned %v, want nil", err)
 				}
 				if root := must(r.client.Children(t.Context(), "/", client.ChildrenQuery{})); len(root.Children) != 3 {
 					t.Errorf("children %v, want the lock and two jobs", root.Children)
@@ -375,7 +375,7 @@ func TestAWatchWarnsOnceAboutALongOutage(t *testing.T) {
 		time.AfterFunc(time.Second, cluster.members["a"].stop)
 		_, _ = listen(ctx, c, client.WatchOptions{Paths: []string{"/a"}}, 2)
 		if strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), "connection refused") {
-			t.Errorf("logged %q", log)
+			t.Errorf("logged %q, want one warning about the refused connection", log)
 		}
 	})
 }
@@ -393,7 +393,7 @@ func TestDiscoveryFollowsTheMembers(t *testing.T) {
 					cluster.members[step[0]].stop()
 				}
 				if _, err := c.Sync(t.Context()); (err == nil) != discover {
-					t.Errorf("after every member was replaced: %v", err)
+					t.Errorf("after every member was replaced, Sync() = %v, want success = %t", err, discover)
 				}
 			})
 		})

@@ -32,17 +32,17 @@ func TestOnlyCallsThatReadStatHeadersReceiveThem(t *testing.T) {
 			created := must(c.Create(ctx, "/a", []byte("one"), client.Persistent))
 			written := must(c.Put(ctx, "/a", []byte("two"), client.Tag(created.Tag)))
 			if data, tag, err := c.GetData(ctx, "/a", client.Local); string(data) != "two" || tag != written.Tag || err != nil {
-				t.Errorf("GetData = %q, %q, %v", data, tag, err)
+				t.Errorf("GetData() = %q, %q, %v, want two with the ETag %s", data, tag, err, written.Tag)
 			}
 			inBody, inHeaders := must(c.GetJSON(ctx, "/a", client.Local)), must(c.Get(ctx, "/a", client.Local))
 			if written.Stat.Version != 1 || inBody.Stat != written.Stat || inHeaders.Stat != written.Stat {
-				t.Errorf("the stats differ: %+v, %+v, %+v", written.Stat, inBody.Stat, inHeaders.Stat)
+				t.Errorf("the stats from Put, GetJSON and Get are %+v, %+v and %+v, want equal ones at version 1", written.Stat, inBody.Stat, inHeaders.Stat)
 			}
 			if want := []bool{older, older, older, older, true}; !slices.Equal(withStat, want) {
 				t.Errorf("responses with stat headers: %v, want %v", withStat, want)
 			}
 			if _, _, err := c.GetData(ctx, "/missing", client.Local); !errors.Is(err, client.NoNode) {
-				t.Errorf("GetData of a missing znode: %v", err)
+				t.Errorf("GetData() of a missing znode = %v, want no_node", err)
 			}
 		})
 	}

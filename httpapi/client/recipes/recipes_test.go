@@ -84,14 +84,14 @@ func TestCounterAddsOnceWhenResponsesAreLost(t *testing.T) {
 			for range 10 {
 				s.Lose(1)
 				if _, err := n.Add(ctx, 2); err != nil {
-					t.Error(err)
+					t.Errorf("Add() = %v, want nil", err)
 				}
 			}
 		})
 	}
 	adders.Wait()
 	if v, err := n.Value(ctx); v != 80 || err != nil {
-		t.Errorf("%d, %v", v, err)
+		t.Errorf("Value() = %d, %v, want 80", v, err)
 	}
 }
 
@@ -102,10 +102,10 @@ func TestCounterRejectsInvalidDataAndOverflow(t *testing.T) {
 		_, err := c.Put(ctx, "/n", []byte(data), client.Any())
 		must(t, err)
 		if v, err := NewCounter(c, "/n").Add(ctx, add); err == nil {
-			t.Errorf("%s and %d are %d", data, add, v)
+			t.Errorf("with the data %s, Add(%d) = %d, want an error", data, add, v)
 		}
 		if z, err := c.Get(ctx, "/n", client.Local); err != nil || string(z.Data) != data {
-			t.Errorf("%+v, %v", z, err)
+			t.Errorf("Get() = %+v, %v, want the unchanged data %s", z, err, data)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func TestMembersSurviveAnOutageAndMissNothing(t *testing.T) {
 	s.Apply(znode.CreateOp(znode.MustPath("/services/b"), "2", znode.Persistent))
 	s.Apply(znode.SetOp(znode.MustPath("/services/a"), "3"))
 	if l := members.List(); len(l) != 1 || string(l[0].Data) != "1" {
-		t.Errorf("during the outage: %+v", l)
+		t.Errorf("during the outage, List() = %+v, want one member with data 1", l)
 	}
 	s.Before(nil)
 	awaitCondition(ctx, t, members.Changed, func() bool {
@@ -145,7 +145,7 @@ func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	must(t, Join(ctx, after, "/services", Member{"a", []byte("new")}))
 	must(t, before.Close(ctx))
 	if z, err := c.Get(ctx, "/services/a", client.Linearizable); err != nil || string(z.Data) != "new" || z.Stat.EphemeralOwner != after.Owner {
-		t.Errorf("%+v, %v", z, err)
+		t.Errorf("Get() = %+v, %v, want the data and owner of the new session", z, err)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestCopyFollowsTheTree(t *testing.T) {
 	awaitCondition(ctx, t, f.Changed, func() bool { return f.Zxid() >= uint64(last) })
 	data, ok := f.Get("/app/a/x")
 	if string(data) != "of /app/a/x" || !ok || !slices.Equal(f.Children("/app"), []string{"a"}) || !slices.Equal(f.Children("/app/a"), []string{"x"}) {
-		t.Errorf("%q, %v, %v", data, f.Children("/app"), f.Children("/app/a"))
+		t.Errorf("the copy has the data %q and the children %v and %v, want \"of /app/a/x\", [a] and [x]", data, f.Children("/app"), f.Children("/app/a"))
 	}
 	f.Close()
 	if _, ok := f.Get("/app/a"); !ok || f.Err() != nil {
@@ -181,7 +181,7 @@ func TestValueIgnoresInvalidData(t *testing.T) {
 	ctx := testContext(t)
 	read := func(data []byte) (int, error) { return strconv.Atoi(string(data)) }
 	if _, err := FollowValue(ctx, c, "/limit", read); !errors.Is(err, client.NoNode) {
-		t.Error(err)
+		t.Errorf("FollowValue() of a missing znode = %v, want no_node", err)
 	}
 	_, err := c.Create(ctx, "/limit", []byte("1"), client.Persistent)
 	must(t, err)
@@ -192,7 +192,7 @@ func TestValueIgnoresInvalidData(t *testing.T) {
 	must(t, err)
 	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() != nil })
 	if v.Get() != 1 {
-		t.Error(v.Get())
+		t.Errorf("after invalid data, Get() = %d, want the previous value 1", v.Get())
 	}
 	_, err = c.Put(ctx, "/limit", []byte("2"), client.Any())
 	must(t, err)
@@ -241,8 +241,8 @@ func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	must(t, b.Lift(ctx))
 }
 
-// A round must not be confused by what the previous one left behind, or by a fast participant that enters again while
-// others are still leaving.
+// A round must not be affected by the znodes of the previous one, or by a fast participant that enters again while others
+// are still leaving.
 func TestDoubleBarrierIsReusable(t *testing.T) {
 	_, c := cluster(t)
 	ctx := testContext(t)
@@ -256,12 +256,12 @@ func TestDoubleBarrierIsReusable(t *testing.T) {
 			for i := range rounds {
 				entered[i].Add(1)
 				if err := b.Enter(ctx); err != nil || entered[i].Load() != size {
-					t.Errorf("entered with %d participants: %v", entered[i].Load(), err)
+					t.Errorf("with %d participants, Enter() = %v, want nil once all have entered", entered[i].Load(), err)
 					return
 				}
 				left[i].Add(1)
 				if err := b.Leave(ctx); err != nil || left[i].Load() != size {
-					t.Errorf("left with %d participants: %v", left[i].Load(), err)
+					t.Errorf("with %d participants, Leave() = %v, want nil once all have left", left[i].Load(), err)
 					return
 				}
 			}
@@ -295,7 +295,7 @@ func TestDeadParticipantDoesNotBlockADoubleBarrier(t *testing.T) {
 	}
 	cancel()
 	if err := <-both; !errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("a cancelled Enter() = %v, want context.Canceled", err)
 	}
 	if page, err := c.Children(ctx, "/step", client.ChildrenQuery{Prefix: participantPrefix}); err != nil || len(page.Children) != 0 {
 		t.Errorf("a participant that gave up is still registered: %+v, %v", page, err)
@@ -316,7 +316,7 @@ func TestAQueueGivesEachItemToOneOfMany(t *testing.T) {
 			for {
 				i, err := take(ctx, q, n%2 == 0)
 				if err != nil {
-					t.Error(err)
+					t.Errorf("taking an item: %v", err)
 					return
 				}
 				if string(i.Data) == "end" {
@@ -342,11 +342,11 @@ func TestAQueueGivesEachItemToOneOfMany(t *testing.T) {
 	}
 	workers.Wait()
 	if len(got) != items {
-		t.Errorf("%d of %d came", len(got), items)
+		t.Errorf("the workers received %d items, want %d", len(got), items)
 	}
 	for data, n := range got {
 		if n != 1 {
-			t.Errorf("%s came %d times", data, n)
+			t.Errorf("item %s was delivered %d times, want 1", data, n)
 		}
 	}
 }
@@ -376,18 +376,18 @@ func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	go func() {
 		i, err := quick.Take(ctx, time.Minute)
 		if err != nil {
-			t.Error(err)
+			t.Errorf("taking an item: %v", err)
 		}
 		second <- i
 	}()
 	s.Apply(znode.DeleteOp(znode.MustPath(first.Path + claimSuffix))) // as the leader does when the TTL expires
 	i := <-second
 	if i == nil || i.Path != first.Path || string(i.Data) != "sweep" {
-		t.Fatalf("%+v", i)
+		t.Fatalf("the second worker took %+v, want the item whose claim expired", i)
 	}
 	for what, do := range map[string]func(context.Context) error{"done": first.Done, "extended": first.Extend, "returned": first.Return} {
 		if err := do(ctx); !errors.Is(err, ErrTaken) || !strings.Contains(fmt.Sprint(err), first.Path) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("marking the lost item as %s returned %v, want ErrTaken with its path", what, err)
 		}
 	}
 	must(t, i.Return(ctx))
@@ -432,13 +432,13 @@ func TestNewItemWakesOneWaiter(t *testing.T) {
 	_, err := NewQueue(session(t, c), "/jobs").Put(ctx, []byte("one"))
 	must(t, err)
 	if data := <-got; data != "one" {
-		t.Error(data)
+		t.Errorf("the worker received %q, want one", data)
 	}
 	for watching() == before { // the next waiter
 		time.Sleep(time.Millisecond)
 	}
 	if n := watching() - before; n != 1 {
-		t.Errorf("%d waiters were woken", n)
+		t.Errorf("%d waiters were woken, want 1", n)
 	}
 }
 
@@ -462,12 +462,12 @@ func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 		i, err := take(ctx)
 		s.Before(nil)
 		if err != nil || string(i.Data) != what || ctx.Err() == nil {
-			t.Errorf("%s: %+v, %v", what, i, err)
+			t.Errorf("%s: taking returned %+v, %v, want the item despite the cancellation", what, i, err)
 		}
 	}
 	q.Try = true
 	if i, err := q.TakeOnce(testContext(t)); !errors.Is(err, ErrEmpty) {
-		t.Errorf("%+v, %v from an empty queue", i, err)
+		t.Errorf("TakeOnce() of an empty queue = %+v, %v, want ErrEmpty", i, err)
 	}
 }
 
@@ -487,7 +487,8 @@ func TestJoinLeavesAPersistentZnodeAlone(t *testing.T) {
 	}
 }
 
-func TestDeferredCallsGiveUpWhatTheyHoldAfterTheirContextHasEnded(t *testing.T) {
+// Programs defer these calls, so they often run after the context has ended.
+func TestReleaseCallsWorkWithACanceledContext(t *testing.T) {
 	_, c := cluster(t)
 	ctx, s := testContext(t), session(t, c)
 	ended, cancel := context.WithCancel(ctx)
@@ -498,7 +499,7 @@ func TestDeferredCallsGiveUpWhatTheyHoldAfterTheirContextHasEnded(t *testing.T) 
 	must(t, err)
 	_ = lock.Unlock(ended)
 	awaitDeletion(lock.Path)
-	must(t, lock.Unlock(ctx)) // A program that retries must not be told that it had lost the lock.
+	must(t, lock.Unlock(ctx)) // A retry must not report that the lock was lost.
 
 	together := NewDoubleBarrier(s, "/together", 1)
 	must(t, together.Enter(ctx))
