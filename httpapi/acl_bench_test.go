@@ -18,7 +18,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// cpu is what this process has used of the processors.
+// cpu returns the CPU time that this process has used.
 func cpu(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -27,10 +27,10 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkWhatACLsCost does the same on one connection with a znode below three ACLs, as a user of a list, and with one that is open, as nobody: some of
-// the one, some of the other, so that both have the same of whatever else the machine does. It reports how much more CPU the first takes.
-func BenchmarkWhatACLsCost(b *testing.B) {
-	const some = 500
+// BenchmarkACLOverhead reports how much more CPU an authenticated request under three ACLs takes than an anonymous request
+// for an open znode. It alternates between the two, so that other load on the machine affects both equally.
+func BenchmarkACLOverhead(b *testing.B) {
+	const batchSize = 500
 	for _, method := range []string{"GET", "PUT"} {
 		b.Run(method, func(b *testing.B) {
 			l, err := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
@@ -47,7 +47,7 @@ func BenchmarkWhatACLsCost(b *testing.B) {
 					b.Fatal(err)
 				}
 				cfg := node.Config()
-				cfg.Login.Users = &guests{of: map[string]string{"ann": "ann"}}
+				cfg.Login.Users = &fakeUsers{of: map[string]string{"ann": "ann"}}
 				a, err := cfg.NewAPI()
 				if err != nil {
 					b.Fatal(err)
@@ -79,17 +79,17 @@ func BenchmarkWhatACLsCost(b *testing.B) {
 			for b.Loop() {
 				for i := range took {
 					before := cpu(b)
-					for range some {
+					for range batchSize {
 						if _, err := io.WriteString(open[i], raw[i]); err != nil || open[i].Flush() != nil {
 							b.Fatal(err)
 						}
-						skipAnswer(b, open[i].Reader)
+						skipResponse(b, open[i].Reader)
 					}
 					took[i] += cpu(b) - before
 				}
 			}
-			b.ReportMetric(float64(took[0].Nanoseconds())/float64(b.N*some), "ns/open")
-			b.ReportMetric(float64(took[1].Nanoseconds())/float64(b.N*some), "ns/guarded")
+			b.ReportMetric(float64(took[0].Nanoseconds())/float64(b.N*batchSize), "ns/open")
+			b.ReportMetric(float64(took[1].Nanoseconds())/float64(b.N*batchSize), "ns/guarded")
 			b.ReportMetric(100*(float64(took[1])/float64(took[0])-1), "%more")
 		})
 	}

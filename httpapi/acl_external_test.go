@@ -27,7 +27,7 @@ func TestExternalIdentitiesNeedClusterVersion9(t *testing.T) {
 			s.do(request).fails(503, wire.Behind)
 		}
 		if text := log.take(); text != "" {
-			t.Errorf("%s: at version 8, the log has %q", id, text)
+			t.Errorf("%s: at version 8, the log has %q, want nothing", id, text)
 		}
 		s.Fail(apitest.Faults{})
 		s.do(requests[0]).is(201)

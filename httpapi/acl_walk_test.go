@@ -15,16 +15,17 @@ import (
 	"holt/tests/tier"
 )
 
-// hush is in each path and all data of what belongs to ann alone: no answer to anybody else may have it, unless they said it themselves.
-const hush = "hush"
+// secretMarker appears in the paths and data that only ann may read. A response to another caller may contain it only if the request
+// did.
+const secretMarker = "hush"
 
 func basic(user string) string {
 	return "\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+user))
 }
 
-// walks has requests for every route of openapi.yaml. In a path, ID is a session of ann's, by its public name. Those with a * give ann what nobody
-// else may have.
-var walks = map[string][]string{
+// routeSamples holds sample requests for every route in openapi.yaml. ID stands for the public name of ann's session, and MINE for
+// the ID of the caller's. A leading * marks the requests whose response to ann contains the secret.
+var routeSamples = map[string][]string{
 	"GET /v1/znodes":                {"/v1/znodes"},
 	"HEAD /v1/znodes":               {"/v1/znodes"},
 	"PUT /v1/znodes":                {"/v1/znodes\nIf-Match: 99"},
@@ -40,7 +41,7 @@ var walks = map[string][]string{
 	"GET /v1/tree":                  {"*/v1/tree", "*/v1/tree?include=data"},
 	"PUT /v1/tree":                  {"/v1/tree\n\n" + `{"path":"/","mode":"persistent","data":""}`},
 	"GET /v1/tree/{path}":           {"*/v1/tree/vault", "/v1/tree/vault?count=true"},
-	"PUT /v1/tree/{path}":           {"/v1/tree/vault?replace=true\n\n" + `{"path":"/vault","mode":"persistent","data":"` + hush + `"}`},
+	"PUT /v1/tree/{path}":           {"/v1/tree/vault?replace=true\n\n" + `{"path":"/vault","mode":"persistent","data":"` + secretMarker + `"}`},
 	"GET /v1/find":                  {"*/v1/find?text=hus", "*/v1/find?in=data&text=ush"},
 	"GET /v1/find/{path}":           {"*/v1/find/vault?text=us"},
 	"GET /v1/acl":                   {"/v1/acl"},
@@ -130,14 +131,14 @@ var walks = map[string][]string{
 	"POST /v1/sessions/{id}/keepalive": {"/v1/sessions/MINE/keepalive"},
 	"POST /v1/sessions/{id}/watches":   {"*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"data"}`, "*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"children"}`},
 	"DELETE /v1/sessions/{id}/watches": {"/v1/sessions/MINE/watches?path=/vault"},
-	"GET /openapi.yaml":                nil, // the same for all
-	"GET /v1/watch":                    nil, // these three are walked by TestStreamsTellWhoMayRead
+	"GET /openapi.yaml":                nil, // the same for all callers
+	"GET /v1/watch":                    nil, // TestStreamsOmitUnreadableZnodes covers these three.
 	"GET /v1/watch/{path}":             nil,
 	"GET /v1/sessions/{id}/events":     nil,
 }
 
-// typed is the request with more header lines, and that of its body, if it has one of JSON.
-func typed(request, headers string) string {
+// withContentType adds the headers to a request, and a Content-Type if its body is JSON or NDJSON.
+func withContentType(request, headers string) string {
 	target, rest, more := strings.Cut(request, "\n")
 	switch {
 	case strings.HasPrefix(target, "/v1/tree"), target == "/v1/pipeline":
@@ -151,54 +152,54 @@ func typed(request, headers string) string {
 	return target + headers + rest
 }
 
-// lair is a server with a subtree of ann's.
-func lair(t *testing.T) (s *server, annsSession string) {
+// startWithVault starts a server with the subtree /vault, which only ann may access.
+func startWithVault(t *testing.T) (s *server, annsSession string) {
 	s = startWithHistory(t)
-	s.do("PUT /v1/znodes/vault?acl=auth::cdrwa" + basic("ann") + "\n\n" + hush).is(201)
-	s.do("PUT /v1/znodes/vault/" + hush + "?acl=auth::cdrwa" + basic("ann") + "\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/vault?acl=auth::cdrwa" + basic("ann") + "\n\n" + secretMarker).is(201)
+	s.do("PUT /v1/znodes/vault/" + secretMarker + "?acl=auth::cdrwa" + basic("ann") + "\n\n" + secretMarker).is(201)
 	s.do("PUT /v1/znodes/plain\n\nx").is(201)
 	session := s.open()
-	s.do("PUT /v1/znodes/vault/" + hush + "-lock-0000000009?mode=ephemeral&acl=auth::cdrwa" + basic("ann") + "\nHolt-Session: " + session.ID + "\n\n" + hush).is(201)
-	s.do("POST " + typed("/v1/sessions/"+session.ID+"/watches\n\n"+`{"path":"/vault/`+hush+`","mode":"persistent"}`, basic("ann"))).is(201)
+	s.do("PUT /v1/znodes/vault/" + secretMarker + "-lock-0000000009?mode=ephemeral&acl=auth::cdrwa" + basic("ann") + "\nHolt-Session: " + session.ID + "\n\n" + secretMarker).is(201)
+	s.do("POST " + withContentType("/v1/sessions/"+session.ID+"/watches\n\n"+`{"path":"/vault/`+secretMarker+`","mode":"persistent"}`, basic("ann"))).is(201)
 	return s, session.Owner
 }
 
-// Whoever may not read it finds nothing of the subtree in any answer: not by asking for it, nor in what is about all, nor in what they are refused.
-func TestNoRouteTellsOfWhatMayNotBeRead(t *testing.T) { walkAllRoutes(t, lair) }
+// Neither direct reads nor global listings nor errors reveal a protected subtree to a caller that may not read it.
+func TestNoRouteLeaksUnreadableZnodes(t *testing.T) { walkAllRoutes(t, startWithVault) }
 
-func walkAllRoutes(t *testing.T, lair func(*testing.T) (*server, string)) {
+func walkAllRoutes(t *testing.T, startWithVault func(*testing.T) (*server, string)) {
 	doc, err := document()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for path, item := range doc.Paths.Map() {
 		for method := range item.Operations() {
-			if _, ok := walks[method+" "+path]; !ok {
-				t.Errorf("%s %s is not walked", method, path)
+			if _, ok := routeSamples[method+" "+path]; !ok {
+				t.Errorf("%s %s has no entry in routeSamples", method, path)
 			}
 		}
 	}
 	for _, who := range []string{"nobody", "bob", "ann"} {
 		t.Run(who, func(t *testing.T) {
-			s, anns := lair(t)
+			s, anns := startWithVault(t)
 			login := basic(who)
 			if who == "nobody" {
 				login = ""
 			}
-			for route, requests := range walks {
+			for route, requests := range routeSamples {
 				method, _, _ := strings.Cut(route, " ")
 				for _, request := range requests {
 					if who == "ann" && method != "GET" && !strings.HasPrefix(request, "*") {
-						continue // she could
+						continue // Her write could succeed and change the fixture.
 					}
-					request, tells := strings.CutPrefix(request, "*")
+					request, revealsToAnn := strings.CutPrefix(request, "*")
 					request = strings.NewReplacer("ID", anns, "MINE", s.open().ID).Replace(request)
-					a := s.do(method + " " + typed(request, login))
+					a := s.do(method + " " + withContentType(request, login))
 					var got strings.Builder
-					_ = a.header.Write(&got) // which a Builder takes
+					_ = a.header.Write(&got) // Writing to a Builder cannot fail.
 					got.WriteString(a.body)
-					if told := strings.Contains(got.String(), hush); told != (tells && who == "ann") {
-						t.Errorf("%s %s tells %s of it: %t, status %d: %.300s", method, request, who, told, a.status, got.String())
+					if revealed := strings.Contains(got.String(), secretMarker); revealed != (revealsToAnn && who == "ann") {
+						t.Errorf("%s %s as %s: reveals the secret = %t, want the opposite; status %d: %.300s", method, request, who, revealed, a.status, got.String())
 					}
 				}
 			}
@@ -206,10 +207,10 @@ func walkAllRoutes(t *testing.T, lair func(*testing.T) (*server, string)) {
 	}
 }
 
-// follow reads a stream until a line has the word, and gives all up to there.
+// follow returns the text of a stream up to the first line that contains word. It calls opened after the open event.
 func (s *server) follow(target, login string, opened func(), word string) string {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), hang)
+	ctx, cancel := context.WithTimeout(s.t.Context(), hangTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, "GET", "http://"+s.addr+target, nil)
 	if err != nil {
@@ -238,46 +239,46 @@ func (s *server) follow(target, login string, opened func(), word string) string
 	return ""
 }
 
-// A stream tells what one may read when it is told: the state, replays, what happens meanwhile, and after a reset.
-func TestStreamsTellWhoMayRead(t *testing.T) {
+// Permissions apply to the initial state, to replayed and live events, and after a reset.
+func TestStreamsOmitUnreadableZnodes(t *testing.T) {
 	tier.Race(t)
-	walkAllStreams(t, lair)
+	walkAllStreams(t, startWithVault)
 }
 
-func walkAllStreams(t *testing.T, lair func(*testing.T) (*server, string)) {
+func walkAllStreams(t *testing.T, startWithVault func(*testing.T) (*server, string)) {
 	for _, target := range []string{
 		"/v1/watch?recursive=true", "/v1/watch?recursive=true&include=data&initial=true", "/v1/watch?recursive=true&since=0", "/v1/watch?path=/vault&path=/end&skip_unreadable=true",
 		"/v1/watch/?since=1&recursive=true&include=data", "/v1/sessions/MINE/events", "/v1/watch?path=/vault&path=/end&lastEventId=lost&skip_unreadable=true",
 	} {
 		for who, sees := range map[string]bool{"": false, basic("bob"): false, basic("ann"): true} {
-			s, _ := lair(t)
+			s, _ := startWithVault(t)
 			mine := s.open()
 			for _, at := range []string{"/", "/end"} {
-				s.do("POST " + typed("/v1/sessions/"+mine.ID+"/watches\n\n"+`{"path":"`+at+`","mode":"persistent_recursive"}`, "")).is(201)
+				s.do("POST " + withContentType("/v1/sessions/"+mine.ID+"/watches\n\n"+`{"path":"`+at+`","mode":"persistent_recursive"}`, "")).is(201)
 			}
 			got := s.follow(strings.Replace(target, "MINE", mine.ID, 1), who, func() {
-				s.do("PUT /v1/znodes/vault" + basic("ann") + "\n\n" + hush + "2").is(200)
-				s.do("PUT /v1/znodes/vault/" + hush + "/open" + basic("ann") + "\n\n" + hush).is(201) // which anybody may read that knows of it
+				s.do("PUT /v1/znodes/vault" + basic("ann") + "\n\n" + secretMarker + "2").is(200)
+				s.do("PUT /v1/znodes/vault/" + secretMarker + "/open" + basic("ann") + "\n\n" + secretMarker).is(201) // has an open ACL, below a protected parent
 				s.do("DELETE /v1/znodes/vault?recursive=true" + basic("ann")).is(204)
 				s.do("PUT /v1/znodes/end\n\nx").is(201)
 			}, `/end"`)
-			if told := strings.Contains(got, "vault"); told != sees {
-				t.Errorf("%s tells %s of the vault: %t\n%s", target, who, told, got)
+			if revealed := strings.Contains(got, "vault"); revealed != sees {
+				t.Errorf("%s as %q: mentions /vault = %t, want the opposite\n%s", target, who, revealed, got)
 			}
 		}
 	}
 }
 
-// What is about the whole cluster is for who may everything, once there is one, or anything to protect.
-func TestTheClusterIsForSuper(t *testing.T) {
+// Cluster-wide operations are open to all callers only while there is neither a superuser nor an ACL.
+func TestClusterOperationsRequireTheSuperuser(t *testing.T) {
 	requests := []string{"GET /v1/snapshot", "DELETE /v1/cluster/members/nobody", "DELETE /v1/sessions/s99"}
 	s := start(t)
 	for _, r := range requests {
 		if a := s.do(r); a.status == 403 {
-			t.Errorf("%s is refused where nothing is protected: %s", r, a.body)
+			t.Errorf("%s returned 403 although nothing is protected: %s", r, a.body)
 		}
 	}
-	s, _ = lair(t)
+	s, _ = startWithVault(t)
 	for _, r := range requests {
 		s.do(r+basic("ann")).fails(403, wire.NoAuth)
 	}
@@ -285,7 +286,7 @@ func TestTheClusterIsForSuper(t *testing.T) {
 	for _, r := range requests {
 		s.do(r).fails(403, wire.NoAuth)
 		if a := s.do(r + basic("root")); a.status == 403 {
-			t.Errorf("%s is refused to super: %s", r, a.body)
+			t.Errorf("%s returned 403 to the superuser: %s", r, a.body)
 		}
 	}
 	wrong := "\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte("root:toor"))
@@ -295,13 +296,12 @@ func TestTheClusterIsForSuper(t *testing.T) {
 	s.do("PUT /v1/znodes/vault" + basic("root") + "\n\ny").is(200)
 }
 
-// However a path is written, and whatever other headers say of it, it is the znode that it names which is judged.
-func TestNoSpellingGetsAroundAnACL(t *testing.T) {
-	s, _ := lair(t)
+func TestPathEncodingsAndProxyHeadersDoNotBypassACLs(t *testing.T) {
+	s, _ := startWithVault(t)
 	client := s.bare()
 	for _, target := range []string{
 		"/v1/znodes/vault", "/v1/znodes/%76ault", "/v1/znodes/%76%61%75%6c%74", "/v1/znodes/plain/../vault", "/v1/znodes/plain/%2e%2e/vault", "/v1/znodes//vault",
-		"/v1/znodes/plain%2f..%2fvault", "/v1/znodes/./vault", "/v1/znodes/%2e/vault", "/v1/znodes/vault/", "/v1/znodes/vault%2f" + hush, "/v1/znodes/vault%2F" + hush,
+		"/v1/znodes/plain%2f..%2fvault", "/v1/znodes/./vault", "/v1/znodes/%2e/vault", "/v1/znodes/vault/", "/v1/znodes/vault%2f" + secretMarker, "/v1/znodes/vault%2F" + secretMarker,
 		"/v1/znodes/%c1%b6ault", "/v1/znodes/vault%00", "/v1/znodes/plain;/vault", "/v1/znodes/%2576ault", "/ui/..%2fv1/znodes/vault", "/v1/znodes%2fvault", "/v1/VAULT",
 	} {
 		for _, header := range []string{"", "X-Original-URL: /v1/znodes/vault", "X-HTTP-Method-Override: GET", "X-Forwarded-User: ann", "X-Forwarded-For: 127.0.0.1", "Remote-User: ann"} {
@@ -319,8 +319,8 @@ func TestNoSpellingGetsAroundAnACL(t *testing.T) {
 				t.Fatal(err)
 			}
 			body, err := io.ReadAll(res.Body)
-			if res.Body.Close(); err != nil || res.StatusCode < 300 || strings.Contains(strings.ReplaceAll(string(body), "vault/"+hush, ""), hush) {
-				t.Errorf("%s with %q: %s, %v\n%s", target, header, res.Status, err, body)
+			if res.Body.Close(); err != nil || res.StatusCode < 300 || strings.Contains(strings.ReplaceAll(string(body), "vault/"+secretMarker, ""), secretMarker) {
+				t.Errorf("GET %s with %q returned %s, %v, want a rejection without the secret\n%s", target, header, res.Status, err, body)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func (r *registry) State() (*znode.State, error) {
 func (r *registry) apply(op znode.Op) {
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	if _, err := r.Propose(context.Background(), &znode.Txn{Who: super, Session: &r.session, Ops: []znode.Op{op}}); err != nil {
-		r.t.Error(err)
+		r.t.Errorf("proposing %v: %v", op.Kind, err)
 	}
 }
 

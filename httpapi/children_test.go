@@ -43,8 +43,8 @@ func TestPollOfInstancesEndsOnlyWhenItsPageChanges(t *testing.T) {
 		ignored     []string
 		change      string
 	}{
-		{"an instance comes", "", nil, "PUT /v1/znodes/web/d"},
-		{"an instance goes", "", nil, "DELETE /v1/znodes/web/b"},
+		{"an instance is added", "", nil, "PUT /v1/znodes/web/d"},
+		{"an instance is removed", "", nil, "DELETE /v1/znodes/web/b"},
 		{"the data changes", "", nil, "PUT /v1/znodes/web/b\n\nnew"},
 		{"an instance is replaced", "", nil, "POST /v1/txn" + withJSON(`{"ops":[{"op":"delete","path":"/web/b"},{"op":"create","path":"/web/b"}]}`)},
 		{"an instance is revealed", "", nil, "PUT /v1/acl/web/hidden" + aclBody(modelGrants{"": "r"})},

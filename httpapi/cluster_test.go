@@ -12,7 +12,7 @@ import (
 	"holt/tests/tier"
 )
 
-func TestTheMembersTellHowTheyAre(t *testing.T) {
+func TestVerboseClusterStatusReportsEachMember(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nfour").is(201)
 	s.do("PUT /v1/znodes/a\n\nfour").is(200)
@@ -31,59 +31,59 @@ func TestTheMembersTellHowTheyAre(t *testing.T) {
 	silent := wire.MemberReport{Member: wire.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}}
 	behind := wire.MemberReport{Member: wire.Member{ID: "n3", RaftAddr: "n3:7071"}, Reachable: true, Zxid: 1, Lag: 1, DiskFull: true}
 	if c.Name != "n1" || c.Leader != "n1" || c.Zxid != 2 || len(c.Members) != 3 {
-		t.Fatalf("the cluster is %+v", c)
+		t.Fatalf("the cluster is %+v, want name and leader n1, zxid 2 and 3 members", c)
 	}
 	for i, want := range []wire.MemberReport{own, silent, behind} {
 		if c.Members[i] != want {
 			t.Errorf("member %d is %+v, want %+v", i, c.Members[i], want)
 		}
 	}
-	// One that knows more than this one, which is behind itself, then.
+	// If another member has a higher zxid, the lag is reported for the local member.
 	s.Fail(apitest.Faults{NoLeader: true, Others: []httpapi.Member{{ID: "n2"}}, Reports: map[string]httpapi.Report{"n2": {Zxid: 9}}})
 	c = read[wire.ClusterReport](s.do("GET /v1/cluster?verbose=true").is(200))
 	if c.Leader != "" || c.Members[0].Leader || c.Members[0].Lag != 7 || c.Members[1].Lag != 0 {
-		t.Errorf("the cluster is %+v", c)
+		t.Errorf("the cluster is %+v, want no leader and the lags 7 and 0", c)
 	}
 }
 
-// asJSON is between the first line of a request and its body.
+// asJSON ends the headers of a request with a JSON body.
 const asJSON = "Content-Type: application/json\n\n"
 
-func TestMembersComeAndGo(t *testing.T) {
+func TestAddAndRemoveMembersAndTransferLeadership(t *testing.T) {
 	s := start(t)
 	n2 := wire.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}
 	add := func(more string) string {
 		return "POST /v1/cluster/members\n" + asJSON + `{"id":"n2","raft_addr":"n2:7071","url":"http://n2:7070"` + more + `}`
 	}
 	if c := read[wire.Cluster](s.do(add("")).is(201).has("Holt-Zxid", "0")); len(c.Members) != 2 || c.Members[1] != n2 || c.ClusterID != "c1" {
-		t.Errorf("the cluster is %+v", c)
+		t.Errorf("after adding n2, the cluster is %+v, want ID c1 and the second member %+v", c, n2)
 	}
 	n2.Voter, n2.Observer = false, true
 	if c := read[wire.Cluster](s.do(add(`,"voter":false`)).is(200)); len(c.Members) != 2 || c.Members[1] != n2 {
-		t.Errorf("the cluster is %+v", c)
+		t.Errorf("after demoting n2, the cluster is %+v, want the second member %+v", c, n2)
 	}
 	s.do(add(`,"voter":true`)).is(200)
 	if c := read[wire.Cluster](s.do("POST /v1/cluster/leader\nContent-Type: application/json\n\n{\"id\":\"n2\"}").is(200)); c.Leader != "n2" || !c.Members[1].Leader {
-		t.Errorf("the cluster is %+v", c)
+		t.Errorf("after the transfer, the cluster is %+v, want leader n2", c)
 	}
 	s.do("POST /v1/cluster/leader\nContent-Type: application/json\n\n{\"id\":\"n1\"}").is(200)
-	for _, whoever := range []string{"POST /v1/cluster/leader", "POST /v1/cluster/leader\nContent-Type: application/json\n\n{}", "POST /v1/cluster/leader\nContent-Type: application/json\n\n{\"id\":\"\"}"} {
-		if c := read[wire.Cluster](s.do(whoever).is(200)); c.Leader != "n2" {
-			t.Errorf("%q: the cluster is %+v", whoever, c)
+	for _, withoutTarget := range []string{"POST /v1/cluster/leader", "POST /v1/cluster/leader\nContent-Type: application/json\n\n{}", "POST /v1/cluster/leader\nContent-Type: application/json\n\n{\"id\":\"\"}"} {
+		if c := read[wire.Cluster](s.do(withoutTarget).is(200)); c.Leader != "n2" {
+			t.Errorf("after %q, the cluster is %+v, want leader n2", withoutTarget, c)
 		}
 	}
 	s.do("DELETE /v1/cluster/members/n2").is(204).says("")
 	if p := s.do("DELETE /v1/cluster/members/n2").fails(404, wire.NoMember); !strings.Contains(p.Detail, "n2") {
-		t.Errorf("%+v", p)
+		t.Errorf("removing n2 again returned %+v, want a detail that names n2", p)
 	}
 	s.do("POST /v1/cluster/members\n" + asJSON + `{"id":"Jörg/2","raft_addr":"[fd00::2]:7071","url":"https://[fd00::2]"}`).is(201)
 	s.do("DELETE /v1/cluster/members/J%C3%B6rg%2F2").is(204)
 	if s.Proposed() != 0 {
-		t.Errorf("%d transactions: members are no part of the tree", s.Proposed())
+		t.Errorf("the membership changes proposed %d transactions, want 0", s.Proposed())
 	}
 }
 
-func TestARefusedChangeOfTheMembersSaysWhy(t *testing.T) {
+func TestRejectedMembershipChangeReportsTheReason(t *testing.T) {
 	requests := []string{
 		"POST /v1/cluster/members\n" + asJSON + `{"id":"n2","raft_addr":"n2:7071","url":"http://n2:7070"}`,
 		"DELETE /v1/cluster/members/n2", "POST /v1/cluster/leader", "POST /v1/cluster/upgrade",
@@ -98,7 +98,7 @@ func TestARefusedChangeOfTheMembersSaysWhy(t *testing.T) {
 		{command.Refuse(command.ChangeInvalid, "n2 is not a name"), 400, wire.BadArguments, false, "n2 is not a name"},
 		{command.Refuse(command.ChangeNoMember, "there is no n2"), 404, wire.NoMember, false, "there is no n2"},
 		{command.Refuse(command.ChangeInProgress, "n3 is being added"), 409, wire.ReconfigInProgress, true, "n3 is being added"},
-		{fmt.Errorf("asking: %w", command.Refuse(command.ChangeUnsafe, "n3 does not answer")), 409, wire.ReconfigUnsafe, false, "n3 does not answer"},
+		{fmt.Errorf("asking: %w", command.Refuse(command.ChangeUnsafe, "n3 does not respond")), 409, wire.ReconfigUnsafe, false, "n3 does not respond"},
 		{command.ErrNoLeader, 503, wire.NoLeader, true, ""},
 		{command.ErrShuttingDown, 503, wire.ShuttingDown, true, ""},
 		{command.ErrUnknown, 504, wire.OutcomeUnknown, false, "GET /v1/cluster"},
@@ -109,13 +109,13 @@ func TestARefusedChangeOfTheMembersSaysWhy(t *testing.T) {
 			a := s.do(request)
 			p := a.fails(c.status, c.code)
 			if p.Retryable != c.retryable || (a.header.Get("Retry-After") != "") != c.retryable || !strings.Contains(p.Detail, c.detail) {
-				t.Errorf("%s: %+v, Retry-After %q", request, p, a.header.Get("Retry-After"))
+				t.Errorf("%s returned %+v with Retry-After %q, want retryable = %t and a detail with %q", request, p, a.header.Get("Retry-After"), c.retryable, c.detail)
 			}
 		}
 	}
 }
 
-func TestWhatCannotBeAMemberIsRefused(t *testing.T) {
+func TestInvalidMembershipRequestsAreRejected(t *testing.T) {
 	s := start(t)
 	for _, body := range []string{
 		``, `{}`, `[]`, `null`, `{"id":"n2"}`, `{"id":"n2","raft_addr":"n2:1"}`, `{"raft_addr":"n2:1","url":"http://n2"}`,
@@ -154,20 +154,20 @@ func TestWhatCannotBeAMemberIsRefused(t *testing.T) {
 		s.do(request).is(status)
 	}
 	if members := read[wire.Cluster](s.do("GET /v1/cluster").is(200)).Members; len(members) != 2 || members[1].RaftAddr != "n2:7071" || members[1].URL != "http://n2" {
-		t.Errorf("one of them changed the members: %+v", members)
+		t.Errorf("a rejected request changed the members to %+v", members)
 	}
 }
 
-// Clients may call a member by the name in its URL as soon as it is one, and not once it is none any more.
-func TestTheNamesOfMembersAreHosts(t *testing.T) {
+// The Host header may name the host in a member's URL, but only while that member belongs to the cluster.
+func TestHostsOfCurrentMembersAreAccepted(t *testing.T) {
 	tier.Slow(t)
 	s := start(t)
 	s.do("GET /v1/cluster\nHost: n2.example:7070").fails(421, wire.WrongHost)
 	s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2", URL: "http://N2.example:7070"}, {ID: "n3"}, {ID: "n4", URL: "http://[fd00::4]:1"}}})
 	for _, host := range []string{"n2.example:7070", "n2.EXAMPLE.", "[fd00::4]:7"} {
-		eventually(t, host+" is one of this server's", func() bool { return s.do("GET /v1/cluster\nHost: "+host).status == 200 })
+		eventually(t, host+" is accepted", func() bool { return s.do("GET /v1/cluster\nHost: "+host).status == 200 })
 	}
 	s.do("GET /v1/cluster\nHost: n3").fails(421, wire.WrongHost)
 	s.Fail(apitest.Faults{})
-	eventually(t, "n2.example is none of this server's", func() bool { return s.do("GET /v1/cluster\nHost: n2.example:7070").status == 421 })
+	eventually(t, "n2.example is rejected", func() bool { return s.do("GET /v1/cluster\nHost: n2.example:7070").status == 421 })
 }

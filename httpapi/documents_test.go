@@ -33,6 +33,7 @@ const (
 
 func (s *server) documentTag() string { return s.do(getApp).is(200).header.Get("ETag") }
 
+// GET returns a subtree as one JSON or YAML document, without its ephemerals, and can read a past zxid.
 func TestDocumentIsReadWhole(t *testing.T) {
 	s := startWithHistory(t)
 	s.do(getApp).fails(404, wire.NoNode)
@@ -123,7 +124,7 @@ func flatDocument(keys, value int) string {
 	return "{" + strings.Join(fields, ",") + "}"
 }
 
-func TestLargeSubtreeIsNoDocument(t *testing.T) {
+func TestSubtreeAboveTheDocumentLimitIsRejected(t *testing.T) {
 	tier.Slow(t)
 	s := startWithHistory(t)
 	s.do(putApp + "\n\n" + flatDocument(znode.MaxDocumentZnodes-1, 0)).is(200)
@@ -221,6 +222,7 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 	s.do(refused).has("Idempotent-Replayed", "true").fails(412, wire.BadVersion)
 }
 
+// Requests that depend on the unreadable key are denied, but other keys can still be written.
 func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\na: 1").is(200)
@@ -239,6 +241,7 @@ func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	}
 }
 
+// A policy on a part of a document denies only the requests that need a permission there.
 func TestDocumentUnderAPolicy(t *testing.T) {
 	s, ann := start(t), basic("ann")
 	s.do(putApp + "\n\n{a: 1, secret/key: x}").is(200)
@@ -278,6 +281,7 @@ func TestDocumentObeysRequirePrecondition(t *testing.T) {
 	s.do(putApp + "\nIf-Match: " + tag + "\n\na: 1").is(200)
 }
 
+// Neither a poll nor a write relies on the member's outdated state.
 func TestDocumentOnALaggingMember(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\na: 1").is(200)
@@ -325,7 +329,7 @@ func TestWaitingDocumentPollsCostNothing(t *testing.T) {
 				r.Header.Set("If-None-Match", `"d1.1"`)
 				api.Handler().ServeHTTP(w, r)
 				if w.Body.String() != `{"key":""}`+"\n" {
-					t.Errorf("the poll returned %d %s", w.Code, w.Body)
+					t.Errorf("the poll returned %d %s, want the document with the new key", w.Code, w.Body)
 				}
 			})
 		}
@@ -360,7 +364,7 @@ func BenchmarkDocument(b *testing.B) {
 					r, _ := http.NewRequest(method, server.URL+target, strings.NewReader(bodies[sent%len(bodies)]))
 					res, err := server.Client().Do(r)
 					if err != nil || res.StatusCode != http.StatusOK {
-						b.Fatal(res, err)
+						b.Fatalf("the request returned %v, %v, want 200", res, err)
 					}
 					io.Copy(io.Discard, res.Body)
 					res.Body.Close()

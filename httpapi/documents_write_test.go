@@ -17,7 +17,7 @@ func patchApp(options, base, document string) string {
 	return "PATCH /v1/documents/app" + options + "\nContent-Type: application/json\n\n" + `{"base":` + base + `,"document":` + document + "}"
 }
 
-func TestTypesGoWhereverValuesGo(t *testing.T) {
+func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 	const document = `{"empty":{},"flags":{"beta":true},"none":null,"pin":"1234","ratio":3.0}` + "\n"
 	s := startWithHistory(t)
 	first := read[wire.DocumentWritten](s.do(putApp + "?values=typed\n\n" + document))
@@ -100,6 +100,7 @@ func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
 	s.do(fmt.Sprint("POST /v1/revert/app?recursive=true&transaction=", pruned.Transaction)).is(200)
 }
 
+// A bare pruning PUT to /v1/documents/ may result from an empty shell variable, so it is rejected.
 func TestAnEmptyNameDoesNotPruneTheTree(t *testing.T) {
 	s := start(t)
 	const slash = "PUT /v1/documents/?prune=true"

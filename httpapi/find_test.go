@@ -16,21 +16,21 @@ import (
 	"holt/tests/tier"
 )
 
-// found is the paths of an answer of GET /v1/find, with "=" where it is in the data, and its end.
-func (a answer) found() (paths []string, end wire.FindEnd) {
+// found parses a response of GET /v1/find. A match in the data has the form "path=excerpt".
+func (a testResponse) found() (paths []string, end wire.FindEnd) {
 	a.t.Helper()
 	a.is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	lines := strings.Split(strings.TrimSuffix(a.body, "\n"), "\n")
 	for _, line := range lines[:len(lines)-1] {
-		f := read[wire.Found](answer{t: a.t, body: line})
+		f := read[wire.Found](testResponse{t: a.t, body: line})
 		paths = append(paths, strings.TrimSuffix(f.Path+"="+f.Excerpt, "="))
 	}
-	return paths, read[wire.FindEnd](answer{t: a.t, body: lines[len(lines)-1]})
+	return paths, read[wire.FindEnd](testResponse{t: a.t, body: lines[len(lines)-1]})
 }
 
-func TestFinding(t *testing.T) {
+func TestFindMatchesNamesAndData(t *testing.T) {
 	s := start(t)
-	grove(s)
+	createSampleTree(s)
 	for query, want := range map[string]string{
 		"/v1/find?text=APP":                            "/app /app/q x=beside /app/q",
 		"/v1/find?text=beside&in=name":                 "/beside",
@@ -55,19 +55,18 @@ func TestFinding(t *testing.T) {
 		}
 		paths, end := a.found()
 		if got := strings.Join(paths, " "); got != want || end.Found != int64(len(paths)) {
-			t.Errorf("%s: %s, end %+v, want %s", query, got, end, want)
+			t.Errorf("GET %s found %q with the end line %+v, want %q", query, got, end, want)
 		}
 	}
 	s.do("HEAD /v1/find?text=x").is(200).says("")
 }
 
-// What is asked for page by page is what is asked for at once.
-func TestFindingGoesOn(t *testing.T) {
+func TestFindPagesAddUpToTheFullResult(t *testing.T) {
 	s := start(t)
-	orchard(s, 2500, 10)
+	createChildren(s, 2500, 10)
 	all, end := s.do("GET /v1/find?text=1&in=name&limit=10000").found()
 	if end.Looked < 2500 || end.Next != "" || len(all) < 1000 {
-		t.Fatalf("%d found, end %+v", len(all), end)
+		t.Fatalf("found %d with the end line %+v, want at least 1000 of 2500 and no next page", len(all), end)
 	}
 	var paged []string
 	for next, pages := "", 0; pages == 0 || next != "" && pages < 100; pages++ {
@@ -75,13 +74,13 @@ func TestFindingGoesOn(t *testing.T) {
 		paged, next = append(paged, page...), end.Next
 	}
 	if !slices.Equal(all, paged) {
-		t.Errorf("%d by pages, %d at once", len(paged), len(all))
+		t.Errorf("the %d matches from the pages differ from the %d of a single request", len(paged), len(all))
 	}
 }
 
-func TestWhatCannotBeLookedForIsRefused(t *testing.T) {
+func TestFindRejectsInvalidRequests(t *testing.T) {
 	s := start(t)
-	grove(s)
+	createSampleTree(s)
 	for request, want := range map[string]struct {
 		status int
 		code   wire.Code
@@ -96,8 +95,8 @@ func TestWhatCannotBeLookedForIsRefused(t *testing.T) {
 	}
 }
 
-// Below what may not be read nothing is found, though it may be read by who knows of it.
-func TestFindingLooksWhereOneMayRead(t *testing.T) {
+// A search skips the descendants of an unreadable znode, even those that the caller could read directly.
+func TestFindSkipsUnreadableSubtrees(t *testing.T) {
 	s := start(t)
 	for _, p := range []string{"/a", "/a/open", "/a/open/x-1", "/a!", "/a!/x-2", "/a/shut?acl=auth::cdrwa", "/a/shut/x-3", "/a/shut/deep", "/a/shut/deep/x-4", "/a/x-5?acl=auth::cdrwa"} {
 		s.do("PUT /v1/znodes" + p + basic("ann") + "\n\nx").is(201)
@@ -105,20 +104,21 @@ func TestFindingLooksWhereOneMayRead(t *testing.T) {
 	for who, want := range map[string]string{"": "/a!/x-2 /a/open/x-1", basic("bob"): "/a!/x-2 /a/open/x-1", basic("ann"): "/a!/x-2 /a/open/x-1 /a/shut/deep/x-4 /a/shut/x-3 /a/x-5"} {
 		paths, end := s.do("GET /v1/find?text=x-&in=name" + who).found()
 		if slices.Sort(paths); strings.Join(paths, " ") != want || end.Looked != int64(map[bool]int{true: 11, false: 6}[len(paths) > 2]) {
-			t.Errorf("%q finds %q, end %+v", who, paths, end)
+			t.Errorf("caller %q found %q with the end line %+v, want %s and only the readable znodes counted", who, paths, end, want)
 		}
 	}
 	s.do("GET /v1/find/a/shut?text=x").fails(403, wire.NoAuth)
 }
 
-// A search that nobody reads holds its place until its client goes; one of a member that stops breaks off, without its last line.
-func TestSearchesEnd(t *testing.T) {
+// A search whose response is not read counts against the limit until the client disconnects. A shutdown aborts it without
+// the end line.
+func TestFindEndsOnDisconnectOrShutdown(t *testing.T) {
 	tier.Slow(t)
 	s := start(t)
 	s.apply(znode.CreateOp(znode.MustPath("/app"), "", znode.Persistent))
 	for i := range 8 {
 		var ops []znode.Op
-		for k := range 1000 { // names that fill what sockets hold
+		for k := range 1000 { // Long names fill the socket buffers.
 			ops = append(ops, znode.CreateOp(znode.MustPath(fmt.Sprintf("/app/%d-%d-%s", i, k, strings.Repeat("n", 3000))), "", znode.Persistent))
 		}
 		s.apply(ops...)
@@ -136,7 +136,7 @@ func TestSearchesEnd(t *testing.T) {
 	for _, c := range open {
 		_ = c.Close()
 	}
-	eventually(t, "there is room again", func() bool { return s.do("GET /v1/find?text=none").status == 200 })
+	eventually(t, "a new search is admitted", func() bool { return s.do("GET /v1/find?text=none").status == 200 })
 
 	c := s.raw("GET " + query)
 	if _, err := c.Read(make([]byte, 1)); err != nil {
@@ -144,6 +144,6 @@ func TestSearchesEnd(t *testing.T) {
 	}
 	s.api.EndStreams()
 	if b, _ := io.ReadAll(c); strings.Contains(string(b), `"looked"`) {
-		t.Errorf("%d bytes end as if they were whole", len(b))
+		t.Errorf("the aborted response of %d bytes has an end line, want none", len(b))
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// The needle finds what a plain search does, wherever its rarest byte stands.
-func TestANeedleIsFound(t *testing.T) {
+func TestNeedleAgreesWithACaseInsensitiveIndex(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	draw := func(n int) string {
 		b := make([]byte, n)
@@ -23,14 +22,14 @@ func TestANeedleIsFound(t *testing.T) {
 		n := newNeedle(text)
 		want := strings.Index(string(lowered(s)), string(lowered(text)))
 		if got := n.in(s); got != want {
-			t.Fatalf("%q in %q: %d, want %d", text, s, got, want)
+			t.Fatalf("searching for %q in %q returned %d, want %d", text, s, got, want)
 		}
 		if want >= 0 {
 			found++
 		}
 	}
 	if found < 1000 {
-		t.Errorf("only %d were there at all", found)
+		t.Errorf("only %d searches had a match, want at least 1000 for a meaningful test", found)
 	}
 }
 
@@ -55,11 +54,11 @@ func TestExcerptsAreCutBetweenCharacters(t *testing.T) {
 		data := strings.Repeat(pad, 150) + "here" + strings.Repeat(pad, 150)
 		got := excerpt(data, strings.Index(data, "here"), 4)
 		if !utf8.ValidString(got) || strings.Contains(got, "\uFFFD") || !strings.Contains(got, "here") || len(got) < 150 || len(got) > 164 {
-			t.Errorf("around %s: %d bytes, %q", pad, len(got), got)
+			t.Errorf("with the padding %s, excerpt() has %d bytes: %q, want 150 to 164 of intact characters around the match", pad, len(got), got)
 		}
 	}
 	if got := excerpt("\xffhere\xff", 1, 4); got != "\uFFFDhere\uFFFD" {
-		t.Errorf("of bytes: %q", got)
+		t.Errorf("excerpt() of invalid UTF-8 = %q, want replacement characters around the match", got)
 	}
 }
 

@@ -23,20 +23,19 @@ import (
 	"holt/tests/tier"
 )
 
-// contract checks every request and answer that goes through it against openapi.yaml. It is an http.RoundTripper.
-type contract struct {
+// specValidator is an http.RoundTripper that validates every request and response against openapi.yaml.
+type specValidator struct {
 	t    *testing.T
 	doc  *openapi3.T
 	next http.RoundTripper
 }
 
-// constant is a schema's only value, as openapi.yaml writes it.
+// constant matches the keyword const, which OpenAPI 3.0 lacks.
 var constant = regexp.MustCompile(`\bconst: ("[^"\n]*"|[^,}\n]+)`)
 
-// document is openapi.yaml, read once, in the words of OpenAPI 3.0: by those of 3.1 kin-openapi compiles the schema of every
-// header and body anew for every exchange, which takes longer than all that is tested.
-//
-// Its objects are closed, so that an undocumented field fails the tests.
+// document returns openapi.yaml, converted to OpenAPI 3.0. With 3.1, kin-openapi compiles the schema of every header and
+// body again for each request, which takes longer than the tests themselves. The objects are closed, so that an undocumented
+// field fails the tests.
 var document = sync.OnceValues(func() (*openapi3.T, error) {
 	doc, err := loadDocument()
 	if err == nil {
@@ -124,17 +123,17 @@ func parseDocument(b []byte) (*openapi3.T, error) {
 	return doc, err
 }
 
-func newContract(t *testing.T, next http.RoundTripper) *contract {
+func newSpecValidator(t *testing.T, next http.RoundTripper) *specValidator {
 	t.Helper()
 	doc, err := document()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &contract{t, doc, next}
+	return &specValidator{t, doc, next}
 }
 
-// RoundTrip does a request and checks both ways.
-func (c *contract) RoundTrip(r *http.Request) (*http.Response, error) {
+// RoundTrip sends a request, and validates both it and the response.
+func (c *specValidator) RoundTrip(r *http.Request) (*http.Response, error) {
 	var sent []byte
 	if r.Body != nil {
 		var err error
@@ -156,13 +155,13 @@ func (c *contract) RoundTrip(r *http.Request) (*http.Response, error) {
 	_ = res.Body.Close()
 	res.Body = io.NopCloser(bytes.NewReader(got))
 	if err := c.check(shown, res, got); err != nil {
-		c.t.Errorf("%s %s, %s: %v\n%.500s", r.Method, r.URL, res.Status, err, got)
+		c.t.Errorf("%s %s returned %s and violates the OpenAPI spec: %v\n%.500s", r.Method, r.URL, res.Status, err, got)
 	}
 	return res, nil
 }
 
-// check says where an exchange leaves the contract.
-func (c *contract) check(r *http.Request, res *http.Response, body []byte) error {
+// check returns an error if the request or the response violates the spec.
+func (c *specValidator) check(r *http.Request, res *http.Response, body []byte) error {
 	if _, ok := res.Header["Holt-Zxid"]; !ok {
 		return fmt.Errorf("no Holt-Zxid")
 	}
@@ -191,13 +190,13 @@ func (c *contract) check(r *http.Request, res *http.Response, body []byte) error
 	}
 	if res.StatusCode < 400 {
 		if body := op.RequestBody; body != nil && body.Value.Content["application/octet-stream"] != nil {
-			r.Header.Set("Content-Type", "application/octet-stream") // kin-openapi must know one, the API does not care
+			r.Header.Set("Content-Type", "application/octet-stream") // kin-openapi needs a known type; the API ignores it.
 		}
 		if strings.HasPrefix(path, "/v1/documents") && r.Header.Get("Content-Type") == "" {
 			r.Header.Set("Content-Type", "application/yaml")
 		}
 		if err := openapi3filter.ValidateRequest(r.Context(), in); err != nil {
-			return fmt.Errorf("it was carried out, but openapi.yaml does not allow it: %w", err)
+			return fmt.Errorf("the request succeeded, but openapi.yaml does not allow it: %w", err)
 		}
 		for name := range r.URL.Query() {
 			if op.Parameters.GetByInAndName("query", name) == nil {
@@ -227,12 +226,12 @@ func (c *contract) check(r *http.Request, res *http.Response, body []byte) error
 	})
 }
 
-// unlisted are headers that need no mention: net/http's own, those OpenAPI describes in other ways, and those that any answer can
-// have, of which the description of the whole tells.
+// unlisted holds the headers that an operation need not list: net/http's own, those that OpenAPI describes in other ways,
+// and those that the spec's introduction describes for all responses.
 var unlisted = []string{"X-Request-Id", "Access-Control-Allow-Origin", "Access-Control-Allow-Credentials", "Access-Control-Expose-Headers", "Vary", "Date", "Connection", "Content-Type", "Content-Length", "Content-Encoding"}
 
-// checkHeaders says which header of an answer openapi.yaml does not mention.
-func (c *contract) checkHeaders(op *openapi3.Operation, res *http.Response) error {
+// checkHeaders returns an error if the response has a header that openapi.yaml does not list.
+func (c *specValidator) checkHeaders(op *openapi3.Operation, res *http.Response) error {
 	want := op.Responses.Status(res.StatusCode)
 	if want == nil {
 		return fmt.Errorf("openapi.yaml does not have this status")
@@ -249,9 +248,9 @@ func (c *contract) checkHeaders(op *openapi3.Operation, res *http.Response) erro
 	return nil
 }
 
-// find is the path of openapi.yaml that a URL belongs to: a znode's is all that follows, slashes too, which no router
-// for OpenAPI can express.
-func (c *contract) find(u *url.URL) (path string, params map[string]string) {
+// find returns the path in openapi.yaml that matches a URL. A znode's path may contain slashes, which OpenAPI routers cannot
+// express.
+func (c *specValidator) find(u *url.URL) (path string, params map[string]string) {
 	escaped := u.EscapedPath()
 	if rest, ok := strings.CutPrefix(escaped, "/v1/sessions/"); ok {
 		id, rest, more := strings.Cut(rest, "/")
@@ -279,23 +278,23 @@ func (c *contract) find(u *url.URL) (path string, params map[string]string) {
 	return escaped, nil
 }
 
-// What holds all other tests to the contract does find what is wrong.
-func TestTheContractIsKeptTo(t *testing.T) {
+// The other tests rely on this validator.
+func TestSpecValidatorRejectsInvalidResponses(t *testing.T) {
 	s := start(t)
-	grove(s)
-	c := newContract(t, nil)
-	for name, spoil := range map[string]func(h http.Header, body string) string{
-		"":             func(_ http.Header, body string) string { return body },
-		"a field more": func(_ http.Header, body string) string { return strings.Replace(body, `{`, `{"more":1,`, 1) },
-		"a field less": func(_ http.Header, body string) string { return strings.Replace(body, `"encoding":"utf8",`, "", 1) },
-		"null":         func(_ http.Header, body string) string { return strings.Replace(body, `"utf8"`, "null", 1) },
+	createSampleTree(s)
+	c := newSpecValidator(t, nil)
+	for name, corrupt := range map[string]func(h http.Header, body string) string{
+		"":              func(_ http.Header, body string) string { return body },
+		"extra field":   func(_ http.Header, body string) string { return strings.Replace(body, `{`, `{"more":1,`, 1) },
+		"missing field": func(_ http.Header, body string) string { return strings.Replace(body, `"encoding":"utf8",`, "", 1) },
+		"null":          func(_ http.Header, body string) string { return strings.Replace(body, `"utf8"`, "null", 1) },
 		"another type": func(_ http.Header, body string) string {
 			return strings.Replace(body, `"version":0`, `"version":"0"`, 1)
 		},
-		"another value":          func(_ http.Header, body string) string { return strings.Replace(body, `"utf8"`, `"utf7"`, 1) },
-		"a header more":          func(h http.Header, body string) string { h.Set("Holt-More", "1"); return body },
-		"another constant":       func(h http.Header, body string) string { h.Set("X-Content-Type-Options", "sniff"); return body },
-		"a header of no integer": func(h http.Header, body string) string { h.Set("Holt-Zxid", "x"); return body },
+		"another value":                 func(_ http.Header, body string) string { return strings.Replace(body, `"utf8"`, `"utf7"`, 1) },
+		"extra header":                  func(h http.Header, body string) string { h.Set("Holt-More", "1"); return body },
+		"another constant":              func(h http.Header, body string) string { h.Set("X-Content-Type-Options", "sniff"); return body },
+		"header that is not an integer": func(h http.Header, body string) string { h.Set("Holt-Zxid", "x"); return body },
 	} {
 		r, err := http.NewRequest("GET", "http://"+s.addr+"/v1/znodes/app?format=json", nil)
 		if err != nil {
@@ -309,8 +308,8 @@ func TestTheContractIsKeptTo(t *testing.T) {
 		if err != nil || res.Body.Close() != nil {
 			t.Fatal(err)
 		}
-		if err := c.check(r, res, []byte(spoil(res.Header, string(b)))); (err == nil) != (name == "") {
-			t.Errorf("%q: %v", name, err)
+		if err := c.check(r, res, []byte(corrupt(res.Header, string(b)))); (err == nil) != (name == "") {
+			t.Errorf("check() with the defect %q = %v, want an error exactly if there is a defect", name, err)
 		}
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"testing"
 )
 
-// told is one event of a stream as a browser's page would get it: with data, and of the name "message" where it has none.
-type told struct {
+// sseEvent is an event as a browser's EventSource would deliver it. It has data, and its name defaults to "message".
+type sseEvent struct {
 	name string
 	data string
-	id   string // the last id of the stream by then
-	own  bool   // whether the block itself had the id
+	id   string // the stream's most recent ID
+	own  bool   // whether this event set the ID
 }
 
-// eventReader reads a stream as the WHATWG's HTML standard (9.2.5, 9.2.6) has it.
+// eventReader parses a stream according to the WHATWG HTML standard (9.2.5, 9.2.6).
 type eventReader struct {
 	r        *bufio.Reader
 	started  bool
@@ -26,7 +26,7 @@ type eventReader struct {
 	comments []string
 }
 
-// line is the next line, without its end, which is LF, CR or both.
+// line returns the next line without its terminator, which is LF, CR or CRLF.
 func (e *eventReader) line() (string, error) {
 	var b strings.Builder
 	for {
@@ -46,24 +46,24 @@ func (e *eventReader) line() (string, error) {
 	}
 }
 
-// next is the next event; the error is io.EOF at the end of the stream, with whatever block has no end dropped.
-func (e *eventReader) next() (told, error) {
+// next returns the next event. At the end of the stream, it discards an incomplete block and returns io.EOF.
+func (e *eventReader) next() (sseEvent, error) {
 	if !e.started {
 		e.started = true
 		if mark, err := e.r.Peek(3); err == nil && string(mark) == "\uFEFF" {
 			_, _ = e.r.Discard(3)
 		}
 	}
-	t, data, id := told{name: "message"}, strings.Builder{}, e.id
+	t, data, id := sseEvent{name: "message"}, strings.Builder{}, e.id
 	for {
 		line, err := e.line()
 		if err != nil {
-			return told{}, err
+			return sseEvent{}, err
 		}
 		if line == "" {
 			e.id = id
 			if data.Len() == 0 {
-				t, id = told{name: "message"}, e.id
+				t, id = sseEvent{name: "message"}, e.id
 				continue
 			}
 			t.data, t.id = strings.TrimSuffix(data.String(), "\n"), e.id
@@ -93,16 +93,16 @@ func (e *eventReader) next() (told, error) {
 func TestEventReader(t *testing.T) {
 	e := &eventReader{r: bufio.NewReader(strings.NewReader("\uFEFF: hello\nretry: 12\nretry: 1x\n\nid: 7\n\n" +
 		"data: a\r\ndata:b\r\rid: 8\nevent: x\ndata\nunknown: y\n\nid: 9\ndata: cut"))}
-	want := []told{{"message", "a\nb", "7", false}, {"x", "", "8", true}}
+	want := []sseEvent{{"message", "a\nb", "7", false}, {"x", "", "8", true}}
 	for _, w := range want {
 		if got, err := e.next(); err != nil || got != w {
 			t.Errorf("got %+v (%v), want %+v", got, err, w)
 		}
 	}
 	if got, err := e.next(); !errors.Is(err, io.EOF) || e.id != "8" {
-		t.Errorf("got %+v (%v) and id %s at the end", got, err, e.id)
+		t.Errorf("at the end, next() = %+v, %v with ID %s, want EOF and ID 8", got, err, e.id)
 	}
 	if len(e.retries) != 1 || e.retries[0] != 12 || len(e.comments) != 1 || e.comments[0] != "hello" {
-		t.Errorf("retries %v, comments %q", e.retries, e.comments)
+		t.Errorf("got the retries %v and comments %q, want [12] and [hello]", e.retries, e.comments)
 	}
 }

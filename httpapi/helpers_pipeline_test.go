@@ -11,10 +11,10 @@ import (
 	"holt/httpapi/wire"
 )
 
-// protocols are what a pipeline runs over.
+// protocols lists the HTTP versions over which pipelines are tested.
 var protocols = []string{"HTTP/1.1", "h2c"}
 
-// pipe is a pipeline that a test holds both ends of.
+// pipe is the client's side of an open pipeline.
 type pipe struct {
 	t   *testing.T
 	in  *io.PipeWriter
@@ -22,15 +22,15 @@ type pipe struct {
 	out *bufio.Reader
 }
 
-// line is a line of the answer: a result, or the end.
+// line is a line of a pipeline's response: either a result or the end line.
 type line struct {
-	wire.PipelineResult        // with code, status and detail of the end, too
+	wire.PipelineResult        // also holds the code, status and detail of the end line
 	Ended               bool   `json:"ended"`
 	Answered            uint64 `json:"answered"`
 	raw                 string
 }
 
-// transport speaks one protocol and no other.
+// transport returns a transport that uses only the given protocol.
 func transport(t *testing.T, protocol string) *http.Transport {
 	tr := &http.Transport{Protocols: new(http.Protocols)}
 	tr.Protocols.SetHTTP1(protocol == "HTTP/1.1")
@@ -39,7 +39,7 @@ func transport(t *testing.T, protocol string) *http.Transport {
 	return tr
 }
 
-// pipeline opens one, with headers as "Name: value".
+// pipeline opens a pipeline. Headers have the form "Name: value".
 func (s *server) pipeline(protocol string, headers ...string) *pipe {
 	s.t.Helper()
 	body, in := io.Pipe()
@@ -52,7 +52,7 @@ func (s *server) pipeline(protocol string, headers ...string) *pipe {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	client := &http.Client{Transport: transport(s.t, protocol), Timeout: hang}
+	client := &http.Client{Transport: transport(s.t, protocol), Timeout: hangTimeout}
 	res, err := client.Do(r)
 	if err != nil {
 		s.t.Fatal(err)
@@ -62,7 +62,7 @@ func (s *server) pipeline(protocol string, headers ...string) *pipe {
 	return p
 }
 
-// drop breaks it off.
+// drop aborts the pipeline.
 func (p *pipe) drop() {
 	_ = p.in.CloseWithError(io.ErrUnexpectedEOF)
 	_ = p.res.Body.Close()
@@ -71,28 +71,28 @@ func (p *pipe) drop() {
 func (p *pipe) send(text string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p.in, text); err != nil {
-		p.t.Fatalf("the server takes no more: %v", err)
+		p.t.Fatalf("writing to the pipeline: %v", err)
 	}
 }
 
 func (p *pipe) next() line {
 	p.t.Helper()
-	l, ok := p.more()
+	l, ok := p.tryNext()
 	if !ok {
-		p.t.Fatal("the answer is over")
+		p.t.Fatal("the response has ended, want another line")
 	}
 	return l
 }
 
-// more is the next line; false at the end.
-func (p *pipe) more() (l line, ok bool) {
+// tryNext returns the next line, or false at the end of the response.
+func (p *pipe) tryNext() (l line, ok bool) {
 	p.t.Helper()
 	text, err := p.out.ReadString('\n')
 	if err == io.EOF && text == "" {
 		return l, false
 	}
 	if err != nil {
-		p.t.Fatalf("the answer broke off behind %q: %v", text, err)
+		p.t.Fatalf("reading the response failed after %q: %v", text, err)
 	}
 	return parsed(p.t, text), true
 }
@@ -102,7 +102,7 @@ func parsed(t *testing.T, text string) (l line) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&l); err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("decoding the line %s: %v", text, err)
 	}
 	l.raw = strings.TrimSuffix(text, "\n")
 	doc, err := document()
@@ -118,17 +118,17 @@ func parsed(t *testing.T, text string) (l line) {
 		t.Fatal(err)
 	}
 	if err := doc.Components.Schemas[form].Value.VisitJSON(value); err != nil {
-		t.Errorf("openapi.yaml has it otherwise: %v\n%s", err, text)
+		t.Errorf("the line violates openapi.yaml: %v\n%s", err, text)
 	}
 	return l
 }
 
-// all closes the request and gives the rest of the answer.
+// all closes the request body and returns the remaining lines of the response.
 func (p *pipe) all() (lines []line) {
 	p.t.Helper()
 	_ = p.in.Close()
 	for {
-		l, ok := p.more()
+		l, ok := p.tryNext()
 		if !ok {
 			return lines
 		}
@@ -136,8 +136,8 @@ func (p *pipe) all() (lines []line) {
 	}
 }
 
-// run is a whole pipeline over HTTP/1.1, checked against the contract, each line of the answer parsed.
-func (s *server) run(body string, headers ...string) (answer, []line) {
+// run sends a complete pipeline over HTTP/1.1, and returns the validated response and its lines.
+func (s *server) run(body string, headers ...string) (testResponse, []line) {
 	s.t.Helper()
 	head := "POST /v1/pipeline\nContent-Type: application/x-ndjson\n" + strings.Join(append(headers, ""), "\n")
 	a := s.do(head + "\n" + body)

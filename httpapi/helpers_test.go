@@ -20,16 +20,16 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	for _, media := range []string{"application/x-ndjson", "text/event-stream", "text/html", "text/javascript", "text/css", "image/svg+xml"} { // which to kin-openapi are text
+	for _, media := range []string{"application/x-ndjson", "text/event-stream", "text/html", "text/javascript", "text/css", "image/svg+xml"} { // kin-openapi treats these as text.
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.RegisteredBodyDecoder("text/plain"))
 	}
 	// net/http waits half a second before it closes a connection that it refused.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
-// hang is when a test that waits for the server fails, and not the whole run. It bounds whole streams, of many thousand lines on a slow
-// machine, too.
-const hang = 5 * time.Minute
+// hangTimeout is the timeout that fails a single stuck test before the whole run times out. It must be long enough for streams of
+// many thousand lines on a slow machine.
+const hangTimeout = 5 * time.Minute
 
 // server is the API over a Node, listening on a real socket.
 type server struct {
@@ -37,7 +37,7 @@ type server struct {
 	t      *testing.T
 	addr   string
 	api    *httpapi.API
-	client *http.Client // checks the contract
+	client *http.Client // validates against openapi.yaml
 	log    *testutil.Buffer
 }
 
@@ -65,8 +65,8 @@ func start(t *testing.T, change ...func(*apitest.Config)) *server {
 	transport := &http.Transport{DisableCompression: true}
 	s.api = api
 	s.client = &http.Client{
-		Timeout:       hang,
-		Transport:     newContract(t, transport),
+		Timeout:       hangTimeout,
+		Transport:     newSpecValidator(t, transport),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	t.Cleanup(func() {
@@ -79,8 +79,8 @@ func start(t *testing.T, change ...func(*apitest.Config)) *server {
 	return s
 }
 
-// answer is what came back.
-type answer struct {
+// testResponse is an HTTP response, with methods for assertions.
+type testResponse struct {
 	t       *testing.T
 	request string
 	status  int
@@ -89,7 +89,7 @@ type answer struct {
 }
 
 // do sends a request written as "METHOD /path", header lines and, after an empty line, a body.
-func (s *server) do(request string) answer {
+func (s *server) do(request string) testResponse {
 	s.t.Helper()
 	head, body, _ := strings.Cut(request, "\n\n")
 	lines := strings.Split(head, "\n")
@@ -112,18 +112,18 @@ func (s *server) do(request string) answer {
 	}
 	res, err := s.client.Do(r)
 	if err != nil {
-		s.t.Fatalf("%s: %v", lines[0], err)
+		s.t.Fatalf("requesting %s: %v", lines[0], err)
 	}
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return answer{s.t, lines[0], res.StatusCode, res.Header, string(b)}
+	return testResponse{s.t, lines[0], res.StatusCode, res.Header, string(b)}
 }
 
 // is checks the status.
-func (a answer) is(status int) answer {
+func (a testResponse) is(status int) testResponse {
 	a.t.Helper()
 	if a.status != status {
 		a.t.Fatalf("%s: status %d, want %d: %s", a.request, a.status, status, a.body)
@@ -132,7 +132,7 @@ func (a answer) is(status int) answer {
 }
 
 // has checks a header.
-func (a answer) has(name, value string) answer {
+func (a testResponse) has(name, value string) testResponse {
 	a.t.Helper()
 	if got := a.header.Get(name); got != value {
 		a.t.Errorf("%s: %s is %q, want %q", a.request, name, got, value)
@@ -141,7 +141,7 @@ func (a answer) has(name, value string) answer {
 }
 
 // says checks the whole body.
-func (a answer) says(body string) answer {
+func (a testResponse) says(body string) testResponse {
 	a.t.Helper()
 	if a.body != body {
 		a.t.Errorf("%s: body %.300q, want %.300q", a.request, a.body, body)
@@ -149,13 +149,13 @@ func (a answer) says(body string) answer {
 	return a
 }
 
-// fails checks that it is a problem of that status and code.
-func (a answer) fails(status int, code wire.Code) wire.Problem {
+// fails checks that the response is a problem with the given status and code.
+func (a testResponse) fails(status int, code wire.Code) wire.Problem {
 	a.t.Helper()
 	a.is(status)
 	var p wire.Problem
 	if err := json.Unmarshal([]byte(a.body), &p); err != nil {
-		a.t.Fatalf("%s: no problem: %v: %s", a.request, err, a.body)
+		a.t.Fatalf("%s: decoding the body as a problem: %v: %s", a.request, err, a.body)
 	}
 	if p.Code != code || p.Status != status {
 		a.t.Errorf("%s: problem %s with status %d, want %s with %d: %s", a.request, p.Code, p.Status, code, status, p.Detail)
@@ -164,15 +164,15 @@ func (a answer) fails(status int, code wire.Code) wire.Problem {
 }
 
 // read decodes the body.
-func read[T any](a answer) (v T) {
+func read[T any](a testResponse) (v T) {
 	a.t.Helper()
 	if err := json.Unmarshal([]byte(a.body), &v); err != nil {
-		a.t.Fatalf("%s: %v: %s", a.request, err, a.body)
+		a.t.Fatalf("%s: decoding the body: %v: %s", a.request, err, a.body)
 	}
 	return v
 }
 
-// bytes is the state, to compare.
+// bytes returns the encoded state, for comparisons.
 func (s *server) bytes() string {
 	s.t.Helper()
 	b, err := s.Bytes()

@@ -52,7 +52,7 @@ func (s *server) wantChanges(target, want string) {
 
 func (s *server) setACL(path, entries, login string) {
 	s.t.Helper()
-	s.do("PUT " + typed("/v1/acl"+path+"\n\n"+`{"acl":[`+entries+`]}`, login)).is(200)
+	s.do("PUT " + withContentType("/v1/acl"+path+"\n\n"+`{"acl":[`+entries+`]}`, login)).is(200)
 }
 
 const (
@@ -84,7 +84,7 @@ func TestHistoryListsTheLengthOfLargeData(t *testing.T) {
 func TestHistoryListsChangesWithTheirAuthors(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/app/db?parents=true" + basic("root") + "\n\none").is(201)
-	s.do("POST " + typed("/v1/pipeline\n\n"+`{"op":"set","path":"/app/db","data":"two"}`, basic("bob"))).is(200)
+	s.do("POST " + withContentType("/v1/pipeline\n\n"+`{"op":"set","path":"/app/db","data":"two"}`, basic("bob"))).is(200)
 	s.setACL("/app/db", everyone, "")
 	s.do("DELETE /v1/znodes/app/db").is(204)
 	if err := s.Restart(); err != nil {
@@ -146,13 +146,13 @@ func TestReadsInThePast(t *testing.T) {
 	s.do("GET /v1/znodes/app?at=2").is(200).has("Znode-Num-Children", "1")
 	s.do("GET /v1/acl/app?at=2").is(200)
 	if got := read[wire.Children](s.do("GET /v1/children/app?at=2").is(200)).Children; !slices.Equal(got, []string{"db"}) {
-		t.Errorf("the children were %q", got)
+		t.Errorf("the children at zxid 2 are %q, want [db]", got)
 	}
 	if got := s.do("GET /v1/tree?at=1&include=data").is(200).body; strings.Count(got, "\n") != 3 || !strings.Contains(got, `"data":"one"`) {
-		t.Errorf("the tree was %s", got)
+		t.Errorf("the tree at zxid 1 is %s, want three lines with the data one", got)
 	}
 	if got := read[wire.TreeCount](s.do("GET /v1/tree?at=2&count=true").is(200)); got.Descendants != 2 || got.Bytes != 3 {
-		t.Errorf("the count was %+v", got)
+		t.Errorf("the count at zxid 2 is %+v, want 2 descendants and 3 bytes", got)
 	}
 	s.do("GET /v1/znodes/app?at=0").fails(404, wire.NoNode)
 	s.do("GET /v1/znodes/app?at=3").fails(404, wire.NoNode)
@@ -163,7 +163,7 @@ func TestReadsInThePast(t *testing.T) {
 	s.SetSettings(znode.Settings{HistoryBytes: 1})
 	for _, target := range []string{"/v1/znodes/app/db", "/v1/children", "/v1/tree"} {
 		if p := s.do("GET "+target+"?at=2").fails(410, wire.HistoryExpired); p.Oldest == nil || *p.Oldest != (wire.Moment{Zxid: 3, Time: 3000}) {
-			t.Errorf("%s can be read from %+v", target, p.Oldest)
+			t.Errorf("%s reports the oldest readable moment %+v, want zxid 3 at time 3000", target, p.Oldest)
 		}
 	}
 }
@@ -171,27 +171,27 @@ func TestReadsInThePast(t *testing.T) {
 func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	ann, bob := basic("ann"), basic("bob")
-	s.do("PUT /v1/znodes/opened?acl=auth::cdrwa" + ann + "\n\n" + hush).is(201) // zxid 1
-	s.do("PUT /v1/znodes/closed\n\n" + hush).is(201)
-	s.do("PUT /v1/znodes/team/x?parents=true\n\n" + hush).is(201)
-	s.do("PUT /v1/znodes/reused?acl=auth::cdrwa" + ann + "\n\n" + hush).is(201)
-	s.do("PUT /v1/znodes/reused/" + hush + ann + "\n\nanyone who knows the name may read this").is(201) // zxid 5
+	s.do("PUT /v1/znodes/opened?acl=auth::cdrwa" + ann + "\n\n" + secretMarker).is(201) // zxid 1
+	s.do("PUT /v1/znodes/closed\n\n" + secretMarker).is(201)
+	s.do("PUT /v1/znodes/team/x?parents=true\n\n" + secretMarker).is(201)
+	s.do("PUT /v1/znodes/reused?acl=auth::cdrwa" + ann + "\n\n" + secretMarker).is(201)
+	s.do("PUT /v1/znodes/reused/" + secretMarker + ann + "\n\nanyone who knows the name may read this").is(201) // zxid 5
 	s.do("PUT /v1/znodes/opened" + ann + "\n\npublic").is(200)
 	s.setACL("/opened", everyone, ann)
 	s.setACL("/closed", onlyCaller, ann)
 	s.do("DELETE /v1/znodes/reused?recursive=true" + ann).is(204)
 	s.do("PUT /v1/znodes/reused" + bob).is(201)
-	s.do("POST " + typed("/v1/txn\n\n"+`{"ops":[{"op":"create","path":"/brief","data":"`+hush+`"},{"op":"set_acl","path":"/brief","acl":[`+onlyCaller+`]}]}`, ann)).is(200)
+	s.do("POST " + withContentType("/v1/txn\n\n"+`{"ops":[{"op":"create","path":"/brief","data":"`+secretMarker+`"},{"op":"set_acl","path":"/brief","acl":[`+onlyCaller+`]}]}`, ann)).is(200)
 	s.do("DELETE /v1/znodes/brief").is(204)
 	root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	policy, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
 	if res, err := s.Propose(t.Context(), &znode.Txn{Who: root, Ops: []znode.Op{znode.SetPolicyOp(znode.MustPath("/team"), policy)}}); err != nil || res.Code != znode.OK {
-		t.Fatal(res, err)
+		t.Fatalf("Propose() = %v, %v, want success", res, err)
 	}
 	s.do("PUT /v1/znodes/end").is(201)
 
 	for _, path := range []string{"/opened", "/closed", "/team/x", "/reused"} {
-		s.do("GET /v1/znodes" + path + "?at=5" + ann).is(200).says(hush)
+		s.do("GET /v1/znodes" + path + "?at=5" + ann).is(200).says(secretMarker)
 		s.do("GET /v1/znodes"+path+"?at=5"+bob).fails(403, wire.NoAuth)
 		s.do("POST /v1/revert"+path+"?to=5&dry_run=true"+bob).fails(403, wire.NoAuth)
 	}
@@ -200,16 +200,17 @@ func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
 		"/v1/history/closed?include=data", "/v1/history/team/x?include=data", "/v1/history/brief?include=data", "/v1/history/reused?deleted=true",
 	} {
 		for login, sees := range map[string]bool{ann: true, bob: false} {
-			if got := s.do("GET " + target + login).body; strings.Contains(got, hush) != sees {
-				t.Errorf("%s, which the caller may see (%t): %s", target, sees, got)
+			if got := s.do("GET " + target + login).body; strings.Contains(got, secretMarker) != sees {
+				t.Errorf("GET %s: want the secret to be visible = %t, got %s", target, sees, got)
 			}
 		}
 	}
-	if got := s.follow("/v1/watch?recursive=true&since=0&include=data", bob, func() {}, `"/end"`); strings.Contains(got, `"data":"`+hush) {
+	if got := s.follow("/v1/watch?recursive=true&since=0&include=data", bob, func() {}, `"/end"`); strings.Contains(got, `"data":"`+secretMarker) {
 		t.Errorf("the stream reveals an old value:\n%s", got)
 	}
 }
 
+// Erasing needs the admin permission, and removes old values from reads, reverts, streams and snapshots.
 func TestErasingOldValues(t *testing.T) {
 	s := startWithHistory(t)
 	s.do("PUT /v1/znodes/app/key?parents=true\n\nleaked").is(201)
@@ -220,7 +221,7 @@ func TestErasingOldValues(t *testing.T) {
 	s.do("DELETE /v1/history/typo").fails(404, wire.NoNode)
 	for range 2 {
 		if got := read[wire.Erased](s.do("DELETE /v1/history/app?recursive=true\nIdempotency-Key: k" + basic("ann")).is(200)); got.Erased != 1 {
-			t.Errorf("%d values were erased", got.Erased)
+			t.Errorf("%d values were erased, want 1", got.Erased)
 		}
 	}
 	s.wantChanges("/app/key?include=data", "4 erase /app/key=rotated, 3 set_acl /app/key=rotated, 2 set /app/key=rotated, 1 create /app/key erased")
@@ -239,7 +240,7 @@ func TestAResumedWatchDeliversTheRealValues(t *testing.T) {
 	s.do("DELETE /v1/znodes/a").is(204)
 	got := s.follow("/v1/watch/a?since=0&include=data", basic("ann"), func() {}, "NodeDeleted")
 	if !strings.Contains(got, `"data":"one","encoding":"utf8","version":0`) || !strings.Contains(got, `"data":"two","encoding":"utf8","version":1`) {
-		t.Errorf("the stream is\n%s", got)
+		t.Errorf("the stream is\n%s\nwant the data one at version 0 and two at version 1", got)
 	}
 }
 
@@ -258,7 +259,7 @@ func (s *server) contents() string {
 func (s *server) applyOps(ops ...znode.Op) {
 	s.t.Helper()
 	if res, err := s.Propose(s.t.Context(), &znode.Txn{Ops: ops}); err != nil || res.Code != znode.OK {
-		s.t.Fatal(res, err)
+		s.t.Fatalf("Propose() = %v, %v, want success", res, err)
 	}
 }
 
@@ -288,10 +289,10 @@ func TestRevertRestoresASubtreeInOneTransaction(t *testing.T) {
 		t.Errorf("after %+v, the tree is\n%swant\n%s", done, s.contents(), want)
 	}
 	if again := read[wire.Reverted](s.do("POST /v1/revert/app?to=6&recursive=true" + ann).is(200)); again.Transactions != 0 {
-		t.Errorf("a second revert did %+v", again)
+		t.Errorf("a second revert returned %+v, want no transactions", again)
 	}
 	if next := read[wire.Written](s.do("POST /v1/znodes/app/queue/n-?mode=persistent_sequential").is(201)).Path; next <= "/app/queue/n-0000000002" {
-		t.Errorf("the next sequential name is %s", next)
+		t.Errorf("the next sequential name is %s, want one after the restored n-0000000002", next)
 	}
 }
 
@@ -367,7 +368,7 @@ func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 			return nil
 		}
 		if p := s.do("POST /v1/revert?to=3&recursive=true").fails(second.status, second.code); p.Applied == nil || *p.Applied != znode.LegacyTxnOps {
-			t.Errorf("the problem is %+v", p)
+			t.Errorf("the problem is %+v, want %d applied ops", p, znode.LegacyTxnOps)
 		}
 		if second.code == wire.BadVersion {
 			s.do("GET /v1/znodes/2000").says("concurrent")
@@ -473,9 +474,9 @@ func TestALargeUndoIsAtomic(t *testing.T) {
 
 func TestUndoNeedsPermissionsOnlyForItsOwnZnodes(t *testing.T) {
 	s, ann := startWithHistory(t), basic("ann")
-	s.commitWrites("/open=1 /closed=1 /closed/" + hush + "=1")
+	s.commitWrites("/open=1 /closed=1 /closed/" + secretMarker + "=1")
 	s.commitWrites("/open=2")
-	s.commitWrites("/closed/" + hush + "=2")
+	s.commitWrites("/closed/" + secretMarker + "=2")
 	s.commitWrites("/closed=2")
 	s.setACL("/closed", onlyCaller, ann) // zxid 5
 	s.wantRevert("?transaction=2&recursive=true", "[{set /open}] []")
@@ -487,6 +488,7 @@ func TestUndoNeedsPermissionsOnlyForItsOwnZnodes(t *testing.T) {
 	s.do("POST /v1/revert/closed?transaction=7").fails(403, wire.NoAuth)
 }
 
+// A revert that needs evicted or erased versions fails. With partial=true, it skips and lists the affected znodes.
 func TestRevertsWithGapsInTheHistory(t *testing.T) {
 	s := startWithHistory(t)
 	s.commitWrites("/busy=1 /key=1 /q= /q/lost= /q/reused=1 /q/kept=1 /dir=secret /dir/leaf=1 /erased=secret")

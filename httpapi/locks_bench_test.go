@@ -60,7 +60,7 @@ func (f *lockFixture) fill(entries int, mode string) {
 func (f *lockFixture) apply(session *znode.SessionKey, op znode.Op) *znode.Result {
 	res, err := f.Propose(f.tb.Context(), &znode.Txn{Session: session, Ops: []znode.Op{op}})
 	if err != nil || res.Code != znode.OK {
-		f.tb.Fatalf("%v: %+v, %v", op.Kind, res, err)
+		f.tb.Fatalf("proposing %v returned %+v, %v, want success", op.Kind, res, err)
 	}
 	return res
 }
@@ -141,7 +141,7 @@ func TestLockRequestsDoNotRebuildTheQueue(t *testing.T) {
 			return after.TotalAlloc - before.TotalAlloc
 		}
 		if short, long := allocated(200), allocated(4000); long > 3*short {
-			t.Errorf("%s allocates %d bytes with 200 entries and %d with 4,000", workload.name, short, long)
+			t.Errorf("%s allocates %d bytes with 200 entries and %d with 4,000, want at most three times as much", workload.name, short, long)
 		}
 	}
 }

@@ -22,12 +22,12 @@ func TestOnlyEphemeralChildrenAreLockEntries(t *testing.T) {
 	s.do("POST /v1/znodes/a/item-?mode=persistent_sequential&parents").is(201)
 	s.do("PUT /v1/znodes/a/s9.shared7-lock-0000000000").is(201)
 	if turn := s.lock(ann, "a?limit=1"); !turn.Held || turn.Position != 0 {
-		t.Fatalf("behind persistent children, the first request got %+v", turn)
+		t.Fatalf("after persistent children, the first request got %+v, want a grant at position 0", turn)
 	}
 	s.do("POST /v1/znodes/a/item-?mode=persistent_sequential").is(201)
 	waiting := s.poll("POST /v1/locks/a?wait=1m" + as(bob))
 	if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 2 || l.Holders[0].Owner != ann.Owner {
-		t.Errorf("the lock is %+v", l)
+		t.Errorf("the lock is %+v, want 2 entries with ann as the holder", l)
 	}
 	s.do("DELETE /v1/locks/a" + as(ann)).is(204)
 	s.got(waiting).is(200)
@@ -40,7 +40,7 @@ func TestALockIsCreatedWithAnACL(t *testing.T) {
 	turn := read[wire.LockTurn](s.do("POST /v1/locks/a?acl=auth::cdrwa&acl=world:anyone:r" + as(ann) + basic("ann")).is(200))
 	for _, path := range []string{"/a", turn.Path} {
 		if got := read[wire.ACL](s.do("GET /v1/acl" + path).is(200)); len(got.ACL) != 2 {
-			t.Errorf("the ACL of %s is %+v", path, got.ACL)
+			t.Errorf("the ACL of %s is %+v, want 2 entries", path, got.ACL)
 		}
 	}
 	s.do("POST /v1/locks/a"+as(bob)+basic("bob")).fails(403, wire.NoAuth)
@@ -51,7 +51,7 @@ func TestALockIsCreatedWithAnACL(t *testing.T) {
 // A response waits until the session's event streams have caught up. That wait is not part of expires_in_ms.
 func TestLockLeaseExcludesTheWaitForEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		session, key, owner := w.openSession(1)
 		w.run(&key, znode.AddWatchOp(znode.Root, znode.PersistentRecursive))
 		stuck, err := w.Hub.Subscribe(watch.Filter{Session: owner}, 0)
@@ -63,7 +63,7 @@ func TestLockLeaseExcludesTheWaitForEvents(t *testing.T) {
 		defer res.Body.Close()
 		var turn wire.LockTurn
 		if err := json.NewDecoder(res.Body).Decode(&turn); err != nil || turn.ExpiresInMs != 7000 {
-			t.Errorf("3 s into a lease of 10 s, the response is %+v, %v", turn, err)
+			t.Errorf("3 s into a lease of 10 s, the response is %+v, %v, want expires_in_ms 7000", turn, err)
 		}
 	})
 }

@@ -165,7 +165,7 @@ func (f *lockFixture) openLocks(n int, dir, data string) {
 
 // The responses to a team member are the same, byte for byte, with and without the locks of another team.
 func TestTheLockListRevealsNothingAboutAnotherTeam(t *testing.T) {
-	hidden := []string{"/a/" + hush, "/bob/2-" + hush, "/bob/3/leases", "/bob/4/locks", "/bob/5", "/bob/6-__lock__", "/z/" + hush}
+	hidden := []string{"/a/" + secretMarker, "/bob/2-" + secretMarker, "/bob/3/leases", "/bob/4/locks", "/bob/5", "/bob/6-__lock__", "/z/" + secretMarker}
 	for name, protect := range map[string]func(*server, string){
 		"policies": func(s *server, path string) { s.setPolicy(path, modelGrants{"ann": "cdrwa"}) },
 		"ACLs":     func(s *server, path string) { s.setACL(path, onlyCaller, basic("ann")) },
@@ -184,7 +184,7 @@ func TestTheLockListRevealsNothingAboutAnotherTeam(t *testing.T) {
 				s.join(bob, entry, basic("bob"))
 			}
 			observe := func() (all string) {
-				for _, query := range []string{"limit=1", "limit=2", "limit=5", "text=" + hush, "path=/z"} {
+				for _, query := range []string{"limit=1", "limit=2", "limit=5", "text=" + secretMarker, "path=/z"} {
 					_, bodies := s.lockPages(query, basic("bob"))
 					all += bodies + "\n"
 				}
@@ -211,8 +211,8 @@ func TestTheLockListRevealsNothingAboutAnotherTeam(t *testing.T) {
 func TestTheLockListOmitsDataThatTheCallerMayNotRead(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/l").is(201)
-	s.do("POST /v1/locks/l?acl=auth::cdrwa" + as(s.open()) + basic("ann") + "\n\n" + hush).is(200)
-	for user, want := range map[string]string{"ann": hush, "bob": ""} {
+	s.do("POST /v1/locks/l?acl=auth::cdrwa" + as(s.open()) + basic("ann") + "\n\n" + secretMarker).is(200)
+	for user, want := range map[string]string{"ann": secretMarker, "bob": ""} {
 		if got := read[wire.Locks](s.do("GET /v1/locks?all=true" + basic(user)).is(200)).Locks[0].Holders[0].Data; got != want {
 			t.Errorf("%s reads the data %q, want %q", user, got, want)
 		}

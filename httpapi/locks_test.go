@@ -12,7 +12,7 @@ import (
 	"holt/tests/tier"
 )
 
-// lock asks for a lock at once.
+// lock requests a lock, and accepts both a grant and a queued request.
 func (s *server) lock(o wire.SessionOpened, target string) wire.LockTurn {
 	s.t.Helper()
 	a := s.do("POST /v1/locks/" + target + as(o))
@@ -22,7 +22,7 @@ func (s *server) lock(o wire.SessionOpened, target string) wire.LockTurn {
 	return read[wire.LockTurn](a)
 }
 
-// holders are the names of those who hold a lock, and of those who wait.
+// holders returns the entry names of a lock's holders and of its waiters.
 func (s *server) holders(lock string) (names [2][]string) {
 	s.t.Helper()
 	l := read[wire.Lock](s.do("GET /v1/locks" + lock).is(200))
@@ -34,40 +34,39 @@ func (s *server) holders(lock string) (names [2][]string) {
 	return names
 }
 
-func TestALockIsTakenAndGivenBack(t *testing.T) {
+func TestLockAcquireAndRelease(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
 	got := read[wire.LockTurn](s.do("POST /v1/locks/locks/a"+as(ann)+"\n\n10.0.0.1").is(200).has("Holt-Zxid", "3"))
 	if got != (wire.LockTurn{Path: "/locks/a/s1-lock-0000000000", Held: true, FencingToken: 3, ExpiresInMs: got.ExpiresInMs}) ||
 		got.ExpiresInMs < 9000 || got.ExpiresInMs > 10_000 {
-		t.Errorf("%+v", got)
+		t.Errorf("acquiring a free lock returned %+v, want entry 0 held with token 3 for 9 to 10 seconds", got)
 	}
 	if again := s.lock(ann, "locks/a"); !again.Held || again.Path != got.Path || again.FencingToken != 3 {
-		t.Errorf("asked again, it is %+v", again)
+		t.Errorf("the repeated request returned %+v, want the same grant", again)
 	}
 	if waits := s.lock(bob, "locks/a?wait=5ms"); waits.Held || waits.Path != "/locks/a/s2-lock-0000000001" || waits.Position != 1 {
-		t.Errorf("another is told %+v", waits)
+		t.Errorf("a second session got %+v, want entry 1 waiting at position 1", waits)
 	}
 	if mode := read[wire.Znode](s.do("GET /v1/znodes/locks/a?format=json").is(200)).Mode; mode != "container" {
-		t.Errorf("the lock is %s", mode)
+		t.Errorf("the lock's znode has mode %s, want container", mode)
 	}
 	s.do("DELETE /v1/locks/locks/a" + as(ann)).is(204)
 	s.do("DELETE /v1/locks/locks/a"+as(ann)).fails(404, wire.NoNode)
 	if now := s.lock(bob, "locks/a"); !now.Held || now.FencingToken <= 3 {
-		t.Errorf("the next is told %+v", now)
+		t.Errorf("after the release, the waiter got %+v, want a grant with a token above 3", now)
 	}
 }
 
-// Whoever waits is told when it is their turn, in the order in which they came, and nobody else is.
-func TestAReleaseWakesWhomItLetsIn(t *testing.T) {
+func TestReleaseWakesOnlyTheNextWaiter(t *testing.T) {
 	s := start(t)
 	var sessions []wire.SessionOpened
 	var waits []chan wire.LockTurn
 	for range 5 {
-		o, told := s.open(), make(chan wire.LockTurn, 1)
-		sessions, waits = append(sessions, o), append(waits, told)
-		go func() { told <- read[wire.LockTurn](s.do("POST /v1/locks/a?wait=1m" + as(o))) }()
-		eventually(t, "it stands in the queue", func() bool {
+		o, result := s.open(), make(chan wire.LockTurn, 1)
+		sessions, waits = append(sessions, o), append(waits, result)
+		go func() { result <- read[wire.LockTurn](s.do("POST /v1/locks/a?wait=1m" + as(o))) }()
+		eventually(t, "the request is queued", func() bool {
 			st, err := s.State()
 			return err == nil && slices.Collect(st.Sessions.Ephemerals(ownerOf(t, o))) != nil
 		})
@@ -76,22 +75,22 @@ func TestAReleaseWakesWhomItLetsIn(t *testing.T) {
 	for i, o := range sessions {
 		turn := <-waits[i]
 		if !turn.Held || turn.FencingToken <= last || turn.ExpiresInMs <= 0 {
-			t.Fatalf("%d is told %+v after %d", i, turn, last)
+			t.Fatalf("waiter %d got %+v, want an unexpired grant with a token above %d", i, turn, last)
 		}
 		last = turn.FencingToken
 		for j := i + 1; j < len(waits); j++ {
 			select {
 			case early := <-waits[j]:
-				t.Fatalf("%d is woken while %d holds it: %+v", j, i, early)
+				t.Fatalf("waiter %d was woken while %d held the lock: %+v", j, i, early)
 			default:
 			}
 		}
 		s.do("DELETE /v1/locks/a" + as(o)).is(204)
 	}
-	eventually(t, "nothing is followed any more", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
+	eventually(t, "all subscriptions have ended", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
 }
 
-func TestALockIsShared(t *testing.T) {
+func TestSharedLocksRespectQueueOrderAndLimit(t *testing.T) {
 	for _, c := range []struct{ asked, holders, wait string }{
 		{"shared shared exclusive shared", "0 1", "2 3"},
 		{"exclusive shared shared", "0", "1 2"},
@@ -110,62 +109,61 @@ func TestALockIsShared(t *testing.T) {
 				want[1] = append(want[1], name)
 			}
 			if turn.Held != strings.Contains(c.holders, fmt.Sprint(i)) || turn.Position != i {
-				t.Errorf("%s: %d is told %+v", c.asked, i, turn)
+				t.Errorf("modes %s: request %d got %+v, want its index as position and the holders %s", c.asked, i, turn, c.holders)
 			}
 		}
 		if got := s.holders("/a"); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s: %q, want %q", c.asked, got, want)
+			t.Errorf("modes %s: the holders and waiters are %q, want %q", c.asked, got, want)
 		}
 	}
 }
 
-// A place that does not fit the queue is refused, and leaves nothing behind.
-func TestPlacesThatDoNotFit(t *testing.T) {
+// The rejected request leaves no entry in the queue.
+func TestLockRequestWithAConflictingModeOrLimitIsRejected(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
 	s.do("POST /v1/locks/a?limit=3" + as(ann)).is(200)
 	before := s.holders("/a")
-	for request, says := range map[string]string{
+	for request, wantDetail := range map[string]string{
 		"POST /v1/locks/a?limit=4" + as(bob):     "a limit of 3, not with a limit of 4",
 		"POST /v1/locks/a?mode=shared" + as(bob): "a limit of 3, not with no limit",
 		"POST /v1/locks/a" + as(ann):             "in another mode",
 	} {
-		if p := s.do(request).fails(409, wire.NodeExists); !strings.Contains(p.Detail, says) || !strings.HasPrefix(p.Path, "/a/s1.shared3-lock-") {
-			t.Errorf("%s: %s (%s)", request, p.Detail, p.Path)
+		if p := s.do(request).fails(409, wire.NodeExists); !strings.Contains(p.Detail, wantDetail) || !strings.HasPrefix(p.Path, "/a/s1.shared3-lock-") {
+			t.Errorf("%s returned %q for %s, want %q for the existing entry", request, p.Detail, p.Path, wantDetail)
 		}
 	}
 	if after := s.holders("/a"); !slices.Equal(after[0], before[0]) || len(after[1]) > 0 {
-		t.Errorf("%q, then %q", before, after)
+		t.Errorf("the rejected requests changed the queue from %q to %q", before, after)
 	}
 }
 
-// Ordinary znodes stand in the queue in their place, and what has no number does not.
-func TestOthersStandInTheQueue(t *testing.T) {
+// A sequential child, such as Curator creates, is a queue entry. A child without a sequence number is ignored.
+func TestPlainSequentialZnodesJoinTheLockQueue(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
 	s.do("PUT /v1/znodes/a").is(201)
 	s.do("PUT /v1/znodes/a/config").is(201)
 	curator := read[wire.Written](s.do("POST /v1/znodes/a/_c_1f3a-lock-?mode=ephemeral_sequential" + as(ann)).is(201)).Path
 	if turn := s.lock(bob, "a?prefix=__lock__"); turn.Held || turn.Position != 1 || !strings.HasPrefix(turn.Path, "/a/s2__lock__") {
-		t.Errorf("%+v", turn)
+		t.Errorf("after Curator's entry, the request got %+v, want to wait at position 1 as /a/s2__lock__*", turn)
 	}
 	s.do("DELETE /v1/znodes" + curator).is(204)
 	if turn := s.lock(bob, "a?prefix=__lock__"); !turn.Held {
-		t.Errorf("%+v", turn)
+		t.Errorf("after Curator's entry was deleted, the request got %+v, want a grant", turn)
 	}
 }
 
-// Nobody is given a lock who is not there any more, neither one whose session is over, nor one whose place is gone.
-func TestTheWaiterGrantedAfterItsSessionEnded(t *testing.T) {
+func TestLockWaitFailsWhenItsSessionOrEntryIsGone(t *testing.T) {
 	for what, c := range map[string]struct {
 		end    func(s *server, o wire.SessionOpened)
 		status int
 		code   wire.Code
 	}{
-		"expired":                       {func(s *server, o wire.SessionOpened) { s.Expire(ownerOf(s.t, o)) }, 410, wire.SessionExpired},
-		"closed":                        {func(s *server, o wire.SessionOpened) { s.do("DELETE /v1/sessions/" + o.ID).is(204) }, 410, wire.SessionExpired},
-		"given back by another request": {func(s *server, o wire.SessionOpened) { s.do("DELETE /v1/locks/a" + as(o)).is(204) }, 404, wire.NoNode},
-		"deleted by hand":               {func(s *server, o wire.SessionOpened) { s.do("DELETE /v1/znodes/a/s2-lock-0000000001").is(204) }, 404, wire.NoNode},
+		"expired":                     {func(s *server, o wire.SessionOpened) { s.Expire(ownerOf(s.t, o)) }, 410, wire.SessionExpired},
+		"closed":                      {func(s *server, o wire.SessionOpened) { s.do("DELETE /v1/sessions/" + o.ID).is(204) }, 410, wire.SessionExpired},
+		"released by another request": {func(s *server, o wire.SessionOpened) { s.do("DELETE /v1/locks/a" + as(o)).is(204) }, 404, wire.NoNode},
+		"deleted by hand":             {func(s *server, o wire.SessionOpened) { s.do("DELETE /v1/znodes/a/s2-lock-0000000001").is(204) }, 404, wire.NoNode},
 	} {
 		t.Run(what, func(t *testing.T) {
 			s := start(t)
@@ -182,7 +180,7 @@ func TestBadRequestsForLocks(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do("POST /v1/znodes/e?mode=ephemeral" + as(o)).is(201)
-	for request, says := range map[string]string{
+	for request, wantDetail := range map[string]string{
 		"POST /v1/locks/a":                                "Holt-Session",
 		"DELETE /v1/locks/a":                              "Holt-Session",
 		"POST /v1/locks/a?mode=read" + as(o):              "exclusive or shared",
@@ -195,20 +193,20 @@ func TestBadRequestsForLocks(t *testing.T) {
 		"POST /v1/locks/a?wait=6m" + as(o):                "5m0s",
 		"POST /v1/locks/a?ttl=1s" + as(o):                 "ttl",
 	} {
-		if p := s.do(request).fails(400, wire.BadArguments); !strings.Contains(p.Detail, says) {
-			t.Errorf("%s: %s", request, p.Detail)
+		if p := s.do(request).fails(400, wire.BadArguments); !strings.Contains(p.Detail, wantDetail) {
+			t.Errorf("%s returned the detail %q, want it to contain %q", request, p.Detail, wantDetail)
 		}
 	}
 	s.do("POST /v1/locks/e"+as(o)).fails(409, wire.NoChildrenEphemerals)
 	s.do("GET /v1/locks/a").fails(404, wire.NoNode)
 	s.do("GET /v1/locks").fails(400, wire.BadArguments)
 	if st, err := s.State(); err != nil || st.Zxid != 2 {
-		t.Errorf("something was done: %v", err)
+		t.Errorf("after the rejected requests, the zxid is no longer 2, or State() failed: %v", err)
 	}
 }
 
-// As long as a member might not read what a lock writes, there are none.
-func TestLocksWaitForAllMembers(t *testing.T) {
+// Locks are rejected while an older member might be unable to decode their log entries.
+func TestLocksRequireANewEnoughClusterVersion(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	old, err := s.State()
@@ -221,21 +219,21 @@ func TestLocksWaitForAllMembers(t *testing.T) {
 	s.do("POST /v1/locks/a"+as(o)).fails(503, wire.Behind)
 }
 
-func TestALockIsWatched(t *testing.T) {
+func TestLockStatusCanBeReadPolledAndLimited(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	ann, bob := s.open(), s.open()
 	s.do("POST /v1/locks/a" + as(ann) + "\n\nann").is(200)
 	l := s.do("GET /v1/locks/a").is(200)
-	if p := read[wire.Lock](l).Holders[0]; p.Owner != "s1" || p.Data != "ann" || p.FencingToken != 3 || p.Mode != "exclusive" || p.Since != 3 { // the time here is the zxid
-		t.Errorf("the holder is %+v", p)
+	if p := read[wire.Lock](l).Holders[0]; p.Owner != "s1" || p.Data != "ann" || p.FencingToken != 3 || p.Mode != "exclusive" || p.Since != 3 { // The test clock equals the zxid.
+		t.Errorf("the holder is %+v, want s1, exclusive, with data ann, token 3 and time 3", p)
 	}
 	held := s.poll("GET /v1/locks/a?wait=1m\nIf-None-Match: " + l.header.Get("ETag"))
 	s.lock(bob, "a")
 	if now := read[wire.Lock](s.got(held).is(200)); len(now.Waiting) != 1 || now.Waiting[0].Owner != "s2" || now.Places != 2 {
-		t.Errorf("%+v", now)
+		t.Errorf("the poll returned %+v, want 2 entries with s2 waiting", now)
 	}
 	if one := read[wire.Lock](s.do("GET /v1/locks/a?limit=1").is(200)); len(one.Holders) != 1 || len(one.Waiting) != 0 || one.Places != 2 {
-		t.Errorf("a page is %+v", one)
+		t.Errorf("limit=1 returned %+v, want only the holder and a total of 2", one)
 	}
 }

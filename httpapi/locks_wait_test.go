@@ -15,9 +15,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// queueUp asks for a lock with so many holders of one session, and gives what they are told, one after the other.
-func (w *world) queueUp(holders int, session string) <-chan string {
-	told := make(chan string, holders)
+// queueUp requests a lock for several holders of one session, in order. The channel delivers the response bodies.
+func (w *streamServer) queueUp(holders int, session string) <-chan string {
+	responses := make(chan string, holders)
 	for i := range holders {
 		r, err := http.NewRequest(http.MethodPost, fmt.Sprintf("http://localhost/v1/locks/a?wait=5m&holder=%d", i), nil)
 		if err != nil {
@@ -31,59 +31,60 @@ func (w *world) queueUp(holders int, session string) <-chan string {
 			}
 			defer res.Body.Close()
 			body, _ := io.ReadAll(res.Body)
-			told <- string(body)
+			responses <- string(body)
 		}()
 		synctest.Wait()
 	}
-	return told
+	return responses
 }
 
-// However many wait, a release is one request and one write, one of them is woken, and nobody asks the leader for anything.
-func TestAReleaseAmongAThousandWakesOne(t *testing.T) {
+// However long the queue is, a release costs one write, and needs no linearizable read or session renewal.
+func TestReleaseWakesOneOfAThousandWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const many = 1000
-		counts := &tally{}
-		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Metrics = counts })
+		counts := &streamCounters{}
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.Metrics = counts })
 		session, _, _ := w.openSession(1)
-		told := w.queueUp(many, session)
+		responses := w.queueUp(many, session)
 		counts.is(t, "polls", many-1)
 		asked, renewed := w.Asked(), w.Renewed()
 		w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader, Sessions: command.ErrNoLeader})
 		for i := range 20 {
-			if got := <-told; len(told) > 0 || !strings.Contains(got, fmt.Sprintf(`"path":"/a/%d@s1-lock-`, i)) || !strings.Contains(got, `"held":true`) {
-				t.Fatalf("number %d, and %d more: %s", i, len(told), got)
+			if got := <-responses; len(responses) > 0 || !strings.Contains(got, fmt.Sprintf(`"path":"/a/%d@s1-lock-`, i)) || !strings.Contains(got, `"held":true`) {
+				t.Fatalf("want only a grant to holder %d, got %d other responses and %s", i, len(responses), got)
 			}
 			res := w.ask(t.Context(), fmt.Sprintf("DELETE /v1/locks/a?holder=%d", i), "Holt-Session: "+session)
 			_ = res.Body.Close()
 			if res.StatusCode != http.StatusNoContent {
-				t.Fatalf("the release is answered %s", res.Status)
+				t.Fatalf("the release returned %s, want 204", res.Status)
 			}
 			synctest.Wait()
 			counts.is(t, "woken", i+1)
 			counts.is(t, "polls", many-2-i)
 			if w.Asked() != asked+i+1 || w.Renewed() != renewed {
-				t.Fatalf("%d writes, %d renewals for %d releases", w.Asked()-asked, w.Renewed()-renewed, i+1)
+				t.Fatalf("got %d writes and %d renewals for %d releases, want one write each and no renewal", w.Asked()-asked, w.Renewed()-renewed, i+1)
 			}
 		}
 	})
 }
 
-// Whoever has waited for longer than a session lasts is told how long it has by what was heard of it meanwhile, or by the leader.
-func TestHowLongTheNextHolderHas(t *testing.T) {
+// After a wait longer than the session timeout, expires_in_ms comes from the last keepalive that this member has seen. If it
+// has seen none, it renews the session at the leader.
+func TestGrantAfterALongWaitReportsTheRemainingSessionTime(t *testing.T) {
 	for _, c := range []struct {
-		name  string
-		here  bool // whether the session is renewed through this member
-		asked int  // renewals by the member itself
+		name           string
+		renewedLocally bool // whether the session is renewed through this member
+		asked          int  // renewals by the member itself
 	}{{"renewed here", true, 0}, {"renewed elsewhere", false, 1}} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, newPipes())
+				w := newStreamServer(t, newPipes())
 				session, _, _ := w.openSession(1)
-				told := w.queueUp(2, session)
-				<-told
+				responses := w.queueUp(2, session)
+				<-responses
 				for range 10 {
 					time.Sleep(3 * time.Second)
-					if c.here {
+					if c.renewedLocally {
 						_ = w.ask(t.Context(), "POST /v1/sessions/"+session+"/keepalive").Body.Close()
 					}
 				}
@@ -91,19 +92,19 @@ func TestHowLongTheNextHolderHas(t *testing.T) {
 				before := w.Renewed()
 				_ = w.ask(t.Context(), "DELETE /v1/locks/a?holder=0", "Holt-Session: "+session).Body.Close()
 				want := `"expires_in_ms":10000,`
-				if c.here {
+				if c.renewedLocally {
 					want = `"expires_in_ms":9000,`
 				}
-				if got := <-told; !strings.Contains(got, want) || w.Renewed() != before+c.asked {
-					t.Errorf("after %d renewals: %s", w.Renewed()-before, got)
+				if got := <-responses; !strings.Contains(got, want) || w.Renewed() != before+c.asked {
+					t.Errorf("after %d renewals, the grant is %s, want %d renewals and %s", w.Renewed()-before, got, c.asked, want)
 				}
 			})
 		})
 	}
 }
 
-// A member that is behind does not know the place that is to be given back, or knows an earlier one. Then it asks.
-func TestAMemberThatIsBehindGivesALockBack(t *testing.T) {
+// The release works even if the member's local state lacks the entry or still has an earlier one.
+func TestLaggingMemberReleasesALock(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	nothing, _ := s.State()
@@ -118,6 +119,8 @@ func TestAMemberThatIsBehindGivesALockBack(t *testing.T) {
 	}
 }
 
+// A request with both a holder and an idempotency key is taken to come from a client library, which sends its own
+// keepalives.
 func TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript(t *testing.T) {
 	const key = "Idempotency-Key: acquisition-0123456789"
 	for _, c := range []struct {
@@ -131,7 +134,7 @@ func TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript(t *testing.T) {
 		{"&holder=h", []string{key}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, newPipes(), func(c *apitest.Config) {
+			w := newStreamServer(t, newPipes(), func(c *apitest.Config) {
 				c.Sessions = expiringSessions{c.Sessions, time.Now().Add(11 * time.Second)}
 			})
 			holder, _, owner := w.openSession(1)

@@ -26,8 +26,8 @@ import (
 	"holt/tests/tier"
 )
 
-// nothing is a Proposer, Reader, Sessions and Cluster that is never asked.
-type nothing struct {
+// unusedBackend is a Proposer, Reader, Sessions and Cluster whose methods must not be called.
+type unusedBackend struct {
 	service.Proposer
 	service.Reader
 	service.Sessions
@@ -41,14 +41,14 @@ func (memberless) Status() Status { return Status{} }
 
 func testConfig() Config {
 	log := slog.New(slog.DiscardHandler)
-	s, err := service.New(service.Config{Proposer: nothing{}, Reader: nothing{}, Sessions: nothing{}, Hub: &watch.Hub{}, Logger: log})
+	s, err := service.New(service.Config{Proposer: unusedBackend{}, Reader: unusedBackend{}, Sessions: unusedBackend{}, Hub: &watch.Hub{}, Logger: log})
 	if err != nil {
 		panic(err)
 	}
-	return Config{Service: s, Cluster: nothing{}, Logger: log}
+	return Config{Service: s, Cluster: unusedBackend{}, Logger: log}
 }
 
-// wireCodes are the codes that package wire declares.
+// wireCodes returns the codes that package wire declares.
 func wireCodes(t *testing.T) (codes []string) {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), "wire/code.go", nil, 0)
@@ -68,40 +68,40 @@ func wireCodes(t *testing.T) (codes []string) {
 	return codes
 }
 
-func TestEveryCodeHasItsRowAndItsPlaceInTheContract(t *testing.T) {
+func TestEveryErrorCodeIsInProblemKindsAndTheSpec(t *testing.T) {
 	codes := wireCodes(t)
 	if len(codes) != len(problemKinds) {
-		t.Errorf("%d codes, %d rows", len(codes), len(problemKinds))
+		t.Errorf("package wire has %d codes and problemKinds has %d, want equal numbers", len(codes), len(problemKinds))
 	}
 	for _, code := range codes {
 		k, ok := problemKinds[wire.Code(code)]
 		if !ok || http.StatusText(k.status) == "" || k.title == "" {
-			t.Errorf("%s: row %+v", code, k)
+			t.Errorf("problemKinds[%s] = %+v, want a valid status and a title", code, k)
 		}
 	}
 	listed := loadSpec(t).Components.Schemas["Code"].Value.Enum
 	if len(listed) != len(codes) {
-		t.Errorf("openapi.yaml lists %d codes, there are %d", len(listed), len(codes))
+		t.Errorf("openapi.yaml lists %d codes, want %d", len(listed), len(codes))
 	}
 	for _, code := range listed {
 		if !slices.Contains(codes, code.(string)) {
-			t.Errorf("openapi.yaml lists %v, which there is not", code)
+			t.Errorf("openapi.yaml lists %v, which package wire does not declare", code)
 		}
 	}
 }
 
-func TestEveryRefusalOfTheDomainHasACode(t *testing.T) {
+func TestEveryZnodeErrorCodeHasAProblemKind(t *testing.T) {
 	for c := znode.BadArguments; c.String() != "unknown"; c++ {
 		if c == znode.StaleTerm || c == znode.SessionUsed || c == znode.SessionMoved {
-			continue // only a leader's own proposals can have them
+			continue // HTTP requests cannot get these.
 		}
 		if _, ok := problemKinds[wire.Code(c.String())]; !ok {
-			t.Errorf("%s is no code of wire's", c)
+			t.Errorf("problemKinds has no entry for %s", c)
 		}
 	}
 }
 
-func TestTheEmbeddedContractIsTheProjects(t *testing.T) {
+func TestEmbeddedSpecEqualsTheTopLevelOne(t *testing.T) {
 	b, err := fs.ReadFile(os.DirFS(".."), "openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -166,7 +166,7 @@ func TestSpecGivesGeneratorsUsableTypes(t *testing.T) {
 	})
 }
 
-func TestEveryRouteIsInTheContractAndTheReverse(t *testing.T) {
+func TestRoutesAndSpecListTheSameOperations(t *testing.T) {
 	a, err := New(testConfig())
 	if err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestEveryRouteIsInTheContractAndTheReverse(t *testing.T) {
 			documented[method+" "+path] = true
 		}
 		if item.Get != nil {
-			documented["HEAD "+path] = true // the contract says so for all of them
+			documented["HEAD "+path] = true // The spec states that every GET route supports HEAD.
 		}
 	}
 	for r := range routed {

@@ -25,7 +25,7 @@ func TestResponseSchemasAllowNewFields(t *testing.T) {
 	})
 	// Open objects must still match only one alternative of a oneOf.
 	s := start(t)
-	s.client.Transport.(*contract).doc = doc
+	s.client.Transport.(*specValidator).doc = doc
 	s.do("PUT /v1/znodes/a").is(201)
 	for _, target := range []string{"cluster", "cluster?verbose=true", "children", "children?include=stat", "quotas?all=true", "policies?all=true"} {
 		s.do("GET /v1/" + target).is(200)
@@ -33,7 +33,7 @@ func TestResponseSchemasAllowNewFields(t *testing.T) {
 }
 
 func TestTheSpecAvoidsShapesThatMisleadGenerators(t *testing.T) {
-	for route, item := range newContract(t, nil).doc.Paths.Map() {
+	for route, item := range newSpecValidator(t, nil).doc.Paths.Map() {
 		for method, op := range item.Operations() {
 			var bodies []openapi3.Content
 			if op.RequestBody != nil {
@@ -94,7 +94,7 @@ func viewerRequest(t *testing.T, doc *openapi3.T, method, route string) string {
 }
 
 func TestBasicOperationsWorkAsAViewerFillsThemIn(t *testing.T) {
-	doc := newContract(t, nil).doc
+	doc := newSpecValidator(t, nil).doc
 	s := start(t)
 	for _, operation := range []string{
 		"POST znodes/{path}", "DELETE znodes/{path}", "PUT znodes/{path}", "GET znodes/{path}", "HEAD znodes/{path}", "GET children",
@@ -104,7 +104,7 @@ func TestBasicOperationsWorkAsAViewerFillsThemIn(t *testing.T) {
 		method, route, _ := strings.Cut(operation, " ")
 		request := viewerRequest(t, doc, method, "/v1/"+route)
 		if got := s.do(request); got.status >= 300 {
-			t.Errorf("%s\ngot %d %s", request, got.status, got.body)
+			t.Errorf("%s\ngot %d %s, want success", request, got.status, got.body)
 		}
 	}
 }

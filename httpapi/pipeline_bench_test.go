@@ -15,7 +15,7 @@ import (
 	"holt/httpapi/apitest"
 )
 
-// BenchmarkPipeline is the time a line takes on its way through the API and the domain, without a log below. One op is one line.
+// BenchmarkPipeline measures the time for one line in the API and the state machine, without a Raft log.
 func BenchmarkPipeline(b *testing.B) {
 	for _, protocol := range []string{"HTTP1", "h2c"} {
 		b.Run(protocol, func(b *testing.B) { benchPipeline(b, protocol, false) })
@@ -77,7 +77,7 @@ func benchPipeline(b *testing.B, protocol string, keyed bool) {
 	for range b.N {
 		text, err := out.ReadSlice('\n')
 		if err != nil || !bytes.Contains(text[:min(len(text), 100)], []byte(`"code":"ok"`)) {
-			b.Fatalf("%s, %v", text, err)
+			b.Fatalf("read %s, %v, want an ok result", text, err)
 		}
 	}
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "lines/s")

@@ -17,12 +17,12 @@ import (
 	"holt/tests/tier"
 )
 
-// numbered is a line of wire.CheckedLines.
+// numbered formats a line of wire.CheckedLines.
 func numbered(number int, text string) string {
 	return fmt.Sprintf("%d %08x %s\n", number, crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)), text)
 }
 
-// znodes is how many there are below the root.
+// znodes returns the number of znodes, excluding the root.
 func (s *server) znodes() int {
 	st, err := s.State()
 	if err != nil {
@@ -31,22 +31,22 @@ func (s *server) znodes() int {
 	return st.Tree.Len() - 1
 }
 
-// A line that is not the one it says, or not as it was sent, ends the pipeline, and nothing of it or behind it is carried out.
-func TestPipelineNoticesWhatIsMissing(t *testing.T) {
+// A line with the wrong number or checksum ends the pipeline. Neither it nor any later line is applied.
+func TestCheckedPipelineDetectsMissingBytes(t *testing.T) {
 	tier.Race(t)
 	one, two, three := numbered(1, `{"id":7,"op":"create","path":"/n1"}`), numbered(2, `{"op":"create","path":"/n2","data":"long"}`), numbered(3, `{"op":"create","path":"/n3"}`)
 	for name, tt := range map[string]struct {
 		body string
 		done int
 	}{
-		"nothing":             {one + two + three, 3},
-		"a line":              {one + three, 1},
-		"the first line":      {two + three, 0},
-		"a part of one":       {one + strings.Replace(two, "ong", "", 1) + three, 1},
-		"the middle of two":   {one + two[:20] + three[20:], 1},
-		"the last characters": {one + two[:len(two)-4], 1},
-		"number and sum":      {one + `{"op":"create","path":"/n2"}` + "\n", 1},
-		"an empty line more":  {one + "\n" + two, 1},
+		"intact":                      {one + two + three, 3},
+		"missing line":                {one + three, 1},
+		"missing first line":          {two + three, 0},
+		"missing part of a line":      {one + strings.Replace(two, "ong", "", 1) + three, 1},
+		"gap across two lines":        {one + two[:20] + three[20:], 1},
+		"truncated line":              {one + two[:len(two)-4], 1},
+		"missing number and checksum": {one + `{"op":"create","path":"/n2"}` + "\n", 1},
+		"extra empty line":            {one + "\n" + two, 1},
 	} {
 		for _, protocol := range protocols {
 			t.Run(name+", "+protocol, func(t *testing.T) {
@@ -56,26 +56,26 @@ func TestPipelineNoticesWhatIsMissing(t *testing.T) {
 				lines := p.all()
 				for i, l := range lines[:tt.done] {
 					if l.Code != "ok" || l.Line != uint64(i+1) {
-						t.Errorf("%s", l.raw)
+						t.Errorf("got %s, want ok for line %d", l.raw, i+1)
 					}
 				}
 				if tt.done < 3 {
 					end := lines[tt.done]
 					end.isEnd(t, uint64(tt.done), wire.BadArguments)
 					if end.Reason != wire.Gap {
-						t.Errorf("%s", end.raw)
+						t.Errorf("the end line is %s, want the reason gap", end.raw)
 					}
 				}
 				if n := s.znodes(); n != tt.done {
-					t.Errorf("%d znodes", n)
+					t.Errorf("the pipeline created %d znodes, want %d", n, tt.done)
 				}
 			})
 		}
 	}
 }
 
-// A request of known length that is not long comes whole, or nothing of it is carried out; so it passes through Go's ReverseProxy, which
-// discards what has not come when the answer begins.
+// A short request with a Content-Length is read completely before any line is applied. It therefore works through Go's
+// ReverseProxy, which discards the unread body when the response begins.
 func TestPipelineOfKnownLengthIsReadWhole(t *testing.T) {
 	tier.Race(t)
 	const lines = 4000
@@ -97,17 +97,17 @@ func TestPipelineOfKnownLengthIsReadWhole(t *testing.T) {
 	defer res.Body.Close()
 	answers, err := io.ReadAll(res.Body)
 	if n := strings.Count(string(answers), `"code":"ok"`); n != lines || err != nil || body.Len() > httpapi.MaxPipelineWholeBytes {
-		t.Errorf("%d of %d lines done, %v", n, lines, err)
+		t.Errorf("%d of %d lines succeeded (%v), want all, in a body within MaxPipelineWholeBytes", n, lines, err)
 	}
 	if n := s.znodes(); n != lines {
-		t.Errorf("%d znodes of %d lines", n, lines)
+		t.Errorf("the pipeline created %d znodes, want %d", n, lines)
 	}
 	c := s.dial()
-	c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Content-Length: 100", "")
+	c.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Content-Length: 100", "")
 	c.send(`{"op":"create","path":"/half"}` + "\n")
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	c.hear("POST").fails(http.StatusBadRequest, wire.BadArguments)
+	c.readResponse("POST").fails(http.StatusBadRequest, wire.BadArguments)
 	if s.znodes() != lines {
-		t.Error("a part of a request was carried out")
+		t.Error("a line of a truncated request was applied")
 	}
 }

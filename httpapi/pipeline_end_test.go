@@ -17,21 +17,21 @@ import (
 	"holt/tests/tier"
 )
 
-// set is a line that sets /a, with a number for an id.
+// set returns a line that sets /a to the line's ID.
 func set(id int) string {
 	return fmt.Sprintf(`{"id":%d,"op":"set","path":"/a","data":"%d"}`+"\n", id, id)
 }
 
-// isEnd holds the last line to what it must say.
+// isEnd checks that l is an end line with the given count and code.
 func (l line) isEnd(t *testing.T, answered uint64, code wire.Code) {
 	t.Helper()
 	if !l.Ended || l.Answered != answered || l.Code != code || l.Status == 0 || l.Detail == "" || l.Line != 0 {
-		t.Errorf("the last line is %s, not the end behind line %d with %s", l.raw, answered, code)
+		t.Errorf("the last line is %s, want an end line after line %d with %s", l.raw, answered, code)
 	}
 }
 
-// What nobody knows to be done or not is said to be unknown, and ends the pipeline: behind it nothing is done.
-func TestPipelineEndsWhereTheOutcomeIsUnknown(t *testing.T) {
+// The line reports outcome_unknown, later lines are not applied, and a retry with the same key is replayed.
+func TestPipelineEndsAtAnUnknownOutcome(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -40,45 +40,46 @@ func TestPipelineEndsWhereTheOutcomeIsUnknown(t *testing.T) {
 			p := s.pipeline(protocol)
 			p.send(set(1))
 			if l := p.next(); l.Code != "ok" {
-				t.Fatalf("%s", l.raw)
+				t.Fatalf("the first line returned %s, want ok", l.raw)
 			}
 			s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 			p.send(`{"id":2,"idempotency_key":"k","op":"create","path":"/b"}` + "\n")
 			if l := p.next(); l.Code != wire.OutcomeUnknown || l.Status != 504 || string(l.ID) != "2" || l.Retryable {
-				t.Errorf("%s", l.raw)
+				t.Errorf("got %s, want a 504 outcome_unknown for ID 2 that is not retryable", l.raw)
 			}
 			s.Fail(apitest.Faults{})
-			go func() { _, _ = io.WriteString(p.in, set(3)) }() // into a pipeline that has ended
+			go func() { _, _ = io.WriteString(p.in, set(3)) }() // The pipeline has already ended.
 			rest := p.all()
 			if len(rest) != 1 {
-				t.Fatalf("%+v", rest)
+				t.Fatalf("the remaining lines are %+v, want only the end line", rest)
 			}
 			rest[0].isEnd(t, 2, wire.OutcomeUnknown)
 			if a := s.do("GET /v1/znodes/a"); a.body != "1" {
-				t.Errorf("a line behind the end was carried out: %s", a.body)
+				t.Errorf("/a contains %q, want 1: a line after the end must not be applied", a.body)
 			}
 			_, again := s.run(`{"id":2,"idempotency_key":"k","op":"create","path":"/b"}`)
 			if !again[0].Replayed || again[0].Code != "ok" {
-				t.Errorf("sent again under its key it is known: %s", again[0].raw)
+				t.Errorf("the retry with the same key returned %s, want a replayed ok", again[0].raw)
 			}
 		})
 	}
 }
 
-// What was certainly not done is tried again for as long as a write waits; then its lines say so, and the pipeline ends.
-func TestPipelineEndsWhereNothingCanBeDone(t *testing.T) {
+// Transient errors are retried for WriteWait, and others are not retried. The lines then report the error, and the pipeline
+// ends.
+func TestPipelineEndsWhenProposalsFail(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	for _, tt := range []struct {
-		err    error
-		code   wire.Code
-		passes bool
+		err       error
+		code      wire.Code
+		transient bool
 	}{
 		{command.ErrNoLeader, wire.NoLeader, true},
 		{command.ErrThrottled, wire.Throttled, true},
 		{command.ErrDiskFull, wire.DiskFull, false},
 		{command.ErrShuttingDown, wire.ShuttingDown, false},
-		{fmt.Errorf("nobody foresaw it"), wire.Internal, false},
+		{fmt.Errorf("unexpected error"), wire.Internal, false},
 	} {
 		t.Run(string(tt.code), func(t *testing.T) {
 			t.Parallel()
@@ -90,29 +91,29 @@ func TestPipelineEndsWhereNothingCanBeDone(t *testing.T) {
 			// The third line may come too late to be in the same batch.
 			last := len(lines) - 1
 			if last < 2 || last > 3 || lines[0].Code != wire.BadArguments {
-				t.Fatalf("%+v", lines)
+				t.Fatalf("got the lines %+v, want bad_arguments, one or two failures and the end line", lines)
 			}
 			for _, l := range lines[1:last] {
-				if l.Code != tt.code || l.Status < 400 || l.Retryable != (tt.passes || tt.code == wire.ShuttingDown) {
-					t.Errorf("%s", l.raw)
+				if l.Code != tt.code || l.Status < 400 || l.Retryable != (tt.transient || tt.code == wire.ShuttingDown) {
+					t.Errorf("got %s, want the error %s, retryable only if it is transient or a shutdown", l.raw, tt.code)
 				}
 			}
 			lines[last].isEnd(t, uint64(last), tt.code)
 			if strings.HasPrefix(lines[last].Detail, ";") {
-				t.Errorf("the end does not say why: %s", lines[last].raw)
+				t.Errorf("the detail of the end line lacks the cause: %s", lines[last].raw)
 			}
-			if again := s.Asked()-before > 1; again != tt.passes {
-				t.Errorf("it was asked %d times", s.Asked()-before)
+			if again := s.Asked()-before > 1; again != tt.transient {
+				t.Errorf("got %d proposals, want retries = %t", s.Asked()-before, tt.transient)
 			}
 			s.Fail(apitest.Faults{})
 			if a := s.do("GET /v1/znodes/a"); a.body != "0" {
-				t.Errorf("%s", a.body)
+				t.Errorf("/a contains %q, want the unchanged 0", a.body)
 			}
 		})
 	}
 }
 
-// A leader that comes back in time is waited for, and nobody notices.
+// Lines succeed if a leader is elected while they are being retried.
 func TestPipelineOutlastsAnElection(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -121,16 +122,16 @@ func TestPipelineOutlastsAnElection(t *testing.T) {
 	p := s.pipeline("HTTP/1.1")
 	before := s.Asked()
 	p.send(set(1) + set(2))
-	eventually(t, "it is tried again", func() bool { return s.Asked() > before+2 })
+	eventually(t, "the proposal is retried", func() bool { return s.Asked() > before+2 })
 	s.Fail(apitest.Faults{})
 	for i, l := range p.all() {
 		if l.Code != "ok" || l.Line != uint64(i+1) {
-			t.Errorf("%s", l.raw)
+			t.Errorf("got %s, want ok for line %d", l.raw, i+1)
 		}
 	}
 }
 
-// A server that shuts down finishes what is under way, and says where it stopped.
+// At shutdown, a pipeline finishes the batch in flight and reports how many lines it has processed.
 func TestPipelineEndsWithTheServer(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
@@ -141,7 +142,7 @@ func TestPipelineEndsWithTheServer(t *testing.T) {
 			p := s.pipeline(protocol)
 			before := s.Asked()
 			p.send(set(1))
-			eventually(t, "the first line is under way", func() bool { return s.Asked() > before })
+			eventually(t, "the first line is in flight", func() bool { return s.Asked() > before })
 			p.send(set(2))
 			s.api.EndStreams()
 			s.Fail(apitest.Faults{})
@@ -153,14 +154,14 @@ func TestPipelineEndsWithTheServer(t *testing.T) {
 			}
 			lines[answered].isEnd(t, uint64(answered), wire.ShuttingDown)
 			if a := s.do("GET /v1/znodes/a"); a.body != strconv.Itoa(answered) {
-				t.Errorf("the data is %q after %d results", a.body, answered)
+				t.Errorf("the data is %q after %d results, want the two to be equal", a.body, answered)
 			}
 		})
 	}
 }
 
-// When the client goes away the batch under way is finished, the lines behind it are not begun, and nothing is left.
-func TestPipelineWhoseClientGoesAway(t *testing.T) {
+// The pipeline counts as a stream until the batch in flight is applied, and then frees its slot.
+func TestPipelineFinishesItsBatchAfterADisconnect(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -170,25 +171,24 @@ func TestPipelineWhoseClientGoesAway(t *testing.T) {
 			p := s.pipeline(protocol)
 			before := s.Asked()
 			p.send(set(1))
-			eventually(t, "the first line is under way", func() bool { return s.Asked() > before })
+			eventually(t, "the first line is in flight", func() bool { return s.Asked() > before })
 			p.send(set(2))
 			p.drop()
 			if a := s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}"); a.status != http.StatusTooManyRequests {
-				t.Errorf("it counts as a stream until it has ended: %d", a.status)
+				t.Errorf("a second pipeline returned %d while the batch was in flight, want 429", a.status)
 			}
 			s.Fail(apitest.Faults{})
-			eventually(t, "it has ended", func() bool {
+			eventually(t, "the pipeline frees its stream slot", func() bool {
 				return s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}").status == http.StatusOK
 			})
 			if a := s.do("GET /v1/znodes/a"); a.body != "1" && a.body != "2" || s.Asked() > before+2 {
-				t.Errorf("%s after %d proposals", a.body, s.Asked()-before)
+				t.Errorf("/a contains %q after %d proposals, want 1 or 2 after at most 2", a.body, s.Asked()-before)
 			}
 		})
 	}
 }
 
-// A client that sends nothing, or not the rest of a line, for too long is told so.
-func TestPipelineWaitsOnlySoLong(t *testing.T) {
+func TestPipelineTimesOutWhenIdleOrInAPartialLine(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	for _, protocol := range protocols {
@@ -198,7 +198,7 @@ func TestPipelineWaitsOnlySoLong(t *testing.T) {
 				s := start(t, func(c *apitest.Config) {
 					c.PipelineIdle, c.BodyTimeout = time.Minute, time.Minute
 					if begun == "" {
-						c.PipelineIdle = 2 * time.Second // within which the first line comes even where little else does
+						c.PipelineIdle = 2 * time.Second // long enough for the first line on a busy machine
 					} else {
 						c.BodyTimeout = 30 * time.Millisecond
 					}
@@ -207,19 +207,19 @@ func TestPipelineWaitsOnlySoLong(t *testing.T) {
 				p := s.pipeline(protocol)
 				p.send(set(1) + begun)
 				if l := p.next(); l.Code != "ok" {
-					t.Errorf("%s", l.raw)
+					t.Errorf("the first line returned %s, want ok", l.raw)
 				}
 				l := p.next()
 				l.isEnd(t, 1, wire.BadArguments)
 				if !strings.HasPrefix(l.Detail, what) {
-					t.Errorf("%s", l.raw)
+					t.Errorf("the end line is %s, want a detail that starts with %q", l.raw, what)
 				}
 			})
 		}
 	}
 }
 
-// What the server itself takes its time for is not the client's to pay for: while it does not read, no deadline runs.
+// The read deadlines do not run while the server has paused reading.
 func TestPipelineThatWaitsForTheServerIsNotIdle(t *testing.T) {
 	tier.Slow(t)
 	for _, protocol := range protocols {
@@ -230,67 +230,66 @@ func TestPipelineThatWaitsForTheServerIsNotIdle(t *testing.T) {
 			s.do("PUT /v1/znodes/a")
 			p := s.pipeline(protocol)
 			s.Fail(apitest.Faults{Hold: true})
-			const lines = 3 * command.MaxBatchTxns // more than are gathered while one batch is under way
+			const lines = 3 * command.MaxBatchTxns // more than the server buffers while a batch is in flight
 			before := s.Asked()
-			goOn := make(chan struct{})
-			go func() { // what cannot be sent has no answer
+			resume := make(chan struct{})
+			go func() { // A failed write shows up as a missing result.
 				for i := range lines {
 					_, _ = io.WriteString(p.in, set(i))
 				}
-				<-goOn
+				<-resume
 				_, _ = io.WriteString(p.in, set(lines))
 				_ = p.in.Close()
 			}()
-			eventually(t, "the first batch is under way", func() bool { return s.Asked() > before })
+			eventually(t, "the first batch is in flight", func() bool { return s.Asked() > before })
 			<-time.After(idle + idle/2)
 			s.Fail(apitest.Faults{})
-			close(goOn)
+			close(resume)
 			for i := range lines + 1 {
 				if l := p.next(); l.Code != "ok" || l.Line != uint64(i+1) {
-					t.Fatalf("%s", l.raw)
+					t.Fatalf("got %s, want ok for line %d", l.raw, i+1)
 				}
 			}
 		})
 	}
 }
 
-// A request that breaks off in a line has not said that line.
-func TestPipelineThatBreaksOffInALine(t *testing.T) {
+func TestPipelineDoesNotApplyTheLastLineOfATruncatedRequest(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/a")
 	c := s.dial()
-	c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "Expect: 100-continue", "")
+	c.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "Expect: 100-continue", "")
 	c.send("200\r\n" + set(1) + strings.TrimSpace(set(2)))
 	if text, err := c.in.ReadString('\n'); err != nil || !strings.HasPrefix(text, "HTTP/1.1 100") {
-		t.Fatalf("%q, %v", text, err)
+		t.Fatalf("read %q, %v, want 100 Continue", text, err)
 	}
 	if _, err := c.in.ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	a := c.hear("POST")
+	a := c.readResponse("POST")
 	var lines []line
 	for text := range strings.Lines(a.body) {
 		lines = append(lines, parsed(t, text))
 	}
 	if len(lines) != 2 || lines[0].Code != "ok" || a.header.Get("Connection") != "close" && a.status != 200 {
-		t.Fatalf("%d %s", a.status, a.body)
+		t.Fatalf("got %d %s, want 200 with one ok and the end line", a.status, a.body)
 	}
 	lines[1].isEnd(t, 1, wire.BadArguments)
 	if a := s.do("GET /v1/znodes/a"); a.body != "1" {
-		t.Errorf("half a line was carried out: %s", a.body)
+		t.Errorf("/a contains %q, want 1: the unterminated line must not be applied", a.body)
 	}
 }
 
-// A client that does not read is not read either, however much it has to say; when it reads, all is there.
-func TestPipelineHoldsBackWhoDoesNotRead(t *testing.T) {
+// The server stops reading from a client that does not read its results, and delivers them all once it does.
+func TestPipelineAppliesBackpressure(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/a")
 	c := s.dial()
-	c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
+	c.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
 	block := strings.Repeat(strings.TrimSpace(set(7))+strings.Repeat(" ", 200)+"\n", 1000)
 	chunk := fmt.Sprintf("%x\r\n%s\r\n", len(block), block)
 	sent, stuck := 0, false
@@ -300,7 +299,7 @@ func TestPipelineHoldsBackWhoDoesNotRead(t *testing.T) {
 		stuck = err != nil
 	}
 	if !stuck {
-		t.Fatalf("the server took %d lines that it had not answered", sent*1000)
+		t.Fatalf("the server accepted %d lines whose results were not read, want it to stop reading", sent*1000)
 	}
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite() // in the middle of a chunk
 	res, err := http.ReadResponse(c.in, nil)
@@ -315,17 +314,16 @@ func TestPipelineHoldsBackWhoDoesNotRead(t *testing.T) {
 	last := parsed(t, lines[len(lines)-1])
 	last.isEnd(t, uint64(len(lines)-1), wire.BadArguments)
 	if len(lines) < 1000 || !strings.HasPrefix(lines[999], `{"line":1000,"id":7,`) {
-		t.Errorf("%d lines, the thousandth is %s", len(lines), lines[min(999, len(lines)-1)])
+		t.Errorf("got %d lines, with %s in place of the result of line 1000", len(lines), lines[min(999, len(lines)-1)])
 	}
 }
 
-// A client that takes no answers for too long is cut off.
-func TestPipelineCutsOffWhoNeverReads(t *testing.T) {
+func TestPipelineDisconnectsAClientThatNeverReads(t *testing.T) {
 	tier.Race(t)
 	s := start(t, func(c *apitest.Config) { c.AnswerTimeout, c.Limits.MaxStreams = time.Second, 1 })
 	s.do("PUT /v1/znodes/a")
 	c := s.dial()
-	c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
+	c.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
 	block := strings.Repeat(set(7), 1000)
 	chunk := fmt.Sprintf("%x\r\n%s\r\n", len(block), block)
 	for {
@@ -333,12 +331,12 @@ func TestPipelineCutsOffWhoNeverReads(t *testing.T) {
 			break
 		}
 	}
-	eventually(t, "it has ended", func() bool {
+	eventually(t, "the pipeline frees its stream slot", func() bool {
 		return s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}").status == http.StatusOK
 	})
 }
 
-// No answer of a session overtakes the events before it, here as everywhere.
+// Like any other response, a pipeline's result waits until the session's earlier events have been sent.
 func TestNoLineOvertakesTheEventsOfItsSession(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -349,11 +347,11 @@ func TestNoLineOvertakesTheEventsOfItsSession(t *testing.T) {
 	s.do("PUT /v1/znodes/a").is(200)
 	var batch [8]*watch.Message
 	eventually(t, "the stream has the event", func() bool { n, _, _ := sub.Take(batch[:]); return n > 0 })
-	answered := make(chan answer, 1)
+	answered := make(chan testResponse, 1)
 	p.send(`{"op":"get","path":"/a"}` + "\n")
 	go func() {
 		p.next()
-		answered <- answer{}
+		answered <- testResponse{}
 	}()
 	for done := s.overtakes(answered, "a line"); !done; {
 		_, upTo, _ := sub.Take(batch[:])
@@ -366,22 +364,20 @@ func TestNoLineOvertakesTheEventsOfItsSession(t *testing.T) {
 	}
 }
 
-// There are only so many pipelines.
-func TestPipelinesAreCounted(t *testing.T) {
+func TestNumberOfPipelinesIsLimited(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	for range limits.MaxPipelines {
 		c := s.dial()
-		c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
+		c.sendLines("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
 		if res, err := http.ReadResponse(c.in, nil); err != nil || res.StatusCode != http.StatusOK {
-			t.Fatal(res, err)
+			t.Fatalf("opening a pipeline within the limit returned %v, %v, want 200", res, err)
 		}
 	}
 	s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}").fails(429, wire.Throttled)
 }
 
-// A pipeline that is refused is told so at once, though its request has no end.
-func TestPipelineRefusedWhileItIsOpen(t *testing.T) {
+func TestPipelineIsRejectedWithoutWaitingForItsBody(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	s := start(t)
@@ -390,13 +386,13 @@ func TestPipelineRefusedWhileItIsOpen(t *testing.T) {
 			began := time.Now()
 			p := s.pipeline(protocol, header)
 			if p.res.StatusCode < 400 || time.Since(began) > 5*time.Second {
-				t.Errorf("%s, %s: %s after %v", protocol, header, p.res.Status, time.Since(began))
+				t.Errorf("%s with %s returned %s after %v, want an error within 5s", protocol, header, p.res.Status, time.Since(began))
 			}
 		}
 	}
 }
 
-// An answer that has nothing to say for long is not one that is not taken.
+// AnswerTimeout limits blocked writes, and does not end a pipeline that has no results to send.
 func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -408,12 +404,12 @@ func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 			for i := range 2 {
 				p.send(set(i))
 				if l := p.next(); l.Code != "ok" {
-					t.Errorf("%s", l.raw)
+					t.Errorf("got %s, want ok", l.raw)
 				}
 				<-time.After(1500 * time.Millisecond)
 			}
 			if rest := p.all(); len(rest) != 0 {
-				t.Errorf("%+v", rest)
+				t.Errorf("got the extra lines %+v, want none", rest)
 			}
 		})
 	}

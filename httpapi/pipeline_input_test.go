@@ -15,8 +15,8 @@ import (
 	"holt/tests/tier"
 )
 
-// Whatever is wrong with a line, it answers for itself, with the id where that can be read; it changes nothing, and the lines around it
-// are carried out.
+// An invalid line gets an error of its own, with its ID if that is readable. It changes nothing, and the lines around it are
+// applied.
 func TestPipelineBadLines(t *testing.T) {
 	tier.Race(t)
 	long := strings.Repeat("x", httpapi.MaxPipelineIDBytes-2)
@@ -75,22 +75,22 @@ func TestPipelineBadLines(t *testing.T) {
 		_, lines := s.run(`{"id":"before","op":"get","path":"/a"}` + "\n" + tt.line + "\n" + `{"id":"after","op":"create","path":"/b"}`)
 		shown := tt.line[:min(len(tt.line), 80)]
 		if len(lines) != 3 || lines[0].Code != "ok" || lines[2].Code != "ok" || string(lines[2].ID) != `"after"` || lines[2].Line != 3 {
-			t.Errorf("%s: %+v", shown, lines)
+			t.Errorf("with the line %s, got %+v, want 3 results, the first and last ok", shown, lines)
 			continue
 		}
 		if l := lines[1]; l.Code != tt.code || string(l.ID) != tt.id || l.Line != 2 || l.Status < 400 || l.Detail == "" {
-			t.Errorf("%s: %.300s", shown, l.raw)
+			t.Errorf("the line %s returned %.300s, want %s for line 2 with ID %q", shown, l.raw, tt.code, tt.id)
 		}
 		st, err := s.State()
 		if err != nil || st.Zxid != 2 || st.Tree.Get(znode.MustPath("/a")).Data() != "0" {
-			t.Errorf("%s: it changed something", shown)
+			t.Errorf("the invalid line %s changed the state", shown)
 		}
 	}
 }
 
-// Where a line ends in the middle of a JSON value, the lines behind it may be parts of that value, and look like lines: the pipeline ends
-// there, and nothing behind is carried out.
-func TestPipelineEndsAtALineThatIsCut(t *testing.T) {
+// If a line ends inside a JSON value, the following lines may be parts of that value that look like ops. They must not be
+// applied.
+func TestPipelineEndsAtAnIncompleteJSONValue(t *testing.T) {
 	tier.Race(t)
 	for name, tt := range map[string]struct{ cut, id string }{
 		"a transaction over several lines": {`{"txn":[`, ``},
@@ -104,37 +104,37 @@ func TestPipelineEndsAtALineThatIsCut(t *testing.T) {
 		"an op":                            {`{"op":"set","path":"/a","data":"x"`, ``},
 		"a string":                         {`{"op":"set","id":3,"path":"/a","data":"x`, `3`},
 		"an unknown field":                 {`{"id":3,"ops":[{"op":"get"},`, `3`},
-		"behind a byte-order mark":         {"\uFEFF" + `{"txn":[`, ``},
+		"after a byte-order mark":          {"\uFEFF" + `{"txn":[`, ``},
 		"not in UTF-8":                     {"{\"txn\":[{\"op\":\"set\",\"path\":\"/a\",\"data\":\"caf\xe9\"},", ``},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := start(t)
 			s.do("PUT /v1/znodes/a\n\n0")
-			for _, behind := range []string{"", "\n" + `{"op":"create","path":"/b"}` + "\n]}\n"} {
-				_, lines := s.run(`{"op":"get","path":"/a"}` + "\n" + tt.cut + behind)
+			for _, following := range []string{"", "\n" + `{"op":"create","path":"/b"}` + "\n]}\n"} {
+				_, lines := s.run(`{"op":"get","path":"/a"}` + "\n" + tt.cut + following)
 				if len(lines) != 3 || lines[0].Code != "ok" || lines[1].Code != wire.BadArguments || string(lines[1].ID) != tt.id {
-					t.Fatalf("before %q: %+v", behind, lines)
+					t.Fatalf("followed by %q, got %+v, want ok, bad_arguments with ID %q and the end line", following, lines, tt.id)
 				}
 				lines[2].isCut(t, 2)
 			}
 			if st, err := s.State(); err != nil || st.Zxid != 1 {
-				t.Errorf("something was carried out behind it: %v", err)
+				t.Errorf("a line after the incomplete one was applied, or State() failed: %v", err)
 			}
 		})
 	}
 }
 
-// isCut holds the line to be the end of a pipeline whose line of that number ended in the middle.
+// isCut checks that l is an end line that reports an incomplete JSON value in the given line.
 func (l *line) isCut(t *testing.T, number uint64) {
 	t.Helper()
 	l.isEnd(t, number, wire.BadArguments)
 	if l.Reason != wire.Cut || !strings.Contains(l.Detail, fmt.Sprintf("line %d ends in the middle", number)) || !strings.Contains(l.Detail, "jq -c") {
-		t.Errorf("%s", l.raw)
+		t.Errorf("the end line is %s, want the reason cut and a detail with line %d and jq -c", l.raw, number)
 	}
 }
 
-// Who has sent more behind a line that is cut, and does not end the request, hears of the end all the same.
-func TestPipelineThatIsCutWhileItIsOpen(t *testing.T) {
+// The end line arrives even if the client has sent more lines and keeps the request open.
+func TestOpenPipelineReportsAnIncompleteJSONValue(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -143,36 +143,36 @@ func TestPipelineThatIsCutWhileItIsOpen(t *testing.T) {
 			p := s.pipeline(protocol)
 			p.send(set(1) + `{"txn":[` + "\n" + strings.Repeat(set(2), 300))
 			if l := p.next(); l.Code != "ok" {
-				t.Errorf("%s", l.raw)
+				t.Errorf("the first line returned %s, want ok", l.raw)
 			}
 			if l := p.next(); l.Code != wire.BadArguments || l.Line != 2 {
-				t.Errorf("%s", l.raw)
+				t.Errorf("got %s, want bad_arguments for line 2", l.raw)
 			}
 			end := p.next()
 			end.isCut(t, 2)
 			if rest := p.all(); len(rest) != 0 {
-				t.Errorf("behind the end: %+v", rest)
+				t.Errorf("got %+v after the end line, want nothing", rest)
 			}
 			if a := s.do("GET /v1/znodes/a"); a.body != "1" {
-				t.Errorf("a line behind it was carried out: %s", a.body)
+				t.Errorf("/a contains %q, want 1: later lines must not be applied", a.body)
 			}
 		})
 	}
 }
 
-// zeros is a line that is too long, made as it is read.
-func tooLong(bytes int) io.Reader { return io.LimitReader(xs{}, int64(bytes)) }
+// tooLong returns a reader that generates the given number of bytes without a line break.
+func tooLong(bytes int) io.Reader { return io.LimitReader(endlessReader{}, int64(bytes)) }
 
-type xs struct{}
+type endlessReader struct{}
 
-func (xs) Read(p []byte) (int, error) {
+func (endlessReader) Read(p []byte) (int, error) {
 	for i := range p {
 		p[i] = 'x'
 	}
 	return len(p), nil
 }
 
-// A line that is too long is refused and read over; one without an end ends the pipeline.
+// A line that is too long is rejected and skipped. An endless line ends the pipeline.
 func TestPipelineLinesThatAreTooLong(t *testing.T) {
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -184,24 +184,24 @@ func TestPipelineLinesThatAreTooLong(t *testing.T) {
 				p.send("\n" + `{"op":"exists","path":"/a"}` + "\n")
 			}()
 			if l := p.next(); l.Code != "ok" {
-				t.Errorf("%s", l.raw)
+				t.Errorf("the first line returned %s, want ok", l.raw)
 			}
 			if l := p.next(); l.Code != wire.TooLarge || l.Line != 2 || *l.Limit != httpapi.MaxPipelineLineBytes {
-				t.Errorf("%s", l.raw)
+				t.Errorf("got %s, want too_large for line 2, with MaxPipelineLineBytes as the limit", l.raw)
 			}
 			if l := p.next(); l.Code != "ok" || l.Line != 3 || !*l.Result.Exists {
-				t.Errorf("%s", l.raw)
+				t.Errorf("got %s, want line 3 to report that /a exists", l.raw)
 			}
-			go func() { _, _ = io.Copy(p.in, xs{}) }()
+			go func() { _, _ = io.Copy(p.in, endlessReader{}) }()
 			p.next().isEnd(t, 3, wire.TooLarge)
 			if rest := p.all(); len(rest) != 0 {
-				t.Errorf("behind the end: %+v", rest)
+				t.Errorf("got %+v after the end line, want nothing", rest)
 			}
 		})
 	}
 }
 
-// heap is how much is in use.
+// heap returns the size of the live heap in bytes.
 func heap() uint64 {
 	runtime.GC()
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
@@ -209,8 +209,7 @@ func heap() uint64 {
 	return live[0].Value.Uint64()
 }
 
-// A hundred thousand lines pass through, and leave nothing behind.
-func TestPipelineTakesNoMemoryForItsLines(t *testing.T) {
+func TestPipelineMemoryDoesNotGrowWithItsLines(t *testing.T) {
 	tier.Slow(t)
 	const rounds, perRound, slack = 20, 5000, 8 << 20
 	s := start(t)
@@ -222,20 +221,20 @@ func TestPipelineTakesNoMemoryForItsLines(t *testing.T) {
 		fmt.Fprintf(&block, `{"id":%d,"op":"set","path":"/a","data":"%s"}`+"\n", i, strings.Repeat("d", 256))
 	}
 	round := func() {
-		go func() { _, _ = io.WriteString(p.in, block.String()) }() // if it fails, the answers are missing
+		go func() { _, _ = io.WriteString(p.in, block.String()) }() // A failed write shows up as missing results.
 		for range perRound {
 			if text, err := p.out.ReadSlice('\n'); err != nil || !bytes.Contains(text, []byte(`"code":"ok"`)) {
-				t.Fatalf("%s, %v", text, err)
+				t.Fatalf("read %s, %v, want an ok result", text, err)
 			}
 		}
 	}
-	round() // whose memory is used again
+	round() // Allocate the reusable buffers before measuring.
 	before, most := heap(), uint64(0)
 	for range rounds {
 		round()
 		most = max(most, heap())
 	}
 	if most > before+slack {
-		t.Errorf("the heap grew from %d to %d bytes over %d lines", before, most, rounds*perRound)
+		t.Errorf("the heap grew from %d to %d bytes over %d lines, want at most %d more", before, most, rounds*perRound, slack)
 	}
 }

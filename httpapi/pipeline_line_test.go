@@ -8,7 +8,7 @@ import (
 	"holt/sessions/service"
 )
 
-// The id of a line that is refused is never text that would break the answer.
+// The ID that findID extracts from a rejected line is always safe to copy into the JSON response.
 func FuzzFindID(f *testing.F) {
 	for _, text := range []string{
 		`{"id":17,"op":"set","path":"/a","data":"x"}`, `{ "id" : "a\"b" , "op" : 1 }`, `{"id":true}`, `{"id":-5,"txn":[]}`, `{"txn":[{"id":1}],"id":2}`, `{"id":1.5}`,
@@ -25,7 +25,7 @@ func FuzzFindID(f *testing.F) {
 			ID any `json:"id"`
 		}
 		if err := wire.Decode(`{"id":`+id+`}`, &echo); err != nil || len(id) > MaxPipelineIDBytes {
-			t.Fatalf("%q has the id %q: %v", text, id, err)
+			t.Fatalf("findID(%q) = %q (%v), want valid JSON within MaxPipelineIDBytes", text, id, err)
 		}
 	})
 }
@@ -38,7 +38,7 @@ func BenchmarkParseLine(b *testing.B) {
 	for b.Loop() {
 		var l inputLine
 		if req.parseLine(&l, text); l.refused != nil {
-			b.Fatal("it is refused")
+			b.Fatal("a valid line was rejected")
 		}
 	}
 }

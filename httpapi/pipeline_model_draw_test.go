@@ -18,106 +18,107 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// course is what TestAPipelineIsItsTransactions has its APIs do, and how that must end.
-type course []leg
+// pipelineScenario holds the inputs and expected results of TestPipelineMatchesSeparateRequestsAndTheModel.
+type pipelineScenario []phase
 
-// leg is a part of a course at one time of the log, of one session or of none.
-type leg struct {
-	now    int64
-	behind []znode.Txn // carried out first, behind the API's back: sessions that come and go, znodes whose time is over
-	holder string      // the id of the session
-	over   string      // the protocol of the pipeline; "" for requests, one by one
-	tries  []try
-	state  string // the bytes it ends with
-	body   string // of the pipeline
-	cuts   []cut
+// phase is a part of a scenario that has one log time and at most one session.
+type phase struct {
+	now       int64
+	setup     []znode.Txn // proposed first, bypassing the API, to open and close sessions and delete expired znodes
+	sessionID string
+	protocol  string // of the pipeline, or "" for separate requests
+	txns      []modelTxn
+	state     string // the expected encoded state at the end
+	body      string // of the pipeline
+	splits    []splitPoint
 }
 
-// try is one transaction.
-type try struct {
-	ops    []wire.Op
-	many   bool // whether its line has a list of ops
-	key    string
-	holder string // of its leg
-	plain  string // the request that does the same without being a transaction; "" if there is none
-	id     string // of its line
-	line   uint64
-	want   verdict
+// modelTxn is one transaction.
+type modelTxn struct {
+	ops       []wire.Op
+	many      bool // whether its line has a list of ops
+	key       string
+	sessionID string // of its phase
+	plain     string // the equivalent request to another route than /v1/txn, or "" if there is none
+	id        string // of its line
+	line      uint64
+	want      txnOutcome
 }
 
-// cut is a place in a pipeline's body where the client pauses, for good or until it has so many answers.
-type cut struct{ at, await int }
+// splitPoint is an offset at which the client splits a pipeline's body, and waits until it has received await results.
+type splitPoint struct{ at, await int }
 
-// drawer draws a course. Its machine goes along, so that there are versions that fit, and knows how all must end.
-type drawer struct {
+// scenarioGenerator generates a scenario. It applies each transaction to its own state machine, which supplies matching versions and
+// the expected results.
+type scenarioGenerator struct {
 	*rapid.T
-	machine *znode.Machine
-	now     int64
-	ids     []string
-	keys    int
-	past    []try // with a key
-	pastOf  map[string]bool
+	machine           *znode.Machine
+	now               int64
+	ids               []string
+	keys              int
+	past              []modelTxn // the earlier transactions that have an idempotency key
+	sessionEndedByKey map[string]bool
 }
 
-func drawCourse(t *rapid.T) (c course) {
-	d := &drawer{T: t, machine: znode.NewMachine(), now: 1, pastOf: make(map[string]bool)}
+func drawScenario(t *rapid.T) (c pipelineScenario) {
+	d := &scenarioGenerator{T: t, machine: znode.NewMachine(), now: 1, sessionEndedByKey: make(map[string]bool)}
 	d.machine.SetRules(znode.NewestRules)
 	d.machine.SetLineage(apitest.Lineage)
 	for range d.below(3) + 1 {
-		c = append(c, d.leg())
+		c = append(c, d.phase())
 	}
 	return c
 }
 
-// below is a number from 0, under n.
-func (d *drawer) below(n int) int { return rapid.IntRange(0, n-1).Draw(d.T, "n") }
+// below draws a number in [0, n).
+func (d *scenarioGenerator) below(n int) int { return rapid.IntRange(0, n-1).Draw(d.T, "n") }
 
-// one says yes once in n times, or more seldom.
-func (d *drawer) one(n int) bool { return d.below(n) == n-1 }
+// oneIn returns true at most about once in n calls.
+func (d *scenarioGenerator) oneIn(n int) bool { return d.below(n) == n-1 }
 
-func pick[T any](d *drawer, of ...T) T { return of[d.below(len(of))] }
+func pick[T any](d *scenarioGenerator, of ...T) T { return of[d.below(len(of))] }
 
-func (d *drawer) leg() (l leg) {
+func (d *scenarioGenerator) phase() (l phase) {
 	d.now += int64(pick(d, 0, 1, 1, 3, 3, znode.ContainerLinger, znode.ContainerGrace, znode.OutcomeTime+1))
 	l.now = d.now
 	d.machine.Advance(d.now, 1)
-	d.behind(&l)
-	if len(d.ids) > 0 && !d.one(3) {
-		l.holder = pick(d, d.ids...)
+	d.setup(&l)
+	if len(d.ids) > 0 && !d.oneIn(3) {
+		l.sessionID = pick(d, d.ids...)
 	}
 	for range d.below(pick(d, 8, 8, 8, 8, 30, 8)) + 1 {
-		l.tries = append(l.tries, d.try(l.holder))
+		l.txns = append(l.txns, d.modelTxn(l.sessionID))
 	}
-	if !d.one(5) {
-		l.over = pick(d, protocols...)
+	if !d.oneIn(5) {
+		l.protocol = pick(d, protocols...)
 		d.body(&l)
 	}
 	l.state = bytesOf(d.Fatal, d.machine.State())
 	return l
 }
 
-// behind opens or ends a session now and then, and deletes znodes that are due.
-func (d *drawer) behind(l *leg) {
+// setup sometimes opens or closes a session, and deletes expired znodes.
+func (d *scenarioGenerator) setup(l *phase) {
 	var ops []znode.Op
 	for n := range d.machine.State().Tree.Due(d.now) {
-		if !d.one(3) {
+		if !d.oneIn(3) {
 			ops = append(ops, znode.ReapOp(n.Path(), znode.Tag{Version: n.Stat().Version, Czxid: n.Stat().Czxid}))
 		}
 	}
-	if len(d.ids) == 0 || d.one(4) {
+	if len(d.ids) == 0 || d.oneIn(4) {
 		id := fmt.Sprintf("%032x", len(d.ids)+1)
 		d.ids = append(d.ids, id)
 		ops = append(ops, znode.OpenSessionOp(*keyFor(id), 10_000))
-	} else if d.one(4) {
+	} else if d.oneIn(4) {
 		ops = append(ops, znode.CloseSessionOp(*keyFor(pick(d, d.ids...))))
 	}
 	for _, op := range ops {
-		l.behind = append(l.behind, znode.Txn{Ops: []znode.Op{op}})
-		d.machine.Apply(&l.behind[len(l.behind)-1])
+		l.setup = append(l.setup, znode.Txn{Ops: []znode.Op{op}})
+		d.machine.Apply(&l.setup[len(l.setup)-1])
 	}
 }
 
-// keyFor is what the state knows of a session's id, nil of none.
+// keyFor returns the key for a session ID, or nil if the ID is empty.
 func keyFor(id string) *znode.SessionKey {
 	if id == "" {
 		return nil
@@ -127,43 +128,43 @@ func keyFor(id string) *znode.SessionKey {
 	return &key
 }
 
-// try draws a transaction, new or one of before, and carries it out.
-func (d *drawer) try(holder string) (y try) {
-	what := d.below(10)
-	if what < 3 && len(d.past) > 0 {
+// modelTxn draws a new transaction or repeats an earlier one, and applies it to the model.
+func (d *scenarioGenerator) modelTxn(sessionID string) (y modelTxn) {
+	choice := d.below(10)
+	if choice < 3 && len(d.past) > 0 {
 		y = d.past[d.below(len(d.past))]
 		for _, p := range d.past {
-			if p.holder == holder && !d.one(3) {
+			if p.sessionID == sessionID && !d.oneIn(3) {
 				y = p
 			}
 		}
 	} else {
-		y.ops = d.ops(holder, pick(d, 1, 1, 2, 3, 5, 20))
+		y.ops = d.ops(sessionID, pick(d, 1, 1, 2, 3, 5, 20))
 	}
 	switch {
-	case what == 3 && len(d.past) > 0:
+	case choice == 3 && len(d.past) > 0:
 		y.key = d.past[d.below(len(d.past))].key
-	case what > 2 && what < 6:
+	case choice > 2 && choice < 6:
 		d.keys++
 		y.key = fmt.Sprint("key-", d.keys)
 	}
-	y.holder = holder
-	y.many = len(y.ops) > 1 || d.one(3)
+	y.sessionID = sessionID
+	y.many = len(y.ops) > 1 || d.oneIn(3)
 	y.plain, y.id = "", pick(d, "", "", `"é\u0001"`, fmt.Sprint(len(d.past)), "-2.50e3", "true")
-	if len(y.ops) == 1 && !d.one(3) {
-		y.plain = d.plain(&y.ops[0], y.key, holder)
+	if len(y.ops) == 1 && !d.oneIn(3) {
+		y.plain = d.plain(&y.ops[0], y.key, sessionID)
 	}
-	y.want = d.carryOut(&y, holder)
+	y.want = d.applyToModel(&y, sessionID)
 	if y.key != "" {
 		d.past = append(d.past, y)
 	}
 	return y
 }
 
-// ops draws ops of which most, for what comes before them, can be carried out.
-func (d *drawer) ops(holder string, most int) (ops []wire.Op) {
-	meant := znode.Txn{Session: keyFor(holder)}
-	over := holder != "" && d.machine.State().Sessions.ByKey(*meant.Session) == nil // then it is all the same
+// ops draws a sequence of ops, most of which succeed after the preceding ones.
+func (d *scenarioGenerator) ops(sessionID string, most int) (ops []wire.Op) {
+	meant := znode.Txn{Session: keyFor(sessionID)}
+	sessionEnded := sessionID != "" && d.machine.State().Sessions.ByKey(*meant.Session) == nil // If so, every op fails.
 	for range d.below(most) + 1 {
 		scratch := znode.FromState(d.machine.State())
 		scratch.Advance(d.now, 1)
@@ -172,25 +173,25 @@ func (d *drawer) ops(holder string, most int) (ops []wire.Op) {
 			scratch.Apply(&meant)
 		}
 		for range 3 {
-			op := d.op(scratch.State(), holder)
-			bad := badOp(&op, holder)
+			op := d.op(scratch.State(), sessionID)
+			bad := badOp(&op, sessionID)
 			if !bad {
 				again := znode.FromState(d.machine.State())
 				again.Advance(d.now, 1)
-				meant.Ops = append(slices.Clip(before), meantBy(&op))
+				meant.Ops = append(slices.Clip(before), modelOp(&op))
 				bad = again.Apply(&meant).Code != znode.OK
 			}
-			if meant.Ops = before; bad && !over && !d.one(5) {
+			if meant.Ops = before; bad && !sessionEnded && !d.oneIn(5) {
 				continue
 			}
-			if ops = append(ops, op); !badOp(&op, holder) {
-				meant.Ops = append(slices.Clip(before), meantBy(&op))
+			if ops = append(ops, op); !badOp(&op, sessionID) {
+				meant.Ops = append(slices.Clip(before), modelOp(&op))
 			}
 			break
 		}
 	}
 	for n := range d.machine.State().Tree.Subtree(znode.Root) {
-		if get := (wire.Op{Op: "get", Path: n.Path().String()}); len(n.Data()) == len(large) && d.one(6) {
+		if get := (wire.Op{Op: "get", Path: n.Path().String()}); len(n.Data()) == len(large) && d.oneIn(6) {
 			ops = append(ops, get, get, get)
 			break
 		}
@@ -201,82 +202,82 @@ func (d *drawer) ops(holder string, most int) (ops []wire.Op) {
 	return ops
 }
 
-func (d *drawer) op(s *znode.State, holder string) wire.Op {
+func (d *scenarioGenerator) op(s *znode.State, sessionID string) wire.Op {
 	var nodes []*znode.Znode
 	for n := range s.Tree.Subtree(znode.Root) {
 		nodes = append(nodes, n)
 	}
 	n := nodes[len(nodes)-1-d.below(len(nodes))]
 	o := wire.Op{Op: pick(d, "create", "create", "create", "set", "set", "delete", "check", "get", "children", "exists", "check_session"), Path: n.Path().String()}
-	if d.one(6) {
+	if d.oneIn(6) {
 		o.Path, n = pick(d, "/none", "/a", "/a/b"), nil
 	}
 	switch o.Op {
 	case "create":
-		d.create(&o, holder)
+		d.create(&o, sessionID)
 	case "set":
 		data := d.data(&o)
 		o.Data = &data
 		d.version(&o, n)
 	case "delete":
-		o.Recursive = d.one(2)
+		o.Recursive = d.oneIn(2)
 		d.version(&o, n)
 	case "check":
-		if o.Absent = n == nil || d.one(6); !o.Absent {
+		if o.Absent = n == nil || d.oneIn(6); !o.Absent {
 			d.version(&o, n)
 		}
 	case "check_session":
 		o.Path = ""
-		if holder == "" || d.one(2) {
+		if sessionID == "" || d.oneIn(2) {
 			o.Owner = fmt.Sprint("s", d.below(20)+1)
 			for live := range s.Sessions.All(0) {
-				if !d.one(3) {
+				if !d.oneIn(3) {
 					o.Owner = live.Owner.String()
 				}
 			}
 		}
-		if d.one(12) {
+		if d.oneIn(12) {
 			o.Owner = ""
 		}
 	}
 	return o
 }
 
-func (d *drawer) create(o *wire.Op, holder string) {
+func (d *scenarioGenerator) create(o *wire.Op, sessionID string) {
 	m := znode.Mode(d.below(7))
-	if m.Ephemeral() && holder == "" && !d.one(6) {
+	if m.Ephemeral() && sessionID == "" && !d.oneIn(6) {
 		m = znode.Persistent
 	}
 	o.Mode = m.String()
-	if !d.one(10) {
+	if !d.oneIn(10) {
 		o.Path = strings.TrimSuffix(o.Path, "/") + pick(d, "/a", "/b", "/é %", "/a/b")
 	}
-	if o.Parents = d.one(3); m.Sequential() {
+	if o.Parents = d.oneIn(3); m.Sequential() {
 		o.Path = strings.TrimSuffix(o.Path, pick(d, "a", "b", "-"))
 	}
 	if m.HasTTL() {
 		ttl := pick[int64](d, 1, 5, 300_000, znode.MaxTTL)
 		o.TTLMs = &ttl
 	}
-	if data := d.data(o); data != "" || d.one(2) {
+	if data := d.data(o); data != "" || d.oneIn(2) {
 		o.Data = &data
 	}
 }
 
-// large is data of which three are more than an outcome is kept with.
+// large is a value of which three copies exceed the size limit of a stored outcome.
 var large = strings.Repeat("large ", 5_000)
 
-func (d *drawer) data(o *wire.Op) string {
+func (d *scenarioGenerator) data(o *wire.Op) string {
 	data := pick(d, "", "x", "y", "<\"\\\n\x01é😀>", "\xff\x00", "\n\n", "z", "{}", "\t", large)
-	if !utf8.ValidString(data) || d.one(4) {
+	if !utf8.ValidString(data) || d.oneIn(4) {
 		o.Encoding = wire.Base64
 		return base64.StdEncoding.EncodeToString([]byte(data))
 	}
 	return data
 }
 
-// version draws a precondition: one that fits, most of the time.
-func (d *drawer) version(o *wire.Op, n *znode.Znode) {
+// version draws a precondition, which usually holds.
+func (d *scenarioGenerator) version(o *wire.Op, n *znode.Znode) {
 	var version int64
 	var czxid uint64
 	if n != nil {
@@ -294,23 +295,23 @@ func (d *drawer) version(o *wire.Op, n *znode.Znode) {
 	case 4, 5, 6, 7:
 		return
 	}
-	if o.Version = &version; version >= 0 && d.one(2) {
+	if o.Version = &version; version >= 0 && d.oneIn(2) {
 		o.Czxid = &czxid
 	}
 }
 
-// body draws how a leg's transactions are written down and sent.
-func (d *drawer) body(l *leg) {
+// body draws the text of a phase's pipeline and the points at which it is split.
+func (d *scenarioGenerator) body(l *phase) {
 	var text strings.Builder
-	number, ends := uint64(1), make([]int, len(l.tries))
-	for i := range l.tries {
-		if d.one(8) {
+	number, ends := uint64(1), make([]int, len(l.txns))
+	for i := range l.txns {
+		if d.oneIn(8) {
 			text.WriteString(pick(d, "\n", " \t\r\n"))
 			number++
 		}
-		l.tries[i].line = number
-		text.WriteString(d.line(&l.tries[i]))
-		if last := i == len(l.tries)-1; !last || !d.one(3) {
+		l.txns[i].line = number
+		text.WriteString(d.line(&l.txns[i]))
+		if last := i == len(l.txns)-1; !last || !d.oneIn(3) {
 			text.WriteString(pick(d, "\n", "\n", "\r\n"))
 		}
 		ends[i] = text.Len()
@@ -318,28 +319,28 @@ func (d *drawer) body(l *leg) {
 	}
 	l.body = text.String()
 	for range d.below(6) {
-		c := cut{at: d.below(len(l.body))}
-		if d.one(2) {
+		c := splitPoint{at: d.below(len(l.body))}
+		if d.oneIn(2) {
 			c.at = ends[d.below(len(ends))]
 		}
 		for c.await < len(ends) && ends[c.await] <= c.at && strings.HasSuffix(l.body[:ends[c.await]], "\n") {
 			c.await++
 		}
-		if d.one(2) {
+		if d.oneIn(2) {
 			c.await = 0
 		}
-		l.cuts = append(l.cuts, c)
+		l.splits = append(l.splits, c)
 	}
-	slices.SortFunc(l.cuts, func(a, b cut) int { return a.at - b.at })
+	slices.SortFunc(l.splits, func(a, b splitPoint) int { return a.at - b.at })
 }
 
 // line draws how a transaction is written in a pipeline.
-func (d *drawer) line(y *try) string {
-	fields, plain := make(map[string]json.RawMessage), !d.one(3)
+func (d *scenarioGenerator) line(y *modelTxn) string {
+	fields, plain := make(map[string]json.RawMessage), !d.oneIn(3)
 	if y.many {
 		ops := make([]string, len(y.ops))
 		for i := range ops {
-			ops[i] = d.spelt(fieldsOf(&y.ops[i]), plain)
+			ops[i] = d.encodeObject(fieldsOf(&y.ops[i]), plain)
 		}
 		fields["txn"] = json.RawMessage("[" + strings.Join(ops, ",") + "]")
 	} else {
@@ -351,7 +352,7 @@ func (d *drawer) line(y *try) string {
 	if y.key != "" {
 		fields["idempotency_key"] = json.RawMessage(pick(d, `"`+y.key+`"`, `"\"`+y.key+`\""`, `" `+y.key+`"`))
 	}
-	return d.spelt(fields, plain)
+	return d.encodeObject(fields, plain)
 }
 
 func fieldsOf(o *wire.Op) (fields map[string]json.RawMessage) {
@@ -361,11 +362,12 @@ func fieldsOf(o *wire.Op) (fields map[string]json.RawMessage) {
 	return fields
 }
 
-// spelt is fields as an object: in the order of their names, or in any, with spaces and with what may as well be left out.
-func (d *drawer) spelt(fields map[string]json.RawMessage, plain bool) string {
+// encodeObject encodes fields as a JSON object. Unless plain is set, it varies their order and spacing, and may add a redundant
+// field.
+func (d *scenarioGenerator) encodeObject(fields map[string]json.RawMessage, plain bool) string {
 	names, colon, comma := slices.Sorted(maps.Keys(fields)), ":", ","
 	if !plain {
-		if _, ok := fields["op"]; ok && fields["absent"] == nil && d.one(3) {
+		if _, ok := fields["op"]; ok && fields["absent"] == nil && d.oneIn(3) {
 			fields["absent"] = json.RawMessage("false")
 			names = append(names, "absent")
 		}

@@ -16,7 +16,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// bytesOf is a state as a snapshot has it.
+// bytesOf encodes a state in the snapshot format.
 func bytesOf(fatal func(...any), s *znode.State) string {
 	var b bytes.Buffer
 	if err := s.Encode(&b); err != nil {
@@ -25,18 +25,18 @@ func bytesOf(fatal func(...any), s *znode.State) string {
 	return b.String()
 }
 
-// badOp says whether an op is refused as it is read.
-func badOp(o *wire.Op, holder string) bool {
-	return holder == "" && (strings.HasPrefix(o.Mode, "ephemeral") || o.Op == "check_session" && o.Owner == "")
+// badOp reports whether the API rejects an op while parsing it.
+func badOp(o *wire.Op, sessionID string) bool {
+	return sessionID == "" && (strings.HasPrefix(o.Mode, "ephemeral") || o.Op == "check_session" && o.Owner == "")
 }
 
-// meantBy is what an op stands for.
-func meantBy(o *wire.Op) znode.Op {
+// modelOp converts an op from its wire form.
+func modelOp(o *wire.Op) znode.Op {
 	var tags []znode.Tag
 	if o.Version != nil && *o.Version >= 0 {
 		tag := znode.Tag{Version: *o.Version, Czxid: znode.Zxid(or(o.Czxid, 0))}
 		if o.Czxid != nil && *o.Czxid == 0 && o.Path != "/" {
-			tag = znode.Tag{Version: 1<<63 - 1} // nothing but the root was there from the beginning
+			tag = znode.Tag{Version: 1<<63 - 1} // Only the root has czxid 0, so this must never match.
 		}
 		tags = append(tags, tag)
 	}
@@ -86,30 +86,30 @@ func dataOf(o *wire.Op) string {
 	return data
 }
 
-// carryOut is how a transaction must end.
-func (d *drawer) carryOut(y *try, holder string) verdict {
-	v := verdict{Code: "ok", Failed: -1, Version: -1}
-	txn := znode.Txn{Session: keyFor(holder)}
+// applyToModel applies a transaction to the model and returns the expected outcome.
+func (d *scenarioGenerator) applyToModel(y *modelTxn, sessionID string) txnOutcome {
+	v := txnOutcome{Code: "ok", Failed: -1, Version: -1}
+	txn := znode.Txn{Session: keyFor(sessionID)}
 	for i := range y.ops {
-		if badOp(&y.ops[i], holder) {
+		if badOp(&y.ops[i], sessionID) {
 			if v.Code = wire.BadArguments; y.many {
 				v.Failed = i
 			}
 			return v
 		}
-		txn.Ops = append(txn.Ops, meantBy(&y.ops[i]))
+		txn.Ops = append(txn.Ops, modelOp(&y.ops[i]))
 	}
 	if y.key != "" {
 		txn.Once = znode.NewOnce(y.key, &txn)
 		txn.Author = znode.NewAuthor("", false, netip.MustParseAddr("127.0.0.1")) // The outcome is charged to this client.
 	}
-	over := holder != "" && d.machine.State().Sessions.ByKey(*txn.Session) == nil
+	sessionEnded := sessionID != "" && d.machine.State().Sessions.ByKey(*txn.Session) == nil
 	res := d.machine.Apply(&txn)
 	v.Zxid, v.Replayed = uint64(res.Zxid), res.Replayed
 	if y.key != "" && res.Replayed {
-		over = d.pastOf[y.key]
+		sessionEnded = d.sessionEndedByKey[y.key]
 	} else if y.key != "" && res.Code != znode.IdempotencyMismatch {
-		d.pastOf[y.key] = over
+		d.sessionEndedByKey[y.key] = sessionEnded
 	}
 	if res.Gone {
 		v.Code = wire.SessionExpired
@@ -124,12 +124,12 @@ func (d *drawer) carryOut(y *try, holder string) verdict {
 	v.Code = wire.Code(res.Code.String())
 	failed := &res.Ops[res.Failed]
 	if v.Path = failed.Path.String(); res.Code == znode.SessionExpired {
-		v.Path = "" // it is about no znode
+		v.Path = "" // The error concerns no znode.
 	}
 	if res.Code == znode.BadVersion {
 		v.Version = failed.Stat().Version
 	}
-	if y.many && res.Code != znode.IdempotencyMismatch && !(over && res.Code == znode.SessionExpired) {
+	if y.many && res.Code != znode.IdempotencyMismatch && !(sessionEnded && res.Code == znode.SessionExpired) {
 		v.Failed = res.Failed
 		for i := range res.Ops {
 			v.Results = append(v.Results, fmt.Sprintf(`{"code":%q}`, res.Ops[i].Code))
@@ -138,7 +138,7 @@ func (d *drawer) carryOut(y *try, holder string) verdict {
 	return v
 }
 
-// resultOf is what an op that was carried out is told.
+// resultOf returns the expected result of a successful op.
 func resultOf(o *wire.Op, r *znode.OpResult) wire.TxnResult {
 	t := wire.TxnResult{Op: o.Op, Path: o.Path}
 	found, deleted := r.Found(), int64(r.Deleted)
@@ -183,8 +183,8 @@ func statOf(s znode.Stat) wire.Stat {
 	}
 }
 
-// plain is the request that does what an op does; "" where there is none, or one that is kept for another.
-func (d *drawer) plain(o *wire.Op, key, holder string) string {
+// plain returns a request that is equivalent to an op, or "" if there is none or its idempotency fingerprint would differ.
+func (d *scenarioGenerator) plain(o *wire.Op, key, sessionID string) string {
 	path := (&url.URL{Path: o.Path}).EscapedPath()
 	match := ""
 	if o.Version != nil && *o.Version >= 0 {
@@ -199,18 +199,18 @@ func (d *drawer) plain(o *wire.Op, key, holder string) string {
 		if o.TTLMs != nil {
 			query += fmt.Sprintf("&ttl=%dms", *o.TTLMs)
 		}
-		if mode, _ := znode.ParseMode(o.Mode); !mode.Sequential() && d.one(2) {
+		if mode, _ := znode.ParseMode(o.Mode); !mode.Sequential() && d.oneIn(2) {
 			return "PUT /v1/znodes" + path + query + "\nIf-None-Match: *\n\n" + dataOf(o)
 		}
 		return "POST /v1/znodes" + path + query + "\n\n" + dataOf(o)
-	case o.Op == "set" && key == "": // it has another fingerprint: it looks at the parent, too
+	case o.Op == "set" && key == "": // A PUT also checks the parent, so its fingerprint differs.
 		if match == "" {
 			match = "\nIf-Match: *"
 		}
 		return "PUT /v1/znodes" + strings.TrimSuffix(path, "/") + match + "\n\n" + dataOf(o)
 	case o.Op == "delete":
 		return "DELETE /v1/znodes" + strings.TrimSuffix(path, "/") + "?recursive=" + strconv.FormatBool(o.Recursive) + match
-	case key != "" || holder != "": // reads that leave a trace are transactions
+	case key != "" || sessionID != "": // A read with a key or a session needs a transaction.
 	case o.Op == "get":
 		return "GET /v1/znodes" + strings.TrimSuffix(path, "/") + "?format=json"
 	case o.Op == "children":
@@ -221,8 +221,8 @@ func (d *drawer) plain(o *wire.Op, key, holder string) string {
 	return ""
 }
 
-// differsPlain is how the answer to the plain request differs from what it must say.
-func (y *try) differsPlain(a answer) string {
+// differsPlain describes how the response to the plain request differs from the expected outcome.
+func (y *modelTxn) differsPlain(a testResponse) string {
 	want, o := y.want, &y.ops[0]
 	var p wire.Problem
 	var got wire.TxnResult
@@ -234,14 +234,14 @@ func (y *try) differsPlain(a answer) string {
 			return err.Error()
 		}
 	}
-	v := verdict{Code: "ok", Replayed: a.header.Get("Idempotent-Replayed") == "true", Failed: -1, Version: -1}
+	v := txnOutcome{Code: "ok", Replayed: a.header.Get("Idempotent-Replayed") == "true", Failed: -1, Version: -1}
 	v.Zxid, _ = strconv.ParseUint(a.header.Get("Holt-Zxid"), 10, 64)
 	exists := a.status == http.StatusOK
 	if a.status >= 400 && o.Op != "exists" {
 		v.Code, v.Path, v.Version = p.Code, p.Path, or(p.CurrentVersion, -1)
 		parent, _, _ := strings.Cut(want.Path, "/"+o.Path[strings.LastIndex(o.Path, "/")+1:])
 		if want.Code == wire.NoNode && o.Op == "set" && v.Path == parent {
-			want.Path = parent // it looks there first
+			want.Path = parent // A PUT checks the parent first.
 		}
 		if v.Code == wire.BadArguments && want.Zxid == 0 {
 			v.Zxid = 0
@@ -255,7 +255,7 @@ func (y *try) differsPlain(a answer) string {
 	}
 	switch o.Op {
 	case "delete":
-		return differ(y.plain, v, verdict{Code: want.Code, Zxid: want.Zxid, Replayed: want.Replayed, Failed: -1, Version: -1})
+		return differ(y.plain, v, txnOutcome{Code: want.Code, Zxid: want.Zxid, Replayed: want.Replayed, Failed: -1, Version: -1})
 	case "exists":
 		got.Path, got.Exists = o.Path, &exists
 		if exists {
@@ -266,7 +266,7 @@ func (y *try) differsPlain(a answer) string {
 	return differ(y.plain, v, want)
 }
 
-// headerStat is the stat that an answer has in its header.
+// headerStat parses the stat in a response's headers.
 func headerStat(h http.Header) *wire.Stat {
 	num := func(name string) (n int64) {
 		n, _ = strconv.ParseInt(h.Get("Znode-"+name), 10, 64)

@@ -15,12 +15,12 @@ import (
 	"holt/tests/tier"
 )
 
-// TestAPipelineIsItsTransactions: the same transactions, as requests one by one and in pipelines, are answered the same and leave the
-// same state, which is also what a machine of its own makes of them.
-func TestAPipelineIsItsTransactions(t *testing.T) {
+// Random transactions must give the same results and the same state in a pipeline, as separate requests, and on a bare state
+// machine.
+func TestPipelineMatchesSeparateRequestsAndTheModel(t *testing.T) {
 	tier.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
-		c := drawCourse(rt)
+		c := drawScenario(rt)
 		difference := ""
 		if ok := t.Run("", func(t *testing.T) { difference = c.run(t) }); !ok || difference != "" {
 			rt.Fatal(difference)
@@ -28,29 +28,29 @@ func TestAPipelineIsItsTransactions(t *testing.T) {
 	})
 }
 
-// verdict is what an answer says of a transaction.
-type verdict struct {
+// txnOutcome is the outcome of a transaction, as a response reports it.
+type txnOutcome struct {
 	Code     wire.Code
 	Zxid     uint64 // 0 where the transaction was refused before it was proposed
 	Replayed bool
-	Path     string // of a refusal, as what follows
-	Failed   int    // -1 where it does not say
-	Version  int64  // current_version, -1 where it does not say
+	Path     string // set only for a rejection, like the next two fields
+	Failed   int    // -1 if absent
+	Version  int64  // current_version, or -1 if absent
 	Results  []string
-	Rest     string // what only the server knows: detail, status, reason, limit and size
+	Rest     string // the fields that the model does not predict: detail, status, reason, limit and size
 }
 
-// run walks the course and gives the first difference.
-func (c course) run(t *testing.T) string {
+// run executes the scenario and returns the first difference.
+func (c pipelineScenario) run(t *testing.T) string {
 	one, piped := start(t), start(t)
 	for _, s := range []*server{one, piped} {
-		s.client.Transport = s.client.Transport.(*contract).next // the contract takes longer than all the rest, and others hold them to it
+		s.client.Transport = s.client.Transport.(*specValidator).next // Validation is slow, and other tests cover it.
 	}
 	for i := range c {
 		l := &c[i]
 		for _, s := range []*server{one, piped} {
 			s.SetTime(l.now)
-			for _, txn := range l.behind {
+			for _, txn := range l.setup {
 				if _, err := s.Propose(t.Context(), &txn); err != nil {
 					t.Fatal(err)
 				}
@@ -58,72 +58,72 @@ func (c course) run(t *testing.T) string {
 		}
 		for j, difference := range l.run(one, piped) {
 			if difference != "" {
-				return fmt.Sprintf("leg %d, transaction %d, %s%s (%q), session %q, pipeline %q:\n%s",
-					i, j, marshal(l.tries[j].ops), l.tries[j].key, l.tries[j].plain, l.holder, l.body, difference)
+				return fmt.Sprintf("phase %d, transaction %d, %s%s (%q), session %q, pipeline %q:\n%s",
+					i, j, marshal(l.txns[j].ops), l.txns[j].key, l.txns[j].plain, l.sessionID, l.body, difference)
 			}
 		}
 		for _, s := range []*server{one, piped} {
 			if s.bytes() != l.state {
-				return fmt.Sprintf("leg %d: the state is not that of a machine; one by one it is: %v", i, one.bytes() == l.state)
+				return fmt.Sprintf("phase %d: the state differs from the model's; separate requests match the model: %v", i, one.bytes() == l.state)
 			}
 		}
 	}
 	return ""
 }
 
-// run has a leg done, and gives a difference for each transaction, "" if there is none.
-func (l *leg) run(one, piped *server) []string {
-	differences := make([]string, len(l.tries))
+// run executes a phase. It returns a difference for each transaction, or "" if there is none.
+func (l *phase) run(one, piped *server) []string {
+	differences := make([]string, len(l.txns))
 	var lines []line
-	if l.over != "" {
+	if l.protocol != "" {
 		lines = l.pipe(piped)
-		if len(lines) != len(l.tries) {
-			return append(differences, fmt.Sprintf("%d answers", len(lines)))
+		if len(lines) != len(l.txns) {
+			return append(differences, fmt.Sprintf("got %d results, want one for each transaction", len(lines)))
 		}
 	}
-	for i := range l.tries {
-		y := &l.tries[i]
+	for i := range l.txns {
+		y := &l.txns[i]
 		want := y.want
 		if y.plain != "" {
-			differences[i] = y.differsPlain(one.do(request(y.plain, y.key, l.holder)))
+			differences[i] = y.differsPlain(one.do(request(y.plain, y.key, l.sessionID)))
 		} else {
-			got := y.posted(one, l.holder)
+			got := y.post(one, l.sessionID)
 			differences[i] = differ("POST /v1/txn", got, want)
-			want.Rest, want.Results = got.Rest, got.Results // to the byte
+			want.Rest, want.Results = got.Rest, got.Results // The two servers must agree byte for byte.
 		}
 		if differences[i] != "" {
 			return differences
 		}
-		if l.over == "" {
-			differences[i] = differ("the other", y.posted(piped, l.holder), want)
+		if l.protocol == "" {
+			differences[i] = differ("the second server", y.post(piped, l.sessionID), want)
 			continue
 		}
 		if lines[i].Line != y.line || string(lines[i].ID) != y.id {
-			differences[i] = "the line is another: " + lines[i].raw
+			differences[i] = "wrong line number or ID: " + lines[i].raw
 			return differences
 		}
-		differences[i] = differ("the line", y.answered(&lines[i]), want)
+		differences[i] = differ("the line", y.outcomeOf(&lines[i]), want)
 	}
 	return differences
 }
 
-// differ is how an answer differs from what it must say; where the Rest of that is "", the form of the results does not matter.
-func differ(who string, got, want verdict) string {
+// differ describes how got differs from want. If want.Rest is empty, it ignores the formatting of the results.
+func differ(source string, got, want txnOutcome) string {
 	if want.Rest == "" {
 		got.Rest = ""
 		got.Results = slices.Clone(got.Results)
 		for i, r := range got.Results {
-			got.Results[i] = normal(r)
+			got.Results[i] = normalizeResult(r)
 		}
 	}
 	if g, w := string(marshal(got)), string(marshal(want)); g != w {
-		return fmt.Sprintf("%s says\n%s, want\n%s", who, g, w)
+		return fmt.Sprintf("%s returned\n%s, want\n%s", source, g, w)
 	}
 	return ""
 }
 
-// normal is a result as package json writes it.
-func normal(raw string) string {
+// normalizeResult encodes a result again with encoding/json.
+func normalizeResult(raw string) string {
 	var r wire.TxnResult
 	if strings.HasPrefix(raw, `{"op"`) {
 		if err := json.Unmarshal([]byte(raw), &r); err != nil {
@@ -142,18 +142,18 @@ func marshal(v any) []byte {
 	return b
 }
 
-// pipe sends the leg's body in its pieces, and gives the answers.
-func (l *leg) pipe(s *server) (lines []line) {
-	p := s.pipeline(l.over, slices.DeleteFunc([]string{"Holt-Session: " + l.holder}, func(string) bool { return l.holder == "" })...)
-	answers := make(chan struct{}, len(l.tries)+1)
+// pipe sends the phase's body in pieces, and returns the results.
+func (l *phase) pipe(s *server) (lines []line) {
+	p := s.pipeline(l.protocol, slices.DeleteFunc([]string{"Holt-Session: " + l.sessionID}, func(string) bool { return l.sessionID == "" })...)
+	answers := make(chan struct{}, len(l.txns)+1)
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
 		defer p.in.Close()
 		at, got := 0, 0
-		for _, c := range append(slices.Clone(l.cuts), cut{at: len(l.body)}) {
+		for _, c := range append(slices.Clone(l.splits), splitPoint{at: len(l.body)}) {
 			if _, err := io.WriteString(p.in, l.body[at:c.at]); err != nil {
-				return // which the answers show
+				return // The failure shows up as missing results.
 			}
 			for at = c.at; got < c.await; got++ {
 				<-answers
@@ -170,7 +170,7 @@ func (l *leg) pipe(s *server) (lines []line) {
 			err = json.Unmarshal([]byte(text), &l)
 		}
 		if err != nil {
-			s.t.Errorf("the answer broke off behind %q: %v", text, err)
+			s.t.Errorf("reading the response failed after %q: %v", text, err)
 			break
 		}
 		if lines = append(lines, l); len(answers) < cap(answers) {
@@ -184,10 +184,10 @@ func (l *leg) pipe(s *server) (lines []line) {
 }
 
 // request adds headers to a request.
-func request(plain, key, holder string) string {
+func request(plain, key, sessionID string) string {
 	head, body, _ := strings.Cut(plain, "\n\n")
-	if holder != "" {
-		head += "\nHolt-Session: " + holder
+	if sessionID != "" {
+		head += "\nHolt-Session: " + sessionID
 	}
 	if key != "" {
 		head += "\nIdempotency-Key: " + key
@@ -195,39 +195,39 @@ func request(plain, key, holder string) string {
 	return head + "\n\n" + body
 }
 
-// posted sends it to POST /v1/txn.
-func (y *try) posted(s *server, holder string) verdict {
-	a := s.do(request("POST /v1/txn\nContent-Type: application/json\n\n"+string(marshal(wire.Txn{Ops: y.ops})), y.key, holder))
+// post sends the transaction to POST /v1/txn.
+func (y *modelTxn) post(s *server, sessionID string) txnOutcome {
+	a := s.do(request("POST /v1/txn\nContent-Type: application/json\n\n"+string(marshal(wire.Txn{Ops: y.ops})), y.key, sessionID))
 	var body struct {
 		wire.Problem
 		Results []json.RawMessage `json:"results"`
 	}
 	if err := json.Unmarshal([]byte(a.body), &body); err != nil {
-		s.t.Fatalf("%v: %s", err, a.body)
+		s.t.Fatalf("decoding the response: %v: %s", err, a.body)
 	}
 	p := &body.Problem
-	v := verdict{Code: p.Code, Zxid: p.Zxid, Replayed: a.header.Get("Idempotent-Replayed") == "true", Path: p.Path, Failed: or(p.Failed, -1), Version: or(p.CurrentVersion, -1)}
+	v := txnOutcome{Code: p.Code, Zxid: p.Zxid, Replayed: a.header.Get("Idempotent-Replayed") == "true", Path: p.Path, Failed: or(p.Failed, -1), Version: or(p.CurrentVersion, -1)}
 	for _, r := range body.Results {
 		v.Results = append(v.Results, string(r))
 	}
 	if z := strconv.FormatUint(v.Zxid, 10); a.header.Get("Holt-Zxid") != z {
-		s.t.Errorf("%s in the header, %s in the body", a.header.Get("Holt-Zxid"), z)
+		s.t.Errorf("the zxid is %s in the header and %s in the body, want them equal", a.header.Get("Holt-Zxid"), z)
 	}
 	if a.status == 200 {
 		v.Code, v.Rest = "ok", "0"
 		return v
 	}
-	if !y.many { // its line has no list, and does not say which op
+	if !y.many { // A line with a single op reports neither a list of results nor an index.
 		v.Failed, v.Results, p.Detail = -1, nil, strings.TrimPrefix(p.Detail, "op 0: ")
 	}
 	return v.refused(p.Status, p.Detail, p.Reason, p.Retryable, p.Limit, p.Size)
 }
 
-// refused adds what only the server knows.
-func (v verdict) refused(status int, detail, reason string, retryable bool, limit, size *int64) verdict {
+// refused adds the fields that the model does not predict.
+func (v txnOutcome) refused(status int, detail, reason string, retryable bool, limit, size *int64) txnOutcome {
 	v.Rest = fmt.Sprintf("%d %q %q %v %d %d", status, detail, reason, retryable, or(limit, -1), or(size, -1))
 	if v.Code == wire.BadArguments && v.Path == "" {
-		v.Zxid = 0 // refused as it was read: the zxid is the member's own, then or a little later
+		v.Zxid = 0 // A parse error carries the member's current zxid, which depends on timing.
 	}
 	return v
 }
@@ -239,9 +239,9 @@ func or[T any](p *T, none T) T {
 	return *p
 }
 
-// answered is what a line of a pipeline's answer says.
-func (y *try) answered(l *line) verdict {
-	v := verdict{Code: l.Code, Zxid: l.Zxid, Replayed: l.Replayed, Path: l.Path, Failed: or(l.Failed, -1), Version: or(l.CurrentVersion, -1)}
+// outcomeOf returns the outcome that a line of a pipeline's response reports.
+func (y *modelTxn) outcomeOf(l *line) txnOutcome {
+	v := txnOutcome{Code: l.Code, Zxid: l.Zxid, Replayed: l.Replayed, Path: l.Path, Failed: or(l.Failed, -1), Version: or(l.CurrentVersion, -1)}
 	var raw struct {
 		Result  json.RawMessage
 		Results []json.RawMessage

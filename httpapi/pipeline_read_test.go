@@ -13,7 +13,7 @@ import (
 	"holt/tests/tier"
 )
 
-// linesOf is what a reader of small limits makes of a text.
+// linesOf returns the numbered lines and errors from a lineReader with small limits.
 func linesOf(r io.Reader) (out []string) {
 	in := &lineReader{r: r, limit: 8, skip: 16, before: func() {}}
 	for {
@@ -29,6 +29,7 @@ func linesOf(r io.Reader) (out []string) {
 	}
 }
 
+// lineReader numbers the lines, skips those that are too long, and fails beyond its skip limit.
 func TestLineReader(t *testing.T) {
 	tier.Race(t)
 	for _, tt := range []struct{ text, want string }{
@@ -46,16 +47,16 @@ func TestLineReader(t *testing.T) {
 	} {
 		want := strings.ReplaceAll(tt.want, "; ", ";")
 		if got := strings.Join(linesOf(iotest.OneByteReader(strings.NewReader(tt.text))), ";"); got != want {
-			t.Errorf("%q reads as %q, not %q", tt.text, got, want)
+			t.Errorf("%q reads as %q, want %q", tt.text, got, want)
 		}
 	}
 	broken := io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(io.ErrUnexpectedEOF))
 	if got := strings.Join(linesOf(broken), ";"); got != "1 a;2 unexpected EOF" {
-		t.Errorf("half a line before an error reads as %q", got)
+		t.Errorf("a partial line before an error reads as %q, want line 1 and then the error", got)
 	}
 }
 
-// However a text comes in pieces, and however long its lines are, they are those that it has.
+// The lines do not depend on how the input is split into reads, and the buffer stays bounded.
 func TestLineReaderInPieces(t *testing.T) {
 	tier.Race(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -82,7 +83,7 @@ func TestLineReaderInPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 		if cap(in.buf) > in.limit+lineBufferBytes {
-			t.Errorf("the buffer has %d bytes", cap(in.buf))
+			t.Errorf("the buffer has %d bytes, want at most %d", cap(in.buf), in.limit+lineBufferBytes)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A pipeline whose answers must wait for a stream that takes nothing is cut off, and leaves nothing behind: not the batches that
-// were carried out meanwhile either.
+// If a pipeline's results wait for a session stream that is stuck, the pipeline is aborted and frees its slot, even with
+// further applied batches queued.
 func TestPipelineBehindAStuckStreamEnds(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -20,13 +20,13 @@ func TestPipelineBehindAStuckStreamEnds(t *testing.T) {
 	s.do(setWatch(o, "/a", "persistent")).is(201)
 	p := s.pipeline("HTTP/1.1", "Holt-Session: "+o.ID)
 	s.stuck(o)
-	const batches = 3 // one that waits for the stream, one behind it, one more
+	const batches = 3 // One waits for the stream, and two follow it.
 	for range batches {
 		asked := s.Asked()
 		p.send(set(1))
-		eventually(t, "the line is carried out", func() bool { return s.Asked() > asked })
+		eventually(t, "the line is proposed", func() bool { return s.Asked() > asked })
 	}
-	eventually(t, "it has ended", func() bool {
+	eventually(t, "the pipeline frees its stream slot", func() bool {
 		return s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}").status == http.StatusOK
 	})
 }

@@ -13,39 +13,38 @@ import (
 	"holt/tests/tier"
 )
 
-// One line, one answer, while the request goes on: nothing waits for its end.
-func TestPipelineAnswersWhileTheRequestGoesOn(t *testing.T) {
+func TestPipelineRespondsBeforeTheRequestEnds(t *testing.T) {
 	tier.Race(t)
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
 			s := start(t)
 			p := s.pipeline(protocol)
 			if p.res.StatusCode != http.StatusOK || p.res.Header.Get("Holt-Zxid") != "0" {
-				t.Fatalf("%s %v", p.res.Status, p.res.Header)
+				t.Fatalf("opening the pipeline returned %s %v, want 200 at zxid 0", p.res.Status, p.res.Header)
 			}
 			p.send(`{"id":"first","op":"create","path":"/a","data":"1"}` + "\n")
 			if l := p.next(); string(l.ID) != `"first"` || l.Line != 1 || l.Zxid != 1 || l.Code != "ok" || l.Result.Path != "/a" {
-				t.Errorf("%s", l.raw)
+				t.Errorf("the create returned %s, want ok for /a with ID first, line 1 and zxid 1", l.raw)
 			}
 			p.send("\n" + `{"op":"get",`)
 			p.send(`"path":"/a"}` + "\r\n")
 			if l := p.next(); l.ID != nil || l.Line != 3 || *l.Result.Data != "1" || l.Result.Mode != "persistent" {
-				t.Errorf("%s", l.raw)
+				t.Errorf("the get returned %s, want line 3 without an ID, and a persistent znode with data 1", l.raw)
 			}
 			p.send(`{"id":2.5e3,"txn":[{"op":"set","path":"/a","data":"2"},{"op":"create","path":"/a/b"}]}`) // without a line break
 			rest := p.all()
 			if len(rest) != 1 || string(rest[0].ID) != "2.5e3" || rest[0].Zxid != 2 {
-				t.Fatalf("%+v", rest)
+				t.Fatalf("the remaining lines are %+v, want one with ID 2.5e3 and zxid 2", rest)
 			}
 			var results []wire.TxnResult
 			if err := json.Unmarshal(rest[0].Results, &results); err != nil || len(results) != 2 || results[1].Path != "/a/b" {
-				t.Errorf("%s: %v", rest[0].raw, err)
+				t.Errorf("the transaction returned %s (%v), want two results, the second for /a/b", rest[0].raw, err)
 			}
 		})
 	}
 }
 
-// Thousands of lines are carried out in their order and answered in it.
+// Thousands of lines are applied in order, in batches, and their results arrive in the same order.
 func TestPipelineKeepsTheOrder(t *testing.T) {
 	tier.Race(t)
 	const lines = 5000
@@ -68,21 +67,21 @@ func TestPipelineKeepsTheOrder(t *testing.T) {
 			for i := range lines {
 				l := p.next()
 				if string(l.ID) != fmt.Sprint(i) || l.Line != uint64(i+1) || l.Code != "ok" || l.Result.Path != fmt.Sprintf("/q/n-%010d", i) {
-					t.Fatalf("answer %d: %s", i, l.raw)
+					t.Fatalf("result %d is %s, want ok with that ID and sequence number", i, l.raw)
 				}
 			}
 			if rest := p.all(); rest != nil {
-				t.Errorf("%+v", rest)
+				t.Errorf("got the extra lines %+v, want none", rest)
 			}
 			if n := s.Asked(); n > lines/10 {
-				t.Errorf("%d proposals for %d lines: they are not gathered", n, lines)
+				t.Errorf("got %d proposals for %d lines, want at most one for every 10", n, lines)
 			}
 		})
 	}
 }
 
-// What a line is answered is what POST /v1/txn says of the same op.
-func TestPipelineAnswersAsTransactionsDo(t *testing.T) {
+// Each line gets the same result as its op does from POST /v1/txn.
+func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 	tier.Race(t)
 	a, b := start(t), start(t)
 	ops := []string{
@@ -123,12 +122,12 @@ func TestPipelineAnswersAsTransactionsDo(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", op, got.raw, want.body)
 		}
 		if got.Failed != nil || got.Results != nil {
-			t.Errorf("a single op has no list: %s", got.raw)
+			t.Errorf("a single op returned %s, want neither failed nor results", got.raw)
 		}
 	}
 }
 
-// A transaction that fails says which op, and what became of the others.
+// A failed transaction is rolled back, and reports the index of the failed op and a code for each op.
 func TestPipelineTransactionRefused(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -136,15 +135,14 @@ func TestPipelineTransactionRefused(t *testing.T) {
 		`{"op":"exists","path":"/a"}`)
 	if l := lines[0]; l.Code != wire.NoNode || l.Status != 404 || l.Path != "/b" || l.Failed == nil || *l.Failed != 1 || string(l.ID) != "true" ||
 		string(l.Results) != `[{"code":"ok"},{"code":"no_node"},{"code":"rolled_back"}]` {
-		t.Errorf("%s", l.raw)
+		t.Errorf("the transaction returned %s, want no_node for op 1 at /b, and the codes ok, no_node and rolled_back", l.raw)
 	}
 	if l := lines[1]; *l.Result.Exists {
-		t.Errorf("half a transaction was carried out: %s", l.raw)
+		t.Errorf("/a exists although its transaction failed: %s", l.raw)
 	}
 }
 
-// Every line has its own key: what comes again is answered as the first time.
-func TestPipelineKeys(t *testing.T) {
+func TestPipelineReplaysLinesWithIdempotencyKeys(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/q")
@@ -158,51 +156,51 @@ func TestPipelineKeys(t *testing.T) {
 	for i := range 3 {
 		want := strings.Replace(first[i].raw, `"code":"`+string(first[i].Code)+`"`, `"code":"`+string(first[i].Code)+`","replayed":true`, 1)
 		if first[i].Replayed || again[i].raw != want {
-			t.Errorf("first %s\nagain %s", first[i].raw, again[i].raw)
+			t.Errorf("got %s\nthen %s\nwant the same result, marked as replayed only the second time", first[i].raw, again[i].raw)
 		}
 	}
 	if again[3].Result.Path != "/q/n-0000000002" {
-		t.Errorf("without a key it is done again: %s", again[3].raw)
+		t.Errorf("the repeated line without a key returned %s, want the new znode /q/n-0000000002", again[3].raw)
 	}
-	// The same key is the same for every other request, and another request under it is none.
+	// Keys are shared with the other routes, and a different op with the same key is rejected.
 	if a := s.do("POST /v1/znodes/q/n-?mode=persistent_sequential\nIdempotency-Key: k-1"); a.status != http.StatusCreated || a.header.Get("Idempotent-Replayed") != "true" {
-		t.Errorf("%d %s", a.status, a.body)
+		t.Errorf("a POST with the key of a line returned %d %s, want a replayed 201", a.status, a.body)
 	}
 	_, lines := s.run(`{"idempotency_key":"\"k-1\"","op":"delete","path":"/q/n-0000000000"}` + "\n" + `{"op":"exists","path":"/q/n-0000000000"}`)
 	if lines[0].Code != wire.IdempotencyMismatch || lines[0].Status != 422 || !*lines[1].Result.Exists {
-		t.Errorf("%s %s", lines[0].raw, lines[1].raw)
+		t.Errorf("a delete with a used key returned %s and then %s, want 422 and the znode to remain", lines[0].raw, lines[1].raw)
 	}
 }
 
-// The lines belong to the request's session. When it is over each is refused, which is an answer, and all are answered.
-func TestPipelineOfASession(t *testing.T) {
+// After the session is closed, each line is rejected, but the pipeline continues.
+func TestPipelineLinesBelongToTheRequestsSession(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	o := s.open()
 	p := s.pipeline("HTTP/1.1", "Holt-Session: "+o.ID)
 	p.send(`{"op":"create","path":"/e","mode":"ephemeral"}` + "\n")
 	if l := p.next(); l.Code != "ok" || l.Result.Stat.EphemeralOwner != o.Owner {
-		t.Fatalf("%s", l.raw)
+		t.Fatalf("the create returned %s, want an ephemeral znode owned by %s", l.raw, o.Owner)
 	}
 	if a := s.do("DELETE /v1/sessions/" + o.ID); a.status != http.StatusNoContent {
-		t.Fatal(a.body)
+		t.Fatalf("closing the session returned %s, want 204", a.body)
 	}
 	p.send(`{"id":1,"op":"set","path":"/e","data":"x"}` + "\n" + `{"id":2,"txn":[{"op":"check_session"},{"op":"create","path":"/a"}]}` + "\n{}\n")
 	lines := p.all()
 	if len(lines) != 3 || lines[2].Code != wire.BadArguments {
-		t.Fatalf("%+v", lines)
+		t.Fatalf("got the lines %+v, want 3, the last with bad_arguments", lines)
 	}
 	for _, l := range lines[:2] {
 		if l.Code != wire.SessionExpired || l.Status != 410 || l.Reason != "closed" {
-			t.Errorf("%s", l.raw)
+			t.Errorf("got %s, want 410 session_expired with the reason closed", l.raw)
 		}
 	}
 	if st, _ := s.State(); st.Tree.Get(znode.MustPath("/a")) != nil {
-		t.Error("a line of a session that is over was carried out")
+		t.Error("a line was applied after its session was closed")
 	}
 }
 
-// A pipeline waits for the state it was told of, and is refused as a whole where what it says of itself cannot be heeded.
+// The whole pipeline is rejected if a header is invalid or unsupported, or if the member does not reach Holt-Zxid in time.
 func TestPipelineHeaders(t *testing.T) {
 	tier.Race(t)
 	s := start(t, func(c *apitest.Config) { c.ZxidWait = 1 })
@@ -221,10 +219,10 @@ func TestPipelineHeaders(t *testing.T) {
 		{"If-Match: 1", 400},
 	} {
 		if a := s.do("POST /v1/pipeline\n" + tt.headers + "\n\n" + `{"op":"exists","path":"/a"}`); a.status != tt.status {
-			t.Errorf("%s: %d %s", tt.headers, a.status, a.body)
+			t.Errorf("a pipeline with %s returned %d %s, want %d", tt.headers, a.status, a.body, tt.status)
 		}
 	}
 	if p := s.pipeline("h2c", "Content-Type: application/jsonl"); p.res.StatusCode != http.StatusOK {
-		t.Errorf("another name for the same lines: %s", p.res.Status)
+		t.Errorf("a pipeline of type application/jsonl returned %s, want 200", p.res.Status)
 	}
 }

@@ -20,10 +20,10 @@ func TestAStreamEndsWhenAPolicyDeniesItsPath(t *testing.T) {
 	s := start(t, withSuperuser)
 	opened := func() {
 		s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
-		s.do("PUT /v1/znodes/vault/" + hush + "?parents=true" + basic("ann")).is(201)
+		s.do("PUT /v1/znodes/vault/" + secretMarker + "?parents=true" + basic("ann")).is(201)
 	}
-	if got := s.follow("/v1/watch/vault?recursive=true", "", opened, "event: bookmark"); strings.Contains(got, hush) || !strings.Contains(got, "bookmark") {
-		t.Errorf("the stream delivered:\n%s", got)
+	if got := s.follow("/v1/watch/vault?recursive=true", "", opened, "event: bookmark"); strings.Contains(got, secretMarker) || !strings.Contains(got, "bookmark") {
+		t.Errorf("the stream delivered:\n%s\nwant a bookmark and no hidden name", got)
 	}
 	eventually(t, "the stream has ended", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
 	s.do("GET /v1/watch/vault?recursive=true&since=0").fails(403, wire.NoAuth)
@@ -43,11 +43,11 @@ func TestASearchThatRunsOutOfTimeDoesNotNameAHiddenZnode(t *testing.T) {
 	s, _ := policyVault(t)
 	ops := []znode.Op{{Kind: znode.Create, Path: znode.MustPath("/z/z/z"), Parents: true}}
 	for i := range 600 {
-		ops = append(ops, znode.PutOp(znode.MustPath(fmt.Sprint("/hidden/", hush, i)), ""))
+		ops = append(ops, znode.PutOp(znode.MustPath(fmt.Sprint("/hidden/", secretMarker, i)), ""))
 		ops[i+1].Parents = true
 	}
 	if res, err := s.Propose(t.Context(), &znode.Txn{Ops: ops}); err != nil || res.Code != znode.OK {
-		t.Fatal(res, err)
+		t.Fatalf("Propose() = %v, %v, want success", res, err)
 	}
 	s.setPolicy("/hidden", modelGrants{"ann": "r"})
 	cfg := s.Config()
@@ -59,7 +59,7 @@ func TestASearchThatRunsOutOfTimeDoesNotNameAHiddenZnode(t *testing.T) {
 	w := httptest.NewRecorder()
 	api.Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1/v1/find?text=nothing", nil))
 	if body := w.Body.String(); !strings.Contains(body, `"next":"/z/z"`) {
-		t.Errorf("the search ends with %s", body)
+		t.Errorf("the search ends with %s, want the readable /z/z as next", body)
 	}
 }
 
@@ -73,13 +73,13 @@ func TestAStreamIsResetWhenADenialEnds(t *testing.T) {
 			expect := func(target string, opened func(), reset bool) {
 				t.Helper()
 				got := s.follow(target, "", func() { opened(); write("PUT /v1/znodes/app/last") }, "/app/last")
-				if strings.Contains(got, `"reason":"access"`) != reset || strings.Contains(got, hush) {
+				if strings.Contains(got, `"reason":"access"`) != reset || strings.Contains(got, secretMarker) {
 					t.Errorf("%s: want reset = %t and no hidden name, got:\n%s", target, reset, got)
 				}
 			}
-			before := write("PUT /v1/znodes/app/list/" + hush + "?parents")
+			before := write("PUT /v1/znodes/app/list/" + secretMarker + "?parents")
 			grant(modelGrants{"ann": "cdrwa"})
-			during := write("DELETE /v1/znodes/app/list/" + hush)
+			during := write("DELETE /v1/znodes/app/list/" + secretMarker)
 			repair := func() { grant(modelGrants{"": "r"}) }
 			expect(watch+"&skip_unreadable", repair, true)
 			expect(watch+"&since="+before, func() {}, true)
@@ -101,10 +101,10 @@ func TestAStreamIsResetAfterHiddenEventsWithoutTheHistory(t *testing.T) {
 			t.Run(rule+target, func(t *testing.T) {
 				s := start(t, withSuperuser)
 				grant := func(g modelGrants) { s.do("PUT /v1/" + rule + "/app/list" + basic("root") + aclBody(g)).is(200) }
-				s.do("PUT /v1/znodes/app/list/" + hush + "?parents").is(201)
+				s.do("PUT /v1/znodes/app/list/" + secretMarker + "?parents").is(201)
 				id := s.open().ID
-				s.do("POST " + typed("/v1/sessions/"+id+"/watches\n\n"+`{"path":"/app","mode":"persistent_recursive"}`, "")).is(201)
-				ctx, cancel := context.WithTimeout(t.Context(), hang)
+				s.do("POST " + withContentType("/v1/sessions/"+id+"/watches\n\n"+`{"path":"/app","mode":"persistent_recursive"}`, "")).is(201)
+				ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 				defer cancel()
 				req, err := http.NewRequestWithContext(ctx, "GET", "http://"+s.addr+strings.Replace(target, "ID", id, 1), nil)
 				if err != nil {
@@ -129,7 +129,7 @@ func TestAStreamIsResetAfterHiddenEventsWithoutTheHistory(t *testing.T) {
 				}
 
 				grant(modelGrants{"ann": "cdrwa"})
-				s.do("DELETE /v1/znodes/app/list/" + hush + basic("root")).is(204)
+				s.do("DELETE /v1/znodes/app/list/" + secretMarker + basic("root")).is(204)
 				s.do("PUT /v1/znodes/app/during").is(201)
 				expectNext("/app/during")
 				grant(modelGrants{"": "r"})

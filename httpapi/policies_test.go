@@ -43,16 +43,16 @@ func (s *server) setPolicy(path string, g modelGrants) {
 	s.do("PUT /v1/policies" + path + basic("root") + aclBody(g)).is(200)
 }
 
-// policyVault is like lair, but every znode has an open ACL and only a policy protects the subtree.
+// policyVault is like startWithVault, but every znode has an open ACL and only a policy protects the subtree.
 func policyVault(t *testing.T) (s *server, annsSession string) {
 	s = startWithHistory(t, withSuperuser)
-	s.do("PUT /v1/znodes/vault" + basic("ann") + "\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/vault" + basic("ann") + "\n\n" + secretMarker).is(201)
 	s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
-	s.do("PUT /v1/znodes/vault/" + hush + basic("ann") + "\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/vault/" + secretMarker + basic("ann") + "\n\n" + secretMarker).is(201)
 	s.do("PUT /v1/znodes/plain\n\nx").is(201)
 	session := s.open()
-	s.do("PUT /v1/znodes/vault/" + hush + "-lock-0000000009?mode=ephemeral" + basic("ann") + "\nHolt-Session: " + session.ID + "\n\n" + hush).is(201)
-	s.do("POST " + typed("/v1/sessions/"+session.ID+"/watches\n\n"+`{"path":"/vault/`+hush+`","mode":"persistent"}`, basic("ann"))).is(201)
+	s.do("PUT /v1/znodes/vault/" + secretMarker + "-lock-0000000009?mode=ephemeral" + basic("ann") + "\nHolt-Session: " + session.ID + "\n\n" + secretMarker).is(201)
+	s.do("POST " + withContentType("/v1/sessions/"+session.ID+"/watches\n\n"+`{"path":"/vault/`+secretMarker+`","mode":"persistent"}`, basic("ann"))).is(201)
 	return s, session.Owner
 }
 
@@ -74,9 +74,9 @@ func TestAPolicyHidesWhichZnodesExist(t *testing.T) {
 		if strings.Contains(request, "wait") { // A long poll that waited for the missing znode would now end with 503.
 			s.api.EndStreams()
 		}
-		existing, missing := s.do(strings.ReplaceAll(request, "NAME", hush)), s.do(strings.ReplaceAll(request, "NAME", "none"))
-		if existing.status != missing.status || strings.ReplaceAll(existing.body, hush, "none") != missing.body {
-			t.Errorf("%s tells the two apart:\n%s\n%s", request, existing.body, missing.body)
+		existing, missing := s.do(strings.ReplaceAll(request, "NAME", secretMarker)), s.do(strings.ReplaceAll(request, "NAME", "none"))
+		if existing.status != missing.status || strings.ReplaceAll(existing.body, secretMarker, "none") != missing.body {
+			t.Errorf("%s distinguishes an existing znode from a missing one:\n%s\n%s", request, existing.body, missing.body)
 		}
 	}
 }
@@ -93,12 +93,12 @@ func TestADenialNamesTheCallerThePermissionAndItsSource(t *testing.T) {
 	} {
 		p := s.do(request+basic("bob")).fails(403, wire.NoAuth)
 		if p.Detail != `permission denied: user "bob" has no `+want || p.Denial == nil || p.Denial.Missing != want[:1] {
-			t.Errorf("%s: %s, %+v", request, p.Detail, p.Denial)
+			t.Errorf("%s was denied with %q and %+v, want bob to lack the %s", request, p.Detail, p.Denial, want)
 		}
 	}
 	s.setPolicy("/own", modelGrants{"": "r"})
 	if got := read[wire.WhoAmI](s.do("GET /v1/whoami?path=/own" + basic("ann")).is(200)).Access; got.May != "r" || got.Policy.May != "r" || got.ACL.May != "cdrwa" {
-		t.Errorf("the access is %+v", got)
+		t.Errorf("the access is %+v, want r, from a policy with r and an ACL with cdrwa", got)
 	}
 }
 
@@ -120,7 +120,7 @@ func importAs(user, target string, lines ...string) string {
 
 func TestConditionalPutNeedsNoPermissionOnTheParent(t *testing.T) {
 	s := startWithTeams(t)
-	swap := func(path, tag string) answer {
+	swap := func(path, tag string) testResponse {
 		return s.do("PUT /v1/znodes" + path + basic("ann") + "\nIf-Match: " + tag + "\n\nnew")
 	}
 	swap("/teams/pay", "0").is(200)
@@ -221,8 +221,8 @@ func TestDenialOfAnImportNamesWhatTheTargetNeeds(t *testing.T) {
 
 func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 	s := startWithTeams(t)
-	s.do("PUT /v1/znodes/teams/pay/" + hush + "/x?parents=true" + basic("ann")).is(201)
-	s.do("PUT /v1/znodes/" + hush + basic("root")).is(201)
+	s.do("PUT /v1/znodes/teams/pay/" + secretMarker + "/x?parents=true" + basic("ann")).is(201)
+	s.do("PUT /v1/znodes/" + secretMarker + basic("root")).is(201)
 	for _, request := range []string{
 		"PUT /v1/znodes/teams/pay/NAME/x" + basic("bob") + "\nIf-Match: *",
 		importAs("bob", "/teams/pay/NAME/x", leaf("/a", "")),
@@ -230,8 +230,8 @@ func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 		importAs("bob", "/teams/pay/NAME/x?parents=true", leaf("/a", "")),
 		importAs("bob", "/teams/pay/NAME/x?parents=true", `{"path":"/a","mode":"ephemeral","data":""}`),
 	} {
-		existing := s.do(strings.ReplaceAll(request, "NAME", hush)).is(403)
-		s.do(strings.ReplaceAll(request, "NAME", "none")).is(403).says(strings.ReplaceAll(existing.body, hush, "none"))
+		existing := s.do(strings.ReplaceAll(request, "NAME", secretMarker)).is(403)
+		s.do(strings.ReplaceAll(request, "NAME", "none")).is(403).says(strings.ReplaceAll(existing.body, secretMarker, "none"))
 	}
 }
 
@@ -246,7 +246,7 @@ func TestDenialOfARoleNamesTheGroupSuperusers(t *testing.T) {
 	}
 }
 
-func TestAPolicyJudgesSequentialNamesAndImports(t *testing.T) {
+func TestPolicyAppliesToSequentialNamesAndImports(t *testing.T) {
 	s := start(t, withSuperuser)
 	s.do("PUT /v1/znodes/q").is(201)
 	s.setPolicy("/q/n-0000000001", modelGrants{"ann": "c"})
@@ -254,13 +254,13 @@ func TestAPolicyJudgesSequentialNamesAndImports(t *testing.T) {
 	s.do("POST /v1/znodes/q/n-?mode=persistent_sequential").fails(403, wire.NoAuth)
 	s.setPolicy("/q", modelGrants{"": "r"})
 	for _, target := range []string{"/q?replace=true", "/q?replace=true&preserve=true", "/q/new"} {
-		s.do("PUT "+typed("/v1/tree"+target+"\n\n"+`{"path":"/x","mode":"persistent","data":"x"}`, "")).fails(403, wire.NoAuth)
+		s.do("PUT "+withContentType("/v1/tree"+target+"\n\n"+`{"path":"/x","mode":"persistent","data":"x"}`, "")).fails(403, wire.NoAuth)
 	}
 }
 
 func TestTheFirstPolicyRequiresASuperuser(t *testing.T) {
 	if p := start(t).do("PUT /v1/policies/a"+aclBody(modelGrants{"": "r"})).fails(403, wire.NoAuth); !strings.Contains(p.Detail, "set HOLT_SUPER") {
-		t.Error(p.Detail)
+		t.Errorf("the detail is %q, want the advice to set HOLT_SUPER", p.Detail)
 	}
 	s, _ := policyVault(t)
 	backup := s.do("GET /v1/snapshot" + basic("root")).is(200).body
@@ -281,7 +281,7 @@ func TestARestoreKeepsThePoliciesUnlessAskedToReplaceThem(t *testing.T) {
 	s.do("GET /v1/znodes/vault").fails(403, wire.NoAuth)
 	s.setPolicy("/vault", modelGrants{"bob": "r"})
 	if kept := read[wire.Restored](s.do("PUT /v1/snapshot?replace=true" + backup).is(200)).KeptAccess; kept != "policies" {
-		t.Errorf("the restore kept %q", kept)
+		t.Errorf("the restore kept %q, want policies", kept)
 	}
 	s.do("GET /v1/znodes/vault"+basic("ann")).fails(403, wire.NoAuth)
 	s.do("PUT /v1/snapshot?replace=true&with_access=true" + backup).is(200)
@@ -301,7 +301,7 @@ func TestARestoreOfAnotherClustersBackupMustNotDropItsPolicies(t *testing.T) {
 	s.setPolicy("/other", modelGrants{"bob": "r"})
 	before := s.bytes()
 	if p := s.do("PUT /v1/snapshot"+backup).fails(409, wire.AccessConflict); !strings.Contains(p.Detail, "policies: /vault") || s.bytes() != before {
-		t.Errorf("the detail is %q, or the state has changed", p.Detail)
+		t.Errorf("the detail is %q, want it to name the policy of /vault, and an unchanged state", p.Detail)
 	}
 	s.do("PUT /v1/snapshot?keep_access=true&with_access=true"+backup).fails(400, wire.BadArguments)
 	s.do("PUT /v1/snapshot?keep_access=true" + backup).is(200)
@@ -318,6 +318,6 @@ func TestPagesOfChildrenCountEachOmittedChildOnce(t *testing.T) {
 	first := read[wire.ChildrenWith](s.do("GET /v1/children?include=stat&limit=1").is(200))
 	second := read[wire.ChildrenWith](s.do("GET /v1/children?include=stat&limit=1&after=" + first.Next).is(200))
 	if first.LeftOut+second.LeftOut != 1 {
-		t.Errorf("the pages omit %d and %d children", first.LeftOut, second.LeftOut)
+		t.Errorf("the pages omit %d and %d children, want 1 in total", first.LeftOut, second.LeftOut)
 	}
 }

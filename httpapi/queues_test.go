@@ -262,7 +262,7 @@ func TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish(t *testing.T) {
 			}
 			// A caller that is denied is a monitor, which waits for any readable item.
 			if q := read[wire.Queue](s.do("GET /v1/queues/jobs?wait=1ms").is(200)); (q.Ready == 0) != (c.want == skipped) {
-				t.Errorf("the wait found %d items", q.Ready)
+				t.Errorf("the wait found %d items, want none only if the item is skipped", q.Ready)
 			}
 			response := s.do(claimJob).is(c.want)
 			switch c.want {
@@ -279,6 +279,7 @@ func TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish(t *testing.T) {
 	}
 }
 
+// The status counts a claim without a TTL or a session as held, regardless of its label.
 func TestAClaimThatNeverEndsIsHeld(t *testing.T) {
 	s := start(t)
 	s.addJobs(2)
@@ -329,7 +330,7 @@ func TestTheStatusOfALongQueueHasLowerBoundsAndPages(t *testing.T) {
 }
 
 // waitForItems sends n requests, one after the other, and counts those that get 200.
-func (w *world) waitForItems(ctx context.Context, n int, method, target string, user ...string) *atomic.Int64 {
+func (w *streamServer) waitForItems(ctx context.Context, n int, method, target string, user ...string) *atomic.Int64 {
 	var answered atomic.Int64
 	for range n {
 		r, err := http.NewRequestWithContext(ctx, method, "http://localhost"+target, nil)
@@ -351,7 +352,7 @@ func (w *world) waitForItems(ctx context.Context, n int, method, target string, 
 
 func TestAnItemWakesFewOfAThousandWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /jobs")
 		proposed := w.Proposed()
 		doomed, kill := context.WithCancel(t.Context())
@@ -382,7 +383,7 @@ func TestAnItemWakesFewOfAThousandWorkers(t *testing.T) {
 
 func TestWaitingClaimsGetOneItemEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		claimed := w.waitForItems(t.Context(), 10, "POST", "/v1/claims/jobs?wait=30s&ttl=1m")
 		proposed := w.Proposed()
 		w.do("create /jobs", "create /jobs/item-0", "create /jobs/item-1")
@@ -395,7 +396,7 @@ func TestWaitingClaimsGetOneItemEach(t *testing.T) {
 
 func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /jobs")
 		earlier := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
 		time.Sleep(time.Minute)
@@ -421,7 +422,7 @@ func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 
 func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /jobs")
 		others := w.waitForItems(t.Context(), 10, "GET", "/v1/queues/jobs?wait=5m")
 		worker := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m", "ann")
@@ -435,7 +436,7 @@ func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
 
 func TestAnItemThatBecomesReadableEndsAWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /jobs")
 		w.waitForItems(t.Context(), 1, "POST", "/v1/queues/jobs?acl=world:anyone:a")
 		woken := w.waitForItems(t.Context(), 1, "GET", "/v1/queues/jobs?wait=5m")
@@ -455,7 +456,7 @@ func TestAnItemThatBecomesReadableEndsAWait(t *testing.T) {
 
 func TestAWaitingClaimDoesNotHideAnItemFromLaterWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /jobs")
 		claims := w.waitForItems(t.Context(), 1, "POST", "/v1/claims/jobs?ttl=1m&wait=5m")
 		for range 2 {

@@ -25,7 +25,7 @@ func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 	s.do("GET /v1/quotas/app?all=true").is(200).says(`{"quotas":[` + hard + "]}\n")
 
 	if p := s.do("PUT /v1/znodes/app/b\n\nx").fails(507, wire.QuotaExceeded); p.Path != "/app" || !strings.Contains(p.Detail, "hard quota of /app") {
-		t.Errorf("the rejection is %+v", p)
+		t.Errorf("the rejection is %+v, want it to name the hard quota of /app", p)
 	}
 	txn := `{"ops":[{"op":"create","path":"/app/b"},{"op":"create","path":"/other"}]}`
 	if p := s.do("POST /v1/txn"+withJSONBody+txn).fails(507, wire.QuotaExceeded); p.Failed == nil || *p.Failed != 0 {
@@ -52,16 +52,16 @@ func TestAnInvalidQuotaChangesNothing(t *testing.T) {
 
 func TestQuotasRespectPermissions(t *testing.T) {
 	s := start(t)
-	s.do("PUT /v1/quotas/vault/" + hush + withJSONBody + `{"count":5}`).is(200)
+	s.do("PUT /v1/quotas/vault/" + secretMarker + withJSONBody + `{"count":5}`).is(200)
 	s.do("PUT /v1/znodes/vault?acl=auth::cdrwa" + basic("ann")).is(201)
 	s.do("PUT /v1/quotas/vault"+basic("ann")+withJSONBody+`{"count":5}`).fails(403, wire.NoAuth)
-	s.do("DELETE /v1/quotas/vault/"+hush+basic("ann")).fails(403, wire.NoAuth)
+	s.do("DELETE /v1/quotas/vault/"+secretMarker+basic("ann")).fails(403, wire.NoAuth)
 	s.do("DELETE /v1/sessions?name=x"+basic("ann")).fails(403, wire.NoAuth)
 	s.do("DELETE /v1/sessions/s1?expire=true"+basic("ann")).fails(403, wire.NoAuth)
 	s.do("GET /v1/quotas/vault"+basic("bob")).fails(403, wire.NoAuth)
 	for user, want := range map[string]int{"ann": 1, "bob": 0} {
 		if got := read[wire.Quotas](s.do("GET /v1/quotas?all=true" + basic(user)).is(200)); len(got.Quotas) != want {
-			t.Errorf("%s sees %+v", user, got)
+			t.Errorf("%s sees %+v, want %d quotas", user, got, want)
 		}
 	}
 }
@@ -81,10 +81,10 @@ func TestImportsAndRestoresRespectTheSizeLimit(t *testing.T) {
 	export := large.do("GET /v1/tree?include=data").is(200).body
 	p := s.do("PUT /v1/tree\nContent-Type: application/x-ndjson\n\n"+export).fails(507, wire.QuotaExceeded)
 	if !strings.Contains(p.Detail, "HOLT_QUOTA_BYTES") || p.Loaded == nil || p.Loaded.Made != 1 {
-		t.Errorf("the rejection of the import is %+v", p)
+		t.Errorf("the rejection of the import is %+v, want it to name HOLT_QUOTA_BYTES after one created znode", p)
 	}
 	if size := read[wire.Cluster](s.do("GET /v1/cluster").is(200)).StateSize; size.QuotaBytes != 1_500_000 || size.StateBytes < 1<<20 {
-		t.Errorf("the size is %+v", size)
+		t.Errorf("the size is %+v, want a quota of 1500000 and at least 1 MiB in use", size)
 	}
 }
 

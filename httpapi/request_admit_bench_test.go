@@ -27,7 +27,7 @@ func dialBenchServer(b *testing.B, admission bool) func(raw string) {
 		b.Fatal(err)
 	}
 	cfg := n.Config()
-	cfg.Proposer = instant{res}
+	cfg.Proposer = instantProposer{res}
 	api, err := cfg.NewAPI()
 	if err != nil {
 		b.Fatal(err)
@@ -53,7 +53,7 @@ func dialBenchServer(b *testing.B, admission bool) func(raw string) {
 		if _, err := io.WriteString(c, raw); err != nil {
 			b.Fatal(err)
 		}
-		skipAnswer(b, in)
+		skipResponse(b, in)
 	}
 }
 
@@ -105,7 +105,7 @@ func BenchmarkOversizedInput(b *testing.B) {
 			b.ReportAllocs()
 			begun := processCPU(b)
 			for b.Loop() {
-				api.Handler().ServeHTTP(&null{http.Header{}}, httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(body)))
+				api.Handler().ServeHTTP(&discardWriter{http.Header{}}, httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(body)))
 			}
 			b.ReportMetric((processCPU(b)-begun).Seconds()/float64(b.N), "cpu-s/op")
 		})

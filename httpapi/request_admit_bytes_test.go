@@ -41,7 +41,7 @@ func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withClients(t, smallBudget, func(c *testClients) {
-				orchard(c.server, 4000, 0)
+				createChildren(c.server, 4000, 0)
 				for _, z := range [][2]string{{"/big", ""}, {"/big/text", data}, {"/big/zeros", strings.Repeat("\x00", 100<<10)}} {
 					c.apply(znode.CreateOp(znode.MustPath(z[0]), z[1], znode.Persistent))
 				}
@@ -58,7 +58,7 @@ func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
 					}
 				}
 				if used := c.usage(limits.Bytes).InUse; served == 0 || served > testBudget/len(data) || used > testBudget {
-					t.Errorf("%d requests are being served with %d bytes", served, used)
+					t.Errorf("%d requests are being served with %d bytes, want some, within the budget of %d", served, used, testBudget)
 				}
 				c.do(modest, "PUT /v1/znodes/modest\n\n"+data).is(201)
 				c.do(hog, "PUT /v1/znodes/small\n\nx").is(201)
@@ -88,11 +88,11 @@ func TestOnlyAFewRejectedBodiesAreDiscardedAtATime(t *testing.T) {
 		}
 		time.Sleep(limits.MaxQueueWait + time.Millisecond)
 		if u := c.usage(limits.Drains); u.InUse != u.Limit {
-			t.Errorf("the pool is at %+v", u)
+			t.Errorf("the pool of drains is at %+v, want it full", u)
 		}
 		time.Sleep(limits.MaxQueueWait)
 		if requests := c.usage(limits.Requests).InUse; requests != 2+c.usage(limits.Drains).Limit {
-			t.Errorf("%d requests are still in flight", requests)
+			t.Errorf("%d requests are still in flight, want two more than the limit of drains", requests)
 		}
 	})
 }
@@ -102,11 +102,11 @@ func TestARequestWaitsBrieflyForMemory(t *testing.T) {
 		c.Fail(apitest.Faults{Hold: true})
 		calls := c.flood(hog, 6, "PUT /v1/znodes/a\n\n"+strings.Repeat("x", 1<<20))
 		if c.Asked() != 2 {
-			t.Errorf("%d writes were read and proposed", c.Asked())
+			t.Errorf("%d writes were read and proposed, want 2", c.Asked())
 		}
 		c.Fail(apitest.Faults{})
 		if got := statuses(calls); got[201] != 1 || got[200] != 5 {
-			t.Errorf("the statuses are %v", got)
+			t.Errorf("the statuses are %v, want one 201 and five 200s", got)
 		}
 	})
 }
@@ -121,7 +121,7 @@ func TestPipelinesStopReadingWhenTheBudgetIsSpent(t *testing.T) {
 		short := `{"op":"set","path":"/","data":"x"}` + "\n"
 		second := c.begin(hog, "POST /v1/pipeline", strings.NewReader(short+strings.Repeat(line, 4))).wait()
 		if !strings.Contains(second.body, `"code":"ok"`) || !strings.Contains(second.body, `"answered":1,"code":"throttled"`) || c.Proposed() != 1 {
-			t.Errorf("after %d proposals, the response is %s", c.Proposed(), second.body)
+			t.Errorf("after %d proposals, the response is %s, want one applied line and then throttled", c.Proposed(), second.body)
 		}
 	})
 	withClients(t, func(c *apitest.Config) { c.Limits.MaxBytes = budget }, func(c *testClients) {
@@ -131,21 +131,22 @@ func TestPipelinesStopReadingWhenTheBudgetIsSpent(t *testing.T) {
 		}
 		for _, call := range calls {
 			if body := call.wait().body; strings.Count(body, `"code":"ok"`) != 4 {
-				t.Errorf("a pipeline that only had to wait for its turn got %s", body)
+				t.Errorf("a pipeline that only had to wait for its turn got %s, want 4 ok results", body)
 			}
 		}
 	})
 }
 
+// Large recursive deletes are proposed one at a time, without holding up small ones.
 func TestTheBacklogOfWritesIsBoundedByWork(t *testing.T) {
 	const failingDelete = `{"ops":[{"op":"delete","path":"%s","recursive":true},{"op":"check","path":"/absent"}]}`
 	withClients(t, nil, func(c *testClients) {
-		orchard(c.server, 2000, 0)
+		createChildren(c.server, 2000, 0)
 		before := c.Asked()
 		c.Fail(apitest.Faults{Hold: true})
 		large := c.flood(hog, 500, "POST /v1/txn\n\n"+fmt.Sprintf(failingDelete, "/app"))
 		if proposed := c.Asked() - before; proposed != 1 {
-			t.Errorf("%d large deletes were proposed at once", proposed)
+			t.Errorf("%d large deletes were proposed at once, want 1", proposed)
 		}
 		small := c.flood(hog, 100, "POST /v1/txn\n\n"+fmt.Sprintf(failingDelete, "/app/0000001"))
 		if proposed := c.Asked() - before; proposed != 101 {
@@ -155,14 +156,14 @@ func TestTheBacklogOfWritesIsBoundedByWork(t *testing.T) {
 		c.blamesHog(limits.LargeWrites)
 		c.Fail(apitest.Faults{})
 		if large, small := statuses(large), statuses(small); large[429] != 499 || small[429] != 0 {
-			t.Errorf("the statuses are %v for the large deletes and %v for the small ones", large, small)
+			t.Errorf("the statuses are %v for the large deletes and %v for the small ones, want 499 and 0 throttled", large, small)
 		}
 	})
 }
 
 func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
-		orchard(c.server, 8000, 0)
+		createChildren(c.server, 8000, 0)
 		table := httpapi.LimitsOf(c.api)
 		for range table.Limit(limits.Compute) {
 			if err := table.Acquire(limits.Compute); err != nil {
@@ -172,13 +173,13 @@ func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
 		long := append(c.flood(hog, 10, "GET /v1/children/app"), c.flood(hog, 10, "GET /v1/tree/app?count=true")...)
 		c.do(modest, "GET /v1/children/app?limit=100").is(200)
 		if waiting := c.usage(limits.Compute).Waiting; waiting != 20 {
-			t.Errorf("%d requests wait for a turn", waiting)
+			t.Errorf("%d requests wait for a turn, want 20", waiting)
 		}
 		for range table.Limit(limits.Compute) {
 			table.Release(limits.Compute)
 		}
 		if got := statuses(long); got[200] != 20 {
-			t.Errorf("the statuses are %v", got)
+			t.Errorf("the statuses are %v, want 200 for all 20", got)
 		}
 		c.flood(hog, 10, "GET /v1/children/app\nUnread: true")
 		if used := c.usage(limits.Compute).InUse; used != 0 {
@@ -235,7 +236,7 @@ func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 				rejectedAtOnce++
 			}
 			if from == modest && status != 200 {
-				t.Errorf("the modest client got %d", status)
+				t.Errorf("the modest client got %d, want 200", status)
 			}
 		}
 		for i := range 4 * capacity * seconds {
@@ -247,7 +248,7 @@ func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 		clients.Wait()
 		t.Logf("statuses %v, %d rejected at once, slowest %v", counts, rejectedAtOnce, slowest)
 		if len(counts) != 2 || counts[200] < capacity*seconds || rejectedAtOnce <= counts[429]/2 || slowest[429] > limits.MaxQueueWait {
-			t.Errorf("the statuses are %v, and the slowest responses took %v", counts, slowest)
+			t.Errorf("the statuses are %v, and the slowest responses took %v; want 200s at full capacity and prompt 429s for the rest", counts, slowest)
 		}
 	})
 }
@@ -277,10 +278,10 @@ func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
 				bytes, objects := after.TotalAlloc-before.TotalAlloc, after.Mallocs-before.Mallocs
 				t.Logf("%s of CPU time, %d MiB in %d allocations", cpu.Round(time.Millisecond), bytes>>20, objects)
 				if !strings.Contains(got.body, `"code":"`+string(in.code)+`"`) || c.Asked() != 0 {
-					t.Errorf("status %d after %d proposals: %.300s", got.status, c.Asked(), got.body)
+					t.Errorf("got status %d after %d proposals: %.300s, want %s and no proposal", got.status, c.Asked(), got.body, in.code)
 				}
 				if bytes > 256<<20 || objects > 1_000_000 {
-					t.Errorf("the rejection took %d MiB in %d allocations", bytes>>20, objects)
+					t.Errorf("the rejection took %d MiB in %d allocations, want at most 256 MiB in a million", bytes>>20, objects)
 				}
 			})
 		})

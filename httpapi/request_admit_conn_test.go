@@ -42,9 +42,9 @@ func withConnections(t *testing.T, test func(c *testClients, dial func() *wireCo
 	})
 }
 
-func (c *wireConn) ask(method, target string) answer {
-	c.say(method+" "+target+" HTTP/1.1", "Host: localhost", "")
-	return c.hear(method)
+func (c *wireConn) ask(method, target string) testResponse {
+	c.sendLines(method+" "+target+" HTTP/1.1", "Host: localhost", "")
+	return c.readResponse(method)
 }
 
 func TestALateHeaderIsNotReportedAsMalformed(t *testing.T) {
@@ -70,7 +70,7 @@ func TestIdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 			dial().ask("GET", "/v1/znodes/").is(200)
 		}
 		if u := c.usage(limits.Connections); u.InUse != u.Limit {
-			t.Errorf("the pool is at %+v", u)
+			t.Errorf("the pool of connections is at %+v, want it exactly full", u)
 		}
 		oldest.isClosed()
 	})
@@ -80,7 +80,7 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		live := c.session(modest)
 		for range c.usage(limits.Connections).Limit {
-			dial().say("GET /v1/znodes/absent?wait=1m HTTP/1.1", "Host: localhost", "")
+			dial().sendLines("GET /v1/znodes/absent?wait=1m HTTP/1.1", "Host: localhost", "")
 		}
 		time.Sleep(10 * time.Second)
 		for range 10 {

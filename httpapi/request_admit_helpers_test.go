@@ -87,9 +87,9 @@ func (p *pendingCall) finished() bool {
 	}
 }
 
-func (p *pendingCall) wait() answer {
+func (p *pendingCall) wait() testResponse {
 	<-p.done
-	return answer{p.t, p.request, p.Code, p.Header(), p.Body.String()}
+	return testResponse{p.t, p.request, p.Code, p.Header(), p.Body.String()}
 }
 
 // begin starts a request, written as for server.do. The header line "Unread: true" makes the client ignore the response.
@@ -126,7 +126,9 @@ func (c *testClients) begin(from, request string, body io.Reader) *pendingCall {
 	return p
 }
 
-func (c *testClients) do(from, request string) answer { return c.begin(from, request, nil).wait() }
+func (c *testClients) do(from, request string) testResponse {
+	return c.begin(from, request, nil).wait()
+}
 
 // flood starts a request n times, and returns when each has finished or is blocked.
 func (c *testClients) flood(from string, n int, request string) (calls []*pendingCall) {
@@ -156,7 +158,7 @@ func (c *testClients) blamesHog(p limits.Pool) {
 	c.t.Helper()
 	top := read[wire.Clients](c.do(operator, "GET /v1/clients").is(http.StatusOK)).Clients[0]
 	if top.Client != hog || top.Pool != p.String() || top.Rejections == 0 {
-		c.t.Errorf("the first client is %+v", top)
+		c.t.Errorf("the first client is %+v, want %s with rejections in the pool %s", top, hog, p)
 	}
 	if want := `msg="client throttled" client=` + hog + " pool=" + p.String(); !strings.Contains(c.log.String(), want) {
 		c.t.Errorf("the log does not contain %q:\n%s", want, c.log)

@@ -36,7 +36,7 @@ func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			withClients(t, smallPools, func(c *testClients) {
-				orchard(c.server, 10, 10)
+				createChildren(c.server, 10, 10)
 				c.do(operator, "POST /v1/locks/lock"+as(c.session(operator))).is(200)
 				begin := func(from string) *pendingCall {
 					defer synctest.Wait()
@@ -50,7 +50,7 @@ func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 				}
 				for i := range c.usage(row.pool).Limit {
 					if call := begin(hog); call.finished() {
-						t.Fatalf("request %d did not last: %+v", i, call.wait())
+						t.Fatalf("request %d ended with %+v, want it to stay open", i, call.wait())
 					}
 				}
 				begin(hog).wait().fails(429, wire.Throttled)
@@ -97,7 +97,7 @@ func TestReservedLanesServeEvenTheAddressThatHasFilledThePool(t *testing.T) {
 		c.do(hog, "POST /v1/sessions/"+someID('1')+"/keepalive").fails(429, wire.Throttled)
 		c.flood(hog, 100, "POST /v1/sessions/"+looping.ID+"/keepalive\nUnread: true")
 		if used := c.usage(limits.RenewalLane).InUse; used != 4 {
-			t.Errorf("one session has %d renewals in the lane", used)
+			t.Errorf("one session has %d renewals in the lane, want 4", used)
 		}
 		for range 10 {
 			c.do(hog, "POST /v1/sessions/"+live.ID+"/keepalive").is(200)
@@ -123,7 +123,7 @@ func TestBulkRenewalsOfUnknownSessionsDoNotDisplaceThoseOfLiveOnes(t *testing.T)
 		c.Fail(apitest.Faults{})
 		known.wait().is(200)
 		if got := statuses(unknown); got[200] != 5 || got[429] != 3 {
-			t.Errorf("the statuses for unknown sessions are %v", got)
+			t.Errorf("the statuses for unknown sessions are %v, want five 200s and three 429s", got)
 		}
 	})
 }
@@ -148,7 +148,7 @@ func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
 		c.blamesHog(limits.Sessions)
 	})
 	withClients(t, func(c *apitest.Config) { c.Limits.MaxWatches = 64 }, func(c *testClients) {
-		watch := func(from string, o wire.SessionOpened, i int) answer {
+		watch := func(from string, o wire.SessionOpened, i int) testResponse {
 			return c.do(from, fmt.Sprintf("POST /v1/sessions/%s/watches\n\n"+`{"path":"/%d","mode":"exists"}`, o.ID, i))
 		}
 		sessions := []wire.SessionOpened{c.session(hog), c.session(hog)}
@@ -207,7 +207,7 @@ func TestClientsAreListedAndSorted(t *testing.T) {
 	for order, want := range map[string]string{"bytes": hog, "sessions": modest} {
 		report := read[wire.Clients](s.do("GET /v1/clients?limit=1&sort=" + order).is(200))
 		if len(report.Clients) != 1 || report.Count != 3 || report.Clients[0].Client != want || len(report.Pools) == 0 {
-			t.Errorf("sorted by %s: %+v", order, report)
+			t.Errorf("sorted by %s, the report is %+v, want the pools and %s as the first of 3 clients", order, report, want)
 		}
 	}
 	for _, query := range []string{"sort=size", "sort=", "limit=0", "limit=10001"} {

@@ -21,22 +21,21 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// instant is a Proposer that has the result before it is asked.
-type instant []*znode.Result
+// instantProposer is a Proposer that returns fixed results immediately.
+type instantProposer []*znode.Result
 
-func (p instant) ProposeAllUntil(context.Context, []znode.Txn, <-chan struct{}) ([]*znode.Result, error) {
+func (p instantProposer) ProposeAllUntil(context.Context, []znode.Txn, <-chan struct{}) ([]*znode.Result, error) {
 	return p, nil
 }
 
-// named is a handler with what to call it.
-type named struct {
+type namedHandler struct {
 	name string
 	http.Handler
 }
 
-// benchHandlers are what is compared: a bare handler that answers as much data, one that sends as many headers as the
-// contract asks for besides, and the API over an instant Proposer.
-func benchHandlers(b *testing.B) []named {
+// benchHandlers returns the handlers to compare: a bare one that sends the same amount of data, one that also sends the
+// headers that the spec requires, and the API with an instantProposer.
+func benchHandlers(b *testing.B) []namedHandler {
 	n := apitest.NewNode()
 	b.Cleanup(n.Close)
 	path := znode.MustPath("/app/config")
@@ -56,7 +55,7 @@ func benchHandlers(b *testing.B) []named {
 		b.Fatal(err)
 	}
 	cfg := n.Config()
-	cfg.Proposer, cfg.Metrics = instant{{Zxid: s.Zxid, Failed: -1, Ops: []znode.OpResult{{Znode: s.Tree.Get(path)}}}}, m
+	cfg.Proposer, cfg.Metrics = instantProposer{{Zxid: s.Zxid, Failed: -1, Ops: []znode.OpResult{{Znode: s.Tree.Get(path)}}}}, m
 	a, err := cfg.NewAPI()
 	if err != nil {
 		b.Fatal(err)
@@ -65,17 +64,17 @@ func benchHandlers(b *testing.B) []named {
 	bare := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			if _, err := io.ReadAll(r.Body); err != nil {
-				b.Error(err)
+				b.Errorf("reading the request body: %v", err)
 			}
 		}
 		w.Header().Set("Content-Type", "application/octet-stream")
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 		_, _ = io.WriteString(w, body)
 	})
-	return []named{{"bare", bare}, {"headers", withHeaders(bare)}, {"api", a.Handler()}}
+	return []namedHandler{{"bare", bare}, {"headers", withHeaders(bare)}, {"api", a.Handler()}}
 }
 
-// withHeaders adds the headers of an answer about a znode, at the least cost that is possible with net/http.
+// withHeaders adds the headers of a znode response, as cheaply as net/http allows.
 func withHeaders(next http.Handler) http.Handler {
 	names := []string{"Holt-Zxid", "ETag", "Cache-Control", "X-Content-Type-Options", "Content-Security-Policy"}
 	for _, n := range []string{"Version", "Cversion", "Aversion", "Czxid", "Mzxid", "Pzxid", "Ctime", "Mtime", "Data-Length", "Num-Children", "Ephemeral-Owner"} {
@@ -97,7 +96,7 @@ var benchRequests = []struct{ name, raw string }{
 	{"PUT", "PUT /v1/znodes/app/config HTTP/1.1\r\nHost: 127.0.0.1:7070\r\nContent-Length: 256\r\n\r\n" + strings.Repeat("x", 256)},
 }
 
-// BenchmarkLoopback answers one client on one real connection: what is above bare is what the API costs.
+// BenchmarkLoopback serves one client on a real connection. The difference from "bare" is the cost of the API.
 func BenchmarkLoopback(b *testing.B) {
 	handlers := benchHandlers(b)
 	for _, req := range benchRequests {
@@ -121,15 +120,15 @@ func BenchmarkLoopback(b *testing.B) {
 					if _, err := io.WriteString(c, req.raw); err != nil {
 						b.Fatal(err)
 					}
-					skipAnswer(b, in)
+					skipResponse(b, in)
 				}
 			})
 		}
 	}
 }
 
-// skipAnswer reads one answer, as cheaply as can be.
-func skipAnswer(b *testing.B, in *bufio.Reader) {
+// skipResponse discards one response as cheaply as possible.
+func skipResponse(b *testing.B, in *bufio.Reader) {
 	size := -1
 	for first := true; ; first = false {
 		line, err := in.ReadSlice('\n')
@@ -137,7 +136,7 @@ func skipAnswer(b *testing.B, in *bufio.Reader) {
 			b.Fatal(err)
 		}
 		if first && line[9] != '2' {
-			b.Fatalf("answer %q", line)
+			b.Fatalf("the status line is %q, want 2xx", line)
 		}
 		if v, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if size, err = strconv.Atoi(string(bytes.TrimSpace(v))); err != nil {
@@ -153,15 +152,15 @@ func skipAnswer(b *testing.B, in *bufio.Reader) {
 	}
 }
 
-// null is a ResponseWriter that keeps nothing but the header, like net/http's new for each request.
-type null struct{ h http.Header }
+// discardWriter is a ResponseWriter that discards the body. As in net/http, each request gets a new header map.
+type discardWriter struct{ h http.Header }
 
-func (n *null) Header() http.Header               { return n.h }
-func (n *null) WriteHeader(int)                   {}
-func (n *null) Write(b []byte) (int, error)       { return len(b), nil }
-func (n *null) WriteString(s string) (int, error) { return len(s), nil }
+func (n *discardWriter) Header() http.Header               { return n.h }
+func (n *discardWriter) WriteHeader(int)                   {}
+func (n *discardWriter) Write(b []byte) (int, error)       { return len(b), nil }
+func (n *discardWriter) WriteString(s string) (int, error) { return len(s), nil }
 
-// BenchmarkInProcess is the handler alone.
+// BenchmarkInProcess measures the handler without a connection.
 func BenchmarkInProcess(b *testing.B) {
 	handlers := benchHandlers(b)
 	for _, req := range benchRequests {
@@ -181,7 +180,7 @@ func BenchmarkInProcess(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					in.Reset(body)
-					h.ServeHTTP(&null{http.Header{}}, r)
+					h.ServeHTTP(&discardWriter{http.Header{}}, r)
 				}
 			})
 		}

@@ -9,8 +9,8 @@ import (
 	"holt/tests/testutil"
 )
 
-// Nobody can have a session under an id of their choice, and so none that they have made somebody else use.
-func TestNobodyChoosesTheIDOfASession(t *testing.T) {
+// This prevents session fixation.
+func TestClientCannotChooseASessionID(t *testing.T) {
 	s := start(t)
 	opened := s.open()
 	chosen := strings.Repeat("a", len(opened.ID))
@@ -19,7 +19,7 @@ func TestNobodyChoosesTheIDOfASession(t *testing.T) {
 		"PUT /v1/znodes/mine?mode=ephemeral\nHolt-Session: " + chosen + "\n\nx",
 	} {
 		if a := s.do(request); a.status < 400 {
-			t.Errorf("%s: status %d: %s", request, a.status, a.body)
+			t.Errorf("%s returned %d, want an error: %s", request, a.status, a.body)
 		}
 	}
 	if a := s.do("POST /v1/sessions\nHolt-Session: " + chosen + "\nCookie: session=" + chosen); strings.Contains(a.body, chosen) {
@@ -27,8 +27,8 @@ func TestNobodyChoosesTheIDOfASession(t *testing.T) {
 	}
 }
 
-// A line break in a request begins no line of the log.
-func TestNoRequestWritesALineOfTheLog(t *testing.T) {
+// A line break in a request must not start a new line in the log.
+func TestRequestsCannotForgeLogLines(t *testing.T) {
 	const forged = "level=ERROR msg=forged"
 	log := &testutil.Buffer{}
 	s := start(t, func(c *apitest.Config) {
@@ -37,16 +37,16 @@ func TestNoRequestWritesALineOfTheLog(t *testing.T) {
 	escaped := strings.ReplaceAll(forged, " ", "%20")
 	for _, request := range []string{
 		"GET /v1/znodes/a%0a" + escaped, "GET /v1/nothing%0d%0a" + escaped, "GET /v1/znodes/a?what=%0a" + escaped, "GET /v1/children/a%e2%80%a8" + escaped,
-		"GET /v1/whoami\nAuthorization: Basic YQpsZXZlbD1FUlJPUiBtc2c9Zm9yZ2VkOmI=", // a, a line break, forged, and a password
+		"GET /v1/whoami\nAuthorization: Basic YQpsZXZlbD1FUlJPUiBtc2c9Zm9yZ2VkOmI=", // The user name contains a line break and the forged text.
 	} {
 		s.do(request)
 	}
 	if !strings.Contains(log.String(), "forged") {
-		t.Fatal("nothing of it is in the log, so this shows nothing")
+		t.Fatal("the requests were not logged, so the escaping cannot be checked")
 	}
 	for line := range strings.Lines(log.String()) {
 		if !strings.HasPrefix(line, "time=") {
-			t.Errorf("a line of the log: %s", line)
+			t.Errorf("the log line %q does not start with time=", line)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestIdempotencyKeys(t *testing.T) {
+func TestParseIdempotencyKey(t *testing.T) {
 	long := strings.Repeat("k", MaxIdempotencyKeyBytes)
 	for value, want := range map[string]string{
 		"a": "a", `"a"`: "a", " a\t": "a", ` "a" `: "a", "!~": "!~", `a\b`: `a\b`, "550e8400-e29b-41d4-a716-446655440000": "550e8400-e29b-41d4-a716-446655440000",
@@ -17,7 +17,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	} {
 		key, err := parseKey(value)
 		if p := problemOf(err); key != want || (want == "") != (err != nil) || err != nil && p.Code != wire.BadArguments {
-			t.Errorf("%q: %q, %v; want %q", value, key, err, want)
+			t.Errorf("parseKey(%q) = %q, %v; want %q", value, key, err, want)
 		}
 	}
 }

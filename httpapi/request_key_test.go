@@ -13,7 +13,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// keyed is a request with an Idempotency-Key.
+// keyed adds an Idempotency-Key to a request.
 func keyed(request, key string) string {
 	head, body, ok := strings.Cut(request, "\n\n")
 	if head += "\nIdempotency-Key: " + key; ok {
@@ -22,8 +22,8 @@ func keyed(request, key string) string {
 	return head
 }
 
-// again sends a request a second time and holds the answer to that of the first time.
-func (s *server) again(request string, first answer) {
+// checkReplay repeats a request, and checks that it replays the first response and changes nothing.
+func (s *server) checkReplay(request string, first testResponse) {
 	s.t.Helper()
 	before := s.bytes()
 	a := s.do(request).is(first.status).has("Idempotent-Replayed", "true")
@@ -33,24 +33,25 @@ func (s *server) again(request string, first answer) {
 		delete(h, "Date")
 	}
 	if got, want := fmt.Sprint(headers), fmt.Sprint(first.header); got != want {
-		s.t.Errorf("%s: headers\n%s, at first\n%s", a.request, got, want)
+		s.t.Errorf("%s: the replay has the headers\n%s\nwant\n%s", a.request, got, want)
 	}
 	if a.body != first.body {
-		s.t.Errorf("%s: body\n%s, at first\n%s", a.request, a.body, first.body)
+		s.t.Errorf("%s: the replay has the body\n%s\nwant\n%s", a.request, a.body, first.body)
 	}
 	if s.bytes() != before {
-		s.t.Errorf("%s: the second time changed something", a.request)
+		s.t.Errorf("%s: the replay changed the state", a.request)
 	}
 }
 
-// TestAWriteUnderAKeyIsDoneOnce: whatever happened in between, to the tree and to the member.
-func TestAWriteUnderAKeyIsDoneOnce(t *testing.T) {
+// A repeated write gets its original response, whether that was a success or a rejection, even after other changes and a
+// restart.
+func TestKeyedWriteIsAppliedOnce(t *testing.T) {
 	emptied := []string{"DELETE /v1/znodes/x?recursive=true", "PUT /v1/znodes/y/n-0000000009"}
 	filled := []string{"PUT /v1/znodes/none/none?parents=true", "PUT /v1/znodes/y\n\nother", "DELETE /v1/znodes/x/leaf"}
 	for _, c := range []struct {
 		request string
 		status  int
-		between []string // what would have it end otherwise
+		between []string // requests that would change the outcome of a second attempt
 	}{
 		{"PUT /v1/znodes/new\n\nä", 201, []string{"DELETE /v1/znodes/new"}},
 		{"PUT /v1/znodes/x\n\n\xff", 200, emptied},
@@ -75,9 +76,9 @@ func TestAWriteUnderAKeyIsDoneOnce(t *testing.T) {
 		{"PUT /v1/znodes/none/a", 404, filled},
 		{"PUT /v1/znodes/none\nIf-Match: *", 412, filled},
 		{"PUT /v1/znodes/none/none\nIf-Match: *", 404, filled},
-		{"PUT /v1/znodes/none/none\nIf-Match: *", 404, []string{"PUT /v1/znodes/none"}}, // then it would be 412
+		{"PUT /v1/znodes/none/none\nIf-Match: *", 404, []string{"PUT /v1/znodes/none"}}, // A new attempt would get 412.
 		{"PUT /v1/znodes/x\nIf-None-Match: *", 412, emptied},
-		{"PUT /v1/znodes/y\nIf-Match: \"1.3\"", 412, filled}, // then it would fit
+		{"PUT /v1/znodes/y\nIf-Match: \"1.3\"", 412, filled}, // A new attempt would match.
 		{"PUT /v1/znodes/y\nIf-Match: 1", 412, filled},
 		{"POST /v1/znodes/x", 409, emptied},
 		{"POST /v1/znodes/none/a", 404, filled},
@@ -103,27 +104,26 @@ func TestAWriteUnderAKeyIsDoneOnce(t *testing.T) {
 			}
 			request = keyed(request, "a-key")
 			first := s.do(request).is(c.status).has("Idempotent-Replayed", "")
-			s.again(request, first)
+			s.checkReplay(request, first)
 			for _, r := range c.between {
 				if a := s.do(r); a.status >= 300 {
-					t.Fatalf("%s: %s", r, a.body)
+					t.Fatalf("the intervening request %s failed: %s", r, a.body)
 				}
 			}
 			s.do("PUT /v1/znodes/meanwhile").is(201)
-			s.again(request, first)
+			s.checkReplay(request, first)
 			if err := s.Restart(); err != nil {
 				t.Fatal(err)
 			}
-			s.again(strings.Replace(request, "a-key", `"a-key"`, 1), first)
+			s.checkReplay(strings.Replace(request, "a-key", `"a-key"`, 1), first)
 			if strings.Contains(s.bytes(), "a-key") {
-				t.Error("the key is in the state")
+				t.Error("the state contains the idempotency key in plaintext")
 			}
 		})
 	}
 }
 
-// TestAKeyIsForOneRequest: what else comes under it is refused, and does nothing.
-func TestAKeyIsForOneRequest(t *testing.T) {
+func TestKeyReusedForADifferentRequestIsRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do(keyed("PUT /v1/znodes/a\n\nx", "k")).is(201)
@@ -153,24 +153,24 @@ func TestAKeyIsForOneRequest(t *testing.T) {
 		a := s.do(request)
 		p := a.fails(422, wire.IdempotencyMismatch)
 		if p.Retryable || p.Failed != nil || strings.Contains(request, "/v1/sessions") != (p.Path == "") || p.Path == "/" {
-			t.Errorf("%s: the problem is %+v", request, p)
+			t.Errorf("%s returned %+v, want a problem that is not retryable, has no op index, and has a path only for znode requests", request, p)
 		}
 		a.has("Idempotent-Replayed", "")
 	}
 	if s.bytes() != before {
-		t.Error("what was refused changed something")
+		t.Error("a rejected request changed the state")
 	}
 	s.do(keyed("PUT /v1/znodes/a\n\nx", "k")).is(201).has("Idempotent-Replayed", "true")
 	s.do(keyed("PUT /v1/znodes/a\n\nx", "K")).is(200).has("Idempotent-Replayed", "")
 }
 
-func TestWhatComesTwiceAtOnceIsDoneOnce(t *testing.T) {
+func TestConcurrentWritesWithOneKeyAreAppliedOnce(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Hold: true})
 	const clients = 8
-	var held []<-chan answer
+	var held []<-chan testResponse
 	for range clients {
-		answered := make(chan answer, 1)
+		answered := make(chan testResponse, 1)
 		held = append(held, answered)
 		go func() {
 			defer close(answered)
@@ -188,56 +188,56 @@ func TestWhatComesTwiceAtOnceIsDoneOnce(t *testing.T) {
 		}
 	}
 	if fresh != 1 {
-		t.Errorf("it was done %d times", fresh)
+		t.Errorf("%d responses were not replays, want 1", fresh)
 	}
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "1")
 }
 
-// TestAnUnknownOutcomeIsFoundOutUnderTheKey, and one that is none is not kept.
-func TestAnUnknownOutcomeIsFoundOutUnderTheKey(t *testing.T) {
+// Errors that prevent the proposal are not stored as the key's outcome.
+func TestRetryWithTheKeyResolvesAnUnknownOutcome(t *testing.T) {
 	s := start(t)
 	for i, request := range []string{"POST /v1/znodes/n-?mode=persistent_sequential", "POST /v1/sessions", txn(`{"op":"create","path":"/t"}`)} {
 		request = keyed(request, fmt.Sprint("key-", i))
 		for _, err := range []error{command.ErrNoLeader, command.ErrThrottled, command.ErrDiskFull, command.ErrShuttingDown} {
 			s.Fail(apitest.Faults{Propose: err})
 			if a := s.do(request); a.status < 400 || a.header.Get("Idempotent-Replayed") != "" {
-				t.Errorf("%s: %d %v", request, a.status, a.header)
+				t.Errorf("%s returned %d %v although the proposal failed, want an error that is no replay", request, a.status, a.header)
 			}
 		}
 		s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 		s.do(request).fails(504, wire.OutcomeUnknown)
 		s.Fail(apitest.Faults{})
 		if a := s.do(request); a.status > 201 || a.header.Get("Idempotent-Replayed") != "true" || a.header.Get("Holt-Zxid") != fmt.Sprint(i+1) {
-			t.Errorf("%s: %d %v", request, a.status, a.header)
+			t.Errorf("the retry of %s returned %d %v, want a replayed success at zxid %d", request, a.status, a.header, i+1)
 		}
 	}
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "2").has("Holt-Zxid", "3")
 }
 
-// TestASessionOpenedTwiceIsOne: whoever lost the answer gets the id again, though the state does not hold it.
-func TestASessionOpenedTwiceIsOne(t *testing.T) {
+// A retry gets the same session ID, although the state does not store that ID.
+func TestKeyedSessionOpenReturnsTheSameID(t *testing.T) {
 	s := start(t)
 	request := keyed("POST /v1/sessions?timeout=10s", "open-me")
 	first := s.do(request).is(201).has("Location", "/v1/sessions/s1")
-	s.again(request, first)
+	s.checkReplay(request, first)
 	if err := s.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	s.again(request, first)
+	s.checkReplay(request, first)
 	o := read[wire.SessionOpened](s.do(request).is(201))
 	s.do("POST /v1/znodes/e?mode=ephemeral\nHolt-Session: "+o.ID).is(201).has("Znode-Ephemeral-Owner", "s1")
 	s.do("POST /v1/sessions/" + o.ID + "/keepalive").is(200)
 	other := read[wire.SessionOpened](s.do(keyed("POST /v1/sessions?timeout=10s", "open-another")).is(201).has("Idempotent-Replayed", ""))
 	if other.ID == o.ID || other.Owner == o.Owner {
-		t.Errorf("two keys, one session: %v %v", o, other)
+		t.Errorf("two keys opened %v and %v, want different sessions", o, other)
 	}
 	if state := s.bytes(); strings.Contains(state, o.ID) || strings.Contains(state, "open-me") || strings.Contains(s.log.String(), o.ID) {
 		t.Error("the id or the key is in the state or the log")
 	}
 }
 
-// TestTheEndOfASessionIsToldAgain: also to a request of the session itself, which by then is over.
-func TestTheEndOfASessionIsToldAgain(t *testing.T) {
+// Closes, kills and rejections are replayed unchanged. The create of an ephemeral znode instead returns 410 with done set.
+func TestKeyedRequestsAreReplayedAfterTheirSessionEnds(t *testing.T) {
 	s := start(t)
 	o, other := s.open(), s.open()
 	write := keyed("POST /v1/znodes/e?mode=ephemeral\nHolt-Session: "+o.ID, "write")
@@ -247,18 +247,18 @@ func TestTheEndOfASessionIsToldAgain(t *testing.T) {
 	late := keyed("PUT /v1/znodes/late\nHolt-Session: "+o.ID, "late")
 	refused := s.do(late)
 	if p := refused.fails(410, wire.SessionExpired); p.Reason != "closed" {
-		t.Errorf("the session is over: %+v", p)
+		t.Errorf("a write after the close returned %+v, want the reason closed", p)
 	}
 	gone := keyed(txn(`{"op":"create","path":"/t"}`, `{"op":"check_session","owner":"`+other.Owner+`"}`), "gone")
 	asked := s.do(gone)
 	if p := asked.fails(410, wire.SessionExpired); p.Reason != "killed" || *p.Failed != 1 || fmt.Sprint(p.Results) != "[{ok} {session_expired}]" {
-		t.Errorf("the other session is over: %+v", p)
+		t.Errorf("checking a killed session returned %+v, want op 1 to fail with the reason killed", p)
 	}
-	for request, first := range map[string]answer{closing: closed, killing: killed, late: refused, gone: asked} {
-		s.again(request, first)
+	for request, first := range map[string]testResponse{closing: closed, killing: killed, late: refused, gone: asked} {
+		s.checkReplay(request, first)
 	}
 	if p := s.do(write).fails(410, wire.SessionExpired); !p.Done || fmt.Sprint(p.Zxid) != written.header.Get("Holt-Zxid") {
-		t.Errorf("what went with the session: %+v", p)
+		t.Errorf("the repeated ephemeral create returned %+v, want done and the original zxid", p)
 	}
 	s.do(keyed("DELETE /v1/sessions/"+o.ID, "close-again")).fails(410, wire.SessionExpired)
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")
@@ -283,20 +283,20 @@ func TestHarmlessRequestsIgnoreAnIdempotencyKey(t *testing.T) {
 	s.do(keyed("POST /v1/sessions/"+o.ID+"/keepalive", "k")).fails(410, wire.SessionExpired)
 }
 
-// TestKeysWhereThereIsNothingToKeep are refused: a key that is ignored would be a promise that is broken.
-func TestKeysWhereThereIsNothingToKeep(t *testing.T) {
+// A route that cannot honour a key rejects it, because the client would otherwise believe that a retry is safe.
+func TestUnsupportedAndMalformedKeysAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	before := s.bytes()
 	if p := s.do(keyed("POST /v1/pipeline\n\n{}", "k")).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "on each line") {
-		t.Errorf("a pipeline: %q", p.Detail)
+		t.Errorf("a pipeline with a key returned %q, want the advice to put keys on each line", p.Detail)
 	}
 	for _, request := range []string{
 		"DELETE /v1/sessions/" + o.ID + "/watches?path=/a", "DELETE /v1/sessions?name=a", "POST /v1/revert/a?to=1",
 	} {
 		a := s.do(keyed(request, "k")).is(400)
 		if !strings.Contains(a.fails(400, wire.BadArguments).Detail, "Idempotency-Key") {
-			t.Errorf("%s: %s", request, a.body)
+			t.Errorf("%s returned %s, want a detail that names Idempotency-Key", request, a.body)
 		}
 	}
 	for _, key := range []string{"", " ", `""`, `"`, `"a`, `a"`, "a b", `"a b"`, "ä", "k\nIdempotency-Key: k", strings.Repeat("k", 129)} {
@@ -308,14 +308,13 @@ func TestKeysWhereThereIsNothingToKeep(t *testing.T) {
 		}
 	}
 	if s.bytes() != before {
-		t.Error("what was refused changed something")
+		t.Error("a rejected request changed the state")
 	}
 	s.do(keyed("PUT /v1/znodes/a", strings.Repeat("k", 128))).is(201)
 }
 
-// TestAReplayIsOfAStateThatThisServerHas: the answer of long ago comes with the zxid of then, and only to who has not seen more than
-// this server knows of.
-func TestAReplayIsOfAStateThatThisServerHas(t *testing.T) {
+// This holds even if the request's Holt-Zxid is newer.
+func TestReplayReportsItsOriginalZxid(t *testing.T) {
 	s := start(t)
 	request := keyed("PUT /v1/znodes/a", "k")
 	s.do(request).is(201).has("Holt-Zxid", "1")
@@ -324,7 +323,7 @@ func TestAReplayIsOfAStateThatThisServerHas(t *testing.T) {
 	}
 	s.do(strings.Replace(request, "\n", "\nHolt-Zxid: 4\n", 1)).is(201).has("Holt-Zxid", "1").has("Idempotent-Replayed", "true")
 	if now, err := s.State(); err != nil || now.Zxid != znode.Zxid(4) || now.Outcomes.Len() != 1 {
-		t.Errorf("the state is at %d with %d outcomes (%v)", now.Zxid, now.Outcomes.Len(), err)
+		t.Errorf("the state is at zxid %d with %d outcomes (%v), want 4 and 1", now.Zxid, now.Outcomes.Len(), err)
 	}
 }
 

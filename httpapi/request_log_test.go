@@ -23,7 +23,7 @@ import (
 	"holt/tests/tier"
 )
 
-// logging is a server whose log is JSON, of a level.
+// logging starts a server with a JSON log. The returned function waits for n access log lines and returns all of them.
 func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) []map[string]any) {
 	log := &testutil.Buffer{}
 	s := start(t, func(c *apitest.Config) {
@@ -38,7 +38,7 @@ func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) 
 			for line := range strings.Lines(log.String()) {
 				var l map[string]any
 				if err := json.Unmarshal([]byte(line), &l); err != nil {
-					t.Fatalf("%v: %s", err, line)
+					t.Fatalf("decoding a log line: %v: %s", err, line)
 				}
 				if l["msg"] == "request" {
 					lines = append(lines, l)
@@ -50,7 +50,7 @@ func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) 
 	}
 }
 
-func TestEachRequestIsOneLineOnDemand(t *testing.T) {
+func TestAccessLogHasOneLinePerRequest(t *testing.T) {
 	s, lines := logging(t, slog.LevelInfo, true)
 	s.do("PUT /v1/znodes/a?mode=persistent\nX-Request-Id: deploy-17.b_2\n\nfour").is(201).has("X-Request-Id", "deploy-17.b_2")
 	s.do("GET /v1/znodes/a").is(200).has("X-Request-Id", "")
@@ -59,7 +59,7 @@ func TestEachRequestIsOneLineOnDemand(t *testing.T) {
 	got := lines(4)
 	fields := []string{"bytes", "level", "method", "msg", "path", "remote", "request_id", "route", "status", "time", "took_ms", "zxid"}
 	if is := slices.Sorted(maps.Keys(got[0])); !slices.Equal(is, fields) {
-		t.Errorf("the fields are %q, not %q", is, fields)
+		t.Errorf("the logged fields are %q, want %q", is, fields)
 	}
 	for i, want := range []map[string]any{
 		{"method": "PUT", "route": "/v1/znodes/*", "path": "/v1/znodes/a", "status": 201.0, "zxid": 1.0, "request_id": "deploy-17.b_2", "level": "INFO"},
@@ -69,21 +69,21 @@ func TestEachRequestIsOneLineOnDemand(t *testing.T) {
 	} {
 		for k, v := range want {
 			if got[i][k] != v {
-				t.Errorf("request %d: %s is %v, not %v", i, k, got[i][k], v)
+				t.Errorf("request %d: %s is %v, want %v", i, k, got[i][k], v)
 			}
 		}
 	}
-	made := regexp.MustCompile(`^[0-9a-f]{16}$`)
-	if one, two := got[1]["request_id"].(string), got[2]["request_id"].(string); !made.MatchString(one) || !made.MatchString(two) || one == two {
-		t.Errorf("ids were made: %q and %q", one, two)
+	generatedID := regexp.MustCompile(`^[0-9a-f]{16}$`)
+	if one, two := got[1]["request_id"].(string), got[2]["request_id"].(string); !generatedID.MatchString(one) || !generatedID.MatchString(two) || one == two {
+		t.Errorf("the generated request IDs are %q and %q, want distinct ones of 16 hex digits", one, two)
 	}
 	if took := got[0]["took_ms"].(float64); took <= 0 || took > 10_000 {
-		t.Errorf("it took %v ms", took)
+		t.Errorf("took_ms is %v, want a value in (0, 10000]", took)
 	}
 }
 
-// Neither ids, keys, data nor what is in a query are in the line.
-func TestTheAccessLogTellsNoSecrets(t *testing.T) {
+// The log omits session IDs, idempotency keys, data and query strings.
+func TestAccessLogContainsNoSecrets(t *testing.T) {
 	s, lines := logging(t, slog.LevelInfo, true)
 	o := s.open()
 	s.do("PUT /v1/znodes/a?mode=ephemeral\nIdempotency-Key: topsecretkey\nX-Request-Id: mine\n\ntopsecretdata" + "").is(400) // no session
@@ -97,38 +97,38 @@ func TestTheAccessLogTellsNoSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		if text := strings.ToLower(string(b)); strings.Contains(text, "topsecret") || strings.Contains(text, o.ID) {
-			t.Errorf("the log tells: %s", text)
+			t.Errorf("the access log contains a secret: %s", text)
 		}
 	}
 }
 
-func TestIDsOfRequestsThatAreNoneArePassedOver(t *testing.T) {
+func TestInvalidRequestIDsAreIgnored(t *testing.T) {
 	s, lines := logging(t, slog.LevelDebug, false)
 	for i, id := range []string{strings.Repeat("x", 65), "a b", "a\tb", "é", `"`, "a\nX-Request-Id: b"} {
 		s.do("GET /v1/limits\nX-Request-Id: "+id).is(200).has("X-Request-Id", "")
 		l := lines(i + 1)[i]
 		if l["request_id"] == id || l["level"] != "DEBUG" {
-			t.Errorf("%q: logged as %v", id, l)
+			t.Errorf("the request with ID %q was logged as %v, want another ID at level DEBUG", id, l)
 		}
 	}
 	s.do("GET /v1/limits\nX-Request-Id: "+strings.Repeat("x", 64)).has("X-Request-Id", strings.Repeat("x", 64))
 	s.do("GET /v1/nothing\nX-Request-Id: refused-too").is(404).has("X-Request-Id", "refused-too")
 }
 
-func TestNobodyAskedForAnAccessLog(t *testing.T) {
+func TestAccessLogIsOffByDefault(t *testing.T) {
 	s, lines := logging(t, slog.LevelInfo, false)
 	s.do("GET /v1/limits\nX-Request-Id: heard").is(200).has("X-Request-Id", "heard")
 	if got := lines(0); len(got) != 0 {
-		t.Errorf("logged %v", got)
+		t.Errorf("logged %v, want no requests", got)
 	}
 }
 
-// What is logged goes through another writer: streams still flow and are cut off in time, pipelines still answer while they are sent.
+// The access log wraps the ResponseWriter, which must not break flushing or write deadlines.
 func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := &testutil.Buffer{}
-		w := newWorld(t, newPipes(), func(c *apitest.Config) {
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) {
 			c.AccessLog = true
 			c.Logger = slog.New(slog.NewJSONHandler(log, nil))
 		})
@@ -140,7 +140,7 @@ func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 		time.Sleep(httpapi.DefaultStreamWriteTimeout + time.Second)
 		synctest.Wait()
 		if n, _ := w.Hub.Streams(); n != 1 {
-			t.Errorf("%d streams are left, of one that is read and one that is not", n)
+			t.Errorf("%d streams remain, want only the one that is read", n)
 		}
 		good.leave()
 		synctest.Wait()
@@ -154,18 +154,18 @@ func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(lines) != 2 || last.Route != "/v1/watch/*" || last.Bytes < 100 || last.Took != 11_000 {
-			t.Errorf("the log has %d lines, the last is %+v", len(lines), last)
+			t.Errorf("the log has %d lines and ends with %+v, want 2, the last for a watch of 11 seconds and at least 100 bytes", len(lines), last)
 		}
 		_ = stuck.Close()
 	})
 }
 
-func TestAPipelineIsOneLine(t *testing.T) {
+func TestAccessLogRecordsAPipeline(t *testing.T) {
 	tier.Race(t)
 	s, lines := logging(t, slog.LevelInfo, true)
 	s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n" + `{"op":"put","path":"/a","data":"x"}` + "\n" + `{"op":"get","path":"/a"}` + "\n").is(200)
 	if got := lines(1)[0]; got["route"] != "/v1/pipeline" || got["bytes"].(float64) < 20 {
-		t.Errorf("the line is %v", got)
+		t.Errorf("the log line is %v, want the route /v1/pipeline and at least 20 bytes", got)
 	}
 }
 
@@ -182,7 +182,7 @@ func startAudited(t *testing.T) *auditedServer {
 	t.Cleanup(log.Close)
 	s.server = start(t, func(c *apitest.Config) {
 		c.Audit, c.Login.Super = log, acl.DigestOf("root", "root").Name
-		c.Login.Users = &guests{of: map[string]string{"ann": "ann", "bob": "bob", "cid": "topsecret-password"}}
+		c.Login.Users = &fakeUsers{of: map[string]string{"ann": "ann", "bob": "bob", "cid": "topsecret-password"}}
 	})
 	return s
 }
@@ -264,13 +264,13 @@ func TestAuditLogRecordsEachDenialOnce(t *testing.T) {
 func TestAuditLogRecordsFailedLogins(t *testing.T) {
 	s := startAudited(t)
 	failed := audit.Record{Op: "login", Request: "GET /v1/whoami", Result: "auth_failed"}
-	s.do("GET /v1/whoami" + says("a password in the wrong field", "")).is(401)
+	s.do("GET /v1/whoami" + basicAuth("a password in the wrong field", "")).is(401)
 	s.expect(failed)
 	s.do("GET /v1/whoami\nAuthorization: Nonsense").is(401)
 	s.expect(failed)
 	failed.UnverifiedUser = "ann"
 	for n := range 10 * login.MaxFailedLogins {
-		if s.do("GET /v1/whoami"+says("ann", strings.Repeat("x", n+1))).status == 429 {
+		if s.do("GET /v1/whoami"+basicAuth("ann", strings.Repeat("x", n+1))).status == 429 {
 			break
 		}
 		s.expect(failed)
@@ -304,12 +304,12 @@ func TestAuditLogRecordsAdministrativeActions(t *testing.T) {
 
 func TestAuditLogContainsNoSecrets(t *testing.T) {
 	s := startAudited(t)
-	cid := says("cid", "topsecret-password")
+	cid := basicAuth("cid", "topsecret-password")
 	session := s.open()
 	s.next()
 	s.do("PUT /v1/znodes/a?acl=auth::cdrwa" + cid + "\nHolt-Session: " + session.ID + "\nIdempotency-Key: topsecret-key\n\ntopsecret-data").is(201)
 	s.expect(audit.Record{User: "cid", Session: session.Owner, Op: "put", Paths: []string{"/a"}, Result: "ok"})
-	s.do("POST /v1/sessions/" + session.ID + "/keepalive" + says("cid", "topsecret-typo")).is(401)
+	s.do("POST /v1/sessions/" + session.ID + "/keepalive" + basicAuth("cid", "topsecret-typo")).is(401)
 	s.next()
 	s.do("DELETE /v1/sessions/" + session.ID).is(204)
 	s.expect(audit.Record{Session: session.Owner, Op: "close_session", Result: "ok"})

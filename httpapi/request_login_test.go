@@ -31,7 +31,7 @@ func (*editableUsers) Fits(hash, password string) bool { return strings.HasSuffi
 
 // revocationTest is a server in virtual time with the account ann, one token of hers, and the user fay in a users file.
 type revocationTest struct {
-	*world
+	*streamServer
 	file   *editableUsers
 	token  wire.IssuedToken
 	holder znode.SessionKey // the session that holds the lock
@@ -40,7 +40,7 @@ type revocationTest struct {
 func newRevocationTest(t *testing.T) *revocationTest {
 	r := &revocationTest{file: &editableUsers{}}
 	r.file.hashes.Store("fay", "salt:fay")
-	r.world = newWorld(t, newPipes(), withAccounts, func(c *apitest.Config) { c.Login.Users = r.file })
+	r.streamServer = newStreamServer(t, newPipes(), withAccounts, func(c *apitest.Config) { c.Login.Users = r.file })
 	r.asRoot("PUT /v1/users/ann", `{"password":"ann","groups":["pay"]}`)
 	if err := json.Unmarshal(r.asRoot("POST /v1/users/ann/tokens", `{"ttl":"5s"}`), &r.token); err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func (r *revocationTest) asRoot(target, body string) []byte {
 	defer res.Body.Close()
 	b, _ := io.ReadAll(res.Body)
 	if res.StatusCode/100 != 2 {
-		r.t.Fatalf("%s: %s: %s", target, res.Status, b)
+		r.t.Fatalf("%s returned %s, want success: %s", target, res.Status, b)
 	}
 	return b
 }
@@ -167,7 +167,7 @@ func (r *revocationTest) checkEnded(ended map[string]chan string, want wire.Code
 			r.t.Errorf("the %s is still open", name)
 		default:
 			if got := <-c; strings.Contains(got, "secret") || name != "stream" && !strings.Contains(got, `"code":"`+string(want)+`"`) {
-				r.t.Errorf("the %s ended with %s", name, got)
+				r.t.Errorf("the %s ended with %s, want no secret and, except for a stream, the code %s", name, got, want)
 			}
 		}
 	}
@@ -184,7 +184,7 @@ func TestAStreamEndsWhenItsCertificateExpires(t *testing.T) {
 	cert := issue(t, s.ca.IssueClient, certs.For{Name: "bob", From: time.Now(), Life: 3 * time.Second}, s.ca)
 	res, err := s.as("HTTP/2.0", cert).Get("https://" + s.at + "/v1/watch")
 	if err != nil || res.StatusCode != http.StatusOK {
-		t.Fatal(res, err)
+		t.Fatalf("opening the stream returned %v, %v, want 200", res, err)
 	}
 	defer res.Body.Close()
 	if _, err := io.Copy(io.Discard, res.Body); err != nil { // The client's timeout would be an error.

@@ -14,7 +14,7 @@ import (
 )
 
 // While a stream of a session cannot send an event, no route may respond to that session: the response is aborted when
-// the wait ends. The requests are those of walks, which another test checks against openapi.yaml.
+// the wait ends. The requests are those of routeSamples, which another test checks against openapi.yaml.
 func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 	tier.Slow(t)
 	showNoState := []string{
@@ -27,14 +27,14 @@ func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 	s.do("PUT /v1/znodes/vault").is(201)
 	s.do(setWatch(session, "/vault", "persistent")).is(201)
 	s.stuck(session)
-	s.do("PUT /v1/znodes/vault\n\n" + hush).is(200)
+	s.do("PUT /v1/znodes/vault\n\n" + secretMarker).is(200)
 
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	for route, targets := range walks {
+	for route, targets := range routeSamples {
 		method, _, _ := strings.Cut(route, " ")
 		for _, target := range targets {
-			text := strings.NewReplacer("ID", session.Owner, "MINE", session.ID).Replace(typed(strings.TrimPrefix(target, "*"), ""))
+			text := strings.NewReplacer("ID", session.Owner, "MINE", session.ID).Replace(withContentType(strings.TrimPrefix(target, "*"), ""))
 			head, body, _ := strings.Cut(text, "\n\n")
 			lines := strings.Split(head, "\n")
 			r, err := http.NewRequest(method, "http://"+s.addr+lines[0], strings.NewReader(body))

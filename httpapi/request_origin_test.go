@@ -10,11 +10,11 @@ import (
 	"holt/httpapi/wire"
 )
 
-// The page of another member reads and writes here, so that it can go on when its own member dies. No other page may.
-func TestThePagesOfMembersTrustEachOther(t *testing.T) {
+// The web UI of one member must be able to fail over to another.
+func TestOnlyOriginsOfMembersHaveCrossOriginAccessByDefault(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2", URL: "http://N2.example:80"}, {ID: "n3", URL: "https://n3.example:7070/"}, {ID: "n4"}}})
-	for origin, friend := range map[string]bool{
+	for origin, isMember := range map[string]bool{
 		"http://n2.example": true, "https://n3.example:7070": true, "https://n2.example": false, "http://n2.example:7070": false, "http://n3.example:7070": false,
 		"http://n2.example.evil": false, "null": false, "": false, "http://": false, "http://n2.example, http://evil.example": false,
 	} {
@@ -32,15 +32,15 @@ func TestThePagesOfMembersTrustEachOther(t *testing.T) {
 		_ = res.Body.Close()
 		allowed := res.StatusCode == 204 && strings.Contains(res.Header.Get("Access-Control-Allow-Methods"), "PUT") &&
 			strings.Contains(res.Header.Get("Access-Control-Allow-Headers"), "If-Match")
-		if !friend {
+		if !isMember {
 			write.fails(403, wire.CrossOrigin)
 			if read.header.Get("Access-Control-Allow-Origin") != "" || allowed || res.Header.Get("Access-Control-Allow-Origin") != "" {
-				t.Errorf("a page of %q may read", origin)
+				t.Errorf("the origin %q is allowed to read, want it denied", origin)
 			}
 			continue
 		}
 		if write.status > 201 || !allowed {
-			t.Errorf("a page of %q may not write: %s, %v", origin, write.body, res.Header)
+			t.Errorf("a write from %q returned %s with the preflight headers %v, want it allowed", origin, write.body, res.Header)
 		}
 		read.is(200).has("Access-Control-Allow-Origin", origin).has("Access-Control-Expose-Headers", "*").has("Vary", "Origin")
 		s.do("GET /v1/znodes/none"+from).has("Access-Control-Allow-Origin", origin).fails(404, wire.NoNode)
@@ -74,7 +74,7 @@ func TestAListedOriginHasFullAccess(t *testing.T) {
 		}
 	}
 	if h := s.preflight("https://app.example", "PUT"); !strings.Contains(h.Get("Access-Control-Allow-Headers"), "Last-Event-ID") {
-		t.Errorf("the preflight response has the headers %v", h)
+		t.Errorf("the preflight response has the headers %v, want Last-Event-ID to be allowed", h)
 	}
 	s.do("PUT /v1/znodes/b"+other).has("Access-Control-Allow-Origin", "").fails(403, wire.CrossOrigin)
 	s.do("GET /v1/znodes?format=raw"+other).has("Access-Control-Allow-Origin", "").has("Vary", "Origin")
@@ -97,17 +97,17 @@ func TestTheWildcardOriginAllowsOnlyAnonymousReads(t *testing.T) {
 	s.do("GET /v1/znodes/a"+as(s.open())+page).has("Access-Control-Allow-Origin", "")
 
 	if h := s.preflight("https://any.example", "GET"); h.Get("Access-Control-Allow-Origin") != "*" || strings.Contains(h.Get("Access-Control-Allow-Headers"), "Authorization") {
-		t.Errorf("the preflight of a read has the headers %v", h)
+		t.Errorf("the preflight of a read has the headers %v, want the origin * without Authorization", h)
 	}
 	if h := s.preflight("https://any.example", "PUT"); h.Get("Access-Control-Allow-Origin") != "" {
-		t.Errorf("the preflight of a write has the headers %v", h)
+		t.Errorf("the preflight of a write has the headers %v, want no allowed origin", h)
 	}
 }
 
 func TestInvalidOriginsAreRejected(t *testing.T) {
 	for _, text := range []string{"", "null", "app.example", "https://*.example", "https://a.example/app", "https://u@a.example", "https://a.example?x", "ftp://a.example", "https://a.example:", "https://bücher.example"} {
 		if origin, err := httpapi.ParseOrigin(text); err == nil {
-			t.Errorf("%q was accepted as %q", text, origin)
+			t.Errorf("ParseOrigin(%q) = %q, want an error", text, origin)
 		}
 	}
 }

@@ -15,53 +15,53 @@ import (
 	"holt/tests/tier"
 )
 
-// poll sends a request that is to be held, and waits until it is.
-func (s *server) poll(request string) <-chan answer {
+// poll starts a long poll, and returns once the server is waiting for a change.
+func (s *server) poll(request string) <-chan testResponse {
 	s.t.Helper()
 	before, _ := s.Hub.Streams()
-	answered := make(chan answer, 1)
+	answered := make(chan testResponse, 1)
 	go func() {
 		defer close(answered)
 		answered <- s.do(request)
 	}()
-	eventually(s.t, "the answer to "+request+" is held", func() bool { n, _ := s.Hub.Streams(); return n == before+1 })
+	eventually(s.t, "the poll "+request+" is waiting", func() bool { n, _ := s.Hub.Streams(); return n == before+1 })
 	return answered
 }
 
-// got is the answer, once it is no longer held.
-func (s *server) got(held <-chan answer) answer {
+// got waits for the response of a poll.
+func (s *server) got(held <-chan testResponse) testResponse {
 	s.t.Helper()
 	a, ok := <-held
 	if !ok {
-		s.t.Fatal("there was no answer")
+		s.t.Fatal("the request ended without a response")
 	}
 	return a
 }
 
-func TestAnAnswerIsHeldUntilThereIsSomethingNew(t *testing.T) {
+func TestPollWaitsForARelevantChange(t *testing.T) {
 	tier.Race(t)
 	for _, c := range []struct {
 		name, request string
-		others        []string // which it is not about
+		others        []string // changes that must not end the poll
 		event         string
 		status        int
 		body          string
 	}{
 		{"data", "GET /v1/znodes/a?wait=1m\nIf-None-Match: \"0.1\"", []string{"PUT /v1/znodes/a/x", "PUT /v1/znodes/b"}, "PUT /v1/znodes/a\n\nnew", 200, "new"},
-		{"the end", "GET /v1/znodes/a?wait=1m\nIf-None-Match: \"0.1\"", nil, "DELETE /v1/znodes/a", 404, ""},
+		{"deletion", "GET /v1/znodes/a?wait=1m\nIf-None-Match: \"0.1\"", nil, "DELETE /v1/znodes/a", 404, ""},
 		{"any tag", "GET /v1/znodes/a?wait=1m\nIf-None-Match: *", []string{"PUT /v1/znodes/a\n\nnew"}, "DELETE /v1/znodes/a", 404, ""},
 		{"the version alone", "GET /v1/znodes/a?wait=1m\nIf-None-Match: 0", []string{"PUT /v1/znodes/a/x"}, "PUT /v1/znodes/a\n\nnew", 200, "new"},
 		{"one of many tags", "GET /v1/znodes/a?wait=1m\nIf-None-Match: \"0.1\", \"1.1\"", []string{"PUT /v1/znodes/a"}, "PUT /v1/znodes/a\n\nnew", 200, "new"},
-		{"the beginning", "GET /v1/znodes/n?wait=1m", []string{"PUT /v1/znodes/a", "PUT /v1/znodes/n2"}, "PUT /v1/znodes/n\n\nnew", 200, "new"},
-		{"no data", "HEAD /v1/znodes/n?wait=1m", nil, "PUT /v1/znodes/n\n\nnew", 200, ""},
-		{"a preference", "GET /v1/znodes/n\nPrefer: respond-async, Wait = \"60\"; x=1", nil, "PUT /v1/znodes/n\n\nnew", 200, "new"},
+		{"creation", "GET /v1/znodes/n?wait=1m", []string{"PUT /v1/znodes/a", "PUT /v1/znodes/n2"}, "PUT /v1/znodes/n\n\nnew", 200, "new"},
+		{"HEAD", "HEAD /v1/znodes/n?wait=1m", nil, "PUT /v1/znodes/n\n\nnew", 200, ""},
+		{"Prefer header", "GET /v1/znodes/n\nPrefer: respond-async, Wait = \"60\"; x=1", nil, "PUT /v1/znodes/n\n\nnew", 200, "new"},
 		{"children", "GET /v1/children/a?wait=1m\nIf-None-Match: \"c0.1\"", []string{"PUT /v1/znodes/a\n\nnew"}, "PUT /v1/znodes/a/c", 200, `["c"]`},
-		{"the end of children", "GET /v1/children/a?wait=1m\nIf-None-Match: \"c0.1\"", nil, "DELETE /v1/znodes/a", 404, ""},
-		{"the beginning of children", "GET /v1/children/n?wait=1m", []string{"PUT /v1/znodes/m"}, "PUT /v1/znodes/n", 200, `[]`},
+		{"deletion of the parent", "GET /v1/children/a?wait=1m\nIf-None-Match: \"c0.1\"", nil, "DELETE /v1/znodes/a", 404, ""},
+		{"creation of the parent", "GET /v1/children/n?wait=1m", []string{"PUT /v1/znodes/m"}, "PUT /v1/znodes/n", 200, `[]`},
 		{"children with data", "GET /v1/children/n?wait=1m&include=data,stat", nil, "PUT /v1/znodes/n", 200, `[]`},
-		{"another in its place", "GET /v1/znodes/a?wait=1m\nIf-None-Match: \"0.1\"", nil,
+		{"znode recreated", "GET /v1/znodes/a?wait=1m\nIf-None-Match: \"0.1\"", nil,
 			"POST /v1/txn\nContent-Type: application/json\n\n" + `{"ops":[{"op":"delete","path":"/a"},{"op":"create","path":"/a","data":"new"}]}`, 200, "new"},
-		{"of a quorum", "GET /v1/znodes/n?wait=1m&consistency=linearizable\nHolt-Zxid: 1", nil, "PUT /v1/znodes/n\n\nnew", 200, "new"},
+		{"linearizable", "GET /v1/znodes/n?wait=1m&consistency=linearizable\nHolt-Zxid: 1", nil, "PUT /v1/znodes/n\n\nnew", 200, "new"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -72,16 +72,16 @@ func TestAnAnswerIsHeldUntilThereIsSomethingNew(t *testing.T) {
 				s.do(other)
 				select {
 				case a := <-held:
-					t.Fatalf("%s was answered with %d %s", other, a.status, a.body)
+					t.Fatalf("the unrelated change %s ended the poll with %d %s", other, a.status, a.body)
 				case <-time.After(10 * time.Millisecond):
 				}
 			}
 			zxid := s.do(c.event).header.Get("Holt-Zxid")
 			a := s.got(held).is(c.status).has("Holt-Zxid", zxid)
 			if !strings.Contains(a.body, c.body) {
-				t.Errorf("the body is %s", a.body)
+				t.Errorf("the body is %s, want it to contain %q", a.body, c.body)
 			}
-			eventually(t, "the subscription is given back", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
+			eventually(t, "the subscription is released", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
 			if want := ""; strings.Contains(c.request, "Prefer") {
 				a.has("Preference-Applied", "wait=60")
 			} else {
@@ -91,7 +91,7 @@ func TestAnAnswerIsHeldUntilThereIsSomethingNew(t *testing.T) {
 	}
 }
 
-func TestWhenTimeIsUpThereIsNothingNew(t *testing.T) {
+func TestPollReturnsAtItsTimeoutOrWhenNoWaitIsNeeded(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
 	for request, status := range map[string]int{
@@ -103,19 +103,19 @@ func TestWhenTimeIsUpThereIsNothingNew(t *testing.T) {
 	}
 	a := s.do("GET /v1/znodes/a\nPrefer: wait=1\nIf-None-Match: \"0.1\"").is(304)
 	a.has("Preference-Applied", "wait=1").has("ETag", `"0.1"`)
-	for request, status := range map[string]int{ // what need not be waited for
+	for request, status := range map[string]int{ // These return immediately.
 		"GET /v1/znodes/a?wait=5m": 200, "GET /v1/znodes/a?wait=5m\nIf-None-Match: \"9.9\"": 200, "GET /v1/znodes/n?wait=5m\nIf-None-Match: \"0.1\"": 404,
 		"GET /v1/children/a?wait=5m": 200, "GET /v1/znodes/a\nPrefer: wait=300": 200, "GET /v1/children/a?wait=5m&include=stat": 200,
-		"PUT /v1/znodes/a\nPrefer: wait=5": 200, "GET /v1/cluster\nPrefer: wait=5": 200, // not where waiting means nothing
+		"PUT /v1/znodes/a\nPrefer: wait=5": 200, "GET /v1/cluster\nPrefer: wait=5": 200, // These routes ignore the preference.
 	} {
 		s.do(request).is(status)
 	}
 	if n, _ := s.Hub.Streams(); n != 0 {
-		t.Errorf("%d subscriptions are left", n)
+		t.Errorf("%d subscriptions remain, want 0", n)
 	}
 }
 
-func TestWaitHasItsLimits(t *testing.T) {
+func TestInvalidWaitsAreRejected(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	for _, path := range []string{"/v1/znodes/a", "/v1/znodes/n", "/v1/children/a", "/v1/children/n"} {
@@ -135,13 +135,13 @@ func TestWaitHasItsLimits(t *testing.T) {
 	}
 }
 
-func TestHeldAnswersAreCountedByThemselves(t *testing.T) {
+func TestPollsCountAsStreamsNotAsRequests(t *testing.T) {
 	tier.Race(t)
 	s := start(t, func(c *apitest.Config) { c.Limits.MaxRequests, c.Limits.MaxStreams = 1, 2 })
 	first, second := s.poll("GET /v1/znodes/n?wait=1m"), s.poll("GET /v1/znodes/n?wait=1m")
 	s.do("GET /v1/cluster").is(200)
 	if p := s.do("GET /v1/znodes/n?wait=1m").fails(429, wire.Throttled); !p.Retryable || !strings.Contains(p.Detail, "2 concurrent streams") {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("a third poll returned %+v, want a retryable problem that names the limit of 2 streams", p)
 	}
 	s.do("GET /v1/watch/n").fails(429, wire.Throttled)
 	s.do("PUT /v1/znodes/n").is(201)
@@ -152,7 +152,7 @@ func TestHeldAnswersAreCountedByThemselves(t *testing.T) {
 	s.got(third).is(200)
 }
 
-func TestAHeldAnswerEndsWithItsClient(t *testing.T) {
+func TestPollEndsWhenItsClientDisconnects(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	o := s.open()
@@ -170,25 +170,25 @@ func TestAHeldAnswerEndsWithItsClient(t *testing.T) {
 		}
 		done <- err
 	}()
-	eventually(t, "it is held", func() bool { n, _ := s.Hub.Streams(); return n == 1 })
+	eventually(t, "the poll is waiting", func() bool { n, _ := s.Hub.Streams(); return n == 1 })
 	cancel()
 	if <-done == nil {
-		t.Error("there was an answer")
+		t.Error("the cancelled poll got a response, want an error")
 	}
-	eventually(t, "its place is free", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
+	eventually(t, "the subscription is released", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
 	if s.Renewed() != 1 {
-		t.Errorf("%d renewals: one that is gone does not renew its session", s.Renewed())
+		t.Errorf("the session was renewed %d times, want only once, at the start of the poll", s.Renewed())
 	}
 }
 
-func TestAHeldAnswerEndsWhenItsMemberStops(t *testing.T) {
+func TestPollEndsAtShutdown(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	held := s.poll("GET /v1/znodes/n?wait=5m")
 	s.api.EndStreams()
 	s.api.EndStreams()
 	if p := s.got(held).fails(503, wire.ShuttingDown); !p.Retryable {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the poll returned %+v, want a retryable problem", p)
 	}
 	s.do("GET /v1/znodes/n?wait=5m").fails(503, wire.ShuttingDown)
 	s.do("GET /v1/znodes/n").fails(404, wire.NoNode)
@@ -200,7 +200,7 @@ func TestAHeldAnswerEndsWhenItsMemberStops(t *testing.T) {
 	s.do("GET /v1/children/n?wait=5m").fails(503, wire.ShuttingDown)
 }
 
-func TestAHeldAnswerOfASessionEndsWithIt(t *testing.T) {
+func TestPollFailsIfItsSessionExpiredDuringTheWait(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	o := s.open()
@@ -208,11 +208,11 @@ func TestAHeldAnswerOfASessionEndsWithIt(t *testing.T) {
 	s.Expire(ownerOf(t, o))
 	s.do("PUT /v1/znodes/n").is(201)
 	if p := s.got(held).fails(410, wire.SessionExpired); p.Reason != "expired" {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the poll returned %+v, want the reason expired", p)
 	}
 }
 
-func TestAHeldAnswerWaitsForNoLeader(t *testing.T) {
+func TestLocalPollNeedsNoLeader(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	held := s.poll("GET /v1/znodes/n?wait=5m")
@@ -221,7 +221,7 @@ func TestAHeldAnswerWaitsForNoLeader(t *testing.T) {
 	s.got(held).is(200).says("x")
 }
 
-func TestAHeldAnswerOverHTTP2(t *testing.T) {
+func TestPollOutlastsTheResponseTimeoutOverHTTP1AndHTTP2(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	s := start(t, func(c *apitest.Config) { c.AnswerTimeout = time.Second })
@@ -229,10 +229,10 @@ func TestAHeldAnswerOverHTTP2(t *testing.T) {
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: protocols}
 	defer transport.CloseIdleConnections()
-	for _, client := range []*http.Client{s.client, {Transport: newContract(t, transport), Timeout: s.client.Timeout}} {
+	for _, client := range []*http.Client{s.client, {Transport: newSpecValidator(t, transport), Timeout: s.client.Timeout}} {
 		s.client = client
 		held := s.poll("GET /v1/znodes/n?wait=1m")
-		later := time.NewTimer(2 * time.Second) // than an answer may otherwise take
+		later := time.NewTimer(2 * time.Second) // longer than AnswerTimeout
 		<-later.C
 		s.do("PUT /v1/znodes/n\n\nx").is(201)
 		s.got(held).is(200).says("x")
@@ -318,7 +318,7 @@ func TestOnlyTheStartOfAWaitRenewsTheSession(t *testing.T) {
 		{"POST /v1/claims/jobs?wait=8s&ttl=1m", "create /other", http.StatusNoContent},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, newPipes())
+			w := newStreamServer(t, newPipes())
 			w.do("create /jobs")
 			session, _, _ := w.openSession(1)
 			duringWait := make(chan int, 1)

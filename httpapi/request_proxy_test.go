@@ -15,9 +15,8 @@ import (
 	"holt/tests/testutil"
 )
 
-// A tag that something in between has changed fits no znode, however often it is read again. The refusal says so, and not that the znode
-// has another version.
-func TestTagsThatWereChangedOnTheWay(t *testing.T) {
+// An ETag that a proxy has altered can never match, so the error reports the alteration instead of a version conflict.
+func TestETagMismatchExplainsAlteredETags(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	for tag, why := range map[string]string{
@@ -33,13 +32,14 @@ func TestTagsThatWereChangedOnTheWay(t *testing.T) {
 		for _, request := range []string{"PUT /v1/znodes/a", "DELETE /v1/znodes/a"} {
 			p := s.do(request+"\nIf-Match: "+tag).fails(412, wire.BadVersion)
 			if !strings.Contains(p.Detail, why) || *p.CurrentVersion != 0 {
-				t.Errorf("%s with %s: %s", request, tag, p.Detail)
+				t.Errorf("%s with If-Match %s returned %q, want %q and current_version 0", request, tag, p.Detail, why)
 			}
 		}
 	}
 }
 
-// What has neither chunks nor a trailer is not given half a tree that looks like a whole one, nor what only HTTP/1.1 has.
+// HTTP/1.0 has no chunks or trailers, so a truncated export would look complete. Exports are rejected, other requests work,
+// and 100 Continue is never sent.
 func TestHTTP10(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -52,40 +52,39 @@ func TestHTTP10(t *testing.T) {
 		"GET /v1/children/?include=stat": 200,
 	} {
 		c := s.dial()
-		c.say(request+" HTTP/1.0", "")
-		a := c.hear(strings.Fields(request)[0]).is(status)
+		c.sendLines(request+" HTTP/1.0", "")
+		a := c.readResponse(strings.Fields(request)[0]).is(status)
 		if status == 400 && !strings.Contains(a.fails(400, wire.BadArguments).Detail, "HTTP/1.1") {
-			t.Errorf("%s: %s", request, a.body)
+			t.Errorf("%s returned %s, want a detail that asks for HTTP/1.1", request, a.body)
 		}
 	}
 	c := s.dial()
 	line := `{"op":"get","path":"/a"}`
-	c.say("POST /v1/pipeline HTTP/1.0", "Expect: 100-continue", "Content-Length: "+strconv.Itoa(len(line)), "", line)
-	if a := c.hear("POST").is(200); !strings.Contains(a.body, `"code":"ok"`) {
-		t.Errorf("%s", a.body)
+	c.sendLines("POST /v1/pipeline HTTP/1.0", "Expect: 100-continue", "Content-Length: "+strconv.Itoa(len(line)), "", line)
+	if a := c.readResponse("POST").is(200); !strings.Contains(a.body, `"code":"ok"`) {
+		t.Errorf("the pipeline returned %s, want an ok result", a.body)
 	}
 	c = s.dial()
-	c.say("POST /v1/pipeline HTTP/1.0", "Expect: 100-continue", "Content-Length: "+strconv.Itoa(httpapi.MaxPipelineWholeBytes+1), "", line)
+	c.sendLines("POST /v1/pipeline HTTP/1.0", "Expect: 100-continue", "Content-Length: "+strconv.Itoa(httpapi.MaxPipelineWholeBytes+1), "", line)
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	c.hear("POST").is(200) // and not 100
+	c.readResponse("POST").is(200) // and not 100
 }
 
-// A page whose origin is not the host that came here is shown both.
-func TestARefusedPageIsToldWhatWasCompared(t *testing.T) {
+func TestCrossOriginErrorNamesOriginAndHost(t *testing.T) {
 	s := start(t)
 	p := s.do("PUT /v1/znodes/a\nOrigin: https://holt.example\nHost: localhost:7070").fails(403, wire.CrossOrigin)
 	if !strings.Contains(p.Detail, `"https://holt.example"`) || !strings.Contains(p.Detail, `"localhost:7070"`) {
-		t.Errorf("%s", p.Detail)
+		t.Errorf("the detail is %q, want it to quote both the origin and the host", p.Detail)
 	}
 }
 
-// What net/http refuses before anybody here is asked is a problem, too.
-func TestWhatIsNoRequestIsToldAsAProblem(t *testing.T) {
+// This covers the requests that net/http rejects before they reach a handler.
+func TestMalformedHTTPGetsAProblemResponse(t *testing.T) {
 	s := start(t)
 	for request, want := range map[string]struct {
-		status int
-		code   wire.Code
-		says   string
+		status     int
+		code       wire.Code
+		wantDetail string
 	}{
 		"GET /v1/znodes/100% HTTP/1.1\r\nHost: localhost\r\n\r\n":                                                  {400, wire.BadArguments, "%25"},
 		"GET /v1/znodes/a HTTP/1.1\r\n\r\n":                                                                        {400, wire.BadArguments, "missing required Host"},
@@ -95,64 +94,62 @@ func TestWhatIsNoRequestIsToldAsAProblem(t *testing.T) {
 	} {
 		c := s.dial()
 		c.send(request)
-		if p := c.hear("GET").fails(want.status, want.code); !strings.Contains(p.Detail, want.says) {
-			t.Errorf("%.60q: %s", request, p.Detail)
+		if p := c.readResponse("GET").fails(want.status, want.code); !strings.Contains(p.Detail, want.wantDetail) {
+			t.Errorf("%.60q returned the detail %q, want it to contain %q", request, p.Detail, want.wantDetail)
 		}
 	}
 	c := s.dial()
-	c.say("GET /v1/znodes/ HTTP/1.1", "Host: localhost", "Connection: close", "")
+	c.sendLines("GET /v1/znodes/ HTTP/1.1", "Host: localhost", "Connection: close", "")
 	if head, err := io.ReadAll(c.in); err != nil || !strings.Contains(string(head), "\r\nETag: \"") {
-		t.Errorf("the tag is spelt otherwise: %s, %v", head, err)
+		t.Errorf("the response is %s (%v), want a header spelled ETag", head, err)
 	}
 }
 
-// A body where it cannot be, or of another form, is told where it belongs and what it looks like.
-func TestBodiesThatAreMeantOtherwise(t *testing.T) {
+func TestMisplacedOrMisshapenBodyGetsAHint(t *testing.T) {
 	s := start(t)
-	for request, says := range map[string]string{
+	for request, wantDetail := range map[string]string{
 		"POST /v1/sessions\nContent-Type: application/json\n\n{\"timeout\":\"10s\"}":                       "?timeout=",
 		"POST /v1/txn\nContent-Type: application/json\n\n[{\"op\":\"create\",\"path\":\"/a\"}]":            `{"ops":[`,
 		"POST /v1/txn\nContent-Type: application/x-www-form-urlencoded\n\n{}":                              "curl -H 'Content-Type: application/json'",
 		"POST /v1/cluster/leader\nContent-Type: application/json\n\n\"n2\"":                                `{"id":"n2"}`,
 		"POST /v1/sessions/0123456789abcdef0123456789abcdef/watches\nContent-Type: application/json\n\n[]": `{"path":`,
 	} {
-		if p := s.do(request).fails(400, wire.BadArguments); !strings.Contains(p.Detail, says) {
-			t.Errorf("%.40s: %s", request, p.Detail)
+		if p := s.do(request).fails(400, wire.BadArguments); !strings.Contains(p.Detail, wantDetail) {
+			t.Errorf("%.40s returned the detail %q, want it to contain %q", request, p.Detail, wantDetail)
 		}
 	}
 }
 
-// Whoever sends up to twice as much as is taken hears why it is refused, whatever the reason, and does not lose the connection.
-func TestWhoSendsTooMuchHearsOfIt(t *testing.T) {
+func TestRejectedBodyOfTwiceTheLimitKeepsTheConnection(t *testing.T) {
 	s := start(t)
-	much := strings.Repeat("x", 2*znode.DefaultDataBytes)
+	oversized := strings.Repeat("x", 2*znode.DefaultDataBytes)
 	for request, status := range map[string]int{
 		"POST /v1/txn HTTP/1.1\r\nContent-Type: application/json": 413,
 		"PUT /v1/znodes/a HTTP/1.1":                               413,
 		"PUT /v1/znodes/a HTTP/1.1\r\nIf-Match: x":                400,
 	} {
-		body := much
+		body := oversized
 		if strings.Contains(request, "txn") {
 			body = strings.Repeat("x", 2*httpapi.MaxTxnBodyBytes)
 		}
 		c := s.dial()
-		c.say(request, "Host: localhost", "Content-Length: "+strconv.Itoa(len(body)), "")
+		c.sendLines(request, "Host: localhost", "Content-Length: "+strconv.Itoa(len(body)), "")
 		if _, err := io.WriteString(c.Conn, body); err != nil {
-			t.Fatalf("%s: %v", request, err)
+			t.Fatalf("sending the body of %s: %v", request, err)
 		}
-		c.hear("PUT").is(status)
-		c.say("GET /v1/limits HTTP/1.1", "Host: localhost", "")
-		c.hear("GET").is(200)
+		c.readResponse("PUT").is(status)
+		c.sendLines("GET /v1/limits HTTP/1.1", "Host: localhost", "")
+		c.readResponse("GET").is(200)
 	}
 }
 
-// The log names who asked a trusted proxy, and believes nobody else.
+// X-Forwarded-For counts only if it comes from a trusted proxy.
 func TestTheAccessLogNamesTheClientBehindAProxy(t *testing.T) {
 	for _, tt := range []struct{ trusted, forwarded, client string }{
 		{"", "203.0.113.7", ""},
 		{"10.0.0.0/8", "203.0.113.7", ""},
 		{"127.0.0.1/32", "203.0.113.7", "203.0.113.7"},
-		{"127.0.0.1/32", "198.51.100.1, 203.0.113.7", "203.0.113.7"}, // the first is what the client says of itself
+		{"127.0.0.1/32", "198.51.100.1, 203.0.113.7", "203.0.113.7"}, // The client itself supplied the first address.
 		{"127.0.0.0/8 10.0.0.0/8", "198.51.100.1, 203.0.113.7,10.1.2.3", "203.0.113.7"},
 		{"127.0.0.1/32", "nonsense", ""},
 		{"127.0.0.1/32", "2001:db8::7", "2001:db8::7"},
@@ -168,7 +165,7 @@ func TestTheAccessLogNamesTheClientBehindAProxy(t *testing.T) {
 		s.do("GET /v1/limits\nX-Forwarded-For: " + tt.forwarded).is(200)
 		eventually(t, "the request is logged", func() bool { return strings.Contains(log.String(), "remote=127.0.0.1:") })
 		if _, client, _ := strings.Cut(log.String(), " client="); strings.TrimSpace(client) != tt.client {
-			t.Errorf("trusted %q, forwarded %q: logged %q", tt.trusted, tt.forwarded, client)
+			t.Errorf("with the proxies %q and X-Forwarded-For %q, the logged client is %q, want %q", tt.trusted, tt.forwarded, client, tt.client)
 		}
 	}
 }

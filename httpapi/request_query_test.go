@@ -17,7 +17,7 @@ func TestEmptyValuesDoNotWidenAWrite(t *testing.T) {
 	session := as(s.open())
 	s.do("PUT /v1/znodes/a/b?parents").is(201)
 	s.do("POST /v1/locks/lock" + session).is(200)
-	s.do("PUT " + typed("/v1/users/ann\n\n{}", basic("root"))).is(201)
+	s.do("PUT " + withContentType("/v1/users/ann\n\n{}", basic("root"))).is(201)
 	before := s.bytes()
 	for _, request := range []string{
 		"PUT /v1/znodes/a\nIf-Match: ", "PUT /v1/znodes/a\nIf-Match: \"\"", "DELETE /v1/znodes/a/b\nIf-Match: ",
@@ -27,7 +27,7 @@ func TestEmptyValuesDoNotWidenAWrite(t *testing.T) {
 		"POST /v1/revert/a?to=", "POST /v1/revert/a?to=2&unchanged_since=",
 		"DELETE /v1/locks/lock?fencing_token=" + session, "DELETE /v1/locks/lock?holder=" + session,
 		"DELETE /v1/sessions?from=127.0.0.1&name=" + basic("root"),
-		"POST " + typed("/v1/users/ann/tokens\n\n"+`{"ttl":""}`, basic("root")),
+		"POST " + withContentType("/v1/users/ann/tokens\n\n"+`{"ttl":""}`, basic("root")),
 	} {
 		s.do(request).fails(400, wire.BadArguments)
 	}
@@ -70,7 +70,7 @@ func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 
 func TestNoContentIsAcceptedInAnyFraming(t *testing.T) {
 	s := start(t, withSuperuser)
-	s.do("PUT " + typed("/v1/users/ann\n\n{}", basic("root"))).is(201)
+	s.do("PUT " + withContentType("/v1/users/ann\n\n{}", basic("root"))).is(201)
 	conn, err := net.Dial("tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -106,6 +106,8 @@ func TestStreamsIgnoreTheParameterStream(t *testing.T) {
 	s.do("HEAD /v1/sessions/" + s.open().ID + "/events?stream=messages").is(200)
 }
 
+// Ranges are not supported. One with a later start and no If-Range is rejected, because the client might append the whole
+// body to a partial download. Others are ignored.
 func TestOnlyABlindResumptionOfADownloadIsRejected(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nthe whole value").is(201)
@@ -120,7 +122,7 @@ func TestOnlyABlindResumptionOfADownloadIsRejected(t *testing.T) {
 	s.do("HEAD /v1/znodes/a\nRange: bytes=4-").is(200)
 }
 
-func TestAnArrayOfOpsIsToldItsForm(t *testing.T) {
+func TestArrayOfOpsGetsAHintAboutTheBodyFormat(t *testing.T) {
 	s := start(t)
 	s.client = s.bare()
 	p := s.do("POST /v1/txn"+withJSON(` [{"op":"create","path":"/a"}]`)).fails(400, wire.BadArguments)

@@ -32,7 +32,7 @@ func TestLoginThatEndsBeforeTheBodyArrivesIsRejectedAndAudited(t *testing.T) {
 				var output testutil.Buffer
 				log := audit.New(audit.Config{Destination: &output, Logger: slog.New(slog.DiscardHandler)})
 				t.Cleanup(log.Close)
-				r := &revocationTest{world: newWorld(t, newPipes(), withAccounts, func(c *apitest.Config) { c.Audit = log })}
+				r := &revocationTest{streamServer: newStreamServer(t, newPipes(), withAccounts, func(c *apitest.Config) { c.Audit = log })}
 				r.asRoot("PUT /v1/users/ann", `{"password":"ann","groups":["superusers"]}`)
 
 				body, sender := io.Pipe()

@@ -22,7 +22,7 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 	}
 	all := read[wire.Children](s.do("GET /v1/children/dir").is(200).has("Link", "").has("ETag", `"c5.1"`))
 	if fmt.Sprint(all.Children) != "[a b1 b2 c ä]" || all.Next != "" || all.Path != "/dir" || all.Stat.NumChildren != 5 {
-		t.Errorf("the children are %+v", all)
+		t.Errorf("the listing is %+v, want all five children of /dir in order on one page", all)
 	}
 	var pages []string
 	for next := "/v1/children/dir?limit=2"; next != ""; {
@@ -32,7 +32,7 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 		next, _, _ = strings.Cut(strings.TrimPrefix(a.header.Get("Link"), "<"), ">")
 	}
 	if got := strings.Join(pages, ", "); got != "a b1 → b1, b2 c → c, ä → " {
-		t.Errorf("the pages are %s", got)
+		t.Errorf("the pages are %s, want a b1 → b1, b2 c → c, ä →", got)
 	}
 	for query, want := range map[string]string{
 		"prefix=b": "[b1 b2]", "prefix=b&after=b1": "[b2]", "prefix=b&after=a": "[b1 b2]", "prefix=b&after=c": "[]",
@@ -40,7 +40,7 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 		"limit=5": "[a b1 b2 c ä]", "limit=9999999": "[a b1 b2 c ä]", "prefix=b&limit=1": "[b1]", "prefix=%00": "[]", "prefix=": "[a b1 b2 c ä]",
 	} {
 		if got := fmt.Sprint(read[wire.Children](s.do("GET /v1/children/dir?" + query).is(200)).Children); got != want {
-			t.Errorf("%s: %s, want %s", query, got, want)
+			t.Errorf("the listing with %q is %s, want %s", query, got, want)
 		}
 	}
 	for query, want := range map[string]string{
@@ -51,22 +51,22 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 	} {
 		c := read[wire.Children](s.do("GET /v1/children/dir?" + query).is(200))
 		if got := fmt.Sprint(c.Children, c.Offset, " ", c.Next); got != want {
-			t.Errorf("%s: %s, want %s", query, got, want)
+			t.Errorf("the listing with %q is %s, want %s", query, got, want)
 		}
 	}
 	s.do("GET /v1/children/dir?offset=1&limit=2").is(200).has("Link", `</v1/children/dir?after=b2&limit=2>; rel="next"`)
 	if c := read[wire.ChildrenWith](s.do("GET /v1/children/dir?offset=4&include=data").is(200)); c.Offset != 4 || c.Children[0].Name != "ä" {
-		t.Errorf("the page with data is %+v", c)
+		t.Errorf("the page with data is %+v, want ä at offset 4", c)
 	}
 	if c := read[wire.Children](s.do("GET /v1/children?offset=1").is(200)); c.Offset != 1 || len(c.Children) != 0 {
-		t.Errorf("the page behind the last child of the root is %+v", c)
+		t.Errorf("the page after the last child of the root is %+v, want an empty one at offset 1", c)
 	}
 	with := read[wire.ChildrenWith](s.do("GET /v1/children/dir?include=stat,data&limit=1").is(200).has("ETag", ""))
 	if c := with.Children[0]; c.Name != "a" || *c.Data != "of a" || c.Encoding != wire.UTF8 || c.Stat.Mzxid != 3 {
-		t.Errorf("the child is %+v", c)
+		t.Errorf("the child is %+v, want a with its data and mzxid 3", c)
 	}
 	if c := read[wire.ChildrenWith](s.do("GET /v1/children/dir?include=data&limit=1")).Children[0]; c.Stat != nil || c.Data == nil {
-		t.Errorf("the child with data alone is %+v", c)
+		t.Errorf("with include=data, the child is %+v, want data and no stat", c)
 	}
 	s.do("GET /v1/children/dir/a").is(200)
 	s.do("GET /v1/children/none").fails(404, wire.NoNode)
@@ -87,7 +87,7 @@ func TestManyChildrenAreStreamed(t *testing.T) {
 	propose(t, s.Node, txn)
 	a := s.do("GET /v1/children/dir").is(200).has("Content-Length", "")
 	if got := read[wire.Children](a); len(got.Children) != children || got.Stat.NumChildren != children {
-		t.Errorf("%d children", len(got.Children))
+		t.Errorf("the listing has %d children, want %d", len(got.Children), children)
 	}
 	s.do("HEAD /v1/children/dir").is(200).says("")
 }
@@ -95,17 +95,17 @@ func TestManyChildrenAreStreamed(t *testing.T) {
 func propose(t *testing.T, n *apitest.Node, txn *znode.Txn) {
 	t.Helper()
 	if res, err := n.Propose(t.Context(), txn); err != nil || res.Code != znode.OK {
-		t.Fatal(res, err)
+		t.Fatalf("Propose() = %v, %v, want success", res, err)
 	}
 }
 
-func TestAReadWaitsForTheStateItsClientHasSeen(t *testing.T) {
+func TestRequestsFailIfTheMemberDoesNotReachHoltZxid(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.ZxidWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201).has("Holt-Zxid", "1")
 	s.do("GET /v1/znodes/a\nHolt-Zxid: 1").is(200)
 	p := s.do("GET /v1/znodes/a\nHolt-Zxid: 2").fails(503, wire.Behind)
 	if !p.Retryable || p.Zxid != 1 {
-		t.Errorf("behind at %d, retryable %v", p.Zxid, p.Retryable)
+		t.Errorf("the problem has zxid %d and retryable = %v, want 1 and true", p.Zxid, p.Retryable)
 	}
 	s.do("GET /v1/children/a\nHolt-Zxid: 2").fails(503, wire.Behind)
 	s.do("GET /v1/znodes/a?consistency=linearizable\nHolt-Zxid: 2").fails(503, wire.Behind)
@@ -114,7 +114,7 @@ func TestAReadWaitsForTheStateItsClientHasSeen(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nHolt-Zxid: 2").fails(503, wire.Behind)
 	s.do("DELETE /v1/znodes/a\nHolt-Zxid: 2").fails(503, wire.Behind)
 	if s.Proposed() != 1 {
-		t.Error("a write was proposed before its time")
+		t.Error("a write was proposed before the member had reached its Holt-Zxid")
 	}
 	s.do("PUT /v1/znodes/a\nHolt-Zxid: 1").is(200).has("Holt-Zxid", "2")
 	for _, bad := range []string{"x", "-1", "1.0", "", "99999999999999999999", "1\nHolt-Zxid: 1"} {
@@ -124,10 +124,10 @@ func TestAReadWaitsForTheStateItsClientHasSeen(t *testing.T) {
 	}
 }
 
-func TestAReadThatIsEarlyGetsTheStateWhenItComes(t *testing.T) {
+func TestReadWaitsUntilTheMemberReachesHoltZxid(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
-	early := make(chan answer)
+	early := make(chan testResponse)
 	go func() { early <- s.do("GET /v1/znodes/a\nHolt-Zxid: 2") }()
 	s.do("PUT /v1/znodes/a\n\nnew").is(200)
 	(<-early).is(200).says("new").has("Holt-Zxid", "2")
@@ -166,7 +166,7 @@ func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
 	// A write that is already in flight outlasts an election.
 	s.Fail(apitest.Faults{Hold: true})
 	before := s.Asked()
-	response := make(chan answer)
+	response := make(chan testResponse)
 	go func() { response <- s.do("PUT /v1/znodes/a" + hurried) }()
 	for s.Asked() == before {
 		time.Sleep(time.Millisecond)
@@ -176,7 +176,7 @@ func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
 	(<-response).is(201)
 }
 
-func TestConsistency(t *testing.T) {
+func TestOnlyLinearizableReadsAndSyncsNeedALeader(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201)
 	for _, path := range []string{"/v1/znodes/a", "/v1/children/a", "/v1/snapshot"} {
@@ -185,20 +185,20 @@ func TestConsistency(t *testing.T) {
 		s.do("GET "+path+"?consistency=eventual").fails(400, wire.BadArguments)
 	}
 	if got := read[wire.Sync](s.do("POST /v1/sync").is(200)); got.Zxid != 1 {
-		t.Errorf("synced to %d", got.Zxid)
+		t.Errorf("the sync returned zxid %d, want 1", got.Zxid)
 	}
 	s.Fail(apitest.Faults{Hold: true, NoLeader: true})
 	s.do("GET /v1/znodes/a").is(200)
 	s.do("GET /v1/cluster").is(200)
 	s.do("GET /v1/znodes/a?consistency=linearizable").fails(503, wire.NoLeader)
-	s.do("GET /v1/znodes/a?consistency=linearizable\nHolt-Zxid: 1").fails(503, wire.NoLeader) // the zxid is no quorum
+	s.do("GET /v1/znodes/a?consistency=linearizable\nHolt-Zxid: 1").fails(503, wire.NoLeader) // Having reached the zxid does not replace a quorum.
 	s.do("POST /v1/sync").fails(503, wire.NoLeader)
 	s.do("POST /v1/sync\nHolt-Zxid: 1").fails(503, wire.NoLeader)
 	s.Fail(apitest.Faults{State: command.ErrBehind})
 	s.do("GET /v1/znodes/a").fails(503, wire.Behind)
 }
 
-func TestASnapshotIsTheState(t *testing.T) {
+func TestSnapshotDecodesToTheCurrentState(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", 300_000)).is(201)
 	a := s.do("GET /v1/snapshot").is(200).has("Holt-Zxid", "1").has("Content-Disposition", `attachment; filename="holt-1.snapshot"`)
@@ -209,7 +209,7 @@ func TestASnapshotIsTheState(t *testing.T) {
 	want, _ := s.State()
 	var got, wanted bytes.Buffer
 	if state.Encode(&got) != nil || want.Encode(&wanted) != nil || !bytes.Equal(got.Bytes(), wanted.Bytes()) {
-		t.Error("the snapshot holds another state")
+		t.Error("the snapshot differs from the server's state")
 	}
 	s.do("HEAD /v1/snapshot").is(200).says("")
 }

@@ -14,7 +14,7 @@ import (
 	"holt/raftfsm/command"
 )
 
-func TestWhatIsNotKnownIsRefused(t *testing.T) {
+func TestUnknownRoutesMethodsAndParametersAreRejected(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
 	for _, c := range []struct {
@@ -95,10 +95,10 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 		a := s.do(c.request)
 		p := a.fails(c.status, c.code)
 		if c.status == 405 && a.header.Get("Allow") == "" {
-			t.Errorf("%s: no Allow", c.request)
+			t.Errorf("%s returned 405 without an Allow header", c.request)
 		}
 		if p.Title == "" || p.Detail == "" || p.Type != "urn:holt:problem:"+string(c.code) || p.Zxid != 1 || p.Retryable {
-			t.Errorf("%s: a poor problem: %s", c.request, a.body)
+			t.Errorf("%s returned %s, want a title, a detail, the code's type, zxid 1 and no retry", c.request, a.body)
 		}
 	}
 	s.do("PUT /v1/cluster").is(405).has("Allow", "GET, HEAD")
@@ -109,7 +109,7 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotThereYetIsRefusedByName(t *testing.T) {
+func TestDisabledFeaturesReturn501WithTheirName(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	for request, name := range map[string]string{
@@ -118,7 +118,7 @@ func TestWhatIsNotThereYetIsRefusedByName(t *testing.T) {
 	} {
 		a := s.do(request).is(501)
 		if name != "" && !strings.Contains(a.fails(501, wire.NotImplemented).Detail, name) {
-			t.Errorf("%s: %q is not named: %s", request, name, a.body)
+			t.Errorf("%s: want a detail that names %q, got %s", request, name, a.body)
 		}
 	}
 	s.do("GET /v1/znodes/a\nPrefer: return=minimal").is(200)
@@ -127,7 +127,7 @@ func TestWhatIsNotThereYetIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestDoneNotDoneAndUnknownAreToldApart(t *testing.T) {
+func TestWriteErrorsDistinguishNotAppliedFromUnknown(t *testing.T) {
 	writes := []string{
 		"PUT /v1/znodes/a\n\nx", "POST /v1/znodes/b", "DELETE /v1/znodes/a",
 		"POST /v1/txn\nContent-Type: application/json\n\n{\"ops\":[{\"op\":\"set\",\"path\":\"/a\",\"data\":\"\"}]}",
@@ -154,13 +154,13 @@ func TestDoneNotDoneAndUnknownAreToldApart(t *testing.T) {
 			p := a.fails(c.status, c.code)
 			after := a.header.Get("Retry-After")
 			if p.Retryable != c.retryable || (after != "") != c.retryable || c.retryable && !strings.Contains("1 2 3", after) {
-				t.Errorf("%s, %s: retryable %v, Retry-After %q", w, c.code, p.Retryable, after)
+				t.Errorf("%s failed with %s, retryable = %v and Retry-After %q, want retryable = %v and 1 to 3 seconds only if so", w, c.code, p.Retryable, after, c.retryable)
 			}
 		}
 	}
 }
 
-func TestRetryAfterIsNotTheSameForAll(t *testing.T) {
+func TestRetryAfterIsJittered(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{State: command.ErrShuttingDown})
 	seen := map[string]bool{}
@@ -168,43 +168,44 @@ func TestRetryAfterIsNotTheSameForAll(t *testing.T) {
 		seen[s.do("GET /v1/znodes").is(503).header.Get("Retry-After")] = true
 	}
 	if len(seen) != 3 {
-		t.Errorf("Retry-After is always one of %v", seen)
+		t.Errorf("Retry-After had the values %v, want three different ones", seen)
 	}
 }
 
-func TestHealth(t *testing.T) {
+// /livez covers only the liveness checks, and /readyz all of them. The status, limits and spec need no leader.
+func TestHealthAndStatusRoutes(t *testing.T) {
 	s := start(t)
 	s.do("GET /livez").is(200).says("{\"ok\":true,\"checks\":[]}\n")
 	s.do("GET /readyz?verbose=false").is(200).says("{\"ok\":true,\"checks\":[]}\n")
 	for _, query := range []string{"?verbose", "?verbose=", "?verbose=true"} {
 		if got := read[wire.Health](s.do("GET /readyz" + query).is(200)); len(got.Checks) != 2 || got.Checks[0].Name != "log" {
-			t.Errorf("the checks are %v", got.Checks)
+			t.Errorf("/readyz has the checks %v, want 2, starting with log", got.Checks)
 		}
 		if got := read[wire.Health](s.do("GET /livez" + query).is(200)); len(got.Checks) != 1 {
-			t.Errorf("the checks that count for life are %v", got.Checks)
+			t.Errorf("/livez has the checks %v, want 1", got.Checks)
 		}
 	}
 	s.Fail(apitest.Faults{NoLeader: true, Checks: []httpapi.Check{{Name: "log", OK: true, Live: true}, {Name: "leader", Detail: "there is none"}}})
 	s.do("GET /livez").is(200)
 	if p := s.do("GET /readyz").fails(503, wire.NoLeader); len(p.Checks) != 2 || !strings.Contains(p.Detail, "leader (there is none)") {
-		t.Errorf("not ready: %+v", p)
+		t.Errorf("/readyz returned %+v, want 2 checks and a detail that names the failed one", p)
 	}
 	s.Fail(apitest.Faults{Checks: []httpapi.Check{{Name: "log", Live: true, Detail: "stuck"}}})
 	s.do("GET /livez").fails(500, wire.Internal)
 	s.do("GET /readyz").fails(503, wire.Behind)
 	s.do("HEAD /readyz").is(503)
 	if c := read[wire.Cluster](s.do("GET /v1/cluster").is(200)); len(c.Members) != 1 || !c.Members[0].Leader || c.Leader != "n1" {
-		t.Errorf("the cluster is %+v", c)
+		t.Errorf("the cluster is %+v, want n1 as the only member and leader", c)
 	}
 	s.Fail(apitest.Faults{NoLeader: true})
 	if c := read[wire.Cluster](s.do("GET /v1/cluster?verbose=false").is(200)); c.Leader != "" || c.Members[0].Leader {
-		t.Errorf("without a leader the cluster is %+v", c)
+		t.Errorf("the cluster is %+v, want no leader", c)
 	}
 	if l := read[wire.Limits](s.do("GET /v1/limits").is(200)); l.DataBytes != 1<<20 || l.WriteWaitMs != 10_000 || l.Requests != 4096 {
-		t.Errorf("the limits are %+v", l)
+		t.Errorf("the limits are %+v, want the defaults", l)
 	}
 	if spec := s.do("GET /openapi.yaml").is(200).has("Content-Type", "application/yaml").body; !strings.HasPrefix(spec, "openapi: 3.1") {
-		t.Errorf("the contract begins %.40q", spec)
+		t.Errorf("the spec begins with %.40q, want openapi: 3.1", spec)
 	}
 }
 
@@ -221,14 +222,14 @@ func TestARequestForAnotherHostIsRefused(t *testing.T) {
 			a.fails(421, wire.WrongHost)
 			s.do("PUT /v1/znodes/a\nHost: "+host).fails(421, wire.WrongHost)
 			s.do("GET /metrics\nHost: "+host).fails(421, wire.WrongHost)
-			s.do("GET /readyz\nHost: " + host).is(200) // a balancer may ask by any name
+			s.do("GET /readyz\nHost: " + host).is(200) // A load balancer may use any name.
 		}
 	}
 	any := start(t, func(c *apitest.Config) { c.AllowedHosts = []string{"*"} })
 	any.do("GET /v1/cluster\nHost: evil.example").is(200)
 }
 
-func TestWebPagesOfOthersMayNotWrite(t *testing.T) {
+func TestCrossOriginWritesAreRejected(t *testing.T) {
 	s := start(t)
 	for header, status := range map[string]int{
 		"Sec-Fetch-Site: cross-site": 403, "Sec-Fetch-Site: same-site": 403, "Sec-Fetch-Site: same-origin": 201, "Sec-Fetch-Site: none": 201,

@@ -81,7 +81,7 @@ func TestMiddlewareSeesZnodeHeaders(t *testing.T) {
 	}
 	res.Body.Close()
 	if got := <-versions; got != "0" {
-		t.Errorf("the middleware saw Znode-Version %q", got)
+		t.Errorf("the middleware saw Znode-Version %q, want 0", got)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestMinimalResponseOmitsOnlyTheStatHeaders(t *testing.T) {
 		full, minimal := s.do(request), s.do(request+"\nPrefer: respond-async, Return = \"minimal\"")
 		minimal.is(full.status).says(full.body)
 		if vary := minimal.header["Vary"]; !slices.Contains(vary, "Origin") || !slices.Contains(vary, "Prefer") {
-			t.Errorf("%s: Vary is %q", request, vary)
+			t.Errorf("%s: Vary is %q, want Origin and Prefer", request, vary)
 		}
 		maps.DeleteFunc(full.header, func(name string, _ []string) bool { return strings.HasPrefix(name, "Znode-") })
 		for _, name := range []string{"Date", "Vary"} {

@@ -75,7 +75,7 @@ func TestRequestsReachTheSameEndpointWithAndWithoutTheShortcut(t *testing.T) {
 		{request: "POST /v1/sessions/a/b/keepalive"},
 		{request: "POST /v1/sessions/a/keepalive/"},
 		{request: "POST /v1/keepalive", route: "/v1/keepalive"},
-		// net/url escapes this path anew, which turns %2F into a slash.
+		// net/url escapes this path again, which turns %2F into a slash.
 		{request: "POST /v1/sessions/é%2Fkeepalive", route: keepaliveRoute, rest: "%C3%A9/keepalive"},
 		{request: "GET /v1/sessions/a/keepalive", allow: "POST"},
 		{request: "OPTIONS /v1/znodes/a", allow: "GET, HEAD, PUT, POST, DELETE"},

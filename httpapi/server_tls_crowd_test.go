@@ -51,7 +51,7 @@ func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
 			clients.Go(func() {
 				<-start
 				if _, err := client.Write([]byte{handshakeRecord}); err != nil {
-					t.Error(err)
+					t.Errorf("starting a handshake: %v", err)
 				}
 			})
 		}
@@ -60,7 +60,7 @@ func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
 		clients.Wait()
 		synctest.Wait()
 		if begun.Load() != crowd || crowded.Load() > crowd/4 {
-			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue", begun.Load(), crowd, crowded.Load())
+			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue; want all, and at most a quarter", begun.Load(), crowd, crowded.Load())
 		}
 		l.Close()
 	})

@@ -20,12 +20,12 @@ import (
 	"holt/tests/tier"
 )
 
-// secured is a server that also listens in TLS.
+// secured is a server with an additional TLS listener.
 type secured struct {
 	*server
-	at   string // host:port of it
+	at   string // host:port of the TLS listener
 	ca   *certs.Authority
-	cert atomic.Pointer[tls.Config] // what it has now
+	cert atomic.Pointer[tls.Config] // the current configuration
 }
 
 func newCA(t *testing.T) *certs.Authority {
@@ -37,7 +37,7 @@ func newCA(t *testing.T) *certs.Authority {
 	return ca
 }
 
-// issue makes a certificate, with those that its holder trusts.
+// issue creates a certificate, and bundles it with the CA that its holder trusts.
 func issue(t *testing.T, by func(certs.For) (cert, key []byte, err error), f certs.For, trusted *certs.Authority) *certs.Set {
 	t.Helper()
 	if f.Life == 0 {
@@ -86,10 +86,10 @@ func (s *secured) renew() {
 		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: set.Roots})
 }
 
-// versions are those of HTTP that TLS is spoken with.
+// versions lists the HTTP versions that are tested over TLS.
 var versions = []string{"HTTP/1.1", "HTTP/2.0"}
 
-// as is a client that speaks one version, with a certificate if cert is not nil.
+// as returns a client for one HTTP version. It presents cert unless that is nil.
 func (s *secured) as(version string, cert *certs.Set) *http.Client {
 	set := cert
 	if set == nil {
@@ -102,7 +102,7 @@ func (s *secured) as(version string, cert *certs.Set) *http.Client {
 		tr.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert.Cert, nil }
 	}
 	s.t.Cleanup(tr.CloseIdleConnections)
-	return &http.Client{Transport: tr, Timeout: hang}
+	return &http.Client{Transport: tr, Timeout: hangTimeout}
 }
 
 func (s *secured) ask(c *http.Client, method, target, body string) (*http.Response, string) {
@@ -113,7 +113,7 @@ func (s *secured) ask(c *http.Client, method, target, body string) (*http.Respon
 	}
 	res, err := c.Do(r)
 	if err != nil {
-		s.t.Fatalf("%s %s: %v", method, target, err)
+		s.t.Fatalf("requesting %s %s: %v", method, target, err)
 	}
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
@@ -123,55 +123,55 @@ func (s *secured) ask(c *http.Client, method, target, body string) (*http.Respon
 	return res, string(b)
 }
 
-// The subject of a client's certificate is who it is, for whoami and ACLs.
+// The subject of a client certificate identifies the caller in /v1/whoami and in ACLs.
 func TestACertificateIsAnIdentity(t *testing.T) {
 	s := startSecured(t, false)
 	for i, version := range versions {
 		bob := s.as(version, issue(t, s.ca.IssueClient, certs.For{Name: "bob"}, s.ca))
 		ann := s.as(version, issue(t, s.ca.IssueClient, certs.For{Name: "ann"}, s.ca))
-		if res, said := s.ask(bob, "GET", "/v1/whoami", ""); res.Proto != version || !strings.Contains(said, `{"scheme":"x509","id":"CN=bob"}`) {
-			t.Errorf("%s: %s", res.Proto, said)
+		if res, text := s.ask(bob, "GET", "/v1/whoami", ""); res.Proto != version || !strings.Contains(text, `{"scheme":"x509","id":"CN=bob"}`) {
+			t.Errorf("whoami over %s returned %s, want x509:CN=bob over %s", res.Proto, text, version)
 		}
 		path := fmt.Sprintf("/v1/znodes/bobs%d", i)
-		if res, said := s.ask(bob, "PUT", path+"?acl=auth::cdrwa", "x"); res.StatusCode != http.StatusCreated {
-			t.Fatalf("%s: %s", res.Status, said)
+		if res, text := s.ask(bob, "PUT", path+"?acl=auth::cdrwa", "x"); res.StatusCode != http.StatusCreated {
+			t.Fatalf("the PUT returned %s, want 201: %s", res.Status, text)
 		}
 		for c, want := range map[*http.Client]int{bob: http.StatusOK, ann: http.StatusForbidden, s.as(version, nil): http.StatusForbidden} {
-			if res, said := s.ask(c, "GET", path, ""); res.StatusCode != want {
-				t.Errorf("%s in place of %d: %s", res.Status, want, said)
+			if res, text := s.ask(c, "GET", path, ""); res.StatusCode != want {
+				t.Errorf("the GET returned %s, want %d: %s", res.Status, want, text)
 			}
 		}
 	}
 }
 
-// A wrong certificate never passes for none: there is no connection, both sides are told why, and the log has a line.
+// An invalid certificate fails the handshake instead of being treated as anonymous. The client gets an alert, and the server
+// logs the reason.
 func TestAWrongClientCertificateIsRefused(t *testing.T) {
 	tier.Slow(t)
 	s := startSecured(t, false)
-	elm := newCA(t)
+	otherCA := newCA(t)
 	for logged, cert := range map[string]*certs.Set{
 		"expired on":       issue(t, s.ca.IssueClient, certs.For{Name: "late", From: time.Now().Add(-2 * time.Hour)}, s.ca),
 		"not valid before": issue(t, s.ca.IssueClient, certs.For{Name: "early", From: time.Now().Add(30 * time.Minute)}, s.ca),
-		"signed by":        issue(t, elm.IssueClient, certs.For{Name: "foreign"}, s.ca),
+		"signed by":        issue(t, otherCA.IssueClient, certs.For{Name: "foreign"}, s.ca),
 	} {
-		eventually(t, "the log has a line of "+logged, func() bool { // which it has of one a second
+		eventually(t, "the log contains "+logged, func() bool { // At most one failure is logged each second.
 			// An HTTP request may fail to be written after the alert has arrived, and net/http then drops the alert.
 			conn, err := tls.Dial("tcp", s.at, s.as("HTTP/1.1", cert).Transport.(*http.Transport).TLSClientConfig)
 			if err == nil {
 				defer conn.Close()
-				_ = conn.SetReadDeadline(time.Now().Add(hang))
+				_ = conn.SetReadDeadline(time.Now().Add(hangTimeout))
 				_, err = conn.Read(make([]byte, 1))
 			}
 			if !certs.Refused(err) {
-				t.Fatalf("%s: %v", logged, err)
+				t.Fatalf("connecting with the certificate for %q returned %v, want a TLS alert", logged, err)
 			}
 			return strings.Contains(s.log.String(), logged)
 		})
 	}
 }
 
-// Events come as they happen, a held answer when there is one, and a pipeline answers while it is written to: over both versions of HTTP.
-func TestWhatLastsInTLS(t *testing.T) {
+func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 	s := startSecured(t, false)
 	for i, version := range versions {
 		c, path := s.as(version, nil), fmt.Sprintf("/v1/znodes/lasting%d", i)
@@ -182,10 +182,10 @@ func TestWhatLastsInTLS(t *testing.T) {
 		}
 		defer res.Body.Close()
 		events := bufio.NewReader(res.Body)
-		until := func(said string) {
-			for line := ""; !strings.Contains(line, said); {
+		until := func(text string) {
+			for line := ""; !strings.Contains(line, text); {
 				if line, err = events.ReadString('\n'); err != nil {
-					t.Fatalf("%s before %s: %v", version, said, err)
+					t.Fatalf("%s: the stream ended before %q: %v", version, text, err)
 				}
 			}
 		}
@@ -205,8 +205,8 @@ func TestWhatLastsInTLS(t *testing.T) {
 		answers := bufio.NewReader(pipe.Body)
 		for n := range 3 {
 			fmt.Fprintf(out, `{"op":"set","path":"/lasting%d","data":"%d"}`+"\n", i, n)
-			if said, err := answers.ReadString('\n'); err != nil || !strings.Contains(said, `"code":"ok"`) {
-				t.Fatalf("%s: line %d is answered %q, %v", version, n, said, err)
+			if text, err := answers.ReadString('\n'); err != nil || !strings.Contains(text, `"code":"ok"`) {
+				t.Fatalf("%s: line %d returned %q, %v, want ok", version, n, text, err)
 			}
 			until("NodeDataChanged")
 		}
@@ -228,26 +228,25 @@ func TestWhatLastsInTLS(t *testing.T) {
 		}()
 		s.ask(c, "PUT", path, "new")
 		if got := <-held; got != "new" || stat != "2" {
-			t.Errorf("%s: the held answer is %q, before it was %q", version, got, stat)
+			t.Errorf("%s: the poll returned %q and the earlier read %q, want new and 2", version, got, stat)
 		}
 		out.Close()
 		if _, err := io.Copy(io.Discard, answers); err != nil {
-			t.Errorf("%s: the end of the pipeline: %v", version, err)
+			t.Errorf("%s: reading to the end of the pipeline: %v", version, err)
 		}
 	}
 }
 
-// What comes without TLS is told so as by a problem, and what is no HTTP within TLS as well.
-func TestRefusalsBesideTLSAreProblems(t *testing.T) {
+func TestTLSPortRejectsPlaintextAndMalformedHTTPWithProblems(t *testing.T) {
 	s := startSecured(t, false)
 	res, err := http.Get("http://" + s.at + "/v1/znodes/")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	said, _ := io.ReadAll(res.Body)
-	if res.StatusCode != http.StatusMisdirectedRequest || !bytes.Contains(said, []byte("https://")) || res.Header.Get("Content-Type") != "application/problem+json" {
-		t.Errorf("%s %v %s", res.Status, res.Header, said)
+	text, _ := io.ReadAll(res.Body)
+	if res.StatusCode != http.StatusMisdirectedRequest || !bytes.Contains(text, []byte("https://")) || res.Header.Get("Content-Type") != "application/problem+json" {
+		t.Errorf("a plaintext request returned %s %v %s, want a 421 problem that mentions https://", res.Status, res.Header, text)
 	}
 	set := issue(t, s.ca.IssueClient, certs.For{Name: "bob"}, s.ca)
 	c, err := tls.Dial("tcp", s.at, &tls.Config{RootCAs: set.Roots})
@@ -257,12 +256,11 @@ func TestRefusalsBesideTLSAreProblems(t *testing.T) {
 	defer c.Close()
 	io.WriteString(c, "GET /%zz HTTP/1.1\r\nHost: x\r\n\r\n")
 	if res, err = http.ReadResponse(bufio.NewReader(c), nil); err != nil || res.Header.Get("Content-Type") != "application/problem+json" {
-		t.Errorf("%v, %v", res, err)
+		t.Errorf("a malformed request returned %v, %v, want a problem", res, err)
 	}
 }
 
-// While TLS is optional one port serves both, and a certificate that is replaced fails no request.
-func TestClientsMoveToTLSAndItsCertificateChanges(t *testing.T) {
+func TestOptionalTLSServesBothSchemesDuringCertificateRotation(t *testing.T) {
 	s := startSecured(t, true)
 	var all sync.WaitGroup
 	var done atomic.Int32
@@ -277,7 +275,7 @@ func TestClientsMoveToTLSAndItsCertificateChanges(t *testing.T) {
 				for n := 0; ; n++ {
 					res, err := c.Get(scheme + "://" + s.at + "/v1/limits")
 					if err != nil {
-						t.Errorf("%s: %v", scheme, err)
+						t.Errorf("a request over %s failed: %v", scheme, err)
 						return
 					}
 					io.Copy(io.Discard, res.Body)

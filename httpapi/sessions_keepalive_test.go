@@ -17,20 +17,20 @@ func TestManySessionsAreRenewedAtOnce(t *testing.T) {
 	check := func(results []wire.KeepaliveResult) {
 		t.Helper()
 		if len(results) != 4 {
-			t.Fatalf("%d results", len(results))
+			t.Fatalf("got %d results, want 4", len(results))
 		}
 		for _, i := range []int{0, 3} {
 			if r := results[i]; r.ID != alive.ID || r.Kept == nil || r.TimeoutMs != 10_000 || r.ExpiresInMs != 10_000 || r.Code != "" {
-				t.Errorf("of one that is alive: %+v", r)
+				t.Errorf("the live session has the result %+v, want a renewal for 10s", r)
 			}
 		}
 		for i, reason := range map[int]string{1: "closed", 2: "unknown"} {
 			if r := results[i]; r.Kept != nil || r.Code != wire.SessionExpired || r.Reason != reason {
-				t.Errorf("of one that is %s: %+v", reason, r)
+				t.Errorf("the %s session has the result %+v, want session_expired with that reason", reason, r)
 			}
 		}
 	}
-	ids := []string{alive.ID, closed.ID, nobody, alive.ID}
+	ids := []string{alive.ID, closed.ID, unknownSessionID, alive.ID}
 	list := `["` + strings.Join(ids, `", "`) + `"]`
 	check(read[[]wire.KeepaliveResult](s.do("POST /v1/keepalive\nContent-Type: application/json\n\n"+list).is(200).has("Content-Type", "application/json")))
 	lines := `"` + strings.Join(ids, "\"\n\n  \"") + "\"\r\n"
@@ -45,13 +45,13 @@ func TestManySessionsAreRenewedAtOnce(t *testing.T) {
 	}
 	check(results)
 	if s.Renewed() != 4 {
-		t.Errorf("%d renewals", s.Renewed())
+		t.Errorf("got %d renewals, want 4", s.Renewed())
 	}
 	s.do("POST /v1/keepalive\nContent-Type: application/json\n\n[]").is(200).says("[]\n")
 	s.do("POST /v1/keepalive\nContent-Type: application/x-ndjson\n\n\n").is(200).says("")
 }
 
-func TestBadListsOfSessions(t *testing.T) {
+func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	id := `"` + o.ID + `"`
@@ -65,18 +65,18 @@ func TestBadListsOfSessions(t *testing.T) {
 		s.do("POST /v1/keepalive\nContent-Type: "+c.media+"\n\n"+c.body).fails(400, wire.BadArguments)
 	}
 	if p := s.do("POST /v1/keepalive\n\n["+id+`,"s1"]`).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "entry 1") || strings.Contains(p.Detail, o.ID) {
-		t.Errorf("the detail is %s", p.Detail)
+		t.Errorf("the detail is %q, want it to name entry 1 and no session ID", p.Detail)
 	}
 	if s.Renewed() != 0 {
-		t.Error("something was renewed")
+		t.Error("a rejected request renewed a session")
 	}
 	full := "[" + id + strings.Repeat(","+id, httpapi.MaxKeepalives-1) + "]"
 	if got := read[[]wire.KeepaliveResult](s.do("POST /v1/keepalive\nContent-Type: application/json\n\n" + full).is(200)); len(got) != httpapi.MaxKeepalives {
-		t.Errorf("%d results", len(got))
+		t.Errorf("got %d results, want %d", len(got), httpapi.MaxKeepalives)
 	}
 	more := fmt.Sprintf("[%s,%s", id, full[1:])
 	if p := s.do("POST /v1/keepalive\nContent-Type: application/json\n\n"+more).fails(413, wire.TooLarge); *p.Limit != httpapi.MaxKeepalives {
-		t.Errorf("the limit is %d", *p.Limit)
+		t.Errorf("the problem's limit is %d, want %d", *p.Limit, httpapi.MaxKeepalives)
 	}
 	s.do("POST /v1/keepalive\nContent-Type: application/json\n\n"+strings.Repeat(" ", httpapi.MaxKeepaliveBodyBytes+1)).fails(413, wire.TooLarge)
 }

@@ -49,7 +49,7 @@ func TestSessionRoutesDoNotOverstateALease(t *testing.T) {
 		"POST /v1/sessions/ID/keepalive": `"expires_in_ms":3001,"next_keepalive_ms":1`,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, newPipes(), func(c *apitest.Config) {
+			w := newStreamServer(t, newPipes(), func(c *apitest.Config) {
 				c.Sessions = expiringSessions{c.Sessions, time.Now().Add(3001 * time.Millisecond)}
 			})
 			session, key, owner := w.openSession(1)

@@ -16,7 +16,7 @@ func behindAProxy(c *apitest.Config) {
 	c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 }
 
-// listed are the owners in a list of sessions, read so many at a time.
+// listed returns the public names of the matching sessions, which it reads in pages of the given size.
 func (s *server) listed(query, limit string) string {
 	s.t.Helper()
 	var owners []string
@@ -33,16 +33,17 @@ func (s *server) listed(query, limit string) string {
 	return strings.Join(owners, " ")
 }
 
-func TestASessionSaysWhoseItIs(t *testing.T) {
+// Both appear in the session, in the list of sessions and in lock entries. Invalid names are rejected.
+func TestSessionReportsItsNameAndAddress(t *testing.T) {
 	s := start(t)
 	o := read[wire.SessionOpened](s.do("POST /v1/sessions?name=b%C3%BCro+%227%22\nX-Forwarded-For: 10.0.0.1").is(201))
 	s.do("POST /v1/locks/a" + as(o)).is(200)
 	one := read[wire.Session](s.do("GET /v1/sessions/s1").is(200))
 	row := read[wire.Sessions](s.do("GET /v1/sessions").is(200)).Sessions[0]
-	place := read[wire.Lock](s.do("GET /v1/locks/a").is(200)).Holders[0]
-	for _, got := range [][2]string{{one.Name, one.From}, {row.Name, row.From}, {place.Name, place.From}} {
+	entry := read[wire.Lock](s.do("GET /v1/locks/a").is(200)).Holders[0]
+	for _, got := range [][2]string{{one.Name, one.From}, {row.Name, row.From}, {entry.Name, entry.From}} {
 		if got != [2]string{`büro "7"`, "127.0.0.1"} {
-			t.Errorf("it is %q", got)
+			t.Errorf("the name and address are %q, want büro \"7\" and 127.0.0.1", got)
 		}
 	}
 	before := s.bytes()
@@ -50,21 +51,21 @@ func TestASessionSaysWhoseItIs(t *testing.T) {
 		s.do("POST /v1/sessions?name="+name).fails(400, wire.BadArguments)
 	}
 	if s.bytes() != before {
-		t.Error("a bad name changed something")
+		t.Error("a rejected name changed the state")
 	}
 }
 
-func TestAnOpeningIsSentAgainAnotherWay(t *testing.T) {
+func TestKeyedSessionOpenIsReplayedFromAnotherAddress(t *testing.T) {
 	s := start(t, behindAProxy)
 	first := s.do("POST /v1/sessions?name=a\nIdempotency-Key: k\nX-Forwarded-For: 10.0.0.1").is(201)
 	again := s.do("POST /v1/sessions?name=a\nIdempotency-Key: k\nX-Forwarded-For: 10.0.0.2").is(201)
 	if first.body != again.body {
-		t.Errorf("first %s, then %s", first.body, again.body)
+		t.Errorf("the first response is %s and the retry %s, want them equal", first.body, again.body)
 	}
 	s.do("POST /v1/sessions?name=b\nIdempotency-Key: k").fails(422, wire.IdempotencyMismatch)
 }
 
-func TestNoLabelIsProposedBeforeAllMembersReadIt(t *testing.T) {
+func TestSessionNameAndAddressRequireANewEnoughClusterVersion(t *testing.T) {
 	s := start(t)
 	now, err := s.State()
 	if err != nil {
@@ -77,7 +78,7 @@ func TestNoLabelIsProposedBeforeAllMembersReadIt(t *testing.T) {
 	s.open()
 	s.Fail(apitest.Faults{})
 	if got := read[wire.Session](s.do("GET /v1/sessions/s1").is(200)); got.From != "" {
-		t.Errorf("it is from %s", got.From)
+		t.Errorf("the session has the address %s, want none at the old cluster version", got.From)
 	}
 }
 
@@ -108,16 +109,16 @@ func TestSessionsAreFilteredAndSorted(t *testing.T) {
 	}
 	rows := read[wire.Sessions](s.do("GET /v1/sessions?include=holds").is(200)).Sessions
 	if h := rows[1].Holds; h.Ephemerals != 4 || !slices.Equal(h.First, []string{"/job-a", "/job-b", "/job-c"}) {
-		t.Errorf("s2 holds %+v", h)
+		t.Errorf("s2 holds %+v, want 4 ephemerals, starting with /job-a, /job-b and /job-c", h)
 	}
 	if h := rows[2].Holds; h.Ephemerals != 0 || len(h.First) != 0 {
-		t.Errorf("what may not be read is told: %+v", h)
+		t.Errorf("s3 holds %+v, want its unreadable znode omitted", h)
 	}
 
 	next := read[wire.Sessions](s.do("GET /v1/sessions?sort=name&limit=2").is(200)).Next
 	s.do("DELETE /v1/sessions/" + all[3].ID).is(204)
 	if got := s.listed("sort=name&after="+url.QueryEscape(next), "100"); got != "s5 s1 s2" {
-		t.Errorf("behind a session that has ended: %s", got)
+		t.Errorf("the page after a closed session is %s, want s5 s1 s2", got)
 	}
 	for _, query := range []string{"sort=age", "sort=", "sort=--name", "text=", "include=all", "after=s1.x", "sort=name&after=x"} {
 		s.do("GET /v1/sessions?"+query).fails(400, wire.BadArguments)

@@ -22,10 +22,10 @@ func (s *server) open() wire.SessionOpened {
 	return read[wire.SessionOpened](s.do("POST /v1/sessions?timeout=10s").is(201))
 }
 
-// as is the header line of a request of a session.
+// as returns the Holt-Session header line for a session.
 func as(o wire.SessionOpened) string { return "\nHolt-Session: " + o.ID }
 
-// keyOf is what the state knows of a session's id.
+// keyOf returns the hash under which the state stores a session's ID.
 func keyOf(t *testing.T, o wire.SessionOpened) znode.SessionKey {
 	t.Helper()
 	raw, err := hex.DecodeString(o.ID)
@@ -39,34 +39,36 @@ func ownerOf(t *testing.T, o wire.SessionOpened) znode.Owner {
 	t.Helper()
 	owner, ok := znode.ParseOwner(o.Owner)
 	if !ok {
-		t.Fatalf("owner %q", o.Owner)
+		t.Fatalf("ParseOwner(%q) failed", o.Owner)
 	}
 	return owner
 }
 
-// nobody is an id that was never given to anyone.
-const nobody = "0123456789abcdef0123456789abcdef"
+// unknownSessionID is a well-formed ID that belongs to no session.
+const unknownSessionID = "0123456789abcdef0123456789abcdef"
 
-func TestASessionIsOpenedRenewedLookedAtAndClosed(t *testing.T) {
+// A session is opened, renewed, inspected and closed. Inspecting it does not renew it, and closing it deletes its ephemeral
+// znodes.
+func TestSessionLifecycle(t *testing.T) {
 	s := start(t)
 	a := s.do("POST /v1/sessions?timeout=10s").is(201).has("Location", "/v1/sessions/s1").has("Holt-Zxid", "1")
 	o := read[wire.SessionOpened](a)
 	if len(o.ID) != 32 || o.Owner != "s1" || o.TimeoutMs != 10_000 {
-		t.Errorf("opened %+v", o)
+		t.Errorf("opened %+v, want s1 with an ID of 32 characters and a timeout of 10s", o)
 	}
 	if other := s.open(); other.ID == o.ID || other.Owner != "s2" {
-		t.Errorf("the second session is %+v", other)
+		t.Errorf("the second session is %+v, want s2 with another ID", other)
 	}
 	seen := map[int64]bool{}
 	for range 20 {
 		k := read[wire.Kept](s.do("POST /v1/sessions/" + o.ID + "/keepalive").is(200))
 		if k.TimeoutMs != 10_000 || k.ExpiresInMs != 10_000 || k.NextKeepaliveMs > 3333 || k.NextKeepaliveMs < 2666 {
-			t.Errorf("kept %+v", k)
+			t.Errorf("the keepalive returned %+v, want 10s remaining and the next keepalive in 2666 to 3333 ms", k)
 		}
 		seen[k.NextKeepaliveMs] = true
 	}
 	if len(seen) < 2 {
-		t.Error("all are told to come back at the same time")
+		t.Error("next_keepalive_ms was the same 20 times, want jitter")
 	}
 	s.do("PUT /v1/znodes/a").is(201)
 	s.do("POST /v1/znodes/a/e?mode=ephemeral" + as(o)).is(201)
@@ -76,28 +78,28 @@ func TestASessionIsOpenedRenewedLookedAtAndClosed(t *testing.T) {
 		got := read[wire.Session](s.do("GET /v1/sessions/"+name).is(200).has("Holt-Zxid", "5"))
 		if got.Owner != "s1" || got.TimeoutMs != 10_000 || got.ExpiresInMs == nil || *got.ExpiresInMs != 10_000 || got.Opened != 1 ||
 			fmt.Sprint(got.Ephemerals) != "[/a/e]" || fmt.Sprint(got.Watches) != "[{/a children}]" {
-			t.Errorf("by %q it is %+v", name, got)
+			t.Errorf("GET of session %q returned %+v, want s1 with 10s remaining, the ephemeral /a/e and a children watch on /a", name, got)
 		}
 		s.do("HEAD /v1/sessions/" + name).is(200).says("")
 	}
 	if s.Renewed() != renewed {
-		t.Error("looking at a session has renewed it")
+		t.Error("inspecting the session renewed it")
 	}
 	s.do("DELETE /v1/sessions/"+o.ID).is(204).has("Holt-Zxid", "6")
 	s.do("GET /v1/znodes/a/e").fails(404, wire.NoNode)
 	if p := s.do("GET /v1/sessions/"+o.ID).fails(410, wire.SessionExpired); p.Reason != "closed" || p.Retryable {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("GET of the closed session returned %+v, want the reason closed, not retryable", p)
 	}
 }
 
-func TestTimeoutsAreBroughtWithinBounds(t *testing.T) {
+func TestSessionTimeoutsAreClamped(t *testing.T) {
 	s := start(t)
 	for query, want := range map[string]int64{
 		"": 30_000, "?timeout=1ms": 2000, "?timeout=1ns": 2000, "?timeout=2s": 2000, "?timeout=2500ms": 2500, "?timeout=1m30s": 90_000,
 		"?timeout=1h": 3_600_000, "?timeout=1000000h": 3_600_000,
 	} {
 		if o := read[wire.SessionOpened](s.do("POST /v1/sessions" + query).is(201)); o.TimeoutMs != want {
-			t.Errorf("%s: %d ms, want %d", query, o.TimeoutMs, want)
+			t.Errorf("the timeout for %q is %d ms, want %d", query, o.TimeoutMs, want)
 		}
 	}
 	for _, bad := range []string{"", "0s", "0", "-1s", "10", "x", "9999999999999h", "1s&timeout=1s"} {
@@ -106,14 +108,14 @@ func TestTimeoutsAreBroughtWithinBounds(t *testing.T) {
 	s.do("POST /v1/sessions\n\nbody").fails(400, wire.BadArguments)
 	narrow := start(t, func(c *apitest.Config) { c.MinSessionTimeout, c.MaxSessionTimeout = time.Second, 5*time.Second })
 	if o := read[wire.SessionOpened](narrow.do("POST /v1/sessions").is(201)); o.TimeoutMs != 5000 {
-		t.Errorf("the default is %d ms where 5s are the most", o.TimeoutMs)
+		t.Errorf("the default timeout is %d ms, want the maximum of 5000", o.TimeoutMs)
 	}
 	if l := read[wire.Limits](narrow.do("GET /v1/limits").is(200)); l.SessionTimeoutMinMs != 1000 || l.SessionTimeoutMaxMs != 5000 || l.Streams != 20_000 {
-		t.Errorf("the limits are %+v", l)
+		t.Errorf("the limits are %+v, want session timeouts of 1s to 5s and 20000 streams", l)
 	}
 }
 
-// byID are the requests that name a session by its id, with %s in its place.
+// byID lists the requests that contain a session ID, for which %s stands.
 var byID = []string{
 	"DELETE /v1/sessions/%s", "POST /v1/sessions/%s/keepalive", "GET /v1/sessions/%s", "GET /v1/sessions/%s/watches",
 	"POST /v1/sessions/%s/watches\nContent-Type: application/json\n\n" + `{"path":"/a","mode":"exists"}`, "DELETE /v1/sessions/%s/watches?path=/a",
@@ -127,7 +129,7 @@ var byID = []string{
 	"GET /v1/watches\nHolt-Session: %s", "GET /v1/watch/a\nHolt-Session: %s", "POST /v1/keepalive\nHolt-Session: %s\n\n[]",
 }
 
-func TestWhatIsOverIsOverForEveryRequest(t *testing.T) {
+func TestEveryRequestOfAnEndedSessionReturns410(t *testing.T) {
 	s := start(t)
 	bystander := s.open()
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -136,14 +138,14 @@ func TestWhatIsOverIsOverForEveryRequest(t *testing.T) {
 	s.do("DELETE /v1/sessions/" + killed.Owner).is(204)
 	s.do("DELETE /v1/sessions/"+expired.ID+"?expire=true").fails(400, wire.BadArguments)
 	s.do("DELETE /v1/sessions/" + expired.Owner + "?expire=true").is(204)
-	for reason, id := range map[string]string{"closed": closed.ID, "killed": killed.ID, "expired": expired.ID, "unknown": nobody} {
+	for reason, id := range map[string]string{"closed": closed.ID, "killed": killed.ID, "expired": expired.ID, "unknown": unknownSessionID} {
 		for _, request := range byID {
 			a := s.do(strings.Replace(request, "%s", id, 1)).is(410)
 			if strings.HasPrefix(request, "HEAD") {
 				continue
 			}
 			if p := a.fails(410, wire.SessionExpired); p.Reason != reason || p.Detail == "" || p.Retryable || p.Path != "" {
-				t.Errorf("%s of one that is %s: %s", request, reason, a.body)
+				t.Errorf("%s: want the reason %s, a detail, no path and no retry, got %s", request, reason, a.body)
 			}
 		}
 	}
@@ -157,11 +159,11 @@ func TestWhatIsOverIsOverForEveryRequest(t *testing.T) {
 	s.do("GET /v1/znodes/b").is(404)
 }
 
-func TestMalformedIDsAreRefusedAndSoIsThePublicName(t *testing.T) {
+func TestMalformedIDsAndPublicNamesAreRejectedAsSessionIDs(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	for _, id := range []string{
-		"x", "-", o.ID[1:], o.ID + "0", strings.ToUpper(nobody), nobody[:31] + "g", "s0", "s01", "s-1", "S1", `"` + o.ID + `"`, o.ID + "," + o.ID,
+		"x", "-", o.ID[1:], o.ID + "0", strings.ToUpper(unknownSessionID), unknownSessionID[:31] + "g", "s0", "s01", "s-1", "S1", `"` + o.ID + `"`, o.ID + "," + o.ID,
 		strings.Repeat("0", 64),
 	} {
 		for _, request := range byID {
@@ -171,12 +173,12 @@ func TestMalformedIDsAreRefusedAndSoIsThePublicName(t *testing.T) {
 	for _, request := range byID {
 		a := s.do(strings.Replace(request, "%s", o.Owner, 1))
 		if strings.Contains(request, "sessions/%s") && !strings.Contains(request, "POST") && !strings.Contains(request, "events") && !strings.Contains(request, "path=") {
-			continue // these take it
+			continue // These routes accept the public name.
 		}
 		if a.is(400); !strings.HasPrefix(request, "HEAD") && !strings.Contains(a.fails(400, wire.BadArguments).Detail, "s1 is the public name") {
-			t.Errorf("%s: no hint: %s", request, a.body)
+			t.Errorf("%s returned %s, want a hint that s1 is the public name", request, a.body)
 		}
-		if o = s.open(); o.Owner != "s1" { // the kill by name was carried out
+		if o = s.open(); o.Owner != "s1" { // Start again, so that the session is s1.
 			s = start(t)
 			o = s.open()
 		}
@@ -185,13 +187,13 @@ func TestMalformedIDsAreRefusedAndSoIsThePublicName(t *testing.T) {
 	s.do("GET /v1/cluster\nHolt-Session: ").fails(400, wire.BadArguments)
 	other := s.open()
 	for _, request := range []string{"POST /v1/sessions/%s/keepalive", "DELETE /v1/sessions/%s", "DELETE /v1/sessions/%s/watches?path=/a"} {
-		s.do(strings.Replace(request, "%s", o.ID, 1)+as(other)).fails(400, wire.BadArguments) // whose request is it?
+		s.do(strings.Replace(request, "%s", o.ID, 1)+as(other)).fails(400, wire.BadArguments) // The path and the header name different sessions.
 	}
 	s.do("POST /v1/sessions/" + o.ID + "/keepalive" + as(o)).is(200)
 	s.do("DELETE /v1/sessions/" + o.Owner + as(other)).is(204)
 }
 
-func TestIDsAreInNoLog(t *testing.T) {
+func TestSessionIDsAreNotLogged(t *testing.T) {
 	log := &testutil.Buffer{}
 	s := start(t, func(c *apitest.Config) {
 		c.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -205,12 +207,12 @@ func TestIDsAreInNoLog(t *testing.T) {
 	s.do("GET /v1/sessions/" + o.ID + "/nothing").is(404)
 	s.do("GET /v1/sessions/%3" + o.ID[:1] + o.ID[1:]) // escaped
 	s.do("GET /v1/nothing/" + o.ID).is(404)
-	s.do("DELETE /v1/sessions/" + o.ID).is(410) // it has killed itself above
+	s.do("DELETE /v1/sessions/" + o.ID).is(410) // A request above has killed the session.
 	key := keyOf(t, o)
 	if text := log.String(); strings.Contains(text, o.ID) || strings.Contains(text, o.ID[1:]) || strings.Contains(text, hex.EncodeToString(key[:])) {
-		t.Errorf("the log tells ids:\n%s", text)
+		t.Errorf("the log contains the session's ID or key:\n%s", text)
 	} else if !strings.Contains(text, "/v1/sessions/…/keepalive") {
-		t.Errorf("the log does not tell of the requests:\n%s", text)
+		t.Errorf("the log lacks the redacted keepalive:\n%s", text)
 	}
 }
 
@@ -222,7 +224,7 @@ func TestSessionsAreListedPageByPage(t *testing.T) {
 	s.do("DELETE /v1/sessions/s2").is(204)
 	all := read[wire.Sessions](s.do("GET /v1/sessions").is(200).has("Link", ""))
 	if len(all.Sessions) != 4 || all.Next != "" || all.Sessions[0].Owner != "s1" || *all.Sessions[0].ExpiresInMs != 10_000 || all.Sessions[3].Opened != 5 {
-		t.Errorf("the sessions are %+v", all)
+		t.Errorf("the sessions are %+v, want s1, s3, s4 and s5 on one page, with 10s remaining", all)
 	}
 	var pages []string
 	for next := "/v1/sessions?limit=3"; next != ""; {
@@ -235,7 +237,7 @@ func TestSessionsAreListedPageByPage(t *testing.T) {
 		next, _, _ = strings.Cut(strings.TrimPrefix(a.header.Get("Link"), "<"), ">")
 	}
 	if got := strings.Join(pages, " "); got != "s1 s3 s4 → s4 s5 → " {
-		t.Errorf("the pages are %s", got)
+		t.Errorf("the pages are %s, want s1 s3 s4 → s4 s5 →", got)
 	}
 	for _, query := range []string{"after=s2", "after=s99999", "limit=10000"} {
 		s.do("GET /v1/sessions?" + query).is(200)
@@ -246,19 +248,20 @@ func TestSessionsAreListedPageByPage(t *testing.T) {
 	s.do("HEAD /v1/sessions").is(200).says("")
 }
 
-func TestHowLongASessionHasIsNotKnownWithoutALeader(t *testing.T) {
+// Known sessions can still be read, but without expires_in_ms. Other requests report the error of the renewal or proposal.
+func TestSessionRoutesWhenTheLeaderIsUnavailable(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.Fail(apitest.Faults{Sessions: command.ErrNoLeader, NoLeader: true})
 	if got := read[wire.Session](s.do("GET /v1/sessions/" + o.ID).is(200)); got.ExpiresInMs != nil {
-		t.Errorf("somebody knows that it has %d ms", *got.ExpiresInMs)
+		t.Errorf("expires_in_ms is %d without a leader, want it omitted", *got.ExpiresInMs)
 	}
 	if got := read[wire.Sessions](s.do("GET /v1/sessions").is(200)); got.Sessions[0].ExpiresInMs != nil {
-		t.Errorf("somebody knows that it has %d ms", *got.Sessions[0].ExpiresInMs)
+		t.Errorf("expires_in_ms is %d without a leader, want it omitted", *got.Sessions[0].ExpiresInMs)
 	}
 	s.do("POST /v1/sessions/"+o.ID+"/keepalive").fails(503, wire.NoLeader)
 	s.do("POST /v1/keepalive\n\n[\""+o.ID+"\"]").fails(503, wire.NoLeader)
-	s.do("GET /v1/sessions/"+nobody).fails(503, wire.NoLeader)
+	s.do("GET /v1/sessions/"+unknownSessionID).fails(503, wire.NoLeader)
 	s.do("GET /v1/sessions/s99").fails(503, wire.NoLeader)
 	s.Fail(apitest.Faults{Sessions: command.ErrThrottled})
 	s.do("POST /v1/sessions/"+o.ID+"/keepalive").fails(429, wire.Throttled)
@@ -269,10 +272,10 @@ func TestHowLongASessionHasIsNotKnownWithoutALeader(t *testing.T) {
 	s.do("POST /v1/sessions").fails(504, wire.OutcomeUnknown)
 	s.do("DELETE /v1/sessions/"+o.ID).fails(504, wire.OutcomeUnknown)
 	s.Fail(apitest.Faults{})
-	s.do("DELETE /v1/sessions/"+o.ID).fails(410, wire.SessionExpired) // it was carried out
+	s.do("DELETE /v1/sessions/"+o.ID).fails(410, wire.SessionExpired) // The earlier DELETE was applied.
 }
 
-func TestAMemberThatIsBehindAsksTheLeader(t *testing.T) {
+func TestLaggingMemberAsksTheLeaderAboutUnknownSessions(t *testing.T) {
 	s := start(t)
 	old, err := s.State()
 	if err != nil {
@@ -282,7 +285,7 @@ func TestAMemberThatIsBehindAsksTheLeader(t *testing.T) {
 	s.Fail(apitest.Faults{Old: old})
 	for _, name := range []string{o.ID, o.Owner} {
 		if got := read[wire.Session](s.do("GET /v1/sessions/"+name).is(200).has("Holt-Zxid", "1")); got.Owner != o.Owner {
-			t.Errorf("it is %+v", got)
+			t.Errorf("GET returned %+v, want session %s", got, o.Owner)
 		}
 	}
 	before := s.Renewed()
@@ -292,15 +295,15 @@ func TestAMemberThatIsBehindAsksTheLeader(t *testing.T) {
 	}
 	s.do("PUT /v1/znodes/a" + as(o)).is(201)
 	s.do("POST /v1/sessions/" + o.ID + "/keepalive").is(200)
-	s.do("GET /v1/znodes\nHolt-Session: "+nobody).fails(410, wire.SessionExpired)
+	s.do("GET /v1/znodes\nHolt-Session: "+unknownSessionID).fails(410, wire.SessionExpired)
 	s.do("GET /v1/sessions/s99").fails(410, wire.SessionExpired)
 	s.Fail(apitest.Faults{Old: old, Sessions: command.ErrNoLeader})
-	s.do("GET /v1/znodes"+as(o)).fails(503, wire.NoLeader) // never 410 out of ignorance
+	s.do("GET /v1/znodes"+as(o)).fails(503, wire.NoLeader) // Only the leader can confirm a 410.
 	s.do("GET /v1/sessions/"+o.ID).fails(503, wire.NoLeader)
 	s.Expire(ownerOf(t, o))
 	s.Fail(apitest.Faults{Old: old})
 	if p := s.do("GET /v1/znodes"+as(o)).fails(410, wire.SessionExpired); p.Reason != "expired" {
-		t.Errorf("the reason is %q", p.Reason)
+		t.Errorf("the reason is %q, want expired", p.Reason)
 	}
 }
 
@@ -313,11 +316,11 @@ func TestAReadRenewsItsSession(t *testing.T) {
 	} {
 		s.do(request + as(o))
 		if s.Renewed() != i+1 {
-			t.Fatalf("%s: %d renewals", request, s.Renewed())
+			t.Fatalf("after %s, there were %d renewals, want %d", request, s.Renewed(), i+1)
 		}
 	}
 	s.Fail(apitest.Faults{Sessions: command.ErrNoLeader})
-	s.do("GET /v1/znodes" + as(o)).is(200) // a local read waits for nobody
+	s.do("GET /v1/znodes" + as(o)).is(200) // A local read does not wait for the renewal.
 	s.do("GET /v1/znodes?consistency=linearizable"+as(o)).fails(503, wire.NoLeader)
 	s.do("POST /v1/sync"+as(o)).fails(503, wire.NoLeader)
 	s.do("GET /livez\nHolt-Session: x").is(200)

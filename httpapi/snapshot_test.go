@@ -19,12 +19,13 @@ import (
 )
 
 // put sends a backup to be restored.
-func (s *server) put(query, backup string) answer {
+func (s *server) put(query, backup string) testResponse {
 	s.t.Helper()
 	return s.do("PUT /v1/snapshot" + query + "\n\n" + backup)
 }
 
-func TestABackupTakesThePlaceOfTheTree(t *testing.T) {
+// A tree that is not empty requires replace=true. Only the znodes that the restore changes get new ETags.
+func TestRestoreReplacesTheTree(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
 	s.do("PUT /v1/znodes/kept\n\nx").is(201)
@@ -34,7 +35,7 @@ func TestABackupTakesThePlaceOfTheTree(t *testing.T) {
 
 	p := s.put("", backup).fails(409, wire.NotEmpty)
 	if !strings.Contains(p.Detail, "besides the root: 3") || !strings.Contains(p.Detail, "?replace=true") || p.Zxid != 4 {
-		t.Errorf("%+v", p)
+		t.Errorf("a restore without replace returned %+v, want the count 3 and the advice ?replace=true at zxid 4", p)
 	}
 	s.put("?replace=false", backup).fails(409, wire.NotEmpty)
 	s.do("GET /v1/znodes/a").is(200).says("new")
@@ -42,20 +43,20 @@ func TestABackupTakesThePlaceOfTheTree(t *testing.T) {
 	tag := s.do("GET /v1/znodes/a").header.Get("ETag")
 	got := read[wire.Restored](s.put("?replace=true", backup).is(200).has("Holt-Zxid", "5001")) // The fake's clock is at 5 ms.
 	if got != (wire.Restored{Zxid: 5001, From: 2, Znodes: 3}) {
-		t.Errorf("%+v", got)
+		t.Errorf("the restore returned %+v, want zxid 5001, from 2 and 3 znodes", got)
 	}
 	s.do("GET /v1/znodes/b").is(404)
-	s.do("GET /v1/znodes/kept").is(200).has("ETag", `"0.2"`) // as it was all the time
-	// No tag of before fits what was changed by the restore, not even when its version comes again.
+	s.do("GET /v1/znodes/kept").is(200).has("ETag", `"0.2"`) // unchanged by the restore
+	// An old ETag must not match a restored znode, even when the znode reaches that version again.
 	if a := s.do("GET /v1/znodes/a").is(200).says("old"); a.header.Get("ETag") != `"0.5001"` {
-		t.Errorf("the tag is %s", a.header.Get("ETag"))
+		t.Errorf("the ETag is %s, want \"0.5001\"", a.header.Get("ETag"))
 	}
 	s.do("PUT /v1/znodes/a\n\nother").is(200)
 	s.do("GET /v1/znodes/a\nIf-None-Match: " + tag).is(200).says("other")
 	s.do("PUT /v1/znodes/a\nIf-Match: "+tag+"\n\nlost").fails(412, wire.BadVersion)
 }
 
-func TestAnEmptyTreeNeedsNoReplace(t *testing.T) {
+func TestRestoreIntoAnEmptyTreeNeedsNoReplace(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
 	backup := s.do("GET /v1/snapshot").is(200).body
@@ -64,7 +65,7 @@ func TestAnEmptyTreeNeedsNoReplace(t *testing.T) {
 	s.do("GET /v1/znodes/a").is(200).says("old")
 }
 
-// Whatever is wrong with a backup shows before anything is proposed.
+// The backup is validated before anything is proposed.
 func TestADamagedBackupIsRefused(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", 2000)).is(201)
@@ -74,30 +75,30 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	refused := func(what, b string) {
 		t.Helper()
 		if p := s.put("?replace=true", b).fails(400, wire.BadArguments); p.Detail == "" {
-			t.Errorf("%s: no reason", what)
+			t.Errorf("backup %q was rejected without a detail", what)
 		}
 	}
 	for i := 0; i < len(backup); i += 1 + len(backup)/100 {
 		refused(fmt.Sprintf("cut at %d", i), backup[:i])
 		refused(fmt.Sprintf("flipped at %d", i), backup[:i]+string(backup[i]^0x10)+backup[i+1:])
 	}
-	refused("nothing", "")
-	refused("with more behind it", backup+"x")
-	refused("something else", "{}")
+	refused("empty", "")
+	refused("with trailing data", backup+"x")
+	refused("in another format", "{}")
 	newer := []byte(backup)
 	newer[len("holtstate")] = 99
 	if p := s.put("?replace=true", string(newer)).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "version 99") {
-		t.Errorf("a backup of a later version: %s", p.Detail)
+		t.Errorf("a backup of a later version returned %q, want a detail that names version 99", p.Detail)
 	}
 	s.do("PUT /v1/snapshot?replace=true\nContent-Encoding: gzip\n\nx").fails(400, wire.BadArguments)
 	s.put("?replace=maybe", backup).fails(400, wire.BadArguments)
 	s.put("?confirm=restore", backup).fails(400, wire.BadArguments)
 	if s.Proposed() != 2 || s.bytes() != before {
-		t.Error("something was done")
+		t.Error("a rejected restore was proposed or applied")
 	}
 }
 
-func TestARestoreIsDoneNotDoneOrUnknown(t *testing.T) {
+func TestRestoreErrorsMapToHTTPStatuses(t *testing.T) {
 	s := start(t)
 	backup := s.do("GET /v1/snapshot").is(200).body
 	for err, want := range map[error]struct {
@@ -123,7 +124,7 @@ func TestARestoreIsDoneNotDoneOrUnknown(t *testing.T) {
 	s.put("", backup).is(200)
 	none := start(t, func(c *apitest.Config) { c.Restore = nil })
 	if p := none.put("", backup).fails(501, wire.NotImplemented); !strings.Contains(p.Detail, "snapshot") {
-		t.Error(p.Detail)
+		t.Errorf("a server that cannot restore returned %q, want a detail that mentions the snapshot", p.Detail)
 	}
 }
 
@@ -137,7 +138,7 @@ func TestOneRestoreAtATimeThroughAMember(t *testing.T) {
 		}
 	})
 	backup := s.do("GET /v1/snapshot").is(200).body
-	first := make(chan answer, 1)
+	first := make(chan testResponse, 1)
 	go func() { first <- s.put("", backup) }()
 	<-entered
 	s.put("", backup).fails(429, wire.Throttled)
@@ -145,10 +146,10 @@ func TestOneRestoreAtATimeThroughAMember(t *testing.T) {
 	(<-first).is(200)
 }
 
-// What followed the old tree is told that it is no more: at once if it is open, when it comes back if not.
-func TestStreamsAreToldOfARestore(t *testing.T) {
+// An open stream is reset immediately, and a disconnected one when it resumes.
+func TestRestoreResetsWatchStreams(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /a", "create /b", "create /c", "create /c/child")
 	at := w.do("set /a 1")
 	backup, _ := w.State()
@@ -161,22 +162,21 @@ func TestStreamsAreToldOfARestore(t *testing.T) {
 	initial.says(mark("open", at+3))
 	z, err := w.Restore(t.Context(), backup, true)
 	if err != nil || z <= at+3 {
-		t.Fatal(z, err)
+		t.Fatalf("Restore() = %d, %v, want a zxid above %d", z, err, at+3)
 	}
 	open.says(reset(z, true, "restored", "NodeCreated /a", "NodeChildrenChanged /a", "NodeCreated /b", "NodeChildrenChanged /b",
 		"NodeCreated /c", "NodeChildrenChanged /c"), mark("open", z))
 	initial.says(reset(z, false, "restored", "NodeCreated /a", "NodeChildrenChanged /a"))
 	initial.next()
 	initial.says(mark("open", z))
-	// Whoever comes back with a position of before is told the same, even when the history has gone on.
+	// A position from before the restore still causes a reset after further writes.
 	w.do("set /a 3")
 	back := w.watch("/v1/watch?path=/a&events=data", fmt.Sprintf("Last-Event-ID: %d", at+2))
 	back.says(reset(z+1, true, "restored", "NodeCreated /a"), mark("open", z+1))
 	w.watch("/v1/watch/a?events=data", fmt.Sprintf("Last-Event-ID: %d", z)).says(mark("open", z), message(z+1, "NodeDataChanged /a"))
 }
 
-// A long poll is answered from the new tree, a session's stream ends as if the session had been killed.
-func TestPollsAndSessionsAreToldOfARestore(t *testing.T) {
+func TestRestoreWakesPollsAndKillsSessions(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
@@ -185,7 +185,7 @@ func TestPollsAndSessionsAreToldOfARestore(t *testing.T) {
 	opened := read[wire.SessionOpened](s.do("POST /v1/sessions").is(201))
 	tag := s.do("GET /v1/znodes/a").header.Get("ETag")
 	held := s.poll("GET /v1/znodes/a?wait=1m\nIf-None-Match: " + tag)
-	events := make(chan answer, 1)
+	events := make(chan testResponse, 1)
 	before, _ := s.Hub.Streams()
 	go func() { events <- s.do("GET /v1/sessions/" + opened.ID + "/events") }()
 	eventually(t, "the session has a stream", func() bool { n, _ := s.Hub.Streams(); return n == before+1 })
@@ -194,20 +194,20 @@ func TestPollsAndSessionsAreToldOfARestore(t *testing.T) {
 	}
 	s.got(held).is(200).says("old")
 	if a := (<-events).is(200); !strings.Contains(a.body, `"state":"killed"`) {
-		t.Errorf("the session's stream ends with %s", a.body)
+		t.Errorf("the session's stream is %s, want the state killed", a.body)
 	}
 	s.do("POST /v1/sessions/"+opened.ID+"/keepalive").fails(410, wire.SessionExpired)
 }
 
-// half sends the first half of a backup and no more, and gives what is answered.
-func (s *server) half(backup string, then func()) string {
+// sendHalf sends only the first half of a backup, calls then, and returns the raw response.
+func (s *server) sendHalf(backup string, then func()) string {
 	s.t.Helper()
 	conn, err := net.Dial("tcp", s.addr)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(hang))
+	_ = conn.SetDeadline(time.Now().Add(hangTimeout))
 	fmt.Fprintf(conn, "PUT /v1/snapshot HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(backup), backup[:len(backup)/2])
 	then()
 	b, err := io.ReadAll(conn)
@@ -217,18 +217,18 @@ func (s *server) half(backup string, then func()) string {
 	return string(b)
 }
 
-func TestABackupThatDoesNotCome(t *testing.T) {
+func TestStalledRestoreEndsAtTheTimeoutOrAtShutdown(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 300 * time.Millisecond })
 	backup := s.do("GET /v1/snapshot").is(200).body
-	if got := s.half(backup, func() {}); !strings.Contains(got, " 400 ") || !strings.Contains(got, "too little") {
-		t.Errorf("answered %s", got)
+	if got := s.sendHalf(backup, func() {}); !strings.Contains(got, " 400 ") || !strings.Contains(got, "too little") {
+		t.Errorf("the stalled upload returned %s, want 400 for too little data", got)
 	}
 	s = start(t)
-	if got := s.half(backup, s.api.EndStreams); !strings.Contains(got, " 503 ") || !strings.Contains(got, string(wire.ShuttingDown)) {
-		t.Errorf("answered %s", got)
+	if got := s.sendHalf(backup, s.api.EndStreams); !strings.Contains(got, " 503 ") || !strings.Contains(got, string(wire.ShuttingDown)) {
+		t.Errorf("the upload returned %s at shutdown, want 503 shutting_down", got)
 	}
 	if s.Proposed() > 0 {
-		t.Error("something was done")
+		t.Error("a rejected restore was proposed or applied")
 	}
 }
 
@@ -307,10 +307,10 @@ func TestAWriteForAnotherLineageIsRefused(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nHolt-Lineage: " + apitest.Lineage.String()).is(201)
 }
 
-func TestAnOversizedBackupIsRefusedWithTheWayOut(t *testing.T) {
+func TestOversizedBackupErrorLinksToTheManual(t *testing.T) {
 	c := start(t).dial()
-	c.say("PUT /v1/snapshot HTTP/1.1", "Host: localhost", fmt.Sprint("Content-Length: ", int64(httpapi.MaxRestoreBytes+1)), "")
-	if p := c.hear("PUT").fails(413, wire.TooLarge); !strings.Contains(p.Detail, "docs/backups.md#") {
+	c.sendLines("PUT /v1/snapshot HTTP/1.1", "Host: localhost", fmt.Sprint("Content-Length: ", int64(httpapi.MaxRestoreBytes+1)), "")
+	if p := c.readResponse("PUT").fails(413, wire.TooLarge); !strings.Contains(p.Detail, "docs/backups.md#") {
 		t.Errorf("the detail is %q, want a link to the manual", p.Detail)
 	}
 }

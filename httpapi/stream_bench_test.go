@@ -45,7 +45,7 @@ func (s *source) propose(op znode.Op) {
 
 func (s *source) change() { s.propose(znode.SetOp(s.path, "x")) }
 
-// handler is the API.
+// handler returns the API's handler.
 func (s *source) handler() http.Handler {
 	cfg := s.Config()
 	cfg.Limits.MaxStreams = 100_000
@@ -57,13 +57,11 @@ func (s *source) handler() http.Handler {
 	return a.Handler()
 }
 
-// BenchmarkSSE holds the API's streams against the server of r3labs/sse on the same hub, which has one library stream a
-// connection, without replay, with its events made once and shared, a ResponseWriter that flushes once for all that are
-// ready, and the same write deadlines. "pump" has a goroutine a connection from the hub to the library's stream, which is
-// the one its callback OnSubscribe runs in; "direct" has one for all, and so cannot resume, nor be held up by anybody.
-//
-// An operation is a burst of changes, each told to 1,000 clients over loopback. cpu-ns/event is what the process takes
-// without the thread that reads.
+// BenchmarkSSE compares the API's streams with an r3labs/sse server on the same hub. That server has one library stream for
+// each connection, no replay, shared events, coalesced flushes and the same write deadlines. "pump" forwards events in each
+// connection's OnSubscribe goroutine. "direct" uses one goroutine for all, so it can neither resume nor wait for a slow
+// client. One operation delivers a burst of changes to 1,000 clients over loopback. cpu-ns/event excludes the clients'
+// thread.
 func BenchmarkSSE(b *testing.B) {
 	const many = 1000
 	for _, burst := range []int64{1, 16} {
@@ -72,14 +70,14 @@ func BenchmarkSSE(b *testing.B) {
 			make func(*source) http.Handler
 		}{
 			{"api", (*source).handler},
-			{"r3labs-pump", func(s *source) http.Handler { return newLibrary(s, true) }},
-			{"r3labs-direct", func(s *source) http.Handler { return newLibrary(s, false) }},
+			{"r3labs-pump", func(s *source) http.Handler { return newR3labsServer(s, true) }},
+			{"r3labs-direct", func(s *source) http.Handler { return newR3labsServer(s, false) }},
 		} {
 			b.Run(server.name+"/burst="+strconv.FormatInt(burst, 10), func(b *testing.B) {
 				s := newSource(b)
 				h := server.make(s)
 				before := heapInUse()
-				c := gather(b, h, many, "/v1/watch"+watched)
+				c := connectStreamClients(b, h, many, "/v1/watch"+watched)
 				idle := heapInUse() - before
 				fanOut(b, s, c, many, burst)
 				b.ReportMetric(float64(idle)/many, "B/stream")
@@ -88,21 +86,21 @@ func BenchmarkSSE(b *testing.B) {
 	}
 }
 
-// BenchmarkFanOutHTTP is one change told to 5,000 streams of the API; ns/op is until the last of them has it, best-ms the
-// same where nobody else wanted the processors.
+// BenchmarkFanOutHTTP measures the time until one change has reached 5,000 streams. best-ms is the fastest iteration, which
+// other load on the machine affects least.
 func BenchmarkFanOutHTTP(b *testing.B) {
 	const many = 5000
 	s := newSource(b)
 	h := s.handler()
 	before := heapInUse()
-	c := gather(b, h, many, "/v1/watch"+watched)
+	c := connectStreamClients(b, h, many, "/v1/watch"+watched)
 	idle := heapInUse() - before
 	fanOut(b, s, c, many, 1)
 	b.ReportMetric(float64(idle)/many, "B/stream")
 }
 
-func fanOut(b *testing.B, s *source, c *crowd, many, burst int64) {
-	s.change() // the first time everything grows
+func fanOut(b *testing.B, s *source, c *streamClients, many, burst int64) {
+	s.change() // Warm up the buffers.
 	c.await(b, 0, many)
 	cpu, best := c.serverCPU(), time.Hour
 	for b.Loop() {
@@ -117,8 +115,8 @@ func fanOut(b *testing.B, s *source, c *crowd, many, burst int64) {
 	b.ReportMetric(float64(c.serverCPU()-cpu)/float64(int64(b.N)*many*burst), "cpu-ns/event")
 }
 
-// library serves the hub's messages with r3labs/sse.
-type library struct {
+// r3labsServer serves the hub's messages with r3labs/sse.
+type r3labsServer struct {
 	*source
 	srv   *sse.Server
 	pump  bool
@@ -127,7 +125,7 @@ type library struct {
 	last  atomic.Pointer[shared]
 }
 
-// conn is one connection, with its stream of the library.
+// conn is one connection and its r3labs stream.
 type conn struct {
 	id      string
 	ctx     context.Context
@@ -135,26 +133,26 @@ type conn struct {
 	pending atomic.Int64 // events published and not flushed
 }
 
-// shared is a message as the library wants it.
+// shared caches the r3labs event for a message.
 type shared struct {
 	of    *watch.Message
 	event *sse.Event
 }
 
-func newLibrary(s *source, pump bool) *library {
-	l := &library{source: s, pump: pump}
+func newR3labsServer(s *source, pump bool) *r3labsServer {
+	l := &r3labsServer{source: s, pump: pump}
 	l.srv = sse.NewWithCallback(l.subscribed, func(id string, _ *sse.Subscriber) { l.srv.RemoveStream(id) })
 	l.srv.AutoReplay, l.srv.AutoStream, l.srv.BufferSize = false, false, 64
 	l.srv.Headers["X-Accel-Buffering"] = "no"
 	if !pump {
 		sub, ended := l.subscribe(), make(chan struct{})
-		go func() { defer close(ended); l.spread(sub) }()
+		go func() { defer close(ended); l.broadcast(sub) }()
 		s.b.Cleanup(func() { s.Hub.Close(); <-ended })
 	}
 	return l
 }
 
-func (l *library) subscribe() *watch.Subscription {
+func (l *r3labsServer) subscribe() *watch.Subscription {
 	now, err := l.State()
 	if err != nil {
 		panic(err)
@@ -166,7 +164,7 @@ func (l *library) subscribe() *watch.Subscription {
 	return sub
 }
 
-func (l *library) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *r3labsServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &conn{id: strconv.FormatUint(l.ids.Add(1), 36), ctx: r.Context()}
 	if l.pump {
 		c.sub = l.subscribe()
@@ -181,8 +179,8 @@ func (l *library) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.srv.ServeHTTP(&coalescing{w, http.NewResponseController(w), c}, to)
 }
 
-// event is a message as the library's event, made once.
-func (l *library) event(m *watch.Message) *sse.Event {
+// event converts a message to an r3labs event, and caches the result.
+func (l *r3labsServer) event(m *watch.Message) *sse.Event {
 	if last := l.last.Load(); last != nil && last.of == m {
 		return last.event
 	}
@@ -195,8 +193,8 @@ func (l *library) event(m *watch.Message) *sse.Event {
 	return e
 }
 
-// subscribed runs in a goroutine of the library's.
-func (l *library) subscribed(id string, _ *sse.Subscriber) {
+// subscribed runs in a goroutine that r3labs/sse starts.
+func (l *r3labsServer) subscribed(id string, _ *sse.Subscriber) {
 	v, ok := l.conns.Load(id)
 	if !ok || !l.pump {
 		return
@@ -217,8 +215,8 @@ func (l *library) subscribed(id string, _ *sse.Subscriber) {
 	}
 }
 
-// spread publishes to all.
-func (l *library) spread(sub *watch.Subscription) {
+// broadcast publishes each message to every connection.
+func (l *r3labsServer) broadcast(sub *watch.Subscription) {
 	var batch [32]*watch.Message
 	for {
 		select {
@@ -237,7 +235,7 @@ func (l *library) spread(sub *watch.Subscription) {
 	}
 }
 
-// coalescing is a ResponseWriter that flushes when nothing more is queued, within a time.
+// coalescing is a ResponseWriter that flushes, with a deadline, only when no more events are queued.
 type coalescing struct {
 	http.ResponseWriter
 	control *http.ResponseController

@@ -9,14 +9,14 @@ import (
 	"holt/tests/tier"
 )
 
-// TestRoom: places are had in the order they were asked for, by one holder or by all who share one, and come back.
-func TestRoom(t *testing.T) {
+// Claims for the same message share one allocation, which is freed when the last of them is released.
+func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	tier.Race(t)
 	const limit = 10
 	var r fifoBudget
 	var client limits.ClientID
 	m := &watch.Message{}
-	has := func(c *claim) bool {
+	isGranted := func(c *claim) bool {
 		select {
 		case <-c.granted:
 			return true
@@ -29,37 +29,37 @@ func TestRoom(t *testing.T) {
 	shares, small := r.acquire(client, limit, 6, m), r.acquire(client, limit, 1, nil)
 	huge, sharesSecond := r.acquire(client, limit, 99, nil), r.acquire(client, limit, 5, other)
 	for i, want := range []bool{true, false, true, false, false, false} {
-		if c := []*claim{first, second, shares, small, huge, sharesSecond}[i]; has(c) != want {
-			t.Errorf("claim %d has a place: %t", i, !want)
+		if c := []*claim{first, second, shares, small, huge, sharesSecond}[i]; isGranted(c) != want {
+			t.Errorf("claim %d: granted = %t, want %t", i, !want, want)
 		}
 	}
-	made := 0
+	encodings := 0
 	for _, c := range []*claim{first, shares} {
-		if b := c.share.encoded(func() []byte { made++; return []byte("x") }); string(b) != "x" || made != 1 {
-			t.Errorf("got %q, made %d times", b, made)
+		if b := c.share.encoded(func() []byte { encodings++; return []byte("x") }); string(b) != "x" || encodings != 1 {
+			t.Errorf("encoded() = %q after %d encodings, want x after 1", b, encodings)
 		}
 	}
 	r.release(limit, first)
-	if has(second) {
-		t.Error("a place came back that is still shared")
+	if isGranted(second) {
+		t.Error("an allocation was freed while another claim still shared it")
 	}
 	r.release(limit, shares)
-	if !has(second) || !has(small) || has(huge) || !has(sharesSecond) || r.used != 6 {
-		t.Error("places that came back were not given to those who waited, in their order")
+	if !isGranted(second) || !isGranted(small) || isGranted(huge) || !isGranted(sharesSecond) || r.used != 6 {
+		t.Error("the freed capacity was not granted to the waiting claims in order")
 	}
 	later := r.acquire(client, limit, 1, nil)
-	if has(later) {
-		t.Error("one who came later did not wait")
+	if isGranted(later) {
+		t.Error("a later claim overtook a waiting one")
 	}
-	r.release(limit, huge) // was tired of waiting
-	if !has(later) {
-		t.Error("nobody is in the way any more")
+	r.release(limit, huge) // Cancel the waiting claim.
+	if !isGranted(later) {
+		t.Error("the claim still waits although the one before it was cancelled")
 	}
 	for _, c := range []*claim{second, small, later, sharesSecond} {
 		r.release(limit, c)
 	}
 	if r.used != 0 || len(r.held) != 0 || len(r.queue) != 0 {
-		t.Errorf("left: %s", fmt.Sprint(r.used, len(r.held), len(r.queue)))
+		t.Errorf("the used units, allocations and waiters are %s, want all 0", fmt.Sprint(r.used, len(r.held), len(r.queue)))
 	}
 }
 

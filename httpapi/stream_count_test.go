@@ -11,57 +11,57 @@ import (
 	"holt/tests/tier"
 )
 
-// tally is an httpapi.Metrics that notes what it is told of streams.
-type tally struct {
+// streamCounters is an httpapi.Metrics that counts the calls about streams and polls.
+type streamCounters struct {
 	mu    sync.Mutex // guards count
 	count map[string]int
 }
 
-func (c *tally) add(what string, n int) {
+func (c *streamCounters) add(name string, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.count == nil {
 		c.count = make(map[string]int)
 	}
-	c.count[what] += n
+	c.count[name] += n
 }
 
-func (c *tally) is(t *testing.T, what string, want int) {
+func (c *streamCounters) is(t *testing.T, name string, want int) {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if got := c.count[what]; got != want {
-		t.Errorf("%s: %d, not %d (%v)", what, got, want, c.count)
+	if got := c.count[name]; got != want {
+		t.Errorf("counter %q is %d, want %d (all counters: %v)", name, got, want, c.count)
 	}
 }
 
-func (*tally) Route(string, string) httpapi.RouteMetrics { return unroutedTally{} }
-func (c *tally) Streams() httpapi.StreamMetrics          { return c }
-func (c *tally) LoginFailed(bool)                        {}
+func (*streamCounters) Route(string, string) httpapi.RouteMetrics { return noRouteMetrics{} }
+func (c *streamCounters) Streams() httpapi.StreamMetrics          { return c }
+func (c *streamCounters) LoginFailed(bool)                        {}
 
-func (c *tally) Begin(ofSession bool) {
+func (c *streamCounters) Begin(ofSession bool) {
 	c.add("begun"+map[bool]string{true: " of a session"}[ofSession], 1)
 }
-func (c *tally) End(_ bool, why httpapi.StreamEnd) {
+func (c *streamCounters) End(_ bool, why httpapi.StreamEnd) {
 	c.add("ended "+why.String(), 1)
 }
-func (c *tally) Sent(n int)          { c.add("sent", n) }
-func (c *tally) Reset(reason string) { c.add("reset "+reason, 1) }
-func (c *tally) PollBegin()          { c.add("polls", 1); c.add("polled", 1) }
-func (c *tally) PollEnd()            { c.add("polls", -1) }
-func (c *tally) Woken()              { c.add("woken", 1) }
+func (c *streamCounters) Sent(n int)          { c.add("sent", n) }
+func (c *streamCounters) Reset(reason string) { c.add("reset "+reason, 1) }
+func (c *streamCounters) PollBegin()          { c.add("polls", 1); c.add("polled", 1) }
+func (c *streamCounters) PollEnd()            { c.add("polls", -1) }
+func (c *streamCounters) Woken()              { c.add("woken", 1) }
 
-type unroutedTally struct{}
+type noRouteMetrics struct{}
 
-func (unroutedTally) Begin()                 {}
-func (unroutedTally) End(int, time.Duration) {}
+func (noRouteMetrics) Begin()                 {}
+func (noRouteMetrics) End(int, time.Duration) {}
 
-// Streams are counted when they begin, by what they send, and by why they end.
+// The metrics count opened streams, sent messages, resets and the reasons for which streams end.
 func TestStreamsAreCounted(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
-		counts := &tally{}
-		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Metrics = counts })
+		counts := &streamCounters{}
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.Metrics = counts })
 		w.do("create /a")
 		id, _, _ := w.openSession(1)
 		left, once, session := w.watch("/v1/watch/a"), w.watch("/v1/watch/a?once=true"), w.watch(events(id))
@@ -89,7 +89,7 @@ func TestStreamsAreCounted(t *testing.T) {
 		synctest.Wait()
 		counts.is(t, "ended left", 1)
 
-		w.forget()
+		w.evictHistory()
 		w.watch("/v1/watch/a?since=0").next()
 		counts.is(t, "reset history", 1)
 		w.api.EndStreams()
@@ -101,10 +101,10 @@ func TestStreamsAreCounted(t *testing.T) {
 
 func TestLongPollsAreCounted(t *testing.T) {
 	tier.Race(t)
-	counts := &tally{}
+	counts := &streamCounters{}
 	s := start(t, func(c *apitest.Config) { c.Metrics = counts })
 	s.do("GET /v1/znodes/a?wait=10ms").is(404)
-	s.do("GET /v1/znodes/?wait=10ms").is(200) // at once
+	s.do("GET /v1/znodes/?wait=10ms").is(200) // returns without waiting
 	counts.is(t, "polled", 1)
 	counts.is(t, "polls", 0)
 }

@@ -18,23 +18,22 @@ import (
 	"holt/httpapi"
 )
 
-// crowd is many clients of streams over loopback that cost as little as clients can: plain sockets and one thread that
-// reads whatever comes and counts events. What that thread takes is known, so that it can be taken off what the
-// process takes.
-type crowd struct {
-	poll  int
-	fds   []int
-	heads atomic.Int64 // answers that began
-	got   atomic.Int64 // events
-	want  atomic.Int64 // events, for told
-	told  chan struct{}
-	stop  atomic.Bool
-	ended chan struct{}
-	cpu   atomic.Int64 // of the thread, ns
+// streamClients simulates many stream clients cheaply, with plain loopback sockets and one thread that counts events. That thread's
+// CPU time is measured, so that it can be subtracted from that of the process.
+type streamClients struct {
+	poll    int
+	fds     []int
+	heads   atomic.Int64 // response headers received
+	got     atomic.Int64 // events received
+	want    atomic.Int64 // the count at which to signal reached
+	reached chan struct{}
+	stop    atomic.Bool
+	ended   chan struct{}
+	cpu     atomic.Int64 // the thread's CPU time in ns
 }
 
-// gather connects so many clients to a server of h, which all ask for target.
-func gather(b *testing.B, h http.Handler, many int, target string) *crowd {
+// connectStreamClients serves h and connects the given number of clients, which all request target.
+func connectStreamClients(b *testing.B, h http.Handler, many int, target string) *streamClients {
 	b.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,7 +42,7 @@ func gather(b *testing.B, h http.Handler, many int, target string) *crowd {
 	srv := httpapi.NewServer("", h, slog.New(slog.DiscardHandler))
 	served := make(chan struct{})
 	go func() { _ = srv.Serve(httpapi.Listener(l)); close(served) }()
-	c := &crowd{told: make(chan struct{}, 1), ended: make(chan struct{})}
+	c := &streamClients{reached: make(chan struct{}, 1), ended: make(chan struct{})}
 	if c.poll, err = unix.EpollCreate1(0); err != nil {
 		b.Fatal(err)
 	}
@@ -73,7 +72,7 @@ func gather(b *testing.B, h http.Handler, many int, target string) *crowd {
 	return c
 }
 
-func (c *crowd) join(to unix.Sockaddr, request []byte) error {
+func (c *streamClients) join(to unix.Sockaddr, request []byte) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
 	if err != nil {
 		return err
@@ -88,8 +87,8 @@ func (c *crowd) join(to unix.Sockaddr, request []byte) error {
 	return unix.EpollCtl(c.poll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
 }
 
-// read is the thread that reads.
-func (c *crowd) read() {
+// read counts the responses and events on all sockets until stop is set.
+func (c *streamClients) read() {
 	defer close(c.ended)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -103,30 +102,30 @@ func (c *crowd) read() {
 		for _, e := range ready[:max(n, 0)] {
 			k, err := unix.Read(int(e.Fd), buf)
 			if err != nil || k == 0 {
-				panic(fmt.Sprintf("a stream broke off: %v", err))
+				panic(fmt.Sprintf("reading a stream: %v", err))
 			}
 			c.heads.Add(int64(bytes.Count(buf[:k], []byte("HTTP/1.1 200"))))
 			c.got.Add(int64(bytes.Count(buf[:k], []byte(`"events":`))))
 		}
 		c.cpu.Store(cpuTime(unix.RUSAGE_THREAD))
 		if want := c.want.Load(); want > 0 && c.got.Load() >= want && c.want.CompareAndSwap(want, 0) {
-			c.told <- struct{}{}
+			c.reached <- struct{}{}
 		}
 	}
 }
 
-// await waits until so many events more came than there were before.
-func (c *crowd) await(b *testing.B, before, more int64) {
+// await waits until the count of events has reached before+more.
+func (c *streamClients) await(b *testing.B, before, more int64) {
 	c.want.Store(before + more)
 	select {
-	case <-c.told:
+	case <-c.reached:
 	case <-time.After(time.Minute):
-		b.Fatalf("%d of %d events came", c.got.Load()-before, more)
+		b.Fatalf("received %d events, want %d", c.got.Load()-before, more)
 	}
 }
 
-// serverCPU is what the process took but for the reading thread, in ns.
-func (c *crowd) serverCPU() int64 { return cpuTime(unix.RUSAGE_SELF) - c.cpu.Load() }
+// serverCPU returns the CPU time of the process without the reading thread, in ns.
+func (c *streamClients) serverCPU() int64 { return cpuTime(unix.RUSAGE_SELF) - c.cpu.Load() }
 
 func cpuTime(who int) int64 {
 	var u unix.Rusage
@@ -136,7 +135,7 @@ func cpuTime(who int) int64 {
 	return u.Utime.Nano() + u.Stime.Nano()
 }
 
-// heapInUse is what the process has of heap and stacks, after a collection.
+// heapInUse returns the bytes of heap and stack in use after a garbage collection.
 func heapInUse() int64 {
 	runtime.GC()
 	runtime.GC()

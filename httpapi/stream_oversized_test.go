@@ -14,7 +14,7 @@ import (
 // Each event of a transaction carries the znode's final data, so this message would have two gigabytes.
 func TestAMessageThatNoClientCouldReadBecomesAReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, path := newWorld(t, newPipes()), znode.MustPath("/a")
+		w, path := newStreamServer(t, newPipes()), znode.MustPath("/a")
 		w.do("create /a")
 		conn := w.rawWatch("/v1/watch/a?include=data")
 		defer conn.Close()

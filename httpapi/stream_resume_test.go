@@ -16,8 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
-// story makes n random changes of a few znodes below /t.
-func (w *world) story(n int, seed uint64) {
+// changeRandomly makes n random changes of a few znodes below /t.
+func (w *streamServer) changeRandomly(n int, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	paths := []string{"/t/a", "/t/b", "/t/b/c", "/t/b/d", "/t/e"}
 	for range n {
@@ -27,21 +27,20 @@ func (w *world) story(n int, seed uint64) {
 			op = znode.DeleteOp(p)
 		}
 		if _, err := w.Propose(w.t.Context(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
-			w.t.Error(err)
+			w.t.Errorf("proposing a random change: %v", err)
 		}
 	}
 }
 
-// TestResume: whoever loses the stream again and again, wherever in a block, and takes it up where it was, is told the
-// same as whoever kept it.
-func TestResume(t *testing.T) {
+// A client that keeps reconnecting with Last-Event-ID gets the same messages as one that stays connected.
+func TestResumedStreamMissesNoEvents(t *testing.T) {
 	tier.Slow(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /t")
 	steady := w.watch("/v1/watch/t?recursive=true")
 	steady.says(mark("open", 1))
 	wrote := make(chan struct{})
-	go func() { defer close(wrote); w.story(2000, 7) }()
+	go func() { defer close(wrote); w.changeRandomly(2000, 7) }()
 	var got []string
 	id := "1"
 	for n := 0; ; n++ {
@@ -76,7 +75,7 @@ func parseID(t *testing.T, id string) (z znode.Zxid) {
 	return z
 }
 
-// view is what a client knows that is sent the present state and then what changes, with the data.
+// view is a client's copy of the tree, built from a stream's initial state and events.
 type view map[string]string
 
 type block struct {
@@ -89,8 +88,8 @@ type block struct {
 	}
 }
 
-// take follows an event of the stream.
-func (v view) take(t *testing.T, e told) (z znode.Zxid) {
+// take applies an event to the view.
+func (v view) take(t *testing.T, e sseEvent) (z znode.Zxid) {
 	t.Helper()
 	var b block
 	if err := json.Unmarshal([]byte(e.data), &b); err != nil {
@@ -112,7 +111,7 @@ func (v view) take(t *testing.T, e told) (z znode.Zxid) {
 	return b.Zxid
 }
 
-// is says whether the view is the state of what is below /t.
+// is reports whether the view equals the subtree /t.
 func (v view) is(s *znode.State) bool {
 	n := 0
 	for z := range s.Tree.All() {
@@ -126,14 +125,14 @@ func (v view) is(s *znode.State) bool {
 	return n == len(v)
 }
 
-// TestInitialUnderWrites: states and events together are the tree, whenever a client came.
-func TestInitialUnderWrites(t *testing.T) {
-	w := newWorld(t, nil)
+// This holds for clients that connect during concurrent writes.
+func TestInitialStatePlusEventsEqualsTheTree(t *testing.T) {
+	w := newStreamServer(t, nil)
 	w.do("create /t")
-	w.story(50, 3)
+	w.changeRandomly(50, 3)
 	var wg sync.WaitGroup
 	wrote := make(chan struct{})
-	go func() { defer close(wrote); w.story(6000, 5); w.do("set /t end") }()
+	go func() { defer close(wrote); w.changeRandomly(6000, 5); w.do("set /t end") }()
 	for range 8 {
 		c := w.watch("/v1/watch/t?recursive=true&initial=true&include=data")
 		wg.Go(func() {
@@ -143,25 +142,25 @@ func TestInitialUnderWrites(t *testing.T) {
 				z := v.take(t, e)
 				switch {
 				case e.name == "state" && (opened || e.own):
-					t.Errorf("a state behind the open, or with an id: %s", e)
+					t.Errorf("got %s, want state events only before open and without an ID", e)
 				case e.name == "open":
 					opened = true
 				case e.name == "message" && z <= at:
-					t.Errorf("zxid %d comes behind %d", z, at)
+					t.Errorf("got zxid %d after %d, want increasing zxids", z, at)
 				}
 				at = max(at, z)
 			}
 			<-wrote
 			if now, _ := w.State(); !v.is(now) {
-				t.Errorf("a client knows %v", v)
+				t.Errorf("the client's copy %v differs from the tree", v)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-func TestInitial(t *testing.T) {
-	w := newWorld(t, nil)
+func TestInitialSendsTheStateOfTheWatchedZnodes(t *testing.T) {
+	w := newStreamServer(t, nil)
 	w.do("create /a 1", "create /a/b 2", "create /a/b/c 3", "create /a/d 4", "create /x 5")
 	stat := func(version, cversion, czxid, pzxid, children int) string {
 		return fmt.Sprintf(`"stat":{"version":%d,"cversion":%d,"aversion":0,"czxid":%d,"mzxid":%d,"pzxid":%d,"ctime":%d,"mtime":%d,"ephemeral_owner":"","data_length":1,"num_children":%d}}`,
@@ -175,13 +174,13 @@ func TestInitial(t *testing.T) {
 	w.watch("/v1/watch?path=/a/b&path=/a&path=/a/b/c&initial=true&recursive=true").says(a, b, c, d, mark("open", 5))
 	w.watch("/v1/watch/x?initial=true&include=data").says(
 		`state - {"path":"/x","data":"5","encoding":"utf8",`+stat(0, 0, 5, 5, 0), mark("open", 5))
-	// Whoever resumes has the state.
+	// A resumed stream gets no initial state.
 	w.watch("/v1/watch/a?initial=true&since=4").says(mark("open", 4))
 	w.watch("/v1/watch/x?initial=true&since=4").says(mark("open", 4), message(5, "NodeCreated /x"))
 }
 
-// forget makes the history forget all there was.
-func (w *world) forget() {
+// evictHistory writes until all earlier events have been evicted from the history.
+func (w *streamServer) evictHistory() {
 	w.t.Helper()
 	long := "/" + strings.Repeat("l", znode.LegacyPathBytes-1)
 	w.run(nil, znode.PutOp(znode.MustPath(long), ""))
@@ -206,13 +205,13 @@ func reset(z znode.Zxid, withID bool, reason string, events ...string) string {
 	return fmt.Sprintf(`reset %s {"zxid":%d,"reason":"%s","events":[%s]}`, id, z, reason, eventList(events))
 }
 
-// TestReset: where the history does not reach back there is what stats prove.
-func TestReset(t *testing.T) {
-	w := newWorld(t, nil)
+// The reset lists the changes that can be inferred from the znodes' stats.
+func TestResumeBeyondTheHistorySendsAReset(t *testing.T) {
+	w := newStreamServer(t, nil)
 	w.do("create /same", "create /set", "create /gone", "create /parent", "create /parent/child", "create /again")
 	since := w.do("create /still")
 	w.do("set /set 1", "delete /gone", "create /new", "delete /parent/child", "delete /again", "create /again")
-	w.forget()
+	w.evictHistory()
 	now, _ := w.State()
 	z := now.Zxid
 	from := fmt.Sprintf("Last-Event-ID: %d", since)
@@ -224,32 +223,32 @@ func TestReset(t *testing.T) {
 		"NodeDeleted /parent/child", "NodeCreated /again", "NodeCreated /new"), mark("open", z))
 	w.watch("/v1/watch/parent?events=children", from).says(reset(z, true, "history", "NodeChildrenChanged /parent"), mark("open", z))
 	w.watch("/v1/watch/parent?recursive=true&include=data", from).says(reset(z, true, "history"), mark("open", z))
-	// With the state to come, a position is given only behind it.
+	// If the initial state follows, only the open event after it has an ID.
 	c := w.watch("/v1/watch/set?initial=true&since=0", from)
 	c.says(reset(z, false, "history", "NodeDataChanged /set"))
 	if e := c.next(); e.name != "state" || e.own {
-		t.Errorf("got %s", e)
+		t.Errorf("got %s, want a state event without an ID", e)
 	}
 	c.says(mark("open", z))
-	// A position that is none.
+	// A malformed position also causes a reset.
 	w.watch("/v1/watch/set?since=1", "Last-Event-ID: 1.5").says(reset(z, true, "history"), mark("open", z))
-	// Whoever waits for one change has it.
+	// With once=true, a reset ends the stream.
 	once := w.watch("/v1/watch/set?once=true", from)
 	once.says(reset(z, true, "history", "NodeDataChanged /set"), mark("open", z))
 	once.ends()
-	// Also where nothing is known of it: it may be what was waited for.
+	// So does an empty reset, because the awaited change may have been lost.
 	unsure := w.watch("/v1/watch/same?once=true", from)
 	unsure.says(reset(z, true, "history"), mark("open", z))
 	unsure.ends()
 }
 
-// TestSinceAhead: a position that this member does not have yet is waited for; one that no member has ends the stream.
+// A stream waits for a position that the member has not reached yet, and ends if the cluster has not reached it either.
 func TestSinceAhead(t *testing.T) {
-	w := newWorld(t, nil, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
+	w := newStreamServer(t, nil, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	w.do("create /a")
 	old, _ := w.State()
 
-	w.Fail(apitest.Faults{Hold: true}) // no quorum says anything
+	w.Fail(apitest.Faults{Hold: true}) // The quorum does not respond.
 	waiting := w.watch("/v1/watch/a?since=2")
 	dead := w.watch("/v1/watch/a?since=98")
 	w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
@@ -259,10 +258,10 @@ func TestSinceAhead(t *testing.T) {
 	dead.ends()
 	w.do("set /a 4")
 
-	// A member that is behind catches up for whoever has seen more.
+	// A lagging member catches up with the client's position.
 	w.Fail(apitest.Faults{Old: old})
 	w.watch("/v1/watch/a?since=3").says(mark("open", 3), message(4, "NodeDataChanged /a"))
-	// One that has no state yet lets its client wait, and not give up.
+	// A member that has no state yet lets the client wait.
 	w.Fail(apitest.Faults{State: command.ErrBehind, Linearizable: command.ErrNoLeader})
 	starting := w.watch("/v1/watch/a")
 	w.Fail(apitest.Faults{})
@@ -270,7 +269,7 @@ func TestSinceAhead(t *testing.T) {
 }
 
 func TestLastEventIDInTheQuery(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	id, _, _ := w.openSession(1)
 	w.do("create /a", "set /a x", "set /a y")
 	for _, stream := range []string{"/v1/watch/a", "/v1/sessions/" + id + "/events"} {
@@ -286,7 +285,7 @@ func TestANewStreamDoesNotOpenBeforeTheZxidThatItsClientHasSeen(t *testing.T) {
 }
 
 func TestEveryBlockOfAStreamHasData(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /a")
 	w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 	res := w.ask(t.Context(), "/v1/watch/a?since=2")

@@ -22,10 +22,11 @@ func ended(z znode.Zxid, o znode.Owner, how string) string {
 	return fmt.Sprintf(`session %d {"zxid":%d,"owner":"%s","state":"%s"}`, z, z, o, how)
 }
 
-// TestSessionStream: what a session's watches fire waits for its streams, and is told to all of them, up to its end.
+// Every stream of a session gets the events of its watches, including those from before the stream opened, and finally the
+// session's end.
 func TestSessionStream(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /a 1")
 	id, key, owner := w.openSession(1)
 	other, otherKey, _ := w.openSession(2)
@@ -38,7 +39,7 @@ func TestSessionStream(t *testing.T) {
 	c.says(begins, fmt.Sprintf(`message %d {"zxid":%d,"events":[{"type":"NodeDataChanged","path":"/a","superseded":true}]}`, z, z))
 	plain.says(begins, message(z, "NodeDataChanged /a"))
 	if n := w.Renewed(); n != 2 {
-		t.Errorf("two streams renewed %d times", n)
+		t.Errorf("two streams renewed the session %d times, want 2", n)
 	}
 	w.run(&key, znode.AddWatchOp(znode.MustPath("/"), znode.PersistentRecursive))
 	z = w.do("create /a/b x")
@@ -62,7 +63,7 @@ func TestSessionStream(t *testing.T) {
 	body, _ := io.ReadAll(res.Body)
 	res.Body.Close()
 	if res.StatusCode != http.StatusGone {
-		t.Errorf("status %d: %s", res.StatusCode, body)
+		t.Errorf("the stream of an expired session returned %d, want 410: %s", res.StatusCode, body)
 	}
 	kept := w.watch(events(other))
 	w.run(nil, znode.CloseSessionOp(otherKey))
@@ -71,10 +72,10 @@ func TestSessionStream(t *testing.T) {
 	kept.ends()
 }
 
-// TestSessionOfAStreamThatIsNotKnownHere: the leader says whether a session is, and whether it is over.
-func TestSessionOfAStreamThatIsNotKnownHere(t *testing.T) {
+// If the member does not know the session, it asks the leader whether the session exists.
+func TestSessionStreamOnALaggingMember(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	old, _ := w.State()
 	id, key, owner := w.openSession(1)
 	w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.ExistsWatch))
@@ -83,7 +84,7 @@ func TestSessionOfAStreamThatIsNotKnownHere(t *testing.T) {
 	c := w.watch(events(id))
 	c.says(mark("open", znode.Zxid(owner)), message(znode.Zxid(owner)+2, "NodeCreated /a"))
 	if n := w.Renewed(); n != 1 {
-		t.Errorf("renewed %d times", n)
+		t.Errorf("the stream renewed the session %d times, want 1", n)
 	}
 	unknown := fmt.Sprintf("%032x", 7)
 	for _, tt := range []struct {
@@ -100,10 +101,10 @@ func TestSessionOfAStreamThatIsNotKnownHere(t *testing.T) {
 		res := w.ask(t.Context(), events(tt.id))
 		res.Body.Close()
 		if res.StatusCode != tt.status {
-			t.Errorf("status %d, want %d", res.StatusCode, tt.status)
+			t.Errorf("with the faults %+v, the stream returned %d, want %d", tt.faults, res.StatusCode, tt.status)
 		}
 	}
-	// A position of after its end: the end is told all the same.
+	// The end of the session is reported even to a stream that resumes after it.
 	w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 	now, _ := w.State()
 	ahead := w.watch(events(id), fmt.Sprintf("Last-Event-ID: %d", now.Zxid+2))
@@ -114,14 +115,13 @@ func TestSessionOfAStreamThatIsNotKnownHere(t *testing.T) {
 	ahead.ends()
 }
 
-// TestSessionStreamAndHistory: where the history was overtaken the session is told so, and of its end all the same.
-func TestSessionStreamAndHistory(t *testing.T) {
+func TestSessionStreamResetsAfterLostHistoryAndStillReportsTheEnd(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		id, key, owner := w.openSession(1)
-		w.forget()
+		w.evictHistory()
 		now, _ := w.State()
 		w.watch(events(id)).says(reset(now.Zxid, true, "history"), mark("open", now.Zxid))
 		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
@@ -131,7 +131,7 @@ func TestSessionStreamAndHistory(t *testing.T) {
 			w.do("create /a", "delete /a")
 		}
 		w.run(nil, znode.CloseSessionOp(key))
-		w.forget()
+		w.evictHistory()
 		synctest.Wait()
 		readUntil(t, stuck, `"reason":"lagged","events":[]}`)
 		readUntil(t, stuck, "event: session\nid: ")
@@ -140,11 +140,11 @@ func TestSessionStreamAndHistory(t *testing.T) {
 	})
 }
 
-// TestAnswersWaitForEvents: what is told to a session counts as told once it went out to its streams; a stream that does
-// not take it is cut off, and holds nothing up from then on.
-func TestAnswersWaitForEvents(t *testing.T) {
+// Hub.Flushed waits until a session's events have been written to all its streams. A stuck stream delays it by one write
+// timeout.
+func TestFlushedWaitsForAStuckStreamOnlyUntilItIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		id, key, owner := w.openSession(1)
 		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
 		good := w.watch(events(id))
@@ -154,38 +154,38 @@ func TestAnswersWaitForEvents(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			if err := w.Hub.Flushed(ctx, owner, z); err != nil {
-				t.Error(err)
+				t.Errorf("Flushed() = %v, want nil", err)
 			}
 			return time.Since(begun)
 		}
 		z := w.do("create /a")
 		if waited := flushed(z); waited != 0 {
-			t.Errorf("waited for %s", waited)
+			t.Errorf("Flushed() took %s with a healthy stream, want 0", waited)
 		}
 		stuck := w.rawWatch(events(id))
 		synctest.Wait()
 		if waited := flushed(w.do("set /a 1")); waited.Round(time.Second) != httpapi.DefaultStreamWriteTimeout {
-			t.Errorf("waited for %s", waited)
+			t.Errorf("Flushed() took %s with a stuck stream, want the write timeout", waited)
 		}
 		if waited := flushed(w.do("set /a 2")); waited != 0 {
-			t.Errorf("waited for %s", waited)
+			t.Errorf("Flushed() took %s after the stuck stream was disconnected, want 0", waited)
 		}
 		_ = stuck.Close()
 	})
 }
 
-// TestSessionHeader: a stream that belongs to a session renews it once, and is refused when that is over.
+// A watch with Holt-Session renews the session once, and is rejected if the session has ended.
 func TestSessionHeader(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	id, key, _ := w.openSession(1)
 	w.watch("/v1/watch/a", "Holt-Session: "+id).says(mark("open", 1))
 	if n := w.Renewed(); n != 1 {
-		t.Errorf("renewed %d times", n)
+		t.Errorf("the stream renewed the session %d times, want 1", n)
 	}
 	w.run(nil, znode.CloseSessionOp(key))
 	res := w.ask(t.Context(), "/v1/watch/a", "Holt-Session: "+id)
 	res.Body.Close()
 	if res.StatusCode != http.StatusGone {
-		t.Errorf("status %d", res.StatusCode)
+		t.Errorf("a watch of a closed session returned %d, want 410", res.StatusCode)
 	}
 }

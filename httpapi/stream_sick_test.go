@@ -28,7 +28,7 @@ func (c sickOnceClosed) Health() command.Health {
 func TestAStreamThatASickMemberEndsResumesPromptly(t *testing.T) {
 	tier.Race(t)
 	sick := make(sickOnceClosed)
-	w := newWorld(t, nil, func(c *apitest.Config) { c.Monitor = sick })
+	w := newStreamServer(t, nil, func(c *apitest.Config) { c.Monitor = sick })
 	lastRetry := func(body io.ReadCloser) int {
 		t.Helper()
 		defer body.Close()

@@ -15,18 +15,17 @@ import (
 	"holt/tests/tier"
 )
 
-// TestLiveAfterLagWithStates: a stream that lagged and was sent the states again is told of the next change at once, and not
-// with the next bookmark.
+// After a lagging stream has been sent the state again, it gets the next change immediately, not with the next bookmark.
 func TestLiveAfterLagWithStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		w.do("create /a")
 		conn := w.rawWatch("/v1/watch/a?initial=true")
-		synctest.Wait() // its first block waits to be read
+		synctest.Wait() // The server's first write is now blocked.
 		for range 200 {
 			w.do("set /a x")
 		}
-		w.forget()
+		w.evictHistory()
 		synctest.Wait()
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
@@ -45,22 +44,22 @@ func TestLiveAfterLagWithStates(t *testing.T) {
 		changed := time.Now()
 		z := w.do("set /a y")
 		if next, err := e.next(); err != nil || next.String() != message(z, "NodeDataChanged /a") {
-			t.Errorf("got %s, %v", next, err)
+			t.Errorf("the next event is %s (%v), want the change of /a", next, err)
 		}
 		if took := time.Since(changed); took > time.Second {
-			t.Errorf("the change was told after %v", took)
+			t.Errorf("the change arrived after %v, want at most 1s", took)
 		}
 		_ = conn.Close()
 	})
 }
 
-// TestRoomForLargeMessages: messages of megabytes, which clients do not read, are not made for all of them at once, even
-// without data.
-func TestRoomForLargeMessages(t *testing.T) {
+// Even without data, messages of several megabytes count against MaxStreamBytes, so clients that do not read cannot exhaust
+// the memory.
+func TestLargeMessagesWaitForBufferSpace(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
 		const clients = 20
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		var big znode.Path
 		path := ""
 		for range 16 {
@@ -100,17 +99,16 @@ func TestRoomForLargeMessages(t *testing.T) {
 			}
 		}
 		if given > fit || given == 0 || given+waiting != clients {
-			t.Errorf("%d messages are on their way, %d wait, there is room for %d at most", given, waiting, fit)
+			t.Errorf("%d messages are being sent and %d wait, want 1 to %d being sent and the rest waiting", given, waiting, fit)
 		}
 	})
 }
 
-// TestDumpsEnd: a client that takes the present state slowly has no longer for it than a stream lasts, or the member serves.
-func TestDumpsEnd(t *testing.T) {
+func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 	for name, data := range map[string]string{"small": "", "large": strings.Repeat("x", 20_000)} {
 		for _, stops := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamLife = 2 * time.Minute })
+				w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamLife = 2 * time.Minute })
 				w.do("create /a")
 				const znodes = 300
 				for i := range znodes {
@@ -134,12 +132,12 @@ func TestDumpsEnd(t *testing.T) {
 						break
 					}
 					if next.name != "state" {
-						t.Fatalf("%s: after %d znodes came %s", name, states, next)
+						t.Fatalf("%s: after %d znodes, got %s, want only state events", name, states, next)
 					}
 					time.Sleep(time.Second)
 				}
 				if states >= znodes {
-					t.Errorf("%s: all %d came", name, states)
+					t.Errorf("%s: received all %d znodes, want the stream to end earlier", name, states)
 				}
 			})
 		}

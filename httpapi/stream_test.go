@@ -14,10 +14,10 @@ import (
 	"holt/tests/tier"
 )
 
-// TestWatchParameters: what is told of one story, by what was asked for.
+// The parameters of a watch select which events of a fixed sequence of changes it receives, both live and in a replay.
 func TestWatchParameters(t *testing.T) {
 	tier.Race(t)
-	story := []string{
+	changes := []string{
 		"create /a 1", "set /a 2", "create /a/b x", "set /a/b y", "create /a/b/c z", "delete /a/b/c", "delete /a/b", "delete /a",
 		"create /other o",
 	}
@@ -55,12 +55,12 @@ func TestWatchParameters(t *testing.T) {
 		{"/v1/watch/a%2Fb?once=true", []string{message(3, "NodeCreated /a/b")}},
 	} {
 		t.Run(tt.target, func(t *testing.T) {
-			w := newWorld(t, nil)
+			w := newStreamServer(t, nil)
 			live := w.watch(tt.target)
 			live.says(mark("open", 0))
-			w.do(story...)
+			w.do(changes...)
 			live.says(tt.want...)
-			// Whoever comes later with the position gets the same.
+			// A later stream with since=0 gets the same events.
 			after := w.watch(tt.target + querySign(tt.target) + "since=0")
 			after.says(mark("open", 0))
 			after.says(tt.want...)
@@ -81,7 +81,7 @@ func querySign(target string) string {
 
 func TestWatchHeaders(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /a 1", "set /a 2")
 	for _, method := range []string{"GET", "HEAD"} {
 		c := w.watch(method + " /v1/watch/a")
@@ -100,16 +100,16 @@ func TestWatchHeaders(t *testing.T) {
 		c.says(mark("open", 2))
 		c.leave()
 		if r := c.reader.retries; len(r) != 1 || r[0] < 1000 || r[0] >= 5000 {
-			t.Errorf("retry: %d", r)
+			t.Errorf("the retry fields are %d, want one in [1000, 5000)", r)
 		}
 	}
 }
 
-// TestWatchRefusals: what is wrong with the request itself is not told in a stream.
+// An invalid request gets an error status instead of a stream.
 func TestWatchRefusals(t *testing.T) {
 	tier.Race(t)
 	w := start(t)
-	w.api.EndStreams() // so that what is not refused ends
+	w.api.EndStreams() // A request that is wrongly accepted must not hang.
 	many := strings.Repeat("&path=/p", httpapi.MaxWatchPaths+1)[1:]
 	for _, tt := range []struct {
 		target string
@@ -144,7 +144,7 @@ func TestWatchRefusals(t *testing.T) {
 		t.Run(fmt.Sprintf("%.60s", tt.target), func(t *testing.T) {
 			p := w.do("GET "+tt.target).fails(tt.status, tt.code)
 			if tt.status == 413 && (*p.Limit != httpapi.MaxWatchPaths || *p.Size != httpapi.MaxWatchPaths+1) {
-				t.Errorf("limit %d, size %d", *p.Limit, *p.Size)
+				t.Errorf("the problem has limit %d and size %d, want MaxWatchPaths and one more", *p.Limit, *p.Size)
 			}
 		})
 	}
@@ -152,17 +152,17 @@ func TestWatchRefusals(t *testing.T) {
 
 func TestTooManyStreams(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil, func(c *apitest.Config) { c.Limits.MaxStreams = 2 })
+	w := newStreamServer(t, nil, func(c *apitest.Config) { c.Limits.MaxStreams = 2 })
 	one, two := w.watch("/v1/watch/a"), w.watch("/v1/watch/b")
 	one.says(mark("open", 0))
 	two.says(mark("open", 0))
 	res := w.ask(t.Context(), "/v1/watch/c")
 	res.Body.Close()
 	if res.StatusCode != http.StatusTooManyRequests || res.Header.Get("Retry-After") == "" {
-		t.Errorf("status %d, Retry-After %q", res.StatusCode, res.Header.Get("Retry-After"))
+		t.Errorf("a third stream returned %d with Retry-After %q, want 429 with that header", res.StatusCode, res.Header.Get("Retry-After"))
 	}
 	one.leave()
-	eventually(t, "a place is free again", func() bool {
+	eventually(t, "a new stream is admitted", func() bool {
 		res := w.ask(t.Context(), "/v1/watch/c?once=true&since=0", "Last-Event-ID: x")
 		res.Body.Close()
 		return res.StatusCode == http.StatusOK
@@ -171,9 +171,10 @@ func TestTooManyStreams(t *testing.T) {
 	two.says(message(1, "NodeCreated /b"))
 }
 
+// With include=data, events carry the znode's data, unless a later transaction has replaced it.
 func TestWatchData(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	c := w.watch("/v1/watch?path=/a&path=/b&include=data")
 	c.says(mark("open", 0))
 	w.do("create /a <&>\"\n\u2028")
@@ -185,7 +186,7 @@ func TestWatchData(t *testing.T) {
 	c.says(`message 3 {"zxid":3,"events":[{"type":"NodeDeleted","path":"/a"},` +
 		`{"type":"NodeCreated","path":"/b","data":"2","encoding":"utf8","version":1},` +
 		`{"type":"NodeDataChanged","path":"/b","data":"2","encoding":"utf8","version":1}]}`)
-	// What is no longer there cannot be told.
+	// A replay marks replaced data as superseded.
 	late := w.watch("/v1/watch/a?include=data&since=0")
 	late.says(mark("open", 0),
 		`message 1 {"zxid":1,"events":[{"type":"NodeCreated","path":"/a","superseded":true}]}`,
@@ -199,10 +200,10 @@ func TestWatchData(t *testing.T) {
 		`message 4 {"zxid":4,"events":[{"type":"NodeCreated","path":"/a","data":"new","encoding":"utf8","version":0}]}`)
 }
 
-// TestLargeData: data that counts against the room for it comes whole, to all who share it.
-func TestLargeData(t *testing.T) {
+// The message is large enough to count against the streams' memory budget.
+func TestLargeDataReachesEveryWatcherIntact(t *testing.T) {
 	tier.Slow(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	data := strings.Repeat("\x01\"x", 100_000)
 	var all []*watcher
 	for range 20 {
@@ -219,16 +220,16 @@ func TestLargeData(t *testing.T) {
 	}
 	state := w.watch("/v1/watch/big?include=data&initial=true").next()
 	if !strings.HasPrefix(state.String(), `state - {"path":"/big","data":"\u0001\"x`) || len(state.data) < 900_000 {
-		t.Errorf("state of %d bytes: %.100s", len(state.data), state)
+		t.Errorf("the state event has %d bytes, want the complete data: %.100s", len(state.data), state)
 	}
 }
 
 func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 	tier.Race(t)
-	s, _ := lair(t)
+	s, _ := startWithVault(t)
 	session := s.open()
 	var bodies []io.Closer
-	for _, target := range []string{"/v1/watch?skip_unreadable=true&recursive=true&path=/plain&path=/vault/" + hush, "/v1/watch/vault/" + hush + "?skip_unreadable=true", "/v1/sessions/" + session.ID + "/events"} {
+	for _, target := range []string{"/v1/watch?skip_unreadable=true&recursive=true&path=/plain&path=/vault/" + secretMarker, "/v1/watch/vault/" + secretMarker + "?skip_unreadable=true", "/v1/sessions/" + session.ID + "/events"} {
 		res, err := s.bare().Get("http://" + s.addr + target)
 		if err != nil {
 			t.Fatal(err)

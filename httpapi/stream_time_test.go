@@ -19,10 +19,10 @@ import (
 	"holt/tests/tier"
 )
 
-// TestBookmarks: a stream to which nothing happens says how far it is, and can be taken up again from there.
+// An idle stream regularly reports its position and the leader, and can be resumed from that position.
 func TestBookmarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		c := w.watch("/v1/watch/a")
 		c.says(mark("open", 0))
 		last := time.Now()
@@ -30,11 +30,11 @@ func TestBookmarks(t *testing.T) {
 			z := w.do(fmt.Sprintf("create /other%d", i))
 			c.says(mark("bookmark", z))
 			if silence := time.Since(last); silence < 13*time.Second || silence > 17*time.Second {
-				t.Errorf("a bookmark after %s", silence)
+				t.Errorf("a bookmark arrived after %s, want 13s to 17s", silence)
 			}
 			last = time.Now()
 		}
-		w.forget()
+		w.evictHistory()
 		now, _ := w.State()
 		c.says(mark("bookmark", now.Zxid))
 		w.watch("/v1/watch/a", fmt.Sprintf("Last-Event-ID: %d", now.Zxid)).says(mark("open", now.Zxid))
@@ -43,11 +43,10 @@ func TestBookmarks(t *testing.T) {
 	})
 }
 
-// TestStreamLife: no stream lasts for ever, nor do those that began together end together.
-func TestStreamLife(t *testing.T) {
+func TestStreamLifetimeIsLimitedAndJittered(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		begun, lives := time.Now(), map[time.Duration]bool{}
 		var all []*watcher
 		for range 20 {
@@ -56,12 +55,12 @@ func TestStreamLife(t *testing.T) {
 		lived := make(chan time.Duration)
 		for _, c := range all {
 			go func() {
-				last := told{}
+				last := sseEvent{}
 				for e := range c.events {
 					last = e
 				}
 				if last.String() != mark("bookmark", 0) || c.err != io.EOF || len(c.reader.retries) != 2 {
-					t.Errorf("a stream ended with %s, retries %v and %v", last, c.reader.retries, c.err)
+					t.Errorf("a stream ended with %s, the retries %v and %v, want a bookmark, two retries and EOF", last, c.reader.retries, c.err)
 				}
 				lived <- time.Since(begun)
 			}()
@@ -70,20 +69,20 @@ func TestStreamLife(t *testing.T) {
 			life := <-lived
 			lives[life] = true
 			if life < 30*time.Minute || life > time.Hour {
-				t.Errorf("a stream lived for %s", life)
+				t.Errorf("a stream lasted %s, want 30m to 1h", life)
 			}
 		}
 		if len(lives) < 19 {
-			t.Errorf("of 20 streams some ended together: %v", lives)
+			t.Errorf("20 streams had the lifetimes %v, want at least 19 distinct ones", lives)
 		}
 	})
 }
 
-// TestEndStreams: a member that stops lets its clients go on elsewhere from where they are, also those that wait.
+// At shutdown, an open stream ends with a bookmark from which to resume elsewhere. Waiting and new streams end immediately.
 func TestEndStreams(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /a")
 		c, future := w.watch("/v1/watch/a"), make(chan *watcher)
 		c.says(mark("open", 1))
@@ -98,19 +97,18 @@ func TestEndStreams(t *testing.T) {
 		c.ends()
 		ahead.ends()
 		if r := c.reader.retries; len(r) != 2 || r[1] < 1000 || r[1] >= 5000 {
-			t.Errorf("retries: %d", r)
+			t.Errorf("the retry fields are %d, want two, the last in [1000, 5000)", r)
 		}
 		late := w.watch("/v1/watch/a")
 		late.ends()
 		if len(late.reader.retries) == 0 || time.Since(begun) > time.Second {
-			t.Errorf("retries %v, after %s", late.reader.retries, time.Since(begun))
+			t.Errorf("a new stream ended with the retries %v after %s, want a retry field within 1s", late.reader.retries, time.Since(begun))
 		}
 	})
 }
 
-// TestHubCloses: streams end well when the hub is closed before them.
-func TestHubCloses(t *testing.T) {
-	w := newWorld(t, nil)
+func TestStreamsEndCleanlyWhenTheHubCloses(t *testing.T) {
+	w := newStreamServer(t, nil)
 	c := w.watch("/v1/watch/a")
 	c.says(mark("open", 0))
 	w.Hub.Close()
@@ -119,16 +117,16 @@ func TestHubCloses(t *testing.T) {
 	w.watch("/v1/watch/a").ends()
 }
 
-// TestStuckClients: who does not read, or reads a byte a second, is cut off, and nobody else notices.
+// A client that reads nothing, or one byte a second, is disconnected and does not delay other clients.
 func TestStuckClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /a")
 		good := w.watch("/v1/watch/a")
 		good.says(mark("open", 1))
 		silent, trickling, late := w.rawWatch("/v1/watch/a"), w.rawWatch("/v1/watch/a"), w.rawWatch("/v1/watch/a")
 		if got := readUntil(t, late, "event: open"); !strings.HasPrefix(got, "HTTP/1.1 200") {
-			t.Fatal(got)
+			t.Fatalf("the response is %q, want 200", got)
 		}
 		begun, cut := time.Now(), make(chan time.Duration)
 		go func() {
@@ -146,63 +144,63 @@ func TestStuckClients(t *testing.T) {
 			z := w.do("set /a x")
 			good.says(message(z, "NodeDataChanged /a"))
 			if late := time.Since(begun); late != 0 {
-				t.Fatalf("a client had to wait for others for %s", late)
+				t.Fatalf("a healthy client was delayed by %s, want 0", late)
 			}
 		}
 		if after := <-cut; after < httpapi.DefaultStreamWriteTimeout || after > httpapi.DefaultStreamWriteTimeout+5*time.Second {
-			t.Errorf("cut off after %s", after)
+			t.Errorf("the slow client was disconnected after %s, want up to 5s after the write timeout", after)
 		}
 		for _, c := range []net.Conn{silent, late} {
 			if rest, err := io.ReadAll(c); strings.Contains(string(rest), "0\r\n\r\n") {
-				t.Errorf("a stream that was cut off looks whole: %q, %v", rest, err)
+				t.Errorf("an aborted stream ends with %q (%v), want no final chunk", rest, err)
 			}
 		}
 		if n, _ := w.Hub.Streams(); n != 1 {
-			t.Errorf("%d streams are left", n)
+			t.Errorf("%d streams remain, want 1", n)
 		}
 	})
 }
 
-// readUntil reads until something was read.
-func readUntil(t *testing.T, r io.Reader, what string) string {
+// readUntil reads up to the first occurrence of want, and returns all the text.
+func readUntil(t *testing.T, r io.Reader, want string) string {
 	t.Helper()
 	var got strings.Builder
 	one := make([]byte, 1)
-	for !strings.Contains(got.String(), what) {
+	for !strings.Contains(got.String(), want) {
 		if _, err := r.Read(one); err != nil {
-			t.Fatalf("%v behind %q", err, got.String())
+			t.Fatalf("got %v after reading %q, want %q", err, got.String(), want)
 		}
 		got.Write(one)
 	}
 	return got.String()
 }
 
-// TestLagged: who is slower than the history is told that something is missing, what stats prove, and goes on from there.
-func TestLagged(t *testing.T) {
+// A client that falls behind the history gets a reset with the changes that can be inferred from the stats.
+func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
+		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		w.do("create /a")
 		for _, tt := range []struct {
 			query  string
 			withID bool
 		}{{"", true}, {"?initial=true", false}} {
 			conn := w.rawWatch("/v1/watch/a" + tt.query)
-			synctest.Wait() // its first block waits to be read
+			synctest.Wait() // The server's first write is now blocked.
 			var first znode.Zxid
 			for i := range 200 {
 				if z := w.do("set /a x"); i == 0 {
 					first = z
 				}
 			}
-			w.forget()
+			w.evictHistory()
 			synctest.Wait()
 			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			e := &eventReader{r: bufio.NewReader(res.Body)}
-			var got []told
+			var got []sseEvent
 			for len(got) == 0 || got[len(got)-1].name != "reset" {
 				next, err := e.next()
 				if err != nil {
@@ -221,26 +219,25 @@ func TestLagged(t *testing.T) {
 			}
 			if tt.query != "" {
 				if next, err := e.next(); err != nil || next.name != "state" {
-					t.Errorf("got %s, %v", next, err)
+					t.Errorf("after the reset, got %s, %v, want a state event", next, err)
 				}
 			}
 			if next, err := e.next(); err != nil || next.String() != mark("open", now.Zxid) {
-				t.Errorf("got %s, %v", next, err)
+				t.Errorf("got %s, %v, want an open event at zxid %d", next, err, now.Zxid)
 			}
 			_ = conn.Close()
 		}
 	})
 }
 
-// TestResetIsOnce: what happens while a reset is on its way comes behind it, and is not taken for something lost too.
-func TestResetIsOnce(t *testing.T) {
+func TestChangeDuringAResetFollowsAsANormalMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /a")
-		w.forget()
+		w.evictHistory()
 		now, _ := w.State()
 		conn := w.rawWatch("/v1/watch/a?since=0")
-		synctest.Wait() // its first block waits to be read
+		synctest.Wait() // The server's first write is now blocked.
 		w.do("set /a 1")
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
@@ -259,40 +256,40 @@ func TestResetIsOnce(t *testing.T) {
 	})
 }
 
-// TestDumpTurns: only so many clients are sent the present state at once; who must wait is told so.
-func TestDumpTurns(t *testing.T) {
+// A client beyond MaxDumps gets a comment, waits for its turn, and then receives the state at that time.
+func TestConcurrentInitialStatesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes())
+		w := newStreamServer(t, newPipes())
 		w.do("create /a " + strings.Repeat("x", 100_000))
 		for range httpapi.MaxDumps {
-			w.rawWatch("/v1/watch/a?initial=true&include=data") // and does not read
+			w.rawWatch("/v1/watch/a?initial=true&include=data") // never read
 		}
 		synctest.Wait()
 		begun := time.Now()
 		c := w.watch("/v1/watch/a?initial=true")
 		w.do("set /a y")
 		if e := c.next(); e.name != "state" || !strings.Contains(e.data, `"data_length":1,`) {
-			t.Errorf("got %s", e)
+			t.Errorf("got %s, want a state event with the new data length 1", e)
 		}
 		if waited := time.Since(begun); waited < 10*time.Second || waited > 11*time.Second {
-			t.Errorf("the turn came after %s", waited)
+			t.Errorf("the turn came after %s, want 10s to 11s", waited)
 		}
 		c.says(mark("open", 2))
 		w.do("set /a z")
-		c.says(message(3, "NodeDataChanged /a")) // and not what was in the state
+		c.says(message(3, "NodeDataChanged /a")) // The change that the state included is not repeated.
 		c.leave()
 		if len(c.reader.comments) == 0 || !strings.Contains(c.reader.comments[0], "turn") {
-			t.Errorf("comments: %q", c.reader.comments)
+			t.Errorf("the comments are %q, want one about waiting for a turn", c.reader.comments)
 		}
 	})
 }
 
-// TestManyIdleStreams: ten thousand clients that only wait cost little, and leave nothing behind.
+// Ten thousand idle streams use little memory, do not delay an active one, and are released when their clients disconnect.
 func TestManyIdleStreams(t *testing.T) {
 	tier.Slow(t)
 	const many = 10_000
-	w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Heartbeat = time.Hour })
-	w.waits = hang // this is no bubble
+	w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.Heartbeat = time.Hour })
+	w.waits = hangTimeout // This test runs in real time.
 	good := w.watch("/v1/watch/a")
 	good.says(mark("open", 0))
 	before, buf := memory(), make([]byte, 4096)
@@ -310,14 +307,14 @@ func TestManyIdleStreams(t *testing.T) {
 	each := (memory() - before) / many
 	t.Logf("an idle stream takes %d bytes, both ends of its pipe included", each)
 	if each > 64<<10 {
-		t.Errorf("an idle stream takes %d bytes", each)
+		t.Errorf("an idle stream takes %d bytes, want at most 64 KiB", each)
 	}
 	for range 10 {
 		begun := time.Now()
 		z := w.do("create /a", "delete /a")
 		good.says(message(z-1, "NodeCreated /a"), message(z, "NodeDeleted /a"))
 		if late := time.Since(begun); late > 5*time.Second {
-			t.Errorf("a change came after %s", late)
+			t.Errorf("a change arrived after %s, want at most 5s", late)
 		}
 	}
 	for _, c := range conns {
@@ -329,11 +326,10 @@ func TestManyIdleStreams(t *testing.T) {
 	})
 }
 
-// TestHTTP2: many streams on one connection, one of which is not read.
-func TestHTTP2(t *testing.T) {
+func TestStuckHTTP2StreamDoesNotBlockItsConnection(t *testing.T) {
 	tier.Slow(t)
-	w := newWorld(t, nil, func(c *apitest.Config) {
-		c.Heartbeat = 2500 * time.Millisecond // give or take a tenth, which is more than the next
+	w := newStreamServer(t, nil, func(c *apitest.Config) {
+		c.Heartbeat = 2500 * time.Millisecond // exceeds the write timeout even with 10% jitter
 		c.StreamWriteTimeout = 2 * time.Second
 	})
 	w.do("create /a")
@@ -348,7 +344,7 @@ func TestHTTP2(t *testing.T) {
 	for range 100 {
 		c := w.watch("/v1/watch/a")
 		if c.res.ProtoMajor != 2 {
-			t.Fatal(c.res.Proto)
+			t.Fatalf("the protocol is %s, want HTTP/2", c.res.Proto)
 		}
 		c.says(mark("open", 1))
 		all = append(all, c)
@@ -365,7 +361,7 @@ func TestHTTP2(t *testing.T) {
 			}
 		}
 	}
-	// Streams that are quiet for longer than a write may take go on.
+	// A stream may be idle for longer than the write timeout.
 	for range 2 {
 		for e := all[0].next(); e.name != "bookmark"; e = all[0].next() {
 		}

@@ -24,7 +24,7 @@ import (
 // openRawStream reads the response on conn up to the open event, and returns a reader of the events that follow.
 func openRawStream(t *testing.T, conn net.Conn) *eventReader {
 	t.Helper()
-	if err := conn.SetDeadline(time.Now().Add(hang)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -33,7 +33,7 @@ func openRawStream(t *testing.T, conn net.Conn) *eventReader {
 	}
 	events := &eventReader{r: bufio.NewReader(res.Body)}
 	if e, err := events.next(); err != nil || e.name != "open" {
-		t.Fatalf("the stream begins with %s, %v", e, err)
+		t.Fatalf("the stream begins with %s, %v, want an open event", e, err)
 	}
 	return events
 }
@@ -61,7 +61,7 @@ func (l smallBufferListener) Accept() (net.Conn, error) {
 // overfillStream opens two streams, of which one is not read, and sends more small messages than that one's socket
 // holds. The other stream must receive each message before the next is written. overfillStream returns the unread
 // stream and the messages.
-func overfillStream(t *testing.T, w *world, rawWatch func(target string) net.Conn) (stalled *eventReader, sent []string) {
+func overfillStream(t *testing.T, w *streamServer, rawWatch func(target string) net.Conn) (stalled *eventReader, sent []string) {
 	t.Helper()
 	path := ""
 	for range 14 {
@@ -80,7 +80,7 @@ func overfillStream(t *testing.T, w *world, rawWatch func(target string) net.Con
 }
 
 // serveTLS adds a TLS port with small buffers to w, and returns the equivalent of rawWatch for that port.
-func serveTLS(t *testing.T, w *world) (rawWatch func(target string) net.Conn) {
+func serveTLS(t *testing.T, w *streamServer) (rawWatch func(target string) net.Conn) {
 	t.Helper()
 	ca, l, log := newCA(t), listenWithSmallBuffers(t), slog.New(slog.DiscardHandler)
 	set := issue(t, ca.IssueMember, certs.For{Name: "ash", Hosts: []string{"127.0.0.1"}}, ca)
@@ -105,10 +105,10 @@ func serveTLS(t *testing.T, w *world) (rawWatch func(target string) net.Conn) {
 }
 
 // withAndWithoutTLS calls check with the results of overfillStream, for a plaintext stream and for one over TLS.
-func withAndWithoutTLS(t *testing.T, writeTimeout time.Duration, check func(t *testing.T, w *world, stalled *eventReader, sent []string)) {
+func withAndWithoutTLS(t *testing.T, writeTimeout time.Duration, check func(t *testing.T, w *streamServer, stalled *eventReader, sent []string)) {
 	for _, transport := range []string{"plaintext", "TLS"} {
 		t.Run(transport, func(t *testing.T) {
-			w := newWorld(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = writeTimeout })
+			w := newStreamServer(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = writeTimeout })
 			rawWatch := w.rawWatch
 			if transport == "TLS" {
 				rawWatch = serveTLS(t, w)
@@ -124,7 +124,7 @@ func TestAStalledStreamDelaysNoOtherAndLaterReceivesEveryMessage(t *testing.T) {
 	withAndWithoutTLS(t, time.Hour, checkStalledStreamCatchesUp)
 }
 
-func checkStalledStreamCatchesUp(t *testing.T, _ *world, stalled *eventReader, sent []string) {
+func checkStalledStreamCatchesUp(t *testing.T, _ *streamServer, stalled *eventReader, sent []string) {
 	for i, want := range sent {
 		if got, err := stalled.next(); err != nil || got.String() != want {
 			t.Fatalf("message %d is %.80s, %v; want %.80s", i, got, err, want)
@@ -138,8 +138,8 @@ func TestAStreamThatStallsDuringAPushIsCutOff(t *testing.T) {
 	withAndWithoutTLS(t, 200*time.Millisecond, checkStalledStreamIsCutOff)
 }
 
-func checkStalledStreamIsCutOff(t *testing.T, w *world, stalled *eventReader, sent []string) {
-	for limit := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
+func checkStalledStreamIsCutOff(t *testing.T, w *streamServer, stalled *eventReader, sent []string) {
+	for limit := time.Now().Add(hangTimeout); ; time.Sleep(10 * time.Millisecond) {
 		if streams, _ := w.Hub.Streams(); streams == 1 {
 			break
 		} else if time.Now().After(limit) {
@@ -149,19 +149,19 @@ func checkStalledStreamIsCutOff(t *testing.T, w *world, stalled *eventReader, se
 	for i, want := range sent {
 		got, err := stalled.next()
 		if err == io.EOF {
-			t.Fatal("the stream ended normally")
+			t.Fatal("the stalled stream ended normally, want it aborted")
 		} else if err != nil {
 			return
 		} else if got.String() != want {
 			t.Fatalf("message %d is %.80s, want %.80s", i, got, want)
 		}
 	}
-	t.Error("the stream received every message")
+	t.Error("the stalled stream received every message, want it aborted")
 }
 
 // The worker that pushes small messages leaves large ones to the stream's goroutine.
 func TestSmallAndLargeMessagesStayInOrder(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /a")
 	c := w.watch("/v1/watch/a")
 	c.next()
@@ -178,7 +178,7 @@ func TestSmallAndLargeMessagesStayInOrder(t *testing.T) {
 
 func TestAnHTTP10StreamReceivesNoChunks(t *testing.T) {
 	tier.Race(t)
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	conn, err := w.dial()
 	if err != nil {
 		t.Fatal(err)
@@ -191,7 +191,7 @@ func TestAnHTTP10StreamReceivesNoChunks(t *testing.T) {
 	for _, op := range []string{"create /a", "delete /a", "create /a"} {
 		w.do(op)
 		if line, err := events.r.ReadString('\n'); err != nil || !strings.HasPrefix(line, "id: ") {
-			t.Fatalf("the event begins with %q, %v", line, err)
+			t.Fatalf("the event begins with %q, %v, want an id field and no chunk header", line, err)
 		}
 		if _, err := events.next(); err != nil {
 			t.Fatal(err)
@@ -221,7 +221,7 @@ func TestAChangedPasswordStopsPushesWithoutDelayingOtherStreams(t *testing.T) {
 	tier.Race(t)
 	file := &slowUsers{comparing: make(chan struct{}, 1), release: make(chan struct{})}
 	file.hashes.Store("fay", "salt:fay")
-	w := newWorld(t, nil, func(c *apitest.Config) { c.Login.Users = file })
+	w := newStreamServer(t, nil, func(c *apitest.Config) { c.Login.Users = file })
 	release := sync.OnceFunc(func() { close(file.release) })
 	defer release()
 	w.do("create /a")

@@ -26,7 +26,7 @@ func TestAClientThatIsStillSendingLearnsWhyItsLoadFailed(t *testing.T) {
 	tier.Slow(t)
 	for _, dataBytes := range []int{2 << 20, httpapi.MaxTreeLineBytes} {
 		synctest.Test(t, func(t *testing.T) {
-			conn, err := newWorld(t, newPipes()).dial()
+			conn, err := newStreamServer(t, newPipes()).dial()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -38,7 +38,7 @@ func TestAClientThatIsStillSendingLearnsWhyItsLoadFailed(t *testing.T) {
 				sent <- err
 			}()
 			if res, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || res.StatusCode != http.StatusRequestEntityTooLarge {
-				t.Fatalf("a value of %d bytes: got the response %+v and the error %v", dataBytes, res, err)
+				t.Fatalf("a value of %d bytes: got the response %+v and the error %v, want 413", dataBytes, res, err)
 			}
 			if err := <-sent; err != nil {
 				t.Errorf("a value of %d bytes: sending the body failed: %v", dataBytes, err)

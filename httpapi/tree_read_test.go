@@ -19,7 +19,7 @@ import (
 	"holt/tests/tier"
 )
 
-// apply carries out ops behind the back of HTTP.
+// apply applies a transaction directly, bypassing HTTP.
 func (s *server) apply(ops ...znode.Op) {
 	s.t.Helper()
 	s.applyFor(nil, ops...)
@@ -29,7 +29,7 @@ func (s *server) applyFor(key *znode.SessionKey, ops ...znode.Op) {
 	s.t.Helper()
 	res, err := s.Propose(s.t.Context(), &znode.Txn{Ops: ops, Session: key})
 	if err != nil || res.Code != znode.OK {
-		s.t.Fatalf("refused: %+v, %v", res, err)
+		s.t.Fatalf("Propose() = %+v, %v, want success", res, err)
 	}
 }
 
@@ -42,8 +42,8 @@ func (s *server) state() *znode.State {
 	return st
 }
 
-// grove makes /app with znodes of every kind below: data that is text and is none, a counter, an ephemeral.
-func grove(s *server) {
+// createSampleTree creates /app with znodes of every mode, and with text and binary data.
+func createSampleTree(s *server) {
 	s.t.Helper()
 	p := znode.MustPath
 	ttl := znode.CreateOp(p("/app/ttl"), "", znode.PersistentWithTTL)
@@ -67,26 +67,26 @@ func grove(s *server) {
 	s.apply(znode.CreateOp(p("/beside"), "", znode.Persistent))
 }
 
-// tree is the lines of GET /v1/tree.
-func (a answer) tree() (lines []wire.TreeLine) {
+// tree parses a response of GET /v1/tree.
+func (a testResponse) tree() (lines []wire.TreeLine) {
 	a.t.Helper()
 	a.is(200).has("Content-Type", "application/x-ndjson; charset=utf-8")
 	for text := range strings.Lines(a.body) {
-		lines = append(lines, read[wire.TreeLine](answer{t: a.t, body: text}))
+		lines = append(lines, read[wire.TreeLine](testResponse{t: a.t, body: text}))
 	}
 	return lines
 }
 
-func TestATreeIsToldParentsFirst(t *testing.T) {
+func TestExportListsParentsFirstUpToTheDepth(t *testing.T) {
 	s := start(t)
-	grove(s)
+	createSampleTree(s)
 	zxid := strconv.FormatUint(uint64(s.state().Zxid), 10)
 	var got []string
 	for _, l := range s.do("GET /v1/tree/app?include=data").has("Holt-Zxid", zxid).tree() {
 		got = append(got, fmt.Sprint(l.Path, " ", l.Mode, " ", l.TTLMs, " ", l.Created, " ", *l.Data, " ", l.Encoding))
 		n := s.state().Tree.Get(znode.MustPath(l.Path))
 		if stat := n.Stat(); l.Stat.Czxid != uint64(stat.Czxid) || l.Stat.Version != stat.Version || l.Stat.DataLength != stat.DataLength {
-			t.Errorf("stat of %s is %+v", l.Path, l.Stat)
+			t.Errorf("the stat of %s is %+v, want %+v", l.Path, l.Stat, stat)
 		}
 	}
 	want := []string{
@@ -109,9 +109,9 @@ func TestATreeIsToldParentsFirst(t *testing.T) {
 	s.do("HEAD /v1/tree/app").is(200).has("Holt-Zxid", zxid).says("")
 }
 
-func TestATreeIsCounted(t *testing.T) {
+func TestTreeCountReportsDescendantsAndBytes(t *testing.T) {
 	s := start(t)
-	grove(s)
+	createSampleTree(s)
 	for request, want := range map[string]string{
 		"GET /v1/tree?count=true":                `{"path":"/","descendants":10,"bytes":%d}`,
 		"GET /v1/tree/app/q?count=true":          `{"path":"/app/q","descendants":3,"bytes":19}`,
@@ -130,9 +130,9 @@ func TestATreeIsCounted(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoTreeIsRefused(t *testing.T) {
+func TestInvalidExportRequestsAreRejected(t *testing.T) {
 	s := start(t)
-	grove(s)
+	createSampleTree(s)
 	for request, want := range map[string]struct {
 		status int
 		code   wire.Code
@@ -160,17 +160,17 @@ func TestWhatIsNoTreeIsRefused(t *testing.T) {
 	}
 }
 
-// someID is the id of no session.
+// someID returns a well-formed ID that belongs to no session.
 func someID(digit byte) string { return strings.Repeat(string(digit), 32) }
 
-// bare is a client past the contract's check, which reads what comes all at once.
+// bare returns a client without the spec validator, which would buffer whole responses.
 func (s *server) bare() *http.Client {
 	transport := &http.Transport{DisableCompression: true}
 	s.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
 
-// raw sends a request and gives what there is to read the answer from, without reading.
+// raw sends a request and returns the connection without reading the response.
 func (s *server) raw(head string) net.Conn {
 	s.t.Helper()
 	c, err := net.Dial("tcp", s.addr)
@@ -178,15 +178,15 @@ func (s *server) raw(head string) net.Conn {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetDeadline(time.Now().Add(hang))
+	_ = c.SetDeadline(time.Now().Add(hangTimeout))
 	if _, err := fmt.Fprintf(c, "%s HTTP/1.1\r\nHost: localhost\r\n\r\n", head); err != nil {
 		s.t.Fatal(err)
 	}
 	return c
 }
 
-// orchard makes n znodes below /app, of so many bytes each.
-func orchard(s *server, n, bytes int) {
+// createChildren creates /app with n children, each with the given amount of data.
+func createChildren(s *server, n, bytes int) {
 	s.t.Helper()
 	s.apply(znode.CreateOp(znode.MustPath("/app"), "", znode.Persistent))
 	data := strings.Repeat("x", bytes)
@@ -199,11 +199,11 @@ func orchard(s *server, n, bytes int) {
 	}
 }
 
-// A tree is of the state in which it was asked for, whatever is written while it is sent, and says at its end how much it was.
-func TestATreeIsOfOneStateWhileOthersWrite(t *testing.T) {
+// An export shows the state at its start, and its trailer counts the znodes.
+func TestExportIsConsistentDuringWrites(t *testing.T) {
 	tier.Slow(t)
 	s := start(t)
-	orchard(s, 20_000, 100)
+	createChildren(s, 20_000, 100)
 	then := s.state()
 	res, err := s.bare().Get("http://" + s.addr + "/v1/tree?include=data")
 	if err != nil {
@@ -222,48 +222,48 @@ func TestATreeIsOfOneStateWhileOthersWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		if l.Path != n.Path().String() || *l.Data != n.Data() || l.Stat.Mzxid > uint64(then.Zxid) || l.Stat.Version != n.Version() {
-			t.Fatalf("line %d is %s, should be of %s at %d", lines, text, n.Path(), then.Zxid)
+			t.Fatalf("line %d is %s, want %s as of zxid %d", lines, text, n.Path(), then.Zxid)
 		}
-		if lines++; lines%100 == 0 && lines < 20_000 { // what comes later is written and deleted meanwhile
+		if lines++; lines%100 == 0 && lines < 20_000 { // Change and create znodes during the export.
 			s.apply(znode.SetOp(znode.MustPath(fmt.Sprintf("/app/%07d", 20_000-lines/2)), "new"),
 				znode.CreateOp(znode.MustPath(fmt.Sprintf("/app/%07d-new", lines+50)), "", znode.Persistent))
 		}
 	}
 	if rest, err := io.ReadAll(r); err != nil || len(rest) > 0 {
-		t.Errorf("behind the last: %q, %v", rest, err)
+		t.Errorf("after the last znode, read %q, %v, want nothing", rest, err)
 	}
 	if got := res.Trailer.Get("Holt-Znodes"); got != strconv.Itoa(lines) || res.Header.Get("Holt-Zxid") != fmt.Sprint(then.Zxid) {
-		t.Errorf("%d lines, the trailer says %q, zxid %s of %d", lines, got, res.Header.Get("Holt-Zxid"), then.Zxid)
+		t.Errorf("read %d lines with the trailer %q at zxid %s, want equal counts and zxid %d", lines, got, res.Header.Get("Holt-Zxid"), then.Zxid)
 	}
 }
 
-// Who does not read is cut off, and what he got is not to be taken for whole.
-func TestWhoDoesNotReadATreeIsCutOff(t *testing.T) {
+// The aborted response must not look complete.
+func TestUnreadExportIsAborted(t *testing.T) {
 	tier.Slow(t)
 	var s *server
 	var c net.Conn
-	// It has its place for as long as an answer may take, and not for longer.
-	for _, may := range []time.Duration{time.Minute, 2 * time.Second} {
-		s = start(t, func(c *apitest.Config) { c.AnswerTimeout, c.Limits.MaxStreams = may, 1 })
-		orchard(s, 40, 1<<20) // more than sockets hold
+	// The export occupies a stream slot until AnswerTimeout has passed.
+	for _, timeout := range []time.Duration{time.Minute, 2 * time.Second} {
+		s = start(t, func(c *apitest.Config) { c.AnswerTimeout, c.Limits.MaxStreams = timeout, 1 })
+		createChildren(s, 40, 1<<20) // more than sockets hold
 		c = s.raw("GET /v1/tree/app?include=data")
 		if _, err := c.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if may == time.Minute {
+		if timeout == time.Minute {
 			s.do("GET /v1/tree").fails(429, wire.Throttled)
 		}
 	}
-	eventually(t, "the answer is given up", func() bool { return s.do("GET /v1/tree?depth=0").status == 200 })
+	eventually(t, "the export is aborted", func() bool { return s.do("GET /v1/tree?depth=0").status == 200 })
 	rest, err := io.ReadAll(c)
 	if strings.HasSuffix(string(rest), "\r\n0\r\n") || strings.Contains(string(rest), "Holt-Znodes: 41") {
-		t.Errorf("%d bytes and then %v look like a whole answer", len(rest), err)
+		t.Errorf("the aborted export of %d bytes (%v) ends like a complete one", len(rest), err)
 	}
 }
 
-func TestAMemberThatStopsCutsTreesOff(t *testing.T) {
+func TestShutdownAbortsExports(t *testing.T) {
 	s := start(t)
-	orchard(s, 40, 1<<20)
+	createChildren(s, 40, 1<<20)
 	res, err := s.bare().Get("http://" + s.addr + "/v1/tree/app?include=data")
 	if err != nil {
 		t.Fatal(err)
@@ -271,13 +271,13 @@ func TestAMemberThatStopsCutsTreesOff(t *testing.T) {
 	defer res.Body.Close()
 	s.api.EndStreams()
 	if b, err := io.ReadAll(res.Body); err == nil {
-		t.Errorf("%d bytes, trailer %v, and no error", len(b), res.Trailer)
+		t.Errorf("read %d bytes and the trailer %v, want a read error", len(b), res.Trailer)
 	}
 }
 
-func TestSoManyTreesAtOnce(t *testing.T) {
+func TestConcurrentExportsAreLimited(t *testing.T) {
 	s := start(t)
-	orchard(s, 40, 1<<20)
+	createChildren(s, 40, 1<<20)
 	var open []net.Conn
 	for range limits.MaxTreeReads {
 		c := s.raw("GET /v1/tree/app?include=data")
@@ -291,5 +291,5 @@ func TestSoManyTreesAtOnce(t *testing.T) {
 	for _, c := range open {
 		_ = c.Close()
 	}
-	eventually(t, "there is room again", func() bool { return s.do("GET /v1/tree/app?depth=0").status == 200 })
+	eventually(t, "a new export is admitted", func() bool { return s.do("GET /v1/tree/app?depth=0").status == 200 })
 }

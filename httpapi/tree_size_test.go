@@ -12,14 +12,14 @@ import (
 	"holt/tests/tier"
 )
 
-// lumber is the lines of a tree of n znodes in directories of a thousand, made while they are read.
-type lumber struct {
+// treeGenerator generates the import lines of n znodes on demand, with a thousand znodes in each subtree.
+type treeGenerator struct {
 	n, at int
 	data  string
 	line  []byte
 }
 
-func (l *lumber) Read(p []byte) (int, error) {
+func (l *treeGenerator) Read(p []byte) (int, error) {
 	read := 0
 	for read < len(p) {
 		if len(l.line) == 0 {
@@ -38,7 +38,7 @@ func (l *lumber) Read(p []byte) (int, error) {
 	return read, nil
 }
 
-func (l *lumber) next() []byte {
+func (l *treeGenerator) next() []byte {
 	i := l.at
 	l.at++
 	path := "/l"
@@ -50,30 +50,30 @@ func (l *lumber) next() []byte {
 	return fmt.Appendf(nil, `{"path":%q,"mode":"persistent","ttl_ms":0,"created":0,"data":%q,"encoding":"utf8"}`+"\n", path, l.data)
 }
 
-// measured looks at the heap ten times while size bytes are read through it. Whoever sends them or waits for them stands still meanwhile, so that
-// a slow machine finds no more than a quick one.
-type measured struct {
+// heapSampler samples the heap ten times while size bytes are read through it. The transfer pauses during each sample, so the
+// result does not depend on the machine's speed.
+type heapSampler struct {
 	io.Reader
 	size, read int
-	most       atomic.Uint64 // bytes that were in use
+	peak       atomic.Uint64 // the peak heap size in bytes
 }
 
-func (m *measured) Read(p []byte) (int, error) {
+func (m *heapSampler) Read(p []byte) (int, error) {
 	n, err := m.Reader.Read(p)
 	if m.read += n; m.read > m.size/10 {
 		m.read = 0
-		m.most.Store(max(m.most.Load(), heap()))
+		m.peak.Store(max(m.peak.Load(), heap()))
 	}
 	return n, err
 }
 
-// grown is by how much more was in use than before.
-func (m *measured) grown(before uint64) uint64 { return max(m.most.Load(), before) - before }
+// grown returns the peak's excess over before.
+func (m *heapSampler) grown(before uint64) uint64 { return max(m.peak.Load(), before) - before }
 
-// load sends a tree of n znodes, of so many bytes each.
-func (s *server) load(n, bytes int) *measured {
+// load imports n znodes, each with the given amount of data.
+func (s *server) load(n, bytes int) *heapSampler {
 	s.t.Helper()
-	m := &measured{Reader: &lumber{n: n, data: strings.Repeat("x", bytes)}, size: n * bytes}
+	m := &heapSampler{Reader: &treeGenerator{n: n, data: strings.Repeat("x", bytes)}, size: n * bytes}
 	r, err := http.NewRequest("PUT", "http://"+s.addr+"/v1/tree/l", m)
 	if err != nil {
 		s.t.Fatal(err)
@@ -84,19 +84,19 @@ func (s *server) load(n, bytes int) *measured {
 	}
 	defer res.Body.Close()
 	b, _ := io.ReadAll(res.Body)
-	answer{s.t, "PUT /v1/tree/l", res.StatusCode, res.Header, string(b)}.loads(fmt.Sprintf("%d 0 0 0 0 %d", n, n))
+	testResponse{s.t, "PUT /v1/tree/l", res.StatusCode, res.Header, string(b)}.loads(fmt.Sprintf("%d 0 0 0 0 %d", n, n))
 	return m
 }
 
-// told reads that tree again, of so many bytes.
-func (s *server) told(size int) (znodes int, m *measured) {
+// export exports the imported tree, which has about size bytes.
+func (s *server) export(size int) (znodes int, m *heapSampler) {
 	s.t.Helper()
 	res, err := s.bare().Get("http://" + s.addr + "/v1/tree/l?include=data")
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer res.Body.Close()
-	m = &measured{Reader: res.Body, size: size}
+	m = &heapSampler{Reader: res.Body, size: size}
 	if _, err := io.Copy(io.Discard, m); err != nil {
 		s.t.Fatal(err)
 	}
@@ -104,25 +104,24 @@ func (s *server) told(size int) (znodes int, m *measured) {
 	return znodes, m
 }
 
-// A large tree comes and goes and takes no memory but what the state takes.
-func TestMemoryIsFlatWhileTreesPass(t *testing.T) {
+func TestImportAndExportUseBoundedMemory(t *testing.T) {
 	tier.Slow(t)
-	const n, bytes, room = 40_000, 1000, 12 << 20
+	const n, bytes, slack = 40_000, 1000, 12 << 20
 	s := start(t)
 	before := heap()
 	loaded := s.load(n, bytes)
-	// What other tests left behind may go meanwhile, but the state holds the data at least.
+	// Garbage from other tests may be freed meanwhile, but the state is at least as large as its data.
 	peak, state := loaded.grown(before), max(heap(), before+n*bytes)-before
-	if loaded.most.Load() == 0 || peak > state+room {
-		t.Errorf("a load grew the heap by %d bytes, for a state of %d", peak, state)
+	if loaded.peak.Load() == 0 || peak > state+slack {
+		t.Errorf("the import grew the heap by %d bytes for a state of %d, want at most %d more", peak, state, slack)
 	}
 	before = heap()
-	got, told := s.told(n * bytes)
+	got, export := s.export(n * bytes)
 	if got != n {
-		t.Errorf("told %d znodes", got)
+		t.Errorf("exported %d znodes, want %d", got, n)
 	}
-	if peak := told.grown(before); told.most.Load() == 0 || peak > room {
-		t.Errorf("telling a tree of %d bytes grew the heap by %d", n*bytes, peak)
+	if peak := export.grown(before); export.peak.Load() == 0 || peak > slack {
+		t.Errorf("exporting %d bytes grew the heap by %d, want at most %d", n*bytes, peak, slack)
 	}
-	t.Logf("a load grew the heap by %d bytes for a state of %d, telling it by %d", peak, state, told.grown(before))
+	t.Logf("the import grew the heap by %d bytes for a state of %d, and the export by %d", peak, state, export.grown(before))
 }

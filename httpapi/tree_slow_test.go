@@ -13,13 +13,13 @@ import (
 	"holt/tests/tier"
 )
 
-// slowly gives a body line by line, each when it is told to.
-type slowly struct {
+// slowBody is a request body that delivers the lines sent to its channel.
+type slowBody struct {
 	lines chan string
 	rest  string
 }
 
-func (b *slowly) Read(p []byte) (int, error) {
+func (b *slowBody) Read(p []byte) (int, error) {
 	if b.rest == "" {
 		text, ok := <-b.lines
 		if !ok {
@@ -32,14 +32,14 @@ func (b *slowly) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (s *server) putSlowly(target string) (*slowly, <-chan answer) {
+func (s *server) putSlowly(target string) (*slowBody, <-chan testResponse) {
 	s.t.Helper()
-	body := &slowly{lines: make(chan string)}
+	body := &slowBody{lines: make(chan string)}
 	r, err := http.NewRequest("PUT", "http://"+s.addr+target, io.NopCloser(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	got := make(chan answer, 1)
+	got := make(chan testResponse, 1)
 	client := s.bare()
 	go func() {
 		res, err := client.Transport.RoundTrip(r)
@@ -48,13 +48,13 @@ func (s *server) putSlowly(target string) (*slowly, <-chan answer) {
 		}
 		b, _ := io.ReadAll(res.Body)
 		_ = res.Body.Close()
-		got <- answer{s.t, "PUT " + target, res.StatusCode, res.Header, res.Status + " " + string(b)}
+		got <- testResponse{s.t, "PUT " + target, res.StatusCode, res.Header, res.Status + " " + string(b)}
 	}()
 	return body, got
 }
 
-// A body that gets on takes as long as it takes; one that does not is cut off.
-func TestALoadMayTakeLong(t *testing.T) {
+// An import may outlast BodyTimeout as long as data keeps arriving.
+func TestImportTimesOutOnlyWhenItsBodyStalls(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout, c.AnswerTimeout = 3*time.Second, 3*time.Second })
 	body, got := s.putSlowly("/v1/tree/x")
@@ -73,31 +73,31 @@ func TestALoadMayTakeLong(t *testing.T) {
 	defer close(body.lines)
 	body.lines <- leaf("/a", "") + "\n"
 	if a := <-got; a.status != 400 || !strings.Contains(a.body, "too little arrived") {
-		t.Errorf("answered %s", a.body)
+		t.Errorf("the stalled import returned %s, want 400 for too little data", a.body)
 	}
 }
 
-func TestAMemberThatStopsEndsLoads(t *testing.T) {
+func TestShutdownEndsImports(t *testing.T) {
 	s := start(t)
 	body, got := s.putSlowly("/v1/tree/x")
 	defer close(body.lines)
 	body.lines <- leaf("/a", "") + "\n"
 	s.api.EndStreams()
 	if a := <-got; a.status != 503 || !strings.Contains(a.body, string(wire.ShuttingDown)) {
-		t.Errorf("answered %s", a.body)
+		t.Errorf("the import returned %s, want 503 shutting_down", a.body)
 	}
 }
 
-// HTTP/2 has its own trailers, deadlines, and its own way to end a request that is refused in the middle.
+// Exports and imports rely on trailers, deadlines and early rejections, which HTTP/2 implements differently.
 func TestTreesOverHTTP2(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 3 * time.Second })
-	orchard(s, 3000, 100)
+	createChildren(s, 3000, 100)
 	client := s.bare()
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
 	client.Transport.(*http.Transport).Protocols = protocols
-	do := func(method, target string, body io.Reader) answer {
+	do := func(method, target string, body io.Reader) testResponse {
 		t.Helper()
 		r, err := http.NewRequest(method, "http://"+s.addr+target, body)
 		if err != nil {
@@ -110,19 +110,19 @@ func TestTreesOverHTTP2(t *testing.T) {
 		defer res.Body.Close()
 		b, err := io.ReadAll(res.Body)
 		if err != nil || res.ProtoMajor != 2 {
-			t.Fatal(res.Proto, err)
+			t.Fatalf("read the response over %s with the error %v, want HTTP/2 and none", res.Proto, err)
 		}
 		if got := res.Trailer.Get("Holt-Znodes"); method == "GET" && got != strconv.Itoa(strings.Count(string(b), "\n")) {
-			t.Errorf("the trailer says %q", got)
+			t.Errorf("the trailer Holt-Znodes is %q, want the number of lines", got)
 		}
-		return answer{t, method + " " + target, res.StatusCode, res.Header, string(b)}
+		return testResponse{t, method + " " + target, res.StatusCode, res.Header, string(b)}
 	}
-	told := do("GET", "/v1/tree/app?include=data", nil).is(200).body
-	do("PUT", "/v1/tree/copy", io.MultiReader(strings.NewReader(told))).loads("3001 0 0 0 0 3001")
-	bad := told + "no JSON\n" + strings.Repeat(leaf("/app/z", strings.Repeat("x", 1000))+"\n", 1000)
+	exported := do("GET", "/v1/tree/app?include=data", nil).is(200).body
+	do("PUT", "/v1/tree/copy", io.MultiReader(strings.NewReader(exported))).loads("3001 0 0 0 0 3001")
+	bad := exported + "no JSON\n" + strings.Repeat(leaf("/app/z", strings.Repeat("x", 1000))+"\n", 1000)
 	p := do("PUT", "/v1/tree/copy", io.MultiReader(strings.NewReader(bad))).fails(400, wire.BadArguments)
 	if *p.Line != 3002 || counts(p.Loaded) != "0 0 3001 0 0 3001" {
-		t.Errorf("line %d, loaded %+v", *p.Line, p.Loaded)
+		t.Errorf("the import failed at line %d with %+v, want line 3002 after 3001 unchanged znodes", *p.Line, p.Loaded)
 	}
 	r, w := io.Pipe()
 	go func() { _, _ = io.WriteString(w, leaf("/a", "")+"\n") }()

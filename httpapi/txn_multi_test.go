@@ -12,45 +12,45 @@ import (
 	"holt/tests/tier"
 )
 
-// What follows is what ZooKeeper's own tests of transactions ask for (MultiOperationTest, MultiAsyncTransactionTest), over HTTP.
+// These tests check over HTTP the behaviour that ZooKeeper's MultiOperationTest and MultiAsyncTransactionTest require.
 
-// TestOneOfFourPipelinedTransactionsSucceeds: the others fail for the znode that they all make, and take back the number that they had
-// drawn by then.
+// All four create the same znode. The three that fail also roll back the sequence numbers that they had taken.
 func TestOneOfFourPipelinedTransactionsSucceeds(t *testing.T) {
 	tier.Race(t)
 	const four = `{"txn":[{"op":"create","path":"/node-","mode":"persistent_sequential"},{"op":"create","path":"/dup"}]}` + "\n"
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
 			s := start(t)
-			s.Fail(apitest.Faults{Hold: true}) // until all are there
+			s.Fail(apitest.Faults{Hold: true}) // until all four are sent
 			p := s.pipeline(protocol)
 			p.send(strings.Repeat(four, 4))
-			eventually(t, "the first is under way", func() bool { return s.Asked() == 1 })
+			eventually(t, "the first proposal is in flight", func() bool { return s.Asked() == 1 })
 			s.Fail(apitest.Faults{})
 			lines := p.all()
 			if len(lines) != 4 {
-				t.Fatalf("%+v", lines)
+				t.Fatalf("got the lines %+v, want 4", lines)
 			}
-			var made []wire.TxnResult
-			if err := json.Unmarshal(lines[0].Results, &made); err != nil || lines[0].Code != "ok" || made[0].Path != "/node-0000000000" || made[1].Path != "/dup" {
-				t.Errorf("%s: %v", lines[0].raw, err)
+			var created []wire.TxnResult
+			if err := json.Unmarshal(lines[0].Results, &created); err != nil || lines[0].Code != "ok" || created[0].Path != "/node-0000000000" || created[1].Path != "/dup" {
+				t.Errorf("the first transaction returned %s (%v), want /node-0000000000 and /dup to be created", lines[0].raw, err)
 			}
 			for _, l := range lines[1:] {
 				if l.Code != wire.NodeExists || l.Status != 409 || l.Path != "/dup" || or(l.Failed, -1) != 1 || l.Zxid != 1 ||
 					string(l.Results) != `[{"code":"ok"},{"code":"node_exists"}]` {
-					t.Errorf("%s", l.raw)
+					t.Errorf("a later transaction returned %s, want node_exists for op 1 at /dup, at zxid 1", l.raw)
 				}
 			}
 			got := read[wire.Children](s.do("GET /v1/children").is(200))
 			if fmt.Sprint(got.Children) != "[dup node-0000000000]" || got.Stat.Cversion != 2 {
-				t.Errorf("%+v", got)
+				t.Errorf("the root is %+v, want the children dup and node-0000000000 at cversion 2", got)
 			}
-			s.do("POST /v1/znodes/node-?mode=persistent_sequential").is(201).has("Location", "/v1/znodes/node-0000000002") // /dup was the one between
+			s.do("POST /v1/znodes/node-?mode=persistent_sequential").is(201).has("Location", "/v1/znodes/node-0000000002") // /dup has used number 1.
 		})
 	}
 }
 
-// TestTransactionsOfSeveralOps: each as a request and as the line of a pipeline, to a tree of /a at version 0 and /a/b.
+// Each op sees the effects of earlier ones, and a failure rolls back all. Every case runs as a request and as a pipeline
+// line, on a tree of /a and /a/b.
 func TestTransactionsOfSeveralOps(t *testing.T) {
 	for name, c := range map[string]struct {
 		ops    string
@@ -58,47 +58,47 @@ func TestTransactionsOfSeveralOps(t *testing.T) {
 		failed int
 		path   string
 		codes  string
-		paths  string // all there are, then
+		paths  string // all znodes afterwards, as path@version
 	}{
-		"nested creates":           {`create /p, create /p/q, delete /p/q, delete /p`, "ok", -1, "", "", "/a@0 /a/b@0"},
-		"nested creates that stay": {`create /p, create /p/q, set /p/q 0, set /p/q 1`, "ok", -1, "", "", "/a@0 /a/b@0 /p@0 /p/q@2"},
-		"a version of before":      {`set /a 0, set /a 0`, wire.BadVersion, 1, "/a", "ok bad_version", "/a@0 /a/b@0"},
-		"a version of the other":   {`set /a 0, set /a 1, check /a 2`, "ok", -1, "", "", "/a@2 /a/b@0"},
-		"a set of what is deleted": {`delete /a/b 0, set /a/b 0`, wire.NoNode, 1, "/a/b", "ok no_node", "/a@0 /a/b@0"},
-		"made anew it is another":  {`set /a/b 0, delete /a/b 1, create /a/b, set /a/b 1`, wire.BadVersion, 3, "/a/b", "ok ok ok bad_version", "/a@0 /a/b@0"},
-		"made anew it begins at 0": {`set /a/b 0, delete /a/b 1, create /a/b, set /a/b 0`, "ok", -1, "", "", "/a@0 /a/b@1"},
+		"nested creates":                      {`create /p, create /p/q, delete /p/q, delete /p`, "ok", -1, "", "", "/a@0 /a/b@0"},
+		"nested creates that stay":            {`create /p, create /p/q, set /p/q 0, set /p/q 1`, "ok", -1, "", "", "/a@0 /a/b@0 /p@0 /p/q@2"},
+		"a stale version":                     {`set /a 0, set /a 0`, wire.BadVersion, 1, "/a", "ok bad_version", "/a@0 /a/b@0"},
+		"the version of an earlier op":        {`set /a 0, set /a 1, check /a 2`, "ok", -1, "", "", "/a@2 /a/b@0"},
+		"a set after a delete":                {`delete /a/b 0, set /a/b 0`, wire.NoNode, 1, "/a/b", "ok no_node", "/a@0 /a/b@0"},
+		"a recreated znode loses its version": {`set /a/b 0, delete /a/b 1, create /a/b, set /a/b 1`, wire.BadVersion, 3, "/a/b", "ok ok ok bad_version", "/a@0 /a/b@0"},
+		"a recreated znode has version 0":     {`set /a/b 0, delete /a/b 1, create /a/b, set /a/b 0`, "ok", -1, "", "", "/a@0 /a/b@1"},
 		"the last fails": {`create /p, create /p/q, set /a 0, delete /a/b, delete /none`, wire.NoNode, 4, "/none",
 			"ok ok ok ok no_node", "/a@0 /a/b@0"},
 		"the first fails":         {`delete /a, set /a 0, create /p`, wire.NotEmpty, 0, "/a", "not_empty rolled_back rolled_back", "/a@0 /a/b@0"},
 		"one in the middle fails": {`create /p, check /a 1, create /q`, wire.BadVersion, 1, "/a", "ok bad_version rolled_back", "/a@0 /a/b@0"},
 		"a check alone":           {`check /a 0`, "ok", -1, "", "", "/a@0 /a/b@0"},
 		"a check alone fails":     {`check /a 3`, wire.BadVersion, 0, "/a", "bad_version", "/a@0 /a/b@0"},
-		"deleted from below":      {`delete /a/b, delete /a`, "ok", -1, "", "", ""},
-		"deleted from above":      {`delete /a, delete /a/b`, wire.NotEmpty, 0, "/a", "not_empty rolled_back", "/a@0 /a/b@0"},
+		"child deleted first":     {`delete /a/b, delete /a`, "ok", -1, "", "", ""},
+		"parent deleted first":    {`delete /a, delete /a/b`, wire.NotEmpty, 0, "/a", "not_empty rolled_back", "/a@0 /a/b@0"},
 		"reads between writes":    {`get /a, set /a 0, get /a, children /none`, wire.NoNode, 3, "/none", "ok ok ok no_node", "/a@0 /a/b@0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ops := opsOf(c.ops)
-			for _, line := range []bool{false, true} {
+			for _, pipelined := range []bool{false, true} {
 				s := start(t)
 				s.do("PUT /v1/znodes/a").is(201)
 				s.do("PUT /v1/znodes/a/b").is(201)
-				before, y := s.bytes(), try{many: true}
-				var v verdict
-				if line {
+				before, y := s.bytes(), modelTxn{many: true}
+				var v txnOutcome
+				if pipelined {
 					_, lines := s.run(`{"txn":[` + strings.Join(ops, ",") + `]}`)
-					v = y.answered(&lines[0])
+					v = y.outcomeOf(&lines[0])
 				} else if err := json.Unmarshal([]byte("["+strings.Join(ops, ",")+"]"), &y.ops); err == nil {
-					v = y.posted(s, "")
+					v = y.post(s, "")
 				}
 				if v.Code != c.code || v.Failed != c.failed || v.Path != c.path || len(v.Results) != len(ops) {
-					t.Errorf("line %v: %+v", line, v)
+					t.Errorf("pipelined = %v: got %+v, want %s, failed = %d, path %q and a result for each op", pipelined, v, c.code, c.failed, c.path)
 				}
 				if want := `{"code":"` + strings.ReplaceAll(c.codes, " ", `"} {"code":"`) + `"}`; c.code != "ok" && strings.Join(v.Results, " ") != want {
-					t.Errorf("line %v: %v", line, v.Results)
+					t.Errorf("pipelined = %v: the results are %v, want %s", pipelined, v.Results, want)
 				}
 				if c.code != "ok" && s.bytes() != before {
-					t.Errorf("line %v: what was refused left a trace", line)
+					t.Errorf("pipelined = %v: the rejected transaction changed the state", pipelined)
 				}
 				var paths []string
 				for l := range strings.Lines(s.do("GET /v1/tree").is(200).body) {
@@ -111,14 +111,14 @@ func TestTransactionsOfSeveralOps(t *testing.T) {
 					}
 				}
 				if strings.Join(paths, " ") != c.paths {
-					t.Errorf("line %v: there are %v", line, paths)
+					t.Errorf("pipelined = %v: the tree is %v, want %s", pipelined, paths, c.paths)
 				}
 			}
 		})
 	}
 }
 
-// opsOf are ops written as "kind path version", with commas between them.
+// opsOf converts a comma-separated list of "kind path version" to JSON ops.
 func opsOf(text string) (ops []string) {
 	for one := range strings.SplitSeq(text, ", ") {
 		word := strings.Fields(one)
@@ -134,9 +134,9 @@ func opsOf(text string) (ops []string) {
 	return ops
 }
 
-// TestATransactionFiresAllAtOnce: what its ops fire is one message at one zxid. One that is refused fires nothing, and leaves the watches.
+// A transaction's events arrive in one message with one zxid. A rejected transaction triggers no watch.
 func TestATransactionFiresAllAtOnce(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newStreamServer(t, nil)
 	w.do("create /a 1", "create /b 1")
 	id, key, owner := w.openSession(1)
 	for path, mode := range map[string]znode.WatchMode{"/a": znode.DataWatch, "/b": znode.DataWatch, "/c": znode.ExistsWatch, "/": znode.ChildrenWatch} {
@@ -149,7 +149,7 @@ func TestATransactionFiresAllAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _ = res.Body.Close(); res.StatusCode != status {
-			t.Errorf("%s: %s", text, res.Status)
+			t.Errorf("the transaction %q returned %s, want %d", text, res.Status, status)
 		}
 	}
 	c := w.watch(events(id))
@@ -157,19 +157,18 @@ func TestATransactionFiresAllAtOnce(t *testing.T) {
 	post("set /a, create /c, delete /b, delete /none", 404)
 	post("set /a, create /c, delete /b 7", 412)
 	if s, _ := w.State(); s.Sessions.NumWatches() != 4 {
-		t.Errorf("%d watches are left of 4", s.Sessions.NumWatches())
+		t.Errorf("%d watches remain after the rejected transactions, want 4", s.Sessions.NumWatches())
 	}
 	post("set /a, create /c, delete /b, set /a", 200)
 	now, _ := w.State()
 	c.says(message(now.Zxid, "NodeDataChanged /a", "NodeCreated /c", "NodeDeleted /b", "NodeChildrenChanged /"))
 	if n := now.Sessions.NumWatches(); n != 0 {
-		t.Errorf("%d watches are left that have fired", n)
+		t.Errorf("%d watches remain after firing, want 0", n)
 	}
 }
 
-// TestReadsInAPipelineAreEachForItself: as ZooKeeper's multi-read, one that is refused says so and ends nothing. In a transaction, where
-// ZooKeeper has no reads beside writes, it refuses all.
-func TestReadsInAPipelineAreEachForItself(t *testing.T) {
+// This matches ZooKeeper's multi-read. In a transaction, a failed read rolls back all ops.
+func TestPipelinedReadsFailIndependently(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
@@ -193,11 +192,11 @@ func TestReadsInAPipelineAreEachForItself(t *testing.T) {
 		got = append(got, text)
 	}
 	if want := "ok [b], no_node /none, no_node /none, ok x, ok false, ok true"; strings.Join(got, ", ") != want {
-		t.Errorf("%v", got)
+		t.Errorf("the reads returned %v, want %s", got, want)
 	}
 	p := s.do(txn(append([]string{`{"op":"set","path":"/a","data":"y"}`}, reads...)...)).fails(404, wire.NoNode)
 	if *p.Failed != 2 || p.Path != "/none" {
-		t.Errorf("%+v", p)
+		t.Errorf("the transaction returned %+v, want op 2 to fail for /none", p)
 	}
 	s.do("GET /v1/znodes/a").says("x")
 }

@@ -9,8 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// TestATransactionReadsWhatItsOpsLeft: each op sees those before it and none behind it.
-func TestATransactionReadsWhatItsOpsLeft(t *testing.T) {
+func TestReadsInATransactionSeeOnlyEarlierOps(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do("PUT /v1/znodes/a\n\nold").is(201)
@@ -47,7 +46,7 @@ func TestATransactionReadsWhatItsOpsLeft(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	if results[4].Stat.EphemeralOwner != "s1" || results[2].Stat.Version != 1 || results[0].Stat.Version != 0 {
-		t.Errorf("the stats are %+v %+v %+v", results[4].Stat, results[2].Stat, results[0].Stat)
+		t.Errorf("the stats are %+v, %+v and %+v, want owner s1, version 1 and version 0", results[4].Stat, results[2].Stat, results[0].Stat)
 	}
 }
 
@@ -58,15 +57,15 @@ func TestATransactionThatOnlyReadsChangesNothing(t *testing.T) {
 	s.do(txn(`{"op":"get","path":"/a"}`, `{"op":"children","path":"/"}`, `{"op":"exists","path":"/b"}`)).is(200).has("Holt-Zxid", "1")
 	p := s.do(txn(`{"op":"get","path":"/a"}`, `{"op":"get","path":"/none"}`, `{"op":"exists","path":"/a"}`)).fails(404, wire.NoNode)
 	if *p.Failed != 1 || p.Path != "/none" || fmt.Sprint(p.Results) != "[{ok} {no_node} {rolled_back}]" {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the problem is %+v, want op 1 to fail for /none and op 2 to be rolled back", p)
 	}
 	s.do(txn(`{"op":"children","path":"/a/b"}`)).fails(404, wire.NoNode)
 	if s.bytes() != before {
-		t.Error("a read changed something")
+		t.Error("a read-only transaction changed the state")
 	}
 }
 
-// TestReadsInATransactionHaveALimit, and another where the outcome is to be kept.
+// The limit is lower with an idempotency key, because the results are stored.
 func TestReadsInATransactionHaveALimit(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", znode.DefaultDataBytes)).is(201)
@@ -76,49 +75,48 @@ func TestReadsInATransactionHaveALimit(t *testing.T) {
 	before := s.bytes()
 	p := s.do(txn(get, get, get, get, `{"op":"create","path":"/c"}`, `{"op":"get","path":"/b"}`)).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxReadBytes || *p.Failed != 5 || p.Size != nil {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the problem is %+v, want op 5 to exceed MaxReadBytes, without a size", p)
 	}
 	if s.bytes() != before {
-		t.Error("what was refused changed something")
+		t.Error("the rejected transaction changed the state")
 	}
 	s.do(keyed(txn(`{"op":"get","path":"/b"}`), "fits")).is(200)
 	p = s.do(keyed(txn(`{"op":"get","path":"/b"}`, `{"op":"children","path":"/"}`), "does-not")).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxKeptReadBytes || *p.Failed != 1 {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the problem is %+v, want op 1 to exceed MaxKeptReadBytes", p)
 	}
 }
 
-// TestASessionIsAskedFor: a transaction of none, or of another, can depend on a session.
-func TestASessionIsAskedFor(t *testing.T) {
+func TestCheckSessionMakesATransactionDependOnASession(t *testing.T) {
 	s := start(t)
 	mine, other := s.open(), s.open()
 	create := func(path, check string) string { return txn(`{"op":"create","path":"`+path+`"}`, check) }
-	asked := `{"op":"check_session","owner":"` + other.Owner + `"}`
-	s.do(create("/a", asked)).is(200)
-	s.do(strings.Replace(create("/b", asked), "\n", as(mine)+"\n", 1)).is(200)
+	checkOther := `{"op":"check_session","owner":"` + other.Owner + `"}`
+	s.do(create("/a", checkOther)).is(200)
+	s.do(strings.Replace(create("/b", checkOther), "\n", as(mine)+"\n", 1)).is(200)
 	s.do("DELETE /v1/sessions/" + other.ID).is(204)
 	for _, request := range []string{
-		create("/c", asked), strings.Replace(create("/c", asked), "\n", as(mine)+"\n", 1),
-		txn(asked, `{"op":"create","path":"/c"}`), strings.Replace(txn(asked, `{"op":"create","path":"/c"}`), "\n", as(mine)+"\n", 1),
+		create("/c", checkOther), strings.Replace(create("/c", checkOther), "\n", as(mine)+"\n", 1),
+		txn(checkOther, `{"op":"create","path":"/c"}`), strings.Replace(txn(checkOther, `{"op":"create","path":"/c"}`), "\n", as(mine)+"\n", 1),
 		txn(`{"op":"check_session","owner":"s999"}`),
 	} {
 		p := s.do(request).fails(410, wire.SessionExpired)
 		if p.Failed == nil || p.Results == nil || p.Reason != "closed" && p.Reason != "unknown" || !strings.Contains(p.Detail, "session s") {
-			t.Errorf("%s: the problem is %+v", request, p)
+			t.Errorf("%s returned %+v, want the failed op, the results, and the session's name and reason", request, p)
 		}
 	}
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "2")
-	// One's own session being over is another thing: no op is to blame.
+	// If the request's own session has ended, the problem names no op.
 	s.do("DELETE /v1/sessions/" + mine.ID).is(204)
-	for _, request := range []string{create("/c", `{"op":"check_session"}`), txn(`{"op":"check_session"}`), keyed(txn(asked), "k")} {
+	for _, request := range []string{create("/c", `{"op":"check_session"}`), txn(`{"op":"check_session"}`), keyed(txn(checkOther), "k")} {
 		p := s.do(strings.Replace(request, "\n", as(mine)+"\n", 1)).fails(410, wire.SessionExpired)
 		if p.Failed != nil || p.Reason != "closed" || p.Detail != "the session was closed" {
-			t.Errorf("%s: the problem is %+v", request, p)
+			t.Errorf("%s returned %+v, want the reason closed and no failed op", request, p)
 		}
 	}
 }
 
-func TestLimitsOfWritesAreTold(t *testing.T) {
+func TestLimitsRouteReportsTheLimitsOfWrites(t *testing.T) {
 	s := start(t)
 	l := read[wire.Limits](s.do("GET /v1/limits").is(200))
 	for name, c := range map[string][2]int64{

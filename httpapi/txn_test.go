@@ -30,14 +30,14 @@ func TestATransactionIsAllOrNothing(t *testing.T) {
 	}
 	want := "check /a true, check /b false, set /a true, create /b true, create /b/n-0000000000 true, create /c true, delete /c false"
 	if strings.Join(got, ", ") != want || done.Zxid != 2 || done.Results[2].Stat.Mzxid != 2 {
-		t.Errorf("results %v at %d", got, done.Zxid)
+		t.Errorf("the results are %v at zxid %d, want %s at 2", got, done.Zxid, want)
 	}
 	s.do("GET /v1/znodes/a").is(200).says("\xff\x00")
 
 	p := s.do(txn(`{"op":"set","path":"/a","data":"lost"}`, `{"op":"delete","path":"/none"}`, `{"op":"create","path":"/d"}`)).
 		fails(404, wire.NoNode)
 	if *p.Failed != 1 || p.Path != "/none" || p.Zxid != 2 || fmt.Sprint(p.Results) != "[{ok} {no_node} {rolled_back}]" {
-		t.Errorf("op %d on %s at %d refused: %v", *p.Failed, p.Path, p.Zxid, p.Results)
+		t.Errorf("op %d failed for %s at zxid %d with %v, want op 1 for /none at 2 with ok, no_node and rolled_back", *p.Failed, p.Path, p.Zxid, p.Results)
 	}
 	s.do("GET /v1/znodes/a").is(200).says("\xff\x00").has("Holt-Zxid", "2")
 }
@@ -66,7 +66,7 @@ func TestTheStatusOfATransactionIsThatOfTheOpThatWasRefused(t *testing.T) {
 	}
 }
 
-func TestBadTransactions(t *testing.T) {
+func TestInvalidTransactionsAreRejectedWithoutAProposal(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	s.do("PUT /v1/znodes/a").is(201)
 	before := s.bytes()
@@ -94,7 +94,7 @@ func TestBadTransactions(t *testing.T) {
 		{`{"ops":[{"op":"set","path":"/a","data":"\udc26\ud83d"}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"path":"/a"}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"op":"set","data":""}]}`, 400, wire.BadArguments},
-		{`{"ops":[{"op":"set","path":"/a"}]}`, 400, wire.BadArguments}, // a forgotten field would empty it
+		{`{"ops":[{"op":"set","path":"/a"}]}`, 400, wire.BadArguments}, // Forgetting the data must not erase it.
 		{`{"ops":[{"op":"set","data":"","path":"a"}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"op":"set","data":"","path":"/a/"}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"op":"set","data":"","path":7}]}`, 400, wire.BadArguments},
@@ -166,7 +166,7 @@ func TestBadTransactions(t *testing.T) {
 	} {
 		p := s.do("POST /v1/txn\n\n"+c.body).fails(c.status, c.code)
 		if strings.Contains(p.Detail, "0123456789abcdef") {
-			t.Errorf("what may be the id of a session is shown: %s", p.Detail)
+			t.Errorf("the detail repeats a possible session ID: %s", p.Detail)
 		}
 	}
 	s.do("POST /v1/txn\nContent-Type: text/plain\n\n{\"ops\":[]}").fails(400, wire.BadArguments)
@@ -179,7 +179,7 @@ func TestBadTransactions(t *testing.T) {
 	s.do(txn(big(1) + strings.Repeat(","+big(1), 1023))).is(200)
 }
 
-func TestADataLimitOfTheTransactionIsOfAllItsOps(t *testing.T) {
+func TestTransactionDataLimitCoversAllOpsTogether(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	op := `{"op":"set","path":"/a","data":"` + strings.Repeat("x", 1<<20) + `"}`
@@ -187,11 +187,11 @@ func TestADataLimitOfTheTransactionIsOfAllItsOps(t *testing.T) {
 	p := s.do(txn(op, op, op, op, `{"op":"set","path":"/a","data":"x"}`)).fails(413, wire.TooLarge)
 	if *p.Limit != 4<<20 || *p.Failed != 4 {
 		b, _ := json.Marshal(p)
-		t.Errorf("the problem is %s", b)
+		t.Errorf("the problem is %s, want op 4 to exceed the limit of 4 MiB", b)
 	}
 	p = s.do("POST /v1/txn\n\n"+strings.Repeat(" ", httpapi.MaxTxnBodyBytes+1)).fails(413, wire.TooLarge)
 	if *p.Limit != httpapi.MaxTxnBodyBytes || *p.Size != httpapi.MaxTxnBodyBytes+1 {
-		t.Errorf("limit %d, size %d", *p.Limit, *p.Size)
+		t.Errorf("the problem has limit %d and size %d, want MaxTxnBodyBytes and one more", *p.Limit, *p.Size)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"holt/web"
 )
 
-// withPages gives the server its web page.
-func withPages(t *testing.T) func(*apitest.Config) {
+// withWebUI enables the web UI.
+func withWebUI(t *testing.T) func(*apitest.Config) {
 	return func(c *apitest.Config) {
 		pages, err := web.New(web.Config{Member: "n1", Banner: web.Banner{Text: "test", Colour: "green"}})
 		if err != nil {
@@ -21,8 +21,8 @@ func withPages(t *testing.T) func(*apitest.Config) {
 	}
 }
 
-func TestABrowserComesToThePageFromWhereverItBegins(t *testing.T) {
-	s := start(t, withPages(t))
+func TestWebUIIsServedAndBrowsersAreRedirectedToIt(t *testing.T) {
+	s := start(t, withWebUI(t))
 	const browser = "\nAccept: text/html,application/xhtml+xml,*/*;q=0.8"
 	s.do("GET /"+browser).is(303).has("Location", "ui/").says("")
 	s.do("HEAD /"+browser).is(303).has("Location", "ui/")
@@ -30,9 +30,9 @@ func TestABrowserComesToThePageFromWhereverItBegins(t *testing.T) {
 	page := s.do("GET /ui/"+browser).is(200).has("Content-Type", "text/html; charset=utf-8").has("Cache-Control", "no-cache")
 	s.do("GET /ui/\nIf-None-Match: " + page.header.Get("Etag")).is(304).says("")
 	s.do("HEAD /ui/").is(200).has("Content-Length", fmt.Sprint(len(page.body))).says("")
-	told := read[struct{ Member, Banner string }](s.do("GET /ui/config.json").is(200))
-	if told.Member != "n1" || told.Banner != "test" {
-		t.Errorf("the page is told %+v", told)
+	config := read[struct{ Member, Banner string }](s.do("GET /ui/config.json").is(200))
+	if config.Member != "n1" || config.Banner != "test" {
+		t.Errorf("config.json is %+v, want member n1 and banner test", config)
 	}
 
 	s.do("GET /").fails(404, wire.NoRoute) // curl
@@ -43,7 +43,7 @@ func TestABrowserComesToThePageFromWhereverItBegins(t *testing.T) {
 	s.do("GET /ui/\nHost: evil.example").fails(421, wire.WrongHost)
 }
 
-func TestAServerWithoutAPageSaysSo(t *testing.T) {
+func TestDisabledWebUIReturns501(t *testing.T) {
 	s := start(t)
 	for _, target := range []string{"/ui", "/ui/", "/ui/config.json"} {
 		s.do("GET "+target).fails(501, wire.NotImplemented)
@@ -51,9 +51,9 @@ func TestAServerWithoutAPageSaysSo(t *testing.T) {
 	s.do("GET /\nAccept: text/html").fails(404, wire.NoRoute)
 }
 
-// The page is what an operator looks at when there is too much to do.
-func TestThePageComesThroughWhenTheServerIsBusy(t *testing.T) {
-	s := start(t, withPages(t), func(c *apitest.Config) { c.Limits.MaxRequests = 1 })
+// Operators need the web UI most when the server is overloaded.
+func TestWebUIIsExemptFromTheRequestLimit(t *testing.T) {
+	s := start(t, withWebUI(t), func(c *apitest.Config) { c.Limits.MaxRequests = 1 })
 	s.Fail(apitest.Faults{Hold: true})
 	done := make(chan struct{})
 	go func() {
@@ -63,7 +63,7 @@ func TestThePageComesThroughWhenTheServerIsBusy(t *testing.T) {
 			res.Body.Close()
 		}
 	}()
-	eventually(t, "the one write is in work", func() bool { return s.Asked() == 1 })
+	eventually(t, "the write is in flight", func() bool { return s.Asked() == 1 })
 	s.do("GET /v1/znodes/").fails(429, wire.Throttled)
 	s.do("GET /ui/").is(200)
 	s.Fail(apitest.Faults{})

@@ -44,7 +44,7 @@ func BenchmarkTokenWithPolicies(b *testing.B) {
 						if _, err := io.WriteString(conn, requests[i]); err != nil || conn.Flush() != nil {
 							b.Fatal("cannot send the request")
 						}
-						skipAnswer(b, conn.Reader)
+						skipResponse(b, conn.Reader)
 					}
 					took[i] += cpu(b) - before
 				}
@@ -64,7 +64,7 @@ func dialServerWithTeams(b *testing.B, teams int) (conn *bufio.ReadWriter, heade
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	apply := func(op znode.Op) {
 		if res, err := node.Propose(b.Context(), &znode.Txn{Who: super, Ops: []znode.Op{op}}); err != nil || res.Code != znode.OK {
-			b.Fatal(res, err)
+			b.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
 	apply(znode.Op{Kind: znode.Create, Path: znode.MustPath("/teams/t500/config"), Data: strings.Repeat("x", 256), Parents: true})

@@ -75,7 +75,7 @@ func TestAuditLogMarksReverts(t *testing.T) {
 	}
 	s.do(fmt.Sprintf("POST /v1/revert/a?to=%d", old.Zxid)).is(200)
 	if r := s.next(); !r.Revert || r.Op != "set" {
-		t.Errorf("the revert is recorded as %+v", r)
+		t.Errorf("the revert is recorded as %+v, want a set that is marked as a revert", r)
 	}
 }
 

@@ -30,7 +30,7 @@ func withAccounts(c *apitest.Config) {
 
 func bearer(token string) string { return "\nAuthorization: Bearer " + token }
 
-func (s *server) putUser(name, login, body string) answer {
+func (s *server) putUser(name, login, body string) testResponse {
 	s.t.Helper()
 	return s.do("PUT /v1/users/" + name + login + "\nContent-Type: application/json\n\n" + body)
 }
@@ -67,16 +67,18 @@ func TestAccessSurvivesAPasswordChange(t *testing.T) {
 	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + basic("ann") + "\n\nx").is(201)
 	s.do("PUT /v1/znodes/team?acl=group:pay:r" + basic("root") + "\n\nx").is(201)
 	if got := read[wire.ACL](s.do("GET /v1/acl/own" + basic("ann"))).ACL; !slices.Equal(got, []wire.ACLEntry{{Scheme: "user", ID: "ann", Perms: "cdrwa"}}) {
-		t.Errorf("auth expanded to %v", got)
+		t.Errorf("auth expanded to %v, want user:ann:cdrwa", got)
 	}
 	s.putUser("ann", basic("ann"), `{"password":"new"}`).is(200)
 	s.do("GET /v1/znodes/own"+basic("ann")).fails(401, wire.AuthFailed)
-	s.do("PUT /v1/znodes/own" + says("ann", "new") + "\n\ny").is(200)
-	s.do("GET /v1/znodes/team" + says("ann", "new")).is(200)
+	s.do("PUT /v1/znodes/own" + basicAuth("ann", "new") + "\n\ny").is(200)
+	s.do("GET /v1/znodes/team" + basicAuth("ann", "new")).is(200)
 	s.putUser("ann", basic("root"), `{"groups":[]}`).is(200)
-	s.do("GET /v1/znodes/team"+says("ann", "new")).fails(403, wire.NoAuth)
+	s.do("GET /v1/znodes/team"+basicAuth("ann", "new")).fails(403, wire.NoAuth)
 }
 
+// An account overrides the users file, even after its removal. Other names are accepted unverified, unless there is a users
+// file or logins are required.
 func TestWhichNamesCanLogIn(t *testing.T) {
 	tier.Slow(t)
 	const account, fileUser, unverified, rejected = "user:ann digest ip world", "digest user:fay ip world", "digest ip world", ""
@@ -87,7 +89,7 @@ func TestWhichNamesCanLogIn(t *testing.T) {
 		"by default":           {func(*apitest.Config) {}, unverified, unverified},
 		"if login is required": {func(c *apitest.Config) { c.Login.RequireLogin = true }, rejected, rejected},
 		"with a users file": {func(c *apitest.Config) {
-			c.Login.Users = &guests{of: map[string]string{"ann": "from the file", "gone": "gone", "fay": "fay"}}
+			c.Login.Users = &fakeUsers{of: map[string]string{"ann": "from the file", "gone": "gone", "fay": "fay"}}
 		}, fileUser, rejected},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,8 +99,8 @@ func TestWhichNamesCanLogIn(t *testing.T) {
 			s.putUser("bot", basic("root"), `{}`).is(201)
 			s.do("DELETE /v1/users/gone" + basic("root")).is(204)
 			for login, want := range map[string]string{
-				basic("ann"): account, says("ann", "from the file"): rejected, basic("gone"): rejected, says("bot", ""): rejected,
-				basic("fay"): c.fay, basic("other"): c.other, says("a\x1b[2J", "x"): rejected,
+				basic("ann"): account, basicAuth("ann", "from the file"): rejected, basic("gone"): rejected, basicAuth("bot", ""): rejected,
+				basic("fay"): c.fay, basic("other"): c.other, basicAuth("a\x1b[2J", "x"): rejected,
 			} {
 				if want == rejected {
 					s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
@@ -117,15 +119,15 @@ func TestUserEntriesMatchOnlyVerifiedLogins(t *testing.T) {
 	s.do("PUT /v1/znodes/a?acl=user:ann:r" + basic("root") + "\n\nx").is(201)
 	s.do("GET /v1/znodes/a"+basic("ann")).fails(403, wire.NoAuth)
 
-	s = start(t, func(c *apitest.Config) { c.Login.Users = &guests{of: map[string]string{"fay": "fay"}} })
+	s = start(t, func(c *apitest.Config) { c.Login.Users = &fakeUsers{of: map[string]string{"fay": "fay"}} })
 	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay") + "\n\nx").is(201)
 	want := []wire.ACLEntry{{Scheme: "digest", ID: "fay:x", Perms: "r"}, {Scheme: "user", ID: "fay", Perms: "r"}}
 	if got := read[wire.ACL](s.do("GET /v1/acl/a" + basic("fay"))).ACL; !slices.Equal(got, want) {
-		t.Errorf("for a user from the file, auth expanded to %v", got)
+		t.Errorf("for a user from the file, auth expanded to %v, want %v", got, want)
 	}
 }
 
-func TestWhoMayManageAccounts(t *testing.T) {
+func TestPermissionsForManagingAccounts(t *testing.T) {
 	tier.Slow(t)
 	const password, groups = "\nContent-Type: application/json\n\n" + `{"password":"ann"}`, "\nContent-Type: application/json\n\n" + `{"groups":["superusers"]}`
 	for _, c := range []struct{ target, body, allowed string }{
@@ -156,7 +158,7 @@ func TestWhoMayManageAccounts(t *testing.T) {
 			before := s.state().Zxid
 			a := s.do(strings.Replace(c.target, "ID", token.ID, 1) + login + c.body)
 			if allowed := slices.Contains(strings.Fields(c.allowed), caller); allowed && a.status >= 300 || !allowed && (a.status != 403 || s.state().Zxid != before) {
-				t.Errorf("%s %s as %s: status %d: %s", c.target, c.body, caller, a.status, a.body)
+				t.Errorf("%s %s as %s returned %d: %s, want allowed = %t", c.target, c.body, caller, a.status, a.body, allowed)
 			}
 		}
 	}
@@ -172,7 +174,7 @@ func TestAccountsRequireASuperuserAndCloseTheClusterRoutes(t *testing.T) {
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	change := znode.AccountChange{Action: znode.SetUser, User: "ann"}
 	if res, err := s.Propose(t.Context(), &znode.Txn{Who: super, Ops: []znode.Op{change.Op()}}); err != nil || res.Code != znode.OK {
-		t.Fatal(res, err)
+		t.Fatalf("Propose() = %v, %v, want success", res, err)
 	}
 	s.do("GET /v1/snapshot").fails(403, wire.NoAuth)
 }
@@ -210,16 +212,18 @@ func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
 	}
 }
 
+// A token works as a bearer token or as its user's password, until it is revoked or the user is removed. Its secret is not
+// stored.
 func TestTokenLogins(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann", "pay")
 	token := s.addToken("ann")
-	for _, login := range []string{bearer(token.Secret), says("ann", token.Secret), "\nAuthorization: bearer  " + token.Secret} {
+	for _, login := range []string{bearer(token.Secret), basicAuth("ann", token.Secret), "\nAuthorization: bearer  " + token.Secret} {
 		if got := s.schemesOf(login); got != "user:ann group:pay ip world" {
-			t.Errorf("%s: %s", login, got)
+			t.Errorf("the login %q has the identities %s, want user:ann group:pay ip world", login, got)
 		}
 	}
-	for _, login := range []string{says("bob", token.Secret), says("root", token.Secret), bearer("ann"), bearer(""), bearer("holt_" + strings.Repeat("0", 48))} {
+	for _, login := range []string{basicAuth("bob", token.Secret), basicAuth("root", token.Secret), bearer("ann"), bearer(""), bearer("holt_" + strings.Repeat("0", 48))} {
 		s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
 	}
 	if list := s.do("GET /v1/users/ann/tokens" + basic("ann")).body; !strings.Contains(list, token.ID) || strings.Contains(list+s.bytes()+s.log.String(), token.Secret[5:]) {
@@ -235,16 +239,16 @@ func TestTokenLogins(t *testing.T) {
 	s.do("GET /v1/whoami"+bearer(token.Secret)).fails(401, wire.AuthFailed)
 }
 
-func TestARetrySurvivesARotation(t *testing.T) {
+func TestKeyedRetryIsReplayedAfterACredentialChange(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann")
 	s.addUser("bob")
-	create := func(login string) answer {
+	create := func(login string) testResponse {
 		return s.do("POST /v1/znodes/job-?mode=persistent_sequential\nIdempotency-Key: k" + login).is(201)
 	}
 	create(basic("ann")).has("Idempotent-Replayed", "")
 	s.putUser("ann", basic("ann"), `{"password":"new"}`).is(200)
-	create(says("ann", "new")).has("Idempotent-Replayed", "true")
+	create(basicAuth("ann", "new")).has("Idempotent-Replayed", "true")
 	create(bearer(s.addToken("ann").Secret)).has("Idempotent-Replayed", "true")
 	create(basic("bob")).has("Idempotent-Replayed", "")
 }
@@ -267,7 +271,7 @@ func (r *logRecorder) ProposeAllUntil(ctx context.Context, txns []znode.Txn, tim
 	return results, err
 }
 
-// take returns what was proposed since the last call.
+// take returns the commands proposed since the last call.
 func (r *logRecorder) take() (text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -279,7 +283,7 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	log := &logRecorder{}
 	s := start(t, withAccounts, func(c *apitest.Config) { log.Proposer, c.Proposer = c.Proposer, log })
 	const password = "correct horse"
-	ann, digest, oldDigest := says("ann", password), acl.DigestOf("ann", password).Name, acl.OldDigestOf("ann", password).Name
+	ann, digest, oldDigest := basicAuth("ann", password), acl.DigestOf("ann", password).Name, acl.OldDigestOf("ann", password).Name
 	s.putUser("ann", basic("root"), `{"password":"`+password+`"}`).is(201)
 	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + ann).is(201)
 	writesLeak := func() bool {
@@ -292,7 +296,7 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	grant := func(kind znode.Kind, scheme acl.Scheme, id string) {
 		l, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: scheme, Name: id}, Perms: acl.All}})
 		if res, err := s.Propose(t.Context(), &znode.Txn{Who: super, Ops: []znode.Op{{Kind: kind, Path: znode.MustPath("/own"), ACL: l}}}); err != nil || res.Code != znode.OK {
-			t.Fatal(res, err)
+			t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
 	if writesLeak() {
@@ -315,10 +319,10 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	}
 }
 
-func TestNothingNewEntersTheLogBeforeTheSeventhRules(t *testing.T) {
+func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	log := &logRecorder{}
 	s := start(t, withAccounts, func(c *apitest.Config) {
-		log.Proposer, c.Proposer, c.Login.Users = c.Proposer, log, &guests{of: map[string]string{"fay": "fay"}}
+		log.Proposer, c.Proposer, c.Login.Users = c.Proposer, log, &fakeUsers{of: map[string]string{"fay": "fay"}}
 	})
 	s.do("PUT /v1/znodes/guarded?acl=world:anyone:r").is(201)
 	old := *s.state()
@@ -329,7 +333,7 @@ func TestNothingNewEntersTheLogBeforeTheSeventhRules(t *testing.T) {
 	s.putUser("ann", basic("root"), `{}`).fails(503, wire.Behind)
 	s.do("PUT /v1/tree/a\nContent-Type: application/x-ndjson\n\n" + `{"path":"/a","mode":"persistent","data":"","acl":[{"scheme":"group","id":"g","perms":"r"}]}`)
 	if text := log.take(); text != "" {
-		t.Errorf("the log has %q", text)
+		t.Errorf("the log has %q, want nothing", text)
 	}
 	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay")).is(201)
 	var logged command.Command
@@ -349,7 +353,7 @@ func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
 	s.Fail(apitest.Faults{Old: before})
 	for _, login := range []string{basic("ann"), bearer(token.Secret)} {
 		if got := s.schemesOf(login); !strings.HasPrefix(got, "user:ann") {
-			t.Errorf("%s: %s", login, got)
+			t.Errorf("the login %q has the identities %s, want user:ann first", login, got)
 		}
 	}
 	// Without a quorum, the member cannot tell a new token from a wrong one, so the client should try another member.
@@ -363,7 +367,7 @@ func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
 // A member that has just started does not know that an account overrides an entry of the users file.
 func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
 	s := start(t, withAccounts, func(c *apitest.Config) {
-		c.Login.Users, c.Login.RequireLogin = &guests{of: map[string]string{"fay": "fay"}}, true
+		c.Login.Users, c.Login.RequireLogin = &fakeUsers{of: map[string]string{"fay": "fay"}}, true
 		c.MetricsHandler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/plain")
 			fmt.Fprintln(w, "holt_raft_has_leader 0")
@@ -376,12 +380,12 @@ func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
 	s.do("PUT /v1/znodes/a"+basic("root")).fails(503, wire.NoLeader) // The login was accepted.
 }
 
-func TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount(t *testing.T) {
+func TestMemberThatHasNotLoadedAccountsReturns503InsteadOf401(t *testing.T) {
 	for name, configure := range map[string]func(*apitest.Config){
 		"optional logins": func(*apitest.Config) {},
 		"required logins": func(c *apitest.Config) { c.Login.RequireLogin = true },
 		"a users file with another password": func(c *apitest.Config) {
-			c.Login.Users = &guests{of: map[string]string{"ann": "outdated"}}
+			c.Login.Users = &fakeUsers{of: map[string]string{"ann": "outdated"}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -394,7 +398,7 @@ func TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount(t *testing.T) {
 					s.do(request+login).fails(503, wire.Behind)
 				}
 			}
-			s.do("GET /v1/cluster"+says("root", "wrong")).fails(401, wire.AuthFailed)
+			s.do("GET /v1/cluster"+basicAuth("root", "wrong")).fails(401, wire.AuthFailed)
 
 			// The member looks the token up, but has no state to check it against afterwards.
 			s.Fail(apitest.Faults{State: command.ErrBehind})
@@ -428,10 +432,10 @@ func TestARemovalIsAcknowledgedAfterReachableMembersHaveIt(t *testing.T) {
 }
 
 func TestTheSuperusersPasswordInTheUsersFileIsExplained(t *testing.T) {
-	s := start(t, withAccounts, func(c *apitest.Config) { c.Login.Users = &guests{of: map[string]string{"root": "changed"}} })
+	s := start(t, withAccounts, func(c *apitest.Config) { c.Login.Users = &fakeUsers{of: map[string]string{"root": "changed"}} })
 	for password, explained := range map[string]bool{"changed": true, "guess": false} {
-		if p := s.do("GET /v1/whoami"+says("root", password)).fails(401, wire.AuthFailed); strings.Contains(p.Detail, "HOLT_SUPER") != explained {
-			t.Errorf("%s: %s", password, p.Detail)
+		if p := s.do("GET /v1/whoami"+basicAuth("root", password)).fails(401, wire.AuthFailed); strings.Contains(p.Detail, "HOLT_SUPER") != explained {
+			t.Errorf("the password %q returned %q, want HOLT_SUPER to be mentioned = %t", password, p.Detail, explained)
 		}
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"holt/tests/tier"
 )
 
-// setWatch is the request for a watch.
+// setWatch returns a request that sets a watch.
 func setWatch(o wire.SessionOpened, path, mode string) string {
 	return "POST /v1/sessions/" + o.ID + "/watches\nContent-Type: application/json\n\n" + `{"path":"` + path + `","mode":"` + mode + `"}`
 }
 
-func TestAWatchIsSetWithWhatItIsAbout(t *testing.T) {
+func TestSettingAWatchReturnsTheWatchedState(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	o := s.open()
@@ -29,43 +29,43 @@ func TestAWatchIsSetWithWhatItIsAbout(t *testing.T) {
 	s.do("PUT /v1/znodes/a/c\n\n\xff").is(201)
 	data := read[wire.WatchSet](s.do(setWatch(o, "/a", "data")).is(201).has("Holt-Zxid", "4"))
 	if data.Path != "/a" || data.Mode != "data" || data.Zxid != 4 || *data.Data != "hello" || data.Encoding != wire.UTF8 || data.Stat.NumChildren != 1 {
-		t.Errorf("of data: %+v", data)
+		t.Errorf("the data watch returned %+v, want /a with data hello and one child at zxid 4", data)
 	}
 	if raw := read[wire.WatchSet](s.do(setWatch(o, "/a/c", "data")).is(201)); *raw.Data != "/w==" || raw.Encoding != wire.Base64 {
-		t.Errorf("of bytes: %+v", raw)
+		t.Errorf("the watch of binary data returned %+v, want /w== in base64", raw)
 	}
 	children := read[wire.WatchSet](s.do(setWatch(o, "/a", "children")).is(201))
 	if fmt.Sprint(children.Children) != "[c]" || children.Stat.Cversion != 1 || children.Zxid != 6 {
-		t.Errorf("of children: %+v", children)
+		t.Errorf("the children watch returned %+v, want [c] at cversion 1 and zxid 6", children)
 	}
 	for _, mode := range []string{"exists", "persistent", "persistent_recursive"} {
 		if got := read[wire.WatchSet](s.do(setWatch(o, "/a", mode)).is(201)); !*got.Exists || got.Stat.DataLength != 5 || got.Mode != mode {
-			t.Errorf("%s of what exists: %+v", mode, got)
+			t.Errorf("the %s watch of /a returned %+v, want exists and a stat with 5 bytes of data", mode, got)
 		}
 		if got := read[wire.WatchSet](s.do(setWatch(o, "/none", mode)).is(201)); *got.Exists || got.Stat != nil || got.Path != "/none" {
-			t.Errorf("%s of what does not: %+v", mode, got)
+			t.Errorf("the %s watch of /none returned %+v, want neither exists nor a stat", mode, got)
 		}
 	}
 	zxid := s.do(setWatch(o, "/a", "data")).is(201).header.Get("Holt-Zxid")
 	if zxid != "12" {
-		t.Errorf("a watch that is there already has changed the state to %s", zxid)
+		t.Errorf("setting an existing watch moved the zxid to %s, want 12", zxid)
 	}
 	for _, mode := range []string{"data", "children"} {
 		if p := s.do(setWatch(o, "/none", mode)).fails(404, wire.NoNode); p.Path != "/none" {
-			t.Errorf("the problem is about %s", p.Path)
+			t.Errorf("the problem's path is %s, want /none", p.Path)
 		}
 	}
 	for _, name := range []string{o.ID, o.Owner} {
 		got := read[wire.Watches](s.do("GET /v1/sessions/" + name + "/watches").is(200))
 		want := "[{/a data} {/a exists} {/a children} {/a persistent} {/a persistent_recursive} {/a/c data} {/none exists} {/none persistent} {/none persistent_recursive}]"
 		if fmt.Sprint(got.Watches) != want {
-			t.Errorf("the watches are %v", got.Watches)
+			t.Errorf("the watches are %v, want %s", got.Watches, want)
 		}
 	}
 	s.do("HEAD /v1/sessions/" + o.ID + "/watches").is(200).says("")
 }
 
-func TestAWatchIsRemoved(t *testing.T) {
+func TestWatchRemovalAndInvalidWatchRequests(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	o, other := s.open(), s.open()
@@ -76,15 +76,15 @@ func TestAWatchIsRemoved(t *testing.T) {
 	}
 	s.do("DELETE /v1/sessions/"+o.ID+"/watches?path=/a&mode=exists").is(204).has("Holt-Zxid", "8")
 	if p := s.do("DELETE /v1/sessions/"+o.ID+"/watches?path=/a&mode=exists").fails(404, wire.NoWatch); p.Path != "/a" {
-		t.Errorf("the problem is about %s", p.Path)
+		t.Errorf("the problem's path is %s, want /a", p.Path)
 	}
 	s.do("DELETE /v1/sessions/" + o.ID + "/watches?path=/b").is(204)
 	s.do("DELETE /v1/sessions/"+o.ID+"/watches?path=/b").fails(404, wire.NoWatch)
 	if got := read[wire.Watches](s.do("GET /v1/sessions/" + o.ID + "/watches")); fmt.Sprint(got.Watches) != "[{/a persistent}]" {
-		t.Errorf("left are %v", got.Watches)
+		t.Errorf("the remaining watches are %v, want [{/a persistent}]", got.Watches)
 	}
 	if got := read[wire.Watches](s.do("GET /v1/sessions/" + other.ID + "/watches")); len(got.Watches) != 1 {
-		t.Errorf("the other's are %v", got.Watches)
+		t.Errorf("the other session has the watches %v, want one", got.Watches)
 	}
 	for _, query := range []string{"", "?mode=data", "?path=a", "?path=/a/", "?path=/a&mode=any", "?path=/a&mode=", "?path=/a&path=/b", "?path=/a&x=1"} {
 		s.do("DELETE /v1/sessions/"+o.ID+"/watches"+query).fails(400, wire.BadArguments)
@@ -99,18 +99,18 @@ func TestAWatchIsRemoved(t *testing.T) {
 	s.do("POST /v1/sessions/"+o.ID+"/watches\nContent-Type: application/json\n\n"+strings.Repeat(" ", httpapi.MaxWatchBodyBytes+1)).fails(413, wire.TooLarge)
 }
 
-// fill carries out many ops for a session behind the API's back, each in a transaction.
+// fill applies n transactions of one op for a session, bypassing the API.
 func (s *server) fill(key znode.SessionKey, n int, op func(i int) znode.Op) {
 	s.t.Helper()
 	for i := range n {
 		res, err := s.Propose(s.t.Context(), &znode.Txn{Session: &key, Ops: []znode.Op{op(i)}})
 		if err != nil || res.Code != znode.OK {
-			s.t.Fatal(res, err)
+			s.t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
 }
 
-func TestASessionHasItsLimits(t *testing.T) {
+func TestSessionWatchesAreLimitedButEphemeralsExceedTheLegacyLimit(t *testing.T) {
 	tier.Slow(t)
 	s := start(t)
 	o := s.open()
@@ -119,12 +119,12 @@ func TestASessionHasItsLimits(t *testing.T) {
 		return znode.AddWatchOp(znode.MustPath("/"+strconv.Itoa(i)), znode.ExistsWatch)
 	})
 	if p := s.do(setWatch(o, "/more", "exists")).fails(507, wire.QuotaExceeded); !strings.Contains(p.Detail, "session_watches") {
-		t.Errorf("one watch too many: %s", p.Detail)
+		t.Errorf("a watch above the limit returned %q, want a detail that names session_watches", p.Detail)
 	}
-	s.do(setWatch(o, "/1", "exists")).is(201) // it is there already
+	s.do(setWatch(o, "/1", "exists")).is(201) // This watch already exists.
 	s.do(setWatch(s.open(), "/more", "exists")).is(201)
 	if got := read[wire.Watches](s.do("GET /v1/sessions/" + o.Owner + "/watches").is(200)); len(got.Watches) != znode.MaxSessionWatches {
-		t.Errorf("%d watches", len(got.Watches))
+		t.Errorf("the session lists %d watches, want %d", len(got.Watches), znode.MaxSessionWatches)
 	}
 	s.do("HEAD /v1/sessions/" + o.Owner).is(200)
 
@@ -135,15 +135,15 @@ func TestASessionHasItsLimits(t *testing.T) {
 	s.do("POST /v1/znodes/dir/more" + as(o)).is(201)
 	s.do("POST /v1/znodes/dir/e?mode=ephemeral_sequential" + as(o)).is(201)
 	if got := read[wire.Session](s.do("GET /v1/sessions/" + o.Owner).is(200)); len(got.Ephemerals) != znode.LegacySessionEphemerals+1 {
-		t.Errorf("%d ephemerals", len(got.Ephemerals))
+		t.Errorf("the session lists %d ephemerals, want %d", len(got.Ephemerals), znode.LegacySessionEphemerals+1)
 	}
 	s.do("DELETE /v1/sessions/" + o.ID).is(204)
 	if got := read[wire.Children](s.do("GET /v1/children/dir").is(200)); fmt.Sprint(got.Children) != "[more]" {
-		t.Errorf("%d are left", len(got.Children))
+		t.Errorf("%d children remain after the close, want only the persistent one", len(got.Children))
 	}
 }
 
-func TestWhoWatchesWhat(t *testing.T) {
+func TestWatchListIsFilteredAndPaged(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
@@ -197,6 +197,7 @@ func TestWhoWatchesWhat(t *testing.T) {
 	}
 }
 
+// An ephemeral znode needs a session, cannot have children, and is deleted when the session expires.
 func TestEphemerals(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -204,41 +205,41 @@ func TestEphemerals(t *testing.T) {
 		s.do("POST /v1/znodes/e?mode="+mode).fails(400, wire.BadArguments)
 		p := s.do("POST /v1/txn\nContent-Type: application/json\n\n"+`{"ops":[{"op":"create","path":"/e","mode":"`+mode+`"}]}`).fails(400, wire.BadArguments)
 		if p.Failed == nil || *p.Failed != 0 || !strings.Contains(p.Detail, "Holt-Session") {
-			t.Errorf("the problem is %+v", p)
+			t.Errorf("got the problem %+v, want op 0 to ask for Holt-Session", p)
 		}
 	}
 	s.do("POST /v1/znodes/e?mode=ephemeral"+as(o)+"\n\nx").is(201).has("Znode-Ephemeral-Owner", "s1").has("Location", "/v1/znodes/e")
 	s.do("POST /v1/znodes/q-?mode=ephemeral_sequential"+as(o)).is(201).has("Znode-Ephemeral-Owner", "s1").has("Location", "/v1/znodes/q-0000000001")
 	s.do("GET /v1/znodes/e").is(200).says("x").has("Znode-Ephemeral-Owner", "s1")
 	if z := read[wire.Znode](s.do("GET /v1/znodes/e?format=json")); z.Stat.EphemeralOwner != "s1" {
-		t.Errorf("its stat is %+v", z.Stat)
+		t.Errorf("the stat is %+v, want the owner s1", z.Stat)
 	}
 	for _, request := range []string{
 		"POST /v1/znodes/e/x", "PUT /v1/znodes/e/x", "POST /v1/znodes/e/x?mode=ephemeral" + as(o), "PUT /v1/znodes/e/x\nIf-None-Match: *",
 		"POST /v1/txn\nContent-Type: application/json\n\n" + `{"ops":[{"op":"create","path":"/e/x"}]}`,
 	} {
 		if p := s.do(request).fails(409, wire.NoChildrenEphemerals); p.Path != "/e" {
-			t.Errorf("%s: the problem is about %s", request, p.Path)
+			t.Errorf("%s: the problem's path is %s, want /e", request, p.Path)
 		}
 	}
 	done := read[wire.TxnDone](s.do("POST /v1/txn\nContent-Type: application/json" + as(o) + "\n\n" +
 		`{"ops":[{"op":"create","path":"/t","mode":"ephemeral"},{"op":"create","path":"/stays"}]}`).is(200))
 	if done.Results[0].Stat.EphemeralOwner != "s1" || done.Results[1].Stat.EphemeralOwner != "" {
-		t.Errorf("the results are %+v", done)
+		t.Errorf("the results are %+v, want only the first znode to be owned by s1", done)
 	}
 	s.do("PUT /v1/znodes/e\n\nanother's").is(200).has("Znode-Ephemeral-Owner", "s1") // anyone may write it
 	s.do("PUT /v1/znodes/p"+as(o)).is(201).has("Znode-Ephemeral-Owner", "")
 	s.Expire(ownerOf(t, o))
 	if got := read[wire.Children](s.do("GET /v1/children")); fmt.Sprint(got.Children) != "[p stays]" {
-		t.Errorf("left are %v", got.Children)
+		t.Errorf("after the expiry, the children are %v, want [p stays]", got.Children)
 	}
 	p := s.do("POST /v1/znodes/e?mode=ephemeral"+as(o)).fails(410, wire.SessionExpired)
 	if p.Reason != "expired" || p.Path != "" {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("got the problem %+v, want the reason expired and no path", p)
 	}
 }
 
-// stuck is a stream of a session that has taken what there is and does not get on.
+// stuck simulates a session stream that sends nothing until the test advances it.
 func (s *server) stuck(o wire.SessionOpened) *watch.Subscription {
 	s.t.Helper()
 	sub, err := s.Hub.Subscribe(watch.Filter{Session: ownerOf(s.t, o)}, 0)
@@ -249,7 +250,7 @@ func (s *server) stuck(o wire.SessionOpened) *watch.Subscription {
 	return sub
 }
 
-func TestNoAnswerOvertakesTheEventsOfItsSession(t *testing.T) {
+func TestResponsesWaitForTheEarlierEventsOfTheirSession(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do("PUT /v1/znodes/a").is(201)
@@ -261,10 +262,10 @@ func TestNoAnswerOvertakesTheEventsOfItsSession(t *testing.T) {
 		"POST /v1/txn\nContent-Type: application/json" + as(o) + "\n\n" + `{"ops":[{"op":"check","path":"/a"}]}`,
 		setWatch(o, "/a", "data"), "GET /v1/znodes/a?format=xml" + as(o),
 	} {
-		s.do("PUT /v1/znodes/a").is(200) // which nobody waits with
+		s.do("PUT /v1/znodes/a").is(200) // has no session, so it does not wait
 		var batch [8]*watch.Message
 		eventually(t, "the stream has the event", func() bool { n, _, _ := sub.Take(batch[:]); return n > 0 })
-		answered := make(chan answer, 1)
+		answered := make(chan testResponse, 1)
 		go func() { answered <- s.do(request) }()
 		for done := s.overtakes(answered, request); !done; {
 			_, upTo, _ := sub.Take(batch[:])
@@ -277,26 +278,26 @@ func TestNoAnswerOvertakesTheEventsOfItsSession(t *testing.T) {
 		}
 	}
 	s.do("PUT /v1/znodes/a").is(200)
-	s.do("GET /v1/znodes/a").is(200)                         // not of the session
-	s.do("POST /v1/sessions/" + o.ID + "/keepalive").is(200) // shows nothing
+	s.do("GET /v1/znodes/a").is(200)                         // has no session
+	s.do("POST /v1/sessions/" + o.ID + "/keepalive").is(200) // reveals no state
 	s.do("POST /v1/sessions/" + o.ID + "/keepalive" + as(o)).is(200)
 	sub.Close()
 	s.do("GET /v1/znodes/a" + as(o)).is(200)
 }
 
-// overtakes complains of an answer that comes at once.
-func (s *server) overtakes(answered <-chan answer, request string) bool {
+// overtakes fails the test and returns true if a response arrives without waiting.
+func (s *server) overtakes(answered <-chan testResponse, request string) bool {
 	s.t.Helper()
 	select {
 	case a := <-answered:
-		s.t.Errorf("%s is answered with %d although the events before it are not told", request, a.status)
+		s.t.Errorf("%s returned %d before the session's earlier events were sent", request, a.status)
 		return true
 	case <-time.After(20 * time.Millisecond):
 		return false
 	}
 }
 
-func TestAnAnswerThatWouldOvertakeIsCutOff(t *testing.T) {
+func TestResponseIsAbortedIfItsSessionStreamIsStuck(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout = time.Millisecond })
 	o := s.open()
@@ -304,15 +305,15 @@ func TestAnAnswerThatWouldOvertakeIsCutOff(t *testing.T) {
 	s.do(setWatch(o, "/a", "data")).is(201)
 	s.stuck(o)
 	c := s.dial()
-	c.say("PUT /v1/znodes/a HTTP/1.1", "Host: localhost", "Content-Length: 0", "Holt-Session: "+o.ID, "")
+	c.sendLines("PUT /v1/znodes/a HTTP/1.1", "Host: localhost", "Content-Length: 0", "Holt-Session: "+o.ID, "")
 	c.isClosed()
-	s.do("GET /v1/znodes/a").is(200).has("Znode-Version", "1") // it was carried out all the same
+	s.do("GET /v1/znodes/a").is(200).has("Znode-Version", "1") // The write was applied anyway.
 	if !strings.Contains(s.log.String(), "response aborted") {
-		t.Errorf("the log is %s", s.log)
+		t.Errorf("the log is %s, want \"response aborted\"", s.log)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if s.Hub.Flushed(ctx, ownerOf(t, o), 4) == nil {
-		t.Error("the stream was not stuck at all")
+		t.Error("Flushed() = nil, want the stream to be stuck still")
 	}
 }

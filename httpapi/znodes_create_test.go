@@ -10,11 +10,11 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// TestEveryModeCanBeMade, by PUT where the server does not name the znode, by POST and in a transaction, and is told.
-func TestEveryModeCanBeMade(t *testing.T) {
+// POST and transactions support all modes, and PUT those that are not sequential.
+func TestEveryModeCanBeCreatedAndReadBack(t *testing.T) {
 	for _, c := range []struct {
-		mode, query, field string // how the mode is asked for
-		told               string // as GET has it
+		mode, query, field string // the mode, and its TTL as a parameter and as a JSON field
+		want               string // the mode and TTL that GET reports
 		sequential         bool
 	}{
 		{"persistent", "", "", "persistent 0", false},
@@ -32,7 +32,7 @@ func TestEveryModeCanBeMade(t *testing.T) {
 			o := s.open()
 			paths := []string{"/post", "/txn", "/deep/er/post"}
 			if c.sequential {
-				paths = []string{"/post0000000000", "/txn0000000002", "/deep/er/post0000000000"} // /deep is the one between
+				paths = []string{"/post0000000000", "/txn0000000002", "/deep/er/post0000000000"} // /deep has used number 1.
 				s.do("PUT /v1/znodes/put?mode="+c.mode+c.query+as(o)).fails(400, wire.BadArguments)
 			} else {
 				paths = append(paths, "/put", "/only", "/deep/put")
@@ -45,37 +45,37 @@ func TestEveryModeCanBeMade(t *testing.T) {
 			s.do(strings.Replace(txn(`{"op":"create","path":"/txn","mode":"`+c.mode+`"`+c.field+`}`), "\n", as(o)+"\n", 1)).is(200)
 			for _, path := range paths {
 				z := read[wire.Znode](s.do("GET /v1/znodes" + path + "?format=json").is(200))
-				if got := fmt.Sprint(z.Mode, " ", z.TTLMs); got != c.told {
-					t.Errorf("%s is %s, want %s", path, got, c.told)
+				if got := fmt.Sprint(z.Mode, " ", z.TTLMs); got != c.want {
+					t.Errorf("%s is %s, want %s", path, got, c.want)
 				}
 				got := read[wire.TxnDone](s.do(txn(`{"op":"get","path":"` + path + `"}`)).is(200)).Results[0]
 				if got.Mode != z.Mode || *got.TTLMs != z.TTLMs || *got.Stat != z.Stat {
-					t.Errorf("in a transaction %s is %+v", path, got)
+					t.Errorf("a transaction reads %s as %+v, want the mode, TTL and stat of %+v", path, got, z)
 				}
 			}
 			for _, child := range read[wire.ChildrenWith](s.do("GET /v1/children/deep/er?include=stat").is(200)).Children {
-				if got := fmt.Sprint(child.Mode, " ", child.TTLMs); got != c.told {
-					t.Errorf("the child is %s, want %s", got, c.told)
+				if got := fmt.Sprint(child.Mode, " ", child.TTLMs); got != c.want {
+					t.Errorf("the child is %s, want %s", got, c.want)
 				}
 			}
 			above := read[wire.Znode](s.do("GET /v1/znodes/deep/er?format=json").is(200))
 			if above.Mode != "persistent" || above.Data != "" || above.Stat.NumChildren != 1 {
-				t.Errorf("the parent that was missing is %+v", above)
+				t.Errorf("the created parent is %+v, want an empty persistent znode with one child", above)
 			}
 		})
 	}
 }
 
-func TestWhatIsThereKeepsItsMode(t *testing.T) {
+func TestPutKeepsTheModeOfAnExistingZnode(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a?mode=container").is(201)
 	s.do("PUT /v1/znodes/a?mode=persistent_with_ttl&ttl=5s&parents=true\n\nx").is(200)
 	if z := read[wire.Znode](s.do("GET /v1/znodes/a?format=json").is(200)); z.Mode != "container" || z.Data != "x" {
-		t.Errorf("it is %+v", z)
+		t.Errorf("the znode is %+v, want a container with data x", z)
 	}
 }
 
-func TestBadWaysOfMaking(t *testing.T) {
+func TestInvalidCreateAndDeleteParametersAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do("PUT /v1/znodes/a").is(201)
@@ -99,15 +99,15 @@ func TestBadWaysOfMaking(t *testing.T) {
 		s.do("DELETE /v1/znodes/a?"+query).fails(400, wire.BadArguments)
 	}
 	if p := s.do("PUT /v1/znodes/e/x/y?parents=true").fails(409, wire.NoChildrenEphemerals); p.Path != "/e" {
-		t.Errorf("the problem is about %s", p.Path)
+		t.Errorf("the problem's path is %s, want /e", p.Path)
 	}
 	s.do("POST /v1/znodes/e/x/y?parents=true").fails(409, wire.NoChildrenEphemerals)
 	if s.bytes() != before {
-		t.Error("what was refused changed something")
+		t.Error("a rejected request changed the state")
 	}
 }
 
-func TestATreeIsDeletedWhole(t *testing.T) {
+func TestRecursiveDeleteRemovesTheSubtree(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	for _, path := range []string{"/a/b/c", "/a/b/d", "/a/e", "/ab", "/b"} {
 		s.do("PUT /v1/znodes" + path + "?parents=true\nIf-None-Match: *").is(201)
@@ -119,29 +119,29 @@ func TestATreeIsDeletedWhole(t *testing.T) {
 	s.do("DELETE /v1/znodes?recursive=true\nIf-Match: *").fails(400, wire.BadArguments)
 	s.do("DELETE /v1/znodes/a?recursive\nIf-Match: \"0.1\"").is(204).has("Holt-Zxid", "6").says("")
 	if got := fmt.Sprint(read[wire.Children](s.do("GET /v1/children").is(200)).Children); got != "[ab b]" {
-		t.Errorf("left are %s", got)
+		t.Errorf("the remaining children are %s, want [ab b]", got)
 	}
 	done := read[wire.TxnDone](s.do(txn(`{"op":"create","path":"/b/c","parents":true}`, `{"op":"delete","path":"/b","recursive":true,"version":0}`)).is(200))
 	if *done.Results[1].Deleted != 2 || done.Results[1].Stat != nil {
-		t.Errorf("the result is %+v", done.Results[1])
+		t.Errorf("the delete returned %+v, want 2 deleted znodes and no stat", done.Results[1])
 	}
 }
 
-// TestATreeThatIsTooLargeIsNotDeleted, and the answer says how large it is.
+// The error reports the size of the subtree.
 func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	s := start(t)
-	made := 0
-	for made < znode.MaxTreeDelete {
+	created := 0
+	for created < znode.MaxTreeDelete {
 		var ops []znode.Op
-		for ; len(ops) < znode.LegacyTxnOps && made < znode.MaxTreeDelete; made++ {
+		for ; len(ops) < znode.LegacyTxnOps && created < znode.MaxTreeDelete; created++ {
 			path := "/top"
-			if made > 0 {
-				path = fmt.Sprintf("/top/%d", made)
+			if created > 0 {
+				path = fmt.Sprintf("/top/%d", created)
 			}
 			ops = append(ops, znode.CreateOp(znode.MustPath(path), "", znode.Persistent))
 		}
 		if res, err := s.Propose(t.Context(), &znode.Txn{Ops: ops}); err != nil || res.Code != znode.OK {
-			t.Fatal(res, err)
+			t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
 	s.do("PUT /v1/znodes/top/1/more").is(201)
@@ -149,27 +149,27 @@ func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	before := s.bytes()
 	p := first.fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxTreeDelete || *p.Size != znode.MaxTreeDelete+1 || p.Path != "/top" || !strings.Contains(p.Detail, "10001") {
-		t.Errorf("the problem is %s", first.body)
+		t.Errorf("the problem is %s, want /top with the limit 10000 and the size 10001", first.body)
 	}
 	p = s.do(txn(`{"op":"delete","path":"/top/1","recursive":true}`, `{"op":"delete","path":"/top","recursive":true}`)).fails(413, wire.TooLarge)
 	if *p.Failed != 1 || *p.Limit != znode.MaxTreeDelete || p.Path != "/top" {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the problem is %+v, want op 1 to fail for /top with the limit MaxTreeDelete", p)
 	}
 	if s.bytes() != before {
-		t.Error("what was refused changed something")
+		t.Error("a rejected request changed the state")
 	}
 	s.do("DELETE /v1/znodes/top/1/more").is(204)
-	// How large it was is no more known, and how large it is would not be the answer of then.
+	// The replay omits the size, because the original one is not stored and the current one may differ.
 	p = s.do(keyed("DELETE /v1/znodes/top?recursive=true", "k")).has("Idempotent-Replayed", "true").fails(413, wire.TooLarge)
 	if p.Size != nil || *p.Limit != znode.MaxTreeDelete {
-		t.Errorf("the problem replayed is %+v", p)
+		t.Errorf("the replayed problem is %+v, want the limit but no size", p)
 	}
 	s.do("DELETE /v1/znodes/top?recursive=true").is(204)
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")
 }
 
-// TestTooManyParentsAreNotMade by one transaction: they are no part of the request's size.
-func TestTooManyParentsAreNotMade(t *testing.T) {
+// Implicit parents need a limit of their own, because they hardly add to the size of the request.
+func TestTransactionCreatesALimitedNumberOfParents(t *testing.T) {
 	s := start(t)
 	const each = 100
 	deep := strings.Repeat("/p", each)
@@ -180,7 +180,7 @@ func TestTooManyParentsAreNotMade(t *testing.T) {
 	before := s.bytes()
 	p := s.do(txn(ops...)).fails(413, wire.TooLarge)
 	if *p.Limit != znode.MaxParents || !strings.Contains(p.Detail, "parents") || *p.Failed >= len(ops) || s.bytes() != before {
-		t.Errorf("the problem is %+v", p)
+		t.Errorf("the problem is %+v, want one op to fail with the limit MaxParents, and an unchanged state", p)
 	}
 	s.do(txn(ops[:len(ops)/2]...)).is(200)
 }

@@ -12,8 +12,9 @@ import (
 	"holt/tests/tier"
 )
 
-// A server that asks for preconditions everywhere takes no set and no delete of a znode whatever it is, however it comes.
-func TestAServerMayAskForPreconditionsInTransactions(t *testing.T) {
+// With RequirePreconditionInTxns, each set or delete in a transaction or pipeline needs a version or an earlier check of its
+// path.
+func TestRequirePreconditionInTransactions(t *testing.T) {
 	both := func(c *apitest.Config) { c.RequirePrecondition, c.RequirePreconditionInTxns = true, true }
 	s := start(t, both)
 	const set, del, check = `{"op":"set","path":"/a","data":"x"}`, `{"op":"delete","path":"/a"}`, `{"op":"check","path":"/a"}`
@@ -25,7 +26,7 @@ func TestAServerMayAskForPreconditionsInTransactions(t *testing.T) {
 	} {
 		p := s.do(txn(ops...)).fails(428, wire.PreconditionRequired)
 		if want := []int{0, 1, 3, 0}[at]; *p.Failed != want || p.Path != map[bool]string{true: "/a", false: "/b"}[at != 2] {
-			t.Errorf("%v: op %d about %s is refused", ops, *p.Failed, p.Path)
+			t.Errorf("%v was rejected at op %d for %s, want op %d and its path", ops, *p.Failed, p.Path, want)
 		}
 	}
 	s.do("GET /v1/znodes/a").is(200).has("Znode-Version", "0")
@@ -35,17 +36,17 @@ func TestAServerMayAskForPreconditionsInTransactions(t *testing.T) {
 	p.send(set + "\n" + `{"txn":[` + del + `]}` + "\n" + `{"txn":[` + check + "," + del + `]}` + "\n" + `{"op":"delete","path":"/b","version":0}` + "\n")
 	for _, want := range []int{428, 428, 0, 0} {
 		if got := p.next(); got.Status != want {
-			t.Errorf("line %d: %s", got.Line, got.raw)
+			t.Errorf("line %d returned %s, want status %d", got.Line, got.raw, want)
 		}
 	}
 
-	s = start(t, func(c *apitest.Config) { c.RequirePrecondition = true }) // as it was: transactions are their own business
+	s = start(t, func(c *apitest.Config) { c.RequirePrecondition = true }) // This alone does not affect transactions.
 	s.do(txn(`{"op":"create","path":"/a"}`, set, del)).is(200)
 }
 
-// A write that is sent again under its key when its session is over, with all that it did: 201 would say that it is held. What has left
-// something behind is answered as it was.
-func TestWhatWentWithItsSessionIsNotSaidToBeHeld(t *testing.T) {
+// If all effects of a write have vanished with its session, a replayed 201 would suggest that a lock is still held, so the
+// retry gets 410. A write with a lasting effect is replayed unchanged.
+func TestReplayOfAnEphemeralWriteFailsAfterItsSessionEnds(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	s.do("PUT /v1/znodes/p").is(201)
@@ -64,11 +65,11 @@ func TestWhatWentWithItsSessionIsNotSaidToBeHeld(t *testing.T) {
 		"PUT /v1/znodes/p" + as + "\n\nstays", "DELETE /v1/znodes/lock" + as,
 		strings.Replace(txn(`{"op":"create","path":"/e","mode":"ephemeral"}`, `{"op":"set","path":"/p","data":"stays"}`), "\n", as+"\n", 1),
 	}
-	first := map[string]answer{}
+	first := map[string]testResponse{}
 	for i, request := range append(gone, left...) {
 		request = keyed(request, fmt.Sprint("key-", i))
 		first[request] = s.do(request)
-		s.again(request, first[request])
+		s.checkReplay(request, first[request])
 	}
 	text := `{"idempotency_key":"piped","op":"create","path":"/piped","mode":"ephemeral"}` + "\n"
 	piped := func() line {
@@ -83,26 +84,25 @@ func TestWhatWentWithItsSessionIsNotSaidToBeHeld(t *testing.T) {
 	for i, request := range append(gone, left...) {
 		request = keyed(request, fmt.Sprint("key-", i))
 		if i >= len(gone) {
-			s.again(request, first[request])
+			s.checkReplay(request, first[request])
 			continue
 		}
 		a := s.do(request).has("Holt-Zxid", first[request].header.Get("Holt-Zxid")).has("Idempotent-Replayed", "true")
 		if p := a.fails(410, wire.SessionExpired); !p.Done || p.Reason != "closed" || first[request].status > 201 {
-			t.Errorf("%s: %d, then %+v", request, first[request].status, p)
+			t.Errorf("%s returned %d and then %+v, want success and then done with the reason closed", request, first[request].status, p)
 		}
 	}
 	if p := s.do(opening).fails(410, wire.SessionExpired); !p.Done || p.Reason != "killed" {
-		t.Errorf("the session that was opened: %+v", p)
+		t.Errorf("the repeated open returned %+v, want done with the reason killed", p)
 	}
 	if l := piped(); began.Code != "ok" || l.Status != 410 || !l.Done || !l.Replayed || l.Zxid != began.Zxid {
-		t.Errorf("the line: %s, then %s", began.raw, l.raw)
+		t.Errorf("the line returned %s and then %s, want ok and then a replayed 410 with done and the same zxid", began.raw, l.raw)
 	}
 	s.do(keyed("PUT /v1/znodes/lock?mode=ephemeral"+as, "another")).fails(410, wire.SessionExpired)
 }
 
-// PUT of an ephemeral znode where there is one already: it changes its session's own, and leaves any other, which would go with another
-// session or never. Whose that is is said, and how to have it all the same.
-func TestAPutOfAnEphemeralIsOfItsSession(t *testing.T) {
+// If the znode is persistent or belongs to another session, the error names the owner and explains how to replace it.
+func TestEphemeralPutUpdatesOnlyTheSessionsOwnZnode(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
 	put := func(path string, o wire.SessionOpened) string {
@@ -115,24 +115,24 @@ func TestAPutOfAnEphemeralIsOfItsSession(t *testing.T) {
 	for path, owner := range map[string]string{"/lock": ann.Owner, "/lasting": ""} {
 		p := s.do(put(path, bob)).fails(409, wire.NodeExists)
 		if p.EphemeralOwner == nil || *p.EphemeralOwner != owner || !strings.Contains(p.Detail, "in one transaction") || !strings.Contains(p.Detail, owner) || p.Path != path {
-			t.Errorf("%s: %+v", path, p)
+			t.Errorf("PUT %s returned %+v, want the owner %q and the advice to use one transaction", path, p, owner)
 		}
 		if strings.Contains(p.Detail, "wait until that session ends") != (owner != "") {
 			t.Errorf("the detail for %s is %q, want the advice to wait only for another session", path, p.Detail)
 		}
 	}
 	if p := s.do(strings.Replace(put("/lock", bob), "\n", "\nIf-None-Match: *\n", 1)).fails(412, wire.NodeExists); p.EphemeralOwner != nil {
-		t.Errorf("only to be made: %+v", p)
+		t.Errorf("a create-only PUT returned %+v, want no ephemeral owner", p)
 	}
 	if s.bytes() != before {
-		t.Error("what was refused changed something")
+		t.Error("a rejected request changed the state")
 	}
 	replace := txn(`{"op":"delete","path":"/lock"}`, `{"op":"create","path":"/lock","mode":"ephemeral"}`)
 	s.do(strings.Replace(replace, "\n", "\nHolt-Session: "+bob.ID+"\n", 1)).is(200)
 	s.do(put("/lock", bob)).is(200).has("Znode-Ephemeral-Owner", bob.Owner)
 }
 
-// A czxid without a version: still the znode that I made, whatever its data.
+// A czxid without a version requires that the znode has not been recreated, and allows its data to have changed.
 func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201).has("Holt-Zxid", "1")
@@ -148,38 +148,38 @@ func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s.do(txn(`{"op":"delete","path":"/a","czxid":1}`)).is(200)
 	s.do(txn(`{"op":"check","path":"/a","absent":true,"czxid":1}`)).fails(400, wire.BadArguments)
 
-	old := znode.NewMachine().State() // of a cluster with a member that would take it for a version
+	old := znode.NewMachine().State() // An older member would misread this precondition as a version.
 	s.Fail(apitest.Faults{Old: old})
 	if p := s.do(txn(`{"op":"check","path":"/","czxid":0}`)).fails(503, wire.Behind); !p.Retryable {
-		t.Errorf("it will do later: %+v", p)
+		t.Errorf("an old cluster returned %+v, want a retryable problem", p)
 	}
 	s.do(txn(`{"op":"check","path":"/","version":0,"czxid":0}`)).is(200)
 }
 
-// A session that was away for longer than the history reaches is told which of its one-shot watches fired, until it comes back from behind that.
-func TestASessionIsToldWhatFiredWhileItWasAway(t *testing.T) {
-	w := newWorld(t, nil)
+// Fired watches outlive the history. They are kept until the session resumes from a later position.
+func TestSessionResetListsTheOneShotWatchesThatFired(t *testing.T) {
+	w := newStreamServer(t, nil)
 	w.do("create /a", "create /b")
 	id, key, owner := w.openSession(1)
 	for path, mode := range map[string]znode.WatchMode{"/a": znode.DataWatch, "/b": znode.ChildrenWatch, "/c": znode.ExistsWatch, "/quiet": znode.ExistsWatch, "/": znode.PersistentWatch} {
 		w.run(&key, znode.AddWatchOp(znode.MustPath(path), mode))
 	}
-	heard := w.do("set /a 1")
+	firstFired := w.do("set /a 1")
 	w.do("create /b/x", "set /a 2")
-	w.forget()
+	w.evictHistory()
 	late := w.do("create /c")
-	first := w.watch(events(id), fmt.Sprint("Last-Event-ID: ", heard-1))
+	first := w.watch(events(id), fmt.Sprint("Last-Event-ID: ", firstFired-1))
 	const a, b, c = `{"type":"NodeDataChanged","path":"/a","watch":"data"}`, `{"type":"NodeChildrenChanged","path":"/b","watch":"children"}`, `{"type":"NodeCreated","path":"/c","watch":"exists"}`
 	reset := func(z znode.Zxid, events ...string) string {
 		return fmt.Sprintf(`reset %d {"zxid":%d,"reason":"history","events":[%s]}`, z, z, strings.Join(events, ","))
 	}
 	first.says(reset(late, a, b, c), mark("open", late))
-	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", heard)).says(reset(late, b, c), mark("open", late)) // a was heard of, and is forgotten
+	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", firstFired)).says(reset(late, b, c), mark("open", late)) // This acknowledges the event for /a.
 	for _, header := range []string{"Accept: */*", "Last-Event-ID: none"} {
 		w.watch(events(id), header).says(reset(late+1, b, c), mark("open", late+1))
 	}
 	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", late)).says(mark("open", late))
 	if now, _ := w.State(); len(slices.Collect(now.Sessions.Spent(owner))) != 0 {
-		t.Error("what was heard of is still kept")
+		t.Error("the state still keeps fired watches that the session has acknowledged")
 	}
 }

@@ -22,7 +22,7 @@ func TestAZnodeIsWrittenReadAndDeleted(t *testing.T) {
 	s.do("DELETE /v1/znodes/app").is(204)
 	p := s.do("GET /v1/znodes/app").fails(404, wire.NoNode)
 	if p.Path != "/app" || p.Zxid != 5 {
-		t.Errorf("the problem is about %s at %d", p.Path, p.Zxid)
+		t.Errorf("the problem is for %s at zxid %d, want /app at 5", p.Path, p.Zxid)
 	}
 	s.do("DELETE /v1/znodes/app").fails(404, wire.NoNode)
 }
@@ -45,7 +45,7 @@ func TestPathsAreParsedAndNeverCleaned(t *testing.T) {
 	s.do("GET /v1/znodes/a/b").is(200).says("both")
 	s.do("PUT /v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6").is(201).has("Location", "/v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6")
 	if path := read[wire.Znode](s.do("GET /v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6?format=json").is(200)).Path; path != "/ä ?#%🐦" {
-		t.Errorf("the path is %q", path)
+		t.Errorf("the path is %q, want the unescaped name", path)
 	}
 	for _, path := range []string{
 		"/a//b", "//a", "/a/", "/a/.", "/a/..", "/a/../a", "/a/%2e%2e/a", "/a%2F%2Fb", "/a/%2F", "/%00", "/%1f", "/%7f",
@@ -53,14 +53,14 @@ func TestPathsAreParsedAndNeverCleaned(t *testing.T) {
 	} {
 		for _, method := range []string{"GET", "HEAD", "PUT", "POST", "DELETE"} {
 			if a := s.do(method + " /v1/znodes" + path); a.status != 400 {
-				t.Errorf("%s %s: %d", method, path, a.status)
+				t.Errorf("%s %s returned %d, want 400", method, path, a.status)
 			}
 		}
 		s.do("GET /v1/children"+path).fails(400, wire.BadArguments)
 	}
 	s.do("GET /v1/znodes"+strings.Repeat("/x", 128)).fails(404, wire.NoNode)
 	if s.Proposed() != 3 {
-		t.Errorf("%d proposals for 3 good writes", s.Proposed())
+		t.Errorf("got %d proposals, want 3 for the valid writes", s.Proposed())
 	}
 }
 
@@ -68,7 +68,7 @@ func TestPreconditions(t *testing.T) {
 	for _, c := range []struct {
 		name, request string
 		status        int
-		code          wire.Code // "" if it is carried out
+		code          wire.Code // "" for success
 	}{
 		{"tag", "PUT /v1/znodes/a\nIf-Match: \"1.1\"", 200, ""},
 		{"tag without quotes", "PUT /v1/znodes/a\nIf-Match: 1.1", 200, ""},
@@ -83,14 +83,14 @@ func TestPreconditions(t *testing.T) {
 		{"weak", "PUT /v1/znodes/a\nIf-Match: W/\"1.1\"", 412, wire.BadVersion},
 		{"children's tag", "PUT /v1/znodes/a\nIf-Match: \"c1.1\"", 412, wire.BadVersion},
 		{"foreign tag", "PUT /v1/znodes/a\nIf-Match: \"x\"", 412, wire.BadVersion},
-		{"number not as we write it", "PUT /v1/znodes/a\nIf-Match: \"01.1\"", 412, wire.BadVersion},
-		{"version beyond all", "PUT /v1/znodes/a\nIf-Match: \"99999999999999999999\"", 412, wire.BadVersion},
-		{"tag of nothing", "PUT /v1/znodes/none\nIf-Match: \"0.1\"", 412, wire.NoNode},
-		{"any of nothing", "PUT /v1/znodes/none\nIf-Match: *", 412, wire.NoNode},
+		{"leading zero", "PUT /v1/znodes/a\nIf-Match: \"01.1\"", 412, wire.BadVersion},
+		{"version out of range", "PUT /v1/znodes/a\nIf-Match: \"99999999999999999999\"", 412, wire.BadVersion},
+		{"tag of a missing znode", "PUT /v1/znodes/none\nIf-Match: \"0.1\"", 412, wire.NoNode},
+		{"any with a missing znode", "PUT /v1/znodes/none\nIf-Match: *", 412, wire.NoNode},
 		{"missing parent", "PUT /v1/znodes/none/x\nIf-Match: *", 404, wire.NoNode},
 		{"create", "PUT /v1/znodes/new\nIf-None-Match: *", 201, ""},
-		{"create what is there", "PUT /v1/znodes/a\nIf-None-Match: *", 412, wire.NodeExists},
-		{"create below nothing", "PUT /v1/znodes/none/x\nIf-None-Match: *", 404, wire.NoNode},
+		{"create an existing znode", "PUT /v1/znodes/a\nIf-None-Match: *", 412, wire.NodeExists},
+		{"create without a parent", "PUT /v1/znodes/none/x\nIf-None-Match: *", 404, wire.NoNode},
 		{"both", "PUT /v1/znodes/a\nIf-Match: *\nIf-None-Match: *", 400, wire.BadArguments},
 		{"if-none-match with a tag", "PUT /v1/znodes/a\nIf-None-Match: \"1.1\"", 400, wire.BadArguments},
 		{"no tag", "PUT /v1/znodes/a\nIf-Match: abc", 400, wire.BadArguments},
@@ -99,11 +99,11 @@ func TestPreconditions(t *testing.T) {
 		{"no comma", "PUT /v1/znodes/a\nIf-Match: \"0.1\" \"1.1\"", 400, wire.BadArguments},
 		{"star in a list", "PUT /v1/znodes/a\nIf-Match: 0.1, *", 400, wire.BadArguments},
 		{"too many", "PUT /v1/znodes/a\nIf-Match: 0" + strings.Repeat(", 0", 16), 400, wire.BadArguments},
-		{"as many as there may be", "PUT /v1/znodes/a\nIf-Match: 1" + strings.Repeat(", 0", 15), 200, ""},
+		{"maximum number of tags", "PUT /v1/znodes/a\nIf-Match: 1" + strings.Repeat(", 0", 15), 200, ""},
 		{"delete", "DELETE /v1/znodes/a\nIf-Match: \"1.1\"", 204, ""},
 		{"delete any", "DELETE /v1/znodes/a\nIf-Match: *", 204, ""},
 		{"delete old version", "DELETE /v1/znodes/a\nIf-Match: 0", 412, wire.BadVersion},
-		{"delete nothing", "DELETE /v1/znodes/none\nIf-Match: *", 412, wire.NoNode},
+		{"delete a missing znode", "DELETE /v1/znodes/none\nIf-Match: *", 412, wire.NoNode},
 		{"delete if none", "DELETE /v1/znodes/a\nIf-None-Match: *", 400, wire.BadArguments},
 		{"post", "POST /v1/znodes/new\nIf-None-Match: *", 400, wire.BadArguments},
 	} {
@@ -121,25 +121,25 @@ func TestPreconditions(t *testing.T) {
 				t.Errorf("the problem does not say that the version is 1: %s", a.body)
 			}
 			if c.status == 404 && p.Path != "/none" {
-				t.Errorf("the problem is about %s", p.Path)
+				t.Errorf("the problem's path is %s, want /none", p.Path)
 			}
 			s.do("GET /v1/znodes/a").is(200).says("two").has("Holt-Zxid", "2")
 		})
 	}
 }
 
-func TestATagOfADeletedZnodeDoesNotFitTheNextOne(t *testing.T) {
+func TestETagOfADeletedZnodeDoesNotMatchItsReplacement(t *testing.T) {
 	s := start(t)
 	tag := s.do("PUT /v1/znodes/a").is(201).header.Get("ETag")
 	s.do("DELETE /v1/znodes/a").is(204)
 	s.do("PUT /v1/znodes/a").is(201).has("Znode-Version", "0")
 	if d := s.do("PUT /v1/znodes/a\nIf-Match: "+tag).fails(412, wire.BadVersion).Detail; !strings.HasPrefix(d, "/a is at version 0, czxid 3; ") {
-		t.Errorf("it says %q, not that it is another znode", d)
+		t.Errorf("the detail is %q, want it to name version 0 and the new czxid 3", d)
 	}
 	s.do("PUT /v1/znodes/a\nIf-Match: 0").is(200)
 }
 
-func TestAServerMayAskForPreconditions(t *testing.T) {
+func TestRequirePreconditionRejectsUnconditionalWrites(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do("PUT /v1/znodes/a").fails(428, wire.PreconditionRequired)
 	s.do("PUT /v1/znodes/a\nIf-None-Match: *").is(201)
@@ -168,35 +168,36 @@ func TestNotModified(t *testing.T) {
 	s.do("GET /v1/children/a?include=data\nIf-None-Match: \"c1.1\"").is(200)
 }
 
+// A znode can be read raw or as JSON, in which binary data is encoded as base64.
 func TestRepresentations(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/text\n\nzwölf <&> \"\\\n\t\x01").is(201)
 	s.do("PUT /v1/znodes/bytes\n\n\xff\x00").is(201)
 	text := read[wire.Znode](s.do("GET /v1/znodes/text?format=json").is(200).has("Content-Type", "application/json").has("ETag", `"0.1"`))
 	if text.Encoding != wire.UTF8 || text.Data != "zwölf <&> \"\\\n\t\x01" || text.Stat.DataLength != 16 {
-		t.Errorf("the text came as %+v", text)
+		t.Errorf("GET /text returned %+v, want the original 16 bytes as utf8", text)
 	}
 	bytes := read[wire.Znode](s.do("GET /v1/znodes/bytes\nAccept: application/json"))
 	if bytes.Encoding != wire.Base64 || bytes.Data != "/wA=" {
-		t.Errorf("the bytes came as %+v", bytes)
+		t.Errorf("GET /bytes returned %+v, want /wA= in base64", bytes)
 	}
 	s.do("GET /v1/znodes/bytes?format=raw\nAccept: application/json").is(200).says("\xff\x00")
 	s.do("HEAD /v1/znodes/text?format=json").is(200).says("").has("Content-Type", "application/json")
 }
 
-func TestCreating(t *testing.T) {
+func TestPostCreatesPlainAndSequentialZnodes(t *testing.T) {
 	s := start(t)
 	s.do("POST /v1/znodes/q\n\ndata").is(201).has("Location", "/v1/znodes/q")
 	s.do("POST /v1/znodes/q").fails(409, wire.NodeExists)
 	if p := s.do("POST /v1/znodes/none/x").fails(404, wire.NoNode); p.Path != "/none" {
-		t.Errorf("the missing parent is %s", p.Path)
+		t.Errorf("the problem's path is %s, want /none", p.Path)
 	}
 	for i, c := range []struct{ target, got string }{
 		{"/v1/znodes/q/job-", "/q/job-0000000000"}, {"/v1/znodes/q/", "/q/0000000001"}, {"/v1/znodes/q/..", "/q/..0000000002"},
 	} {
 		a := s.do("POST "+c.target+"?mode=persistent_sequential\n\nx").is(201).has("Location", "/v1/znodes"+c.got)
 		if w := read[wire.Written](a); w.Path != c.got || w.Stat.DataLength != 1 {
-			t.Errorf("%d: written %+v", i, w)
+			t.Errorf("POST %d returned %+v, want %s with 1 byte of data", i, w, c.got)
 		}
 	}
 }
@@ -253,7 +254,7 @@ func TestNegotiatedResponsesVaryByAccept(t *testing.T) {
 	s.do("GET /v1/znodes?format=raw").has("Vary", "")
 }
 
-func TestFirstMistakesNameTheirRemedy(t *testing.T) {
+func TestErrorsForCommonMistakesSuggestAFix(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a/b?parents=true").is(201)
 	s.do("PUT /v1/znodes/locked?acl=world:anyone:c").is(201)

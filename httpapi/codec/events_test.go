@@ -11,8 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// TestBlocksAreOneLineOfJSON: whatever is in a znode, a block has its fields and no other, and the data is JSON that says
-// what is in the znode; and MessageBytes does not promise less than it takes.
+// A znode's data cannot inject SSE fields and survives the JSON encoding. MessageBytes never underestimates the size.
 func TestBlocksAreOneLineOfJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	pieces := []string{"\n", "\r", "\r\n\r\n", "data: x", "id: 1", "\x00", "\"", "\\", "\u2028", "é", "<&>", "\xff", "\x1f", "\x7f", "😀", " "}
@@ -30,10 +29,10 @@ func TestBlocksAreOneLineOfJSON(t *testing.T) {
 		}}
 		full := AppendMessage(nil, msg, now)
 		if promised := MessageBytes(msg, now); len(full) > promised {
-			t.Errorf("%q: %d bytes, promised %d", data.String(), len(full), promised)
+			t.Errorf("the message for %q has %d bytes, want at most the estimate %d", data.String(), len(full), promised)
 		}
 		if got := len(AppendValue(nil, n.Data())); got > valueBytes(n.Data())+1 || got < valueBytes(n.Data())-1 {
-			t.Errorf("%q: a value of %d bytes, promised %d", data.String(), got, valueBytes(n.Data()))
+			t.Errorf("the value %q has %d bytes, want the estimate %d ± 1", data.String(), got, valueBytes(n.Data()))
 		}
 		var got struct {
 			Zxid   uint64
@@ -42,15 +41,15 @@ func TestBlocksAreOneLineOfJSON(t *testing.T) {
 		decodeBlock(t, full, "id data", &got)
 		e := got.Events[0]
 		if got.Zxid != 1 || e.Path != p.String() || got.Events[1].Cause != "session_expired" {
-			t.Fatalf("case %d: %+v", i, got)
+			t.Fatalf("case %d: decoded %+v, want zxid 1, the original path and the cause session_expired", i, got)
 		}
 		if utf8.ValidString(data.String()) && (e.Encoding != "utf8" || e.Data != data.String()) {
-			t.Errorf("case %d: %q came as %q", i, data.String(), e.Data)
+			t.Errorf("case %d: the data %q was decoded as %q, want it unchanged in utf8", i, data.String(), e.Data)
 		}
 		var state struct{ Path, Data, Encoding string }
 		decodeBlock(t, AppendState(nil, n, true), "event data", &state)
 		if state.Path != p.String() || state.Data != e.Data || state.Encoding != e.Encoding {
-			t.Errorf("case %d: %+v", i, state)
+			t.Errorf("case %d: the state is %+v, want the path and data of %+v", i, state, e)
 		}
 	}
 }
@@ -60,7 +59,7 @@ func decodeBlock(t *testing.T, b []byte, fields string, v any) {
 	t.Helper()
 	body, ok := strings.CutSuffix(string(b), "\n\n")
 	if !ok || strings.Contains(body, "\n\n") || strings.ContainsAny(body, "\r\x00") || !utf8.Valid(b) {
-		t.Fatalf("no block: %q", b)
+		t.Fatalf("%q is not a single valid SSE block", b)
 	}
 	var names []string
 	for line := range strings.SplitSeq(body, "\n") {
@@ -68,7 +67,7 @@ func decodeBlock(t *testing.T, b []byte, fields string, v any) {
 		names = append(names, name)
 		if name == "data" {
 			if err := json.Unmarshal([]byte(value), v); err != nil {
-				t.Fatalf("%v: %q", err, value)
+				t.Fatalf("decoding the data field: %v: %q", err, value)
 			}
 		}
 	}
@@ -77,7 +76,7 @@ func decodeBlock(t *testing.T, b []byte, fields string, v any) {
 	}
 }
 
-func TestNamedBlocks(t *testing.T) {
+func TestEncodingOfControlEventsAndComments(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
 		{string(AppendMark(nil, "open", 7, `n"1`)), "event: open\nid: 7\ndata: {\"zxid\":7,\"leader\":\"n\\\"1\"}\n\n"},
 		{string(AppendReset(nil, 7, "lagged", nil, true, false)), "event: reset\nid: 7\ndata: {\"zxid\":7,\"reason\":\"lagged\",\"events\":[]}\n\n"},

@@ -13,7 +13,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestJSONIsThatOfWire(t *testing.T) {
+func TestZnodeEncodersMatchTheWireTypes(t *testing.T) {
 	m := znode.NewMachine()
 	for _, c := range []struct{ path, data string }{
 		{"/a", "text"}, {"/a/\"<&>\\ä🐦\u2028", "\x00\x01\x1f \"\\/\b\f\n\r\t\x7f"}, {"/b", "\xff\xfe"}, {"/c", ""}, {"/d", "\xef\xbf\xbd"},
@@ -26,12 +26,12 @@ func TestJSONIsThatOfWire(t *testing.T) {
 		if !utf8.ValidString(c.data) {
 			want.Data, want.Encoding = base64.StdEncoding.EncodeToString([]byte(c.data)), wire.Base64
 		}
-		same(t, AppendZnode(nil, n, &stat), &want)
-		same(t, AppendWritten(nil, c.path, &stat), &wire.Written{Path: c.path, Stat: *wireStat(stat)})
+		checkEncoding(t, AppendZnode(nil, n, &stat), &want)
+		checkEncoding(t, AppendWritten(nil, c.path, &stat), &wire.Written{Path: c.path, Stat: *wireStat(stat)})
 		open := &[]wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrwa"}}
-		same(t, AppendChild(nil, n, Include{Stat: true, Data: true, ACL: true}),
+		checkEncoding(t, AppendChild(nil, n, Include{Stat: true, Data: true, ACL: true}),
 			&wire.Child{Name: n.Name(), Stat: wireStat(stat), Data: &want.Data, Encoding: want.Encoding, Mode: "persistent", ACL: open})
-		same(t, AppendTreeLine(nil, n, Include{Data: true, ACL: true}),
+		checkEncoding(t, AppendTreeLine(nil, n, Include{Data: true, ACL: true}),
 			&wire.TreeLine{Path: c.path, Mode: "persistent", Stat: wireStat(stat), Data: &want.Data, Encoding: want.Encoding, ACL: open})
 	}
 }
@@ -44,14 +44,14 @@ func wireStat(s znode.Stat) *wire.Stat {
 	}
 }
 
-// same checks that b is what encoding/json writes of want: the same fields in the same order.
-func same[T any](t *testing.T, b []byte, want *T) {
+// checkEncoding checks that b decodes to want, and has its fields in the order that encoding/json uses.
+func checkEncoding[T any](t *testing.T, b []byte, want *T) {
 	t.Helper()
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	var got T
 	if err := d.Decode(&got); err != nil || !reflect.DeepEqual(&got, want) {
-		t.Errorf("%s\nis %+v (%v)\nwant %+v", b, got, err, *want)
+		t.Errorf("%s\ndecodes to %+v (%v)\nwant %+v", b, got, err, *want)
 	}
 	ours, theirs := new(bytes.Buffer), new(bytes.Buffer)
 	enc := json.NewEncoder(theirs)
@@ -64,7 +64,7 @@ func same[T any](t *testing.T, b []byte, want *T) {
 	}
 }
 
-// keys are the names of all fields in their order.
+// keys returns all strings of a JSON text in order, including the field names.
 func keys(s string) string {
 	var out []string
 	d := json.NewDecoder(strings.NewReader(s))

@@ -8,15 +8,15 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestTheEndOfAPipelineIsThatOfWire(t *testing.T) {
+func TestPipelineEndMatchesTheWireType(t *testing.T) {
 	for _, reason := range []string{"", wire.Cut} {
 		end := wire.PipelineEnd{Ended: true, Answered: 7, Code: wire.BadArguments, Status: 400, Detail: "a \"line\"\n", Reason: reason}
-		same(t, AppendPipelineEnd(nil, &end), &end)
+		checkEncoding(t, AppendPipelineEnd(nil, &end), &end)
 	}
 }
 
-// A refusal says all that its problem does, and leaves out what that does not say.
-func TestARefusalIsThatOfWire(t *testing.T) {
+// The encoded line has exactly those fields of the problem that are set.
+func TestPipelineRefusalMatchesTheWireType(t *testing.T) {
 	number, failed := int64(5), 1
 	for _, p := range []wire.Problem{
 		{Code: wire.NoNode, Status: 404},
@@ -31,7 +31,7 @@ func TestARefusalIsThatOfWire(t *testing.T) {
 		b := append(AppendRefusal([]byte(`{"line":3`), &p, p.Done), '}')
 		var got wire.PipelineResult
 		if err := wire.Decode(string(b), &got); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s\nis %+v (%v)\nwant %+v", b, got, err, want)
+			t.Errorf("%s\ndecodes to %+v (%v)\nwant %+v", b, got, err, want)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// TestResultsAreThoseOfWire: of every op, carried out and replayed, the fields that wire promises, in its order.
-func TestResultsAreThoseOfWire(t *testing.T) {
+// Each kind of op has the documented fields in order, and its replay is encoded identically.
+func TestOpResultsMatchTheWireType(t *testing.T) {
 	fields := map[string]string{
 		"create": "op path stat", "set": "op path stat", "check": "op path stat", "delete": "op path stat deleted",
 		"get": "op path data encoding stat mode ttl_ms", "children": "op path children stat", "exists": "op path exists stat",
@@ -31,30 +31,30 @@ func TestResultsAreThoseOfWire(t *testing.T) {
 	m.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(znode.SessionKey{1}, 10_000)}})
 	first, again := m.Apply(txn), m.Apply(txn)
 	if first.Code != znode.OK || first.Replayed || !again.Replayed {
-		t.Fatalf("%s, replayed %v", first.Code, again.Replayed)
+		t.Fatalf("the transaction returned %s and its repeat has Replayed = %v, want ok and true", first.Code, again.Replayed)
 	}
-	told := make(map[string]bool)
+	seenOps := make(map[string]bool)
 	for i := range txn.Ops {
 		b := string(AppendOpResult(nil, &txn.Ops[i], &first.Ops[i]))
 		if twice := string(AppendOpResult(nil, &txn.Ops[i], &again.Ops[i])); twice != b {
-			t.Errorf("%s\nreplayed as\n%s", b, twice)
+			t.Errorf("the result %s\nwas replayed as\n%s, want them equal", b, twice)
 		}
 		d := json.NewDecoder(strings.NewReader(b))
 		d.DisallowUnknownFields()
 		var got wire.TxnResult
 		if err := d.Decode(&got); err != nil {
-			t.Fatalf("%s: %v", b, err)
+			t.Fatalf("decoding %s: %v", b, err)
 		}
-		told[got.Op] = true
+		seenOps[got.Op] = true
 		if want := fields[got.Op]; outerKeys(t, b) != want {
 			t.Errorf("%s\nhas fields %s, want %s", b, outerKeys(t, b), want)
 		}
-		if got.Stat != nil { // else encoding/json leaves it out
-			same(t, []byte(b), &got)
+		if got.Stat != nil { // encoding/json would omit a nil stat.
+			checkEncoding(t, []byte(b), &got)
 		}
 	}
-	if len(told) != len(fields) {
-		t.Errorf("of %d ops there are results of %d", len(fields), len(told))
+	if len(seenOps) != len(fields) {
+		t.Errorf("want results for %d kinds of op, got %d", len(fields), len(seenOps))
 	}
 	for i, want := range map[int]string{
 		2:  `"data":"/w==","encoding":"base64"`,
@@ -66,18 +66,18 @@ func TestResultsAreThoseOfWire(t *testing.T) {
 		12: `{"op":"delete","path":"/a","stat":null,"deleted":2}`,
 	} {
 		if b := string(AppendOpResult(nil, &txn.Ops[i], &again.Ops[i])); !strings.Contains(b, want) {
-			t.Errorf("%s\nwithout %s", b, want)
+			t.Errorf("the result is %s, want it to contain %s", b, want)
 		}
 	}
 	if b := string(AppendOpResult(nil, &txn.Ops[2], &again.Ops[2])); !strings.HasSuffix(b, `,"mode":"persistent_with_ttl","ttl_ms":1234}`) {
-		t.Errorf("of a znode with a ttl: %s", b)
+		t.Errorf("the get of a TTL znode is %s, want it to end with its mode and ttl_ms 1234", b)
 	}
 	if b := string(AppendOpResult(nil, &txn.Ops[4], &again.Ops[4])); !strings.HasSuffix(b, `,"mode":"container","ttl_ms":0}`) {
-		t.Errorf("of a container: %s", b)
+		t.Errorf("the get of a container is %s, want it to end with its mode and ttl_ms 0", b)
 	}
 }
 
-// outerKeys are the names of the fields of an object, not of those in it.
+// outerKeys returns the top-level field names of a JSON object.
 func outerKeys(t *testing.T, object string) string {
 	t.Helper()
 	var names []string

@@ -8,7 +8,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// quick are lines that must not need encoding/json, or the pipeline is as slow as it is.
+// quick holds lines that ScanPipelineLine must parse itself, because encoding/json is much slower.
 var quick = []string{
 	`{"id":17,"op":"set","path":"/service/instance-0001","data":"hello"}`,
 	`{ "id" : "a\"b" , "op" : "create" , "path" : "/a" , "data" : "\\\n\t\/" , "mode" : "persistent_sequential" , "parents" : true }`,
@@ -26,23 +26,24 @@ var slow = []string{
 	`{"op":"a"}x`, `{"txn":[{"id":1}]}`, `{"txn":{}}`, `{"id":{}}`, `{"data":"a`, `{"data":"a\`, `{"op" "a"}`, `{"version":tru}`,
 }
 
+// ScanPipelineLine parses common lines as wire.Decode does, and declines unusual or invalid ones.
 func TestScanLine(t *testing.T) {
 	for _, text := range quick {
 		var line wire.PipelineLine
 		if !ScanPipelineLine(text, &line) {
-			t.Errorf("%s is left to wire.Decode", text)
+			t.Errorf("ScanPipelineLine(%s) = false, want true", text)
 		}
 		agrees(t, text)
 	}
 	for _, text := range slow {
 		var line wire.PipelineLine
 		if ScanPipelineLine(text, &line) && text != `{}` {
-			t.Errorf("%s is read as %+v", text, line)
+			t.Errorf("ScanPipelineLine(%s) parsed %+v, want it to decline", text, line)
 		}
 	}
 }
 
-// agrees holds ScanPipelineLine to wire.Decode: what it takes is what that gives.
+// agrees checks that wire.Decode gives the same result for a line that ScanPipelineLine accepts.
 func agrees(t *testing.T, text string) {
 	t.Helper()
 	var fast, strict wire.PipelineLine
@@ -50,10 +51,10 @@ func agrees(t *testing.T, text string) {
 		return
 	}
 	if err := wire.Decode(text, &strict); err != nil {
-		t.Fatalf("%q is refused (%v), and read as %+v", text, err, fast)
+		t.Fatalf("wire.Decode(%q) = %v, but ScanPipelineLine parsed %+v", text, err, fast)
 	}
 	if !reflect.DeepEqual(fast, strict) {
-		t.Fatalf("%q reads as %+v, not %+v", text, fast, strict)
+		t.Fatalf("ScanPipelineLine(%q) parsed %+v, want %+v", text, fast, strict)
 	}
 }
 
@@ -76,7 +77,7 @@ func BenchmarkPipelineLine(b *testing.B) {
 			for b.Loop() {
 				var l wire.PipelineLine
 				if !read(&l) {
-					b.Fatal("it is refused")
+					b.Fatal("a valid line was rejected")
 				}
 			}
 		})

@@ -9,14 +9,14 @@ import (
 	"holt/httpapi/wire"
 )
 
-// treeLine is a line as an export has it, with data of so many bytes.
+// treeLineOf returns an export line with the given amount of data.
 func treeLineOf(bytes int) string {
 	return `{"path":"/big/d0001/n-0000000042","mode":"persistent","ttl_ms":0,"created":0,"stat":{"version":0,"cversion":0,"aversion":0,` +
 		`"czxid":17,"mzxid":42,"pzxid":40,"ctime":1795301423000,"mtime":1795301499000,"ephemeral_owner":"","data_length":256,"num_children":0},` +
 		`"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}],"data":"` + strings.Repeat("x", bytes) + `","encoding":"utf8"}`
 }
 
-// The fast way to read a line and the strict one agree on all lines that the fast one takes.
+// ScanTreeLine agrees with wire.Decode on every line that it accepts.
 func FuzzTreeLine(f *testing.F) {
 	stat := `{"path":"/a","mode":"persistent","stat":`
 	for _, line := range []string{
@@ -34,7 +34,7 @@ func FuzzTreeLine(f *testing.F) {
 			return
 		}
 		if err := wire.Decode(text, &strict); err != nil {
-			t.Fatalf("%q is taken, and is %v", text, err)
+			t.Fatalf("ScanTreeLine accepts %q, but wire.Decode() = %v", text, err)
 		}
 		stat := strict.Stat
 		strict.Stat = nil
@@ -44,14 +44,14 @@ func FuzzTreeLine(f *testing.F) {
 		a, _ := json.Marshal(fast)
 		b, _ := json.Marshal(strict)
 		if !bytes.Equal(a, b) {
-			t.Fatalf("%q is %s, should be %s", text, a, b)
+			t.Fatalf("ScanTreeLine(%q) parsed %s, want %s", text, a, b)
 		}
 	})
 }
 
-func TestWhatAnExportHasIsReadFast(t *testing.T) {
+func TestScanTreeLineAcceptsAnExportedLine(t *testing.T) {
 	var line wire.TreeLine
 	if !ScanTreeLine(treeLineOf(10), &line) || line.Path != "/big/d0001/n-0000000042" || *line.Data != "xxxxxxxxxx" || (*line.ACL)[0] != (wire.ACLEntry{Scheme: "world", ID: "anyone", Perms: "cdrwa"}) {
-		t.Errorf("read %+v", line)
+		t.Errorf("ScanTreeLine() parsed %+v, want the line's path, data and ACL", line)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"holt/httpapi/metrics"
 )
 
-// scrape is /metrics of an API, asked after some requests.
+// scrape sends the requests to a new API, and returns the lines of /metrics.
 func scrape(t *testing.T, requests ...string) []string {
 	t.Helper()
 	reg := prometheus.NewRegistry()
@@ -42,7 +42,7 @@ func scrape(t *testing.T, requests ...string) []string {
 		a.Handler().ServeHTTP(w, r)
 	}
 	if w.Code != http.StatusOK || w.Header().Get("Holt-Zxid") == "" {
-		t.Fatalf("/metrics answers %d with %v", w.Code, w.Header())
+		t.Fatalf("/metrics returned %d with %v, want 200 with Holt-Zxid", w.Code, w.Header())
 	}
 	return strings.Split(w.Body.String(), "\n")
 }
@@ -59,17 +59,17 @@ func TestRequestsAreCountedByRouteAndNeverByPath(t *testing.T) {
 		`holt_http_requests_total{method="",route="",status="404"} 1`,
 		`holt_http_requests_total{method="",route="",status="405"} 1`,
 		`holt_http_request_duration_seconds_count{method="PUT",route="/v1/znodes/*"} 2`,
-		`holt_http_requests_in_flight 1`, // the one that asks
+		`holt_http_requests_in_flight 1`, // the scrape itself
 	} {
 		if !slices.Contains(got, want) {
-			t.Errorf("there is no %s", want)
+			t.Errorf("the metrics lack the line %s", want)
 		}
 	}
 	if strings.Contains(strings.Join(got, "\n"), `route="/v1/txn"`) {
 		t.Error("a route that was never used has series")
 	}
 	if all := strings.Join(got, "\n"); strings.Contains(strings.ToLower(all), "secret") {
-		t.Error("a label holds what a client sent")
+		t.Error("a label contains a client's path or unknown method")
 	}
 }
 
@@ -79,7 +79,7 @@ func TestTheSameMetricsCannotBeRegisteredTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := metrics.New(reg); err == nil {
-		t.Error("nothing is wrong with the second")
+		t.Error("a second New() with the same registry succeeded, want an error")
 	}
 }
 
@@ -87,7 +87,7 @@ func TestTheLatencyExcludesTheWaitOfALongPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := scrape(t, "GET /v1/znodes/none?wait=10s")
 		if want := `holt_http_request_duration_seconds_sum{method="GET",route="/v1/znodes/*"} 0`; !slices.Contains(got, want) {
-			t.Errorf("there is no line %s", want)
+			t.Errorf("the metrics lack the line %s", want)
 		}
 	})
 }

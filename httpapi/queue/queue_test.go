@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestNames(t *testing.T) {
+func TestParseEntryNames(t *testing.T) {
 	for name, want := range map[string]Place{
 		"s17-lock-0000000042":               {Number: 42},
 		"s17.shared-lock-0000000042":        {Number: 42, Kind: Kind{Shared: true}},
@@ -16,22 +16,22 @@ func TestNames(t *testing.T) {
 		"s17__lock__0000000042":             {Number: 42},
 		"_c_8f1f-lock-0000000007":           {Number: 7},              // Curator, go-zookeeper
 		"lock-0000000007":                   {Number: 7},              // by hand
-		"x@s17.shared05-lock-0000000007":    {Number: 7, Holder: "x"}, // not one of ours
+		"x@s17.shared05-lock-0000000007":    {Number: 7, Holder: "x"}, // holt writes no leading zero.
 		"x-10000000000":                     {Number: 1e10},
 	} {
 		want.Name = name
 		if got, ok := Parse(name); !ok || got != want {
-			t.Errorf("%s reads as %+v, %v", name, got, ok)
+			t.Errorf("Parse(%q) = %+v, %v, want %+v", name, got, ok, want)
 		}
 	}
 	for _, name := range []string{"", "config", "lock-7", "lock-000000007", "lock-99999999999999999999"} {
 		if got, ok := Parse(name); ok {
-			t.Errorf("%s reads as %+v", name, got)
+			t.Errorf("Parse(%q) = %+v, want it to be rejected", name, got)
 		}
 	}
 }
 
-func TestWhatIsWrittenIsReadBack(t *testing.T) {
+func TestEntryNamesRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		k := Kind{Shared: rapid.Bool().Draw(t, "shared")}
 		if k.Shared {
@@ -41,40 +41,40 @@ func TestWhatIsWrittenIsReadBack(t *testing.T) {
 		mark := rapid.StringN(1, 20, MaxHolderBytes).Filter(func(s string) bool { return CheckMark(s) == "" }).Draw(t, "mark")
 		name := Prefix("s17", holder, k, mark) + "0000000003"
 		if p, ok := Parse(name); !ok || p != (Place{name, 3, holder, k}) {
-			t.Fatalf("%q reads as %+v, %v", name, p, ok)
+			t.Fatalf("Parse(%q) = %+v, %v, want number 3, holder %q and kind %+v", name, p, ok, holder, k)
 		}
 	})
 }
 
-// Who holds the lock is told by the rule itself, put plainly; nobody who holds it loses it because others come or go.
-func TestWhoHoldsIt(t *testing.T) {
+// A holder also never loses the lock because other entries are added or removed.
+func TestHoldersMatchANaiveModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q := New()
-		var there []Place
+		var entries []Place
 		held := map[string]bool{}
 		for number := range rapid.IntRange(1, 30).Draw(t, "steps") {
-			if len(there) > 0 && rapid.Bool().Draw(t, "leaves") {
-				i := rapid.IntRange(0, len(there)-1).Draw(t, "who")
-				q.Remove(there[i].Name)
-				delete(held, there[i].Name)
-				there = slices.Delete(there, i, i+1)
+			if len(entries) > 0 && rapid.Bool().Draw(t, "leaves") {
+				i := rapid.IntRange(0, len(entries)-1).Draw(t, "who")
+				q.Remove(entries[i].Name)
+				delete(held, entries[i].Name)
+				entries = slices.Delete(entries, i, i+1)
 			} else {
 				k := rapid.SampledFrom([]Kind{{}, {Shared: true}, {Shared: true, Limit: 2}, {Shared: true, Limit: 3}}).Draw(t, "kind")
 				p, _ := Parse(fmt.Sprintf("%s%010d", Prefix("s1", "", k, DefaultMark), number))
 				q.Add(p.Name)
-				there = append(there, p)
+				entries = append(entries, p)
 			}
 			var holders []string
 			for p := range q.Holders {
 				holders = append(holders, p.Name)
 			}
-			for i, p := range there {
-				want := mayHold(there[:i+1])
+			for i, p := range entries {
+				want := mayHold(entries[:i+1])
 				if ahead, holds := q.Ahead(p); ahead != i || holds != want || slices.Contains(holders, p.Name) != want {
-					t.Fatalf("%s of %v: %d ahead, holds %v, want %v", p.Name, there, ahead, holds, want)
+					t.Fatalf("entry %s of %v: Ahead() = %d, %v, want its index and %v, in agreement with Holders", p.Name, entries, ahead, holds, want)
 				}
 				if held[p.Name] && !want {
-					t.Fatalf("%s had the lock and lost it: %v", p.Name, there)
+					t.Fatalf("%s had the lock and lost it: %v", p.Name, entries)
 				}
 				held[p.Name] = want
 			}
@@ -82,7 +82,8 @@ func TestWhoHoldsIt(t *testing.T) {
 	})
 }
 
-// mayHold says whether the last of these holds the lock: it is the first, or all share it, and no limit among them is exceeded.
+// mayHold reports whether the last entry holds the lock: either it is the only one, or all are shared and no limit is
+// exceeded.
 func mayHold(upTo []Place) bool {
 	if len(upTo) == 1 {
 		return true
