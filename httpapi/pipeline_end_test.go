@@ -124,7 +124,11 @@ func TestPipelineOutlastsAnElection(t *testing.T) {
 	p.send(set(1) + set(2))
 	eventually(t, "the proposal is retried", func() bool { return s.Asked() > before+2 })
 	s.Fail(apitest.Faults{})
-	for i, l := range p.all() {
+	lines := p.all()
+	if len(lines) != 2 {
+		t.Fatalf("got the lines %+v, want 2 results", lines)
+	}
+	for i, l := range lines {
 		if l.Code != "ok" || l.Line != uint64(i+1) {
 			t.Errorf("got %s, want ok for line %d", l.raw, i+1)
 		}

@@ -118,7 +118,7 @@ func TestPipelineResultsMatchTransactionResults(t *testing.T) {
 		}
 		refused.Detail = strings.TrimPrefix(refused.Detail, "op 0: ")
 		if got.Code != refused.Code || got.Status != refused.Status || got.Zxid != refused.Zxid || got.Detail != refused.Detail || got.Path != refused.Path ||
-			fmt.Sprint(got.Limit, got.CurrentVersion) != fmt.Sprint(refused.Limit, refused.CurrentVersion) && *got.CurrentVersion != *refused.CurrentVersion {
+			or(got.Limit, -1) != or(refused.Limit, -1) || or(got.CurrentVersion, -1) != or(refused.CurrentVersion, -1) {
 			t.Errorf("%s:\n got %s\nwant %s", op, got.raw, want.body)
 		}
 		if got.Failed != nil || got.Results != nil {

@@ -213,18 +213,15 @@ func TestInvalidImportRequestsAreRejected(t *testing.T) {
 		"PUT /v1/tree/x\nIf-Match: *\n\n" + leaf("/a", ""):                       {400, wire.BadArguments},
 		"PUT /v1/tree/x\nIdempotency-Key: a b\n\n" + leaf("/a", ""):              {400, wire.BadArguments},
 		"PUT /v1/tree/x\nHolt-Session: " + someID('7') + "\n\n" + leaf("/a", ""): {410, wire.SessionExpired},
-		"PUT /v1/tree" + strings.Repeat("/x", 127) + "?parents=true\n\n" + leaf("/a", "") + "\n" + leaf("/a/b", "") + "\n" + leaf("/a/b/c", ""): {400, wire.BadArguments},
 	} {
 		s.do(request).fails(want.status, want.code)
 	}
-	if n := s.state().Tree.Get(znode.MustPath("/x")); n != nil {
-		// only the deep one could load anything
-		for n := range s.state().Tree.Subtree(znode.MustPath("/x")) {
-			if n.Data() != "" {
-				t.Errorf("there is %s", n.Path())
-			}
-		}
+	if s.state().Tree.Get(znode.MustPath("/x")) != nil {
+		t.Error("a rejected import created /x")
 	}
+	// The last line exceeds the maximum depth only once it is placed below the target.
+	deepTarget := strings.Repeat("/x", 127) + "?parents=true"
+	s.do(put(deepTarget, leaf("/a", ""), leaf("/a/b", ""), leaf("/a/b/c", ""))).fails(400, wire.BadArguments)
 }
 
 // truncatedBody is a request body that fails instead of ending.

@@ -50,6 +50,7 @@ func TestOpConstructorsPreserveBinaryDataAndPreconditions(t *testing.T) {
 	if _, err := c.Txn(ctx, []wire.Op{client.DeleteOp("/a", client.Version(1))}); err != nil {
 		t.Errorf("Txn() that deletes version 1 = %v, want nil", err)
 	}
+	s.Apply(znode.SetOp(znode.MustPath("/b"), ""))
 	p := c.Pipeline(ctx)
 	if err := p.Send(wire.PipelineLine{Op: wire.Op{Op: "set", Path: "/b", Data: &raw}}); err != nil {
 		t.Fatal(err)
