@@ -43,14 +43,36 @@ type Entry struct {
 // String returns the name, so that an Entry can be printed directly.
 func (e Entry) String() string { return e.Name }
 
-// execution is one run of a template against one snapshot.
-type execution struct {
-	ctx    context.Context
-	client *client.Client
-	snap   *snapshot
-	used   dependencies
+// maxGuesses limits the values that one execution guesses, because a wrong guess may keep a loop from ending.
+const maxGuesses = MaxPaths
 
-	documents map[documentKey]any // saves a request for each repeated call
+// execution is one run of a template against the data that a reader has so far.
+type execution struct {
+	*reader
+	ctx context.Context
+
+	// These fields describe the run up to its first guess, after which it may be in the wrong branch.
+	used           dependencies
+	announced      dependencies      // the constant subtrees of the blocks that were entered
+	assumedMissing map[string]uint64 // the absent znodes that may be unreadable, with the zxids of their snapshots
+	usedPreview    bool
+	lacksSubtree   bool
+
+	guessed []string // the znodes that had not been read, in the order of the calls
+}
+
+func newExecution(ctx context.Context, r *reader) *execution {
+	return &execution{reader: r, ctx: ctx, used: dependencies{}, announced: dependencies{}, assumedMissing: map[string]uint64{}}
+}
+
+// isGuessing reports whether the execution continues only to find further paths for a preview.
+func (e *execution) isGuessing() bool { return len(e.guessed) > 0 }
+
+// cachedDocument saves a request for each repeated call, also in later executions.
+type cachedDocument struct {
+	value any
+	tag   znode.DocumentTag
+	zxid  uint64 // of the latest snapshot that the value is known to match
 }
 
 type documentKey struct {
@@ -66,7 +88,19 @@ func (e *execution) functions() template.FuncMap {
 		"tree":   func(p string) ([]Entry, error) { return e.list(p, withDescendants) },
 
 		"document": e.document,
+
+		announceFunction: e.announce,
 	}
+}
+
+// announce records subtrees that the template is about to read. It prints nothing.
+func (e *execution) announce(paths ...string) string {
+	for _, p := range paths {
+		if !e.isGuessing() && isPath(p) {
+			e.announced.add(p, withChildren)
+		}
+	}
+	return ""
 }
 
 // readableSubtrees returns the outermost listed paths, except for those that have an unreadable descendant.
@@ -76,32 +110,33 @@ func (e *execution) readableSubtrees() []string {
 	})
 }
 
-// lookUp records a dependency on p and reports whether the znode exists. An unreadable znode is an error, so that it is
-// never mistaken for a missing one.
+// lookUp records a dependency on p and reports whether the znode exists. A znode that is known to be unreadable is an error.
+// Any other absent znode is assumed to be missing, which reader.supply verifies before a result is used.
 func (e *execution) lookUp(p string, at depth) (exists bool, err error) {
 	if _, err := znode.ParsePath(p); err != nil {
 		return false, fmt.Errorf("invalid path %q: %w", p, err)
 	}
-	e.used.add(p, at)
-	if !e.snap.scope.covers(p, at) {
-		return false, errNotInSnapshot
+	source := e.source(p, at)
+	if !e.isGuessing() {
+		e.used.add(p, at)
+		e.usedPreview = e.usedPreview || source != nil && source != e.snap
+		e.lacksSubtree = source == nil && at != znodeOnly
 	}
-	if _, exists = e.snap.znodes[p]; exists || e.snap.hasAllChildren(path.Dir(p)) {
+	if source == nil {
+		if at != znodeOnly || len(e.guessed) == maxGuesses {
+			return false, errNotInSnapshot
+		}
+		e.guessed = append(e.guessed, p)
+		return false, nil
+	}
+	if _, exists = source.znodes[p]; exists || source.hasAllChildren(path.Dir(p)) || e.isGuessing() {
 		return exists, nil
 	}
-	// A watch omits unreadable znodes silently, so only a direct read can tell the two cases apart.
-	z, err := e.client.Stat(e.ctx, p, client.Local)
-	switch {
-	case errors.Is(err, client.NoNode):
-		return false, nil
-	case errors.Is(err, client.NoAuth):
-		return false, denied(p, p)
-	case err != nil:
-		return false, err
-	case z.Stat.Czxid <= e.snap.zxid:
-		return false, denied(p, "an ancestor of "+p)
+	if check, ok := e.checks[p]; ok && check.zxid == source.zxid {
+		return false, check.denial
 	}
-	return false, nil // created after the snapshot
+	e.assumedMissing[p] = source.zxid
+	return false, nil
 }
 
 // get returns the data of a znode. If the znode does not exist, it returns the fallback, or an error if there is none.
@@ -113,9 +148,11 @@ func (e *execution) get(p string, fallback ...string) (string, error) {
 	case err != nil:
 		return "", err
 	case exists:
-		return e.snap.znodes[p].data, nil
+		return e.source(p, znodeOnly).znodes[p].data, nil
 	case len(fallback) == 1:
 		return fallback[0], nil
+	case e.isGuessing():
+		return "", nil
 	}
 	return "", missing(p)
 }
@@ -162,22 +199,32 @@ func (e *execution) document(p string, options ...string) (any, error) {
 	} else if !exists {
 		return nil, missing(p)
 	}
-	if value, ok := e.documents[key]; ok {
-		return value, nil
+	cached, ok := e.documents[key]
+	if ok && cached.zxid == e.snap.zxid {
+		return cached.value, nil
 	}
-	body, err := e.readDocument(e.client.WithSlashes(key.slashes), p)
-	if err != nil {
-		return nil, err
+	var tag znode.DocumentTag
+	e.snap.addToTag(&tag, p)
+	unchanged := ok && cached.tag == tag && e.snap.hasSubtree(p) // The tag does not reflect unreadable keys.
+	if !unchanged {
+		if e.isGuessing() {
+			return nil, errNotInSnapshot
+		}
+		body, err := e.readDocument(e.client.WithSlashes(key.slashes), p, tag)
+		if err != nil {
+			return nil, err
+		}
+		if cached.value, err = parseJSON(string(body)); err != nil {
+			return nil, err
+		}
 	}
-	e.documents[key], err = parseJSON(string(body))
-	return e.documents[key], err
+	e.documents[key] = cachedDocument{value: cached.value, tag: tag, zxid: e.snap.zxid}
+	return cached.value, nil
 }
 
 // readDocument returns a document as it was in the snapshot, which itself lacks the types. It needs the history only if
 // the document has changed since.
-func (e *execution) readDocument(c *client.Client, p string) ([]byte, error) {
-	var tag znode.DocumentTag
-	e.snap.addToTag(&tag, p)
+func (e *execution) readDocument(c *client.Client, p string, tag znode.DocumentTag) ([]byte, error) {
 	body, read, err := c.DocumentJSON(e.ctx, p, client.Local)
 	if err != nil || read.Tag == tag.String() {
 		return body, err

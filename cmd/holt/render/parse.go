@@ -35,10 +35,13 @@ func Parse(name string, r io.Reader) (*Template, error) {
 	if _, err := parsed.Parse(string(source)); err != nil {
 		return nil, withEquivalent(err)
 	}
+	t := &Template{parsed: parsed}
 	for _, defined := range parsed.Templates() {
 		if err := rewriteTree(defined.Tree, defined.Root); err != nil {
 			return nil, err
 		}
+		announceSubtrees(defined.Tree)
+		t.constants = append(t.constants, constantZnodes(defined.Tree)...)
 	}
-	return &Template{parsed: parsed}, nil
+	return t, nil
 }

@@ -1,8 +1,13 @@
 // Package render fills a Go text template with the data of znodes, and waits for changes to the znodes that it used.
 //
 // Every result reflects a single zxid. The paths that a template reads can depend on the data, so Render discovers them:
-// it runs the template against a snapshot, and whenever the template needs a path that the snapshot lacks, it takes a new
-// snapshot of all the paths so far and starts over. Writing the result and reloading services is left to the caller.
+// it runs the template, reads the paths that were lacking and starts over, until one snapshot answers all of its reads.
+//
+// To avoid a round trip for each path, Render previews the znodes that the template is likely to read: its constant paths,
+// and those that it reaches when unknown values are guessed. A preview only shows which paths the next snapshot needs. It
+// never contributes to a result, so a wrong guess causes no error, dependency or download of a subtree.
+//
+// Writing the result and reloading services is left to the caller.
 package render
 
 import (
@@ -10,7 +15,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"sync"
 	"text/template"
@@ -28,9 +32,11 @@ const maxOutdatedSnapshots = 8
 
 // Template is a parsed template. It remembers the znodes that the last Render used. It is not safe for concurrent use.
 type Template struct {
-	parsed *template.Template
-	used   dependencies // of the last execution, even if that failed
-	zxid   uint64       // of the snapshot for that execution
+	parsed    *template.Template
+	constants []string // the constant paths of get and exists, in all branches
+
+	used dependencies // of the last execution, even if that failed
+	zxid uint64       // of the snapshot for that execution
 
 	skipUnreadable bool     // as in the snapshot of the last execution
 	readable       []string // the listed paths whose whole subtrees were in that snapshot
@@ -47,40 +53,43 @@ type Result struct {
 func (t *Template) Render(ctx context.Context, c *client.Client, consistency client.Consistency) (*Result, error) {
 	// The previous dependencies usually save all rounds but one. They move out of t so that, if no execution finishes,
 	// Wait does not report the same changes again.
-	wanted := dependencies{}
-	maps.Copy(wanted, t.used)
+	previous := t.used
 	t.used = nil
 	if consistency == client.Linearizable {
 		if _, err := c.Sync(ctx); err != nil {
 			return nil, err
 		}
 	}
-	// Each round adds to outdated or to wanted, whose size takeSnapshot limits.
+	snap, err := takeSnapshot(ctx, c, previous)
+	if err != nil {
+		return nil, err
+	}
+	r := newReader(c, t.constants, snap)
+	// Each round finds a denial, or adds to outdated, to the previews or to the snapshot's paths, which all have limits.
 	outdated := 0
 	for {
-		snap, err := takeSnapshot(ctx, c, wanted)
+		e := newExecution(ctx, r)
+		var out limitedBuffer
+		failure := t.parsed.Funcs(e.functions()).Execute(&out, nil)
+		final := false
+		if errors.Is(failure, errOutdatedSnapshot) && outdated < maxOutdatedSnapshots {
+			outdated++
+			err = r.renewSnapshot(ctx, e.used)
+		} else {
+			final, err = r.supply(ctx, e)
+		}
 		if err != nil {
 			return nil, err
 		}
-		e := &execution{ctx: ctx, client: c, snap: snap, used: dependencies{}, documents: map[documentKey]any{}}
-		var out limitedBuffer
-		err = t.parsed.Funcs(e.functions()).Execute(&out, nil)
-		if errors.Is(err, errNotInSnapshot) {
-			for path, depth := range e.used {
-				wanted.add(path, depth)
-			}
+		if !final {
 			continue
 		}
-		if errors.Is(err, errOutdatedSnapshot) && outdated < maxOutdatedSnapshots {
-			outdated++
-			continue
-		}
-		t.used, t.zxid, t.skipUnreadable = e.used, snap.zxid, snap.skipUnreadable
+		t.used, t.zxid, t.skipUnreadable = e.used, r.snap.zxid, r.snap.skipUnreadable
 		t.readable = e.readableSubtrees()
-		if err != nil {
-			return nil, withPosition(err)
+		if failure != nil {
+			return nil, withPosition(failure)
 		}
-		return &Result{Text: out.text.Bytes(), Zxid: snap.zxid}, nil
+		return &Result{Text: out.text.Bytes(), Zxid: r.snap.zxid}, nil
 	}
 }
 

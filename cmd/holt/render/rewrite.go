@@ -23,37 +23,17 @@ var textLastFunctions = []string{"split", "contains", "hasPrefix", "hasSuffix", 
 //   - The operand of len and slice passes through spellingFunction.
 //   - A call with its arguments in confd's order is an error, since it would silently give a different result.
 func rewriteTree(tree *parse.Tree, node parse.Node) error {
-	var children []parse.Node
 	switch node := node.(type) {
-	case *parse.ListNode:
-		if node != nil {
-			children = node.Nodes
-		}
-	case *parse.IfNode:
-		children = []parse.Node{node.Pipe, node.List, node.ElseList}
-	case *parse.RangeNode:
-		children = []parse.Node{node.Pipe, node.List, node.ElseList}
-	case *parse.WithNode:
-		children = []parse.Node{node.Pipe, node.List, node.ElseList}
-	case *parse.TemplateNode:
-		children = []parse.Node{node.Pipe}
-	case *parse.ChainNode:
-		children = []parse.Node{node.Node}
 	case *parse.ActionNode:
 		if len(node.Pipe.Decl) == 0 { // An assignment prints nothing.
 			node.Pipe.Cmds = append(node.Pipe.Cmds, newCall(tree, node.Pos, outputFunction))
 		}
-		children = []parse.Node{node.Pipe}
 	case *parse.PipeNode:
-		if node == nil {
-			break
-		}
 		if err := rewriteCall(tree, node.Cmds[0]); err != nil {
 			return err
 		}
 		var commands []*parse.CommandNode
 		for _, command := range node.Cmds {
-			children = append(children, command.Args...)
 			function, ok := command.Args[0].(*parse.IdentifierNode)
 			switch {
 			case !ok || function.Ident != "len" && function.Ident != "slice":
@@ -67,7 +47,7 @@ func rewriteTree(tree *parse.Tree, node parse.Node) error {
 		}
 		node.Cmds = commands
 	}
-	for _, child := range children {
+	for _, child := range childNodes(node) {
 		if err := rewriteTree(tree, child); err != nil {
 			return err
 		}

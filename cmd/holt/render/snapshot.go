@@ -33,6 +33,12 @@ type dependencies map[string]depth
 
 func (d dependencies) add(p string, at depth) { d[p] = max(d[p], at) }
 
+func (d dependencies) addAll(other dependencies) {
+	for p, at := range other {
+		d.add(p, at)
+	}
+}
+
 // hasAncestor reports whether a proper ancestor of p was read at the given depth or a greater one.
 func (d dependencies) hasAncestor(p string, at depth) bool {
 	for p != "/" {
@@ -75,6 +81,7 @@ type snapshot struct {
 	zxid     uint64
 	znodes   map[string]snapshotZnode
 	children map[string][]string // sorted paths, by the path of their parent
+	bytes    int                 // of the paths and data in znodes
 
 	skipUnreadable bool // whether the caller may not read one of the watched paths
 }
@@ -88,14 +95,14 @@ type snapshotZnode struct {
 
 // takeSnapshot reads the initial state of a watch, which is the one request that returns many subtrees at the same zxid.
 func takeSnapshot(ctx context.Context, c *client.Client, scope dependencies) (*snapshot, error) {
-	s, err := readInitialState(ctx, c, scope, false)
+	s, err := readInitialState(ctx, c, scope, false, MaxSnapshotBytes)
 	if errors.Is(err, client.NoAuth) { // The execution reports the denial, together with its position in the template.
-		return readInitialState(ctx, c, scope, true)
+		return readInitialState(ctx, c, scope, true, MaxSnapshotBytes)
 	}
 	return s, err
 }
 
-func readInitialState(ctx context.Context, c *client.Client, scope dependencies, skipUnreadable bool) (*snapshot, error) {
+func readInitialState(ctx context.Context, c *client.Client, scope dependencies, skipUnreadable bool, maxBytes int) (*snapshot, error) {
 	s := &snapshot{scope: scope, skipUnreadable: skipUnreadable, znodes: map[string]snapshotZnode{}, children: map[string][]string{}}
 	if len(scope) == 0 {
 		return s, nil
@@ -105,7 +112,6 @@ func readInitialState(ctx context.Context, c *client.Client, scope dependencies,
 		return nil, fmt.Errorf("the template reads more than %d separate paths; use ls or tree on their parent", MaxPaths)
 	}
 	options.Initial, options.Data, options.SkipUnreadable = true, true, skipUnreadable
-	size := 0
 	for m, err := range c.Watch(ctx, options) {
 		switch {
 		case err != nil:
@@ -116,10 +122,11 @@ func readInitialState(ctx context.Context, c *client.Client, scope dependencies,
 			return s, nil
 		case m.Kind == client.Reset: // the state is sent again from the start
 			clear(s.znodes)
-			size = 0
+			s.bytes = 0
 		case m.Kind == client.State && scope.covers(m.Znode.Path, znodeOnly):
-			if size += len(m.Znode.Path) + len(m.Data); size > MaxSnapshotBytes {
-				return nil, fmt.Errorf("the subtrees that the template reads are larger than %d MiB", MaxSnapshotBytes>>20)
+			s.bytes += len(m.Znode.Path) + len(m.Data)
+			if s.bytes > maxBytes {
+				return nil, fmt.Errorf("the subtrees that the template reads are larger than %d MiB", maxBytes>>20)
 			}
 			stat := m.Znode.Stat
 			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), stat.NumChildren, znode.Zxid(stat.Mzxid), stat.EphemeralOwner != ""}

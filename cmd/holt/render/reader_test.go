@@ -1,0 +1,198 @@
+package render
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+)
+
+// numbered repeats text n times, and replaces each # with the number of the repetition.
+func numbered(text string, n int) string {
+	var all strings.Builder
+	for i := range n {
+		all.WriteString(strings.ReplaceAll(text, "#", strconv.Itoa(i)))
+	}
+	return all.String()
+}
+
+// restrictToBob makes a znode unreadable for all other users.
+func restrictToBob(t *testing.T, s *clienttest.Server, path string) {
+	t.Helper()
+	entries, _ := client.ParseACL("auth::cdrwa")
+	if _, err := connect(t, s, "bob").SetACL(t.Context(), path, entries, client.Any()); err != nil {
+		t.Error(err)
+	}
+}
+
+func countRequests(s *clienttest.Server, prefix string) int {
+	return len(slices.DeleteFunc(slices.Clone(s.Requests()), func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, prefix) }))
+}
+
+func downloadedSubtree(s *clienttest.Server, path string) bool {
+	return slices.ContainsFunc(s.Requests(), func(r *http.Request) bool {
+		return r.URL.Query().Has("recursive") && slices.Contains(r.URL.Query()["path"], path)
+	})
+}
+
+func TestRenderLimitsItsRequests(t *testing.T) {
+	const n = 50
+	for _, c := range []struct {
+		name, action, want string
+		streams, reads     int // the maximum numbers of requests
+	}{
+		{"constants", `{{get "/n#" | parseInt}}`, "#", 2, 0},
+		{"piped constants", `{{"/n#" | get | parseInt}}`, "#", 2, 0},
+		{"defaults", `{{get "/unset#" "x"}}`, "x", 2, n},
+		{"one repeated default", `{{get "/unset" "x"}}`, "x", 1, 1},
+		{"constants in branches", `{{if exists "/d#"}}{{get "/n#"}}{{else}}{{get "/unset#"}}{{end}}`, "#", 2, 0},
+		{"defaults and listings", `{{get "/unset#" "x"}}{{range ls "/d#"}}{{.}}{{end}}`, "xk", 3, n},
+		{"documents", `{{(document "/d#").k}}`, "#", 1, n},
+		{"computed defaults", `{{get (print "/unset" #) "x"}}`, "x", 2, n},
+		{"paths from the data", `{{get (print "/d" (get "/n#") "/k")}}`, "#", 3, 0},
+		{"computed values that cannot be guessed", `{{get (print "/n" #) | parseInt}}{{get (print "/unset" #) "x"}}`, "#x", n + 2, n},
+		{"computed documents", `{{(document (print "/d" #)).k}}{{get "/unset#" "x"}}`, "#x", n + 2, 2 * n},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s, caller := newServer(t, strings.Fields(numbered("/n#=# /d#= /d#/k=# ", n))...)
+			if got, want := textOf(t, caller, mustParse(t, numbered(c.action, n))), numbered(c.want, n); got != want {
+				t.Errorf("Render() = %q, want %q", got, want)
+			}
+			streams := countRequests(s, "/v1/watch")
+			reads := countRequests(s, "/v1/znodes") + countRequests(s, "/v1/documents")
+			if streams > c.streams || reads > c.reads {
+				t.Errorf("Render() used %d streams and %d reads, want at most %d and %d", streams, reads, c.streams, c.reads)
+			}
+		})
+	}
+}
+
+func TestChecksOfMissingZnodesOverlap(t *testing.T) {
+	const n = 8
+	s, c := newServer(t)
+	allArrived := make(chan struct{})
+	var arrived atomic.Int64
+	var paths sync.Map // A retry does not count.
+	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/v1/znodes") {
+			return
+		}
+		if _, seen := paths.LoadOrStore(r.URL.Path, true); !seen && arrived.Add(1) == n {
+			close(allArrived)
+		}
+		select {
+		case <-allArrived:
+		case <-r.Context().Done():
+		}
+	})
+	if _, err := mustParse(t, numbered(`{{exists "/unset#"}}`, n)).Render(t.Context(), c, client.Local); err != nil {
+		t.Errorf("Render() = %v, want success from a server that responds once all %d checks have arrived", err, n)
+	}
+}
+
+func TestABranchThatIsNotTakenHasNoEffect(t *testing.T) {
+	for name, branch := range map[string]string{
+		"a znode with descendants": `{{if exists "/unset"}}{{get "/big"}}{{end}}`,
+		"a subtree":                `{{if exists "/a"}}{{else}}{{tree "/big"}}{{document "/big"}}{{end}}`,
+		"the default of a path":    `{{$_ := ls (get "/link" "/big")}}`,
+		"a skipped argument":       `{{$_ := or (get "/a") (ls "/big")}}{{$_ := and false (ls "/big")}}`,
+		"the rest of a loop":       `{{range 1}}{{$_ := ls "/a"}}{{if true}}{{break}}{{end}}{{ls "/big"}}{{end}}`,
+		"an unused definition":     `{{define "unused"}}{{ls "/big"}}{{get "/big"}}{{end}}`,
+		"an unreadable znode":      `{{if false}}{{get "/secret"}}{{end}}`,
+		"invalid paths":            `{{if false}}{{get "big"}}{{get "/holt/x"}}{{ls "//"}}{{end}}`,
+		"too many paths":           `{{if false}}` + numbered(`{{get "/unset#"}}`, 5*MaxPaths) + `{{end}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, c := newServer(t, "/a=1", "/b=2", "/link=/dir", "/dir=", "/big=", "/big/child=", "/secret=")
+			restrictToBob(t, s, "/secret")
+			tmpl := mustParse(t, `{{get "/a"}}`+branch+`{{ls "/dir"}}{{get "/b"}}`)
+			if got := textOf(t, c, tmpl); got != "1[]2" {
+				t.Errorf("Render() = %q, want 1[]2", got)
+			}
+			if downloadedSubtree(s, "/big") {
+				t.Error("Render() downloaded the subtree /big, which the template does not read")
+			}
+			if tmpl.used["/big"] != 0 || tmpl.used["/secret"] != 0 || tmpl.skipUnreadable {
+				t.Errorf("Wait would watch %v with skipUnreadable=%t, want only the paths that were read", tmpl.used, tmpl.skipUnreadable)
+			}
+		})
+	}
+}
+
+func TestAnUnreadableZnodeDoesNotSelectABranch(t *testing.T) {
+	s, c := newServer(t, "/a=", "/secret=", "/big=")
+	restrictToBob(t, s, "/secret")
+	s.Before(func(http.ResponseWriter, *http.Request) { s.Apply(set("/a", "")) }) // Each request sees another zxid.
+	tmpl := mustParse(t, `{{get "/unset" ""}}`+"\n"+`{{if not (exists "/secret")}}{{tree "/big"}}{{end}}`)
+	for range 2 {
+		if _, err := tmpl.Render(t.Context(), c, client.Local); !errors.Is(err, client.NoAuth) || !strings.Contains(err.Error(), "t:2:") {
+			t.Errorf("Render() = %v, want no_auth in line 2", err)
+		}
+	}
+	if downloadedSubtree(s, "/big") {
+		t.Error("Render() downloaded the subtree /big, as if /secret were missing")
+	}
+}
+
+func TestAMissingZnodeIsCheckedAgainForALaterSnapshot(t *testing.T) {
+	s, c := newServer(t, "/dir=")
+	var once sync.Once
+	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("recursive") {
+			once.Do(func() {
+				s.Apply(create("/late="))
+				restrictToBob(t, s, "/late")
+			})
+		}
+	})
+	if _, err := mustParse(t, `{{get "/late" ""}}{{ls "/dir"}}`).Render(t.Context(), c, client.Local); !errors.Is(err, client.NoAuth) {
+		t.Errorf("Render() = %v, want no_auth for the znode that was created before the last snapshot", err)
+	}
+}
+
+func TestAResultContainsNoDataFromEarlierRequests(t *testing.T) {
+	s, c := newServer(t, "/a=0", "/b=0", "/doc=", "/doc/n=0")
+	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/v1/watch") {
+			next := fmt.Sprint(uint64(s.State().Zxid) + 1)
+			s.Apply(set("/a", next), set("/b", next), set("/doc/n", next))
+		}
+	})
+	result, err := mustParse(t, `{{(document "/doc").n}} {{get "/a"}} {{get "/b"}}`).Render(t.Context(), c, client.Local)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := fmt.Sprintf("%d %[1]d %[1]d", result.Zxid); string(result.Text) != want {
+		t.Errorf("Render() = %q, want %q", result.Text, want)
+	}
+}
+
+func TestRenderSucceedsIfAnUnneededPathIsRejected(t *testing.T) {
+	s, c := newServer(t, "/a=1", "/b=2")
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if slices.Contains(r.URL.Query()["path"], "/rejected") {
+			w.WriteHeader(http.StatusRequestURITooLong)
+		}
+	})
+	if got := textOf(t, c, mustParse(t, `{{get "/a"}}{{get "/b"}}{{if false}}{{get "/rejected"}}{{end}}`)); got != "12" {
+		t.Errorf("Render() = %q, want 12", got)
+	}
+}
+
+func TestRenderReadsAtMostMaxPaths(t *testing.T) {
+	_, c := newServer(t, strings.Fields(numbered("/n#= ", MaxPaths+1))...)
+	if got := textOf(t, c, mustParse(t, numbered(`{{get "/n#"}}`, MaxPaths))); got != "" {
+		t.Errorf("with MaxPaths paths, Render() = %q, want an empty text", got)
+	}
+	if got := textOf(t, c, mustParse(t, numbered(`{{get "/n#"}}`, MaxPaths+1))); !strings.Contains(got, "more than 1024 separate paths") {
+		t.Errorf("with one more path, Render() = %q, want an error about the limit", got)
+	}
+}
