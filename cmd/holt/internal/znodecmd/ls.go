@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
@@ -29,27 +28,27 @@ func (cmd *Ls) Run(ctx context.Context, con *cli.Console, c *client.Client) erro
 	if err != nil {
 		return err
 	}
-	if err := cmd.list(ctx, c.At(at), con, cmd.Path, cmd.Prefix); err != nil || cmd.omitted == 0 {
+	pages := cmd.newPageReader(c.At(at))
+	defer pages.wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := cmd.list(ctx, pages, con, cmd.Path); err != nil || cmd.omitted == 0 {
 		return err
 	}
 	return cli.LeftOut(cmd.omitted)
 }
 
-func (cmd *Ls) list(ctx context.Context, c *client.Client, con *cli.Console, dir, prefix string) error {
-	want := client.ChildrenQuery{Consistency: cmd.Consistency, Prefix: prefix,
-		WithStat: cmd.Long || cmd.Recursive || cmd.JSON}
-	if cmd.At != "" {
-		want.Limit = 50 * client.DefaultPage // The member rebuilds the whole list for each page.
-	}
+// list prints the children of dir, whose first page must be the next one in pages.
+func (cmd *Ls) list(ctx context.Context, pages *pageReader, con *cli.Console, dir string) error {
 	for {
-		page, err := c.Children(ctx, dir, want)
+		page, err := pages.next(ctx)
 		if errors.Is(err, client.NoNode) && dir != cmd.Path {
 			return nil // the znode was deleted after its parent was listed
 		}
 		if err != nil {
 			return err
 		}
-		if err := cmd.listPage(ctx, c, con, dir, page.Children); err != nil {
+		if err := cmd.listPage(ctx, pages, con, dir, page.Children); err != nil {
 			return err
 		}
 		if page.LeftOut > 0 {
@@ -57,7 +56,7 @@ func (cmd *Ls) list(ctx context.Context, c *client.Client, con *cli.Console, dir
 				return err
 			}
 		}
-		if want.After = page.Next; page.Next == "" {
+		if page.Next == "" {
 			return nil
 		}
 	}
@@ -73,14 +72,14 @@ func (cmd *Ls) reportOmitted(con *cli.Console, dir string, n int64) error {
 	return err
 }
 
-func (cmd *Ls) listPage(ctx context.Context, c *client.Client, con *cli.Console, dir string, children []client.Child) error {
+func (cmd *Ls) listPage(ctx context.Context, pages *pageReader, con *cli.Console, dir string, children []client.Child) error {
 	for _, child := range children {
-		path := strings.TrimSuffix(dir, "/") + "/" + child.Name
+		path := childPath(dir, child)
 		if err := cmd.line(con, path, child); err != nil {
 			return err
 		}
-		if cmd.Recursive && child.Stat.NumChildren != 0 { // In the past, it is -1 if it is not known.
-			if err := cmd.list(ctx, c, con, path, ""); err != nil {
+		if pages.descendsInto(child) {
+			if err := cmd.list(ctx, pages, con, path); err != nil {
 				return err
 			}
 		}

@@ -1,0 +1,176 @@
+package znodecmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/cmd/holt/internal/cli"
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+	"holt/sessions/limits"
+)
+
+const roundTrip = 80 * time.Millisecond
+
+// distantTree is a transport that lists the children of a generated tree at /t after one round trip of virtual time.
+type distantTree struct {
+	fanOut   []int                   // the number of children of a znode at each level
+	problems map[string]wire.Problem // the responses for particular paths
+
+	mu                              sync.Mutex // guards the counts
+	requests, inFlight, maxInFlight int
+}
+
+func (d *distantTree) numChildren(path string) int {
+	if level := strings.Count(path, "/") - 1; level < len(d.fanOut) {
+		return d.fanOut[level]
+	}
+	return 0
+}
+
+func (d *distantTree) countRequest() (done func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.requests++
+	d.inFlight++
+	d.maxInFlight = max(d.maxInFlight, d.inFlight)
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.inFlight--
+	}
+}
+
+func (d *distantTree) RoundTrip(r *http.Request) (*http.Response, error) {
+	defer d.countRequest()()
+	select {
+	case <-time.After(roundTrip):
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+	dir := strings.TrimPrefix(r.URL.Path, "/v1/children")
+	if problem, ok := d.problems[dir]; ok {
+		return jsonResponse(r, problem.Status, "application/problem+json", problem)
+	}
+	after, _ := strconv.Atoi(r.URL.Query().Get("after"))
+	limit, _ := strconv.Atoi(r.URL.Query().Get("limit"))
+	last := min(after+cmp.Or(limit, client.DefaultPage), d.numChildren(dir))
+	var children []any
+	for i := after + 1; i <= last; i++ {
+		children = append(children, map[string]any{"name": strconv.Itoa(i), "stat": wire.Stat{NumChildren: int64(d.numChildren(dir + "/"))}})
+	}
+	page := map[string]any{"path": dir, "stat": wire.Stat{}, "children": children}
+	if last < d.numChildren(dir) {
+		page["next"] = strconv.Itoa(last)
+	}
+	return jsonResponse(r, http.StatusOK, "application/json", page)
+}
+
+func jsonResponse(r *http.Request, status int, contentType string, body any) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Holt-Zxid", "1")
+	w.WriteHeader(status)
+	err := json.NewEncoder(w).Encode(body)
+	response := w.Result()
+	response.Request = r
+	return response, err
+}
+
+// listing returns the expected output of holt ls -R.
+func (d *distantTree) listing(dir string) string {
+	var lines strings.Builder
+	for i := range d.numChildren(dir) {
+		path := fmt.Sprint(dir, "/", i+1)
+		lines.WriteString(path + "\n" + d.listing(path))
+	}
+	return lines.String()
+}
+
+// list runs holt ls -R, and returns the number of consecutive round trips that it took.
+func (d *distantTree) list(t *testing.T, at string, out io.Writer) (roundTrips int, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		var c *client.Client
+		if c, err = client.New(client.Config{Endpoints: []string{"127.0.0.1:1"}, HTTP: &http.Client{Transport: d}}); err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		cmd := &Ls{Path: "/t", Recursive: true}
+		cmd.At = at
+		start := time.Now()
+		err = cmd.Run(t.Context(), &cli.Console{Out: out, Err: out}, c)
+		roundTrips = int(time.Since(start) / roundTrip)
+	})
+	return roundTrips, err
+}
+
+func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
+	for name, fanOut := range map[string][]int{
+		"many parents":     {500, 1},
+		"a binary tree":    {2, 2, 2, 2, 2, 2, 2, 2},
+		"long chains":      {40, 1, 1, 1, 1, 1, 1, 1, 1},
+		"pages of parents": {2, client.DefaultPage + 1, 1},
+	} {
+		for _, at := range []string{"", "1"} {
+			t.Run(name+" at="+at, func(t *testing.T) {
+				tree := &distantTree{fanOut: fanOut}
+				var out strings.Builder
+				roundTrips, err := tree.list(t, at, &out)
+				if want := tree.listing("/t"); err != nil || out.String() != want {
+					t.Fatalf("Run() = %v with the output %.200q, want %.200q", err, &out, want)
+				}
+				if want := tree.requests / 6; roundTrips > want {
+					t.Errorf("%d requests took %d round trips, want at most %d", tree.requests, roundTrips, want)
+				}
+				if tree.maxInFlight >= limits.MaxTreeReads {
+					t.Errorf("%d requests were in flight, want fewer than a member's %d tree reads", tree.maxInFlight, limits.MaxTreeReads)
+				}
+			})
+		}
+	}
+}
+
+func TestRecursiveListingSkipsADeletedZnodeAndFailsInOrder(t *testing.T) {
+	tree := &distantTree{fanOut: []int{50, 1}, problems: map[string]wire.Problem{
+		"/t/1": {Status: http.StatusNotFound, Code: wire.NoNode},
+		"/t/3": {Status: http.StatusForbidden, Code: wire.NoAuth},
+	}}
+	var out strings.Builder
+	const want = "/t/1\n/t/2\n/t/2/1\n/t/3\n"
+	if _, err := tree.list(t, "", &out); !errors.Is(err, client.NoAuth) || out.String() != want {
+		t.Errorf("Run() = %v with the output %q, want no_auth after %q", err, &out, want)
+	}
+}
+
+// stalledPipe accepts some lines, then blocks for a minute, and then fails as if its reader had exited.
+type stalledPipe struct{ lines int }
+
+func (p *stalledPipe) Write(line []byte) (int, error) {
+	if p.lines == 0 {
+		time.Sleep(time.Minute)
+		return 0, io.ErrClosedPipe
+	}
+	p.lines--
+	return len(line), nil
+}
+
+func TestRecursiveListingStopsReadingWhenItsOutputStalls(t *testing.T) {
+	tree := &distantTree{fanOut: []int{900, 1}}
+	if _, err := tree.list(t, "", &stalledPipe{lines: 10}); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("Run() = %v, want the error of the output", err)
+	}
+	if tree.requests > 50 || tree.inFlight > 0 {
+		t.Errorf("10 lines took %d requests, of which %d are in flight; want at most 50 and none", tree.requests, tree.inFlight)
+	}
+}
