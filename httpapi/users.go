@@ -52,7 +52,7 @@ func (a *API) getUsers(req *request) error {
 	}
 	accounts, err := v.Users()
 	if err != nil {
-		return err
+		return a.service.ExplainAccountDenial(&req.caller, err)
 	}
 	list := wire.Users{Users: make([]wire.User, len(accounts)), Superuser: a.service.Logins().Superuser()}
 	list.FileUsers = a.service.Logins().FileUsers()
@@ -82,7 +82,8 @@ func (req *request) readAccount() (*znode.Account, error) {
 		return nil, err
 	}
 	req.setZxid(v.Zxid)
-	return v.User(name)
+	account, err := v.User(name)
+	return account, req.api.service.ExplainAccountDenial(&req.caller, err)
 }
 
 func userOf(a *znode.Account) wire.User {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"holt/cmd/holt/internal/cli"
 )
 
 // An ACL is set as it is printed; auth is whoever --user says, and nobody else reads the znode then.
@@ -55,4 +57,29 @@ func TestACLsOnTheCommandLine(t *testing.T) {
 	t.Setenv("HOLT_PASSWORD_FILE", file)
 	run(0, "one", "get", "/app")
 	run(0, "world:anyone:r\n", "acl", "set", "/app", "world:anyone:r", "ip:10.0.0.0/8:w")
+}
+
+func TestADenialWithoutASuperuserSaysHowToConfigureOne(t *testing.T) {
+	serve(t)
+	ends(t, cli.ExitDone, "", "create", "/motd", "hello", "--acl", "world:anyone:r")
+	for command, cause := range map[string]string{
+		"snapshot save -":                "a znode has an ACL",
+		"session kill s1":                "a znode has an ACL",
+		"cluster transfer":               "a znode has an ACL",
+		"quota rm /app":                  "a znode has an ACL",
+		"policy set /app world:anyone:r": "the first policy",
+		"user ls":                        "the accounts",
+		"token ls ann":                   "the accounts",
+	} {
+		exit, _, message := holt(t.Context(), "", strings.Fields(command)...)
+		if exit != cli.ExitRefused || !strings.Contains(message, cause) || !strings.Contains(message, "set HOLT_SUPER") {
+			t.Errorf("holt %s exited with %d and printed %q, want a refusal with %q and the advice to set HOLT_SUPER", command, exit, message, cause)
+		}
+		if strings.Contains(message, "--user") || strings.Contains(message, "group") {
+			t.Errorf("holt %s printed %q, want no advice to use a login that cannot exist", command, message)
+		}
+	}
+	if _, _, message := holt(t.Context(), "", "set", "/motd", "new"); !strings.Contains(message, "--user") {
+		t.Errorf("a write that an ACL denies printed %q, want the advice to log in", message)
+	}
 }

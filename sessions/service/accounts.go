@@ -51,6 +51,15 @@ func (v View) Users() ([]*znode.Account, error) {
 	return slices.Collect(v.state.Accounts.All()), nil
 }
 
+// ExplainAccountDenial returns the error of View.Users or View.User. On a member without a superuser, it replaces a denial
+// with one that says how to configure one.
+func (s *Service) ExplainAccountDenial(c *Caller, err error) error {
+	if err == nil || s.logins.HasSuperuser() || ErrorOf(err).Code != NoAuth {
+		return err
+	}
+	return s.missingSuperuser(c, SuperuserRole, "reading the accounts of other users requires a superuser")
+}
+
 // User returns an account. Only its own user and a superuser may read it.
 func (v View) User(name string) (*znode.Account, error) {
 	if id := &v.caller.Identity; !id.IsSuperuser() && !id.Who().IsUser(name) {
@@ -197,7 +206,7 @@ func (s *Service) authorizeAccountChange(ctx context.Context, c *Caller, change 
 	id, account := &c.Identity, v.state.Accounts.Get(change.User)
 	switch own := id.Who().IsUser(change.User); {
 	case !s.logins.HasSuperuser() && !v.state.Accounts.Any():
-		return nil, &Error{Code: NoAuth, Detail: "the first account requires a superuser: set HOLT_SUPER on every member to the output of 'holt digest root'"}
+		return nil, &Error{Code: NoAuth, Detail: "the first account requires a superuser: " + superuserSetup}
 	case !id.IsSuperuser() && own && account == nil:
 		return nil, c.notSuperuser("create an account; this user is only in the users file")
 	case !id.IsSuperuser() && !(own && change.Permitted(account)):

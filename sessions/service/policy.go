@@ -180,8 +180,7 @@ func (s *Service) ChangePolicy(ctx context.Context, c *Caller, key string, op zn
 	case res.Code == znode.NoAuth && r.Denial.Missing != 0:
 		e = c.Denied(r)
 	case res.Code == znode.NoAuth && !s.logins.HasSuperuser():
-		e.Detail = "permission denied for " + c.Identity.String() + ": the first policy requires a superuser, and this member has none; " +
-			"set HOLT_SUPER on every member and log in as that user"
+		e.Detail = s.missingSuperuser(c, SuperuserRole, "the first policy requires a superuser").Detail
 	case res.Code == znode.NoAuth:
 		e.Detail = c.Denied(r).Detail + ", because no policy covers " + op.Path.String()
 	case res.Code == znode.NoNode:
@@ -202,8 +201,7 @@ func (s *Service) ChangePolicy(ctx context.Context, c *Caller, key string, op zn
 func (s *Service) CheckRestoredAccess(backup *znode.State) error {
 	for _, part := range backup.AccessParts() {
 		if part != "quotas" && !s.logins.HasSuperuser() {
-			return &Error{Code: NoAuth, Detail: "the backup has " + part + ", which require a superuser, and this member has none; " +
-				"set HOLT_SUPER on every member and log in as that user"}
+			return &Error{Code: NoAuth, Detail: "the backup has " + part + ", which require a superuser, and this member has none; " + superuserSetup}
 		}
 	}
 	return nil

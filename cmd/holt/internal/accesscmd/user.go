@@ -130,7 +130,8 @@ func (cmd *userAddCmd) Run(ctx context.Context, parsed *kong.Context, con *cli.C
 	case cmd.NoPassword && cmd.NewPasswordFile != "":
 		return cli.Usagef("--no-password and --new-password-file cannot be used together")
 	case cmd.UsersFile == "" && cmd.User == "" && !cmd.HasToken():
-		return cli.Usagef("adding an account requires a login, such as --user root; to edit a users file instead, pass --users-file or set HOLT_USERS_FILE")
+		return cli.Usagef("adding an account requires a login, such as --user root, and the first account requires HOLT_SUPER on every member; " +
+			"to edit a users file instead, pass --users-file or set HOLT_USERS_FILE")
 	}
 	update := wire.UserUpdate{Groups: cmd.Group}
 	if !cmd.NoPassword {

@@ -286,7 +286,7 @@ func FormatError(subcommand string, err error) string {
 		b.WriteString(p + ": ")
 	}
 	fmt.Fprintf(&b, "%s (%s)%s", detail, failed.Code(), after)
-	how := advised{advice: remedyOf(failed.Code()).advice}
+	how := advised{advice: defaultAdvice(failed)}
 	errors.As(err, &how)
 	how.advice = cmp.Or(certificateAdvice(failed), how.advice)
 	if rejectedByProxy(failed) {
@@ -299,6 +299,15 @@ func FormatError(subcommand string, err error) string {
 		b.WriteString("; " + how.advice)
 	}
 	return OneLine(b.String())
+}
+
+// defaultAdvice returns the next step after an error for which the subcommand has no advice of its own.
+func defaultAdvice(failed *client.Error) string {
+	// A member without a superuser names the logins that can help, if there are any. That denial has no code of its own.
+	if failed.Code() == client.NoAuth && strings.Contains(failed.Problem.Detail, "set HOLT_SUPER") {
+		return ""
+	}
+	return remedyOf(failed.Code()).advice
 }
 
 // Describe returns the text of err for a warning or a note. Unlike FormatError, it gives no advice. It omits the HTTP request
