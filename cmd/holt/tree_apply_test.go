@@ -511,3 +511,34 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyWarnsWhenItDropsATag(t *testing.T) {
+	const ignored = "the tag is ignored"
+	for name, c := range map[string]struct{ source, warning string }{
+		"mapping":                 {"a: !!com.example.Pool\n  size: 5", ignored},
+		"whole document":          {"!!com.example.Config\na: 1", ignored},
+		"class without a package": {"a: !!Pool {size: 5}", ignored},
+		"scalar":                  {"a: !!com.example.Colour RED", ignored},
+		"number":                  {"a: !!java.math.BigDecimal 1.5", ignored},
+		"list":                    {"a: !!java.util.ArrayList [1]", ignored},
+		"item of a list":          {"a:\n- !!com.example.Pool {size: 5}", ignored},
+		"key":                     {"!!com.example.Key a: 1", ignored},
+		"key with a local tag":    {"!Key a: 1", ignored},
+		"long form":               {"a: !<tag:yaml.org,2002:com.example.Pool> {size: 5}", ignored},
+		"set":                     {"a: !!set\n  ? x", ignored},
+		"unquoted password":       {"a: !!secret", "the value is empty"},
+		"standard tags":           {"!!map\na: !!str 1\nb: !!seq [!!int 1, !!float 1.5, !!bool true, !!null null]\nc: !!binary YQ==\n!!merge <<: {d: ! x}", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			serve(t)
+			_, messages := ends(t, cli.ExitDone, c.source+"\n", "apply", "/tagged", "-")
+			wantCount := 1
+			if c.warning == "" {
+				wantCount = 0
+			}
+			if strings.Count(messages, "warning") != wantCount || !strings.Contains(messages, c.warning) {
+				t.Errorf("holt apply printed %q, want %d warnings with %q", messages, wantCount, c.warning)
+			}
+		})
+	}
+}

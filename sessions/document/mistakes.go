@@ -119,6 +119,7 @@ func (b *Builder) warn(line int, format string, args ...any) { b.warnings.add(li
 func (b *Builder) warnIfDisputed(n *yaml.Node) {
 	switch {
 	case n.Value == "":
+	case losesTag(n): // warnOfMisreadings has reported it.
 	case n.Tag == "!!binary":
 		b.warn(n.Line, "a list is stored as JSON, which has no binary data, so the value is read as a string in base64; remove the tag !!binary")
 	case n.Style == 0 && oldBoolean.MatchString(n.Value):
@@ -148,6 +149,10 @@ func (b *Builder) checkFlowMappings(top *yaml.Node) (err error) {
 
 // warnOfMisreadings looks for valid YAML that probably means something other than its author intended.
 func (b *Builder) warnOfMisreadings(top *yaml.Node) {
+	const ignoredTag = "the tag is ignored, because JSON has no such type"
+	if losesTag(top) {
+		b.warn(top.Line, ignoredTag)
+	}
 	aliased := make(map[*yaml.Node]bool)
 	eachNode(top, func(parent *yaml.Node, i int) {
 		if target := parent.Content[i].Alias; target != nil {
@@ -158,8 +163,8 @@ func (b *Builder) warnOfMisreadings(top *yaml.Node) {
 		n := parent.Content[i]
 		isValueOfKey := parent.Kind == yaml.MappingNode && i%2 == 1
 		switch {
-		case n.Tag == "!!set" || n.Tag == "!!omap" || n.Tag == "!!pairs" || strings.HasPrefix(n.Tag, "!!python/"):
-			b.warn(n.Line, "the tag is ignored, because JSON has no such type")
+		case losesTag(n) && !isBareTag(n):
+			b.warn(n.Line, ignoredTag)
 		case n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0:
 		case parent.Style&yaml.FlowStyle != 0 && jsonComment.MatchString(n.Value):
 			b.warn(n.Line, "the source is not valid JSON, so it is read as YAML, in which // and /* are part of the value")
@@ -176,6 +181,19 @@ func (b *Builder) warnOfMisreadings(top *yaml.Node) {
 			b.warn(n.Line, "the value is empty, because # begins a comment; quote a value that starts with #")
 		}
 	})
+}
+
+// supportedTags are the standard tags of YAML that a document represents, or that have a warning of their own.
+var supportedTags = []string{"!!map", "!!seq", "!!str", "!!int", "!!float", "!!bool", "!!null", "!!binary", "!!timestamp", "!!merge"}
+
+// losesTag reports whether n has a tag that a document cannot keep, such as !!set or the name of an application's class.
+func losesTag(n *yaml.Node) bool {
+	return n.Style&yaml.TaggedStyle != 0 && !slices.Contains(supportedTags, n.Tag)
+}
+
+// isBareTag reports whether n is a tag without a value, which is more likely to be an unquoted text that starts with !.
+func isBareTag(n *yaml.Node) bool {
+	return n.Kind == yaml.ScalarNode && n.Style == yaml.TaggedStyle && n.Value == ""
 }
 
 // eachNode visits the descendants of n without following aliases. Both parsers limit the depth.
