@@ -3,13 +3,16 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/raftfsm/znode"
 	"holt/tests/tier"
 )
 
@@ -123,6 +126,63 @@ func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 			t.Errorf("holt %s exited with %d and left %q, %v; want the earlier text and the data", command, exit, got, err)
 		}
 	}
+}
+
+func TestAnExportStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
+	s := serve(t)
+	s.Apply(znode.CreateOp(znode.MustPath("/app/container"), "", znode.Container)) // A YAML export warns about its mode.
+	for _, command := range []string{"export /app", "export /app -o OUT", "export /app --json -o OUT", "export /app --format yaml -o OUT"} {
+		_, want, messages := holt(t.Context(), "", strings.Fields(strings.ReplaceAll(command, "OUT", "-"))...)
+		if messages == "" {
+			t.Errorf("holt %s printed nothing to a separate standard error, want a summary", command)
+		}
+		if exit, got := runWithMergedStreams(t, command); exit != cli.ExitDone || got != want {
+			t.Errorf("holt %s >OUT 2>&1 exited with %d and wrote %q, want 0 and %q", command, exit, got, want)
+		}
+	}
+}
+
+func TestTheWarningAboutAStaleReadStaysOutOfAnExport(t *testing.T) {
+	tier.Slow(t)
+	s := serve(t)
+	_, want, _ := holt(t.Context(), "", "export", "/app")
+	s.Before(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/sync" {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			fmt.Fprint(w, `{"status":503,"code":"no_leader"}`)
+		}
+	})
+	if exit, got := runWithMergedStreams(t, "export /app -o OUT"); exit != cli.ExitDone || got != want {
+		t.Errorf("without a leader, the export exited with %d and wrote %q, want 0 and %q", exit, got, want)
+	}
+}
+
+func TestAFailedExportPrintsItsErrorToMergedStreams(t *testing.T) {
+	serve(t)
+	if exit, got := runWithMergedStreams(t, "export /none -o OUT"); exit != cli.ExitNotFound || !strings.Contains(got, "no_node") {
+		t.Errorf("the export of a missing znode exited with %d and wrote %q, want the error no_node", exit, got)
+	}
+}
+
+// runWithMergedStreams runs a command whose standard output and standard error are one file, which it may name as OUT.
+func runWithMergedStreams(t *testing.T, command string) (exit int, contents string) {
+	t.Helper()
+	file, err := os.CreateTemp(t.TempDir(), "out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	args := strings.Fields(command)
+	if i := slices.Index(args, "OUT"); i >= 0 {
+		args[i] = file.Name()
+	}
+	exit = execute(t.Context(), &commands{}, args, &cli.Console{Out: file, Err: file})
+	written, err := os.ReadFile(file.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return exit, string(written)
 }
 
 func TestABackupStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
