@@ -259,7 +259,7 @@ func (req *request) fail(err error) {
 	}
 	req.explainClosedConnection(p)
 	req.explainKill(p)
-	req.suggestRoutes(p)
+	req.adviseOnGuess(p)
 	if !p.hasZxid {
 		p.Zxid = uint64(req.api.cfg.Cluster.Status().Zxid)
 	}

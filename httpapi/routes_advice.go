@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -31,9 +32,15 @@ const (
 		"and close it with DELETE /v1/sessions/ID"
 	lockAdvice = wire.HTTPAdvice + "acquire a lock with POST /v1/locks/PATH and release it with DELETE, " +
 		"both with the session's ID in the header Holt-Session"
-	healthAdvice = wire.HTTPAdvice + "GET /readyz reports whether the member can serve requests, and GET /livez whether it is alive"
-	txnAdvice    = wire.HTTPAdvice + "apply several ops atomically with POST /v1/txn"
-	syncAdvice   = wire.HTTPAdvice + "POST /v1/sync takes no path, and brings the member's whole tree up to date"
+	healthAdvice  = wire.HTTPAdvice + "GET /readyz reports whether the member can serve requests, and GET /livez whether it is alive"
+	txnAdvice     = wire.HTTPAdvice + "apply several ops atomically with POST /v1/txn"
+	syncAdvice    = wire.HTTPAdvice + "POST /v1/sync takes no path, and brings the member's whole tree up to date"
+	statAdvice    = wire.HTTPAdvice + "HEAD /v1/znodes/PATH reports whether a znode exists, and GET /v1/znodes/PATH?format=json returns its stat"
+	clusterAdvice = wire.HTTPAdvice + "GET /v1/cluster reports the members and the leader"
+	statusAdvice  = clusterAdvice + ", and GET /readyz whether this member can serve requests"
+	pathAdvice    = wire.HTTPAdvice + "the znode's path belongs in the URL, as in /v1/znodes/PATH, and the body is only its data"
+
+	anyVersionAdvice = wire.HTTPAdvice + "If-Match: * accepts any version, as -1 does in ZooKeeper"
 )
 
 // wordSeparators removes the separators within a name, so that prev_index and prevIndex are the same guess.
@@ -47,7 +54,7 @@ const maxGuessedSegments = 4
 // adviseOnRoute returns the hint for a path that has no route. The first word that it recognizes decides.
 func adviseOnRoute(path string) string {
 	segments := strings.SplitN(strings.TrimPrefix(path, "/"), "/", maxGuessedSegments+1)
-	fallback := routeAdvice
+	sessionHint := "" // After a word for a session, a general word such as status refers to that session.
 	for _, segment := range segments[:min(len(segments), maxGuessedSegments)] {
 		switch guessedWord(segment) {
 		case "kv", "keys", "znode", "znodes", "node", "nodes":
@@ -55,27 +62,32 @@ func adviseOnRoute(path string) string {
 				return routeAdvice
 			}
 		case "session", "sessions", "lease", "leases":
-			fallback = leaseAdvice
+			sessionHint = leaseAdvice
 		case "keepalive", "renew", "heartbeat", "refresh", "touch", "extend":
 			return keepaliveAdvice
 		case "health", "healthz", "healthy", "healthcheck", "ready", "readyz", "readiness", "live", "livez", "liveness",
-			"ping", "ruok", "status":
-			if fallback == routeAdvice {
-				return healthAdvice
+			"ping", "ruok":
+			return cmp.Or(sessionHint, healthAdvice)
+		case "status", "stats", "info", "srvr", "mntr":
+			return cmp.Or(sessionHint, statusAdvice)
+		case "member", "members", "membership", "leader", "peers", "servers", "quorum", "ensemble", "raft":
+			return cmp.Or(sessionHint, clusterAdvice)
+		case "stat", "exists", "exist", "meta", "metadata":
+			if path == "/commands/stat" { // In ZooKeeper's AdminServer, this describes the server.
+				return statusAdvice
 			}
+			return cmp.Or(sessionHint, statAdvice)
 		case "txn", "txns", "tx", "multi", "transaction", "transactions", "batch", "bulk":
 			return txnAdvice
 		case "ls", "list", "children":
-			if fallback == routeAdvice {
-				return childrenAdvice
-			}
+			return cmp.Or(sessionHint, childrenAdvice)
 		case "sync":
 			return syncAdvice
 		case "lock", "mutex":
 			return lockAdvice
 		}
 	}
-	return fallback
+	return cmp.Or(sessionHint, routeAdvice)
 }
 
 // adviseOnNearRoute returns the hint for a path that would have a route if its resource were in the singular or in the
@@ -110,6 +122,8 @@ func adviseOnMethod(method, path string) string {
 		return childrenAdvice
 	case strings.HasPrefix(path, "/v1/watch/"):
 		return watchAdvice
+	case method == http.MethodGet && strings.HasPrefix(path, "/v1/cluster/"):
+		return clusterAdvice
 	case path == "/":
 		return routeAdvice
 	}
@@ -122,8 +136,12 @@ func (req *request) adviseOnParameter(name string) string {
 	switch {
 	case slices.Contains([]string{"session", "sessionid", "sid", "holtsession", "lease", "leaseid"}, word):
 		return sessionAdvice
+	case req.endpoint.route == znodeRoute && word == "path":
+		return pathAdvice
 	case !req.isRead():
 		return req.adviseOnWriteParameter(word)
+	case req.endpoint.route == znodeRoute && isStatWord(word):
+		return statAdvice
 	case req.endpoint.route == znodeRoute:
 		return cmp.Or(adviseOnReadParameter(word), routeAdvice)
 	case req.endpoint.route == "/v1/children/*", req.endpoint.route == "/v1/documents/*", req.endpoint.route == "/v1/tree/*":
@@ -168,17 +186,38 @@ func (req *request) adviseOnWriteParameter(word string) string {
 	return ""
 }
 
-// suggestRoutes adds a hint to the error of a read of a znode that seems to be meant for another route: one whose path
-// ends like a request for the children, or that asks to wait as etcd's watches do.
-func (req *request) suggestRoutes(p *problem) {
-	if req.endpoint.route != znodeRoute || !req.isRead() || strings.Contains(p.Detail, wire.HTTPAdvice) {
-		return
+func isStatWord(word string) bool { return word == "stat" || word == "exists" }
+
+// adviseOnGuess adds a hint to the error of a request that has a route, but seems to follow the conventions of another API.
+func (req *request) adviseOnGuess(p *problem) {
+	switch {
+	case strings.Contains(p.Detail, wire.HTTPAdvice):
+	case req.failedOnAnyVersion(p):
+		p.Detail += anyVersionAdvice
+	case req.endpoint.route != znodeRoute:
+	case req.isRead():
+		req.suggestRoutes(p)
+	case p.Code == wire.NodeExists && p.Path == "/":
+		p.Detail += pathAdvice
 	}
+}
+
+// failedOnAnyVersion reports whether the cause of p may be ZooKeeper's version -1 in If-Match.
+func (req *request) failedOnAnyVersion(p *problem) bool {
+	return (p.Code == wire.BadArguments || p.Code == wire.BadVersion) &&
+		slices.Contains(req.endpoint.preconditions, "If-Match") && strings.Trim(req.r.Header.Get("If-Match"), `"`) == "-1"
+}
+
+// suggestRoutes adds a hint to the error of a read of a znode that seems to be meant for another route: one whose path
+// ends like a request for the children or the stat, or that asks to wait as etcd's watches do.
+func (req *request) suggestRoutes(p *problem) {
 	lastName := req.path[strings.LastIndexByte(req.path, '/')+1:]
 	wait, waits := req.query.get("wait")
 	switch {
 	case p.Code == wire.NoNode && slices.Contains([]string{"children", "*", "%2A"}, lastName):
 		p.Detail += childrenAdvice
+	case p.Code == wire.NoNode && isStatWord(lastName):
+		p.Detail += statAdvice
 	case p.Code != wire.BadArguments:
 	case lastName == "" && req.path != "/":
 		p.Detail += childrenAdvice

@@ -36,18 +36,25 @@ func TestAWrongGuessGetsTheHintThatFits(t *testing.T) {
 		"If-None-Match":              {"PUT /v1/znodes/app?prevExist=false"},
 		"/keepalive": {
 			"PUT /v1/sessions/ID", "POST /v1/sessions/ID/renew", "POST /v1/sessions/ID/keep-alive", "POST /v1/sessions/ID/ping",
-			"PUT /v1/session/renew/ID", "POST /v3/lease/grant",
+			"PUT /v1/session/renew/ID", "POST /v3/lease/grant", "GET /v1/session/info/ID",
 		},
 		"Holt-Session": {
 			"POST /v1/znodes/worker?mode=ephemeral&session=ID", "POST /v1/locks/app?session_id=ID", "PUT /v1/znodes/app?acquire=ID",
 			"PUT /v1/znodes/worker?ephemeral",
 		},
-		"POST /v1/sync ": {"POST /v1/sync/app", "GET /v1/sync/app/status", "POST /v1/sync/", "POST /sync"},
-		"/readyz":        {"GET /health", "GET /healthz", "GET /v1/readyz", "GET /commands/ruok", "GET /-/ready"},
-		"/v1/txn":        {"POST /v1/multi", "POST /v3/kv/txn", "POST /txn", "POST /v1/transactions"},
+		"POST /v1/sync ":       {"POST /v1/sync/app", "GET /v1/sync/app/status", "POST /v1/sync/", "POST /sync"},
+		"/readyz":              {"GET /health", "GET /healthz", "GET /v1/readyz", "GET /commands/ruok", "GET /-/ready", "GET /v1/status"},
+		"/v1/txn":              {"POST /v1/multi", "POST /v3/kv/txn", "POST /txn", "POST /v1/transactions"},
+		"HEAD /v1/znodes/PATH": {"GET /v1/stat/app", "GET /v1/exists/app", "GET /v1/znodes/app/stat", "GET /v1/znodes/app?exists"},
+		"format=json":          {"GET /v1/stat/app", "GET /v1/exists/members"},
+		"GET /v1/cluster ": {
+			"GET /v1/members", "GET /v1/leader", "GET /v1/status", "GET /v1/status/peers", "POST /v3/cluster/member/list",
+			"GET /v1/cluster/members", "GET /v1/cluster/leader", "GET /commands/stat",
+		},
+		"belongs in the URL": {"POST /v1/znodes", "POST /v1/znodes/", "PUT /v1/znodes?path=/app"},
 		"": {
 			"GET /v1/znodes/app/missing", "GET /v1/znodes/app?wait=6m", "GET /v1/znodes/?format=xml", "GET /v1/children/app?limt=1",
-			"PUT /v1/txn", "POST /v1/sessions?version=1",
+			"PUT /v1/txn", "POST /v1/znodes/app", "POST /v1/sessions?version=1",
 		},
 	} {
 		for _, request := range requests {
@@ -58,6 +65,25 @@ func TestAWrongGuessGetsTheHintThatFits(t *testing.T) {
 				t.Errorf("%s succeeded, want an error", request)
 			case !strings.Contains(hint, want), want == "" && hint != "", want != list && strings.Contains(hint, list):
 				t.Errorf("%s has the hint %q, want only one about %q", request, hint, want)
+			}
+		}
+	}
+}
+
+func TestZooKeepersAnyVersionGetsAHint(t *testing.T) {
+	s := start(t)
+	s.client = s.bare()
+	s.do("PUT /v1/znodes/app").is(201)
+	for request, body := range map[string]string{
+		"PUT /v1/znodes/app":    "data",
+		"DELETE /v1/znodes/app": "",
+		"PUT /v1/documents/app": `{"a":1}`,
+		"PUT /v1/acl/app":       `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`,
+	} {
+		for version, wantHint := range map[string]bool{`-1`: true, `"-1"`: true, `7`: false} {
+			p := read[wire.Problem](s.do(request + "\nContent-Type: application/json\nIf-Match: " + version + "\n\n" + body))
+			if p.Status < 400 || strings.Contains(p.Detail, "If-Match: *") != wantHint {
+				t.Errorf("%s with If-Match: %s = %d %q, want an error (with a hint about *: %t)", request, version, p.Status, p.Detail, wantHint)
 			}
 		}
 	}
