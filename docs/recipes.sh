@@ -381,6 +381,7 @@ holt_start_curl() {
 	holt_directory=$(mktemp -d) || return 1
 	holt_pipe=$holt_directory/stream
 	mkfifo "$holt_pipe" || return 1
+	holt_resolver=$(holt_resolver_options)
 
 	# Opening one end of a pipe waits for the other, and in BusyBox the exit of any child breaks off
 	# that wait. So open both ends first.
@@ -388,7 +389,8 @@ holt_start_curl() {
 	# shellcheck disable=SC2094 # This reads and writes the same pipe on purpose.
 	{
 		exec 9<"$holt_pipe"
-		printf 'url = %s\n' "$holt_url" | curl --config - -sS --globoff --path-as-is "$@" 9<&- &
+		printf 'url = %s\n' "$holt_url" |
+			RES_OPTIONS=$holt_resolver curl --config - -sS --globoff --path-as-is "$@" 9<&- &
 		holt_stream_pid=$!
 	} >"$holt_pipe"
 	rm -r "$holt_directory"
@@ -400,10 +402,11 @@ holt_read_stream_headers() {
 	code=000
 	holt_lineage=''
 	holt_separators=$(printf ' \r')
+	# In the sh of macOS, read may unset a variable for which the line has no text.
 	while IFS=$holt_separators read -r holt_name holt_value holt_rest <&9; do
-		case $holt_name in
-		HTTP/*) code=$holt_value ;;
-		[Hh]olt-[Ll]ineage:) holt_lineage=$holt_value ;;
+		case ${holt_name-} in
+		HTTP/*) code=${holt_value-} ;;
+		[Hh]olt-[Ll]ineage:) holt_lineage=${holt_value-} ;;
 		'') break ;;
 		esac
 	done
@@ -416,10 +419,10 @@ holt_read_message() {
 	holt_id=''
 	holt_data=''
 	while IFS=' ' read -r holt_name holt_value <&9; do
-		case $holt_name in
-		event:) holt_event=$holt_value ;;
-		id:) holt_id=$holt_value ;;
-		data:) holt_data=$holt_value ;;
+		case ${holt_name-} in
+		event:) holt_event=${holt_value-} ;;
+		id:) holt_id=${holt_value-} ;;
+		data:) holt_data=${holt_value-} ;;
 		'') [ -z "$holt_data" ] || return 0 ;; # An empty line ends a message or a comment.
 		esac
 	done
@@ -630,6 +633,9 @@ holt_print_response() (
 	shift
 	set -- -sS --path-as-is -H "Idempotency-Key: ${key:?}" "$@"
 	holt_format='|%{size_download}|%{http_code}'
+	# shellcheck disable=SC2030 # Only curl should get these options.
+	RES_OPTIONS=$(holt_resolver_options)
+	export RES_OPTIONS
 
 	case $holt_curl_version in
 	'curl 7.'[0-7]* | 'curl 7.8'[0-3]*)
@@ -644,6 +650,14 @@ holt_print_response() (
 	*) "$holt_curl" -w "$holt_format|%header{etag}|%header{holt-zxid}" "$@" ;;
 	esac
 )
+
+# holt_resolver_options prints RES_OPTIONS for curl. By default, glibc asks its next name server
+# after 5 s, when the attempt has already ended. The retries leave a slow name server as much time
+# as an attempt has. The user's own options come last, so they win.
+# shellcheck disable=SC2031 # This reads the user's value.
+holt_resolver_options() {
+	printf %s "timeout:1 attempts:5${RES_OPTIONS:+ $RES_OPTIONS}"
+}
 
 # holt_private_curl CURL_ARGUMENT... runs curl on holt_url. A session's ID is a secret, and other
 # users can see a process's arguments, so the URL and Holt-Session go through standard input.

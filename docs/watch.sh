@@ -7,11 +7,12 @@ stream="/watch$(escape_path "$1")?recursive=true"
 file=$2
 [ ! -d "$file" ] || holt_fail "$file is a directory"
 
-position='' # The ID of the last message, which is a zxid.
-lineage=''  # The cluster to which that position belongs.
+unset position lineage
 if [ -e "$file" ]; then
 	read -r position lineage <"$file" || true
 fi
+position=${position-} # The ID of the last message, which is a zxid.
+lineage=${lineage-}   # The cluster to which that position belongs.
 
 # holt responds with a reset to a position that is not a zxid.
 ask_for_reset() {

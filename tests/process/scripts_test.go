@@ -142,6 +142,98 @@ func TestAStreamOpensWhileChildrenExit(t *testing.T) {
 	})
 }
 
+// The sh of macOS is Apple's bash 3.2, whose read can leave a variable unset. This imitation unsets every empty one.
+func TestScriptsRunIfReadLeavesVariablesUnset(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	r := newScriptRig(t, scriptTools{curl: "curl", shell: "dash"}, nil)
+	const imitation = `
+		read() {
+			read_status=0
+			command read "$@" || read_status=$?
+			shift
+			for read_name; do eval "[ -n \"\$$read_name\" ] || unset $read_name"; done
+			return "$read_status"
+		}
+		. "$0"`
+	r.write("position", "")
+	watch := r.start("-c", imitation, "./watch.sh", "/crew", "position")
+	r.await("the watch has a position or has exited", func() bool { return r.read("position") != "" || watch.hasExited() })
+	master := r.start("-c", imitation, "./master.sh", "/crew")
+	worker := r.start("-c", imitation, "./worker.sh", "/crew", "true")
+	for _, task := range []string{"first", "second"} {
+		r.put("/crew/tasks/"+task, "")
+		watch.awaitOutput("/crew/status/" + task)
+	}
+	for _, script := range []*runningScript{watch, master, worker} {
+		script.stop("TERM").wantExit(143, "")
+	}
+}
+
+// nameServers is a Python program with a silent name server at 127.0.0.2, a healthy one at 127.0.0.3, and one at 127.0.0.4
+// that takes 2.2 s. Every name resolves to 127.0.0.1. The program continues in the background once it is listening.
+const nameServers = `
+import os, select, socket, threading
+delays = {}
+for address, delay in ("127.0.0.2", None), ("127.0.0.3", 0), ("127.0.0.4", 2.2):
+    server = socket.socket(type=socket.SOCK_DGRAM)
+    server.bind((address, 53))
+    delays[server] = delay
+if os.fork():
+    os._exit(0)
+for _ in range(1000):
+    server = select.select(list(delays), [], [])[0][0]
+    query, sender = server.recvfrom(512)
+    question = query[12:query.index(0, 12) + 5]
+    count = int(question[-3] == 1)  # Only a query of type A has an answer.
+    header = query[:2] + bytes.fromhex(f"8180 0001 000{count} 0000 0000")
+    answer = bytes.fromhex("c00c 0001 0001 00000000 0004 7f000001") * count
+    if delays[server] is not None:
+        threading.Timer(delays[server], server.sendto, (header + question + answer, sender)).start()
+`
+
+func TestScriptsReachAMemberDespiteAFaultyNameServer(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	needs.Program(t, "python3")
+	for name, servers := range map[string]string{"the first is silent": "127.0.0.2 127.0.0.3", "the only one is slow": "127.0.0.4"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := scriptTools{curl: "curl", shell: "bash"}.install(t)
+			script := startMember(t, "HOLT_ALLOWED_HOSTS=m1.holt.test "+bin.Path+" serve") + `set -e
+				python3 -c '` + nameServers + `'
+				printf 'nameserver %s\n' ` + servers + ` >resolv.conf
+				mount --bind resolv.conf /etc/resolv.conf
+				unset H RES_OPTIONS
+				export no_proxy='*' HOLT_ENDPOINTS=m1.holt.test:7070 holt_retry_seconds=20
+				. ./recipes.sh
+				holt_open_session
+				for attempt in 1 2 3; do holt_open_stream /watch && exit; done`
+			if status := bin.Shell(t, harness.NewLog(t, "script"), dir, script).Exit(harness.SettleTime); status != 0 {
+				t.Errorf("a script that opens a session and a stream exited with status %d, want 0", status)
+			}
+		})
+	}
+}
+
+// The resolver uses the last value of an option. A function wraps curl, and records its options.
+func TestScriptsPutTheUsersResolverOptionsLast(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
+		s.run(m.URL, `set -eu
+			export RES_OPTIONS=timeout:4
+			curl() { [ "$1" = --version ] || echo "$RES_OPTIONS" >>options; command curl "$@"; }
+			request /znodes/
+			request "$H/znodes/"
+			holt_open_stream /watch
+			echo "$RES_OPTIONS" >>options`)
+		if got, want := s.read("options"), strings.Repeat("timeout:1 attempts:5 timeout:4\n", 3)+"timeout:4\n"; got != want {
+			t.Errorf("three calls of curl and then the script had the options %q, want %q", got, want)
+		}
+	})
+}
+
 func TestARefusedRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
