@@ -100,3 +100,36 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 	})
 	return found
 }
+
+func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
+	o.must("echo secret >root.pw")
+	newMember := func(name string) *harness.Member {
+		m := bin.NewMember(t, name)
+		m.Env["HOLT_SUPER"] = "root"
+		m.Env["HOLT_SUPER_PASSWORD_FILE"] = filepath.Join(o.dir, "root.pw")
+		return m
+	}
+	o.env["HOLT_ENDPOINTS"] = newMember("lost").Start().Ready().URL
+	o.must("holt set /app kept && holt policy set /app group:pay:cdrwa && holt access export >access.yaml && holt snapshot save backup")
+
+	rebuilt := newMember("rebuilt")
+	rebuilt.Env["HOLT_AWAIT_DATA"] = "true"
+	o.env["HOLT_ENDPOINTS"] = rebuilt.Start().Listening().URL
+	awaitsData := func() bool {
+		_, report := o.run("holt cluster --json")
+		return strings.Contains(report, `"awaiting_data":true`)
+	}
+	harness.Eventually(t, harness.SettleTime, "the new cluster awaits data", awaitsData)
+	steps := manualText(t, "backups.md", `(?s)(holt export / --from-snapshot FILE .*?)\n\n`)
+	o.wantFailure(steps, "no such file")
+	if !awaitsData() {
+		t.Fatal("the cluster serves an empty tree after the export has failed, want it to await data")
+	}
+
+	o.must("mv backup FILE && " + steps)
+	if got := o.must("holt get /app && holt policy get /app"); !strings.HasPrefix(got, "kept") || !strings.Contains(got, "group:pay") {
+		t.Errorf("after the steps, the data and the policy of /app are %q, want those of the lost cluster", got)
+	}
+}
