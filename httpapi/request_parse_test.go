@@ -13,7 +13,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestAccept(t *testing.T) {
+func TestAcceptHeaderSelectsJSONOrBytes(t *testing.T) {
 	for accept, want := range map[string]int{
 		"application/json":                                asJSON,
 		"Application/JSON ; charset=utf-8":                asJSON,
@@ -32,24 +32,25 @@ func TestAccept(t *testing.T) {
 		"application/json;q=nonsense":                     asJSON,
 	} {
 		if got := negotiate(accept); got != want {
-			t.Errorf("%q: %d, want %d", accept, got, want)
+			t.Errorf("negotiate(%q) = %d, want %d", accept, got, want)
 		}
 	}
 }
 
-func TestNothingLiesBetweenAPrefixAndWhatIsJustBeforeIt(t *testing.T) {
+func TestNoNameSortsBetweenJustBeforeAndItsPrefix(t *testing.T) {
 	names := []string{"", "\x01", "a", "a\x01", "a\U0010FFFF", "ab", "aÿ", "az\U0010FFFF\U0010FFFF", "b", "b\x00", "é", "\U0010FFFF"}
 	slices.Sort(names)
 	for _, prefix := range names[1:] {
 		before := justBefore(prefix)
 		for _, name := range names {
 			if (name > before) != (name >= prefix) {
-				t.Errorf("prefix %q: %q is on the wrong side of %q", prefix, name, before)
+				t.Errorf("justBefore(%q) = %q, want the name %q to sort after it exactly if it does not sort before the prefix", prefix, before, name)
 			}
 		}
 	}
 }
 
+// FuzzPath checks that the path of a URL is either rejected with bad_arguments or parsed into a valid znode path.
 func FuzzPath(f *testing.F) {
 	for _, s := range []string{"", "/", "/a", "/a%2Fb", "/a//b", "/%2e%2e/x", "/%zz", "/%C3%A4%20", "/a/", "/%00", "/\xff", "a"} {
 		f.Add(s)
@@ -59,25 +60,26 @@ func FuzzPath(f *testing.F) {
 		p, err := req.znodePath()
 		if err != nil {
 			if pr := problemOf(err); pr.Code != wire.BadArguments || !utf8.ValidString(pr.Path) {
-				t.Fatalf("refused with %+v", pr)
+				t.Fatalf("znodePath() failed with %+v, want bad_arguments with a path in valid UTF-8", pr)
 			}
 			return
 		}
-		// A path that is accepted is a URL's, and the URL made of it is the path again.
+		// An accepted path must survive a round trip through a URL.
 		u, err := url.Parse("http://h/v1/znodes" + escapePath(p.String()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		req.path = strings.TrimPrefix(u.EscapedPath(), "/v1/znodes")
 		if again, err := req.znodePath(); err != nil || again.String() != p.String() {
-			t.Fatalf("%q became %q (%v)", p, again, err)
+			t.Fatalf("the URL of %q was parsed as %q, %v; want the same path", p, again, err)
 		}
 		if strings.Contains(p.String(), "//") || !utf8.ValidString(p.String()) {
-			t.Fatalf("path %q", p)
+			t.Fatalf("znodePath() = %q, want valid UTF-8 without an empty component", p)
 		}
 	})
 }
 
+// FuzzPrecondition checks that If-Match and If-None-Match never match a version that the header does not contain.
 func FuzzPrecondition(f *testing.F) {
 	for _, s := range []string{`*`, `"3.17"`, `3`, `W/"3.17", "4"`, `"a,b" , 7.7`, `"`, `,,`, `W/`, `0.0`, `-1`, `"c1.1"`, `1 2`} {
 		f.Add(s)
@@ -87,16 +89,16 @@ func FuzzPrecondition(f *testing.F) {
 		tags, err := matchTags([]string{header}, path)
 		if err != nil {
 			if pr := problemOf(err); pr.Code != wire.BadArguments {
-				t.Fatalf("refused with %+v", pr)
+				t.Fatalf("matchTags() failed with %+v, want bad_arguments", pr)
 			}
 			return
 		}
 		if strings.TrimSpace(header) == "*" {
 			return
 		}
-		// Whatever else was accepted: it never means "any", and each tag that may fit stands in the header as we write it.
+		// No other header may accept every version, and each tag that can match must appear in it in its canonical form.
 		if len(tags) == 0 || len(tags) > znode.MaxTags {
-			t.Fatalf("%d tags", len(tags))
+			t.Fatalf("matchTags() returned %d tags, want between 1 and znode.MaxTags", len(tags))
 		}
 		for _, tag := range tags {
 			text := fmt.Sprint(tag.Version)
@@ -104,7 +106,7 @@ func FuzzPrecondition(f *testing.F) {
 				text += fmt.Sprint(".", tag.Czxid)
 			}
 			if tag != unmatchableTag && !strings.Contains(header, text) {
-				t.Fatalf("%q became %v", header, tags)
+				t.Fatalf("matchTags(%q) = %v, want only tags that appear in the header", header, tags)
 			}
 			op := znode.SetOp(path, "", tag)
 			if err := op.Validate(); err != nil {
@@ -114,7 +116,7 @@ func FuzzPrecondition(f *testing.F) {
 		req := &request{r: &http.Request{Header: http.Header{"If-None-Match": {header}}}}
 		named, err := req.isUnchanged(dataAspect, &znode.Stat{Version: 3, Czxid: 17})
 		if err != nil || named && !strings.Contains(header, "3") {
-			t.Fatalf("If-None-Match %q names 3.17: %v, %v", header, named, err)
+			t.Fatalf("with If-None-Match %q, isUnchanged(3.17) = %v, %v; want no error, and true only if the header contains a 3", header, named, err)
 		}
 	})
 }

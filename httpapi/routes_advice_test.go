@@ -7,7 +7,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestAWrongGuessGetsTheHintThatFits(t *testing.T) {
+func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 	s := start(t)
 	s.client = s.bare() // The specification has none of these requests.
 	s.do("PUT /v1/znodes/app").is(201)
