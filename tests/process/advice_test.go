@@ -30,7 +30,7 @@ func TestAMissingPermissionIsNotReportedAsDamage(t *testing.T) {
 		for _, command := range []string{"serve", "check data", "recover"} {
 			_, out := o.run("timeout 60 " + holt + command)
 			if !strings.Contains(out, path+" belongs to") || !strings.Contains(out, remedy) || strings.Contains(out, "damaged") || strings.Contains(out, "backup") {
-				t.Errorf("holt %s without access to %s: %s", command, path, out)
+				t.Errorf("holt %s without access to %s printed %q, want the owner and the remedy, and no mention of damage or backups", command, path, out)
 			}
 		}
 		o.must(remedy + "data && " + holt + "check data")
@@ -53,7 +53,7 @@ func TestRecoveryIsNotAdvisedForEmptyDirectories(t *testing.T) {
 	_, _, read := first.Get("/v1/znodes/a?consistency=local")
 	for _, out := range []string{doctor, read, c.Members[1].Log.String()} {
 		if !strings.Contains(out, advice) || strings.Contains(out, "holt recover") {
-			t.Errorf("want the advice to start %s, and no recovery:\n%s", advice, out)
+			t.Errorf("the advice is %q, want it to suggest a start %s, and no recovery", out, advice)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func startAsSystemdDoes(t *testing.T, m *harness.Member) {
 	}
 }
 
-func TestMembersJoinDuringARotationAndAreReadyOnlyWithAVote(t *testing.T) {
+func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
 	c := bin.NewGrowing(t, 3, harness.Env{"HOLT_SUPER": "root", "HOLT_SUPER_PASSWORD_FILE": o.dir + "/root.pw", "HOLT_REQUIRE_LOGIN": "true"})
@@ -92,7 +92,7 @@ func TestMembersJoinDuringARotationAndAreReadyOnlyWithAVote(t *testing.T) {
 			m.Start().Ready()
 		}
 		if _, out := o.run("holt status --endpoints " + m.URL); !strings.Contains(out, fmt.Sprintf("of %d voters", i+1)) {
-			t.Errorf("%s is ready without a vote:\n%s", m.Name, out)
+			t.Errorf("%s is ready, but its status does not count it as a voter:\n%s", m.Name, out)
 		}
 	}
 	if out := o.must("curl -su root:root " + c.Members[0].URL + "/metrics"); !strings.Contains(out, `holt_http_logins_failed_total{why="wrong"} 1`+"\n") {
@@ -102,7 +102,7 @@ func TestMembersJoinDuringARotationAndAreReadyOnlyWithAVote(t *testing.T) {
 	rotated.Restart().AwaitLog("cannot be reached", "secret")
 }
 
-func TestTheHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
+func TestTheResizeHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	t.Parallel()
 	pod := func(readiness int) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -130,6 +130,7 @@ func TestTheHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	o.must(hook("new", 503, 503, 503))
 }
 
+// The voter fails to register a new advertised address, but its peers still reach it at the old one.
 func TestAVoterThatServesAtItsRecordedAddressStaysReady(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil)
@@ -146,26 +147,26 @@ func TestAVoterThatServesAtItsRecordedAddressStaysReady(t *testing.T) {
 }
 
 // With only its usual settings, the first member would bootstrap a second cluster.
-func TestTheDoctorsAdviceBringsBackTheFounderOfAGrownCluster(t *testing.T) {
+func TestDoctorAdvisesHowToReplaceTheWipedBootstrapMember(t *testing.T) {
 	t.Parallel()
-	founder := bin.NewCluster(t, 1, nil).Start().Members[0]
+	first := bin.NewCluster(t, 1, nil).Start().Members[0]
 	var survivor *harness.Member
 	for _, name := range []string{"b", "c"} {
 		survivor = bin.NewMember(t, name)
-		survivor.Env["HOLT_JOIN"] = founder.URL
-		survivor.Env["HOLT_PEER_SECRET"] = founder.Env["HOLT_PEER_SECRET"]
+		survivor.Env["HOLT_JOIN"] = first.URL
+		survivor.Env["HOLT_PEER_SECRET"] = first.Env["HOLT_PEER_SECRET"]
 		survivor.Start().Ready()
 	}
 	o := newOnCall(t, survivor)
 	o.awaitSuccess("holt status && holt set /config kept")
-	founder.Kill()
-	if err := os.RemoveAll(founder.Dir); err != nil {
+	first.Kill()
+	if err := os.RemoveAll(first.Dir); err != nil {
 		t.Fatal(err)
 	}
 	o.awaitSuccess("grep 'add HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN;' <(holt doctor)")
-	founder.Env["HOLT_REPLACE"] = "true"
-	founder.Env["HOLT_JOIN"] = survivor.URL
-	if status, _, data := founder.Start().Ready().Get("/v1/znodes/config"); data != "kept" {
-		t.Errorf("the founder responds with %d %q, want the cluster's data", status, data)
+	first.Env["HOLT_REPLACE"] = "true"
+	first.Env["HOLT_JOIN"] = survivor.URL
+	if status, _, data := first.Start().Ready().Get("/v1/znodes/config"); data != "kept" {
+		t.Errorf("the replaced member responds with %d %q, want the cluster's data", status, data)
 	}
 }

@@ -47,7 +47,7 @@ func (o *operator) must(command string) string {
 	o.t.Helper()
 	status, out := o.run(command)
 	if status != 0 {
-		o.t.Fatalf("%s: exit status %d\n%s", command, status, out)
+		o.t.Fatalf("%s exited with status %d, want 0\n%s", command, status, out)
 	}
 	return out
 }
@@ -55,7 +55,7 @@ func (o *operator) must(command string) string {
 func (o *operator) wantFailure(command, message string) {
 	o.t.Helper()
 	if status, out := o.run(command); status == 0 || !strings.Contains(out, message) {
-		o.t.Errorf("%s: exit status %d, want a failure with %q\n%s", command, status, message, out)
+		o.t.Errorf("%s exited with status %d, want a failure with %q\n%s", command, status, message, out)
 	}
 }
 

@@ -78,7 +78,7 @@ func (s *recipeShell) start(url, script string, args ...string) *harness.Process
 func (s *recipeShell) run(url, script string, args ...string) {
 	s.t.Helper()
 	if status := s.start(url, script, args...).Exit(harness.SettleTime); status != 0 {
-		s.t.Fatalf("%s, with the arguments %q: exit status %d", script, args, status)
+		s.t.Fatalf("the script %s with the arguments %q exited with status %d, want 0", script, args, status)
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *recipeShell) numbers(file string) (numbers []int) {
 	for word := range strings.FieldsSeq(s.read(file)) {
 		n, err := strconv.Atoi(word)
 		if err != nil {
-			s.t.Fatalf("%s: %v", file, err)
+			s.t.Fatalf("parsing the numbers in %s: %v", file, err)
 		}
 		numbers = append(numbers, n)
 	}
@@ -123,7 +123,7 @@ func startBalancer(t *testing.T, members []*harness.Member, edit func(*http.Requ
 	return server.URL
 }
 
-// shortenWait makes long polls and lock requests run out of time.
+// shortenWait makes long polls and lock requests time out.
 func shortenWait(r *http.Request) {
 	if query := r.URL.Query(); query.Has("wait") && strings.HasPrefix(r.UserAgent(), "curl") {
 		query.Set("wait", "300ms")
@@ -131,7 +131,7 @@ func shortenWait(r *http.Request) {
 	}
 }
 
-// Three copies of each recipe run while members lag and restart, waits run out and responses are lost.
+// Three copies of each recipe run while members lag and restart, long polls time out and responses are lost.
 func TestShellRecipesKeepTheirInvariantsUnderFaults(t *testing.T) {
 	tier.Integration(t)
 	const copies = 3
@@ -179,7 +179,7 @@ func TestShellRecipesKeepTheirInvariantsUnderFaults(t *testing.T) {
 	s.run(url, "touch stop")
 	for script, worker := range workers {
 		if status := worker.Exit(harness.SettleTime); status != 0 {
-			t.Errorf("%s: exit status %d", script, status)
+			t.Errorf("the script %q exited with status %d, want 0", script, status)
 		}
 	}
 	s.run(c.Leader().URL, "collect")
@@ -190,14 +190,14 @@ func (s *recipeShell) checkInvariants(copies int) {
 	t := s.t
 	applied, unknown := len(s.numbers("incremented")), len(s.numbers("unknown"))
 	if got := s.numbers("visitors")[0]; got < applied || got > applied+unknown {
-		t.Errorf("the counter is %d after %d increments and %d unknown outcomes", got, applied, unknown)
+		t.Errorf("the counter is %d after %d increments and %d unknown outcomes, want each increment to count once", got, applied, unknown)
 	}
 	if got, want := s.numbers("total")[0], len(s.numbers("fenced")); got != want {
-		t.Errorf("the total is %d after %d updates under the lock", got, want)
+		t.Errorf("the total is %d after %d updates under the lock, want the two to be equal", got, want)
 	}
 	for _, file := range []string{"holders", "leaders"} {
 		if tokens := s.numbers(file); !slices.IsSorted(tokens) {
-			t.Errorf("two %s overlapped: the tokens are %v", file, tokens)
+			t.Errorf("two %s overlapped: the tokens are %v, want ascending order", file, tokens)
 		}
 	}
 	queued, completed := s.numbers("queued"), s.numbers("completed")
@@ -211,13 +211,14 @@ func (s *recipeShell) checkInvariants(copies int) {
 		file := fmt.Sprint("followed", id)
 		harness.Eventually(t, harness.SettleTime, "the last value in "+file, func() bool { return slices.Contains(s.numbers(file), last) })
 		if values := s.numbers(file); !slices.IsSorted(values) || len(slices.Compact(slices.Clone(values))) != len(values) {
-			t.Errorf("the configuration went back or was repeated: %v", values)
+			t.Errorf("follow reported the values %v, want them to increase strictly", values)
 		}
 	}
 	t.Logf("%d increments, %d fenced updates, %d barriers, %d items, %d configurations",
 		applied, len(s.numbers("fenced")), len(s.numbers("passed")), len(queued), last)
 }
 
+// The recipes must not report success if a lock entry's path is reused, the URL is wrong, or a proxy removes ETags.
 func TestShellRecipesFailSafely(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -234,7 +235,7 @@ func TestShellRecipesFailSafely(t *testing.T) {
 	}
 }
 
-// The first attempt would use up such a body, and a retry would store an empty value.
+// The first attempt would consume a body that comes from a pipe, and a retry would store an empty value.
 func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -276,7 +277,7 @@ func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
 	}
 }
 
-// The loop would otherwise renew the session, and keep its locks, for ever.
+// The loop would otherwise renew the session, and keep its locks, forever.
 func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -305,7 +306,7 @@ func manualText(t *testing.T, page, pattern string) string {
 	return match[1]
 }
 
-func TestThePollOfInstancesPrintsNothingWhenItsWaitRunsOut(t *testing.T) {
+func TestInstancesScriptPrintsNothingWhenItsPollTimesOut(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	s := newRecipeShell(t)
@@ -342,17 +343,17 @@ func TestRecipeFunctionsKeepEncodedPathsAndTheCallersVariables(t *testing.T) {
 	})
 }
 
-func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
+func TestWatchScriptResumesWithoutAGap(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	s := newRecipeShell(t)
 	m := bin.NewMember(t, "a").Start().Ready()
-	var isCut, isLagging atomic.Bool
+	var isUnreachable, isLagging atomic.Bool
 	url := startBalancer(t, []*harness.Member{m}, func(*http.Request) {}, func(r *http.Response) error {
 		if isLagging.Load() {
 			r.Header.Del("Holt-Lineage") // A member that still waits for the position begins its stream without this header.
 		}
-		if isCut.Load() {
+		if isUnreachable.Load() {
 			return errors.New("the member is unreachable")
 		}
 		return nil
@@ -361,26 +362,26 @@ func TestTheWatchOfTheRecipesResumesWithoutAGap(t *testing.T) {
 	s.await("position", "\n")
 	s.run(m.URL, "holt create /orders")
 	s.await("changes", "/orders")
-	isCut.Store(true)
+	isUnreachable.Store(true)
 	m.Signal(syscall.SIGTERM) // The stream ends cleanly, as it does after an hour.
 	m.Exit(harness.SettleTime)
 	m.Start().Ready()
 	s.run(m.URL, `holt create '/orders/$(touch marker)  "x"'`)
 	isLagging.Store(true)
-	isCut.Store(false)
+	isUnreachable.Store(false)
 	s.await("changes", `/orders/$(touch marker)  \"x\"`)
 	if changes := s.read("changes"); strings.Count(changes, "\n") != 2 {
 		t.Errorf("the watch printed %q, want each of the two changes once", changes)
 	}
 }
 
-// The address of the instance is a number that only grows, so an older list would show.
-func TestThePollOfInstancesSurvivesLagFailoverAndOlderMembers(t *testing.T) {
+// The address of the instance is a number that only grows, so the test can detect a stale list.
+func TestInstancesScriptSurvivesLagFailoverAndOlderMembers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	s := newRecipeShell(t)
 	c := bin.NewSplit(t, 3, nil).Start()
-	var isOld atomic.Bool // whether the members respond as those without an ETag for such a listing
+	var isOld atomic.Bool // whether the members imitate an older release, which has no ETag for a listing with data
 	url := startBalancer(t, c.Members, shortenWait, func(r *http.Response) error {
 		if isOld.Load() {
 			r.Header.Del("ETag")
@@ -398,29 +399,29 @@ func TestThePollOfInstancesSurvivesLagFailoverAndOlderMembers(t *testing.T) {
 		address++
 		s.run(m.URL, `request -X PUT -d "$1" "$H/znodes/services/print/a?parents=true"`, strconv.Itoa(address))
 	}
-	seen := func() { s.await("addresses", fmt.Sprintf(`["%d"]`, address)) }
+	awaitAddress := func() { s.await("addresses", fmt.Sprintf(`["%d"]`, address)) }
 	change(c.Leader())
-	seen()
+	awaitAddress()
 
 	leader := c.Leader()
 	c.Isolate(c.Followers()[0])
 	change(leader)
-	seen()
+	awaitAddress()
 	c.Heal()
 
 	leader = c.Leader()
 	survivor := c.Followers()[0]
 	leader.Kill()
 	change(survivor)
-	seen()
+	awaitAddress()
 	for _, old := range []bool{true, false} {
 		isOld.Store(old)
 		change(survivor)
-		seen()
+		awaitAddress()
 	}
 	lists := slices.DeleteFunc(strings.Fields(s.read("addresses")), func(list string) bool { return list == "[]" })
 	if !slices.IsSorted(lists) {
-		t.Errorf("the poll went back to an older list: %q", lists)
+		t.Errorf("instances.sh printed the lists %q, want no older list after a newer one", lists)
 	}
 	s.run(survivor.URL, `: >addresses; request -X DELETE "$H/znodes/services?recursive=true"`)
 	s.await("addresses", "[]")
@@ -434,7 +435,7 @@ var awkwardNames = []string{
 // awkwardValues are values that a shell or curl could change or run.
 var awkwardValues = append([]string{"@file|200 $(touch marker) \\n größe\n\n", "-", "two\nlines", "\x1b[0m", "null", "1.10"}, awkwardNames...)
 
-func TestStoredTextStaysText(t *testing.T) {
+func TestRecipesNeitherAlterNorExecuteNamesAndValues(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	backticked := func(page, start string) string { return manualText(t, page, "`("+regexp.QuoteMeta(start)+"[^`]*)`") }
@@ -480,8 +481,9 @@ func TestStoredTextStaysText(t *testing.T) {
 	})
 }
 
-// A log contains stored values, and the status of a pipeline is only that of its last command.
-func TestTheManualRunsNoLogAndMovesASubtreeThroughAFile(t *testing.T) {
+// The output of a command can contain stored values, so a shell must not execute it. The steps that move a subtree must stop
+// after a failed export, even if an older file exists.
+func TestTheManualPipesNothingIntoAShellAndImportsNoFailedExport(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	intoShell := regexp.MustCompile(`\| *(sudo )?(ba|da|z)?sh( *$|\x60)`)

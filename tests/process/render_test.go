@@ -33,7 +33,7 @@ func nginxHowTo(t *testing.T) (section, path string) {
 	// The wrapper is written by a child process, because a file that this process has open for writing cannot be executed
 	// while a parallel test forks.
 	if out, err := exec.Command("sh", "-c", `printf %s "$1" >"$2" && chmod +x "$2"`, "sh", wrapper, filepath.Join(dir, "nginx")).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("writing the wrapper for nginx: %v: %s", err, out)
 	}
 	_, section, ok := strings.Cut(readFile(t, "docs/templates.md"), "\n## nginx upstreams from registered servers\n")
 	if !ok {
@@ -52,22 +52,22 @@ func saveNginxTemplate(t *testing.T, section, dir, addr string) {
 	}
 }
 
-func TestTheNginxHowTo(t *testing.T) {
+func TestTheNginxExampleOfTheManualWorks(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	needs.Program(t, "python3")
 	section, path := nginxHowTo(t)
 	steps := tour.Steps(strings.NewReplacer("```console", "```sh", "<!-- nginx test:", "<!-- test:").Replace(section))
 	if len(steps) < 10 {
-		t.Fatalf("found only %d steps", len(steps))
+		t.Fatalf("the nginx section has %d steps, want at least 10", len(steps))
 	}
 	dir := t.TempDir()
 	saveNginxTemplate(t, section, dir, "127.0.0.1:8080")
 	runExamples(t, "templates.md", dir, fmt.Sprintf("PATH=%q\n", path)+startMember(t, "holt serve"), steps, examplesTime)
 }
 
-// A real nginx, configured as in the how-to, follows servers that come and go while clients send requests without a pause.
-// One holt member is killed along the way. No request may fail.
+// A real nginx, configured as in the how-to, follows servers that register and deregister under constant load.
+// One holt member is killed during the test. No request may fail.
 func TestNginxFollowsRegisteredServersUnderLoad(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -115,7 +115,7 @@ func TestNginxFollowsRegisteredServersUnderLoad(t *testing.T) {
 			defer c.CloseIdleConnections()
 			for ; !finished.Load(); requests.Add(1) {
 				if err := fetchThroughNginx(c, addr); err != nil {
-					t.Errorf("a request failed: %v", err)
+					t.Errorf("a request through nginx failed with %v, want every request to succeed", err)
 					return
 				}
 			}
@@ -132,7 +132,7 @@ func TestNginxFollowsRegisteredServersUnderLoad(t *testing.T) {
 		next := add(round)
 		harness.Eventually(t, harness.ReadyTime, "the new server gets requests", func() bool { return next.served.Load() >= 20 })
 		if round%2 == 0 {
-			old.stop() // it exits while it is still registered
+			old.stop() // This server exits while it is still registered.
 		}
 		old.deregister()
 		harness.Eventually(t, harness.ReadyTime, "the old server leaves the configuration", func() bool { return !configured(old) })

@@ -132,9 +132,9 @@ func (r *scriptRig) read(file string) string {
 	return string(text)
 }
 
-func (r *scriptRig) await(what string, condition func() bool) {
+func (r *scriptRig) await(description string, condition func() bool) {
 	r.t.Helper()
-	harness.Eventually(r.t, harness.SettleTime, what, condition)
+	harness.Eventually(r.t, harness.SettleTime, description, condition)
 }
 
 // send repeats a request of the superuser until it has a result, and returns the body. It tolerates only a missing znode or session.

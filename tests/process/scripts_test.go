@@ -79,7 +79,7 @@ func TestScriptsWithOtherCurls(t *testing.T) {
 	}
 }
 
-// The page also runs in bash, with all other pages.
+// TestTheExamplesOfTheManual runs the same page in bash.
 func TestTheRecipesPageWorksInOtherShells(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -125,7 +125,7 @@ func TestTheRecipesPagePrintsTheShippedScripts(t *testing.T) {
 	}
 }
 
-// In BusyBox, the exit of a child interrupts a shell that waits to open a pipe. A function plays curl, so that many rounds are cheap.
+// In BusyBox, the exit of a child interrupts a shell that waits to open a pipe. A function replaces curl, so that many rounds are cheap.
 func TestAStreamOpensWhileChildrenExit(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -280,7 +280,7 @@ func TestScriptsPassShellcheck(t *testing.T) {
 	cmd := exec.Command("sh", "-c", "shellcheck --external-sources ./*.sh")
 	cmd.Dir = filepath.Join(bin.Root, "docs")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("shellcheck: %v\n%s", err, out)
+		t.Errorf("shellcheck failed with %v, want no findings:\n%s", err, out)
 	}
 }
 
@@ -344,7 +344,7 @@ func wantOrders(t *testing.T, output string, want ...string) {
 	}
 }
 
-// The first member in the list is also the leader.
+// testFailedMember checks that the scripts continue after the signal has stopped the leader, which is their first endpoint.
 func testFailedMember(t *testing.T, tools scriptTools, signal syscall.Signal) {
 	r := newScriptRig(t, tools, nil)
 	r.put("/counter", "0")
@@ -367,6 +367,7 @@ func testFailedMember(t *testing.T, tools scriptTools, signal syscall.Signal) {
 	}
 }
 
+// testScriptRestarts checks that the scripts resume without a gap after they were stopped or their sessions expired.
 func testScriptRestarts(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	var output string
@@ -415,9 +416,9 @@ func testScriptsAfterAWipe(t *testing.T, tools scriptTools) {
 	}
 	advance(30)
 	// A write that is in flight during the wipe is refused for as long as it is retried.
-	const impatient = `export holt_retry_seconds=20; exec shell "$@"`
-	master := r.call(impatient, "master.sh", scriptRoot)
-	worker := r.call(impatient, "worker.sh", scriptRoot, "true")
+	const withShortRetries = `export holt_retry_seconds=20; exec shell "$@"`
+	master := r.call(withShortRetries, "master.sh", scriptRoot)
+	worker := r.call(withShortRetries, "worker.sh", scriptRoot, "true")
 	r.put(scriptRoot+"/tasks/one", "")
 	r.awaitChildren(scriptRoot+"/status", 1)
 	f := r.startFollowing()
@@ -561,6 +562,7 @@ func (r *scriptRig) admitTeam() string {
 	return token
 }
 
+// testTasksUnderKills checks that each task gets exactly one result although a master, a worker and a member are killed.
 func testTasksUnderKills(t *testing.T, tools scriptTools) {
 	const root = "/teams/pay/crew"
 	const taskCount = 50
@@ -654,7 +656,7 @@ func testReplacedMasterAndWorker(t *testing.T, tools scriptTools) {
 	master.wantExit(1, "has children")
 }
 
-// These two scripts exist only on the page. The test replaces their jobs.
+// testLockScripts runs the two lock scripts that exist only in docs/recipes.md, with other jobs in place of theirs.
 func testLockScripts(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	for file, heading := range map[string]string{"try.sh": "Try a lock once", "steps.sh": "Hold a lock during a job"} {
@@ -746,6 +748,7 @@ func testRequestArguments(t *testing.T, tools scriptTools) {
 	r.call(released, member).wantOutput("43\nsweep\nno_node\n409\n412\n410")
 }
 
+// testScriptValues checks that the scripts reject invalid arguments, and neither alter nor execute stored values.
 func testScriptValues(t *testing.T, tools scriptTools) {
 	r := newScriptRig(t, tools, nil)
 	for _, name := range []string{"register.sh", "instances.sh", "config.sh", "watch.sh", "counter.sh", "master.sh", "worker.sh"} {
