@@ -143,9 +143,7 @@ func TestAnExportStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
 }
 
 func TestTheWarningAboutAStaleReadStaysOutOfAnExport(t *testing.T) {
-	tier.Slow(t)
 	s := serve(t)
-	_, want, _ := holt(t.Context(), "", "export", "/app")
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/sync" {
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -153,6 +151,10 @@ func TestTheWarningAboutAStaleReadStaysOutOfAnExport(t *testing.T) {
 			fmt.Fprint(w, `{"status":503,"code":"no_leader"}`)
 		}
 	})
+	_, want, messages := holt(t.Context(), "", "export", "/app")
+	if !strings.Contains(messages, "warning") {
+		t.Fatalf("without a leader, the export printed %q to a separate standard error, want a warning", messages)
+	}
 	if exit, got := runWithMergedStreams(t, "export /app -o OUT"); exit != cli.ExitDone || got != want {
 		t.Errorf("without a leader, the export exited with %d and wrote %q, want 0 and %q", exit, got, want)
 	}
