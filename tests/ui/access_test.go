@@ -229,3 +229,24 @@ func TestATeamMemberInAClosedCluster(t *testing.T) {
 		t.Error("the Access view is wider than the window")
 	}
 }
+
+func TestAccessSaysThatADefaultClusterNeedsASuperuser(t *testing.T) {
+	t.Parallel()
+	p := chromium.Open(t, serve(t, nil).URL+"/ui/#/access", Options{})
+	p.See("The first policy needs a superuser", "HOLT_SUPER", "Only a superuser can list")
+	p.NotSee("New policy", "New user")
+	looksRight(p, "Access without a superuser")
+}
+
+// The view notices by itself that a policy has granted the admin permission, even if that policy is not listed.
+func TestAccessOffersANewPolicyOnceTheUserMaySetOne(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := securedSite(t)
+	p := s.open("/app", Options{})
+	p.Go(s.URL + "/ui/#/access?path=/app/below")
+	p.See("To set a policy, sign in as a superuser")
+	p.NotSee("New policy")
+	send(t, s.Member, "root", "PUT", "/v1/policies/app", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`)
+	p.Find("button", "New policy")
+}

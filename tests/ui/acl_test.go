@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"strings"
 	"testing"
 
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/tests/harness"
+	"holt/tests/tier"
 )
 
 // A user signs in, sees the readable znodes and the missing permissions, and edits an ACL.
@@ -79,4 +81,114 @@ func TestSignInAndEditACL(t *testing.T) {
 	}
 	p.Click("tab", "Data")
 	p.See("new")
+}
+
+// grantReadTo sets an ACL that grants everything to everyone, with a second entry by which a test recognizes it.
+func (s site) grantReadTo(path, address string) {
+	s.t.Helper()
+	s.send("PUT", "/v1/acl"+path,
+		`{"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"},{"scheme":"ip","id":"`+address+`","perms":"r"}]}`)
+}
+
+// controlPolling makes the lists that the page opens from now on poll only when the returned function is called.
+func controlPolling(p *Page) (poll func()) {
+	p.t.Helper()
+	Eval[bool](p, `{
+		const realSetTimeout = setTimeout
+		window.polls = []
+		window.setTimeout = (f, ms, ...args) =>
+			(new Error().stack.includes("/poll.js") && ms === 5000 ? -polls.push(f) : realSetTimeout(f, ms, ...args))
+	} true`)
+	return func() { Eval[bool](p, `polls.splice(0).forEach((f) => f()), true`) }
+}
+
+// A change of an ACL fires no watch, so the tab has to read again on each of the occasions below.
+func TestTheACLTabShowsTheCurrentACL(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/db", "value")
+	p := s.open("/db", Options{})
+	p.AwaitZnode()
+	poll := controlPolling(p)
+	p.Click("tab", "ACL")
+	p.See("Everyone")
+
+	s.grantReadTo("/db", "127.0.0.11")
+	p.Click("button", "Sort and refresh")
+	p.Click("menuitem", "Refresh")
+	p.See("127.0.0.11")
+	looksRight(p, "the refreshed ACL")
+
+	p.Click("tab", "Data")
+	s.grantReadTo("/db", "127.0.0.12")
+	p.Click("tab", "ACL")
+	p.See("127.0.0.12")
+
+	p.Click("button", "Edit ACL")
+	d := p.Within("dialog", "ACL")
+	d.Choose("Identity", "Group")
+	d.Fill("Identity ID", "draft")
+	d.Click("button", "Add")
+	s.grantReadTo("/db", "127.0.0.13")
+	poll()
+	p.See("127.0.0.13")
+	d.See("Group draft", "127.0.0.12")
+
+	s.grantReadTo("/db", "127.0.0.14")
+	d.Click("button", "Save")
+	d.See("Someone else changed this ACL.")
+	d.Click("button", "Cancel")
+	p.See("127.0.0.14")
+
+	s.send("DELETE", "/v1/znodes/db", "")
+	p.See("This znode was deleted.")
+	s.send("POST", "/v1/znodes/db?acl=world:anyone:cdrwa,ip:127.0.0.15:r", "value")
+	p.See("127.0.0.15")
+
+	p.Click("tab", "Stat")
+	p.See("Its ACL was never modified.")
+	s.send("PUT", "/v1/acl/db", `{"acl":[{"scheme":"world","id":"anyone","perms":"ra"}]}`)
+	p.until("the Stat tab shows the new ACL version", func() (bool, string) {
+		poll() // A poll is skipped while a read is in flight.
+		shown, _ := p.Text()
+		return strings.Contains(shown, "Its ACL was modified once."), shown
+	})
+	p.See("You have no permission to edit its data")
+}
+
+func TestTheACLTabPollsOnlyWhileItIsVisible(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/db", "value")
+	p := s.open("/db", Options{})
+	p.AwaitZnode()
+	poll := controlPolling(p)
+	wantReads := func(situation string, want int) {
+		t.Helper()
+		got := Eval[int](p, `{
+			const realFetch = fetch
+			let reads = 0
+			window.fetch = (url, options) => (reads += url.includes("/v1/acl"), realFetch(url, options))
+			polls.splice(0).forEach((f) => f())
+			window.fetch = realFetch
+			reads
+		}`)
+		if got != want {
+			t.Errorf("%s, a poll read the ACL %d times, want %d", situation, got, want)
+		}
+	}
+	p.Click("tab", "ACL")
+	p.See("Everyone")
+	wantReads("on the ACL tab", 1)
+	p.Until("the next poll is scheduled", "polls.length > 0")
+	p.Click("tab", "Data")
+	wantReads("on the Data tab", 0)
+
+	p.Click("tab", "ACL")
+	p.See("Everyone")
+	s.send("PUT", "/v1/acl/db", `{"acl":[{"scheme":"world","id":"anyone","perms":"w"}]}`)
+	poll()
+	p.See("You have no permission to read this znode.")
+	wantReads("after a denial", 0)
 }

@@ -1,28 +1,29 @@
 // The Access view: policies, users and their tokens.
 
 import { curl } from "../connection/curl.js"
-import { field, fill, h } from "../widgets/dom.js"
+import { field, patch } from "../widgets/dom.js"
 import { progress } from "../widgets/helpers.js"
 import { card, filterBar, page, searchInput } from "../widgets/layout.js"
-import { pathForm, quiet } from "../widgets/listing.js"
+import { pathForm, POLL_MS, quiet } from "../widgets/listing.js"
 import { pathError } from "../connection/path.js"
 import { policyList } from "./policies.js"
-import { problemBox } from "../connection/problems.js"
+import { poll } from "../widgets/poll.js"
 import { link } from "../shell/route.js"
 import { userList } from "./users.js"
 import { iconButton } from "../widgets/icons.js"
 
-/** Creates a card whose list is read on demand. It does not poll, because a denied request is logged as such.
+/** Creates a card whose list refreshes itself.
  * @param {string} title @param {any[]} intro @param {(refresh: () => void) => Promise<any>} read */
 function listCard(title, intro, read) {
-  const body = h("div", null, progress()), element = card(title, {}, intro, body)
-  let latest = 0
-  async function refresh() {
-    const id = ++latest, content = await read(refresh).catch((err) => problemBox(err, refresh))
-    if (id !== latest) return
+  const loading = progress()
+  const list = poll(POLL_MS, () => read(refresh).finally(() => loading.remove()), (content, body) => {
     const focused = body.contains(document.activeElement)
-    fill(body, content)
-    if (focused) element.querySelector("h3")?.focus()
+    patch(body, content)
+    if (focused && !body.contains(document.activeElement)) element.querySelector("h3")?.focus()
+  })
+  const element = card(title, {}, intro, list.element, loading)
+  function refresh() {
+    list.now()
   }
   return { element, refresh }
 }
@@ -37,13 +38,16 @@ export function accessView(app, address) {
   const users = listCard("Users", [quiet("Policies and ACLs can name these users and their groups."), filterBar(field("Filter", filter))],
     (refresh) => userList(app, filter.value.trim(), refresh))
   function refresh() {
-    form.field.value = path() === "/" ? "" : path()
     policies.refresh()
     users.refresh()
+    showPath()
+  }
+  function showPath() {
+    form.field.value = path() === "/" ? "" : path()
     app.shell.curl([app.api.url("/v1/policies", path(), { all: true }), app.api.url("/v1/users")].map((url) => curl("GET", url)))
   }
   addEventListener("holt-login", refresh)
-  refresh()
+  showPath()
   return {
     element: page("Access", { className: "access", actions: iconButton("refresh", "Refresh", refresh) }, policies.element, users.element),
     update(to) {

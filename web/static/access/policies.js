@@ -3,6 +3,7 @@
 import { sameAcl } from "../connection/acl.js"
 import { aclEditor, aclSummary } from "./acl-editor.js"
 import { curl } from "../connection/curl.js"
+import { isSuperuser } from "../connection/login.js"
 import { openDialog } from "../widgets/dialog.js"
 import { field, h } from "../widgets/dom.js"
 import { count, plural } from "../widgets/format.js"
@@ -30,8 +31,15 @@ export function policyDialog(app, path, current, onChange) {
     const acl = editor.entries()
     // A policy has no version that a write could check, so it is compared just before the write.
     const now = await policyInEffect(app, target)
-    if (now?.path === target && current?.path !== target) throw localError(`${target} already has a policy. Close this dialog and edit that policy.`)
-    if (current?.path === target && (now?.path !== target || !sameAcl(now.acl, current.acl))) throw localError("Someone else changed this policy. Close this dialog and refresh to see it.")
+    const isNew = current?.path !== target
+    const exists = now?.path === target
+    const conflicts = isNew ? exists : !exists || !sameAcl(now.acl, current.acl)
+    if (conflicts) {
+      onChange()
+      throw localError(isNew
+        ? `${target} already has a policy. Close this dialog and edit that policy.`
+        : "Someone else changed this policy. Close this dialog to see it.")
+    }
     await app.api.write("PUT", app.api.url("/v1/policies", target), { json: { acl } })
     toastSuccess(app, `The policy of ${target} was saved.`)
     for (const dir of app.store.dirs.keys()) app.store.refresh(dir) // A change of a policy has no event.
@@ -58,11 +66,41 @@ async function removePolicyDialog(app, path, onChange) {
   } }] })
 }
 
+/** @param {App} app @param {string} path @returns {Promise<{policies: Policy[], left_out?: number}>} */
+const readPolicies = (app, path) => app.api.get("/v1/policies", path, { query: { all: true } })
+
+/** Offers a new policy if the caller may set one at any path, and otherwise says what that requires.
+ * @param {App} app
+ * @param {WhoAmI} caller
+ * @param {{policies: Policy[], left_out?: number}} all the policies of the whole tree
+ * @param {() => void} onChange */
+function newPolicyOffer(app, caller, { policies, left_out: hidden }, onChange) {
+  if (isSuperuser(caller) || policies.some((p) => p.may.includes("a"))) {
+    const onclick = () => policyDialog(app, "", undefined, onChange)
+    return h("button", { type: "button", class: "main new-item writes", onclick }, icon("plus"), "New policy")
+  }
+  if (policies.length || hidden) {
+    return quiet("To set a policy, sign in as a superuser, or as a user with the admin permission in a policy above it.")
+  }
+  return h("p", { class: "notice" },
+    "The first policy needs a superuser, so sign in as one. If the cluster has none, set ",
+    h("code", null, "HOLT_SUPER"), " on every member to the output of ", h("code", null, "holt digest root"),
+    ", restart the members, and sign in as root.")
+}
+
 /** Reads and lists the policies at and below a path that the caller may read.
  * @param {App} app @param {string} path @param {() => void} onChange */
 export async function policyList(app, path, onChange) {
-  const { policies, left_out: hidden = 0 } = /** @type {{policies: Policy[], left_out?: number}} */ (await app.api.get("/v1/policies", path, { query: { all: true } }))
-  const row = (/** @type {Policy} */ p) => h("tr", null, h("th", { scope: "row" }, shortZnodeLink(p.path)), cell(h("span", { class: "wraps" }, aclSummary(p.acl))), cell(h("code", null, p.may)),
+  const [listed, all, caller] = await Promise.all([
+    readPolicies(app, path),
+    path !== "/" && readPolicies(app, "/"),
+    app.api.get("/v1/whoami"),
+  ])
+  const { policies, left_out: hidden = 0 } = listed
+  const row = (/** @type {Policy} */ p) => h("tr", { "data-key": p.path },
+    h("th", { scope: "row" }, shortZnodeLink(p.path)),
+    cell(h("span", { class: "wraps" }, aclSummary(p.acl))),
+    cell(h("code", null, p.may)),
     h("td", { class: "actions" }, p.may.includes("a") && [writeButton("Edit", `Edit the policy of ${visiblePath(p.path)}`, () => policyDialog(app, p.path, p, onChange)),
       writeButton("Remove", `Remove the policy of ${visiblePath(p.path)}`, () => removePolicyDialog(app, p.path, onChange).catch(app.shell.showError))]))
   return [
@@ -70,6 +108,6 @@ export async function policyList(app, path, onChange) {
     quiet(policies.length > PAGE ? `Showing the first ${PAGE} of ${count(policies.length)} policies. Enter a path to narrow the list. ` : `${plural(policies.length, "policy", "policies")}. `,
       hidden > 0 && `You have no permission to read ${count(hidden)} more. `,
       policies.length > 0 && "The permissions are c (create), d (delete), r (read), w (write) and a (admin)."),
-    h("button", { type: "button", class: "main new-item writes", onclick: () => policyDialog(app, "", undefined, onChange) }, icon("plus"), "New policy"),
+    newPolicyOffer(app, caller, all || listed, onChange),
   ]
 }

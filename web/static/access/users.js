@@ -5,24 +5,27 @@ import { field, h } from "../widgets/dom.js"
 import { count, plural } from "../widgets/format.js"
 import { checkWritable, input, pathText, rejectIf, toastSuccess, wrappedName, writeButton } from "../widgets/helpers.js"
 import { cell, PAGE, quiet, wideTable } from "../widgets/listing.js"
-import { basicAuth, signIn, userOf } from "../connection/login.js"
+import { basicAuth, isSuperuser, signIn, userOf, verifiedUser } from "../connection/login.js"
 import { openLogin } from "../shell/login-button.js"
 import { visible } from "../connection/path.js"
 import { asProblem } from "../connection/problems.js"
 import { tokensDialog, userUrl } from "./tokens.js"
 import { icon } from "../widgets/icons.js"
 
-/** Returns all accounts if the caller may manage them, and otherwise the caller's own account, if any.
+/** Returns all accounts for a superuser, and otherwise the caller's own account, if any. It sends
+ * no request that must be denied, because each denial is written to the audit log.
  * @param {App} app @returns {Promise<{accounts: Account[], managesAll: boolean}>} */
 async function readAccounts(app) {
+  const caller = await app.api.get("/v1/whoami")
+  if (isSuperuser(caller)) return { accounts: (await app.api.get("/v1/users")).users, managesAll: true }
+  const name = app.api.login && verifiedUser(caller)
   try {
-    return { accounts: (await app.api.get("/v1/users")).users, managesAll: true }
+    const own = name && await (await app.api.request("GET", userUrl(app, name))).json()
+    return { accounts: own ? [own] : [], managesAll: false }
   } catch (err) {
-    if (asProblem(err).code !== "no_auth") throw err
+    if (!["no_user", "no_auth", "bad_arguments"].includes(asProblem(err).code)) throw err
+    return { accounts: [], managesAll: false }
   }
-  const name = userOf(app.api.login)
-  const own = name && await app.api.request("GET", userUrl(app, name)).then((r) => r.json(), (err) => (["no_user", "no_auth", "bad_arguments"].includes(err.code) ? null : Promise.reject(err)))
-  return { accounts: own ? [own] : [], managesAll: false }
 }
 
 /** Opens the dialog for creating an account, or for changing its password and groups.
@@ -76,7 +79,10 @@ function removeUserDialog(app, { name, tokens }, onChange) {
 export async function userList(app, filter, onChange) {
   const { accounts: all, managesAll } = await readAccounts(app)
   const accounts = all.filter((a) => [a.name, ...a.groups].some((text) => text.toLowerCase().includes(filter.toLowerCase())))
-  const row = (/** @type {Account} */ a) => h("tr", null, h("th", { scope: "row" }, wrappedName(a.name)), cell(h("span", { class: "wraps" }, visible(a.groups.join(", ")) || "none")), cell(a.has_password ? "set" : "none"), cell(count(a.tokens)),
+  const row = (/** @type {Account} */ a) => h("tr", { "data-key": a.name },
+    h("th", { scope: "row" }, wrappedName(a.name)),
+    cell(h("span", { class: "wraps" }, visible(a.groups.join(", ")) || "none")),
+    cell(a.has_password ? "set" : "none"), cell(count(a.tokens)),
     h("td", { class: "actions" }, h("button", { type: "button", class: "small", "aria-label": `Tokens of ${visible(a.name)}`, onclick: () => tokensDialog(app, a.name, onChange) }, "Tokens"),
       writeButton("Edit", `Edit user ${visible(a.name)}`, () => userDialog(app, a, managesAll, onChange)),
       managesAll && writeButton("Remove", `Remove user ${visible(a.name)}`, () => removeUserDialog(app, a, onChange))))

@@ -66,9 +66,12 @@ function setLogin(app, login) {
   dispatchEvent(new Event("holt-login"))
 }
 
+/** @param {Pick<WhoAmI, "identities">} whoAmI */
+export const isSuperuser = ({ identities }) => identities.some((i) => i.scheme === "super")
+
 /** Returns the verified user among a caller's identities, or "". @param {Pick<WhoAmI, "identities">} whoAmI */
 export const verifiedUser = ({ identities }) => identities.find((i) => i.scheme === "user")?.id ||
-  (identities.some((i) => i.scheme === "super") ? "Superuser" : "")
+  (isSuperuser({ identities }) ? "Superuser" : "")
 
 /** Reports whether a request without a login was rejected for credentials that a proxy or the browser added. The server
  * uses one error code for that and for a missing login, so only its reason tells them apart.

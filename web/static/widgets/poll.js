@@ -8,6 +8,14 @@ import { localTime } from "./format.js"
 const failures = new Map()
 let notice = /** @type {HTMLElement | null} */ (null)
 
+/** The function that refreshes each polled element. @type {WeakMap<Element, () => void>} */
+const refreshers = new WeakMap()
+
+/** Refreshes all polled elements in a container at once. @param {Element} container */
+export function refreshPolled(container) {
+  for (const element of container.querySelectorAll("[data-polled]")) refreshers.get(element)?.()
+}
+
 /** Creates the one notice that reports the failed refreshes of all polled elements. */
 export function refreshNotice() {
   // The elements of the previous view have left the document once the router has handled the event.
@@ -30,7 +38,8 @@ function showFailures() {
 export function poll(ms, read, show, onError) {
   const error = h("div")
   const body = h("div", { class: "scroll" })
-  const element = h("div", null, error, body)
+  const element = h("div", { "data-polled": true }, error, body)
+  refreshers.set(element, now)
   let lastSuccess = 0
   // The numbers of the latest request and of the latest completed request. Older responses are ignored.
   let latest = 0, completed = 0

@@ -12,6 +12,8 @@ import { curl } from "../../connection/curl.js"
 import { remember } from "../../shell/recent.js"
 import { link } from "../../shell/route.js"
 import { duration } from "../../widgets/format.js"
+import { POLL_MS } from "../../widgets/listing.js"
+import { poll, refreshPolled } from "../../widgets/poll.js"
 import { statTable } from "./stat.js"
 import { recreateZnode, substituteLink } from "./missing-znode.js"
 import { MAX_CHILDREN, MAX_DESCENDANTS } from "./children.js"
@@ -142,8 +144,7 @@ class Pane {
     if (focused) this.heading.focus()
     this.cleanups = [this.app.store.follow(path, (c) => {
       this.eventZxid = c.zxid
-      if (c.type === "reset") this.permissionsKey = "" // a policy may have changed
-      if (c.type === "reset" && this.denial()) this.renderNote()
+      if (c.type === "reset") this.refreshUnwatched() // a policy or the login may have changed
       if (c.type !== "deleted" || !this.snapshot) this.read()
       // A delete that is older than the last read means that the znode was recreated.
       else if (c.zxid > this.snapshot.zxid) {
@@ -193,8 +194,15 @@ class Pane {
   /** Reads the znode again, together with its outline or the readable subtrees that stand in for it. */
   refresh() {
     this.children?.reload()
-    if (this.denial()) this.renderNote()
+    this.refreshUnwatched()
     this.read()
+  }
+
+  /** Refreshes the content whose changes fire no watch. The permissions follow with the next read of the znode. */
+  refreshUnwatched() {
+    this.permissionsKey = ""
+    if (this.denial()) this.renderNote()
+    refreshPolled(this.tabs.panel)
   }
 
   /** Retries a failed read. */
@@ -204,6 +212,7 @@ class Pane {
 
   /** Reads the znode. If a read is in flight, reads it again afterwards. */
   async read() {
+    if (!this.path) return // A response can arrive after the pane was closed.
     this.readAgain = this.reading !== null
     if (this.reading) return
     const reading = (this.reading = new AbortController())
@@ -257,6 +266,9 @@ class Pane {
     if (!before) void remember(this.app, this.path)
     Object.assign(this, { snapshot: now, status: "ready", problem: null })
     if (before?.epoch !== now.epoch) for (const tab of ["history", "access"]) delete this.panels[tab]
+    const previous = before?.znode.stat
+    if (previous?.czxid !== now.znode.stat.czxid) delete this.panels.access
+    if (this.panels.access && previous?.aversion !== now.znode.stat.aversion) refreshPolled(this.panels.access)
     if (this.panels.lock) this.queue?.now()
     if (this.panels.history) this.history?.changed()
     this.editing?.changed(now)
@@ -312,12 +324,20 @@ class Pane {
 
   /** Shows a tab. @param {string} id */
   showTab(id) {
-    // Hidden lists are not refreshed.
-    if (id !== this.tab) for (const list of ["watches", "lock", "history", "stat"]) delete this.panels[list]
+    if (id !== this.tab) this.discardPolledPanels()
     this.tab = id
     if (id === "lock") this.tabs.offer("lock", true)
     this.tabs.mark(id)
     this.render()
+  }
+
+  /** Discards the content of all tabs except Data. That ends their polling, and they read again when they are shown. */
+  discardPolledPanels() {
+    for (const [id, panel] of Object.entries(this.panels)) {
+      if (id === "data") continue
+      panel.remove()
+      delete this.panels[id]
+    }
   }
 
   /** Reports whether a short value is being edited. */
@@ -371,6 +391,8 @@ class Pane {
     this.app.shell.curl(this.curl())
     this.showChildren(this.tab === "data" && this.status === "ready" && !this.editing && !!this.snapshot?.znode.stat.num_children)
     if (!this.snapshot) return
+    // Polling an unreadable znode would fill the audit log with denials.
+    if (this.denial() && this.tab !== "data") return this.discardPolledPanels()
     const { znode } = this.snapshot
     const editsInPlace = this.status === "ready" && !this.app.readOnly() && this.permissions.includes("w") && !!shortValue(znode)
     if (this.tab === "data" && !this.editing) this.data?.show(this.snapshot, editsInPlace)
@@ -410,7 +432,7 @@ class Pane {
     /** @param {string} text @param {string} label @param {() => void} onclick */
     const notice = (text, label, onclick) => h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label))
     const retry = () => this.read()
-    const make = () => recreateZnode(this.app, this.path, this.snapshot, this.acl, () => this.path && this.read())
+    const make = () => recreateZnode(this.app, this.path, this.snapshot, this.acl, () => this.read())
     const create = this.app.readOnly() || this.editing ? "" : "Create it"
     if (this.status === "loading") return h("p", { class: "quiet" }, "Loading…")
     if (this.status === "missing") return notice("There is no znode at this path.", create, make)
@@ -434,7 +456,7 @@ class Pane {
     if (this.status === "missing") hint("substitute", substituteLink(app, path))
     else if (denial) hint("denial", denialNotice(app, path, denial), h("p", { class: "quiet" }, "Loading…"))
     if (this.status === "missing" || (this.status === "deleted" && !this.editing)) {
-      hint("deletion", import("./history.js").then((m) => m.deletionNotice(app, path, () => this.path && this.read())))
+      hint("deletion", import("./history.js").then((m) => m.deletionNotice(app, path, () => this.read())))
     }
     patch(this.message, this.statusMessage())
     fill(this.note, this.message, Object.values(this.hints))
@@ -455,7 +477,9 @@ class Pane {
     if (this.tab === "lock") return lazyPanel(import("../../locks/lock.js"), (m) => (this.queue = m.lockQueue(app, path)).element)
     if (this.tab === "stat") {
       const quotas = lazyPanel(import("../../cluster/quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
-      return h("div", null, this.stat, quotas)
+      // The ACL version changes without an event.
+      const reader = poll(POLL_MS, async () => this.status === "ready" && !this.reading && this.read(), () => {})
+      return h("div", null, this.stat, reader.element, quotas)
     }
     return /** @type {DataPanel} */ (this.data).element
   }
