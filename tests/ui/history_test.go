@@ -231,3 +231,56 @@ func TestTheNewestChangeIsExpandedOnlyIfItsSummaryIsAbridged(t *testing.T) {
 	p.Reload()
 	p.See("Compared with version 1")
 }
+
+func TestReturnToAStateInWhichOnlyDescendantsDiffer(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/app/pool", "60")
+	action := "Return to this state, zxid " + s.mzxid("/app/pool")
+	s.put("/app/pool", "80")
+	p := s.open("/app?tab=history", Options{})
+	p.Click("button", action)
+	d := p.Within("dialog", "Return to an earlier state")
+	d.See("Only its descendants differ")
+	d.NotSee("will return")
+	p.Until("the main button is disabled", `document.querySelector("dialog .main").ariaDisabled === "true"`)
+	looksRight(p, "only descendants differ")
+	d.Click("button", "Include descendants")
+	d.See("/app will return", "1 updated")
+	s.wantData("/app/pool", "80")
+	d.Click("button", "Return to this state")
+	p.See("/app is back to its state")
+	s.wantData("/app/pool", "60")
+
+	p.See("· zxid " + s.mzxid("/app/pool")) // The new row moves the others.
+	p.Click("button", action)
+	d.See("the current state is the same")
+	d.NotSee("will return", "descendants differ")
+}
+
+// The first difference must survive both the limit on a value's length and the width of its row.
+func TestTheHistoryShowsWhereValuesDiffer(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	for _, port := range []string{"5432", "6543"} {
+		s.put("/app/port", "db:"+port)
+		s.put("/app/url", "postgres://orders-primary.eu-west.database.internal:"+port+"/orders?sslmode=verify-full")
+		s.put("/app/json", `{"note":"`+strings.Repeat("unchanged ", 20)+`","port":`+port+`,"tags":[],"options":{}}`)
+	}
+	s.send("POST", "/v1/znodes/app/acl?acl=world:anyone:cdrwa,ip:127.0.0.11:r", "")
+	s.grantReadTo("/app/acl", "127.0.0.12")
+	p := s.open("/app?tab=history", Options{})
+	p.See("db:5432 string → db:6543")
+	p.Click("button", "Diff at zxid "+s.mzxid("/app/json"))
+	p.Until("the diff marks the port", `document.querySelector(".diff ins mark")?.textContent === "6543"`)
+	for _, size := range []Size{Phone, Desktop} {
+		p.Resize(size)
+		p.Until("each row shows both addresses or ports", `[...document.querySelectorAll(".read-values mark")]
+			.filter((e) => e.getBoundingClientRect().right <= e.closest("del, ins").getBoundingClientRect().right)
+			.map((e) => e.textContent).join("") === "1112" + "54326543".repeat(3)`)
+		looksRight(p, fmt.Sprint("differences at width ", size.Width))
+	}
+	p.Go(s.URL + "/ui/#/tree/app/json")
+	p.See(`"tags": [] "options": {}`)
+	looksRight(p, "empty JSON containers")
+}

@@ -96,3 +96,16 @@ test("the button that shows more members stays, and so keeps the focus", (t) => 
   more.fire("click")
   assert.match(body.textContent, /1000: 0$/)
 })
+
+test("empty arrays and objects are shown as values", (t) => {
+  page(t, () => {})
+  assert.match(jsonView().show('{"a": [], "b": {\n}, "c": [[ ]]}').textContent, /"a": \[\]"b": \{\}"c": 0: \[\]/)
+  assert.equal(jsonView().show("{}").textContent, "{}")
+})
+
+test("the preview of a folded value omits its line breaks and indentation", (t) => {
+  const p = page(t, () => {})
+  p.body.append(jsonView().show('{\n  "a": "x  y"\n}'))
+  p.click("object")
+  assert.equal(p.text(), 'object { "a": "x  y" }')
+})

@@ -5,6 +5,7 @@ import { progress } from "../widgets/helpers.js"
 import { bytesOf } from "../connection/api.js"
 import { diffView, hunksView } from "../widgets/data/text-diff.js"
 import { fill, h } from "../widgets/dom.js"
+import { commonPrefixLength } from "../widgets/data/excerpt.js"
 import { toDraft } from "../widgets/data/gzip.js"
 import { hexLines } from "../widgets/data/hex.js"
 import { jsonFormat, jsonErrors } from "../widgets/data/json.js"
@@ -17,10 +18,20 @@ const HEX_MAX = 64 << 10 // the maximum number of bytes of binary data that are 
 /** @typedef {import("./comparison.js").Comparison} Comparison */
 /** @typedef {import("./tree-diff.js").Difference} Difference */
 
-/** Makes data readable by decompressing it and showing binary data in hexadecimal. @param {EncodedData} line */
-async function readable(line) {
-  const { text, bytes, gzipped: gzipped } = await toDraft(bytesOf(line))
-  return { text: text ?? hexLines(bytes, 0, HEX_MAX), note: text === undefined ? `Binary data; at most the first ${size(HEX_MAX)} are shown. ` : gzipped ? "Decompressed from gzip. " : "" }
+/** Makes values readable by decompressing them. Of binary data, it shows the block with the first difference in
+ * hexadecimal.
+ * @param {EncodedData[]} values */
+async function readable(values) {
+  const drafts = await Promise.all(values.map((value) => toDraft(bytesOf(value))))
+  const [a = new Uint8Array(), b = a] = drafts.map((draft) => draft.bytes)
+  const common = commonPrefixLength(a, b)
+  const from = common < Math.max(a.length, b.length) ? common - common % HEX_MAX : 0
+  const binaryNote = from
+    ? `Binary data; the first ${size(from)} are the same, and at most the next ${size(HEX_MAX)} are shown. `
+    : `Binary data; at most the first ${size(HEX_MAX)} are shown. `
+  return drafts.map(({ text, bytes, gzipped }) => (text === undefined
+    ? { text: hexLines(bytes, from, from + HEX_MAX), note: binaryNote }
+    : { text, note: gzipped ? "Decompressed from gzip. " : "" }))
 }
 
 /** Formats JSON texts with one member per line, so that the diff shows which member differs. Returns the original texts
@@ -72,7 +83,8 @@ async function dataView(d, lines) {
 /** Shows the differences between two values, or one value that was added or removed.
  * @param {EncodedData[]} lines @param {"+" | "-"} sign the sign of a single value */
 export async function dataDiff(lines, sign) {
-  const read = await Promise.all(lines.map(readable)), { texts, note } = formatted(read.map((r) => r.text))
+  const read = await readable(lines)
+  const { texts, note } = formatted(read.map((r) => r.text))
   const notes = [...new Set(read.map((r) => r.note))].join("") + note
   const [one, two] = texts
   const view = two !== undefined ? diffView(one, two) : one ? hunksView("Data", [{ same: false, sides: [{ sign, lines: one.split("\n"), at: 0 }] }]) : h("p", { class: "quiet" }, "The znode has no data.")

@@ -8,6 +8,7 @@ import { asProblem, Problem, problemBox, errorMessage } from "../connection/prob
  * @property {string} label
  * @property {"main" | "danger" | "plain"} [kind]
  * @property {boolean} [focused] whether the button has the focus when the dialog opens
+ * @property {() => boolean} [possible] the button looks disabled if this returns false after an action or a hold
  * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes afterwards, unless run returns
  *   false or throws an error, which is then shown */
 
@@ -37,7 +38,7 @@ export function openDialog(d) {
   /** @param {boolean} value */
   function setBusy(value) {
     busy = value
-    for (const e of buttons) e.ariaDisabled = value ? "true" : null
+    for (const [i, e] of buttons.entries()) e.ariaDisabled = busy || d.buttons[i].possible?.() === false ? "true" : null
   }
   /** @param {DialogButton} b */
   async function press(b) {

@@ -6,13 +6,15 @@ import { parent } from "../../connection/path.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
-import { checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
+import { button, checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
 import { changeSummary, versionAt, versionDiff, versionInFull, versionReader } from "../znode/history-diff.js"
 import { asProblem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
 import { LISTED_CHANGES, planList, planRow, READ_CHANGES, valueChange, valueReader } from "./value-change.js"
 
 const REVERT_TIMEOUT = 120000 // ms; a large revert takes many transactions
+
+const NOTHING_TO_CHANGE = "There is nothing to change, because the current state is the same."
 
 const verbs = { create: "Create", set: "Set the data of", set_acl: "Set the ACL of", delete: "Delete" }
 
@@ -35,8 +37,7 @@ function describePlan(app, plan, to, recursive = true) {
       valueChange(old, next, parents.has(path), (brief) => versionInFull(app, brief)))
     return planRow(op, verbs[op], path, later(values, i))
   }
-  if (!changes.length && !recursive) return h("p", { class: "notice" }, "There is nothing to change in this znode itself. Its descendants were not compared.")
-  if (!changes.length) return h("p", { class: "notice" }, "There is nothing to change, because the current state is the same.")
+  if (!changes.length) return h("p", { class: "notice" }, NOTHING_TO_CHANGE)
   return [
     h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
       transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
@@ -45,6 +46,19 @@ function describePlan(app, plan, to, recursive = true) {
       changes.slice(0, LISTED_CHANGES).map(row),
       changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
   ]
+}
+
+/** @param {App} app @param {string} url that of a dry run @returns {Promise<RevertPlan>} */
+const readPlan = async (app, url) => (await app.api.request("POST", url, { timeout: REVERT_TIMEOUT })).json()
+
+/** Explains that a znode already has the state, and offers to include its descendants unless they have it too.
+ * @param {RevertPlan | null} subtree the plan with descendants, or null if it failed @param {() => void} include */
+function unchangedNotice(subtree, include) {
+  if (subtree?.changes.length === 0) return h("p", { class: "notice" }, NOTHING_TO_CHANGE)
+  return h("p", { class: "notice" },
+    "There is nothing to change in this znode itself. ",
+    subtree ? "Only its descendants differ from that state. " : "Its descendants could not be compared. ",
+    button("Include descendants", include))
 }
 
 /** Opens the dialog that restores a deleted znode with its descendants.
@@ -56,32 +70,52 @@ export const restoreDialog = (app, { path, zxid }, onDone) => revertDialog(app, 
 export function revertDialog(app, { path, to, recursive, restores }, onDone) {
   if (!checkWritable(app)) return
   const [title, label] = restores ? ["Restore a znode", "Restore"] : ["Return to an earlier state", "Return to this state"]
-  const preview = h("div"), box = curlBox(), descendants = checkbox("Include descendants")
+  const intro = h("p")
+  const preview = h("div")
+  const box = curlBox()
+  const descendants = checkbox("Include descendants")
   const url = (/** @type {RequestOptions["query"]} */ query) => app.api.url("/v1/revert", path, { to, recursive: descendants.box.checked, ...query })
-  // The plan that the dialog shows, and the request that applies it. It is null while the preview is loading.
+  // The plan that the dialog shows, and the request that applies it. It is null unless there is something to apply.
   let shown = /** @type {{plan: RevertPlan, url: string} | null} */ (null)
   let latest = 0 // the number of the latest dry run
 
+  const reload = () => dialog.hold(refresh())
+  function includeDescendants() {
+    descendants.box.checked = true
+    descendants.box.focus()
+    reload()
+  }
   async function refresh() {
     const id = ++latest
+    const isRecursive = descendants.box.checked
     shown = null
+    fill(intro, pathText(path), ` is compared with its state at zxid ${to}.`)
     fill(preview, progress())
     box.say()
     try {
-      const plan = /** @type {RevertPlan} */ (await (await app.api.request("POST", url({ dry_run: true }), { timeout: REVERT_TIMEOUT })).json())
-      const diff = plan.changes.some((c) => c.path === path) && await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
+      const plan = await readPlan(app, url({ dry_run: true }))
+      if (!plan.changes.length) {
+        const subtreeUrl = url({ dry_run: true, recursive: true })
+        const subtree = isRecursive ? plan : await readPlan(app, subtreeUrl).catch(() => null)
+        if (id === latest) fill(preview, unchangedNotice(subtree, includeDescendants))
+        return
+      }
+      const diff = plan.changes.some((c) => c.path === path) &&
+        await versionDiff(app, await versionAt(app, path, plan.zxid), await versionAt(app, path, to))
       if (id !== latest) return
       shown = { plan, url: url({ unchanged_since: plan.zxid }) }
-      fill(preview, describePlan(app, plan, to, descendants.box.checked),
-        !descendants.box.checked && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
+      fill(intro, pathText(path), ` will return to its state at zxid ${to}.`,
+        !restores && " The change at that zxid is kept, and later ones are discarded.")
+      fill(preview, describePlan(app, plan, to, isRecursive),
+        !isRecursive && h("p", { class: "quiet" }, "Descendants stay as they are, unless you include them."),
         diff && [h("h3", null, "Changes to ", pathText(path)), diff])
       box.say(curl("POST", shown.url))
     } catch (err) {
-      if (id === latest) fill(preview, problemBox(err, refresh))
+      if (id === latest) fill(preview, problemBox(err, reload))
     }
   }
   async function run() {
-    if (!shown?.plan.changes.length) throw localError(`Cannot ${label.toLowerCase()}: see the message above.`)
+    if (!shown) throw localError(`Cannot ${label.toLowerCase()}: see the message above.`)
     try {
       const result = await (await app.api.writeOnce("POST", shown.url, { timeout: REVERT_TIMEOUT })).json()
       toastSuccess(app, `${path} is back to its state at zxid ${to}: ${summary(result)}.`)
@@ -93,11 +127,14 @@ export function revertDialog(app, { path, to, recursive, restores }, onDone) {
     onDone()
   }
   descendants.box.checked = recursive
-  descendants.box.addEventListener("change", () => dialog.hold(refresh()))
-  const dialog = openDialog({ title, wide: true, buttons: [{ label, kind: "main", run }],
-    body: [h("p", null, pathText(path), ` will return to its state at zxid ${to}.`, !restores && " The change at that zxid is kept, and later ones are discarded."),
-      descendants.element, preview, box.element] })
-  dialog.hold(refresh())
+  descendants.box.addEventListener("change", reload)
+  const dialog = openDialog({
+    title,
+    wide: true,
+    buttons: [{ label, kind: "main", run, possible: () => !!shown }],
+    body: [intro, descendants.element, preview, box.element],
+  })
+  reload()
 }
 
 /** Opens the dialog that undoes what one transaction did at and below a path.
@@ -106,17 +143,24 @@ export function undoTransactionDialog(app, path, transaction, onDone) {
   if (!checkWritable(app)) return
   const url = (/** @type {boolean} */ dryRun) => app.api.url("/v1/revert", path, { transaction, recursive: true, dry_run: dryRun })
   const preview = h("div", null, progress())
+  const intro = h("p", null, `Transaction ${transaction}, at and below `, pathText(path), ":")
+  const box = curlBox()
+  const reload = () => dialog.hold(refresh())
   let possible = false
   async function refresh() {
     try {
-      const plan = /** @type {RevertPlan} */ (await (await app.api.request("POST", url(true), { timeout: REVERT_TIMEOUT })).json())
+      const plan = await readPlan(app, url(true))
       possible = plan.changes.length > 0
+      if (possible) {
+        fill(intro, `This undoes transaction ${transaction} at and below `, pathText(path), ". Other changes are kept.")
+        box.say(curl("POST", url(false)))
+      }
       const skipped = (plan.skipped || []).map((z) => z.path)
       fill(preview, (possible || !skipped.length) && describePlan(app, plan, transaction - 1), skipped.length > 0 && h("div", { class: "notice" },
         "These znodes are not fully restored, because they have new children or their history is incomplete:", pathList(skipped)))
     } catch (err) {
       const { code, path: changed } = asProblem(err)
-      if (code !== "bad_version" || !changed) return void fill(preview, problemBox(err, refresh))
+      if (code !== "bad_version" || !changed) return void fill(preview, problemBox(err, reload))
       fill(preview, h("p", { class: "notice" }, "It cannot be undone, because ", pathText(changed),
         " has changed since. To discard the later changes too, return to an earlier state in the History tab."))
     }
@@ -127,7 +171,11 @@ export function undoTransactionDialog(app, path, transaction, onDone) {
     toastSuccess(app, `The transaction was undone: ${summary(result)}.`)
     onDone()
   }
-  openDialog({ title: "Undo a transaction", wide: true, buttons: [{ label: "Undo", kind: "main", run }],
-    body: [h("p", null, `This undoes transaction ${transaction} at and below `, pathText(path), ". Other changes are kept."), preview, curlBox(curl("POST", url(false))).element],
-  }).hold(refresh())
+  const dialog = openDialog({
+    title: "Undo a transaction",
+    wide: true,
+    buttons: [{ label: "Undo", kind: "main", run, possible: () => possible }],
+    body: [intro, preview, box.element],
+  })
+  reload()
 }

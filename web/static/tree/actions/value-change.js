@@ -6,6 +6,7 @@ import { visibleName } from "../../connection/path.js"
 import { errorMessage } from "../../connection/problems.js"
 import { readLimiter } from "../../connection/reads.js"
 import { typeOf } from "../../connection/types.js"
+import { excerpt } from "../../widgets/data/excerpt.js"
 import { fill, h } from "../../widgets/dom.js"
 import { size } from "../../widgets/format.js"
 import { button, pathText } from "../../widgets/helpers.js"
@@ -14,15 +15,25 @@ export const LISTED_CHANGES = 200 // rows of a plan
 export const READ_CHANGES = 50 // rows of a plan whose values are read without a click
 const SHOWN_LENGTH = 120 // characters of a value that are shown without a click
 
-/** Shows the beginning of a stored value, and the type with which it is read. @param {"del" | "ins"} tag @param {Value} value */
-function valueView(tag, value) {
+/** Shows a text on one line, around its first difference from another. @param {string} text @param {string} other */
+export function excerptView(text, other) {
+  const { before, changed, after } = excerpt(text, other, SHOWN_LENGTH, (s) => visibleName(s.replaceAll("\n", "↵")))
+  // In a narrow row, the style sheet shortens the common beginning to make space for the rest.
+  const common = before ? h("span", { class: "common" }, h("bdi", null, before)) : null
+  common?.style?.setProperty("--rest-length", String([...changed, ...after].length))
+  return h("bdi", { class: "mono" }, common, changed && h("mark", null, changed), after)
+}
+
+/** Shows a stored value, and the type with which it is read.
+ * @param {"del" | "ins"} tag @param {Value} value @param {Value} [other] the value that is shown beside it */
+function valueView(tag, value, other) {
   const { data = "", encoding } = value
   if (value.erased) return h("small", null, "erased")
   if (value.size || encoding === "base64") return h(tag, null, size(value.size || bytesOf(value).length))
   const type = typeOf(value)
-  const text = visibleName(data.slice(0, SHOWN_LENGTH).replaceAll("\n", "↵") + (data.length > SHOWN_LENGTH ? "…" : ""))
+  const otherText = (other?.encoding !== "base64" && other?.data) || data
   return [
-    data && h(tag, null, h("bdi", { class: "mono" }, text)),
+    data && h(tag, null, excerptView(data, otherText)),
     " ",
     h("small", null, !data && type === "string" ? "empty string" : type),
   ]
@@ -35,9 +46,9 @@ export function valueSummary(old, next, isParent) {
   const only = old && next ? undefined : old || next
   const isDirectory = only && (isParent || only.stat?.num_children) && !only.data && !only.size && !only.erased
   return !isDirectory && h("span", null,
-    old && valueView("del", old),
+    old && valueView("del", old, next),
     old && next && " → ",
-    next && valueView("ins", next))
+    next && valueView("ins", next, old))
 }
 
 /** Reports whether valueSummary cannot show all of a value. @param {Value | undefined} value */

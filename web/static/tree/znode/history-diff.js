@@ -4,8 +4,9 @@ import { sameAcl } from "../../connection/acl.js"
 import { asProblem } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
 import { getWithTypes } from "../../connection/types.js"
-import { aclSummary } from "../../access/acl-editor.js"
+import { aclSummary, identityLabel } from "../../access/acl-editor.js"
 import { dataDiff } from "../../compare/compare-detail.js"
+import { excerptView } from "../actions/value-change.js"
 import { MAX_VALUE_BYTES } from "../../widgets/data/preview.js"
 import { h } from "../../widgets/dom.js"
 import { count } from "../../widgets/format.js"
@@ -77,9 +78,10 @@ export async function changeSummary(op, read, from, to, render) {
     op === "delete" ? undefined : read(to).then(existing),
   ])
   if (op !== "set_acl") return render(before, after)
+  const [old, next] = [before, after].map((v) => v?.acl?.map((e) => `${identityLabel(e)} ${e.perms}`).join(", ") ?? "")
   return h("span", null,
-    before && [aclSummary(before.acl || []), " → "],
-    after && aclSummary(after.acl || []))
+    before && [h("del", null, excerptView(old, next)), " → "],
+    after && h("ins", null, excerptView(next, old)))
 }
 
 /** Compares two versions of a znode. A delete, like a missing version, means that the znode did not exist.

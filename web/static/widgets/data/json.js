@@ -138,11 +138,18 @@ export function jsonView() {
   /** @param {{from: number, start: number, end: number}} offsets of the key, the value and its end
    * @param {string} label @param {Fold} fold */
   function item({ from, start, end }, label, fold) {
-    const raw = (/** @type {number} */ max) => escapeLine(text.slice(start, Math.min(end, start + max))) + (end - start > max ? `… (${count(end - start)} characters)` : "")
+    /** Returns the beginning of the value on one line. @param {number} max */
+    function raw(max) {
+      const line = text.slice(start, Math.min(end, start + max)).replace(/[\r\n]\s*/g, " ")
+      return escapeLine(line) + (end - start > max ? `… (${count(end - start)} characters)` : "")
+    }
     const key = label && h("bdi", { class: "key" }, label)
     const props = { "data-key": label, "data-from": from, "data-end": end }
     const object = text[start] === "{"
     if (!object && text[start] !== "[") return h("li", props, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(MAX_STRING)))
+    const brackets = object ? "{}" : "[]"
+    const isEmpty = token(text, start + 1)[0] === brackets[1]
+    if (isEmpty) return h("li", props, key, h("bdi", { class: "num" }, brackets))
     if (!fold.chosen) fold.open = opensAutomatically(fold, end - start)
     /** Applies the user's choice, and renders only this value again. @param {Event} e @param {Fold} change */
     function choose(e, change) {

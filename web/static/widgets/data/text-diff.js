@@ -1,6 +1,7 @@
 // A line-based text diff, using Myers' algorithm with bounded work.
 
 import { h } from "../dom.js"
+import { commonPrefixLength, excerpt } from "./excerpt.js"
 import { escapeLine } from "./text.js"
 import { plural } from "../format.js"
 
@@ -14,13 +15,16 @@ const CONTEXT = 3
 const MAX_ROWS = 2000
 // The maximum number of characters shown per line.
 const MAX_LINE_LENGTH = 1000
+// How many lines above and below a changed line are searched for its other version.
+const MAX_LINE_SHIFT = 20
+// The number of lines shown of two texts that are too different to compare.
+const SAMPLE_LINES = 20
 
 /** Returns the changes that turn a into b, in order and separated by unchanged lines. Each change replaces lines
  * a..aEnd of a with lines b..bEnd of b. Returns null if the texts differ too much.
  * @param {string[]} a @param {string[]} b @returns {Change[] | null} */
 export function diff(a, b) {
-  let head = 0
-  while (head < a.length && head < b.length && a[head] === b[head]) head++
+  const head = commonPrefixLength(a, b)
   let n = a.length - head
   let m = b.length - head
   while (n && m && a[head + n - 1] === b[head + m - 1]) n--, m--
@@ -64,14 +68,27 @@ function backtrack(trace, x, y, head) {
   return found
 }
 
-/** Truncates a long line to the part around its first difference from the other line.
- * @param {string} line @param {string | undefined} other */
-function truncate(line, other) {
-  if (line.length <= MAX_LINE_LENGTH) return escapeLine(line)
-  let at = 0
-  while (other && at < other.length && line[at] === other[at]) at++
-  const from = Math.max(0, at - MAX_LINE_LENGTH / 2)
-  return `${from ? "…" : ""}${escapeLine(line.slice(from, from + MAX_LINE_LENGTH))}… (${plural(line.length, "character")})`
+/** Returns the other version of a line in a hunk, or the line itself if there is none. If lines were added or removed,
+ * that is the nearby line with the longest common beginning.
+ * @param {DisplayHunk["sides"]} sides @param {string[]} lines those of one side @param {number} index */
+function counterpart(sides, lines, index) {
+  const line = lines[index]
+  for (const side of sides) {
+    const shift = Math.min(Math.abs(side.lines.length - lines.length), MAX_LINE_SHIFT)
+    const [best] = side.lines.slice(Math.max(0, index - shift), index + shift + 1)
+      .map((text) => ({ text, common: commonPrefixLength(line, text) }))
+      .sort((a, b) => b.common - a.common)
+    if (best && best.text !== line) return best.text
+  }
+  return line
+}
+
+/** Marks the part of a line that differs from its other version, and truncates a long line around that.
+ * @param {string} line @param {string} other */
+function lineView(line, other) {
+  const { before, changed, after } = excerpt(line, other, MAX_LINE_LENGTH, escapeLine)
+  const length = line.length > MAX_LINE_LENGTH && ` (${plural(line.length, "character")})`
+  return [before, changed && h("mark", null, changed), after, length]
 }
 
 /** Shows hunks side by side if there is enough space. Unchanged lines are collapsed except for some context.
@@ -80,9 +97,10 @@ export function hunksView(label, hunks) {
   let left = MAX_ROWS
   const rows = hunks.map(({ same, sides, head }, i) => {
     if (left <= 0) return head
-    const block = (/** @type {number} */ from, /** @type {number} */ to) => h("div", { class: same ? "sides same" : "sides" }, sides.map((s, k) =>
+    const block = (/** @type {number} */ from, /** @type {number} */ to) => h("div", { class: same ? "sides same" : "sides" }, sides.map((s) =>
       h(s.sign === "-" ? "del" : s.sign.trim() ? "ins" : "div", { class: "lines" }, s.lines.slice(from, to).map((l, n) =>
-        h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ", truncate(l, sides[k ? k - 1 : 1]?.lines[from + n]))))))
+        h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ",
+          lineView(l, counterpart(sides, s.lines, from + n)))))))
     const max = Math.max(...sides.map((s) => s.lines.length))
     left -= same ? Math.min(max, 2 * CONTEXT) : max
     const [first, last] = [i ? CONTEXT : 0, i < hunks.length - 1 ? CONTEXT : 0]
@@ -92,11 +110,22 @@ export function hunksView(label, hunks) {
   return h("div", { class: "diff", tabindex: 0, role: "region", "aria-label": label }, rows, left <= 0 && h("p", { class: "quiet" }, "… The rest is not shown."))
 }
 
+/** Shows where two texts begin to differ. @param {string[]} before @param {string[]} after */
+function firstDifferenceView(before, after) {
+  const at = commonPrefixLength(before, after)
+  const sides = [before, after].map((lines, i) => ({ sign: "-+"[i], lines: lines.slice(at, at + SAMPLE_LINES), at }))
+  return h("div", null,
+    h("p", { class: "notice" },
+      `Too different to show line by line: ${plural(before.length, "line")} before, `,
+      `${plural(after.length, "line")} after. The differences begin here:`),
+    hunksView("Changes", [{ same: false, sides }]))
+}
+
 /** Shows the differences between two texts. @param {string} before @param {string} after */
 export function diffView(before, after) {
   const [as, bs] = [before.split("\n"), after.split("\n")]
   const found = diff(as, bs)
-  if (!found) return h("p", { class: "notice" }, `Too different to show line by line: ${plural(as.length, "line")} before, ${plural(bs.length, "line")} after.`)
+  if (!found) return firstDifferenceView(as, bs)
   /** @type {DisplayHunk[]} */
   const hunks = []
   let [a, b] = [0, 0]

@@ -131,6 +131,7 @@ function gzipView(app) {
     shown = id
     const note = complete ? "Decompressed from gzip." : `Only the first ${size(bytes.length)} were decompressed, because the data is too large or corrupt.`
     if (bytes.length) fill(element, h("p", { class: "quiet" }, note), viewer.show(bytes))
+    else if (complete) fill(element, h("p", { class: "quiet" }, note, " The content is empty."))
     else fill(element, h("p", { class: "notice" }, "This looks like gzip, but cannot be decompressed: it is corrupt or incomplete."), viewer.hex.show(compressed))
   }
   return {
