@@ -56,10 +56,8 @@ func TestThePageIsNeverBlank(t *testing.T) {
 	block(p, "*://*:*/ui/connection/store.js")
 	p.Reload()
 	p.See("holt")
-	p.until("it says that it did not start", func() (bool, string) {
-		text, err := p.Text()
-		return err == nil && len(text) > 20, text
-	})
+	// The page cannot tell a failed download from a slow one, so its message must be true of both.
+	p.See("has not started yet", "may still be loading")
 }
 
 // An error in one view is shown as a message, and the other views keep working.
