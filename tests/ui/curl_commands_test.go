@@ -3,6 +3,7 @@ package ui
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"net/url"
 	"os"
 	"os/exec"
@@ -156,4 +157,71 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	if _, err := m.Client().Stat(context.Background(), "/app/moved", client.Local); client.CodeOf(err) != client.NoNode {
 		t.Errorf("it is there: %v", err)
 	}
+}
+
+// runPrinted runs the text of an element in a new shell in dir. It supplies the password for which curl would ask.
+func runPrinted(p *Page, shell, dir, selector string) {
+	p.t.Helper()
+	command := Eval[string](p, `document.querySelector(`+quote(selector)+`).textContent`)
+	ctx, cancel := context.WithTimeout(p.t.Context(), Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, shell, "-c", strings.ReplaceAll(command, " -u root", " -u root:secret-of-root"))
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), `"code":`) {
+		p.t.Fatalf("running %s: error %v and output %s, want success", command, err, out)
+	}
+}
+
+func TestTheFirstStepsWorkAsPrinted(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, shell, user string
+		env               harness.Env
+	}{
+		{"default", "sh", "", nil},
+		{"login and preconditions required", "bash", "root",
+			harness.Env{"HOLT_SUPER": rootDigest(), "HOLT_REQUIRE_LOGIN": "true", "HOLT_REQUIRE_PRECONDITION": "true"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := site{Member: serve(t, c.env), t: t, user: c.user}.open("/", Options{})
+			p.See("The tree is empty", "Live")
+			p.Until("the stream watches the znodes of the tour", `fetch("../v1/streams", {
+				headers: `+quote(c.user)+` ? { Authorization: "Basic " + btoa("root:secret-of-root") } : {},
+			}).then((r) => r.text()).then((text) => text.includes("/hello-alive"))`)
+			for step := 1; step <= 4; step++ {
+				if step == 3 {
+					looksRight(p, "the step with a session")
+				}
+				runPrinted(p, c.shell, t.TempDir(), ".tour pre")
+				p.Until(fmt.Sprintf("step %d is ticked off", step),
+					fmt.Sprint(`document.querySelectorAll(".tour .good").length === `, step))
+			}
+			p.Find("treeitem", "hello-alive ephemeral")
+		})
+	}
+}
+
+func TestTheCommandsForAnEphemeralAndADocumentWorkAsPrinted(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/app/pool", "60")
+	dir := t.TempDir()
+	for name, document := range map[string]string{"OLD.yaml": "pool: 60", "NEW.yaml": "pool: 80"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(document), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := s.open("/app", Options{})
+	p.Click("button", "Create child")
+	p.Choose("Mode", "ephemeral")
+	p.Fill("Name", "/worker")
+	runPrinted(p, "sh", dir, "dialog pre")
+	p.Press("Escape")
+	p.Find("treeitem", "worker ephemeral")
+
+	p.Click("button", "Edit as YAML")
+	p.Until("the editor's command is listed", `document.querySelector("footer pre").textContent.startsWith("jq")`)
+	runPrinted(p, "sh", dir, "footer pre")
+	s.wantData("/app/pool", "80")
 }

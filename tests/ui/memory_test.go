@@ -136,7 +136,7 @@ func TestWhatIsTooMuchForThePage(t *testing.T) {
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/huge", Options{})
 	p.Click("button", "Delete")
-	p.Within("dialog", "Delete a znode").See("holt rm -r --batch /huge")
+	p.Within("dialog", "Delete a znode").See("holt rm -r --batch /huge --endpoints " + m.URL)
 	p.AxeInBoth("too much to delete")
 	p.Press("Escape")
 	moreAction(p, "Move")

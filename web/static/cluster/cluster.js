@@ -65,6 +65,7 @@ export function clusterView(app) {
   }
   function onLogin() {
     fill(clients, clientList(app))
+    showCommands()
     refresh()
   }
   addEventListener("holt-login", onLogin)
@@ -74,9 +75,14 @@ export function clusterView(app) {
     throw err
   })
   const limits = foldedCard("Limits", () => fetchLimits(app), (all) => table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), formatByUnit(name, n)])), LIMITS_EVERY)
-  app.shell.curl([api.url("/v1/diagnosis"), api.url("/v1/diagnosis/timeline"), api.url("/v1/cluster", undefined, verbose.query), api.url("/v1/cluster/samples"),
-    api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits"), api.url("/v1/clients"),
-    api.url("/v1/quotas", undefined, { all: true })].map((url) => curl("GET", url)))
+  function showCommands() {
+    app.shell.curl([
+      api.url("/v1/diagnosis"), api.url("/v1/diagnosis/timeline"), api.url("/v1/cluster", undefined, verbose.query),
+      api.url("/v1/cluster/samples"), api.url("/readyz", undefined, verbose.query), api.url("/metrics"),
+      api.url("/v1/limits"), api.url("/v1/clients"), api.url("/v1/quotas", undefined, { all: true }),
+    ].map((url) => curl("GET", url)))
+  }
+  showCommands()
   return {
     element: page("Cluster", {}, members.element, diagnosis.findings, diagnosis.timeline, loadCharts(app), card("Heaviest clients", {}, clients),
       card("Subtree quotas", {}, quotaList(app, "")), foldedCard(`State of ${name}`, () => metrics(app), facts), foldedCard(`Readiness of ${name}`, readReadiness, checks), limits),

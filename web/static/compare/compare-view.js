@@ -2,7 +2,7 @@
 
 import { button, checkbox, input, rejectIf } from "../widgets/helpers.js"
 import { Comparison, FileSource, MAX_DIFFERENCES, ClusterSource } from "./comparison.js"
-import { curl, quote } from "../connection/curl.js"
+import { curl, holtCommand } from "../connection/curl.js"
 import { differenceList } from "./compare-list.js"
 import { field, fill, uniqueId, h } from "../widgets/dom.js"
 import { join, extractPath, pathError, parent } from "../connection/path.js"
@@ -117,7 +117,10 @@ export function compareView(app, address) {
   function follow(c) {
     const paths = Object.values(c.sides).filter((s) => s.live).map((s) => s.root)
     live.subscribe("compare", { paths, recursive: true })
-    shell.curl([...paths.map((p) => curl("GET", app.api.url("/v1/tree", p, { include: "data,acl" }))), `holt diff ${[c.sides.a, c.sides.b].map((s) => quote(s.live ? s.name : "@" + s.name)).join(" ")}`])
+    shell.curl([
+      ...paths.map((p) => curl("GET", app.api.url("/v1/tree", p, { include: "data,acl" }))),
+      holtCommand(app.api, "diff", ...[c.sides.a, c.sides.b].map((s) => (s.live ? s.name : "@" + s.name))),
+    ])
   }
 
   /** @param {ViewAddress} to */

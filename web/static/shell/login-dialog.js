@@ -24,7 +24,7 @@ export function loginDialog(app) {
   openDialog({ title: app.api.login ? "You are signed in" : "Sign in", neverOutdated: true, buttons, body: [
     field("User", user), field("Password", password, "Unless the server has accounts or a users file, a mistyped password signs you in as a different identity."),
     field("Token", token, "Enter a token instead of a user and a password."),
-    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login).replace(/:.*/s, "")] : [] }))] })
+    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami")))] })
   app.api.get("/v1/whoami").then(({ identities }) => {
     fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
       h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))], scheme === "digest" && " (unverified)"))),

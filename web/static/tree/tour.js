@@ -2,13 +2,14 @@
 // when the UI receives its event.
 
 import { createDialog } from "./actions/create.js"
-import { curl } from "../connection/curl.js"
+import { curl, curlInSession, SESSION_REMARK } from "../connection/curl.js"
 import { fill, h } from "../widgets/dom.js"
 import { pageSession } from "../connection/page-session.js"
 import { asProblem } from "../connection/problems.js"
 
 const PATH = "/hello"
 const ALIVE = "/hello-alive"
+const ANY_VERSION = { "If-Match": "*" } // A member can be configured to reject changes without this header.
 
 /** A step: its instructions and button label, the event that completes it, and the request that performs it.
  * @typedef {[text: string, button: string, sees: ZnodeEvent["type"], path: string, method: string, headers: Record<string, string>, data?: string]} Step
@@ -16,10 +17,11 @@ const ALIVE = "/hello-alive"
 const steps = [
   [`A znode has a path, data and children. Create one at ${PATH}.`, "Create", "NodeCreated", PATH, "POST", {}, "Hello"],
   ["Change its data, here or from a terminal. Its row in the tree says “changed” at once.",
-    "Change", "NodeDataChanged", PATH, "PUT", {}, "Hello again"],
-  ["An ephemeral znode lives as long as a session. Programs use one to show that they are running. This one is deleted when you close the page.",
-    "Create an ephemeral", "NodeCreated", ALIVE, "POST", { "Holt-Session": "ID" }, "here"],
-  [`Delete ${PATH}.`, "Delete", "NodeDeleted", PATH, "DELETE", {}],
+    "Change", "NodeDataChanged", PATH, "PUT", ANY_VERSION, "Hello again"],
+  ["An ephemeral znode lives as long as a session. Programs use one to show that they are running. " +
+    "The button uses the session of this page, which ends when you close it.",
+    "Create an ephemeral", "NodeCreated", ALIVE, "POST", {}, "here"],
+  [`Delete ${PATH}.`, "Delete", "NodeDeleted", PATH, "DELETE", ANY_VERSION],
 ]
 
 /** Creates the tour. @param {App} app @param {() => void} leave */
@@ -49,12 +51,31 @@ export function createTour(app, leave) {
       draw()
     }
   }
-  function draw() {
-    fill(title, current ? "First steps" : "The tree is empty")
-    fill(list, steps.map((s, i) => h("li", { "aria-current": i === current && "step" }, h("p", null, s[0]), i < current && h("p", { class: "good" }, unseen.has(i) ? "✓ Done." : "✓ Seen live."),
-      i === current && [h("button", { type: "button", class: "main", onclick: () => run(s) }, s[1]), h("pre", { tabindex: 0, "aria-label": "With curl" }, curl(s[4], url(s), { headers: s[5], data: s[6] }))])),
-    current === steps.length && h("li", null, "That is all. Ctrl+K goes to any path, and ? shows the keys."))
+  /** Returns the button and the command that perform a step. @param {Step} step */
+  function controls(step) {
+    const [, label, , path, method, headers, data] = step
+    const command = curl(method, url(step), { headers, data })
+    return [
+      h("button", { type: "button", class: "main", onclick: () => run(step) }, label),
+      h("pre", { tabindex: 0, "aria-label": "With curl" }, path === ALIVE ? curlInSession(api, command) : command),
+      path === ALIVE && h("p", { class: "quiet" }, SESSION_REMARK),
+    ]
   }
+  function draw() {
+    const items = steps.map((step, i) => h("li", { "aria-current": i === current && "step" },
+      h("p", null, step[0]),
+      i < current && h("p", { class: "good" }, unseen.has(i) ? "✓ Done." : "✓ Seen live."),
+      i === current && controls(step)))
+    const isFinished = current === steps.length
+    fill(title, current ? "First steps" : "The tree is empty")
+    fill(list, items, isFinished && h("li", null, "That is all. Ctrl+K goes to any path, and ? shows the keys."))
+  }
+  function close() {
+    stop()
+    app.live.subscribe("first steps", null)
+    removeEventListener("holt-login", draw)
+  }
+  addEventListener("holt-login", draw) // The commands name the user.
   app.live.subscribe("first steps", { paths: [PATH, ALIVE] })
   const stop = app.live.listen((m) => {
     if (m.kind !== "events") return
@@ -67,5 +88,5 @@ export function createTour(app, leave) {
     if (focus) element.querySelector("button")?.focus()
   })
   draw()
-  return { element, close() { stop(); app.live.subscribe("first steps", null) } }
+  return { element, close }
 }

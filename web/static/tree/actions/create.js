@@ -1,7 +1,7 @@
 // The dialog for creating a znode.
 
 import { checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, showZnode } from "../../widgets/helpers.js"
-import { curl } from "../../connection/curl.js"
+import { curl, curlInSession, SESSION_REMARK } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
@@ -80,7 +80,9 @@ export function createDialog(app, parentPath, preset = {}) {
     other.hidden = !sessionChoice.value
     data.disabled = body !== data.value
     fill(preview, pathText(path), sequential && " followed by a number")
-    box.say(curl("POST", url, { ...(typeof body !== "string" ? { file: body.name } : body && { data: body }), headers: modeHas("ephemeral") ? { "Holt-Session": "ID" } : {} }))
+    const command = curl("POST", url, typeof body === "string" ? { data: body || undefined } : { file: body.name })
+    if (modeHas("ephemeral")) box.say(curlInSession(app.api, command), h("p", null, SESSION_REMARK))
+    else box.say(command)
   }
   async function create() {
     const { path, ms, url, body } = readForm(), sequential = modeHas("sequential")

@@ -2,7 +2,7 @@
 
 import { readEach } from "../../connection/reads.js"
 import { curlBox, input, fetchLimits, checkWritable, rejectIf, pathList, pathText, readTxn, txnUrl, unmark, showZnode, progress } from "../../widgets/helpers.js"
-import { curl, quote } from "../../connection/curl.js"
+import { curl, holtCommand } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { base, isBelow, parent, visible, visiblePath } from "../../connection/path.js"
@@ -88,7 +88,7 @@ export function deleteDialog(app, paths) {
   /** Refreshes the summary. */
   function refresh() {
     items = []
-    return draw().catch((err) => fill(body, problemBox(err, refresh)))
+    return draw().catch((err) => fill(body, problemBox(err, () => d.hold(refresh()))))
   }
   async function draw() {
     const found = await inspect(app, tops)
@@ -109,7 +109,8 @@ export function deleteDialog(app, paths) {
     fill(body, h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
       pathList(items.map((x) => x.path + (x.descendants ? ` and ${count(x.descendants)} below` : ""))), notes.map((t) => t && h("p", { class: "notice" }, t)),
       huge ? h("div", { class: "problem" }, pathText(huge.path), ` is too large: the limit is ${count(limits.tree_delete)} znodes. This command deletes it in steps, not atomically: `,
-        h("code", null, `holt rm -r --batch ${quote(huge.path)}`)) : word && field(["Type ", h("kbd", null, word), " to delete"], confirmation))
+        h("code", null, holtCommand(app.api, "rm", "-r", "--batch", huge.path)))
+        : word && field(["Type ", h("kbd", null, word), " to delete"], confirmation))
     if (huge) items = []
     box.say(...(items.length ? [curl(...request(app, items))] : []))
     if (word) confirmation.focus()
@@ -137,6 +138,10 @@ export function deleteDialog(app, paths) {
     await refresh()
     throw fits ? failures[0].err : localError(`${deleted.length} of ${all.length} deleted. ${failures.slice(0, 5).map((r) => `${r.path}: ${errorMessage(r.err)}`).join(" ")}`)
   }
-  const d = openDialog({ title: tops[1] ? `Delete ${tops.length} znodes` : "Delete a znode", body: [body, box.element], buttons: [{ label: "Delete", kind: "danger", run }] })
+  const d = openDialog({
+    title: tops[1] ? `Delete ${tops.length} znodes` : "Delete a znode",
+    body: [body, box.element],
+    buttons: [{ label: "Delete", kind: "danger", run, possible: () => items.length > 0 }],
+  })
   d.hold(refresh())
 }

@@ -3,7 +3,7 @@
 import { sameAcl, Withheld } from "../../connection/acl.js"
 import { checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, txn, txnUrl, unmark, showZnode, progress } from "../../widgets/helpers.js"
 import { withParents } from "./create.js"
-import { curl } from "../../connection/curl.js"
+import { curl, curlInSession, SESSION_REMARK } from "../../connection/curl.js"
 import { field, fill, h } from "../../widgets/dom.js"
 import { openDialog } from "../../widgets/dialog.js"
 import { pageSession } from "../../connection/page-session.js"
@@ -85,7 +85,10 @@ function copyDialog(app, path, moves) {
   const json = () => copyTransaction(lines, path, to.value, moves, parents.box.checked)
   const ephemeral = () => lines.some((l) => l.mode === "ephemeral")
   function draw() {
-    if (lines.length) box.say(curl("POST", txnUrl(app), { json: json(), headers: ephemeral() ? { "Holt-Session": "ID" } : {} }))
+    if (!lines.length) return
+    const command = curl("POST", txnUrl(app), { json: json() })
+    if (ephemeral()) box.say(curlInSession(app.api, command), h("p", null, SESSION_REMARK))
+    else box.say(command)
   }
   async function run() {
     await reading
