@@ -81,7 +81,7 @@ func newDay(t *testing.T, seed uint64) *day {
 		told: map[string]int{},
 	}
 	d.Cluster = raftfsmtest.NewStopped(t, raftfsmtest.Config{
-		Members: dayMembers, SnapshotBytes: 16 << 10, DigestEvery: dayDigest,
+		Members: dayMembers, SnapshotBytes: 16 << 10, DigestEvery: dayDigest, Network: raftfsmtest.RandomNetwork(seed),
 		Attach: func(i int) raftfsmtest.Attachment {
 			a := d.attach(i)
 			a.Now = func() time.Time { return time.Now().Add(time.Duration(d.age.Load() + d.drift[i].Load())) }

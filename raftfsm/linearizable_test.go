@@ -260,7 +260,7 @@ func run(t *testing.T, seed uint64, read readFunc) []porcupine.Operation {
 	var h history
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		c := raftfsmtest.New(t, raftfsmtest.Config{Members: 3 + 2*int(seed%2), SnapshotBytes: historySnapshot})
+		c := raftfsmtest.New(t, raftfsmtest.Config{Members: 3 + 2*int(seed%2), SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)})
 		h.during(c, seed, historyLength, read, func(ctx context.Context) {
 			injectFaults(ctx, c, rng, func() { requireLiveMajority(t, c, rng) })
 		}, nil)

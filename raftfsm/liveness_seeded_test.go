@@ -26,7 +26,7 @@ func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 	var longest time.Duration
 	for _, seed := range tier.Seeds(t, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			cfg := raftfsmtest.Config{Members: 3, SnapshotBytes: 16 << 10}
+			cfg := raftfsmtest.Config{Members: 3, SnapshotBytes: 16 << 10, Network: raftfsmtest.RandomNetwork(seed)}
 			if seed%4 == 0 {
 				cfg.Members = 5
 			}
@@ -190,7 +190,7 @@ func TestASoundMajorityWritesWhateverFailsAroundIt(t *testing.T) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			cfg := raftfsmtest.Config{Members: 3 + 2*rng.IntN(2), NonVoters: rng.IntN(2)}
+			cfg := raftfsmtest.Config{Members: 3 + 2*rng.IntN(2), NonVoters: rng.IntN(2), Network: raftfsmtest.RandomNetwork(seed)}
 			wardStory(t, cfg, nil, func(t *testing.T, w *ward) {
 				m := maintenance{w, rng}
 				// The faults are chosen by role, so that a seed means the same whichever member was elected.

@@ -91,7 +91,7 @@ func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 			var h history
 			changes := 0
 			synctest.Test(t, func(t *testing.T) {
-				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot})
+				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)})
 				for c.Len() < churnMachines {
 					c.Start(c.AddHost())
 				}

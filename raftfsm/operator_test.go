@@ -46,7 +46,10 @@ type operator struct {
 func newOperator(t *testing.T, seed uint64) *operator {
 	o := &operator{t: t, rng: rand.New(rand.NewPCG(seed, 11)), port: 10, version: command.LogVersion}
 	voters := 5 - 2*int(seed%2)
-	o.Cluster = raftfsmtest.New(t, raftfsmtest.Config{Members: voters, SnapshotBytes: historySnapshot, DigestEvery: 5 * time.Second, Attach: o.attach})
+	o.Cluster = raftfsmtest.New(t, raftfsmtest.Config{
+		Members: voters, SnapshotBytes: historySnapshot, DigestEvery: 5 * time.Second, Attach: o.attach,
+		Network: raftfsmtest.RandomNetwork(seed),
+	})
 	o.oldVolume = loseCluster(t, o.Cluster, voters)
 	o.version = previousVersion
 	for i := range voters {

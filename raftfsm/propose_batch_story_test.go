@@ -58,7 +58,8 @@ func (l *lines) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int
 			continue
 		}
 		// Some give up early, so that batches are sent again while the first is still under way.
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(1+rng.IntN(60))*time.Millisecond)
+		timeout := time.Duration(1+rng.IntN(60)) * (time.Millisecond + c.LongestRoundTrip()/10)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		results, err := node.ProposeAll(ctx, txns)
 		cancel()
 		if err != nil {
@@ -104,7 +105,7 @@ func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
 	tier.Race(t)
 	for _, seed := range tier.Seeds(t, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			story(t, raftfsmtest.Config{Network: raftfsmtest.RandomNetwork(seed)}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				clients := []*lines{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}}
 				for _, l := range clients {
 					must(t, c, 0, znode.CreateOp(path(l.parent()), "", znode.Persistent))

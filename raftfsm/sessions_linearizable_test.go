@@ -20,6 +20,10 @@ const (
 	manySeeds    = 1
 	manyTrouble  = 12 * time.Second
 	manyTimeout  = 2 * time.Second // the shortest; the longest is three times that
+
+	// renewalRoundTrips limits a renewal through a follower. It waits for the batch in flight and then for its own, and each
+	// batch takes a round trip to the leader and up to two for the confirmation.
+	renewalRoundTrips = 6
 )
 
 // tenant is one session and its client's knowledge of it.
@@ -52,7 +56,7 @@ func (n *tenant) live(c *served, quiet time.Time, forever <-chan struct{}) {
 		case <-time.After(n.timeout * time.Duration(2+n.rng.IntN(4)) / 10):
 		}
 		i, began := n.rng.IntN(c.Len()), time.Now()
-		within := time.Duration(100+n.rng.IntN(1500)) * time.Millisecond
+		within := time.Duration(100+n.rng.IntN(1500))*time.Millisecond + renewalRoundTrips*c.LongestRoundTrip()
 		if n.rng.IntN(10) == 0 {
 			n.create(c, i, within)
 			continue
@@ -141,7 +145,8 @@ func TestOfManySessionsNobodyEndsEarlyAndAllWhoAreSilentEnd(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.Seeds(t, manySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			servedStory(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *served) { manyLive(t, c, seed) })
+			cfg := raftfsmtest.Config{SnapshotBytes: 64 << 10, Network: raftfsmtest.RandomNetwork(seed)}
+			servedStory(t, cfg, func(t *testing.T, c *served) { manyLive(t, c, seed) })
 		})
 	}
 }
@@ -214,7 +219,7 @@ func judge(t *testing.T, c *served, all []*tenant, calm, done time.Time) {
 		if n.told != 0 && n.told != end.Reason {
 			t.Errorf("%s ended, %s, and its holder was told %s", n.owner, end.Reason, n.told)
 		}
-		if n.stays && at.After(done) && n.heard.Before(done.Add(-n.timeout*6/10)) {
+		if n.stays && at.After(done) && n.heard.Before(done.Add(-n.timeout*6/10-renewalRoundTrips*c.LongestRoundTrip())) {
 			t.Errorf("it was calm, and %s could not renew for %v", n.owner, done.Sub(n.heard))
 		}
 		last := n.tried

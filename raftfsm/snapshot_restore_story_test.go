@@ -228,7 +228,8 @@ func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
 			outcomes := map[string]int{}
 			moments := tier.Seeds(t, interruptions)
 			for _, round := range moments {
-				story(t, raftfsmtest.Config{SnapshotBytes: 256 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				cfg := raftfsmtest.Config{SnapshotBytes: 256 << 10, Network: raftfsmtest.RandomNetwork(round)}
+				story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 					outcomes[interrupted(t, c, fault, round, what)]++
 				})
 			}

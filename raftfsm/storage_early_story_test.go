@@ -90,7 +90,7 @@ func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 13))
-				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot})
+				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)})
 				c.WaitReady()
 				w := write(c, []int{0, 1, 2}, 3, time.Second)
 				for range 12 {

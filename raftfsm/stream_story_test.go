@@ -31,7 +31,8 @@ func TestStreamsUnderFaultsKeepEveryPromise(t *testing.T) {
 	tier.Race(t)
 	for _, seed := range tier.Seeds(t, streamSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			servedStory(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *served) { readAll(t, c, seed) })
+			cfg := raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)}
+			servedStory(t, cfg, func(t *testing.T, c *served) { readAll(t, c, seed) })
 		})
 	}
 }

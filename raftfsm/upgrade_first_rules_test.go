@@ -28,6 +28,7 @@ func TestEveryFirstStartServesOnlyUnderTheNewestRules(t *testing.T) {
 				plan := newUpgradePlan(size, command.LogVersion)
 				plan.holds[0] = random.IntN(2) == 0
 				c := raftfsmtest.NewStopped(t, plan.config())
+				c.SetNetwork(raftfsmtest.RandomNetwork(seed))
 				// observe checks the served states for the given time. It reports whether there was one.
 				observe := func(d time.Duration) (served bool) {
 					for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {

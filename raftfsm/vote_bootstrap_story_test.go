@@ -272,7 +272,7 @@ func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
 			var h history
 			lost := 0
 			synctest.Test(t, func(t *testing.T) {
-				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot})
+				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)})
 				h.during(c, seed, churnLength, byReadIndex, func(ctx context.Context) {
 					lost = loseFolders(ctx, c, rand.New(rand.NewPCG(seed, 11)))
 				}, nil)

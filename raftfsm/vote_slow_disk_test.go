@@ -82,7 +82,7 @@ func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 		for _, voters := range []int{3, 5} {
 			for _, seed := range tier.Seeds(t, 1) {
 				t.Run(fmt.Sprintf("%s, %d voters, seed %d", fault.name, voters, seed), func(t *testing.T) {
-					story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
+					story(t, raftfsmtest.Config{Members: voters, Network: raftfsmtest.RandomNetwork(seed)}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						random := rand.New(rand.NewPCG(seed, 0))
 						old, survivors := c.Leader(), c.Followers()
 						for i := range c.Len() {

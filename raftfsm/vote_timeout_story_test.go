@@ -18,6 +18,9 @@ import (
 const (
 	// failoverLimit is the virtual time within which a cluster must serve requests again after its leader fell silent.
 	failoverLimit = raftfsm.DefaultHeartbeat * 13 / 10
+	// failoverRoundTrips is the number of round trips that a network may add: for the agreement, the pre-vote, the vote, the first
+	// entry and the request, and for the handshakes of their new connections.
+	failoverRoundTrips = 18
 	// failoverSeeds covers an idle and a loaded cluster, and a frozen and an isolated leader.
 	failoverSeeds = 2
 )
@@ -67,6 +70,7 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 			var times []time.Duration
 			var terms uint64
 			for _, seed := range tier.Seeds(t, failoverSeeds) {
+				tt.cfg.Network = raftfsmtest.RandomNetwork(seed)
 				story(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 					random := rand.New(rand.NewPCG(seed, 0))
 					old, followers := c.Leader(), c.Followers()
@@ -90,7 +94,11 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 						c.Wipe(i)
 						c.Start(i)
 					}
-					times = append(times, awaitRequests(t, c, survivors))
+					took := awaitRequests(t, c, survivors)
+					if limit := failoverLimit + failoverRoundTrips*c.LongestRoundTrip(); took > limit {
+						t.Errorf("seed %d: the failover took %v, want at most %v", seed, took, limit)
+					}
+					times = append(times, took)
 					terms += c.Node(c.WaitLeader(old)).Stats().Term - term
 					w.halt()
 					c.Heal()
@@ -103,8 +111,8 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 			slices.Sort(times)
 			t.Logf("%d failovers took %d terms and %v to %v, with a median of %v",
 				len(times), terms, times[0], times[len(times)-1], times[len(times)/2])
-			if terms != uint64(len(times)) || times[len(times)-1] > failoverLimit {
-				t.Errorf("want one term and at most %v for each failover", failoverLimit)
+			if terms != uint64(len(times)) {
+				t.Errorf("%d failovers took %d terms, want one each", len(times), terms)
 			}
 		})
 	}
@@ -145,6 +153,7 @@ func TestFollowersThatMissHeartbeatsDoNotDeposeAHealthyLeader(t *testing.T) {
 					term, preVotes := c.Node(leader).Stats().Term, countElections(c)
 					for _, seed := range tier.Seeds(t, failoverSeeds) {
 						random := rand.New(rand.NewPCG(seed, 0))
+						c.SetNetwork(raftfsmtest.RandomNetwork(seed))
 						random.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
 						d := raftfsm.DefaultHeartbeat + time.Duration(random.Int64N(int64(2*raftfsm.DefaultHeartbeat)))
 						fault.inject(c, followers[:voters/2], d)

@@ -56,6 +56,7 @@ type Cluster struct {
 	hosts   []*host
 	byIndex [MaxMembers]atomic.Pointer[host] // the same hosts, safe to read from any goroutine
 	net     *peertest.Network
+	network atomic.Pointer[Network] // the latest argument of SetNetwork
 	dialed  dialed
 	dying   sync.WaitGroup // tracks members that are crashing after a fatal error
 	logs    *tailBuffer
@@ -77,6 +78,9 @@ type host struct {
 	advertised string // replaces addr as the advertised address, unless it is ""
 	joined     bool   // the member joins an existing cluster instead of bootstrapping one
 }
+
+// hostName returns the initial name of host i and of its machine.
+func hostName(i int) string { return fmt.Sprintf("m%d", i) }
 
 // machine returns the host part of the member's address, by which the network knows it.
 func (h *host) machine() string {
@@ -117,6 +121,7 @@ func NewStopped(t testing.TB, cfg Config) *Cluster {
 	}
 	c := &Cluster{t: t, cfg: cfg, net: peertest.New(), logs: &tailBuffer{}}
 	c.net.DeadAfter = peer.UserTimeout
+	c.SetNetwork(cfg.Network)
 	level := slog.LevelWarn
 	if s := os.Getenv(LogLevelVariable); s != "" {
 		if err := level.UnmarshalText([]byte(s)); err != nil {
@@ -126,7 +131,7 @@ func NewStopped(t testing.TB, cfg Config) *Cluster {
 	c.tasks = background.NewList()
 	c.logger = c.tasks.Logger(slog.NewTextHandler(c.logs, &slog.HandlerOptions{Level: level}))
 	for i := range all {
-		name := fmt.Sprintf("m%d", i)
+		name := hostName(i)
 		c.members = append(c.members, raftfsm.Member{Name: name, RaftAddr: name + ":7", URL: "http://" + name})
 		c.addHost(name)
 	}

@@ -23,6 +23,8 @@ type Config struct {
 	// JournalBytes is the size of each journal. The default of 64 KiB is small enough to be reused many times in a
 	// test.
 	JournalBytes uint64
+	// Network is the initial network between the members. By default, it has no delay.
+	Network Network
 	// Attach returns the components that a member's process runs alongside its Node. It is called at every start and
 	// may be nil.
 	Attach func(member int) Attachment

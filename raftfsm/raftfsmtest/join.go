@@ -1,7 +1,6 @@
 package raftfsmtest
 
 import (
-	"fmt"
 	"strings"
 	"testing/synctest"
 
@@ -25,7 +24,7 @@ func (c *Cluster) AddHost() int {
 	if len(c.hosts) >= MaxMembers {
 		c.t.Fatalf("a cluster can have at most %d machines", MaxMembers)
 	}
-	h := c.addHost(fmt.Sprintf("m%d", len(c.hosts)))
+	h := c.addHost(hostName(len(c.hosts)))
 	h.joined = true
 	return h.index
 }

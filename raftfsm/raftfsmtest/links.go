@@ -2,9 +2,70 @@ package raftfsmtest
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"time"
+
+	"holt/raftfsm/peer/peertest"
 )
+
+// Network describes the distances between the members. It is not a fault, so Heal does not change it. The zero value delivers
+// all messages immediately.
+type Network struct {
+	// RoundTrip is the shortest round trip between two members.
+	RoundTrip time.Duration
+	// Jitter is the limit of a random delay that is added in each direction.
+	Jitter time.Duration
+	// Distant is the index of the member to whose links the following fields apply.
+	Distant int
+	// DistantRoundTrip replaces RoundTrip if it is longer.
+	DistantRoundTrip time.Duration
+	// DistantBytesPerSecond limits the bandwidth of each connection, unless it is zero.
+	DistantBytesPerSecond int
+}
+
+// RandomNetwork returns the network for a seed. Of all seeds, a quarter have no delay, half have equal round trips of up to 10 ms,
+// and a quarter also have one of the first three members up to 60 ms away. The function has its own generator, so it does not
+// change the faults that a test derives from the same seed.
+func RandomNetwork(seed uint64) Network {
+	const stream = 0x6e6574 // differs from the streams of the tests
+	random := rand.New(rand.NewPCG(seed, stream))
+	between := func(low, high time.Duration) time.Duration {
+		return low + time.Duration(random.Int64N(int64(high-low)))
+	}
+	kind := random.IntN(4)
+	if kind == 0 {
+		return Network{}
+	}
+	n := Network{RoundTrip: between(200*time.Microsecond, 10*time.Millisecond)}
+	n.Jitter = between(0, n.RoundTrip/2)
+	if kind == 1 {
+		n.Distant = random.IntN(3)
+		n.DistantRoundTrip = between(20*time.Millisecond, 60*time.Millisecond)
+	}
+	return n
+}
+
+// LongestRoundTrip returns the longest time that a small message and its response can take in the current network. It may be
+// called from any goroutine.
+func (c *Cluster) LongestRoundTrip() time.Duration {
+	n := c.network.Load()
+	return max(n.RoundTrip, n.DistantRoundTrip) + 2*n.Jitter
+}
+
+// SetNetwork replaces Config.Network. It also affects open connections.
+func (c *Cluster) SetNetwork(n Network) {
+	c.network.Store(&n)
+	distant := hostName(n.Distant)
+	c.net.SetLatency(func(from, to string) peertest.Latency {
+		latency := peertest.Latency{Delay: n.RoundTrip / 2, Jitter: n.Jitter}
+		if from == distant || to == distant {
+			latency.Delay = max(latency.Delay, n.DistantRoundTrip/2)
+			latency.BytesPerSecond = n.DistantBytesPerSecond
+		}
+		return latency
+	})
+}
 
 // direction identifies the connections that one machine dials to another.
 type direction struct{ from, to string }

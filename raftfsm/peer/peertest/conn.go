@@ -12,9 +12,12 @@ import (
 // pipe is one direction of a connection. It buffers written bytes until they are read. While the pipe is cut, the
 // reader receives neither data nor EOF.
 type pipe struct {
+	latency func() Latency
+
 	mu           sync.Mutex // guards the fields below
 	cond         *sync.Cond // signaled when any field below changes
-	buf          []byte     // at most Buffer bytes
+	buf          []byte     // the bytes that have arrived; the writer blocks while there are Buffer or more
+	transit      transit
 	cut          bool
 	since        time.Time // when it was cut
 	writerClosed bool      // the writer closed: the reader gets the remaining data, then io.EOF
@@ -32,8 +35,8 @@ type deadline struct {
 	timer *time.Timer
 }
 
-func newPipe() *pipe {
-	p := new(pipe)
+func newPipe(latency func() Latency) *pipe {
+	p := &pipe{latency: latency}
 	p.cond = sync.NewCond(&p.mu)
 	return p
 }
@@ -71,9 +74,27 @@ func (p *pipe) fail(err error) {
 	})
 }
 
-// killWriter resets the pipe because its writer was killed. The writer fails immediately, and the reader as soon as the link
-// is not cut.
-func (p *pipe) killWriter() { p.change(func() { p.writerKilled = true }) }
+// killWriter resets the pipe because its writer was killed. The writer fails immediately, and the reader once the reset
+// has crossed the link. Bytes in transit may arrive before it, or be lost.
+func (p *pipe) killWriter() {
+	p.change(func() {
+		if !p.writerKilled {
+			p.writerKilled = true
+			p.transit.loseTail()
+			p.transmit(nil)
+		}
+	})
+}
+
+// closeWriter sends the end of the stream after the bytes in transit.
+func (p *pipe) closeWriter() {
+	p.change(func() {
+		p.writerClosed = true
+		if !p.writerKilled {
+			p.transmit(nil)
+		}
+	})
+}
 
 // killReader resets the pipe because its reader was killed. The reader fails immediately, and the writer as soon as the link
 // is not cut.
@@ -101,6 +122,7 @@ func (p *pipe) receive(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
+		allArrived := len(p.transit.segments) == 0
 		switch {
 		case p.readerClosed:
 			return 0, net.ErrClosed
@@ -113,14 +135,14 @@ func (p *pipe) receive(b []byte) (int, error) {
 		case len(b) == 0:
 			return 0, nil
 		case p.cut:
-		case p.writerKilled:
+		case p.writerKilled && allArrived:
 			return 0, syscall.ECONNRESET
 		case len(p.buf) > 0:
 			n := copy(b, p.buf)
 			p.buf = p.buf[n:]
 			p.cond.Broadcast()
 			return n, nil
-		case p.writerClosed:
+		case p.writerClosed && allArrived:
 			return 0, io.EOF
 		}
 		p.cond.Wait()
@@ -145,9 +167,9 @@ func (p *pipe) send(b []byte) (n int, err error) {
 			return n, syscall.EPIPE
 		case len(b) == 0:
 			return n, nil
-		case len(p.buf) < Buffer:
+		case len(p.buf) < Buffer && p.transit.bytes < window:
 			m := min(len(b), Buffer-len(p.buf))
-			p.buf = append(p.buf, b[:m]...)
+			p.transmit(b[:m])
 			b, n = b[m:], n+m
 			p.cond.Broadcast()
 			continue
@@ -195,7 +217,7 @@ func (c *Conn) Close() error {
 	c.once.Do(func() {
 		err = nil
 		c.SetDeadline(time.Time{}) // stops the timers
-		c.out.change(func() { c.out.writerClosed = true })
+		c.out.closeWriter()
 		c.in.change(func() { c.in.readerClosed = true })
 		if c.in.writerDone() {
 			c.forget()

@@ -12,6 +12,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -31,6 +32,8 @@ type Network struct {
 	// DeadAfter is how long a link must be cut before its connections fail with ETIMEDOUT at both ends, which simulates
 	// TCP_USER_TIMEOUT. Zero means never. It must be set before the network is used.
 	DeadAfter time.Duration
+
+	latency atomic.Pointer[func(from, to string) Latency] // nil until SetLatency
 
 	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
@@ -100,6 +103,7 @@ func (n *Network) Dialer(from string) func(ctx context.Context, network, addr st
 }
 
 func (n *Network) dial(ctx context.Context, from, addr string) (*Conn, error) {
+	n.awaitRoundTrip(ctx, from, host(addr))
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -128,7 +132,7 @@ func (n *Network) try(from, addr string) (*Conn, <-chan struct{}, error) {
 	if l == nil {
 		return nil, nil, syscall.ECONNREFUSED
 	}
-	p := &pair{dialer: from, listener: to, forward: newPipe(), reverse: newPipe()}
+	p := &pair{dialer: from, listener: to, forward: newPipe(n.latencyOf(from, to)), reverse: newPipe(n.latencyOf(to, from))}
 	forget := func() {
 		n.mu.Lock()
 		delete(n.conns, p)
