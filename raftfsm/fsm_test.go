@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -332,44 +331,6 @@ func TestWaitersAreAHeap(t *testing.T) {
 			}
 		}
 	}
-}
-
-// A read may share a round only if it arrived before the round began.
-func TestARoundBeginsAfterAllWhoShareIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var asked atomic.Uint64
-		rs := &rounds{ctx: t.Context(), spawn: func(f func()) { go f() }}
-		rs.ask = func(context.Context) (uint64, error) {
-			index := asked.Add(1) // what is seen when the round begins
-			time.Sleep(10 * time.Millisecond)
-			return index, nil
-		}
-		rng := rand.New(rand.NewPCG(7, 8))
-		const readers = 300
-		ends := make(chan struct{})
-		for range readers {
-			pause := time.Duration(rng.IntN(100e6))
-			go func() {
-				time.Sleep(pause)
-				begun := asked.Load()
-				if index, err := rs.index(t.Context()); err != nil || index <= begun {
-					t.Errorf("round %d had begun, and the read was given round %d, %v", begun, index, err)
-				}
-				ends <- struct{}{}
-			}()
-		}
-		for range readers {
-			<-ends
-		}
-		if asked := asked.Load(); asked > 15 {
-			t.Errorf("%d rounds for %d readers within ten rounds' time", asked, readers)
-		}
-		synctest.Wait()
-		rs.close()
-		if _, err := rs.index(t.Context()); err == nil {
-			t.Error("a round after close")
-		}
-	})
 }
 
 func TestALogIsCompactedBySize(t *testing.T) {

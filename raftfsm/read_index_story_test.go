@@ -191,3 +191,84 @@ func TestANewLeaderServesNoReadBeforeItsFirstCommit(t *testing.T) {
 		readers.Wait()
 	})
 }
+
+// Each request succeeds while the leader can ask the voters. Once it is isolated, only the request itself can confirm it.
+func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) {
+	type request = raftfsm.ReadIndexRequest
+	for _, tt := range []struct {
+		name     string
+		cfg      raftfsmtest.Config
+		change   func(r *request, ofLeader request)
+		confirms bool
+	}{
+		{name: "one of two voters", cfg: raftfsmtest.Config{Members: 2}, confirms: true},
+		{name: "one of three voters", confirms: true},
+		{name: "one of four voters", cfg: raftfsmtest.Config{Members: 4}},
+		{name: "one of five voters", cfg: raftfsmtest.Config{Members: 5}},
+		{name: "an observer of two voters", cfg: raftfsmtest.Config{Members: 2, NonVoters: 1}},
+		{name: "an observer of three voters", cfg: raftfsmtest.Config{NonVoters: 1}},
+		{name: "an earlier term", change: func(r *request, _ request) { r.Term-- }},
+		{name: "a later term", change: func(r *request, _ request) { r.Term++ }},
+		{name: "no confirmed term", change: func(r *request, _ request) { r.Term = 0 }},
+		{name: "another lineage", change: func(r *request, _ request) { r.Lineage++ }},
+		{name: "a former holder of the seat", change: func(r *request, _ request) { r.Seat = "elsewhere:7" }},
+		{name: "a removed member", change: func(r *request, _ request) { r.Caller = "removed" }},
+		{name: "an older member", change: func(r *request, _ request) { r.Older = true }},
+		{name: "a copy of the leader", change: func(r *request, ofLeader request) { *r = ofLeader }},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			story(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+				time.Sleep(time.Second) // All connections open in this time.
+				leader, followers := c.Node(c.Leader()), c.Followers()
+				r := raftfsm.ReadIndexRequestOf(c.Node(followers[len(followers)-1]))
+				if tt.change != nil {
+					tt.change(&r, raftfsm.ReadIndexRequestOf(leader))
+				}
+				if err := r.Deliver(t.Context(), leader); err != nil {
+					t.Fatalf("a connected leader refused the request: %v", err)
+				}
+				c.Isolate(c.Leader())
+				if err := r.Deliver(t.Context(), leader); (err == nil) != tt.confirms {
+					t.Errorf("an isolated leader returned the error %v; want success: %t", err, tt.confirms)
+				}
+			})
+		})
+	}
+}
+
+// A follower pauses just after it has read its term for a request, and meanwhile applies the entries of a new leader. The old
+// leader knows nothing of that and responds with its own index, which the follower must not take for a rolled-back log.
+func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		time.Sleep(time.Second) // All connections open in this time.
+		c.Converge()
+		old, reader, successor := c.Leader(), c.Followers()[0], c.Followers()[1]
+		c.Cut(old, successor)
+		c.CutOneWay(old, reader)
+		paused, resume := make(chan struct{}), make(chan struct{})
+		c.Disk(reader).BeforeNextLastIndex(func() {
+			close(paused)
+			<-resume
+		})
+		result := make(chan error)
+		go func() {
+			_, err := linearizable(t, c, reader, time.Minute)
+			result <- err
+		}()
+		<-paused
+		if err := raftfsm.ElectNow(c.Node(successor)); err != nil {
+			t.Fatal(err)
+		}
+		c.WaitLeader(old)
+		must(t, c, reader, znode.PutOp(path("/a"), "new"))
+		close(resume)
+		time.Sleep(time.Millisecond)
+		if !c.Node(old).Stats().Leader {
+			t.Error("the old leader has stepped down before the request, so the test shows nothing")
+		}
+		c.Heal()
+		if err := errors.Join(<-result, c.Fatal(reader)); err != nil {
+			t.Errorf("the read failed or stopped the follower: %v", err)
+		}
+	})
+}

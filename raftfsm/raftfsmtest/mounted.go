@@ -41,6 +41,18 @@ func (m *mounted) failIfCrashed(err error) error {
 	return err
 }
 
+// BeforeNextLastIndex calls f once, on the next goroutine of the member that looks up the last index of its log. A test can
+// thereby pause that goroutine, as a scheduler might.
+func (d *Disk) BeforeNextLastIndex(f func()) { d.lastIndexHook.Store(&f) }
+
+// LastIndex returns the newest index in the log.
+func (m *mounted) LastIndex() (uint64, error) {
+	if f := m.disk.lastIndexHook.Swap(nil); f != nil {
+		(*f)()
+	}
+	return m.Log.LastIndex()
+}
+
 // StoreLog appends one entry.
 func (m *mounted) StoreLog(l *raft.Log) error { return m.StoreLogs([]*raft.Log{l}) }
 
