@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/guard"
 	"holt/raftfsm/journal"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"
@@ -20,6 +21,15 @@ import (
 const (
 	maxLineAppend      = peer.MaxFrame - 1<<20
 	maxOlderLineAppend = 9 << 20
+)
+
+const (
+	// filledAppendTime is how long a filled append may take at the speed of the previous append. It is far below the timeout of
+	// an append, and limits the delay of the heartbeats that share a slow link with it.
+	filledAppendTime = DefaultHeartbeat
+	// maxAppendGrowth is how many times larger than the previous append a filled one may be. The speed of a small append says
+	// little about a large one, because a throttled link lets short bursts pass.
+	maxAppendGrowth = 4
 )
 
 // errNoLine means that an append was not delivered on a line and must use the library's transport.
@@ -56,6 +66,7 @@ type follower struct {
 	matched   uint64    // the highest index that the member has acknowledged in term
 	matchedAt time.Time // when it last acknowledged an append
 	confirmed uint64    // the highest commit index that it has acknowledged since a request to it last failed
+	capacity  int       // the bytes of log data to which the next append may be filled
 }
 
 // followers holds the replication state of the members to which this one has sent appends.
@@ -113,6 +124,7 @@ func (f *follower) is(s server) bool { return s.Name == string(f.id) && s.raw ==
 
 // appendEntries sends an append or a heartbeat and waits for the response.
 func (f *follower) appendEntries(library *raft.NetworkTransport, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	begun := time.Now()
 	err := errNoLine
 	if !isHeartbeat(req) {
 		err = f.appendOnLine(req, resp)
@@ -123,12 +135,36 @@ func (f *follower) appendEntries(library *raft.NetworkTransport, req *raft.Appen
 	if err != nil {
 		f.setOlder(false) // The member may be restarting with a newer program.
 	}
+	accepted := err == nil && resp.Success
 	if isHeartbeat(req) {
-		f.heartbeatEnded(err == nil && resp.Success)
+		f.heartbeatEnded(accepted)
 	} else {
-		f.appended(req, err == nil && resp.Success)
+		f.appended(req, accepted)
+		f.measureCapacity(req, accepted, time.Since(begun))
 	}
 	return err
+}
+
+// measureCapacity derives the size of the next append from one that has ended. A fixed size would be either too small for a
+// distant member, or too large to cross a slow link before the timeout.
+func (f *follower) measureCapacity(req *raft.AppendEntriesRequest, accepted bool, took time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.capacity = 0
+	if accepted {
+		growth := float64(filledAppendTime) / float64(max(took, filledAppendTime/maxAppendGrowth))
+		f.capacity = int(growth * float64(guard.AppendBytes(req)))
+	}
+}
+
+// fillBytes returns the size to which an append may be filled. It is 0 unless the append continues an accepted one.
+func (f *follower) fillBytes(req *raft.AppendEntriesRequest) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if req.Term != f.term || req.PrevLogEntry != f.matched {
+		return 0
+	}
+	return f.capacity
 }
 
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
@@ -137,10 +173,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 
 // appendOnLine sends an append as a call on the member's line.
 func (f *follower) appendOnLine(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	size := 0
-	for _, e := range req.Entries {
-		size += len(e.Data) + len(e.Extensions)
-	}
+	size := guard.AppendBytes(req)
 	limit := maxLineAppend
 	if f.node.progress.latest.Load().state.Rules < znode.EighthRules {
 		limit = maxOlderLineAppend

@@ -196,8 +196,12 @@ type retryingTransport struct {
 	log  func(msg string, args ...any) // the library's logger, which throttles repeated messages
 }
 
-// AppendEntries sends an append, and repeats it until the member responds or there is no reason to go on.
+// AppendEntries sends an append, and repeats it until the member responds or there is no reason to go on. If the member
+// lags, the first attempt may carry more entries than the library has put into it.
 func (t retryingTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if lags := req.PrevLogEntry+uint64(len(req.Entries)) < req.LeaderCommitIndex; lags {
+		t.Fill(req, t.node.follower(id, at).fillBytes(req))
+	}
 	err := t.Transport.AppendEntries(id, at, req, resp)
 	if err == nil || isHeartbeat(req) {
 		return err

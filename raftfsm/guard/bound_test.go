@@ -84,3 +84,46 @@ func TestFollowerThatCannotStoreIsAnError(t *testing.T) {
 		})
 	}
 }
+
+func TestFillAddsOnlyCommittedEntriesWithinItsLimits(t *testing.T) {
+	const entrySize = 1 + entryChecksumBytes
+	for _, tt := range []struct {
+		name     string
+		log      []*raft.Log
+		commit   uint64
+		maxBytes int
+		want     int // the entries in the append, which starts with entry 1 and has term 3
+	}{
+		{"the commit index", entries(1, 100, 3), 70, MaxAppendBytes, 70},
+		{"the caller's size", entries(1, 100, 3), 100, 10*entrySize + 1, 10},
+		{"a size of zero", entries(1, 100, 3), 100, 0, 1},
+		{"an entry of a later leader", append(entries(1, 20, 3), entries(21, 30, 4)...), 30, MaxAppendBytes, 20},
+		{"a missing entry", entries(1, 20, 3), 30, MaxAppendBytes, 20},
+		{"the most entries", entries(1, 5000, 3), 5000, MaxAppendBytes, maxFilledEntries},
+		{"the most bytes", sized(1, 1, maxFilledBytes/2, maxFilledBytes/2, 1), 4, MaxAppendBytes, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			logs := newLogs(t, raft.NewInmemStore())
+			must(t, logs.StoreLogs(tt.log))
+			trans, _ := transportOver(t, logs)
+			req := &raft.AppendEntriesRequest{Term: 3, LeaderCommitIndex: tt.commit, Entries: []*raft.Log{new(raft.Log)}}
+			must(t, logs.GetLog(1, req.Entries[0]))
+			trans.Fill(req, tt.maxBytes)
+			if n := len(req.Entries); n != tt.want || req.Entries[n-1].Index != uint64(n) {
+				t.Errorf("the append has %d entries and ends at %d, want entries 1 to %d", n, req.Entries[n-1].Index, tt.want)
+			}
+		})
+	}
+}
+
+func TestAFilledAppendWithADamagedEntryIsNotSent(t *testing.T) {
+	g := guardStores(t, Config{Raw: raft.NewInmemStore()})
+	must(t, g.StoreLogs(entries(1, 3, 1)))
+	g.store.(*cache).at(2).Data[0] ^= 1
+	trans, inner := transportOver(t, g.Logs)
+	req := &raft.AppendEntriesRequest{Term: 1, LeaderCommitIndex: 3, Entries: entries(1, 1, 1)}
+	trans.Fill(req, MaxAppendBytes)
+	if err := trans.AppendEntries("b", "b", req, new(raft.AppendEntriesResponse)); err == nil || inner.appends > 0 {
+		t.Errorf("AppendEntries() = %v and sent %d appends, want an error and no append", err, inner.appends)
+	}
+}

@@ -107,6 +107,35 @@ func TestLibraryCountsTheEntriesLeftInARequestOnceItReturns(t *testing.T) {
 	})
 }
 
+// Transport.Fill extends a request in place, even beyond the index up to which the library meant to replicate.
+func TestLibraryContinuesAfterTheEntriesAddedToARequest(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1})
+		v.elect()
+		nextAppend := func() (*raft.AppendEntriesRequest, raft.RPC) {
+			for {
+				req, rpc := receive[raft.AppendEntriesRequest](v)
+				if req.PrevLogEntry > 0 {
+					return req, rpc
+				}
+				rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
+			}
+		}
+		req, rpc := nextAppend()
+		for range 3 {
+			v.Apply(nil, 0)
+		}
+		synctest.Wait()
+		req.Entries = entries(2, 4, req.Term)
+		rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
+		req, rpc = nextAppend()
+		if req.PrevLogEntry != 4 {
+			t.Errorf("the next append follows entry %d, want 4", req.PrevLogEntry)
+		}
+		rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
+	})
+}
+
 // Transport.canAcknowledge and raftfsm's isHeartbeat recognize heartbeats by their empty fields. A response that has only
 // the term must renew the lease, even while an append is still waiting.
 func TestLibraryRenewsItsLeaseWithEmptyHeartbeats(t *testing.T) {

@@ -14,6 +14,12 @@ import (
 // attempt.
 const MaxAppendBytes = 8 << 20
 
+// The limits up to which Fill extends an append.
+const (
+	maxFilledEntries = 4096
+	maxFilledBytes   = 2 << 20
+)
+
 // maxInjected is the number of injected RPCs that may wait for Raft's main loop. One is enough, because a second
 // request for an election would be redundant.
 const maxInjected = 1
@@ -314,6 +320,36 @@ func (t *Transport) waitDurable(req *raft.AppendEntriesRequest) error {
 		return t.logs.Durable(req.Entries[n-1].Index, t.closing)
 	}
 	return nil
+}
+
+// Fill adds the next entries of the log to an append, as long as its log data stays within maxBytes. Raft then continues after
+// the last entry that was sent. By itself, Raft sends a fixed number of entries in each round trip, however small they are.
+//
+// Only entries up to the append's own commit index are added. They cannot change, even if this member has been deposed since
+// Raft prepared the append.
+func (t *Transport) Fill(req *raft.AppendEntriesRequest, maxBytes int) {
+	if t.logs == nil || len(req.Entries) == 0 {
+		return
+	}
+	room := min(maxBytes, maxFilledBytes) - AppendBytes(req)
+	next := req.Entries[len(req.Entries)-1].Index + 1
+	for ; next <= req.LeaderCommitIndex && room > 0 && len(req.Entries) < maxFilledEntries; next++ {
+		// Logs.GetLog could return the synthetic entry of a boundary. AppendEntries verifies the checksums.
+		e := new(raft.Log)
+		if t.logs.store.GetLog(next, e) != nil || e.Term > req.Term || entryBytes(e) > room {
+			return
+		}
+		req.Entries = append(req.Entries, e)
+		room -= entryBytes(e)
+	}
+}
+
+// AppendBytes returns the size of the log data in an append.
+func AppendBytes(req *raft.AppendEntriesRequest) (bytes int) {
+	for _, e := range req.Entries {
+		bytes += entryBytes(e)
+	}
+	return bytes
 }
 
 // limitAppend trims an append to MaxAppendBytes. It also caps the commit index at the last index that is known to match

@@ -1,0 +1,130 @@
+package raftfsm_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+	"holt/tests/tier"
+)
+
+// distantRoundTrip is the distance to a member on another continent.
+const distantRoundTrip = 150 * time.Millisecond
+
+// writeAtRate writes a value of the given size through a member, one write at a time, until stop is called.
+func writeAtRate(t *testing.T, c *raftfsmtest.Cluster, member, perSecond, size int) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		value := strings.Repeat("x", size)
+		for tick := time.Tick(time.Second / time.Duration(perSecond)); ctx.Err() == nil; <-tick {
+			if _, err := propose(t, c, member, time.Minute, znode.PutOp(path("/load"), value)); err != nil {
+				t.Errorf("a write through %s failed: %v", c.Name(member), err)
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		writer.Wait()
+	}
+}
+
+// At 800 writes a second, the leader commits 120 entries in each round trip to the distant member.
+func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
+	tier.Slow(t)
+	for name, observers := range map[string]int{"voter": 0, "observer": 1} {
+		t.Run(name, func(t *testing.T) {
+			story(t, raftfsmtest.Config{NonVoters: observers, JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				leader, followers := c.Leader(), c.Followers()
+				distant := followers[len(followers)-1]
+				c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Distant: distant, DistantRoundTrip: distantRoundTrip})
+				defer writeAtRate(t, c, leader, 800, 100)()
+				for range 24 {
+					committed := c.Node(leader).Stats().CommitIndex
+					time.Sleep(500 * time.Millisecond)
+					if s := c.Node(distant).Stats(); !s.Ready || s.AppliedIndex < committed {
+						t.Fatalf("the distant member is not ready, or lacks entry %d half a second after its commit\n%s", committed, c.Describe())
+					}
+				}
+				c.Crash(followers[0])
+				if _, err := propose(t, c, leader, time.Second, sequential("x")); err != nil {
+					t.Errorf("a write within a second of the near follower's crash failed: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestAMemberCatchesUpAsFastAsItsLinkAllows(t *testing.T) {
+	const entries = 4000 // about 700 KB
+	for _, tt := range []struct {
+		name    string
+		network raftfsmtest.Network
+		limit   time.Duration
+	}{
+		{"a long round trip", raftfsmtest.Network{DistantRoundTrip: distantRoundTrip}, 25 * distantRoundTrip},
+		{"20 KB/s", raftfsmtest.Network{DistantBytesPerSecond: 20_000}, 40 * time.Second},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				leader, lagging := c.Leader(), c.Followers()[0]
+				c.Crash(lagging)
+				for i := range entries {
+					must(t, c, leader, znode.PutOp(path("/a"), fmt.Sprintf("%100d", i)))
+				}
+				tt.network.Distant = lagging
+				c.SetNetwork(tt.network)
+				c.Start(lagging)
+				start := time.Now()
+				c.Converge()
+				t.Logf("catching up took %v", time.Since(start))
+				if took := time.Since(start); took > tt.limit {
+					t.Errorf("catching up with %d entries took %v, want at most %v", entries, took, tt.limit)
+				}
+			})
+		})
+	}
+}
+
+// The append that is in flight when the bandwidth drops is too large to arrive in time, so the later ones must be smaller.
+func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
+	story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, lagging := c.Leader(), c.Followers()[0]
+		c.Crash(lagging)
+		for i := range 4000 {
+			must(t, c, leader, znode.PutOp(path("/a"), fmt.Sprintf("%100d", i)))
+		}
+		c.SetNetwork(raftfsmtest.Network{Distant: lagging, DistantRoundTrip: zoneRoundTrip})
+		c.Start(lagging)
+		c.Eventually("the member has some entries", func() bool { return c.Node(lagging).Stats().LastIndex > 300 })
+		c.SetNetwork(raftfsmtest.Network{Distant: lagging, DistantBytesPerSecond: 20_000})
+		if _, err := linearizable(t, c, lagging, 45*time.Second); err != nil {
+			t.Errorf("a read on the lagging member failed, although its link carries the log in 35s: %v\n%s", err, c.Describe())
+		}
+	})
+}
+
+func TestADistantMemberIsPromotedAndAcceptsANamedTransferUnderWrites(t *testing.T) {
+	story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, distant := c.Leader(), c.AddHost()
+		c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Distant: distant, DistantRoundTrip: 80 * time.Millisecond})
+		defer writeAtRate(t, c, leader, 400, 100)()
+		c.Start(distant)
+		if err := c.Node(leader).AddMember(t.Context(), c.Spec(distant, true)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(7 * time.Second) // The promotion needs three checks, which are a second apart.
+		if err := c.Node(leader).Transfer(t.Context(), c.Name(distant)); err != nil {
+			t.Fatalf("the transfer to the new distant voter failed: %v", err)
+		}
+		if got := c.WaitLeader(leader); got != distant {
+			t.Errorf("%s leads after the transfer, want %s", c.Name(got), c.Name(distant))
+		}
+	})
+}
