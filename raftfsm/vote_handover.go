@@ -20,8 +20,14 @@ const (
 	// successorTimeout limits the first search for a reachable voter, so that a stopping member does not wait for one that
 	// is down.
 	successorTimeout = 200 * time.Millisecond
+	// followTimeout limits how long a stopping member waits for the other voters to follow its successor.
+	followTimeout = 1500 * time.Millisecond
 	// handoverPoll is the interval at which a handover checks its progress.
 	handoverPoll = time.Millisecond
+	// electionCallRoundTrips is the time that the call for an election and the request for a vote take on new connections.
+	electionCallRoundTrips = 7
+	// distanceMargin is the difference between two voters' round trips from which the nearer one is the better successor.
+	distanceMargin = 3 * time.Millisecond
 )
 
 // The steps at which a handover can time out.
@@ -68,10 +74,35 @@ func (n *Node) HandOver(ctx context.Context) error {
 	if !n.leads() || len(n.voters()) < 2 {
 		return nil
 	}
-	return n.handOver(ctx, "")
+	term := n.raft.CurrentTerm()
+	if err := n.handOver(ctx, ""); err != nil {
+		return err
+	}
+	n.awaitVotersFollow(ctx, term)
+	return nil
 }
 
-// handOver transfers leadership to the named voter, or to the most up-to-date voter if to is empty. It returns the same
+// awaitVotersFollow waits until the voters that respond have a leader in a later term than the given one. The successor needs
+// several round trips to connect to a distant voter. If this member stopped in that time, the successor could lose its quorum,
+// and the distant voter would find its leader gone and start an election of its own.
+func (n *Node) awaitVotersFollow(ctx context.Context, term uint64) {
+	ctx, cancel := context.WithTimeout(ctx, followTimeout)
+	defer cancel()
+	for _, s := range votersOf(n.others()) {
+		n.pollHandover(ctx, func() bool {
+			conn, connected := n.calls.Try(s.target())
+			if !connected {
+				return true
+			}
+			ctx, cancel := context.WithTimeout(ctx, n.cfg.Heartbeat)
+			defer cancel()
+			status, err := n.askVoter(ctx, conn)
+			return err != nil || status.term > term && status.flags&flagLeaderless == 0
+		})
+	}
+}
+
+// handOver transfers leadership to the named voter, or to the best successor if to is empty. It returns the same
 // errors as makeChange.
 func (n *Node) handOver(ctx context.Context, to string) error {
 	r := n.role()
@@ -89,7 +120,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	if !n.gate.closed.CompareAndSwap(false, true) {
 		return errNotReady
 	}
-	if err = n.awaitWholeLog(ctx, r, next); err == nil {
+	if err = n.awaitWholeLog(ctx, r, next.server); err == nil {
 		err = n.callElection(ctx, r, next)
 	}
 	n.gate.closed.Store(false)
@@ -131,10 +162,11 @@ func (n *Node) awaitWholeLog(ctx context.Context, r role, next server) error {
 	return nil
 }
 
-// callElection tells next to start an election, and waits up to one heartbeat until this member no longer leads as r. It does
-// not wait for the response, which can take as long as Config.RPCTimeout.
-func (n *Node) callElection(ctx context.Context, r role, next server) error {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.Heartbeat)
+// callElection tells next to start an election, and waits until this member no longer leads as r: for one heartbeat, and up
+// to two more if next is far away. It does not wait for the response, which can take as long as Config.RPCTimeout.
+func (n *Node) callElection(ctx context.Context, r role, next successor) error {
+	travel := min(electionCallRoundTrips*next.roundTrip, 2*n.cfg.Heartbeat)
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.Heartbeat+travel)
 	defer cancel()
 	failed := make(chan error, 1)
 	go func() {
@@ -165,11 +197,11 @@ func (n *Node) pollHandover(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// chooseSuccessor returns the named voter if it is able to take over, or the most up-to-date voter if to is empty.
-func (n *Node) chooseSuccessor(ctx context.Context, to string) (next server, err error) {
+// chooseSuccessor returns the named voter if it is able to take over, or the best successor if to is empty.
+func (n *Node) chooseSuccessor(ctx context.Context, to string) (next successor, err error) {
 	all := n.servers()
 	if to == "" {
-		return n.mostUpToDate(ctx, votersOf(all))
+		return n.findSuccessor(ctx, votersOf(all))
 	}
 	i := indexOf(all, to)
 	switch {
@@ -188,27 +220,26 @@ func (n *Node) chooseSuccessor(ctx context.Context, to string) (next server, err
 	case status.lastIndex+maxLag < commit:
 		return next, command.Refuse(command.ChangeUnsafe, "%q is %d entries behind", to, commit-status.lastIndex)
 	}
-	return all[i], nil
+	return status, nil
 }
 
-// mostUpToDate returns the reachable voter with the longest log, excluding this member and those that are unfit to lead. A
-// voter that was stuck as a leader comes last, after those that are short of disk space.
-func (n *Node) mostUpToDate(ctx context.Context, voters []server) (best server, err error) {
+// findSuccessor returns the best of the reachable voters, excluding this member and those that are unfit to lead.
+func (n *Node) findSuccessor(ctx context.Context, voters []server) (best successor, err error) {
 	if len(voters) < 2 {
 		return best, command.Refuse(command.ChangeInvalid, "there is no other voter")
 	}
 	others := slices.DeleteFunc(slices.Clone(voters), func(s server) bool { return s.Name == n.cfg.Name })
 	for _, timeout := range []time.Duration{successorTimeout, askVotersTimeout} {
+		commit := n.raft.CommitIndex()
 		answers := n.askSuccessors(ctx, others, timeout)
-		var leading *successor
+		var candidates []successor
 		for _, s := range others {
-			c, ok := answers[s.Name]
-			if ok && !c.neverVoted && !c.unfit && (leading == nil || c.outranks(leading)) {
-				best, leading = s, &c
+			if c, ok := answers[s.Name]; ok && !c.neverVoted && !c.unfit {
+				candidates = append(candidates, c)
 			}
 		}
-		if leading != nil {
-			return best, nil
+		if len(candidates) > 0 {
+			return *bestSuccessor(candidates, commit), nil
 		}
 	}
 	return best, command.Refuse(command.ChangeUnsafe, "no other voter is reachable and healthy")
@@ -217,11 +248,35 @@ func (n *Node) mostUpToDate(ctx context.Context, voters []server) (best server, 
 // successor is the status of a voter that might become the leader.
 type successor struct {
 	voterStatus
-	unfit    bool
-	wasStuck bool
-	diskFull bool
+	server
+	roundTrip time.Duration // the duration of its quickest response
+	unfit     bool
+	wasStuck  bool
+	diskFull  bool
 }
 
+// bestSuccessor returns the candidate that outranks the others, apart from those that are needlessly far away. commit is the
+// leader's commit index from before it asked the candidates.
+func bestSuccessor(candidates []successor, commit uint64) *successor {
+	var best *successor
+	for _, c := range candidates {
+		distant := slices.ContainsFunc(candidates, func(other successor) bool { return other.isNearerAlternative(&c, commit) })
+		if !distant && (best == nil || c.outranks(best)) {
+			best = &c
+		}
+	}
+	return best
+}
+
+// isNearerAlternative reports whether s is as healthy as other, is current, and is clearly nearer. It does not compare their
+// logs, because under load the later response shows the longer log.
+func (s *successor) isNearerAlternative(other *successor, commit uint64) bool {
+	asHealthy := s.wasStuck == other.wasStuck && s.diskFull == other.diskFull
+	current := s.lastIndex+maxLag >= commit
+	return asHealthy && current && s.roundTrip+distanceMargin <= other.roundTrip
+}
+
+// outranks prefers the longer log. A voter that was stuck as a leader comes last, after those that are short of disk space.
 func (s *successor) outranks(other *successor) bool {
 	if s.wasStuck != other.wasStuck {
 		return other.wasStuck
@@ -237,13 +292,24 @@ func (n *Node) askSuccessors(ctx context.Context, voters []server, timeout time.
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return askEach(voters, func(s server) (successor, error) {
-		status, err := n.dialVoter(ctx, s.target())
+		n.calls.DialNow(s.target()) // In a rolling restart, the voter may have returned since the last dial.
+		conn, err := n.calls.Get(ctx, s.target())
 		if err != nil {
 			return successor{}, err
 		}
+		asked := time.Now()
+		status, err := n.askVoter(ctx, conn)
+		if err != nil {
+			return successor{}, err
+		}
+		candidate := successor{voterStatus: status, server: s, roundTrip: time.Since(asked)}
 		// A missing report does not rule out a voter that has just responded.
-		report, _ := n.askReport(ctx, s.target())
-		candidate := successor{voterStatus: status, diskFull: report.DiskFull}
+		asked = time.Now()
+		report, err := n.askReport(ctx, s.target())
+		if err == nil {
+			candidate.roundTrip = min(candidate.roundTrip, time.Since(asked))
+		}
+		candidate.diskFull = report.DiskFull
 		if h := report.Health; h != nil {
 			candidate.unfit = h.UnfitToLead
 			candidate.wasStuck = h.WasStuckAsLeader

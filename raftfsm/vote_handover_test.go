@@ -2,6 +2,7 @@ package raftfsm_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -125,6 +126,102 @@ func TestAHandoverRightAfterASnapshotWaitsForNoAppend(t *testing.T) {
 		err := c.Node(leader).Transfer(t.Context(), c.Name(target))
 		if took := time.Since(start); err != nil || took > heartbeat/5 {
 			t.Errorf("Transfer() = %v after %v, want success within %v", err, took, heartbeat/5)
+		}
+	})
+}
+
+// distantVoterScenario runs a test on three voters. The first is the given round trip away from the others, and the second leads.
+func distantVoterScenario(t *testing.T, roundTrip time.Duration, test func(t *testing.T, c *raftfsmtest.Cluster)) {
+	t.Helper()
+	story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		if err := makeLeader(c, 1); err != nil {
+			t.Fatal(err)
+		}
+		c.Converge()
+		c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Jitter: 200 * time.Microsecond, DistantRoundTrip: roundTrip})
+		test(t, c)
+	})
+}
+
+// The next member stops as soon as a near one is ready again, when the leader may not have dialed that one yet.
+func TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter(t *testing.T) {
+	for _, roundTrip := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond, distantRoundTrip} {
+		for writers := range 2 {
+			t.Run(fmt.Sprintf("%v away, %d writers", roundTrip, writers), func(t *testing.T) {
+				distantVoterScenario(t, roundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
+					defer writeEvery(c, 50*time.Millisecond, []int{1, 2}, writers, time.Minute).halt()
+					for _, member := range []int{0, 1, 2, 2, 1, 0, 1, 2, 1, 2, 1} {
+						c.Stop(member)
+						time.Sleep(2 * time.Second)
+						c.Start(member)
+						if c.WaitReady() == 0 {
+							t.Fatalf("the distant voter leads after the restart of %s, want a near one", c.Name(member))
+						}
+						if member == 0 {
+							time.Sleep(4 * roundTrip) // The leader may still be opening the connection for its heartbeats.
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestADistantVoterTakesOverIfTheNearOneCannot(t *testing.T) {
+	const distant, leader, near = 0, 1, 2
+	for name, fault := range map[string]func(*testing.T, *raftfsmtest.Cluster){
+		"it is down":   func(_ *testing.T, c *raftfsmtest.Cluster) { c.Crash(near) },
+		"it is frozen": func(_ *testing.T, c *raftfsmtest.Cluster) { c.Freeze(near) },
+		"its disk is full": func(_ *testing.T, c *raftfsmtest.Cluster) {
+			c.Disk(near).SetFree(0)
+			time.Sleep(5 * time.Second)
+		},
+		"it lacks many entries": func(t *testing.T, c *raftfsmtest.Cluster) {
+			c.LoseLargePackets(leader, near, 1500)
+			for range 70 {
+				must(t, c, leader, largeWrite(2000))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			distantVoterScenario(t, 10*time.Millisecond, func(t *testing.T, c *raftfsmtest.Cluster) {
+				fault(t, c)
+				ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+				defer cancel()
+				if err := c.Node(leader).HandOver(ctx); err != nil {
+					t.Fatalf("HandOver() = %v, want nil", err)
+				}
+				if got := c.WaitLeader(leader); got != distant {
+					t.Errorf("%s leads after the handover, want the distant voter", c.Name(got))
+				}
+			})
+		})
+	}
+}
+
+// If the old leader stopped any earlier, the distant voter would notice that first and start an election of its own.
+func TestAHandoverEndsOnceADistantVoterFollowsTheSuccessor(t *testing.T) {
+	distantVoterScenario(t, distantRoundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
+		if err := c.Node(1).HandOver(t.Context()); err != nil {
+			t.Fatalf("HandOver() = %v, want nil", err)
+		}
+		if got := c.Node(0).Status().Leader; got != c.Name(2) {
+			t.Errorf("the distant voter follows %q when the handover ends, want %q", got, c.Name(2))
+		}
+	})
+}
+
+func TestNamedTransfersToAndFromADistantVoterSucceed(t *testing.T) {
+	distantVoterScenario(t, 100*time.Millisecond, func(t *testing.T, c *raftfsmtest.Cluster) {
+		for _, next := range []int{0, 2, 0, 1} {
+			time.Sleep(3 * time.Second)
+			old := c.Leader()
+			if err := c.Node(old).Transfer(t.Context(), c.Name(next)); err != nil {
+				t.Fatalf("the transfer from %s to %s failed: %v", c.Name(old), c.Name(next), err)
+			}
+			if got := c.WaitLeader(old); got != next {
+				t.Fatalf("%s leads after the transfer, want %s", c.Name(got), c.Name(next))
+			}
 		}
 	})
 }

@@ -51,6 +51,7 @@ type keeper struct {
 	target Target
 	ctx    context.Context
 	cancel context.CancelFunc
+	hurry  chan struct{} // ends the pause before the next dial; capacity 1
 
 	mu      sync.Mutex    // guards the fields below
 	conn    *Conn         // nil while disconnected
@@ -102,6 +103,20 @@ func (p *Pool) Try(t Target) (*Conn, bool) {
 	return conn, conn != nil
 }
 
+// DialNow skips the pause before the next dial of a target that has no connection. It does not wait for the dial.
+func (p *Pool) DialNow(t Target) {
+	k, err := p.keeperFor(t)
+	if err != nil {
+		return
+	}
+	if conn, _, _ := k.state(); conn == nil {
+		select {
+		case k.hurry <- struct{}{}:
+		default:
+		}
+	}
+}
+
 // DialError returns the error of the latest dial of a target, or nil if that succeeded or the target has not been dialed.
 func (p *Pool) DialError(t Target) error {
 	k, err := p.keeperFor(t)
@@ -148,7 +163,7 @@ func (p *Pool) keeperFor(t Target) (*keeper, error) {
 	if len(p.keepers) >= MaxTargets {
 		return nil, ErrTooManyTargets
 	}
-	k := &keeper{target: t, up: make(chan struct{})}
+	k := &keeper{target: t, hurry: make(chan struct{}, 1), up: make(chan struct{})}
 	k.ctx, k.cancel = context.WithCancel(p.ctx)
 	p.keepers[t] = k
 	p.wg.Go(func() { p.run(k) })
@@ -169,7 +184,10 @@ func (p *Pool) run(k *keeper) {
 		if p.connectOnce(k, status) && time.Since(since) > BackoffMax {
 			backoff = BackoffMin
 		}
-		if !background.Sleep(k.ctx, backoff/2+rand.N(backoff/2)) {
+		select {
+		case <-time.After(backoff/2 + rand.N(backoff/2)):
+		case <-k.hurry:
+		case <-k.ctx.Done():
 			return
 		}
 		backoff = min(2*backoff, BackoffMax)

@@ -437,6 +437,42 @@ var faults = map[string][]mutation{
 		new:  "warnBefore",
 		test: "TestTheLogTellsOfTheDates",
 	}, {
+		name: "a distant voter is chosen as the successor",
+		pkg:  "raftfsm",
+		old:  "if !distant && (",
+		new:  "if (distant || true) && (",
+		test: "TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter",
+	}, {
+		name: "a near voter that lags is chosen as the successor",
+		pkg:  "raftfsm",
+		old:  "current := s.lastIndex+maxLag >= commit",
+		new:  "current := true",
+		test: "TestADistantVoterTakesOverIfTheNearOneCannot",
+	}, {
+		name: "a voter that has just returned is not dialed for a handover",
+		pkg:  "raftfsm",
+		old:  "n.calls.DialNow(s.target())",
+		new:  "",
+		test: "TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter",
+	}, {
+		name: "a leader stops before a distant voter knows its successor",
+		pkg:  "raftfsm",
+		old:  "n.awaitVotersFollow(ctx, term)",
+		new:  "_ = term",
+		test: "TestAHandoverEndsOnceADistantVoterFollowsTheSuccessor",
+	}, {
+		name: "an append is filled whatever the speed of the link",
+		pkg:  "raftfsm",
+		old:  "return f.capacity",
+		new:  "return guard.MaxAppendBytes",
+		test: "TestAMemberCatchesUpAfterItsLinkHasSlowedDown",
+	}, {
+		name: "an append is filled with uncommitted entries",
+		pkg:  "raftfsm/guard",
+		old:  "next <= req.LeaderCommitIndex && ",
+		new:  "",
+		test: "TestFillAddsOnlyCommittedEntriesWithinItsLimits",
+	}, {
 		name: "a handover does not wait for the whole log",
 		pkg:  "raftfsm",
 		old:  "n.followers.acknowledged(next, r.term) >= n.raft.LastIndex()",
@@ -656,7 +692,7 @@ var faults = map[string][]mutation{
 	}, {
 		name: "a linearizable read asks no quorum",
 		pkg:  "raftfsm",
-		old:  "!n.quorumInTerm(ctx, term) || n.raft",
+		old:  "!hasQuorum(term) || n.raft",
 		new:  "n.raft",
 		test: "TestACutOffLeaderDoesNotAnswerReads",
 	}, {
@@ -671,6 +707,42 @@ var faults = map[string][]mutation{
 		old:  "err == nil && status.term == term",
 		new:  "err == nil && status.term >= term",
 		test: "TestOnlyVotersInTheSameTermConfirmALeader",
+	}, {
+		name: "the request of an observer confirms the leader",
+		pkg:  "raftfsm",
+		old:  "voters := n.voters()\n\tself, other",
+		new:  "voters := n.servers()\n\tself, other",
+		test: "TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm",
+	}, {
+		name: "a request of another term confirms the leader",
+		pkg:  "raftfsm",
+		old:  "[]byte(confirmationMarker), term)",
+		new:  "[]byte(confirmationMarker), min(term, 1))",
+		test: "TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm",
+	}, {
+		name: "the request of a replaced process confirms the leader",
+		pkg:  "raftfsm",
+		old:  "return append(b, seat...)",
+		new:  "return b",
+		test: "TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm",
+	}, {
+		name: "two of five voters are a quorum for a read",
+		pkg:  "raftfsm",
+		old:  "leaderAndCaller <= len(voters)/2",
+		new:  "leaderAndCaller < len(voters)/2",
+		test: "TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm",
+	}, {
+		name: "a reader joins a running round",
+		pkg:  "raftfsm",
+		old:  "r.index, r.err = rs.ask(ctx)",
+		new:  "rs.next = r\nr.index, r.err = rs.ask(ctx)\nrs.next = nil",
+		test: "TestAReaderJoinsOnlyARoundThatHasNotBegun",
+	}, {
+		name: "a follower reads its term before its applied index",
+		pkg:  "raftfsm",
+		old:  "applied := n.everApplied().index\n\tconfirmation := n.ownConfirmation()",
+		new:  "confirmation := n.ownConfirmation()\n\tapplied := n.everApplied().index",
+		test: "TestADeposedLeadersReadIndexDoesNotStopAFollower",
 	}, {
 		name: "the sync of a ZooKeeper client does nothing",
 		pkg:  "cmd/holt/zookeeper/server",
