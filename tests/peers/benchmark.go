@@ -40,6 +40,7 @@ type setup struct {
 	secure    bool          // set up as in production; see security
 	huge      bool          // sized for the suite huge
 	syncDelay time.Duration // the time that is added to each sync
+	roundTrip time.Duration // the delay between the members
 }
 
 type targetKey struct {

@@ -23,6 +23,8 @@ const (
 // member is one server process of a cluster.
 type member struct {
 	clientAddr, peerAddr string
+	// linkAddr is the address at which the other members reach peerAddr. The two differ only if there is a delay.
+	linkAddr string
 	// secondAddr is holt's port for ZooKeeper's protocol, or ZooKeeper's port for elections.
 	secondAddr       string
 	dataDir, logPath string
@@ -39,6 +41,7 @@ type cluster struct {
 	launcher *launcher
 	dir      string
 	members  []*member
+	links    []net.Listener
 	pools    map[poolKey]*connPool
 	aged     bool // see fillHistories
 }
@@ -64,6 +67,10 @@ func (b *benchmark) startCluster(s *server, size int, how setup, l *launcher) (*
 			return nil, err
 		}
 		c.members = append(c.members, m)
+		if err := b.addLink(c, m, how.roundTrip); err != nil {
+			c.stop()
+			return nil, err
+		}
 	}
 	for i := range c.members {
 		if err = s.configure(b.options, c.members, i); err == nil {
@@ -75,6 +82,22 @@ func (b *benchmark) startCluster(s *server, size int, how setup, l *launcher) (*
 		}
 	}
 	return c, nil
+}
+
+// addLink sets the member's linkAddr, and starts a link there unless the round trip is zero.
+func (b *benchmark) addLink(c *cluster, m *member, roundTrip time.Duration) error {
+	if roundTrip == 0 {
+		m.linkAddr = m.peerAddr
+		return nil
+	}
+	if err := b.assignAddrs(&m.linkAddr); err != nil {
+		return err
+	}
+	link, err := startLink(m.linkAddr, m.peerAddr, roundTrip)
+	if err == nil {
+		c.links = append(c.links, link)
+	}
+	return err
 }
 
 // patience returns the limit on the wait for a member to start or for a leader to be elected.
@@ -121,6 +144,9 @@ func (c *cluster) stop() {
 		if m.process != nil {
 			m.process.killAndWait()
 		}
+	}
+	for _, link := range c.links {
+		link.Close()
 	}
 	for _, pool := range c.pools {
 		closeAll(pool.conns)

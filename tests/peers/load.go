@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
@@ -49,6 +51,28 @@ type load struct {
 	rampUp time.Duration
 	// pooled keeps the connections open for the next run.
 	pooled bool
+	// oneMember connects all clients to firstMember. It cannot be combined with pooled.
+	oneMember bool
+	// meanPause, if set, makes each client pause for a random time after each response, as unrelated programs do.
+	meanPause time.Duration
+}
+
+// connect opens the connection of client i.
+func (l load) connect(t *target, i int) (client.Conn, error) {
+	if l.oneMember {
+		return t.connect(l.firstMember, l.options)
+	}
+	return t.connect(l.firstMember+i, l.options)
+}
+
+// pause waits between two requests of a client, or until stop is closed.
+func (l load) pause(stop <-chan struct{}) {
+	if l.meanPause > 0 {
+		select {
+		case <-time.After(time.Duration(rand.ExpFloat64() * float64(l.meanPause))):
+		case <-stop:
+		}
+	}
 }
 
 // loadResult describes the requests that completed during one or more windows of a load.
@@ -91,20 +115,21 @@ func (l load) run(t *target, result *loadResult, window func()) error {
 	}
 	err := inParallel(l.clients, func(i int) (err error) {
 		if conns[i] == nil {
-			conns[i], err = t.connect(l.firstMember+i, l.options)
+			conns[i], err = l.connect(t, i)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	var measuring, stopped atomic.Bool
+	var measuring atomic.Bool
+	running, stop := context.WithCancel(context.Background())
 	var clients, firstRequests sync.WaitGroup
 	firstRequests.Add(l.clients)
 	latencies := make([][]float64, l.clients)
 	for i := range conns {
 		clients.Go(func() {
-			for key := i; !stopped.Load(); key += l.clients {
+			for key := i; running.Err() == nil; key += l.clients {
 				start := time.Now()
 				if err := l.request(t, &conns[i], i, keys[key%keyCount]); err != nil {
 					result.errors.add(err)
@@ -118,6 +143,7 @@ func (l load) run(t *target, result *loadResult, window func()) error {
 				if key == i {
 					firstRequests.Done()
 				}
+				l.pause(running.Done())
 			}
 		})
 	}
@@ -130,7 +156,7 @@ func (l load) run(t *target, result *loadResult, window func()) error {
 	result.elapsed += time.Since(start)
 	result.serverCPU += t.cpuTime() - serverCPU
 	result.clientCPU += cpuTime(os.Getpid()) - clientCPU
-	stopped.Store(true)
+	stop()
 	clients.Wait()
 	result.latencies = append(result.latencies, slices.Concat(latencies...)...)
 	return nil
@@ -139,7 +165,7 @@ func (l load) run(t *target, result *loadResult, window func()) error {
 // request performs one operation of client i. After an error it closes the connection, and the next call reconnects.
 func (l load) request(t *target, conn *client.Conn, i int, key string) (err error) {
 	if *conn == nil {
-		if *conn, err = t.connect(l.firstMember+i, l.options); err != nil {
+		if *conn, err = l.connect(t, i); err != nil {
 			return err
 		}
 	}
@@ -154,10 +180,10 @@ func (l load) request(t *target, conn *client.Conn, i int, key string) (err erro
 var loadMetrics = []string{"requests/s", "p50 (ms)", "p99 (ms)", "server CPU (µs/request)", "client CPU (µs/request)"}
 
 // latencyMetrics are the loadMetrics that summarize a single client.
-var latencyMetrics = loadMetrics[1 : p99Metric+1]
+var latencyMetrics = loadMetrics[p50Metric : p99Metric+1]
 
-// The indexes of two of the loadMetrics.
-const throughputMetric, p99Metric = 0, 2
+// The indexes of three of the loadMetrics.
+const throughputMetric, p50Metric, p99Metric = 0, 1, 2
 
 func (r *loadResult) measurement() (report.Measurement, error) {
 	n := len(r.latencies)

@@ -44,6 +44,7 @@ var suites = []struct {
 	{names: []string{"programs"}, run: (*benchmark).programsSuite},
 	{names: []string{"production"}, run: (*benchmark).productionSuite},
 	{names: []string{"slow-write"}, run: (*benchmark).slowWriteSuite},
+	{names: []string{"network"}, run: (*benchmark).networkSuite},
 	{names: []string{"idle"}, run: (*benchmark).idleSuite},
 	{names: []string{"sessions"}, run: (*benchmark).sessionsSuite},
 	{names: []string{"tree"}, run: (*benchmark).treeSuite},

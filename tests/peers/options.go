@@ -69,8 +69,8 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	flags.StringVar(&o.holtRevision, "holt-revision", "", "git `revision` of holt to show in the report")
 	flags.StringVar(&o.baselineRevision, "baseline-revision", "", "git `revision` of the baseline to show in the report")
 
-	flags.IntVar(&o.rounds, "rounds", 9, "number of slices for each workload of reads or writes; slow-write and programs use half as many, large writes a third")
-	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "measured time of one slice; programs uses three times as much")
+	flags.IntVar(&o.rounds, "rounds", 9, "number of slices for each workload of reads or writes; slow-write, network and programs use half as many, large writes a third")
+	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "measured time of one slice; network uses twice and programs three times as much")
 	flags.IntVar(&o.repeats, "repeats", 5, "maximum number of repetitions for watchers, sessions, restarts and failovers")
 	flags.DurationVar(&o.cellTime, "cell-time", 8*time.Second, "time after which a workload is not repeated again on the same service")
 	flags.DurationVar(&o.jvmWarmUp, "jvm-warm-up", 25*time.Second, "warm-up of a ZooKeeper cluster; slow-write and sessions use half as much")

@@ -63,7 +63,7 @@ func holtVersion(program, revision string) string {
 func configureHolt(program string, members []*member, i int) {
 	var list []string
 	for j, m := range members {
-		list = append(list, fmt.Sprintf("m%d=%s=%s://%s", j+1, m.peerAddr, m.scheme(), m.clientAddr))
+		list = append(list, fmt.Sprintf("m%d=%s=%s://%s", j+1, m.linkAddr, m.scheme(), m.clientAddr))
 	}
 	m := members[i]
 	m.args = []string{program, "serve"}
@@ -108,7 +108,11 @@ var zooKeeperServer = &server{
 		if len(members) > 1 {
 			for j, peer := range members {
 				_, electionPort, _ := strings.Cut(peer.secondAddr, ":")
-				config = fmt.Appendf(config, "server.%d=%s:%s\n", j+1, peer.peerAddr, electionPort)
+				addr := peer.linkAddr
+				if peer == m { // A server listens at the address in its own line.
+					addr = m.peerAddr
+				}
+				config = fmt.Appendf(config, "server.%d=%s:%s\n", j+1, addr, electionPort)
 			}
 		}
 		m.args = append([]string{"java"}, jvmOptions...)
@@ -140,13 +144,13 @@ var etcdServer = &server{
 	configure: func(o *options, members []*member, i int) error {
 		var list []string
 		for j, m := range members {
-			list = append(list, fmt.Sprintf("m%d=%s://%s", j+1, m.scheme(), m.peerAddr))
+			list = append(list, fmt.Sprintf("m%d=%s://%s", j+1, m.scheme(), m.linkAddr))
 		}
 		m := members[i]
 		clientURL, peerURL := m.scheme()+"://"+m.clientAddr, m.scheme()+"://"+m.peerAddr
 		m.args = []string{o.etcd, fmt.Sprintf("--name=m%d", i+1), "--data-dir=" + m.dataDir,
 			"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,
-			"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL,
+			"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + m.scheme() + "://" + m.linkAddr,
 			"--initial-cluster=" + strings.Join(list, ","), "--log-level=error", "--quota-backend-bytes=6000000000"}
 		if m.security != nil {
 			m.args = append(m.args, m.security.etcdArgs()...)

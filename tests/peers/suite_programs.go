@@ -30,7 +30,7 @@ func (b *benchmark) programsSuite() {
 		if !strings.HasPrefix(p.name, "document-") { // A baseline may lack documents.
 			candidates = append(candidates, baselineService)
 		}
-		b.measurePrograms(table, []program{p}, candidates...)
+		b.measurePrograms(table, setup{}, []program{p}, candidates...)
 	}
 	b.stopClusters()
 	table = b.report.AddTable("Workloads of ZooKeeper programs")
@@ -39,19 +39,19 @@ func (b *benchmark) programsSuite() {
 		if strings.HasSuffix(group[0].name, "multi") {
 			candidates = append(candidates, noHistoryService)
 		}
-		b.measurePrograms(table, group, candidates...)
+		b.measurePrograms(table, setup{}, group, candidates...)
 	}
 }
 
 // measurePrograms measures programs in turn. They share the time of one warm-up.
-func (b *benchmark) measurePrograms(table *report.Table, group []program, candidates ...*service) {
+func (b *benchmark) measurePrograms(table *report.Table, s setup, group []program, candidates ...*service) {
 	group = slices.DeleteFunc(group, func(p program) bool { return !slices.Contains(b.programs, p.name) })
 	for _, p := range group {
 		w := table.AddWorkload(p.name+": "+p.description, programMetrics...)
 		if p.clients == 1 {
 			w.Summary = programMetrics[:p99Metric+1]
 		}
-		probes := b.probes(w, setup{}, candidates, nil)
+		probes := b.probes(w, s, candidates, nil)
 		runs := make([]*programRun, len(probes))
 		for i := range probes {
 			runs[i] = &programRun{program: p, slice: programSliceLengths * b.slice}
