@@ -6580,7 +6580,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        id: {type: string, maxLength: 255, description: "The name of the voter that should become the leader, or empty to choose the most up-to-date voter."}
+        id: {type: string, maxLength: 255, description: "The name of the voter that should become the leader, or empty to choose an up-to-date voter near the leader."}
     Diagnosis:
       type: object
       required: [findings]

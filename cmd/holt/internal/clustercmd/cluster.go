@@ -222,7 +222,7 @@ func setVoter(ctx context.Context, c *client.Client, con *cli.Console, name stri
 type clusterTransferCmd struct {
 	cli.ClientFlags
 	cli.SessionFlags
-	Name string `arg:"" optional:"" help:"The new leader (default: the most up-to-date voter)."`
+	Name string `arg:"" optional:"" help:"The new leader (default: an up-to-date voter near the current leader)."`
 }
 
 // Run transfers leadership.
