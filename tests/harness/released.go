@@ -27,8 +27,10 @@ const (
 	Release14Commit = "696143ab"
 	// Release15Commit is the commit of release 0.15.0.
 	Release15Commit = "4b4107ee"
+	// Release16Commit is the commit of release 0.16.0.
+	Release16Commit = "96368e61"
 	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
-	PreviousCommit = "96368e61"
+	PreviousCommit = "5f957d60"
 )
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
@@ -61,6 +63,9 @@ func BuildRelease14() (*Binary, error) { return buildCommit(Release14Commit, "HO
 
 // BuildRelease15 is like BuildReleased for Release15Commit and the variable HOLT_TEST_RELEASE15.
 func BuildRelease15() (*Binary, error) { return buildCommit(Release15Commit, "HOLT_TEST_RELEASE15") }
+
+// BuildRelease16 is like BuildReleased for Release16Commit and the variable HOLT_TEST_RELEASE16.
+func BuildRelease16() (*Binary, error) { return buildCommit(Release16Commit, "HOLT_TEST_RELEASE16") }
 
 func buildCommit(commit, variable string) (*Binary, error) {
 	if path := os.Getenv(variable); path != "" {

@@ -151,6 +151,14 @@ func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 	}
 }
 
+func TestAClusterGoesBackToRelease16(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeAndGoBack(t, func(t *testing.T, env harness.Env) *mixedCluster {
+		return startRelease(t, harness.BuildRelease16, 10, env)
+	}, 13)
+}
+
 func TestAClusterGoesBackToRelease15(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
