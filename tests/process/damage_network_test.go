@@ -28,10 +28,17 @@ func (w flippingWriter) Write(b []byte) (int, error) {
 // proxyPeers puts a proxy before the Raft port of each member of an unstarted cluster.
 func proxyPeers(t *testing.T, c *harness.Cluster, faultFor func(*harness.Member) func(io.Writer) io.Writer) {
 	t.Helper()
+	relayPeers(t, c, func(m *harness.Member) testutil.Relay { return testutil.Relay{Fault: faultFor(m)} })
+}
+
+// relayPeers is like proxyPeers for any kind of relay. It sets the target of each.
+func relayPeers(t *testing.T, c *harness.Cluster, relayFor func(*harness.Member) testutil.Relay) {
+	t.Helper()
 	var list []string
 	for _, m := range c.Members {
 		target := m.RaftAddr
-		relay := testutil.Relay{Target: func() string { return target }, Fault: faultFor(m)}
+		relay := relayFor(m)
+		relay.Target = func() string { return target }
 		list = append(list, m.Name+"="+relay.Start(t, "127.0.0.1:0")+"="+m.URL)
 	}
 	for _, m := range c.Members {

@@ -16,6 +16,7 @@ import (
 	"holt/httpapi/client"
 	"holt/tests/harness"
 	"holt/tests/needs"
+	"holt/tests/testutil"
 	"holt/tests/tier"
 )
 
@@ -45,18 +46,27 @@ func startVersion8Release(t *testing.T, env harness.Env) *mixedCluster {
 }
 
 func startRelease(t *testing.T, build func() (*harness.Binary, error), stateFormat byte, env harness.Env) *mixedCluster {
+	return newMixedCluster(t, build, env).start(stateFormat)
+}
+
+// newMixedCluster builds an earlier release, and returns three members that have not been started.
+func newMixedCluster(t *testing.T, build func() (*harness.Binary, error), env harness.Env) *mixedCluster {
 	previous, err := build()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = previous.Close() })
 	env["HOLT_SUPER"], env["HOLT_DIGEST_EVERY"] = rootDigest, "1s"
-	c := &mixedCluster{bin.NewCluster(t, 3, env), t, previous}
+	return &mixedCluster{bin.NewCluster(t, 3, env), t, previous}
+}
+
+// start starts all members with the earlier release, and waits until their backups have the given format.
+func (c *mixedCluster) start(stateFormat byte) *mixedCluster {
 	for _, m := range c.Members {
-		m.StartAs(nil, previous.Path, "serve")
+		m.StartAs(nil, c.previous.Path, "serve")
 	}
 	for _, m := range c.Members {
-		harness.Eventually(t, harness.ReadyTime, "member "+m.Name+" is at its newest version", func() bool { return c.stateFormat(m) == stateFormat })
+		harness.Eventually(c.t, harness.ReadyTime, "member "+m.Name+" is at its newest version", func() bool { return c.stateFormat(m) == stateFormat })
 	}
 	return c
 }
@@ -149,6 +159,63 @@ func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 	for _, next := range []int{0, 1, 0, 2, 0} {
 		o.awaitSuccess("holt cluster transfer " + c.Members[next].Name)
 	}
+}
+
+// The members are 10 ms apart. In each mixture of the two releases, each member leads in turn, and a linearizable read on any
+// member must see the last acknowledged write.
+func TestReadsStayLinearizableDuringAnUpgradeAndBackAcrossANetwork(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	c := newMixedCluster(t, harness.BuildPrevious, harness.Env{})
+	relayPeers(t, c.Cluster, func(*harness.Member) testutil.Relay { return testutil.Relay{RoundTrip: 10 * time.Millisecond} })
+	c.start(10)
+	c.mustSend(c.Members[0], "PUT", "/v1/znodes/counter", "")
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	var acknowledged atomic.Int64 // the version of the last acknowledged write
+	writer := c.Client(0)
+	clients.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+			if put, err := writer.Put(ctx, "/counter", nil, client.Any()); err == nil {
+				if before := acknowledged.Swap(put.Stat.Version); put.Stat.Version <= before {
+					t.Errorf("a write created version %d, want one after the acknowledged version %d", put.Stat.Version, before)
+				}
+			}
+		}
+	})
+	var lastRead [3]atomic.Int64 // a recent version that each member has served
+	for i := range 2 * len(c.Members) {
+		m := c.Members[i/2]
+		reader := m.Client()
+		clients.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(3 * time.Millisecond) {
+				want := acknowledged.Load()
+				z, err := reader.Get(ctx, "/counter", client.Linearizable)
+				if err != nil {
+					continue // The member may be restarting.
+				}
+				if z.Stat.Version < want {
+					t.Errorf("member %s returned version %d, want at least the acknowledged version %d", m.Name, z.Stat.Version, want)
+				}
+				lastRead[i/2].Store(z.Stat.Version)
+			}
+		})
+	}
+	for _, binary := range []*harness.Binary{bin, c.previous} {
+		for _, restarted := range c.Members {
+			c.restart(restarted, syscall.SIGTERM, binary)
+			for _, leader := range c.Members {
+				c.lead(leader)
+				goal := acknowledged.Load() + 5
+				harness.Eventually(t, harness.SettleTime, "all members serve new writes", func() bool {
+					return min(lastRead[0].Load(), lastRead[1].Load(), lastRead[2].Load()) >= goal
+				})
+			}
+		}
+	}
+	c.awaitComparison(c.Members...)
 }
 
 func TestAClusterGoesBackToRelease16(t *testing.T) {

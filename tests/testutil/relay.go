@@ -1,6 +1,7 @@
 package testutil
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"sync"
@@ -16,6 +17,8 @@ type Relay struct {
 	DialTimeout time.Duration
 	// Fault, if set, is called once per connection to wrap the writer that sends data to the target.
 	Fault func(io.Writer) io.Writer
+	// RoundTrip, if set, delays each direction by half of it, without limiting the bandwidth.
+	RoundTrip time.Duration
 }
 
 // Start accepts connections at address until the test ends. It returns the address on which it listens.
@@ -57,7 +60,40 @@ func (r Relay) forward(client net.Conn, target string) {
 	}
 	go func() {
 		defer server.Close()
-		_, _ = io.Copy(toServer, client) // An error ends the connection, as the end of the data does.
+		r.copy(toServer, client)
 	}()
-	_, _ = io.Copy(client, server)
+	r.copy(client, server)
+}
+
+// maxChunksInTransit limits the reads that one direction of a delayed connection holds. Beyond it, the relay stops reading.
+const maxChunksInTransit = 1024
+
+// copy forwards one direction of a connection. An error ends it, as the end of the data does.
+func (r Relay) copy(dst io.Writer, src net.Conn) {
+	if r.RoundTrip == 0 {
+		_, _ = io.Copy(dst, src)
+		return
+	}
+	type chunk struct {
+		data []byte
+		due  time.Time
+	}
+	inTransit := make(chan chunk, maxChunksInTransit)
+	go func() {
+		defer close(inTransit)
+		buffer := make([]byte, 64<<10)
+		for {
+			n, err := src.Read(buffer)
+			if err != nil {
+				return
+			}
+			inTransit <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(r.RoundTrip / 2)}
+		}
+	}()
+	for c := range inTransit {
+		time.Sleep(time.Until(c.due))
+		if _, err := dst.Write(c.data); err != nil {
+			src.Close() // This stops the reader, and thereby the loop.
+		}
+	}
 }
