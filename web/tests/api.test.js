@@ -5,67 +5,67 @@ import { errorMessage } from "../static/connection/problems.js"
 import "./polyfills.js"
 import { Clock } from "./fake-clock.js"
 
-const ours = { "Holt-Zxid": "7", "Content-Type": "application/json" }
-const page = () => new Response("<html>Sign in</html>", { status: 200, headers: { "Content-Type": "text/html" } })
-const broken = () => new Response(new ReadableStream({ start: (c) => c.error(new Error("cut")) }), { headers: ours })
-const gone = () => Promise.reject(new TypeError("no network"))
-const refused = (code, status) => () => new Response(JSON.stringify({ code, status }), { status, headers: ours })
+const holtHeaders = { "Holt-Zxid": "7", "Content-Type": "application/json" }
+const proxyPage = () => new Response("<html>Sign in</html>", { status: 200, headers: { "Content-Type": "text/html" } })
+const truncatedResponse = () => new Response(new ReadableStream({ start: (c) => c.error(new Error("cut")) }), { headers: holtHeaders })
+const networkError = () => Promise.reject(new TypeError("no network"))
+const errorResponse = (code, status) => () => new Response(JSON.stringify({ code, status }), { status, headers: holtHeaders })
 
-/** server answers one request after the other as told, the last of them again and again; time passes by itself. */
-function server(t, ...answers) {
+/** Mocks fetch with a sequence of responses, of which the last repeats. Timers fire at once. Returns the requests. */
+function server(t, ...responses) {
   const sent = []
   const clock = new Clock(t)
   t.mock.method(globalThis, "setTimeout", (f) => { clock.pass(1000); setImmediate(f) })
-  t.mock.method(globalThis, "fetch", async (url, ask) => {
-    sent.push({ method: ask.method, key: ask.headers.get("Idempotency-Key") })
-    return (answers.length > 1 ? answers.shift() : answers[0])()
+  t.mock.method(globalThis, "fetch", async (url, request) => {
+    sent.push({ method: request.method, key: request.headers.get("Idempotency-Key") })
+    return (responses.length > 1 ? responses.shift() : responses[0])()
   })
   return sent
 }
 
-test("a write whose answer is lost, cut or replaced is sent again under its key, and is done once", async (t) => {
-  const sent = server(t, gone, page, broken, () => new Response("<h1>502</h1>", { status: 502 }), () => new Response('{"stat":{"version":3}}', { headers: { ...ours, ETag: 'W/"3.9"' } }))
+test("a write is retried with the same idempotency key if its response is lost, truncated or from a proxy", async (t) => {
+  const sent = server(t, networkError, proxyPage, truncatedResponse, () => new Response("<h1>502</h1>", { status: 502 }), () => new Response('{"stat":{"version":3}}', { headers: { ...holtHeaders, ETag: 'W/"3.9"' } }))
   const api = new Api()
-  const answer = await api.write("PUT", "/v1/znodes/a", { body: "x" })
-  assert.deepEqual(await answer.json(), { stat: { version: 3 } })
-  assert.equal(answer.etag, '"3.9"') // as the server compares it
+  const response = await api.write("PUT", "/v1/znodes/a", { body: "x" })
+  assert.deepEqual(await response.json(), { stat: { version: 3 } })
+  assert.equal(response.etag, '"3.9"') // If-Match needs the strong form.
   assert.equal(sent.length, 5)
   assert.equal(new Set(sent.map((s) => s.key)).size, 1)
 })
 
-test("an outcome is called unknown, not a failure and not a success", async (t) => {
-  for (const [code, ...answers] of [
-    ["outcome_unknown", page], ["outcome_unknown", broken], ["outcome_unknown", gone], ["outcome_unknown", gone, refused("no_leader", 503)],
-    ["no_leader", refused("no_leader", 503)], ["bad_version", refused("bad_version", 412)], ["bad_version", gone, refused("bad_version", 412)],
+test("a write has an unknown outcome unless a response proves that no attempt was applied", async (t) => {
+  for (const [code, ...responses] of [
+    ["outcome_unknown", proxyPage], ["outcome_unknown", truncatedResponse], ["outcome_unknown", networkError], ["outcome_unknown", networkError, errorResponse("no_leader", 503)],
+    ["no_leader", errorResponse("no_leader", 503)], ["bad_version", errorResponse("bad_version", 412)], ["bad_version", networkError, errorResponse("bad_version", 412)],
     ["not_holt", () => new Response("no", { status: 403 })],
-    // Who refuses without looking does not know what became of the attempt before.
-    ...["auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal"].map((c) => ["outcome_unknown", gone, refused(c, 400)]),
-    ["outcome_unknown", gone, () => new Response("no", { status: 403 })],
+    // These errors precede the lookup of the idempotency key, so the earlier attempt may have been applied.
+    ...["auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal"].map((c) => ["outcome_unknown", networkError, errorResponse(c, 400)]),
+    ["outcome_unknown", networkError, () => new Response("no", { status: 403 })],
   ]) {
-    server(t, ...answers)
+    server(t, ...responses)
     await assert.rejects(new Api().write("PUT", "/v1/znodes/a", { body: "x" }), (err) => err.code === code || assert.fail(`${err.code}, not ${code}`))
     t.mock.restoreAll()
   }
 })
 
-test("a write that was stopped on its way may have been done", async (t) => {
+test("a write that is aborted in flight has an unknown outcome", async (t) => {
   const stop = new AbortController()
-  t.mock.method(globalThis, "fetch", () => new Promise((_, no) => stop.signal.addEventListener("abort", () => no(stop.signal.reason))))
+  t.mock.method(globalThis, "fetch", () => new Promise((_, reject) => stop.signal.addEventListener("abort", () => reject(stop.signal.reason))))
   const write = new Api().write("PUT", "/v1/tree/a", { body: "x", signal: stop.signal })
   stop.abort()
   await assert.rejects(write, { code: "outcome_unknown" })
 })
 
-test("what a proxy says is not taken for the server's word", async (t) => {
-  const heard = []
+test("a response without Holt-Zxid comes from a proxy, so the server counts as unreachable", async (t) => {
+  const statuses = []
   for (const [status, code] of [[200, "unreachable"], [404, "unreachable"], [502, "unreachable"]]) {
     server(t, () => new Response("<html>", { status }))
     const api = new Api()
-    api.onResult = (p) => heard.push(p && p.status)
+    api.onResult = (p) => statuses.push(p && p.status)
     await assert.rejects(api.get("/v1/znodes", "/a"), (err) => err.code === code && errorMessage(err).includes(`with status ${status}`))
     t.mock.restoreAll()
   }
-  assert.deepEqual(heard, [0, 0, 0]) // no answer
+  assert.deepEqual(statuses, [0, 0, 0]) // Status 0 means that the server did not respond.
 })
 
 test("a write without an idempotency key is sent once, and a lost response is an unknown outcome", async (t) => {
@@ -77,7 +77,7 @@ test("a write without an idempotency key is sent once, and a lost response is an
 
 test("a redirected write has an unknown outcome, and the next one is not sent until the proxy lets a read through", async (t) => {
   const redirect = () => ({ type: "opaqueredirect", status: 0, headers: new Headers() })
-  const success = () => new Response("{}", { headers: ours })
+  const success = () => new Response("{}", { headers: holtHeaders })
   const sent = server(t, redirect, redirect, redirect, success)
   const api = new Api()
   const write = () => api.write("PUT", api.url("/v1/znodes", "/a"))

@@ -4,7 +4,7 @@ import { MAX_VALUE_BYTES, previewText } from "../static/widgets/data/preview.js"
 import { base, parent } from "../static/connection/path.js"
 import { Descendants, ephemeralSummary, MAX_CHILDREN, MAX_DESCENDANTS, MAX_SUBTREE_BYTES, readSmallSubtree } from "../static/tree/znode/children.js"
 import { nameColumnLength } from "../static/tree/znode/outline.js"
-import { page, refused, told } from "./fake-app.js"
+import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 /** Serves a tree to the descendants of a path. Names that end in ! are unreadable. A recursive stream reports the path of a
  * new or deleted znode, and any other stream only its parent. */
@@ -27,11 +27,11 @@ function serve(t, top, values, recursive = true) {
   const { app } = page(t, (_, url) => {
     s.onRequest()
     const [, route, path = "/"] = /^\/v1\/(\w+)(\/.+)?/.exec(decodeURIComponent(url.pathname))
-    if (!tree.has(path)) return refused(zxid, 404, "no_node")
+    if (!tree.has(path)) return errorResponse(zxid, 404, "no_node")
     const lines = route === "tree" ? [path, ...below(path)].map((p) => describe(p, url.searchParams.has("include"))) : [listing(path, Object.fromEntries(url.searchParams))]
     const body = lines.map((line) => JSON.stringify(line) + "\n").join("")
     s.downloaded += body
-    return told(zxid, body)
+    return serverResponse(zxid, body)
   })
   const d = new Descendants(app.api, top, new Map())
   function report(type, path) {

@@ -2,44 +2,44 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { Comparison, FileSource, ClusterSource } from "../static/compare/comparison.js"
 import { copyDifferences, copyObstacle } from "../static/compare/compare-copy.js"
-import { page, refused, told } from "./fake-app.js"
+import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const stop = new AbortController().signal
 const below = (path, top) => path === top || path.startsWith(top + "/")
 
-/** world is a page of a server that has these znodes and carries out a transaction whose versions fit. Its writes are kept, and answered by
- * instead, if there is one. */
-async function world(t, znodes, b = "/b") {
-  const there = new Map(), writes = [], w = { instead: null }
+/** Compares /a with b on a fake server that has the znodes, and that applies a transaction if its versions match.
+ * The server records all writes. If onWrite is set, it responds to them instead. */
+async function setUpComparison(t, znodes, b = "/b") {
+  const stored = new Map(), writes = [], w = { onWrite: null }
   let zxid = 10
-  const set = (path, more) => there.set(path, { mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, ...more, stat: { version: 0, aversion: 0, czxid: ++zxid, num_children: 0, ...there.get(path)?.stat, ...more.stat } })
+  const set = (path, more) => stored.set(path, { mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, ...more, stat: { version: 0, aversion: 0, czxid: ++zxid, num_children: 0, ...stored.get(path)?.stat, ...more.stat } })
   for (const [path, more] of Object.entries(znodes)) set(path, typeof more === "string" ? { data: more } : more)
-  function carry(o) {
-    const z = there.get(o.path)
+  function applyOp(o) {
+    const z = stored.get(o.path)
     if (o.op === "create" ? z : !z || (o.version ?? (o.op === "set_acl" ? z.stat.aversion : z.stat.version)) !== (o.op === "set_acl" ? z.stat.aversion : z.stat.version) || (o.czxid ?? z.stat.czxid) !== z.stat.czxid) throw new Error(z ? "bad_version" : "no_node")
-    if (o.op === "delete") there.delete(o.path)
+    if (o.op === "delete") stored.delete(o.path)
     else if (o.op === "create") set(o.path, { ...o, acl: o.acl || open })
     else if (o.op === "set") set(o.path, { ...z, data: o.data, encoding: o.encoding, stat: { ...z.stat, version: z.stat.version + 1 } })
     else set(o.path, { ...z, acl: o.acl, stat: { ...z.stat, aversion: z.stat.aversion + 1 } })
-    return { op: o.op, path: o.path, stat: there.get(o.path)?.stat || null }
+    return { op: o.op, path: o.path, stat: stored.get(o.path)?.stat || null }
   }
   const p = page(t, async (method, url, { body }) => {
-    if (url.pathname === "/v1/limits") return told(zxid, { txn_ops: 20, txn_bytes: 1000 })
+    if (url.pathname === "/v1/limits") return serverResponse(zxid, { txn_ops: 20, txn_bytes: 1000 })
     if (method === "GET") {
-      const top = decodeURIComponent(url.pathname.slice("/v1/tree".length)), lines = [...there].filter(([path]) => url.searchParams.get("depth") === "0" ? path === top : below(path, top)).sort(([x], [y]) => x < y ? -1 : 1)
-      return lines.length ? told(zxid, lines.map(([path, z]) => JSON.stringify({ path, ...z }) + "\n").join("")) : refused(zxid, 404, "no_node")
+      const top = decodeURIComponent(url.pathname.slice("/v1/tree".length)), lines = [...stored].filter(([path]) => url.searchParams.get("depth") === "0" ? path === top : below(path, top)).sort(([x], [y]) => x < y ? -1 : 1)
+      return lines.length ? serverResponse(zxid, lines.map(([path, z]) => JSON.stringify({ path, ...z }) + "\n").join("")) : errorResponse(zxid, 404, "no_node")
     }
     const { ops } = JSON.parse(body)
     writes.push(ops)
-    if (w.instead) return w.instead()
-    const before = [...there]
+    if (w.onWrite) return w.onWrite()
+    const before = [...stored]
     try {
-      return told(++zxid, { results: ops.map(carry) })
+      return serverResponse(++zxid, { results: ops.map(applyOp) })
     } catch (err) {
-      there.clear()
-      for (const [path, z] of before) there.set(path, z)
-      return refused(zxid, 409, err.message)
+      stored.clear()
+      for (const [path, z] of before) stored.set(path, z)
+      return errorResponse(zxid, 409, err.message)
     }
   })
   const toasts = []
@@ -48,11 +48,11 @@ async function world(t, znodes, b = "/b") {
   await c.run(stop, () => {})
   const at = (path) => c.differences[c.index(path)]
   const copy = (to, ...paths) => copyDifferences({ app: p.app, c, to, signal: stop, undone() {} }, paths.map(at))
-  const data = () => Object.fromEntries([...there].map(([path, z]) => [path, z.data]))
-  return Object.assign(w, { app: p.app, c, at, copy, data, set, there, toasts, writes })
+  const data = () => Object.fromEntries([...stored].map(([path, z]) => [path, z.data]))
+  return Object.assign(w, { app: p.app, c, at, copy, data, set, stored, toasts, writes })
 }
 
-/** undo presses what the last message offers, and waits until it was done. */
+/** Runs the action of the latest toast, and waits for its write. */
 async function undo({ toasts, writes }) {
   const n = writes.length
   toasts.at(-1).action.run()
@@ -62,65 +62,65 @@ async function undo({ toasts, writes }) {
 
 const sample = { "/a": "", "/a/changed": "x", "/a/gone": "1", "/a/gone/below": "2", "/b": "", "/b/changed": "y", "/b/new": "3", "/b/new/below": "4" }
 
-test("each difference was copied to either side, and taken back", async (t) => {
-  const w = await world(t, sample), was = w.data()
+test("each kind of difference can be copied to either side and undone", async (t) => {
+  const w = await setUpComparison(t, sample), original = w.data()
   for (const [to, path, want] of [
     ["a", "/changed", { "/a/changed": "y" }], ["b", "/changed", { "/b/changed": "x" }], ["b", "/gone", { "/b/gone": "1", "/b/gone/below": "2" }],
     ["a", "/gone", { "/a/gone": undefined, "/a/gone/below": undefined }], ["a", "/new", { "/a/new": "3", "/a/new/below": "4" }], ["b", "/new", { "/b/new": undefined, "/b/new/below": undefined }],
   ]) {
     const d = w.at(path)
     assert.equal(await w.copy(to, path), true)
-    assert.deepEqual({ ...w.data() }, JSON.parse(JSON.stringify({ ...was, ...want })), `${path} to ${to}`)
+    assert.deepEqual({ ...w.data() }, JSON.parse(JSON.stringify({ ...original, ...want })), `${path} to ${to}`)
     await undo(w)
-    assert.deepEqual(w.data(), was, `${path} to ${to}, undone`)
+    assert.deepEqual(w.data(), original, `${path} to ${to}, undone`)
     await w.c.refresh(d, stop)
   }
 })
 
-test("several are copied at once, and taken back at once", async (t) => {
-  const w = await world(t, sample), was = w.data()
+test("several differences are copied in one transaction and undone in one", async (t) => {
+  const w = await setUpComparison(t, sample), original = w.data()
   assert.equal(await w.copy("b", "/changed", "/gone", "/new"), true)
   assert.equal(w.writes.length, 1)
   assert.deepEqual(w.data(), { "/a": "", "/a/changed": "x", "/a/gone": "1", "/a/gone/below": "2", "/b": "", "/b/changed": "x", "/b/gone": "1", "/b/gone/below": "2" })
   await undo(w)
   assert.equal(w.writes.length, 2)
-  assert.deepEqual(w.data(), was)
+  assert.deepEqual(w.data(), original)
 })
 
 test("a copy does not overwrite a znode whose version repeats after a wipe", async (t) => {
-  const w = await world(t, sample)
+  const w = await setUpComparison(t, sample)
   w.set("/b/changed", { data: "reseeded", stat: { mtime: 2 } })
   assert.equal(await w.copy("b", "/changed"), false)
   assert.equal(w.data()["/b/changed"], "reseeded")
 })
 
 test("a copy is not undone after a wipe", async (t) => {
-  const w = await world(t, sample)
+  const w = await setUpComparison(t, sample)
   await w.copy("b", "/changed")
   w.app.api.epoch++
   await undo(w)
   assert.equal(w.writes.length, 1)
 })
 
-test("what changed since is not overwritten", async (t) => {
-  const w = await world(t, sample)
+test("a copy writes nothing if a target has changed since the comparison", async (t) => {
+  const w = await setUpComparison(t, sample)
   w.set("/b/changed", { data: "theirs", stat: { version: 1 } })
-  const was = w.data()
+  const original = w.data()
   assert.equal(await w.copy("b", "/changed"), false)
   assert.equal(await w.copy("b", "/changed", "/gone", "/new"), false)
   w.set("/b/gone", { data: "theirs" })
   assert.equal(await w.copy("b", "/gone"), false)
-  assert.deepEqual(w.data(), { ...was, "/b/gone": "theirs" })
-  // Between the last look and the write.
-  w.instead = () => refused(50, 409, "bad_version")
+  assert.deepEqual(w.data(), { ...original, "/b/gone": "theirs" })
+  // The target changes between the last read and the write.
+  w.onWrite = () => errorResponse(50, 409, "bad_version")
   assert.equal(await w.copy("a", "/new"), false)
   assert.deepEqual(w.toasts, [])
 })
 
-test("an outcome that is not known is no failure, and a delete can be taken back", async (t) => {
-  const w = await world(t, sample)
-  t.mock.method(Date, "now", (() => { let ms = 0; return () => (ms += 60000) })()) // nothing is tried for longer
-  w.instead = () => { throw new TypeError("the answer is lost") }
+test("a copy whose response is lost has an unknown outcome, and offers Undo if it deletes", async (t) => {
+  const w = await setUpComparison(t, sample)
+  t.mock.method(Date, "now", (() => { let ms = 0; return () => (ms += 60000) })()) // This ends the retries at once.
+  w.onWrite = () => { throw new TypeError("the answer is lost") }
   await assert.rejects(w.copy("b", "/changed"), { code: "outcome_unknown" })
   assert.deepEqual(w.toasts, [])
   await assert.rejects(w.copy("b", "/new"), { code: "outcome_unknown" })
@@ -128,36 +128,36 @@ test("an outcome that is not known is no failure, and a delete can be taken back
   assert.equal(w.toasts[0].action.label, "Undo")
 })
 
-test("an ACL is copied, and never lost", async (t) => {
+test("a copy transfers the ACL, refuses a masked one, and keeps the target's if the source has none", async (t) => {
   const own = [{ scheme: "digest", id: "ann:hash", perms: "cdrwa" }], secret = [{ scheme: "digest", id: "ann:x", perms: "cdrwa" }]
-  const w = await world(t, { "/a": "", "/a/who": { acl: own }, "/a/secret": { acl: secret }, "/b": "", "/b/who": "", "/b/secret": { acl: [{ scheme: "ip", id: "::1", perms: "r" }] } })
+  const w = await setUpComparison(t, { "/a": "", "/a/who": { acl: own }, "/a/secret": { acl: secret }, "/b": "", "/b/who": "", "/b/secret": { acl: [{ scheme: "ip", id: "::1", perms: "r" }] } })
   assert.equal(await w.copy("b", "/who"), true)
-  assert.deepEqual(w.there.get("/b/who").acl, own)
+  assert.deepEqual(w.stored.get("/b/who").acl, own)
   await undo(w)
-  assert.deepEqual(w.there.get("/b/who").acl, open)
+  assert.deepEqual(w.stored.get("/b/who").acl, open)
   await assert.rejects(w.copy("b", "/secret"), { detail: /To copy \/a\/secret/ })
 
-  // A file without ACLs says nothing of them.
+  // A file without ACLs leaves the ACL of the target unchanged.
   const line = (path, more) => JSON.stringify({ path, mode: "persistent", data: "", encoding: "utf8", ...more }) + "\n"
-  const f = await world(t, { "/a": "", "/a/kind": { acl: own } }, new FileSource(new File([line("/f") + line("/f/kind", { mode: "container" })], "f")))
+  const f = await setUpComparison(t, { "/a": "", "/a/kind": { acl: own } }, new FileSource(new File([line("/f") + line("/f/kind", { mode: "container" })], "f")))
   assert.equal(await f.copy("a", "/kind"), true)
-  assert.deepEqual([f.there.get("/a/kind").mode, f.there.get("/a/kind").acl], ["container", own])
+  assert.deepEqual([f.stored.get("/a/kind").mode, f.stored.get("/a/kind").acl], ["container", own])
 })
 
-test("what cannot be copied says why", async (t) => {
-  const w = await world(t, { "/a": "", "/a/e": { mode: "ephemeral" }, "/a/kind": { stat: { num_children: 1 } }, "/a/kind/child": "", "/a/old": "", "/a/old/e": { mode: "ephemeral" },
+test("copyObstacle explains why a difference cannot be copied", async (t) => {
+  const w = await setUpComparison(t, { "/a": "", "/a/e": { mode: "ephemeral" }, "/a/kind": { stat: { num_children: 1 } }, "/a/kind/child": "", "/a/old": "", "/a/old/e": { mode: "ephemeral" },
     "/b": "", "/b/kind": { mode: "container" }, "/b/new": "", "/b/new/below": "" })
-  const why = (path, to) => copyObstacle(w.c, w.at(path), to)
-  assert.match(why("/e", "b"), /belongs to its session/)
-  assert.match(why("/old", "a"), /contains ephemeral znodes/)
-  assert.match(why("/kind", "a"), /mode and TTL of a znode with children/)
-  assert.match(why("/new/below", "a"), /together with its parent/)
-  assert.deepEqual([why("/old", "b"), why("/kind", "b"), why("/new", "a"), why("/new/below", "b")], ["", "", "", ""])
+  const obstacle = (path, to) => copyObstacle(w.c, w.at(path), to)
+  assert.match(obstacle("/e", "b"), /belongs to its session/)
+  assert.match(obstacle("/old", "a"), /contains ephemeral znodes/)
+  assert.match(obstacle("/kind", "a"), /mode and TTL of a znode with children/)
+  assert.match(obstacle("/new/below", "a"), /together with its parent/)
+  assert.deepEqual([obstacle("/old", "b"), obstacle("/kind", "b"), obstacle("/new", "a"), obstacle("/new/below", "b")], ["", "", "", ""])
 })
 
-test("too much at once is refused before anything is written", async (t) => {
+test("a copy that exceeds the limit of a transaction is refused before any write", async (t) => {
   const many = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`/a/${10 + i}`, "x"]))
-  const w = await world(t, { "/a": "", ...many, "/b": "" })
+  const w = await setUpComparison(t, { "/a": "", ...many, "/b": "" })
   await assert.rejects(w.copy("b", ...w.c.differences.map((d) => d.at)), { detail: /limited to 20 changes/ })
   assert.deepEqual(w.writes, [])
 })

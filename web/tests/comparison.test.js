@@ -9,7 +9,7 @@ const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const all = { ephemerals: true, counters: false }
 const stop = new AbortController().signal
 
-/** tree is a server's: znodes by path, in the order of their bytes, with slashes first. */
+/** A fake server that exports its znodes in the byte order of their paths, with the slash sorted first. */
 class Server {
   constructor(znodes) {
     this.zxid = 10
@@ -20,9 +20,9 @@ class Server {
     const data = typeof more === "string" ? { data: more } : more
     this.znodes.set(path, { path, mode: "persistent", ttl_ms: 0, created: 0, data: "", encoding: "utf8", acl: open, version: 0, czxid: ++this.zxid, aversion: 0, ...data })
   }
-  text(top, alone) {
+  text(top, topOnly) {
     const key = (path) => Buffer.from(path.replaceAll("/", "\0"))
-    const below = [...this.znodes.values()].filter((z) => z.path === top || (!alone && z.path.startsWith(top === "/" ? "/" : top + "/"))).sort((x, y) => Buffer.compare(key(x.path), key(y.path)))
+    const below = [...this.znodes.values()].filter((z) => z.path === top || (!topOnly && z.path.startsWith(top === "/" ? "/" : top + "/"))).sort((x, y) => Buffer.compare(key(x.path), key(y.path)))
     const parent = (path) => path === "/" ? "" : path.slice(0, path.lastIndexOf("/")) || "/"
     return below.filter((z) => !z.hidden).map(({ version, czxid, aversion, hidden, ...z }) => JSON.stringify({ ...z,
       stat: { version, czxid, aversion, num_children: [...this.znodes.keys()].filter((p) => parent(p) === z.path).length } }) + "\n").join("")
@@ -39,10 +39,10 @@ class Server {
   }
 }
 
-/** told is what holt diff prints. */
-const told = (c) => c.differences.map((d) => `${{ added: "+", removed: "-", changed: "~" }[d.change]} ${d.at}${d.what.length ? ` (${d.what.join(", ")})` : ""}`)
+/** Formats the differences as holt diff prints them. */
+const diffLines = (c) => c.differences.map((d) => `${{ added: "+", removed: "-", changed: "~" }[d.change]} ${d.at}${d.what.length ? ` (${d.what.join(", ")})` : ""}`)
 
-async function compared(server, a, b, options = all) {
+async function compare(server, a, b, options = all) {
   const side = (s) => typeof s === "string" ? new ClusterSource(server.app, s) : s
   const c = new Comparison(side(a), side(b), options)
   await c.run(stop, () => {})
@@ -56,74 +56,74 @@ const sample = () => new Server({
   "/b/who": { acl: [{ scheme: "ip", id: "::1", perms: "r" }] }, "/b/count": { created: 4 }, "/b/new": "", "/b/new/1": "", "/b/new/2": "",
 })
 
-test("paths are in the order of an export", () => {
+test("precedes orders paths as an export does", () => {
   const names = ["", "/a", "/a/b", "/a/b/c", "/a!", "/a-b", "/a-b/c", "/ab", "/z", "/é", "/中", "/\uf900", "/\uff21", "/\u{1f600}"]
   for (const [i, a] of names.entries()) for (const [j, b] of names.entries()) assert.equal(precedes(a, b), i < j, `${a} before ${b}`)
 })
 
-test("two branches differ as holt diff tells it", async () => {
-  const c = await compared(sample(), "/a", "/b")
-  assert.deepEqual(told(c), ["~ /data (data)", "- /e", "- /gone", "- /gone/below", "- /gone-too", "~ /kind (mode)", "+ /new", "+ /new/1", "+ /new/2", "~ /time (ttl)", "~ /who (acl)"])
+test("a comparison of two subtrees lists and counts each kind of difference", async () => {
+  const c = await compare(sample(), "/a", "/b")
+  assert.deepEqual(diffLines(c), ["~ /data (data)", "- /e", "- /gone", "- /gone/below", "- /gone-too", "~ /kind (mode)", "+ /new", "+ /new/1", "+ /new/2", "~ /time (ttl)", "~ /who (acl)"])
   assert.deepEqual(c.counts, { added: 3, removed: 4, changed: 4, same: 3 })
-  assert.deepEqual(told(await compared(sample(), "/a", "/b", { ephemerals: false, counters: true })).filter((l) => /\/e$|count/.test(l)), ["~ /count (counter)"])
+  assert.deepEqual(diffLines(await compare(sample(), "/a", "/b", { ephemerals: false, counters: true })).filter((l) => /\/e$|count/.test(l)), ["~ /count (counter)"])
 })
 
-test("a file is compared, packed or not, with or without ACLs and versions", async () => {
+test("a subtree can be compared with an export file, also one that is gzipped or lacks ACLs and stats", async () => {
   const s = sample(), text = s.text("/b")
   const plain = text.split("\n").filter(Boolean).map((l) => ({ ...JSON.parse(l), stat: undefined, acl: undefined })).map((l) => JSON.stringify(l)).join("\r\n\r\n")
-  const live = told(await compared(s, "/a", "/b"))
+  const live = diffLines(await compare(s, "/a", "/b"))
   const file = (bytes) => new FileSource(new File([bytes], "f"))
-  assert.deepEqual(told(await compared(s, "/a", file(text))), live)
-  assert.deepEqual(told(await compared(s, "/a", file(gzipSync(text)))), live)
-  assert.deepEqual(told(await compared(s, "/a", file("\ufeff" + plain))), live.filter((l) => !l.includes("acl")))
+  assert.deepEqual(diffLines(await compare(s, "/a", file(text))), live)
+  assert.deepEqual(diffLines(await compare(s, "/a", file(gzipSync(text)))), live)
+  assert.deepEqual(diffLines(await compare(s, "/a", file("\ufeff" + plain))), live.filter((l) => !l.includes("acl")))
 })
 
-test("what is no export is told, with its line", async () => {
+test("a comparison fails with a specific error for an invalid export file or a missing subtree", async () => {
   const s = sample(), line = (path, more) => JSON.stringify({ path, mode: "persistent", data: "", encoding: "utf8", ...more }) + "\n"
   for (const [text, want] of [
     ["", /empty/], ["nonsense", /f, line 1: .*Not a line of an export/], [line("/x") + "\n" + line("/y"), /line 3: \/y is not below \/x/], [line("/x") + line("/x/b") + line("/x/a"), /line 3: .*out of order/],
     [line("/x", { data: undefined }), /data is missing/], [line("/x", { mode: "odd" }), /mode "odd"/], [line("/x", { ttl_ms: "0" }), /ttl_ms/], [line("/x") + "z".repeat(41 << 20), /too long/],
-  ]) await assert.rejects(compared(s, "/a", new FileSource(new File([text], "f"))), (err) => want.test(err.detail), String(want))
-  await assert.rejects(compared(s, "/a", "/none"), { code: "no_node" })
+  ]) await assert.rejects(compare(s, "/a", new FileSource(new File([text], "f"))), (err) => want.test(err.detail), String(want))
+  await assert.rejects(compare(s, "/a", "/none"), { code: "no_node" })
 })
 
-test("znodes that one may not read are counted", async () => {
+test("a comparison counts the unreadable znodes", async () => {
   const s = sample()
   s.set("/a/same", { data: "x", hidden: true })
-  const c = await compared(s, "/a", "/b")
+  const c = await compare(s, "/a", "/b")
   assert.equal(c.unreadable, 1)
 })
 
-test("what one side has alone is a branch", async () => {
-  const c = await compared(sample(), "/a", "/b")
+test("the znodes that exist on only one side are grouped into subtrees", async () => {
+  const c = await compare(sample(), "/a", "/b")
   const at = (path) => c.differences[c.index(path)]
   assert.deepEqual(c.subtree(at("/new")).map((d) => d.at), ["/new", "/new/1", "/new/2"])
   assert.deepEqual(c.subtree(at("/gone")).map((d) => d.at), ["/gone", "/gone/below"])
   assert.deepEqual([c.isNested(at("/new/1")), c.isNested(at("/new")), c.isNested(at("/data"))], [true, false, false])
 })
 
-test("a line is compared anew, and takes its place", async () => {
+test("refreshing a difference updates the list and the counts", async () => {
   const s = sample()
-  const c = await compared(s, "/a", "/b")
+  const c = await compare(s, "/a", "/b")
   const at = (path) => c.differences[c.index(path)]
-  const [data, added, gone] = [at("/data"), at("/new"), at("/gone")]
+  const [data, added, deleted] = [at("/data"), at("/new"), at("/gone")]
   s.set("/a/data", "y")
   await c.refresh(data, stop)
   for (const path of ["/new", "/new/1"]) s.set("/a" + path)
   await c.refresh(added, stop)
   for (const path of ["/gone", "/gone/below"]) s.znodes.delete("/a" + path)
-  await c.refresh(gone, stop)
-  assert.deepEqual(told(c), ["- /e", "- /gone-too", "~ /kind (mode)", "+ /new/2", "~ /time (ttl)", "~ /who (acl)"])
+  await c.refresh(deleted, stop)
+  assert.deepEqual(diffLines(c), ["- /e", "- /gone-too", "~ /kind (mode)", "+ /new/2", "~ /time (ttl)", "~ /who (acl)"])
   assert.deepEqual(c.counts, { added: 1, removed: 2, changed: 3, same: 6 })
-  s.set("/a/data", "z") // and back
+  s.set("/a/data", "z") // The data differs again.
   await c.refresh(data, stop)
   assert.deepEqual(c.counts, { added: 1, removed: 2, changed: 4, same: 5 })
-  assert.deepEqual(c.counts, (await compared(s, "/a", "/b")).counts)
+  assert.deepEqual(c.counts, (await compare(s, "/a", "/b")).counts)
 })
 
-test("what is read again is what was compared, or it is told that it is not", async () => {
+test("lines returns the znodes that were compared, or fails with bad_version if they have changed", async () => {
   const s = sample(), file = new FileSource(new File([s.text("/b")], "f"))
-  const c = await compared(s, "/a", file)
+  const c = await compare(s, "/a", file)
   const at = (path) => c.differences[c.index(path)]
   assert.deepEqual((await c.lines("b", at("/new"), false, stop)).map((l) => l.path), ["/b/new", "/b/new/1", "/b/new/2"])
   assert.deepEqual((await c.lines("a", at("/gone"), false, stop)).map((l) => l.data), ["x", "y"])
@@ -134,22 +134,22 @@ test("what is read again is what was compared, or it is told that it is not", as
   }
 })
 
-test("what happens since makes it old, but for what was compared anew", async () => {
+test("a later event in a compared subtree makes the comparison stale until that difference is refreshed", async () => {
   const s = sample()
-  const c = await compared(s, "/a", "/b"), data = c.differences[c.index("/data")]
-  const heard = (path, type = "NodeDataChanged") => c.recordEvents(s.zxid, [{ type, path }])
-  heard("/a/same")
-  assert.equal(c.isStale(), false, "it is in what was read")
+  const c = await compare(s, "/a", "/b"), data = c.differences[c.index("/data")]
+  const recordEvent = (path, type = "NodeDataChanged") => c.recordEvents(s.zxid, [{ type, path }])
+  recordEvent("/a/same")
+  assert.equal(c.isStale(), false, "an event that the comparison already includes made it stale")
   s.set("/a/data", "y")
-  heard("/a/data")
-  heard("/a", "NodeChildrenChanged")
+  recordEvent("/a/data")
+  recordEvent("/a", "NodeChildrenChanged")
   assert.equal(c.isStale(), true)
   await c.refresh(data, stop)
   assert.equal(c.isStale(), false)
   s.set("/elsewhere")
-  heard("/elsewhere", "NodeCreated")
+  recordEvent("/elsewhere", "NodeCreated")
   assert.equal(c.isStale(), false)
   s.set("/b/late")
-  heard("/b/late", "NodeCreated")
+  recordEvent("/b/late", "NodeCreated")
   assert.equal(c.isStale(), true)
 })

@@ -11,12 +11,12 @@ const hostile = [
   "line\nbreak", "tab\tcr\r", "\x1b[31m", "\\x41", "\\", "trailing\\", "\u202egnp.exe", "a\u00adb", "\u2060x", "\u{e0041}", "\u061c'", "é 😀 שלום", "=cmd", "%20", "a=b", "\ufeffbom'\\", "\u2028;id",
 ]
 
-/** words are the arguments that a shell makes of a line. */
+/** Returns the arguments that a shell passes to curl for a command line. */
 const words = (line, shell = "bash") => execFileSync(shell, ["-c", `curl() { printf '%s\\0' "$@"; }; ${line}`]).toString().split("\0").slice(0, -1)
 
-test("a shell takes what is quoted for what it was, and shows it", () => {
+test("quoted text reaches curl unchanged, and is printed without invisible characters", () => {
   assert.deepEqual(words("curl " + hostile.map(quote).join(" ")), hostile)
-  for (const s of hostile) assert.match(quote(s), /^[^\p{Cc}\p{Cf}]*$/u) // nothing hides in the line
+  for (const s of hostile) assert.match(quote(s), /^[^\p{Cc}\p{Cf}]*$/u)
 })
 
 test("quoted text and flags stay text in a POSIX shell", () => {
@@ -27,14 +27,14 @@ test("quoted text and flags stay text in a POSIX shell", () => {
   }
 })
 
-test("a line for curl does what the page does, whatever a znode is called", () => {
+test("a curl command keeps the method, URL, headers and body for any znode name", () => {
   globalThis.location = /** @type {any} */ (new URL("http://127.0.0.1:7070/ui/#/tree"))
   for (const name of hostile.filter(Boolean)) {
     const url = new Api().url("/v1/znodes", "/" + name, { prefix: name })
     const [first, ...rest] = words(curl("PUT", url, { headers: { "If-Match": '"1.2"' }, data: name }))
     assert.equal(first, "-X")
     assert.equal(rest[0], "PUT")
-    assert.doesNotMatch(rest[1], /[{}[\]]/) // curl would make several of it
+    assert.doesNotMatch(rest[1], /[{}[\]]/) // curl would expand these characters into several URLs.
     const sent = new URL(rest[1])
     assert.equal(decodeURIComponent(sent.pathname), "/v1/znodes/" + name)
     assert.equal(sent.searchParams.get("prefix"), name)

@@ -5,36 +5,36 @@ import { Problem } from "../static/connection/problems.js"
 import { Clock } from "./fake-clock.js"
 import { gate, settle, withPolicies } from "./fake-app.js"
 
-/** A live stream that says what it is told to. */
+/** Returns a fake of Live that records the subscriptions. Its emit delivers a message to the listener. */
 function stream(api = withPolicies({})) {
-  const s = /** @type {any} */ ({ api, state: { zxid: 7 }, wanted: {}, subscribe: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
+  const s = /** @type {any} */ ({ api, state: { zxid: 7 }, subscriptions: {}, subscribe: (/** @type {string} */ owner, /** @type {any} */ subscription) => { s.subscriptions[owner] = subscription }, listen: (/** @type {any} */ fn) => { s.emit = fn } })
   return s
 }
 const event = (/** @type {string} */ path, type = "NodeCreated") => ({ type, path })
 
-test("only what is below the path is kept, in order", () => {
+test("the log records only the events at and below the followed path, in order", () => {
   const live = stream()
   const log = new EventLog(live)
-  live.say({ kind: "events", zxid: 1, events: [event("/app/early")] })
+  live.emit({ kind: "events", zxid: 1, events: [event("/app/early")] })
   log.follow("/app")
-  assert.deepEqual(live.wanted.events, { paths: ["/app"], recursive: true })
-  live.say({ kind: "events", zxid: 2, events: [event("/app/a"), event("/apple"), event("/app")] })
-  live.say({ kind: "events", zxid: 3, events: [{ ...event("/app/a", "NodeDeleted"), cause: "session_expired" }] })
+  assert.deepEqual(live.subscriptions.events, { paths: ["/app"], recursive: true })
+  live.emit({ kind: "events", zxid: 2, events: [event("/app/a"), event("/apple"), event("/app")] })
+  live.emit({ kind: "events", zxid: 3, events: [{ ...event("/app/a", "NodeDeleted"), cause: "session_expired" }] })
   assert.deepEqual(log.lines.map((l) => [l.n, l.zxid, l.type, l.path, l.cause]),
     [[1, 2, "NodeCreated", "/app/a", undefined], [2, 2, "NodeCreated", "/app", undefined], [3, 3, "NodeDeleted", "/app/a", "session_expired"]])
   log.follow("")
-  assert.equal(live.wanted.events, null)
-  live.say({ kind: "events", zxid: 4, events: [event("/app/late")] })
+  assert.equal(live.subscriptions.events, null)
+  live.emit({ kind: "events", zxid: 4, events: [event("/app/late")] })
   assert.equal(log.lines.length, 3)
 })
 
-test("what may be missing, and another path, are lines that no filter hides", () => {
+test("filters select events, but never hide the notes about a reset or a new path", () => {
   const live = stream()
   const log = new EventLog(live)
   log.follow("/a")
   assert.equal(log.lines.length, 0)
-  live.say({ kind: "events", zxid: 2, events: [event("/a/one"), event("/a/two", "NodeDataChanged")] })
-  live.say({ kind: "reset", zxid: 9, reason: "history" })
+  live.emit({ kind: "events", zxid: 2, events: [event("/a/one"), event("/a/two", "NodeDataChanged")] })
+  live.emit({ kind: "reset", zxid: 9, reason: "history" })
   log.follow("/b")
   const notes = log.select("NodeDeleted", "nothing").map((l) => l.note)
   assert.equal(notes.length, 2)
@@ -44,11 +44,11 @@ test("what may be missing, and another path, are lines that no filter hides", ()
   assert.deepEqual(log.select("", "tw").filter((l) => !l.note).map((l) => l.path), ["/a/two"])
 })
 
-test("the oldest lines fall off, and are counted", () => {
+test("a full log drops its oldest lines and counts them", () => {
   const live = stream()
   const log = new EventLog(live)
   log.follow("/")
-  for (let i = 0; i < 2 * LOG_MAX; i++) live.say({ kind: "events", zxid: i, events: [event("/" + i)] })
+  for (let i = 0; i < 2 * LOG_MAX; i++) live.emit({ kind: "events", zxid: i, events: [event("/" + i)] })
   assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2)
   assert.equal(log.dropped + log.lines.length, 2 * LOG_MAX)
   assert.equal(log.lines.at(-1)?.n, 2 * LOG_MAX)
@@ -56,7 +56,7 @@ test("the oldest lines fall off, and are counted", () => {
   assert.equal(log.dropped + log.lines.length, 0)
 })
 
-test("an export is a JSON object a line", () => {
+test("an export has one JSON object on each line", () => {
   const out = ndjson([{ n: 1, seen: 0, zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { n: 2, seen: 1, zxid: 3, note: "lost" }])
   assert.deepEqual(out.trimEnd().split("\n").map((l) => JSON.parse(l)), [
     { seen: "1970-01-01T00:00:00.000Z", zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
@@ -68,14 +68,14 @@ test("the readable subtrees below a closed path are followed, and change with th
   const log = new EventLog(live)
   log.follow("/")
   await settle()
-  assert.deepEqual(live.wanted.events, { paths: ["/", "/shop", "/teams/pay"], recursive: true, since: 7 })
+  assert.deepEqual(live.subscriptions.events, { paths: ["/", "/shop", "/teams/pay"], recursive: true, since: 7 })
   assert.match(log.describe(), /^Following \/shop, \/teams\/pay and below/)
-  live.say({ kind: "events", zxid: 8, events: [event("/shop/a")] })
+  live.emit({ kind: "events", zxid: 8, events: [event("/shop/a")] })
 
   Object.assign(policies, { "/shop": "", "/teams/pay": "", "/other": "r" })
-  live.say({ kind: "reset", zxid: 9, reason: "login" })
+  live.emit({ kind: "reset", zxid: 9, reason: "login" })
   await settle()
-  assert.deepEqual(live.wanted.events, { paths: ["/", "/other"], recursive: true, since: 9 })
+  assert.deepEqual(live.subscriptions.events, { paths: ["/", "/other"], recursive: true, since: 9 })
   assert.deepEqual(log.lines, [])
 
   log.follow("/shop")
@@ -99,8 +99,8 @@ async function followWithHistory() {
 
 test("live events do not wait for the history, and a change that both report is listed once", async () => {
   const { live, respond, paths } = await followWithHistory()
-  live.say({ kind: "events", zxid: 7, events: [event("/app/both", "NodeDeleted")] })
-  live.say({ kind: "events", zxid: 8, events: [event("/app/new")] })
+  live.emit({ kind: "events", zxid: 7, events: [event("/app/both", "NodeDeleted")] })
+  live.emit({ kind: "events", zxid: 8, events: [event("/app/new")] })
   assert.deepEqual(paths(), ["/app/both", "/app/new"])
   await respond("/app/both", "/app/old", "/app/oldest")
   assert.deepEqual(paths(), ["/app/oldest", "/app/old", "note", "/app/both", "/app/new"])
@@ -109,7 +109,7 @@ test("live events do not wait for the history, and a change that both report is 
 test("the history that one user requested is not shown to the next", async () => {
   const { live, respond, paths } = await followWithHistory()
   live.api.get = async () => ({ access: { may: "" } })
-  live.say({ kind: "reset", zxid: 9, reason: "login" })
+  live.emit({ kind: "reset", zxid: 9, reason: "login" })
   await respond("/app/secret")
   assert.deepEqual(paths(), [])
 })

@@ -32,7 +32,7 @@ class Text extends Node {
 class Element extends Node {
   constructor(tag) {
     super()
-    Object.assign(this, { tag, nodeName: tag.toUpperCase(), nodes: [], attributes: {}, heard: {}, dataset: {}, value: "", files: [], checked: false, classList: { add() {}, remove() {}, toggle() {} } })
+    Object.assign(this, { tag, nodeName: tag.toUpperCase(), nodes: [], attributes: {}, listeners: {}, dataset: {}, value: "", files: [], checked: false, classList: { add() {}, remove() {}, toggle() {} } })
   }
   get childNodes() {
     return this.nodes
@@ -76,10 +76,10 @@ class Element extends Node {
     return this.children.flatMap((c) => [c, ...c.all()])
   }
   addEventListener(type, fn) {
-    ;(this.heard[type] ||= new Set()).add(fn)
+    ;(this.listeners[type] ||= new Set()).add(fn)
   }
   fire(type, more) {
-    for (const fn of this.heard[type] || []) fn({ type, target: this, currentTarget: this, preventDefault() {}, ...more })
+    for (const fn of this.listeners[type] || []) fn({ type, target: this, currentTarget: this, preventDefault() {}, ...more })
   }
   getAttributeNames() {
     return Object.keys(this.attributes)
@@ -118,22 +118,22 @@ export async function settle() {
   for (let i = 0; i < 50; i++) await new Promise((done) => setImmediate(done))
 }
 
-/** Creates a fake app whose requests are handled by answer(method, url, request). @param {import("node:test").TestContext} t */
-export function page(t, answer) {
+/** Creates a fake app whose requests are handled by respond(method, url, request). @param {import("node:test").TestContext} t */
+export function page(t, respond) {
   const body = new Element("body")
   Object.assign(globalThis, { window: globalThis, Element, document: { body, hidden: false, createTextNode: (text) => new Text(text), createElement: (tag) => new Element(tag), createElementNS: (_, tag) => new Element(tag), querySelector: () => null }, location: new URL("http://x/ui/"), addEventListener() {}, removeEventListener() {}, dispatchEvent() {}, confirm: () => true })
-  t.mock.method(globalThis, "fetch", async (url, ask) => answer(ask.method, new URL(url, "http://x"), ask))
-  const said = [], gone = [], api = new Api()
+  t.mock.method(globalThis, "fetch", async (url, options) => respond(options.method, new URL(url, "http://x"), options))
+  const shownMessages = [], navigations = [], api = new Api()
   const app = {
     api, config: { member: "n1" }, guards: new Set(), readOnly: () => false,
-    shell: { toast: (text) => { said.push(text); return { close() {} } }, showError: (err) => said.push(err.message), tools: new Element("div"), curl() {} },
+    shell: { toast: (text) => { shownMessages.push(text); return { close() {} } }, showError: (err) => shownMessages.push(err.message), tools: new Element("div"), curl() {} },
     settings: { get: (_, otherwise = "") => otherwise, set() {} },
-    route: { go: (to) => gone.push(to), address: { section: "events", query: {} } },
+    route: { go: (to) => navigations.push(to), address: { section: "events", query: {} } },
     selection: { list: () => [], toggle() {} },
   }
   const named = (name, within = body) => within.all().filter((e) => ["button", "a", "li"].includes(e.tag) && e.textContent.trim() === name)
   return {
-    app, said, gone, body,
+    app, shownMessages, navigations, body,
     /** Clicks the last element with the name. */
     click(name, within) {
       const e = named(name, within).at(-1)
@@ -149,10 +149,10 @@ export function page(t, answer) {
 }
 
 /** Creates a response of the server. */
-export const told = (zxid, body, more = {}) => new Response(typeof body === "string" ? body : JSON.stringify(body), { ...more, headers: { "Holt-Zxid": String(zxid), ...more.headers } })
+export const serverResponse = (zxid, body, more = {}) => new Response(typeof body === "string" ? body : JSON.stringify(body), { ...more, headers: { "Holt-Zxid": String(zxid), ...more.headers } })
 
 /** Creates an error response. */
-export const refused = (zxid, status, code) => told(zxid, { status, code, zxid }, { status })
+export const errorResponse = (zxid, status, code) => serverResponse(zxid, { status, code, zxid }, { status })
 
 /** Delays a response: held is a promise that open resolves, optionally with the response. */
 export function gate() {

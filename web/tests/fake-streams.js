@@ -39,7 +39,7 @@ export class Connection {
   }
 }
 
-/** Handles requests for /v1/watch and passes all others to answer. advance moves the virtual time. */
+/** Handles requests for /v1/watch and passes all others to respond. advance moves the virtual time. */
 export class Streams {
   /** @param {import("node:test").TestContext} t */
   constructor(t) {
@@ -50,9 +50,9 @@ export class Streams {
     this.lineage = ""
     this.last = null
     /** @type {(url: URL) => Response | Promise<Response>} */
-    this.answer = () => cluster("n1")
+    this.respond = () => cluster("n1")
     t.mock.method(globalThis, "fetch", async (url, { signal }) => {
-      if (!url.startsWith("/v1/watch")) return this.answer(new URL(url, "http://x"))
+      if (!url.startsWith("/v1/watch")) return this.respond(new URL(url, "http://x"))
       this.urls.push(url)
       if (this.status !== 200) return new Response(this.problem, { status: this.status })
       this.last = new Connection(signal)

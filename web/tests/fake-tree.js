@@ -9,16 +9,16 @@ export class Tree {
   constructor() {
     this.zxid = 0
     this.dirs = new Map([["/", this.znode("/")]])
-    this.asked = []
+    this.requested = []
     this.failing = false
     this.held = () => undefined
   }
   znode(path) {
-    return { path, kids: new Map(), stat: { version: 0, cversion: 0, aversion: 0, czxid: this.zxid, mzxid: this.zxid, pzxid: this.zxid, ctime: 0, mtime: 0,
+    return { path, childrenOf: new Map(), stat: { version: 0, cversion: 0, aversion: 0, czxid: this.zxid, mzxid: this.zxid, pzxid: this.zxid, ctime: 0, mtime: 0,
       ephemeral_owner: "", data_length: 0, num_children: 0 } }
   }
   find(path) {
-    return path.split("/").filter(Boolean).reduce((z, name) => z?.kids.get(name), this.dirs.get("/"))
+    return path.split("/").filter(Boolean).reduce((z, name) => z?.childrenOf.get(name), this.dirs.get("/"))
   }
   split(path) {
     const at = path.lastIndexOf("/")
@@ -27,19 +27,19 @@ export class Tree {
   create(path) {
     this.zxid++
     const [dir, name] = this.split(path)
-    dir.kids.set(name, this.znode(path))
-    this.moved(dir)
+    dir.childrenOf.set(name, this.znode(path))
+    this.childrenChanged(dir)
     return { zxid: this.zxid, events: [{ type: "NodeCreated", path }, { type: "NodeChildrenChanged", path: dir.path }] }
   }
   remove(path) {
     this.zxid++
     const [dir, name] = this.split(path)
-    dir.kids.delete(name)
-    this.moved(dir)
+    dir.childrenOf.delete(name)
+    this.childrenChanged(dir)
     return { zxid: this.zxid, events: [{ type: "NodeDeleted", path }, { type: "NodeChildrenChanged", path: dir.path }] }
   }
-  moved(dir) {
-    Object.assign(dir.stat, { cversion: dir.stat.cversion + 1, pzxid: this.zxid, num_children: dir.kids.size })
+  childrenChanged(dir) {
+    Object.assign(dir.stat, { cversion: dir.stat.cversion + 1, pzxid: this.zxid, num_children: dir.childrenOf.size })
   }
   set(path, length = 1) {
     this.zxid++
@@ -52,8 +52,8 @@ export class Tree {
     for (let i = 0; i < n; i++) this.create(`${path}/n${String(i).padStart(5, "0")}`)
   }
   /** @param {URL} url */
-  async answer(url) {
-    this.asked.push(decodeURIComponent(url.pathname.replace("/v1/children", "") || "/") + url.search)
+  async respond(url) {
+    this.requested.push(decodeURIComponent(url.pathname.replace("/v1/children", "") || "/") + url.search)
     if (this.failing) throw new Error("down")
     const response = this.children(decodeURIComponent(url.pathname.replace("/v1/children", "")), url.searchParams)
     await this.held(url) // the state has been read, but the response may be delayed
@@ -63,11 +63,11 @@ export class Tree {
     const headers = { "Holt-Zxid": String(this.zxid), "Content-Type": "application/problem+json" }
     const dir = this.find(path)
     if (!dir) return new Response(JSON.stringify({ code: "no_node", status: 404, zxid: this.zxid }), { status: 404, headers })
-    let names = [...dir.kids.keys()].sort()
+    let names = [...dir.childrenOf.keys()].sort()
     const offset = query.has("prefix") ? names.filter((n) => n < query.get("prefix")).length : Number(query.get("offset"))
     names = names.slice(offset).filter((n) => n.startsWith(query.get("prefix") || ""))
     const page = names.slice(0, Number(query.get("limit")))
-    const children = page.map((name) => ({ name, stat: dir.kids.get(name).stat, mode: "persistent", ttl_ms: 0 }))
+    const children = page.map((name) => ({ name, stat: dir.childrenOf.get(name).stat, mode: "persistent", ttl_ms: 0 }))
     return new Response(JSON.stringify({ path, children, stat: dir.stat, next: names.length > page.length ? page.at(-1) : "", offset }), { headers })
   }
 }
@@ -89,7 +89,7 @@ export class FakeLive {
   reloaded() {
     this.resets++
   }
-  tell({ zxid, events }) {
+  emit({ zxid, events }) {
     this.api.observeZxid(zxid)
     this.state.zxid = zxid
     this.fn({ kind: "events", zxid, events })
@@ -99,31 +99,32 @@ export class FakeLive {
   }
 }
 
-/** @param {import("node:test").TestContext} t */
-export function story(t, n = 0) {
+/** Creates a store for a tree in which /d has n children, or does not exist if n is negative.
+ * @param {import("node:test").TestContext} t */
+export function setUp(t, n = 0) {
   const clock = new Streams(t)
   const tree = new Tree()
   if (n >= 0) tree.fill("/d", n)
-  clock.answer = (url) => tree.answer(url)
+  clock.respond = (url) => tree.respond(url)
   const api = new Api()
   api.observeZxid(tree.zxid)
   const live = new FakeLive(api)
   const store = new Store(api, live)
-  const told = []
-  store.listen((c) => told.push(c.names ? `${c.kind} ${c.path} ${c.names.length}` : `${c.kind} ${c.path}`))
+  const notifications = []
+  store.listen((c) => notifications.push(c.names ? `${c.kind} ${c.path} ${c.names.length}` : `${c.kind} ${c.path}`))
   const names = (from, to) => Array.from({ length: to - from }, (_, i) => store.directory("/d")?.rowAt(from + i)?.name)
   t.after(() => store.close("/d"))
-  return { clock, tree, live, store, told, names, pass: (ms = 1000) => clock.advance(ms) }
+  return { clock, tree, live, store, notifications, names, pass: (ms = 1000) => clock.advance(ms) }
 }
 
-/** Delays the responses to all further requests until go is called. @param {Tree} tree */
-export function hold(tree, which = () => true) {
-  let go = () => {}
-  const held = new Promise((done) => { go = () => done(undefined) })
-  tree.held = (url) => (which(url) ? held : undefined)
+/** Delays the responses to matching requests until the returned function is called. @param {Tree} tree */
+export function hold(tree, matches = () => true) {
+  let release = () => {}
+  const held = new Promise((done) => { release = () => done(undefined) })
+  tree.held = (url) => (matches(url) ? held : undefined)
   return () => {
     tree.held = () => undefined
-    go()
+    release()
   }
 }
 

@@ -3,13 +3,13 @@ import assert from "node:assert/strict"
 import { FlatTree, OPEN_MAX } from "../static/tree/flat-tree.js"
 import { makeSelection, SELECT_MAX } from "../static/tree/tree-row.js"
 
-/** A store of names: kids says which a directory has; far are the directories whose places are not known. */
-function fake(kids, far = new Set()) {
+/** Returns a store with the given child names by path. The directories in unloaded know only their counts. */
+function fakeStore(childrenOf, unloaded = new Set()) {
   const dirs = new Map()
   const store = {
     open(path) {
-      dirs.set(path, { path, get status() { return kids[path] ? "ready" : "loading" }, get count() { return (kids[path] || []).length },
-        stat: null, rowAt: (i) => far.has(path) ? undefined : row(path, kids[path][i]), indexOf: (name) => far.has(path) ? -1 : (kids[path] || []).indexOf(name) })
+      dirs.set(path, { path, get status() { return childrenOf[path] ? "ready" : "loading" }, get count() { return (childrenOf[path] || []).length },
+        stat: null, rowAt: (i) => unloaded.has(path) ? undefined : row(path, childrenOf[path][i]), indexOf: (name) => unloaded.has(path) ? -1 : (childrenOf[path] || []).indexOf(name) })
     },
     close: (path) => dirs.delete(path),
     directory: (path) => dirs.get(path),
@@ -20,31 +20,31 @@ function fake(kids, far = new Set()) {
 const join = (dir, name) => dir === "/" ? "/" + name : dir + "/" + name
 const row = (dir, name) => ({ name, path: join(dir, name), stat: { num_children: 1 } })
 
-/** plain lists the rows as one would by hand. */
-function plain(kids, open, dir = "/", level = 2) {
-  return (kids[dir] || []).flatMap((name, i) => {
+/** Lists the rows by naive recursion. */
+function expectedRows(childrenOf, open, dir = "/", level = 2) {
+  return (childrenOf[dir] || []).flatMap((name, i) => {
     const path = join(dir, name)
-    const below = !open.has(path) ? [] : kids[path] ? plain(kids, open, path, level + 1) : [[path + "//", level + 1, 1]]
+    const below = !open.has(path) ? [] : childrenOf[path] ? expectedRows(childrenOf, open, path, level + 1) : [[path + "//", level + 1, 1]]
     return [[path, level, i + 1], ...below]
   })
 }
 const listed = (flat) => Array.from({ length: flat.length }, (_, i) => flat.at(i)).map((x) => [x.key, x.level, x.pos])
 
-test("the rows are those of a list made by hand, whatever is open", () => {
+test("the rows match a naive model after random expanding and collapsing", () => {
   let seed = 7
-  const chance = (n) => (seed = (seed * 1103515245 + 12345) & 0x7fffffff) % n
+  const random = (n) => (seed = (seed * 1103515245 + 12345) & 0x7fffffff) % n
   for (let round = 0; round < 200; round++) {
-    const kids = { "/": Array.from({ length: chance(6) }, (_, i) => "n" + i) }
-    const all = kids["/"].map((n) => "/" + n)
+    const childrenOf = { "/": Array.from({ length: random(6) }, (_, i) => "n" + i) }
+    const all = childrenOf["/"].map((n) => "/" + n)
     for (const path of all) {
-      if (path.split("/").length > 4 || chance(4) === 0) continue // its children are not here yet
-      kids[path] = Array.from({ length: chance(4) }, (_, i) => "k" + i)
-      all.push(...kids[path].map((n) => join(path, n)))
+      if (path.split("/").length > 4 || random(4) === 0) continue // Its children are not loaded yet.
+      childrenOf[path] = Array.from({ length: random(4) }, (_, i) => "k" + i)
+      all.push(...childrenOf[path].map((n) => join(path, n)))
     }
-    const flat = new FlatTree(fake(kids))
+    const flat = new FlatTree(fakeStore(childrenOf))
     const open = new Set(["/"])
     for (let step = 0; step < 8 && all.length; step++) {
-      const path = all[chance(all.length)]
+      const path = all[random(all.length)]
       if (open.has(path)) {
         for (const p of [...open]) if (p === path || p.startsWith(path + "/")) open.delete(p)
         flat.collapse(path)
@@ -53,7 +53,7 @@ test("the rows are those of a list made by hand, whatever is open", () => {
         flat.open(path)
       }
       flat.measure()
-      const want = [["/", 1, 1], ...plain(kids, open)]
+      const want = [["/", 1, 1], ...expectedRows(childrenOf, open)]
       assert.deepEqual(listed(flat), want)
       for (const [i, [key]] of want.entries()) if (!key.endsWith("//")) assert.equal(flat.find(key), i)
       assert.equal(flat.find("/none/at/all"), -1)
@@ -61,46 +61,46 @@ test("the rows are those of a list made by hand, whatever is open", () => {
   }
 })
 
-test("what came and went moves the open directories behind it", () => {
-  const kids = { "/": ["a", "c"], "/c": ["x"] }
-  const flat = new FlatTree(fake(kids))
+test("adding or removing a sibling shifts the rows of an expanded directory after it", () => {
+  const childrenOf = { "/": ["a", "c"], "/c": ["x"] }
+  const flat = new FlatTree(fakeStore(childrenOf))
   flat.open("/c")
-  kids["/"] = ["a", "b", "c"]
+  childrenOf["/"] = ["a", "b", "c"]
   flat.measure()
   assert.equal(flat.find("/c/x"), 4)
-  kids["/"] = ["c"]
+  childrenOf["/"] = ["c"]
   flat.measure()
   assert.equal(flat.find("/c/x"), 2)
   assert.equal(flat.length, 3)
 })
 
-test("an open directory whose place is not known is not among the rows", () => {
-  const far = new Set(["/"])
-  const flat = new FlatTree(fake({ "/": ["a", "b"], "/b": ["x"] }, far))
+test("the children of an expanded directory are not listed until its own index is known", () => {
+  const unloaded = new Set(["/"])
+  const flat = new FlatTree(fakeStore({ "/": ["a", "b"], "/b": ["x"] }, unloaded))
   flat.open("/b")
   assert.equal(flat.length, 3)
   assert.equal(flat.find("/b/x"), -1)
   assert.deepEqual([flat.at(2).path, flat.at(2).pos, flat.at(2).size], ["", 2, 2])
-  far.clear()
+  unloaded.clear()
   flat.measure()
   assert.equal(flat.find("/b/x"), 3)
 })
 
-test("a directory of a million children costs no more than one of ten", () => {
-  const store = fake({ "/": ["big"] })
+test("finding one row among a million children reads only that row", () => {
+  const store = fakeStore({ "/": ["big"] })
   const flat = new FlatTree(store)
   flat.open("/big")
-  let asked = 0
+  let requested = 0
   Object.defineProperties(store.directory("/big"), { count: { value: 1e6 }, status: { value: "ready" } })
-  store.directory("/big").rowAt = (i) => { asked++; return row("/big", "m" + i) }
+  store.directory("/big").rowAt = (i) => { requested++; return row("/big", "m" + i) }
   flat.measure()
   assert.equal(flat.length, 1000002)
   assert.equal(flat.at(999999).path, "/big/m999997")
-  assert.equal(asked, 1)
+  assert.equal(requested, 1)
 })
 
-test("no more are open than OPEN_MAX, and closing gives room", () => {
-  const store = fake({})
+test("at most OPEN_MAX directories are expanded, and collapsing one allows another", () => {
+  const store = fakeStore({})
   const flat = new FlatTree(store)
   for (let i = 1; i < OPEN_MAX; i++) assert.ok(flat.open("/" + i))
   assert.ok(!flat.open("/more"))
@@ -110,10 +110,10 @@ test("no more are open than OPEN_MAX, and closing gives room", () => {
   assert.equal(store.dirs.size, 0)
 })
 
-test("marks are bounded, never the root, and told of", () => {
+test("the selection excludes the root, has at most SELECT_MAX paths, and does not call a removed listener", () => {
   const marks = makeSelection()
-  let told = 0
-  const stop = marks.listen(() => told++)
+  let notifications = 0
+  const stop = marks.listen(() => notifications++)
   marks.toggle("/")
   assert.deepEqual(marks.list(), [])
   for (let i = 0; i < SELECT_MAX + 5; i++) marks.toggle("/" + i)
@@ -121,7 +121,7 @@ test("marks are bounded, never the root, and told of", () => {
   marks.toggle("/0")
   assert.ok(!marks.has("/0") && marks.has("/1"))
   stop()
-  const before = told
+  const before = notifications
   marks.clear()
-  assert.deepEqual([marks.list(), told], [[], before])
+  assert.deepEqual([marks.list(), notifications], [[], before])
 })

@@ -1,11 +1,11 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { versionReader } from "../static/tree/znode/history-diff.js"
-import { page, refused, told } from "./fake-app.js"
+import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 test("only a version before the stretch takes a request of its own", async (t) => {
   const stretch = [{ zxid: 9, path: "/a/x", data: "new" }, { zxid: 9, path: "/a/y", data_length: 20000 }, { zxid: 5, path: "/a/x", data: "old" }]
-  const { app } = page(t, (_, url) => told(9, { changes: url.pathname.endsWith("/a") ? stretch : [{ data: "oldest" }] }))
+  const { app } = page(t, (_, url) => serverResponse(9, { changes: url.pathname.endsWith("/a") ? stretch : [{ data: "oldest" }] }))
   const read = versionReader(app, "/a", () => ({ recursive: true }))
   const versions = await Promise.all([read("/a/x", 9), read("/a/x", 8), read("/a/y", 9), read("/a/y", 8)])
   assert.deepEqual(versions.map((version) => version.data ?? version.size), ["new", "old", 20000, "oldest"])
@@ -14,10 +14,10 @@ test("only a version before the stretch takes a request of its own", async (t) =
 
 test("a large value is not downloaded from a member without max_data", async (t) => {
   const { app } = page(t, (method, { searchParams }) => {
-    if (searchParams.has("max_data")) return refused(9, 400, "bad_arguments")
-    if (method === "HEAD") return told(9, "", { headers: { "Znode-Data-Length": "20000", "Znode-Mzxid": "9" } })
+    if (searchParams.has("max_data")) return errorResponse(9, 400, "bad_arguments")
+    if (method === "HEAD") return serverResponse(9, "", { headers: { "Znode-Data-Length": "20000", "Znode-Mzxid": "9" } })
     assert.doesNotMatch(searchParams.get("include"), /data/)
-    return told(9, { changes: [{ zxid: 9 }] })
+    return serverResponse(9, { changes: [{ zxid: 9 }] })
   })
   assert.deepEqual(await versionReader(app, "/a", () => ({}))("/a", 9), { zxid: 9, size: 20000 })
 })

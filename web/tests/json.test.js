@@ -1,4 +1,4 @@
-// JSON against the browser's own parser, and what it does that the parser does not.
+// Tests of the JSON checker, formatter and viewer.
 
 import assert from "node:assert/strict"
 import { test } from "node:test"
@@ -15,10 +15,10 @@ const parses = (text) => {
   }
 }
 
-test("it finds errors where JSON.parse does, and nowhere else", () => {
+test("jsonErrors rejects the same texts as JSON.parse, and formatting keeps the value of the others", () => {
   const good = ["1", "-0.5e+3", '"a\\u00e9\\n"', "[]", "{}", " [1, {\"a\": [null, true, false]}, \"x\"] ", '{"a":{"b":[]},"c":{}}', "[[[[]]]]"]
   for (const g of good) assert.deepEqual(jsonErrors(g), [], g)
-  // Each of them with one character gone, doubled or another in its place.
+  // Insert, replace or delete one character at each position.
   let bad = 0
   for (const g of good) {
     for (let i = 0; i <= g.length; i++) {
@@ -36,28 +36,28 @@ test("it finds errors where JSON.parse does, and nowhere else", () => {
 })
 
 test("errors have their line and column", () => {
-  for (const [text, line, column, says] of /** @type {[string, number, number, RegExp][]} */ ([
+  for (const [text, line, column, wantMessage] of /** @type {[string, number, number, RegExp][]} */ ([
     ['{\n  "a": 1,\n  b: 2\n}', 3, 3, /key/], ['["a\nb"]', 1, 2, /Unclosed/], ['{"a": "b', 1, 7, /Unclosed/], ["[1,]", 1, 4, /a value/],
     ["[1", 1, 3, /text ends/], ['{"a" 1}', 1, 6, /colon/], ["1 2", 1, 3, /the end of the text/], ['["\\x"]', 1, 2, /escape/], ["", 1, 1, /a value/], ["[01]", 1, 2, /value/], ["[\u00a01]", 1, 2, /value/]])) {
     const [p] = jsonErrors(text)
     assert.deepEqual([p.line, p.column], [line, column], JSON.stringify([text, p]))
-    assert.match(p.message, says)
+    assert.match(p.message, wantMessage)
   }
 })
 
-test("a key that appears twice is told of, in its own object only", () => {
+test("a duplicate key is reported only within one object", () => {
   assert.equal(jsonErrors('{"a":{"a":1},"b":[{"a":2},{"a":3}]}').length, 0)
   const found = jsonErrors('{"a":1,\n "a":2}')
   assert.deepEqual(found.map((p) => [p.line, p.column]), [[2, 2]])
   assert.match(found[0].message, /twice/)
 })
 
-test("formatting keeps what is written: numbers, escapes, repeated keys", () => {
+test("formatting keeps numbers, escapes and duplicate keys as they are written", () => {
   assert.equal(jsonFormat('{"n":123456789012345678901234567890.10,"n":1E400,"s":"\\u0041\\/","e":[],"o":{ }}'),
     '{\n  "n": 123456789012345678901234567890.10,\n  "n": 1E400,\n  "s": "\\u0041\\/",\n  "e": [],\n  "o": {}\n}')
 })
 
-test("members are taken apart one level at a time, so many at once", () => {
+test("jsonMembers returns the members of one level, a page at a time", () => {
   const text = '{"a": [1, {"x": "]}"}], "b" : "c,d", "e":{}}'
   const { members, next } = jsonMembers(text, true, 1, 2)
   assert.deepEqual(members.map((m) => [m.key, text.slice(m.start, m.end)]), [['"a"', '[1, {"x": "]}"}]'], ['"b"', '"c,d"']])
@@ -65,7 +65,7 @@ test("members are taken apart one level at a time, so many at once", () => {
   assert.equal(jsonMembers(text, true, next, 2).next, -1)
 })
 
-test("depth and length do no harm", () => {
+test("very deep and very long JSON is parsed without errors", () => {
   const deep = "[".repeat(200000) + "]".repeat(200000)
   assert.deepEqual(jsonErrors(deep), [])
   assert.equal(jsonMembers(deep, false, 1, 10).members.length, 1)

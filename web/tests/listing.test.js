@@ -3,10 +3,10 @@ import assert from "node:assert/strict"
 import { sessionsView } from "../static/sessions/sessions.js"
 import { watchesView } from "../static/watches/watches.js"
 import { Clock } from "./fake-clock.js"
-import { page, refused, settle, told } from "./fake-app.js"
+import { page, errorResponse, settle, serverResponse } from "./fake-app.js"
 
-/** at is a place with a query. */
-const at = (section, query) => ({ section, path: "", query: new URLSearchParams(query) })
+/** Returns the address of a view with a query. */
+const addressOf = (section, query) => ({ section, path: "", query: new URLSearchParams(query) })
 
 for (const [section, view, from, to, body] of [
   ["watches", watchesView, "path=/one", "path=/two", { watches: [{ owner: "s1", path: "/one", mode: "data" }], next: "" }],
@@ -16,25 +16,25 @@ for (const [section, view, from, to, body] of [
     const clock = new Clock(t)
     let busy = false
     const p = page(t, (_, url) => {
-      if (busy) return refused(5, 429, "throttled")
-      return told(5, url.pathname === "/v1/streams" ? { member: "n1", count: 0, streams: [] } : body)
+      if (busy) return errorResponse(5, 429, "throttled")
+      return serverResponse(5, url.pathname === "/v1/streams" ? { member: "n1", count: 0, streams: [] } : body)
     })
-    const v = view(p.app, at(section, from))
+    const v = view(p.app, addressOf(section, from))
     t.after(() => v.close())
     p.body.append(v.element)
     await settle()
     assert.ok(p.has("s1"))
     assert.doesNotMatch(p.text(), /internal error/)
     busy = true
-    v.update(at(section, to))
-    assert.ok(!p.has("s1"), "not known yet")
+    v.update(addressOf(section, to))
+    assert.ok(!p.has("s1"), "the previous page is still shown while the next one loads")
     await settle()
     assert.ok(!p.has("s1"))
     assert.match(p.text(), /The server is busy/)
     busy = false
     clock.pass(5000)
     await settle()
-    assert.ok(p.has("s1"), "it is tried again")
+    assert.ok(p.has("s1"), "the failed page was not read again")
     assert.doesNotMatch(p.text(), /The server is busy/)
   })
 }

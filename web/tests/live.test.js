@@ -8,13 +8,13 @@ import { cluster, settle, Streams } from "./fake-streams.js"
 
 const changed = (path) => ({ type: "NodeDataChanged", path })
 
-test("the union of wishes has each path once, the most needed of everyone first", () => {
+test("union lists each path once, and takes paths from the subscriptions in turn", () => {
   assert.deepEqual(union([{ paths: ["/a", "/b", "/c"] }, { paths: ["/d", "/a"] }]), { paths: ["/a", "/d", "/b", "/c"], recursive: false })
   assert.deepEqual(union([{ paths: ["/a"] }, { paths: ["/"], recursive: true }]), { paths: ["/a", "/"], recursive: true })
   assert.deepEqual(union([]), { paths: ["/"], recursive: false })
 })
 
-test("no wish makes a stream larger than the server takes", () => {
+test("union stays within the server's limits on the number and the length of paths", () => {
   const many = Array.from({ length: 2000 }, (_, i) => `/d/${i}`)
   assert.equal(union([{ paths: many }]).paths.length, 512)
   const long = Array.from({ length: 100 }, (_, i) => `/${"ü".repeat(300)}${i}`)
@@ -26,13 +26,13 @@ test("the reserved subtree is left out of the shared stream", () => {
   assert.deepEqual(union([{ paths: ["/holt", "/holt/x", "/holter", "/a/holt"] }]).paths, ["/holter", "/a/holt"])
 })
 
-test("a path that no server takes is nobody's loss", () => {
+test("union omits invalid paths, which would make the server reject the shared stream", () => {
   const bad = ["", "a", "/a/", "/a//b", "/../x", "/\0", "/\ud800", "/" + "ü".repeat(2048), "/a".repeat(129)]
   assert.deepEqual(union([{ paths: [...bad, "/" + "ü".repeat(2047), "/a".repeat(128)] }]).paths, ["/" + "ü".repeat(2047), "/a".repeat(128)])
 })
 
-/** A page or several, with a hub for all. @param {import("node:test").TestContext} t */
-function story(t, pages = 1) {
+/** Creates tabs that share one hub and a fake server. @param {import("node:test").TestContext} t */
+function setUp(t, pages = 1) {
   const server = new Streams(t)
   const hub = new Hub()
   const tabs = Array.from({ length: pages }, () => {
@@ -40,25 +40,25 @@ function story(t, pages = 1) {
     hub.add(port1)
     const api = new Api()
     const live = new Live(api, port2)
-    const told = []
-    const names = []
+    const delivered = []
+    const stateNames = []
     live.listen((m) => {
-      if (m.kind === "events") told.push(...m.events.map((e) => `${m.zxid} ${e.path}`))
-      else if (m.kind === "reset") told.push(`reset ${m.zxid} ${m.reason}`)
-      else if (names.at(-1) !== m.state.name) names.push(m.state.name)
+      if (m.kind === "events") delivered.push(...m.events.map((e) => `${m.zxid} ${e.path}`))
+      else if (m.kind === "reset") delivered.push(`reset ${m.zxid} ${m.reason}`)
+      else if (stateNames.at(-1) !== m.state.name) stateNames.push(m.state.name)
     })
     t.after(() => {
       live.close()
       port1.close()
     })
-    return { api, live, told, names, port1 }
+    return { api, live, delivered, stateNames, port1 }
   })
   t.after(() => hub.stream.stop())
   return { server, hub, tabs, ...tabs[0] }
 }
 
-test("a page follows what its parts wish, from what it has seen", async (t) => {
-  const { server, api, live, told, names } = story(t)
+test("a tab watches the paths of all its subscriptions from the last zxid that it saw", async (t) => {
+  const { server, api, live, delivered, stateNames } = setUp(t)
   api.observeZxid(40)
   live.subscribe("store", { paths: ["/a", "/b"] })
   live.subscribe("log", { paths: ["/b", "/c"] })
@@ -68,9 +68,9 @@ test("a page follows what its parts wish, from what it has seen", async (t) => {
   server.last.open(40)
   server.last.message(41, changed("/a"), changed("/x"))
   await settle()
-  assert.deepEqual(told, ["41 /a"])
-  assert.deepEqual(names, ["connecting", "live"])
-  assert.equal(api.zxid, 41, "what is read now is not older")
+  assert.deepEqual(delivered, ["41 /a"])
+  assert.deepEqual(stateNames, ["connecting", "live"])
+  assert.equal(api.zxid, 41, "the event did not advance the zxid for later reads")
   assert.deepEqual([live.state.zxid, live.state.leader], [41, "n1"])
 
   live.subscribe("log", null)
@@ -78,8 +78,8 @@ test("a page follows what its parts wish, from what it has seen", async (t) => {
   assert.match(server.urls.at(-1), /path=\/a&path=\/b&since=41$/)
 })
 
-test("a wish from before is told what happened since, and nothing twice", async (t) => {
-  const { server, live, told } = story(t)
+test("a subscription from an earlier zxid receives the missed events without duplicates", async (t) => {
+  const { server, live, delivered } = setUp(t)
   live.subscribe("store", { paths: ["/a"], since: 10 })
   await server.advance(200)
   server.last.open(10)
@@ -92,12 +92,12 @@ test("a wish from before is told what happened since, and nothing twice", async 
   server.last.message(12, changed("/a"), changed("/b"))
   server.last.message(13, changed("/b"))
   await settle()
-  assert.deepEqual(told, ["12 /a", "12 /b", "13 /b"])
+  assert.deepEqual(delivered, ["12 /a", "12 /b", "13 /b"])
 })
 
 /** Opens the stream of one tab at zxid 40, and returns a second tab that has read at the given zxid and joined it. */
 async function joinOpenStream(t, zxid) {
-  const { server, tabs: [a, b] } = story(t, 2)
+  const { server, tabs: [a, b] } = setUp(t, 2)
   a.api.observeZxid(40)
   b.api.observeZxid(zxid)
   clearTimeout(b.live.timer) // b is opened later
@@ -123,8 +123,8 @@ test("a tab that joins an open stream continues from the stream's position", asy
   assert.match(server.urls.at(-1), /path=\/b&since=40$/)
 })
 
-test("a recursive wish hears of all below it; others hear of children by those who come and go", async (t) => {
-  const { server, live, told } = story(t, 1)
+test("a recursive subscription receives all events below its path, and a plain one only a child's creation", async (t) => {
+  const { server, live, delivered } = setUp(t, 1)
   live.subscribe("store", { paths: ["/d", "/log/x"], since: 0 })
   live.subscribe("log", { paths: ["/log"], recursive: true, since: 0 })
   await server.advance(200)
@@ -132,11 +132,11 @@ test("a recursive wish hears of all below it; others hear of children by those w
   server.last.open(0)
   server.last.message(1, { type: "NodeCreated", path: "/d/x" }, changed("/d/x"), { type: "NodeCreated", path: "/d/x/y" }, changed("/log/x/y"), changed("/logs"))
   await settle()
-  assert.deepEqual(told, ["1 /d/x", "1 /log/x/y"])
+  assert.deepEqual(delivered, ["1 /d/x", "1 /log/x/y"])
 })
 
-test("while paused events wait and are counted; then they come in order", async (t) => {
-  const { server, live, told } = story(t)
+test("a pause holds back and counts the events, and resuming delivers them in order", async (t) => {
+  const { server, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
@@ -144,15 +144,15 @@ test("while paused events wait and are counted; then they come in order", async 
   server.last.message(1, changed("/a"))
   server.last.message(2, changed("/a"))
   await settle()
-  assert.deepEqual(told, [])
+  assert.deepEqual(delivered, [])
   assert.deepEqual([live.paused, live.waiting, live.state.zxid], [true, 2, 2])
   live.resume()
   assert.deepEqual([live.paused, live.waiting], [false, 0])
-  assert.deepEqual(told, ["1 /a", "2 /a"])
+  assert.deepEqual(delivered, ["1 /a", "2 /a"])
 })
 
-test("more than can wait becomes a reset", async (t) => {
-  const { server, live, told } = story(t)
+test("too many events during a pause are replaced by one reset", async (t) => {
+  const { server, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/"], recursive: true })
   await server.advance(200)
   server.last.open(0)
@@ -160,31 +160,31 @@ test("more than can wait becomes a reset", async (t) => {
   for (let z = 1; z <= 11; z++) server.last.message(z, ...Array.from({ length: 1000 }, (_, i) => changed(`/${i}`)))
   await settle()
   live.resume()
-  assert.deepEqual(told, ["reset 11 paused"])
+  assert.deepEqual(delivered, ["reset 11 paused"])
   server.last.message(12, changed("/a"))
   await settle()
-  assert.deepEqual(told, ["reset 11 paused", "12 /a"])
+  assert.deepEqual(delivered, ["reset 11 paused", "12 /a"])
   assert.equal(live.state.name, "reset")
   live.reloaded()
   assert.equal(live.state.name, "live")
 })
 
-test("a reset is said until all was read again; after a restore the page does not insist on what was", async (t) => {
-  const { server, api, live, told } = story(t)
+test("a restore lowers the tab's zxid, and the state stays reset until the views have reloaded", async (t) => {
+  const { server, api, live, delivered } = setUp(t)
   api.observeZxid(90)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.send('event: reset\nid: 5\ndata: {"zxid":5,"reason":"restored","events":[]}\n\n')
   server.last.open(5)
   await settle()
-  assert.deepEqual(told, ["reset 5 restored"])
+  assert.deepEqual(delivered, ["reset 5 restored"])
   assert.deepEqual([live.state.name, live.state.zxid, api.zxid], ["reset", 5, 5])
   live.reloaded()
   assert.equal(live.state.name, "live")
 })
 
 test("the web UI starts over when the cluster has been wiped", async (t) => {
-  const { server, api, live, told } = story(t)
+  const { server, api, live, delivered } = setUp(t)
   api.observeZxid(90)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
@@ -194,13 +194,13 @@ test("the web UI starts over when the cluster has been wiped", async (t) => {
   server.problem = '{"code":"behind","zxid":5}'
   server.last.end()
   await server.advance(3000)
-  assert.deepEqual(told, ["reset 5 restored"])
+  assert.deepEqual(delivered, ["reset 5 restored"])
   assert.equal(api.zxid, 5)
   assert.match(server.urls.at(-1), /since=5$/)
 })
 
 test("the web UI starts over when a stream or a poll reports another lineage", async (t) => {
-  const { server, api, live, told } = story(t)
+  const { server, api, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   for (const lineage of ["a", "a", "b"]) {
     server.lineage = lineage
@@ -209,16 +209,16 @@ test("the web UI starts over when a stream or a poll reports another lineage", a
     server.last.open(9)
     await settle()
   }
-  assert.deepEqual(told, ["reset 9 restored"])
-  server.answer = () => Response.json({ leader: "n1", lineage: "c", zxid: 4 }, { headers: { "Holt-Zxid": "4" } })
+  assert.deepEqual(delivered, ["reset 9 restored"])
+  server.respond = () => Response.json({ leader: "n1", lineage: "c", zxid: 4 }, { headers: { "Holt-Zxid": "4" } })
   await live.poll()
-  assert.deepEqual(told, ["reset 9 restored", "reset 4 restored"])
+  assert.deepEqual(delivered, ["reset 9 restored", "reset 4 restored"])
   assert.equal(api.zxid, 4)
 })
 
-test("the page says whether it knows: resuming, offline, no leader, signed out", async (t) => {
-  const { server, api, live, names } = story(t)
-  server.answer = () => Promise.reject(new Error("down"))
+test("the state reflects a broken stream, an outage, a missing leader and a rejected login", async (t) => {
+  const { server, api, live, stateNames } = setUp(t)
+  server.respond = () => Promise.reject(new Error("down"))
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
@@ -230,7 +230,7 @@ test("the page says whether it knows: resuming, offline, no leader, signed out",
   await server.advance(11_500)
   assert.equal(live.state.name, "offline")
   server.status = 200
-  server.answer = () => cluster("")
+  server.respond = () => cluster("")
   await server.advance(7_000)
   server.last.open(3)
   await settle()
@@ -245,11 +245,11 @@ test("the page says whether it knows: resuming, offline, no leader, signed out",
   assert.equal(live.state.name, "signed_out")
   api.onResult(null)
   assert.equal(live.state.name, "no_leader")
-  assert.deepEqual(names, ["connecting", "live", "resuming", "offline", "resuming", "live", "no_leader", "live", "no_leader", "signed_out", "no_leader"])
+  assert.deepEqual(stateNames, ["connecting", "live", "resuming", "offline", "resuming", "live", "no_leader", "live", "no_leader", "signed_out", "no_leader"])
 })
 
-test("where requests get no answer the page does not trust the stream, and opens it anew when they do", async (t) => {
-  const { server, api, live } = story(t)
+test("an unreachable server makes the state resuming, and the next response reopens the stream", async (t) => {
+  const { server, api, live } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
@@ -263,8 +263,8 @@ test("where requests get no answer the page does not trust the stream, and opens
   assert.equal(live.state.name, "live")
 })
 
-test("tabs share one stream; who leaves takes its wishes along, and the last ends it", async (t) => {
-  const { server, tabs: [a, b], hub } = story(t, 2)
+test("tabs share one stream, which drops the paths of a closed tab and ends with the last one", async (t) => {
+  const { server, tabs: [a, b], hub } = setUp(t, 2)
   a.live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
@@ -275,7 +275,7 @@ test("tabs share one stream; who leaves takes its wishes along, and the last end
   server.last.message(1, changed("/a"))
   server.last.message(2, changed("/b"))
   await settle()
-  assert.deepEqual([a.told, b.told], [["1 /a"], ["2 /b"]])
+  assert.deepEqual([a.delivered, b.delivered], [["1 /a"], ["2 /b"]])
   a.live.close()
   await settle()
   assert.match(server.urls.at(-1), /path=\/b&since=2$/)
@@ -288,8 +288,8 @@ test("tabs share one stream; who leaves takes its wishes along, and the last end
   assert.equal(hub.tabs.size, 0)
 })
 
-test("a tab that knows less than the others is told what it lacks, also while the stream is on its way", async (t) => {
-  const { server, tabs: [a, b, c] } = story(t, 3)
+test("a tab that subscribes from an earlier zxid rewinds the shared stream, even while that is opening", async (t) => {
+  const { server, tabs: [a, b, c] } = setUp(t, 3)
   for (const { api } of [a, b, c]) api.observeZxid(25)
   a.live.subscribe("x", { paths: ["/a"], since: 20 })
   await server.advance(200)
@@ -307,39 +307,39 @@ test("a tab that knows less than the others is told what it lacks, also while th
   server.last.message(15, changed("/a"))
   server.last.message(25, changed("/a"))
   await settle()
-  assert.deepEqual([a.told, b.told, c.told], [["15 /a", "25 /a"], ["15 /a", "25 /a"], ["15 /a", "25 /a"]])
+  assert.deepEqual([a.delivered, b.delivered, c.delivered], [["15 /a", "25 /a"], ["15 /a", "25 /a"], ["15 /a", "25 /a"]])
   const n = server.urls.length
   c.live.subscribe("x", { paths: ["/a"], since: 25 })
   await server.advance(700)
-  assert.equal(server.urls.length, n, "it lacks nothing")
+  assert.equal(server.urls.length, n, "the stream was reopened although the tab had missed nothing")
 })
 
-test("a tab that was silent for long is forgotten, and comes back when it wakes", async (t) => {
-  const { server, tabs: [a, b], hub } = story(t, 2)
+test("the hub drops a silent tab, and replays the missed events at its next ping", async (t) => {
+  const { server, tabs: [a, b], hub } = setUp(t, 2)
   a.live.subscribe("x", { paths: ["/a"] })
   b.live.subscribe("x", { paths: ["/b"] })
   await server.advance(200)
   server.last.open(0)
   await settle()
-  clearInterval(b.live.ticking) // asleep
+  clearInterval(b.live.ticking) // The tab is suspended.
   await server.advance(230_000)
   assert.equal(hub.tabs.size, 1)
   await server.advance(1000)
   server.last.open(0)
   server.last.message(7, changed("/a"), changed("/b"))
   await settle()
-  assert.deepEqual(b.told, [])
+  assert.deepEqual(b.delivered, [])
   b.live.port?.postMessage({ ping: true })
   await settle()
   assert.match(server.urls.at(-1), /path=\/b&since=0$/)
   server.last.open(0)
   server.last.message(7, changed("/a"), changed("/b"))
   await settle()
-  assert.deepEqual([a.told, b.told], [["7 /a"], ["7 /b"]])
+  assert.deepEqual([a.delivered, b.delivered], [["7 /a"], ["7 /b"]])
 })
 
-test("who was away for too long is told to read again, and nobody else", async (t) => {
-  const { server, tabs: [a, b] } = story(t, 2)
+test("a tab that is too far behind gets a reset, which does not affect the other tabs", async (t) => {
+  const { server, tabs: [a, b] } = setUp(t, 2)
   a.live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
@@ -347,12 +347,12 @@ test("who was away for too long is told to read again, and nobody else", async (
   await settle()
   b.live.subscribe("x", { paths: ["/b"], since: 100 })
   await server.advance(700)
-  assert.deepEqual([a.told, b.told], [["50000 /a"], ["reset 50000 away"]])
+  assert.deepEqual([a.delivered, b.delivered], [["50000 /a"], ["reset 50000 away"]])
   assert.match(server.urls.at(-1), /since=50000$/)
 })
 
-test("what is open beyond what a stream takes is said to be followed in part", async (t) => {
-  const { server, live } = story(t)
+test("the state is partial while there are more paths than a stream accepts", async (t) => {
+  const { server, live } = setUp(t)
   live.subscribe("x", { paths: Array.from({ length: 600 }, (_, i) => `/${i}`) })
   await server.advance(200)
   server.last.open(0)
@@ -365,14 +365,14 @@ test("what is open beyond what a stream takes is said to be followed in part", a
   assert.equal(live.state.partial, false)
 })
 
-test("a page that slept does not trust its connection", async (t) => {
-  const { server, live } = story(t)
+test("a tab that was suspended reopens the stream", async (t) => {
+  const { server, live } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
   await server.advance(16_000)
   assert.equal(server.urls.length, 1)
-  server.answer = () => new Promise(() => {})
+  server.respond = () => new Promise(() => {})
   live.ticked -= 20_000
   await server.advance(1000)
   assert.equal(live.state.name, "resuming")
@@ -380,8 +380,8 @@ test("a page that slept does not trust its connection", async (t) => {
   assert.match(server.urls[1], /since=3$/)
 })
 
-test("a hub that is not responding is left for one of the page's own", async (t) => {
-  const { server, live, port1 } = story(t)
+test("a tab starts its own hub if the shared one stops responding", async (t) => {
+  const { server, live, port1 } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
@@ -397,11 +397,11 @@ test("a hub that is not responding is left for one of the page's own", async (t)
   await settle()
   assert.equal(live.state.name, "live")
   live.close()
-  await settle() // its own hub ends with this clock
+  await settle() // The tab's own hub must stop while the fake clock is installed.
 })
 
-test("one listener's mistake is not the others' loss", async (t) => {
-  const { server, live, told } = story(t)
+test("an exception in one listener does not keep events from the others", async (t) => {
+  const { server, live, delivered } = setUp(t)
   const errors = []
   t.mock.method(globalThis, "queueMicrotask", (f) => { try { f() } catch (err) { errors.push(err.message) } })
   live.listen((m) => { if (m.kind === "events") throw new Error("oops") })
@@ -412,11 +412,11 @@ test("one listener's mistake is not the others' loss", async (t) => {
   server.last.open(0)
   server.last.message(1, changed("/a"))
   await settle()
-  assert.deepEqual([told, late, errors], [["1 /a"], [1], ["oops"]])
+  assert.deepEqual([delivered, late, errors], [["1 /a"], [1], ["oops"]])
 })
 
-test("a wish that was sent to a dead hub is told by the next one what happened since", async (t) => {
-  const { server, live, told, port1 } = story(t)
+test("a subscription that was sent to a dead hub receives its missed events from the next hub", async (t) => {
+  const { server, live, delivered, port1 } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(9)
@@ -428,28 +428,28 @@ test("a wish that was sent to a dead hub is told by the next one what happened s
   server.last.message(7, changed("/b"))
   server.last.open(9)
   await settle()
-  assert.deepEqual(told, ["7 /b"])
+  assert.deepEqual(delivered, ["7 /b"])
   live.close()
   await settle()
 })
 
-test("an answer that names an older leader does not override what the stream told since", async (t) => {
-  const { server, live } = story(t)
-  let answer = () => {}
-  server.answer = () => new Promise((done) => { answer = () => done(cluster("")) })
+test("a late poll response does not override the leader that the stream has reported since", async (t) => {
+  const { server, live } = setUp(t)
+  let respond = () => {}
+  server.respond = () => new Promise((done) => { respond = () => done(cluster("")) })
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3, "n1")
-  await server.advance(5000) // asked while there was none
+  await server.advance(5000) // The poll starts, and its delayed response will report no leader.
   server.last.send('event: bookmark\nid: 4\ndata: {"zxid":4,"leader":"n2"}\n\n')
   await settle()
-  answer()
+  respond()
   await settle()
   assert.deepEqual([live.state.leader, live.state.name], ["n2", "live"])
 })
 
-test("a reset that waited in a pause is said until all was read again", async (t) => {
-  const { server, live, told } = story(t)
+test("a reset that was held back by a pause sets the state to reset on resuming", async (t) => {
+  const { server, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
@@ -459,18 +459,18 @@ test("a reset that waited in a pause is said until all was read again", async (t
   live.pause()
   reset(5)
   await settle()
-  live.reloaded() // after the first
+  live.reloaded() // This completes only the first reset.
   live.resume()
-  assert.deepEqual([told, live.state.name], [["reset 4 history", "reset 5 history"], "reset"])
+  assert.deepEqual([delivered, live.state.name], [["reset 4 history", "reset 5 history"], "reset"])
 })
 
-test("another member takes over from one that is silent, from where the page was, and what was on its way goes there", async (t) => {
-  const { server, api, live, names } = story(t)
-  const asked = []
+test("after a failover, the stream resumes at the same zxid, and URLs of the old member lead to the new one", async (t) => {
+  const { server, api, live, stateNames } = setUp(t)
+  const requested = []
   const members = [{ id: "a", url: "http://x/" }, { id: "gone", url: "http://gone" }, { id: "b", url: "http://b/" }]
   let down = false
-  server.answer = async (url) => {
-    asked.push(url.href)
+  server.respond = async (url) => {
+    requested.push(url.href)
     if (url.host === "gone" || (url.host === "x" && down)) throw new Error("refused")
     if (url.pathname === "/v1/watch") return new Response("", { status: 503 })
     return Response.json({ name: url.host, leader: "b", members }, { headers: { "Holt-Zxid": "0" } })
@@ -481,7 +481,7 @@ test("another member takes over from one that is silent, from where the page was
   await server.advance(1500)
   server.last.open(40)
   await server.advance(1500)
-  assert.equal(names.at(-1), "live")
+  assert.equal(stateNames.at(-1), "live")
   const old = api.url("/v1/znodes", "/a")
   down = true
   server.status = 503
@@ -489,15 +489,15 @@ test("another member takes over from one that is silent, from where the page was
   await server.advance(8000)
   assert.deepEqual(moved, ["b"])
   assert.equal(api.server, "http://b")
-  assert.ok(asked.some((url) => url.startsWith("http://b/v1/watch?skip_unreadable=true&path=/a&since=40")), String(asked.slice(-5)))
+  assert.ok(requested.some((url) => url.startsWith("http://b/v1/watch?skip_unreadable=true&path=/a&since=40")), String(requested.slice(-5)))
   await api.request("PUT", old)
-  assert.equal(asked.at(-1), "http://b/v1/znodes/a")
+  assert.equal(requested.at(-1), "http://b/v1/znodes/a")
 })
 
 test("the views read again when the policies hide something else, and an idle cluster is not asked", async (t) => {
-  const { server, told } = story(t)
+  const { server, delivered } = setUp(t)
   let zxid = 1, policies = { policies: [], left_out: 0 }, lookups = 0
-  server.answer = (url) => {
+  server.respond = (url) => {
     const isLookup = url.pathname.startsWith("/v1/policies")
     if (isLookup) lookups++
     return Response.json(isLookup ? policies : { leader: "n1" }, { headers: { "Holt-Zxid": String(zxid) } })
@@ -506,7 +506,7 @@ test("the views read again when the policies hide something else, and an idle cl
     zxid++
     policies = { policies: paths.map((path) => ({ path, may: "r" })), left_out }
     await server.advance(6000)
-    return told.splice(0)
+    return delivered.splice(0)
   }
   await server.advance(12000)
   assert.equal(lookups, 1)

@@ -1,15 +1,15 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { lockRoles, MAX_LOCKS } from "../static/locks/lock-roles.js"
-import { page, refused, told } from "./fake-app.js"
+import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 const entry = (lock, n) => `${lock}/s1-lock-${String(n).padStart(10, "0")}`
 
 test("an entry is reported as held only if its queue says so", async (t) => {
-  const queue = (lock, holders, waiting, places) => told(5, { holders: holders.map((n) => ({ path: entry(lock, n) })), waiting: waiting.map((n) => ({ path: entry(lock, n) })), places })
+  const queue = (lock, holders, waiting, places) => serverResponse(5, { holders: holders.map((n) => ({ path: entry(lock, n) })), waiting: waiting.map((n) => ({ path: entry(lock, n) })), places })
   const { app } = page(t, (_, { pathname }) => ({
     "/v1/locks/short": queue("/short", [1], [2], 2), "/v1/locks/long": queue("/long", [1], [2], 900), "/v1/locks/shared": queue("/shared", [1, 2], [], 900),
-  })[pathname] || refused(5, 403, "no_auth"))
+  })[pathname] || errorResponse(5, 403, "no_auth"))
   const want = {
     [entry("/short", 1)]: "held", [entry("/short", 2)]: "waiting", [entry("/short", 3)]: "unknown",
     [entry("/long", 800)]: "waiting", [entry("/shared", 800)]: "unknown", [entry("/secret", 1)]: "unknown",
@@ -21,7 +21,7 @@ test("an entry is reported as held only if its queue says so", async (t) => {
 
 test("the number of requests is limited", async (t) => {
   let requests = 0
-  const { app } = page(t, () => (requests++, refused(5, 404, "no_node")))
+  const { app } = page(t, () => (requests++, errorResponse(5, 404, "no_node")))
   await lockRoles(app.api, Array.from({ length: 3 * MAX_LOCKS }, (_, i) => entry(`/lock${i}`, 1)))
   assert.equal(requests, MAX_LOCKS)
 })
@@ -29,7 +29,7 @@ test("the number of requests is limited", async (t) => {
 test("the entries of Curator and kazoo are recognised, and their readers hold a lock together", async (t) => {
   const names = ["_c_1f-__READ__", "_c_2f-__READ__", "3f__rlock__", "_c_4f-__WRIT__", "5f__lock__", "_c_6f-lock-", "_c_7f-latch-", "_c_8f-__READ__"]
   const paths = names.map((name, i) => `/lock/${name}000000000${i}`), [first, ...rest] = paths.map((path) => ({ path }))
-  const { app } = page(t, () => told(5, { holders: [first], waiting: rest, places: paths.length }))
+  const { app } = page(t, () => serverResponse(5, { holders: [first], waiting: rest, places: paths.length }))
   assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "held", "held", "waiting", "waiting", "waiting", "waiting", "waiting"])
 })
 
@@ -45,8 +45,8 @@ test("a client that waits for a semaphore of Curator or kazoo does not hold it",
   }
   const { app } = page(t, (_, { pathname }) => {
     const entries = queues[pathname.slice("/v1/locks".length)]
-    if (entries) return told(5, { holders: entries.slice(0, 1), waiting: entries.slice(1), places: entries.length })
-    return pathname.endsWith("/hidden/locks") ? refused(5, 403, "no_auth") : refused(5, 404, "no_node")
+    if (entries) return serverResponse(5, { holders: entries.slice(0, 1), waiting: entries.slice(1), places: entries.length })
+    return pathname.endsWith("/hidden/locks") ? errorResponse(5, 403, "no_auth") : errorResponse(5, 404, "no_node")
   })
   const want = [[granted, "held"], [pending, "waiting"], [head, "waiting"], [second, "waiting"], [kazoo, "waiting"], [mutex, "held"], [free[1], "held"], [hidden[1], "unknown"]]
   for (const [{ path }, role] of want) assert.equal((await lockRoles(app.api, [path]))(path), role, path)
@@ -55,6 +55,6 @@ test("a client that waits for a semaphore of Curator or kazoo does not hold it",
 test("only the first candidate of an election holds it", async (t) => {
   const paths = ["/election/1f-n_0000000000", "/election/2f-n_0000000001", "/election/candidate-0000000002", "/services/login_0000000003"]
   const [first, ...rest] = paths.slice(0, 3).map((path) => ({ path }))
-  const { app } = page(t, () => told(5, { holders: [first], waiting: rest, places: 3 }))
+  const { app } = page(t, () => serverResponse(5, { holders: [first], waiting: rest, places: 3 }))
   assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "waiting", "waiting", undefined])
 })

@@ -2,7 +2,7 @@ import { test } from "node:test"
 import assert from "node:assert/strict"
 import { metrics, parse, sum } from "../static/cluster/metrics.js"
 
-test("samples are read, with labels, exponents and what is no number", () => {
+test("parse reads samples with labels, exponents, infinities and NaN", () => {
   const cases = [
     ["holt_zxid 42", { name: "holt_zxid", labels: {}, value: 42 }],
     ["holt_disk_free_bytes 5.671424e+10", { name: "holt_disk_free_bytes", labels: {}, value: 5.671424e10 }],
@@ -20,20 +20,20 @@ test("samples are read, with labels, exponents and what is no number", () => {
   for (const [text, sample] of cases) assert.deepEqual(parse(text), [sample], text)
 })
 
-test("what is no sample is left out, and what follows is read", () => {
+test("parse skips comments and invalid lines", () => {
   const text = ["# HELP a says 1", "# TYPE a counter", "", "a", "a one", "{b=\"c\"} 1", "b 2"].join("\n")
   assert.deepEqual(parse(text), [{ name: "b", labels: {}, value: 2 }])
 })
 
-test("a reading without end is cut", () => assert.equal(parse("a 1\n".repeat(30000)).length, 20000))
+test("parse returns at most 20,000 samples", () => assert.equal(parse("a 1\n".repeat(30000)).length, 20000))
 
-test("samples of a name add up", () => {
+test("sum adds up the samples with exactly the given name", () => {
   const s = parse('r{route="/a"} 2\nr{route="/b"} 3\nrr 100')
   assert.equal(sum(s, "r"), 5)
   assert.equal(sum(s, "none"), 0)
 })
 
-test("an answer without samples is none: nothing is zero because of it", async () => {
+test("a response without samples counts as an unreachable server, and not as zeros", async () => {
   const app = (text) => ({ api: { url: (path) => path, request: async () => ({ text: async () => text }) } })
   await assert.rejects(metrics(app("<!doctype html><title>Sign in</title>")), (err) => err.code === "unreachable")
   assert.equal((await metrics(app("holt_zxid 7\n")))[0].value, 7)

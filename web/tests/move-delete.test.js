@@ -2,22 +2,22 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { moveDialog } from "../static/tree/actions/move.js"
 import { deleteDialog } from "../static/tree/actions/delete.js"
-import { gate, page, refused, settle, told } from "./fake-app.js"
+import { gate, page, errorResponse, settle, serverResponse } from "./fake-app.js"
 
 const stat = { version: 0, czxid: 1, mzxid: 1, ephemeral_owner: "", num_children: 0 }
 const line = (path, data = "old", more = {}) => JSON.stringify({ path, mode: "persistent", ttl_ms: 0, data, encoding: "utf8", stat, ...more }) + "\n"
 const limits = { txn_ops: 100, txn_bytes: 1e6, data_bytes: 1e6 }
 
-/** tree answers what asks for a tree of lines. @param {URL} url */
-const tree = (url, lines) => url.searchParams.has("count") ? told(5, { descendants: lines.length - 1, bytes: 3 }) : told(5, lines.join(""))
+/** Responds to a request that counts or exports a subtree. @param {URL} url */
+const tree = (url, lines) => url.searchParams.has("count") ? serverResponse(5, { descendants: lines.length - 1, bytes: 3 }) : serverResponse(5, lines.join(""))
 
-test("a move is told as it was done, whatever is typed meanwhile", async (t) => {
+test("a running move ignores later changes of the target field", async (t) => {
   const { held, open } = gate()
-  const wrote = []
+  const writes = []
   const p = page(t, (method, url, { body }) => {
-    if (method === "GET") return url.pathname === "/v1/limits" ? told(5, limits) : tree(url, [line("/a", "", { created: 7 })])
-    wrote.push(url.pathname)
-    return method === "POST" ? held : told(7, {})
+    if (method === "GET") return url.pathname === "/v1/limits" ? serverResponse(5, limits) : tree(url, [line("/a", "", { created: 7 })])
+    writes.push(url.pathname)
+    return method === "POST" ? held : serverResponse(7, {})
   })
   moveDialog(p.app, "/a")
   await settle()
@@ -25,15 +25,15 @@ test("a move is told as it was done, whatever is typed meanwhile", async (t) => 
   p.click("Move")
   await settle()
   p.control("New path").value = "/bc"
-  open(told(6, { results: [] }))
+  open(serverResponse(6, { results: [] }))
   await settle()
-  assert.deepEqual([wrote, p.said, p.gone], [["/v1/txn", "/v1/tree/b"], ["/a was moved to /b."], ["#/tree/b"]])
+  assert.deepEqual([writes, p.shownMessages, p.navigations], [["/v1/txn", "/v1/tree/b"], ["/a was moved to /b."], ["#/tree/b"]])
 })
 
 test("a move below a missing parent offers to create it", async (t) => {
   const p = page(t, (method, url, { body }) => {
-    if (method === "GET") return url.pathname === "/v1/limits" ? told(5, limits) : tree(url, [line("/a")])
-    return JSON.parse(body).ops[0].parents ? told(6, { results: [] }) : refused(5, 404, "no_node")
+    if (method === "GET") return url.pathname === "/v1/limits" ? serverResponse(5, limits) : tree(url, [line("/a")])
+    return JSON.parse(body).ops[0].parents ? serverResponse(6, { results: [] }) : errorResponse(5, 404, "no_node")
   })
   moveDialog(p.app, "/a")
   await settle()
@@ -42,33 +42,33 @@ test("a move below a missing parent offers to create it", async (t) => {
   await settle()
   p.click("Create with parents")
   await settle()
-  assert.deepEqual(p.said, ["/a was moved to /b/c."])
+  assert.deepEqual(p.shownMessages, ["/a was moved to /b/c."])
 })
 
-test("what could not be looked at may be looked at again", async (t) => {
-  for (const [what, dialog, sees] of [["move", moveDialog, /1 znode with .* of data/], ["delete", (app, path) => deleteDialog(app, [path]), /1 znode with/]]) {
+test("the move and delete dialogs can retry a failed read of their subtree", async (t) => {
+  for (const [what, dialog, wantText] of [["move", moveDialog, /1 znode with .* of data/], ["delete", (app, path) => deleteDialog(app, [path]), /1 znode with/]]) {
     await t.test(what, async (t) => {
       let busy = true
-      const p = page(t, (method, url) => url.pathname === "/v1/limits" ? told(5, { ...limits, tree_delete: 10 }) : busy ? refused(5, 429, "throttled")
-        : method === "POST" ? told(5, { results: [{ path: "/a", stat: { ...stat, data_length: 3 } }] }) : tree(url, [line("/a")]))
+      const p = page(t, (method, url) => url.pathname === "/v1/limits" ? serverResponse(5, { ...limits, tree_delete: 10 }) : busy ? errorResponse(5, 429, "throttled")
+        : method === "POST" ? serverResponse(5, { results: [{ path: "/a", stat: { ...stat, data_length: 3 } }] }) : tree(url, [line("/a")]))
       dialog(p.app, "/a")
       await settle()
       assert.match(p.text(), /The server is busy/)
       busy = false
       p.click("Try again")
       await settle()
-      assert.match(p.text(), sees)
+      assert.match(p.text(), wantText)
       assert.doesNotMatch(p.text(), /The server is busy/)
     })
   }
 })
 
-test("what a delete that was refused left there is shown, or that it is not known", async (t) => {
+test("after a refused delete, the dialog drops its old summary and deletes nothing until it has a new one", async (t) => {
   let busy = false
   const p = page(t, (method, url) => {
-    if (method === "DELETE") return (busy = true) && refused(6, 412, "bad_version")
-    if (busy) return refused(6, 429, "throttled")
-    return url.pathname === "/v1/limits" ? told(5, { ...limits, tree_delete: 10 }) : told(5, { results: [{ path: "/a", stat: { ...stat, data_length: 3, cversion: 0 } }] })
+    if (method === "DELETE") return (busy = true) && errorResponse(6, 412, "bad_version")
+    if (busy) return errorResponse(6, 429, "throttled")
+    return url.pathname === "/v1/limits" ? serverResponse(5, { ...limits, tree_delete: 10 }) : serverResponse(5, { results: [{ path: "/a", stat: { ...stat, data_length: 3, cversion: 0 } }] })
   })
   deleteDialog(p.app, ["/a"])
   await settle()
@@ -76,7 +76,7 @@ test("what a delete that was refused left there is shown, or that it is not know
   p.click("Delete")
   await settle()
   assert.match(p.text(), /Someone else changed it/)
-  assert.doesNotMatch(p.text(), /1 znode with/, "that was before")
+  assert.doesNotMatch(p.text(), /1 znode with/, "the summary from before the refusal is still shown")
   assert.match(p.text(), /The server is busy/)
   p.click("Delete")
   await settle()

@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { Locks } from "../static/tree/znode/outline-locks.js"
 import { POLL_MS } from "../static/widgets/listing.js"
-import { page, refused, settle, told } from "./fake-app.js"
+import { page, errorResponse, settle, serverResponse } from "./fake-app.js"
 
 const lockAt = (path) => ({ path, kind: "lock", holders: [{ path: `${path}/lock-0000000000` }], waiting: [] })
 const folded = (path, pzxid = 1) => ({ path, stat: { mzxid: 1, pzxid, num_children: 1 } })
@@ -14,7 +14,7 @@ async function follow(t, rows, paths) {
   const { app } = page(t, (_, url) => {
     s.requests++
     const limit = Number(url.searchParams.get("limit"))
-    return s.fail?.() || told(1, { locks: paths.slice(0, limit).map(lockAt), next: paths[limit] || "" })
+    return s.fail?.() || serverResponse(1, { locks: paths.slice(0, limit).map(lockAt), next: paths[limit] || "" })
   })
   const locks = new Locks({ ...app, live: { paused: false } }, "/", () => {})
   t.after(() => locks.close())
@@ -60,7 +60,7 @@ test("an outage keeps the holders until their rows change", async (t) => {
 
 test("after any other failure, the locks are unknown until a read succeeds", async (t) => {
   const s = await follow(t, [folded("/master")], ["/master"])
-  s.fail = () => refused(1, 500, "internal")
+  s.fail = () => errorResponse(1, 500, "internal")
   await s.poll()
   assert.deepEqual([s.locks.summaries.size, s.locks.known], [0, false])
   s.fail = null

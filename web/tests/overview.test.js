@@ -13,7 +13,7 @@ test("the commands of an action are found, and apostrophes are left alone", () =
   assert.deepEqual(splitCommands("wait"), ["wait"])
 })
 
-test("a removal says what it does to the quorum", () => {
+test("removalEffect describes the new quorum, or the reason why a member cannot be removed", () => {
   for (const [letters, leader, possible, text] of [
     ["vvx", "m1", true, /from 2 of 3 voters to 2 of 2 voters\. After that, the cluster cannot tolerate any failure/],
     ["vvvx", "m1", true, /from 3 of 4 voters to 2 of 3 voters\. After that, the cluster tolerates 1 failure/],

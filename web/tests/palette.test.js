@@ -2,13 +2,13 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { openPalette } from "../static/shell/palette.js"
 import { Clock } from "./fake-clock.js"
-import { gate, page, settle, told } from "./fake-app.js"
+import { gate, page, settle, serverResponse } from "./fake-app.js"
 
 const stat = { num_children: 0 }
-const children = (...names) => told(5, { children: names.map((name) => ({ name, stat })), next: "" })
+const children = (...names) => serverResponse(5, { children: names.map((name) => ({ name, stat })), next: "" })
 
-/** typing types a text, and waits as long as one waits for the offers. */
-async function typing(clock, p, text) {
+/** Types a text, and waits for the delay before suggestions are loaded. */
+async function typeText(clock, p, text) {
   const input = p.control("Path or words")
   input.value = text
   input.fire("input")
@@ -16,24 +16,24 @@ async function typing(clock, p, text) {
   await settle()
 }
 
-test("an offer is where it says, also while others are looked for", async (t) => {
+test("a suggestion leads to its own path while newer suggestions are loading", async (t) => {
   const clock = new Clock(t)
   const { held } = gate()
   const p = page(t, (_, url) => (url.searchParams.get("prefix") === "app" ? held : children("app", "apple")))
   openPalette(p.app)
-  await typing(clock, p, "/ap")
-  await typing(clock, p, "/app")
+  await typeText(clock, p, "/ap")
+  await typeText(clock, p, "/app")
   p.click("apple")
-  assert.deepEqual(p.gone, ["#/tree/apple"])
+  assert.deepEqual(p.navigations, ["#/tree/apple"])
 })
 
-test("what was missing may have been made since", async (t) => {
+test("Go looks up a missing path again, and succeeds once the znode exists", async (t) => {
   const clock = new Clock(t)
-  let there = false
-  const p = page(t, () => (there ? children("new") : children()))
+  let exists = false
+  const p = page(t, () => (exists ? children("new") : children()))
   openPalette(p.app)
-  await typing(clock, p, "/new")
-  there = true
+  await typeText(clock, p, "/new")
+  exists = true
   p.click("Go")
   await settle()
   assert.match(p.text(), /There is no znode at this path/)
@@ -42,18 +42,18 @@ test("what was missing may have been made since", async (t) => {
   assert.doesNotMatch(p.text(), /There is nothing/)
   p.click("Go")
   await settle()
-  assert.deepEqual(p.gone, ["#/tree/new"])
+  assert.deepEqual(p.navigations, ["#/tree/new"])
 })
 
-test("what is typed counts while offers for it are looked for", async (t) => {
+test("while suggestions are loading, Go uses the typed path and not an earlier selection", async (t) => {
   const clock = new Clock(t)
   const { held } = gate()
   const p = page(t, (_, url) => (url.searchParams.get("prefix") === "ax" ? held : children("app", "apple")))
   openPalette(p.app)
-  await typing(clock, p, "/a")
+  await typeText(clock, p, "/a")
   p.control("Path or words").fire("keydown", { key: "ArrowDown" })
-  await typing(clock, p, "/ax")
+  await typeText(clock, p, "/ax")
   p.control("Path or words").fire("keydown", { key: "Tab" })
   p.click("Go")
-  assert.deepEqual(p.gone, ["#/tree/ax"])
+  assert.deepEqual(p.navigations, ["#/tree/ax"])
 })

@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { ancestors, base, escape, extractPath, isBelow, join, parent, pathError, sortNaturally, visible, visiblePath } from "../static/connection/path.js"
 
-test("what the server refuses as a path is a mistake, and its nearest neighbour is none", () => {
+test("pathError rejects invalid paths and accepts similar valid ones", () => {
   for (const [refused, accepted] of [
     ["", "/"], ["a", "/a"], ["/a/", "/a"], ["//a", "/a"], ["/a//b", "/a/b"], ["/.", "/.a"], ["/a/./b", "/a/.../b"], ["/a/..", "/a/..b"], ["/a\0b", "/a b"], ["/\x1f", "/ "],
     ["/a\x7f", "/a~"], ["/\x80", "/\xa0"], ["/\ue000", "/\ud7ff"], ["/\uf8ff", "/\uf900"], ["/\ufff0", "/\uffef"], ["/\ufffd", "/\uffef"], ["/a\uffff", "/a\u{10000}"],
@@ -14,7 +14,7 @@ test("what the server refuses as a path is a mistake, and its nearest neighbour 
   }
 })
 
-test("paths are taken apart and put together", () => {
+test("parent, base, join, ancestors and isBelow handle the root and nested paths", () => {
   assert.deepEqual([parent("/"), parent("/a"), parent("/a/b")], ["/", "/", "/a"])
   assert.deepEqual([base("/"), base("/a"), base("/a/b")], ["/", "a", "b"])
   assert.deepEqual([join("/", "a"), join("/a", "b")], ["/a", "/a/b"])
@@ -22,7 +22,7 @@ test("paths are taken apart and put together", () => {
   assert.deepEqual([isBelow("/ab", "/a"), isBelow("/a/b", "/a"), isBelow("/a", "/a"), isBelow("/a", "/")], [false, true, true, true])
 })
 
-test("nothing hides in what is shown", () => {
+test("visible escapes every control, bidirectional and ignorable character", () => {
   assert.equal(visible("a\u202eb\0\u200b\u{e0041}"), "a\u2039U+202E\u203ab\u2039U+0000\u203a\u2039U+200B\u203a\u2039U+E0041\u203a")
   for (let c = 0; c < 0x110000; c++) {
     const s = String.fromCodePoint(c)
@@ -30,7 +30,7 @@ test("nothing hides in what is shown", () => {
   }
 })
 
-test("a path is found in what people have", () => {
+test("extractPath finds a path in quotes, log lines, JSON and URLs", () => {
   for (const [text, path] of [
     ["/app", "/app"], [" /app/x ", "/app/x"], ["/app/x,", "/app/x"], ['"/app/x",', "/app/x"], ["'/a b'", "/a b"], ["/a b/c", "/a b/c"], ["/", "/"], ["/app/", "/app/"],
     ["level=INFO path=/app/x zxid=7", "/app/x"], ['{"path":"/app/x","version":3}', "/app/x"], ["no node at /app/x: gone", "/app/x"], ["see (/app/x)", "/app/x"],

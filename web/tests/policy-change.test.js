@@ -2,14 +2,14 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { isBelow } from "../static/connection/path.js"
 import { policyChangeWarning } from "../static/tree/actions/policy-change.js"
-import { page, told } from "./fake-app.js"
+import { page, serverResponse } from "./fake-app.js"
 
 test("a copy is flagged if any of its znodes would be under a different policy", async (t) => {
   const policies = ["/pay", "/pay/a/secret", "/pay/c/open"]
   const { app } = page(t, (_, url) => {
-    if (url.pathname !== "/v1/whoami") return told(5, { policies: policies.filter((p) => isBelow(p, url.pathname.slice("/v1/policies".length))).map((path) => ({ path })) })
+    if (url.pathname !== "/v1/whoami") return serverResponse(5, { policies: policies.filter((p) => isBelow(p, url.pathname.slice("/v1/policies".length))).map((path) => ({ path })) })
     const path = policies.findLast((p) => isBelow(url.searchParams.get("path"), p))
-    return told(5, { access: { policy: path && { path } } })
+    return serverResponse(5, { access: { policy: path && { path } } })
   })
   for (const [paths, to, want] of [
     [["/pay/x", "/pay/x/y"], "/pay/z", /^$/],

@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { settings } from "../static/shell/settings.js"
 
-test("what a full browser does not keep lasts as long as the page", (t) => {
+test("a setting is kept in memory while the browser's storage is full", (t) => {
   const kept = new Map([["holt.read_only", ""]])
   let full = false
   t.after(() => delete globalThis.localStorage)
@@ -21,7 +21,7 @@ test("what a full browser does not keep lasts as long as the page", (t) => {
   assert.equal(s.get("read_only"), "yes")
 })
 
-test("servers below paths of one host keep their settings apart, and one at its root finds those it had", (t) => {
+test("servers with different path prefixes on one host have separate settings", (t) => {
   const kept = new Map([["holt.read_only", "yes"]])
   t.after(() => { delete globalThis.localStorage; delete globalThis.location })
   globalThis.localStorage = { getItem: (k) => kept.get(k) ?? null, setItem: (k, v) => kept.set(k, v) }

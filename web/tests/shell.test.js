@@ -4,7 +4,7 @@ import { makeShell } from "../static/shell/shell.js"
 import { Clock } from "./fake-clock.js"
 import { page } from "./fake-app.js"
 
-test("a message that had the focus goes when it has it no more", (t) => {
+test("a toast stays while it has the focus, and expires afterwards", (t) => {
   const clock = new Clock(t)
   const p = page(t)
   Object.assign(globalThis, { innerWidth: 1000 })
@@ -14,7 +14,7 @@ test("a message that had the focus goes when it has it no more", (t) => {
   const toast = p.body.all().find((e) => e.attributes.class === "toast ")
   toast.fire("focusin")
   clock.pass(60000)
-  assert.ok(toast.isConnected, "while it is used")
+  assert.ok(toast.isConnected, "the toast disappeared while it had the focus")
   toast.fire("focusout")
   clock.pass(60000)
   assert.ok(!toast.isConnected)

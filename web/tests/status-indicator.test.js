@@ -4,7 +4,7 @@ import { statusText } from "../static/shell/status-indicator.js"
 
 const state = (name) => ({ name, zxid: 1234, leader: "a", partial: false, lastResponseAt: 0 })
 
-test("a pause hides no trouble", () => {
+test("the status text still reports a problem while updates are paused", () => {
   assert.equal(statusText(state("live"), true, 1), "Paused: 1 change waiting")
   assert.match(statusText(state("offline"), true, 2), /^Paused: 2 changes waiting\. Offline: as of /)
   assert.equal(statusText(state("signed_out"), true, 0), "Paused: 0 changes waiting. Signed out")

@@ -1,38 +1,38 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { settle } from "./fake-streams.js"
-import { hold, name, story } from "./fake-tree.js"
+import { hold, name, setUp } from "./fake-tree.js"
 
-test("a directory opens with its first page, and further pages come when they are drawn", async (t) => {
-  const { tree, store, told, pass, live } = story(t, 450)
+test("a directory opens with its first page, and loads other pages when their rows are accessed", async (t) => {
+  const { tree, store, notifications, pass, live } = setUp(t, 450)
   store.open("/d")
   store.open("/d")
   assert.equal(store.directory("/d").status, "loading")
   await pass()
   const d = store.directory("/d")
   assert.deepEqual([d.status, d.count, d.zxid], ["ready", 450, 451])
-  assert.deepEqual(tree.asked, ["/d?limit=200&offset=0&include=stat"])
-  assert.deepEqual(told, ["status /d", "shape /d", "rows /d 200"])
+  assert.deepEqual(tree.requested, ["/d?limit=200&offset=0&include=stat"])
+  assert.deepEqual(notifications, ["status /d", "shape /d", "rows /d 200"])
   assert.deepEqual(live.subscriptions.at(-1), { paths: ["/d"], since: 451 })
   assert.equal(d.rowAt(199).name, name(199))
   assert.equal(d.rowAt(0).path, "/d/n00000")
   assert.equal(d.rowAt(0).flash, 0)
   assert.equal(d.rowAt(449), undefined)
-  assert.equal(d.rowAt(420), undefined, "asked for once")
+  assert.equal(d.rowAt(420), undefined, "the row must be missing while its page loads")
   await pass()
-  assert.deepEqual(tree.asked.slice(1), ["/d?limit=200&offset=400&include=stat"])
+  assert.deepEqual(tree.requested.slice(1), ["/d?limit=200&offset=400&include=stat"])
   assert.equal(d.rowAt(449).name, name(449))
   assert.equal(d.rowAt(450), undefined)
   assert.equal(d.rowAt(-1), undefined)
-  assert.deepEqual(told.slice(3), ["rows /d 50", "rows /d"])
+  assert.deepEqual(notifications.slice(3), ["rows /d 50", "rows /d"])
   assert.equal([...d.loadedRows()].length, 250)
   store.close("/d")
   assert.equal(store.directory("/d"), undefined)
   assert.deepEqual(live.subscriptions.at(-1), { paths: [], since: Infinity })
 })
 
-test("the place of a row that is not here is asked for", async (t) => {
-  const { store, pass } = story(t, 450)
+test("indexOf asks the server for the index of an unloaded row", async (t) => {
+  const { store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
@@ -44,69 +44,69 @@ test("the place of a row that is not here is asked for", async (t) => {
   assert.equal(d.indexOf("not there"), -1)
 })
 
-test("the place of a row that is not here moves with the others", async (t) => {
-  const { tree, live, store, pass } = story(t, 450)
+test("the index of an unloaded row is updated after a create or a delete", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
   d.indexOf(name(333))
   await pass()
-  live.tell(tree.create("/d/a"))
+  live.emit(tree.create("/d/a"))
   await pass()
-  assert.equal(d.indexOf(name(333)), 333) // until it is asked for again
+  assert.equal(d.indexOf(name(333)), 333) // This call returns the old index and starts a new lookup.
   await pass()
   assert.equal(d.indexOf(name(333)), 334)
-  live.tell(tree.remove(`/d/${name(333)}`))
+  live.emit(tree.remove(`/d/${name(333)}`))
   await pass()
   d.indexOf(name(333))
   await pass()
   assert.equal(d.indexOf(name(333)), -1)
 })
 
-test("one changed row is read again alone, keeps its place and flashes", async (t) => {
-  const { tree, live, store, told, pass } = story(t, 5)
+test("a change of one row reads only that row, updates it in place and highlights it", async (t) => {
+  const { tree, live, store, notifications, pass } = setUp(t, 5)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
   store.setVisible(["/d/n00001", "/d/n00002"])
   assert.deepEqual(live.subscriptions.at(-1), { paths: ["/d", "/d/n00001", "/d/n00002"], since: 6 })
   const [one, two] = [d.rowAt(1), d.rowAt(2)]
-  told.length = tree.asked.length = 0
-  live.tell(tree.set("/d/n00001", 9))
+  notifications.length = tree.requested.length = 0
+  live.emit(tree.set("/d/n00001", 9))
   await pass()
-  assert.deepEqual(tree.asked, ["/d?prefix=n00001&limit=1&include=stat"])
-  assert.deepEqual(told, ["rows /d 1"])
+  assert.deepEqual(tree.requested, ["/d?prefix=n00001&limit=1&include=stat"])
+  assert.deepEqual(notifications, ["rows /d 1"])
   assert.equal(d.rowAt(1), one)
   assert.deepEqual([one.stat.version, one.stat.data_length, one.zxid], [1, 9, 7])
   assert.ok(one.flash > 0)
   assert.equal(two.flash, 0)
-  live.tell({ zxid: 7, events: [{ type: "NodeDataChanged", path: "/d/n00001" }] })
+  live.emit({ zxid: 7, events: [{ type: "NodeDataChanged", path: "/d/n00001" }] })
   await pass()
-  assert.equal(tree.asked.length, 1, "what is known already is not read again")
+  assert.equal(tree.requested.length, 1, "a repeated event caused another read")
 })
 
-test("many changed rows are read by their page, in rounds", async (t) => {
-  const { tree, live, store, told, pass } = story(t, 100)
+test("many changed rows are read as one page, and repeated changes at a limited rate", async (t) => {
+  const { tree, live, store, notifications, pass } = setUp(t, 100)
   store.open("/d")
   await pass()
   store.setVisible(Array.from({ length: 40 }, (_, i) => `/d/${name(i)}`))
-  told.length = tree.asked.length = 0
-  for (let i = 0; i < 20; i++) live.tell(tree.set(`/d/${name(i)}`))
+  notifications.length = tree.requested.length = 0
+  for (let i = 0; i < 20; i++) live.emit(tree.set(`/d/${name(i)}`))
   await pass()
-  assert.deepEqual(tree.asked, ["/d?limit=200&offset=0&include=stat"])
-  assert.deepEqual(told, ["rows /d 20"])
-  tree.asked.length = 0
+  assert.deepEqual(tree.requested, ["/d?limit=200&offset=0&include=stat"])
+  assert.deepEqual(notifications, ["rows /d 20"])
+  tree.requested.length = 0
   for (let i = 0; i < 20; i++) {
-    live.tell(tree.set("/d/n00000"))
+    live.emit(tree.set("/d/n00000"))
     await pass(100)
   }
-  assert.ok(tree.asked.length >= 5 && tree.asked.length <= 8, `${tree.asked.length} reads in 2 s`)
+  assert.ok(tree.requested.length >= 5 && tree.requested.length <= 8, `${tree.requested.length} reads in 2 s`)
   await pass()
   assert.equal(store.directory("/d").rowAt(0).stat.version, 21)
 })
 
-test("who comes and goes moves the others, which keep their rows", async (t) => {
-  const { tree, live, store, told, names, pass } = story(t, 450)
+test("a create or a delete shifts the other rows, and reads only the visible page", async (t) => {
+  const { tree, live, store, notifications, names, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
@@ -114,18 +114,18 @@ test("who comes and goes moves the others, which keep their rows", async (t) => 
   await pass()
   store.setVisible(["/d", "/d/n00000", "/d/n00001"])
   const one = d.rowAt(1)
-  told.length = tree.asked.length = 0
-  live.tell(tree.create("/d/n00000x"))
+  notifications.length = tree.requested.length = 0
+  live.emit(tree.create("/d/n00000x"))
   await pass()
-  assert.deepEqual(tree.asked, ["/d?limit=200&offset=0&include=stat"], "what is not seen is not read")
-  assert.deepEqual(told, ["shape /d", "rows /d 1"])
+  assert.deepEqual(tree.requested, ["/d?limit=200&offset=0&include=stat"], "only the visible page must be read")
+  assert.deepEqual(notifications, ["shape /d", "rows /d 1"])
   assert.deepEqual(names(0, 3), ["n00000", "n00000x", "n00001"])
   assert.equal(d.rowAt(2), one)
   assert.equal(one.flash, 0)
   assert.ok(d.rowAt(1).flash > 0)
   assert.equal(d.count, 451)
-  assert.equal(d.rowAt(450), undefined, "it was let go, and is asked for again")
-  live.tell(tree.remove("/d/n00000"))
+  assert.equal(d.rowAt(450), undefined, "the page that is not visible must be discarded")
+  live.emit(tree.remove("/d/n00000"))
   await pass()
   assert.deepEqual(names(0, 2), ["n00000x", "n00001"])
   assert.equal(d.count, 450)
@@ -135,15 +135,15 @@ test("who comes and goes moves the others, which keep their rows", async (t) => 
   assert.equal(d.rowAt(449).name, name(449))
 })
 
-test("an event that overtakes a read makes it be read again", async (t) => {
-  const { tree, live, store, pass } = story(t, 5)
-  const go = hold(tree)
+test("an event that arrives during a read causes another read", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 5)
+  const release = hold(tree)
   store.open("/d")
   await pass(50)
-  assert.equal(tree.asked.length, 1) // read, but the answer is on its way
-  live.tell(tree.set("/d/n00001"))
-  live.tell(tree.create("/d/n00001x"))
-  go()
+  assert.equal(tree.requested.length, 1) // The server has read the state, but its response is delayed.
+  live.emit(tree.set("/d/n00001"))
+  live.emit(tree.create("/d/n00001x"))
+  release()
   await settle()
   assert.equal(store.directory("/d").rowAt(2).name, "n00002")
   store.setVisible(["/d/n00002"])
@@ -152,26 +152,26 @@ test("an event that overtakes a read makes it be read again", async (t) => {
   assert.deepEqual([d.count, d.rowAt(1).stat.version, d.rowAt(2).name], [6, 1, "n00001x"])
 })
 
-test("an event about a row that is on its way is not lost, whatever else is read meanwhile", async (t) => {
-  const { tree, live, store, pass } = story(t, 450)
+test("an event for a row whose page is still loading is not lost when another row is read", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
   store.setVisible(["/d/n00001"])
-  const go = hold(tree, (url) => url.search.includes("offset=400"))
+  const release = hold(tree, (url) => url.search.includes("offset=400"))
   d.rowAt(420)
   await pass(50)
-  live.tell(tree.set("/d/n00420"))
-  live.tell(tree.set("/d/n00001"))
+  live.emit(tree.set("/d/n00420"))
+  live.emit(tree.set("/d/n00001"))
   await pass()
   assert.equal(d.rowAt(1).stat.version, 1)
-  go()
+  release()
   await pass()
   assert.equal(d.rowAt(420).stat.version, 1)
 })
 
-test("a page that knows of more children makes the others be read again", async (t) => {
-  const { tree, store, pass } = story(t, 450)
+test("a page that reveals a new child causes the other pages to be read again", async (t) => {
+  const { tree, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
@@ -182,37 +182,37 @@ test("a page that knows of more children makes the others be read again", async 
   assert.deepEqual([d.count, d.rowAt(1).name, d.rowAt(450).name], [451, "n00000x", name(449)])
 })
 
-test("an answer that was overtaken by a newer one brings nothing back", async (t) => {
-  const { tree, live, store, pass } = story(t, 450)
+test("a late response does not restore an older count or older rows", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
   d.rowAt(420)
   await pass()
   store.setVisible(["/d/n00001", "/d/n00420"])
-  for (let i = 0; i < 9; i++) live.tell(tree.set(`/d/n0000${i}`)) // so many that the page is read
-  const go = hold(tree, (url) => url.search.includes("offset=0"))
+  for (let i = 0; i < 9; i++) live.emit(tree.set(`/d/n0000${i}`)) // With this many changes, the whole page is read.
+  const release = hold(tree, (url) => url.search.includes("offset=0"))
   await pass(50)
   tree.set("/d/n00001", 7)
-  live.tell(tree.create("/d/zz"))
+  live.emit(tree.create("/d/zz"))
   d.rowAt(300)
   await pass(50)
   assert.equal(d.count, 451)
-  go()
+  release()
   await settle()
   assert.equal(d.count, 451)
   await pass()
   assert.equal(d.rowAt(1).stat.data_length, 7)
 })
 
-test("a row is never older than it was", async (t) => {
-  const { tree, live, store, pass } = story(t, 5)
+test("a late page does not overwrite a newer version of a row", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 5)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
   const row = d.rowAt(1)
-  const go = hold(tree)
-  live.tell(tree.set("/d/n00001", 1))
+  const release = hold(tree)
+  live.emit(tree.set("/d/n00001", 1))
   await pass(400)
   const late = d.load([0])
   await settle()
@@ -220,46 +220,46 @@ test("a row is never older than it was", async (t) => {
   tree.set("/d/n00001", 2)
   await d.reread(["n00001"])
   assert.equal(row.stat.data_length, 2)
-  go()
+  release()
   await late
   assert.deepEqual([row.stat.data_length, row.zxid], [2, 8])
 })
 
-test("a directory that is made again while it is read is read again", async (t) => {
-  const { tree, live, store, pass } = story(t, 0)
-  const go = hold(tree)
+test("a directory that is recreated during a read is read again", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 0)
+  const release = hold(tree)
   store.open("/d")
   await pass(50)
-  live.tell(tree.remove("/d"))
-  const made = tree.create("/d")
+  live.emit(tree.remove("/d"))
+  const creation = tree.create("/d")
   tree.create("/d/new")
-  live.tell(made)
-  go()
+  live.emit(creation)
+  release()
   await pass()
   assert.deepEqual([store.directory("/d").status, store.directory("/d").count], ["ready", 1])
 })
 
-test("who closes a directory hears no more of it", async (t) => {
-  const { tree, store, told, pass } = story(t, 0)
-  const go = hold(tree)
+test("a response for a directory that was closed notifies no listener", async (t) => {
+  const { tree, store, notifications, pass } = setUp(t, 0)
+  const release = hold(tree)
   store.open("/d")
   await pass(50)
   store.close("/d")
-  tree.dirs.get("/").kids.clear()
-  go()
+  tree.dirs.get("/").childrenOf.clear()
+  release()
   store.open("/d")
   store.close("/d")
-  const again = hold(tree)
+  const releaseAgain = hold(tree)
   store.open("/d")
   await pass(50)
   store.close("/d")
-  again()
+  releaseAgain()
   await pass()
-  assert.deepEqual(told, [])
+  assert.deepEqual(notifications, [])
 })
 
-test("a row that changed before it was seen is followed from when it was read, or read again", async (t) => {
-  const { tree, live, store, pass } = story(t, 150)
+test("a row that becomes visible is watched from the zxid of its read, or read again if that is too old", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 150)
   store.open("/d")
   await pass()
   live.state.zxid = 600
@@ -268,16 +268,16 @@ test("a row that changed before it was seen is followed from when it was read, o
   live.state.zxid = tree.zxid = 5000
   live.api.observeZxid(5000)
   tree.set("/d/n00110")
-  tree.asked.length = 0
+  tree.requested.length = 0
   store.setVisible(["/d/n00110", "/elsewhere"])
   assert.equal(live.subscriptions.at(-1).since, 5000, "the stream may advance between the read and the subscription")
   await pass()
-  assert.deepEqual(tree.asked, ["/d?prefix=n00110&limit=1&include=stat"])
+  assert.deepEqual(tree.requested, ["/d?prefix=n00110&limit=1&include=stat"])
   assert.equal(store.directory("/d").rowAt(110).stat.version, 1)
 })
 
 test("an invalidated row of a young cluster is followed from the current zxid", async (t) => {
-  const { tree, live, store, pass } = story(t, 5)
+  const { tree, live, store, pass } = setUp(t, 5)
   store.open("/d")
   await pass()
   store.refresh("/d")
@@ -289,58 +289,58 @@ test("an invalidated row of a young cluster is followed from the current zxid", 
 })
 
 test("a row that moved to the next page is followed there when its old page is read again", async (t) => {
-  const { tree, live, store, pass } = story(t, 450)
+  const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
   store.setVisible(["/d", "/d/n00190"])
   await pass()
-  const go = hold(tree, (url) => url.searchParams.get("offset") === "0")
-  live.tell(tree.create("/d/a")) // moves n00199 to the second page
-  await pass(400) // the first is read, and its answer is on its way
-  live.tell(tree.create("/d/b")) // moves n00198
-  d.rowAt(200) // the second page is scrolled into sight, and is here first
+  const release = hold(tree, (url) => url.searchParams.get("offset") === "0")
+  live.emit(tree.create("/d/a")) // moves n00199 to the second page
+  await pass(400) // The first page is read, but its response is delayed.
+  live.emit(tree.create("/d/b")) // moves n00198
+  d.rowAt(200) // The second page becomes visible, and arrives first.
   await pass(400)
   assert.equal(d.rowAt(201).name, name(199))
   store.setVisible(["/d", "/d/n00190", "/d/n00198", "/d/n00199"])
-  go()
+  release()
   await pass(4000)
   assert.equal(d.rowAt(199).name, name(197))
-  live.tell(tree.set("/d/n00198", 9))
-  live.tell(tree.set("/d/n00199", 9))
+  live.emit(tree.set("/d/n00198", 9))
+  live.emit(tree.set("/d/n00199", 9))
   await pass(4000)
   for (const i of [198, 199]) assert.deepEqual([d.rowAt(i + 2).name, d.rowAt(i + 2).stat.version, d.indexOf(name(i))], [name(i), 1, i + 2])
 })
 
-test("an older answer about the place of a row does not take the place of a newer one", async (t) => {
-  const { tree, live, store, pass } = story(t, 450)
+test("a late response with a row's index does not override a newer one", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()
   const d = store.directory("/d")
-  const go = hold(tree, (url) => url.searchParams.has("prefix"))
+  const release = hold(tree, (url) => url.searchParams.has("prefix"))
   d.indexOf(name(333))
   await pass(50)
   tree.held = () => undefined
-  live.tell(tree.create("/d/a"))
+  live.emit(tree.create("/d/a"))
   await pass()
-  d.indexOf(name(333)) // asked for again, since rows came
+  d.indexOf(name(333)) // The new row causes another lookup.
   await pass()
   assert.equal(d.indexOf(name(333)), 334)
-  go()
+  release()
   await pass()
   assert.equal(d.indexOf(name(333)), 334)
 })
 
-test("a row that comes when its znode is followed already is followed from when it was read", async (t) => {
-  const { tree, live, store, pass } = story(t, 5)
-  const go = hold(tree)
+test("a row that loads after its path became visible is watched from the zxid of its read", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 5)
+  const release = hold(tree)
   store.open("/d")
   await pass(50)
   const { zxid } = tree
-  tree.set("/d/n00001") // of which nobody wishes to hear
-  live.tell(tree.create("/x"))
-  store.setVisible(["/d/n00001"]) // as the znode that is shown beside the tree
-  go()
+  tree.set("/d/n00001") // No subscription covers this change yet.
+  live.emit(tree.create("/x"))
+  store.setVisible(["/d/n00001"]) // This happens for the znode that is shown beside the tree.
+  release()
   await pass()
   assert.equal(store.directory("/d").rowAt(1).zxid, zxid)
   store.setVisible(["/d/n00001"])
@@ -349,8 +349,8 @@ test("a row that comes when its znode is followed already is followed from when 
   assert.equal(live.subscriptions.at(-1).since, Infinity)
 })
 
-test("one listener's mistake does not stop a directory", async (t) => {
-  const { tree, live, store, pass } = story(t, 5)
+test("an exception in a listener does not stop the updates of a directory", async (t) => {
+  const { tree, live, store, pass } = setUp(t, 5)
   const errors = []
   t.mock.method(globalThis, "queueMicrotask", (f) => { try { f() } catch (err) { errors.push(err.message) } })
   const stop = store.listen(() => { throw new Error("oops") })
@@ -358,7 +358,7 @@ test("one listener's mistake does not stop a directory", async (t) => {
   await pass()
   stop()
   assert.ok(errors.length)
-  live.tell(tree.create("/d/new"))
+  live.emit(tree.create("/d/new"))
   await pass(3000)
   assert.deepEqual([store.directory("/d").status, store.directory("/d").count], ["ready", 6])
 })

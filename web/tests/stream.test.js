@@ -5,19 +5,19 @@ import { settle, Streams } from "./fake-streams.js"
 
 /** @param {Uint8Array[]} parts */
 function parse(...parts) {
-  const told = []
+  const delivered = []
   const retries = []
-  const feed = parser((m) => told.push(m), (ms) => retries.push(ms))
+  const feed = parser((m) => delivered.push(m), (ms) => retries.push(ms))
   for (const part of parts) feed(part)
-  return { told, retries }
+  return { delivered, retries }
 }
 const bytes = (s) => new TextEncoder().encode(s)
 
-test("messages are the same wherever the bytes are cut", () => {
+test("the parser yields the same messages wherever the chunks are split", () => {
   const text = "\ufeffretry: 3847\r\n\r\nevent: open\r\nid: 4\r\ndata: {\"a\":\"é🦊\"}\r\n\r\n: a comment\ndata:one\ndata: two\ndata\n\nid:9\revent:x\rdata:y\r\r" +
     "event: no data\n\ndata: {}\n\n"
   const want = {
-    told: [{ name: "open", id: "4", data: '{"a":"é🦊"}', cut: false }, { name: "message", id: "", data: "one\ntwo\n", cut: false },
+    delivered: [{ name: "open", id: "4", data: '{"a":"é🦊"}', cut: false }, { name: "message", id: "", data: "one\ntwo\n", cut: false },
       { name: "x", id: "9", data: "y", cut: false }, { name: "message", id: "", data: "{}", cut: false }], retries: [3847],
   }
   const all = bytes(text)
@@ -28,30 +28,30 @@ test("messages are the same wherever the bytes are cut", () => {
   assert.deepEqual(parse(...Array.from(all, (b) => Uint8Array.of(b))), want, "byte by byte")
 })
 
-test("a message that is not finished is not told", () => {
-  assert.deepEqual(parse(bytes("data: x\n")).told, [])
+test("an unfinished message is not delivered", () => {
+  assert.deepEqual(parse(bytes("data: x\n")).delivered, [])
 })
 
-test("a line that is too long is cut, and the message says so; the next is whole", () => {
+test("an oversized message is truncated and marked, and the next one is intact", () => {
   const long = bytes("x".repeat(300_000))
-  const { told } = parse(bytes("id: 7\ndata: "), long, long, long, long, bytes("\n\nid: 8\ndata: y\n\n"))
-  assert.deepEqual(told.map((m) => [m.id, m.cut, m.data.length > 1 << 20]), [["7", true, false], ["8", false, false]])
+  const { delivered } = parse(bytes("id: 7\ndata: "), long, long, long, long, bytes("\n\nid: 8\ndata: y\n\n"))
+  assert.deepEqual(delivered.map((m) => [m.id, m.cut, m.data.length > 1 << 20]), [["7", true, false], ["8", false, false]])
   const many = parse(bytes("id: 7\n"), ...Array.from({ length: 5 }, () => bytes("data: " + "x".repeat(300_000) + "\n")), bytes("\n"))
-  assert.deepEqual(many.told.map((m) => [m.id, m.cut]), [["7", true]])
+  assert.deepEqual(many.delivered.map((m) => [m.id, m.cut]), [["7", true]])
 })
 
 /** @param {import("node:test").TestContext} t */
-function story(t) {
+function setUp(t) {
   const server = new Streams(t)
-  const told = []
-  const links = []
-  const s = new Stream((name, data) => told.push(`${name} ${data.zxid}`), (l) => links.push(l))
+  const delivered = []
+  const linkStates = []
+  const s = new Stream((name, data) => delivered.push(`${name} ${data.zxid}`), (l) => linkStates.push(l))
   t.after(() => s.stop())
-  return { server, told, links, s }
+  return { server, delivered, linkStates, s }
 }
 
-test("a stream asks for its paths, and goes on from where it was when the connection breaks", async (t) => {
-  const { server, told, links, s } = story(t)
+test("a stream requests its paths, and resumes at its last zxid after the connection breaks", async (t) => {
+  const { server, delivered, linkStates, s } = setUp(t)
   s.follow(["/", "/a b/ü&+"], true, 5)
   await settle()
   assert.equal(server.urls.at(-1), "/v1/watch?skip_unreadable=true&path=/&path=/a%20b/%C3%BC%26%2B&recursive=true&since=5")
@@ -60,17 +60,17 @@ test("a stream asks for its paths, and goes on from where it was when the connec
   await settle()
   server.last.fail()
   await settle()
-  assert.deepEqual(links, ["open", "retry"])
+  assert.deepEqual(linkStates, ["open", "retry"])
   await server.advance(400)
   assert.match(server.urls.at(-1), /since=7$/)
   server.last.open(7)
   await settle()
-  assert.deepEqual(told, ["open 5", "message 7", "open 7"])
-  assert.deepEqual(links, ["open", "retry", "open"])
+  assert.deepEqual(delivered, ["open 5", "message 7", "open 7"])
+  assert.deepEqual(linkStates, ["open", "retry", "open"])
 })
 
-test("it comes back later each time it fails, but within five seconds or so", async (t) => {
-  const { server, links, s } = story(t)
+test("the delay before reconnecting grows with each failure, up to about five seconds", async (t) => {
+  const { server, linkStates, s } = setUp(t)
   s.follow(["/"], false, 0)
   await settle()
   const waits = []
@@ -87,11 +87,11 @@ test("it comes back later each time it fails, but within five seconds or so", as
     waits.push(ms)
   }
   assert.ok(waits[0] <= 350 && waits[3] >= 1400 && waits[8] >= 3700 && waits[8] <= 6300, String(waits))
-  assert.ok(links.every((l) => l === "retry"))
+  assert.ok(linkStates.every((l) => l === "retry"))
 })
 
-test("once it was open it comes back fast again, and waits for one request at a time", async (t) => {
-  const { server, s } = story(t)
+test("a successful connection resets the delay, and the failure of a replaced connection causes no retry", async (t) => {
+  const { server, s } = setUp(t)
   s.follow(["/"], false, 0)
   await settle()
   for (let i = 0; i < 6; i++) {
@@ -117,8 +117,8 @@ test("once it was open it comes back fast again, and waits for one request at a 
   assert.equal(server.last.ended, false)
 })
 
-test("an end that the server means is followed by the pause it asks for", async (t) => {
-  const { server, s } = story(t)
+test("after the server ends a stream, the client waits for the delay in its retry field", async (t) => {
+  const { server, s } = setUp(t)
   s.follow(["/"], false, 0)
   await settle()
   server.last.open(0)
@@ -131,8 +131,8 @@ test("an end that the server means is followed by the pause it asks for", async 
   assert.equal(server.urls.length, 2)
 })
 
-test("a silent connection is given up", async (t) => {
-  const { server, s, links } = story(t)
+test("a stream reconnects after 40 s without a heartbeat", async (t) => {
+  const { server, s, linkStates } = setUp(t)
   s.follow(["/"], false, 0)
   await settle()
   server.last.open(0)
@@ -145,11 +145,11 @@ test("a silent connection is given up", async (t) => {
   await server.advance(41_000)
   await server.advance(500)
   assert.equal(server.urls.length, 2)
-  assert.deepEqual(links, ["open", "retry"])
+  assert.deepEqual(linkStates, ["open", "retry"])
 })
 
-test("another wish leaves the old connection until the new one is open, and begins where it must", async (t) => {
-  const { server, told, s } = story(t)
+test("new paths open a connection at the requested zxid, and the old one stays until then", async (t) => {
+  const { server, delivered, s } = setUp(t)
   s.follow(["/a"], false, 10)
   await settle()
   const first = server.last
@@ -167,15 +167,15 @@ test("another wish leaves the old connection until the new one is open, and begi
   server.last.message(13)
   await settle()
   assert.equal(first.ended, true)
-  first.message(14) // too late: the new one tells it
+  first.message(14) // The old connection is closed, so only the new one delivers this.
   server.last.message(14)
   await settle()
-  assert.deepEqual(told, ["open 10", "message 12", "message 13", "open 11", "message 12", "message 13", "message 14"])
+  assert.deepEqual(delivered, ["open 10", "message 12", "message 13", "open 11", "message 12", "message 13", "message 14"])
   assert.equal(s.zxid, 14)
 })
 
-test("a wish that never came to be open does not lose where it was to begin", async (t) => {
-  const { server, s } = story(t)
+test("a subscription that is replaced before it opens passes on its earlier zxid", async (t) => {
+  const { server, s } = setUp(t)
   s.follow(["/a"], false, 10)
   await settle()
   server.last.open(10)
@@ -191,41 +191,41 @@ test("a wish that never came to be open does not lose where it was to begin", as
   assert.match(server.urls.at(-1), /path=\/c&since=4$/)
 })
 
-test("a refusal is told apart, and tried again", async (t) => {
-  const { server, links, s } = story(t)
+test("a 401 is reported as denied, and the stream is retried", async (t) => {
+  const { server, linkStates, s } = setUp(t)
   server.status = 401
   s.follow(["/"], false, 0)
   await settle()
-  assert.deepEqual(links, ["denied"])
+  assert.deepEqual(linkStates, ["denied"])
   server.status = 200
   await server.advance(400)
   server.last.open(0)
   await settle()
-  assert.deepEqual(links, ["denied", "open"])
+  assert.deepEqual(linkStates, ["denied", "open"])
 })
 
-test("a message that is too long becomes a reset at its zxid, and is not asked for again", async (t) => {
-  const { server, told, s } = story(t)
+test("an oversized message becomes a reset at its zxid, and is not requested again", async (t) => {
+  const { server, delivered, s } = setUp(t)
   s.follow(["/"], false, 0)
   await settle()
   server.last.open(0)
   server.last.send("id: 5\ndata: " + "x".repeat(1.5 * 1024 * 1024))
   server.last.send("\n\n")
   await settle()
-  assert.deepEqual(told, ["open 0", "reset 5"])
+  assert.deepEqual(delivered, ["open 0", "reset 5"])
   server.last.fail()
   await settle()
   await server.advance(400)
   assert.match(server.urls.at(-1), /since=5$/)
 })
 
-test("a reset before the open is told, and the stream goes on from it", async (t) => {
-  const { server, told, s } = story(t)
+test("a reset before the open event is delivered, and the stream continues from its zxid", async (t) => {
+  const { server, delivered, s } = setUp(t)
   s.follow(["/"], false, 0)
   await settle()
   server.last.send('event: reset\nid: 90\ndata: {"zxid":90,"reason":"history","events":[]}\n\n')
   server.last.open(90)
   await settle()
-  assert.deepEqual(told, ["reset 90", "open 90"])
+  assert.deepEqual(delivered, ["reset 90", "open 90"])
   assert.equal(s.zxid, 90)
 })

@@ -4,9 +4,9 @@ import { commonAncestor, copyTransaction, createOps, isExport, ndjson, parseLine
 
 const line = (path, data = "", more = {}) => ({ path, mode: "persistent", ttl_ms: 0, created: 0, data, encoding: "utf8", ...more })
 const text = (...lines) => lines.map((l) => JSON.stringify(l) + "\n").join("")
-const stay = (path) => path
+const samePath = (path) => path
 
-test("what is below another goes with it", () => {
+test("topmost drops duplicates and the paths below other paths", () => {
   for (const [paths, want] of [
     [["/a", "/a/b", "/ab", "/c/d/e", "/c"], ["/a", "/ab", "/c"]],
     [["/", "/a"], ["/"]],
@@ -15,20 +15,20 @@ test("what is below another goes with it", () => {
   ]) assert.deepEqual(topmost(paths), want)
 })
 
-test("what several paths are below", () => {
+test("commonAncestor returns the deepest path that covers all paths", () => {
   for (const [paths, want] of [
     [["/a/b"], "/a/b"], [["/a/b", "/a/c"], "/a"], [["/a", "/a/c"], "/a"], [["/ab", "/a"], "/"], [["/"], "/"],
   ]) assert.equal(commonAncestor(paths), want)
 })
 
-test("paths move with what they are below", () => {
+test("pathMapper replaces the root of a subtree in its paths", () => {
   for (const [from, to, path, want] of [
     ["/a", "/x/y", "/a", "/x/y"], ["/a", "/x", "/a/b/c", "/x/b/c"], ["/a", "/", "/a", "/"], ["/a", "/", "/a/b", "/b"],
     ["/", "/x", "/", "/x"], ["/", "/x", "/a/b", "/x/a/b"], ["/", "/", "/", "/"], ["/", "/", "/a", "/a"],
   ]) assert.equal(pathMapper(from, to)(path), want, `${path} from ${from} to ${to}`)
 })
 
-test("an export is taken apart, whatever its trees", () => {
+test("parseLines splits an export into its subtrees, from NDJSON or a JSON array", () => {
   const lines = [line("/a", "1"), line("/a/b", "2", { created: 7 }), line("/a/b/c"), line("/a/d"), line("/x/y")]
   const withStat = lines.map((l) => ({ ...l, stat: { version: 3 } }))
   for (const file of [text(...withStat), text(...withStat).replaceAll("\n", "\r\n\n"), JSON.stringify(withStat), " " + JSON.stringify(withStat, null, 2)]) {
@@ -38,26 +38,26 @@ test("an export is taken apart, whatever its trees", () => {
   assert.deepEqual(parseLines("\n \n"), { trees: [], errors: [] })
 })
 
-test("each mistake has its line", () => {
-  const whole = line("/a")
-  for (const [bad, told] of [
+test("parseLines reports invalid lines with their numbers, up to 100", () => {
+  const valid = line("/a")
+  for (const [bad, wantMessage] of [
     ["{oops", /Not a JSON object/], ["7", /Not a JSON object/], [JSON.stringify("text"), /Not a JSON object/], ["null", /Not a JSON object/], [JSON.stringify(line("/a/b", "?", { encoding: "base64" })), /not valid base64/],
     [JSON.stringify(line("/a/../b")), /\. and \.\./], [JSON.stringify(line("a")), /must start with/],
     [JSON.stringify(line("/a/b", "", { mode: "sequential" })), /mode/],
     [JSON.stringify({ ...line("/a/b"), data: undefined }), /data is missing/], [JSON.stringify(line("/a/b", "", { encoding: "hex" })), /data is missing/],
     [JSON.stringify(line("/a/b/c")), /parent \/a\/b must come first/], [JSON.stringify(line("/a")), /twice/],
   ]) {
-    const { errors } = parseLines(text(whole) + bad + "\n" + text(line("/a/z")))
+    const { errors } = parseLines(text(valid) + bad + "\n" + text(line("/a/z")))
     assert.equal(errors.length, 1, bad)
     assert.equal(errors[0].line, 2, bad)
-    assert.match(errors[0].text, told)
+    assert.match(errors[0].text, wantMessage)
   }
   assert.equal(parseLines("x\n".repeat(1000)).errors.length, 100)
   assert.throws(() => parseLines('[{"path":'), SyntaxError)
 })
 
-test("a load is foretold", () => {
-  const there = [
+test("previewImport classifies each znode as new, same, changed, conflicting or skipped", () => {
+  const existing = [
     line("/t"), line("/t/same", "x"), line("/t/64", "eA==", { encoding: "base64" }), line("/t/other", "x"),
     line("/t/box", "", { mode: "container" }), line("/t/brief", "x", { mode: "persistent_with_ttl", ttl_ms: 5 }),
   ]
@@ -65,23 +65,23 @@ test("a load is foretold", () => {
     line("/f"), line("/f/same", "x"), line("/f/64", "x"), line("/f/other", "y"), line("/f/box"), line("/f/brief", "x", { mode: "persistent_with_ttl", ttl_ms: 6 }),
     line("/f/gone", "", { mode: "ephemeral" }), line("/f/gone/below"), line("/f/new", "é"),
   ]
-  const kinds = (replace) => previewImport(file, pathMapper("/f", "/t"), there, replace).map((r) => `${r.path} ${r.kind}`)
+  const kinds = (replace) => previewImport(file, pathMapper("/f", "/t"), existing, replace).map((r) => `${r.path} ${r.kind}`)
   const want = (other) => ["/t same", "/t/same same", "/t/64 same", `/t/other ${other}`, "/t/box conflict", "/t/brief conflict", "/t/gone skipped", "/t/gone/below skipped", "/t/new new"]
   assert.deepEqual(kinds(false), want("conflict"))
   assert.deepEqual(kinds(true), want("changed"))
-  const [last] = previewImport(file, pathMapper("/f", "/t"), there, false).slice(-1)
+  const [last] = previewImport(file, pathMapper("/f", "/t"), existing, false).slice(-1)
   assert.deepEqual([last.old, last.next.data.length > 0], [undefined, true])
-  // The root is what it is, whatever kind the first line of a file has.
+  // The mode of the root cannot change, so another mode in the file is no conflict.
   assert.equal(previewImport([line("/f", "", { mode: "container" })], pathMapper("/f", "/"), [line("/")], false)[0].kind, "same")
 })
 
-test("znodes are made with what they were", () => {
+test("createOps keeps the mode, TTL, data and encoding", () => {
   assert.deepEqual(createOps([line("/a", "eA==", { encoding: "base64", mode: "persistent_with_ttl", ttl_ms: 9, created: 3 })], pathMapper("/a", "/b")),
     [{ op: "create", path: "/b", mode: "persistent_with_ttl", ttl_ms: 9, data: "eA==", encoding: "base64" }])
-  assert.equal("ttl_ms" in createOps([line("/a")], stay)[0], false)
+  assert.equal("ttl_ms" in createOps([line("/a")], samePath)[0], false)
 })
 
-test("a move makes all there and deletes all here, children first", () => {
+test("a move creates the targets and then deletes the sources, children first, while a copy only checks them", () => {
   const stat = (version, czxid) => ({ stat: { version, czxid } })
   const lines = [line("/a", "1", stat(2, 10)), line("/a/b", "2", stat(0, 11)), line("/a/b/c", "", stat(5, 12))]
   const { ops } = copyTransaction(lines, "/a", "/x/y", true, true)
@@ -93,36 +93,36 @@ test("a move makes all there and deletes all here, children first", () => {
   assert.equal("parents" in copy[0], false)
 })
 
-test("ephemerals come back for their own session only", () => {
+test("splitEphemerals keeps persistent znodes and only the given session's ephemerals", () => {
   const of = (owner) => line("/e" + owner, "", { mode: "ephemeral", stat: { ephemeral_owner: owner } })
   const lines = [line("/a"), of("s1"), of("s2")]
   assert.deepEqual(splitEphemerals(lines, "s1"), { kept: [lines[0], lines[1]], lost: [lines[2]] })
   assert.deepEqual(splitEphemerals(lines, ""), { kept: [lines[0]], lost: lines.slice(1) })
 })
 
-/** appOf is an app whose server gives these answers, by method and URL, and notes what it was sent. */
-function appOf(answers, sent = []) {
-  const answer = (method, url, ask) => {
-    sent.push({ method, url, ...ask })
-    return Promise.resolve({ zxid: 9, text: async () => answers[url] })
+/** Returns an app whose API responds from a table by URL, and appends its requests to sent. */
+function appOf(responses, sent = []) {
+  const respond = (method, url, options) => {
+    sent.push({ method, url, ...options })
+    return Promise.resolve({ zxid: 9, text: async () => responses[url] })
   }
   return {
-    api: { url: (resource, path) => resource + path, get: async (resource, path) => answers["count " + path], request: answer, write: answer },
+    api: { url: (resource, path) => resource + path, get: async (resource, path) => responses["count " + path], request: respond, write: respond },
   }
 }
 
-test("a tree that is too much is not read", async () => {
+test("readTree refuses a subtree above its limits without downloading it", async () => {
   const sent = []
   const app = appOf({ "count /a": { descendants: 2, bytes: 10 }, "/v1/tree/a": text(line("/a"), line("/a/b"), line("/a/c")) }, sent)
-  for (const most of [{ znodes: 2 }, { bytes: 9 }]) {
-    await assert.rejects(readTree(app, "/a", most), (err) => err.code === "not_here" && err.detail.includes("3 znodes"))
+  for (const limits of [{ znodes: 2 }, { bytes: 9 }]) {
+    await assert.rejects(readTree(app, "/a", limits), (err) => err.code === "not_here" && err.detail.includes("3 znodes"))
   }
   assert.equal(sent.length, 0)
   const { lines, zxid } = await readTree(app, "/a", { znodes: 3, bytes: 10 })
   assert.deepEqual([lines.length, zxid], [3, 9])
 })
 
-test("numbers are kept where there were any", async () => {
+test("restoreCounters writes only the znodes that have a sequence counter", async () => {
   const sent = []
   await restoreCounters(appOf({}, sent), [line("/a")], "/b")
   assert.equal(sent.length, 0)

@@ -2,7 +2,7 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { getWithTypes, planEdit, withType } from "../static/connection/types.js"
 import { preview } from "../static/widgets/data/preview.js"
-import { page, refused, told } from "./fake-app.js"
+import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 const znode = (data, type) => ({ path: "/a", data, encoding: "utf8", type, stat: { data_length: data.length, mzxid: 3 } })
 
@@ -37,8 +37,8 @@ test("values of different types look different", (t) => {
 
 test("an older member is asked again without include=type", async (t) => {
   const { app } = page(t, (_, url) => {
-    if (url.searchParams.get("include").includes("type")) return refused(3, 400, "bad_arguments")
-    return told(3, url.pathname === "/v1/tree/a" ? { data: "1234", stat: { mzxid: 3, type: "string" } } : { children: [] })
+    if (url.searchParams.get("include").includes("type")) return errorResponse(3, 400, "bad_arguments")
+    return serverResponse(3, url.pathname === "/v1/tree/a" ? { data: "1234", stat: { mzxid: 3, type: "string" } } : { children: [] })
   })
   assert.deepEqual(await getWithTypes(app.api, "/v1/children", "/", { include: "stat" }), { children: [] })
   assert.equal((await withType(app.api, znode("1234"))).type, "string")

@@ -7,7 +7,7 @@ import { hexLines } from "../static/widgets/data/hex.js"
 
 const bytes = (/** @type {string} */ s) => new TextEncoder().encode(s)
 
-test("kinds are told by how data begins", () => {
+test("detect recognizes the kind of data from its beginning", () => {
   for (const [text, kind] of [["", "empty"], ["hello", "text"], ["3", "text"], ['{"a":1}', "json"], ['{ "a" 1', "json"], ["[1,2]", "json"], ["[note] to self", "text"], ["{}", "json"],
     ["<?xml version='1.0'?><a/>", "xml"], ["<root>", "xml"], ["< 5", "text"], ["a: 1\nb: 2\n", "yaml"], ["---\nx", "yaml"], ["- a\n- b: 1\n", "yaml"], ["Dear all,\nnote: this\nis prose\nof lines", "text"],
     ["10.0.0.1:7070", "text"], ["a\0b", "binary"], ["\ufeff{\"a\":1}", "json"]]) assert.equal(detect(bytes(text)).kind, kind, JSON.stringify(text))
@@ -15,11 +15,11 @@ test("kinds are told by how data begins", () => {
   assert.equal(detect(gzipSync("x")).kind, "gzip")
 })
 
-test("the text is that of the bytes, a byte order mark included", () => {
+test("the decoded text keeps a byte order mark and CR LF", () => {
   assert.equal(detect(bytes("\ufeffé\r\n")).text, "\ufeffé\r\n")
 })
 
-test("what has errors is not formatted, but for repeated keys", () => {
+test("a text with errors cannot be formatted, unless they are only duplicate keys", () => {
   assert.equal(check("json", "{bad").format, undefined)
   assert.equal(check("xml", "<a>").format, undefined)
   assert.equal(check("json", '{"a":1,"a":2}').format?.('{"a":1,"a":2}'), '{\n  "a": 1,\n  "a": 2\n}')
@@ -27,9 +27,9 @@ test("what has errors is not formatted, but for repeated keys", () => {
   assert.equal(check("json", " ").found.length, 0)
 })
 
-test("eight megabytes of anything do not hang a checker", () => {
-  /** work is the ms of processor time that it takes to look at a text. */
-  const work = (text) => {
+test("the checkers do not take quadratic time on 8 MiB of pathological input", () => {
+  /** Returns the CPU time in ms that it takes to check a text and detect its kind. */
+  const cpuTime = (text) => {
     const began = process.cpuUsage()
     for (const kind of ["json", "xml", "yaml"]) assert.ok(Array.isArray(check(kind, text).found))
     detect(bytes(text))
@@ -38,13 +38,13 @@ test("eight megabytes of anything do not hang a checker", () => {
   }
   const n = 8 << 20
   for (const [a, b] of [[" ", "x"], ['"', "x"], ["[", " "], ["", "\\\""], ["<a>", "<"], ["<a ", "x='1' "], ["<!--", "-"], ["<!DOCTYPE a [", " "], ["a: '", "''"], ["a: \"", "\\\\"], ["", "- "], ["'", "x"], ["a", " "], ["a:", " "]]) {
-    // Eight times as much may take eight times as long, and not 64 times. What is too short to be measured counts as 50 ms.
-    const part = Math.max(50, work(a + b.repeat(n / 8 / b.length))), whole = work(a + b.repeat(n / b.length))
+    // Linear time gives a ratio of 8, and quadratic time 64. A time that is too short to measure counts as 50 ms.
+    const part = Math.max(50, cpuTime(a + b.repeat(n / 8 / b.length))), whole = cpuTime(a + b.repeat(n / b.length))
     assert.ok(whole < 32 * part, `${a}${b}: ${whole} ms, and ${part} ms for an eighth`)
   }
 })
 
-test("gzip: what is inside, up to a limit", async () => {
+test("gzip data is decompressed up to a limit, and truncated gzip data is edited as binary", async () => {
   const gzipped = new Uint8Array(gzipSync(Buffer.alloc(1 << 20, 97)))
   assert.equal((await decompress(gzipped)).bytes.length, 1 << 20)
   const some = await decompress(gzipped, 1000)
@@ -56,7 +56,7 @@ test("gzip: what is inside, up to a limit", async () => {
   assert.deepEqual([again.text, again.gzipped], ["hello", true])
 })
 
-test("bytes in hexadecimal", () => {
+test("hexLines prints the offset, 16 bytes and their ASCII on each line", () => {
   assert.equal(hexLines(bytes("0123456789abcdef\x00z"), 0, 4096),
     "00000000  30 31 32 33 34 35 36 37  38 39 61 62 63 64 65 66  0123456789abcdef\n00000010  00 7a                                             ·z")
 })

@@ -47,7 +47,7 @@ other: x # a comment 'here
 name: again
 `
 
-test("what is right passes", () => {
+test("valid YAML has no errors", () => {
   assert.deepEqual(yamlErrors(good.replace("\ttabs", "    tabs")), [])
   assert.deepEqual(yamlErrors("- a: 1\n  b: 2\n- a: 1\n  b: 2\n"), [])
   assert.deepEqual(yamlErrors("a:\r\n  b: 1\r\n"), [])
@@ -82,6 +82,6 @@ test("YAML that was not parsed is not called valid", () => {
   assert.match(check("yaml", "a".repeat(MAX_YAML_LENGTH + 1), yamlParser).validMessage, /too large/)
 })
 
-test("the same key in another mapping is not repeated", () => {
+test("the same key in another mapping is not a duplicate", () => {
   assert.deepEqual(yamlErrors("a:\n  k: 1\nb:\n  k: 2\nc:\n- k: 1\n- k: 2\n---\na: 1\n"), [])
 })
