@@ -25,13 +25,13 @@ func sources(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	if out["index.html"] == "" {
-		t.Fatal("there is no page")
+		t.Fatal("index.html is missing from the embedded files")
 	}
 	out["codemirror.js"] = string(library)
 	return out
 }
 
-func TestThePageIsSmall(t *testing.T) {
+func TestTheUIStaysWithinItsSizeBudgets(t *testing.T) {
 	files := newPages(t, Config{}).files
 	total, first := 0, 0
 	for name, f := range files {
@@ -128,19 +128,19 @@ var references = map[string][]*regexp.Regexp{
 	},
 }
 
-// elsewhere lists the API URLs that the UI may link to. They are relative, because a proxy may serve holt below a path.
-var elsewhere = []string{"../openapi.yaml", "../v1/"}
+// apiURLs lists the API URLs that the UI may link to. They are relative, because a proxy may serve holt below a path.
+var apiURLs = []string{"../openapi.yaml", "../v1/"}
 
-func TestNoReferenceLeadsNowhere(t *testing.T) {
+func TestEveryReferencedFileExistsAndEveryFileIsReferenced(t *testing.T) {
 	files := sources(t)
 	used := map[string]bool{"index.html": true}
 	for name, text := range files {
 		for _, re := range references[path.Ext(name)] {
 			for _, m := range re.FindAllStringSubmatch(text, -1) {
 				target := m[1]
-				leadsOut := strings.HasPrefix(target, "data:") || target == "" ||
-					slices.ContainsFunc(elsewhere, func(p string) bool { return strings.HasPrefix(target, p) })
-				if leadsOut {
+				isExternal := strings.HasPrefix(target, "data:") || target == "" ||
+					slices.ContainsFunc(apiURLs, func(p string) bool { return strings.HasPrefix(target, p) })
+				if isExternal {
 					continue
 				}
 				if path.Ext(name) == ".js" && !strings.HasPrefix(target, "./") && !strings.HasPrefix(target, "../") {
@@ -151,7 +151,7 @@ func TestNoReferenceLeadsNowhere(t *testing.T) {
 					to = strings.TrimPrefix(target, "/ui/")
 				}
 				if _, ok := files[to]; !ok && to != "config.json" && to != "." {
-					t.Errorf("%s refers to %s, which is not there", name, target)
+					t.Errorf("%s refers to %s, which does not exist", name, target)
 				}
 				used[to] = true
 			}
@@ -164,8 +164,8 @@ func TestNoReferenceLeadsNowhere(t *testing.T) {
 	}
 }
 
-// dangers matches constructs that turn a string, which may be untrusted, into a script or a style.
-var dangers = []*regexp.Regexp{
+// unsafePatterns matches constructs that turn a string, which may be untrusted, into a script or a style.
+var unsafePatterns = []*regexp.Regexp{
 	regexp.MustCompile(`\b(?:innerHTML|outerHTML|insertAdjacentHTML|setHTMLUnsafe|parseHTMLUnsafe|createContextualFragment|DOMParser|XSLTProcessor|srcdoc)\b`),
 	regexp.MustCompile(`\bdocument\.write(?:ln)?\b`),
 	regexp.MustCompile(`\beval\s*\(|\bnew Function\b|\bjavascript:`),
@@ -173,39 +173,39 @@ var dangers = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)<[a-z][^>]*\s(?:on[a-z]+|style)\s*=`),
 }
 
-// names lists the URLs that appear in the UI but are never fetched: XML namespaces and the server in examples.
-var names = []string{"http://www.w3.org/2000/svg", "http://www.w3.org/1999/xhtml", "http://127.0.0.1:7070", "http://localhost:7070"}
+// allowedURLs lists the URLs that appear in the UI but are never fetched: XML namespaces and the server in examples.
+var allowedURLs = []string{"http://www.w3.org/2000/svg", "http://www.w3.org/1999/xhtml", "http://127.0.0.1:7070", "http://localhost:7070"}
 
 // address matches an absolute URL.
 var address = regexp.MustCompile(`(?i)\b(?:https?|wss?)://[^\s"'` + "`" + `<>)\]\\]+`)
 
-func TestNothingInThePageIsDangerous(t *testing.T) {
+func TestTheUIHasNoUnsafeConstructsOrExternalURLs(t *testing.T) {
 	for name, text := range sources(t) {
 		markup := path.Ext(name) == ".html" || path.Ext(name) == ".svg"
-		for i, re := range dangers {
-			if i == len(dangers)-1 && !markup {
+		for i, re := range unsafePatterns {
+			if i == len(unsafePatterns)-1 && !markup {
 				continue
 			}
 			if m := re.FindString(text); m != "" {
-				t.Errorf("%s has %q", name, m)
+				t.Errorf("%s contains %q, which can turn a string into a script or a style", name, m)
 			}
 		}
 		for _, m := range address.FindAllString(text, -1) {
-			if !slices.ContainsFunc(names, func(n string) bool { return m == n || strings.HasPrefix(m, n+"/") }) {
-				t.Errorf("%s names %s", name, m)
+			if !slices.ContainsFunc(allowedURLs, func(n string) bool { return m == n || strings.HasPrefix(m, n+"/") }) {
+				t.Errorf("%s contains the external URL %s", name, m)
 			}
 		}
 	}
 }
 
 // The patterns of the tests above must match the constructs that they are meant to detect.
-func TestTheSearchesFind(t *testing.T) {
+func TestTheSourcePatternsMatchTheirExamples(t *testing.T) {
 	for _, s := range []string{
 		"x.innerHTML = y", "document.write(x)", "eval (x)", "new Function(x)", `setTimeout("x()", 1)`, `<p onclick="x()">`, `<p class="a" style="x">`,
 		`<a href="javascript:x()">`, "new DOMParser()",
 	} {
-		if !slices.ContainsFunc(dangers, func(re *regexp.Regexp) bool { return re.MatchString(s) }) {
-			t.Errorf("%s is not found", s)
+		if !slices.ContainsFunc(unsafePatterns, func(re *regexp.Regexp) bool { return re.MatchString(s) }) {
+			t.Errorf("no unsafe pattern matches %s", s)
 		}
 	}
 	for ext, lines := range map[string][]string{
@@ -221,11 +221,11 @@ func TestTheSearchesFind(t *testing.T) {
 				return m != nil && m[1] == "./to.js"
 			})
 			if !found {
-				t.Errorf("%s is not found", line)
+				t.Errorf("no pattern finds the reference in %s", line)
 			}
 		}
 	}
 	if address.FindString(`fetch("https://cdn.example/x.js")`) != "https://cdn.example/x.js" || address.MatchString(`"http://" + host`) {
-		t.Error("addresses are not found, or what is none is")
+		t.Error("the address pattern must match a complete URL, and must not match a scheme alone")
 	}
 }

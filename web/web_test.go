@@ -21,64 +21,64 @@ func newPages(t *testing.T, cfg Config) *Pages {
 	return p
 }
 
-// get requests a file, with If-None-Match if tag is not empty.
-func get(p *Pages, method, name, tag string) (*http.Response, string, bool) {
+// get requests a file, with If-None-Match if etag is not empty.
+func get(p *Pages, method, name, etag string) (*http.Response, string, bool) {
 	r := httptest.NewRequest(method, "/ui/"+name, nil)
-	if tag != "" {
-		r.Header.Set("If-None-Match", tag)
+	if etag != "" {
+		r.Header.Set("If-None-Match", etag)
 	}
 	w := httptest.NewRecorder()
 	ok := p.Serve(w, r, name)
 	return w.Result(), w.Body.String(), ok
 }
 
-func TestThePageIsServedAsBrowsersNeedIt(t *testing.T) {
+func TestEveryFileIsServedWithItsContentTypeAndSecurityHeaders(t *testing.T) {
 	p := newPages(t, Config{})
 	_, page, _ := get(p, "GET", "", "")
 	if _, index, _ := get(p, "GET", "index.html", ""); page == "" || page != index {
-		t.Errorf("the page is %.40q, index.html %.40q", page, index)
+		t.Errorf("GET /ui/ = %.40q, want the content of index.html, %.40q", page, index)
 	}
 	for name := range p.files {
 		res, body, ok := get(p, "GET", name, "")
 		h := res.Header
 		if !ok || res.StatusCode != 200 || body == "" {
-			t.Errorf("%s: %v, status %d, %d bytes", name, ok, res.StatusCode, len(body))
+			t.Errorf("Serve(%q) = %v with status %d and %d bytes, want true with 200 and a body", name, ok, res.StatusCode, len(body))
 		}
 		want := contentTypes[path.Ext(name)]
 		if name == "" {
 			want = "text/html; charset=utf-8"
 		}
 		if h.Get("Content-Type") != want || h.Get("Content-Length") == "" || h.Get("X-Content-Type-Options") != "nosniff" {
-			t.Errorf("%s: headers %v", name, h)
+			t.Errorf("%s has the headers %v, want the type %s, a length and nosniff", name, h, want)
 		}
 		csp := h.Get("Content-Security-Policy")
 		if strings.Contains(csp, "unsafe") || !strings.HasPrefix(csp, "default-src 'none'; script-src 'self'; ") {
-			t.Errorf("%s: policy %q", name, csp)
+			t.Errorf("%s has the policy %q, want one that allows only the UI's own scripts", name, csp)
 		}
 	}
 }
 
-func TestWhatTheBrowserHasIsNotSentAgain(t *testing.T) {
+func TestMatchingETagsAndHEADRequestsGetNoBody(t *testing.T) {
 	p := newPages(t, Config{})
 	res, _, _ := get(p, "GET", "", "")
-	tag := res.Header.Get("Etag")
+	etag := res.Header.Get("Etag")
 	for _, c := range []struct {
 		given string
 		want  int
 	}{
-		{tag, 304}, {"W/" + tag, 304}, {`"x", ` + tag, 304}, {"*", 304}, {`"x"`, 200}, {strings.Trim(tag, `"`), 200}, {tag + "x", 200},
+		{etag, 304}, {"W/" + etag, 304}, {`"x", ` + etag, 304}, {"*", 304}, {`"x"`, 200}, {strings.Trim(etag, `"`), 200}, {etag + "x", 200},
 	} {
 		res, body, _ := get(p, "GET", "", c.given)
-		if res.StatusCode != c.want || (body == "") != (c.want == 304) || res.Header.Get("Etag") != tag ||
+		if res.StatusCode != c.want || (body == "") != (c.want == 304) || res.Header.Get("Etag") != etag ||
 			res.Header.Get("Cache-Control") != "no-cache" || res.Header.Get("Content-Security-Policy") == "" {
-			t.Errorf("%s: status %d, want %d, %v", c.given, res.StatusCode, c.want, res.Header)
+			t.Errorf("If-None-Match %s: status %d, want %d with the ETag, no-cache and the policy; headers: %v", c.given, res.StatusCode, c.want, res.Header)
 		}
 	}
-	if other, _, _ := get(p, "GET", "config.json", ""); other.Header.Get("Etag") == tag {
-		t.Error("two files share a tag")
+	if other, _, _ := get(p, "GET", "config.json", ""); other.Header.Get("Etag") == etag {
+		t.Error("two files share an ETag")
 	}
 	if res, body, ok := get(p, "HEAD", "", ""); !ok || body != "" || res.Header.Get("Content-Length") == "0" || res.StatusCode != 200 {
-		t.Errorf("HEAD: status %d, body %q, %v", res.StatusCode, body, res.Header)
+		t.Errorf("HEAD = %d with body %q and headers %v, want 200 with a length and no body", res.StatusCode, body, res.Header)
 	}
 }
 
@@ -97,7 +97,7 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 		h := w.Header()
 		if (h.Get("Content-Encoding") == "gzip") != wantGzip || h.Get("Vary") != "Accept-Encoding" ||
 			h.Get("Content-Length") != strconv.Itoa(w.Body.Len()) {
-			t.Fatalf("Accept-Encoding %q: headers %v", accept, h)
+			t.Fatalf("Accept-Encoding %q: headers %v, want gzip=%t, Vary and the body's length", accept, h, wantGzip)
 		}
 		var body io.Reader = w.Body
 		if wantGzip {
@@ -113,7 +113,7 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 		r.Header.Set("If-None-Match", h.Get("Etag"))
 		w = httptest.NewRecorder()
 		if p.Serve(w, r, "main.js"); w.Code != http.StatusNotModified {
-			t.Errorf("Accept-Encoding %q: status %d when revalidating", accept, w.Code)
+			t.Errorf("Accept-Encoding %q: status %d when revalidating, want 304", accept, w.Code)
 		}
 	}
 	if etags[true] == etags[false] {
@@ -122,33 +122,33 @@ func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
 }
 
 // The UI may send requests only to the members. A membership change invalidates the cached policy.
-func TestThePolicyNamesTheMembers(t *testing.T) {
+func TestTheContentSecurityPolicyListsTheMembers(t *testing.T) {
 	members := []string{"http://b:7070", "http://a:7070/", "", "http://evil; script-src *", "ftp://c", "http://d/path", "http://[::1]:1"}
 	p := newPages(t, Config{Members: func() []string { return members }})
 	res, _, _ := get(p, "GET", "", "")
-	csp, tag := res.Header.Get("Content-Security-Policy"), res.Header.Get("Etag")
+	csp, etag := res.Header.Get("Content-Security-Policy"), res.Header.Get("Etag")
 	if !strings.Contains(csp, "; connect-src 'self' http://[::1]:1 http://a:7070 http://b:7070; ") || strings.Contains(csp, "evil") || strings.Contains(csp, "ftp") {
-		t.Errorf("policy %q", csp)
+		t.Errorf("the policy is %q, want only the valid origins in connect-src, sorted", csp)
 	}
-	if res, _, _ := get(p, "GET", "", tag); res.StatusCode != 304 {
-		t.Errorf("status %d where nothing is new", res.StatusCode)
+	if res, _, _ := get(p, "GET", "", etag); res.StatusCode != 304 {
+		t.Errorf("revalidating with the same members: status %d, want 304", res.StatusCode)
 	}
 	members = members[1:]
-	if res, _, _ := get(p, "GET", "", tag); res.StatusCode != 200 {
-		t.Errorf("status %d after a member left", res.StatusCode)
+	if res, _, _ := get(p, "GET", "", etag); res.StatusCode != 200 {
+		t.Errorf("revalidating after a member left: status %d, want 200", res.StatusCode)
 	}
 }
 
-func TestWhatIsNoFileIsLeftAlone(t *testing.T) {
+func TestServeWritesNothingForAnUnknownFile(t *testing.T) {
 	p := newPages(t, Config{})
 	for _, name := range []string{"static", "nothing.js", "../web.go", "%2e%2e/web.go", "/", "static/index.html", "index.html/"} {
 		if res, body, ok := get(p, "GET", name, ""); ok || body != "" || len(res.Header) != 0 {
-			t.Errorf("%s was served: %v, %q", name, res.Header, body)
+			t.Errorf("Serve(%q) wrote the headers %v and the body %q, want false and no output", name, res.Header, body)
 		}
 	}
 }
 
-func TestThePageIsToldOfItsServer(t *testing.T) {
+func TestConfigJSONContainsTheServersSettings(t *testing.T) {
 	for _, c := range []struct {
 		cfg  Config
 		want config
@@ -158,18 +158,18 @@ func TestThePageIsToldOfItsServer(t *testing.T) {
 			config{"n1", "1.2", `"prod" </script>`, "green", true}},
 	} {
 		_, body, _ := get(newPages(t, c.cfg), "GET", "config.json", "")
-		var told config
-		if err := json.Unmarshal([]byte(body), &told); err != nil || told != c.want {
-			t.Errorf("%s: %v, want %+v", body, err, c.want)
+		var served config
+		if err := json.Unmarshal([]byte(body), &served); err != nil || served != c.want {
+			t.Errorf("config.json = %s (error %v), want %+v", body, err, c.want)
 		}
 	}
 }
 
-func TestBanners(t *testing.T) {
+func TestParseBanner(t *testing.T) {
 	for _, c := range []struct {
 		given   string
 		want    Banner
-		wrong   string
+		wantErr string
 		because string
 	}{
 		{given: "", want: Banner{}},
@@ -178,19 +178,19 @@ func TestBanners(t *testing.T) {
 		{given: "grey: ours ", want: Banner{"ours", "grey"}},
 		{given: "gray:ours", want: Banner{"ours", "grey"}},
 		{given: "Green :ours", want: Banner{"ours", "green"}},
-		{given: "PROD: careful", want: Banner{"PROD: careful", "red"}, because: "PROD is no colour"},
-		{given: "blue", want: Banner{"blue", "red"}, because: "that is a text"},
+		{given: "PROD: careful", want: Banner{"PROD: careful", "red"}, because: "PROD is not a colour"},
+		{given: "blue", want: Banner{"blue", "red"}, because: "a colour needs a colon"},
 		{given: strings.Repeat("ß", 200), want: Banner{strings.Repeat("ß", 200), "red"}},
-		{given: strings.Repeat("ß", 201), wrong: "201 characters, the limit is 200"},
-		{given: "purple:", wrong: "no text"},
-		{given: "  ", wrong: "no text"},
-		{given: "two\nlines", wrong: "control character"},
-		{given: "\x1b[31mred", wrong: "control character"},
-		{given: "\xff", wrong: "UTF-8"},
+		{given: strings.Repeat("ß", 201), wantErr: "201 characters, the limit is 200"},
+		{given: "purple:", wantErr: "no text"},
+		{given: "  ", wantErr: "no text"},
+		{given: "two\nlines", wantErr: "control character"},
+		{given: "\x1b[31mred", wantErr: "control character"},
+		{given: "\xff", wantErr: "UTF-8"},
 	} {
 		got, err := ParseBanner(c.given)
-		if (err == nil) != (c.wrong == "") || err != nil && !strings.Contains(err.Error(), c.wrong) || got != c.want {
-			t.Errorf("%q: %+v, %v; want %+v, %q %s", c.given, got, err, c.want, c.wrong, c.because)
+		if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) || got != c.want {
+			t.Errorf("ParseBanner(%q) = %+v, %v; want %+v and the error %q %s", c.given, got, err, c.want, c.wantErr, c.because)
 		}
 	}
 }

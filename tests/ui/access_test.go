@@ -59,7 +59,7 @@ func send(t *testing.T, m *harness.Member, user, method, target, body string) st
 	t.Helper()
 	status, text := request(t, m, user, "secret-of-"+user, method, target, body)
 	if status >= http.StatusMultipleChoices {
-		t.Fatalf("%s %s: %d %s", method, target, status, text)
+		t.Fatalf("%s %s = %d %s, want success", method, target, status, text)
 	}
 	return text
 }
@@ -209,7 +209,7 @@ func TestATeamMemberInAClosedCluster(t *testing.T) {
 	d.Click("button", "Duplicate")
 	d.See("The new path is under a different policy.")
 	if status, _ := request(t, m, "ann", issued.Token, "GET", "/v1/znodes/teams/pay/public", ""); status != http.StatusNotFound {
-		t.Errorf("before the confirmation, the status of the copy is %d", status)
+		t.Errorf("before the confirmation, the status of the copy is %d, want 404", status)
 	}
 	p.AxeInBoth("a copy under another policy")
 	d.Click("checkbox", "Duplicate despite the different policy")
@@ -235,7 +235,7 @@ func TestAccessSaysThatADefaultClusterNeedsASuperuser(t *testing.T) {
 	p := chromium.Open(t, serve(t, nil).URL+"/ui/#/access", Options{})
 	p.See("The first policy needs a superuser", "HOLT_SUPER", "Only a superuser can list")
 	p.NotSee("New policy", "New user")
-	looksRight(p, "Access without a superuser")
+	checkAppearance(p, "Access without a superuser")
 }
 
 // The view notices by itself that a policy has granted the admin permission, even if that policy is not listed.

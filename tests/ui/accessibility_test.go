@@ -8,9 +8,9 @@ import (
 )
 
 // A znode can be reached, edited and deleted without a mouse.
-func TestAllByKeyboard(t *testing.T) {
+func TestTheUIWorksWithOnlyAKeyboard(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.Find("treeitem", "app")
 	p.Press("Tab")
@@ -36,7 +36,7 @@ func TestAllByKeyboard(t *testing.T) {
 	p.Press("Enter")
 	p.See("Saved: version 1.")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != "by keyboard" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/app/config/motd has the data %q, want %q", body, "by keyboard")
 	}
 
 	tabTo(p, "the tree", `document.activeElement.getAttribute("role") == "tree"`)
@@ -61,19 +61,19 @@ func TestAllByKeyboard(t *testing.T) {
 	p.Focused("combobox", "Path")
 	p.Press("Escape")
 	p.Gone("dialog", "Go to a path")
-	p.Press("Tab") // in the tree letters look for a name
+	p.Press("Tab") // Leave the tree, where letters would search for a name.
 	p.Press("g", "s")
 	p.Until("g, s leads to the sessions", `location.hash.startsWith("#/sessions")`)
 }
 
-// tabTo presses Tab until the script reports that the focus has arrived. Every stop on the way must be visible and have
-// a name.
-func tabTo(p *Page, what, there string) {
+// tabTo presses Tab until the script reports that the focus has arrived. The focus must be visible at every stop on
+// the way.
+func tabTo(p *Page, what, hasArrived string) {
 	p.t.Helper()
 	const stops = 60
-	var way []string
+	var visited []string
 	for range stops {
-		if Eval[bool](p, there) {
+		if Eval[bool](p, hasArrived) {
 			return
 		}
 		p.Press("Tab")
@@ -82,16 +82,16 @@ func tabTo(p *Page, what, there string) {
 			return r.width > 0 && r.height > 0 && (s.outlineStyle != "none" || s.boxShadow != "none") })(document.activeElement)`); !seen {
 			p.t.Errorf("the focus is on %s and cannot be seen", stop)
 		}
-		way = append(way, stop)
+		visited = append(visited, stop)
 	}
-	p.t.Fatalf("%d times Tab do not lead to %s: %s", stops, what, strings.Join(way, " → "))
+	p.t.Fatalf("%d presses of Tab did not reach %s: %s", stops, what, strings.Join(visited, " → "))
 }
 
 // On a phone the UI shows one pane at a time, fits the window, and keeps every control reachable.
 func TestANarrowScreen(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
-	s := hold(t, m, "/up")
+	m := serveSample(t, nil)
+	s := holdEphemerals(t, m, "/up")
 	p := chromium.Open(t, m.URL+"/ui/", Options{Size: Phone})
 	p.DoubleClick("treeitem", "app")
 	fits := func(view string) {
@@ -103,7 +103,7 @@ func TestANarrowScreen(t *testing.T) {
 		}
 		p.AxeInBoth(view + " on a phone")
 	}
-	for _, view := range []struct{ name, place, see string }{
+	for _, view := range []struct{ name, fragment, see string }{
 		{"a znode", "#/tree/app/config/database", "db.internal"},
 		{"the stat", "#/tree/app/config/database?tab=stat", "Its data was never modified."},
 		{"sessions", "#/sessions", "4 sessions"},
@@ -112,7 +112,7 @@ func TestANarrowScreen(t *testing.T) {
 		{"events", "#/events", "Following /"},
 		{"the cluster", "#/cluster", "is the leader in term"},
 	} {
-		p.Go(m.URL + "/ui/" + view.place)
+		p.Go(m.URL + "/ui/" + view.fragment)
 		p.See(view.see)
 		fits(view.name)
 	}
@@ -137,14 +137,14 @@ func TestANarrowScreen(t *testing.T) {
 }
 
 // At 400 % zoom (WCAG 1.4.10), a window of 1280 px is 320 px wide.
-func TestZoomedIn(t *testing.T) {
+func TestTheUIFitsAt400PercentZoom(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/database", Options{Size: Size{320, 256}})
 	p.See("db.internal")
 	if n := Eval[int](p, "document.documentElement.scrollWidth"); n > 320 {
-		t.Errorf("it is %d wide", n)
+		t.Errorf("the page is %d px wide, want at most 320", n)
 	}
 }
 

@@ -171,7 +171,7 @@ func TestRecreatingADeletedZnodeKeepsItsACL(t *testing.T) {
 	bob.Answer(false)
 	bob.Click("button", "Create it again")
 	if asked := bob.Asked(1)[0]; !strings.Contains(asked, "The ACL of the deleted znode cannot be restored") {
-		t.Errorf("the confirmation says %q", asked)
+		t.Errorf("the confirmation says %q, want a warning that the ACL cannot be restored", asked)
 	}
 	v.expect(http.StatusNotFound, "/team/key")
 }
@@ -185,7 +185,7 @@ func TestExportAndImportKeepACLs(t *testing.T) {
 	exported := string(p.Downloaded("team.ndjson"))
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
-	choose(p, "dialog", "team.ndjson", exported)
+	chooseFile(p, "dialog", "team.ndjson", exported)
 	d.See("3 unchanged")
 	d.Fill("To", "/restored")
 	p.Press("Tab")
@@ -199,11 +199,11 @@ func TestExportAndImportKeepACLs(t *testing.T) {
 	// The preview warns before an import opens a znode.
 	v.setACL("/team/readme", digestEntry("ann", "cdrwa"))
 	p.Click("button", "Import")
-	choose(p, "dialog", "team.ndjson", exported)
+	chooseFile(p, "dialog", "team.ndjson", exported)
 	d.See("1 conflicting", "the ACL differs")
 	d.Click("checkbox", "Replace data and ACLs that differ")
 	d.See("The import will replace the ACL of 1 existing znode")
-	choose(p, "dialog", "old.ndjson", `{"path":"/old","mode":"persistent","data":"x","encoding":"utf8"}`)
+	chooseFile(p, "dialog", "old.ndjson", `{"path":"/old","mode":"persistent","data":"x","encoding":"utf8"}`)
 	d.See("The file has no ACL for 1 new znode. Everyone will be able to read and change it, unless a policy applies.")
 }
 
@@ -227,13 +227,13 @@ func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 	moreAction(p, "Export")
 	p.See("It cannot be imported, because you have no admin permission on /team/key")
 	p.Click("button", "Import")
-	choose(p, "dialog", "team.ndjson", string(p.Downloaded("team.ndjson")))
+	chooseFile(p, "dialog", "team.ndjson", string(p.Downloaded("team.ndjson")))
 	p.See("Line 2: The ACL lacks its password hashes.")
 	p.Press("Escape")
 	p.Answer(false)
 	deleteSubtree(p, "team")
 	if asked := p.Asked(1)[0]; !strings.Contains(asked, "This delete cannot be undone") {
-		t.Errorf("the confirmation says %q", asked)
+		t.Errorf("the confirmation says %q, want a warning that there is no undo", asked)
 	}
 	p.See("Nothing was deleted.")
 	v.expect(http.StatusForbidden, "/team/key")
@@ -255,7 +255,7 @@ func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 	p.Fill("Type team to delete", "team")
 	p.Press("Enter")
 	if asked := p.Asked(1)[0]; !strings.Contains(asked, "Undo will not restore 1 znode") {
-		t.Errorf("the confirmation says %q", asked)
+		t.Errorf("the confirmation says %q, want a warning that Undo omits a znode", asked)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestSignInAndEditACL(t *testing.T) {
 	p.See("for all", "Live")
 	p.Click("treeitem", "vault no access")
 	p.See("You have no permission to read this znode.")
-	p.AxeInBoth("what one may not read")
+	p.AxeInBoth("an unreadable znode")
 	p.Within("region", "Znode").Click("button", "Sign in")
 	d := p.Within("dialog", "Sign in")
 	d.See("Everyone", "Address 127.")
@@ -48,7 +48,7 @@ func TestSignInAndEditACL(t *testing.T) {
 	p.See("for ann alone", "Live")
 	p.Gone("treeitem", "vault no access")
 	p.Reload()
-	p.See("for ann alone") // also from a link that is loaded again
+	p.See("for ann alone") // The login survives a reload.
 	put := func(data string) {
 		t.Helper()
 		if _, err := ann.Put(context.Background(), "/app/vault", []byte(data), client.Any()); err != nil {
@@ -56,10 +56,10 @@ func TestSignInAndEditACL(t *testing.T) {
 		}
 	}
 	put("new")
-	p.See("new") // which its stream tells ann alone
+	p.See("new") // The stream uses ann's login too.
 	moreAction(p, "Download raw")
 	if got := string(p.Downloaded("vault")); got != "new" {
-		t.Errorf("downloaded %q", got)
+		t.Errorf("downloaded %q, want %q", got, "new")
 	}
 
 	p.Click("tab", "ACL")
@@ -70,14 +70,14 @@ func TestSignInAndEditACL(t *testing.T) {
 	d.Click("button", "Add")
 	d.Click("button", "Save")
 	p.Within("table", "ACL").See("Everyone")
-	p.AxeInBoth("the list of who may")
+	p.AxeInBoth("the ACL tab")
 
 	p.Click("button", "ann")
 	p.See("User ann:") // The identities arrive after the dialog opens, and move its buttons.
 	p.Click("button", "Sign out")
 	p.See("You have no permission to edit its data, create children, delete children, or edit its ACL.", "You have no permission to edit this ACL.")
 	if p.Has("button", "Edit") {
-		t.Error("what one may not do is offered")
+		t.Error("Edit is offered to a user without the write permission")
 	}
 	p.Click("tab", "Data")
 	p.See("new")
@@ -117,7 +117,7 @@ func TestTheACLTabShowsTheCurrentACL(t *testing.T) {
 	p.Click("button", "Sort and refresh")
 	p.Click("menuitem", "Refresh")
 	p.See("127.0.0.11")
-	looksRight(p, "the refreshed ACL")
+	checkAppearance(p, "the refreshed ACL")
 
 	p.Click("tab", "Data")
 	s.grantReadTo("/db", "127.0.0.12")

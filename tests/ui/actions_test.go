@@ -9,7 +9,7 @@ import (
 	"holt/tests/tier"
 )
 
-// A znode of each mode is created, and the dialog shows the equivalent curl command.
+// The dialog validates the name, and creates persistent, sequential, TTL and ephemeral znodes.
 func TestZnodesAreCreated(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -77,7 +77,7 @@ func TestZnodesAreCreated(t *testing.T) {
 // The delete dialog counts and names the znodes, and the delete can be undone.
 func TestZnodesAreDeleted(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/motd?open=/app/config", Options{})
 	p.Click("button", "Delete")
 	d := p.Within("dialog", "Delete a znode")
@@ -91,7 +91,7 @@ func TestZnodesAreDeleted(t *testing.T) {
 	p.See("1 znode restored")
 	p.Find("treeitem", "motd")
 
-	// With all below it: only after the name was typed.
+	// Deleting a subtree requires typing its name.
 	p.Click("button", "Delete")
 	d.See("8 znodes with", "/app/config and 7 below")
 	p.AxeInBoth("deleting many")
@@ -104,15 +104,15 @@ func TestZnodesAreDeleted(t *testing.T) {
 	p.Click("button", "Undo…")
 	p.Within("dialog", "Undo a delete").Click("button", "Undo")
 	p.See("8 znodes restored")
-	p.NotSee("/app/config and all descendants deleted.") // nothing is offered twice
+	p.NotSee("/app/config and all descendants deleted.") // The toast no longer offers the same undo.
 	p.Find("treeitem", "config 7 children")
 	if s := m.Status("/v1/znodes/app/config/key"); s != 200 {
-		t.Errorf("what was below is not there: %d", s)
+		t.Errorf("after the undo, GET /app/config/key = %d, want 200", s)
 	}
 }
 
 // A delete is rejected if the znode changed in the meantime, and can then be confirmed again.
-func TestADeleteOfWhatChanged(t *testing.T) {
+func TestADeleteIsRejectedIfTheZnodeChanged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/one", "old")
@@ -128,10 +128,10 @@ func TestADeleteOfWhatChanged(t *testing.T) {
 }
 
 // Marked znodes are exported to one file and deleted in one transaction.
-func TestSeveralAreMarked(t *testing.T) {
+func TestMarkedZnodesAreExportedAndDeleted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config?open=/app/config", Options{})
 	p.ClickWith("Control", "treeitem", "motd")
 	p.ClickWith("Control", "treeitem", "empty")
@@ -143,7 +143,7 @@ func TestSeveralAreMarked(t *testing.T) {
 	p.Within("dialog", "Export 2 znodes").Click("button", "Export")
 	file := string(p.Downloaded(".ndjson"))
 	if lines := strings.Split(strings.TrimSpace(file), "\n"); len(lines) != 2 || !strings.Contains(file, "Friday at noon") {
-		t.Errorf("exported: %s", file)
+		t.Errorf("the export is %s, want the two marked znodes with their data", file)
 	}
 	marks.Click("button", "Delete")
 	p.Within("dialog", "Delete 2 znodes").Click("button", "Delete")
@@ -157,7 +157,7 @@ func TestSeveralAreMarked(t *testing.T) {
 func TestATreeIsMovedAndCopied(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config?open=/app", Options{})
 	moreAction(p, "Move")
 	d := p.Within("dialog", "Move a znode")
@@ -179,10 +179,10 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	p.See("/app/settings was copied to /app/settings-copy.")
 	for _, path := range []string{"/app/settings/motd", "/app/settings-copy/motd"} {
 		if s := m.Status("/v1/znodes" + path); s != 200 {
-			t.Errorf("%s: %d", path, s)
+			t.Errorf("after the move and the copy, GET %s = %d, want 200", path, s)
 		}
 	}
-	// Ephemerals cannot be moved, and it says why.
+	// The dialog explains that ephemerals of other sessions cannot be moved.
 	p.Go(m.URL + "/ui/#/tree/app/election")
 	moreAction(p, "Move")
 	p.Within("dialog", "Move a znode").See("Ephemerals of other sessions cannot be moved")
@@ -212,7 +212,7 @@ func TestThePreviewOfAnImportReadsFourSubtreesAtATime(t *testing.T) {
 		}
 		return true
 	})()`)
-	choose(p, "dialog", "marked.ndjson", export.String())
+	chooseFile(p, "dialog", "marked.ndjson", export.String())
 	d.See("6 conflicting")
 	if n := Eval[int](p, "mostReads"); n != 4 {
 		t.Errorf("the preview read %d subtrees at a time, want 4", n)
@@ -222,7 +222,7 @@ func TestThePreviewOfAnImportReadsFourSubtreesAtATime(t *testing.T) {
 // An import previews which znodes are new, changed, conflicting, skipped or unchanged.
 func TestAnExportIsImported(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
 	moreAction(p, "Export")
 	exported := p.Downloaded(".ndjson")
@@ -235,7 +235,7 @@ func TestAnExportIsImported(t *testing.T) {
 	d := p.Within("dialog", "Import")
 	d.Click("button", "Import")
 	d.See("Choose a valid file first.")
-	choose(p, "dialog", "app.ndjson", string(exported))
+	chooseFile(p, "dialog", "app.ndjson", string(exported))
 	d.See("1 new", "0 changed", "1 conflicting", "6 skipped", "unchanged", "/app/config/motd")
 	p.AxeInBoth("the preview of an import")
 	d.Click("checkbox", "Replace data and ACLs that differ")
@@ -244,12 +244,12 @@ func TestAnExportIsImported(t *testing.T) {
 	p.Within("dialog", "Imported").See("1 created, 1 changed", "6 skipped")
 	p.Press("Escape")
 	if _, _, body := m.Get("/v1/znodes/app/config/features"); !strings.Contains(body, "who sees what") {
-		t.Errorf("it holds %q", body)
+		t.Errorf("after the import, /app/config/features has %q, want the exported data", body)
 	}
 
-	// A damaged file says where.
+	// An invalid file is reported with the number of the line.
 	p.Click("button", "Import")
-	choose(p, "dialog", "app.ndjson", `{"path":"/x","mode":"persistent","data":"","encoding":"utf8"}`+"\nnonsense\n")
+	chooseFile(p, "dialog", "app.ndjson", `{"path":"/x","mode":"persistent","data":"","encoding":"utf8"}`+"\nnonsense\n")
 	d.See("Line 2: Not a JSON object with a path.")
 }
 
@@ -273,9 +273,9 @@ func TestReadOnly(t *testing.T) {
 	p.Press("Delete")
 	p.Press("Alt+n")
 	if len(p.Names("dialog")) > 0 {
-		t.Error("a key opened a dialog")
+		t.Error("a shortcut opened a dialog in read-only mode")
 	}
-	s := hold(t, m, "/two")
+	s := holdEphemerals(t, m, "/two")
 	p.Go(m.URL + "/ui/#/sessions/" + s.Owner)
 	p.See("1 ephemeral znode")
 	p.Gone("button", "Kill…")

@@ -26,8 +26,8 @@ func TestInvalidURLFragments(t *testing.T) {
 			"#/sessions/"+url.PathEscape(attack), "#/watches?path="+url.QueryEscape(attack), "#/events?path="+url.QueryEscape("/../x"))
 	}
 	for _, hash := range fragments {
-		for _, how := range []string{"anew", "from within"} {
-			if how == "anew" {
+		for _, how := range []string{"on a new page", "after navigating"} {
+			if how == "on a new page" {
 				p.Go("about:blank")
 				p.Go(m.URL + "/ui/" + hash)
 			} else {
@@ -35,14 +35,14 @@ func TestInvalidURLFragments(t *testing.T) {
 				p.Find("heading", "Cluster")
 				Eval[bool](p, "location.hash = "+quote(hash)+", true")
 			}
-			p.until(fmt.Sprintf("something is shown of %.80s %s", hash, how), func() (bool, string) {
+			p.until(fmt.Sprintf("a view is shown for %.80s %s", hash, how), func() (bool, string) {
 				text, err := evaluate[string](p, `document.querySelector("main").innerText`)
 				return err == nil && len(text) > 20, text
 			})
 			if text, _ := p.Text(); strings.Contains(text, "go_goroutines") || strings.Contains(text, "openapi:") || strings.Contains(text, "had an internal error") {
-				t.Errorf("%.80s shows %.300s", hash, text)
+				t.Errorf("%.80s shows %.300s, want neither another route's response nor an internal error", hash, text)
 			}
-			unharmed(p)
+			checkNothingExecuted(p)
 		}
 	}
 	p.Go(m.URL + "/ui/#/tree/app/one")
@@ -63,7 +63,7 @@ func TestAPendingNavigationIsKept(t *testing.T) {
 }
 
 // The UI starts with any values in the browser's storage.
-func TestSettingsThatAreGarbage(t *testing.T) {
+func TestTheUIStartsWithInvalidStoredSettings(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -84,6 +84,6 @@ func TestSettingsThatAreGarbage(t *testing.T) {
 		p.Find("dialog", "Go to a path")
 		p.Press("Escape")
 		p.Gone("dialog", "Go to a path")
-		unharmed(p)
+		checkNothingExecuted(p)
 	}
 }

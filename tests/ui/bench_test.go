@@ -21,8 +21,8 @@ func quantile(times []float64, q float64) float64 {
 	return slices.Sorted(slices.Values(times))[int(q*float64(len(times)-1))]
 }
 
-// million starts a member with 1,000 directories of 1,000 znodes, each with about 100 bytes of JSON.
-func million(b *testing.B, binary *harness.Binary) *harness.Member {
+// serveMillionZnodes starts a member with 1,000 directories of 1,000 znodes, each with about 100 bytes of JSON.
+func serveMillionZnodes(b *testing.B, binary *harness.Binary) *harness.Member {
 	m := binary.NewMember(b, "a").Start().Ready()
 	c := m.Client()
 	for dir := range 1000 {
@@ -52,17 +52,17 @@ const timedSearch = `(text) => new Promise((done) => {
 
 // Measures a search of a million znodes in the UI, and its effect on concurrent writes.
 func BenchmarkSearch(b *testing.B) {
-	m := million(b, bin)
+	m := serveMillionZnodes(b, bin)
 	p := chromium.Open(b, m.URL+"/ui/", Options{})
 	awaitPreload(p)
 	search(p, "")
 	p.Find("option", "d000")
-	look := func(text string) [2]float64 { return Eval[[2]float64](p, "("+timedSearch+")("+quote(text)+")") }
+	timeSearch := func(text string) [2]float64 { return Eval[[2]float64](p, "("+timedSearch+")("+quote(text)+")") }
 	for _, c := range [][2]string{{"many names", "item-"}, {"much data", "stable"}, {"the last name", "item-999999"}, {"the last data", "node999999"}} {
 		b.Run(c[0], func(b *testing.B) {
 			var first, all []float64
 			for b.Loop() {
-				ms := look(c[1])
+				ms := timeSearch(c[1])
 				first, all = append(first, ms[0]), append(all, ms[1])
 			}
 			do(p, heapprofiler.CollectGarbage, cdp.Empty{})
@@ -77,7 +77,7 @@ func BenchmarkSearch(b *testing.B) {
 		c := m.Client()
 		for b.Loop() {
 			alone = append(alone, writesWhile(b, c, func() { <-time.After(300 * time.Millisecond) })...)
-			beside = append(beside, writesWhile(b, c, func() { look("node999999") })...)
+			beside = append(beside, writesWhile(b, c, func() { timeSearch("node999999") })...)
 		}
 		b.ReportMetric(quantile(alone, .99), "p99-alone-ms")
 		b.ReportMetric(quantile(beside, .99), "p99-beside-ms")
@@ -96,14 +96,14 @@ func writesWhile(b *testing.B, c *client.Client, f func()) (times []float64) {
 		}
 		began := time.Now()
 		if _, err := c.Put(b.Context(), "/d000/item-000000", nil, client.Any()); err != nil {
-			b.Error(err)
+			b.Errorf("a write failed: %v", err)
 		}
 		times = append(times, time.Since(began).Seconds()*1000)
 	}
 }
 
 // Measures the main thread's work per keystroke in the editor, for 1 kB and 900 kB of JSON.
-func BenchmarkAKey(b *testing.B) {
+func BenchmarkKeystroke(b *testing.B) {
 	m := bin.NewMember(b, "a").Start().Ready()
 	const line = `  {"host": "node.internal", "port": 8080, "n": 1},` + "\n"
 	for _, kB := range []int{1, 900} {
@@ -150,7 +150,7 @@ func BenchmarkOutline(b *testing.B) {
 	}
 	var pages []*Page
 	for _, binary := range binaries {
-		m := million(b, binary)
+		m := serveMillionZnodes(b, binary)
 		for path, n := range map[string]int{"/small": 500, "/large": 1001} {
 			if err := Children(b.Context(), m.Client(), path, n); err != nil {
 				b.Fatal(err)

@@ -38,6 +38,7 @@ func rewrite(s site, p *Page, path, data string, version int) func() {
 	}
 }
 
+// A control receives its click although another client's write updates the view between the press and the release.
 func TestAClickSurvivesAWrite(t *testing.T) {
 	t.Parallel()
 	s, p := busySite(t, "/jobs", "")
@@ -60,7 +61,7 @@ func TestAClickSurvivesAWrite(t *testing.T) {
 	p.See("41 42")
 }
 
-func TestAViewerKeepsItsState(t *testing.T) {
+func TestAViewerKeepsItsStateWhenTheDataChanges(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	t.Run("page of a hex dump", func(t *testing.T) {
@@ -87,14 +88,15 @@ func TestAViewerKeepsItsState(t *testing.T) {
 		p.See("500: 3")
 	})
 	t.Run("folds of compressed JSON", func(t *testing.T) {
-		s, p := busySite(t, "/a", packed(`{"hosts":[1,2]}`))
+		s, p := busySite(t, "/a", gzipped(`{"hosts":[1,2]}`))
 		p.Click("button", "hosts")
-		s.put("/a", packed(`{"hosts":[1,3]}`))
+		s.put("/a", gzipped(`{"hosts":[1,3]}`))
 		p.See("[1,3]")
 		p.Focused("button", "hosts")
 	})
 }
 
+// In each view, a control receives its click although the view is updated between the press and the release.
 func TestEachViewKeepsItsControls(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -122,7 +124,7 @@ func TestEachViewKeepsItsControls(t *testing.T) {
 	})
 	t.Run("outline", func(t *testing.T) {
 		s, p := busySite(t, "/a", "")
-		owner := hold(t, s.Member, "/a/up").Owner
+		owner := holdEphemerals(t, s.Member, "/a/up").Owner
 		clickDuring(p.Within("table", "Children"), "link", owner, func() {
 			s.put("/a/up", "changed data")
 			p.See("changed data")
@@ -131,7 +133,7 @@ func TestEachViewKeepsItsControls(t *testing.T) {
 	})
 	t.Run("stat", func(t *testing.T) {
 		s := site{Member: serve(t, nil), t: t}
-		owner := hold(t, s.Member, "/up").Owner
+		owner := holdEphemerals(t, s.Member, "/up").Owner
 		p := s.open("/up?tab=stat", Options{})
 		clickDuring(p.Within("table", "Stat"), "link", owner, func() {
 			s.put("/up", "new")
@@ -216,12 +218,12 @@ func TestACancelledPressDoesNothing(t *testing.T) {
 }
 
 // The label of a change pushes a row's link aside, so that the release lands on the row.
-func TestAClickActsOnce(t *testing.T) {
+func TestAClickOnALinkThatMovesDoesNotAlsoSelectItsRow(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	s, p := busySite(t, "/a", "")
 	path := "/" + strings.Repeat("long-name-", 10)
-	owner := hold(t, s.Member, path).Owner
+	owner := holdEphemerals(t, s.Member, path).Owner
 	const row = `document.querySelector(".trow:has(a)")`
 	p.Until("the row has no label", row+`?.querySelector(".changed").textContent === ""`)
 	release := p.Hold("link", "ephemeral, owner "+owner)
@@ -261,7 +263,7 @@ func TestTheTreeActsOnTheRowThatItShows(t *testing.T) {
 				}
 				return true
 			})`)
-			drop(t, s.Member, "/first")
+			deleteZnode(t, s.Member, "/first")
 			p.Until("the model has changed", `window.model?.find("/second") === 1`)
 			act(p)
 			p.Within("dialog", "Delete a znode").See("1 znode")
@@ -294,7 +296,7 @@ func TestASelectionSurvivesAnUpdate(t *testing.T) {
 		s, p := busySite(t, "/a", "")
 		p.Go(s.URL + "/ui/#/sessions/" + joinLockQueue(t, s.Member, "holder", "/a/lock-").Owner)
 		selectDuring(p, "p strong bdi", "holder", func() {
-			drop(t, s.Member, "/a/lock-0000000000")
+			deleteZnode(t, s.Member, "/a/lock-0000000000")
 			p.See("0 ephemeral znodes")
 		})
 	})

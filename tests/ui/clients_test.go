@@ -23,7 +23,7 @@ func TestClientsAndQuotas(t *testing.T) {
 	for range 3 {
 		send(t, m, "", "POST", "/v1/sessions?name=leaky&timeout=10m", "")
 	}
-	hold(t, m, "/app/worker")
+	holdEphemerals(t, m, "/app/worker")
 
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config?tab=stat", Options{})
 	p.Within("table", "Quotas").See("/app", "3 of 10", "5 bytes of 2 KiB", "hard")
@@ -42,7 +42,7 @@ func TestClientsAndQuotas(t *testing.T) {
 	p.See("3 sessions were ended.")
 	p.Within("table", "Clients").Find("link", "1")
 	if status := m.Status("/v1/znodes/app/worker"); status != http.StatusOK {
-		t.Errorf("the ephemeral znode of a session with another name has the status %d", status)
+		t.Errorf("the ephemeral znode of a session with another name has the status %d, want 200", status)
 	}
 }
 

@@ -43,18 +43,18 @@ func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	p.Until("the state of c is readable", `[...document.querySelectorAll(".state")].some((e) =>
 		e.textContent === "unreachable" && e.getClientRects().length === 1 && e.getBoundingClientRect().right <= innerWidth)`)
 	timeline.See("became the leader in term")
-	looksRight(p, "the overview of a degraded cluster")
+	checkAppearance(p, "the overview of a degraded cluster")
 
 	members.Click("button", "Repair c")
 	p.Until("the removal is offered last", `/Restart it.*HOLT_REPLACE=true.*HOLT_JOIN.*Remove it/s.test(document.querySelector("dialog")?.innerText)`)
-	looksRight(p, "repairing a member")
+	checkAppearance(p, "repairing a member")
 	p.Within("dialog", "Repair c").Click("button", "Remove c")
 	d := p.Within("dialog", "Remove c")
 	d.See("The quorum changes from 2 of 3 voters to 2 of 2 voters. After that, the cluster cannot tolerate any failure.")
 	d.Click("button", "Remove the member")
 	d.Until("the name is required", `!!document.querySelector("dialog [aria-invalid]")`)
 	d.Fill("Name of the member", "c")
-	looksRight(p, "removing a member")
+	checkAppearance(p, "removing a member")
 	d.Click("button", "Remove the member")
 	timeline.See("c was removed from the cluster")
 	members.NotSee("unreachable")
@@ -152,7 +152,7 @@ func TestOnlyASuperuserHasTheActionsOfTheOverview(t *testing.T) {
 
 	root := open("root")
 	root.Click("button", "Make leader: "+next.Name)
-	looksRight(root, "transferring leadership")
+	checkAppearance(root, "transferring leadership")
 	root.Within("dialog", "Make "+next.Name).Click("button", "Transfer leadership")
 	root.See("Member "+next.Name+" is the leader in term", next.Name+" became the leader in term")
 	root.Click("button", "Download a backup")
@@ -161,7 +161,7 @@ func TestOnlyASuperuserHasTheActionsOfTheOverview(t *testing.T) {
 	send(t, at, "root", "PUT", "/v1/znodes/payroll/key", "a later value")
 	send(t, at, "root", "PUT", "/v1/snapshot?replace=true", string(backup))
 	if value := send(t, at, "root", "GET", "/v1/znodes/payroll/key?consistency=linearizable", ""); value != "the planted value" {
-		t.Errorf("the restored znode has %q", value)
+		t.Errorf("the restored znode has %q, want its value at the time of the backup", value)
 	}
 	root.Option("Read-only")
 	root.NotSee("Make leader")
@@ -190,7 +190,7 @@ func chartedRequests(p *Page, line string, n int) (rates []float64) {
 
 // A ZooKeeper client sends 27 requests per second to one member. A page that is opened later on another member charts them, even
 // after the first member has been killed and restarted.
-func TestTheChartsShowWhatAZooKeeperClientSent(t *testing.T) {
+func TestTheChartsShowTheRequestsOfAZooKeeperClient(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const rate, sent, interval = 27, 27 * 16, 5

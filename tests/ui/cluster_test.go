@@ -9,7 +9,7 @@ import (
 )
 
 // The Cluster view shows the members, their load, the timeline, and the effect of failures.
-func TestTheClusterIsSeen(t *testing.T) {
+func TestTheClusterViewShowsMembersAndFailures(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	leader, followers := c.Leader(), c.Followers()
@@ -41,7 +41,7 @@ func TestAnotherMemberIsALink(t *testing.T) {
 	c := bin.NewCluster(t, 3, nil).Start()
 	p := chromium.Open(t, c.Members[0].URL+"/ui/#/cluster", Options{})
 	p.Within("table", "Members").Click("link", c.Members[1].URL)
-	p.Until("it is the page of b", `location.host == `+quote(strings.TrimPrefix(c.Members[1].URL, "http://")))
+	p.Until("the browser has opened the UI of b", `location.host == `+quote(strings.TrimPrefix(c.Members[1].URL, "http://")))
 	p.See("holt b", "is the leader in term")
 }
 

@@ -19,8 +19,8 @@ import (
 	"holt/tests/tier"
 )
 
-// differ creates /copy, which differs from /app in every possible way.
-func differ(t *testing.T, m *harness.Member) {
+// createDifferentCopy creates /copy, which differs from /app in every possible way.
+func createDifferentCopy(t *testing.T, m *harness.Member) {
 	t.Helper()
 	for _, path := range []string{"/copy/config/motd", "/copy/config/features", "/copy/only/here/\uff21", "/copy/only/here/\U0001f600"} {
 		put(t, m, path, "new\n")
@@ -32,13 +32,13 @@ func differ(t *testing.T, m *harness.Member) {
 }
 
 // The UI reports the same differences as holt diff.
-func TestThePageComparesAsTheCommand(t *testing.T) {
+func TestAComparisonMatchesHoltDiff(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
-	differ(t, m)
+	m := serveSample(t, nil)
+	createDifferentCopy(t, m)
 	out, err := bin.Command(t.Context(), "diff", "--json", "--endpoints", m.URL, "/app", "/copy").Output()
-	if e, ok := err.(*exec.ExitError); !ok || e.ExitCode() != 1 { // they differ
-		t.Fatalf("holt diff: %v", err)
+	if e, ok := err.(*exec.ExitError); !ok || e.ExitCode() != 1 { // Status 1 means that the subtrees differ.
+		t.Fatalf("holt diff returned %v, want exit status 1", err)
 	}
 	var want []string
 	for line := range strings.Lines(string(out)) {
@@ -63,7 +63,7 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 		return c.differences.map((d) => [d.change, "/copy" + d.at, ...d.what].join(" "))
 	})`)
 	if len(want) < 20 || !slices.Equal(got, want) {
-		t.Errorf("the page tells\n%s\nholt diff\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("the UI reports\n%s\nwant the 20 or more differences of holt diff:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	p.Click("button", "changed config/database")
 	p.See("JSON, formatted.", `"port": 5433,`)
@@ -85,13 +85,13 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 func TestDifferencesAreCopied(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	c, ctx := m.Client(), context.Background()
-	differ(t, m)
-	holds := func(path, want string) {
+	createDifferentCopy(t, m)
+	checkData := func(path, want string) {
 		t.Helper()
 		if _, _, got := m.Get("/v1/znodes" + path); got != want {
-			t.Errorf("%s holds %q, not %q", path, got, want)
+			t.Errorf("%s has the data %q, want %q", path, got, want)
 		}
 	}
 	const welcome = "Welcome.\nThe cluster is moved on Friday at noon.\n"
@@ -108,16 +108,16 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p.Click("button", "Copy to B: config/motd")
 	p.See("/copy/config/motd changed.")
 	p.Gone("button", "changed config/motd")
-	holds("/copy/config/motd", welcome)
+	checkData("/copy/config/motd", welcome)
 	p.Within("log", "Messages").Click("button", "Undo")
 	p.Find("button", "changed config/motd")
-	holds("/copy/config/motd", "new\n")
+	checkData("/copy/config/motd", "new\n")
 
 	put(t, m, "/copy/config/features", "theirs")
 	p.See("The znodes changed since they were compared.")
 	p.Click("button", "Copy to B: config/features")
 	p.See("/copy/config/features changed since it was compared, so nothing was done.")
-	holds("/copy/config/features", "theirs")
+	checkData("/copy/config/features", "theirs")
 	p.Focused("button", "changed config/features")
 	p.Press("Enter")
 	p.See("theirs")
@@ -130,28 +130,28 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p.AxeInBoth("copying all")
 	d.Click("button", "Copy and delete")
 	p.See("differences copied.")
-	holds("/copy/config/motd", welcome)
+	checkData("/copy/config/motd", welcome)
 	if out, err := bin.Command(t.Context(), "diff", "--no-ephemerals", "--endpoints", m.URL, "/app", "/copy").CombinedOutput(); err != nil {
-		t.Errorf("they still differ: %v\n%s", err, out)
+		t.Errorf("after copying all differences, holt diff returned %v, want no differences:\n%s", err, out)
 	}
 	p.Click("checkbox", "Skip ephemerals")
 	p.Click("button", "Compare")
 	p.See("No differences in ")
 	p.Click("button", "Undo…")
 	p.Within("dialog", "Undo a delete").Click("button", "Undo")
-	p.Gone("dialog", "Undo a delete") // the message may still be that of the undo before
+	p.Gone("dialog", "Undo a delete") // Until then, the toast may be that of the previous undo.
 	p.See("Undone.")
-	holds("/copy/config/motd", "new\n")
-	holds("/copy/only/here/\U0001f600", "new\n")
+	checkData("/copy/config/motd", "new\n")
+	checkData("/copy/only/here/\U0001f600", "new\n")
 
-	// What one may not do is said, and a page that is read-only offers nothing.
+	// A denied copy shows an error, and a read-only page offers no copy.
 	if _, err := c.SetACL(ctx, "/copy/config/motd", []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "r"}}, client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	p.Click("button", "Compare again")
 	p.Click("button", "Copy to B: config/motd")
 	p.See("Permission denied.")
-	holds("/copy/config/motd", "new\n")
+	checkData("/copy/config/motd", "new\n")
 	p.Option("Read-only")
 	p.See("This page is read-only, so nothing can be copied.")
 	p.Gone("button", "Copy to B: config/motd")
@@ -159,13 +159,13 @@ func TestDifferencesAreCopied(t *testing.T) {
 }
 
 // A subtree is compared with its export, and the comparison of a large subtree can be stopped.
-func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
+func TestExportsAndLargeSubtreesAreCompared(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	most := harness.Size(5000, 30_000)
+	children := harness.Size(5000, 30_000)
 	m := serve(t, nil)
 	for _, path := range []string{"/left", "/right"} {
-		if err := Children(context.Background(), m.Client(), path, most); err != nil {
+		if err := Children(context.Background(), m.Client(), path, children); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -185,10 +185,10 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	p.Click("button", "Copy to A: c000000")
 	p.See("/left/c000000 changed.")
 	if _, _, got := m.Get("/v1/znodes/left/c000000"); got != "of the file" {
-		t.Errorf("it holds %q", got)
+		t.Errorf("/left/c000000 has the data %q, want %q", got, "of the file")
 	}
 
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool { // half of it comes
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool { // The export stalls halfway.
 		if !strings.HasPrefix(r.URL.Path, "/v1/tree/right") {
 			return false
 		}
@@ -210,14 +210,14 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 // A copied difference can be edited, on any screen.
 func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, onPhone, func(t *testing.T, o Options) {
+	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/test/db", "host=test.internal\nport=5433\n")
 		put(t, m, "/live/db", "host=live.internal\nport=5432\n")
 		p := chromium.Open(t, m.URL+"/ui/#/compare?a=/test&b=/live", o)
 		p.Click("button", "changed db")
 		p.See("port=5433", "port=5432")
-		looksRight(p, "a difference")
+		checkAppearance(p, "a difference")
 		p.Click("button", "Copy to B: db")
 		p.See("/live/db changed.")
 		p.Go(m.URL + "/ui/?#/tree/live/db")
@@ -228,7 +228,7 @@ func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 		p.Type("test")
 		p.Fill("Replace with", "live")
 		p.Click("button", "Replace all")
-		looksRight(p, "the editor")
+		checkAppearance(p, "the editor")
 		p.Press("Control+s")
 		p.Within("dialog", "Save changes?").Click("button", "Save")
 		p.See("Version 2, modified ", "host=live.internal port=5433")

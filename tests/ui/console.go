@@ -25,7 +25,7 @@ const (
 
 // faults collects the unexpected errors and warnings of a page.
 type faults struct {
-	mu       sync.Mutex // guards said and expected
+	mu       sync.Mutex // guards messages and expected
 	messages []string
 	expected []string
 }
@@ -136,14 +136,14 @@ func (p *Page) Answer(yes bool) {
 // Asked waits until n dialogs have been answered and returns their messages.
 func (p *Page) Asked(n int) []string {
 	p.t.Helper()
-	var said []string
-	p.until("the browser has asked", func() (bool, string) {
+	var messages []string
+	p.until("the expected native dialogs have opened", func() (bool, string) {
 		p.dialogs.mu.Lock()
 		defer p.dialogs.mu.Unlock()
-		said = append([]string(nil), p.dialogs.messages...)
-		return len(said) >= n, strings.Join(said, "\n")
+		messages = append([]string(nil), p.dialogs.messages...)
+		return len(messages) >= n, strings.Join(messages, "\n")
 	})
-	return said
+	return messages
 }
 
 func (d *dialogs) record(event any) {

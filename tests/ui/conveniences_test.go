@@ -11,7 +11,7 @@ import (
 	"holt/tests/tier"
 )
 
-func drop(t *testing.T, m *harness.Member, path string) {
+func deleteZnode(t *testing.T, m *harness.Member, path string) {
 	t.Helper()
 	if _, err := m.Client().Delete(t.Context(), path, client.Any()); err != nil {
 		t.Fatal(err)
@@ -20,7 +20,7 @@ func drop(t *testing.T, m *harness.Member, path string) {
 
 func TestBookmarksAndNotifications(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
+	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/my_app/flag", "off")
 		p := chromium.Open(t, m.URL+"/ui/#/tree/my_app/flag", o)
@@ -32,13 +32,13 @@ func TestBookmarksAndNotifications(t *testing.T) {
 		p.Click("option", "/my_app/flag bookmark")
 		p.See("Text, 3 bytes")
 		moreAction(p, "Notify me")
-		looksRight(p, "a bookmark")
+		checkAppearance(p, "a bookmark")
 		p.Click("link", "Sessions")
 		p.See("No sessions")
 		Eval[bool](p, `document.hasFocus = () => false, window.Notification = class { static permission = "granted"; constructor(_, o) { window.called = o.body } }, true`)
 		put(t, m, "/my_app/flag", "on")
 		p.See("/my_app/flag changed, ")
-		p.Until("who is away is called", `document.title.startsWith("● ") && called.startsWith("/my_app/flag changed")`)
+		p.Until("the unfocused tab has marked its title and sent a notification", `document.title.startsWith("● ") && called.startsWith("/my_app/flag changed")`)
 		p.Click("button", "Show")
 		p.See("Version 1, modified ")
 		moreAction(p, "Notify me")
@@ -48,10 +48,10 @@ func TestBookmarksAndNotifications(t *testing.T) {
 	})
 }
 
-// Letters only search for names, rows show their sort key, and images are displayed.
-func TestLettersValuesAndImages(t *testing.T) {
+// Typing in the tree jumps to a name, sorted rows show their sort key, and images are displayed.
+func TestTypeAheadSortKeysAndImages(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, onPhone, func(t *testing.T, o Options) {
+	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		var picture bytes.Buffer
 		if err := png.Encode(&picture, image.NewGray(image.Rect(0, 0, 900, 60))); err != nil {
@@ -63,7 +63,7 @@ func TestLettersValuesAndImages(t *testing.T) {
 		p := chromium.Open(t, m.URL+"/ui/", o)
 		treeOption(p, "Sort by size")
 		p.Find("treeitem", "broken 10 bytes")
-		looksRight(p, "sorted rows")
+		checkAppearance(p, "sorted rows")
 		p.Click("treeitem", "broken")
 		p.See("This image is damaged")
 		toTree(p)
@@ -71,10 +71,10 @@ func TestLettersValuesAndImages(t *testing.T) {
 		p.Focused("treeitem", "menu")
 		p.Press("?")
 		p.Within("dialog", "Keys").See("Jump to a name", "Alt+N")
-		looksRight(p, "the keys")
+		checkAppearance(p, "the keys")
 		p.Press("Escape", "Enter")
 		p.See("PNG, ", "900 × 60 pixels")
-		looksRight(p, "an image")
+		checkAppearance(p, "an image")
 		p.Go(m.URL + "/ui/#/tree/svg")
 		p.See("SVG, ", "40 × 30 pixels")
 	})

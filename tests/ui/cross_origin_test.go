@@ -13,8 +13,8 @@ import (
 	"holt/httpapi/client"
 )
 
-// tries is a page that attempts to read and change a server in every way that a browser offers, and prints the results.
-const tries = `<!doctype html><title>t</title><iframe name="hole"></iframe><pre id="out"></pre><script>
+// crossOriginPage is a page that attempts to read and change a server in every way that a browser offers, and prints the results.
+const crossOriginPage = `<!doctype html><title>t</title><iframe name="hole"></iframe><pre id="out"></pre><script>
 	const at = %q, out = document.getElementById("out")
 	const read = (url, ask) => fetch(at + url, ask).then(async r => r.type + " " + r.status + " " + (await r.text()).slice(0, 200), () => "refused")
 	const ways = {
@@ -39,34 +39,34 @@ func TestOtherOriginsAreRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	onward := httputil.NewSingleHostReverseProxy(to) // which passes on Host, as a name does that leads to the server itself
+	forwarder := httputil.NewSingleHostReverseProxy(to) // It keeps the Host header, as DNS rebinding does.
 	at := m.URL
-	theirs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	otherSite := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/v1/"):
-			onward.ServeHTTP(w, r)
+			forwarder.ServeHTTP(w, r)
 		case r.URL.Path == "/rebound":
-			fmt.Fprintf(w, tries, "")
+			fmt.Fprintf(w, crossOriginPage, "")
 		default:
-			fmt.Fprintf(w, tries, at)
+			fmt.Fprintf(w, crossOriginPage, at)
 		}
 	}))
-	defer theirs.Close()
-	for _, from := range []string{theirs.URL + "/", strings.Replace(theirs.URL, "127.0.0.1", PlainHost, 1) + "/rebound"} {
+	defer otherSite.Close()
+	for _, from := range []string{otherSite.URL + "/", strings.Replace(otherSite.URL, "127.0.0.1", PlainHost, 1) + "/rebound"} {
 		p := chromium.Open(t, "about:blank", Options{})
-		p.Expect("") // a browser complains of each
+		p.Expect("") // The browser logs each blocked request.
 		p.Go(from)
 		p.See("all tried")
-		said := Eval[string](p, "out.textContent")
-		if strings.Contains(said, "ours alone") || strings.Contains(said, " 200 ") || strings.Contains(said, " 201 ") || strings.Count(said, "\n") != 8 {
-			t.Errorf("a page at %s got somewhere:\n%s", from, said)
+		displayed := Eval[string](p, "out.textContent")
+		if strings.Contains(displayed, "ours alone") || strings.Contains(displayed, " 200 ") || strings.Contains(displayed, " 201 ") || strings.Count(displayed, "\n") != 8 {
+			t.Errorf("a page at %s got these results, want eight without data or a success:\n%s", from, displayed)
 		}
 		now, err := m.Client().Get(context.Background(), "/secret", client.Linearizable)
 		if err != nil || string(now.Data) != "ours alone" || now.Stat.Version != 0 {
-			t.Errorf("a page at %s changed it: %+v, %v", from, now, err)
+			t.Errorf("after the requests from %s, Get(/secret) = %+v, %v, want it unchanged", from, now, err)
 		}
 		if s, err := m.Client().Stat(context.Background(), "/planted", client.Linearizable); err == nil {
-			t.Errorf("a page at %s made a znode: %+v", from, s)
+			t.Errorf("a page at %s was able to create a znode: %+v", from, s)
 		}
 	}
 }

@@ -17,12 +17,12 @@ import (
 	"holt/tests/tier"
 )
 
-// lines waits until the curl commands have changed and returns them. If a dialog is open, it returns those of the
+// curlCommands waits until the curl commands have changed and returns them. If a dialog is open, it returns those of the
 // dialog.
-func lines(p *Page, before ...string) []string {
+func curlCommands(p *Page, before ...string) []string {
 	p.t.Helper()
 	var out []string
-	p.until("there is a curl line", func() (bool, string) {
+	p.until("new curl commands are shown", func() (bool, string) {
 		text, err := evaluate[string](p, `[...(document.querySelector("dialog[open]") || document.querySelector("footer .curl")).querySelectorAll("pre")].map(e => e.textContent).filter(s => s.startsWith("curl ")).join("\n")`)
 		out = strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 		return err == nil && len(out) > 0 && !slices.Equal(out, before), text
@@ -35,23 +35,23 @@ func shell(t *testing.T, line string) (status, body string) {
 	t.Helper()
 	rest, ok := strings.CutPrefix(line, "curl ")
 	if !ok {
-		t.Fatalf("no line of curl: %s", line)
+		t.Fatalf("the command %s does not begin with curl", line)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	if strings.Contains(line, " -N ") {
-		return follow(ctx, t, rest), ""
+		return runStream(ctx, t, rest), ""
 	}
 	out, err := exec.CommandContext(ctx, "bash", "-c", `curl -sS -w '\nstatus %{http_code}' `+rest).CombinedOutput()
 	i := strings.LastIndex(string(out), "status ")
 	if err != nil || i < 0 {
-		t.Fatalf("%s: %v: %s", line, err, out)
+		t.Fatalf("running %s failed: %v: %s", line, err, out)
 	}
 	return string(out[i+len("status "):])[:3], string(out[:i])
 }
 
-// follow runs a streaming command until its first event and returns the status.
-func follow(ctx context.Context, t *testing.T, arguments string) string {
+// runStream runs a streaming command until its first event and returns the status.
+func runStream(ctx context.Context, t *testing.T, arguments string) string {
 	t.Helper()
 	curl := exec.CommandContext(ctx, "bash", "-c", "exec curl -sS -i "+arguments)
 	out, err := curl.StdoutPipe()
@@ -62,8 +62,8 @@ func follow(ctx context.Context, t *testing.T, arguments string) string {
 		t.Fatal(err)
 	}
 	defer func() {
-		_ = curl.Process.Kill() // it may have ended
-		_ = curl.Wait()         // killed, as told
+		_ = curl.Process.Kill() // It may have exited already.
+		_ = curl.Wait()         // The status only reports the kill.
 	}()
 	status := ""
 	for in := bufio.NewScanner(out); in.Scan(); {
@@ -81,38 +81,38 @@ func follow(ctx context.Context, t *testing.T, arguments string) string {
 // The curl commands of every view work. web/tests/curl.test.js checks that unusual names are quoted correctly.
 func TestCurlCommandsOfViews(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
-	s := hold(t, m, "/up/one")
+	m := serveSample(t, nil)
+	s := holdEphemerals(t, m, "/up/one")
 	const odd = "'; $(touch attacked)`id` 100% of #1 & more? a+b=c; \\ \u202eexe 😀"
 	put(t, m, "/h/"+odd, "x")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.See("Live")
 	var shown []string
 	ran := make(map[string]bool)
-	for _, place := range []string{"#/tree/", "#/tree/app/config/motd?tab=stat", "#/tree/app?tab=watches", "#/sessions", "#/sessions/" + s.Owner,
+	for _, fragment := range []string{"#/tree/", "#/tree/app/config/motd?tab=stat", "#/tree/app?tab=watches", "#/sessions", "#/sessions/" + s.Owner,
 		"#/locks", "#/watches", "#/watches?path=/app", "#/events", "#/cluster", "#/tree/h/" + url.PathEscape(odd), "#/tree/app/config/motd"} {
-		p.Go(m.URL + "/ui/" + place)
-		shown = lines(p, shown...)
+		p.Go(m.URL + "/ui/" + fragment)
+		shown = curlCommands(p, shown...)
 		for _, line := range shown {
 			if ran[line] {
 				continue
 			}
 			ran[line] = true
 			if status, body := shell(t, line); status != "200" {
-				t.Errorf("at %.60s: %s: %s %s", place, line, status, body)
+				t.Errorf("in the view %.60s, %s returned %s %s, want 200", fragment, line, status, body)
 			}
 		}
 	}
 	if _, body := shell(t, shown[0]); !strings.Contains(body, "Friday at noon") {
-		t.Errorf("the line gives %q", body)
+		t.Errorf("the command for /app/config/motd printed %q, want its data", body)
 	}
 }
 
-// The curl commands of the dialogs work too.
+// The curl commands for creating, editing, moving and deleting a znode work in a shell.
 func TestCurlCommandsOfDialogs(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config?open=/app/config", Options{})
 	run := func(line, want string) {
 		t.Helper()
@@ -124,7 +124,7 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	p.Click("button", "Create child")
 	p.Fill("Name", "it's $HOME; `id`")
 	p.Choose("Mode", "persistent with ttl")
-	run(lines(p)[0], "201")
+	run(curlCommands(p)[0], "201")
 	p.Find("treeitem", "it's $HOME; `id`")
 
 	p.Go(m.URL + "/ui/#/tree/app/config/motd")
@@ -134,10 +134,10 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	if err := os.WriteFile(file, []byte("it's\n\"new\" \\ $HOME"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	line := strings.Replace(lines(p)[0], "< FILE", "< "+file, 1)
+	line := strings.Replace(curlCommands(p)[0], "< FILE", "< "+file, 1)
 	run(line, "200")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != "it's\n\"new\" \\ $HOME" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/app/config/motd has the data %q, want %q", body, "it's\n\"new\" \\ $HOME")
 	}
 
 	p.Go("about:blank")
@@ -145,17 +145,17 @@ func TestCurlCommandsOfDialogs(t *testing.T) {
 	moreAction(p, "Move")
 	p.Within("dialog", "Move a znode").See("znodes with")
 	p.Fill("New path", "/app/moved")
-	run(lines(p)[0], "200")
-	harness.Eventually(t, Patience, "it is moved", func() bool {
+	run(curlCommands(p)[0], "200")
+	harness.Eventually(t, Patience, "the subtree has moved", func() bool {
 		return m.Status("/v1/znodes/app/moved/motd") == 200 && m.Status("/v1/znodes/app/config") == 404
 	})
 
 	p.Go(m.URL + "/ui/#/tree/app/moved")
 	p.Click("button", "Delete")
 	p.Within("dialog", "Delete a znode").See("Type moved to delete")
-	run(lines(p)[0], "204")
+	run(curlCommands(p)[0], "204")
 	if _, err := m.Client().Stat(context.Background(), "/app/moved", client.Local); client.CodeOf(err) != client.NoNode {
-		t.Errorf("it is there: %v", err)
+		t.Errorf("after the delete command, Stat(/app/moved) = %v, want no_node", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestTheFirstStepsWorkAsPrinted(t *testing.T) {
 			}).then((r) => r.text()).then((text) => text.includes("/hello-alive"))`)
 			for step := 1; step <= 4; step++ {
 				if step == 3 {
-					looksRight(p, "the step with a session")
+					checkAppearance(p, "the step with a session")
 				}
 				runPrinted(p, c.shell, t.TempDir(), ".tour pre")
 				p.Until(fmt.Sprintf("step %d is ticked off", step),

@@ -14,7 +14,7 @@ import (
 )
 
 // An import does not replace data that changed after the preview.
-func TestAnImportOverWhatChanged(t *testing.T) {
+func TestAnImportDoesNotReplaceALaterChange(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app/one", "old")
@@ -22,7 +22,7 @@ func TestAnImportOverWhatChanged(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
-	choose(p, "dialog", "app.ndjson", lines)
+	chooseFile(p, "dialog", "app.ndjson", lines)
 	d.See("1 conflicting")
 	d.Click("checkbox", "Replace data and ACLs that differ")
 	d.See("1 changed")
@@ -30,14 +30,14 @@ func TestAnImportOverWhatChanged(t *testing.T) {
 	d.Click("button", "Import")
 	d.See("The tree changed since the preview")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "two" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/app/one has the data %q, want %q", body, "two")
 	}
 	d.Click("button", "Import")
 	p.Within("dialog", "Imported").See("0 created, 1 changed")
 }
 
 // Closing a dialog with typed data asks for confirmation, however often Escape is pressed.
-func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
+func TestEscapeAsksBeforeDiscardingTypedData(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -57,13 +57,13 @@ func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
 	p.Press("Escape")
 	p.Gone("dialog", "Create a znode")
 
-	// A dialog that is closed twice leaves nothing behind: the editor goes on.
+	// A double Escape closes the save dialog, but the editor keeps its text.
 	p.Click("button", "Edit")
 	p.Fill("Data of /app", "mine")
 	for range 3 {
 		p.Press("Control+s")
 		p.Within("dialog", "Save changes?").See("Replaces version 0")
-		p.Answer(false) // the second one is for the editor
+		p.Answer(false) // The second Escape asks whether to stop editing.
 		p.Press("Escape", "Escape")
 		p.Gone("dialog", "Save changes?")
 	}
@@ -71,7 +71,7 @@ func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
 }
 
 // Every way of leaving unsaved text asks for confirmation.
-func TestEveryWayOutIsGuarded(t *testing.T) {
+func TestLeavingUnsavedTextAlwaysAsks(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app/one", "old")
@@ -87,9 +87,9 @@ func TestEveryWayOutIsGuarded(t *testing.T) {
 	}{
 		{"a row", func() { p.Click("treeitem", "two") }},
 		{"Enter on a row", func() { p.Press("ArrowDown", "Enter") }},
-		{"the way to it", func() { p.Within("navigation", "Path").Click("link", "app") }},
+		{"a breadcrumb", func() { p.Within("navigation", "Path").Click("link", "app") }},
 		{"a section", func() { p.Click("link", "Cluster") }},
-		{"the name of the page", func() { p.Click("link", "holt") }},
+		{"the logo", func() { p.Click("link", "holt") }},
 		{"keys", func() { p.Press("g", "s") }},
 		{"back", func() { p.Back() }},
 		{"a path", func() {
@@ -107,18 +107,18 @@ func TestEveryWayOutIsGuarded(t *testing.T) {
 		asked++
 		p.Asked(asked)
 		p.Value("Data of /app/one", "new")
-		p.Until("it is still there after "+way.name, `location.hash.startsWith("#/tree/app/one")`)
+		p.Until("the URL still names /app/one after "+way.name, `location.hash.startsWith("#/tree/app/one")`)
 	}
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	if got := p.Asked(asked); len(got) != asked {
-		t.Errorf("asked %d times: %s", len(got), strings.Join(got, "\n"))
+		t.Errorf("the browser asked %d times, want %d: %s", len(got), asked, strings.Join(got, "\n"))
 	}
 }
 
-// Data that is too large is rejected before it is sent, and stays in the editor.
-func TestTooLargeForAZnode(t *testing.T) {
+// Saving data above the size limit shows an error, and leaves the znode unchanged.
+func TestSavingOversizedDataFails(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -126,14 +126,14 @@ func TestTooLargeForAZnode(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/big", Options{})
 	p.Click("button", "Edit")
 	p.Find("textbox", "Data of /big")
-	choose(p, ".znode", "big.bin", strings.Repeat("\x00", 2<<20))
+	chooseFile(p, ".znode", "big.bin", strings.Repeat("\x00", 2<<20))
 	p.Gone("textbox", "Data of /big")
 	p.Click("button", "Save…")
 	d := p.Within("dialog", "Save changes?")
 	d.Click("button", "Save")
 	d.See("The request is too large.")
 	if _, _, body := m.Get("/v1/znodes/big"); body != "old" {
-		t.Errorf("it holds %d bytes", len(body))
+		t.Errorf("/big has %d bytes after the rejected save, want its old data", len(body))
 	}
 	p.Press("Escape")
 	p.Answer(true)
@@ -167,7 +167,7 @@ func TestThePagesSessionIsKilled(t *testing.T) {
 }
 
 // A read that was sent before a save and arrives after it is not mistaken for someone else's change.
-func TestAReadingFromBeforeTheSave(t *testing.T) {
+func TestALateReadIsNotReportedAsAConflict(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -177,39 +177,39 @@ func TestAReadingFromBeforeTheSave(t *testing.T) {
 	p.See("old", "Live")
 	p.Click("button", "Edit")
 	p.Fill("Data of /config", "mine")
-	come, leave := make(chan struct{}), make(chan struct{})
+	arrived, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if r.Method == http.MethodGet && r.URL.Path == "/v1/znodes/config" {
-			answer := httptest.NewRecorder()
-			next.ServeHTTP(answer, r)
+			response := httptest.NewRecorder()
+			next.ServeHTTP(response, r)
 			once.Do(func() {
-				close(come)
-				<-leave
+				close(arrived)
+				<-release
 			})
-			maps.Copy(w.Header(), answer.Header())
-			w.WriteHeader(answer.Code)
-			_, _ = answer.Body.WriteTo(w)
+			maps.Copy(w.Header(), response.Header())
+			w.WriteHeader(response.Code)
+			_, _ = response.Body.WriteTo(w)
 			return true
 		}
 		return false
 	})
-	put(t, m, "/config/child", "") // it is read again
-	<-come
+	put(t, m, "/config/child", "") // The event makes the page read /config again.
+	<-arrived
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save and keep editing")
 	p.See("Editing version 1")
-	close(leave)
+	close(release)
 	put(t, m, "/config/another", "")
 	p.Find("treeitem", "config 2 children")
 	p.Value("Data of /config", "mine")
-	if said := Eval[string](p, `document.querySelector("[role=tabpanel] [role=alert]").textContent`); said != "" {
-		t.Errorf("it says %q", said)
+	if displayed := Eval[string](p, `document.querySelector("[role=tabpanel] [role=alert]").textContent`); displayed != "" {
+		t.Errorf("the editor warns %q, want no warning", displayed)
 	}
 }
 
 // A file that is dropped outside a file input does not replace the page.
-func TestAFileThatMissesItsField(t *testing.T) {
+func TestAFileDroppedOutsideAnInputIsIgnored(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -222,10 +222,10 @@ func TestAFileThatMissesItsField(t *testing.T) {
 			document.querySelector(`+quote(on)+`).dispatchEvent(new DragEvent("drop", {dataTransfer: d, bubbles: true, cancelable: true})) }`)
 	}
 	if dropped("body") || dropped("dialog h2") {
-		t.Error("the browser opens it in place of the page")
+		t.Error("a drop outside the input was not cancelled, so the browser would open the file")
 	}
 	if !dropped("dialog [type=file]") {
-		t.Error("its own field does not take it")
+		t.Error("a drop on the file input was cancelled")
 	}
 }
 
@@ -247,7 +247,7 @@ func TestAnEditDoesNotOverwriteTheDataOfAWipedCluster(t *testing.T) {
 	d.See("mine")
 
 	wiped := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: after.HTTPAddr})
-	front.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	front.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		wiped.ServeHTTP(w, r)
 		return true
 	})

@@ -22,7 +22,7 @@ func put(t *testing.T, m *harness.Member, path, data string) {
 // Each kind of data is detected and shown in its own viewer.
 func TestViewers(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/database", Options{})
 
 	// JSON, folded and unfolded.
@@ -34,7 +34,7 @@ func TestViewers(t *testing.T) {
 	p.See(`"max": 32`)
 	p.AxeInBoth("JSON")
 
-	// As stored, and it stays so for JSON.
+	// The choice "As stored" survives a reload.
 	p.Click("button", "As stored")
 	p.See(`"port":5432,"pool":{"min":4`)
 	p.Reload()
@@ -76,22 +76,22 @@ func copied(p *Page, element string) string {
 }
 
 // Copying yields the stored text, whether by the button, without the Clipboard API, or from a selection.
-func TestWhatIsCopiedIsTrue(t *testing.T) {
+func TestCopyingYieldsTheStoredText(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
-	hides := strings.Repeat("long ", 2000) + "gnp.\u202eexe\r\n\r\nend\r\n"
-	put(t, m, "/text", hides)
+	stored := strings.Repeat("long ", 2000) + "gnp.\u202eexe\r\n\r\nend\r\n"
+	put(t, m, "/text", stored)
 	put(t, m, "/json", `{"a":[1,2.50,{"b":"x"}],"c":null}`)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/text", Options{})
 	p.See("long long", "Lines end in CR LF.")
-	if got := copied(p, ".code"); got != strings.TrimSuffix(hides, "\r\n") && got != hides {
-		t.Errorf("by hand: %d bytes, want %d: %q", len(got), len(hides), got[max(0, len(got)-40):])
+	if got := copied(p, ".code"); got != strings.TrimSuffix(stored, "\r\n") && got != stored {
+		t.Errorf("copying the selection gave %d bytes, want %d; they end in %q", len(got), len(stored), got[max(0, len(got)-40):])
 	}
 	Eval[bool](p, `navigator.clipboard.writeText = () => Promise.reject(new Error("no HTTPS")),
 		document.addEventListener("copy", e => { window.given = e.clipboardData.getData("text/plain") }), true`)
 	openCurl(p)
-	for _, c := range []struct{ button, want string }{{"Copy data", hides}, {"Copy path", "/text"}, {"Copy curl " + m.URL + "/v1/znodes/text", "curl " + m.URL + "/v1/znodes/text"}} {
+	for _, c := range []struct{ button, want string }{{"Copy data", stored}, {"Copy path", "/text"}, {"Copy curl " + m.URL + "/v1/znodes/text", "curl " + m.URL + "/v1/znodes/text"}} {
 		p.Click("button", c.button)
 		p.Until(c.button+" copies it exactly", "window.given === "+quote(c.want))
 	}
@@ -100,10 +100,10 @@ func TestWhatIsCopiedIsTrue(t *testing.T) {
 	p.Go(m.URL + "/ui/#/tree/json")
 	p.See("2.50")
 	if got, want := copied(p, ".json"), "{\n  \"a\": [\n    1,\n    2.50,\n    {\n      \"b\": \"x\"\n    }\n  ],\n  \"c\": null\n}"; got != want {
-		t.Errorf("JSON by hand: %s", got)
+		t.Errorf("copying all JSON gave %s, want %s", got, want)
 	}
 	if got, want := copied(p, ".json ul ul"), "1,\n2.50,\n{\n  \"b\": \"x\"\n}"; got != want {
-		t.Errorf("some of it: %s", got)
+		t.Errorf("copying the members of the array gave %s, want %s", got, want)
 	}
 	Eval[bool](p, `getSelection().setBaseAndExtent(document.querySelector(".json"), 0, document.querySelector(".znode > .quiet"), 0), true`)
 	p.Press("Control+c")
@@ -111,7 +111,7 @@ func TestWhatIsCopiedIsTrue(t *testing.T) {
 }
 
 // Invalid JSON is shown together with the position of the error.
-func TestDamagedDataSaysWhere(t *testing.T) {
+func TestInvalidJSONShowsThePositionOfItsError(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -134,7 +134,7 @@ func TestLargeAndRawData(t *testing.T) {
 	p.See("0123456789abcdef0123456789abcdef", "Show more")
 	moreAction(p, "Download raw")
 	if got := p.Downloaded("large"); !bytes.Equal(got, []byte(large)) {
-		t.Errorf("%d bytes came, want %d", len(got), len(large))
+		t.Errorf("downloaded %d bytes that differ from the %d stored bytes", len(got), len(large))
 	}
 }
 
@@ -143,7 +143,7 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
-	s := hold(t, m, "/up/one")
+	s := holdEphemerals(t, m, "/up/one")
 	if _, err := s.SetWatch(context.Background(), "/up", client.WatchPersistent); err != nil {
 		t.Fatal(err)
 	}
@@ -163,11 +163,11 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 	p.See("1 session watch", "on every change to it or its list of children")
 	p.AxeInBoth("the watches of a znode")
 	p.Press("Home")
-	p.Until("tabs are moved among by keys", `document.querySelector("[role=tab][aria-selected=true]").textContent == "Data"`)
+	p.Until("Home has selected the first tab", `document.querySelector("[role=tab][aria-selected=true]").textContent == "Data"`)
 }
 
 // A znode that is deleted while it is shown keeps its last value and can be recreated.
-func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
+func TestAZnodeIsDeletedWhileItIsShown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -186,7 +186,7 @@ func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	p.NotSee("Its last known value is shown")
 	p.See("its last words")
 	if _, _, body := m.Get("/v1/znodes/gone"); body != "its last words" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/gone has the data %q, want %q", body, "its last words")
 	}
 	p.Go(m.URL + "/ui/#/tree/never/there")
 	p.See("There is no znode at this path.")

@@ -3,7 +3,7 @@
 // A Browser is a running Chromium. Each Page opened in it is a tab with its own storage, connections and shared worker,
 // as if it were in another user's browser. Page.Tab opens a second tab for the same user.
 //
-//	m := serve(t, nil)                       // starts an empty member; full(t, nil) adds sample data
+//	m := serve(t, nil)                       // starts an empty member; serveSample(t, nil) adds sample data
 //	p := chromium.Open(t, m.URL+"/ui/", ui.Options{})
 //	p.See("The tree is empty")               // waits for the text, or fails the test
 //	p.Click("button", "Create child")        // finds an element by role and accessible name

@@ -27,7 +27,7 @@ func TestASubtreeIsEditedAsYAML(t *testing.T) {
 		p.See("1 to remove, 2 to change, 1 to add, in one transaction.", "Remove /app/db/old x string",
 			"Change /app/db/host one string → Order string", "Change /app/db/port 5432 number → 5432 string", "Add /app/db/tls no string")
 		p.Until("the plan has the server's warning", `/line \d/.test(document.querySelector("dialog .notice")?.textContent)`)
-		looksRight(p, "the plan of a document")
+		checkAppearance(p, "the plan of a document")
 
 		// Only a change to an edited key conflicts.
 		s.put("/app/db/host", "theirs")
@@ -53,7 +53,7 @@ func TestASubtreeIsEditedAsYAML(t *testing.T) {
 		s.put("/app/db/zone", "later")
 		d.Click("button", "Undo")
 		p.See("The transaction was undone")
-		looksRight(p, "the history of a subtree")
+		checkAppearance(p, "the history of a subtree")
 		s.wantDocument("/app/db", `{"host":"theirs","old":"x","port":5432,"zone":"later"}`)
 	})
 }
@@ -67,11 +67,11 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 		toTree(p)
 		p.Click("button", "Import")
 		d := p.Within("dialog", "Import")
-		choose(p, "dialog", "broken.yaml", "a: 1\nb: [\n")
+		chooseFile(p, "dialog", "broken.yaml", "a: 1\nb: [\n")
 		d.See("bad_arguments")
-		choose(p, "dialog", "app.yaml", "\ufeffhost: one\r\nport: 1\r\n")
+		chooseFile(p, "dialog", "app.yaml", "\ufeffhost: one\r\nport: 1\r\n")
 		d.See("2 to add, in one transaction.")
-		looksRight(p, "the import of a document")
+		checkAppearance(p, "the import of a document")
 		send(t, m, "", "POST", "/v1/znodes/app/host", "theirs")
 		d.Click("button", "Import")
 		d.See("Someone else changed /app/host, so nothing was written.", "Change /app/host")
@@ -84,9 +84,9 @@ func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 
 		p.Click("button", "Import")
 		d.Fill("To", "/new")
-		choose(p, "dialog", "new.json", `{"path":"/var/lib","__proto__":{"<img src=x>":`+quote(attack)+`}}`)
+		chooseFile(p, "dialog", "new.json", `{"path":"/var/lib","__proto__":{"<img src=x>":`+quote(attack)+`}}`)
 		d.See("Add /new/__proto__/<img src=x>")
-		unharmed(p)
+		checkNothingExecuted(p)
 		d.Click("button", "Import")
 		p.See("/new updated")
 		wantData(t, m, "/new/__proto__/<img src=x>", attack)
@@ -106,7 +106,7 @@ func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
 		toTree(p)
 		p.Click("button", "Import")
 		d := p.Within("dialog", "Import")
-		choose(p, "dialog", "app.yaml", "db: {host: mine, pin: '1234'}\n")
+		chooseFile(p, "dialog", "app.yaml", "db: {host: mine, pin: '1234'}\n")
 		d.See("Change /app/db/host old string → mine string")
 		s.put("/app/db/host", "theirs")
 		d.Click("button", "Import")
@@ -126,7 +126,7 @@ func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
 		s.wantDocument("/app/db", `{"host":"theirs","zone":"eu"}`)
 
 		p.Click("button", "Import")
-		choose(p, "dialog", "app.json", `{"db":{"host":"again"}}`)
+		chooseFile(p, "dialog", "app.json", `{"db":{"host":"again"}}`)
 		d.See("1 to change")
 		d.Click("button", "Import")
 		p.See("/app updated")
@@ -136,7 +136,7 @@ func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
 	})
 }
 
-func TestAnImportStoresWhatItsPlanShows(t *testing.T) {
+func TestAnImportStoresTheValuesInItsPlan(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
@@ -145,13 +145,13 @@ func TestAnImportStoresWhatItsPlanShows(t *testing.T) {
 	p := s.open("/app", Options{})
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
-	choose(p, "dialog", "app.yaml", "/fonts: cached\nkey: !!binary AP8=\nlimits: {\"max\": 1}\nratio: 3\ntext: "+long+"after\n")
+	chooseFile(p, "dialog", "app.yaml", "/fonts: cached\nkey: !!binary AP8=\nlimits: {\"max\": 1}\nratio: 3\ntext: "+long+"after\n")
 	d.See("bad_arguments")
 	d.Click("checkbox", "Keep a key")
 	d.See("Add /app/%2Ffonts cached string", "Add /app/key 2 bytes", "Add /app/limits/max 1 number", "3.0 number → 3 number")
 	Eval[bool](p, `document.querySelector(".plan details").open = true`)
 	d.See("word before", "word after")
-	looksRight(p, "a plan with long values")
+	checkAppearance(p, "a plan with long values")
 	d.Click("button", "Import")
 	p.See("/app updated")
 	for path, want := range map[string]string{"%252Ffonts": "cached", "key": "\x00\xff", "limits": "none", "ratio": "3", "text": long + "after"} {
@@ -172,7 +172,7 @@ func TestAnImportCanInferTheTypesOfQuotedValues(t *testing.T) {
 	p := s.open("/app", Options{})
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
-	choose(p, "dialog", "app.yaml", `{ratio: "1.5", regions: '["eu"]'}`)
+	chooseFile(p, "dialog", "app.yaml", `{ratio: "1.5", regions: '["eu"]'}`)
 	d.See("1.5 number → 1.5 string")
 	d.Click("checkbox", "Keep quoted numbers")
 	d.See(`Add /app/regions ["eu"] list`)
@@ -224,7 +224,7 @@ func TestEditingYAMLLeavesHostileZnodesUnchanged(t *testing.T) {
 	p.Paste("added: 1\n")
 	p.Press("Control+s")
 	p.See("Apply changes? 1 to add, in one transaction.")
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
 func TestYAMLConflictsWithAnEphemeralAndADeletion(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
-// show serves one HTML page with holt's Content Security Policy.
-func show(t *testing.T, body string) string {
+// serveHTML serves one HTML page with holt's Content Security Policy.
+func serveHTML(t *testing.T, body string) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/worker.js" {
@@ -27,29 +27,31 @@ func show(t *testing.T, body string) string {
 	return s.URL
 }
 
-// listener is a testing.TB that only records its failures.
-type listener struct {
+// failureRecorder is a testing.TB that only records its failures.
+type failureRecorder struct {
 	testing.TB
-	said []string
-	ends []func()
+	failures []string
+	ends     []func()
 }
 
-func (l *listener) Helper()                   {}
-func (l *listener) Cleanup(f func())          { l.ends = append(l.ends, f) }
-func (l *listener) Errorf(s string, a ...any) { l.said = append(l.said, fmt.Sprintf(s, a...)) }
-func (l *listener) end() string {
+func (l *failureRecorder) Helper()          {}
+func (l *failureRecorder) Cleanup(f func()) { l.ends = append(l.ends, f) }
+func (l *failureRecorder) Errorf(s string, a ...any) {
+	l.failures = append(l.failures, fmt.Sprintf(s, a...))
+}
+func (l *failureRecorder) end() string {
 	for len(l.ends) > 0 {
 		last := l.ends[len(l.ends)-1]
 		l.ends = l.ends[:len(l.ends)-1]
 		last()
 	}
-	return strings.Join(l.said, "\n")
+	return strings.Join(l.failures, "\n")
 }
 
 // Errors in a page fail its test.
 func TestFaultsOfAPageFailItsTest(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ name, script, said string }{
+	for _, c := range []struct{ name, script, failures string }{
 		{"an error", `console.error("bad", {a: 1})`, "console.error: \"bad\""},
 		{"a warning", `console.warn("hm")`, "console.warning: \"hm\""},
 		{"an exception", `setTimeout(() => { throw new Error("thrown") })`, "Error: thrown"},
@@ -62,41 +64,42 @@ func TestFaultsOfAPageFailItsTest(t *testing.T) {
 		{"a refusal", `fetch("/", {method: "PUT"})`, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := &listener{TB: t}
+			l := &failureRecorder{TB: t}
 			ends := "setTimeout(up, 50)"
 			if strings.Contains(c.script, "up()") {
-				ends = "" // it says so itself
+				ends = "" // The script calls up itself.
 			}
-			p := chromium.Open(l, show(t, `<p>Text</p><script nonce="a">const up = () => document.querySelector("p").textContent = "done"; `+c.script+`; `+ends+`</script>`), Options{})
+			p := chromium.Open(l, serveHTML(t, `<p>Text</p><script nonce="a">const up = () => document.querySelector("p").textContent = "done"; `+c.script+`; `+ends+`</script>`), Options{})
 			p.See("done")
-			if said := l.end(); !strings.Contains(said, c.said) || (c.said == "" && said != "") {
-				t.Errorf("said %q, want %q", said, c.said)
+			if failures := l.end(); !strings.Contains(failures, c.failures) || (c.failures == "" && failures != "") {
+				t.Errorf("the reported failures are %q, want %q", failures, c.failures)
 			}
 		})
 	}
 }
 
-func TestExpectedFaultsDoNot(t *testing.T) {
+func TestExpectedErrorsAndDialogsDoNotFailATest(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	l := &listener{TB: t}
-	p := chromium.Open(l, show(t, `<button id="b">Go</button><script nonce="a">b.onclick = () => { console.error("as told"); b.textContent = confirm("Sure?") ? "yes" : "no" }</script>`), Options{})
+	l := &failureRecorder{TB: t}
+	p := chromium.Open(l, serveHTML(t, `<button id="b">Go</button><script nonce="a">b.onclick = () => { console.error("as told"); b.textContent = confirm("Sure?") ? "yes" : "no" }</script>`), Options{})
 	p.Expect("as told")
 	p.Answer(false)
 	p.Click("button", "Go")
 	p.See("no")
 	if asked := p.Asked(1); asked[0] != "Sure?" {
-		t.Errorf("asked %q", asked)
+		t.Errorf("Asked() = %q, want %q", asked, "Sure?")
 	}
-	if said := l.end(); said != "" {
-		t.Error(said)
+	if failures := l.end(); failures != "" {
+		t.Errorf("the reported failures are %q, want none", failures)
 	}
 }
 
+// The helpers that fill, click, type and choose send real events, and find only elements that a user can reach.
 func TestInputHelpers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	p := chromium.Open(t, show(t, `
+	p := chromium.Open(t, serveHTML(t, `
 		<label>Name <input id="name"></label> <label>Kind <select id="kind"><option>one<option>two</select></label>
 		<label><input type="checkbox" id="box"> Agree</label>
 		<button id="off" disabled>Later</button> <button id="covered">Covered</button>
@@ -126,47 +129,47 @@ func TestInputHelpers(t *testing.T) {
 	p.Choose("Kind", "two")
 	p.Within("dialog", "Inner").See("Save")
 	if names := strings.Join(p.Names("button"), " "); names != "Save Close" {
-		t.Errorf("behind a modal dialog one comes to nothing, and yet: %s", names)
+		t.Errorf("with a modal dialog open, the buttons are %q, want only its Save and Close", names)
 	}
 	p.Within("dialog", "Inner").Click("button", "Close")
 	p.Gone("dialog", "Inner")
 	p.NotSee("Hidden text")
-	p.Axe("hands")
+	p.Axe("the form")
 }
 
-func TestAxeFindsWhatIsWrong(t *testing.T) {
+func TestAxeReportsAMissingLabelAndLowContrast(t *testing.T) {
 	t.Parallel()
-	l := &listener{TB: t}
-	p := chromium.Open(l, show(t, `<input><p style="color:#999;background:#fff">pale</p>`), Options{})
+	l := &failureRecorder{TB: t}
+	p := chromium.Open(l, serveHTML(t, `<input><p style="color:#999;background:#fff">pale</p>`), Options{})
 	p.AxeInBoth("it")
-	if said := l.end(); !strings.Contains(said, "it, light: label") || !strings.Contains(said, "it, dark: color-contrast") {
-		t.Error(said)
+	if failures := l.end(); !strings.Contains(failures, "it, light: label") || !strings.Contains(failures, "it, dark: color-contrast") {
+		t.Errorf("axe-core reported %q, want a missing label and low contrast", failures)
 	}
 }
 
-func TestPersonsShareNothingAndTabsDo(t *testing.T) {
+func TestOnlyTabsOfOneBrowserContextShareStorage(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	url := show(t, "")
+	url := serveHTML(t, "")
 	p := chromium.Open(t, url, Options{})
 	Eval[bool](p, `localStorage.a = "mine", true`)
 	if got := Eval[string](p.Tab(url, Options{}), `localStorage.a || ""`); got != "mine" {
-		t.Errorf("the other tab has %q", got)
+		t.Errorf("another tab reads %q from the storage, want the stored value", got)
 	}
 	if got := Eval[string](chromium.Open(t, url, Options{}), `localStorage.a || ""`); got != "" {
-		t.Errorf("another person has %q", got)
+		t.Errorf("another browser context reads %q from the storage, want nothing", got)
 	}
 }
 
-func TestSchemeSizeAndScripts(t *testing.T) {
+func TestOptionsSetTheSchemeTheSizeAndScripting(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	body := `<noscript>No script here</noscript><script nonce="a">document.querySelector("h1").textContent = "Script"</script>`
-	p := chromium.Open(t, show(t, body), Options{Dark: true, Size: Phone})
+	p := chromium.Open(t, serveHTML(t, body), Options{Dark: true, Size: Phone})
 	p.See("Script")
 	if got := Eval[string](p, `[matchMedia("(prefers-color-scheme: dark)").matches, innerWidth, innerHeight].join()`); got != "true,390,844" {
-		t.Error(got)
+		t.Errorf("dark mode, width and height are %s, want true,390,844", got)
 	}
-	p = chromium.Open(t, show(t, body), Options{NoScript: true})
+	p = chromium.Open(t, serveHTML(t, body), Options{NoScript: true})
 	p.See("A page", "No script here")
 }

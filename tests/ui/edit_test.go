@@ -23,21 +23,21 @@ func TestDataIsEdited(t *testing.T) {
 	p.See("Line 1, column 9")
 	p.AxeInBoth("a mistake")
 	p.Click("button", "Save…")
-	ask := p.Within("dialog", "Save changes?")
-	ask.See("errors. Save it anyway?", "Expected a key")
+	saveDialog := p.Within("dialog", "Save changes?")
+	saveDialog.See("errors. Save it anyway?", "Expected a key")
 	p.AxeInBoth("the difference")
-	ask.Click("button", "Cancel")
+	saveDialog.Click("button", "Cancel")
 	p.Fill("Data of /config", "{\"a\": 2, \"b\": [true]}\n")
 	p.See("Valid JSON.")
 	p.Click("button", "Format")
 	p.Press("Control+s")
-	ask.See("Replaces version 0", `"a": 1`, `"a": 2`)
-	ask.Click("button", "Save")
+	saveDialog.See("Replaces version 0", `"a": 1`, `"a": 2`)
+	saveDialog.Click("button", "Save")
 	p.See("Saved: version 1.")
 	p.Gone("textbox", "Data of /config")
 	p.Find("button", "Edit")
 	if _, _, body := m.Get("/v1/znodes/config"); strings.Join(strings.Fields(body), "") != `{"a":2,"b":[true]}` {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/config has the data %q, want the edited JSON", body)
 	}
 }
 
@@ -53,22 +53,22 @@ func TestUnsavedChangesAreGuarded(t *testing.T) {
 	p.Answer(false)
 	p.Click("treeitem", "other")
 	if asked := p.Asked(1)[0]; !strings.Contains(asked, "The changes to /config are not saved.") {
-		t.Errorf("asked %q", asked)
+		t.Errorf("the confirmation says %q, want a warning about the unsaved changes", asked)
 	}
 	p.Value("Data of /config", "new")
-	p.Until("it is still there", `location.hash.startsWith("#/tree/config")`)
+	p.Until("the URL still names /config", `location.hash.startsWith("#/tree/config")`)
 	p.Answer(true)
 	p.Click("treeitem", "other")
 	p.Asked(2)
 	p.See("another")
 	p.Gone("textbox", "Data of /config")
 	if _, _, body := m.Get("/v1/znodes/config"); body != "old" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/config has the data %q, want %q", body, "old")
 	}
 }
 
 // When two users edit the same znode, the second sees all three versions and no change is lost.
-func TestTwoPeopleEditTheSame(t *testing.T) {
+func TestConcurrentEditsAreMerged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/config", "one\ntwo\nthree\nfour\nfive\n")
@@ -91,15 +91,15 @@ func TestTwoPeopleEditTheSame(t *testing.T) {
 	d.Click("button", "Merge")
 	bob.Value("Data of /config", "ONE\ntwo\nthree\nfour\nFIVE\n")
 	bob.Press("Control+s")
-	ask := bob.Within("dialog", "Save changes?")
-	ask.See("Replaces version 1")
-	ask.Click("button", "Save")
+	saveDialog := bob.Within("dialog", "Save changes?")
+	saveDialog.See("Replaces version 1")
+	saveDialog.Click("button", "Save")
 	bob.See("Saved: version 2.")
 	ann.See("FIVE")
 }
 
-// When both change the same line, the server rejects the second save and the conflict is resolved line by line.
-func TestAConflictIsDecided(t *testing.T) {
+// When two users change the same line, the server rejects the second save and the conflict is resolved line by line.
+func TestAConflictIsResolved(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/config", "one\ntwo\n")
@@ -107,10 +107,10 @@ func TestAConflictIsDecided(t *testing.T) {
 	p.Click("button", "Edit")
 	p.Fill("Data of /config", "mine\ntwo\n")
 	p.Click("button", "Save…")
-	ask := p.Within("dialog", "Save changes?")
-	ask.See("Replaces version 0")
-	put(t, m, "/config", "theirs\ntwo\n") // between the look and the save
-	ask.Click("button", "Save")
+	saveDialog := p.Within("dialog", "Save changes?")
+	saveDialog.See("Replaces version 0")
+	put(t, m, "/config", "theirs\ntwo\n") // The write falls between the review and the save.
+	saveDialog.Click("button", "Save")
 	d := p.Within("dialog", "Changed by someone else")
 	d.See("1 conflict", "mine", "theirs", "one")
 	d.Click("button", "Merge")
@@ -121,10 +121,10 @@ func TestAConflictIsDecided(t *testing.T) {
 	d.Click("button", "Merge")
 	p.Value("Data of /config", "mine\ntheirs\ntwo\n")
 	p.Press("Control+s")
-	ask.Click("button", "Save")
+	saveDialog.Click("button", "Save")
 	p.See("Saved: version 2.")
 
-	// Or one takes what is there.
+	// "Take theirs" discards the local changes.
 	p.Click("button", "Edit")
 	p.Fill("Data of /config", "again mine\n")
 	put(t, m, "/config", "again theirs\n")
@@ -154,12 +154,12 @@ func TestDeletedWhileEdited(t *testing.T) {
 	p.Click("button", "Create it again")
 	p.See("Saved: version 0.")
 	if _, _, body := m.Get("/v1/znodes/config"); body != "new" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/config has the data %q, want %q", body, "new")
 	}
 }
 
 // A znode is recreated with its TTL, and text typed during the request is kept.
-func TestMadeAgainAsItWas(t *testing.T) {
+func TestRecreatingKeepsTheTTLAndLaterTyping(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -176,12 +176,12 @@ func TestMadeAgainAsItWas(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.See("This znode was deleted while you were editing.")
-	come, leave := b.holdWrite()
+	arrived, release := b.holdWrite()
 	p.Click("button", "Create it again")
-	<-come
+	<-arrived
 	p.Fill("Data of /lease", "newer")
-	b.nothing()
-	close(leave)
+	b.forwardAll()
+	close(release)
 	p.See("Saved: version 0.", "lease persistent with ttl TTL 1 h")
 	p.Value("Data of /lease", "newer")
 	p.Press("Control+s")
@@ -189,21 +189,21 @@ func TestMadeAgainAsItWas(t *testing.T) {
 }
 
 // The editor preserves line endings, a byte order mark and invisible characters.
-func TestBytesStayAsTheyAre(t *testing.T) {
+func TestTheEditorPreservesInvisibleCharacters(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	for _, c := range []struct{ name, old, typed, want string }{
 		{"windows", "a\r\nb\r\n", "a\nB\n", "a\r\nB\r\n"},
-		{"mark", "\ufeffa\n", "\ufeffb\n", "\ufeffb\n"},
-		{"no end", "a\nb", "a\nc", "a\nc"},
-		{"odd", "a\u2028\u202e\x1b\u00a0b", "a\u2028\u202e\x1b\u00a0c", "a\u2028\u202e\x1b\u00a0c"},
+		{"byte order mark", "\ufeffa\n", "\ufeffb\n", "\ufeffb\n"},
+		{"no final newline", "a\nb", "a\nc", "a\nc"},
+		{"control characters", "a\u2028\u202e\x1b\u00a0b", "a\u2028\u202e\x1b\u00a0c", "a\u2028\u202e\x1b\u00a0c"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := "/" + strings.ReplaceAll(c.name, " ", "-")
 			put(t, m, path, c.old)
-			p.Go("about:blank") // no message of the one before is left
+			p.Go("about:blank") // This removes the toasts of the previous case.
 			p.Go(m.URL + "/ui/#/tree" + path)
 			p.Click("button", "Edit")
 			p.Find("textbox", "Data of "+path)
@@ -214,11 +214,11 @@ func TestBytesStayAsTheyAre(t *testing.T) {
 			p.Within("dialog", "Save changes?").Click("button", "Save")
 			p.See("Saved: version")
 			if _, _, body := m.Get("/v1/znodes" + path); body != c.want {
-				t.Errorf("it holds %q, want %q", body, c.want)
+				t.Errorf("the saved data is %q, want %q", body, c.want)
 			}
 		})
 	}
-	// Mixed line ends are nobody's mistake.
+	// Mixed line endings do not count as an edit.
 	put(t, m, "/bytes", "a\r\nb\nc\r")
 	p.Go("about:blank")
 	p.Go(m.URL + "/ui/#/tree/bytes")
@@ -229,15 +229,15 @@ func TestBytesStayAsTheyAre(t *testing.T) {
 	put(t, m, "/bytes", "a\x00b")
 	p.See("You had no changes, so it is shown here.")
 	p.Gone("textbox", "Data of /bytes")
-	// A file that differs in its line ends alone is another text.
+	// A file that differs only in its line endings counts as an edit.
 	put(t, m, "/bytes", "a\nb\n")
 	p.Value("Data of /bytes", "a\nb\n")
-	choose(p, ".znode", "windows.txt", "a\r\nb\r\n")
+	chooseFile(p, ".znode", "windows.txt", "a\r\nb\r\n")
 	p.See("CR LF line endings are kept.")
 	p.Click("button", "Save…")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version")
 	if _, _, body := m.Get("/v1/znodes/bytes"); body != "a\r\nb\r\n" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/bytes has the data %q, want %q", body, "a\r\nb\r\n")
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The code editor works with the mouse and the keyboard, on any screen.
-func TestAnEditorForCode(t *testing.T) {
+// The code editor highlights, indents, marks errors, replaces and undoes, and fits any screen.
+func TestTheCodeEditor(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	const name, old = "Data of /web.json", "{\n  \"name\": \"web\",\n  \"retries\": 3\n}\n"
@@ -17,7 +17,7 @@ func TestAnEditorForCode(t *testing.T) {
 	p.Click("button", "Edit")
 	p.Focused("textbox", name)
 	p.Value(name, old)
-	p.Until("its parts have colours of their own", `new Set([...document.querySelectorAll(".cm-line span")].map((e) => getComputedStyle(e).color)).size > 2`)
+	p.Until("the syntax is highlighted", `new Set([...document.querySelectorAll(".cm-line span")].map((e) => getComputedStyle(e).color)).size > 2`)
 
 	p.Press("Control+End", "ArrowUp", "ArrowUp", "End") // after the 3
 	p.Type(",\n\"ports\": 80,")
@@ -48,17 +48,17 @@ func TestAnEditorForCode(t *testing.T) {
 	p.Press("Control+y")
 	p.Value(name, now)
 
-	p.Press("Escape", "Tab") // goes on, and changes nothing
-	p.Until("the focus is behind the text", `!!(document.querySelector(".cm-editor").compareDocumentPosition(document.activeElement) & Node.DOCUMENT_POSITION_FOLLOWING)`)
+	p.Press("Escape", "Tab") // After Escape, Tab moves the focus and does not indent.
+	p.Until("the focus has moved past the editor", `!!(document.querySelector(".cm-editor").compareDocumentPosition(document.activeElement) & Node.DOCUMENT_POSITION_FOLLOWING)`)
 	p.Value(name, now)
 	for _, size := range []Size{Phone, {640, 400}, {320, 256}, Desktop} { // 640 is a desktop at 200 %
 		p.Resize(size)
-		p.Until(fmt.Sprintf("it fits into a width of %d", size.Width), fmt.Sprintf(`{
+		p.Until(fmt.Sprintf("the editor fits into a width of %d", size.Width), fmt.Sprintf(`{
 			const r = document.querySelector(".cm-editor").getBoundingClientRect()
 			r.left >= 0 && r.right <= %d && r.height > 150 && document.documentElement.scrollWidth <= %[1]d
 		}`, size.Width))
 	}
-	p.Until("it takes the height that is left", `{
+	p.Until("the editor fills the remaining height", `{
 		const at = (what) => document.querySelector(what).getBoundingClientRect()
 		at(".znodepane").bottom - at(".cm-editor").bottom < 110 && at(".znodepane").bottom - at(".znode").bottom < 1
 	}`)
@@ -66,12 +66,12 @@ func TestAnEditorForCode(t *testing.T) {
 	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	if _, _, body := m.Get("/v1/znodes/web.json"); body != now {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/web.json has the data %q, want %q", body, now)
 	}
 }
 
 // If the code editor cannot be loaded, a plain text area is used.
-func TestTheEditorIsNotLoaded(t *testing.T) {
+func TestTheEditorFallsBackToATextArea(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)

@@ -29,7 +29,7 @@ func endRetries(p *Page, every int) {
 		const set = setTimeout
 		window.setTimeout = (f, ms, ...more) => ms === `+quote(every)+` ? (window.setTimeout = set, window.ended = true, 0) : set(f, ms, ...more)
 	} true`)
-	p.Until("it has tried for the last time", "window.ended === true")
+	p.Until("the last automatic retry has run", "window.ended === true")
 }
 
 // A UI that cannot start shows an error instead of a blank page.
@@ -51,7 +51,7 @@ func TestThePageIsNeverBlank(t *testing.T) {
 	p.Reload()
 	p.See("The page keeps trying.")
 	block(p)
-	p.Find("treeitem", "/") // it did
+	p.Find("treeitem", "/") // The page has retried by itself.
 
 	block(p, "*://*:*/ui/connection/store.js")
 	p.Reload()
@@ -61,7 +61,7 @@ func TestThePageIsNeverBlank(t *testing.T) {
 }
 
 // An error in one view is shown as a message, and the other views keep working.
-func TestProblemsAreSentences(t *testing.T) {
+func TestAnErrorInOneViewIsExplained(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -76,7 +76,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	p.Click("button", "Try again")
 	p.See("No sessions, as of")
 
-	// What is not a place of the page leads to the tree.
+	// An unknown route leads to the tree.
 	p.Go(m.URL + "/ui/#/nowhere/at/all")
 	p.Find("treeitem", "one")
 	p.Go(m.URL + "/ui/#/tree/%zz")
@@ -109,7 +109,7 @@ func TestAWriteWithoutALeaderIsSentAgain(t *testing.T) {
 	p.See("Created as job-0000000000.")
 	p.Find("treeitem", "job-0000000000")
 	if _, _, body := at.Get("/v1/children/app"); !containsOne(body, "job-") {
-		t.Errorf("there are %s", body)
+		t.Errorf("the children are %s, want exactly one job", body)
 	}
 }
 

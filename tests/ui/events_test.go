@@ -23,15 +23,15 @@ func TestEventsShowTheValuesOfEachTransaction(t *testing.T) {
 		send(t, m, "root", "PUT", "/v1/znodes/secret?acl=group:pay:cdrwa", "hunter2")
 		put(t, m, "/a", "second")
 		put(t, m, "/a", strings.Repeat("x", 20<<10))
-		drop(t, m, "/a")
+		deleteZnode(t, m, "/a")
 		p.See("changes waiting.")
 		p.NotSee("Created /a")
 		p.Click("button", "Resume")
-		hold(t, m, "/worker")
+		holdEphemerals(t, m, "/worker")
 		p.See("Created /a first Created /a␣ <", "Changed /a second zxid", "Changed /a 20 KiB zxid", "Deleted /a zxid", "Created /worker empty")
 		p.NotSee("hunter2")
-		unharmed(p)
-		looksRight(p, "events")
+		checkNothingExecuted(p)
+		checkAppearance(p, "events")
 	})
 }
 
@@ -88,7 +88,7 @@ func TestEventsOpenWithTheRecentPast(t *testing.T) {
 	var historyReads, valueReads atomic.Int64
 	release := make(chan struct{})
 	b := startProxy(t, s.Member)
-	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	b.intercept(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if r.URL.Path == "/v1/znodes/app/mode" {
 			valueReads.Add(1)
 		}
@@ -116,7 +116,7 @@ func TestEventsOpenWithTheRecentPast(t *testing.T) {
 	if historyReads.Load() != 1 || valueReads.Load() != 0 {
 		t.Errorf("the past took %d requests for the history and %d for values, want 1 and 0", historyReads.Load(), valueReads.Load())
 	}
-	looksRight(p, "events with their past")
+	checkAppearance(p, "events with their past")
 }
 
 func TestEventsOpenEmptyWithoutAHistory(t *testing.T) {

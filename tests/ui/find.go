@@ -117,7 +117,7 @@ func (p *Page) findIn(root runtime.RemoteObjectID, q query) (element, error) {
 	for _, e := range all[:min(len(all), maxNamed)] {
 		names = append(names, fmt.Sprintf("%q", e.name))
 	}
-	return element{}, fmt.Errorf("of %d %s, none or several are %q: %s", len(all), q.role, q.name, strings.Join(names, ", "))
+	return element{}, fmt.Errorf("among %d elements with the role %s, not exactly one is named %q: %s", len(all), q.role, q.name, strings.Join(names, ", "))
 }
 
 // withRole returns the elements below root that have one of the roles and are exposed to screen readers.
@@ -171,7 +171,7 @@ func call[T any](p *Page, e element, function string, args ...any) (T, error) {
 		return v, err
 	}
 	if r.ExceptionDetails != nil {
-		return v, fmt.Errorf("%s %v", r.ExceptionDetails.Text, r.ExceptionDetails.Exception)
+		return v, fmt.Errorf("the script threw an exception: %s %v", r.ExceptionDetails.Text, r.ExceptionDetails.Exception)
 	}
 	if len(r.Result.Value) == 0 {
 		return v, nil // undefined

@@ -70,7 +70,7 @@ func TestRestoreADeletedSubtree(t *testing.T) {
 	d.See(" znodes created, 0 updated, 0 deleted.", transactions, "Create /shop/orders/n0001", "+ all orders")
 	p.AxeInBoth("the preview of a restore")
 	if status := m.Status("/v1/znodes/shop/orders"); status != http.StatusNotFound {
-		t.Errorf("after the preview, the status of the deleted znode is %d", status)
+		t.Errorf("after the preview, the status of the deleted znode is %d, want 404", status)
 	}
 	d.Click("button", "Restore")
 	p.See("/shop/orders is back to its state")
@@ -79,7 +79,7 @@ func TestRestoreADeletedSubtree(t *testing.T) {
 		t.Errorf("the restored subtree differs:\n%.600s\nwant:\n%.600s", after, before)
 	}
 	if status := m.Status("/v1/znodes/shop/orders/n0001"); status != http.StatusForbidden {
-		t.Errorf("an anonymous read of a restored znode has the status %d", status)
+		t.Errorf("an anonymous read of a restored znode has the status %d, want 403", status)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestRevertAValue(t *testing.T) {
 	put(t, m, "/db", "host="+attack+"\nport=1")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/db?tab=history", Options{})
 	p.See("Data changed by an anonymous client from 127.", "- host=one", "+ host=", "Live")
-	unharmed(p)
+	checkNothingExecuted(p)
 	p.AxeInBoth("the history")
 	p.Option("Read-only")
 	p.Gone("button", "Return to this state, zxid "+created)
@@ -107,12 +107,12 @@ func TestRevertAValue(t *testing.T) {
 	d.Click("button", "Return to this state")
 	d.See("A znode changed after the preview, so nothing was written.", "- host=three")
 	if _, _, data := m.Get("/v1/znodes/db"); data != "host=three\nport=1" {
-		t.Errorf("the rejected revert left %q", data)
+		t.Errorf("the rejected revert left %q, want the concurrent write", data)
 	}
 	d.Click("button", "Return to this state")
 	p.See("/db is back to its state", "version 3, zxid")
 	if _, _, data := m.Get("/v1/znodes/db"); data != "host=one\nport=1" {
-		t.Errorf("the revert left %q", data)
+		t.Errorf("the revert left %q, want the first version", data)
 	}
 
 	for i := range 20 {
@@ -126,7 +126,7 @@ func TestRevertAValue(t *testing.T) {
 	p.See("it has been erased from the history")
 }
 
-func TestTheHistoryIsOff(t *testing.T) {
+func TestTheHistoryTabSaysThatTheHistoryIsOff(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_HISTORY_BYTES": "0"})
@@ -147,7 +147,7 @@ func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
 	p.Click("button", action)
 	d := p.Within("dialog", "Return to an earlier state")
 	d.See("0 znodes created, 1 updated, 0 deleted.")
-	looksRight(p, "the preview of a revert")
+	checkAppearance(p, "the preview of a revert")
 	d.Click("button", "Return to this state")
 	p.See("/app is back to its state")
 	s.wantDocument("/app", `{".":"good","jobs":{"waiting":2}}`)
@@ -206,7 +206,7 @@ func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
 	}
 	p.See("old-18 string → new-18", "20 KiB → 20 KiB")
 	wantReads(1)
-	looksRight(p, "a page of history")
+	checkAppearance(p, "a page of history")
 	p.Click("button", "Older")
 	p.See("old-23 string → new-23")
 	wantReads(2)
@@ -244,7 +244,7 @@ func TestReturnToAStateInWhichOnlyDescendantsDiffer(t *testing.T) {
 	d.See("Only its descendants differ")
 	d.NotSee("will return")
 	p.Until("the main button is disabled", `document.querySelector("dialog .main").ariaDisabled === "true"`)
-	looksRight(p, "only descendants differ")
+	checkAppearance(p, "only descendants differ")
 	d.Click("button", "Include descendants")
 	d.See("/app will return", "1 updated")
 	s.wantData("/app/pool", "80")
@@ -278,9 +278,9 @@ func TestTheHistoryShowsWhereValuesDiffer(t *testing.T) {
 		p.Until("each row shows both addresses or ports", `[...document.querySelectorAll(".read-values mark")]
 			.filter((e) => e.getBoundingClientRect().right <= e.closest("del, ins").getBoundingClientRect().right)
 			.map((e) => e.textContent).join("") === "1112" + "54326543".repeat(3)`)
-		looksRight(p, fmt.Sprint("differences at width ", size.Width))
+		checkAppearance(p, fmt.Sprint("differences at width ", size.Width))
 	}
 	p.Go(s.URL + "/ui/#/tree/app/json")
 	p.See(`"tags": [] "options": {}`)
-	looksRight(p, "empty JSON containers")
+	checkAppearance(p, "empty JSON containers")
 }

@@ -122,7 +122,7 @@ func (p *Page) clickPoint(e element) (x, y float64, err error) {
 		if rests, err := call[bool](p, e, isAtRest); err != nil {
 			return 0, 0, err
 		} else if !rests {
-			return 0, 0, errors.New("it moves")
+			return 0, 0, errors.New("the element is moving")
 		}
 	}
 	r, err := try(p, dom.GetContentQuads, dom.GetContentQuadsParams{BackendNodeID: e.id})
@@ -130,7 +130,7 @@ func (p *Page) clickPoint(e element) (x, y float64, err error) {
 		return 0, 0, err
 	}
 	if len(r.Quads) == 0 || len(r.Quads[0]) != 8 {
-		return 0, 0, errors.New("it has no place in the window")
+		return 0, 0, errors.New("the element has no visible area")
 	}
 	q := r.Quads[0]
 	middle, err := call[[2]float64](p, e, visibleCenter, min(q[0], q[4]), min(q[1], q[5]), max(q[0], q[4]), max(q[1], q[5]))

@@ -7,10 +7,10 @@ import (
 )
 
 // When the focused button disappears, the focus moves to the content that replaces it.
-func TestTheFocusAfterActing(t *testing.T) {
+func TestTheFocusMovesWhenItsButtonDisappears(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/motd", Options{})
 	p.See("Friday at noon")
 	p.Within("navigation", "Path").Click("link", "config")
@@ -33,10 +33,10 @@ func TestTheFocusAfterActing(t *testing.T) {
 }
 
 // Going to a path and marking a row also work with the mouse.
-func TestAllByMouse(t *testing.T) {
+func TestSearchingAndMarkingWorkWithAMouse(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app/config", Options{})
 	p.Click("button", "Search")
 	field := `document.querySelector("dialog input").getBoundingClientRect().top`
@@ -44,13 +44,13 @@ func TestAllByMouse(t *testing.T) {
 	p.Fill("Path", "/app/co")
 	p.Find("option", "config")
 	if after := Eval[float64](p, field); after != before {
-		t.Errorf("the field went from %v to %v when the offers came: a click meant for it may be one on them", before, after)
+		t.Errorf("the suggestions moved the field from %v to %v, so a click on it could hit a suggestion", before, after)
 	}
 	p.Click("option", "config")
 	p.Find("heading", "config")
 	p.Click("treeitem", "motd")
 	p.See("Friday at noon")
-	Eval[bool](p, `document.querySelector("[data-path='/app/config/motd'] .more").click(), true`) // hidden from screen readers, which have the key
+	Eval[bool](p, `document.querySelector("[data-path='/app/config/motd'] .more").click(), true`) // Screen readers use a key instead, so it has no role.
 	p.Click("menuitem", "Mark")
 	p.See("1 marked")
 	Eval[bool](p, `document.querySelector("[data-path='/app/config/motd'] .more").click(), true`)
@@ -59,39 +59,39 @@ func TestAllByMouse(t *testing.T) {
 }
 
 // Toasts do not cover the curl commands.
-func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
+func TestToastsDoNotCoverTheFooter(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	for _, size := range []Size{Desktop, Phone} {
 		p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/motd", Options{Size: size})
 		p.See("Friday at noon")
 		p.AwaitZnode()
-		// What a refused copy says stays long enough to be measured. The window need not have the focus for it.
+		// The toast of a failed copy stays long enough to be measured, and does not need a focused window.
 		Eval[bool](p, `navigator.clipboard.writeText = () => Promise.reject(new Error("no")), document.execCommand = () => false,
 			[...document.querySelectorAll("main button")].find((b) => b.ariaLabel === "Copy path").click(), true`)
 		p.See("The browser blocked copying")
-		const slack = "1" // pixels: browsers place things between them
-		p.Until("it lies above the footer", `(() => {
+		const slack = "1" // in pixels, because positions can be fractional
+		p.Until("the toast is above the footer", `(() => {
 			const a = document.querySelector(".toasts").getBoundingClientRect(), b = document.querySelector("footer").getBoundingClientRect()
 			return a.height > 0 && a.bottom <= b.top + `+slack+` && a.left >= -`+slack+` && a.right <= innerWidth + `+slack+` })()`)
 	}
 }
 
 // An export that is imported from inside its own subtree goes to its original path, not below itself.
-func TestAnImportFromWithin(t *testing.T) {
+func TestAnImportDefaultsToItsOriginalPath(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/motd", Options{})
 	p.See("Friday at noon")
 	p.Click("button", "Import")
-	choose(p, "dialog", "config.ndjson", `{"path":"/app/config","mode":"persistent","data":"","encoding":"utf8"}`+"\n")
+	chooseFile(p, "dialog", "config.ndjson", `{"path":"/app/config","mode":"persistent","data":"","encoding":"utf8"}`+"\n")
 	p.Within("dialog", "Import").Value("To", "/app/config")
 }
 
 // The status is conveyed by a shape and a word, not only by a colour.
-func TestTheStateLightHasAShape(t *testing.T) {
+func TestEachStatusHasItsOwnShape(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -109,40 +109,40 @@ func TestTheStateLightHasAShape(t *testing.T) {
 	p.See("Offline")
 	offline := Eval[string](p, shape)
 	if live == paused || live == offline || paused == offline {
-		t.Errorf("live is %s, paused %s, offline %s", live, paused, offline)
+		t.Errorf("the shapes are %s (live), %s (paused) and %s (offline), want three different ones", live, paused, offline)
 	}
 }
 
 // The length of the status text does not move the content below it, so clicks do not miss their targets.
-func TestTheStateMovesNothing(t *testing.T) {
+func TestTheStatusTextDoesNotMoveTheView(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	sizes := []Size{Phone, {800, 700}, Desktop}
-	began := make(map[Size]float64)
-	still := func(state string) {
+	tops := make(map[Size]float64)
+	checkPosition := func(state string) {
 		t.Helper()
 		for _, size := range sizes {
 			p.Resize(size)
 			top := Eval[float64](p, `document.querySelector("main").getBoundingClientRect().top`)
-			if was, ok := began[size]; ok && top != was {
-				t.Errorf("at a width of %d the view begins at %g live, %g %s", size.Width, was, top, state)
+			if was, ok := tops[size]; ok && top != was {
+				t.Errorf("at a width of %d, the top of the view moved from %g to %g (status: %s)", size.Width, was, top, state)
 			}
-			began[size] = top
+			tops[size] = top
 		}
 	}
 	p.See("Live")
-	still("live")
+	checkPosition("live")
 	p.Option("Pause updates")
 	p.See("Paused: 0 changes waiting")
-	still("paused")
+	checkPosition("paused")
 	p.Expect("")
 	m.Kill()
 	p.See("Paused: 0 changes waiting. Offline: as of ")
-	still("offline")
+	checkPosition("offline")
 	Eval[bool](p, `document.querySelector(".light").lastChild.replaceChildren("Live"), true`)
-	still("with one short word")
+	checkPosition("with one short word")
 }
 
 // A phone shows one pane. On an empty tree, that is the tour.
@@ -164,7 +164,7 @@ func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
-	s := hold(t, m, "/up")
+	s := holdEphemerals(t, m, "/up")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
@@ -175,7 +175,7 @@ func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	d.Click("button", "Create")
 	d.See("A session ID has 32 characters.")
 	d.Fill("Session ID", string(s.ID))
-	d.NotSee(string(s.ID)) // nor in the curl line
+	d.NotSee(string(s.ID)) // The ID is a secret.
 	d.Click("button", "Create")
 	p.See("/also-up created.")
 	p.Within("treeitem", "also-up ephemeral, owner "+s.Owner).Click("link", "ephemeral, owner "+s.Owner)

@@ -32,7 +32,7 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 	awaitRowLabel(ann, "/app/one ● changed")
 	awaitRowLabel(bob, "/app/one ● changed")
 
-	// One of them does it in the page.
+	// A change that one user makes in the UI reaches the other.
 	bob.Click("button", "Create child")
 	d := bob.Within("dialog", "Create a znode")
 	d.Fill("Name", "two")
@@ -61,10 +61,10 @@ func TestTheLiveViewIsPaused(t *testing.T) {
 	put(t, m, "/app/two", "")
 	p.See("Paused: 1 change waiting")
 	if p.Has("treeitem", "two") {
-		t.Error("what happened during the pause is shown")
+		t.Error("a znode that was created during the pause is already shown")
 	}
 	recordRowLabels(p)
-	p.Press("p") // by key as by button
+	p.Press("p") // This shortcut resumes the updates.
 	p.See("Live")
 	awaitRowLabel(p, "/app/two ● new")
 }
@@ -79,13 +79,13 @@ func TestTabsShareOneStream(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
 	p.See("Live")
 	var tabs []*Page
-	for range 6 { // with it more than a browser has connections to one host
+	for range 6 { // Seven tabs exceed a browser's six connections to one host.
 		tab := p.Tab(m.URL+"/ui/#/tree/app?open=/app", Options{})
 		tab.See("Live")
 		tab.Find("treeitem", "one")
 		tabs = append(tabs, tab)
 	}
-	one := func() bool { return streams() == 1 } // two, while one takes the other's place
+	one := func() bool { return streams() == 1 } // There are briefly two while a stream is replaced.
 	harness.Eventually(t, Patience, "all tabs share one stream", one)
 	put(t, m, "/app/two", "")
 	for _, tab := range tabs {
@@ -94,7 +94,7 @@ func TestTabsShareOneStream(t *testing.T) {
 	p.Go("about:blank")
 	put(t, m, "/app/three", "")
 	tabs[0].Find("treeitem", "three")
-	harness.Eventually(t, Patience, "they do after one left", one)
+	harness.Eventually(t, Patience, "the remaining tabs share one stream", one)
 	for _, tab := range tabs {
 		tab.Go("about:blank")
 	}
@@ -110,12 +110,12 @@ func awaitMembers(p *Page) {
 // awaitFailover waits until the UI has failed over to another member.
 func awaitFailover(p *Page, gone string) {
 	p.t.Helper()
-	p.Until("another member than "+gone+" answers", `document.querySelector("header .member").textContent !== `+quote(gone))
+	p.Until("a member other than "+gone+" responds", `document.querySelector("header .member").textContent !== `+quote(gone))
 	p.See("Live")
 }
 
 // When its member is killed, the UI fails over, keeps the view and the typed text, and misses no change.
-func TestAnotherMemberTakesOver(t *testing.T) { eachWay(t, onDesktop, anotherMemberTakesOver) }
+func TestAnotherMemberTakesOver(t *testing.T) { eachVariant(t, onDesktop, anotherMemberTakesOver) }
 
 func anotherMemberTakesOver(t *testing.T, o Options) {
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -132,7 +132,7 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	awaitFailover(p, "a")
 	// This notice may come one poll after the failover. It moves the view down, so a click at that moment would miss.
 	p.See("a is unreachable")
-	looksRight(p, "after another took over")
+	checkAppearance(p, "after another took over")
 	p.Value("Data of /app/one", "typed before it died")
 	p.Press("Control+s")
 	p.Within("dialog", "Save changes?").Click("button", "Save")
@@ -146,8 +146,8 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	p.See("No sessions")
 }
 
-// When its only member stays down, the UI shows since when, and that writes fail.
-func TestTheMemberIsGone(t *testing.T) {
+// While its only member is down, the UI says that it is offline and keeps its data. It recovers after a restart.
+func TestTheUIIsOfflineWhileItsMemberIsDown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -167,7 +167,7 @@ func TestTheMemberIsGone(t *testing.T) {
 }
 
 // If the server's event history does not go back far enough, the UI reads everything again.
-func TestMoreHappenedThanIsRemembered(t *testing.T) {
+func TestTheUIReloadsAfterMissingTooManyEvents(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -179,35 +179,35 @@ func TestMoreHappenedThanIsRemembered(t *testing.T) {
 	p.See("before", "Live")
 	p.Find("treeitem", "two")
 	Eval[bool](p, `window.fetch = (real => (url, ask) => String(url).startsWith(location.origin) ? real(url, ask) : Promise.reject(new TypeError("no way there")))(fetch), true`)
-	at.Kill() // and the browser reaches no other
+	at.Kill() // The script above prevents a failover.
 	put(t, other, "/app/one", "after")
 	if _, err := other.Client().Delete(context.Background(), "/app/two", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	count(t, other, "/counter", 110_000)
+	setRepeatedly(t, other, "/counter", 110_000)
 	at.Start().Ready()
 	p.See("after")
 	awaitZxid(p, "110")
 	p.Gone("treeitem", "two")
 }
 
-// count sets a znode's data the given number of times.
-func count(t *testing.T, m *harness.Member, path string, n int) {
+// setRepeatedly sets a znode's data the given number of times.
+func setRepeatedly(t *testing.T, m *harness.Member, path string, n int) {
 	t.Helper()
-	line := m.Client().Pipeline(context.Background())
-	defer line.Close()
+	pipeline := m.Client().Pipeline(context.Background())
+	defer pipeline.Close()
 	go func() {
 		for i := range n {
 			data := strconv.Itoa(i)
-			if line.Send(wire.PipelineLine{Op: wire.Op{Op: "set", Path: path, Data: &data}}) != nil {
-				return // told to Receive too
+			if pipeline.Send(wire.PipelineLine{Op: wire.Op{Op: "set", Path: path, Data: &data}}) != nil {
+				return // Receive reports the same error.
 			}
 		}
-		line.CloseSend()
+		pipeline.CloseSend()
 	}()
 	for i := range n {
-		if _, err := line.Receive(); err != nil {
-			t.Fatalf("after %d of %d: %v", i, n, err)
+		if _, err := pipeline.Receive(); err != nil {
+			t.Fatalf("the pipeline failed after %d of %d writes: %v", i, n, err)
 		}
 	}
 }
@@ -312,7 +312,7 @@ func TestThePagesOwnSession(t *testing.T) {
 
 func TestTheUIRecoversWhenTheClusterIsWiped(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, onPhone, func(t *testing.T, o Options) {
+	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		m := bin.NewMember(t, "a").Start().Ready()
 		for range 10 {
 			put(t, m, "/app/one", "before")

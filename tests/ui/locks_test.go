@@ -13,14 +13,14 @@ import (
 )
 
 // joinLockQueue opens a named session that joins the queue of a lock, as a ZooKeeper client would.
-func joinLockQueue(t *testing.T, m *harness.Member, name, place string) *client.Session {
+func joinLockQueue(t *testing.T, m *harness.Member, name, entryPrefix string) *client.Session {
 	t.Helper()
 	s, err := m.Client().OpenNamedSession(t.Context(), name, 5*time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Leave)
-	if _, err := s.Client().CreateAs(t.Context(), place, []byte("pid 4711"), client.Making{Mode: client.EphemeralSequential, Parents: true}); err != nil {
+	if _, err := s.Client().CreateAs(t.Context(), entryPrefix, []byte("pid 4711"), client.Making{Mode: client.EphemeralSequential, Parents: true}); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -37,7 +37,7 @@ func awaitTable(p *Page, want ...string) {
 
 // The UI shows the holder and the waiters of a lock, and their sessions.
 func TestLocksAndSessionsAreRead(t *testing.T) {
-	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
+	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7-lock-"
 		m := serve(t, nil)
 		holder := joinLockQueue(t, m, "web-2", "/deploy/z"+id)
@@ -49,13 +49,13 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 			const ends = document.querySelector(".trow .parts"), row = ends.closest(".trow")
 			ends.scrollWidth <= ends.clientWidth + 1 && row.querySelector("a.mark").getBoundingClientRect().right < row.getBoundingClientRect().right
 		}`)
-		looksRight(p, "a lock in the tree")
+		checkAppearance(p, "a lock in the tree")
 		p.Click("treeitem", "deploy")
 		p.Click("tab", "Lock")
 		awaitTable(p, "Holder s1 127.0.0.1 web-2", "Next s3", "Waiting, no. 2 s5")
 		p.See("1 holding, 2 waiting.", "billing-in-a-pod-with-a-long-name-6d4cf56db6-x7k2p", "pid 4711")
-		p.Until("each says since when", `document.querySelectorAll("main tbody time").length === 3`)
-		looksRight(p, "a queue")
+		p.Until("each entry shows its age", `document.querySelectorAll("main tbody time").length === 3`)
+		checkAppearance(p, "a queue")
 		if err := holder.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 		p.Click("button", "Hide")
 		p.NotSee("Session s5")
 		awaitTable(p, "s3 billing", "s5 web-1 127.", "s8 api")
-		looksRight(p, "named sessions")
+		checkAppearance(p, "named sessions")
 		p.Choose("Sort by", "Name")
 		awaitTable(p, "s8", "s3", "s5")
 		p.Fill("Filter", "/BACKUP")
@@ -82,7 +82,7 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 // The Locks view follows the holders of all locks, can be filtered, and links to their sessions and znodes.
 func TestTheLocksView(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, onPhone, func(t *testing.T, o Options) {
+	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		const long = "/teams/payments/production/eu-central/locks/nightly-settlement-report"
 		m := serve(t, nil)
 		holder := joinLockQueue(t, m, "web-1", long+"/_c_1-lock-")
@@ -92,7 +92,7 @@ func TestTheLocksView(t *testing.T) {
 		awaitTable(p, "/leader election "+leader.Owner+" <b>scheduler", long+" lock "+holder.Owner+" web-1")
 		p.See(waiter.Owner+" web-2", "pid 4711")
 		p.Until("no name is cut", `!document.querySelector("main .short") && [...document.querySelectorAll("main .scroll")].every((e) => e.scrollWidth <= e.clientWidth + 1)`)
-		looksRight(p, "all locks")
+		checkAppearance(p, "all locks")
 		if err := holder.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -151,7 +151,7 @@ func TestASessionIsFoundByItsHexadecimalID(t *testing.T) {
 
 // Locks, elections and services show their state, in their own outline and in that of an ancestor.
 func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
-	eachWay(t, onPhone, func(t *testing.T, o Options) {
+	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		s := securedSite(t)
 		c, err := client.New(client.Config{Endpoints: []string{s.URL}, User: s.user, Password: "secret-of-" + s.user})
 		if err != nil {
@@ -185,13 +185,13 @@ func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 			const fits = (e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight + 1
 			rows.length === 3 && rows.every((row) => row.querySelector(".mark").checkVisibility() && (innerWidth > 600 || fits(row.querySelector(".preview"))))
 		}`)
-		looksRight(p, "coordination in an outline")
+		checkAppearance(p, "coordination in an outline")
 
 		p.Click("link", "leader")
 		awaitTable(p, "Leader _c_z", "Next _c_m", "Waiting 2 _c_a")
 		p.See("web-1 " + sessions[0].Owner)
 		p.Gone("button", "Edit as YAML")
-		looksRight(p, "an election")
+		checkAppearance(p, "an election")
 		if err := sessions[0].Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -209,7 +209,7 @@ func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 		p.Within("group", "Actions").Click("button", "Delete")
 		p.See("This deletes 6 ephemeral znodes of 2 live sessions.")
 		p.Until("the word to type is marked", `document.querySelector("dialog label kbd").textContent === "app"`)
-		looksRight(p, "deleting ephemerals")
+		checkAppearance(p, "deleting ephemerals")
 	})
 }
 
@@ -221,7 +221,7 @@ func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testi
 	for i := range locks {
 		joinLockQueue(t, m, fmt.Sprint("master-", i), fmt.Sprintf("/shard-%d/lock-", i))
 	}
-	hold(t, m, "/workers/w1", "/workers/w2")
+	holdEphemerals(t, m, "/workers/w1", "/workers/w2")
 	put(t, m, "/config/password", "hunter2")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.See("shard-11 Lock: held by master-11 (pid 4711).", "workers 2 live ephemerals.", "w2 empty")
@@ -230,7 +230,7 @@ func TestTheStartPageShowsLeadersAndInstancesWithoutARequestForEachLock(t *testi
 		t.Errorf("%d requests name one of the locks, want none", n)
 	}
 
-	hold(t, m, "/late/first")
+	holdEphemerals(t, m, "/late/first")
 	p.See("late 1 live ephemeral.", "first empty")
 
 	const host = "ip-10-0-1-23.eu-central-1.compute.internal"

@@ -14,7 +14,7 @@ import (
 func forbidPrompts(t *testing.T, m *harness.Member) *proxy {
 	t.Helper()
 	b := startProxy(t, m)
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		next.ServeHTTP(w, r)
 		if challenge := w.Header().Get("WWW-Authenticate"); strings.HasPrefix(challenge, "Basic") {
 			t.Errorf("%s %s got the challenge %s", r.Method, r.URL, challenge)
@@ -31,7 +31,7 @@ func TestOnlyTheDialogAsksForARequiredLogin(t *testing.T) {
 	url := forbidPrompts(t, s.Member).URL + "/ui/#/tree/app"
 	p := chromium.Open(t, url, Options{})
 	p.See("This cluster requires a login", "Signed out")
-	looksRight(p, "a required login")
+	checkAppearance(p, "a required login")
 	p.Within("main", "").Click("button", "Sign in")
 	p.See("You are not signed in.")
 	p.Fill("User", "ann")
@@ -67,12 +67,12 @@ func TestOnlyTheDialogAsksForARequiredLogin(t *testing.T) {
 }
 
 // The proxy asks the browser for a password and passes it on, as nginx does with auth_basic.
-func TestALoginAtAProxy(t *testing.T) {
+func TestTheUIUsesALoginThatAProxyPassesOn(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
 	s.put("/app/mode", "fast")
 	b := startProxy(t, s.Member)
-	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if _, _, ok := r.BasicAuth(); ok {
 			return false
 		}
@@ -110,6 +110,7 @@ func TestFailoverWithARequiredLogin(t *testing.T) {
 	other.wantData("/app/mode?consistency=linearizable", "slow")
 }
 
+// After a change of the user, the page shows only the new user's bookmarks, undo copies and permitted actions.
 func TestThePageFollowsTheUser(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -145,7 +146,7 @@ func TestThePageFollowsTheUser(t *testing.T) {
 	p.Click("button", "More actions")
 	p.Find("menuitem", "Edit as YAML")
 	p.Find("menuitem", "Delete")
-	looksRight(p, "the menu of a reader")
+	checkAppearance(p, "the menu of a reader")
 	p.Press("Escape")
 
 	switchUser("bob", "ann")
@@ -158,7 +159,7 @@ func TestAMadeUpLoginIsShownAsUnverified(t *testing.T) {
 	signInAs(p, "ad min")
 	p.See("without verification", "accepts any password")
 	p.Until("no message reports a success", `!document.querySelector(".toast.good")`)
-	looksRight(p, "an unverified login")
+	checkAppearance(p, "an unverified login")
 	p.Reload()
 	p.Click("button", "ad min (unverified)")
 	p.Within("dialog", "You are signed in").See("User ad min:", "(unverified)", "curl -u 'ad min' ")
@@ -175,9 +176,9 @@ func TestAnExpiredLoginAtAProxy(t *testing.T) {
 			p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
 			p.See("blue", "Live")
 			awaitPreload(p)
-			b.do(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
+			b.intercept(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
 				w.Header().Set("Location", "/authorize")
-				signIn(w, status)
+				serveSignInPage(w, status)
 				return true
 			})
 			b.CloseClientConnections()
@@ -187,9 +188,9 @@ func TestAnExpiredLoginAtAProxy(t *testing.T) {
 			p.Press("Enter")
 			p.See("A proxy did not let the request through.")
 			p.NotSee("may or may not")
-			looksRight(p, "an expired login at a proxy")
+			checkAppearance(p, "an expired login at a proxy")
 
-			b.nothing()
+			b.forwardAll()
 			p.See("Live")
 			p.NotSee("Sign in again in a new tab")
 			p.Click("button", "Save")
@@ -203,12 +204,12 @@ func TestAnOpenClusterRejectsATokenFromAProxy(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	b := startProxy(t, serve(t, nil))
-	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	b.intercept(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		r.Header.Set("Authorization", "Bearer eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.bm9uZQ")
 		return false
 	})
 	p := chromium.Open(t, b.URL+"/ui/", Options{})
 	p.See("A login from a proxy was rejected", "this member accepts no JWTs")
 	p.NotSee("requires a login")
-	looksRight(p, "a rejected token of a proxy")
+	checkAppearance(p, "a rejected token of a proxy")
 }

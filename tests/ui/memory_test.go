@@ -15,11 +15,11 @@ import (
 	"holt/tests/tier"
 )
 
-// held returns the memory that the page retains after garbage collection.
-func held(p *Page) (nodes, listeners, heap float64) {
+// retainedMemory returns the memory that the page retains after garbage collection.
+func retainedMemory(p *Page) (nodes, listeners, heap float64) {
 	p.t.Helper()
 	do(p, runtime.ReleaseObjectGroup, runtime.ReleaseObjectGroupParams{ObjectGroup: handles})
-	for range 3 { // what is only held by what is thrown away goes at the next time
+	for range 3 { // Some garbage is freed only by a later collection.
 		do(p, heapprofiler.CollectGarbage, cdp.Empty{})
 	}
 	return p.Metric("Nodes"), p.Metric("JSEventListeners"), p.Metric("JSHeapUsedSize") / (1 << 20)
@@ -29,15 +29,15 @@ func held(p *Page) (nodes, listeners, heap float64) {
 func TestThePageDoesNotGrow(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
-	s := hold(t, m, "/up/one")
+	m := serveSample(t, nil)
+	s := holdEphemerals(t, m, "/up/one")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	awaitPreload(p) // else what is loaded later would count as growth
-	around := func() {
-		for _, place := range []string{"#/tree/app/config/database?open=/app/config", "#/tree/app/config/database?tab=stat", "#/tree/up?tab=watches",
+	awaitPreload(p) // Otherwise the modules that load later would count as growth.
+	visitAllViews := func() {
+		for _, fragment := range []string{"#/tree/app/config/database?open=/app/config", "#/tree/app/config/database?tab=stat", "#/tree/up?tab=watches",
 			"#/sessions", "#/sessions/" + s.Owner, "#/watches", "#/events", "#/cluster", "#/tree/app/config/features?open=/app/queue"} {
-			Eval[bool](p, "location.hash = "+quote(place)+", true")
-			p.Until("it is "+place, "!document.querySelector('main').textContent.includes('Loading…')")
+			Eval[bool](p, "location.hash = "+quote(fragment)+", true")
+			p.Until("the view has loaded: "+fragment, "!document.querySelector('main').textContent.includes('Loading…')")
 		}
 		p.Click("button", "Create child")
 		p.Press("Escape")
@@ -49,23 +49,23 @@ func TestThePageDoesNotGrow(t *testing.T) {
 		p.Press("Escape")
 		p.Gone("dialog", "Go to a path")
 	}
-	rounds := float64(amount(t, "HOLT_TEST_ROUNDS", 6))
+	rounds := float64(countFromEnv(t, "HOLT_TEST_ROUNDS", 6))
 	for range 2 {
-		around()
+		visitAllViews()
 	}
 	const warmUpMiB = 1 // The heap grows by about this much during the first ten rounds, and then stays flat.
-	nodes, listeners, heap := held(p)
+	nodes, listeners, heap := retainedMemory(p)
 	for range int(rounds) {
-		around()
+		visitAllViews()
 	}
-	p.until(fmt.Sprintf("after %v rounds it is as large as before: %v nodes, %v listeners, %.2f MiB", rounds, nodes, listeners, heap), func() (bool, string) {
-		n, l, h := held(p) // what was looked at last is held until its next reading would have been due
+	p.until(fmt.Sprintf("after %v rounds, the memory is close to the initial %v nodes, %v listeners and %.2f MiB", rounds, nodes, listeners, heap), func() (bool, string) {
+		n, l, h := retainedMemory(p) // A closed view is retained until its next poll is due.
 		return n-nodes < 50*rounds && l-listeners < 5*rounds && h-heap < warmUpMiB+0.05*rounds, fmt.Sprintf("%v nodes, %v listeners, %.2f MiB", n, l, h)
 	})
 }
 
 // Scrolling through a large directory releases the rows that were passed.
-func TestScrollingDoesNotFillThePage(t *testing.T) {
+func TestScrollingUsesBoundedMemory(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -76,20 +76,20 @@ func TestScrollingDoesNotFillThePage(t *testing.T) {
 	p.Find("treeitem", "c000000")
 	for i := range 50 {
 		Eval[bool](p, fmt.Sprintf(`(tree => { tree.scrollTop = tree.scrollHeight * %d / 50; return true })(document.querySelector("[role=tree]"))`, i))
-		p.Until("the rows are there", `document.querySelectorAll("[role=treeitem]").length > 10 && !document.querySelector("[role=treeitem][aria-busy]")`)
+		p.Until("the rows have loaded", `document.querySelectorAll("[role=treeitem]").length > 10 && !document.querySelector("[role=treeitem][aria-busy]")`)
 	}
-	nodes, _, heap := held(p)
+	nodes, _, heap := retainedMemory(p)
 	t.Logf("%v nodes, %.1f MiB of heap", nodes, heap)
 	if nodes > 5000 || heap > 50 {
-		t.Errorf("%v nodes and %.1f MiB of heap", nodes, heap)
+		t.Errorf("the page retains %v nodes and %.1f MiB of heap, want at most 5,000 and 50 MiB", nodes, heap)
 	}
 }
 
 // gzip data is edited decompressed and saved compressed, and a file can replace the data.
-func TestPackedDataAndFiles(t *testing.T) {
+func TestEditingGzipDataAndUploadingFiles(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/bundle", Options{})
 	p.See("gzip", `"compressed"`)
 	p.Click("button", "Edit")
@@ -105,29 +105,29 @@ func TestPackedDataAndFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if inside, err := io.ReadAll(z); err != nil || string(inside) != "{\"compressed\": \"still\"}\n" {
-		t.Errorf("inside: %q, %v", inside, err)
+		t.Errorf("the saved data decompresses to %q (error %v), want the edited text", inside, err)
 	}
 
 	data := strings.Repeat("\x00\x01\x02\xff", 100)
 	p.Go(m.URL + "/ui/#/tree/app/config/motd")
 	p.Click("button", "Edit")
-	choose(p, "main", "logo.bin", data)
+	chooseFile(p, "main", "logo.bin", data)
 	p.See("00000000 00 01 02 ff")
 	p.Click("button", "Save…")
 	d.Click("button", "Save")
 	p.See("Binary, 400 bytes")
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != data {
-		t.Errorf("it holds %d other bytes", len(body))
+		t.Errorf("the znode has %d bytes that differ from the uploaded file", len(body))
 	}
 	p.Click("button", "Create child")
 	p.Fill("Name", "logo")
-	choose(p, "dialog", "logo.bin", data)
+	chooseFile(p, "dialog", "logo.bin", data)
 	p.Within("dialog", "Create a znode").Click("button", "Create")
 	p.See("/app/config/motd/logo created.", "Binary, 400 bytes")
 }
 
 // If a subtree is too large for an action, the UI says so and names the alternative.
-func TestWhatIsTooMuchForThePage(t *testing.T) {
+func TestASubtreeThatIsTooLargeToDeleteIsReported(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)

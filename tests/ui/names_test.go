@@ -23,7 +23,7 @@ func awaitUncut(p *Page, rows string, texts []string) {
 func TestSiblingsShowThePartInWhichTheyDiffer(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
-	session := hold(t, m, "/worker")
+	session := holdEphemerals(t, m, "/worker")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	for _, s := range RealNames() {
 		if err := s.Create(t.Context(), session); err != nil {
@@ -34,7 +34,7 @@ func TestSiblingsShowThePartInWhichTheyDiffer(t *testing.T) {
 		p.Go(m.URL + "/ui/#/tree" + s.Dir + "?open=" + s.Dir)
 		awaitUncut(p, treeRows, s.Variants)
 		awaitUncut(p, ".children", s.Variants)
-		p.Until("the names have more room than the values", `{
+		p.Until("the names are wider than the values", `{
 			const [name, value] = document.querySelector(".children tbody tr").children
 			name.offsetWidth > 1.5 * value.offsetWidth
 		}`)

@@ -20,7 +20,7 @@ func (v visitor) run(command driverCommand, params object) any {
 	v.t.Helper()
 	value, err := v.driver(command, params)
 	if err != nil {
-		v.t.Fatalf("%s %v: %v", command.name, params, err)
+		v.t.Fatalf("the command %s %v failed: %v", command.name, params, err)
 	}
 	return value
 }
@@ -63,6 +63,7 @@ func (v visitor) press(keys string) {
 	v.run(performActions, object{"actions": []object{{"type": "key", "id": "keyboard", "actions": actions}}})
 }
 
+// Signing in, editing, live updates and signing out work in Firefox and WebKit.
 func TestAJourneyInOtherBrowsers(t *testing.T) {
 	tier.Long(t)
 	for name, start := range map[string]func(*testing.T) webDriver{"Firefox": startFirefox, "WebKit": startWebKit} {

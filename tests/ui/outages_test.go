@@ -122,7 +122,7 @@ func TestALargeDirectoryIsRecreated(t *testing.T) {
 	p.Press("ArrowRight", "End")
 	p.Find("treeitem", "c000002")
 	if names := strings.Join(p.Names("treeitem"), ","); strings.Contains(names, "c000003") || strings.Contains(names, "c019999") {
-		t.Errorf("rows of what is gone: %s", names)
+		t.Errorf("the rows are %s, want none of the deleted children", names)
 	}
 }
 
@@ -145,8 +145,8 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 	done := make(chan int)
 	go func() {
 		n := 0
-		line := m.Client().Pipeline(context.Background())
-		defer line.Close()
+		pipeline := m.Client().Pipeline(context.Background())
+		defer pipeline.Close()
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		for ctx.Err() == nil || n < 3000 {
@@ -156,13 +156,13 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 				if n%7 == 0 {
 					op = wire.Op{Op: "create", Path: "/storm/rows/b", Data: &data, Mode: "persistent_sequential"}
 				}
-				if line.Send(wire.PipelineLine{Op: op}) != nil {
+				if pipeline.Send(wire.PipelineLine{Op: op}) != nil {
 					break
 				}
 				n++
 			}
 			for range 10 {
-				if _, err := line.Receive(); err != nil {
+				if _, err := pipeline.Receive(); err != nil {
 					break
 				}
 			}
@@ -170,7 +170,7 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 		}
 		done <- n
 	}()
-	p.Click("treeitem", "storm") // in the middle of it
+	p.Click("treeitem", "storm") // The writes are still running.
 	p.See("storm persistent")
 	p.Press("End", "Home", "PageDown")
 	for range 5 {
@@ -181,11 +181,11 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 	}
 	stop()
 	n := <-done
-	p.Until("all is here", fmt.Sprintf(`[...document.querySelectorAll('[role=treeitem]')].some(r => r.textContent.includes("%s"))`, "rows"))
+	p.Until("the busy directory is listed", fmt.Sprintf(`[...document.querySelectorAll('[role=treeitem]')].some(r => r.textContent.includes("%s"))`, "rows"))
 	heap, slowest := p.Metric("JSHeapUsedSize"), Eval[float64](p, "slowest")
-	t.Logf("%d writes, %.1f MiB of heap, %.0f ms was the longest that the page did not answer", n, heap/(1<<20), slowest)
+	t.Logf("%d writes, %.1f MiB of heap, longest stall of the page: %.0f ms", n, heap/(1<<20), slowest)
 	if heap > 50<<20 {
-		t.Errorf("%.1f MiB of heap", heap/(1<<20))
+		t.Errorf("the heap has %.1f MiB, want at most 50", heap/(1<<20))
 	}
 	if _, err := m.Client().Delete(context.Background(), "/storm/rows/c000001", client.Any()); err != nil {
 		t.Fatal(err)
@@ -209,7 +209,7 @@ func TestTheWorkerDies(t *testing.T) {
 	for _, info := range do(p, target.GetTargets, target.GetTargetsParams{Filter: target.Filter{{Type: "shared_worker"}}}).TargetInfos {
 		if strings.HasPrefix(info.URL, m.URL) {
 			n++
-			bounded, end := context.WithTimeout(p.ctx, 5*time.Second) // it may end before it has answered
+			bounded, end := context.WithTimeout(p.ctx, 5*time.Second) // The worker may exit before it responds.
 			worker, leave := chromedp.NewContext(bounded, chromedp.WithTargetID(info.TargetID), chromedp.WithDetachOnCancel())
 			_, _ = chromedp.Run(worker, chromedp.Evaluate[bool]("close(), true"))
 			leave()
@@ -221,7 +221,7 @@ func TestTheWorkerDies(t *testing.T) {
 	}
 	put(t, m, "/one", "after")
 	p.See("after", "Live")
-	for _, wanted := range []string{"Reconnecting", "No live updates"} { // which may have been over soon
+	for _, wanted := range []string{"Reconnecting", "No live updates"} { // These may have appeared only briefly.
 		if !Eval[bool](p, "said.includes("+quote(wanted)+")") {
 			t.Errorf("the page did not say %q", wanted)
 		}

@@ -54,7 +54,7 @@ func TestAValueIsEditedInTheOutline(t *testing.T) {
 		p.Press("Enter")
 		p.See("Not saved: someone else changed it to theirs.")
 		s.wantData(flag, "theirs\n")
-		looksRight(p, "a conflict in the outline")
+		checkAppearance(p, "a conflict in the outline")
 		p.Press("Enter")
 		p.Focused("button", "Value of "+flag+": mine")
 		s.wantData(flag, "mine\n")
@@ -131,7 +131,7 @@ func TestTypingSurvivesChangesAndDeletion(t *testing.T) {
 		put(t, m, "/app/flag", "two\nlines")
 		p.See("Someone else changed it to two lines.")
 		p.Type("b")
-		drop(t, m, "/app/flag")
+		deleteZnode(t, m, "/app/flag")
 		p.See("This znode was deleted or is no longer listed.")
 		p.Type("c")
 		p.Click("tab", "Stat")
@@ -215,7 +215,7 @@ func TestHostileNamesAndValuesAreEditedAsText(t *testing.T) {
 		wantData(t, m, "/app/h/"+name, value+" ")
 	}
 	p.See("reversed a‹U+202E›b")
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
 // A subtree with more znodes than a stream has paths stays live, and is paged once it has become large.
@@ -249,13 +249,13 @@ func TestTheStartPageIsFolded(t *testing.T) {
 		awaitTable(p, "app 2 children")
 		p.Click("button", "Children of /app")
 		awaitTable(p, "app", "db 1 child", "mode fast")
-		looksRight(p, "the start page")
+		checkAppearance(p, "the start page")
 		p.Press("ArrowDown", "ArrowRight")
 		awaitTable(p, "app", "db", "password hunter2", "mode fast")
 		put(t, m, "/app/db/user", "ann")
 		awaitTable(p, "app", "db", "password", "user ann", "mode")
 		p.Press("ArrowLeft")
-		drop(t, m, "/app/db/password")
+		deleteZnode(t, m, "/app/db/password")
 		awaitTable(p, "app", "db 1 child", "mode")
 		p.Click("tab", "Stat")
 		p.Click("tab", "Data")
@@ -277,7 +277,7 @@ func TestAWriteCostsTheSameInALargeOutline(t *testing.T) {
 		p.See("c000001 changed")
 		put(t, m, "/app/all/added", "new")
 		p.See("added new")
-		drop(t, m, "/app/all/added")
+		deleteZnode(t, m, "/app/all/added")
 		p.NotSee("added new")
 		// The polls of the cluster's health depend only on the time.
 		return Eval[int](p, `performance.getEntriesByType("resource").filter((r) => /\/v1\/(?!cluster|diagnosis)/.test(r.name))

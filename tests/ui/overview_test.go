@@ -17,20 +17,20 @@ func moreAction(p *Page, item string) {
 }
 
 func TestADirectoryShowsItsChildren(t *testing.T) {
-	eachWay(t, onDesktop, func(t *testing.T, o Options) {
+	eachVariant(t, onDesktop, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/app/config", `{"retries": 3, "note": "`+strings.Repeat("long ", 100)+`"}`)
 		put(t, m, "/app/huge", strings.Repeat("x", 20<<10))
 		put(t, m, "/app/jobs/nightly", "")
-		s := hold(t, m, "/app/worker")
+		s := holdEphemerals(t, m, "/app/worker")
 		p := chromium.Open(t, m.URL+"/ui/#/tree/app", o)
 		awaitTable(p, `config {"retries": 3,`, "huge 20 KiB", "jobs", "nightly empty", "worker empty "+s.Owner)
 		p.Until("each child has a time", `document.querySelectorAll(".children time").length === 5`)
-		looksRight(p, "a directory")
+		checkAppearance(p, "a directory")
 
 		put(t, m, "/app/config", "changed")
 		awaitTable(p, "config changed", "huge", "jobs", "nightly", "worker")
-		drop(t, m, "/app/huge")
+		deleteZnode(t, m, "/app/huge")
 		awaitTable(p, "config", "jobs", "nightly", "worker")
 		p.Within("table", "Children").Click("link", "jobs")
 		awaitTable(p, "nightly empty")
@@ -39,7 +39,7 @@ func TestADirectoryShowsItsChildren(t *testing.T) {
 
 func TestUncommonActionsAreInAMenu(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
+	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/flag", "on")
 		p := chromium.Open(t, m.URL+"/ui/#/tree/flag", o)
@@ -54,7 +54,7 @@ func TestUncommonActionsAreInAMenu(t *testing.T) {
 		p.Press("ArrowDown")
 		p.Focused("menuitem", "Edit as YAML")
 		p.Until("the button is expanded and the bookmark is checked", expanded+` && document.querySelector("[aria-checked=true]").textContent === "Bookmark"`)
-		looksRight(p, "the menu")
+		checkAppearance(p, "the menu")
 		p.Press("ArrowUp")
 		p.Focused("menuitemcheckbox", "Notify me")
 		p.Press("Escape")
@@ -79,7 +79,7 @@ func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	}
 	p.AxeInBoth("a degraded cluster")
 	p.Resize(Phone)
-	looksRight(p, "a degraded cluster")
+	checkAppearance(p, "a degraded cluster")
 	down.Start()
 	p.NotSee("Degraded")
 }

@@ -213,7 +213,7 @@ func (p *Page) Picture(file string) {
 		err = os.WriteFile(file, png, 0o644)
 	}
 	if err != nil {
-		p.t.Fatalf("a picture: %v", err)
+		p.t.Fatalf("saving a screenshot: %v", err)
 	}
 }
 

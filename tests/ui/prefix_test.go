@@ -7,14 +7,14 @@ import (
 )
 
 // Behind a proxy that strips a path prefix, the UI requests nothing outside of that prefix.
-func TestThePageBelowAPath(t *testing.T) {
+func TestTheUIWorksBehindAPathPrefix(t *testing.T) {
 	t.Parallel()
 	const prefix = "/coordination"
 	m := bin.NewMember(t, "a")
 	b := startProxy(t, m)
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if !strings.HasPrefix(r.URL.Path, prefix+"/") {
-			t.Errorf("asked for %s", r.URL)
+			t.Errorf("the UI requested %s, which lacks the prefix", r.URL)
 			http.NotFound(w, r)
 			return true
 		}
@@ -42,7 +42,7 @@ func TestThePageBelowAPath(t *testing.T) {
 	p.See("theirs")
 	moreAction(p, "Export")
 	if got := string(p.Downloaded(".ndjson")); !strings.Contains(got, `"data":"theirs"`) {
-		t.Errorf("exported %s", got)
+		t.Errorf("the export is %s, want the latest data", got)
 	}
 	p.Go(at + "/ui/#/cluster")
 	p.Click("DisclosureTriangle", "Readiness of member")
@@ -50,13 +50,13 @@ func TestThePageBelowAPath(t *testing.T) {
 	p.See("is the leader in term", "The member is ready to serve requests.")
 	p.Find("table", "This member")
 	if to := Of[string](p.Within("table", "Members"), "link", at, "function() { return this.href }"); to != at+"/ui/#/cluster" {
-		t.Errorf("the page of the member at %s is said to be %s", at, to)
+		t.Errorf("the link to the member at %s leads to %s, want its Cluster view", at, to)
 	}
 
 	p = chromium.Open(t, at+"/ui/", Options{NoScript: true})
 	p.Click("link", "API reference")
 	if got := string(p.Downloaded("openapi.yaml")); !strings.Contains(got, "/v1/znodes") {
-		t.Errorf("the API offers %s", got)
+		t.Errorf("the API reference is %s, want the OpenAPI spec", got)
 	}
 	p.Click("link", "Children of the root")
 	p.See(`"children":["hello"]`)

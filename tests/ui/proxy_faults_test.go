@@ -29,7 +29,7 @@ type proxy struct {
 	rule atomic.Pointer[interceptor]
 }
 
-// startProxy starts a proxy for a member. It forwards every request until a meddle is set.
+// startProxy starts a proxy for a member. It forwards every request until an interceptor is set.
 func startProxy(t *testing.T, m *harness.Member) *proxy {
 	t.Helper()
 	to, err := url.Parse(m.URL)
@@ -46,7 +46,7 @@ func startProxy(t *testing.T, m *harness.Member) *proxy {
 	}))
 	t.Cleanup(func() {
 		b.CloseClientConnections()
-		if t.Failed() { // what a story holds back then stays so, and Close would wait for it
+		if t.Failed() { // A failed test may never release a delayed response, and Close would wait for it.
 			go b.Close()
 			return
 		}
@@ -55,38 +55,38 @@ func startProxy(t *testing.T, m *harness.Member) *proxy {
 	return b
 }
 
-func (b *proxy) do(rule interceptor) { b.rule.Store(&rule) }
+func (b *proxy) intercept(rule interceptor) { b.rule.Store(&rule) }
 
-func (b *proxy) nothing() { b.rule.Store(nil) }
+func (b *proxy) forwardAll() { b.rule.Store(nil) }
 
-// lose forwards a request and drops its response.
-func lose(w http.ResponseWriter, r *http.Request, next http.Handler) {
+// dropResponse forwards a request and drops its response.
+func dropResponse(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	next.ServeHTTP(httptest.NewRecorder(), r)
 	panic(http.ErrAbortHandler)
 }
 
-// signIn responds like a proxy's sign-in page.
-func signIn(w http.ResponseWriter, status int) {
+// serveSignInPage responds like a proxy's sign-in page.
+func serveSignInPage(w http.ResponseWriter, status int) {
 	w.Header().Set("Content-Type", "text/html")
 	w.WriteHeader(status)
-	_, _ = fmt.Fprint(w, "<!doctype html><title>Sign in</title><script>window.attacked=1</script>") // a page that left needs none
+	_, _ = fmt.Fprint(w, "<!doctype html><title>Sign in</title><script>window.attacked=1</script>") // The page may have disconnected.
 }
 
-// holdWrite delays the next write in the proxy. come is closed when it arrives, and closing leave releases it.
-func (b *proxy) holdWrite() (come, leave chan struct{}) {
-	come, leave = make(chan struct{}), make(chan struct{})
-	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
-		if writes(r) {
-			close(come)
-			<-leave
+// holdWrite delays the next write in the proxy. arrived is closed when it arrives, and closing release forwards it.
+func (b *proxy) holdWrite() (arrived, release chan struct{}) {
+	arrived, release = make(chan struct{}), make(chan struct{})
+	b.intercept(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		if isWrite(r) {
+			close(arrived)
+			<-release
 		}
 		return false
 	})
-	return come, leave
+	return arrived, release
 }
 
-// choose writes a file and selects it in the file input within scope.
-func choose(p *Page, scope, name, content string) {
+// chooseFile writes a file and selects it in the file input within scope.
+func chooseFile(p *Page, scope, name, content string) {
 	p.t.Helper()
 	file := filepath.Join(p.t.TempDir(), name)
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -95,27 +95,27 @@ func choose(p *Page, scope, name, content string) {
 	p.Give(scope+" input[type=file]", file)
 }
 
-func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
+func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
 // loseWrites forwards every write, drops its response, and signals the returned channel.
 func (b *proxy) loseWrites() <-chan struct{} {
 	lost := make(chan struct{}, 1)
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
-		if !writes(r) || strings.HasSuffix(r.URL.Path, "/txn") { // which reads are sent by, too
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+		if !isWrite(r) || strings.HasSuffix(r.URL.Path, "/txn") { // The UI also uses transactions to read.
 			return false
 		}
 		select {
 		case lost <- struct{}{}:
-		default: // told already
+		default: // A signal is already pending.
 		}
-		lose(w, r, next)
+		dropResponse(w, r, next)
 		return true
 	})
 	return lost
 }
 
-// giveUp advances the page's clock after a response is lost, so that the UI stops retrying soon.
-func giveUp(p *Page, lost <-chan struct{}) {
+// exhaustRetries advances the page's clock after a response is lost, so that the UI stops retrying soon.
+func exhaustRetries(p *Page, lost <-chan struct{}) {
 	p.t.Helper()
 	select {
 	case <-lost:
@@ -125,17 +125,17 @@ func giveUp(p *Page, lost <-chan struct{}) {
 	Eval[bool](p, `{ let now = Date.now; Date.now = () => now() + 60000 } true`)
 }
 
-// packed compresses text with gzip.
-func packed(text string) string {
+// gzipped compresses text with gzip.
+func gzipped(text string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	_, _ = z.Write([]byte(text)) // a buffer takes it all
+	_, _ = z.Write([]byte(text)) // Writing to a buffer cannot fail.
 	_ = z.Close()
 	return b.String()
 }
 
 // A save whose responses are lost or replaced by a proxy's is retried and applied once.
-func TestASaveWhoseAnswersAreLost(t *testing.T) {
+func TestASaveIsRetriedAfterLostResponses(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -144,18 +144,18 @@ func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	p := chromium.Open(t, b.URL+"/ui/#/tree/config", Options{})
 	p.See("old", "Live")
 	var n atomic.Int64
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
-		if !writes(r) {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+		if !isWrite(r) {
 			return false
 		}
 		switch n.Add(1) {
 		case 1:
-			lose(w, r, next)
+			dropResponse(w, r, next)
 		case 2:
-			signIn(w, http.StatusBadGateway)
+			serveSignInPage(w, http.StatusBadGateway)
 			return true
 		case 3:
-			signIn(w, http.StatusOK)
+			serveSignInPage(w, http.StatusOK)
 			return true
 		}
 		return false
@@ -167,15 +167,15 @@ func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	p.See("Saved: version 1.")
 	p.Gone("textbox", "Data of /config")
 	if n.Load() != 4 {
-		t.Errorf("sent %d times, want 4", n.Load())
+		t.Errorf("the write was sent %d times, want 4", n.Load())
 	}
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
 // If the outcome of a save is unknown, a later read reveals it, and the change is not attributed to someone else.
 func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ name, old, mine string }{{"text", "old", "new"}, {"gzip", packed("old"), "new"}} {
+	for _, c := range []struct{ name, old, mine string }{{"text", "old", "new"}, {"gzip", gzipped("old"), "new"}} {
 		t.Run(c.name, func(t *testing.T) {
 			m := serve(t, nil)
 			put(t, m, "/config", c.old)
@@ -188,9 +188,9 @@ func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 			d := p.Within("dialog", "Save changes?")
 			lost := b.loseWrites()
 			d.Click("button", "Save")
-			giveUp(p, lost)
+			exhaustRetries(p, lost)
 			d.See("this may or may not have been saved")
-			b.nothing()
+			b.forwardAll()
 			d.Click("button", "Cancel")
 			p.See("Your text is saved as version 1.")
 			p.Press("Control+s")
@@ -213,20 +213,20 @@ func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	d.See("1 znode")
 	lost := b.loseWrites()
 	d.Click("button", "Delete")
-	giveUp(p, lost)
+	exhaustRetries(p, lost)
 	d.See("this may or may not have been saved", "Already deleted.")
-	b.nothing()
+	b.forwardAll()
 	d.Click("button", "Cancel")
 	p.See("No response was received, so /one may or may not have been deleted.")
 	p.Within("log", "Messages").Click("button", "Undo")
 	p.See("1 znode restored")
 	if _, _, body := m.Get("/v1/znodes/one"); body != "precious" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/one has the data %q, want %q", body, "precious")
 	}
 }
 
 // A user who closes a dialog during its request is still shown the result.
-func TestADialogThatIsClosedTooEarly(t *testing.T) {
+func TestAClosedDialogStillReportsItsError(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -236,18 +236,18 @@ func TestADialogThatIsClosedTooEarly(t *testing.T) {
 	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
 	d.Fill("Name", "one")
-	come, leave := b.holdWrite()
+	arrived, release := b.holdWrite()
 	d.Click("button", "Create")
-	<-come
+	<-arrived
 	p.Press("Escape")
 	p.Gone("textbox", "Name")
-	b.nothing()
-	close(leave)
+	b.forwardAll()
+	close(release)
 	p.Within("dialog", "Create a znode").See("A znode with that name already exists.")
 }
 
 // A proxy's response is not mistaken for the server's. web/tests/api.test.js covers other statuses.
-func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
+func TestAProxyRespondsInPlaceOfTheServer(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -255,11 +255,11 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app/one?open=/app", Options{})
 	p.See("before", "Live")
-	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if !strings.HasPrefix(r.URL.Path, "/v1/") {
 			return false
 		}
-		signIn(w, http.StatusOK)
+		serveSignInPage(w, http.StatusOK)
 		return true
 	})
 	b.CloseClientConnections()
@@ -268,9 +268,9 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	p.Find("treeitem", "one")
 	treeOption(p, "Refresh")
 	p.See("The server is not responding.")
-	b.nothing()
+	b.forwardAll()
 	p.See("after", "Live")
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
 // If a proxy buffers the stream, the UI does not claim to be live.
@@ -280,7 +280,7 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/one", "data")
 	b := startProxy(t, m)
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if r.URL.Path != "/v1/watch" {
 			return false
 		}
@@ -291,14 +291,14 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/tree/one", Options{})
 	p.See("data", "Connecting", "No live updates")
-	b.nothing()
+	b.forwardAll()
 	b.CloseClientConnections()
 	p.See("Live")
 	p.AwaitZnode()
 }
 
 // An ETag identifies one znode. A znode that is recreated with the same path and version is a different one.
-func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
+func TestASaveDoesNotOverwriteARecreatedZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -316,47 +316,47 @@ func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
 	d.Click("button", "Save")
 	p.Within("dialog", "Changed by someone else").See("theirs", "mine", "the current one is 0")
 	if _, _, body := m.Get("/v1/znodes/config"); body != "theirs" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/config has the data %q, want %q", body, "theirs")
 	}
 }
 
 // A failed read is retried periodically, not after every unrelated change.
-func TestWhatCannotBeReadIsTriedNowAndThen(t *testing.T) {
+func TestAFailedReadIsRetriedAtALimitedRate(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/busy", "")
 	b := startProxy(t, m)
-	var asked atomic.Int64
-	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	var reads atomic.Int64
+	b.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if r.URL.Path != "/v1/znodes/busy" {
 			return false
 		}
-		asked.Add(1)
+		reads.Add(1)
 		w.Header().Set("Holt-Zxid", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_, _ = fmt.Fprint(w, `{"code":"throttled","status":503}`) // a page that left needs none
+		_, _ = fmt.Fprint(w, `{"code":"throttled","status":503}`) // The page may have disconnected.
 		return true
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/tree/busy", Options{})
 	p.See("The server is busy.", "Live")
 	begun := time.Now()
-	n := asked.Load()
-	count(t, m, "/busy", 3000)
+	n := reads.Load()
+	setRepeatedly(t, m, "/busy", 3000)
 	awaitZxid(p, "3001")
-	n = asked.Load() - n
-	t.Logf("asked %d times in %v", n, time.Since(begun).Round(time.Millisecond))
-	if most := 5 + 2*int64(time.Since(begun)/(200*time.Millisecond)); n > most {
-		t.Errorf("asked %d times, want %d at most", n, most)
+	n = reads.Load() - n
+	t.Logf("%d reads in %v", n, time.Since(begun).Round(time.Millisecond))
+	if limit := 5 + 2*int64(time.Since(begun)/(200*time.Millisecond)); n > limit {
+		t.Errorf("the page read the znode %d times, want at most %d", n, limit)
 	}
-	b.nothing()
+	b.forwardAll()
 	put(t, m, "/busy", "at last")
 	p.See("at last")
 	p.AwaitZnode()
 }
 
 // A user who cancels a running import is shown its known progress, and that it may be incomplete.
-func TestAnImportIsLeft(t *testing.T) {
+func TestACancelledImportReportsItsProgress(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -365,26 +365,26 @@ func TestAnImportIsLeft(t *testing.T) {
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
-	choose(p, "dialog", "app.ndjson", `{"path":"/app/one","mode":"persistent","data":"new","encoding":"utf8"}`+"\n")
+	chooseFile(p, "dialog", "app.ndjson", `{"path":"/app/one","mode":"persistent","data":"new","encoding":"utf8"}`+"\n")
 	d.See("1 new")
-	come, leave := make(chan struct{}), make(chan struct{})
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
-		if !writes(r) {
+	arrived, release := make(chan struct{}), make(chan struct{})
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+		if !isWrite(r) {
 			return false
 		}
-		next.ServeHTTP(httptest.NewRecorder(), r) // it is done
-		close(come)
-		<-leave
+		next.ServeHTTP(httptest.NewRecorder(), r) // The write is applied, but gets no response.
+		close(arrived)
+		<-release
 		return true
 	})
 	d.Click("button", "Import")
-	<-come
+	<-arrived
 	p.Answer(true)
 	d.Click("button", "Cancel")
 	d.See("this may or may not have been saved", "Imported so far: 0 created", "Import again to continue")
-	b.nothing()
-	close(leave)
+	b.forwardAll()
+	close(release)
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "new" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/app/one has the data %q, want %q", body, "new")
 	}
 }

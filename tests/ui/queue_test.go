@@ -37,7 +37,7 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 			"after attempt 1: exit status 3", "report Ready")
 		p.Find("button", "Children of /app/jobs/item-0000000001")
 		p.NotSee("taken")
-		looksRight(p, "a queue in an outline")
+		checkAppearance(p, "a queue in an outline")
 
 		p.Click("link", "jobs")
 		s.send("DELETE", "/v1/queues"+running, "")
@@ -45,7 +45,7 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 			s.send("POST", "/v1/queues/app/jobs", fmt.Sprint("job ", i))
 		}
 		p.See("jobs persistent", "Queue: 51 ready, 0 running, 1 delayed.", "Showing the first 50 of 52")
-		looksRight(p, "a queue")
+		checkAppearance(p, "a queue")
 		if !o.Keyboard {
 			p.Click("button", "Show more")
 			p.Until("the last item has a state", `/job 49\s*Ready/.test(document.querySelector(".children").textContent)`)
@@ -75,5 +75,5 @@ func TestTheOutlineStaysStillBesideAnApplication(t *testing.T) {
 	if widths := Eval[[]int](p, `[...document.querySelector(".children tbody tr").children].map((e) => e.offsetWidth)`); widths[0] > widths[1] {
 		t.Errorf("the names have %d px, and the values only %d px", widths[0], widths[1])
 	}
-	looksRight(p, "an outline beside an application")
+	checkAppearance(p, "an outline beside an application")
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // A move is rejected as a whole if a znode changed or gained a child after the dialog read it.
-func TestAMoveOfWhatChanged(t *testing.T) {
+func TestAMoveIsRejectedIfItsSourceChanged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	for _, path := range []string{"/app/one", "/app/two"} {
@@ -28,18 +28,18 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 	d.See("The znode has children.")
 	d.See("4 znodes with")
 	if s := m.Status("/v1/znodes/moved"); s != 404 {
-		t.Errorf("a part of it was moved: %d", s)
+		t.Errorf("after the rejected moves, GET /moved = %d, want 404", s)
 	}
 	d.Click("button", "Move")
 	p.See("/app was moved to /moved.")
 	if _, _, body := m.Get("/v1/znodes/moved/two"); body != "new" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/moved/two has the data %q, want %q", body, "new")
 	}
 	if s := m.Status("/v1/znodes/app"); s != 404 {
-		t.Errorf("it is still there: %d", s)
+		t.Errorf("after the move, GET /app = %d, want 404", s)
 	}
 
-	// A copy is of one state, too.
+	// A duplicate is also rejected if its source changes, or if its target exists.
 	moreAction(p, "Duplicate")
 	d = p.Within("dialog", "Duplicate a znode")
 	d.See("4 znodes with")
@@ -51,12 +51,12 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 	d.Click("button", "Duplicate")
 	d.See("A znode with that name already exists.")
 	if _, _, body := m.Get("/v1/znodes/moved-copy"); body != "there already" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/moved-copy has the data %q, want %q", body, "there already")
 	}
 }
 
 // An undo does not overwrite a new znode at the same path, and the undo copy is kept.
-func TestAnUndoWhereAnotherIs(t *testing.T) {
+func TestAnUndoDoesNotOverwriteANewZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -72,17 +72,17 @@ func TestAnUndoWhereAnotherIs(t *testing.T) {
 	d.Click("button", "Undo")
 	d.See("A znode with that name already exists.")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "of another" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/app/one has the data %q, want %q", body, "of another")
 	}
 	if _, err := m.Client().DeleteTree(t.Context(), "/app", client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	d.Click("button", "Undo")
-	d.See("There is no such znode.") // its parent
+	d.See("There is no such znode.") // The parent is missing.
 	put(t, m, "/app", "")
 	d.Click("button", "Undo")
 	p.See("1 znode restored")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "precious" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/app/one has the data %q, want %q", body, "precious")
 	}
 }

@@ -39,7 +39,7 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	p.Within("dialog", "Undo a delete").See("This page is read-only")
 	p.Within("dialog", "Undo a delete").Click("button", "Close")
 
-	// Keys, the menu and the box for paths offer nothing either.
+	// The shortcuts, the context menu and the search offer no writes either.
 	p.Answer(true)
 	p.Click("button", "Stop editing")
 	p.Click("treeitem", "two")
@@ -47,13 +47,13 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	for _, key := range []string{"n", "e", "m", "F2", "Delete"} {
 		p.Press(key)
 		if Eval[bool](p, `!!document.querySelector("dialog, textarea.editor")`) {
-			t.Errorf("%s does something", key)
+			t.Errorf("the key %s opened a dialog or an editor in read-only mode", key)
 		}
 	}
 	p.Press("ContextMenu")
 	for _, item := range p.Within("menu", "Actions for /two").Names("menuitem") {
 		if !slices.Contains([]string{"Search below", "Compare with…", "Export", "Mark", "Copy path", "Copy curl"}, item) {
-			t.Errorf("the menu offers %s", item)
+			t.Errorf("the menu offers %s in read-only mode", item)
 		}
 	}
 	p.Press("Escape")
@@ -63,9 +63,9 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	p.See("There is no znode at /three.")
 	p.NotSee("Create /three")
 	if s := m.Status("/v1/znodes/one"); s != 404 {
-		t.Errorf("it was put back: %d", s)
+		t.Errorf("after an undo in read-only mode, GET /one = %d, want 404", s)
 	}
 	if _, _, body := m.Get("/v1/znodes/two"); body != "data" {
-		t.Errorf("it holds %q", body)
+		t.Errorf("/two has the data %q, want %q", body, "data")
 	}
 }

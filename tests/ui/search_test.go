@@ -13,13 +13,13 @@ import (
 
 // Matches are shown during a search and remain after it is stopped.
 func TestASearchIsStopped(t *testing.T) {
-	eachWay(t, onPhone, func(t *testing.T, o Options) {
+	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/app/my-database", "")
 		put(t, m, "/app/web", "uses the Database at 10.0.0.5")
 		b := startProxy(t, m)
-		left := make(chan struct{})
-		b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool { // its end never comes
+		cancelled := make(chan struct{})
+		b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool { // The response stalls before its last line.
 			if !strings.HasPrefix(r.URL.Path, "/v1/find") {
 				return false
 			}
@@ -30,7 +30,7 @@ func TestASearchIsStopped(t *testing.T) {
 			_, _ = w.Write([]byte(found))
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
-			close(left)
+			close(cancelled)
 			return true
 		})
 		p := chromium.Open(t, b.URL+"/ui/", o)
@@ -40,41 +40,41 @@ func TestASearchIsStopped(t *testing.T) {
 		p.Click("button", "Stop")
 		p.See("Stopped: 2 znodes found so far.")
 		select {
-		case <-left:
+		case <-cancelled:
 		case <-time.After(Patience):
-			t.Error("the server is not told to stop")
+			t.Error("Stop did not cancel the request")
 		}
-		looksRight(p, "a search")
+		checkAppearance(p, "a search")
 		p.Click("option", "/app/web")
 		p.See("Version 0, created ")
 		p.AwaitZnode()
 	})
 }
 
-func TestPathsAsPeopleHaveThem(t *testing.T) {
+func TestTheSearchAcceptsPastedPathsAndOffersToCreateMissingOnes(t *testing.T) {
 	tier.Long(t)
-	eachWay(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
+	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/my_app/a b", "the value")
 		p := chromium.Open(t, m.URL+"/ui/", o)
 		p.Find("treeitem", "my_app")
 		for _, text := range []string{`"/my_app/a b",`, `level=WARN path="/my_app/a b" zxid=7`, "/my_app/a%20b", m.URL + "/ui/#/tree/my_app/a%20b?tab=stat"} {
 			search(p, text)
-			p.Until("it is the first offer", `/^(a b|\/my_app\/a b decoded)$/.test(document.querySelector("[role=option]")?.textContent.trim())`)
+			p.Until("the znode is the first suggestion", `/^(a b|\/my_app\/a b decoded)$/.test(document.querySelector("[role=option]")?.textContent.trim())`)
 			p.Click("button", "Go")
 			p.Gone("dialog", "Go to a path, or search")
-			p.See("the value") // also where the window is narrow, and it was the place already
+			p.See("the value") // A narrow window shows the znode even if it was already selected.
 		}
 		search(p, "no node at /my_app/x/y: gone")
 		p.Find("option", "/my_app nearest parent")
-		looksRight(p, "a missing path")
+		checkAppearance(p, "a missing path")
 		p.Click("option", "Create /my_app/x/y with its missing parents")
 		p.Within("dialog", "Create a znode").Click("button", "Create")
 		p.See("/my_app/x/y created.", "No data")
 		awaitACLRead(p, "/my_app/x/y")
 
 		for _, path := range []string{"/my_app/x/y", "/my_app/x"} {
-			drop(t, m, path)
+			deleteZnode(t, m, path)
 		}
 		p.Click("button", "Create it again")
 		p.Within("dialog", "The parent is missing").Click("button", "Create with parents")

@@ -10,8 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
-// hold opens a session with ephemeral znodes at the paths. It is renewed until the test ends or it is killed.
-func hold(t *testing.T, m *harness.Member, paths ...string) *client.Session {
+// holdEphemerals opens a session with ephemeral znodes at the paths. It is renewed until the test ends or it is killed.
+func holdEphemerals(t *testing.T, m *harness.Member, paths ...string) *client.Session {
 	t.Helper()
 	s, err := m.Client().OpenSession(context.Background(), 30*time.Second)
 	if err != nil {
@@ -30,8 +30,8 @@ func hold(t *testing.T, m *harness.Member, paths ...string) *client.Session {
 func TestSessionsAreSeenAndKilled(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
-	first := hold(t, m, "/up/one", "/up/two")
-	second := hold(t, m, "/up/three")
+	first := holdEphemerals(t, m, "/up/one", "/up/two")
+	second := holdEphemerals(t, m, "/up/three")
 	if _, err := first.SetWatch(context.Background(), "/up", client.WatchChildren); err != nil {
 		t.Fatal(err)
 	}
@@ -45,38 +45,38 @@ func TestSessionsAreSeenAndKilled(t *testing.T) {
 	p.See("2 ephemeral znodes", "1 watch", "/up/one", "/up/two", "without a renewal it expires in", "curl "+m.URL+"/v1/sessions/"+first.Owner)
 	p.AxeInBoth("a session")
 	p.Click("link", "/up/one")
-	p.Until("it leads to the znode", `location.hash.startsWith("#/tree/up/one")`)
+	p.Until("the link has opened the znode", `location.hash.startsWith("#/tree/up/one")`)
 	p.Back()
 
 	p.Click("button", "Kill…")
-	ask := p.Within("dialog", "Kill session "+first.Owner+"?")
-	ask.See("Equivalent curl commands")
+	dialog := p.Within("dialog", "Kill session "+first.Owner+"?")
+	dialog.See("Equivalent curl commands")
 	openCurl(p)
-	ask.See("2 ephemeral znodes and 1 watch will be deleted", "/up/one", "This cannot be undone", "curl -X DELETE")
+	dialog.See("2 ephemeral znodes and 1 watch will be deleted", "/up/one", "This cannot be undone", "curl -X DELETE")
 	p.AxeInBoth("the question before a kill")
-	ask.Click("button", "Cancel")
+	dialog.Click("button", "Cancel")
 	p.Gone("dialog", "Kill session "+first.Owner+"?")
 	p.Click("button", "Kill…")
-	ask.Click("button", "Kill "+first.Owner)
+	dialog.Click("button", "Kill "+first.Owner)
 	p.See("Session "+first.Owner+" was killed.", "This session has ended. An operator killed it.", "1 session, as of")
 	p.Gone("link", first.Owner)
 	p.Find("link", second.Owner)
 	select {
 	case <-first.Lost():
 	case <-time.After(Patience):
-		t.Error("its client was not told")
+		t.Error("the client did not notice that its session was killed")
 	}
 	if s := m.Status("/v1/znodes/up/one"); s != 404 {
-		t.Errorf("its ephemeral znode is there: %d", s)
+		t.Errorf("after the kill, GET /up/one = %d, want 404", s)
 	}
 }
 
-// A session ends while it is shown.
-func TestASessionEndsUnderThePage(t *testing.T) {
+// The view gives the reason, and no longer offers to kill the session.
+func TestASessionEndsWhileItIsShown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
-	s := hold(t, m, "/up/one")
+	s := holdEphemerals(t, m, "/up/one")
 	p := chromium.Open(t, m.URL+"/ui/#/sessions/"+s.Owner, Options{})
 	p.See("1 ephemeral znode")
 	if err := s.Close(context.Background()); err != nil {
@@ -88,14 +88,14 @@ func TestASessionEndsUnderThePage(t *testing.T) {
 }
 
 // Data that could not be refreshed is not presented as current.
-func TestSessionsOfAMemberThatIsGone(t *testing.T) {
+func TestSessionsAreMarkedAsStaleWhileTheMemberIsDown(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
-	s := hold(t, m)
+	s := holdEphemerals(t, m)
 	p := chromium.Open(t, m.URL+"/ui/#/sessions", Options{})
 	p.Find("link", s.Owner)
-	p.See("Live") // its worker is here, too
+	p.See("Live") // The shared worker has loaded too.
 	m.Kill()
 	p.Click("button", "Refresh")
 	p.See("Not refreshed since", "The server is not responding.", "unknown")

@@ -14,10 +14,10 @@ func TestTheShell(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_UI_BANNER": "orange:Staging, Europe"})
-	p := chromium.Open(t, m.URL+"/", Options{}) // whoever knows the server's name only
+	p := chromium.Open(t, m.URL+"/", Options{}) // The server's root redirects to the UI.
 	p.See("Staging, Europe", "holt a")
 	if !strings.Contains(p.URL(), "/ui/") {
-		t.Errorf("at %s", p.URL())
+		t.Errorf("the browser is at %s, want a redirect to /ui/", p.URL())
 	}
 	for _, section := range []string{"Sessions", "Watches", "Events", "Cluster", "Tree"} {
 		p.Click("link", section)
@@ -32,8 +32,8 @@ func TestTheShell(t *testing.T) {
 	p.Press("g", "c")
 	p.Until("g, c goes to the cluster", `location.hash.startsWith("#/cluster")`)
 	p.Back()
-	p.Until("back is the tree", `location.hash.startsWith("#/tree")`)
-	// What counts is how fast they were pressed, not how late a busy page gets to them.
+	p.Until("Back has returned to the tree", `location.hash.startsWith("#/tree")`)
+	// A sequence of keys is timed by its events, so it works even if a busy page handles them late.
 	Eval[bool](p, `{
 		const [g, s] = ["g", "s"].map((key) => new KeyboardEvent("keydown", { key, bubbles: true })), now = performance.now()
 		document.body.dispatchEvent(g)
@@ -53,16 +53,16 @@ func TestTheColoursCanBeChosen(t *testing.T) {
 	p.See("holt a")
 	light := Eval[string](p, scheme)
 	p.Dark(true)
-	p.Until("it is dark", scheme+" != "+quote(light))
+	p.Until("the page is dark", scheme+" != "+quote(light))
 	p.Option("Light colours")
-	p.Until("light by choice", scheme+" == "+quote(light))
+	p.Until("the chosen light scheme overrides the system's", scheme+" == "+quote(light))
 	p.Reload()
 	p.See("holt a")
-	p.Until("still light", scheme+" == "+quote(light))
+	p.Until("the page is still light after a reload", scheme+" == "+quote(light))
 }
 
 // The initial download is small and comes only from the member.
-func TestWhatIsDownloaded(t *testing.T) {
+func TestTheInitialDownloadIsSmallAndLocal(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -77,7 +77,7 @@ func TestWhatIsDownloaded(t *testing.T) {
 	total := 0
 	for _, f := range files {
 		if !strings.HasPrefix(f.Name, m.URL) {
-			t.Errorf("it asked for %s", f.Name)
+			t.Errorf("the page requested %s from another host", f.Name)
 		}
 		if strings.HasPrefix(f.Name, m.URL+"/ui/") {
 			total += f.EncodedBodySize
@@ -89,7 +89,7 @@ func TestWhatIsDownloaded(t *testing.T) {
 	t.Logf("%d bytes in %d files", total, len(files))
 }
 
-func TestWithoutScripts(t *testing.T) {
+func TestWithoutJavaScriptThePageLinksToTheAPI(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)

@@ -19,14 +19,14 @@ import (
 
 // These tests delay responses.
 
-// holdAnswer forwards the next matching request immediately and delays its response. come is closed when the response
-// arrives, and closing leave releases it.
-func (b *proxy) holdAnswer(which func(r *http.Request) bool) (come, leave chan struct{}) {
-	come, leave = make(chan struct{}), make(chan struct{})
+// holdResponse forwards the next matching request immediately and delays its response. arrived is closed when the
+// response arrives, and closing release delivers it.
+func (b *proxy) holdResponse(matches func(r *http.Request) bool) (arrived, release chan struct{}) {
+	arrived, release = make(chan struct{}), make(chan struct{})
 	turn := make(chan struct{}, 1)
 	turn <- struct{}{}
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
-		if !which(r) {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+		if !matches(r) {
 			return false
 		}
 		select {
@@ -34,51 +34,51 @@ func (b *proxy) holdAnswer(which func(r *http.Request) bool) (come, leave chan s
 		default:
 			return false
 		}
-		answerLate(w, r, next, come, leave)
+		respondLate(w, r, next, arrived, release)
 		return true
 	})
-	return come, leave
+	return arrived, release
 }
 
-func answerLate(w http.ResponseWriter, r *http.Request, next http.Handler, come chan<- struct{}, leave <-chan struct{}) {
-	answer := httptest.NewRecorder()
-	next.ServeHTTP(answer, r)
-	close(come)
-	<-leave
-	maps.Copy(w.Header(), answer.Header())
-	w.WriteHeader(answer.Code)
-	_, _ = w.Write(answer.Body.Bytes()) // a page that left needs none
+func respondLate(w http.ResponseWriter, r *http.Request, next http.Handler, arrived chan<- struct{}, release <-chan struct{}) {
+	response := httptest.NewRecorder()
+	next.ServeHTTP(response, r)
+	close(arrived)
+	<-release
+	maps.Copy(w.Header(), response.Header())
+	w.WriteHeader(response.Code)
+	_, _ = w.Write(response.Body.Bytes()) // The page may have disconnected.
 }
 
 // The list for one path is not shown under another path whose list is still loading.
-func TestAListOfAnotherPath(t *testing.T) {
+func TestThePreviousListIsHiddenWhileTheNextLoads(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
-	s := hold(t, m, "/app/one")
+	s := holdEphemerals(t, m, "/app/one")
 	if _, err := s.SetWatch(context.Background(), "/app/one", client.WatchData); err != nil {
 		t.Fatal(err)
 	}
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/watches?path=/app/one", Options{})
 	p.See("1 session watch, as of")
-	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Query().Get("path") == "/app/two" })
+	arrived, release := b.holdResponse(func(r *http.Request) bool { return r.URL.Query().Get("path") == "/app/two" })
 	Eval[bool](p, `location.hash = "#/watches?path=/app/two", true`)
-	<-come
+	<-arrived
 	p.Value("Only watches at this path", "/app/two")
 	if shown := Eval[string](p, "document.body.innerText"); strings.Contains(shown, "1 session watch, as of") || strings.Contains(shown, "/app/one") {
-		t.Errorf("under the other path stands %q", shown)
+		t.Errorf("while /app/two loads, the page shows %q, want no watches of /app/one", shown)
 	}
-	close(leave)
+	close(release)
 	p.See("No session watches, as of")
 }
 
 // A user who switches to the hex view during decompression stays in the hex view.
-func TestWhatIsUnpackedLate(t *testing.T) {
+func TestLateDecompressionDoesNotReplaceTheHexView(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/before", "")
-	put(t, m, "/packed", packed("what is inside"))
+	put(t, m, "/packed", gzipped("what is inside"))
 	p := chromium.Open(t, m.URL+"/ui/#/tree/before", Options{})
 	p.See("Live")
 	Eval[bool](p, `{
@@ -93,18 +93,18 @@ func TestWhatIsUnpackedLate(t *testing.T) {
 	} location.hash = "#/tree/packed", true`)
 	p.Click("button", "Hex")
 	p.See("1f 8b 08")
-	// Behind the end of the stream comes a Blob, as in the page.
+	// The page reads a Blob after the end of the stream, so wait for two such reads.
 	shown := Eval[string](p, `letGo(), unpacked.then(() => new Blob(["x"]).arrayBuffer()).then(() => new Blob(["x"]).arrayBuffer())
 		.then(() => document.querySelector(".viewer").innerText)`)
 	if !strings.Contains(shown, "1f 8b 08") || strings.Contains(shown, "what is inside") {
-		t.Errorf("in place of the bytes stands %q", shown)
+		t.Errorf("the viewer shows %q, want the hex dump", shown)
 	}
 	p.Click("button", "Decompressed")
 	p.See("what is inside")
 }
 
 // A changed znode is not described as up to date until it has been read again.
-func TestAChangeWhoseReadingTakesLong(t *testing.T) {
+func TestAChangedZnodeIsMarkedAsStaleUntilItIsRead(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -116,23 +116,23 @@ func TestAChangeWhoseReadingTakesLong(t *testing.T) {
 	p.AwaitZnode()
 	const height = `document.querySelector(".znode").offsetHeight`
 	before := Eval[int](p, height)
-	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Path == "/v1/znodes/one" })
+	arrived, release := b.holdResponse(func(r *http.Request) bool { return r.URL.Path == "/v1/znodes/one" })
 	put(t, m, "/one", "new")
-	<-come
+	<-arrived
 	awaitZxid(p, "2")
 	if after := Eval[int](p, height); after != before {
 		t.Errorf("the warning changed the pane's height from %d to %d, which moves scrolled content under the pointer", before, after)
 	}
 	if shown := Eval[string](p, "document.body.innerText"); !strings.Contains(shown, "this may be out of date.") {
-		t.Errorf("before it was read again the page said %q", shown)
+		t.Errorf("during the read, the page shows %q, want a warning that it is out of date", shown)
 	}
-	close(leave)
+	close(release)
 	p.See("new")
 	p.AwaitZnode()
 }
 
 // If the user cancels leaving the editor to edit another znode, visiting that znode later does not start editing it.
-func TestAnEditThatWasNotGoneTo(t *testing.T) {
+func TestACancelledEditDoesNotStartLater(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -149,37 +149,37 @@ func TestAnEditThatWasNotGoneTo(t *testing.T) {
 	p.Answer(true)
 	p.Click("button", "Stop editing")
 	p.Click("treeitem", "two")
-	p.Until("it is shown", `document.querySelector(".znode h2").textContent == "two" && !document.querySelector(".znode .editor, .znode [role=status] p") && !!document.querySelector(".viewer, .editor")`)
+	p.Until("/two is shown without an editor", `document.querySelector(".znode h2").textContent == "two" && !document.querySelector(".znode .editor, .znode [role=status] p") && !!document.querySelector(".viewer, .editor")`)
 	p.Gone("textbox", "Data of /two")
 	p.Find("button", "Edit")
 }
 
 // A znode that is created while a response says that it is missing is still shown.
-func TestAZnodeIsMadeWhileItIsSaidToBeMissing(t *testing.T) {
+func TestALateNoNodeResponseDoesNotHideANewZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/before", "")
 	b := startProxy(t, m)
-	come, leave := make(chan struct{}), make(chan struct{})
+	arrived, release := make(chan struct{}), make(chan struct{})
 	var one sync.Once
-	var followed, others atomic.Int64 // streams that tell of it, and that do not
-	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+	var followed, others atomic.Int64 // the open streams that do and do not watch /one
+	b.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		switch r.URL.Path {
 		case "/v1/watch":
-			of := &others
+			counter := &others
 			if slices.Contains(r.URL.Query()["path"], "/one") {
-				of = &followed
+				counter = &followed
 			}
-			of.Add(1)
-			defer of.Add(-1)
+			counter.Add(1)
+			defer counter.Add(-1)
 			next.ServeHTTP(w, r)
 			return true
 		case "/v1/znodes/one":
 			held := false
 			one.Do(func() {
 				held = true
-				answerLate(w, r, next, come, leave)
+				respondLate(w, r, next, arrived, release)
 			})
 			return held
 		}
@@ -189,14 +189,14 @@ func TestAZnodeIsMadeWhileItIsSaidToBeMissing(t *testing.T) {
 	awaitZxid(p, "1")
 	Eval[bool](p, `window.said = "", new MutationObserver(() => { said += document.querySelector(".znode").textContent }).observe(document.body, { childList: true, subtree: true }),
 		location.hash = "#/tree/one", true`)
-	<-come // it asked, and will hear that there is none
-	harness.Eventually(t, Patience, "it is followed", func() bool { return followed.Load() == 1 && others.Load() == 0 })
+	<-arrived // The no_node response is now delayed.
+	harness.Eventually(t, Patience, "the only stream watches /one", func() bool { return followed.Load() == 1 && others.Load() == 0 })
 	put(t, m, "/one", "it is there")
-	awaitZxid(p, "2") // it was told
-	close(leave)
+	awaitZxid(p, "2") // The page has received the event.
+	close(release)
 	p.See("it is there")
-	if said := Eval[string](p, "said"); strings.Contains(said, "There is no znode at this path") {
-		t.Errorf("the page said %q", said)
+	if displayed := Eval[string](p, "said"); strings.Contains(displayed, "There is no znode at this path") {
+		t.Errorf("the page reported the existing znode as missing: %q", displayed)
 	}
 }
 
@@ -213,10 +213,10 @@ func TestAMissingZnodeKeepsItsRestoreButtonWhileItIsReadAgain(t *testing.T) {
 	Eval[bool](p, `window.vanished = false, new MutationObserver(() => {
 		vanished ||= !/Nearest parent.*Restore…/.test(document.querySelector(".znode").textContent)
 	}).observe(document.body, { childList: true, subtree: true }), true`)
-	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Path == "/v1/history/gone" })
-	defer close(leave)
+	arrived, release := b.holdResponse(func(r *http.Request) bool { return r.URL.Path == "/v1/history/gone" })
+	defer close(release)
 	s.send("POST", "/v1/txn", createAndDelete)
-	<-come
+	<-arrived
 	if Eval[bool](p, "vanished") {
 		t.Error("the nearest parent or the button vanished while the history was read again")
 	}
@@ -232,7 +232,7 @@ func TestAReadThatIsRefusedIsTriedAgain(t *testing.T) {
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/before", Options{})
 	awaitZxid(p, "2")
-	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+	b.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		refused := r.Method == http.MethodGet && r.URL.Path == "/v1/znodes/one"
 		if refused {
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -244,7 +244,7 @@ func TestAReadThatIsRefusedIsTriedAgain(t *testing.T) {
 	})
 	Eval[bool](p, `location.hash = "#/tree/one", true`)
 	p.See("The server is busy.")
-	b.nothing()
+	b.forwardAll()
 	p.See("it is there")
 	p.NotSee("The server is busy.")
 }

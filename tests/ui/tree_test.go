@@ -14,8 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// full starts a member with the sample data.
-func full(t *testing.T, more harness.Env) *harness.Member {
+// serveSample starts a member with the sample data.
+func serveSample(t *testing.T, more harness.Env) *harness.Member {
 	t.Helper()
 	m := serve(t, more)
 	if err := Sample(context.Background(), m.Client()); err != nil {
@@ -38,10 +38,10 @@ func recordRowLabels(p *Page) {
 	}), hearing.observe(document.querySelector("[role=tree]"), { subtree: true, childList: true, characterData: true }), true`)
 }
 
-// awaitRowLabel waits until a change label was recorded, as in heardRow(p, "/app/one ● changed").
-func awaitRowLabel(p *Page, news string) {
+// awaitRowLabel waits until a change label was recorded, as in awaitRowLabel(p, "/app/one ● changed").
+func awaitRowLabel(p *Page, label string) {
 	p.t.Helper()
-	p.Until("the tree has said "+news, "news.has("+quote(news)+")")
+	p.Until("the tree has shown the label "+label, "news.has("+quote(label)+")")
 }
 
 // awaitRows waits until the tree has the given rows.
@@ -56,7 +56,7 @@ func awaitRows(p *Page, want ...string) {
 // The tree follows the WAI-ARIA keyboard pattern.
 func TestTheTreeByKeyboard(t *testing.T) {
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	awaitRows(p, "/ 1 child", "app 6 children")
 	p.Click("treeitem", "/")
@@ -75,23 +75,23 @@ func TestTheTreeByKeyboard(t *testing.T) {
 	p.Focused("treeitem", "queue")
 	p.Press("ArrowLeft") // to the parent
 	p.Focused("treeitem", "app")
-	p.Press("c", "o") // one word, as it is typed fast
+	p.Press("c", "o") // Keys in quick succession form one prefix.
 	p.Focused("treeitem", "config")
 	p.Press("*")
 	p.Find("treeitem", "token")
 	p.See("TTL 1 h")
 	p.Press("Enter")
-	p.Until("Enter shows it", `location.hash.startsWith("#/tree/app/config")`)
+	p.Until("Enter has opened the znode", `location.hash.startsWith("#/tree/app/config")`)
 	p.Press("ArrowLeft")
 	p.Gone("treeitem", "motd")
 	p.Press("ArrowUp", "ArrowUp", "ArrowUp", "ArrowLeft") // from config over token and cache to app, and close it
 	awaitRows(p, "/ 1 child", "app 6 children")
 
-	// Who shows a directory and closes it at once finds it closed, though the page hears of its new address only then.
+	// A directory that is selected and collapsed at once stays collapsed, although the URL changes only afterwards.
 	p.Press("ArrowRight", "ArrowLeft", "ArrowRight")
 	p.Find("treeitem", "config")
 	Eval[bool](p, `["Enter", "ArrowLeft"].forEach(key => document.activeElement.dispatchEvent(new KeyboardEvent("keydown", {key, bubbles: true}))), true`)
-	p.Until("it is shown", `document.querySelector("[role=treeitem][aria-current=true]")?.dataset.path == "/app"`)
+	p.Until("/app is selected", `document.querySelector("[role=treeitem][aria-current=true]")?.dataset.path == "/app"`)
 	awaitRows(p, "/ 1 child", "app 6 children")
 }
 
@@ -99,14 +99,14 @@ func TestTheTreeByKeyboard(t *testing.T) {
 func TestAViewOfTheTreeIsALink(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.DoubleClick("treeitem", "app")
 	p.DoubleClick("treeitem", "services")
 	p.DoubleClick("treeitem", "config")
 	p.Click("treeitem", "motd")
 	p.See("The cluster is moved on Friday at noon.")
-	p.Until("the URL has it", `location.hash == "#/tree/app/config/motd?open=/app/services"`)
+	p.Until("the URL names the znode and the expanded directory", `location.hash == "#/tree/app/config/motd?open=/app/services"`)
 	before := rows(p)
 
 	other := chromium.Open(t, p.URL(), Options{})
@@ -115,7 +115,7 @@ func TestAViewOfTheTreeIsALink(t *testing.T) {
 	other.Until("the row is marked as the one shown", `document.querySelector("[role=treeitem][aria-current=true]").dataset.path == "/app/config/motd"`)
 
 	other.Within("navigation", "Path").Click("link", "config")
-	other.Until("a crumb leads up", `location.hash.startsWith("#/tree/app/config?")`)
+	other.Until("the breadcrumb has opened the parent", `location.hash.startsWith("#/tree/app/config?")`)
 	other.Find("heading", "config")
 	other.Back()
 	other.See("The cluster is moved on Friday at noon.")
@@ -123,15 +123,15 @@ func TestAViewOfTheTreeIsALink(t *testing.T) {
 }
 
 // Badges describe a znode in words, not only by colour.
-func TestBadgesSayWhatAZnodeIs(t *testing.T) {
+func TestBadgesDescribeTheModeOfAZnode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app/cache&open=/app/election&open=/app/queue", Options{})
 	p.Find("treeitem", "jobs 1 child container")
 	p.Find("treeitem", "token TTL 1 h")
 	p.Find("treeitem", "task-0000000013 sequential")
-	p.until("an ephemeral says whose it is", func() (bool, string) {
+	p.until("the ephemeral's row names its session", func() (bool, string) {
 		names := p.Names("treeitem")
 		return slices.ContainsFunc(names, func(n string) bool {
 			return strings.HasPrefix(n, "candidate-0000000000 ephemeral, owner s")
@@ -175,16 +175,16 @@ func TestTheTreeIsSorted(t *testing.T) {
 	treeOption(p, "Descending")
 	awaitRows(p, "/ 3 children", "c", "b", "a")
 	treeOption(p, "Sort by size")
-	p.Until("it is in the URL", `location.hash.includes("sort=size") && location.hash.includes("desc=1")`)
+	p.Until("the order is in the URL", `location.hash.includes("sort=size") && location.hash.includes("desc=1")`)
 	p.Reload()
 	awaitRows(p, "/ 3 children", "a 20 bytes", "b 5 bytes", "c 1 byte")
 }
 
 // Ctrl+K goes to any path and completes names.
-func TestAPathIsTyped(t *testing.T) {
+func TestTheSearchCompletesPathsAndFindsText(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	m := full(t, nil)
+	m := serveSample(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.Find("treeitem", "app")
 	p.Press("Control+k")
@@ -210,13 +210,13 @@ func TestAPathIsTyped(t *testing.T) {
 	box.See("There is no znode at this path.")
 	p.Press("Escape")
 	p.Press("Control+k")
-	box.Find("option", "/app/config/motd") // where one was lately
+	box.Find("option", "/app/config/motd") // Recent paths are suggested.
 
-	// Words are looked for, in names and in the data.
+	// Other text is searched for in names and data.
 	p.Type("FRIDAY at")
 	box.Find("option", "/app/config/motd Welcome. The cluster is moved on Friday at noon.")
 	box.See("1 znode found.")
-	p.AxeInBoth("what was found")
+	p.AxeInBoth("the matches")
 	p.Press("Escape")
 	p.Gone("dialog", "Go to a path")
 	p.Click("treeitem", "config")
@@ -225,7 +225,7 @@ func TestAPathIsTyped(t *testing.T) {
 	p.Type("o")
 	box.Find("option", "/app/config/motd")
 	p.NotSee("/app/jobs")
-	box.See(" znodes found.") // no more come, which would move the others
+	box.See(" znodes found.") // Further matches would move the option.
 	box.Click("option", "/app/config/motd")
 	p.Find("heading", "motd")
 }
@@ -251,7 +251,7 @@ func TestTheFirstRun(t *testing.T) {
 	p.See("That is all.")
 	p.Gone("treeitem", "hello")
 	p.Reload()
-	p.NotSee("hello-alive") // it went with the page
+	p.NotSee("hello-alive") // The reload has closed the page's session.
 }
 
 // A directory of 100,000 children is as usable as one of ten.
@@ -266,21 +266,21 @@ func TestALargeDirectory(t *testing.T) {
 	if err := Children(context.Background(), m.Client(), "/few", 10); err != nil {
 		t.Fatal(err)
 	}
-	p := firstView(t, m.URL+"/ui/#/tree/large?open=/large", m.URL+"/ui/#/tree/few?open=/few")
+	p := openLargeDirectory(t, m.URL+"/ui/#/tree/large?open=/large", m.URL+"/ui/#/tree/few?open=/few")
 	if rows := len(rows(p)); rows > 80 {
-		t.Errorf("%d rows are in the document", rows)
+		t.Errorf("%d rows are in the document, want at most 80", rows)
 	}
 	p.Click("treeitem", "c000000")
-	p.Until("it is shown", `location.hash.startsWith("#/tree/large/c000000")`)
+	p.Until("the first child is selected", `location.hash.startsWith("#/tree/large/c000000")`)
 	p.Press("End")
 	p.Focused("treeitem", "c099999")
 	p.Press("PageUp")
 	p.Press("Home")
 	p.Focused("treeitem", "/")
 
-	// Somewhere in the middle, by the scrollbar.
+	// Scroll to the middle.
 	Eval[bool](p, `(tree => { tree.scrollTop = tree.scrollHeight / 2; return true })(document.querySelector("[role=tree]"))`)
-	p.until("the middle is there", func() (bool, string) {
+	p.until("the rows in the middle are shown", func() (bool, string) {
 		got := rows(p)
 		return slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, "c05") || strings.HasPrefix(s, "c04") }), strings.Join(got, "; ")
 	})
@@ -292,12 +292,12 @@ func TestALargeDirectory(t *testing.T) {
 	p.See("is sorted by name")
 }
 
-// firstView checks that opening the large directory takes about as much script time as opening a small one. It repeats
+// openLargeDirectory checks that opening the large directory takes about as much script time as opening a small one. It repeats
 // the measurement if not, because other load on the machine affects the times.
-func firstView(t *testing.T, large, small string) *Page {
+func openLargeDirectory(t *testing.T, large, small string) *Page {
 	t.Helper()
-	const views, most, heapMax = 8, 2, 50 << 20
-	of := func(url, see string) (*Page, float64) {
+	const views, maxRatio, heapMax = 8, 2, 50 << 20
+	measure := func(url, see string) (*Page, float64) {
 		p := chromium.Open(t, url, Options{})
 		p.Find("treeitem", "c000000")
 		p.See(see)
@@ -305,20 +305,20 @@ func firstView(t *testing.T, large, small string) *Page {
 	}
 	leastLarge, leastSmall := math.Inf(1), math.Inf(1)
 	for range views {
-		_, scripting := of(small, "10 children")
+		_, scripting := measure(small, "10 children")
 		leastSmall = min(leastSmall, scripting)
-		p, scripting := of(large, "100,000 children")
+		p, scripting := measure(large, "100,000 children")
 		leastLarge = min(leastLarge, scripting)
 		heap := p.Metric("JSHeapUsedSize")
 		t.Logf("%.0f ms of scripting at least, %.0f for a small one, %.1f MiB of heap", leastLarge*1000, leastSmall*1000, heap/(1<<20))
 		if heap > heapMax {
 			t.Errorf("%.0f bytes of heap, want %d at most", heap, heapMax)
 		}
-		if leastLarge <= most*leastSmall {
+		if leastLarge <= maxRatio*leastSmall {
 			return p
 		}
 	}
-	t.Fatalf("%v s of scripting, and %v for a small directory", leastLarge, leastSmall)
+	t.Fatalf("the large directory took %v s of scripting, want at most twice the %v s of the small one", leastLarge, leastSmall)
 	return nil
 }
 
@@ -333,7 +333,7 @@ func TestAChangeTouchesItsRowAlone(t *testing.T) {
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/?open=/large", Options{})
 	p.Find("treeitem", "c000005")
-	p.Until("it is live", `document.querySelectorAll("[role=treeitem][aria-busy]").length == 0`)
+	p.Until("all rows have loaded", `document.querySelectorAll("[role=treeitem][aria-busy]").length == 0`)
 	Eval[bool](p, `(() => {
 		window.touched = new Set();
 		new MutationObserver(list => list.forEach(m => {
@@ -350,9 +350,9 @@ func TestAChangeTouchesItsRowAlone(t *testing.T) {
 		awaitRowLabel(p, "/large/c000005 ● changed")
 	}
 	if touched := Eval[[]string](p, `[...touched]`); !slices.Equal(touched, []string{"/large/c000005"}) {
-		t.Errorf("touched: %q", touched)
+		t.Errorf("the change updated %q, want only the row of /large/c000005", touched)
 	}
-	p.until("it says so for a while only", func() (bool, string) {
-		return p.Has("treeitem", "c000005") && !p.Has("treeitem", "c000005 ● changed"), "it still does"
+	p.until("the label has disappeared", func() (bool, string) {
+		return p.Has("treeitem", "c000005") && !p.Has("treeitem", "c000005 ● changed"), "the row still has its label"
 	})
 }

@@ -20,8 +20,8 @@ var (
 	chromium *Browser
 )
 
-// atOnce is the default for -parallel. It exceeds the number of CPUs because the tests mostly wait.
-const atOnce = "4"
+// defaultParallelism is the default for -parallel. It exceeds the number of CPUs because the tests mostly wait.
+const defaultParallelism = "4"
 
 func TestMain(m *testing.M) {
 	tier.IntegrationPackage()
@@ -29,8 +29,8 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) (code int) {
-	if err := flag.Set("test.parallel", atOnce); err != nil {
-		panic(err) // go test has no such flag any more
+	if err := flag.Set("test.parallel", defaultParallelism); err != nil {
+		panic(err) // The testing package always defines this flag.
 	}
 	var err error
 	if bin, err = harness.Build(); err != nil {
@@ -53,16 +53,16 @@ func run(m *testing.M) (code int) {
 	return needs.Main(m)
 }
 
-// amount returns the number in an environment variable, or few if the variable is not set.
-func amount(t *testing.T, variable string, few int) int {
+// countFromEnv returns the number in an environment variable, or fallback if the variable is not set.
+func countFromEnv(t *testing.T, variable string, fallback int) int {
 	t.Helper()
 	s := os.Getenv(variable)
 	if s == "" {
-		return few
+		return fallback
 	}
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 1 {
-		t.Fatalf("%s is no amount: %q", variable, s)
+		t.Fatalf("%s = %q, want a positive integer", variable, s)
 	}
 	return n
 }

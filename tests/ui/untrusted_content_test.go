@@ -18,11 +18,11 @@ import (
 // attack is markup that would set window.attacked if it were ever executed.
 const attack = `<img src=x onerror="window.attacked=1"><script>window.attacked=1<` + `/script><svg onload=window.attacked=1>`
 
-// unharmed fails the test if any stored content was executed.
-func unharmed(p *Page) {
+// checkNothingExecuted fails the test if any stored content was executed.
+func checkNothingExecuted(p *Page) {
 	p.t.Helper()
 	if Eval[bool](p, `"attacked" in window || !!document.querySelector("img[src], iframe, object, embed, script:not([src]), [onerror], [onload]")`) {
-		p.t.Error("what was stored was made part of the page")
+		p.t.Error("stored content was executed or inserted as markup")
 	}
 }
 
@@ -73,18 +73,18 @@ func TestHostileNames(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/h?open=/h", Options{})
 	p.See(attack) // in the banner
 	for name, shown := range hostileNames() {
-		p.Find("treeitem", short40(shown))
+		p.Find("treeitem", shortenLongName(shown))
 		p.Go(m.URL + "/ui/#/tree/h/" + url.PathEscape(name) + "?open=/h")
 		p.See("the data of it")
-		p.Until("its heading is the name", fmt.Sprintf("document.querySelector('.znode h2').textContent.startsWith(%s)", quote(short40(shown))))
+		p.Until("its heading is the name", fmt.Sprintf("document.querySelector('.znode h2').textContent.startsWith(%s)", quote(shortenLongName(shown))))
 		if title := Eval[string](p, "document.title"); strings.ContainsAny(title, "\u202e\u200b\u2066") {
-			t.Errorf("the title of %q hides something: %q", name, title)
+			t.Errorf("the title for %q has unescaped invisible characters: %q", name, title)
 		}
 	}
 	p.AxeInBoth("hostile names")
-	unharmed(p)
+	checkNothingExecuted(p)
 
-	// The line for a terminal names the very same znode.
+	// The curl command escapes the name.
 	p.Go(m.URL + "/ui/#/tree/h/" + url.PathEscape("$(touch attacked)`id`"))
 	openCurl(p)
 	p.See(`curl '` + m.URL + "/v1/znodes/h/%24(touch%20attacked)%60id%60")
@@ -95,7 +95,7 @@ func TestHostileNames(t *testing.T) {
 		put(t, m, "/h/"+name, attack)
 	}
 	p.See("__proto__", "gnp.\u2039U+202E\u203aexe")
-	unharmed(p)
+	checkNothingExecuted(p)
 	for name := range hostileNames() {
 		p.Go(m.URL + "/ui/#/tree/h/" + url.PathEscape(name))
 		p.See("window.attacked=1")
@@ -106,11 +106,11 @@ func TestHostileNames(t *testing.T) {
 		p.Click("button", "Dismiss")
 	}
 	p.Find("treeitem", "h")
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
-// short40 returns the beginning of a long displayed name.
-func short40(s string) string {
+// shortenLongName returns the beginning of a long displayed name.
+func shortenLongName(s string) string {
 	if len(s) > 40 && strings.HasPrefix(s, "long") {
 		return s[:8]
 	}
@@ -126,7 +126,7 @@ func TestHostileData(t *testing.T) {
 	var bomb bytes.Buffer
 	z := gzip.NewWriter(&bomb)
 	for range 64 {
-		_, _ = z.Write(make([]byte, 1<<20)) // a buffer takes it all
+		_, _ = z.Write(make([]byte, 1<<20)) // Writing to a buffer cannot fail.
 	}
 	_ = z.Close()
 	depth, width := harness.Size(20, 20_000), harness.Size(2000, 20_000)
@@ -154,14 +154,14 @@ func TestHostileData(t *testing.T) {
 				p.Click("button", "Load it anyway")
 			}
 			p.See(c.see)
-			ways := p.Within("group", "View as").Names("button")
-			for _, way := range append(ways, ways[:min(len(ways), 1)]...) { // and back, as the choice is kept
-				p.Click("button", way)
+			modes := p.Within("group", "View as").Names("button")
+			for _, mode := range append(modes, modes[:min(len(modes), 1)]...) { // End with the first mode, because the choice is remembered.
+				p.Click("button", mode)
 			}
-			unharmed(p)
+			checkNothingExecuted(p)
 			p.Click("button", "Edit")
 			p.Find("button", "Save…")
-			unharmed(p)
+			checkNothingExecuted(p)
 			p.Click("button", "Stop editing")
 			p.Find("button", "Edit")
 		})
@@ -187,39 +187,39 @@ func TestALongLine(t *testing.T) {
 	d.See("Replaces version 0")
 	d.Click("button", "Save")
 	p.See("Saved: version 1.")
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
 // The raw data of a znode is never rendered as a page.
-func TestRawBytesAreNoPage(t *testing.T) {
+func TestRawDataIsDownloadedAndNotRendered(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/page", "<!doctype html><title>x</title><script>document.title='attacked'</script>"+attack)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/page", Options{})
 	moreAction(p, "Download raw")
 	if got := p.Downloaded("page"); !bytes.Contains(got, []byte("doctype")) {
-		t.Errorf("downloaded %q", got)
+		t.Errorf("downloaded %q, want the stored HTML", got)
 	}
-	unharmed(p)
+	checkNothingExecuted(p)
 }
 
 // Tens of thousands of events take little memory in the page.
-func TestAFloodDoesNotFillThePage(t *testing.T) {
+func TestAFloodOfEventsUsesBoundedMemory(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/flood", "")
 	p := chromium.Open(t, m.URL+"/ui/#/events", Options{})
 	p.See("Following /")
-	count(t, m, "/flood", 6000)
+	setRepeatedly(t, m, "/flood", 6000)
 	p.See("older events dropped")
 	p.Click("button", "Pause")
-	count(t, m, "/flood", 12_000) // more than wait
+	setRepeatedly(t, m, "/flood", 12_000) // This exceeds the events that a pause can buffer.
 	p.See("waiting. Reloading the tree")
 	p.Click("button", "Resume")
 	p.Fill("Path", "none of them")
 	p.See("Events may be missing here")
 	if heap := p.Metric("JSHeapUsedSize"); heap > 50<<20 {
-		t.Errorf("%.1f MiB of heap", heap/(1<<20))
+		t.Errorf("the heap has %.1f MiB, want at most 50", heap/(1<<20))
 	}
 }

@@ -11,41 +11,41 @@ import (
 	"holt/tests/tier"
 )
 
-// way is one of the twelve combinations of size, input and color scheme.
-type way int
+// variant is one of the twelve combinations of size, input and color scheme.
+type variant int
 
 const (
-	onPhone way = iota
+	onPhone variant = iota
 	zoomedWithKeyboard
 	onDesktop
 )
 
-// eachWay runs a scenario in its usual way. HOLT_TEST_WAYS selects more of the combinations, beginning at the seed.
+// eachVariant runs a scenario in its usual variant. HOLT_TEST_WAYS selects more of the combinations, beginning at the seed.
 // Any three in a row cover every size.
-func eachWay(t *testing.T, usual way, story func(t *testing.T, o Options)) {
+func eachVariant(t *testing.T, usual variant, scenario func(t *testing.T, o Options)) {
 	t.Parallel()
 	const all = 12
-	first, count := int(usual), min(amount(t, "HOLT_TEST_WAYS", 1), all)
+	first, count := int(usual), min(countFromEnv(t, "HOLT_TEST_WAYS", 1), all)
 	if count > 1 {
 		first = int(tier.SeedRange(t, 1)[0] % all)
 	}
 	for step := range count {
 		i := (first + step) % all
 		o := Options{Size: []Size{Phone, Zoomed, Desktop}[i%3], Keyboard: i%2 == 1, Dark: (i%2 == 1) != (i >= all/2)}
-		hand, scheme := map[bool]string{false: "mouse", true: "keyboard"}[o.Keyboard], map[bool]string{false: "light", true: "dark"}[o.Dark]
-		t.Run(fmt.Sprintf("%s-%s-%d", hand, scheme, o.Size.Width), func(t *testing.T) {
+		device, scheme := map[bool]string{false: "mouse", true: "keyboard"}[o.Keyboard], map[bool]string{false: "light", true: "dark"}[o.Dark]
+		t.Run(fmt.Sprintf("%s-%s-%d", device, scheme, o.Size.Width), func(t *testing.T) {
 			t.Parallel()
-			story(t, o)
+			scenario(t, o)
 		})
 	}
 }
 
-// looksRight checks a view with axe-core and checks that it fits the window's width. If HOLT_TEST_PICTURES names a
+// checkAppearance checks a view with axe-core and checks that it fits the window's width. If HOLT_TEST_PICTURES names a
 // directory, it saves a screenshot there.
-func looksRight(p *Page, view string) {
+func checkAppearance(p *Page, view string) {
 	p.t.Helper()
-	if folder := os.Getenv("HOLT_TEST_PICTURES"); folder != "" {
-		p.Picture(filepath.Join(folder, strings.ReplaceAll(view, " ", "-")+"-"+filepath.Base(p.t.Name())+".png"))
+	if dir := os.Getenv("HOLT_TEST_PICTURES"); dir != "" {
+		p.Picture(filepath.Join(dir, strings.ReplaceAll(view, " ", "-")+"-"+filepath.Base(p.t.Name())+".png"))
 	}
 	p.Axe(view)
 	wide := Eval[string](p, `[...document.querySelectorAll("html, main, dialog, .znodepane")].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.tagName).join()`)

@@ -27,7 +27,7 @@ func (p *Page) Text() (string, error) {
 func (p *Page) See(texts ...string) {
 	p.t.Helper()
 	for _, wanted := range texts {
-		p.until(fmt.Sprintf("%q can be read", wanted), func() (bool, string) {
+		p.until(fmt.Sprintf("%q is visible", wanted), func() (bool, string) {
 			got, err := p.Text()
 			return err == nil && strings.Contains(got, wanted), short(got) + text(err)
 		})
@@ -38,7 +38,7 @@ func (p *Page) See(texts ...string) {
 func (p *Page) NotSee(texts ...string) {
 	p.t.Helper()
 	for _, unwanted := range texts {
-		p.until(fmt.Sprintf("%q cannot be read", unwanted), func() (bool, string) {
+		p.until(fmt.Sprintf("%q is not visible", unwanted), func() (bool, string) {
 			got, err := p.Text()
 			return err == nil && !strings.Contains(got, unwanted), short(got) + text(err)
 		})
@@ -68,7 +68,7 @@ func (p *Page) Gone(role, name string) {
 		}
 		for _, e := range all {
 			if e.name == name {
-				return false, "it is there"
+				return false, "the element still exists"
 			}
 		}
 		return true, ""
@@ -86,13 +86,13 @@ const contents = `async function() {
 // Value waits until a field has the value.
 func (p *Page) Value(name, value string) {
 	p.t.Helper()
-	p.until(fmt.Sprintf("%q holds %q", name, value), func() (bool, string) {
+	p.until(fmt.Sprintf("the field %q has the value %q", name, value), func() (bool, string) {
 		e, err := p.find(query{fields, name})
 		var got string
 		if err == nil {
 			got, err = call[string](p, e, contents)
 		}
-		return err == nil && got == value, "it holds " + got + text(err)
+		return err == nil && got == value, "its value is " + got + text(err)
 	})
 }
 
@@ -109,7 +109,7 @@ func (p *Page) Focused(role, name string) {
 			return at === this || this.id != "" && at && at.getAttribute("aria-activedescendant") == this.id;
 		}`)
 		at, _ := evaluate[string](p, `(e => e ? e.tagName + " " + e.className + " " + (e.getAttribute("aria-label") || e.textContent).slice(0, 80) : "nothing")(document.activeElement)`)
-		return err == nil && there, "it is on " + at + text(err)
+		return err == nil && there, "the focus is on " + at + text(err)
 	})
 }
 

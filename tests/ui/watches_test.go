@@ -13,7 +13,7 @@ import (
 func TestWatchesAreSeen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
-	s := hold(t, m, "/app/one")
+	s := holdEphemerals(t, m, "/app/one")
 	for path, mode := range map[string]client.WatchMode{
 		"/app": client.WatchPersistentRecursive, "/app/one": client.WatchData, "/app/none": client.WatchExists,
 	} {
@@ -34,14 +34,14 @@ func TestWatchesAreSeen(t *testing.T) {
 	p.Click("button", "Show")
 	p.See("1 session watch", "curl '"+m.URL+"/v1/watches?path=/app/one&limit=200'")
 	p.Gone("link", "/app/none")
-	p.Until("it is in the URL", `location.hash == "#/watches?path=/app/one"`)
+	p.Until("the path is in the URL", `location.hash == "#/watches?path=/app/one"`)
 	p.Click("link", s.Owner)
 	p.See("3 watches", "Session "+s.Owner)
 	p.Back()
 	p.Click("link", "Show all")
 	p.Find("link", "/app/none")
 
-	// One that fires is gone.
+	// A one-time watch disappears once it has fired.
 	if _, err := m.Client().Put(context.Background(), "/app/one", []byte("new"), client.Any()); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestOpenStreamsAreListed(t *testing.T) {
 	defer stream.Body.Close()
 	p := chromium.Open(t, m.URL+"/ui/#/watches", Options{Size: Phone})
 	p.Within("table", "Streams").See("127.", "/app/config recursive")
-	looksRight(p, "streams")
+	checkAppearance(p, "streams")
 	p.Go(m.URL + "/ui/#/watches?path=/app/config/motd")
 	p.See("1 stream covers this path.")
 	stream.Body.Close()

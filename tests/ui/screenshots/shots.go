@@ -23,9 +23,9 @@ func mainViews() []shot {
 		{name: "sessions", url: "#/sessions", act: reads("web-3")},
 		{name: "locks", url: "#/locks", act: reads("/shop/locks/nightly-report")},
 		{name: "watches", url: "#/watches", act: reads("9 session watches")},
-		{name: "events", url: "#/events?path=/shop", act: happens},
+		{name: "events", url: "#/events?path=/shop", act: showEvents},
 		{name: "access", url: "#/access", root: true, act: reads("/teams/payments", "deploy-bot")},
-		{name: "cluster", url: "#/cluster", root: true, tall: true, act: charted},
+		{name: "cluster", url: "#/cluster", root: true, tall: true, act: awaitCharts},
 	}
 }
 
@@ -42,11 +42,11 @@ func shots() []shot {
 		{name: "names", url: providers, act: func(_ *fixture, p *ui.Page) { p.See("empty"); openTree(p); p.See("solrcloud-2", "__WRIT__") }},
 		{name: "providers", url: providers, act: sees("empty")},
 		{name: "options", url: "#/tree/kafka/brokers/topics?" + names, act: func(_ *fixture, p *ui.Page) { p.See("partitions"); p.Click("button", "Options") }},
-		{name: "tree", url: "#/tree/shop/config?" + open, act: changes},
-		{name: "value", url: "#/tree/shop/config?" + open, act: editsInPlace},
+		{name: "tree", url: "#/tree/shop/config?" + open, act: showChangedRow},
+		{name: "value", url: "#/tree/shop/config?" + open, act: showInlineEditor},
 		{name: "flag", url: "#/tree/shop/config/flags/wishlist", act: sees("false")},
-		{name: "yaml", url: "#/tree/shop/config/database", act: editsYAML},
-		{name: "plan", url: "#/tree/shop/config/database", act: func(it *fixture, p *ui.Page) { editsYAML(it, p); p.Press("Control+s"); p.See("to remove") }},
+		{name: "yaml", url: "#/tree/shop/config/database", act: showYAMLEditor},
+		{name: "plan", url: "#/tree/shop/config/database", act: func(it *fixture, p *ui.Page) { showYAMLEditor(it, p); p.Press("Control+s"); p.See("to remove") }},
 		{name: "transactions", url: "#/tree/shop/config?tab=history", act: sees("Undo this change…")},
 		{name: "browse", url: "#/tree?" + open + "&open=/shop/locks&open=/shop/locks/catalog", act: sees("__WRIT__")},
 		{name: "menu", url: tree, act: func(_ *fixture, p *ui.Page) { p.AwaitZnode(); p.Click("button", "More actions") }},
@@ -57,13 +57,13 @@ func shots() []shot {
 		{name: "lock", url: "#/tree/shop/locks/catalog?tab=lock", act: sees("Holder")},
 		{name: "coordination", url: "#/tree/checkout?" + open, act: sees("Election: led by web-1", "3 live ephemerals.")},
 		{name: "election", url: "#/tree/shop/leader?" + open, act: sees("Election: led by web-1")},
-		{name: "edit", url: tree, act: edits},
-		{name: "difference", url: tree, act: differs},
-		{name: "conflict", url: tree, act: conflicts},
-		{name: "create", url: tree, act: creates},
-		{name: "delete", url: "#/tree/shop?" + open, act: deletes},
-		{name: "import", url: tree, act: imports},
-		{name: "palette", url: tree, act: goes},
+		{name: "edit", url: tree, act: showEditor},
+		{name: "difference", url: tree, act: showDiff},
+		{name: "conflict", url: tree, act: showConflict},
+		{name: "create", url: tree, act: showCreateDialog},
+		{name: "delete", url: "#/tree/shop?" + open, act: showDeleteDialog},
+		{name: "import", url: tree, act: showImport},
+		{name: "palette", url: tree, act: showSearch},
 		{name: "compare", url: "#/compare?a=/shop/config&b=/staging/config", act: sees("checkout")},
 		{name: "session", url: "#/sessions", act: session},
 		{name: "help", url: tree, act: func(_ *fixture, p *ui.Page) { p.Option("Keys and help"); p.See("Go to a path") }},
@@ -109,8 +109,8 @@ func (it *fixture) put(path, data string) {
 	}
 }
 
-// changes shows a row that has just changed.
-func changes(it *fixture, p *ui.Page) {
+// showChangedRow shows a row that has just changed.
+func showChangedRow(it *fixture, p *ui.Page) {
 	p.See("Prices are frozen")
 	it.put("/shop/config/gateway", "upstreams:\n  - web\nlimits:\n  requests: 300\n")
 	p.See("requests: 300")
@@ -120,24 +120,24 @@ func changes(it *fixture, p *ui.Page) {
 // version returns the sample configuration with some values replaced.
 func version(replace ...string) string { return strings.NewReplacer(replace...).Replace(checkout) }
 
-func edits(it *fixture, p *ui.Page) {
+func showEditor(it *fixture, p *ui.Page) {
 	it.put(config, checkout)
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"retries": 3,`, `"retries": 5`))
 	p.See("Line 5")
 }
 
-func editsInPlace(_ *fixture, p *ui.Page) {
+func showInlineEditor(_ *fixture, p *ui.Page) {
 	p.Click("button", "Value of /shop/config/flags/wishlist:")
 	p.Type("true")
 }
 
-func editsYAML(_ *fixture, p *ui.Page) {
+func showYAMLEditor(_ *fixture, p *ui.Page) {
 	p.Click("button", "Edit as YAML")
 	p.Fill("YAML of /shop/config/database", "host: db-2.shop.internal\npool:\n  max: 32\nport: 5432\ntls: true\n")
 }
 
-func differs(it *fixture, p *ui.Page) {
+func showDiff(it *fixture, p *ui.Page) {
 	it.put(config, checkout)
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"2s"`, `"5s"`, `["card", "invoice", "transfer"]`, `["card", "transfer"]`))
@@ -145,7 +145,7 @@ func differs(it *fixture, p *ui.Page) {
 	p.Within("dialog", "Save changes?").See("Replaces version", `"timeout": "5s"`)
 }
 
-func conflicts(it *fixture, p *ui.Page) {
+func showConflict(it *fixture, p *ui.Page) {
 	it.put(config, checkout)
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"EUR"`, `"CHF"`, `5000`, `7500`))
@@ -156,20 +156,20 @@ func conflicts(it *fixture, p *ui.Page) {
 	p.Until("nothing flashes any more", `!document.querySelector(".flash")`)
 }
 
-func creates(_ *fixture, p *ui.Page) {
+func showCreateDialog(_ *fixture, p *ui.Page) {
 	p.Click("button", "Create child")
 	p.Fill("Name", "worker-")
 	p.Choose("Mode", "ephemeral sequential")
 	p.Fill("Data", `{"address":"10.0.4.7:8080"}`)
 }
 
-func deletes(_ *fixture, p *ui.Page) {
+func showDeleteDialog(_ *fixture, p *ui.Page) {
 	p.Click("button", "Delete")
 	p.See("Type shop to delete")
 }
 
-// imports shows the preview for an older export.
-func imports(it *fixture, p *ui.Page) {
+// showImport shows the preview for an older export.
+func showImport(it *fixture, p *ui.Page) {
 	file := filepath.Join(it.TempDir(), "config-monday.ndjson")
 	var lines strings.Builder
 	for _, z := range []struct{ path, data string }{{"", ""}, {"/checkout", version("5000", "2500")}, {"/motd", "Prices are frozen from Friday at noon.\n"}, {"/shipping", "{}"}, {"/taxes", "{}"}} {
@@ -185,7 +185,7 @@ func imports(it *fixture, p *ui.Page) {
 	p.See("2 new", "/shop/config/shipping")
 }
 
-func goes(_ *fixture, p *ui.Page) {
+func showSearch(_ *fixture, p *ui.Page) {
 	p.Press("Control+k")
 	p.Type("/shop/")
 	p.Within("dialog", "Go to a path").See("services")
@@ -196,7 +196,7 @@ func session(it *fixture, p *ui.Page) {
 	p.See("ephemeral znodes", "3 watches")
 }
 
-func happens(it *fixture, p *ui.Page) {
+func showEvents(it *fixture, p *ui.Page) {
 	p.See("Following /shop")
 	p.NotSee("Disconnected")
 	if it.status == noLeader {
@@ -220,8 +220,8 @@ func happens(it *fixture, p *ui.Page) {
 	p.See("/shop/orders/order-", "11 events", `{"cart":0}`)
 }
 
-// charted waits until the charts have enough points to show a trend. A member adds one every five seconds.
-func charted(_ *fixture, p *ui.Page) {
+// awaitCharts waits until the charts have enough points to show a trend. A member adds one every five seconds.
+func awaitCharts(_ *fixture, p *ui.Page) {
 	p.See("Findings", "Timeline")
 	p.Until("the charts have ten points", `[...document.querySelectorAll(".chart polyline")].some((e) => e.points.length >= 10)`)
 }
