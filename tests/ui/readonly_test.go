@@ -44,9 +44,9 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	p.Click("button", "Stop editing")
 	p.Click("treeitem", "two")
 	p.Until("the tree has the focus", `document.activeElement.getAttribute("role") == "tree"`)
-	for _, key := range []string{"n", "e", "m", "F2", "Delete"} {
+	for _, key := range []string{"Alt+n", "Control+Enter", "F2", "Delete"} {
 		p.Press(key)
-		if Eval[bool](p, `!!document.querySelector("dialog, textarea.editor")`) {
+		if Eval[bool](p, `!!document.querySelector("dialog, textarea.editor, .cm-editor")`) {
 			t.Errorf("the key %s opened a dialog or an editor in read-only mode", key)
 		}
 	}

@@ -39,7 +39,7 @@ test("Go looks up a missing path again, and succeeds once the znode exists", asy
   assert.match(p.text(), /There is no znode at this path/)
   clock.pass(200)
   await settle()
-  assert.doesNotMatch(p.text(), /There is nothing/)
+  assert.doesNotMatch(p.text(), /There is no znode at \/new/)
   p.click("Go")
   await settle()
   assert.deepEqual(p.navigations, ["#/tree/new"])
