@@ -146,7 +146,7 @@ func TestExpiredTokensMakeRoomForNewOnes(t *testing.T) {
 		add(i)
 	}
 	if code := add(MaxAccountTokens); code != QuotaExceeded {
-		t.Errorf("a token above the limit got %s", code)
+		t.Errorf("a token above the limit got %s, want QuotaExceeded", code)
 	}
 	if r.at(2000); add(MaxAccountTokens) != OK || r.accounts.ByToken(TokenHash{0}) != nil || r.accounts.ByToken(TokenHash{1}) == nil {
 		t.Error("the new token did not replace exactly the expired one")
@@ -165,7 +165,7 @@ func TestTheLargestAccountSurvivesASnapshot(t *testing.T) {
 		r.changeAs("root", AccountChange{Action: CreateToken, User: c.User, Token: token})
 	}
 	if a := decode(t, r.encoded()).Accounts.Get(c.User); a == nil || len(a.Tokens) != MaxAccountTokens {
-		t.Errorf("got %+v", a)
+		t.Errorf("the decoded account is %+v, want one with %d tokens", a, MaxAccountTokens)
 	}
 }
 
@@ -183,13 +183,13 @@ func TestMalformedAccountOpsAndSnapshotsAreRejected(t *testing.T) {
 		Txn{Ops: []Op{{Kind: ChangeAccount, Path: Root, Data: op.Data + "x"}}}, Txn{Ops: []Op{{Kind: ChangeAccount, Path: path("/a"), Data: op.Data}}})
 	for _, txn := range invalid {
 		if txn.Validate() == nil {
-			t.Errorf("%+v is valid", txn)
+			t.Errorf("Validate(%+v) = nil, want an error", txn)
 		}
 	}
 	r := accountRig(t)
 	r.changeAs("root", valid)
 	r.changeAs("root", AccountChange{Action: CreateToken, User: "ann", Token: Token{Name: "n"}})
-	damage(t, r.encoded())
+	checkDamageIsDetected(t, r.encoded())
 }
 
 func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
@@ -213,7 +213,7 @@ func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
 func TestABackupThatNamesUsersKeepsItsRules(t *testing.T) {
 	r := accountRig(t)
 	op := create("/a")
-	op.ACL = guard(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
+	op.ACL = singleEntryACL(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
 	if r.do(op); r.State().Plain().Rules < SeventhRules {
 		t.Error("the backup would be sent to older members")
 	}
@@ -222,7 +222,7 @@ func TestABackupThatNamesUsersKeepsItsRules(t *testing.T) {
 func TestTheIndexOfDigestEntriesFollowsTheTree(t *testing.T) {
 	rng, r := rand.New(rand.NewPCG(3, 4)), accountRig(t)
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
-	lists := []acl.List{{}, guard(acl.DigestOf("ann", "1"), acl.All), guard(acl.DigestOf("ann", "2"), acl.Read), guard(acl.DigestOf("bob", "1"), acl.All)}
+	lists := []acl.List{{}, singleEntryACL(acl.DigestOf("ann", "1"), acl.All), singleEntryACL(acl.DigestOf("ann", "2"), acl.Read), singleEntryACL(acl.DigestOf("bob", "1"), acl.All)}
 	for step := range 2000 {
 		var ops []Op
 		for range 1 + rng.IntN(3) { // Many of these transactions are rolled back.

@@ -9,8 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// guard is a list of one entry.
-func guard(id acl.ID, p acl.Perms) acl.List {
+// singleEntryACL returns a list that grants p to id.
+func singleEntryACL(id acl.ID, p acl.Perms) acl.List {
 	l, err := acl.NewList([]acl.Entry{{ID: id, Perms: p}})
 	if err != nil {
 		panic(err)
@@ -18,16 +18,16 @@ func guard(id acl.ID, p acl.Perms) acl.List {
 	return l
 }
 
-// needs is which permission each op takes, and of which znode, as ZooKeeper has it (PrepRequestProcessor, FinalRequestProcessor).
-// /p is a parent, /p/c its child with a child of its own.
-var needs = []struct {
+// requiredPerms lists the permissions that each op needs on each znode, as in ZooKeeper's PrepRequestProcessor and
+// FinalRequestProcessor. The tree contains /p, /p/c and /p/c/leaf.
+var requiredPerms = []struct {
 	name string
 	op   Op
-	of   map[string]acl.Perms // nothing else is looked at
+	of   map[string]acl.Perms // by path; no other permission is checked
 }{
 	{"create", create("/p/new"), map[string]acl.Perms{"/p": acl.Create}},
-	{"create of what exists", create("/p/c"), map[string]acl.Perms{"/p": acl.Create}},
-	{"sequential create", numbered("/p/n-"), map[string]acl.Perms{"/p": acl.Create}},
+	{"create of an existing znode", create("/p/c"), map[string]acl.Perms{"/p": acl.Create}},
+	{"sequential create", createSequential("/p/n-"), map[string]acl.Perms{"/p": acl.Create}},
 	{"create with parents", Op{Kind: Create, Path: path("/p/x/y/z"), Parents: true}, map[string]acl.Perms{"/p": acl.Create}},
 	{"put that creates", put("/p/new", "x"), map[string]acl.Perms{"/p": acl.Create}},
 	{"put that sets", put("/p/c", "x"), map[string]acl.Perms{"/p/c": acl.Write}},
@@ -35,49 +35,49 @@ var needs = []struct {
 	{"delete", remove("/p/c/leaf"), map[string]acl.Perms{"/p/c": acl.Delete}},
 	{"delete of a tree", DeleteTreeOp(path("/p/c")), map[string]acl.Perms{"/p": acl.Delete, "/p/c": acl.Read | acl.Delete}},
 	{"check of a version", check("/p/c", version(0)), map[string]acl.Perms{"/p/c": acl.Read}},
-	{"check of presence", check("/p/c"), nil}, // unlike ZooKeeper's: it says what a refusal would say
+	{"check of presence", check("/p/c"), nil}, // Unlike in ZooKeeper, because a denial would reveal the znode's existence anyway.
 	{"check of absence", absent("/p/c"), map[string]acl.Perms{"/p/c": acl.Read}},
 	{"get", GetOp(path("/p/c")), map[string]acl.Perms{"/p/c": acl.Read}},
 	{"children", ChildrenOp(path("/p/c")), map[string]acl.Perms{"/p/c": acl.Read}},
 	{"exists", ExistsOp(path("/p/c")), map[string]acl.Perms{"/p/c": acl.Read}},
-	{"set ACL", SetACLOp(path("/p/c"), guard(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.All&^acl.Admin)), map[string]acl.Perms{"/p/c": acl.Admin}},
-	{"load that makes", LoadOp(path("/p/new"), "x", Persistent, 0, false), map[string]acl.Perms{"/p": acl.Create}},
-	{"load over", LoadOp(path("/p/c"), "x", Persistent, 0, true), map[string]acl.Perms{"/p/c": acl.Read | acl.Write}},
-	{"load that leaves it", LoadOp(path("/p/c"), "x", Persistent, 0, false), map[string]acl.Perms{"/p/c": acl.Read}},
+	{"set ACL", SetACLOp(path("/p/c"), singleEntryACL(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.All&^acl.Admin)), map[string]acl.Perms{"/p/c": acl.Admin}},
+	{"load that creates", LoadOp(path("/p/new"), "x", Persistent, 0, false), map[string]acl.Perms{"/p": acl.Create}},
+	{"load that replaces", LoadOp(path("/p/c"), "x", Persistent, 0, true), map[string]acl.Perms{"/p/c": acl.Read | acl.Write}},
+	{"load that keeps the existing znode", LoadOp(path("/p/c"), "x", Persistent, 0, false), map[string]acl.Perms{"/p/c": acl.Read}},
 	{"load of an ACL", LoadACLOp(path("/p/c"), "", Persistent, 0, acl.List{}, true), map[string]acl.Perms{"/p/c": acl.Read | acl.Admin}},
-	{"load of an ACL that leaves it", LoadACLOp(path("/p/c"), "", Persistent, 0, acl.List{}, false), map[string]acl.Perms{"/p/c": acl.Read}},
+	{"load that keeps the existing ACL", LoadACLOp(path("/p/c"), "", Persistent, 0, acl.List{}, false), map[string]acl.Perms{"/p/c": acl.Read}},
 	{"raise", RaiseOp(path("/p/c"), 9), map[string]acl.Perms{"/p/c": acl.Create}},
 }
 
-// somebodies are one identity of each scheme, with one that is nearly it.
-var somebodies = []struct{ is, isNot acl.ID }{
+// sampleIdentities pairs a digest, an ip and an x509 identity with a similar one that must not match.
+var sampleIdentities = []struct{ is, isNot acl.ID }{
 	{acl.DigestOf("bob", "b"), acl.DigestOf("bob", "c")},
 	{acl.ID{Scheme: acl.IP, Name: "10.1.2.3"}, acl.ID{Scheme: acl.IP, Name: "10.1.2.4"}},
 	{acl.ID{Scheme: acl.X509, Name: "CN=bob"}, acl.ID{Scheme: acl.X509, Name: "CN=bobby"}},
 }
 
-// One permission at a time is given or taken of one znode: each op takes those of the table and no other, whoever has them.
+// One permission at a time is removed from one znode. Each op must need exactly the permissions in requiredPerms.
 func TestPermissionMatrix(t *testing.T) {
 	perms := []acl.Perms{acl.Read, acl.Write, acl.Create, acl.Delete, acl.Admin}
-	for _, tt := range needs {
-		for _, one := range somebodies {
+	for _, tt := range requiredPerms {
+		for _, one := range sampleIdentities {
 			for _, at := range []string{"/", "/p", "/p/c", "/p/c/leaf"} {
 				for _, missing := range append(perms, 0) {
 					granted := acl.All &^ missing
-					for who, may := range map[acl.Who]bool{
+					for who, allowed := range map[acl.Who]bool{
 						who(one.is):                    tt.of[at]&missing == 0,
 						who(one.isNot):                 tt.of[at] == 0,
 						"":                             tt.of[at] == 0,
 						who(acl.ID{Scheme: acl.Super}): true,
 					} {
-						r := newRigByNewRules(t)
-						r.do(create("/p"), create("/p/c"), create("/p/c/leaf"), SetACLOp(path(at), guard(one.is, granted)))
+						r := newRigWithNewestRules(t)
+						r.do(create("/p"), create("/p/c"), create("/p/c/leaf"), SetACLOp(path(at), singleEntryACL(one.is, granted)))
 						res := r.Apply(&Txn{Who: who, Ops: []Op{tt.op}})
-						if (res.Code != NoAuth) != may {
-							t.Errorf("%s with %s at %s for %s: %s", tt.name, granted, at, one.is, res.Code)
+						if (res.Code != NoAuth) != allowed {
+							t.Errorf("%s with %s at %s for %s: %s, want allowed = %t for the caller %q", tt.name, granted, at, one.is, res.Code, allowed, who)
 						}
 						if res.Code == NoAuth && (res.Ops[0].Znode != nil || res.Ops[0].Path.String() != at) {
-							t.Errorf("%s is refused at %s, with %v", tt.name, res.Ops[0].Path, res.Ops[0].Znode)
+							t.Errorf("%s was denied at %s with the znode %v, want %s and no znode", tt.name, res.Ops[0].Path, res.Ops[0].Znode, at)
 						}
 					}
 				}
@@ -86,52 +86,52 @@ func TestPermissionMatrix(t *testing.T) {
 	}
 }
 
-// A watch of a session takes what reading takes, and the end of the session nothing: its ephemerals go.
+// Adding a watch needs read permission. Closing a session deletes its ephemerals regardless of ACLs.
 func TestSessionsAndACLs(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	r.open("ann")
 	bob := acl.DigestOf("bob", "b")
-	op := fleeting("/e")
-	op.ACL = guard(bob, acl.All)
-	r.by("ann", op)
-	r.do(SetACLOp(path("/"), guard(bob, acl.All)))
+	op := createEphemeral("/e")
+	op.ACL = singleEntryACL(bob, acl.All)
+	r.doInSession("ann", op)
+	r.do(SetACLOp(path("/"), singleEntryACL(bob, acl.All)))
 	for _, mode := range []WatchMode{DataWatch, ExistsWatch, ChildrenWatch, PersistentWatch, PersistentRecursive} {
-		r.refusesTo(NoAuth, 0, of("ann", AddWatchOp(path("/e"), mode)))
-		txn := of("ann", AddWatchOp(path("/e"), mode))
+		r.wantTxnRejected(NoAuth, 0, sessionTxn("ann", AddWatchOp(path("/e"), mode)))
+		txn := sessionTxn("ann", AddWatchOp(path("/e"), mode))
 		if txn.Who = who(bob); r.Apply(txn).Code != OK {
-			t.Errorf("bob may not set a watch of mode %s", mode)
+			t.Errorf("bob has permission but failed to add a watch of mode %s", mode)
 		}
 	}
 	if r.do(CloseSessionOp(key("ann"))); r.has("/e") {
-		t.Error("the ephemeral of a session that is over stays")
+		t.Error("the ephemeral still exists after its session was closed")
 	}
 }
 
-// The ACL of a znode is that at this place of the log: what was allowed when it was proposed may not be any more, in the same transaction, too.
-func TestAnACLIsJudgedWhereItStands(t *testing.T) {
-	r := newRigByNewRules(t)
+// Each op is checked against the ACL at the moment it is applied, including changes earlier in the same transaction.
+func TestACLIsCheckedWhenEachOpIsApplied(t *testing.T) {
+	r := newRigWithNewestRules(t)
 	bob := acl.DigestOf("bob", "b")
 	r.do(create("/a"))
-	shut := SetACLOp(path("/a"), guard(bob, acl.All))
-	r.refuses(NoAuth, "/a", set("/a", "1"), shut, set("/a", "2"))
-	r.do(set("/a", "1"), shut)
-	r.refuses(NoAuth, "/a", SetACLOp(path("/a"), acl.List{}))
-	mine := func(ops ...Op) Code { return r.Apply(&Txn{Who: who(bob), Ops: ops}).Code }
-	if code := mine(SetACLOp(path("/a"), acl.List{}, exactly(0, 1))); code != BadVersion {
-		t.Errorf("at another aversion it ends with %s", code)
+	restrict := SetACLOp(path("/a"), singleEntryACL(bob, acl.All))
+	r.wantRejected(NoAuth, "/a", set("/a", "1"), restrict, set("/a", "2"))
+	r.do(set("/a", "1"), restrict)
+	r.wantRejected(NoAuth, "/a", SetACLOp(path("/a"), acl.List{}))
+	asBob := func(ops ...Op) Code { return r.Apply(&Txn{Who: who(bob), Ops: ops}).Code }
+	if code := asBob(SetACLOp(path("/a"), acl.List{}, exactly(0, 1))); code != BadVersion {
+		t.Errorf("SetACL with the wrong aversion = %s, want BadVersion", code)
 	}
-	if code := mine(SetACLOp(path("/a"), acl.List{}, exactly(1, 1))); code != OK || r.tree.Guarded() {
-		t.Errorf("opened again, it ends with %s", code)
+	if code := asBob(SetACLOp(path("/a"), acl.List{}, exactly(1, 1))); code != OK || r.tree.Guarded() {
+		t.Errorf("SetACL to the open list = %s, want ok and a tree without ACLs", code)
 	}
 	if s := r.stat("/a"); s.Aversion != 2 || s.Version != 1 || s.Mzxid != 2 || s.Pzxid != 1 {
-		t.Errorf("after two other ACLs the stat is %+v", s)
+		t.Errorf("stat after two ACL changes = %+v, want aversion 2, version 1, mzxid 2 and pzxid 1", s)
 	}
 }
 
-// A load brings the ACL of a znode along if it is told of one. What is there gets it with replace, and not else.
-func TestLoadsBringACLs(t *testing.T) {
-	r := newRigByNewRules(t)
-	l, other := guard(acl.DigestOf("bob", "b"), acl.All), guard(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.All&^acl.Write)
+// A load sets an ACL only if it carries one, and changes an existing znode's ACL only with replace.
+func TestLoadSetsACLs(t *testing.T) {
+	r := newRigWithNewestRules(t)
+	l, other := singleEntryACL(acl.DigestOf("bob", "b"), acl.All), singleEntryACL(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.All&^acl.Write)
 	for _, tt := range []struct {
 		name     string
 		op       Op
@@ -139,9 +139,9 @@ func TestLoadsBringACLs(t *testing.T) {
 		has      acl.List
 		aversion int64
 	}{
-		{"made", LoadACLOp(path("/a"), "x", Persistent, 0, other, false), LoadedNew, other, 0},
+		{"created", LoadACLOp(path("/a"), "x", Persistent, 0, other, false), LoadedNew, other, 0},
 		{"the same", LoadACLOp(path("/a"), "x", Persistent, 0, other, true), LoadedSame, other, 0},
-		{"nothing is said of it", LoadOp(path("/a"), "x", Persistent, 0, true), LoadedSame, other, 0},
+		{"no ACL in the op", LoadOp(path("/a"), "x", Persistent, 0, true), LoadedSame, other, 0},
 		{"another", LoadACLOp(path("/a"), "x", Persistent, 0, acl.List{}, false), LoadedKept, other, 0},
 		{"another mode", LoadACLOp(path("/a"), "x", Container, 0, acl.List{}, true), LoadedKept, other, 0},
 		{"opened", LoadACLOp(path("/a"), "x", Persistent, 0, acl.List{}, true), LoadedOver, acl.List{}, 1},
@@ -150,30 +150,30 @@ func TestLoadsBringACLs(t *testing.T) {
 		res := r.do(tt.op)
 		n := r.tree.Get(path("/a"))
 		if res.Ops[0].Loaded != tt.want || n.ACL() != tt.has || n.Stat().Aversion != tt.aversion {
-			t.Errorf("%s: it did %d, and the ACL is %s at %d", tt.name, res.Ops[0].Loaded, twinACL(n.ACL()), n.Stat().Aversion)
+			t.Errorf("%s: effect %d, ACL %s, aversion %d, want %d, %s, %d", tt.name, res.Ops[0].Loaded, modelACL(n.ACL()), n.Stat().Aversion, tt.want, modelACL(tt.has), tt.aversion)
 		}
 	}
 	old := newRig(t)
 	old.SetRules(FourthRules)
-	old.refuses(BadArguments, "/a", LoadACLOp(path("/a"), "", Persistent, 0, acl.List{}, false))
+	old.wantRejected(BadArguments, "/a", LoadACLOp(path("/a"), "", Persistent, 0, acl.List{}, false))
 }
 
-// Parents that are made on the way have the ACL of what they are made for; who makes them need not have the permission to.
+// Implicitly created parents get the new znode's ACL, even if it denies the caller permission to create children.
 func TestParentsHaveTheACL(t *testing.T) {
-	r := newRigByNewRules(t)
-	l := guard(acl.DigestOf("bob", "b"), acl.Read)
+	r := newRigWithNewestRules(t)
+	l := singleEntryACL(acl.DigestOf("bob", "b"), acl.Read)
 	r.do(Op{Kind: Create, Path: path("/a/b/c"), Parents: true, ACL: l})
 	for _, p := range []string{"/a", "/a/b", "/a/b/c"} {
 		if r.tree.Get(path(p)).ACL() != l {
-			t.Errorf("%s has another", p)
+			t.Errorf("%s does not have the ACL of the op", p)
 		}
 	}
-	r.refuses(NoAuth, "/a/b", remove("/a/b/c"))
+	r.wantRejected(NoAuth, "/a/b", remove("/a/b/c"))
 }
 
-// Who asks again under a key is told what they did, but not what others read. A refusal for want of permission is not kept.
+// A replayed read is checked against the current ACL, but a replayed write is not. A NoAuth result is not stored.
 func TestReplaysAndACLs(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	bob := acl.DigestOf("bob", "b")
 	r.do(createWith("/a", "secret"))
 	keyed := func(w acl.Who, key string, ops ...Op) *Result {
@@ -183,39 +183,39 @@ func TestReplaysAndACLs(t *testing.T) {
 	}
 	keyed("", "read", check("/"), GetOp(path("/a")))
 	keyed("", "write", set("/a", "secret"))
-	r.do(SetACLOp(path("/a"), guard(bob, acl.All)))
+	r.do(SetACLOp(path("/a"), singleEntryACL(bob, acl.All)))
 	if res := keyed("", "read", check("/"), GetOp(path("/a"))); res.Code != NoAuth || res.Failed != 1 || res.Ops[1].Found() {
-		t.Errorf("what was read before is told: %+v", res)
+		t.Errorf("replaying a read without permission = %+v, want NoAuth at op 1 and no znode", res)
 	}
 	if res := keyed(who(bob), "read", check("/"), GetOp(path("/a"))); !res.Replayed || res.Ops[1].Data() != "secret" {
-		t.Errorf("bob is told %+v", res)
+		t.Errorf("replaying the read as bob = %+v, want the stored data", res)
 	}
 	if res := keyed("", "write", set("/a", "secret")); !res.Replayed || res.Code != OK {
-		t.Errorf("who wrote is told %+v", res)
+		t.Errorf("replaying the write = %+v, want the stored success", res)
 	}
 	z := r.Zxid()
 	if res := keyed("", "again", set("/a", "x")); res.Code != NoAuth || r.Zxid() != z {
-		t.Errorf("refused, it is %+v", res)
+		t.Errorf("a write without permission = %+v, want NoAuth and no new zxid", res)
 	}
 	if res := keyed(who(bob), "again", set("/a", "x")); res.Code != OK || res.Replayed {
-		t.Errorf("permitted, it is %+v", res)
+		t.Errorf("the same write with permission = %+v, want it to be applied", res)
 	}
 }
 
-// goldenACLs is a state with a list at two znodes, and in their events.
+// goldenACLs returns a rig in which several znodes and their events share an ACL.
 func goldenACLs(t testing.TB) *rig {
-	r := newRigByNewRules(t)
-	l := guard(acl.ID{Scheme: acl.IP, Name: "10.0.0.0/8"}, acl.Read)
+	r := newRigWithNewestRules(t)
+	l := singleEntryACL(acl.ID{Scheme: acl.IP, Name: "10.0.0.0/8"}, acl.Read)
 	r.do(Op{Kind: Create, Path: path("/a/b"), Parents: true, ACL: l}, create("/c"))
 	r.do(SetACLOp(path("/c"), l))
 	return r
 }
 
-// ACLs are in the state once, however many znodes have them, and in the history behind the events that they are of.
-func TestACLsAreInTheState(t *testing.T) {
+// A snapshot stores a shared ACL once for all znodes, and keeps the ACLs of events. A restore keeps ACLs too.
+func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 	tier.Slow(t)
-	r := newRigByNewRules(t)
-	long := guard(acl.ID{Scheme: acl.X509, Name: "CN=" + strings.Repeat("x", 500)}, acl.All)
+	r := newRigWithNewestRules(t)
+	long := singleEntryACL(acl.ID{Scheme: acl.X509, Name: "CN=" + strings.Repeat("x", 500)}, acl.All)
 	for _, name := range []string{"/a", "/b", "/c", "/d"} {
 		op := create(name)
 		op.ACL = long
@@ -224,27 +224,27 @@ func TestACLsAreInTheState(t *testing.T) {
 	s := r.State()
 	s.History.resetTo(s.Zxid)
 	if b := encode(t, s); bytes.Count(b, []byte(long.Encoded())) != 1 {
-		t.Errorf("the list is in the state %d times", bytes.Count(b, []byte(long.Encoded())))
+		t.Errorf("the list is in the state %d times, want 1", bytes.Count(b, []byte(long.Encoded())))
 	}
 	again := decode(t, r.encoded())
 	if again.Format() != stateVersion || again.Tree.Get(path("/c")).ACL() != long || again.Digest() != r.Digest() || !bytes.Equal(encode(t, again), r.encoded()) {
-		t.Errorf("read again, it is another, of format %d", again.Format())
+		t.Errorf("the state changed in a round trip, or its format %d is not the newest", again.Format())
 	}
 	records, _ := again.History.After(3)
 	for rec := range records {
 		if rec.Events[0].ACL != long || !rec.Events[1].ACL.IsOpen() {
-			t.Errorf("the events of %d are %+v", rec.Zxid, rec.Events)
+			t.Errorf("the events of %d are %+v, want the znode's ACL on the first and none on the second", rec.Zxid, rec.Events)
 		}
 	}
 	plain := s.Plain()
-	to := newRigByNewRules(t)
+	to := newRigWithNewestRules(t)
 	if to.Restore(decode(t, encode(t, plain))); to.tree.Get(path("/d")).ACL() != long {
-		t.Error("restored from a backup, a znode is open")
+		t.Error("/d lost its ACL in a restore")
 	}
-	damage(t, r.encoded())
+	checkDamageIsDetected(t, r.encoded())
 }
 
-// guarded is the znode with the number of its ACL, and the list where it is a new one.
+// guarded appends the index of the znode's ACL, followed by the list itself if this is its first use.
 func (r raw) guarded(number uint64, list ...string) raw {
 	r[0] |= flagACL
 	r = appendNums(r, number)
@@ -254,15 +254,15 @@ func (r raw) guarded(number uint64, list ...string) raw {
 	return r
 }
 
-// ACLs with a correct checksum that no Encode writes, each beside one that is right.
+// The decoder accepts valid ACL encodings, and rejects invalid ones even if the checksum is correct.
 func TestCraftedACLs(t *testing.T) {
-	one, other := guard(acl.DigestOf("bob", "b"), acl.All).Encoded(), guard(acl.ID{Scheme: acl.IP, Name: "10.0.0.0/8"}, acl.Read).Encoded()
+	one, other := singleEntryACL(acl.DigestOf("bob", "b"), acl.All).Encoded(), singleEntryACL(acl.ID{Scheme: acl.IP, Name: "10.0.0.0/8"}, acl.Read).Encoded()
 	open := "\x01\x1f\x00\x06anyone"
 	nodes := func(all ...raw) parts { return parts{nodes: all} }
 	event := func(acls ...string) parts {
 		var events []byte
 		for _, l := range acls {
-			events = appendString(append(events, happened(byte(NodeCreated)|eventACL, "/a")...), l)
+			events = appendString(append(events, rawEvent(byte(NodeCreated)|eventACL, "/a")...), l)
 		}
 		return parts{floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, uint64(len(acls)), events))}}
 	}
@@ -275,25 +275,25 @@ func TestCraftedACLs(t *testing.T) {
 	}{
 		{"a list", true, nodes(a().guarded(0, one), b().guarded(0)).in(6)},
 		{"two lists", true, nodes(a().guarded(0, one), b().guarded(1, other)).in(6)},
-		{"a list before there were any", false, nodes(a().guarded(0, one), b().guarded(0)).in(5)},
-		{"a number that is none", false, nodes(a().guarded(1, one)).in(6)},
+		{"a list in a format without ACLs", false, nodes(a().guarded(0, one), b().guarded(0)).in(5)},
+		{"an index out of range", false, nodes(a().guarded(1, one)).in(6)},
 		{"a list that is open", false, nodes(a().guarded(0, open)).in(6)},
 		{"no list", false, nodes(a().guarded(0, "")).in(6)},
 		{"a list cut short", false, nodes(a().guarded(0, one[:len(one)-1])).in(6)},
 		{"events with a list", true, event(one, "", other, "").in(6)},
-		{"an event with a list before there were any", false, event(one).in(5)},
-		{"an event with the list of none before", false, event("").in(6)},
+		{"an event with a list in a format without ACLs", false, event(one).in(5)},
+		{"a first event that refers to the previous list", false, event("").in(6)},
 		{"an event with a list that is open", false, event(open).in(6)},
-		{"an ACL that changed", true, parts{floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, happened(byte(NodeACLChanged), "/a")))}}.in(6)},
-		{"one that changed before there were any", false, parts{floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, happened(byte(NodeACLChanged), "/a")))}}.in(5)},
+		{"an ACL that changed", true, parts{floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, rawEvent(byte(NodeACLChanged), "/a")))}}.in(6)},
+		{"an ACL change in a format without ACLs", false, parts{floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, rawEvent(byte(NodeACLChanged), "/a")))}}.in(5)},
 	} {
 		if tt.ok {
 			if s := decode(t, tt.bytes); !bytes.Equal(encode(t, decode(t, encode(t, s))), encode(t, s)) {
-				t.Errorf("%s reads as another", tt.name)
+				t.Errorf("%s: the state changed in a round trip", tt.name)
 			}
 			continue
 		}
-		refusesBytes(t, tt.bytes, "%s", tt.name)
+		wantCorrupt(t, tt.bytes, "%s", tt.name)
 	}
 }
 
@@ -306,12 +306,12 @@ func BenchmarkSetBelowACLs(b *testing.B) {
 			txn := &Txn{Ops: []Op{set("/a/b/c", strings.Repeat("x", 256))}}
 			l := acl.List{}
 			if guarded {
-				l, txn.Who = guard(bob, acl.All), who(acl.ID{Scheme: acl.IP, Name: "10.1.2.3"}, bob, acl.OldDigestOf("bob", "b"))
+				l, txn.Who = singleEntryACL(bob, acl.All), who(acl.ID{Scheme: acl.IP, Name: "10.1.2.3"}, bob, acl.OldDigestOf("bob", "b"))
 			}
 			m.Apply(&Txn{Ops: []Op{{Kind: Create, Path: path("/a/b/c"), Parents: true, ACL: l}}})
 			for b.Loop() {
 				if r := m.Apply(txn); r.Code != OK {
-					b.Fatal(r.Code)
+					b.Fatalf("Apply() = %s, want ok", r.Code)
 				}
 			}
 		})

@@ -14,21 +14,21 @@ func preserving(p string, mode Mode, replace bool, preserved Preserved) Op {
 }
 
 func TestNullDataDiffersFromEmptyData(t *testing.T) {
-	null, empty := newRigByNewRules(t), newRigByNewRules(t)
+	null, empty := newRigWithNewestRules(t), newRigWithNewestRules(t)
 	null.do(withNull(create("/a")))
 	empty.do(create("/a"))
 	if null.Digest() == empty.Digest() || transaction([]Op{withNull(create("/a"))}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
 		t.Error("the digest or the fingerprint does not cover null data")
 	}
 	null.do(create("/a/child"))
-	null.refuses(NoNode, "/missing", set("/a", "x"), check("/missing"))
+	null.wantRejected(NoNode, "/missing", set("/a", "x"), check("/missing"))
 	for _, s := range []*State{null.State(), null.State().Plain()} {
 		empty.Restore(decode(t, encode(t, s)))
 		if !empty.tree.Get(path("/a")).Null() || empty.tree.Get(path("/a/child")).Null() {
 			t.Errorf("a restore from format %d lost the difference", s.Format())
 		}
 	}
-	damage(t, null.encoded())
+	checkDamageIsDetected(t, null.encoded())
 
 	if null.do(set("/a", "")).Ops[0].Znode.Null() || null.State().Plain().Format() != formatOutcomes {
 		t.Error("setting empty data left the data null")
@@ -39,7 +39,7 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 }
 
 func TestLoadPreservesVersionsAndTimes(t *testing.T) {
-	r := newRigByNewRules(t).at(5000)
+	r := newRigWithNewestRules(t).at(5000)
 	source := Preserved{Version: 7, Aversion: 2, Ctime: 100, Mtime: 200}
 	load := func(op Op, want Loaded) {
 		t.Helper()
@@ -67,17 +67,17 @@ func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 	load(preserving("/container", Container, false, source), LoadedNew)
 	load(preserving("/container", Container, true, source), LoadedSame)
 	if due, _ := r.tree.Get(path("/container")).Due(); due != 5000+ContainerGrace || r.stat("/container").Version != 9 {
-		t.Errorf("the container expires at %d and has %+v", due, r.stat("/container"))
+		t.Errorf("the container expires at %d and has %+v, want a full grace period and version 9", due, r.stat("/container"))
 	}
 }
 
 func TestLiftZxidNeverGoesBack(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	r.do(create("/before"))
 	const source = 5<<32 + 17
 	for _, z := range []Zxid{source, source, 3} {
 		if got := r.do(LiftZxidOp(z)).Zxid; got != source+1 {
-			t.Errorf("after lifting above %d, the zxid is %d", z, got)
+			t.Errorf("after lifting above %d, the zxid is %d, want %d", z, got, Zxid(source+1))
 		}
 	}
 	r.do(create("/after"))
@@ -91,7 +91,7 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 		last = record.Zxid
 	}
 	if last != source+2 || history.Len() != 2 {
-		t.Errorf("the history has %d records up to %d", history.Len(), last)
+		t.Errorf("the history has %d records up to %d, want 2 up to %d", history.Len(), last, Zxid(source+2))
 	}
 }
 
@@ -103,10 +103,10 @@ func TestZooKeeperFeaturesNeedTheSeventhRules(t *testing.T) {
 		t.Error("a generation may reach an older member")
 	}
 	for _, op := range []Op{withNull(create("/a")), preserving("/a", Persistent, false, Preserved{}), LiftZxidOp(99), TakeOverOp(700)} {
-		if !of("ann", op).NeedsSeventhRules() {
+		if !sessionTxn("ann", op).NeedsSeventhRules() {
 			t.Errorf("%s may reach an older member", op.Kind)
 		}
-		r.refusesTo(BadArguments, 0, of("ann", op))
+		r.wantTxnRejected(BadArguments, 0, sessionTxn("ann", op))
 	}
 }
 
@@ -119,7 +119,7 @@ func TestInvalidNullAndPreservedOps(t *testing.T) {
 		{LiftZxidOp(MaxLiftedZxid + 1)}, {create("/a"), LiftZxidOp(9)},
 	} {
 		if transaction(ops).Validate() == nil {
-			t.Errorf("transaction %d is valid", i)
+			t.Errorf("Validate() accepted the invalid transaction %d", i)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestUnlinkingEphemeralsEqualsUnlinkingEach(t *testing.T) {
 			r.do(withSomeACL(CreateOp(path(p), "", []Mode{Persistent, Container}[random.IntN(2)])))
 		}
 		for range random.IntN(20) {
-			r.by("ann", withSomeACL(fleetingNumbered(parents[random.IntN(len(parents))]+[]string{"/a", "/z"}[random.IntN(2)])))
+			r.doInSession("ann", withSomeACL(createEphemeralSequential(parents[random.IntN(len(parents))]+[]string{"/a", "/z"}[random.IntN(2)])))
 		}
 		result := func(unlink func(*Machine, Zxid)) []byte {
 			m := FromState(r.State())

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// forest is where refusals are tried: /p (version 1) with the child c, the leaf /q (version 0).
-func forest(t testing.TB) *rig {
+// newSampleRig returns a rig with /p at version 1, its child /p/c, and the leaf /q at version 0.
+func newSampleRig(t testing.TB) *rig {
 	r := newRig(t)
 	r.do(create("/p"))
 	r.do(create("/p/c"))
@@ -18,7 +18,7 @@ func forest(t testing.TB) *rig {
 	return r
 }
 
-// Which refusal comes first when several apply, where it is said to have arisen, and which znode it shows.
+// A rejected op reports the code with the highest precedence, the path at which it failed, and the conflicting znode if any.
 func TestRefusals(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -27,15 +27,15 @@ func TestRefusals(t *testing.T) {
 		at    string
 		shows string // the znode in the result, "" if none
 	}{
-		{"create of what exists", create("/q"), NodeExists, "/q", "/q"},
+		{"create of an existing znode", create("/q"), NodeExists, "/q", "/q"},
 		{"create of the root", create("/"), NodeExists, "/", "/"},
 		{"create without a parent", create("/no/way"), NoNode, "/no", ""},
 		{"create without a grandparent", create("/no/way/out"), NoNode, "/no/way", ""},
-		{"sequential create without a parent", numbered("/no/"), NoNode, "/no", ""},
+		{"sequential create without a parent", createSequential("/no/"), NoNode, "/no", ""},
 		{"put without a parent", put("/no/way", "x"), NoNode, "/no", ""},
-		{"set of what is missing", set("/no", "x"), NoNode, "/no", ""},
-		{"set of what is missing, at a version", set("/no", "x", version(0)), NoNode, "/no", ""},
-		{"set below what is missing", set("/no/way", "x"), NoNode, "/no/way", ""},
+		{"set of a missing znode", set("/no", "x"), NoNode, "/no", ""},
+		{"set of a missing znode, at a version", set("/no", "x", version(0)), NoNode, "/no", ""},
+		{"set below a missing znode", set("/no/way", "x"), NoNode, "/no/way", ""},
 		{"set at another version", set("/p", "x", version(0)), BadVersion, "/p", "/p"},
 		{"set at another czxid", set("/p", "x", exactly(1, 2)), BadVersion, "/p", "/p"},
 		{"set at another version of the right znode", set("/p", "x", exactly(0, 1)), BadVersion, "/p", "/p"},
@@ -43,36 +43,36 @@ func TestRefusals(t *testing.T) {
 		{"set at version -1 is no wildcard", set("/p", "x", version(-1)), BadVersion, "/p", "/p"},
 		{"delete of the root", remove("/"), BadArguments, "/", ""},
 		{"delete of the root at another version", remove("/", version(7)), BadArguments, "/", ""},
-		{"delete of what is missing", remove("/no"), NoNode, "/no", ""},
-		{"delete below what is missing", remove("/no/way", version(7)), NoNode, "/no/way", ""},
+		{"delete of a missing znode", remove("/no"), NoNode, "/no", ""},
+		{"delete below a missing znode", remove("/no/way", version(7)), NoNode, "/no/way", ""},
 		{"delete of a parent", remove("/p"), NotEmpty, "/p", "/p"},
 		{"delete of a parent at its version", remove("/p", version(1)), NotEmpty, "/p", "/p"},
 		{"delete of a parent at another version", remove("/p", version(0)), BadVersion, "/p", "/p"},
 		{"delete of a leaf at another version", remove("/q", version(1)), BadVersion, "/q", "/q"},
-		{"check of what is missing", check("/no"), NoNode, "/no", ""},
-		{"check of what is missing, at a version", check("/no", version(0)), NoNode, "/no", ""},
+		{"check of a missing znode", check("/no"), NoNode, "/no", ""},
+		{"check of a missing znode, at a version", check("/no", version(0)), NoNode, "/no", ""},
 		{"check at another version", check("/p", version(2)), BadVersion, "/p", "/p"},
-		{"check of absence of what exists", absent("/p/c"), NodeExists, "/p/c", "/p/c"},
+		{"check of absence of an existing znode", absent("/p/c"), NodeExists, "/p/c", "/p/c"},
 		{"check of absence of the root", absent("/"), NodeExists, "/", "/"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := forest(t)
-			got := r.refuses(tt.code, tt.at, tt.op).Ops[0]
+			r := newSampleRig(t)
+			got := r.wantRejected(tt.code, tt.at, tt.op).Ops[0]
 			switch {
 			case tt.shows == "" && got.Znode != nil:
-				t.Errorf("it shows %s", got.Znode.Path())
+				t.Errorf("the result contains the znode %s, want none", got.Znode.Path())
 			case tt.shows != "" && (got.Znode == nil || got.Znode != r.tree.Get(path(tt.shows))):
-				t.Errorf("it does not show %s as it is", tt.shows)
+				t.Errorf("the result does not contain the current znode %s", tt.shows)
 			}
 			if got.Created {
-				t.Error("it says that it made something")
+				t.Error("Created = true, want false")
 			}
 		})
 	}
 }
 
-// The neighbours of the refusals above, which must be carried out.
-func TestCarriedOut(t *testing.T) {
+// These are the successful counterparts of the cases in TestRefusals.
+func TestOpsSucceedWhenPreconditionsHold(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		op   Op
@@ -87,65 +87,65 @@ func TestCarriedOut(t *testing.T) {
 		{"check at its version", check("/p", exactly(1, 1)), "/p"},
 		{"check of presence", check("/p/c"), "/p/c"},
 		{"check of absence", absent("/no"), ""},
-		{"check of absence below what is missing", absent("/no/way"), ""},
+		{"check of absence below a missing znode", absent("/no/way"), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := forest(t).do(tt.op).Ops[0]
+			got := newSampleRig(t).do(tt.op).Ops[0]
 			if (got.Znode == nil) != (tt.want == "") || got.Znode != nil && got.Znode.Path().String() != tt.want {
 				t.Errorf("the result shows %v, want %s", got.Znode, tt.want)
 			}
 			if got.Created {
-				t.Error("it says that it made something")
+				t.Error("Created = true, want false")
 			}
 		})
 	}
 }
 
-func TestCreatedIsSaid(t *testing.T) {
+func TestResultReportsCreation(t *testing.T) {
 	r := newRig(t)
 	for _, tt := range []struct {
 		op   Op
 		want bool
 	}{
-		{put("/a", "x"), true}, {put("/a", "y"), false}, {create("/b"), true}, {numbered("/c"), true}, {set("/b", ""), false},
+		{put("/a", "x"), true}, {put("/a", "y"), false}, {create("/b"), true}, {createSequential("/c"), true}, {set("/b", ""), false},
 	} {
 		if got := r.do(tt.op).Ops[0].Created; got != tt.want {
-			t.Errorf("%s of %s says created: %t", tt.op.Kind, tt.op.Path, got)
+			t.Errorf("%s of %s: Created = %t, want %t", tt.op.Kind, tt.op.Path, got, tt.want)
 		}
 	}
 	if n := r.tree.Get(path("/a")); n.Data() != "y" || n.Version() != 1 {
-		t.Errorf("two puts left %q at version %d", n.Data(), n.Version())
+		t.Errorf("two puts left %q at version %d, want \"y\" at version 1", n.Data(), n.Version())
 	}
 }
 
-func TestDeleteShowsWhatWasDeleted(t *testing.T) {
-	r := forest(t)
+func TestDeleteReturnsTheDeletedZnode(t *testing.T) {
+	r := newSampleRig(t)
 	n := r.do(remove("/q")).Ops[0].Znode
 	if n == nil || n.Data() != "leaf" || r.has("/q") {
-		t.Errorf("the delete shows %v", n)
+		t.Errorf("the delete returned %v, want /q with its data, removed from the tree", n)
 	}
 }
 
 func TestDeleteOnceChildrenAreGone(t *testing.T) {
-	r := forest(t)
-	r.refuses(NotEmpty, "/p", remove("/p"))
+	r := newSampleRig(t)
+	r.wantRejected(NotEmpty, "/p", remove("/p"))
 	r.do(remove("/p/c"))
 	r.do(remove("/p"))
 	if r.has("/p") || r.tree.Len() != 2 {
-		t.Errorf("%d znodes are left", r.tree.Len())
+		t.Errorf("%d znodes are left, want 2", r.tree.Len())
 	}
 }
 
-// What is behind a znode must not keep the request it came in alive, nor change with it.
+// A znode must not keep the request that created it in memory.
 func TestDataIsCopied(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/a", strings.Repeat("x", DefaultDataBytes)), createWith("/b", ""))
 	a, b := r.tree.Get(path("/a")), r.tree.Get(path("/b"))
 	if len(a.Data()) != DefaultDataBytes || b.Data() != "" || r.tree.Bytes() != DefaultDataBytes {
-		t.Errorf("data of %d and %d bytes, %d together", len(a.Data()), len(b.Data()), r.tree.Bytes())
+		t.Errorf("data of %d and %d bytes, %d together, want DefaultDataBytes, 0 and DefaultDataBytes", len(a.Data()), len(b.Data()), r.tree.Bytes())
 	}
 	if a.Stat().DataLength != DefaultDataBytes || a.Path().String() != "/a" || a.Name() != "a" {
-		t.Errorf("path %s, stat %+v", a.Path(), a.Stat())
+		t.Errorf("path %s, stat %+v, want /a with DefaultDataBytes of data", a.Path(), a.Stat())
 	}
 }
 
@@ -157,36 +157,37 @@ func queueAt(p, data string) Op {
 	return QueueOp(to, data)
 }
 
-// However often a session asks, it stands in the queue once; others have places of their own, and so has what is named otherwise.
-func TestASessionStandsInAQueueOnce(t *testing.T) {
-	r := newRigByNewRules(t)
+// Repeating a queue op returns the session's existing entry. Another session or another prefix gets its own entry.
+func TestQueueOpCreatesOneEntryPerSessionAndPrefix(t *testing.T) {
+	r := newRigWithNewestRules(t)
 	r.open("ann", "bob")
-	first := r.by("ann", queueAt("/locks/a/x-", "1")).Ops[0]
+	first := r.doInSession("ann", queueAt("/locks/a/x-", "1")).Ops[0]
 	if !first.Created || first.Where().String() != "/locks/a/x-0000000000" || r.tree.Get(path("/locks/a")).Mode() != Container || r.tree.Get(path("/locks")).Mode() != Persistent {
-		t.Errorf("the first is %+v, below a %s", first, r.tree.Get(path("/locks/a")).Mode())
+		t.Errorf("the first entry is %+v below a %s, want a new x-0000000000 in a container with a persistent parent", first, r.tree.Get(path("/locks/a")).Mode())
 	}
 	z := r.Zxid()
-	if again := r.by("ann", queueAt("/locks/a/x-", "1")).Ops[0]; again.Created || again.Znode != first.Znode || r.Zxid() != z {
-		t.Errorf("asked again, it is %+v at %d", again, r.Zxid())
+	if again := r.doInSession("ann", queueAt("/locks/a/x-", "1")).Ops[0]; again.Created || again.Znode != first.Znode || r.Zxid() != z {
+		t.Errorf("the repeated op returned %+v at zxid %d, want the first entry and no change", again, r.Zxid())
 	}
-	if changed := r.by("ann", queueAt("/locks/a/x-", "2")).Ops[0]; changed.Created || changed.Where() != first.Where() || changed.Data() != "2" {
-		t.Errorf("with other data it is %+v", changed)
+	if changed := r.doInSession("ann", queueAt("/locks/a/x-", "2")).Ops[0]; changed.Created || changed.Where() != first.Where() || changed.Data() != "2" {
+		t.Errorf("the op with other data returned %+v, want the first entry with the new data", changed)
 	}
-	for _, other := range []*Result{r.by("bob", queueAt("/locks/a/x-", "1")), r.by("ann", queueAt("/locks/a/x-a", "1")), r.by("ann", queueAt("/locks/a/x", "1"))} {
+	for _, other := range []*Result{r.doInSession("bob", queueAt("/locks/a/x-", "1")), r.doInSession("ann", queueAt("/locks/a/x-a", "1")), r.doInSession("ann", queueAt("/locks/a/x", "1"))} {
 		if !other.Ops[0].Created {
-			t.Errorf("%s was there already", other.Ops[0].Where())
+			t.Errorf("the op returned the existing entry %s, want a new one", other.Ops[0].Where())
 		}
 	}
-	r.by("ann", remove("/locks/a/x-0000000000"))
-	if next := r.by("ann", queueAt("/locks/a/x-", "1")).Ops[0]; !next.Created || next.Where().String() != "/locks/a/x-0000000004" {
-		t.Errorf("the next place is %s", next.Where())
+	r.doInSession("ann", remove("/locks/a/x-0000000000"))
+	if next := r.doInSession("ann", queueAt("/locks/a/x-", "1")).Ops[0]; !next.Created || next.Where().String() != "/locks/a/x-0000000004" {
+		t.Errorf("the next entry is %s, want a new x-0000000004", next.Where())
 	}
 	old := newRig(t)
 	old.open("ann")
-	old.refusesTo(BadArguments, 0, of("ann", queueAt("/a/x-", "")))
+	old.wantTxnRejected(BadArguments, 0, sessionTxn("ann", queueAt("/a/x-", "")))
 }
 
-// An op without effect between two siblings keeps them from sharing the update of their parent.
+// Consecutive ops on siblings share one update of their parent. The result must equal that of the same ops separated by
+// no-ops, which prevent the sharing.
 func TestARunOfSiblingsChangesNoResult(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	together, apart := newVersionsRig(t, Settings{HistoryBytes: 32 << 10}), newVersionsRig(t, Settings{HistoryBytes: 32 << 10})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A create with a key and one without: of a million there are as many outcomes as are kept.
+// BenchmarkCreateOnce measures a create with and without an idempotency key. The former starts with 100,000 stored outcomes.
 func BenchmarkCreateOnce(b *testing.B) {
 	data := strings.Repeat("y", 256)
 	for _, keyed := range []bool{false, true} {
@@ -25,7 +25,7 @@ func BenchmarkCreateOnce(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if keyed {
-					k := uint64(i) * 0x9e3779b97f4a7c15 // a hash is as good as chance
+					k := uint64(i) * 0x9e3779b97f4a7c15 // Spread the keys as a hash would.
 					for at := range 8 {
 						create.Once.Key[at] = byte(k >> (8 * at))
 					}
@@ -36,7 +36,7 @@ func BenchmarkCreateOnce(b *testing.B) {
 	}
 }
 
-// The same transaction again.
+// BenchmarkReplay measures a repeated transaction with the same idempotency key.
 func BenchmarkReplay(b *testing.B) {
 	r := &rig{b, NewMachine()}
 	for i := range 100_000 {
@@ -48,12 +48,12 @@ func BenchmarkReplay(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if res := r.Apply(txn); !res.Replayed {
-			b.Fatal("it is done again")
+			b.Fatal("the transaction was applied again, want a replay")
 		}
 	}
 }
 
-// All that one transaction may delete.
+// BenchmarkDeleteTree deletes the largest subtree that one transaction may delete.
 func BenchmarkDeleteTree(b *testing.B) {
 	r := &rig{b, NewMachine()}
 	b.ReportAllocs()
@@ -75,7 +75,7 @@ func BenchmarkDeleteTree(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/MaxTreeDelete, "ns/znode")
 }
 
-// A state and the first write behind it, which copies what they share, where nothing goes of itself and where everything does.
+// BenchmarkState measures State and the copy-on-write of the next write, with and without TTLs on all znodes.
 func BenchmarkState(b *testing.B) {
 	for _, due := range []bool{false, true} {
 		b.Run(fmt.Sprintf("due=%t", due), func(b *testing.B) {
@@ -83,7 +83,7 @@ func BenchmarkState(b *testing.B) {
 			for i := range 10_000 {
 				op := create(fmt.Sprint("/", i))
 				if due {
-					op = brief(fmt.Sprint("/", i), 1000)
+					op = createWithTTL(fmt.Sprint("/", i), 1000)
 				}
 				r.do(op)
 			}
@@ -97,7 +97,7 @@ func BenchmarkState(b *testing.B) {
 	}
 }
 
-// What a member does with half a million outcomes when it starts.
+// BenchmarkIndexOutcomes measures how long a starting member takes to index MaxOutcomes outcomes.
 func BenchmarkIndexOutcomes(b *testing.B) {
 	r := &rig{b, NewMachine()}
 	txn := transaction([]Op{check("/")})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// One set that fires the one-shot watches of 5,000 sessions.
+// BenchmarkFanOut measures one set that fires the one-shot watches of 5,000 sessions.
 func BenchmarkFanOut(b *testing.B) {
 	const sessions = 5000
 	r := &rig{b, NewMachine()}
@@ -14,7 +14,7 @@ func BenchmarkFanOut(b *testing.B) {
 	for i := range sessions {
 		name := fmt.Sprint("session ", i)
 		r.open(name)
-		watches = append(watches, of(name, watch("/", DataWatch)))
+		watches = append(watches, sessionTxn(name, watch("/", DataWatch)))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -26,13 +26,13 @@ func BenchmarkFanOut(b *testing.B) {
 		b.StartTimer()
 		mustApply(b, r.Machine, transaction([]Op{set("/", "x")}))
 		if n := len(r.record.Told); n != sessions || r.sessions.NumWatches() != 0 {
-			b.Fatalf("%d are told", n)
+			b.Fatalf("%d sessions were notified, want all of them and no remaining watch", n)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/sessions, "ns/watch")
 }
 
-// A session is closed that has all the ephemerals there can be.
+// BenchmarkCloseSession closes a session with LegacySessionEphemerals ephemerals.
 func BenchmarkCloseSession(b *testing.B) {
 	r := &rig{b, NewMachine()}
 	r.do(create("/service"))
@@ -46,17 +46,17 @@ func BenchmarkCloseSession(b *testing.B) {
 		b.StartTimer()
 		mustApply(b, r.Machine, transaction([]Op{CloseSessionOp(key(name))}))
 		if r.tree.Len() != 2 {
-			b.Fatal("something is left")
+			b.Fatal("ephemerals remain after the session was closed")
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/LegacySessionEphemerals, "ns/znode")
 }
 
-// fill gives a session all the ephemerals it can have.
+// fill creates LegacySessionEphemerals ephemerals for a session.
 func fill(b *testing.B, m *Machine, name string) {
-	txn := of(name)
+	txn := sessionTxn(name)
 	for i := range LegacySessionEphemerals {
-		txn.Ops = append(txn.Ops, fleeting(fmt.Sprintf("/service/%s-instance-%05d", name, i)))
+		txn.Ops = append(txn.Ops, createEphemeral(fmt.Sprintf("/service/%s-instance-%05d", name, i)))
 		if len(txn.Ops) == LegacyTxnOps || i == LegacySessionEphemerals-1 {
 			mustApply(b, m, txn)
 			txn.Ops = txn.Ops[:0]
@@ -64,7 +64,7 @@ func fill(b *testing.B, m *Machine, name string) {
 	}
 }
 
-// What znodes without data take in memory, of nobody and of a session.
+// BenchmarkMemory reports the heap usage of persistent and ephemeral znodes without data.
 func BenchmarkMemory(b *testing.B) {
 	for _, kind := range []string{"persistent", "ephemeral"} {
 		b.Run(kind, func(b *testing.B) {
@@ -84,7 +84,7 @@ func BenchmarkMemory(b *testing.B) {
 						r.do(create(fmt.Sprintf("/service/%s-instance-%05d", name, j)))
 					}
 				}
-				r.history = History{} // which is bounded, and not theirs
+				r.history = History{} // The history has its own limit, so exclude it.
 				r.Machine = FromState(r.State())
 				b.ReportMetric(float64(liveHeap()-before)/(sessions*LegacySessionEphemerals), "heap-B/znode")
 				runtime.KeepAlive(r)
@@ -93,25 +93,26 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-// Setting a one-shot watch and having it fire, a session and a watch at a time.
+// BenchmarkWatchAndFire adds and fires a single one-shot watch.
 func BenchmarkWatchAndFire(b *testing.B) {
 	r := &rig{b, NewMachine()}
 	r.open("ann")
 	b.ReportAllocs()
 	set := transaction([]Op{set("/", "x")})
 	for b.Loop() {
-		mustApply(b, r.Machine, of("ann", watch("/", DataWatch)))
+		mustApply(b, r.Machine, sessionTxn("ann", watch("/", DataWatch)))
 		mustApply(b, r.Machine, set)
 	}
 }
 
-// A set deep down, with as many watches elsewhere as there are levels above it to look for recursive ones.
+// BenchmarkSetAmongWatches sets a deep znode, whose ancestors must be searched for recursive watches, among 1,000
+// unrelated watches.
 func BenchmarkSetAmongWatches(b *testing.B) {
 	r := &rig{b, NewMachine()}
 	for i := range 1000 {
 		name := fmt.Sprint("session ", i)
 		r.open(name)
-		r.by(name, watch(fmt.Sprint("/elsewhere/", i), ExistsWatch))
+		r.doInSession(name, watch(fmt.Sprint("/elsewhere/", i), ExistsWatch))
 	}
 	r.do(create("/a"), create("/a/b"), create("/a/b/c"), create("/a/b/c/d"))
 	txn := transaction([]Op{set("/a/b/c/d", "x")})
@@ -121,7 +122,7 @@ func BenchmarkSetAmongWatches(b *testing.B) {
 	}
 }
 
-// What a member reads of the last 100,000 transactions when a stream begins at their start.
+// BenchmarkHistoryAfter reads a full history from its start.
 func BenchmarkHistoryAfter(b *testing.B) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
@@ -135,7 +136,7 @@ func BenchmarkHistoryAfter(b *testing.B) {
 			n++
 		}
 		if n != MaxHistoryRecords {
-			b.Fatalf("%d records", n)
+			b.Fatalf("read %d records, want MaxHistoryRecords", n)
 		}
 	}
 	b.ReportMetric(float64(h.Bytes())/MaxHistoryRecords, "B/record")

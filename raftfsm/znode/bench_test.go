@@ -12,8 +12,8 @@ import (
 // perDir is how many children a directory of a benchmark's tree has.
 const perDir = 1000
 
-// grove is a machine with n znodes of 256 bytes in directories of perDir, and their paths in an order of chance.
-func grove(b *testing.B, n int) (*Machine, []Path) {
+// newBenchMachine returns a machine with n znodes of 256 bytes in directories of perDir, and their paths in random order.
+func newBenchMachine(b *testing.B, n int) (*Machine, []Path) {
 	b.Helper()
 	m, data := NewMachine(), strings.Repeat("x", 256)
 	paths := make([]Path, 0, n)
@@ -37,7 +37,7 @@ func grove(b *testing.B, n int) (*Machine, []Path) {
 // sizes runs bench at both sizes of tree.
 func sizes(b *testing.B, bench func(*testing.B, *Machine, []Path)) {
 	for _, n := range []int{100_000, 1_000_000} {
-		m, paths := grove(b, n)
+		m, paths := newBenchMachine(b, n)
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			b.ReportAllocs()
 			bench(b, m, paths)
@@ -47,7 +47,7 @@ func sizes(b *testing.B, bench func(*testing.B, *Machine, []Path)) {
 
 func mustApply(b *testing.B, m *Machine, txn *Txn) {
 	if r := m.Apply(txn); r.Code != OK {
-		b.Fatalf("%s", r.Code)
+		b.Fatalf("Apply() = %s, want ok", r.Code)
 	}
 }
 
@@ -60,7 +60,7 @@ func BenchmarkSet(b *testing.B) {
 	})
 }
 
-// A state is given out after every 64 transactions, as it is after every entry of the log.
+// BenchmarkSetWithStates calls State after every 64 transactions, as a member does after every log entry.
 func BenchmarkSetWithStates(b *testing.B) {
 	data := strings.Repeat("y", 256)
 	sizes(b, func(b *testing.B, m *Machine, paths []Path) {
@@ -91,13 +91,13 @@ func BenchmarkGet(b *testing.B) {
 		s := m.State()
 		for i := 0; b.Loop(); i++ {
 			if s.Tree.Get(paths[i%len(paths)]) == nil {
-				b.Fatal("not found")
+				b.Fatal("Get() = nil for an existing znode")
 			}
 		}
 	})
 }
 
-// A page of 100 children from the middle of a directory.
+// BenchmarkChildren lists a page of 100 children from the middle of a directory.
 func BenchmarkChildren(b *testing.B) {
 	sizes(b, func(b *testing.B, m *Machine, paths []Path) {
 		s := m.State()
@@ -109,13 +109,13 @@ func BenchmarkChildren(b *testing.B) {
 				}
 			}
 			if n != 100 {
-				b.Fatalf("%d children", n)
+				b.Fatalf("%d children, want 100", n)
 			}
 		}
 	})
 }
 
-// countingWriter counts what an encoding is large.
+// countingWriter counts and discards the bytes written to it.
 type countingWriter struct{ n int64 }
 
 func (w *countingWriter) Write(b []byte) (int, error) {
@@ -124,7 +124,7 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 }
 
 func BenchmarkEncodeState(b *testing.B) {
-	m, paths := grove(b, 1_000_000)
+	m, paths := newBenchMachine(b, 1_000_000)
 	s := m.State()
 	for b.Loop() {
 		var w countingWriter
@@ -136,9 +136,9 @@ func BenchmarkEncodeState(b *testing.B) {
 	}
 }
 
-// What a member does when it starts, and what a znode takes in memory then.
+// BenchmarkDecodeState measures loading a snapshot, and reports the heap usage per znode afterwards.
 func BenchmarkDecodeState(b *testing.B) {
-	m, _ := grove(b, 1_000_000)
+	m, _ := newBenchMachine(b, 1_000_000)
 	s := m.State()
 	count := s.Tree.Len()
 	var encoded bytes.Buffer
@@ -163,7 +163,7 @@ func BenchmarkDecodeState(b *testing.B) {
 
 func liveHeap() int64 {
 	runtime.GC()
-	runtime.GC() // what pools held goes with the second
+	runtime.GC() // The second collection empties the pools.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)

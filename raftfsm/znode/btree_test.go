@@ -143,7 +143,7 @@ func TestPackingChangesNoResult(t *testing.T) {
 	defer reader.Wait()
 	reader.Go(func() {
 		if err := before.Encode(io.Discard); err != nil { // This lets the race detector check the copy-on-write.
-			t.Error(err)
+			t.Errorf("Encode() failed: %v", err)
 		}
 	})
 	for range 3000 {
@@ -153,7 +153,7 @@ func TestPackingChangesNoResult(t *testing.T) {
 			txn.Ops = append(txn.Ops, pick(rng, PutOp(p, "new"), PutOp(p, "new"), DeleteOp(p), CreateOp(p.Child("c"), "", Persistent), CreateOp(p, "", Persistent)))
 		}
 		if a, b := r.Apply(txn), loaded.Apply(txn); a.Code != b.Code || r.Digest() != loaded.Digest() {
-			t.Fatalf("%+v: codes %s and %s, digests %s and %s", txn.Ops, a.Code, b.Code, r.Digest(), loaded.Digest())
+			t.Fatalf("%+v: codes %s and %s, digests %s and %s, want the same on both machines", txn.Ops, a.Code, b.Code, r.Digest(), loaded.Digest())
 		}
 	}
 	for _, change := range []func(*Machine){func(*Machine) {}, func(m *Machine) { m.Restore(before) }, func(m *Machine) { m.SetSettings(Settings{}) }} {
@@ -186,7 +186,7 @@ func TestPackedLeavesUseFewObjectsAndReleaseObsoleteRecords(t *testing.T) {
 	}
 	check("after the creations")
 	if objects := int64(heap().HeapObjects - empty.HeapObjects); objects > znodes/2 {
-		t.Errorf("%d znodes use %d objects", znodes, objects)
+		t.Errorf("%d znodes use %d objects, want at most half as many", znodes, objects)
 	}
 	for i := range znodes {
 		switch p := packedPath(i * 7919 % znodes); {

@@ -13,10 +13,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// raw is a znode as bytes.
+// raw is an encoded znode.
 type raw []byte
 
-// leaf is a znode without children; dir "=" is that of the znode before.
+// leaf encodes a znode without children. The dir "=" means the directory of the previous znode.
 func leaf(dir, name, data string, czxid uint64) raw {
 	var b []byte
 	if dir == "=" {
@@ -27,7 +27,7 @@ func leaf(dir, name, data string, czxid uint64) raw {
 	return appendNums(appendString(appendString(b, name), data), czxid, 1)
 }
 
-// set is the znode with the numbers of a set. Call it before more.
+// set appends the fields of a modified znode. Call it before more.
 func (r raw) set(mzxid, version uint64) raw {
 	r[0] |= flagModified
 	return appendNums(r, mzxid, 1, version)
@@ -38,18 +38,18 @@ func (r raw) more(pzxid, created, children uint64) raw {
 	return appendNums(r, pzxid, created, children, 0)
 }
 
-// acl is the znode, with more, after its ACL was set so often.
+// acl sets the znode's aversion. Call it directly after more.
 func (r raw) acl(aversion byte) raw {
 	r[len(r)-1] = aversion
 	return r
 }
 
-// sealed puts a correct checksum behind b.
+// sealed returns b followed by its checksum.
 func sealed(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, castagnoli))
 }
 
-// crafted is a state of version 1.
+// crafted encodes a state in format 1.
 func crafted(zxid, count uint64, nodes ...raw) []byte {
 	b := append([]byte(stateMagic), 1, sectionMeta)
 	b = append(appendNums(b, zxid, 1, count), sectionZnodes)
@@ -59,8 +59,8 @@ func crafted(zxid, count uint64, nodes ...raw) []byte {
 	return sealed(append(b, sectionEnd))
 }
 
-// Bytes with a correct checksum that no Encode writes. The first of each group is right, so that it is the difference
-// that is refused. Each is tried in all versions of the format: they differ in what follows the znodes.
+// The decoder accepts valid trees, and rejects invalid ones even if the checksum is correct. Each group starts with a
+// valid case to compare with. Every case runs in formats 1 to 3, which differ in the sections after the znodes.
 func TestCraftedStates(t *testing.T) {
 	root := func(children uint64) raw { return leaf("=", "", "", 0).more(9, children, children) }
 	a := func() raw { return leaf("=", "a", "", 1) }
@@ -73,8 +73,8 @@ func TestCraftedStates(t *testing.T) {
 		{"no root", false, crafted(9, 0)},
 		{"another znode in the root's place", false, crafted(9, 1, a())},
 		{"the root twice", false, crafted(9, 2, root(1), leaf("=", "", "", 0))},
-		{"fewer znodes than said", false, crafted(9, 2, root(0))},
-		{"more znodes than said", false, crafted(9, 1, root(1), a())},
+		{"fewer znodes than declared", false, crafted(9, 2, root(0))},
+		{"more znodes than declared", false, crafted(9, 1, root(1), a())},
 
 		{"parent and child", true, crafted(9, 3, root(1), a().more(2, 1, 1), leaf("/a", "b", "", 2))},
 		{"no parent", false, crafted(9, 3, root(1), a(), leaf("/b", "b", "", 2))},
@@ -82,7 +82,7 @@ func TestCraftedStates(t *testing.T) {
 		{"a child too few", false, crafted(9, 3, root(1), a().more(2, 2, 2), leaf("/a", "b", "", 2))},
 		{"a child too many", false, crafted(9, 3, root(1), a(), leaf("/a", "b", "", 2))},
 		{"a child with another's parent", false, crafted(9, 4, root(2), a().more(2, 1, 1), leaf("=", "b", "", 1), leaf("/b", "x", "", 2))},
-		{"a parent of none that are here", false, crafted(9, 2, root(1), a().more(2, 1, 1))},
+		{"a parent whose children are missing", false, crafted(9, 2, root(1), a().more(2, 1, 1))},
 		{"more children than ever created", false, crafted(9, 3, root(1), a().more(2, 0, 1), leaf("/a", "b", "", 2))},
 		{"children that add up by overflow", false, crafted(9, 3, root(2),
 			a().more(2, math.MaxUint64, math.MaxUint64), leaf("=", "b", "", 1).more(2, 1, 1))},
@@ -108,14 +108,14 @@ func TestCraftedStates(t *testing.T) {
 		{"larger data", false, crafted(9, 1, leaf("=", "", strings.Repeat("x", DefaultDataBytes+1), 0))},
 
 		{"set", true, crafted(9, 2, root(1), a().set(2, 1))},
-		{"set when it was made", true, crafted(9, 2, root(1), a().set(1, 1))},
-		{"set before it was made", false, crafted(9, 2, root(1), leaf("=", "a", "", 3).set(2, 1))},
+		{"set when it was created", true, crafted(9, 2, root(1), a().set(1, 1))},
+		{"set before it was created", false, crafted(9, 2, root(1), leaf("=", "a", "", 3).set(2, 1))},
 		{"set at a version of 0", false, crafted(9, 2, root(1), a().set(2, 0))},
 		{"set at a version below 0", false, crafted(9, 2, root(1), a().set(2, math.MaxUint64))},
 		{"set in the future", false, crafted(9, 2, root(1), a().set(10, 1))},
-		{"made now", true, crafted(9, 2, root(1), leaf("=", "a", "", 9))},
-		{"made in the future", false, crafted(9, 2, root(1), leaf("=", "a", "", 10))},
-		{"children from before it was made", false, crafted(9, 2, root(1), leaf("=", "a", "", 3).more(2, 1, 0))},
+		{"created now", true, crafted(9, 2, root(1), leaf("=", "a", "", 9))},
+		{"created in the future", false, crafted(9, 2, root(1), leaf("=", "a", "", 10))},
+		{"children from before it was created", false, crafted(9, 2, root(1), leaf("=", "a", "", 3).more(2, 1, 0))},
 		{"children from the future", false, crafted(9, 2, root(1), a().more(10, 1, 0))},
 
 		{"an ACL was set", true, crafted(9, 2, root(1), a().more(1, 0, 0).acl(3))},
@@ -143,29 +143,29 @@ func TestCraftedStates(t *testing.T) {
 			versionTwo, versionThree = sealed(versionTwo[:len(versionTwo)-4]), sealed(versionThree[:len(versionThree)-4])
 		}
 		if !tt.ok {
-			refusesBytes(t, old, "%s, in version 1", tt.name)
-			refusesBytes(t, versionTwo, "%s, in version 2", tt.name)
-			refusesBytes(t, versionThree, "%s, in version 3", tt.name)
+			wantCorrupt(t, old, "%s, in version 1", tt.name)
+			wantCorrupt(t, versionTwo, "%s, in version 2", tt.name)
+			wantCorrupt(t, versionThree, "%s, in version 3", tt.name)
 			continue
 		}
 		for _, b := range [][]byte{old, versionTwo, versionThree} {
 			if s, err := DecodeState(bytes.NewReader(b)); err != nil {
-				t.Errorf("%s: %v", tt.name, err)
+				t.Errorf("%s: DecodeState() failed: %v", tt.name, err)
 			} else if !bytes.Equal(encode(t, s), versionThree) {
-				t.Errorf("%s: written again, the bytes differ", tt.name)
+				t.Errorf("%s: encoding the decoded state produced different bytes", tt.name)
 			}
 		}
 	}
 }
 
-// Whatever is accepted is a state: every znode is found where it says, with the children it says, and written out and
-// read again it is the same. The checksum is put right, or nothing but Encode's own bytes would get past it.
+// An accepted state is consistent, survives a round trip and supports further writes. Each input gets a correct
+// checksum, so that it reaches the rest of the decoder.
 func FuzzDecodeState(f *testing.F) {
 	for _, b := range [][]byte{
 		goldenACLs(f).encoded(), goldenHistory(f).encoded(), newRig(f).encoded(), goldenSessions(f).encoded(), goldenOutcomes(f).encoded(), golden(f, "testdata/state-v1.hex"),
 		golden(f, "testdata/state-v2.hex"),
 		parts{live: [][]byte{live("ann", 2, 100, 7)}, ended: [][]byte{dead("bob", 3, 1, 6, 7)}, watches: [][]byte{watching(2, 1, "/")},
-			floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, happened(3, "/a"), 2, 0)), part(5, 5, 0)}}.bytes(),
+			floor: 3, chunks: [][]byte{part(3, 5, 1, record(2, 1, rawEvent(3, "/a"), 2, 0)), part(5, 5, 0)}}.bytes(),
 	} {
 		f.Add(b[:len(b)-4])
 	}
@@ -173,37 +173,37 @@ func FuzzDecodeState(f *testing.F) {
 		s, err := DecodeState(bytes.NewReader(sealed(body)))
 		if err != nil {
 			if !errors.Is(err, ErrCorruptState) {
-				t.Fatalf("an error that is not about the bytes: %v", err)
+				t.Fatalf("DecodeState() = %v, want ErrCorruptState", err)
 			}
 			return
 		}
 		for n := range s.Tree.All() {
 			if s.Tree.Get(n.Path()) != n {
-				t.Fatalf("%s is not found", n.Path())
+				t.Fatalf("Get(%s) does not return the znode that All() yields", n.Path())
 			}
 			if got := len(names(s.Tree.Children(n.Path(), ""))); int64(got) != n.NumChildren() {
-				t.Fatalf("%s says it has %d children, there are %d", n.Path(), n.NumChildren(), got)
+				t.Fatalf("%s: NumChildren() = %d, but Children() yields %d", n.Path(), n.NumChildren(), got)
 			}
 		}
-		consistent(t, &s.History)
+		checkHistory(t, &s.History)
 		first := encode(t, s)
 		again := decode(t, first)
 		if !bytes.Equal(encode(t, again), first) || again.Zxid != s.Zxid || again.Time != s.Time {
-			t.Fatal("a second writing differs from the first")
+			t.Fatal("the state changed in a round trip")
 		}
 		r := &rig{t, FromState(s)}
 		r.wantCounts()
-		goOn(r, &rig{t, FromState(again)})
+		checkEqualAfterMoreWrites(r, &rig{t, FromState(again)})
 		for n := range s.Tree.All() {
 			if m := again.Tree.Get(n.Path()); m == nil || m.Stat() != n.Stat() || m.Data() != n.Data() {
-				t.Fatalf("%s reads back as %+v", n.Path(), m)
+				t.Fatalf("%s reads back as %+v, want %+v", n.Path(), m, n)
 			}
 		}
 	})
 }
 
-// goOn ends every session of two equal machines, changes the root, and finds them equal again.
-func goOn(a, b *rig) {
+// checkEqualAfterMoreWrites ends every session of two equal machines, changes the root, and compares them again.
+func checkEqualAfterMoreWrites(a, b *rig) {
 	a.Helper()
 	var owners []Owner
 	for s := range a.State().Sessions.All(0) {
@@ -219,43 +219,43 @@ func goOn(a, b *rig) {
 		}
 	}
 	if a.sessions.Len() != 0 || a.sessions.NumEphemerals() != 0 || a.sessions.NumWatches() != 0 || len(a.usage) != 0 {
-		a.Fatal("sessions leave something behind")
+		a.Fatal("sessions, ephemerals, watches or usage counts remain after all sessions ended")
 	}
 	if !bytes.Equal(a.encoded(), b.encoded()) {
-		a.Fatal("written and read, a machine goes another way")
+		a.Fatal("the reloaded machine diverged from the original")
 	}
 }
 
-// remembered is an outcome in a crafted state. Its last number is the length of the body.
-func remembered(zxid, due, owner uint64, body ...[]byte) []byte {
+// rawOutcome encodes a stored outcome. Its last number is the length of the body.
+func rawOutcome(zxid, due, owner uint64, body ...[]byte) []byte {
 	b := slices.Concat(body...)
 	whole := appendNums(make([]byte, 32), zxid, due, owner, uint64(len(b)))
 	return appendString(nil, string(append(whole, b...)))
 }
 
-// done is the body of n ops that were carried out.
-func done(n uint64, ops ...[]byte) []byte {
+// successBody encodes the outcome of n successful ops.
+func successBody(n uint64, ops ...[]byte) []byte {
 	return append(appendNums([]byte{byte(OK)}, n), slices.Concat(ops...)...)
 }
 
-// refusal is the body of n ops of which the one at failed was refused.
+// refusal encodes the outcome of n ops, of which the one at index failed was rejected.
 func refusal(code Code, n, failed uint64, op []byte) []byte {
 	return append(appendNums([]byte{byte(code)}, n, failed), op...)
 }
 
-// said is the result of an op: flags, what a load did, and what the flags say follows.
-func said(flags byte, loaded Loaded, follows ...[]byte) []byte {
+// rawOpResult encodes the result of an op: the flags, the effect of a load, and the fields that the flags announce.
+func rawOpResult(flags byte, loaded Loaded, follows ...[]byte) []byte {
 	return append([]byte{flags, byte(loaded)}, slices.Concat(follows...)...)
 }
 
 func nums(n ...uint64) []byte { return appendNums(nil, n...) }
 func text(s string) []byte    { return appendString(nil, s) }
 
-// Outcomes, and znodes that go of themselves, with a correct checksum that no Encode writes. The first of each group is right.
+// The decoder accepts valid outcomes, containers and TTL znodes, and rejects invalid ones even if the checksum is correct.
 func TestCraftedOutcomes(t *testing.T) {
 	const due = OutcomeTime + 50
-	nothing, stat := said(0, 0), nums(1, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 1)
-	one := func(body []byte) parts { return parts{outcomes: [][]byte{remembered(5, due, 0, body)}} }
+	nothing, stat := rawOpResult(0, 0), nums(1, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 1)
+	one := func(body []byte) parts { return parts{outcomes: [][]byte{rawOutcome(5, due, 0, body)}} }
 	znode := func(n raw) parts { return parts{nodes: []raw{n}} }
 	a := func() raw { return leaf("=", "a", "", 4).more(4, 0, 0) }
 	ann := live("ann", 2, 100, 7)
@@ -264,111 +264,111 @@ func TestCraftedOutcomes(t *testing.T) {
 		ok   bool
 		parts
 	}{
-		{"nothing is kept", true, parts{}},
-		{"one", true, one(done(1, nothing))},
-		{"two", true, parts{outcomes: [][]byte{remembered(5, due, 0, done(1, nothing)), remembered(4, due, 0, done(1, nothing))}}},
-		{"out of order", false, parts{outcomes: [][]byte{remembered(5, due, 0, done(1, nothing)), remembered(5, due-1, 0, done(1, nothing))}}},
-		{"of the newest zxid", true, parts{outcomes: [][]byte{remembered(9, due, 9, done(1, nothing))}}},
-		{"of a future zxid", false, parts{outcomes: [][]byte{remembered(10, due, 0, done(1, nothing))}}},
-		{"of no zxid", false, parts{outcomes: [][]byte{remembered(0, due, 0, done(1, nothing))}}},
-		{"of a session that came later", false, parts{outcomes: [][]byte{remembered(5, due, 6, done(1, nothing))}}},
-		{"kept as long as can be", true, parts{outcomes: [][]byte{remembered(5, OutcomeTime+100, 0, done(1, nothing))}}},
-		{"kept for longer", false, parts{outcomes: [][]byte{remembered(5, OutcomeTime+101, 0, done(1, nothing))}}},
-		{"kept from the first moment", true, parts{outcomes: [][]byte{remembered(5, OutcomeTime, 0, done(1, nothing))}}},
-		{"kept from before time", false, parts{outcomes: [][]byte{remembered(5, OutcomeTime-1, 0, done(1, nothing))}}},
-		{"kept for a time below 0", false, parts{outcomes: [][]byte{remembered(5, math.MaxUint64, 0, done(1, nothing))}}},
+		{"no outcomes", true, parts{}},
+		{"one", true, one(successBody(1, nothing))},
+		{"two", true, parts{outcomes: [][]byte{rawOutcome(5, due, 0, successBody(1, nothing)), rawOutcome(4, due, 0, successBody(1, nothing))}}},
+		{"out of order", false, parts{outcomes: [][]byte{rawOutcome(5, due, 0, successBody(1, nothing)), rawOutcome(5, due-1, 0, successBody(1, nothing))}}},
+		{"of the newest zxid", true, parts{outcomes: [][]byte{rawOutcome(9, due, 9, successBody(1, nothing))}}},
+		{"of a future zxid", false, parts{outcomes: [][]byte{rawOutcome(10, due, 0, successBody(1, nothing))}}},
+		{"of no zxid", false, parts{outcomes: [][]byte{rawOutcome(0, due, 0, successBody(1, nothing))}}},
+		{"of a session that came later", false, parts{outcomes: [][]byte{rawOutcome(5, due, 6, successBody(1, nothing))}}},
+		{"kept as long as the limit allows", true, parts{outcomes: [][]byte{rawOutcome(5, OutcomeTime+100, 0, successBody(1, nothing))}}},
+		{"kept for longer", false, parts{outcomes: [][]byte{rawOutcome(5, OutcomeTime+101, 0, successBody(1, nothing))}}},
+		{"kept from the first moment", true, parts{outcomes: [][]byte{rawOutcome(5, OutcomeTime, 0, successBody(1, nothing))}}},
+		{"stored before time 0", false, parts{outcomes: [][]byte{rawOutcome(5, OutcomeTime-1, 0, successBody(1, nothing))}}},
+		{"kept for a time below 0", false, parts{outcomes: [][]byte{rawOutcome(5, math.MaxUint64, 0, successBody(1, nothing))}}},
 		{"too short to be one", false, parts{outcomes: [][]byte{text("short")}}},
 		{"of no bytes", false, parts{outcomes: [][]byte{text("")}}},
-		{"of a body longer than it is", false, parts{outcomes: [][]byte{text(string(appendNums(make([]byte, 32), 5, due, 0, 9)))}}},
+		{"a body shorter than declared", false, parts{outcomes: [][]byte{text(string(appendNums(make([]byte, 32), 5, due, 0, 9)))}}},
 		{"of a body of more than memory holds", false, parts{outcomes: [][]byte{text(string(appendNums(make([]byte, 32), 5, due, 0, math.MaxUint64)))}}},
-		{"of more bytes than one has", false, one(done(1, said(keptFound|keptData, 0, stat, text(strings.Repeat("x", maxOneOutcomeBytes)))))},
+		{"an oversized outcome", false, one(successBody(1, rawOpResult(keptFound|keptData, 0, stat, text(strings.Repeat("x", maxOneOutcomeBytes)))))},
 
 		{"no body", false, one(nil)},
-		{"no ops", false, one(done(0))},
-		{"fewer ops than said", false, one(done(2, nothing))},
-		{"more ops than said", false, one(done(1, nothing, nothing))},
-		{"as many ops as can be", true, one(done(MaxKeyedTxnWork, bytes.Repeat(nothing, MaxKeyedTxnWork)))},
-		{"more ops than can be", false, one(done(MaxKeyedTxnWork+1, bytes.Repeat(nothing, MaxKeyedTxnWork+1)))},
+		{"no ops", false, one(successBody(0))},
+		{"fewer ops than declared", false, one(successBody(2, nothing))},
+		{"more ops than declared", false, one(successBody(1, nothing, nothing))},
+		{"as many ops as the limit allows", true, one(successBody(MaxKeyedTxnWork, bytes.Repeat(nothing, MaxKeyedTxnWork)))},
+		{"too many ops", false, one(successBody(MaxKeyedTxnWork+1, bytes.Repeat(nothing, MaxKeyedTxnWork+1)))},
 		{"an unknown code", false, one(refusal(codes, 1, 0, nothing))},
 		{"a refusal", true, one(refusal(codes-1, 3, 2, nothing))},
 		{"a refusal of an op that is not there", false, one(refusal(NoNode, 3, 3, nothing))},
 		{"a refusal of an op far away", false, one(refusal(NoNode, 3, math.MaxUint64, nothing))},
-		{"a refusal for being taken back", false, one(refusal(RolledBack, 3, 2, nothing))},
-		{"a refusal and more", false, one(refusal(NoNode, 3, 2, append(nothing, 0)))},
-		{"a refusal that says nothing", false, one(refusal(NoNode, 3, 2, nil))},
+		{"a refusal with the code RolledBack", false, one(refusal(RolledBack, 3, 2, nothing))},
+		{"a refusal with trailing bytes", false, one(refusal(NoNode, 3, 2, append(nothing, 0)))},
+		{"a refusal without a result", false, one(refusal(NoNode, 3, 2, nil))},
 
-		{"what a load did", true, one(done(1, said(0, numLoaded-1)))},
-		{"what no load does", false, one(done(1, said(0, numLoaded)))},
-		{"a znode", true, one(done(1, said(keptFound|keptCreated, 0, stat)))},
-		{"a znode as old as can be", true, one(done(1, said(keptFound, 0, nums(5, 5, 5), stat[3:])))},
-		{"a znode older than can be", false, one(done(1, said(keptFound, 0, nums(6, 0, 0), stat[3:])))},
-		{"a znode set before time", false, one(done(1, said(keptFound, 0, nums(5, 6, 0), stat[3:])))},
-		{"a znode cut short", false, one(done(1, said(keptFound, 0, stat[:8])))},
-		{"made and not found", false, one(done(1, said(keptCreated, 0)))},
-		{"data of what is not found", false, one(done(1, said(keptData, 0, text("x"))))},
-		{"data", true, one(done(1, said(keptFound|keptData, 0, stat, text("x"))))},
-		{"data cut short", false, one(done(1, said(keptFound|keptData, 0, stat, nums(9), []byte("x"))))},
-		{"names", true, one(done(1, said(keptFound|keptNames, 0, stat, nums(2), text("b"), text("c"))))},
-		{"names of what is not found", false, one(done(1, said(keptNames, 0, nums(0))))},
-		{"fewer names than said", false, one(done(1, said(keptFound|keptNames, 0, stat, nums(2), text("b"))))},
-		{"more names than memory holds", false, one(done(1, said(keptFound|keptNames, 0, stat, nums(math.MaxUint64), text("b"))))},
-		{"a number", true, one(done(1, said(keptFound|keptNumber, 0, text("0000000007"), stat)))},
-		{"a number of what is not found", false, one(done(1, said(keptNumber, 0, text("0000000007"))))},
-		{"a number longer than numbers are", false, one(done(1, said(keptFound|keptNumber, 0, text(strings.Repeat("0", 21)), stat)))},
-		{"elsewhere", true, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/a"))))},
-		{"elsewhere at the root", true, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/"))))},
-		{"elsewhere at no path", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("a"))))},
-		{"elsewhere at an empty path", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(""))))},
-		{"elsewhere with a slash behind", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/a/"))))},
-		{"elsewhere too far", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(long(MaxPathBytes+1)))))},
-		{"a session", true, one(done(1, said(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 32))))},
-		{"a session without its seal", false, one(done(1, said(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 31))))},
-		{"how many were deleted", true, one(done(1, said(keptDeleted|keptFound, 0, stat, nums(3))))},
-		{"how many were deleted, not said", false, one(done(1, said(keptDeleted|keptFound, 0, stat)))},
+		{"a valid load effect", true, one(successBody(1, rawOpResult(0, numLoaded-1)))},
+		{"an unknown load effect", false, one(successBody(1, rawOpResult(0, numLoaded)))},
+		{"a znode", true, one(successBody(1, rawOpResult(keptFound|keptCreated, 0, stat)))},
+		{"a znode as old as the limit allows", true, one(successBody(1, rawOpResult(keptFound, 0, nums(5, 5, 5), stat[3:])))},
+		{"a znode created before zxid 0", false, one(successBody(1, rawOpResult(keptFound, 0, nums(6, 0, 0), stat[3:])))},
+		{"a znode set before zxid 0", false, one(successBody(1, rawOpResult(keptFound, 0, nums(5, 6, 0), stat[3:])))},
+		{"a znode cut short", false, one(successBody(1, rawOpResult(keptFound, 0, stat[:8])))},
+		{"created and not found", false, one(successBody(1, rawOpResult(keptCreated, 0)))},
+		{"data without the found flag", false, one(successBody(1, rawOpResult(keptData, 0, text("x"))))},
+		{"data", true, one(successBody(1, rawOpResult(keptFound|keptData, 0, stat, text("x"))))},
+		{"data cut short", false, one(successBody(1, rawOpResult(keptFound|keptData, 0, stat, nums(9), []byte("x"))))},
+		{"names", true, one(successBody(1, rawOpResult(keptFound|keptNames, 0, stat, nums(2), text("b"), text("c"))))},
+		{"names without the found flag", false, one(successBody(1, rawOpResult(keptNames, 0, nums(0))))},
+		{"fewer names than declared", false, one(successBody(1, rawOpResult(keptFound|keptNames, 0, stat, nums(2), text("b"))))},
+		{"more names than memory holds", false, one(successBody(1, rawOpResult(keptFound|keptNames, 0, stat, nums(math.MaxUint64), text("b"))))},
+		{"a number", true, one(successBody(1, rawOpResult(keptFound|keptNumber, 0, text("0000000007"), stat)))},
+		{"a number without the found flag", false, one(successBody(1, rawOpResult(keptNumber, 0, text("0000000007"))))},
+		{"an overlong sequence number", false, one(successBody(1, rawOpResult(keptFound|keptNumber, 0, text(strings.Repeat("0", 21)), stat)))},
+		{"a failure at another path", true, one(refusal(NoNode, 1, 0, rawOpResult(keptOtherPath, 0, text("/a"))))},
+		{"a failure at the root", true, one(refusal(NoNode, 1, 0, rawOpResult(keptOtherPath, 0, text("/"))))},
+		{"a failure at an invalid path", false, one(refusal(NoNode, 1, 0, rawOpResult(keptOtherPath, 0, text("a"))))},
+		{"a failure at an empty path", false, one(refusal(NoNode, 1, 0, rawOpResult(keptOtherPath, 0, text(""))))},
+		{"a failure at a path with a trailing slash", false, one(refusal(NoNode, 1, 0, rawOpResult(keptOtherPath, 0, text("/a/"))))},
+		{"a failure at an overlong path", false, one(refusal(NoNode, 1, 0, rawOpResult(keptOtherPath, 0, text(long(MaxPathBytes+1)))))},
+		{"a session", true, one(successBody(1, rawOpResult(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 32))))},
+		{"a session without its seal", false, one(successBody(1, rawOpResult(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 31))))},
+		{"a deletion count", true, one(successBody(1, rawOpResult(keptDeleted|keptFound, 0, stat, nums(3))))},
+		{"a missing deletion count", false, one(successBody(1, rawOpResult(keptDeleted|keptFound, 0, stat)))},
 
-		{"a container", true, znode(a().going(0, 0))},
-		{"a container emptied before all time", false, znode(a().going(0, 1<<63))},
-		{"a time to live", true, znode(a().going(2))},
-		{"the longest time to live", true, znode(a().going(MaxTTL + 1))},
-		{"a longer time to live", false, znode(a().going(MaxTTL + 2))},
-		{"a time to live that goes round", false, znode(a().going(math.MaxUint64))},
-		{"a time to live at the other end", false, znode(a().going(1 << 63))},
-		{"a znode that goes and stays", false, znode(a().going(1))},
-		{"a znode that goes in two ways", false, parts{nodes: []raw{a().owned(2).going(0, 0)}, live: [][]byte{ann}}},
-		{"a znode that goes and has no more", false, znode(raw{flagSameDir | flagExpires, 1, 'a', 0, 4, 1, 0})},
+		{"a container", true, znode(a().expiring(0, 0))},
+		{"a container emptied at a negative time", false, znode(a().expiring(0, 1<<63))},
+		{"a time to live", true, znode(a().expiring(2))},
+		{"the longest time to live", true, znode(a().expiring(MaxTTL + 1))},
+		{"a longer time to live", false, znode(a().expiring(MaxTTL + 2))},
+		{"a time to live that wraps around", false, znode(a().expiring(math.MaxUint64))},
+		{"a time to live of MaxInt64", false, znode(a().expiring(1 << 63))},
+		{"a time to live of 0", false, znode(a().expiring(1))},
+		{"an ephemeral container", false, parts{nodes: []raw{a().owned(2).expiring(0, 0)}, live: [][]byte{ann}}},
+		{"an expiring znode without the extra fields", false, znode(raw{flagSameDir | flagExpires, 1, 'a', 0, 4, 1, 0})},
 	} {
 		b := tt.bytes()
 		if !tt.ok {
-			refusesBytes(t, b, "%s", tt.name)
+			wantCorrupt(t, b, "%s", tt.name)
 		} else if s, err := DecodeState(bytes.NewReader(b)); err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: DecodeState() failed: %v", tt.name, err)
 		} else if !bytes.Equal(encode(t, s), b) {
-			t.Errorf("%s: written again, the bytes differ", tt.name)
+			t.Errorf("%s: encoding the decoded state produced different bytes", tt.name)
 		}
 	}
 	root := func(n raw) []byte { return inVersionThree(inVersionTwo(crafted(9, 1, n), 9)) }
 	if _, err := DecodeState(bytes.NewReader(root(leaf("=", "", "", 0).more(1, 0, 0)))); err != nil {
-		t.Errorf("a root: %v", err)
+		t.Errorf("DecodeState() of an ordinary root failed: %v", err)
 	}
-	refusesBytes(t, root(leaf("=", "", "", 0).more(1, 0, 0).going(0, 0)), "a root that goes")
-	refusesBytes(t, parts{nodes: []raw{a().going(0, 0)}}.in(2), "a container in version 2")
+	wantCorrupt(t, root(leaf("=", "", "", 0).more(1, 0, 0).expiring(0, 0)), "a root that is a container")
+	wantCorrupt(t, parts{nodes: []raw{a().expiring(0, 0)}}.in(2), "a container in version 2")
 }
 
-// going makes a znode one that goes of itself: 0 and when it was emptied make it a container, any other number is its time to live and one.
-func (r raw) going(n ...uint64) raw {
+// expiring appends a znode's expiry: either 0 and the time at which a container was emptied, or the TTL plus one.
+func (r raw) expiring(n ...uint64) raw {
 	r[0] |= flagExpires
 	return appendNums(r, n...)
 }
 
-// An outcome can be any bytes: it is refused, or read; and what is read can be asked for everything.
+// Decoding arbitrary bytes as an outcome never panics, and neither do the accessors of an accepted result.
 func FuzzOutcome(f *testing.F) {
 	for _, body := range outcomeBodies(f) {
 		f.Add(body)
 	}
-	f.Fuzz(func(_ *testing.T, body []byte) { lookInto(body) })
+	f.Fuzz(func(_ *testing.T, body []byte) { exerciseOutcome(body) })
 }
 
-func TestAnyBytesAsOutcome(t *testing.T) {
+func TestMutatedOutcomesDoNotPanic(t *testing.T) {
 	seeds := outcomeBodies(t)
 	rapid.Check(t, func(t *rapid.T) {
 		body := bytes.Clone(rapid.SampledFrom(seeds).Draw(t, "seed"))
@@ -385,11 +385,11 @@ func TestAnyBytesAsOutcome(t *testing.T) {
 				body[i] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 			}
 		}
-		lookInto(body)
+		exerciseOutcome(body)
 	})
 }
 
-// outcomeBodies are those of the golden state.
+// outcomeBodies returns the encoded outcomes of the golden state.
 func outcomeBodies(t testing.TB) (bodies [][]byte) {
 	for o := range goldenOutcomes(t).State().Outcomes.all() {
 		bodies = append(bodies, o.body)
@@ -397,21 +397,21 @@ func outcomeBodies(t testing.TB) (bodies [][]byte) {
 	return bodies
 }
 
-// lookInto reads a body, and asks what was read for all there is.
-func lookInto(body []byte) {
+// exerciseOutcome decodes a body and calls every accessor of the result.
+func exerciseOutcome(body []byte) {
 	r := newResult(1)
 	c := checkedReader{b: body}
 	if !c.outcome(r, 9) {
 		return
 	}
 	if len(r.Ops) > MaxKeyedTxnWork {
-		panic("it is read as too many ops")
+		panic("the decoded outcome has too many ops")
 	}
 	for i := range r.Ops {
 		op := &r.Ops[i]
 		if !op.Found() {
 			if op.Created {
-				panic("made, and not found")
+				panic("the decoded result has Created without Found")
 			}
 			continue
 		}

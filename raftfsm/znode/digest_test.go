@@ -11,8 +11,8 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// recounted is the machine's digest, summed up from all that is there.
-func recounted(m *Machine) Digest {
+// recomputeDigest computes the machine's digest from scratch.
+func recomputeDigest(m *Machine) Digest {
 	var nodes, sessions uint64
 	count := 0
 	for n := range m.tree.All() {
@@ -32,72 +32,71 @@ func recounted(m *Machine) Digest {
 	return Digest(h.sum())
 }
 
-// digested is a machine with some of everything.
-func digested(t testing.TB) *rig {
+// newDigestRig returns a rig with sessions, watches and every kind of znode.
+func newDigestRig(t testing.TB) *rig {
 	r := goldenSessions(t)
 	r.do(CreateOp(path("/c"), "", Container), Op{Kind: Create, Path: path("/t"), Data: "data", Mode: PersistentWithTTL, TTL: 1000})
 	return r
 }
 
-// The digest of one state, for ever: members of two versions of the program compare theirs. A change of what goes in, or how, needs
-// another DigestVersion.
+// Members of different releases compare their digests, so any change to the computation needs a new DigestVersion.
 func TestTheDigestIsFixed(t *testing.T) {
 	if got := NewMachine().Digest().String(); got != "7112096972380b28" || DigestVersion != 1 {
-		t.Errorf("of nothing: %s in version %d", got, DigestVersion)
+		t.Errorf("the empty state has the digest %s in version %d, want 7112096972380b28 in version 1", got, DigestVersion)
 	}
-	if got := digested(t).Digest().String(); got != "04b81989f61dfa19" {
-		t.Errorf("of some of everything: %s", got)
+	if got := newDigestRig(t).Digest().String(); got != "04b81989f61dfa19" {
+		t.Errorf("the sample state has the digest %s, want 04b81989f61dfa19", got)
 	}
 }
 
 func TestAStateHasTheDigestOfItsMachine(t *testing.T) {
-	r := digested(t)
+	r := newDigestRig(t)
 	s := r.State()
 	want := r.Digest()
-	if s.Digest() != want || decode(t, encode(t, s)).Digest() != want || FromState(s).Digest() != want || recounted(r.Machine) != want {
-		t.Errorf("%s of the machine, %s of its state, %s read again, %s gone on, %s counted anew", want, s.Digest(), decode(t, encode(t, s)).Digest(),
-			FromState(s).Digest(), recounted(r.Machine))
+	if s.Digest() != want || decode(t, encode(t, s)).Digest() != want || FromState(s).Digest() != want || recomputeDigest(r.Machine) != want {
+		t.Errorf("digests differ: machine %s, state %s, decoded state %s, FromState %s, recomputed %s", want, s.Digest(), decode(t, encode(t, s)).Digest(),
+			FromState(s).Digest(), recomputeDigest(r.Machine))
 	}
 	r.at(9000).do(set("/a", "other"))
 	if s.Digest() != want || r.Digest() == want {
-		t.Errorf("after a change the old state has %s, the machine %s; it was %s", s.Digest(), r.Digest(), want)
+		t.Errorf("after a write, the old state has the digest %s and the machine %s, want only the old state to keep %s", s.Digest(), r.Digest(), want)
 	}
 }
 
-// What is refused leaves the digest as it was; so does what is done and undone, but for zxid and time.
-func TestARefusedTransactionLeavesTheDigest(t *testing.T) {
-	r := digested(t)
+// A session that creates an ephemeral and ends does change the digest, through its tombstone and the parent's stat.
+func TestRejectedTransactionDoesNotChangeTheDigest(t *testing.T) {
+	r := newDigestRig(t)
 	before := r.Digest()
 	r.try(create("/x"), create("/x/y"), set("/a", "z"), DeleteTreeOp(path("/c")), remove("/no"))
 	if r.Digest() != before {
-		t.Error("a refused transaction changed it")
+		t.Error("a rejected transaction changed the digest")
 	}
 	tree, sessions := r.tree.sum, r.sessions.sum
 	k := key("dan")
 	for _, txn := range []*Txn{
-		transaction([]Op{OpenSessionOp(k, 1000)}), of("dan", fleeting("/f"), watch("/a", DataWatch)), transaction([]Op{CloseSessionOp(k)}),
+		transaction([]Op{OpenSessionOp(k, 1000)}), sessionTxn("dan", createEphemeral("/f"), watch("/a", DataWatch)), transaction([]Op{CloseSessionOp(k)}),
 	} {
 		r.Apply(txn)
 	}
 	if r.sessions.sum == sessions {
-		t.Error("the end of a session is not in it")
+		t.Error("the digest does not cover the session's tombstone")
 	}
 	if r.tree.sum == tree {
-		t.Error("that the root had a child is not in it")
+		t.Error("the digest does not reflect that the root had a child")
 	}
-	if recounted(r.Machine) != r.Digest() {
-		t.Error("counted anew it is another")
+	if recomputeDigest(r.Machine) != r.Digest() {
+		t.Error("the recomputed digest differs from the incremental one")
 	}
 }
 
-// Any field of a znode, a session, the end of one or a watch that differs makes the digest differ.
+// Changing any field of a znode, session, tombstone or watch changes its hash.
 func TestEveryFieldIsInTheDigest(t *testing.T) {
 	n := &Znode{text: "/a/bdata", pathLen: 4, nameAt: 3, czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 1, extra: &znodeExtra{}}
 	w := &Watch{Path: path("/a"), Mode: DataWatch, Owner: 1}
 	for _, tt := range []struct {
 		of   any
 		hash func() uint64
-		skip string // what follows from the others
+		skip string // fields that are derived or checked separately
 	}{
 		{n, n.hash, "nameAt extra past borrowed"},
 		{n.extra, n.hash, "trail"},
@@ -112,17 +111,17 @@ func TestEveryFieldIsInTheDigest(t *testing.T) {
 	hashes := map[uint64]string{n.hash(): "a znode"}
 	bare := *n
 	bare.extra = nil
-	hashes[bare.hash()] = "one that had nothing"
+	hashes[bare.hash()] = "a znode without extra fields"
 	hashes[w.hash()] = "a watch"
 	for _, other := range []*Watch{{path("/b"), DataWatch, 1}, {path("/a"), ExistsWatch, 1}, {path("/a"), DataWatch, 2}} {
 		hashes[other.hash()] = "another"
 	}
 	if len(hashes) != 6 {
-		t.Errorf("some have one hash: %v", hashes)
+		t.Errorf("hashes = %v, want 6 distinct ones", hashes)
 	}
 }
 
-// everyField changes each field of a struct in turn, by the least there is, and wants another hash.
+// everyField makes a minimal change to each field of a struct in turn, and expects the hash to change.
 func everyField(t *testing.T, of any, hash func() uint64, skip string) {
 	t.Helper()
 	v := reflect.ValueOf(of).Elem()
@@ -144,21 +143,21 @@ func everyField(t *testing.T, of any, hash func() uint64, skip string) {
 		case reflect.Array:
 			f.Index(f.Len() - 1).SetUint(f.Index(f.Len()-1).Uint() ^ 1)
 		case reflect.Struct: // the ACL
-			f.Set(reflect.ValueOf(guard(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.Read)))
+			f.Set(reflect.ValueOf(singleEntryACL(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.Read)))
 		default:
 			f.SetUint(f.Uint() + 1)
 		}
 		if hash() == before {
-			t.Errorf("%s.%s is not in it", v.Type().Name(), name)
+			t.Errorf("the hash does not cover %s.%s", v.Type().Name(), name)
 		}
 		f.Set(old)
 		if hash() != before {
-			t.Fatalf("%s.%s was not put back", v.Type().Name(), name)
+			t.Fatalf("restoring %s.%s did not restore the hash", v.Type().Name(), name)
 		}
 	}
 }
 
-// What every change pays twice.
+// Every change hashes the znode twice.
 func BenchmarkHashOfAZnode(b *testing.B) {
 	r := newRig(b)
 	r.do(create("/some"), create("/some/where"), createWith("/some/where/instance-0000000001", strings.Repeat("x", 256)))

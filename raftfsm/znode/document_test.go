@@ -19,13 +19,13 @@ func (r *rig) document(p string) (tag DocumentTag, contents string) {
 }
 
 func TestCheckDocumentPassesOnlyForEqualContents(t *testing.T) {
-	r, rng := newRigByNewRules(t), rand.New(rand.NewPCG(1, 2))
+	r, rng := newRigWithNewestRules(t), rand.New(rand.NewPCG(1, 2))
 	r.open("ann")
 	seen := map[DocumentTag]string{}
 	for i := range 400 {
 		p := pick(rng, "/a", "/a/x", "/a/y", "/a/x/z", "/a!", "/b")
 		write := put(p, fmt.Sprint(i))
-		r.Apply(&Txn{Session: new(key("ann")), Ops: []Op{pick(rng, write, write, DeleteOp(path(p)), fleeting(p))}})
+		r.Apply(&Txn{Session: new(key("ann")), Ops: []Op{pick(rng, write, write, DeleteOp(path(p)), createEphemeral(p))}})
 		current, contents := r.document("/a")
 		if earlier, ok := seen[current]; ok && earlier != contents {
 			t.Fatalf("the tag %s stands for both %q and %q", current, earlier, contents)
@@ -40,7 +40,7 @@ func TestCheckDocumentPassesOnlyForEqualContents(t *testing.T) {
 }
 
 func TestChecksOfOneTransactionShareTheirLimit(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	ops := []Op{create("/a")}
 	for i := range MaxDocumentZnodes/2 - 1 {
 		ops = append(ops, create(fmt.Sprint("/a/", i)))

@@ -8,18 +8,18 @@ import (
 	"testing"
 )
 
-func TestEphemeralsGoWithTheirSession(t *testing.T) {
+func TestEphemeralsAreDeletedWithTheirSession(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"), create("/q"))
 	ann, bob := r.open("ann"), r.open("bob")
-	r.by("ann", fleeting("/q/z"), fleeting("/p/b"), create("/p/stays"))
-	r.by("ann", fleeting("/p/a"), fleetingNumbered("/p/n-"))
-	r.by("bob", fleeting("/p/bob"))
+	r.doInSession("ann", createEphemeral("/q/z"), createEphemeral("/p/b"), create("/p/stays"))
+	r.doInSession("ann", createEphemeral("/p/a"), createEphemeralSequential("/p/n-"))
+	r.doInSession("bob", createEphemeral("/p/bob"))
 	if got := r.stat("/p/b").EphemeralOwner; got != ann.String() {
-		t.Errorf("/p/b belongs to %q", got)
+		t.Errorf("/p/b belongs to %q, want %s", got, ann)
 	}
 	if r.stat("/p/stays").EphemeralOwner != "" || r.stat("/p/b").Pzxid != r.stat("/p/b").Czxid {
-		t.Error("the stats of what was made with ephemerals are wrong")
+		t.Error("the persistent znode has an owner, or the ephemeral's pzxid differs from its czxid")
 	}
 	if got, want := pathsOf(r.State().Sessions, ann), []string{"/p/a", "/p/b", "/p/n-0000000003", "/q/z"}; !slices.Equal(got, want) {
 		t.Errorf("the ephemerals are %q, want %q", got, want)
@@ -32,57 +32,57 @@ func TestEphemeralsGoWithTheirSession(t *testing.T) {
 		"NodeDeleted /q/z killed", "NodeChildrenChanged /q", "SessionEnded killed",
 	)
 	if r.has("/p/a") || r.has("/q/z") || !r.has("/p/stays") || !r.has("/p/bob") || r.sessions.NumEphemerals() != 1 {
-		t.Errorf("the wrong ones went: %q are left", names(r.tree.Children(path("/p"), "")))
+		t.Errorf("the kill did not delete exactly ann's ephemerals; /p contains %q", names(r.tree.Children(path("/p"), "")))
 	}
 	if s := r.stat("/p"); s.Pzxid != r.Zxid() || s.NumChildren != 2 || s.Cversion != 5+3 {
-		t.Errorf("their parent: %+v", s)
+		t.Errorf("the parent's stat is %+v, want the kill's pzxid, 2 children and cversion 8", s)
 	}
 	if got := pathsOf(r.sessions, bob); !slices.Equal(got, []string{"/p/bob"}) {
-		t.Errorf("the other session has %q", got)
+		t.Errorf("the other session has %q, want /p/bob", got)
 	}
 	r.wantCounts()
 	r.wantNext("/p/n-", "/p/n-0000000005")
 }
 
-// Who else may change an ephemeral, and what becomes of it.
-func TestEphemeralsInOtherHands(t *testing.T) {
+// Any caller may set, delete or recreate an ephemeral. Only the session that last created it owns it.
+func TestEphemeralOwnershipAfterChangesByOtherCallers(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.open("bob")
-	r.by("ann", fleeting("/a"), fleeting("/b"), fleeting("/c"))
+	r.doInSession("ann", createEphemeral("/a"), createEphemeral("/b"), createEphemeral("/c"))
 
-	t.Log("a set, by whomever, leaves it its owner")
-	for _, set := range []func(){func() { r.do(put("/a", "nobody")) }, func() { r.by("bob", set("/a", "bob")) }, func() { r.by("ann", set("/a", "ann")) }} {
+	t.Log("a set by any caller keeps the owner")
+	for _, set := range []func(){func() { r.do(put("/a", "nobody")) }, func() { r.doInSession("bob", set("/a", "bob")) }, func() { r.doInSession("ann", set("/a", "ann")) }} {
 		set()
 		if s := r.stat("/a"); s.EphemeralOwner != ann.String() {
-			t.Errorf("after a set it belongs to %q", s.EphemeralOwner)
+			t.Errorf("after a set it belongs to %q, want %s", s.EphemeralOwner, ann)
 		}
 	}
-	t.Log("deleted by another it is gone for its owner")
-	r.by("bob", remove("/b"))
+	t.Log("a delete by another session removes the znode from its owner")
+	r.doInSession("bob", remove("/b"))
 	r.wantEvents("NodeDeleted /b", "NodeChildrenChanged /")
-	t.Log("made again it belongs to who made it, or to nobody")
-	r.by("bob", fleeting("/b"))
-	r.by("bob", remove("/c"), put("/c", ""))
+	t.Log("a recreated znode belongs to its new creator, or has no owner")
+	r.doInSession("bob", createEphemeral("/b"))
+	r.doInSession("bob", remove("/c"), put("/c", ""))
 	if got := pathsOf(r.sessions, ann); !slices.Equal(got, []string{"/a"}) {
-		t.Errorf("its owner has %q", got)
+		t.Errorf("ann owns %q, want only /a", got)
 	}
 	r.wantCounts()
 	r.do(CloseSessionOp(key("ann")))
 	if r.has("/a") || !r.has("/b") || !r.has("/c") {
-		t.Error("the wrong ones went with the session")
+		t.Error("closing ann's session did not delete exactly /a")
 	}
 	r.do(CloseSessionOp(key("bob")))
 	if r.has("/b") || !r.has("/c") || r.sessions.NumEphemerals() != 0 {
-		t.Error("the wrong ones went with the other session")
+		t.Error("closing bob's session did not delete exactly /b")
 	}
 }
 
-// ZooKeeper's order of refusals (reference 1.3): parent, existence, ephemeral parent, quota.
+// Errors have ZooKeeper's precedence: missing parent, existing znode, ephemeral parent, quota.
 func TestNoChildrenForEphemerals(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
-	r.by("ann", fleeting("/e"))
+	r.doInSession("ann", createEphemeral("/e"))
 	for _, tt := range []struct {
 		op   Op
 		code Code
@@ -90,154 +90,153 @@ func TestNoChildrenForEphemerals(t *testing.T) {
 	}{
 		{create("/e/c"), NoChildrenForEphemerals, "/e"},
 		{put("/e/c", ""), NoChildrenForEphemerals, "/e"},
-		{fleeting("/e/c"), NoChildrenForEphemerals, "/e"},
-		{numbered("/e/"), NoChildrenForEphemerals, "/e"},
-		{fleetingNumbered("/e/c-"), NoChildrenForEphemerals, "/e"},
+		{createEphemeral("/e/c"), NoChildrenForEphemerals, "/e"},
+		{createSequential("/e/"), NoChildrenForEphemerals, "/e"},
+		{createEphemeralSequential("/e/c-"), NoChildrenForEphemerals, "/e"},
 		{create("/e/c/d"), NoNode, "/e/c"},
-		{fleeting("/no/c"), NoNode, "/no"},
+		{createEphemeral("/no/c"), NoNode, "/no"},
 		{set("/e/c", ""), NoNode, "/e/c"},
-		{fleeting("/e"), NodeExists, "/e"},
-		{fleeting("/"), NodeExists, "/"},
+		{createEphemeral("/e"), NodeExists, "/e"},
+		{createEphemeral("/"), NodeExists, "/"},
 	} {
-		res := r.refusesTo(tt.code, 0, of("ann", tt.op))
+		res := r.wantTxnRejected(tt.code, 0, sessionTxn("ann", tt.op))
 		if got := res.Ops[0].Path.String(); got != tt.at {
 			t.Errorf("%s of %s: %s arose at %s, want %s", tt.op.Kind, tt.op.Path, tt.code, got, tt.at)
 		}
 		if n := res.Ops[0].Znode; n != nil && n != r.tree.Get(path(tt.at)) {
-			t.Errorf("%s of %s shows %s", tt.op.Kind, tt.op.Path, n.Path())
+			t.Errorf("%s of %s returned the znode %s, want %s", tt.op.Kind, tt.op.Path, n.Path(), tt.at)
 		}
 	}
-	r.refusesTo(NoChildrenForEphemerals, 1, of("ann", fleeting("/f"), create("/f/c"), create("/g")))
+	r.wantTxnRejected(NoChildrenForEphemerals, 1, sessionTxn("ann", createEphemeral("/f"), create("/f/c"), create("/g")))
 }
 
 func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.open("bob")
-	r.by("ann", fleeting("/a"), fleeting("/b"))
+	r.doInSession("ann", createEphemeral("/a"), createEphemeral("/b"))
 	c := r.usageOf(ann)
 	c.ephemerals = LegacySessionEphemerals - 1
-	r.by("ann", fleeting("/c"))
+	r.doInSession("ann", createEphemeral("/c"))
 
-	// The count is not the table's now: compare by hand.
+	// The faked count no longer matches the table, so wantTxnRejected cannot be used.
 	for _, tt := range []struct {
 		op   Op
 		code Code
 	}{
-		{fleeting("/d"), QuotaExceeded}, {fleetingNumbered("/d"), QuotaExceeded}, {fleeting("/c"), NodeExists}, {fleeting("/no/d"), NoNode},
-		{fleeting("/c/d"), NoChildrenForEphemerals},
+		{createEphemeral("/d"), QuotaExceeded}, {createEphemeralSequential("/d"), QuotaExceeded}, {createEphemeral("/c"), NodeExists}, {createEphemeral("/no/d"), NoNode},
+		{createEphemeral("/c/d"), NoChildrenForEphemerals},
 	} {
-		if res := r.Apply(r.accepted(of("ann", tt.op))); res.Code != tt.code {
+		if res := r.Apply(r.validated(sessionTxn("ann", tt.op))); res.Code != tt.code {
 			t.Errorf("%s of %s: %s, want %s", tt.op.Kind, tt.op.Path, res.Code, tt.code)
 		}
 	}
-	if res := r.Apply(of("ann", remove("/a"), fleeting("/d"), fleeting("/e"))); res.Code != QuotaExceeded || res.Failed != 2 {
-		t.Errorf("two for one: %s at op %d", res.Code, res.Failed)
+	if res := r.Apply(sessionTxn("ann", remove("/a"), createEphemeral("/d"), createEphemeral("/e"))); res.Code != QuotaExceeded || res.Failed != 2 {
+		t.Errorf("one delete and two creates = %s at op %d, want QuotaExceeded at op 2", res.Code, res.Failed)
 	}
 	if c.ephemerals != LegacySessionEphemerals || !r.has("/a") || r.has("/d") {
-		t.Errorf("after that it has %d", c.ephemerals)
+		t.Errorf("the rollback did not restore the znodes and the count, which is %d", c.ephemerals)
 	}
-	r.by("ann", create("/stays"))
-	r.by("bob", fleeting("/bob"))
-	r.by("ann", remove("/a"), fleeting("/d"))
+	r.doInSession("ann", create("/stays"))
+	r.doInSession("bob", createEphemeral("/bob"))
+	r.doInSession("ann", remove("/a"), createEphemeral("/d"))
 	r.do(remove("/b"))
-	r.by("ann", fleeting("/e"))
+	r.doInSession("ann", createEphemeral("/e"))
 	if c.ephemerals != LegacySessionEphemerals {
-		t.Errorf("it has %d", c.ephemerals)
+		t.Errorf("the session has %d ephemerals, want %d", c.ephemerals, LegacySessionEphemerals)
 	}
 }
 
-// The largest session that can be goes at once.
-func TestTheMostEphemeralsGoInOneTransaction(t *testing.T) {
+func TestSessionAtTheEphemeralLimitClosesInOneTransaction(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
-	txn := of("ann")
+	txn := sessionTxn("ann")
 	for len(txn.Ops) < LegacyTxnOps {
-		txn.Ops = append(txn.Ops, fleetingNumbered("/"))
+		txn.Ops = append(txn.Ops, createEphemeralSequential("/"))
 	}
-	made := 0
-	for made < LegacySessionEphemerals {
-		txn.Ops = txn.Ops[:min(LegacyTxnOps, LegacySessionEphemerals-made)]
+	created := 0
+	for created < LegacySessionEphemerals {
+		txn.Ops = txn.Ops[:min(LegacyTxnOps, LegacySessionEphemerals-created)]
 		if res := r.Apply(txn); res.Code != OK {
-			t.Fatalf("%d made, then %s", made, res.Code)
+			t.Fatalf("after %d ephemerals, Apply() = %s, want ok", created, res.Code)
 		}
-		made += len(txn.Ops)
+		created += len(txn.Ops)
 	}
-	if res := r.Apply(of("ann", fleeting("/more"))); res.Code != QuotaExceeded {
-		t.Errorf("another one: %s", res.Code)
+	if res := r.Apply(sessionTxn("ann", createEphemeral("/more"))); res.Code != QuotaExceeded {
+		t.Errorf("a create beyond the limit = %s, want QuotaExceeded", res.Code)
 	}
-	r.Machine = FromState(decode(t, r.encoded())) // which counts again
-	if res := r.Apply(of("ann", fleeting("/more"))); res.Code != QuotaExceeded {
-		t.Errorf("another one, once restored: %s", res.Code)
+	r.Machine = FromState(decode(t, r.encoded())) // This recounts the ephemerals.
+	if res := r.Apply(sessionTxn("ann", createEphemeral("/more"))); res.Code != QuotaExceeded {
+		t.Errorf("a create beyond the limit after a reload = %s, want QuotaExceeded", res.Code)
 	}
 	z := r.Zxid()
 	r.do(CloseSessionOp(key("ann")))
 	rec := r.last()
 	if r.Zxid() != z+1 || r.tree.Len() != 1 || rec == nil || len(rec.Events) != LegacySessionEphemerals+2 {
-		t.Fatalf("%d transactions, %d znodes are left", r.Zxid()-z, r.tree.Len())
+		t.Fatalf("closing took %d transactions and left %d znodes, want 1 and 1, with an event for every ephemeral", r.Zxid()-z, r.tree.Len())
 	}
 	for i, e := range rec.Events[:LegacySessionEphemerals] {
 		if want := fmt.Sprintf("NodeDeleted /%010d closed", i); e.text() != want {
 			t.Fatalf("event %d is %s, want %s", i, e.text(), want)
 		}
 	}
-	r.wantTold(ann, "SessionEnded closed")
+	r.wantNotified(ann, "SessionEnded closed")
 	r.wantStat("/", Stat{Pzxid: z + 1, Cversion: 2 * LegacySessionEphemerals})
 }
 
-// Refused, a transaction leaves ephemerals, their index and their counts as they were.
+// A rejected transaction leaves the ephemerals, their index and their counts unchanged.
 func TestRollBackOfEphemerals(t *testing.T) {
 	steps := []Op{
-		fleeting("/e"), set("/e", "x"), fleetingNumbered("/p/"), remove("/mine"), fleeting("/mine"), remove("/hers"), create("/hers"),
-		remove("/hers"), fleeting("/hers"), set("/hers", "y"), remove("/e"), create("/p/c"), remove("/hers"), remove("/mine"),
+		createEphemeral("/e"), set("/e", "x"), createEphemeralSequential("/p/"), remove("/mine"), createEphemeral("/mine"), remove("/hers"), create("/hers"),
+		remove("/hers"), createEphemeral("/hers"), set("/hers", "y"), remove("/e"), create("/p/c"), remove("/hers"), remove("/mine"),
 	}
-	grown := func() *rig {
+	setUp := func() *rig {
 		r := newRig(t)
 		r.do(create("/p"))
 		r.open("ann", "bob")
-		r.by("ann", fleeting("/mine"))
-		r.by("bob", fleeting("/hers"))
+		r.doInSession("ann", createEphemeral("/mine"))
+		r.doInSession("bob", createEphemeral("/hers"))
 		return r
 	}
 	for n := range steps {
-		r, control := grown(), grown()
-		r.refusesTo(NodeExists, n+1, of("ann", append(slices.Clone(steps[:n+1]), absent("/"))...))
+		r, control := setUp(), setUp()
+		r.wantTxnRejected(NodeExists, n+1, sessionTxn("ann", append(slices.Clone(steps[:n+1]), absent("/"))...))
 		for _, r := range []*rig{r, control} {
-			r.by("bob", fleetingNumbered("/p/"))
+			r.doInSession("bob", createEphemeralSequential("/p/"))
 			r.wantCounts()
 			r.do(CloseSessionOp(key("ann")))
 			if r.sessions.NumEphemerals() != 2 {
-				t.Errorf("after %d steps taken back, %d ephemerals are left", n+1, r.sessions.NumEphemerals())
+				t.Errorf("after rolling back %d steps, %d ephemerals remain, want 2", n+1, r.sessions.NumEphemerals())
 			}
 		}
 		if !bytes.Equal(r.encoded(), control.encoded()) {
-			t.Errorf("%d steps that were taken back left something behind", n+1)
+			t.Errorf("rolling back %d steps changed the state", n+1)
 		}
 	}
-	r := grown()
-	r.by("ann", steps...)
+	r := setUp()
+	r.doInSession("ann", steps...)
 	r.wantCounts()
-	if r.sessions.NumEphemerals() != 1 { // of steps, /p/0
-		t.Errorf("carried out, %d ephemerals are left", r.sessions.NumEphemerals())
+	if r.sessions.NumEphemerals() != 1 { // the sequential znode
+		t.Errorf("after all steps, %d ephemerals remain, want 1", r.sessions.NumEphemerals())
 	}
 }
 
-// The table must not keep the data of its znodes alive, nor the request they came in.
+// The session table must not keep a znode's data or the original request in memory.
 func TestTheTableCopiesPaths(t *testing.T) {
 	r := newRig(t)
 	request := strings.Repeat("/a", 2)
 	r.open("ann")
 	p := path(request[:2])
-	r.Apply(of("ann", CreateOp(p, strings.Repeat("x", 100), Ephemeral)))
-	r.Apply(of("ann", AddWatchOp(p, DataWatch)))
+	r.Apply(sessionTxn("ann", CreateOp(p, strings.Repeat("x", 100), Ephemeral)))
+	r.Apply(sessionTxn("ann", AddWatchOp(p, DataWatch)))
 	for got := range r.sessions.Ephemerals(r.owner("ann")) {
 		if sameBytes(got.s, r.tree.Get(p).text) || sameBytes(got.s, request) {
-			t.Error("the path of an ephemeral in the table is a part of something larger")
+			t.Error("the path of an ephemeral shares memory with the znode or the request")
 		}
 	}
 	for w := range r.sessions.WatchesAt(p) {
 		if sameBytes(w.Path.s, request) || sameBytes(w.Path.s, r.tree.Get(p).text) {
-			t.Error("the path of a watch is a part of something larger")
+			t.Error("the path of a watch shares memory with the znode or the request")
 		}
 	}
 }

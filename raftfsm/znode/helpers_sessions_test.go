@@ -8,38 +8,40 @@ import (
 	"unsafe"
 )
 
-// Sessions have names in these tests. The key is made of the name; the machine knows neither the name nor the id.
+// key derives a session key from the name that a test uses for the session.
 func key(name string) SessionKey { return sha256.Sum256([]byte(name)) }
 
-func fleeting(p string) Op         { return CreateOp(path(p), "", Ephemeral) }
-func fleetingNumbered(p string) Op { return CreateSequentialOp(prefix(p), "", EphemeralSequential) }
+func createEphemeral(p string) Op { return CreateOp(path(p), "", Ephemeral) }
+func createEphemeralSequential(p string) Op {
+	return CreateSequentialOp(prefix(p), "", EphemeralSequential)
+}
 func watch(p string, m WatchMode) Op {
 	return AddWatchOp(path(p), m)
 }
 func unwatch(p string, m WatchMode) Op { return RemoveWatchOp(path(p), m) }
 
-// of is a transaction of a session.
-func of(name string, ops ...Op) *Txn {
+// sessionTxn returns a transaction within the named session.
+func sessionTxn(name string, ops ...Op) *Txn {
 	k := key(name)
 	return &Txn{Ops: ops, Session: &k}
 }
 
-// accepted holds a transaction to what a log may hold: Apply relies on it.
-func (r *rig) accepted(txn *Txn) *Txn {
+// validated returns txn after checking it with Validate, which Apply relies on.
+func (r *rig) validated(txn *Txn) *Txn {
 	r.Helper()
 	if err := txn.Validate(); err != nil {
-		r.Fatalf("the test asks for what no log holds: %v", err)
+		r.Fatalf("the test's transaction is invalid: %v", err)
 	}
 	return txn
 }
 
-// open opens sessions and gives the name of the last.
+// open opens the named sessions and returns the owner of the last.
 func (r *rig) open(names ...string) (o Owner) {
 	r.Helper()
 	for _, name := range names {
-		res := r.Apply(r.accepted(transaction([]Op{OpenSessionOp(key(name), 10_000)})))
+		res := r.Apply(r.validated(transaction([]Op{OpenSessionOp(key(name), 10_000)})))
 		if res.Code != OK {
-			r.Fatalf("session %s is not opened: %s", name, res.Code)
+			r.Fatalf("opening session %s returned %s, want ok", name, res.Code)
 		}
 		o = res.Ops[0].Session.Owner
 	}
@@ -56,21 +58,21 @@ func (r *rig) owner(name string) Owner {
 	return 0
 }
 
-// by applies a transaction of a session, which must succeed.
-func (r *rig) by(name string, ops ...Op) *Result {
+// doInSession applies a transaction of a session, which must succeed.
+func (r *rig) doInSession(name string, ops ...Op) *Result {
 	r.Helper()
-	res := r.Apply(r.accepted(of(name, ops...)))
+	res := r.Apply(r.validated(sessionTxn(name, ops...)))
 	if res.Code != OK {
 		r.Fatalf("transaction of %s refused: %s at op %d", name, res.Code, res.Failed)
 	}
 	return res
 }
 
-// refusesTo applies a transaction that must be refused at op failed, and must leave no trace.
-func (r *rig) refusesTo(code Code, failed int, txn *Txn) *Result {
+// wantTxnRejected applies a transaction that must fail at the op with index failed, and must not change the state.
+func (r *rig) wantTxnRejected(code Code, failed int, txn *Txn) *Result {
 	r.Helper()
 	before, zxid := r.encoded(), r.Zxid()
-	res := r.Apply(r.accepted(txn))
+	res := r.Apply(r.validated(txn))
 	if res.Code != code || res.Failed != failed || res.Zxid != zxid {
 		r.Fatalf("ended with %s at op %d, zxid %d; want %s at op %d, zxid %d", res.Code, res.Failed, res.Zxid, code, failed, zxid)
 	}
@@ -79,7 +81,7 @@ func (r *rig) refusesTo(code Code, failed int, txn *Txn) *Result {
 	}
 	for i, op := range res.Ops[failed+1:] {
 		if op.Code != RolledBack {
-			r.Errorf("op %d, behind the refused one, ended with %s", failed+1+i, op.Code)
+			r.Errorf("op %d, after the rejected one, returned %s, want RolledBack", failed+1+i, op.Code)
 		}
 	}
 	if string(before) != string(r.encoded()) {
@@ -89,7 +91,7 @@ func (r *rig) refusesTo(code Code, failed int, txn *Txn) *Result {
 	return res
 }
 
-// wantCounts holds what the machine keeps beside the table to the table.
+// wantCounts checks the machine's usage counts and the tree's ephemerals against the session table.
 func (r *rig) wantCounts() {
 	r.Helper()
 	s := r.sessions
@@ -107,17 +109,17 @@ func (r *rig) wantCounts() {
 			r.Errorf("session %s has %+v, counted as %+v", o, got, *c)
 		}
 	}
-	fleeting := 0
+	owned := 0
 	for n := range r.tree.All() {
 		if n.Owner() != 0 {
-			fleeting++
+			owned++
 			if !slices.Contains(pathsOf(s, n.Owner()), n.Path().String()) {
 				r.Errorf("%s belongs to %s, which the table does not know", n.Path(), n.Owner())
 			}
 		}
 	}
-	if fleeting != s.NumEphemerals() {
-		r.Errorf("%d ephemerals in the tree, %d in the table", fleeting, s.NumEphemerals())
+	if owned != s.NumEphemerals() {
+		r.Errorf("%d ephemerals in the tree, %d in the table", owned, s.NumEphemerals())
 	}
 }
 
@@ -146,7 +148,7 @@ func (e Event) text() string {
 	return s
 }
 
-// last is what the newest transaction in the history did; of one that did nothing it is nil.
+// last returns the record of the latest transaction, or nil if it had no events.
 func (r *rig) last() *Record {
 	h := r.State().History
 	records, _ := h.After(r.Zxid() - 1)
@@ -156,7 +158,7 @@ func (r *rig) last() *Record {
 	return nil
 }
 
-// wantEvents holds the newest transaction to its events.
+// wantEvents checks the events of the latest transaction.
 func (r *rig) wantEvents(want ...string) {
 	r.Helper()
 	var got []string
@@ -170,8 +172,8 @@ func (r *rig) wantEvents(want ...string) {
 	}
 }
 
-// told is what the newest transaction told a session.
-func (r *rig) told(o Owner) (got []string) {
+// notified returns the events that the latest transaction delivered to a session.
+func (r *rig) notified(o Owner) (got []string) {
 	if rec := r.last(); rec != nil {
 		for _, t := range rec.Told {
 			if t.Owner == o {
@@ -182,12 +184,12 @@ func (r *rig) told(o Owner) (got []string) {
 	return got
 }
 
-func (r *rig) wantTold(o Owner, want ...string) {
+func (r *rig) wantNotified(o Owner, want ...string) {
 	r.Helper()
-	if got := r.told(o); !slices.Equal(got, want) {
-		r.Errorf("session %s is told %q, want %q", o, got, want)
+	if got := r.notified(o); !slices.Equal(got, want) {
+		r.Errorf("session %s was notified of %q, want %q", o, got, want)
 	}
 }
 
-// sameBytes says whether two strings begin at the same place in memory.
+// sameBytes reports whether two strings start at the same address.
 func sameBytes(a, b string) bool { return unsafe.StringData(a) == unsafe.StringData(b) }

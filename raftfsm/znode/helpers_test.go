@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// rig is a machine with short ways to ask it things and to say what must come back.
+// rig wraps a machine with helpers for applying transactions and checking their results.
 type rig struct {
 	testing.TB
 	*Machine
@@ -28,7 +28,7 @@ func prefix(s string) Prefix {
 
 func create(p string) Op              { return CreateOp(path(p), "", Persistent) }
 func createWith(p, data string) Op    { return CreateOp(path(p), data, Persistent) }
-func numbered(p string) Op            { return CreateSequentialOp(prefix(p), "", PersistentSequential) }
+func createSequential(p string) Op    { return CreateSequentialOp(prefix(p), "", PersistentSequential) }
 func put(p, data string) Op           { return PutOp(path(p), data) }
 func set(p, data string, t ...Tag) Op { return SetOp(path(p), data, t...) }
 func remove(p string, t ...Tag) Op    { return DeleteOp(path(p), t...) }
@@ -59,8 +59,8 @@ func (r *rig) do(ops ...Op) *Result {
 	return res
 }
 
-// refuses applies a transaction that must be refused at its last op, and must leave no trace.
-func (r *rig) refuses(code Code, at string, ops ...Op) *Result {
+// wantRejected applies a transaction that must be refused at its last op, and must leave no trace.
+func (r *rig) wantRejected(code Code, at string, ops ...Op) *Result {
 	r.Helper()
 	before := r.encoded()
 	res := r.try(ops...)

@@ -12,12 +12,12 @@ import (
 	"holt/tests/tier"
 )
 
-// after are the zxids of the records after z.
+// after returns the zxids of the records after z.
 func after(t testing.TB, h *History, z Zxid) (zxids []Zxid) {
 	t.Helper()
 	records, whole := h.After(z)
 	if !whole {
-		t.Fatalf("after zxid %d the history is not whole, it begins after %d", z, h.Floor())
+		t.Fatalf("After(%d) is incomplete; the history's floor is %d", z, h.Floor())
 	}
 	for r := range records {
 		zxids = append(zxids, r.Zxid)
@@ -25,16 +25,16 @@ func after(t testing.TB, h *History, z Zxid) (zxids []Zxid) {
 	return zxids
 }
 
-// From every place, the records after it: within chunks, at their ends, and where transactions had nothing to tell.
-func TestHistoryAfterEveryPlace(t *testing.T) {
+// After works from every zxid: within chunks, at their boundaries, and at transactions without events.
+func TestHistoryAfterEveryZxid(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
 	var all []Zxid
 	for len(all) < 2*chunkRecords+2 {
 		switch {
 		case len(all)%100 == 99 || len(all) == chunkRecords:
-			r.by("ann", watch("/quiet", ExistsWatch)) // moves the zxid, tells nothing
-			r.by("ann", unwatch("/quiet", ExistsWatch))
+			r.doInSession("ann", watch("/quiet", ExistsWatch)) // advances the zxid without an event
+			r.doInSession("ann", unwatch("/quiet", ExistsWatch))
 			fallthrough
 		default:
 			all = append(all, r.do(set("/", "x")).Zxid)
@@ -42,11 +42,11 @@ func TestHistoryAfterEveryPlace(t *testing.T) {
 	}
 	h := r.State().History
 	if len(h.full) != 2 || h.Len() != len(all) || h.Floor() != 0 {
-		t.Fatalf("%d chunks, %d records, floor %d", len(h.full)+1, h.Len(), h.Floor())
+		t.Fatalf("%d chunks, %d records, floor %d, want 3 chunks, %d records and floor 0", len(h.full)+1, h.Len(), h.Floor(), len(all))
 	}
-	consistent(t, &h)
+	checkHistory(t, &h)
 	again := decode(t, r.encoded()).History
-	consistent(t, &again)
+	checkHistory(t, &again)
 	for z := range r.Zxid() + 3 {
 		i, _ := slices.BinarySearch(all, z+1)
 		for _, h := range []*History{&h, &again} {
@@ -75,7 +75,7 @@ func TestBytesAfterCountsALargeRecordOnlyWhileItIsDecoded(t *testing.T) {
 	}
 }
 
-func TestHistoryIsReadAsFarAsWanted(t *testing.T) {
+func TestHistoryIterationCanStopEarlyAndRestart(t *testing.T) {
 	r := newRig(t)
 	for range 10 {
 		r.do(set("/", "x"))
@@ -91,19 +91,19 @@ func TestHistoryIsReadAsFarAsWanted(t *testing.T) {
 		}
 	}
 	if n != 4 {
-		t.Errorf("%d records were given", n)
+		t.Errorf("two iterations yielded %d records, want 4", n)
 	}
 }
 
 func TestANewHistoryIsEmpty(t *testing.T) {
 	h := newRig(t).State().History
 	if got := after(t, &h, 0); got != nil || h.Len() != 0 || h.Bytes() != 0 || h.Floor() != 0 {
-		t.Errorf("it has %v, %d records, %d bytes, floor %d", got, h.Len(), h.Bytes(), h.Floor())
+		t.Errorf("a new history has the zxids %v, %d records, %d bytes and floor %d, want it empty", got, h.Len(), h.Bytes(), h.Floor())
 	}
 }
 
-// A record is good until the next, its paths for ever.
-func TestPathsOfRecordsStayGood(t *testing.T) {
+// The iterator reuses its Record, but the paths stay valid after the iteration and after later writes.
+func TestPathsOfRecordsStayValid(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	r.do(remove("/a/b"), remove("/a"))
@@ -129,14 +129,14 @@ func small(z Zxid) *Record {
 	return &Record{Zxid: z, Events: []Event{{Type: NodeDataChanged, Path: Root}}}
 }
 
-// wide is a record of about so many bytes.
+// wide returns a record of approximately the given size.
 func wide(z Zxid, bytes int) *Record {
 	p := Path{long(LegacyPathBytes)}
 	return &Record{Zxid: z, Events: slices.Repeat([]Event{{Type: NodeDataChanged, Path: p}}, bytes/(LegacyPathBytes+3))}
 }
 
-// consistent holds the sums of a history to what is in it.
-func consistent(t testing.TB, h *History) {
+// checkHistory checks a history's totals, seek points and limits against its chunks.
+func checkHistory(t testing.TB, h *History) {
 	t.Helper()
 	records, size, at := 0, 0, h.floor
 	for _, c := range append(slices.Clone(h.full), h.tail) {
@@ -144,97 +144,97 @@ func consistent(t testing.TB, h *History) {
 			t.Fatalf("a chunk begins at %d, the one before ends at %d", c.base, at)
 		}
 		records, size, at = records+c.records, size+len(c.b), c.last
-		if again := c; len(c.b) < 2*chunkBytes { // a giant takes long to read
+		if again := c; len(c.b) < 2*chunkBytes { // Reindexing a huge chunk is slow.
 			again.seekPoints = nil
 			if again.reindex(); !slices.Equal(again.seekPoints, c.seekPoints) || again.last != c.last || again.records != c.records {
-				t.Fatalf("the marks of a chunk are %v, read again %v", c.seekPoints, again.seekPoints)
+				t.Fatalf("a chunk has the seek points %v, but reindexing gives %v or other totals", c.seekPoints, again.seekPoints)
 			}
 		}
 	}
 	if records != h.Len() || size != h.Bytes() || len(after(t, h, h.Floor())) != records {
-		t.Fatalf("%d records of %d bytes, said to be %d of %d", records, size, h.Len(), h.Bytes())
+		t.Fatalf("the chunks hold %d records in %d bytes, but Len() = %d and Bytes() = %d", records, size, h.Len(), h.Bytes())
 	}
 	if h.Len() > MaxHistoryRecords || h.Bytes() > MaxHistoryBytes {
-		t.Fatalf("there are %d records of %d bytes", h.Len(), h.Bytes())
+		t.Fatalf("there are %d records of %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
 	}
 	if h.Floor() > 0 {
 		if _, whole := h.After(h.Floor() - 1); whole {
-			t.Fatal("what is forgotten is said to be there")
+			t.Fatal("After() claims to be complete below the floor")
 		}
 	}
 }
 
-func TestHistoryForgetsRecords(t *testing.T) {
+func TestHistoryEvictsAChunkAtTheRecordLimit(t *testing.T) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
 		h.add(small(2*z+2), &defaultRetention)
 	}
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if h.Floor() != 0 || h.Len() != MaxHistoryRecords {
-		t.Errorf("it forgets before it has to: %d records, floor %d", h.Len(), h.Floor())
+		t.Errorf("at the limit, the history has %d records and floor %d, want no eviction", h.Len(), h.Floor())
 	}
 	old := h
 	h.add(small(2*MaxHistoryRecords+2), &defaultRetention)
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if want := Zxid(2 * chunkRecords); h.Floor() != want || h.Len() != MaxHistoryRecords+1-chunkRecords {
-		t.Errorf("one too many leaves %d records, floor %d, want %d", h.Len(), h.Floor(), want)
+		t.Errorf("beyond the limit, the history has %d records and floor %d, want one chunk evicted and floor %d", h.Len(), h.Floor(), want)
 	}
-	consistent(t, &old)
+	checkHistory(t, &old)
 	if old.Len() != MaxHistoryRecords || old.Floor() != 0 {
-		t.Error("an older history forgot too")
+		t.Error("the eviction changed an earlier copy of the history")
 	}
 	for z := range Zxid(3 * chunkRecords) {
 		h.add(small(3*MaxHistoryRecords+z), &defaultRetention)
 	}
-	consistent(t, &h)
+	checkHistory(t, &h)
 }
 
-func TestHistoryForgetsBytes(t *testing.T) {
+func TestHistoryEvictsAChunkAtTheByteLimit(t *testing.T) {
 	tier.Slow(t)
 	var h History
 	z := Zxid(0)
 	for h.Floor() == 0 {
 		z++
 		h.add(wide(z, chunkBytes/2), &defaultRetention)
-		consistent(t, &h)
+		checkHistory(t, &h)
 	}
 	if h.Bytes() < MaxHistoryBytes-2*chunkBytes || h.Floor() != 3 {
-		t.Errorf("it forgot up to %d and has %d bytes", h.Floor(), h.Bytes())
+		t.Errorf("the history has floor %d and %d bytes, want floor 3 and only one chunk evicted", h.Floor(), h.Bytes())
 	}
 }
 
-func TestGiantRecords(t *testing.T) {
+func TestLargeRecordsEvictOlderHistory(t *testing.T) {
 	var h History
 	for z := range Zxid(5000) {
 		h.add(small(z+1), &defaultRetention)
 	}
 	h.add(wide(6000, MaxHistoryBytes/4*3), &defaultRetention)
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if h.Floor() != 0 || h.Len() != 5001 {
-		t.Errorf("one that fits leaves %d records, floor %d", h.Len(), h.Floor())
+		t.Errorf("a large record that fits leaves %d records and floor %d, want 5001 and 0", h.Len(), h.Floor())
 	}
 	h.add(wide(6001, MaxHistoryBytes/2), &defaultRetention)
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if h.Floor() != 6000 || h.Len() != 1 {
-		t.Errorf("the next leaves %d records, floor %d", h.Len(), h.Floor())
+		t.Errorf("a second large record leaves %d records and floor %d, want 1 and 6000", h.Len(), h.Floor())
 	}
-	t.Log("one that is larger than all of it cannot be kept, nor what was before it")
+	t.Log("a record larger than MaxHistoryBytes empties the history")
 	before := h
 	h.add(wide(6002, MaxHistoryBytes+2*LegacyPathBytes), &defaultRetention)
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if h.Floor() != 6002 || h.Len() != 0 || h.Bytes() != 0 {
-		t.Errorf("it leaves %d records, floor %d", h.Len(), h.Floor())
+		t.Errorf("an oversized record leaves %d records and floor %d, want 0 and 6002", h.Len(), h.Floor())
 	}
 	h.add(small(6003), &defaultRetention)
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if got := after(t, &h, 6002); !slices.Equal(got, []Zxid{6003}) {
-		t.Errorf("it goes on with %v", got)
+		t.Errorf("After(6002) = %v, want [6003]", got)
 	}
-	consistent(t, &before)
+	checkHistory(t, &before)
 }
 
-// What nobody can be told one by one any more is not collected either: it would not fit in memory. One-shots are spent.
-func TestATransactionThatTellsTooMuch(t *testing.T) {
+// A transaction with more than maxTold notifications is not recorded, to bound memory. It still consumes one-shot watches.
+func TestTooManyNotificationsResetTheHistory(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	var names []string
@@ -243,16 +243,16 @@ func TestATransactionThatTellsTooMuch(t *testing.T) {
 	}
 	r.open(names...)
 	for _, name := range names {
-		r.by(name, watch("/a/b", PersistentWatch))
+		r.doInSession(name, watch("/a/b", PersistentWatch))
 	}
 	first := names[0]
-	r.by(first, watch("/", PersistentRecursive))
-	r.by(first, watch("/a", DataWatch))
-	r.by(first, watch("/a", PersistentWatch))
+	r.doInSession(first, watch("/", PersistentRecursive))
+	r.doInSession(first, watch("/a", DataWatch))
+	r.doInSession(first, watch("/a", PersistentWatch))
 
 	r.Apply(transaction(slices.Repeat([]Op{set("/a/b", "")}, 10)))
 	if rec := r.last(); rec == nil || len(rec.Told) != 10*len(names) {
-		t.Fatal("what fits is not in the history")
+		t.Fatal("the notifications of a transaction within the limit were not recorded")
 	}
 	txn := transaction(slices.Repeat([]Op{set("/a/b", "")}, LegacyTxnOps))
 	txn.Ops[0] = remove("/a/b")
@@ -260,34 +260,33 @@ func TestATransactionThatTellsTooMuch(t *testing.T) {
 	txn.Ops[LegacyTxnOps-1] = set("/a", "")
 	r.Apply(txn)
 	h := r.State().History
-	consistent(t, &h)
+	checkHistory(t, &h)
 	if h.Len() != 0 || h.Floor() != r.Zxid() {
-		t.Errorf("there are %d records, floor %d", h.Len(), h.Floor())
+		t.Errorf("there are %d records, floor %d, want an empty history at the current zxid", h.Len(), h.Floor())
 	}
 	r.wantWatches(first, "persistent_recursive /", "persistent /a", "persistent /a/b")
 	if cap(r.record.Told) > maxRetainedTold {
-		t.Errorf("room for %d stays", cap(r.record.Told))
+		t.Errorf("the machine retains capacity for %d notifications, want at most maxRetainedTold", cap(r.record.Told))
 	}
 	r.do(set("/", "x"))
-	r.wantTold(r.owner(first), "NodeDataChanged /")
+	r.wantNotified(r.owner(first), "NodeDataChanged /")
 }
 
-// Once too many are told, an event of the same transaction adds none but those it takes away.
-func TestNothingIsToldWhenTooMuchIs(t *testing.T) {
+func TestOnlyOneShotWatchesFireBeyondTheNotificationLimit(t *testing.T) {
 	r := newRig(t)
 	for i, m := range []WatchMode{ExistsWatch, PersistentWatch, PersistentRecursive, ExistsWatch} {
 		r.open(fmt.Sprint(i))
-		r.by(fmt.Sprint(i), watch("/a", m))
+		r.doInSession(fmt.Sprint(i), watch("/a", m))
 	}
-	r.by("0", watch("/", PersistentRecursive))
+	r.doInSession("0", watch("/", PersistentRecursive))
 	r.record.Told = make([]Told, maxTold+1)
 	r.fireWatches(7, Event{Type: NodeCreated, Path: path("/a")})
 	if n := len(r.record.Told) - maxTold - 1; n != 2 || r.sessions.NumWatches() != 3 {
-		t.Errorf("%d more are told, %d watches are left", n, r.sessions.NumWatches())
+		t.Errorf("%d notifications were added and %d watches remain, want 2 and 3", n, r.sessions.NumWatches())
 	}
 }
 
-// Readers walk states while the writer goes on in the same memory; run with -race. None sees what came after its state.
+// Readers iterate over published states while the writer appends to the same buffers. Run this with -race.
 func TestReadersSeeNoLaterRecords(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -301,7 +300,7 @@ func TestReadersSeeNoLaterRecords(t *testing.T) {
 				got := after(t, &s.History, s.Zxid/2)
 				last = s.Zxid
 				if Zxid(len(got)) != s.Zxid-s.Zxid/2 || got[len(got)-1] != s.Zxid {
-					t.Errorf("the state of zxid %d has %d records after %d, the last %d", s.Zxid, len(got), s.Zxid/2, got[len(got)-1])
+					t.Errorf("the state of zxid %d has %d records after %d, the last %d, want every record up to the state's zxid and no later one", s.Zxid, len(got), s.Zxid/2, got[len(got)-1])
 					return
 				}
 			}
@@ -314,9 +313,9 @@ func TestReadersSeeNoLaterRecords(t *testing.T) {
 	readers.Wait()
 }
 
-// Machines made of one state write their histories apart, and none into that of the state.
-func TestMachinesOfOneStateAreApart(t *testing.T) {
-	// Lists of three have room for a fourth: three marks, three chunks.
+// Machines that start from the same state change neither each other's history nor that of the state.
+func TestMachinesFromOneStateHaveIndependentHistories(t *testing.T) {
+	// A slice of three has capacity for a fourth element, so include three seek points and three chunks.
 	for _, begin := range []int{1, 3*seekInterval + 5, chunkRecords - 1, chunkRecords, chunkRecords + 1, 3*chunkRecords + 5} {
 		r := newRig(t)
 		for range begin {
@@ -332,19 +331,19 @@ func TestMachinesOfOneStateAreApart(t *testing.T) {
 		}
 		for i, m := range machines {
 			h := m.State().History
-			consistent(t, &h)
+			checkHistory(t, &h)
 			if got := len(after(t, &h, s.Zxid)); got != chunkRecords+10 {
-				t.Fatalf("machine %d has %d records of its own", i, got)
+				t.Fatalf("machine %d has %d records of its own, want %d", i, got, chunkRecords+10)
 			}
 			records, _ := h.After(s.Zxid)
 			for rec := range records {
 				if got, want := rec.Events[0].Path.String(), "/machine"+strings.Repeat("x", i); got != want {
-					t.Fatalf("machine %d has a record of %s", i, got)
+					t.Fatalf("machine %d has a record of %s, want %s", i, got, want)
 				}
 			}
 		}
 		if !bytes.Equal(encode(t, s), before) {
-			t.Error("the state they were made of changed")
+			t.Error("the shared initial state changed")
 		}
 	}
 }
@@ -352,12 +351,12 @@ func TestMachinesOfOneStateAreApart(t *testing.T) {
 func TestRecordsAreReadAsWritten(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
-	r.by("ann", watch("/", PersistentRecursive))
+	r.doInSession("ann", watch("/", PersistentRecursive))
 	long := strings.Repeat("x", 1000)
 	r.do(create("/"+long), create("/b"), set("/b", ""), remove("/b"))
 	want := []string{"NodeCreated /" + long, "NodeCreated /b", "NodeDataChanged /b", "NodeDeleted /b"}
-	r.wantTold(ann, want...)
+	r.wantNotified(ann, want...)
 	r.wantEvents(append(want, "NodeChildrenChanged /")...)
 	r.Machine = FromState(decode(t, r.encoded()))
-	r.wantTold(ann, want...)
+	r.wantNotified(ann, want...)
 }

@@ -43,25 +43,25 @@ func sourceState(t *testing.T, ids ...uint64) *State {
 }
 
 func TestImportKeepsStatsAndSessions(t *testing.T) {
-	r := newRigByNewRules(t).at(1000)
+	r := newRigWithNewestRules(t).at(1000)
 	early := r.open("early")
 	r.do(SetQuotaOp(path("/other"), QuotaLimits{Count: 1, Bytes: Unlimited}))
 	ended, opened := r.Import(sourceState(t))
 	r.wantReloadable()
 	if len(ended) != 1 || ended[0].Owner != early || len(opened) != 2 || opened[1].Timeout != 30_000 {
-		t.Fatalf("Import() ended %v and opened %v", ended, opened)
+		t.Fatalf("Import() ended %v and opened %v, want the early session ended and the two imported ones opened", ended, opened)
 	}
 	r.wantStat("/lock", Stat{Version: 4, Cversion: 12, Aversion: 1, Czxid: 2, Mzxid: 3, Pzxid: importedZxid, Ctime: 10, Mtime: 20, NumChildren: 2})
 	s := decode(t, r.encoded())
 	holder := s.Tree.Get(path("/lock/n5")).Owner()
 	if s.Sessions.ZooKeeperID(holder) != highSessionID || s.Sessions.ImportedOwner(highSessionID) != holder || s.Sessions.Imported(early) {
-		t.Errorf("the holder %s has the ID %#x", holder, s.Sessions.ZooKeeperID(holder))
+		t.Errorf("the holder %s has the ID %#x, want it to map to and from highSessionID, and the early session not to count as imported", holder, s.Sessions.ZooKeeperID(holder))
 	}
 	if q, _ := s.Quotas.Get(path("/lock")); s.Quotas.Len() != 2 || q.Used != (Usage{3, 1}) {
-		t.Errorf("there are %d quotas, and that of /lock is %+v", s.Quotas.Len(), q)
+		t.Errorf("there are %d quotas, and that of /lock is %+v, want 2 quotas and a usage of 3 znodes and 1 byte", s.Quotas.Len(), q)
 	}
 	if s.Zxid < importedZxid+16<<32 || s.Zxid >= 1<<53 {
-		t.Errorf("the import continues at zxid %#x", s.Zxid)
+		t.Errorf("the import continues at zxid %#x, want at least 16 epochs after the source and less than 2^53", s.Zxid)
 	}
 	r.do(KillSessionOp(holder))
 	r.wantReloadable()
@@ -73,7 +73,7 @@ func TestImportKeepsStatsAndSessions(t *testing.T) {
 
 func TestNewSessionsAvoidImportedIDs(t *testing.T) {
 	const next = importedZxid + spareImportZxids + 6 // after the four sessions and the import itself
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	r.Import(sourceState(t, next, next+1))
 	if r.Zxid() != next-1 {
 		t.Fatalf("the import has zxid %d, want %d", r.Zxid(), next-1)
@@ -85,7 +85,7 @@ func TestNewSessionsAvoidImportedIDs(t *testing.T) {
 }
 
 func TestASecondImportEndsTheSessionsOfTheFirst(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	_, first := r.Import(sourceState(t))
 	_, second := r.Import(sourceState(t))
 	r.wantReloadable()
@@ -95,7 +95,7 @@ func TestASecondImportEndsTheSessionsOfTheFirst(t *testing.T) {
 }
 
 func TestABackupWithImportedSessionsCanBeRestoredButNotImported(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	r.Import(sourceState(t))
 	backup := decode(t, r.encoded())
 	if err := backup.Importable(); !errors.Is(err, ErrNotRestorable) {
@@ -110,7 +110,7 @@ func TestABackupWithImportedSessionsCanBeRestoredButNotImported(t *testing.T) {
 }
 
 func TestTheDigestCoversImportedIDs(t *testing.T) {
-	a, b := newRigByNewRules(t), newRigByNewRules(t)
+	a, b := newRigWithNewestRules(t), newRigWithNewestRules(t)
 	a.Import(sourceState(t, 1))
 	b.Import(sourceState(t, 2))
 	if a.Digest() == b.Digest() {

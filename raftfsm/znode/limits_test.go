@@ -57,14 +57,14 @@ func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 		"value":       {[]Op{mib}, []Op{createWith("/a", mib.Data+"x")}},
 		"total data":  {[]Op{mib, mib, mib, mib}, []Op{mib, mib, mib, mib, createWith("/b", "x")}},
 		"path":        {[]Op{check(long(4096))}, []Op{check("/"), check(long(4097)), check("/")}},
-		"prefix":      {[]Op{numbered(long(4076))}, []Op{numbered(long(4077))}},
+		"prefix":      {[]Op{createSequential(long(4076))}, []Op{createSequential(long(4077))}},
 		"watch":       {[]Op{watch(long(4096), ExistsWatch)}, []Op{watch(long(4097), ExistsWatch)}},
 		"ACL entries": {[]Op{createWithACL("/a", addressList(t, 64))}, []Op{createWithACL("/a", addressList(t, 65))}},
 		"ACL bytes":   {[]Op{wide(8)}, []Op{wide(9)}},
 	} {
 		within, beyond := SizeOf(tt.within), SizeOf(tt.beyond)
 		if within.ExceedsLegacyLimits() || !beyond.ExceedsLegacyLimits() {
-			t.Errorf("%s: ExceedsLegacyLimits() = %v at the limit and %v beyond it", name, within.ExceedsLegacyLimits(), beyond.ExceedsLegacyLimits())
+			t.Errorf("%s: ExceedsLegacyLimits() = %v at the limit and %v beyond it, want false and true", name, within.ExceedsLegacyLimits(), beyond.ExceedsLegacyLimits())
 		}
 		if err := TxnLimitsFor(DefaultDataBytes).Check(&within); err != nil {
 			t.Errorf("%s: the default limits reject what cluster version 8 accepts: %v", name, err)
@@ -81,15 +81,15 @@ func TestABackupBeyondTheLegacyLimitsNeedsEighthRules(t *testing.T) {
 		"ACL":    transaction([]Op{createWithACL("/a", addressList(t, acl.MaxEntries))}),
 		"policy": {Who: superuser, Ops: []Op{SetPolicyOp(path("/a"), addressList(t, 65))}},
 		"quota":  transaction([]Op{SetQuotaOp(path(long(4097)), QuotaLimits{Count: 1, Bytes: 1})}),
-		"watch":  of("ann", watch(long(4097), ExistsWatch)),
+		"watch":  sessionTxn("ann", watch(long(4097), ExistsWatch)),
 	} {
 		r := newRigWith(t, EighthRules)
 		r.open("ann")
 		if rules := r.State().Plain().Rules; rules != FirstRules {
-			t.Fatalf("a small backup needs rules %d", rules)
+			t.Fatalf("a small backup needs rules %d, want FirstRules", rules)
 		}
-		if res := r.Apply(r.accepted(txn)); res.Code != OK {
-			t.Fatalf("%s: Apply() = %v", name, res.Code)
+		if res := r.Apply(r.validated(txn)); res.Code != OK {
+			t.Fatalf("%s: Apply() = %v, want ok", name, res.Code)
 		}
 		plain := r.State().Plain()
 		if plain.Rules != EighthRules {
@@ -105,8 +105,8 @@ func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
 	for rules, limit := range map[Rules]int{SeventhRules: 10_000, EighthRules: MaxSessionEphemerals} {
 		r := newRigWith(t, rules)
 		r.usageOf(r.open("ann")).ephemerals = limit - 1
-		r.by("ann", fleeting("/last"))
-		if res := r.Apply(of("ann", fleeting("/excess"))); res.Code != QuotaExceeded {
+		r.doInSession("ann", createEphemeral("/last"))
+		if res := r.Apply(sessionTxn("ann", createEphemeral("/excess"))); res.Code != QuotaExceeded {
 			t.Errorf("rules %d: ephemeral number %d got %v, want %v", rules, limit+1, res.Code, QuotaExceeded)
 		}
 	}
@@ -118,7 +118,7 @@ func TestAHugeRecordEvictsNoEventsFromEighthRulesOn(t *testing.T) {
 		r := newRigWith(t, rules)
 		r.open("ann")
 		for i := range MaxHistoryBytes/4000 + 1 {
-			r.by("ann", fleeting(fmt.Sprintf("/%04000d", i)))
+			r.doInSession("ann", createEphemeral(fmt.Sprintf("/%04000d", i)))
 		}
 		before := r.Zxid()
 		r.do(create("/before"))
@@ -138,7 +138,7 @@ func TestAHugeRecordEvictsNoEventsFromEighthRulesOn(t *testing.T) {
 			}
 		}
 		if r.history.Bytes() > MaxHistoryBytes {
-			t.Errorf("rules %d: the history still has %d bytes", rules, r.history.Bytes())
+			t.Errorf("rules %d: the history still has %d bytes, want at most MaxHistoryBytes", rules, r.history.Bytes())
 		}
 	}
 }
@@ -160,15 +160,15 @@ func TestATransactionCanReadTheLargestValue(t *testing.T) {
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)), createWith("/small", strings.Repeat("x", DefaultDataBytes)))
 	large, small := GetOp(path("/large")), GetOp(path("/small"))
 	r.do(small, small, large, small, small)
-	r.refuses(TooLarge, "/large", large, large)
-	r.refuses(TooLarge, "/small", small, small, small, small, small)
+	r.wantRejected(TooLarge, "/large", large, large)
+	r.wantRejected(TooLarge, "/small", small, small, small, small, small)
 }
 
 func TestChangesOfACLsCountByTheDataOfTheirZnodes(t *testing.T) {
 	r := newRigWith(t, EighthRules)
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)))
 	ops := slices.Repeat([]Op{SetACLOp(path("/large"), acl.List{})}, MaxACLChangeBytes/MaxDataBytes+1)
-	r.refuses(TooLarge, "/large", ops...)
+	r.wantRejected(TooLarge, "/large", ops...)
 	r.do(ops[1:]...)
 }
 
@@ -198,10 +198,10 @@ func TestCachedChecksAndHashesChangeNoResult(t *testing.T) {
 	}
 	listed, _ := acl.NewWho(acl.ID{Scheme: acl.IP, Name: "10.0.1.1"})
 	if res := r.Apply(&Txn{Who: listed, Ops: []Op{remove("/dir/a")}}); res.Code != OK {
-		t.Errorf("a listed caller got %v after another one was denied", res.Code)
+		t.Errorf("a listed caller got %v after another one was denied, want ok", res.Code)
 	}
 	if err := r.State().Verify(func() bool { return true }); err != nil {
-		t.Error(err)
+		t.Errorf("Verify() failed: %v", err)
 	}
 }
 
@@ -237,9 +237,9 @@ func BenchmarkCloseLargeSession(b *testing.B) {
 			r.SetSettings(Settings{HistoryBytes: 64 << 20})
 			r.open("ann")
 			for i := range n {
-				op := fleeting(fmt.Sprintf(format, i))
+				op := createEphemeral(fmt.Sprintf(format, i))
 				op.Parents = true
-				mustApply(b, r.Machine, of("ann", op))
+				mustApply(b, r.Machine, sessionTxn("ann", op))
 			}
 			full := r.State()
 			for b.Loop() {

@@ -9,10 +9,10 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// The twin's ACLs: text as ZooKeeper's command line has it, looked through letter by letter.
+// The model stores ACLs as text in the syntax of ZooKeeper's command line, and checks one permission letter at a time.
 
-// twinACL is a list as the twin has it, "" for one that is open to all.
-func twinACL(l acl.List) string {
+// modelACL returns the model's form of a list, which is "" for the open list.
+func modelACL(l acl.List) string {
 	var entries []string
 	for e := range l.Entries() {
 		entries = append(entries, e.String())
@@ -23,15 +23,15 @@ func twinACL(l acl.List) string {
 	return ""
 }
 
-func twinWho(txn *Txn) (who []string) {
+func modelCaller(txn *Txn) (who []string) {
 	for id := range txn.Who.IDs() {
 		who = append(who, id.String())
 	}
 	return who
 }
 
-// may says whether who asks for the transaction may do all that the letters say with the znode at p.
-func (t *twin) may(p, letters string) bool {
+// may reports whether the caller has all the given permissions on the znode at p.
+func (t *naiveModel) may(p, letters string) bool {
 	list := t.nodes[p].acl
 	if list == "" || slices.Contains(t.who, "super:") {
 		return true
@@ -52,9 +52,9 @@ func (t *twin) may(p, letters string) bool {
 	return true
 }
 
-// guardOf is the ACL of the znode at p, or that of the next above that has one, and of which.
-func (t *twin) guardOf(p string) string {
-	for q := p; ; q = twinParent(q) {
+// nearestACL returns the ACL of the znode at p, or else the ACL and path of the nearest ancestor that has one.
+func (t *naiveModel) nearestACL(p string) string {
+	for q := p; ; q = modelParent(q) {
 		if list := t.nodes[q].acl; list != "" && q == p {
 			return list
 		} else if list != "" {
@@ -66,19 +66,19 @@ func (t *twin) guardOf(p string) string {
 	}
 }
 
-// twinGuard is the same of an event.
-func twinGuard(e *Event) string {
+// modelEventACL formats an event's ACL in the same way as nearestACL.
+func modelEventACL(e *Event) string {
 	if e.Above == 0 {
-		return twinACL(e.ACL)
+		return modelACL(e.ACL)
 	}
 	p := e.Path
 	for p.Depth() >= int(e.Above) {
 		p = p.Parent()
 	}
-	return twinACL(e.ACL) + " of " + p.String()
+	return modelACL(e.ACL) + " of " + p.String()
 }
 
-func (t *twin) guarded() bool {
+func (t *naiveModel) guarded() bool {
 	for _, n := range t.nodes {
 		if n.acl != "" {
 			return true
@@ -87,37 +87,37 @@ func (t *twin) guarded() bool {
 	return false
 }
 
-func (t *twin) setIfAllowed(p string, op Op) twinResult {
+func (t *naiveModel) setIfAllowed(p string, op Op) modelResult {
 	if !t.may(p, "w") {
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	}
 	return t.set(p, op)
 }
 
-func (t *twin) setACL(op Op) twinResult {
+func (t *naiveModel) setACL(op Op) modelResult {
 	p := op.Path.String()
 	n, exists := t.nodes[p]
 	like := n
 	like.version = n.aversion
 	switch {
-	case !t.renewed:
-		return twinResult{code: "bad_arguments", at: p}
+	case !t.newestRules:
+		return modelResult{code: "bad_arguments", at: p}
 	case !exists:
-		return twinResult{code: "no_node", at: p}
+		return modelResult{code: "no_node", at: p}
 	case !t.may(p, "a"):
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	case !like.matches(op.If):
 		return t.show("bad_version", p)
 	}
-	n.acl = twinACL(op.ACL)
+	n.acl = modelACL(op.ACL)
 	n.aversion++
 	t.nodes[p] = n
-	t.happened("NodeACLChanged", p, "")
+	t.addEvent("NodeACLChanged", p, "")
 	return t.show("ok", p)
 }
 
-// people are those who ask: nobody in particular, two users, one of whom has an address that counts, and one who may everything.
-func people() []acl.Who {
+// sampleCallers returns an anonymous caller, two users, one of them with an address in 10.0.0.0/8, and the superuser.
+func sampleCallers() []acl.Who {
 	return []acl.Who{
 		"", who(acl.DigestOf("ann", "a")), who(acl.DigestOf("bob", "b"), acl.ID{Scheme: acl.IP, Name: "10.1.2.3"}), who(acl.ID{Scheme: acl.Super}),
 	}
@@ -131,7 +131,7 @@ func who(ids ...acl.ID) acl.Who {
 	return w
 }
 
-// drawACL draws one that is open to all as a rule, so that not everything is refused.
+// drawACL usually draws the open list, so that enough ops succeed.
 func drawACL(t *rapid.T) acl.List {
 	if rapid.IntRange(0, 2).Draw(t, "closed") < 2 {
 		return acl.List{}
@@ -148,10 +148,10 @@ func drawACL(t *rapid.T) acl.List {
 	return l
 }
 
-// drawWho draws who asks: by the first rules nobody says so.
-func drawWho(t *rapid.T, tw *twin) acl.Who {
-	if !tw.renewed {
+// drawWho draws a caller. Under the first rules, transactions have none.
+func drawWho(t *rapid.T, model *naiveModel) acl.Who {
+	if !model.newestRules {
 		return ""
 	}
-	return rapid.SampledFrom(people()).Draw(t, "who")
+	return rapid.SampledFrom(sampleCallers()).Draw(t, "who")
 }

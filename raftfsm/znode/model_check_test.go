@@ -12,7 +12,7 @@ import (
 	"holt/tests/tier"
 )
 
-// tally counts what a test met, so that it can say whether it met enough to say much.
+// tally counts the cases that a random test has covered.
 type tally map[string]int
 
 func (n tally) note(m *Machine, r *Result, txn *Txn) {
@@ -40,19 +40,19 @@ func (n tally) note(m *Machine, r *Result, txn *Txn) {
 	s := m.State()
 	records, _ := s.History.After(s.Zxid - 1)
 	for rec := range records {
-		n["told"] += len(rec.Told)
+		n["notifications"] += len(rec.Told)
 		for _, e := range rec.Events {
 			if e.Cause != 0 && e.Type == NodeDeleted {
-				n["ephemerals that went"]++
+				n["ephemerals deleted with their session"]++
 			}
 		}
 	}
 }
 
-// maxRounds bounds how often a property is checked anew for what chance has left out.
+// maxRounds limits how often a property is rerun to cover missing cases.
 const maxRounds = 10
 
-// check checks a property until it has met each of what at least so often.
+// check runs a property until each named case has occurred the minimum number of times.
 func (n tally) check(t *testing.T, property func(*rapid.T), least int, what ...string) {
 	t.Helper()
 	for round := range maxRounds {
@@ -66,10 +66,10 @@ func (n tally) check(t *testing.T, property func(*rapid.T), least int, what ...s
 			return
 		}
 	}
-	t.Errorf("of %q there were too few to say much: %v", what, n)
+	t.Errorf("the cases %q occurred too rarely; counts: %v", what, n)
 }
 
-// reread is a machine that goes on from what m's state is once written and read.
+// reread returns a machine loaded from a snapshot of m.
 func reread(t *rapid.T, m *Machine) *Machine {
 	s, err := DecodeState(bytes.NewReader(rapidEncode(t, m.State())))
 	if err != nil {
@@ -78,14 +78,14 @@ func reread(t *rapid.T, m *Machine) *Machine {
 	return FromState(s)
 }
 
-// The machine and its twin agree on every result and every state, and a state given out never changes. Beside them goes a
-// second machine, which now and then begins anew from the other's bytes: the two never differ by one.
-func TestMachineAgreesWithTwin(t *testing.T) {
+// The machine and the naive model agree on every result and state, and a published state never changes. A second
+// machine, which is sometimes reloaded from the first one's snapshot, ends in an identical state.
+func TestMachineAgreesWithNaiveModel(t *testing.T) {
 	tier.Slow(t)
-	met := tally{}
+	coverage := tally{}
 	property := func(t *rapid.T) {
-		m, tw, second := NewMachine(), newTwin(), NewMachine()
-		if tw.renewed = rapid.Bool().Draw(t, "renewed"); tw.renewed {
+		m, model, second := NewMachine(), newNaiveModel(), NewMachine()
+		if model.newestRules = rapid.Bool().Draw(t, "renewed"); model.newestRules {
 			m.SetRules(NewestRules)
 			second.SetRules(NewestRules)
 		}
@@ -95,30 +95,31 @@ func TestMachineAgreesWithTwin(t *testing.T) {
 		}
 		var old []kept
 		var past []*Txn
-		// Of so few the limit, which is too far away for a test, does something; or there are more than are forgotten in passing.
+		// The real limit on outcomes is too high to reach here. The small values force trimming, and the largest exceeds the
+		// number that one transaction expires.
 		most := rapid.SampledFrom([]int{5, 12, 40}).Draw(t, "kept at most")
 		begin := []*Txn{
 			{Ops: []Op{OpenSessionOp(key("ann"), 1000)}}, {Ops: []Op{OpenSessionOp(key("bob"), 1000)}},
 			{Ops: []Op{create("/a"), create("/a/b"), create("/a!")}},
 		}
 		for range rapid.IntRange(10, 60).Draw(t, "transactions") {
-			now := drawTime(t, tw)
-			tw.term = uint64(rapid.IntRange(1, 2).Draw(t, "term"))
-			tw.now = max(tw.time, now)
-			m.Advance(now, tw.term)
-			second.Advance(now, tw.term)
-			txn := drawTxn(t, tw, past)
+			now := drawTime(t, model)
+			model.term = uint64(rapid.IntRange(1, 2).Draw(t, "term"))
+			model.now = max(model.time, now)
+			m.Advance(now, model.term)
+			second.Advance(now, model.term)
+			txn := drawTxn(t, model, past)
 			if len(begin) > 0 {
 				txn, begin = begin[0], begin[1:]
 			}
 			if err := txn.Validate(); err != nil {
-				t.Fatalf("drawn is what no log holds: %v", err)
+				t.Fatalf("the generated transaction is invalid: %v", err)
 			}
 			res := m.Apply(txn)
-			compareResult(t, res, tw, txn)
-			met.note(m, res, txn)
-			if m.Digest() != recounted(m) {
-				t.Fatalf("after %+v the digest is not what all that is there comes to", txn)
+			compareResult(t, res, model, txn)
+			coverage.note(m, res, txn)
+			if m.Digest() != recomputeDigest(m) {
+				t.Fatalf("after %+v, the digest differs from the recomputed one", txn)
 			}
 			second.Apply(txn)
 			if txn.Once != nil {
@@ -127,10 +128,10 @@ func TestMachineAgreesWithTwin(t *testing.T) {
 			for _, m := range []*Machine{m, second} {
 				m.outcomes.trim(most, math.MaxInt)
 			}
-			tw.keepFew(most)
+			model.trimOutcomes(most)
 			switch rapid.IntRange(0, 9).Draw(t, "look") {
 			case 0, 1, 2:
-				compareState(t, m, tw)
+				compareState(t, m, model)
 			case 3:
 				s := m.State()
 				old = append(old, kept{s, rapidEncode(t, s)})
@@ -142,21 +143,21 @@ func TestMachineAgreesWithTwin(t *testing.T) {
 				second = reread(t, m)
 			}
 		}
-		compareState(t, m, tw)
+		compareState(t, m, model)
 		if !bytes.Equal(rapidEncode(t, m.State()), rapidEncode(t, second.State())) {
-			t.Fatal("a machine that was restored went another way")
+			t.Fatal("the reloaded machine diverged from the original")
 		}
 		if m.Digest() != second.Digest() || m.Digest() != reread(t, m).Digest() {
 			t.Fatal("a machine that was restored has another digest")
 		}
 		for _, k := range old {
 			if !bytes.Equal(k.bytes, rapidEncode(t, k.state)) {
-				t.Fatalf("the state of zxid %d changed after it was given out", k.state.Zxid)
+				t.Fatalf("the state of zxid %d changed after it was published", k.state.Zxid)
 			}
 		}
 	}
-	met.check(t, property, 5, "ok", "session_expired", "no_node", "node_exists", "bad_version", "no_children_for_ephemerals", "no_watch", "not_empty", "stale_term", "session_used",
-		"open_session", "close_session", "add_watch", "remove_watch", "told", "ephemerals that went",
+	coverage.check(t, property, 5, "ok", "session_expired", "no_node", "node_exists", "bad_version", "no_children_for_ephemerals", "no_watch", "not_empty", "stale_term", "session_used",
+		"open_session", "close_session", "add_watch", "remove_watch", "notifications", "ephemerals deleted with their session",
 		"idempotency_mismatch", "replayed", "replayed refusal", "tree deleted", "container", "persistent_with_ttl",
 		"persistent_sequential_with_ttl", "ephemeral", "ephemeral_sequential", "get", "children", "exists", "check_session", "raise", "reap",
 		"no_auth", "set_acl", "loaded 1", "loaded 2", "loaded 3", "loaded 4", "loaded 5")

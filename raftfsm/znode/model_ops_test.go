@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// The twin's reads, loads, and znodes that go of themselves.
+// This file models reads, loads and expiring znodes.
 
-func (t *twin) read(op Op) twinResult {
+func (t *naiveModel) read(op Op) modelResult {
 	p := op.Path.String()
 	switch _, exists := t.nodes[p]; {
 	case !exists && op.Kind == Exists:
-		return twinResult{code: "ok"}
+		return modelResult{code: "ok"}
 	case !exists:
-		return twinResult{code: "no_node", at: p}
+		return modelResult{code: "no_node", at: p}
 	case !t.may(p, "r"):
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	}
 	r := t.show("ok", p)
 	if op.Kind == Children {
@@ -26,16 +26,16 @@ func (t *twin) read(op Op) twinResult {
 	return r
 }
 
-func (t *twin) load(op Op) twinResult {
+func (t *naiveModel) load(op Op) modelResult {
 	p := op.Path.String()
 	n, exists := t.nodes[p]
-	if op.WithACL && !t.renewed {
-		return twinResult{code: "bad_arguments", at: p}
+	if op.WithACL && !t.newestRules {
+		return modelResult{code: "bad_arguments", at: p}
 	}
 	if !exists {
-		parent, there := t.nodes[twinParent(p)]
+		parent, there := t.nodes[modelParent(p)]
 		if !there || parent.owner != 0 {
-			return twinResult{code: "ok", at: p, loaded: LoadedNot}
+			return modelResult{code: "ok", at: p, loaded: LoadedNot}
 		}
 		r := t.create(op)
 		if r.code == "ok" {
@@ -44,14 +44,14 @@ func (t *twin) load(op Op) twinResult {
 		return r
 	}
 	if !t.may(p, "r") {
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	}
 	mode, ttl := n.mode()
 	alike := p == "/" || mode == op.Mode && ttl == op.TTL
 	r := t.show("ok", p)
 	r.loaded = LoadedKept
-	guarded := !op.WithACL || n.acl == twinACL(op.ACL)
-	same := n.data == op.Data && (n.valueType == twinType(op) || n.valueType+twinType(op) == "mapping" && len(t.children(p)) > 0)
+	guarded := !op.WithACL || n.acl == modelACL(op.ACL)
+	same := n.data == op.Data && (n.valueType == modelType(op) || n.valueType+modelType(op) == "mapping" && len(t.children(p)) > 0)
 	switch {
 	case alike && same && guarded:
 		r.loaded = LoadedSame
@@ -69,11 +69,11 @@ func (t *twin) load(op Op) twinResult {
 	return r
 }
 
-// queue looks at all znodes for one that the session has already.
-func (t *twin) queue(op Op) twinResult {
+// queue scans all znodes for an existing entry of the session, and otherwise creates one.
+func (t *naiveModel) queue(op Op) modelResult {
 	p := op.Path.String()
-	if !t.renewed {
-		return twinResult{code: "bad_arguments", at: p}
+	if !t.newestRules {
+		return modelResult{code: "bad_arguments", at: p}
 	}
 	for _, q := range t.paths() {
 		number := strings.TrimPrefix(q, p)
@@ -88,8 +88,8 @@ func (t *twin) queue(op Op) twinResult {
 	return t.create(op)
 }
 
-// mode is what kind of znode it is.
-func (n twinNode) mode() (Mode, int64) {
+// mode returns the znode's mode and TTL.
+func (n modelNode) mode() (Mode, int64) {
 	switch {
 	case n.owner != 0:
 		return Ephemeral, 0
@@ -101,15 +101,15 @@ func (n twinNode) mode() (Mode, int64) {
 	return Persistent, 0
 }
 
-// raise is as if children had come and gone until there were so many.
-func (t *twin) raise(op Op) twinResult {
+// raise acts as if children were created and deleted until the counter reaches op.Created.
+func (t *naiveModel) raise(op Op) modelResult {
 	p := op.Path.String()
 	n, exists := t.nodes[p]
 	if !exists {
-		return twinResult{code: "ok"}
+		return modelResult{code: "ok"}
 	}
 	if !t.may(p, "c") {
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	}
 	if more := int64(op.Created) - n.creates; more > 0 && n.owner == 0 {
 		n.creates += more
@@ -119,21 +119,21 @@ func (t *twin) raise(op Op) twinResult {
 			n.emptied = t.time
 		}
 		t.nodes[p] = n
-		t.happened("NodeChildrenChanged", p, "")
+		t.addEvent("NodeChildrenChanged", p, "")
 	}
 	return t.show("ok", p)
 }
 
-func (t *twin) reap(op Op) twinResult {
+func (t *naiveModel) reap(op Op) modelResult {
 	p := op.Path.String()
 	n, exists := t.nodes[p]
-	due, goes := t.due(p)
+	due, expires := t.due(p)
 	switch {
 	case !exists:
-		return twinResult{code: "no_node", at: p}
+		return modelResult{code: "no_node", at: p}
 	case len(t.children(p)) > 0:
 		return t.show("not_empty", p)
-	case !n.matches(op.If) || !goes || t.time < due:
+	case !n.matches(op.If) || !expires || t.time < due:
 		return t.show("bad_version", p)
 	}
 	r := t.show("ok", p)
@@ -142,8 +142,8 @@ func (t *twin) reap(op Op) twinResult {
 	return r
 }
 
-// due is when the znode at p goes if nothing happens to it.
-func (t *twin) due(p string) (int64, bool) {
+// due returns the time at which the znode at p expires if it is not changed.
+func (t *naiveModel) due(p string) (int64, bool) {
 	n := t.nodes[p]
 	switch {
 	case n.kind == "" || len(t.children(p)) > 0:
@@ -156,10 +156,10 @@ func (t *twin) due(p string) (int64, bool) {
 	return n.emptied + 10*1000, true
 }
 
-// goers are the paths of those that go by then, in the order they do.
-func (t *twin) goers(then int64) (paths []string) {
+// duePaths returns the paths that expire by the given time, in order of expiry.
+func (t *naiveModel) duePaths(then int64) (paths []string) {
 	for _, p := range t.paths() {
-		if due, goes := t.due(p); goes && due <= then {
+		if due, expires := t.due(p); expires && due <= then {
 			paths = append(paths, p)
 		}
 	}
@@ -171,8 +171,8 @@ func (t *twin) goers(then int64) (paths []string) {
 	return paths
 }
 
-// below are the paths of p and all below: a znode, then what is below it, child by child.
-func (t *twin) below(p string) []string {
+// below returns the paths of the subtree at p in preorder.
+func (t *naiveModel) below(p string) []string {
 	paths := []string{p}
 	for _, name := range t.children(p) {
 		paths = append(paths, t.below(strings.TrimSuffix(p, "/")+"/"+name)...)

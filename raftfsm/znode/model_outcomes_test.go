@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// twinOutcome is an answer that is given again, and the transaction written out that it is the answer to.
-type twinOutcome struct {
-	key        [16]byte
-	asked      string
-	answer     twinAnswer
-	zxid       int64
-	due, owner int64
+// modelOutcome is a stored response, together with a description of its request.
+type modelOutcome struct {
+	key         [16]byte
+	requestText string
+	response    modelResponse
+	zxid        int64
+	due, owner  int64
 }
 
-// asked writes a transaction out. What is new with each request to open a session is not in it.
-func asked(txn *Txn) string {
+// requestText describes a transaction. It omits the key and seal of a new session, which differ in each retry.
+func requestText(txn *Txn) string {
 	var b strings.Builder
 	if txn.Session != nil {
 		fmt.Fprintf(&b, "by %x ", txn.Session[:])
@@ -37,8 +37,8 @@ func asked(txn *Txn) string {
 	return b.String()
 }
 
-// kept is the last outcome under a key, if it is still to be had.
-func (t *twin) kept(key [16]byte) *twinOutcome {
+// kept returns the latest outcome for a key, unless it has expired.
+func (t *naiveModel) kept(key [16]byte) *modelOutcome {
 	for i := len(t.outcomes) - 1; i >= 0; i-- {
 		if o := &t.outcomes[i]; o.key == key {
 			if o.due < t.now && !t.lives(o.owner) {
@@ -50,7 +50,7 @@ func (t *twin) kept(key [16]byte) *twinOutcome {
 	return nil
 }
 
-func (t *twin) lives(owner int64) bool {
+func (t *naiveModel) lives(owner int64) bool {
 	for _, s := range t.sessions {
 		if s.owner == owner {
 			return true
@@ -59,69 +59,69 @@ func (t *twin) lives(owner int64) bool {
 	return false
 }
 
-// again is the answer to a transaction under a key that was used.
-func (o *twinOutcome) again(t *twin, txn *Txn) twinAnswer {
-	if o.asked != asked(txn) {
-		a := twinAnswer{code: "idempotency_mismatch", zxid: t.zxid, ops: []twinResult{{code: "idempotency_mismatch", at: txn.Ops[0].Path.String()}}}
+// again returns the response to a transaction that reuses the outcome's key.
+func (o *modelOutcome) again(t *naiveModel, txn *Txn) modelResponse {
+	if o.requestText != requestText(txn) {
+		a := modelResponse{code: "idempotency_mismatch", zxid: t.zxid, ops: []modelResult{{code: "idempotency_mismatch", at: txn.Ops[0].Path.String()}}}
 		for len(a.ops) < len(txn.Ops) {
-			a.ops = append(a.ops, twinResult{code: "rolled_back"})
+			a.ops = append(a.ops, modelResult{code: "rolled_back"})
 		}
 		return a
 	}
 	for i, op := range txn.Ops {
 		if _, exists := t.nodes[op.Path.String()]; exists && (op.Kind == Get || op.Kind == Children || op.Kind == Exists) && !t.may(op.Path.String(), "r") {
-			a := twinAnswer{code: "no_auth", failed: i, zxid: t.zxid}
+			a := modelResponse{code: "no_auth", failed: i, zxid: t.zxid}
 			for range i {
-				a.ops = append(a.ops, twinResult{code: "ok"})
+				a.ops = append(a.ops, modelResult{code: "ok"})
 			}
-			a.ops = append(a.ops, twinResult{code: "no_auth", at: op.Path.String()})
+			a.ops = append(a.ops, modelResult{code: "no_auth", at: op.Path.String()})
 			for len(a.ops) < len(txn.Ops) {
-				a.ops = append(a.ops, twinResult{code: "rolled_back"})
+				a.ops = append(a.ops, modelResult{code: "rolled_back"})
 			}
 			return a
 		}
 	}
-	a := o.answer
+	a := o.response
 	a.replayed, a.gone = true, o.gone(t, txn)
 	return a
 }
 
-// gone says whether nothing is left of what was done.
-func (o *twinOutcome) gone(t *twin, txn *Txn) bool {
-	if o.answer.code != "ok" || o.owner == 0 || t.lives(o.owner) {
+// gone reports whether all effects of the transaction ended with its session.
+func (o *modelOutcome) gone(t *naiveModel, txn *Txn) bool {
+	if o.response.code != "ok" || o.owner == 0 || t.lives(o.owner) {
 		return false
 	}
-	went, left := 0, 0
+	ephemeral, lasting := 0, 0
 	for i, op := range txn.Ops {
-		own := o.answer.ops[i].node.owner == o.owner
+		own := o.response.ops[i].node.owner == o.owner
 		switch op.Kind {
 		case OpenSession:
-			went++
+			ephemeral++
 		case Create, Put, Set, SetACL:
 			if own {
-				went++
+				ephemeral++
 			} else {
-				left++
+				lasting++
 			}
 		case Delete:
 			if !own {
-				left++
+				lasting++
 			}
 		case CloseSession, Load, Raise, Reap:
-			left++
+			lasting++
 		}
 	}
-	return went > 0 && left == 0
+	return ephemeral > 0 && lasting == 0
 }
 
-// keep remembers an answer for ten minutes, forgets some that are older and keeps those of the living for ten more.
-func (t *twin) keep(txn *Txn, a twinAnswer) {
+// keep stores a response for ten minutes. It also drops some expired outcomes, but extends those of live sessions.
+func (t *naiveModel) keep(txn *Txn, a modelResponse) {
 	const tenMinutes = 600_000
-	o := twinOutcome{key: txn.Once.Key, asked: asked(txn), answer: a, zxid: t.zxid, due: t.now + tenMinutes, owner: t.session}
+	o := modelOutcome{key: txn.Once.Key, requestText: requestText(txn), response: a, zxid: t.zxid, due: t.now + tenMinutes, owner: t.session}
 	if txn.Ops[0].Kind == OpenSession {
 		o.owner = a.ops[0].session
 	}
-	if txn.Session != nil { // the session may have been none
+	if txn.Session != nil { // The session may not exist.
 		o.owner = t.sessions[*txn.Session].owner
 	}
 	t.outcomes = append(t.outcomes, o)
@@ -131,7 +131,7 @@ func (t *twin) keep(txn *Txn, a twinAnswer) {
 			break
 		}
 		t.outcomes = t.outcomes[1:]
-		again := slices.ContainsFunc(t.outcomes, func(o twinOutcome) bool { return o.key == head.key })
+		again := slices.ContainsFunc(t.outcomes, func(o modelOutcome) bool { return o.key == head.key })
 		if t.lives(head.owner) && !again {
 			head.due = t.now + tenMinutes
 			t.outcomes = append(t.outcomes, head)
@@ -139,5 +139,5 @@ func (t *twin) keep(txn *Txn, a twinAnswer) {
 	}
 }
 
-// keepFew forgets the oldest outcomes of more than n.
-func (t *twin) keepFew(n int) { t.outcomes = t.outcomes[max(0, len(t.outcomes)-n):] }
+// trimOutcomes keeps only the newest n outcomes.
+func (t *naiveModel) trimOutcomes(n int) { t.outcomes = t.outcomes[max(0, len(t.outcomes)-n):] }

@@ -6,29 +6,29 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawTime draws what time it is next: mostly the same as before, sometimes minutes later, or about when something is over.
-func drawTime(t *rapid.T, tw *twin) int64 {
-	now := tw.time + int64(rapid.IntRange(-2, 5).Draw(t, "passed"))
+// drawTime draws the next time: usually close to the current time, sometimes minutes later or close to an expiry.
+func drawTime(t *rapid.T, model *naiveModel) int64 {
+	now := model.time + int64(rapid.IntRange(-2, 5).Draw(t, "passed"))
 	switch rapid.IntRange(0, 39).Draw(t, "long") {
 	case 0:
 		now += TombstoneTime / 2
 	case 1, 2:
 		now += int64(rapid.IntRange(100_000, OutcomeTime+10).Draw(t, "minutes"))
 	case 3, 4, 5:
-		if len(tw.outcomes) > 0 {
-			now = rapid.SampledFrom(tw.outcomes).Draw(t, "kept").due + int64(rapid.IntRange(0, 1).Draw(t, "past it"))
+		if len(model.outcomes) > 0 {
+			now = rapid.SampledFrom(model.outcomes).Draw(t, "kept").due + int64(rapid.IntRange(0, 1).Draw(t, "past it"))
 		}
 	case 6, 7, 8:
-		if goes := tw.goers(now + 400_000); len(goes) > 0 {
-			due, _ := tw.due(rapid.SampledFrom(goes).Draw(t, "goes"))
+		if expiring := model.duePaths(now + 400_000); len(expiring) > 0 {
+			due, _ := model.due(rapid.SampledFrom(expiring).Draw(t, "goes"))
 			now = max(now, due-int64(rapid.IntRange(0, 1).Draw(t, "before it")))
 		}
 	}
 	return now
 }
 
-// drawMaking draws a create or a put of any mode.
-func drawMaking(t *rapid.T, tw *twin, p, data string, session bool) Op {
+// drawCreateOrPut draws a create or a put of any mode.
+func drawCreateOrPut(t *rapid.T, model *naiveModel, p, data string, session bool) Op {
 	modes := []Mode{Persistent, Container, PersistentWithTTL, Persistent, Container, PersistentSequential, PersistentSequentialWithTTL}
 	if session && rapid.IntRange(0, 3).Draw(t, "persistent") < 3 {
 		modes = []Mode{Ephemeral, Ephemeral, EphemeralSequential}
@@ -50,16 +50,16 @@ func drawMaking(t *rapid.T, tw *twin, p, data string, session bool) Op {
 	if m.HasTTL() {
 		op.TTL = drawTTL(t)
 	}
-	if tw.renewed {
+	if model.newestRules {
 		op.ACL = drawACL(t)
 	}
 	return op
 }
 
 // drawSetACL draws another ACL for a znode, mostly at the aversion that it has.
-func drawSetACL(t *rapid.T, tw *twin, p string) Op {
+func drawSetACL(t *rapid.T, model *naiveModel, p string) Op {
 	op := SetACLOp(path(p), drawACL(t))
-	if n := tw.nodes[p]; rapid.Bool().Draw(t, "tagged") {
+	if n := model.nodes[p]; rapid.Bool().Draw(t, "tagged") {
 		op.If = []Tag{{n.aversion + int64(rapid.SampledFrom([]int{0, 0, 1}).Draw(t, "off")), Zxid(n.czxid)}}
 	}
 	return op
@@ -69,14 +69,14 @@ func drawTTL(t *rapid.T) int64 {
 	return rapid.SampledFrom([]int64{1, 5, 300_000, MaxTTL}).Draw(t, "ttl")
 }
 
-// drawCheckSession draws the transaction's own session, or any there is, was, or was never.
-func drawCheckSession(t *rapid.T, tw *twin, session bool) Op {
+// drawCheckSession draws a check of the transaction's own session, or of a live, ended or unknown one.
+func drawCheckSession(t *rapid.T, model *naiveModel, session bool) Op {
 	var owners []Owner
 	if session {
 		owners = append(owners, 0)
 	}
-	for _, k := range tw.live() {
-		owners = append(owners, Owner(tw.sessions[k].owner))
+	for _, k := range model.live() {
+		owners = append(owners, Owner(model.sessions[k].owner))
 	}
 	if len(owners) == 0 || rapid.IntRange(0, 9).Draw(t, "not alive") == 0 {
 		owners = []Owner{1, 77}
@@ -84,14 +84,14 @@ func drawCheckSession(t *rapid.T, tw *twin, session bool) Op {
 	return CheckSessionOp(rapid.SampledFrom(owners).Draw(t, "owner"))
 }
 
-// drawLoad draws a load that is seldom of the same mode by chance, so it often takes that of the znode that is there.
-func drawLoad(t *rapid.T, tw *twin, p, data string) Op {
+// drawLoad draws a load. It often copies the existing znode's mode, which would rarely match by chance.
+func drawLoad(t *rapid.T, model *naiveModel, p, data string) Op {
 	m := rapid.SampledFrom([]Mode{Persistent, Container, PersistentWithTTL}).Draw(t, "mode")
 	ttl := int64(0)
 	if m.HasTTL() {
 		ttl = drawTTL(t)
 	}
-	n, exists := tw.nodes[p]
+	n, exists := model.nodes[p]
 	if exists && n.owner == 0 && rapid.IntRange(0, 3).Draw(t, "alike") > 0 {
 		m, ttl = n.mode()
 		if rapid.Bool().Draw(t, "same") {
@@ -101,19 +101,19 @@ func drawLoad(t *rapid.T, tw *twin, p, data string) Op {
 	op := LoadOp(path(p), data, m, ttl, rapid.Bool().Draw(t, "replace"))
 	if rapid.Bool().Draw(t, "with ACL") {
 		op.WithACL = true
-		if tw.renewed {
+		if model.newestRules {
 			op.ACL = drawACL(t)
 		}
 	}
 	return op
 }
 
-// drawReap draws what a leader that looks at the tree proposes, and what one proposes that looked too long ago.
-func drawReap(t *rapid.T, tw *twin, p string) Op {
-	if goes := tw.goers(tw.now); len(goes) > 0 && rapid.IntRange(0, 4).Draw(t, "any") > 0 {
-		p = rapid.SampledFrom(goes).Draw(t, "goes")
+// drawReap draws a reap op, based on either a current or a stale view of the tree.
+func drawReap(t *rapid.T, model *naiveModel, p string) Op {
+	if expiring := model.duePaths(model.now); len(expiring) > 0 && rapid.IntRange(0, 4).Draw(t, "any") > 0 {
+		p = rapid.SampledFrom(expiring).Draw(t, "goes")
 	}
-	n := tw.nodes[p]
+	n := model.nodes[p]
 	seen := Tag{Version: n.version, Czxid: Zxid(n.czxid)}
 	switch rapid.IntRange(0, 9).Draw(t, "stale") {
 	case 0:
@@ -124,7 +124,7 @@ func drawReap(t *rapid.T, tw *twin, p string) Op {
 	return ReapOp(path(p), seen)
 }
 
-// drawOnce gives a transaction a key, if it can have one: a new one, or that of a transaction in the past. Or it is that one again.
+// drawOnce may give a transaction a new or a used idempotency key, or replace it with a retry of an earlier transaction.
 func drawOnce(t *rapid.T, past []*Txn, txn *Txn) *Txn {
 	for _, op := range txn.Ops {
 		if op.Kind == Reap {
@@ -137,7 +137,7 @@ func drawOnce(t *rapid.T, past []*Txn, txn *Txn) *Txn {
 	case what < 6 && len(past) > 0:
 		again := *past[len(past)-1-rapid.IntRange(0, min(len(past)-1, 20)).Draw(t, "ago")]
 		if s := again.Ops[0].Session; again.Ops[0].Kind == OpenSession {
-			again.Ops = []Op{OpenSessionOp(drawKey(t), s.Timeout)} // whoever asks again has another id at hand
+			again.Ops = []Op{OpenSessionOp(drawKey(t), s.Timeout)} // Each retry has a new session ID.
 		}
 		txn = &again
 	case what == 6 && len(past) > 0:
@@ -150,8 +150,8 @@ func drawOnce(t *rapid.T, past []*Txn, txn *Txn) *Txn {
 	return txn
 }
 
-func drawType(t *rapid.T, tw *twin, op Op) Op {
-	if tw.renewed && (op.has(createsZnode) || op.Kind == Set) {
+func drawType(t *rapid.T, model *naiveModel, op Op) Op {
+	if model.newestRules && (op.has(createsZnode) || op.Kind == Set) {
 		op.Type = Type(rapid.IntRange(0, int(InferredType)).Draw(t, "type"))
 	}
 	return op

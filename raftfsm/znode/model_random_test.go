@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// universe is few enough paths that most ops meet what others left behind. "!" sorts before "/", "~" after.
-func universe() []string {
+// samplePaths returns so few paths that most ops interact. "!" sorts before "/", and "~" after it.
+func samplePaths() []string {
 	paths := []string{"/"}
 	for _, a := range []string{"a", "a!", "a~"} {
 		paths = append(paths, "/"+a)
@@ -20,8 +20,8 @@ func universe() []string {
 	return paths
 }
 
-func drawTags(t *rapid.T, tw *twin, p string) []Tag {
-	n := tw.nodes[p]
+func drawTags(t *rapid.T, model *naiveModel, p string) []Tag {
+	n := model.nodes[p]
 	one := rapid.Custom(func(t *rapid.T) Tag {
 		tag := Tag{Version: n.version + int64(rapid.SampledFrom([]int{0, 0, 0, 1, -1}).Draw(t, "off"))}
 		switch rapid.IntRange(0, 3).Draw(t, "czxid") {
@@ -35,11 +35,11 @@ func drawTags(t *rapid.T, tw *twin, p string) []Tag {
 	return rapid.SliceOfN(one, 0, 2).Draw(t, "tags")
 }
 
-// drawOp draws an op of a transaction of a session, or of none.
-func drawOp(t *rapid.T, tw *twin, session bool) Op {
-	p := rapid.SampledFrom(universe()).Draw(t, "path")
+// drawOp draws an op. It can be ephemeral only if session is true.
+func drawOp(t *rapid.T, model *naiveModel, session bool) Op {
+	p := rapid.SampledFrom(samplePaths()).Draw(t, "path")
 	if rapid.IntRange(0, 2).Draw(t, "there") == 0 {
-		p = rapid.SampledFrom(tw.paths()).Draw(t, "path")
+		p = rapid.SampledFrom(model.paths()).Draw(t, "path")
 		if rapid.IntRange(0, 3).Draw(t, "below") == 3 {
 			p = path(p).Child("b").String()
 		}
@@ -50,45 +50,45 @@ func drawOp(t *rapid.T, tw *twin, session bool) Op {
 		"reads", "reads", "check session", "load", "load", "raise", "reap", "set acl",
 	}).Draw(t, "op") {
 	case "create", "sequential", "put":
-		return drawType(t, tw, drawMaking(t, tw, p, data, session))
+		return drawType(t, model, drawCreateOrPut(t, model, p, data, session))
 	case "set":
-		return drawType(t, tw, set(p, data, drawTags(t, tw, p)...))
+		return drawType(t, model, set(p, data, drawTags(t, model, p)...))
 	case "delete":
-		return remove(p, drawTags(t, tw, p)...)
+		return remove(p, drawTags(t, model, p)...)
 	case "delete tree":
-		return DeleteTreeOp(path(p), drawTags(t, tw, p)...)
+		return DeleteTreeOp(path(p), drawTags(t, model, p)...)
 	case "check":
-		return check(p, drawTags(t, tw, p)...)
+		return check(p, drawTags(t, model, p)...)
 	case "reads":
 		return rapid.SampledFrom([]Op{GetOp(path(p)), ChildrenOp(path(p)), ExistsOp(path(p))}).Draw(t, "read")
 	case "check session":
-		return drawCheckSession(t, tw, session)
+		return drawCheckSession(t, model, session)
 	case "load":
-		return drawType(t, tw, drawLoad(t, tw, p, data))
+		return drawType(t, model, drawLoad(t, model, p, data))
 	case "raise":
 		return RaiseOp(path(p), uint64(rapid.IntRange(0, 12).Draw(t, "created")))
 	case "reap":
-		return drawReap(t, tw, p)
+		return drawReap(t, model, p)
 	case "set acl":
-		return drawSetACL(t, tw, p)
+		return drawSetACL(t, model, p)
 	}
 	return absent(p)
 }
 
-// drawOps draws ops that seldom are refused as well as ones that often are: the longer a transaction, the likelier
-// something in it is, so each op looks at the state the ones before it would leave.
-func drawOps(t *rapid.T, tw *twin) *Txn {
-	txn := &Txn{Session: drawSession(t, tw), Who: drawWho(t, tw)}
+// drawOps draws a transaction. A long random one would almost always fail, so half of the time it keeps only the ops
+// that succeed on a copy of the model.
+func drawOps(t *rapid.T, model *naiveModel) *Txn {
+	txn := &Txn{Session: drawSession(t, model), Who: drawWho(t, model)}
 	n := rapid.IntRange(1, 20).Draw(t, "ops")
 	careful := rapid.Bool().Draw(t, "careful")
-	ahead := tw.clone()
+	ahead := model.clone()
 	for range n {
 		op := drawOp(t, ahead, txn.Session != nil)
 		if careful {
 			if a := ahead.apply(&Txn{Ops: []Op{op}, Session: txn.Session, Who: txn.Who}); a.code != "ok" {
 				continue
 			}
-			ahead.zxid = tw.zxid // all share one
+			ahead.zxid = model.zxid // The ops of a transaction share one zxid.
 		}
 		txn.Ops = append(txn.Ops, op)
 	}
@@ -102,10 +102,10 @@ var sessionNames = []string{"ann", "bob", "cid", "dan", "eve"}
 
 func drawKey(t *rapid.T) SessionKey { return key(rapid.SampledFrom(sessionNames).Draw(t, "session")) }
 
-// drawSession draws nobody, mostly one that lives, and sometimes one that does not.
-func drawSession(t *rapid.T, tw *twin) *SessionKey {
+// drawSession usually draws a live session, and sometimes an arbitrary one or none.
+func drawSession(t *rapid.T, model *naiveModel) *SessionKey {
 	k := drawKey(t)
-	switch live := tw.live(); {
+	switch live := model.live(); {
 	case rapid.IntRange(0, 9).Draw(t, "any") == 7:
 		return &k
 	case len(live) == 0 || rapid.IntRange(0, 9).Draw(t, "nobody") == 7:
@@ -116,19 +116,19 @@ func drawSession(t *rapid.T, tw *twin) *SessionKey {
 	}
 }
 
-// live are the keys of those alive, oldest first.
-func (t *twin) live() []SessionKey {
+// live returns the keys of the live sessions, oldest first.
+func (t *naiveModel) live() []SessionKey {
 	return slices.SortedFunc(maps.Keys(t.sessions), func(a, b SessionKey) int {
 		return cmp.Compare(t.sessions[a].owner, t.sessions[b].owner)
 	})
 }
 
-func drawEnd(t *rapid.T, tw *twin) Op {
-	owners := []int64{tw.zxid}
-	for _, s := range tw.live() {
-		owners = append(owners, tw.sessions[s].owner)
+func drawEnd(t *rapid.T, model *naiveModel) Op {
+	owners := []int64{model.zxid}
+	for _, s := range model.live() {
+		owners = append(owners, model.sessions[s].owner)
 	}
-	for _, e := range tw.ended {
+	for _, e := range model.ended {
 		owners = append(owners, e.owner)
 	}
 	o := Owner(rapid.SampledFrom(owners).Draw(t, "owner"))
@@ -139,7 +139,7 @@ func drawEnd(t *rapid.T, tw *twin) Op {
 		return KillSessionOp(o)
 	}
 	used := Zxid(rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "slack"))
-	for _, s := range tw.sessions {
+	for _, s := range model.sessions {
 		if Owner(s.owner) == o {
 			used += Zxid(max(s.used-1, 0))
 		}
@@ -147,8 +147,8 @@ func drawEnd(t *rapid.T, tw *twin) Op {
 	return ExpireSessionOp(o, used, uint64(rapid.IntRange(1, 2).Draw(t, "term")))
 }
 
-// drawTxn draws a transaction, sometimes one of those in the past once more.
-func drawTxn(t *rapid.T, tw *twin, past []*Txn) *Txn {
+// drawTxn draws a new transaction or a retry of an earlier one.
+func drawTxn(t *rapid.T, model *naiveModel, past []*Txn) *Txn {
 	alone := func(op Op) *Txn { return &Txn{Ops: []Op{op}} }
 	what := rapid.SampledFrom([]string{
 		"ops", "ops", "ops", "watch", "ops", "end", "watch", "unwatch", "ops", "watch", "open", "unwatch",
@@ -157,17 +157,17 @@ func drawTxn(t *rapid.T, tw *twin, past []*Txn) *Txn {
 	case "open":
 		return drawOnce(t, past, alone(OpenSessionOp(drawKey(t), int64(rapid.IntRange(100, 102).Draw(t, "timeout")))))
 	case "end":
-		return drawOnce(t, past, alone(drawEnd(t, tw)))
+		return drawOnce(t, past, alone(drawEnd(t, model)))
 	}
-	session := drawSession(t, tw)
+	session := drawSession(t, model)
 	if what == "ops" || session == nil {
-		return drawOnce(t, past, drawOps(t, tw))
+		return drawOnce(t, past, drawOps(t, model))
 	}
-	p := path(rapid.SampledFrom(universe()).Draw(t, "path"))
+	p := path(rapid.SampledFrom(samplePaths()).Draw(t, "path"))
 	mode := WatchMode(rapid.IntRange(int(DataWatch), int(PersistentRecursive)).Draw(t, "mode"))
-	txn := &Txn{Session: session, Who: drawWho(t, tw), Ops: []Op{AddWatchOp(p, mode)}}
+	txn := &Txn{Session: session, Who: drawWho(t, model), Ops: []Op{AddWatchOp(p, mode)}}
 	if what == "unwatch" {
-		if mine := tw.watchesOf(*session); len(mine) > 0 && rapid.Bool().Draw(t, "there") {
+		if mine := model.watchesOf(*session); len(mine) > 0 && rapid.Bool().Draw(t, "there") {
 			w := rapid.SampledFrom(mine).Draw(t, "watch")
 			p = path(w.path)
 			mode, _ = ParseWatchMode(w.mode)
@@ -180,6 +180,6 @@ func drawTxn(t *rapid.T, tw *twin, past []*Txn) *Txn {
 	return txn
 }
 
-func (t *twin) watchesOf(k SessionKey) []twinWatch {
-	return slices.DeleteFunc(slices.Clone(t.watches), func(w twinWatch) bool { return w.owner != t.sessions[k].owner })
+func (t *naiveModel) watchesOf(k SessionKey) []modelWatch {
+	return slices.DeleteFunc(slices.Clone(t.watches), func(w modelWatch) bool { return w.owner != t.sessions[k].owner })
 }

@@ -8,48 +8,48 @@ import (
 	"strings"
 )
 
-// The twin's sessions, watches and events: a map, and lists that are walked from end to end.
+// The model keeps sessions in a map, and watches and events in lists that it scans linearly.
 type (
-	twinSession struct {
+	modelSession struct {
 		owner, timeout, opened, used int64
 	}
-	twinEnd struct {
+	modelTombstone struct {
 		key               SessionKey
 		owner, zxid, time int64
 		reason            string
 	}
-	twinWatch struct {
+	modelWatch struct {
 		owner      int64
 		path, mode string
 	}
-	twinEvent  struct{ what, path, cause, acl string }
-	twinTold   struct{ owner, event int64 }
-	twinRecord struct {
-		zxid   int64
-		events []twinEvent
-		told   []twinTold
+	modelEvent        struct{ kind, path, cause, acl string }
+	modelNotification struct{ owner, event int64 }
+	modelRecord       struct {
+		zxid     int64
+		events   []modelEvent
+		notified []modelNotification
 	}
 )
 
-func twinOwner(n int64) string {
+func modelOwner(n int64) string {
 	if n == 0 {
 		return ""
 	}
 	return fmt.Sprint("s", n)
 }
 
-var twinReasons = map[Reason]string{Expired: "expired", Closed: "closed", Killed: "killed"}
+var modelReasons = map[Reason]string{Expired: "expired", Closed: "closed", Killed: "killed"}
 
-func (t *twin) happened(what, path, cause string) {
+func (t *naiveModel) addEvent(kind, path, cause string) {
 	t.changes = true
-	e := twinEvent{what, path, cause, ""}
-	if what != "SessionEnded" {
-		e.acl = t.guardOf(path)
+	e := modelEvent{kind, path, cause, ""}
+	if kind != "SessionEnded" {
+		e.acl = t.nearestACL(path)
 	}
 	t.events = append(t.events, e)
 }
 
-func (t *twin) sessionStep(op Op) twinResult {
+func (t *naiveModel) sessionStep(op Op) modelResult {
 	switch op.Kind {
 	case OpenSession:
 		r := t.openSession(op.Session.Key, op.Session.Timeout)
@@ -62,63 +62,63 @@ func (t *twin) sessionStep(op Op) twinResult {
 	case CheckSession:
 		for _, s := range t.sessions {
 			if op.Session.Owner == 0 || int64(op.Session.Owner) == s.owner {
-				return twinResult{code: "ok"}
+				return modelResult{code: "ok"}
 			}
 		}
-		return twinResult{code: "session_expired", at: "/"}
+		return modelResult{code: "session_expired", at: "/"}
 	case AddWatch:
 		return t.addWatch(op.Path.String(), op.Session.Watch.String())
 	}
 	return t.removeWatch(op.Path.String(), op.Session.Watch.String())
 }
 
-func (t *twin) openSession(key SessionKey, timeout int64) twinResult {
+func (t *naiveModel) openSession(key SessionKey, timeout int64) modelResult {
 	_, taken := t.sessions[key]
 	for _, e := range t.ended {
 		taken = taken || e.key == key
 	}
 	if taken {
-		return twinResult{code: "bad_arguments", at: "/"}
+		return modelResult{code: "bad_arguments", at: "/"}
 	}
-	t.forgetEnds()
-	t.sessions[key] = twinSession{owner: t.zxid, timeout: timeout, opened: t.time, used: t.zxid}
+	t.evictTombstones()
+	t.sessions[key] = modelSession{owner: t.zxid, timeout: timeout, opened: t.time, used: t.zxid}
 	t.changes = true
-	return twinResult{code: "ok", session: t.zxid}
+	return modelResult{code: "ok", session: t.zxid}
 }
 
-// forgetEnds forgets what is more than an hour ago.
-func (t *twin) forgetEnds() {
-	t.ended = slices.DeleteFunc(t.ended, func(e twinEnd) bool { return t.now-e.time > 3600*1000 })
+// evictTombstones drops the sessions that ended more than an hour ago.
+func (t *naiveModel) evictTombstones() {
+	t.ended = slices.DeleteFunc(t.ended, func(e modelTombstone) bool { return t.now-e.time > 3600*1000 })
 }
 
-func (t *twin) closeSession(so *SessionOp) twinResult {
+func (t *naiveModel) closeSession(so *SessionOp) modelResult {
 	if so.Term != 0 && so.Term != t.term {
-		return twinResult{code: "stale_term", at: "/"}
+		return modelResult{code: "stale_term", at: "/"}
 	}
 	for key, s := range t.sessions {
 		if so.Owner != 0 && int64(so.Owner) != s.owner || so.Owner == 0 && so.Key != key {
 			continue
 		}
 		if so.Term != 0 && s.used > int64(so.Used) {
-			return twinResult{code: "session_used", at: "/"}
+			return modelResult{code: "session_used", at: "/"}
 		}
-		reason := twinReasons[so.Reason]
-		t.watches = slices.DeleteFunc(t.watches, func(w twinWatch) bool { return w.owner == s.owner })
+		reason := modelReasons[so.Reason]
+		t.watches = slices.DeleteFunc(t.watches, func(w modelWatch) bool { return w.owner == s.owner })
 		for _, p := range t.ephemerals(s.owner) {
 			t.unlink(p, reason)
 		}
-		t.happened("SessionEnded", "/", reason)
+		t.addEvent("SessionEnded", "/", reason)
 		t.closed = s.owner
 		delete(t.sessions, key)
-		t.ended = append(t.ended, twinEnd{key: key, owner: s.owner, zxid: t.zxid, time: t.time, reason: reason})
-		t.forgetEnds()
-		return twinResult{code: "ok", session: s.owner}
+		t.ended = append(t.ended, modelTombstone{key: key, owner: s.owner, zxid: t.zxid, time: t.time, reason: reason})
+		t.evictTombstones()
+		return modelResult{code: "ok", session: s.owner}
 	}
-	return twinResult{code: "session_expired", at: "/"}
+	return modelResult{code: "session_expired", at: "/"}
 }
 
-// ephemerals are a session's, sorted.
-func (t *twin) ephemerals(owner int64) (paths []string) {
+// ephemerals returns the sorted paths that a session owns.
+func (t *naiveModel) ephemerals(owner int64) (paths []string) {
 	for p, n := range t.nodes {
 		if n.owner == owner {
 			paths = append(paths, p)
@@ -128,20 +128,20 @@ func (t *twin) ephemerals(owner int64) (paths []string) {
 	return paths
 }
 
-func (t *twin) addWatch(p, mode string) twinResult {
+func (t *naiveModel) addWatch(p, mode string) modelResult {
 	_, exists := t.nodes[p]
 	if !exists && (mode == "data" || mode == "children") {
-		return twinResult{code: "no_node", at: p}
+		return modelResult{code: "no_node", at: p}
 	}
 	if exists && !t.may(p, "r") {
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	}
-	w := twinWatch{t.session, p, mode}
+	w := modelWatch{t.session, p, mode}
 	if !slices.Contains(t.watches, w) {
 		t.watches = append(t.watches, w)
 		t.changes = true
 	}
-	r := twinResult{code: "ok"}
+	r := modelResult{code: "ok"}
 	if exists {
 		r = t.show("ok", p)
 	}
@@ -151,21 +151,21 @@ func (t *twin) addWatch(p, mode string) twinResult {
 	return r
 }
 
-func (t *twin) removeWatch(p, mode string) twinResult {
+func (t *naiveModel) removeWatch(p, mode string) modelResult {
 	before := len(t.watches)
-	t.watches = slices.DeleteFunc(t.watches, func(w twinWatch) bool {
+	t.watches = slices.DeleteFunc(t.watches, func(w modelWatch) bool {
 		return w.owner == t.session && w.path == p && (w.mode == mode || mode == "any")
 	})
 	if len(t.watches) == before {
-		return twinResult{code: "no_watch", at: p}
+		return modelResult{code: "no_watch", at: p}
 	}
 	t.changes = true
-	return twinResult{code: "ok"}
+	return modelResult{code: "ok"}
 }
 
-// tell makes a record of what happened and finds who is told.
-func (t *twin) tell() {
-	r := twinRecord{zxid: t.zxid}
+// recordEvents records the transaction's events and the sessions to notify.
+func (t *naiveModel) recordEvents() {
+	r := modelRecord{zxid: t.zxid}
 	for i, e := range t.events {
 		if !repeatedLater(t.events[i+1:], e) {
 			r.events = append(r.events, e)
@@ -175,58 +175,58 @@ func (t *twin) tell() {
 		t.fire(&r, int64(i), e)
 	}
 	if len(r.events) > 0 {
-		sort.Slice(r.told, func(i, j int) bool {
-			a, b := r.told[i], r.told[j]
+		sort.Slice(r.notified, func(i, j int) bool {
+			a, b := r.notified[i], r.notified[j]
 			return a.owner < b.owner || a.owner == b.owner && a.event < b.event
 		})
 		t.records = append(t.records, r)
 	}
 }
 
-// repeatedLater says of a change of a list of children whether the list of the same znode changes again.
-func repeatedLater(later []twinEvent, e twinEvent) bool {
+// repeatedLater reports whether e is a NodeChildrenChanged event that recurs before its znode is deleted.
+func repeatedLater(later []modelEvent, e modelEvent) bool {
 	for _, l := range later {
-		if l.path == e.path && l.what == "NodeDeleted" {
+		if l.path == e.path && l.kind == "NodeDeleted" {
 			return false
 		}
-		if l.path == e.path && l.what == e.what && e.what == "NodeChildrenChanged" {
+		if l.path == e.path && l.kind == e.kind && e.kind == "NodeChildrenChanged" {
 			return true
 		}
 	}
 	return false
 }
 
-func (t *twin) fire(r *twinRecord, i int64, e twinEvent) {
-	told := map[int64]bool{}
-	if e.what == "SessionEnded" {
-		told[t.closed] = true
+func (t *naiveModel) fire(r *modelRecord, i int64, e modelEvent) {
+	notified := map[int64]bool{}
+	if e.kind == "SessionEnded" {
+		notified[t.closed] = true
 	}
-	var left []twinWatch
+	var left []modelWatch
 	for _, w := range t.watches {
-		fires := e.what != "SessionEnded" && e.what != "NodeACLChanged" && w.fires(e)
+		fires := e.kind != "SessionEnded" && e.kind != "NodeACLChanged" && w.fires(e)
 		if fires {
-			told[w.owner] = true
+			notified[w.owner] = true
 		}
 		if !fires || strings.HasPrefix(w.mode, "persistent") {
 			left = append(left, w)
 		}
 	}
 	t.watches = left
-	for owner := range maps.Keys(told) {
-		r.told = append(r.told, twinTold{owner, i})
+	for owner := range maps.Keys(notified) {
+		r.notified = append(r.notified, modelNotification{owner, i})
 	}
 }
 
-func (w twinWatch) fires(e twinEvent) bool {
+func (w modelWatch) fires(e modelEvent) bool {
 	here := w.path == e.path
 	below := w.path == "/" || strings.HasPrefix(e.path, w.path+"/")
 	switch w.mode {
 	case "data", "exists":
-		return here && (e.what == "NodeCreated" || e.what == "NodeDataChanged" || e.what == "NodeDeleted")
+		return here && (e.kind == "NodeCreated" || e.kind == "NodeDataChanged" || e.kind == "NodeDeleted")
 	case "children":
-		return here && (e.what == "NodeChildrenChanged" || e.what == "NodeDeleted")
+		return here && (e.kind == "NodeChildrenChanged" || e.kind == "NodeDeleted")
 	case "persistent":
 		return here
 	}
-	return (here || below) && e.what != "NodeChildrenChanged"
+	return (here || below) && e.kind != "NodeChildrenChanged"
 }

@@ -8,33 +8,33 @@ import (
 	"strings"
 )
 
-// twin is the rules once more, as plainly as they can be put: maps and lists, copied for each transaction and thrown away
-// when an op is refused. Nothing in it is taken from the machine it is compared with but the types of what is asked.
-type twin struct {
+// naiveModel reimplements the state machine with plain maps and lists. It copies them for each transaction, and
+// discards the copy if an op fails. It shares only types with the real machine.
+type naiveModel struct {
 	zxid  int64
 	time  int64 // of the last change
-	now   int64 // of the next
+	now   int64 // of the next change
 	term  uint64
-	nodes map[string]twinNode
-	// renewed is whether it goes by the newest rules, or by the first.
-	renewed bool
+	nodes map[string]modelNode
+	// newestRules selects the newest rules instead of the first.
+	newestRules bool
 
-	sessions map[SessionKey]twinSession // live
-	ended    []twinEnd                  // oldest first
-	watches  []twinWatch                // in the order they were set
-	records  []twinRecord               // of all after began
+	sessions map[SessionKey]modelSession // live
+	ended    []modelTombstone            // oldest first
+	watches  []modelWatch                // in the order they were set
+	records  []modelRecord               // all records after the zxid in began
 	began    int64
-	outcomes []twinOutcome // oldest first
+	outcomes []modelOutcome // oldest first
 
-	// Of the transaction under way.
-	session int64 // it belongs to
+	// These fields describe the current transaction.
+	session int64 // the session that it belongs to
 	who     []string
 	changes bool
-	events  []twinEvent
+	events  []modelEvent
 	closed  int64 // the session it ends
 }
 
-type twinNode struct {
+type modelNode struct {
 	data, valueType     string
 	czxid, mzxid, pzxid int64
 	ctime, mtime        int64
@@ -43,16 +43,16 @@ type twinNode struct {
 	owner               int64
 	kind                string // "", "container", or "ttl"
 	ttl                 int64
-	emptied             int64 // when the last child went
+	emptied             int64 // when the last child was deleted
 	acl                 string
 	aversion            int64
 }
 
-type twinResult struct {
+type modelResult struct {
 	code    string
 	at      string // where a refusal arose
 	path    string // of the znode shown, "" if none
-	node    twinNode
+	node    modelNode
 	stat    Stat
 	created bool
 	deleted int
@@ -62,9 +62,9 @@ type twinResult struct {
 	listed  []string // the children, where they are asked for
 }
 
-// twinAnswer is how a transaction ended.
-type twinAnswer struct {
-	ops      []twinResult
+// modelResponse is the result of a transaction.
+type modelResponse struct {
+	ops      []modelResult
 	code     string
 	failed   int
 	zxid     int64
@@ -72,11 +72,11 @@ type twinAnswer struct {
 	gone     bool
 }
 
-func newTwin() *twin {
-	return &twin{nodes: map[string]twinNode{"/": {}}, sessions: map[SessionKey]twinSession{}}
+func newNaiveModel() *naiveModel {
+	return &naiveModel{nodes: map[string]modelNode{"/": {}}, sessions: map[SessionKey]modelSession{}}
 }
 
-func (t *twin) clone() *twin {
+func (t *naiveModel) clone() *naiveModel {
 	c := *t
 	c.nodes, c.sessions = maps.Clone(t.nodes), maps.Clone(t.sessions)
 	c.ended, c.watches, c.records = slices.Clone(t.ended), slices.Clone(t.watches), slices.Clone(t.records)
@@ -84,7 +84,7 @@ func (t *twin) clone() *twin {
 	return &c
 }
 
-func twinParent(p string) string {
+func modelParent(p string) string {
 	if i := strings.LastIndex(p, "/"); i > 0 {
 		return p[:i]
 	}
@@ -92,10 +92,10 @@ func twinParent(p string) string {
 }
 
 // children are the names directly below p, sorted.
-func (t *twin) children(p string) []string {
+func (t *naiveModel) children(p string) []string {
 	var names []string
 	for q := range t.nodes {
-		if q != "/" && twinParent(q) == p {
+		if q != "/" && modelParent(q) == p {
 			names = append(names, q[strings.LastIndex(q, "/")+1:])
 		}
 	}
@@ -104,7 +104,7 @@ func (t *twin) children(p string) []string {
 }
 
 // paths are all paths by directory, then name.
-func (t *twin) paths() []string {
+func (t *naiveModel) paths() []string {
 	key := func(p string) [2]string {
 		i := strings.LastIndex(p, "/")
 		return [2]string{p[:i], p[i+1:]}
@@ -115,25 +115,25 @@ func (t *twin) paths() []string {
 	})
 }
 
-func (t *twin) bytes() (n int64) {
+func (t *naiveModel) bytes() (n int64) {
 	for _, node := range t.nodes {
 		n += int64(len(node.data))
 	}
 	return n
 }
 
-func (t *twin) stat(p string) Stat {
+func (t *naiveModel) stat(p string) Stat {
 	n := t.nodes[p]
 	return Stat{
-		EphemeralOwner: twinOwner(n.owner),
+		EphemeralOwner: modelOwner(n.owner),
 		Version:        n.version, Cversion: n.creates + n.deletes, Czxid: Zxid(n.czxid), Mzxid: Zxid(n.mzxid), Pzxid: Zxid(n.pzxid),
 		Aversion: n.aversion, Ctime: n.ctime, Mtime: n.mtime, DataLength: int64(len(n.data)), NumChildren: int64(len(t.children(p))),
 	}
 }
 
-// apply carries out a transaction, unless it was already.
-func (t *twin) apply(txn *Txn) twinAnswer {
-	t.who = twinWho(txn)
+// apply applies a transaction, or replays its stored outcome.
+func (t *naiveModel) apply(txn *Txn) modelResponse {
+	t.who = modelCaller(txn)
 	if txn.Once != nil {
 		if kept := t.kept(txn.Once.Key); kept != nil {
 			return kept.again(t, txn)
@@ -156,7 +156,7 @@ func (t *twin) apply(txn *Txn) twinAnswer {
 		}
 	}
 	a.zxid = tried.zxid
-	tried.tell()
+	tried.recordEvents()
 	if once {
 		tried.keep(txn, a)
 	}
@@ -164,29 +164,29 @@ func (t *twin) apply(txn *Txn) twinAnswer {
 	return a
 }
 
-// next is the twin as a transaction finds it that is carried out now.
-func (t *twin) next() *twin {
+// next returns a copy of the model that is prepared for the next transaction.
+func (t *naiveModel) next() *naiveModel {
 	tried := t.clone()
 	tried.zxid, tried.time = t.zxid+1, t.now
 	tried.session, tried.changes, tried.events, tried.closed = 0, false, nil, 0
 	return tried
 }
 
-// run gives a result an op, and leaves behind what was done up to the op that was refused.
-func (t *twin) run(txn *Txn) twinAnswer {
-	a := twinAnswer{code: "ok", failed: -1}
-	refuse := func() twinAnswer {
+// run returns one result for each op. After a failure, it does not undo the earlier ops.
+func (t *naiveModel) run(txn *Txn) modelResponse {
+	a := modelResponse{code: "ok", failed: -1}
+	refuse := func() modelResponse {
 		a.failed = len(a.ops) - 1
 		a.code = a.ops[a.failed].code
 		for len(a.ops) < len(txn.Ops) {
-			a.ops = append(a.ops, twinResult{code: "rolled_back"})
+			a.ops = append(a.ops, modelResult{code: "rolled_back"})
 		}
 		return a
 	}
 	if txn.Session != nil {
 		s, lives := t.sessions[*txn.Session]
 		if !lives {
-			a.ops = []twinResult{{code: "session_expired", at: txn.Ops[0].Path.String()}}
+			a.ops = []modelResult{{code: "session_expired", at: txn.Ops[0].Path.String()}}
 			return refuse()
 		}
 		t.session = s.owner
@@ -194,7 +194,7 @@ func (t *twin) run(txn *Txn) twinAnswer {
 	for _, op := range txn.Ops {
 		r := t.step(op)
 		if r.code != "ok" && r.path != "" && !t.may(r.path, "r") {
-			r = twinResult{code: r.code, at: r.at}
+			r = modelResult{code: r.code, at: r.at}
 		}
 		a.ops = append(a.ops, r)
 		if r.code != "ok" {
@@ -204,7 +204,7 @@ func (t *twin) run(txn *Txn) twinAnswer {
 	return a
 }
 
-func (t *twin) step(op Op) twinResult {
+func (t *naiveModel) step(op Op) modelResult {
 	p := op.Path.String()
 	n, exists := t.nodes[p]
 	switch op.Kind {
@@ -226,16 +226,16 @@ func (t *twin) step(op Op) twinResult {
 			return t.queue(op)
 		case !exists:
 			return t.create(op)
-		case t.renewed && op.Mode == Ephemeral && n.owner != t.session:
+		case t.newestRules && op.Mode == Ephemeral && n.owner != t.session:
 			return t.show("node_exists", p)
 		}
 		return t.setIfAllowed(p, op)
 	case Set:
 		if !exists {
-			return twinResult{code: "no_node", at: p}
+			return modelResult{code: "no_node", at: p}
 		}
 		if !t.may(p, "w") {
-			return twinResult{code: "no_auth", at: p}
+			return modelResult{code: "no_auth", at: p}
 		}
 		if !n.matches(op.If) {
 			return t.show("bad_version", p)
@@ -248,31 +248,31 @@ func (t *twin) step(op Op) twinResult {
 	}
 	switch {
 	case exists && !t.may(p, "r") && !op.Absent && len(op.If) == 0:
-		return twinResult{code: "ok"}
+		return modelResult{code: "ok"}
 	case exists && !t.may(p, "r"):
-		return twinResult{code: "no_auth", at: p}
+		return modelResult{code: "no_auth", at: p}
 	case op.Absent && exists:
 		return t.show("node_exists", p)
 	case op.Absent:
-		return twinResult{code: "ok"}
+		return modelResult{code: "ok"}
 	case !exists:
-		return twinResult{code: "no_node", at: p}
+		return modelResult{code: "no_node", at: p}
 	case !n.matches(op.If):
 		return t.show("bad_version", p)
 	}
 	return t.show("ok", p)
 }
 
-// show is a result with the znode at p in it.
-func (t *twin) show(code, p string) twinResult {
-	r := twinResult{code: code, path: p, node: t.nodes[p], stat: t.stat(p)}
+// show returns a result that contains the znode at p.
+func (t *naiveModel) show(code, p string) modelResult {
+	r := modelResult{code: code, path: p, node: t.nodes[p], stat: t.stat(p)}
 	if code != "ok" {
 		r.at = p
 	}
 	return r
 }
 
-func (n twinNode) matches(tags []Tag) bool {
+func (n modelNode) matches(tags []Tag) bool {
 	if len(tags) == 0 {
 		return true
 	}
@@ -290,19 +290,19 @@ func (n twinNode) matches(tags []Tag) bool {
 	return false
 }
 
-func (t *twin) create(op Op) twinResult {
+func (t *naiveModel) create(op Op) modelResult {
 	p := op.Path.String()
 	sequential := strings.Contains(op.Mode.String(), "sequential")
 	if p == "/" && !sequential {
 		return t.show("node_exists", p)
 	}
-	above := twinParent(p)
+	above := modelParent(p)
 	_, there := t.nodes[above]
 	if there && !t.may(above, "c") {
-		return twinResult{code: "no_auth", at: above}
+		return modelResult{code: "no_auth", at: above}
 	}
 	if op.Parents {
-		if r := t.makeAll(above, twinACL(op.ACL)); r.code != "ok" {
+		if r := t.createAll(above, modelACL(op.ACL)); r.code != "ok" {
 			return r
 		}
 		if n := t.nodes[above]; !there && op.Kind == Put && sequential {
@@ -312,7 +312,7 @@ func (t *twin) create(op Op) twinResult {
 	}
 	parent, exists := t.nodes[above]
 	if !exists {
-		return twinResult{code: "no_node", at: above}
+		return modelResult{code: "no_node", at: above}
 	}
 	if sequential {
 		number := fmt.Sprint(parent.creates)
@@ -327,7 +327,7 @@ func (t *twin) create(op Op) twinResult {
 	if parent.owner != 0 {
 		return t.show("no_children_for_ephemerals", above)
 	}
-	n := twinNode{data: op.Data, valueType: twinType(op), acl: twinACL(op.ACL)}
+	n := modelNode{data: op.Data, valueType: modelType(op), acl: modelACL(op.ACL)}
 	switch mode := op.Mode.String(); {
 	case strings.HasPrefix(mode, "ephemeral"):
 		n.owner = t.session
@@ -339,63 +339,63 @@ func (t *twin) create(op Op) twinResult {
 	return t.link(p, n)
 }
 
-// makeAll makes p and what is missing above it, from the top.
-func (t *twin) makeAll(p, list string) twinResult {
+// createAll creates p and its missing ancestors, from the top down.
+func (t *naiveModel) createAll(p, list string) modelResult {
 	if _, exists := t.nodes[p]; exists {
-		return twinResult{code: "ok"}
+		return modelResult{code: "ok"}
 	}
-	above := twinParent(p)
+	above := modelParent(p)
 	if _, there := t.nodes[above]; there && !t.may(above, "c") {
-		return twinResult{code: "no_auth", at: above}
+		return modelResult{code: "no_auth", at: above}
 	}
-	if r := t.makeAll(above, list); r.code != "ok" {
+	if r := t.createAll(above, list); r.code != "ok" {
 		return r
 	}
 	if t.nodes[above].owner != 0 {
 		return t.show("no_children_for_ephemerals", above)
 	}
-	return t.link(p, twinNode{acl: list})
+	return t.link(p, modelNode{acl: list})
 }
 
 // link puts a new znode below its parent.
-func (t *twin) link(p string, n twinNode) twinResult {
-	above := twinParent(p)
+func (t *naiveModel) link(p string, n modelNode) modelResult {
+	above := modelParent(p)
 	parent := t.nodes[above]
 	n.czxid, n.mzxid, n.pzxid, n.ctime, n.mtime = t.zxid, t.zxid, t.zxid, t.time, t.time
 	t.nodes[p] = n
 	parent.creates++
 	parent.pzxid = t.zxid
 	t.nodes[above] = parent
-	t.happened("NodeCreated", p, "")
-	t.happened("NodeChildrenChanged", above, "")
+	t.addEvent("NodeCreated", p, "")
+	t.addEvent("NodeChildrenChanged", above, "")
 	r := t.show("ok", p)
 	r.created = true
 	return r
 }
 
-func twinType(op Op) string { return strings.TrimPrefix(op.Type.String(), "inferred") }
+func modelType(op Op) string { return strings.TrimPrefix(op.Type.String(), "inferred") }
 
-func (t *twin) set(p string, op Op) twinResult {
+func (t *naiveModel) set(p string, op Op) modelResult {
 	n := t.nodes[p]
 	n.data, n.mzxid, n.mtime, n.version = op.Data, t.zxid, t.time, n.version+1
 	if op.Type != NoType || op.Kind == Load {
-		n.valueType = twinType(op)
+		n.valueType = modelType(op)
 	}
 	t.nodes[p] = n
-	t.happened("NodeDataChanged", p, "")
+	t.addEvent("NodeDataChanged", p, "")
 	return t.show("ok", p)
 }
 
-func (t *twin) delete(op Op) twinResult {
+func (t *naiveModel) delete(op Op) modelResult {
 	p := op.Path.String()
 	n, exists := t.nodes[p]
 	switch {
 	case p == "/":
-		return twinResult{code: "bad_arguments", at: p}
-	case !t.may(twinParent(p), "d"):
-		return twinResult{code: "no_auth", at: twinParent(p)}
+		return modelResult{code: "bad_arguments", at: p}
+	case !t.may(modelParent(p), "d"):
+		return modelResult{code: "no_auth", at: modelParent(p)}
 	case !exists:
-		return twinResult{code: "no_node", at: p}
+		return modelResult{code: "no_node", at: p}
 	case !n.matches(op.If):
 		return t.show("bad_version", p)
 	case !op.Recursive && len(t.children(p)) > 0:
@@ -403,7 +403,7 @@ func (t *twin) delete(op Op) twinResult {
 	}
 	for _, q := range t.below(p) {
 		if op.Recursive && len(t.children(q)) > 0 && !t.may(q, "rd") {
-			return twinResult{code: "no_auth", at: q}
+			return modelResult{code: "no_auth", at: q}
 		}
 	}
 	r := t.show("ok", p)
@@ -411,8 +411,8 @@ func (t *twin) delete(op Op) twinResult {
 	return r
 }
 
-// deleteAll deletes what is below p, the last child first, and then p.
-func (t *twin) deleteAll(p string) (deleted int) {
+// deleteAll deletes the descendants of p, last child first, and then p.
+func (t *naiveModel) deleteAll(p string) (deleted int) {
 	children := t.children(p)
 	slices.Reverse(children)
 	for _, name := range children {
@@ -422,15 +422,15 @@ func (t *twin) deleteAll(p string) (deleted int) {
 	return deleted + 1
 }
 
-func (t *twin) unlink(p, cause string) {
-	t.happened("NodeDeleted", p, cause)
+func (t *naiveModel) unlink(p, cause string) {
+	t.addEvent("NodeDeleted", p, cause)
 	delete(t.nodes, p)
-	parent := t.nodes[twinParent(p)]
+	parent := t.nodes[modelParent(p)]
 	parent.deletes++
 	parent.pzxid = t.zxid
-	if len(t.children(twinParent(p))) == 0 {
+	if len(t.children(modelParent(p))) == 0 {
 		parent.emptied = t.time
 	}
-	t.nodes[twinParent(p)] = parent
-	t.happened("NodeChildrenChanged", twinParent(p), "")
+	t.nodes[modelParent(p)] = parent
+	t.addEvent("NodeChildrenChanged", modelParent(p), "")
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What a log may hold of the ops that came with the third format.
+// Validate checks the ops and options that were introduced with format 3.
 func TestValidateOfKinds(t *testing.T) {
 	a, over := path("/a"), strings.Repeat("x", MaxDataBytes+1)
 	seen := []Tag{exactly(1, 2)}
@@ -20,11 +20,11 @@ func TestValidateOfKinds(t *testing.T) {
 		{"a set with its parents", false, Op{Kind: Set, Path: a, Parents: true}},
 		{"a load with its parents", false, Op{Kind: Load, Path: a, Parents: true}},
 
-		{"a ttl", true, brief("/a", 1)},
-		{"the longest ttl", true, brief("/a", 1<<40-1)},
-		{"a longer ttl", false, brief("/a", 1<<40)},
-		{"a ttl of 0", false, brief("/a", 0)},
-		{"a ttl below 0", false, brief("/a", -1)},
+		{"a ttl", true, createWithTTL("/a", 1)},
+		{"the longest ttl", true, createWithTTL("/a", 1<<40-1)},
+		{"a longer ttl", false, createWithTTL("/a", 1<<40)},
+		{"a ttl of 0", false, createWithTTL("/a", 0)},
+		{"a ttl below 0", false, createWithTTL("/a", -1)},
 		{"a sequential ttl", true, Op{Kind: Create, Path: a, Mode: PersistentSequentialWithTTL, TTL: 5}},
 		{"a sequential ttl of 0", false, Op{Kind: Create, Path: a, Mode: PersistentSequentialWithTTL}},
 		{"a put with a ttl", true, Op{Kind: Put, Path: a, Mode: PersistentWithTTL, TTL: 5}},
@@ -42,18 +42,18 @@ func TestValidateOfKinds(t *testing.T) {
 		{"exists", true, ExistsOp(a)},
 		{"get at a version", false, Op{Kind: Get, Path: a, If: seen}},
 		{"get with data", false, Op{Kind: Get, Path: a, Data: "x"}},
-		{"exists of what is absent", false, Op{Kind: Exists, Path: a, Absent: true}},
+		{"exists with the absent flag", false, Op{Kind: Exists, Path: a, Absent: true}},
 		{"children of a mode", false, Op{Kind: Children, Path: a, Mode: Container}},
 
 		{"check of a session", true, CheckSessionOp(7)},
-		{"check of a session that says nothing", false, Op{Kind: CheckSession}},
+		{"check of a session without session fields", false, Op{Kind: CheckSession}},
 		{"check of a session with data", false, Op{Kind: CheckSession, Session: &SessionOp{Owner: 7}, Data: "x"}},
 		{"check of a session at a version", false, Op{Kind: CheckSession, Session: &SessionOp{Owner: 7}, If: seen}},
 		{"check of a session with a seal", false, Op{Kind: CheckSession, Session: &SessionOp{Owner: 7, Seal: goldenSeal}}},
-		{"get about a session", false, Op{Kind: Get, Path: a, Session: &SessionOp{Owner: 7}}},
+		{"get with session fields", false, Op{Kind: Get, Path: a, Session: &SessionOp{Owner: 7}}},
 
 		{"load", true, LoadOp(a, "x", Persistent, 0, false)},
-		{"load over what is there", true, LoadOp(a, "x", Container, 0, true)},
+		{"load that replaces", true, LoadOp(a, "x", Container, 0, true)},
 		{"load with a ttl", true, LoadOp(a, "x", PersistentWithTTL, 5, true)},
 		{"load without its ttl", false, LoadOp(a, "x", PersistentWithTTL, 0, true)},
 		{"load of an ephemeral", false, LoadOp(a, "x", Ephemeral, 0, false)},
@@ -63,8 +63,8 @@ func TestValidateOfKinds(t *testing.T) {
 		{"a put that replaces", false, Op{Kind: Put, Path: a, Replace: true}},
 
 		{"raise", true, RaiseOp(a, MaxCreated)},
-		{"raise to nothing", true, RaiseOp(a, 0)},
-		{"raise to more than there can be", false, RaiseOp(a, MaxCreated+1)},
+		{"raise to 0", true, RaiseOp(a, 0)},
+		{"raise beyond the limit", false, RaiseOp(a, MaxCreated+1)},
 		{"raise with data", false, Op{Kind: Raise, Path: a, Data: "x"}},
 		{"a create with a number of children", false, Op{Kind: Create, Path: a, Created: 1}},
 
@@ -75,12 +75,12 @@ func TestValidateOfKinds(t *testing.T) {
 		{"a session opened with parents", false, Op{Kind: OpenSession, Parents: true, Session: OpenSessionOp(key("ann"), 1000).Session}},
 	} {
 		if err := tt.op.Validate(); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Validate() = %v, want valid = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
-// What may be in a transaction, and what may be kept of it.
+// Validate checks a transaction's size, its need for a session, and which ops may have an idempotency key.
 func TestValidateOfTransactions(t *testing.T) {
 	a := path("/a")
 	many := func(n int, op Op) (ops []Op) {
@@ -110,29 +110,29 @@ func TestValidateOfTransactions(t *testing.T) {
 		{"the most data", true, transaction([]Op{largest, createWith("/b", largest.Data[:MaxLargeTxnBytes-MaxDataBytes])})},
 		{"too much data", false, transaction([]Op{largest, createWith("/b", largest.Data[:MaxLargeTxnBytes-MaxDataBytes+1])})},
 		{"too many bytes of paths", false, transaction(many(MaxLargeTxnBytes/MaxPathBytes+1, check(long(MaxPathBytes))))},
-		{"a malformed op among others", false, transaction([]Op{check("/"), brief("/a", 0)})},
+		{"a malformed op among others", false, transaction([]Op{check("/"), createWithTTL("/a", 0)})},
 		{"reads and writes", true, transaction([]Op{create("/a"), GetOp(a), remove("/a"), ExistsOp(a), CheckSessionOp(7)})},
-		{"a check of its own session", true, of("ann", CheckSessionOp(0), create("/a"))},
+		{"a check of its own session", true, sessionTxn("ann", CheckSessionOp(0), create("/a"))},
 		{"a check of its own session without one", false, transaction([]Op{CheckSessionOp(0)})},
 		{"an ephemeral among others without a session", false, transaction([]Op{check("/"), {Kind: Put, Path: a, Mode: Ephemeral}})},
 
-		{"kept", true, keyed(transaction([]Op{create("/a"), GetOp(a)}))},
-		{"a load that is kept", true, keyed(transaction([]Op{LoadOp(a, "", Persistent, 0, false)}))},
-		{"a watch that is kept", false, keyed(of("ann", watch("/a", ExistsWatch)))},
-		{"a watch taken back that is kept", false, keyed(of("ann", unwatch("/a", ExistsWatch)))},
-		{"a reap that is kept", false, keyed(transaction([]Op{check("/"), ReapOp(a, version(0))}))},
-		{"a session that is kept", true, keyed(transaction([]Op{sealed}))},
-		{"a session that is kept without its id", true, keyed(transaction([]Op{OpenSessionOp(key("ann"), 1000)}))},
-		{"a sealed id that is not kept", false, transaction([]Op{sealed})},
-		{"the end of a session that is kept", true, keyed(transaction([]Op{CloseSessionOp(key("ann"))}))},
+		{"an idempotency key", true, keyed(transaction([]Op{create("/a"), GetOp(a)}))},
+		{"a load with an idempotency key", true, keyed(transaction([]Op{LoadOp(a, "", Persistent, 0, false)}))},
+		{"a watch with an idempotency key", false, keyed(sessionTxn("ann", watch("/a", ExistsWatch)))},
+		{"a watch removal with an idempotency key", false, keyed(sessionTxn("ann", unwatch("/a", ExistsWatch)))},
+		{"a reap with an idempotency key", false, keyed(transaction([]Op{check("/"), ReapOp(a, version(0))}))},
+		{"a session with an idempotency key", true, keyed(transaction([]Op{sealed}))},
+		{"a session with an idempotency key but no sealed ID", true, keyed(transaction([]Op{OpenSessionOp(key("ann"), 1000)}))},
+		{"a sealed id without an idempotency key", false, transaction([]Op{sealed})},
+		{"the end of a session with an idempotency key", true, keyed(transaction([]Op{CloseSessionOp(key("ann"))}))},
 	} {
 		if err := tt.txn.Validate(); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Validate() = %v, want valid = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
-func TestReadsAndGrowth(t *testing.T) {
+func TestOpReportsWhetherItReadsOrGrowsTheState(t *testing.T) {
 	a := path("/a")
 	for _, tt := range []struct {
 		op           Op
@@ -150,12 +150,13 @@ func TestReadsAndGrowth(t *testing.T) {
 		{create("/a"), false, true},
 	} {
 		if tt.op.Reads() != tt.reads || tt.op.Grows() != tt.grows {
-			t.Errorf("%s reads: %t, grows: %t", tt.op.Kind, tt.op.Reads(), tt.op.Grows())
+			t.Errorf("%s reads: %t, grows: %t, want %t and %t", tt.op.Kind, tt.op.Reads(), tt.op.Grows(), tt.reads, tt.grows)
 		}
 	}
 }
 
-// Whatever is meant differently has another fingerprint, and what is new with each request to open a session is not in it.
+// Different transactions have different fingerprints. The ID and seal of a new session are excluded, since each retry
+// has its own.
 func TestFingerprint(t *testing.T) {
 	a, b := path("/a"), path("/b")
 	seen := map[[16]byte]string{}
@@ -164,8 +165,8 @@ func TestFingerprint(t *testing.T) {
 		txn  *Txn
 	}{
 		{"create", transaction([]Op{create("/a")})},
-		{"create of a session", of("ann", create("/a"))},
-		{"create of another session", of("bob", create("/a"))},
+		{"create of a session", sessionTxn("ann", create("/a"))},
+		{"create of another session", sessionTxn("bob", create("/a"))},
 		{"create elsewhere", transaction([]Op{create("/b")})},
 		{"create with data", transaction([]Op{createWith("/a", "x")})},
 		{"path and data divided otherwise", transaction([]Op{createWith("/ax", "")})},
@@ -175,8 +176,8 @@ func TestFingerprint(t *testing.T) {
 		{"create with parents", transaction([]Op{{Kind: Create, Path: a, Parents: true}})},
 		{"put", transaction([]Op{put("/a", "")})},
 		{"create of a container", transaction([]Op{CreateOp(a, "", Container)})},
-		{"create with a ttl", transaction([]Op{brief("/a", 5)})},
-		{"create with another ttl", transaction([]Op{brief("/a", 6)})},
+		{"create with a ttl", transaction([]Op{createWithTTL("/a", 5)})},
+		{"create with another ttl", transaction([]Op{createWithTTL("/a", 6)})},
 		{"set", transaction([]Op{set("/a", "")})},
 		{"set at a version", transaction([]Op{set("/a", "", version(1))})},
 		{"set at a version and czxid", transaction([]Op{set("/a", "", exactly(1, 1))})},
@@ -206,10 +207,10 @@ func TestFingerprint(t *testing.T) {
 	again := OpenSessionOp(key("another id"), 1000)
 	again.Session.Seal = goldenSeal
 	if print := transaction([]Op{again}).Fingerprint(); seen[print] != "open" {
-		t.Error("a session to open is another one with another id")
+		t.Error("the fingerprint of OpenSession depends on the session's ID or seal")
 	}
 	x, y := NewOnce("x", transaction([]Op{create("/a")})), NewOnce("y", transaction([]Op{create("/a")}))
 	if x.Key == y.Key || x.Print != y.Print || seen[x.Print] != "create" {
-		t.Errorf("under two keys one transaction is %v and %v", x, y)
+		t.Errorf("NewOnce() with two keys = %v and %v, want different keys and the same fingerprint", x, y)
 	}
 }

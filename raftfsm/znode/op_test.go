@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestModes(t *testing.T) {
+func TestModeNamesAndProperties(t *testing.T) {
 	for _, tt := range []struct {
 		mode            Mode
 		name            string
@@ -20,20 +20,20 @@ func TestModes(t *testing.T) {
 		{PersistentSequentialWithTTL, "persistent_sequential_with_ttl", true, true},
 	} {
 		if m, ok := ParseMode(tt.name); !ok || m != tt.mode {
-			t.Errorf("%q reads as %v, %t", tt.name, m, ok)
+			t.Errorf("ParseMode(%q) = %v, %t, want that mode", tt.name, m, ok)
 		}
 		m := tt.mode
 		if m.String() != tt.name || m.Sequential() != tt.sequential || m.HasTTL() != tt.ttl {
-			t.Errorf("%s: sequential %t, has a TTL %t", m, m.Sequential(), m.HasTTL())
+			t.Errorf("%s: sequential %t, has a TTL %t, want %s, %t and %t", m, m.Sequential(), m.HasTTL(), tt.name, tt.sequential, tt.ttl)
 		}
 	}
 	for _, s := range []string{"", "Persistent", "persistent ", "unknown", "0"} {
 		if m, ok := ParseMode(s); ok {
-			t.Errorf("%q reads as mode %s", s, m)
+			t.Errorf("ParseMode(%q) = %s, want a failure", s, m)
 		}
 	}
 	if modes.String() != "unknown" {
-		t.Errorf("a mode beyond the last is called %s", modes)
+		t.Errorf("a mode beyond the last is called %s, want unknown", modes)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 	}
 }
 
-func TestValidate(t *testing.T) {
+func TestValidateOfBasicOps(t *testing.T) {
 	a := path("/a")
 	full, over := strings.Repeat("x", MaxDataBytes), strings.Repeat("x", MaxDataBytes+1)
 	tags := make([]Tag, MaxTags+1)
@@ -88,79 +88,79 @@ func TestValidate(t *testing.T) {
 		{"the largest data", true, SetOp(a, full)},
 		{"larger data", false, SetOp(a, over)},
 		{"larger data of a create", false, CreateOp(a, over, Persistent)},
-		{"as many tags as can be", true, SetOp(a, "", tags[:MaxTags]...)},
-		{"a tag more", false, SetOp(a, "", tags...)},
+		{"as many tags as the limit allows", true, SetOp(a, "", tags[:MaxTags]...)},
+		{"too many tags", false, SetOp(a, "", tags...)},
 		{"a create with a precondition", false, Op{Kind: Create, Path: a, If: tags[:1]}},
 		{"a put with a precondition", false, Op{Kind: Put, Path: a, If: tags[:1]}},
 		{"absent at a version", false, Op{Kind: Check, Path: a, Absent: true, If: tags[:1]}},
-		{"a delete of what is absent", false, Op{Kind: Delete, Path: a, Absent: true}},
-		{"a create of what is absent", false, Op{Kind: Create, Path: a, Absent: true}},
+		{"a delete with the absent flag", false, Op{Kind: Delete, Path: a, Absent: true}},
+		{"a create with the absent flag", false, Op{Kind: Create, Path: a, Absent: true}},
 	} {
 		if err := tt.op.Validate(); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Validate() = %v, want valid = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
-// What a transaction may say about sessions. What Validate lets through, Apply relies on.
+// Validate checks session ops, watches and ephemerals. Apply relies on these checks.
 func TestValidateOfSessions(t *testing.T) {
 	a := path("/a")
-	nobodys := func(ops ...Op) *Txn { return &Txn{Ops: ops} }
-	anns := func(ops ...Op) *Txn { return of("ann", ops...) }
+	withoutSession := func(ops ...Op) *Txn { return &Txn{Ops: ops} }
+	inSession := func(ops ...Op) *Txn { return sessionTxn("ann", ops...) }
 	with := func(op Op, change func(*SessionOp)) Op {
 		s := *op.Session
 		change(&s)
 		op.Session = &s
 		return op
 	}
-	open, end, add, take := OpenSessionOp(key("ann"), 1000), CloseSessionOp(key("ann")), AddWatchOp(a, DataWatch), RemoveWatchOp(a, AnyWatch)
+	open, end, add, removeWatch := OpenSessionOp(key("ann"), 1000), CloseSessionOp(key("ann")), AddWatchOp(a, DataWatch), RemoveWatchOp(a, AnyWatch)
 	for _, tt := range []struct {
 		name string
 		ok   bool
 		txn  *Txn
 	}{
-		{"open", true, nobodys(open)},
-		{"open of a session", false, anns(open)},
-		{"open beside another op", false, nobodys(check("/"), open)},
-		{"the shortest timeout", true, nobodys(OpenSessionOp(key("ann"), MinSessionTimeout))},
-		{"a shorter timeout", false, nobodys(OpenSessionOp(key("ann"), MinSessionTimeout-1))},
-		{"the longest timeout", true, nobodys(OpenSessionOp(key("ann"), MaxSessionTimeout))},
-		{"a longer timeout", false, nobodys(OpenSessionOp(key("ann"), MaxSessionTimeout+1))},
-		{"close", true, nobodys(end)},
-		{"close of a session", false, anns(end)},
-		{"close for no reason", false, nobodys(with(end, func(s *SessionOp) { s.Reason = 0 }))},
-		{"close for an unknown reason", false, nobodys(with(end, func(s *SessionOp) { s.Reason = reasons }))},
-		{"close by two names", false, nobodys(with(end, func(s *SessionOp) { s.Owner = 1 }))},
-		{"kill", true, nobodys(KillSessionOp(7))},
-		{"kill in a term", false, nobodys(with(KillSessionOp(7), func(s *SessionOp) { s.Term = 1 }))},
-		{"expire in no term", false, nobodys(ExpireSessionOp(7, 7, 0))},
-		{"expire", true, nobodys(ExpireSessionOp(7, 7, 1))},
-		{"watch", true, anns(add)},
-		{"watch of nobody", false, nobodys(add)},
-		{"watch of any mode", false, anns(AddWatchOp(a, AnyWatch))},
-		{"watch of no mode", false, anns(AddWatchOp(a, watchModes))},
-		{"two watches", false, anns(add, add)},
-		{"watch with data", false, anns(Op{Kind: AddWatch, Path: a, Data: "x", Session: add.Session})},
-		{"watch at a version", false, anns(Op{Kind: AddWatch, Path: a, If: []Tag{version(1)}, Session: add.Session})},
-		{"watch that says nothing", false, anns(Op{Kind: AddWatch, Path: a})},
-		{"unwatch", true, anns(take)},
-		{"unwatch of nobody", false, nobodys(take)},
-		{"unwatch of no mode", false, anns(RemoveWatchOp(a, watchModes))},
-		{"create about a session", false, anns(Op{Kind: Create, Path: a, Session: add.Session})},
-		{"ephemeral", true, anns(fleeting("/a"), fleetingNumbered("/a"), set("/a", "x"))},
-		{"ephemeral of nobody", false, nobodys(fleeting("/a"))},
-		{"sequential ephemeral of nobody", false, nobodys(check("/"), fleetingNumbered("/a"))},
-		{"ephemeral put", true, anns(Op{Kind: Put, Mode: Ephemeral, Path: a})},
-		{"ephemeral put of nobody", false, nobodys(Op{Kind: Put, Mode: Ephemeral, Path: a})},
-		{"nothing", false, anns()},
+		{"open", true, withoutSession(open)},
+		{"open within a session", false, inSession(open)},
+		{"open beside another op", false, withoutSession(check("/"), open)},
+		{"the shortest timeout", true, withoutSession(OpenSessionOp(key("ann"), MinSessionTimeout))},
+		{"a shorter timeout", false, withoutSession(OpenSessionOp(key("ann"), MinSessionTimeout-1))},
+		{"the longest timeout", true, withoutSession(OpenSessionOp(key("ann"), MaxSessionTimeout))},
+		{"a longer timeout", false, withoutSession(OpenSessionOp(key("ann"), MaxSessionTimeout+1))},
+		{"close", true, withoutSession(end)},
+		{"close within a session", false, inSession(end)},
+		{"close for no reason", false, withoutSession(with(end, func(s *SessionOp) { s.Reason = 0 }))},
+		{"close for an unknown reason", false, withoutSession(with(end, func(s *SessionOp) { s.Reason = reasons }))},
+		{"close by two names", false, withoutSession(with(end, func(s *SessionOp) { s.Owner = 1 }))},
+		{"kill", true, withoutSession(KillSessionOp(7))},
+		{"kill in a term", false, withoutSession(with(KillSessionOp(7), func(s *SessionOp) { s.Term = 1 }))},
+		{"expire in no term", false, withoutSession(ExpireSessionOp(7, 7, 0))},
+		{"expire", true, withoutSession(ExpireSessionOp(7, 7, 1))},
+		{"watch", true, inSession(add)},
+		{"watch without a session", false, withoutSession(add)},
+		{"watch of any mode", false, inSession(AddWatchOp(a, AnyWatch))},
+		{"watch of no mode", false, inSession(AddWatchOp(a, watchModes))},
+		{"two watches", false, inSession(add, add)},
+		{"watch with data", false, inSession(Op{Kind: AddWatch, Path: a, Data: "x", Session: add.Session})},
+		{"watch at a version", false, inSession(Op{Kind: AddWatch, Path: a, If: []Tag{version(1)}, Session: add.Session})},
+		{"watch without session fields", false, inSession(Op{Kind: AddWatch, Path: a})},
+		{"unwatch", true, inSession(removeWatch)},
+		{"unwatch without a session", false, withoutSession(removeWatch)},
+		{"unwatch of no mode", false, inSession(RemoveWatchOp(a, watchModes))},
+		{"create with session fields", false, inSession(Op{Kind: Create, Path: a, Session: add.Session})},
+		{"ephemeral", true, inSession(createEphemeral("/a"), createEphemeralSequential("/a"), set("/a", "x"))},
+		{"ephemeral without a session", false, withoutSession(createEphemeral("/a"))},
+		{"sequential ephemeral without a session", false, withoutSession(check("/"), createEphemeralSequential("/a"))},
+		{"ephemeral put", true, inSession(Op{Kind: Put, Mode: Ephemeral, Path: a})},
+		{"ephemeral put without a session", false, withoutSession(Op{Kind: Put, Mode: Ephemeral, Path: a})},
+		{"nothing", false, inSession()},
 	} {
 		if err := tt.txn.Validate(); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Validate() = %v, want valid = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
-func TestGrows(t *testing.T) {
+func TestTxnReportsWhetherItGrowsTheState(t *testing.T) {
 	for _, tt := range []struct {
 		ops  []Op
 		want bool
@@ -179,7 +179,7 @@ func TestGrows(t *testing.T) {
 		{[]Op{unwatch("/a", DataWatch)}, false},
 	} {
 		if got := transaction(tt.ops).Grows(); got != tt.want {
-			t.Errorf("%v grows the state: %t", tt.ops, got)
+			t.Errorf("Grows(%v) = %t, want %t", tt.ops, got, tt.want)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestGrows(t *testing.T) {
 func TestApplyOfAnUnknownKindPanics(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("an op of a kind that nobody knows was applied")
+			t.Error("Apply() of an unknown kind did not panic")
 		}
 	}()
 	newRig(t).try(Op{Kind: kinds, Path: path("/a")})

@@ -68,7 +68,7 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 				r.retention.outcomes, r.retention.outcomeBytes = 100, 100*MaxOutcomeBytes/MaxOutcomes
 				r.do(createWith("/large", strings.Repeat("x", 2000)))
 				for i := range 40 {
-					r.onceAs(pair.modest, fmt.Sprint("order ", i), numbered("/order-"))
+					r.onceAs(pair.modest, fmt.Sprint("order ", i), createSequential("/order-"))
 				}
 				for i := range 300 {
 					if i == 150 {
@@ -81,7 +81,7 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 					}
 				}
 				for i := range 40 {
-					if !r.onceAs(pair.modest, fmt.Sprint("order ", i), numbered("/order-")).Replayed {
+					if !r.onceAs(pair.modest, fmt.Sprint("order ", i), createSequential("/order-")).Replayed {
 						t.Fatalf("order %d was applied twice", i)
 					}
 				}
@@ -103,22 +103,22 @@ func TestOutcomesSurviveTheUpgradeToClientQueues(t *testing.T) {
 			r.onceAs(search, fmt.Sprint(prefix, i), check("/"))
 		}
 	}
-	r.onceAs(pay, "evicted", numbered("/order-"))
+	r.onceAs(pay, "evicted", createSequential("/order-"))
 	flood("before ")
-	if r.onceAs(pay, "evicted", numbered("/order-")).Replayed {
+	if r.onceAs(pay, "evicted", createSequential("/order-")).Replayed {
 		t.Error("an outcome survived a flood under SeventhRules, which members of cluster version 8 would have evicted")
 	}
 	if sum := r.State().Outcomes.sum; sum != 0 {
 		t.Errorf("outcomes add %d to the digest under SeventhRules, want 0", sum)
 	}
-	r.onceAs(pay, "old", numbered("/order-"))
+	r.onceAs(pay, "old", createSequential("/order-"))
 
 	r.SetRules(EighthRules)
-	r.onceAs(pay, "new", numbered("/order-"))
+	r.onceAs(pay, "new", createSequential("/order-"))
 	flood("after ")
 	r.Machine = FromState(decode(t, r.encoded()))
 	for _, key := range []string{"old", "new"} {
-		if !r.onceAs(pay, key, numbered("/order-")).Replayed {
+		if !r.onceAs(pay, key, createSequential("/order-")).Replayed {
 			t.Errorf("the %s outcome was lost", key)
 		}
 	}

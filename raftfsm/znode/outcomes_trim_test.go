@@ -9,8 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// aged is a state at zxid 200,000 whose history is all but full: of records, or of bytes.
-func aged(bytes bool) *State {
+// stateWithNearlyFullHistory returns a state at zxid 200,000 whose history is close to its byte limit or its record limit.
+func stateWithNearlyFullHistory(bytes bool) *State {
 	s := NewMachine().State()
 	s.Zxid = 200_000
 	s.History = History{}
@@ -26,54 +26,54 @@ func aged(bytes bool) *State {
 	return s
 }
 
-// A machine, one that now and then begins anew from its bytes, and their twin, over the place where the oldest records
-// are forgotten: they forget the same at the same time.
-func TestMachinesForgetAlike(t *testing.T) {
+// While the history evicts its oldest records, a machine agrees with the naive model and with a second machine that is
+// sometimes reloaded from a snapshot.
+func TestHistoryEvictionIsDeterministic(t *testing.T) {
 	tier.Slow(t)
-	states := map[bool]*State{true: aged(true), false: aged(false)}
-	met := tally{}
+	states := map[bool]*State{true: stateWithNearlyFullHistory(true), false: stateWithNearlyFullHistory(false)}
+	coverage := tally{}
 	property := func(t *rapid.T) {
 		byBytes := rapid.IntRange(0, 15).Draw(t, "by bytes") == 7
 		begin := states[byBytes]
-		m, second, tw := FromState(begin), FromState(begin), newTwin()
-		tw.zxid, tw.began = int64(begin.Zxid), int64(begin.Zxid)
-		restore := -1 // most times not: it takes the most time
+		m, second, model := FromState(begin), FromState(begin), newNaiveModel()
+		model.zxid, model.began = int64(begin.Zxid), int64(begin.Zxid)
+		restore := -1 // Reloading is slow, so most runs skip it.
 		if rapid.IntRange(0, 3).Draw(t, "whether") == 3 {
 			restore = rapid.IntRange(0, 39).Draw(t, "restore")
 		}
 		for i := range 40 {
-			txn := drawTxn(t, tw, nil)
+			txn := drawTxn(t, model, nil)
 			if byBytes && rapid.Bool().Draw(t, "wide") {
 				txn = &Txn{}
 				for range 16 {
 					txn.Ops = append(txn.Ops, create(long(LegacyPathBytes)), remove(long(LegacyPathBytes)))
 				}
 			}
-			compareResult(t, m.Apply(txn), tw, txn)
+			compareResult(t, m.Apply(txn), model, txn)
 			second.Apply(txn)
 			if i == restore {
 				second = reread(t, second)
-				met["restored"]++
+				coverage["restored"]++
 			}
 		}
-		compareState(t, m, tw)
+		compareState(t, m, model)
 		h := m.State().History
 		if !bytes.Equal(rapidEncode(t, m.State()), rapidEncode(t, second.State())) {
-			t.Fatal("a machine that was restored went another way")
+			t.Fatal("the reloaded machine diverged from the original")
 		}
 		if h.Len() > MaxHistoryRecords || h.Bytes() > MaxHistoryBytes {
-			t.Fatalf("%d records, %d bytes", h.Len(), h.Bytes())
+			t.Fatalf("the history has %d records and %d bytes, want at most MaxHistoryRecords and MaxHistoryBytes", h.Len(), h.Bytes())
 		}
 		if m.State().History.Floor() > begin.History.Floor() {
-			met["forgot"]++
+			coverage["evicted"]++
 		} else {
-			met["forgot nothing"]++
+			coverage["evicted nothing"]++
 		}
 	}
-	met.check(t, property, 5, "forgot", "restored")
+	coverage.check(t, property, 5, "evicted", "restored")
 	for _, s := range states {
 		if s.History.Floor() != 0 {
-			t.Error("the state they began with forgot too")
+			t.Error("an eviction changed the shared initial state")
 		}
 	}
 }

@@ -12,7 +12,7 @@ func levels(n int) string { return strings.Repeat("/x", n) }
 // long is a path of one name, n bytes in all.
 func long(n int) string { return "/" + strings.Repeat("x", n-1) }
 
-// Each refusal stands beside its nearest neighbour that is accepted.
+// Each invalid path is paired with a similar valid one.
 func TestParsePath(t *testing.T) {
 	for _, tt := range []struct{ name, refused, accepted string }{
 		{"nothing", "", "/"},
@@ -48,7 +48,7 @@ func TestParsePath(t *testing.T) {
 		{"holt", "/holt", "/holts"},
 		{"below holt", "/holt/a", "/a/holt"},
 		{"holt in another case is another name", "/holt", "/Holt"},
-		{"what ZooKeeper reserves is ordinary", "/zookeeper/", "/zookeeper"},
+		{"/zookeeper is not reserved", "/zookeeper/", "/zookeeper"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if p, err := ParsePath(tt.refused); err == nil {
@@ -90,7 +90,7 @@ func TestPathParts(t *testing.T) {
 			t.Errorf("%s is not the child of its parent by its name", p)
 		}
 		if p.IsRoot() != (tt.path == "/") {
-			t.Errorf("IsRoot of %s is %t", p, p.IsRoot())
+			t.Errorf("IsRoot of %s is %t, want %t", p, p.IsRoot(), !p.IsRoot())
 		}
 	}
 }
@@ -98,14 +98,14 @@ func TestPathParts(t *testing.T) {
 func TestZeroPathIsTheRoot(t *testing.T) {
 	var p Path
 	if !p.IsRoot() || p.String() != "/" || p.Parent().String() != "/" || p.Name() != "" || p.Depth() != 0 {
-		t.Errorf("the zero path is %q", p)
+		t.Errorf("the zero path is %q, want it to behave like the root", p)
 	}
 	if got := p.Child("a").String(); got != "/a" {
 		t.Errorf("a child of the zero path is %s, want /a", got)
 	}
 }
 
-// A prefix is judged with its number: it may end in a slash or in dots, and leaves room for the widest number.
+// A prefix is validated with its sequence number appended. It may end in a slash or dots, and must leave space for 20 digits.
 func TestParsePrefix(t *testing.T) {
 	for _, tt := range []struct{ in, parent, first string }{
 		{"/", "/", "/0000000000"},
@@ -124,10 +124,10 @@ func TestParsePrefix(t *testing.T) {
 			continue
 		}
 		if p.String() != tt.in || p.Parent().String() != tt.parent || p.Numbered(0).String() != tt.first {
-			t.Errorf("prefix %.40q: parent %.40q, first name %.60q", p, p.Parent(), p.Numbered(0))
+			t.Errorf("prefix %.40q: parent %.40q, first name %.60q, want %.40q and %.60q", p, p.Parent(), p.Numbered(0), tt.parent, tt.first)
 		}
 		if _, err := ParsePath(p.Numbered(1<<64 - 1).String()); err != nil {
-			t.Errorf("prefix %.40q has no room for the widest number: %v", tt.in, err)
+			t.Errorf("prefix %.40q is invalid with the largest sequence number: %v", tt.in, err)
 		}
 	}
 	for _, in := range []string{
@@ -142,13 +142,13 @@ func TestParsePrefix(t *testing.T) {
 func TestMustPathPanics(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("a path that cannot be did not panic")
+			t.Error("MustPath() of an invalid path did not panic")
 		}
 	}()
 	MustPath("no")
 }
 
-// A path that is accepted stays accepted, and so do its parent and the path put together again from its parts.
+// An accepted path survives a round trip, has a valid parent, and equals its parent joined with its name.
 func FuzzParsePath(f *testing.F) {
 	for _, s := range []string{"/", "/a/b", "/a//b", "/..", "/é/😀", "/holt", "/a\x00", "\xff", levels(129)} {
 		f.Add(s)
@@ -164,7 +164,7 @@ func FuzzParsePath(f *testing.F) {
 			return
 		}
 		if again, err := ParsePath(p.String()); err != nil || again != p || p.String() != s {
-			t.Fatalf("%q reads as %q, and that as %q, %v", s, p, again, err)
+			t.Fatalf("%q reads as %q, and that as %q, %v, want the same path each time", s, p, again, err)
 		}
 		if p.IsRoot() {
 			return
@@ -173,7 +173,7 @@ func FuzzParsePath(f *testing.F) {
 			t.Errorf("%q was accepted, its parent is not: %v", s, err)
 		}
 		if strings.Contains(p.Name(), "/") || p.Name() == "" {
-			t.Errorf("the name of %q is %q", s, p.Name())
+			t.Errorf("the name of %q is %q, want a nonempty name without a slash", s, p.Name())
 		}
 		if p.Parent().Child(p.Name()) != p || p.Parent().Depth() != p.Depth()-1 || p.Depth() > MaxPathDepth {
 			t.Errorf("%q is not a child of its parent %q", s, p.Parent())

@@ -15,7 +15,7 @@ type policyRig struct {
 }
 
 func newPolicyRig(t *testing.T) policyRig {
-	r := policyRig{rig: newRigByNewRules(t)}
+	r := policyRig{rig: newRigWithNewestRules(t)}
 	r.SetSettings(Settings{HistoryBytes: 1 << 20})
 	r.root = r.who(acl.ID{Scheme: acl.Super})
 	return r
@@ -42,6 +42,7 @@ func (r policyRig) grant(p, user string) {
 	r.Apply(&Txn{Ops: []Op{op}, Who: r.root})
 }
 
+// CouldRead for a past zxid gives the same result as the policies that were in effect at that zxid.
 func TestFormerPoliciesAgreeWithTheStatesThatHadThem(t *testing.T) {
 	r, rng := newPolicyRig(t), rand.New(rand.NewPCG(1, 2))
 	paths := []string{"/", "/a", "/a-b", "/a/b", "/a/b/c", "/b"}
@@ -63,6 +64,7 @@ func TestFormerPoliciesAgreeWithTheStatesThatHadThem(t *testing.T) {
 	}
 }
 
+// When one team's policy changes exceed MaxFormerPolicyBytes, only that team loses access to its past. The superuser keeps it.
 func TestATeamThatFloodsTheFormerPoliciesClosesOnlyItsOwnHistory(t *testing.T) {
 	r := newPolicyRig(t)
 	r.grant("/teams/pay", "pay")
@@ -88,6 +90,6 @@ func TestATeamThatFloodsTheFormerPoliciesClosesOnlyItsOwnHistory(t *testing.T) {
 		}
 	}
 	if !s.CouldRead(r.root, path("/teams/search/key"), early) {
-		t.Error("the superuser cannot read what was forgotten")
+		t.Error("the superuser cannot read a past state whose policies were evicted")
 	}
 }

@@ -97,14 +97,14 @@ func (q *quotaModel) op() Op {
 
 // write applies a random transaction and compares the result with the prediction.
 func (q *quotaModel) write() {
-	txn := of(q.session)
+	txn := sessionTxn(q.session)
 	for range 1 + q.rand.IntN(3) {
 		txn.Ops = append(txn.Ops, q.op())
 	}
 	before := q.State()
 	free := FromState(before)
 	free.settings, free.quotas = Settings{}, Quotas{}
-	want := free.Apply(q.accepted(txn)).Code
+	want := free.Apply(q.validated(txn)).Code
 	after := free.State()
 	after.Quotas = before.Quotas
 	var exceededAt []string
@@ -132,7 +132,7 @@ func (q *quotaModel) write() {
 		}
 		q.outcomes["size"]++
 	case got.Code == OK && growsTooLarge && !hasEphemeral && !writesEphemeral:
-		q.Fatalf("%+v grew the state to %d bytes", txn.Ops, naiveSize(after))
+		q.Fatalf("%+v grew the state to %d bytes, want a rejection", txn.Ops, naiveSize(after))
 	case got.Code != want:
 		q.Fatalf("%+v ended with %s, want %s; quotas %v", txn.Ops, got.Code, want, q.quotas)
 	case want == QuotaExceeded:
@@ -199,7 +199,7 @@ func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 				q.do(CloseSessionOp(key(q.session)))
 				q.newSession()
 			case n < 18:
-				q.by(q.session, AddWatchOp(q.path(), ExistsWatch))
+				q.doInSession(q.session, AddWatchOp(q.path(), ExistsWatch))
 			case n < 19: // A restart.
 				digest := q.Digest()
 				if q.Machine = FromState(decode(t, q.encoded())); q.Digest() != digest {

@@ -69,8 +69,8 @@ func TestQuotasChargeLongPathsAndACLs(t *testing.T) {
 			t.Fatalf("usage after %s = %d bytes, want %d", step.op.Kind, got, step.want)
 		}
 	}
-	r.refuses(QuotaExceeded, "/t", SetACLOp(path(ordinary+"x"), longACL(t)))
-	r.refuses(QuotaExceeded, "/t", create(ordinary+strings.Repeat("x", 1000)))
+	r.wantRejected(QuotaExceeded, "/t", SetACLOp(path(ordinary+"x"), longACL(t)))
+	r.wantRejected(QuotaExceeded, "/t", create(ordinary+strings.Repeat("x", 1000)))
 }
 
 func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
@@ -80,7 +80,7 @@ func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	r.setHardQuota("/", 1000, 1<<30)
 	long := "/q/" + strings.Repeat("n", 3253)
 	r.do(create("/q"), create(long), create(long+"2"))
-	r.refuses(QuotaExceeded, "/q", claimOp(long+"/taken"))
+	r.wantRejected(QuotaExceeded, "/q", claimOp(long+"/taken"))
 	if got := r.quotaUsage("/q"); got != (Usage{3, 0}) {
 		t.Fatalf("usage under SeventhRules = %+v, want no bytes", got)
 	}
@@ -96,7 +96,7 @@ func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 		if got, root := r.quotaUsage("/q"), r.quotaUsage("/"); got != (Usage{3, 6001}) || root != (Usage{4, 6001}) {
 			t.Fatalf("usage under EighthRules = %+v and %+v at the root, want 6001 bytes", got, root)
 		}
-		r.refuses(QuotaExceeded, "/q", set("/q", "x"))
+		r.wantRejected(QuotaExceeded, "/q", set("/q", "x"))
 		r.do(claimOp(long + "/taken"))
 		r.do(DeleteTreeOp(path(long)), remove(long+"2"))
 		if got := r.quotaUsage("/q"); got != (Usage{1, 0}) {
@@ -129,7 +129,7 @@ func TestOnlyLocksAndClaimsUseTheReserveOfAQuota(t *testing.T) {
 	} {
 		r := fullQueue(t)
 		r.open("ann")
-		if got := r.Apply(r.accepted(of("ann", c.ops...))).Code; got != c.want {
+		if got := r.Apply(r.validated(sessionTxn("ann", c.ops...))).Code; got != c.want {
 			t.Errorf("%s at a full quota = %s, want %s", name, got, c.want)
 		}
 	}
@@ -139,12 +139,12 @@ func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
 	r := fullQueue(t)
 	r.open("leaky")
 	leaked := r.applyUntilRejected(SubtreeLimit, func(i int) *Txn {
-		return of("leaky", CreateOp(path(fmt.Sprint("/q/leak-", i)), "", Ephemeral))
+		return sessionTxn("leaky", CreateOp(path(fmt.Sprint("/q/leak-", i)), "", Ephemeral))
 	})
 	claims := r.applyUntilRejected(SubtreeLimit, func(i int) *Txn { return transaction([]Op{claimOp(fmt.Sprint("/q/claim-", i))}) })
 	locks := r.applyUntilRejected(SubtreeLimit, func(i int) *Txn {
 		r.open(fmt.Sprint("standby ", i))
-		return of(fmt.Sprint("standby ", i), QueueOp(prefix("/q/leader/lock-"), "me"))
+		return sessionTxn(fmt.Sprint("standby ", i), QueueOp(prefix("/q/leader/lock-"), "me"))
 	})
 	// The lock's container takes one znode of the last quarter.
 	if leaked != MinQuotaReserveCount/2 || claims != MinQuotaReserveCount/4 || locks != MinQuotaReserveCount/4-1 {
@@ -154,7 +154,7 @@ func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
 	r = fullQueue(t)
 	r.applyUntilRejected(SubtreeLimit, func(i int) *Txn {
 		r.open(fmt.Sprint(i))
-		return of(fmt.Sprint(i), CreateOp(path(fmt.Sprint("/q/", i)), strings.Repeat("x", MaxReserveDataBytes), Ephemeral))
+		return sessionTxn(fmt.Sprint(i), CreateOp(path(fmt.Sprint("/q/", i)), strings.Repeat("x", MaxReserveDataBytes), Ephemeral))
 	})
 	if got := r.quotaUsage("/q").Bytes; got != 90+MinQuotaReserveBytes {
 		t.Errorf("ephemeral znodes filled the quota to %d bytes, want %d", got, 90+MinQuotaReserveBytes)
@@ -176,7 +176,7 @@ func TestAQueueFarAboveItsQuotaCanBeDrained(t *testing.T) {
 		}
 		r.setHardQuota("/q", 10, Unlimited) // Applying an unchanged configuration must not add another reserve.
 		r.Machine = FromState(decode(t, r.encoded()))
-		r.refuses(QuotaExceeded, "/q", claim(claims).Ops...)
+		r.wantRejected(QuotaExceeded, "/q", claim(claims).Ops...)
 		for i := range claims {
 			r.do(remove(fmt.Sprint("/q/claim-", i)))
 		}

@@ -33,23 +33,25 @@ func TestZxidsAfterARestoreExceedAllThatWereIssued(t *testing.T) {
 	}
 }
 
+// If an import has put the zxid ahead of the clock, ZxidBound keeps that lead. A wrong clock cannot raise it above
+// MaxLiftedZxid.
 func TestZxidBoundKeepsTheLeadOfAnImport(t *testing.T) {
 	imported := &State{Zxid: ClockZxid(5000) + 700, Time: 5000}
 	if got, want := imported.ZxidBound(6000), ClockZxid(6000)+700; got != want {
 		t.Errorf("ZxidBound() = %d, want %d", got, want)
 	}
 	if got := (&State{Time: 1 << 61}).ZxidBound(0); got > MaxLiftedZxid {
-		t.Errorf("with a wrong clock, ZxidBound() = %d", got)
+		t.Errorf("with a wrong clock, ZxidBound() = %d, want at most MaxLiftedZxid", got)
 	}
 }
 
-func TestAccessDroppedByListsWhatARestoreWouldNotBringBack(t *testing.T) {
+func TestAccessDroppedByListsTheRulesThatARestoreWouldSkip(t *testing.T) {
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	state := func(ops ...Op) *State {
 		r := accountRig(t)
 		for _, op := range ops {
 			if code := r.Apply(&Txn{Who: superuser, Ops: []Op{op}}).Code; code != OK {
-				t.Fatal(code)
+				t.Fatalf("Apply() = %s, want ok", code)
 			}
 		}
 		return r.State()
@@ -72,6 +74,6 @@ func TestAccessDroppedByListsWhatARestoreWouldNotBringBack(t *testing.T) {
 		}
 	}
 	if got := backup.AccessDroppedBy(state()); got != nil {
-		t.Errorf("a backup without rules drops %v", got)
+		t.Errorf("a backup without rules drops %v, want nothing", got)
 	}
 }

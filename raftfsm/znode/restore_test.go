@@ -14,49 +14,49 @@ import (
 	"holt/tests/tier"
 )
 
-// sound checks that a restored machine is one that every member would have: it reads again as it is written, and counts what it holds.
-func (r *rig) sound() {
+// wantConsistent checks that the state survives a round trip, and that its digest and counts are correct.
+func (r *rig) wantConsistent() {
 	r.Helper()
 	b := r.encoded()
 	s := decode(r.TB, b)
 	if again := encode(r.TB, FromState(s).State()); !bytes.Equal(again, b) {
-		r.Error("a member that reads the snapshot holds another state")
+		r.Error("the state changed in a round trip")
 	}
-	if s.Digest() != r.Digest() || recounted(r.Machine) != r.Digest() {
-		r.Error("the digest is another when it is counted anew")
+	if s.Digest() != r.Digest() || recomputeDigest(r.Machine) != r.Digest() {
+		r.Error("the decoded or recomputed digest differs from the machine's")
 	}
 	r.wantCounts()
 }
 
-// lived is a machine with sessions, ephemerals, watches and kept outcomes, at some time.
-func lived(t testing.TB) *rig {
+// newRigWithSessions returns a rig with sessions, ephemerals, a watch and a stored outcome.
+func newRigWithSessions(t testing.TB) *rig {
 	r := newRig(t)
 	r.at(1000).do(create("/a"), create("/b"), create("/b/c"))
 	r.open("ann", "bob")
-	r.by("ann", fleeting("/b/ann"))
-	r.by("bob", fleeting("/b/bob"))
-	r.by("bob", watch("/a", DataWatch))
-	r.do(numbered("/b/n-"), numbered("/b/n-"))
+	r.doInSession("ann", createEphemeral("/b/ann"))
+	r.doInSession("bob", createEphemeral("/b/bob"))
+	r.doInSession("bob", watch("/a", DataWatch))
+	r.do(createSequential("/b/n-"), createSequential("/b/n-"))
 	r.Apply(&Txn{Once: NewOnce("key", transaction([]Op{set("/a", "kept")})), Ops: []Op{set("/a", "kept")}})
 	return r
 }
 
 func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
-	old := lived(t)
+	old := newRigWithSessions(t)
 	backup := decode(t, old.encoded())
 	r := newRig(t)
 	r.at(500).do(create("/gone"))
 	if ended := r.Restore(backup); len(ended) > 0 {
-		t.Errorf("%d sessions ended, there were none", len(ended))
+		t.Errorf("Restore() ended %d sessions, want 0", len(ended))
 	}
 	z := backup.Zxid + 1
 	if r.Zxid() != z || r.State().Time != backup.Time || r.has("/gone") || r.has("/b/ann") || r.has("/b/bob") {
-		t.Errorf("zxid %d at %d", r.Zxid(), r.State().Time)
+		t.Errorf("restored to zxid %d at time %d, want %d at %d and only the backup's persistent znodes", r.Zxid(), r.State().Time, z, backup.Time)
 	}
 	for n := range backup.Tree.All() {
 		switch p := n.Path().String(); {
 		case n.Owner() != 0:
-		case p == "/b": // it has lost two children at once
+		case p == "/b": // The restore deleted its two ephemerals.
 			want := n.Stat()
 			want.NumChildren, want.Cversion, want.Pzxid = want.NumChildren-2, want.Cversion+2, z
 			r.wantStat(p, want)
@@ -66,64 +66,65 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 	}
 	s := r.State()
 	if s.History.Floor() != z || s.History.Len() != 0 || s.History.Restored() != z || s.Outcomes.Len() != 0 || s.Format() != 4 {
-		t.Errorf("%+v", s.History)
+		t.Errorf("history = %+v, want it empty and restored at %d, in format 4 and without outcomes", s.History, z)
 	}
 	if s.Sessions.Len()+s.Sessions.NumEphemerals()+s.Sessions.NumWatches()+len(s.Sessions.tombstones) != 0 {
-		t.Error("something of the backup's sessions is left")
+		t.Error("the restore kept sessions, ephemerals, watches or tombstones of the backup")
 	}
-	r.sound()
+	r.wantConsistent()
 	r.at(2000).do(create("/b/after"))
-	r.open("ann") // nobody has that key here
-	r.by("ann", fleeting("/b/ann"))
-	r.sound()
+	r.open("ann") // The key is unused on this machine.
+	r.doInSession("ann", createEphemeral("/b/ann"))
+	r.wantConsistent()
 }
 
-// Where the machine has gone on from the backup, what is not as it was just before is new: no tag of before fits it. The rest is as it was.
-func TestARestoreOverWhatCameOfTheBackup(t *testing.T) {
-	r := lived(t)
+// When a machine restores its own earlier backup, the znodes that change get new zxids, so that no earlier ETag
+// matches. The other znodes keep their stats, and all sessions end.
+func TestRestoreOverALaterStateInvalidatesChangedZnodes(t *testing.T) {
+	r := newRigWithSessions(t)
 	backup := decode(t, r.encoded())
-	r.at(3000).do(set("/a", "newer"), create("/later"), remove("/b/c"), numbered("/b/n-"))
+	r.at(3000).do(set("/a", "newer"), create("/later"), remove("/b/c"), createSequential("/b/n-"))
 	tag := exactly(r.stat("/a").Version, r.stat("/a").Czxid)
 	kept := r.stat("/b/n-0000000004")
 	ann := r.owner("ann")
 	ended := r.Restore(backup)
 	z := r.Zxid()
 	if len(ended) != 2 || ended[0].Owner != ann || z <= backup.Zxid+1 {
-		t.Errorf("%d sessions ended, zxid %d", len(ended), z)
+		t.Errorf("%d sessions ended, zxid %d, want both sessions and a zxid above %d", len(ended), z, backup.Zxid+1)
 	}
 	if r.has("/later") || !r.has("/b/c") || r.tree.Get(path("/a")).Data() != "kept" {
-		t.Error("the tree is another")
+		t.Error("the restored tree differs from the backup")
 	}
 	r.wantStat("/b/n-0000000004", kept)
 	for _, p := range []string{"/", "/a", "/b", "/b/c"} {
 		s := r.stat(p)
 		was := backup.Tree.Get(path(p)).Stat()
 		if s.Czxid != z || s.Mzxid != z || s.Pzxid != z || s.Version != was.Version || s.Ctime != was.Ctime {
-			t.Errorf("%s: %+v, it was %+v", p, s, was)
+			t.Errorf("stat of %s = %+v, want the version and ctime of %+v with all zxids at %d", p, s, was, z)
 		}
 	}
 	for range tag.Version {
 		r.do(set("/a", "again"))
 	}
-	r.refuses(BadVersion, "/a", set("/a", "lost", tag))
-	// Numbers of children go on from the later of the two, so that no name is given twice.
-	if got := r.do(numbered("/b/n-")).Ops[0].Where().String(); got != "/b/n-0000000006" {
-		t.Errorf("the next number makes %s", got)
+	r.wantRejected(BadVersion, "/a", set("/a", "lost", tag))
+	// Sequence numbers continue from the higher of the two counters, so that no name is reused.
+	if got := r.do(createSequential("/b/n-")).Ops[0].Where().String(); got != "/b/n-0000000006" {
+		t.Errorf("the next sequential znode is %s, want /b/n-0000000006", got)
 	}
 	for _, name := range []string{"ann", "bob"} {
 		end := r.sessions.EndedByKey(key(name))
 		if end == nil || end.Reason != Killed || end.Zxid != z || end.Time != 3000 {
-			t.Errorf("what is left of %s: %+v", name, end)
+			t.Errorf("the tombstone of %s is %+v, want a kill at zxid %d and time 3000", name, end, z)
 		}
-		r.refusesTo(SessionExpired, 0, of(name, set("/a", "x")))
+		r.wantTxnRejected(SessionExpired, 0, sessionTxn(name, set("/a", "x")))
 	}
-	r.sound()
-	r.Restore(decode(t, r.encoded())) // and again, over sessions that have ended
-	r.sound()
+	r.wantConsistent()
+	r.Restore(decode(t, r.encoded())) // Restore again, now with tombstones.
+	r.wantConsistent()
 }
 
-// A restore does not let time go back, whichever clock was ahead.
-func TestARestoreAndTheTime(t *testing.T) {
+// A restore continues at the later of the backup's time and the machine's.
+func TestRestoreNeverMovesTimeBack(t *testing.T) {
 	for _, c := range []struct{ then, now, want int64 }{{1000, 5000, 5000}, {9000, 5000, 9000}} {
 		old := newRig(t)
 		old.at(c.then).do(create("/a"))
@@ -131,33 +132,33 @@ func TestARestoreAndTheTime(t *testing.T) {
 		r.at(c.now)
 		r.Restore(old.State())
 		if got := r.State().Time; got != c.want {
-			t.Errorf("the backup was of %d, the clock says %d, and the state %d", c.then, c.now, got)
+			t.Errorf("with a backup from %d and the clock at %d, the state's time is %d, want %d", c.then, c.now, got, c.want)
 		}
 		r.do(create("/b"))
 		if got := r.stat("/b").Ctime; got != c.want {
-			t.Errorf("afterwards it is %d", got)
+			t.Errorf("ctime after the restore = %d, want %d", got, c.want)
 		}
 	}
 }
 
-func TestAZxidThatLeavesNoRoomIsNotRestorable(t *testing.T) {
+func TestStateAboveMaxRestoredZxidIsNotRestorable(t *testing.T) {
 	for zxid, ok := range map[Zxid]bool{0: true, MaxRestoredZxid: true, MaxRestoredZxid + 1: false, math.MaxInt64: false} {
 		s := newRig(t).State()
 		s.Zxid = zxid
 		if err := s.Restorable(); (err == nil) != ok || err != nil && !errors.Is(err, ErrNotRestorable) {
-			t.Errorf("zxid %d: %v", zxid, err)
+			t.Errorf("zxid %d: Restorable() = %v, want restorable = %t", zxid, err, ok)
 		}
 	}
 }
 
-// Whatever two machines have been through, one is restored from the other as every member would have it.
+// Restoring a random backup over a random state gives a consistent state with a higher zxid and no ephemerals.
 func TestRestoresOfManyStates(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 60) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		r := newRig(t)
 		r.at(1000)
 		backup := r.State()
-		wander := func() {
+		applyRandomOps := func() {
 			for range rnd.IntN(40) {
 				name := string(rune('a' + rnd.IntN(4)))
 				p := "/" + name
@@ -173,12 +174,12 @@ func TestRestoresOfManyStates(t *testing.T) {
 				case 2:
 					r.try(DeleteTreeOp(path(p)))
 				case 3:
-					r.try(numbered(p + "-"))
+					r.try(createSequential(p + "-"))
 				case 4:
 					r.try(CreateOp(path(p), "", Container))
 				case 5:
 					r.open(who + fmt.Sprint(r.Zxid()))
-					r.by(who+fmt.Sprint(r.Zxid()-1), fleetingNumbered(p[:2]+"e"))
+					r.doInSession(who+fmt.Sprint(r.Zxid()-1), createEphemeralSequential(p[:2]+"e"))
 				case 6:
 					if s := first(r.sessions); s != nil {
 						r.try(KillSessionOp(s.Owner))
@@ -190,7 +191,7 @@ func TestRestoresOfManyStates(t *testing.T) {
 			}
 		}
 		for range 3 {
-			wander()
+			applyRandomOps()
 			before := r.Zxid()
 			if rnd.IntN(3) == 0 {
 				other := newRig(t) // another cluster
@@ -199,9 +200,9 @@ func TestRestoresOfManyStates(t *testing.T) {
 			}
 			r.Restore(backup)
 			if r.Zxid() <= before || r.Zxid() <= backup.Zxid || r.tree.Len() != backup.Tree.Len()-backup.Sessions.NumEphemerals() {
-				t.Fatalf("seed %d: zxid %d after %d, %d znodes of %d", seed, r.Zxid(), before, r.tree.Len(), backup.Tree.Len())
+				t.Fatalf("seed %d: zxid %d after %d, %d znodes of %d, want a higher zxid and the backup's znodes without ephemerals", seed, r.Zxid(), before, r.tree.Len(), backup.Tree.Len())
 			}
-			r.sound()
+			r.wantConsistent()
 		}
 	}
 }
@@ -214,48 +215,48 @@ func first(s *Sessions) (first *Session) {
 	return nil
 }
 
-// What was restored is in the encoding, and only a state that was has the version for it.
+// A snapshot records the zxid of the last restore, and uses the newer format only after a restore.
 func TestTheRestoreIsInTheEncoding(t *testing.T) {
-	r := lived(t)
+	r := newRigWithSessions(t)
 	if b := r.encoded(); b[len(stateMagic)] != formatOutcomes {
-		t.Errorf("format %d before any restore", b[len(stateMagic)])
+		t.Errorf("format %d before any restore, want %d", b[len(stateMagic)], formatOutcomes)
 	}
 	r.Restore(decode(t, r.encoded()))
 	z := r.Zxid()
 	r.do(create("/after"))
 	b := r.encoded()
 	if s := decode(t, b); s.History.Restored() != z || b[len(stateMagic)] != formatRestored {
-		t.Errorf("restored at %d, it was %d", s.History.Restored(), z)
+		t.Errorf("Restored() = %d, want %d in formatRestored", s.History.Restored(), z)
 	}
 	r.history.restored = r.history.floor + 1
-	refusesBytes(t, r.encoded(), "a history from before the restore")
-	if l := lived(t).State().Lift(1000); l.History.Restored() != 0 {
-		t.Error("a recovery passes for a restore")
+	wantCorrupt(t, r.encoded(), "a history from before the restore")
+	if l := newRigWithSessions(t).State().Lift(1000); l.History.Restored() != 0 {
+		t.Error("Lift() marked the history as restored")
 	}
 }
 
-func TestTheChecksumOfAStateIsKnownWithoutReadingIt(t *testing.T) {
-	b := lived(t).encoded()
-	whole := func(parts ...[]byte) error {
+func TestChecksumVerifiesAStateWithoutDecodingIt(t *testing.T) {
+	b := newRigWithSessions(t).encoded()
+	verify := func(parts ...[]byte) error {
 		var c Checksum
 		for _, p := range parts {
 			if n, err := c.Write(p); n != len(p) || err != nil {
-				t.Fatal(n, err)
+				t.Fatalf("Write() = %d, %v, want a complete write", n, err)
 			}
 		}
 		return c.Whole()
 	}
 	for i := range b {
-		if err := whole(b[:i], b[i:]); err != nil {
-			t.Fatalf("in two parts at %d: %v", i, err)
+		if err := verify(b[:i], b[i:]); err != nil {
+			t.Fatalf("Whole() of a state split at byte %d = %v, want nil", i, err)
 		}
-		if err := whole(b[:i]); !errors.Is(err, ErrCorruptState) {
-			t.Fatalf("the first %d bytes: %v", i, err)
+		if err := verify(b[:i]); !errors.Is(err, ErrCorruptState) {
+			t.Fatalf("Whole() of the first %d bytes = %v, want ErrCorruptState", i, err)
 		}
 		bad := bytes.Clone(b)
 		bad[i] ^= 0x40
-		if err := whole(bad); !errors.Is(err, ErrCorruptState) {
-			t.Fatalf("flipped at %d: %v", i, err)
+		if err := verify(bad); !errors.Is(err, ErrCorruptState) {
+			t.Fatalf("Whole() with byte %d changed = %v, want ErrCorruptState", i, err)
 		}
 	}
 }
@@ -277,7 +278,7 @@ func BenchmarkRestoreOfAHundredThousandZnodes(b *testing.B) {
 	}
 }
 
-// The golden file of version 4 is of a restored state. It changes only together with the version.
+// The golden file for format 4 holds a restored state. Changing these bytes requires a new format version.
 func TestStateFormatFourIsWritten(t *testing.T) {
 	r := goldenSessions(t)
 	backup := decode(t, r.encoded())
@@ -289,10 +290,11 @@ func TestStateFormatFourIsWritten(t *testing.T) {
 		t.Errorf("the state is written as\n%s\nand not as the golden file says\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	if s := decode(t, want); s.History.Restored() != r.Zxid()-1 || s.Sessions.Len() > 0 || s.Sessions.EndedByKey(key("ann")) == nil {
-		t.Errorf("restored at %d, zxid %d", s.History.Restored(), s.Zxid)
+		t.Errorf("restored at %d, zxid %d, want a restore at the previous zxid that ended all sessions", s.History.Restored(), s.Zxid)
 	}
 }
 
+// RestoreReturningPolicies brings back a deleted policy only if it grants no new access and its subtree is not in use.
 func TestARestoreReturnsOnlyPoliciesThatGrantNothingNew(t *testing.T) {
 	type policies map[string]string
 	const pay, all = "group:pay:r", "world:anyone:r"
@@ -325,7 +327,7 @@ func TestARestoreReturnsOnlyPoliciesThatGrantNothingNew(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					r.policies = r.policies.with(Policy{path(p), guard(entries[0].ID, entries[0].Perms)})
+					r.policies = r.policies.with(Policy{path(p), singleEntryACL(entries[0].ID, entries[0].Perms)})
 				}
 				return r
 			}
@@ -358,7 +360,7 @@ func TestSeedKeepsTheACLOfTheRoot(t *testing.T) {
 	readOnly, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
 	m := newestMachine(1, SetACLOp(Root, readOnly))
 	if _, ok := m.Seed(newestMachine(1, put("/a", "first")).State()); !ok || m.Apply(transaction([]Op{create("/b")})).Code != NoAuth {
-		t.Errorf("Seed() returned %t, and left the root with the ACL %v", ok, m.tree.Get(Root).ACL())
+		t.Errorf("Seed() returned %t, and left the root with the ACL %v, want true and the read-only ACL", ok, m.tree.Get(Root).ACL())
 	}
 }
 

@@ -9,59 +9,59 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// newRigByNewRules is newRig of a machine that goes by the newest rules.
-func newRigByNewRules(t testing.TB) *rig {
+func newRigWithNewestRules(t testing.TB) *rig {
 	r := newRig(t)
 	r.SetRules(NewestRules)
 	return r
 }
 
-// A Put that is to make an ephemeral znode changes one that is its session's. Any other would go with another session, or never: by the first rules
-// it was changed all the same, and what is in an old log still does that.
-func TestAPutOfAnEphemeralKeepsToItsOwn(t *testing.T) {
+// From SecondRules on, an ephemeral put fails on a znode that its session does not own, because that znode would not be
+// deleted with the session. Under FirstRules it still succeeds, so that old logs replay unchanged.
+func TestEphemeralPutOverwritesOnlyItsSessionsZnode(t *testing.T) {
 	for _, rules := range []Rules{FirstRules, SecondRules} {
 		r := newRig(t)
 		r.SetRules(rules)
 		r.open("ann", "bob")
 		r.do(create("/lasting"), CreateOp(path("/box"), "", Container))
-		r.by("ann", fleeting("/anns"))
-		r.by("bob", fleeting("/bobs"))
-		fleetingPut := func(p string) Op { op := put(p, "new"); op.Mode = Ephemeral; return op }
+		r.doInSession("ann", createEphemeral("/anns"))
+		r.doInSession("bob", createEphemeral("/bobs"))
+		ephemeralPut := func(p string) Op { op := put(p, "new"); op.Mode = Ephemeral; return op }
 		for p, refused := range map[string]bool{"/lasting": true, "/box": true, "/bobs": true, "/": true, "/anns": false, "/new": false} {
 			if !refused || rules == FirstRules {
-				r.by("ann", fleetingPut(p))
+				r.doInSession("ann", ephemeralPut(p))
 				continue
 			}
-			res := r.refusesTo(NodeExists, 0, of("ann", fleetingPut(p)))
+			res := r.wantTxnRejected(NodeExists, 0, sessionTxn("ann", ephemeralPut(p)))
 			if op := res.Ops[0]; op.Znode != r.tree.Get(path(p)) || op.Path.String() != p {
-				t.Errorf("the refusal shows %v at %s, not %s", op.Znode, op.Path, p)
+				t.Errorf("the rejection returned %v at %s, want the znode at %s", op.Znode, op.Path, p)
 			}
 		}
 		if got := r.stat("/new").EphemeralOwner; got != r.owner("ann").String() {
-			t.Errorf("what was made belongs to %q", got)
+			t.Errorf("/new belongs to %q, want ann's session", got)
 		}
-		r.by("ann", put("/bobs", "x")) // whoever does not ask for an ephemeral is not surprised by one
+		r.doInSession("ann", put("/bobs", "x")) // A plain put may overwrite another session's ephemeral.
 	}
 }
 
-// A czxid without a version is about the znode that was made then, whatever has become of its data.
-func TestTheCzxidAlone(t *testing.T) {
+// A tag with a czxid and AnyVersion matches every version of that znode, but not a recreated znode.
+func TestTagWithOnlyACzxid(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/b"))
 	z := r.Zxid()
-	still, other := Tag{AnyVersion, z}, Tag{AnyVersion, z + 1}
-	r.do(check("/a", still), set("/a", "x", still), set("/a", "y", version(7), still), remove("/b", still))
-	r.refuses(BadVersion, "/a", check("/a", other))
-	r.refuses(BadVersion, "/a", set("/a", "x", other, version(7)))
-	r.refuses(BadVersion, "/a", remove("/a", Tag{Version: AnyVersion}))
+	sameCzxid, other := Tag{AnyVersion, z}, Tag{AnyVersion, z + 1}
+	r.do(check("/a", sameCzxid), set("/a", "x", sameCzxid), set("/a", "y", version(7), sameCzxid), remove("/b", sameCzxid))
+	r.wantRejected(BadVersion, "/a", check("/a", other))
+	r.wantRejected(BadVersion, "/a", set("/a", "x", other, version(7)))
+	r.wantRejected(BadVersion, "/a", remove("/a", Tag{Version: AnyVersion}))
 	r.do(remove("/a"))
 	r.do(create("/a"))
-	r.refuses(BadVersion, "/a", remove("/a", still))
+	r.wantRejected(BadVersion, "/a", remove("/a", sameCzxid))
 	r.do(remove("/a", Tag{AnyVersion, r.Zxid()}))
-	r.do(check("/", Tag{Version: AnyVersion})) // the root is of zxid 0
+	r.do(check("/", Tag{Version: AnyVersion})) // The root's czxid is 0.
 }
 
-// The rules are in the state and stay: through bytes, a restore and a recovery. As long as they are the first, older programs read it.
+// The rules never decrease, and survive a snapshot, a restore and a recovery. A state with FirstRules uses format 3,
+// which older releases can read.
 func TestTheRulesAreInTheState(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -71,29 +71,29 @@ func TestTheRulesAreInTheState(t *testing.T) {
 	r.SetRules(FirstRules)
 	s := r.State()
 	if old.Rules != FirstRules || old.Format() != 3 || s.Rules != SecondRules || s.Format() != 5 || s.Zxid != old.Zxid || s.Digest() != old.Digest() {
-		t.Errorf("rules %d in format %d, then %d in %d", old.Rules, old.Format(), s.Rules, s.Format())
+		t.Errorf("rules %d in format %d, then %d in %d, want FirstRules in 3 and then SecondRules in 5, with the same zxid and digest", old.Rules, old.Format(), s.Rules, s.Format())
 	}
 	again := decode(t, r.encoded())
 	if again.Rules != SecondRules || !bytes.Equal(encode(t, again), r.encoded()) || bytes.Equal(before, r.encoded()) {
-		t.Errorf("they are read as %d", again.Rules)
+		t.Errorf("decoded rules = %d, want SecondRules and an exact round trip", again.Rules)
 	}
 	if lifted := s.Lift(100); lifted.Rules != SecondRules {
-		t.Errorf("recovered, they are %d", lifted.Rules)
+		t.Errorf("rules after Lift() = %d, want SecondRules", lifted.Rules)
 	}
 	plain, one, other := s.Plain(), FromState(s), FromState(s)
 	one.Restore(s)
 	other.Restore(decode(t, encode(t, plain)))
 	if plain.Format() != 3 || !bytes.Equal(encode(t, one.State()), encode(t, other.State())) {
-		t.Errorf("plain, it is in format %d, or is restored as another", plain.Format())
+		t.Errorf("Plain() has format %d, want 3 and the same restored state as the original", plain.Format())
 	}
 	r.Restore(old)
 	if got := decode(t, r.encoded()); got.Rules != SecondRules || got.History.Restored() != r.Zxid() {
-		t.Errorf("restored from an old backup, they are %d", got.Rules)
+		t.Errorf("rules after restoring an old backup = %d, want SecondRules and a recorded restore", got.Rules)
 	}
-	damage(t, r.encoded())
+	checkDamageIsDetected(t, r.encoded())
 }
 
-func TestEveryKindOfOpHasARowWithItsRules(t *testing.T) {
+func TestEveryKindOfOpHasANameAndRequiredRules(t *testing.T) {
 	// The kinds are numbered in the order of their introduction. These are the first ones of their rules.
 	introduced := map[Kind]Rules{Heard: SecondRules, SetACL: FourthRules, SetQuota: SeventhRules, RecordTokenUse: EighthRules, CheckDocument: Version12Rules}
 	want := FirstRules
@@ -123,7 +123,7 @@ func TestManyIdentitiesRequireVersion10(t *testing.T) {
 func TestABackupThatNamesExternalIdentitiesNeedsTheEighthRules(t *testing.T) {
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for _, id := range []acl.ID{{Scheme: acl.SASL, Name: "kafka"}, {Scheme: acl.Group, Name: "sso:pay"}} {
-		l := guard(id, acl.All)
+		l := singleEntryACL(id, acl.All)
 		for _, op := range []Op{{Kind: Put, Path: path("/a"), ACL: l}, SetPolicyOp(path("/a"), l)} {
 			r := accountRig(t)
 			r.Apply(&Txn{Who: super, Ops: []Op{op}})

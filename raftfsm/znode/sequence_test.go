@@ -2,10 +2,10 @@ package znode
 
 import "testing"
 
-// next makes a sequential znode and gives its path.
+// next creates a sequential znode and returns its path.
 func (r *rig) next(p string) string {
 	r.Helper()
-	return r.do(numbered(p)).Ops[0].Znode.Path().String()
+	return r.do(createSequential(p)).Ops[0].Znode.Path().String()
 }
 
 func (r *rig) wantNext(p, want string) {
@@ -15,7 +15,7 @@ func (r *rig) wantNext(p, want string) {
 	}
 }
 
-func TestNumbersCountUp(t *testing.T) {
+func TestSequenceNumbersIncrease(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"))
 	p := prefix("/p/n-")
@@ -27,14 +27,14 @@ func TestNumbersCountUp(t *testing.T) {
 	}
 }
 
-func TestNumbersBelowTheRoot(t *testing.T) {
+func TestSequenceNumbersBelowTheRoot(t *testing.T) {
 	r := newRig(t)
 	r.wantNext("/", "/0000000000")
 	r.wantNext("/n", "/n0000000001")
 	r.wantNext("/0000000000/", "/0000000000/0000000000")
 }
 
-func TestDeletesGiveNoNumberBack(t *testing.T) {
+func TestSequenceNumbersAreNotReusedAfterDeletes(t *testing.T) {
 	r := newRig(t)
 	r.wantNext("/n", "/n0000000000")
 	r.wantNext("/n", "/n0000000001")
@@ -43,7 +43,7 @@ func TestDeletesGiveNoNumberBack(t *testing.T) {
 	r.wantNext("/n", "/n0000000002")
 }
 
-// The number counts children of any kind, whatever their prefix.
+// The sequence number counts all children that were created, regardless of their mode and prefix.
 func TestPlainSiblingsMakeGaps(t *testing.T) {
 	r := newRig(t)
 	r.wantNext("/n", "/n0000000000")
@@ -55,7 +55,7 @@ func TestPlainSiblingsMakeGaps(t *testing.T) {
 	r.wantNext("/n", "/n0000000004")
 }
 
-func TestParentMadeAgainCountsAgain(t *testing.T) {
+func TestRecreatedParentRestartsItsSequence(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"))
 	r.wantNext("/p/", "/p/0000000000")
@@ -63,7 +63,7 @@ func TestParentMadeAgainCountsAgain(t *testing.T) {
 	r.wantNext("/p/", "/p/0000000000")
 }
 
-func TestNumbersWiden(t *testing.T) {
+func TestSequenceNumbersGrowBeyondTenDigits(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"))
 	p := *r.tree.Get(path("/p"))
@@ -75,34 +75,34 @@ func TestNumbersWiden(t *testing.T) {
 	r.Machine = FromState(decode(t, r.encoded()))
 	r.wantNext("/p/n", "/p/n10000000001")
 	if s := r.stat("/p"); s.Cversion != 2*10_000_000_002-3 || s.NumChildren != 3 {
-		t.Errorf("stat of the parent: %+v", s)
+		t.Errorf("stat of the parent: %+v, want 3 children and cversion 20000000001", s)
 	}
 }
 
-// A plain znode can have the name that comes next. Then the create is refused, as in ZooKeeper, at that name.
+// If a plain znode already has the next sequential name, the create fails with NodeExists, as in ZooKeeper.
 func TestNumberTakenByAPlainZnode(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/n0000000001"))
-	r.refuses(NodeExists, "/n0000000001", numbered("/n"))
+	r.wantRejected(NodeExists, "/n0000000001", createSequential("/n"))
 	r.do(create("/other"))
 	r.wantNext("/n", "/n0000000002")
 }
 
-func TestRefusedTransactionTakesNoNumber(t *testing.T) {
+func TestRejectedTransactionUsesNoSequenceNumber(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/dup"))
 	for range 3 {
-		r.refuses(NodeExists, "/dup", numbered("/n"), numbered("/n"), create("/dup"))
+		r.wantRejected(NodeExists, "/dup", createSequential("/n"), createSequential("/n"), create("/dup"))
 	}
 	r.wantNext("/n", "/n0000000001")
 }
 
-func TestNumbersWithinATransaction(t *testing.T) {
+func TestSequenceNumbersWithinATransaction(t *testing.T) {
 	r := newRig(t)
-	res := r.do(create("/p"), numbered("/p/"), create("/p/x"), numbered("/p/"), remove("/p/0000000000"), numbered("/p/"))
+	res := r.do(create("/p"), createSequential("/p/"), create("/p/x"), createSequential("/p/"), remove("/p/0000000000"), createSequential("/p/"))
 	for i, want := range map[int]string{1: "/p/0000000000", 3: "/p/0000000002", 5: "/p/0000000003"} {
 		if got := res.Ops[i].Znode.Path().String(); got != want {
-			t.Errorf("op %d made %s, want %s", i, got, want)
+			t.Errorf("op %d created %s, want %s", i, got, want)
 		}
 	}
 	r.wantNext("/p/", "/p/0000000004")

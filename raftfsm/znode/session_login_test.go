@@ -12,40 +12,42 @@ func withLogin(op Op, l Login) Op {
 }
 
 func TestASessionKeepsItsFirstNamedUser(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	owner := r.open("s")
 	certificate, ann := SessionUser{"CN=host", CertificateUser}, SessionUser{"ann", LocalUser}
 	for _, step := range []struct{ login, want SessionUser }{
 		{certificate, certificate}, {SessionUser{"CN=other", CertificateUser}, certificate}, {ann, ann},
 		{SessionUser{"k8s:bob", ExternalUser}, ann}, {SessionUser{}, ann},
 	} {
-		r.by("s", SetLoginOp(Login{User: step.login}))
+		r.doInSession("s", SetLoginOp(Login{User: step.login}))
 		if got := r.sessions.Get(owner).User; got != step.want {
 			t.Errorf("user after a login as %v = %v, want %v", step.login, got, step.want)
 		}
 	}
 }
 
+// A takeover that awaits a login fails after the session's login deadline. A new term sets a new deadline.
 func TestALateTakeoverIsRejectedAndRenewsNothing(t *testing.T) {
-	r := newRigByNewRules(t).at(1000)
+	r := newRigWithNewestRules(t).at(1000)
 	owner := r.open("s")
 	takeover := withLogin(TakeOverOp(60_000), Login{Await: true})
-	r.by("s", SetLoginOp(Login{Await: true}))
-	r.at(10_000).by("s", takeover)
+	r.doInSession("s", SetLoginOp(Login{Await: true}))
+	r.at(10_000).doInSession("s", takeover)
 	if s := r.sessions.Get(owner); s.LoginDeadline != 10_000 || s.Timeout != 10_000 {
 		t.Errorf("session after a takeover in time = %+v, want the first deadline and the same timeout", s)
 	}
-	if res := r.at(10_001).refusesTo(NoAuth, 0, of("s", takeover)); res.Session != nil {
+	if res := r.at(10_001).wantTxnRejected(NoAuth, 0, sessionTxn("s", takeover)); res.Session != nil {
 		t.Error("the rejected takeover renewed the session")
 	}
 	r.Advance(20_000, 2)
-	if got := r.by("s", takeover).Session.LoginDeadline; got != 29_000 {
+	if got := r.doInSession("s", takeover).Session.LoginDeadline; got != 29_000 {
 		t.Errorf("deadline after a takeover in a new term = %d, want 29000", got)
 	}
 }
 
-func TestOnlyAReportedFailureMarksTheWait(t *testing.T) {
-	r := newRigByNewRules(t).at(1000)
+// LoginFailed is set by a SetLogin op that awaits a login, but not by a takeover. An op that awaits no login clears it.
+func TestOnlySetLoginSetsLoginFailed(t *testing.T) {
+	r := newRigWithNewestRules(t).at(1000)
 	r.open("s")
 	takeover := withLogin(TakeOverOp(10_000), Login{Await: true})
 	for n, step := range []struct {
@@ -55,14 +57,14 @@ func TestOnlyAReportedFailureMarksTheWait(t *testing.T) {
 		{takeover, false}, {SetLoginOp(Login{Await: true}), true}, {takeover, true}, {SetLoginOp(Login{}), false},
 		{SetLoginOp(Login{Await: true}), true}, {TakeOverOp(10_000), false},
 	} {
-		if got := r.by("s", step.op).Session.LoginFailed; got != step.want {
+		if got := r.doInSession("s", step.op).Session.LoginFailed; got != step.want {
 			t.Errorf("LoginFailed after step %d = %v, want %v", n, got, step.want)
 		}
 	}
 }
 
 func TestProvisionalSessionsHaveABudget(t *testing.T) {
-	r, opened := newRigByNewRules(t), 0
+	r, opened := newRigWithNewestRules(t), 0
 	openAll := func(from string) (n int) {
 		for ; n <= MaxProvisionalSessions; n++ {
 			op := withLogin(OpenSessionOp(key(fmt.Sprint(opened)), 60_000), Login{Await: true})
@@ -84,19 +86,19 @@ func TestProvisionalSessionsHaveABudget(t *testing.T) {
 	}
 	r.Machine = FromState(decode(t, r.encoded()))
 	r.open("not provisional")
-	r.by("0", SetLoginOp(Login{User: SessionUser{"ann", LocalUser}}))
+	r.doInSession("0", SetLoginOp(Login{User: SessionUser{"ann", LocalUser}}))
 	r.Apply(transaction([]Op{CloseSessionOp(key("1"))}))
 	if got := openAll("203.0.113.1"); got != 2 {
-		t.Errorf("after one login and one close, there was room for %d sessions, want 2", got)
+		t.Errorf("after one login and one close, %d more sessions were opened, want 2", got)
 	}
 }
 
 func TestLoginsArePartOfTheState(t *testing.T) {
-	r := newRigByNewRules(t).at(1000)
+	r := newRigWithNewestRules(t).at(1000)
 	owner := r.open("s")
-	r.by("s", SetLoginOp(Login{User: SessionUser{"ann", LocalUser}}))
-	r.by("s", SetLoginOp(Login{Await: true}))
-	damage(t, r.encoded())
+	r.doInSession("s", SetLoginOp(Login{User: SessionUser{"ann", LocalUser}}))
+	r.doInSession("s", SetLoginOp(Login{Await: true}))
+	checkDamageIsDetected(t, r.encoded())
 	if got, want := *decode(t, r.encoded()).Sessions.Get(owner), *r.sessions.Get(owner); got != want {
 		t.Errorf("decoded session = %+v, want %+v", got, want)
 	}

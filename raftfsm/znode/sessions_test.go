@@ -5,16 +5,16 @@ import (
 	"testing"
 )
 
-func TestASessionFromBeginToEnd(t *testing.T) {
+func TestSessionLifecycle(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	res := r.at(1000).Apply(transaction([]Op{OpenSessionOp(key("ann"), 5000)}))
 	s := res.Ops[0].Session
 	if res.Code != OK || s == nil || *s != (Session{Key: key("ann"), Owner: 2, Timeout: 5000, Opened: 1000, Used: 2}) {
-		t.Fatalf("opening ended with %s and %+v", res.Code, s)
+		t.Fatalf("opening ended with %s and %+v, want ok and session s2, opened at 1000 with timeout 5000", res.Code, s)
 	}
 	if r.Zxid() != 2 || s.Owner.String() != "s2" {
-		t.Errorf("the session of zxid %d is called %s", r.Zxid(), s.Owner)
+		t.Errorf("the session of zxid %d is called %s, want zxid 2 and s2", r.Zxid(), s.Owner)
 	}
 	table := r.State().Sessions
 	if table.Get(2) != s || table.ByKey(key("ann")) != s || table.Len() != 1 || !r.Lives(2) || table.Ended(2) != nil {
@@ -22,32 +22,32 @@ func TestASessionFromBeginToEnd(t *testing.T) {
 	}
 	r.wantEvents()
 
-	t.Log("its transactions say whose they are, others do not")
-	if res := r.by("ann", set("/a", "x")); res.Session == nil || res.Session.Owner != s.Owner || res.Session.Used != 3 {
-		t.Errorf("a transaction of the session belongs to %+v", res.Session)
+	t.Log("only a transaction within a session returns that session")
+	if res := r.doInSession("ann", set("/a", "x")); res.Session == nil || res.Session.Owner != s.Owner || res.Session.Used != 3 {
+		t.Errorf("a transaction of the session belongs to %+v, want s2, last used at zxid 3", res.Session)
 	}
 	if res := r.do(set("/a", "y")); res.Session != nil {
-		t.Errorf("a transaction of nobody belongs to %+v", res.Session)
+		t.Errorf("a transaction without a session returned the session %+v", res.Session)
 	}
 
-	t.Log("it is closed")
+	t.Log("closing the session leaves a tombstone")
 	res = r.at(2000).do(CloseSessionOp(key("ann")))
 	if res.Zxid != 5 || res.Ops[0].Session == nil || res.Ops[0].Session.Owner != 2 || r.Lives(2) {
-		t.Errorf("closing ended at zxid %d with %+v", res.Zxid, res.Ops[0].Session)
+		t.Errorf("closing ended at zxid %d with %+v, want zxid 5 and the ended session s2", res.Zxid, res.Ops[0].Session)
 	}
 	r.wantEvents("SessionEnded closed")
-	r.wantTold(2, "SessionEnded closed")
+	r.wantNotified(2, "SessionEnded closed")
 	table = r.State().Sessions
 	want := Tombstone{Key: key("ann"), Owner: 2, Reason: Closed, Zxid: 5, Time: 2000}
 	if got := table.Ended(2); got == nil || *got != want || table.EndedByKey(key("ann")) != got {
-		t.Errorf("what is left of it is %+v", got)
+		t.Errorf("the tombstone is %+v, want %+v", got, want)
 	}
 	if table.Get(2) != nil || table.ByKey(key("ann")) != nil || table.Len() != 0 {
-		t.Error("it is still in the table")
+		t.Error("the closed session is still in the table")
 	}
 }
 
-func TestHowSessionsEnd(t *testing.T) {
+func TestCloseKillAndExpiryEndASessionWithTheirReason(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		op     func(o Owner) Op
@@ -61,111 +61,111 @@ func TestHowSessionsEnd(t *testing.T) {
 			r := newRig(t)
 			o := r.open("ann", "bob")
 			o, bob := r.owner("ann"), o
-			r.by("ann", fleeting("/a"))
+			r.doInSession("ann", createEphemeral("/a"))
 			r.Advance(0, 7)
 			r.do(tt.op(o))
 			r.wantEvents("NodeDeleted /a "+tt.reason.String(), "NodeChildrenChanged /", "SessionEnded "+tt.reason.String())
-			r.wantTold(o, "SessionEnded "+tt.reason.String())
-			r.wantTold(bob)
+			r.wantNotified(o, "SessionEnded "+tt.reason.String())
+			r.wantNotified(bob)
 			if got := r.sessions.Ended(o); got == nil || got.Reason != tt.reason || !r.Lives(bob) {
-				t.Errorf("what is left is %+v, the other one lives: %t", got, r.Lives(bob))
+				t.Errorf("tombstone = %+v, bob alive = %t, want the reason %s and true", got, r.Lives(bob), tt.reason)
 			}
-			r.refusesTo(SessionExpired, 0, transaction([]Op{tt.op(o)}))
+			r.wantTxnRejected(SessionExpired, 0, transaction([]Op{tt.op(o)}))
 		})
 	}
 }
 
-func TestEndsOfSessionsThatAreNot(t *testing.T) {
+func TestEndingAnUnknownSessionFails(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	for name, op := range map[string]Op{
-		"a key nobody has": CloseSessionOp(key("ann")), "a name nobody has": KillSessionOp(7), "a name without a session": KillSessionOp(1),
-		"nobody": KillSessionOp(0),
+		"an unknown key": CloseSessionOp(key("ann")), "an unknown owner": KillSessionOp(7), "a name without a session": KillSessionOp(1),
+		"owner 0": KillSessionOp(0),
 	} {
 		t.Log(name)
-		r.refusesTo(SessionExpired, 0, transaction([]Op{op}))
+		r.wantTxnRejected(SessionExpired, 0, transaction([]Op{op}))
 	}
 }
 
-// A leader's word that a session expired holds in its own term and in no other, older or newer.
+// An expiry applies only in the term of the leader that proposed it.
 func TestExpiryIsBoundToItsTerm(t *testing.T) {
 	r := newRig(t)
 	o := r.open("ann")
 	for _, term := range []uint64{1, 2, 4} {
 		r.Advance(0, term)
-		r.refusesTo(StaleTerm, 0, transaction([]Op{ExpireSessionOp(o, 99, 3)}))
+		r.wantTxnRejected(StaleTerm, 0, transaction([]Op{ExpireSessionOp(o, 99, 3)}))
 	}
 	r.Advance(0, 4)
-	r.refusesTo(StaleTerm, 0, transaction([]Op{ExpireSessionOp(99, 99, 3)})) // the term comes first
+	r.wantTxnRejected(StaleTerm, 0, transaction([]Op{ExpireSessionOp(99, 99, 3)})) // The term is checked first.
 	r.Advance(0, 3)
 	r.do(ExpireSessionOp(o, 99, 3))
 	if r.Lives(o) {
-		t.Error("it lives on")
+		t.Error("the session survived an expiry in the right term")
 	}
-	r.refusesTo(SessionExpired, 0, transaction([]Op{ExpireSessionOp(o, 99, 3)}))
+	r.wantTxnRejected(SessionExpired, 0, transaction([]Op{ExpireSessionOp(o, 99, 3)}))
 }
 
-// A transaction that overtakes an expiry has renewed the session. One that changed nothing has not: members that were sent
-// a snapshot would not know of it.
+// A write that is applied before a proposed expiry renews the session, so the expiry fails, also after a reload.
+// Transactions that change nothing do not count, because a snapshot would not record them.
 func TestExpiryOfASessionThatWasUsed(t *testing.T) {
 	r := newRig(t)
 	o := r.open("ann")
 	seen := r.Zxid()
 	r.do(create("/a"))
-	if res := r.by("ann", check("/a")); res.Code != OK {
-		t.Fatal(res.Code)
+	if res := r.doInSession("ann", check("/a")); res.Code != OK {
+		t.Fatalf("Apply() = %s, want ok", res.Code)
 	}
-	judged := ExpireSessionOp(o, seen, 1)
+	expiry := ExpireSessionOp(o, seen, 1)
 	r.Advance(0, 1)
-	r.by("ann", fleeting("/e"))
-	r.refusesTo(SessionUsed, 0, transaction([]Op{judged}))
+	r.doInSession("ann", createEphemeral("/e"))
+	r.wantTxnRejected(SessionUsed, 0, transaction([]Op{expiry}))
 	r.Machine = FromState(decode(t, r.encoded()))
 	r.Advance(0, 1)
-	r.refusesTo(SessionUsed, 0, transaction([]Op{judged}))
+	r.wantTxnRejected(SessionUsed, 0, transaction([]Op{expiry}))
 	if !r.Lives(o) || !r.has("/e") {
-		t.Error("the session or its ephemeral is gone")
+		t.Error("a rejected expiry removed the session or its ephemeral")
 	}
 	r.do(ExpireSessionOp(o, r.Zxid(), 1))
 	if r.Lives(o) || r.has("/e") {
-		t.Error("the session or its ephemeral is left")
+		t.Error("the session or its ephemeral survived an up-to-date expiry")
 	}
 }
 
-// An ended session never acts: nothing of what it asks happens, whatever it is, and the first op says why.
+// Every transaction of an ended or unknown session fails at its first op with SessionExpired, and changes nothing.
 func TestTransactionsOfAnEndedSession(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	o := r.open("ann")
-	r.by("ann", watch("/a", PersistentWatch))
-	r.by("ann", fleeting("/e"))
+	r.doInSession("ann", watch("/a", PersistentWatch))
+	r.doInSession("ann", createEphemeral("/e"))
 	r.do(KillSessionOp(o))
 	for _, txn := range []*Txn{
-		of("ann", set("/a", "x")),
-		of("ann", create("/b"), fleeting("/c"), remove("/a")),
-		of("ann", check("/a")),
-		of("ann", remove("/no")), // no other refusal goes first
-		of("ann", watch("/a", DataWatch)),
-		of("ann", unwatch("/a", PersistentWatch)),
-		of("nobody", set("/a", "x"), set("/a", "y")),
+		sessionTxn("ann", set("/a", "x")),
+		sessionTxn("ann", create("/b"), createEphemeral("/c"), remove("/a")),
+		sessionTxn("ann", check("/a")),
+		sessionTxn("ann", remove("/no")), // SessionExpired takes precedence over NoNode.
+		sessionTxn("ann", watch("/a", DataWatch)),
+		sessionTxn("ann", unwatch("/a", PersistentWatch)),
+		sessionTxn("nobody", set("/a", "x"), set("/a", "y")),
 	} {
-		res := r.refusesTo(SessionExpired, 0, txn)
+		res := r.wantTxnRejected(SessionExpired, 0, txn)
 		if res.Session != nil || res.Ops[0].Path != txn.Ops[0].Path {
-			t.Errorf("it belongs to %+v and was refused at %s", res.Session, res.Ops[0].Path)
+			t.Errorf("the rejection has the session %+v and the path %s, want no session and the first op's path", res.Session, res.Ops[0].Path)
 		}
 	}
 }
 
-func TestNoIdIsUsedTwice(t *testing.T) {
+func TestKeyOfALiveOrEndedSessionCannotBeReused(t *testing.T) {
 	r := newRig(t)
 	again := transaction([]Op{OpenSessionOp(key("ann"), 20_000)})
 	o := r.open("ann")
-	r.refusesTo(BadArguments, 0, again)
+	r.wantTxnRejected(BadArguments, 0, again)
 	r.do(KillSessionOp(o))
-	r.refusesTo(BadArguments, 0, again)
+	r.wantTxnRejected(BadArguments, 0, again)
 	r.Machine = FromState(decode(t, r.encoded()))
-	r.refusesTo(BadArguments, 0, again)
+	r.wantTxnRejected(BadArguments, 0, again)
 	if got := r.sessions.EndedByKey(key("ann")); got == nil || got.Owner != o {
-		t.Errorf("the key leads to %+v", got)
+		t.Errorf("EndedByKey() = %+v, want the tombstone of %s", got, o)
 	}
 }
 
@@ -175,11 +175,11 @@ func TestTombstonesAreKeptForAnHour(t *testing.T) {
 	r.at(1000).open("ann", "bob", "cid")
 	r.do(CloseSessionOp(key("ann")))
 	r.at(1000 + hour/2).do(CloseSessionOp(key("bob")))
-	known := func(names ...string) {
+	wantTombstones := func(names ...string) {
 		t.Helper()
 		for _, name := range []string{"ann", "bob"} {
 			if got := r.State().Sessions.EndedByKey(key(name)) != nil; got != slices.Contains(names, name) {
-				t.Errorf("the end of %s is known: %t", name, got)
+				t.Errorf("%s has a tombstone = %t, want %t", name, got, !got)
 			}
 		}
 		if n := len(r.sessions.tombstones); n != len(names) || r.sessions.ended.Len() != n {
@@ -187,19 +187,19 @@ func TestTombstonesAreKeptForAnHour(t *testing.T) {
 		}
 	}
 	r.at(1000 + hour).open("dan")
-	known("ann", "bob")
+	wantTombstones("ann", "bob")
 	old := r.State()
 	r.at(1000 + hour + 1).open("eve")
-	known("bob")
+	wantTombstones("bob")
 	if old.Sessions.EndedByKey(key("ann")) == nil {
-		t.Error("a tombstone went from a state that was given out")
+		t.Error("evicting a tombstone changed a published state")
 	}
 	r.open("ann") // the key is free again
 	r.at(1000 + hour/2 + hour + 1).do(set("/", "x"))
-	known("bob") // nothing looks but what opens or ends a session
+	wantTombstones("bob") // Only opening or ending a session evicts tombstones.
 	r.do(CloseSessionOp(key("cid")))
 	if r.sessions.EndedByKey(key("bob")) != nil || r.sessions.EndedByKey(key("cid")) == nil {
-		t.Error("ending a session does not forget old ends")
+		t.Error("closing a session did not evict the expired tombstone and add its own")
 	}
 }
 
@@ -214,14 +214,14 @@ func TestTombstonesAreBounded(t *testing.T) {
 	r.zxid = MaxTombstones + 1
 	o := r.open("ann")
 	if s.Ended(1) == nil {
-		t.Error("the first is forgotten before there are too many")
+		t.Error("the oldest tombstone was evicted before the limit was exceeded")
 	}
 	r.do(CloseSessionOp(key("ann")))
 	if s.Ended(1) != nil || s.Ended(2) == nil || s.Ended(o) == nil || len(s.tombstones) != MaxTombstones || s.ended.Len() != MaxTombstones {
-		t.Errorf("there are %d tombstones, the first %v, the last %v", len(s.tombstones), s.Ended(1), s.Ended(o))
+		t.Errorf("there are %d tombstones, the first %v, the last %v, want MaxTombstones, with only the first evicted", len(s.tombstones), s.Ended(1), s.Ended(o))
 	}
 	if s.keys.Len() != MaxTombstones {
-		t.Errorf("%d keys are taken", s.keys.Len())
+		t.Errorf("%d keys are taken, want MaxTombstones", s.keys.Len())
 	}
 }
 
@@ -237,12 +237,12 @@ func TestSessionsAreBounded(t *testing.T) {
 	}
 	r.zxid = MaxSessions
 	r.open("ann")
-	// Comparing encodings, as refusesTo does, is too slow with so many.
+	// Comparing encodings, as wantTxnRejected does, is too slow with this many sessions.
 	if res := r.try(OpenSessionOp(key("bob"), 1000)); res.Code != QuotaExceeded || s.Len() != MaxSessions {
-		t.Errorf("another session: %s", res.Code)
+		t.Errorf("opening a session beyond the limit = %s, want QuotaExceeded", res.Code)
 	}
 	if res := r.try(OpenSessionOp(key("ann"), 1000)); res.Code != BadArguments {
-		t.Errorf("the same one: %s", res.Code)
+		t.Errorf("opening a duplicate session at the limit = %s, want BadArguments", res.Code)
 	}
 	r.do(CloseSessionOp(key("ann")))
 	r.open("bob")
@@ -261,7 +261,7 @@ func TestSessionsAreListed(t *testing.T) {
 			got = append(got, s.Owner)
 		}
 		if !slices.Equal(got, tt.want) {
-			t.Errorf("after %s come %v, want %v", tt.after, got, tt.want)
+			t.Errorf("All(%s) = %v, want %v", tt.after, got, tt.want)
 		}
 	}
 }
@@ -269,16 +269,16 @@ func TestSessionsAreListed(t *testing.T) {
 func TestOwnersAreReadAsWritten(t *testing.T) {
 	for _, o := range []Owner{1, 17, 1<<63 - 1} {
 		if got, ok := ParseOwner(o.String()); !ok || got != o {
-			t.Errorf("%s reads as %d, %t", o, got, ok)
+			t.Errorf("ParseOwner(%s) = %d, %t, want the same owner", o, got, ok)
 		}
 	}
 	for _, s := range []string{"", "s", "s0", "s01", "17", "S17", "s-1", "s+1", "s1 ", " s1", "s1x", "s9223372036854775808", "s99999999999999999999"} {
 		if o, ok := ParseOwner(s); ok {
-			t.Errorf("%q reads as %s", s, o)
+			t.Errorf("ParseOwner(%q) = %s, want a failure", s, o)
 		}
 	}
 	if Owner(0).String() != "" {
-		t.Errorf("nobody is called %q", Owner(0))
+		t.Errorf("Owner(0).String() = %q, want an empty string", Owner(0))
 	}
 }
 
@@ -290,35 +290,34 @@ func TestReasonsHaveNames(t *testing.T) {
 	}
 }
 
-// A state given out keeps its sessions, whatever becomes of them.
+// Later changes to sessions do not affect a published state, or another machine that started from it.
 func TestStatesKeepTheirSessions(t *testing.T) {
 	r := newRig(t)
 	o := r.open("ann")
-	r.by("ann", fleeting("/a"))
-	r.by("ann", watch("/a", DataWatch))
+	r.doInSession("ann", createEphemeral("/a"))
+	r.doInSession("ann", watch("/a", DataWatch))
 	old, other := r.State(), FromState(r.State())
 	before := encode(t, old)
 	r.do(CloseSessionOp(key("ann")))
 	r.open("bob")
 	other.Advance(5, 1)
-	other.Apply(of("ann", fleeting("/b")))
-	other.Apply(of("ann", watch("/", ExistsWatch)))
+	other.Apply(sessionTxn("ann", createEphemeral("/b")))
+	other.Apply(sessionTxn("ann", watch("/", ExistsWatch)))
 	if string(encode(t, old)) != string(before) || !slices.Equal(pathsOf(old.Sessions, o), []string{"/a"}) {
-		t.Error("a state changed after it was given out")
+		t.Error("a published state changed")
 	}
 	if !slices.Equal(pathsOf(other.State().Sessions, o), []string{"/a", "/b"}) || r.Lives(o) {
-		t.Error("two machines from one state are not apart")
+		t.Error("two machines that started from one state affected each other")
 	}
 	if a, b := r.State(), r.State(); a.Sessions != b.Sessions {
 		t.Error("the table is copied though nothing changed in it")
 	}
 }
 
-// Machines made of one state end sessions apart.
-func TestEndsInMachinesOfOneState(t *testing.T) {
+func TestMachinesFromOneStateHaveIndependentTombstones(t *testing.T) {
 	r := newRig(t)
 	r.open("ann", "bob", "cid", "dan", "eve")
-	for _, name := range []string{"ann", "bob", "cid"} { // a list of three has room for a fourth
+	for _, name := range []string{"ann", "bob", "cid"} { // A slice of three has capacity for a fourth element.
 		r.do(CloseSessionOp(key(name)))
 	}
 	s := r.State()
@@ -327,9 +326,9 @@ func TestEndsInMachinesOfOneState(t *testing.T) {
 	r.do(CloseSessionOp(key("eve")))
 	again := decode(t, other.encoded())
 	if again.Sessions.EndedByKey(key("dan")) == nil || again.Sessions.EndedByKey(key("eve")) != nil {
-		t.Error("an end in one machine is in the list of another")
+		t.Error("the second machine lost its own tombstone or has that of the first")
 	}
 	if again := decode(t, r.encoded()); again.Sessions.EndedByKey(key("eve")) == nil {
-		t.Error("an end is lost")
+		t.Error("the first machine lost its tombstone")
 	}
 }

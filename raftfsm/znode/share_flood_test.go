@@ -75,7 +75,7 @@ func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing
 		name := fmt.Sprint(i)
 		r.Apply(openAs("search", name))
 		for p := leaf.Path; !p.IsRoot(); p = p.Parent() {
-			r.by(name, AddWatchOp(p, PersistentRecursive))
+			r.doInSession(name, AddWatchOp(p, PersistentRecursive))
 		}
 	}
 	const enough = maxTold/(depth*sessions) + 1
@@ -85,6 +85,7 @@ func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing
 	}
 }
 
+// Two teams together exceed MaxFormerPolicyBytes with policy changes. A third team can still read its past.
 func TestTwoSubtreesThatFloodTheFormerPoliciesCloseOnlyTheirOwnHistory(t *testing.T) {
 	tier.Slow(t)
 	r := newPolicyRig(t)
@@ -110,7 +111,7 @@ func BenchmarkWatchesThatDoNotFire(b *testing.B) {
 			r.do(create("/a"))
 			for i := range watches {
 				r.Apply(openAs("search", fmt.Sprint(i)))
-				r.by(fmt.Sprint(i), AddWatchOp(path("/a"), ChildrenWatch))
+				r.doInSession(fmt.Sprint(i), AddWatchOp(path("/a"), ChildrenWatch))
 			}
 			txn := transaction([]Op{PutOp(path("/a"), "")})
 			for b.Loop() {

@@ -34,7 +34,7 @@ func teamRig(t testing.TB, sizeLimit int64) *rig {
 
 // policyChange returns a transaction in which the caller gives the subtree at p to a user.
 func policyChange(t testing.TB, caller, p, user string) *Txn {
-	policy := guard(acl.ID{Scheme: acl.User, Name: user}, acl.All)
+	policy := singleEntryACL(acl.ID{Scheme: acl.User, Name: user}, acl.All)
 	return &Txn{Who: callerNamed(t, caller), Ops: []Op{SetPolicyOp(path(p), policy)}}
 }
 
@@ -66,7 +66,7 @@ func TestTheLastPoliciesAreKeptForTheSuperuser(t *testing.T) {
 		r.SetRules(rules)
 		byPath := map[string]acl.List{}
 		for i := range MaxPolicies - MaxPolicies/superuserDivisor - 1 {
-			byPath[fmt.Sprint("/", i)] = guard(acl.ID{Scheme: acl.User, Name: "pay"}, acl.All)
+			byPath[fmt.Sprint("/", i)] = singleEntryACL(acl.ID{Scheme: acl.User, Name: "pay"}, acl.All)
 		}
 		r.policies = newPolicies(byPath)
 		for i, c := range []struct {
@@ -117,7 +117,7 @@ func openAs(user, session string) *Txn {
 }
 
 func longWatch(session string, i int) *Txn {
-	return of(session, AddWatchOp(path(fmt.Sprint("/search/", i, strings.Repeat("n", 4000))), ExistsWatch))
+	return sessionTxn(session, AddWatchOp(path(fmt.Sprint("/search/", i, strings.Repeat("n", 4000))), ExistsWatch))
 }
 
 func TestOneClientCannotFillTheStateWithSessionsOrWatches(t *testing.T) {
@@ -127,13 +127,13 @@ func TestOneClientCannotFillTheStateWithSessionsOrWatches(t *testing.T) {
 		"watches":  func(r *rig, i int) *Txn { return r.asSearch(longWatch("first", i)) },
 		"sessions that log in later": func(r *rig, i int) *Txn {
 			r.Apply(openAs("", fmt.Sprint(i)))
-			return of(fmt.Sprint(i), SetLoginOp(loginAs("search")))
+			return sessionTxn(fmt.Sprint(i), SetLoginOp(loginAs("search")))
 		},
 		"sessions that are taken over with a login": func(r *rig, i int) *Txn {
 			r.Apply(openAs("", fmt.Sprint(i)))
 			op := TakeOverOp(10_000)
 			op.Session.Login = loginAs("search")
-			return of(fmt.Sprint(i), op)
+			return sessionTxn(fmt.Sprint(i), op)
 		},
 	}
 	for name, flood := range floods {
@@ -175,7 +175,7 @@ func TestFiredWatchesCountTowardsTheShareOfTheirClient(t *testing.T) {
 	}
 }
 
-func TestSessionsAreNotSharedWithoutAHardQuota(t *testing.T) {
+func TestClientSharesOfSessionsApplyOnlyWithAHardQuota(t *testing.T) {
 	r := limitedRig(t, 1<<20)
 	r.do(SetQuotaOp(path("/search"), QuotaLimits{Count: 1, Bytes: 1}))
 	r.applyUntilRejected(ReserveLimit, func(i int) *Txn { return openAs("search", fmt.Sprint(i)) })
@@ -184,9 +184,9 @@ func TestSessionsAreNotSharedWithoutAHardQuota(t *testing.T) {
 func TestASessionWithALockCanLogInBeyondTheShareOfItsUser(t *testing.T) {
 	r := teamRig(t, 1<<20)
 	r.Apply(openAs("", "holder"))
-	r.by("holder", CreateOp(path("/lock"), "", Ephemeral))
+	r.doInSession("holder", CreateOp(path("/lock"), "", Ephemeral))
 	r.applyUntilRejected(ShareLimit, func(i int) *Txn { return openAs("search", fmt.Sprint(i)) })
-	r.by("holder", SetLoginOp(loginAs("search")))
+	r.doInSession("holder", SetLoginOp(loginAs("search")))
 }
 
 // holdingsAreCurrent reports whether the holdings that the session table has maintained equal a new count.
@@ -210,8 +210,8 @@ func TestLoginsCannotMoveSessionsBeyondTheShareOfTheirUser(t *testing.T) {
 		open.Ops[0].Session.Login.User = NewSessionUser("CN=search", CertificateUser)
 		r.Apply(open)
 		r.Apply(r.asSearch(longWatch(session, i)))
-		r.by(session, CreateOp(path("/lock-"+session), "", Ephemeral))
-		return of(session, SetLoginOp(loginAs("search")))
+		r.doInSession(session, CreateOp(path("/lock-"+session), "", Ephemeral))
+		return sessionTxn(session, SetLoginOp(loginAs("search")))
 	})
 	if size := r.sessions.size; size > sizeLimit/sessionPoolDivisor {
 		t.Errorf("the sessions and watches take %d bytes, want at most the pool of %d", size, sizeLimit/sessionPoolDivisor)

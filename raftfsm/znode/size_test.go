@@ -21,7 +21,7 @@ func limitedRig(t testing.TB, quota int64) *rig {
 func (r *rig) applyUntilRejected(want Limit, next func(i int) *Txn) (applied int) {
 	r.Helper()
 	for ; applied < 100_000; applied++ {
-		res := r.Apply(r.accepted(next(applied)))
+		res := r.Apply(r.validated(next(applied)))
 		if res.Code == OK {
 			continue
 		}
@@ -45,11 +45,11 @@ func TestAFullStateRejectsOnlyNetGrowth(t *testing.T) {
 	r.do(createWith("/a", big))
 	r.fill()
 	if size := r.State().Size(); size > 100_000 || size < 99_800 {
-		t.Fatalf("the full state has %d bytes", size)
+		t.Fatalf("the full state has %d bytes, want 99800 to 100000", size)
 	}
-	r.refuses(QuotaExceeded, "/a", set("/a", big+big))
-	r.refuses(QuotaExceeded, "/a", CreateSequentialOp(prefix("/a/"), big, PersistentSequential))
-	r.refuses(QuotaExceeded, "/b", GetOp(path("/a")), LoadOp(path("/b"), big, Persistent, 0, false))
+	r.wantRejected(QuotaExceeded, "/a", set("/a", big+big))
+	r.wantRejected(QuotaExceeded, "/a", CreateSequentialOp(prefix("/a/"), big, PersistentSequential))
+	r.wantRejected(QuotaExceeded, "/b", GetOp(path("/a")), LoadOp(path("/b"), big, Persistent, 0, false))
 	r.do(set("/a", strings.ToUpper(big)), GetOp(path("/a")))
 	r.do(createWith("/b", big), remove("/a"))
 	r.do(remove("/b"))
@@ -61,18 +61,18 @@ func TestLeakingClientsCannotTakeTheWholeReserve(t *testing.T) {
 	r.open("modest", "leaker")
 	r.do(create("/locks"))
 	r.fill()
-	r.refusesTo(QuotaExceeded, 0, of("modest", CreateOp(path("/e"), strings.Repeat("x", MaxReserveDataBytes+1), Ephemeral)))
-	r.refusesTo(QuotaExceeded, 1, of("modest", fleeting("/e"), createWith("/p", "smuggled")))
+	r.wantTxnRejected(QuotaExceeded, 0, sessionTxn("modest", CreateOp(path("/e"), strings.Repeat("x", MaxReserveDataBytes+1), Ephemeral)))
+	r.wantTxnRejected(QuotaExceeded, 1, sessionTxn("modest", createEphemeral("/e"), createWith("/p", "smuggled")))
 
-	r.applyUntilRejected(ReserveLimit, func(int) *Txn { return of("leaker", fleetingNumbered("/locks/leak-")) })
-	r.applyUntilRejected(ReserveLimit, func(i int) *Txn { return of("leaker", watch(fmt.Sprint("/w", i), ExistsWatch)) })
+	r.applyUntilRejected(ReserveLimit, func(int) *Txn { return sessionTxn("leaker", createEphemeralSequential("/locks/leak-")) })
+	r.applyUntilRejected(ReserveLimit, func(i int) *Txn { return sessionTxn("leaker", watch(fmt.Sprint("/w", i), ExistsWatch)) })
 	r.open("newcomer")
-	r.by("newcomer", QueueOp(prefix("/new/parents/lock-"), ""))
+	r.doInSession("newcomer", QueueOp(prefix("/new/parents/lock-"), ""))
 	r.do(CreateOp(path("/container"), "", Container))
 
 	r.applyUntilRejected(ReserveLimit, func(i int) *Txn { return transaction([]Op{OpenSessionOp(key(fmt.Sprint(i)), 1000)}) })
-	r.by("modest", QueueOp(prefix("/locks/l/lock-"), "host"))
-	r.by("modest", watch("/locks", ChildrenWatch))
+	r.doInSession("modest", QueueOp(prefix("/locks/l/lock-"), "host"))
+	r.doInSession("modest", watch("/locks", ChildrenWatch))
 	if size := r.State().Size(); size > 100_000+MinReserveBytes {
 		t.Errorf("the state has %d bytes, which exceeds the reserve", size)
 	}
@@ -85,16 +85,16 @@ func TestSessionsAndLocksWorkInAStateThatWasAlreadyTooLarge(t *testing.T) {
 	}
 	r.SetSettings(Settings{QuotaBytes: 100_000})
 	r.Machine = FromState(decode(t, r.encoded()))
-	r.refuses(QuotaExceeded, "/more", create("/more"))
+	r.wantRejected(QuotaExceeded, "/more", create("/more"))
 	r.open("ann")
-	r.by("ann", QueueOp(prefix("/locks/l/lock-"), ""))
+	r.doInSession("ann", QueueOp(prefix("/locks/l/lock-"), ""))
 
 	// The space that a delete frees does not enlarge the reserve.
 	r.do(remove("/big0"), remove("/big1"))
 	before := r.State().Size()
-	r.applyUntilRejected(ReserveLimit, func(int) *Txn { return of("ann", fleetingNumbered("/locks/leak-")) })
+	r.applyUntilRejected(ReserveLimit, func(int) *Txn { return sessionTxn("ann", createEphemeralSequential("/locks/leak-")) })
 	if grown := r.State().Size() - before; grown > MinReserveBytes/2 {
-		t.Errorf("a leaking session grew the state by %d bytes", grown)
+		t.Errorf("a leaking session grew the state by %d bytes, want at most half of MinReserveBytes", grown)
 	}
 	r.do(CloseSessionOp(key("ann")))
 	r.do(remove("/big2"), remove("/big3"), remove("/big4"))
@@ -108,7 +108,7 @@ func TestSpentWatchesRespectTheSizeLimit(t *testing.T) {
 	long := "/" + strings.Repeat("x", 4000)
 	for i := range 2500 {
 		p := fmt.Sprint(long, i)
-		r.Apply(of("ann", watch(p, ExistsWatch))) // The reserve may reject it.
+		r.Apply(sessionTxn("ann", watch(p, ExistsWatch))) // The reserve may reject it.
 		r.Apply(transaction([]Op{create(p), remove(p)}))
 	}
 	for range 2500 {
@@ -116,7 +116,7 @@ func TestSpentWatchesRespectTheSizeLimit(t *testing.T) {
 	}
 	s := r.State()
 	if _, whole := s.SpentSince(r.owner("ann"), 0); whole || s.Size() > 100_000+MinReserveBytes || s.LiveBytes() != naiveSize(s) {
-		t.Errorf("the state has %d bytes, and all spent watches were retained: %t", s.Size(), whole)
+		t.Errorf("the state has %d bytes, and all spent watches were retained: %t, want a size within the reserve that matches the model, and false", s.Size(), whole)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestAReplayedRejectionNamesItsLimit(t *testing.T) {
 		r.Apply(txn)
 		r.Machine = FromState(decode(t, r.encoded()))
 		if res := r.Apply(txn); !res.Replayed || res.Code != QuotaExceeded || res.Ops[0].Limit != limit || res.Ops[0].Path.String() != want.at {
-			t.Errorf("the replay for the limit %q is %+v", limit, res)
+			t.Errorf("the replay for the limit %q is %+v, want a replayed QuotaExceeded with that limit at %s", limit, res, want.at)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func TestDecodeBackupStopsEarlyInAnOversizedTree(t *testing.T) {
 	small, large := Settings{QuotaBytes: 1 << 20}, Settings{QuotaBytes: 12 << 20}
 	in := bytes.NewReader(r.encoded())
 	if _, err := small.DecodeBackup(in); !errors.Is(err, ErrStateTooLarge) || in.Len() < 6<<20 || small.FitsRestore(r.State()) {
-		t.Errorf("got %v with %d bytes unread", err, in.Len())
+		t.Errorf("DecodeBackup() = %v with %d bytes unread, want ErrStateTooLarge with at least 6 MiB unread", err, in.Len())
 	}
 	if s, err := large.DecodeBackup(bytes.NewReader(r.encoded())); err != nil || !large.FitsRestore(s) {
 		t.Errorf("a backup within the reserve was rejected: %v", err)
@@ -160,7 +160,7 @@ func TestMalformedQuotaOpsAreInvalid(t *testing.T) {
 		"not alone":      {valid, create("/a")},
 	} {
 		if transaction(ops).Validate() == nil {
-			t.Errorf("%s: the transaction is valid", name)
+			t.Errorf("%s: Validate() = nil, want an error", name)
 		}
 	}
 }
@@ -178,8 +178,8 @@ func TestTheSizeIsCloseToTheHeapThatAStateUses(t *testing.T) {
 	for name, next := range map[string]func(i int) *Txn{
 		"leaves":     func(i int) *Txn { return transaction([]Op{createWith(fmt.Sprint("/n", i), strings.Repeat("x", 256))}) },
 		"containers": func(i int) *Txn { return transaction([]Op{CreateOp(path(fmt.Sprint("/n", i)), "", Container)}) },
-		"ephemerals": func(i int) *Txn { return of("ann", fleeting(fmt.Sprint("/n", i))) },
-		"watches":    func(i int) *Txn { return of("ann", watch(fmt.Sprint("/n", i), ExistsWatch)) },
+		"ephemerals": func(i int) *Txn { return sessionTxn("ann", createEphemeral(fmt.Sprint("/n", i))) },
+		"watches":    func(i int) *Txn { return sessionTxn("ann", watch(fmt.Sprint("/n", i), ExistsWatch)) },
 		"sessions":   func(i int) *Txn { return transaction([]Op{OpenSessionOp(key(fmt.Sprint(i)), 1000)}) },
 	} {
 		r := limitedRig(t, 0)

@@ -2,16 +2,16 @@ package znode
 
 import "testing"
 
-// Every field of a znode's stat and of its parent's, step by step.
+// Each kind of write updates the expected fields of the znode's stat and of its parent's.
 func TestStat(t *testing.T) {
 	r := newRig(t)
 	r.wantStat("/", Stat{})
 
-	made := r.at(1000).do(createWith("/a", "one"))
+	created := r.at(1000).do(createWith("/a", "one"))
 	a := Stat{Czxid: 1, Mzxid: 1, Pzxid: 1, Ctime: 1000, Mtime: 1000, DataLength: 3}
 	r.wantStat("/a", a)
-	if got := made.Ops[0].Znode.Stat(); got != a {
-		t.Errorf("the create answered the stat %+v", got)
+	if got := created.Ops[0].Znode.Stat(); got != a {
+		t.Errorf("the create returned the stat %+v, want %+v", got, a)
 	}
 	root := Stat{Pzxid: 1, Cversion: 1, NumChildren: 1}
 	r.wantStat("/", root)
@@ -56,7 +56,7 @@ func TestStatOfManyChildren(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/p", "x"))
 	for i := range int64(10) {
-		r.do(numbered("/p/"))
+		r.do(createSequential("/p/"))
 		r.wantStat("/p", Stat{Czxid: 1, Mzxid: 1, Pzxid: Zxid(i + 2), Cversion: i + 1, NumChildren: i + 1, DataLength: 1})
 	}
 	r.do(remove("/p/0000000003"))
@@ -70,11 +70,11 @@ func TestStatOfTheRoot(t *testing.T) {
 	r.at(60).do(put("/", "m"))
 	r.wantStat("/", Stat{Mzxid: 2, Mtime: 60, Version: 2, DataLength: 1})
 	if res := r.do(put("/", "")); res.Ops[0].Created {
-		t.Error("a put of the root says that it made the root")
+		t.Error("a put of the root returned Created = true, want false")
 	}
 }
 
-func TestMadeAgainStartsAgain(t *testing.T) {
+func TestRecreatedZnodeHasAFreshStat(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	r.do(set("/a", "x"))
@@ -96,8 +96,7 @@ func TestTimeNeverGoesBack(t *testing.T) {
 	}
 }
 
-// Only what changes something has a zxid of its own.
-func TestZxid(t *testing.T) {
+func TestOnlyChangesAdvanceTheZxid(t *testing.T) {
 	r := newRig(t)
 	for _, tt := range []struct {
 		name string
@@ -111,8 +110,8 @@ func TestZxid(t *testing.T) {
 		{"a refusal", []Op{create("/a")}, 2},
 		{"a refusal after a change", []Op{create("/d"), create("/a")}, 2},
 		{"a set of equal data", []Op{set("/a", "x")}, 3},
-		{"a create taken back by its own transaction", []Op{create("/d"), remove("/d")}, 4},
-		{"a put that makes", []Op{put("/e", "x")}, 5},
+		{"a create and a delete of the same znode", []Op{create("/d"), remove("/d")}, 4},
+		{"a put that creates", []Op{put("/e", "x")}, 5},
 		{"a delete", []Op{remove("/e")}, 6},
 	} {
 		if res := r.try(tt.ops...); res.Zxid != tt.want || r.Zxid() != tt.want || r.State().Zxid != tt.want {

@@ -102,6 +102,7 @@ func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 // clockStep lets some true time pass, sets the clock's error, and writes. A sleep passes without entries.
 type clockStep struct{ slept, wrongBy int64 }
 
+// After clock corrections, a read by time returns either the value at that true time or an UncertainTimeError.
 func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
 	const second, hour = 1000, QuietPause
 	var daily []clockStep
@@ -145,10 +146,10 @@ func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
 					continue
 				}
 				if err != nil {
-					t.Fatalf("after write %d, Past() = %v", i, err)
+					t.Fatalf("after write %d, Past() = %v, want no error", i, err)
 				}
 				if n := tree.Get(path("/a")); n == nil || n.Data() != fmt.Sprint(i) {
-					t.Errorf("after write %d, /a was %v", i, n)
+					t.Errorf("after write %d, /a was %v, want the value of that write", i, n)
 				}
 			}
 		})
@@ -166,6 +167,7 @@ func TestChangesGetTheirTimesBackWhenTheClocksReturn(t *testing.T) {
 	}
 }
 
+// A forward clock jump counts towards a TTL if it looks like a sleep, but not if the clock returns from a setback.
 func TestWhichLeapsCountForATTL(t *testing.T) {
 	const hour = QuietPause
 	for name, tt := range map[string]struct {
@@ -187,7 +189,7 @@ func TestWhichLeapsCountForATTL(t *testing.T) {
 		r.at(rightTime - tt.lag).do(Op{Kind: Create, Path: path("/ttl"), Mode: PersistentWithTTL, TTL: hour})
 		r.CorrectTime(rightTime + tt.leap)
 		if got := r.tree.Get(path("/ttl")).mtime < r.time-hour; got != tt.counts {
-			t.Errorf("%s counts: %t, want %t", name, got, tt.counts)
+			t.Errorf("%s: the jump counts towards the TTL = %t, want %t", name, got, tt.counts)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func encodeNames(t *testing.T, names NameCursor, f *NameFormat) (b []byte) {
 	for names.More() {
 		before := len(b)
 		if b = names.AppendRun(b, f); len(b)-before > MaxNameRunBytes+MaxPathBytes {
-			t.Errorf("a run has %d bytes", len(b)-before)
+			t.Errorf("a run has %d bytes, want at most MaxNameRunBytes+MaxPathBytes", len(b)-before)
 		}
 	}
 	return b

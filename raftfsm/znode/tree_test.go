@@ -19,7 +19,7 @@ func names(nodes iter.Seq[*Znode]) (names []string) {
 	return names
 }
 
-// The children of one znode, whatever sorts between its path and theirs.
+// Children yields the direct children after a given name, even if other paths sort between the parent and its children.
 func TestChildren(t *testing.T) {
 	r := newRig(t)
 	for _, p := range []string{"/a", "/a/z", "/a/b", "/a/b/x", "/a/B", "/a/é", "/a/b!", "/a!", "/a!/n", "/a0", "/a0/n", "/b", "/b/n"} {
@@ -89,7 +89,7 @@ func TestAllGivesParentsFirst(t *testing.T) {
 	}
 }
 
-func TestGetFindsOnlyWhatIsThere(t *testing.T) {
+func TestGetFindsOnlyExactPaths(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	if n := r.tree.Get(Path{}); n == nil || !n.Path().IsRoot() {
@@ -97,14 +97,14 @@ func TestGetFindsOnlyWhatIsThere(t *testing.T) {
 	}
 	for _, p := range []string{"/a/", "/b", "/a/b/c", "/a/bb", "/A", "//a"} {
 		if n := r.tree.Get(Path{p}); n != nil {
-			t.Errorf("%s finds %s", p, n.Path())
+			t.Errorf("Get(%s) returned %s, want nil", p, n.Path())
 		}
 	}
 }
 
-// A state once given out stays what it was, whatever the machine does next, rolling back included.
+// Later transactions and rollbacks do not change a published state.
 func TestStatesNeverChange(t *testing.T) {
-	r := forest(t)
+	r := newSampleRig(t)
 	old := r.State()
 	before := encode(t, old)
 	r.do(set("/p", "changed"), remove("/q"), create("/r"))
@@ -113,14 +113,14 @@ func TestStatesNeverChange(t *testing.T) {
 	other.Advance(99, 1)
 	other.Apply(transaction([]Op{set("/", "elsewhere"), remove("/p/c")}))
 	if !bytes.Equal(before, encode(t, old)) {
-		t.Error("a state changed after it was given out")
+		t.Error("a published state changed")
 	}
 	if n := r.tree.Get(path("/")); n.Data() != "" || other.tree.Get(path("/")).Data() != "elsewhere" {
-		t.Error("two machines from one state are not apart")
+		t.Error("two machines that started from one state affected each other")
 	}
 }
 
-// A walk from anywhere gives what a subtree has behind it, whatever sorts between a znode and what is below.
+// Within yields exactly one subtree and can resume after any path, even if other paths sort between its znodes.
 func TestWithin(t *testing.T) {
 	r := newRig(t)
 	for _, p := range []string{"/a", "/a/z", "/a/b", "/a/b/x", "/a/b!", "/a/b!/y", "/a/b/x/1", "/a!", "/a!/n", "/a0", "/a0/n", "/b"} {
@@ -145,15 +145,15 @@ func TestWithin(t *testing.T) {
 		}
 		for i, after := range all {
 			if rest := within(p, after); !slices.Equal(rest, all[i+1:]) {
-				t.Errorf("within %s behind %s: %q, want %q", p, after, rest, all[i+1:])
+				t.Errorf("Within(%s, %s) = %q, want %q", p, after, rest, all[i+1:])
 			}
 			for range r.tree.Within(path(p), after) {
-				break // which must be heeded
+				break // The iterator must support stopping early.
 			}
 		}
 	}
 	if rest := within("/a", "/a/c"); !slices.Contains(rest, "/a/z") || slices.Contains(rest, "/a/b") || !slices.Contains(rest, "/a/b/x") {
-		t.Errorf("behind a name that is not there: %q", rest)
+		t.Errorf("Within(/a, /a/c) = %q, want /a/z and /a/b/x but not /a/b", rest)
 	}
 }
 
@@ -162,10 +162,10 @@ func sameSet(a, b []string) bool {
 	return slices.Equal(a, b)
 }
 
-// compareRank holds the place of a name among the children of p, and one child by its place, to what is known.
+// compareRank checks Rank for name, and Nth for a random index, against the expected children of p.
 func compareRank(t *rapid.T, tree *Tree, p Path, name string, children []string, rank int) {
 	if got := tree.Rank(p, name); got != rank {
-		t.Fatalf("the rank of %q in %s is %d, with the twin %d", name, p, got, rank)
+		t.Fatalf("the rank of %q in %s is %d, but the model has %d", name, p, got, rank)
 	}
 	i := rapid.IntRange(-1, len(children)+1).Draw(t, "place")
 	want := ""
@@ -173,26 +173,26 @@ func compareRank(t *rapid.T, tree *Tree, p Path, name string, children []string,
 		want = children[i]
 	}
 	if n := tree.Nth(p, i); (n == nil) != (want == "") || n != nil && n.Name() != want {
-		t.Fatalf("child %d of %s is %v, with the twin %q", i, p, n, want)
+		t.Fatalf("child %d of %s is %v, but the model has %q", i, p, n, want)
 	}
 }
 
-// A tree of many leaves, with directories whose paths sort into one another: every place is what counting gives.
-func TestRanksAreWhatCountingGives(t *testing.T) {
-	chance := rand.New(rand.NewPCG(5, 1))
+// The tree has many leaves, and directories whose paths interleave.
+func TestRankAndNthMatchTheOrderOfChildren(t *testing.T) {
+	rng := rand.New(rand.NewPCG(5, 1))
 	r := newRig(t)
 	dirs := []string{"/"}
 	letters := []string{"a", "b", "!", "é", "0", "\U0010ffff"}
 	for range 4000 {
-		dir := dirs[chance.IntN(len(dirs))]
+		dir := dirs[rng.IntN(len(dirs))]
 		name := ""
-		for range 1 + chance.IntN(4) {
-			name += letters[chance.IntN(len(letters))]
+		for range 1 + rng.IntN(4) {
+			name += letters[rng.IntN(len(letters))]
 		}
 		p := strings.TrimSuffix(dir, "/") + "/" + name
 		if !r.has(p) && strings.Count(p, "/") < 8 {
 			r.do(create(p))
-			if chance.IntN(8) == 0 {
+			if rng.IntN(8) == 0 {
 				dirs = append(dirs, p)
 			}
 		}
@@ -209,7 +209,7 @@ func TestRanksAreWhatCountingGives(t *testing.T) {
 		}
 		for _, i := range []int{-1, len(children), len(children) + 1, 1 << 62} {
 			if n := r.tree.Nth(path(dir), i); n != nil {
-				t.Errorf("%s has %d children, and child %d is %s", dir, len(children), i, n.Path())
+				t.Errorf("%s has %d children, and child %d is %s, want nil", dir, len(children), i, n.Path())
 			}
 		}
 		for _, name := range []string{"", "!", "a", "aa!", "\U0010ffff", "a\xff", "b!"} {
@@ -224,7 +224,7 @@ func TestRanksAreWhatCountingGives(t *testing.T) {
 	}
 }
 
-// A page of 200 from anywhere in a directory of a million, as a person who drags the scroll bar asks for it.
+// BenchmarkPageInTheMiddle reads a page of 200 at a random offset among a million children, as dragging a scroll bar does.
 func BenchmarkPageInTheMiddle(b *testing.B) {
 	const children, page = 1_000_000, 200
 	m := NewMachine()
@@ -237,10 +237,10 @@ func BenchmarkPageInTheMiddle(b *testing.B) {
 		}
 		mustApply(b, m, txn)
 	}
-	tree, dir, chance := m.State().Tree, path("/p"), rand.New(rand.NewPCG(1, 2))
+	tree, dir, rng := m.State().Tree, path("/p"), rand.New(rand.NewPCG(1, 2))
 	b.ReportAllocs()
 	for b.Loop() {
-		at := chance.IntN(children - page)
+		at := rng.IntN(children - page)
 		n, seen := tree.Nth(dir, at), 0
 		for range tree.Children(dir, n.Name()) {
 			if seen++; seen == page {
@@ -248,7 +248,7 @@ func BenchmarkPageInTheMiddle(b *testing.B) {
 			}
 		}
 		if tree.Rank(dir, n.Name()) != at+1 {
-			b.Fatalf("child %d is %s", at, n.Name())
+			b.Fatalf("Nth(%d) = %s, which disagrees with Rank()", at, n.Name())
 		}
 	}
 }

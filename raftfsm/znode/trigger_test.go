@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// What the letters of the table below stand for. X is /g/p/x, P is /g/p.
+// triggerEvents maps the letters in the table below to events.
 var triggerEvents = map[byte]string{
 	'c': "NodeCreated /g/p/x", 's': "NodeDataChanged /g/p/x", 'd': "NodeDeleted /g/p/x", 'e': "NodeDeleted /g/p/x killed",
 	'p': "NodeChildrenChanged /g/p",
 }
 
-// triggers is ZooKeeper's trigger table (reference 1.8), once for each place a watch can be at. A letter is what is told;
-// "-" is nothing; "!" says that such a watch cannot be set, because there is no znode.
+// triggers is ZooKeeper's table of watch triggers, for each path that a watch can have. A letter is the delivered
+// event, "-" means no event, and "!" means that the watch cannot be added because its znode is missing.
 const triggers = `
 change     watch at    data  exists  children  persistent  persistent_recursive
 
@@ -60,7 +60,7 @@ refused    /           -     -       -         -           -
 open       /           -     -       -         -           -
 `
 
-// change makes the change of a row.
+// change applies the change that a row names.
 func (r *rig) change(what string) {
 	r.Helper()
 	switch what {
@@ -81,15 +81,15 @@ func (r *rig) change(what string) {
 	case "check":
 		r.do(check("/g/p/x"), absent("/no"))
 	case "refused":
-		r.refuses(NodeExists, "/", set("/g/p/x", "x"), remove("/g/p/x"), create("/g/p/x"), create("/g/p/x/c"), create("/"))
+		r.wantRejected(NodeExists, "/", set("/g/p/x", "x"), remove("/g/p/x"), create("/g/p/x"), create("/g/p/x/c"), create("/"))
 	case "open":
 		r.open("another")
 	default:
-		r.Fatalf("the table says %s", what)
+		r.Fatalf("unknown change %s in the table", what)
 	}
 }
 
-func TestTriggers(t *testing.T) {
+func TestWatchesFireAsInTheTriggerTable(t *testing.T) {
 	var modes []WatchMode
 	rows := 0
 	for line := range strings.Lines(triggers) {
@@ -100,7 +100,7 @@ func TestTriggers(t *testing.T) {
 			for _, name := range f[3:] {
 				m, ok := ParseWatchMode(name)
 				if !ok {
-					t.Fatalf("the table has a mode %s", name)
+					t.Fatalf("unknown mode %s in the table", name)
 				}
 				modes = append(modes, m)
 			}
@@ -112,7 +112,7 @@ func TestTriggers(t *testing.T) {
 		}
 	}
 	if rows < 30 || len(modes) != 5 {
-		t.Errorf("the table has %d rows of %d modes", rows, len(modes))
+		t.Errorf("the table has %d rows of %d modes, want at least 30 rows of 5", rows, len(modes))
 	}
 }
 
@@ -122,27 +122,27 @@ func trigger(t *testing.T, what, at string, mode WatchMode, want string) {
 	r.do(create("/g"), create("/g/p"), create("/g/p/xx"), create("/g/p/w"))
 	switch what {
 	case "end":
-		r.by("owner", fleeting("/g/p/x"))
+		r.doInSession("owner", createEphemeral("/g/p/x"))
 	case "create", "put-new":
 	default:
 		r.do(createWith("/g/p/x", "old"))
 	}
 	if want == "!" {
-		r.refusesTo(NoNode, 0, of("ann", watch(at, mode)))
+		r.wantTxnRejected(NoNode, 0, sessionTxn("ann", watch(at, mode)))
 		return
 	}
-	r.by("ann", watch(at, mode))
+	r.doInSession("ann", watch(at, mode))
 	z := r.Zxid()
 	r.change(what)
 	ann := r.owner("ann")
 	if want == "-" {
 		if r.Zxid() > z {
-			r.wantTold(ann)
+			r.wantNotified(ann)
 		}
 		r.wantWatches("ann", mode.String()+" "+at)
 		return
 	}
-	r.wantTold(ann, triggerEvents[want[0]])
+	r.wantNotified(ann, triggerEvents[want[0]])
 	if mode == DataWatch || mode == ExistsWatch || mode == ChildrenWatch {
 		r.wantWatches("ann")
 	} else {
@@ -161,6 +161,6 @@ func (r *rig) wantWatches(name string, want ...string) {
 		at += len(slices.Collect(r.sessions.WatchesAt(n.Path())))
 	}
 	if r.sessions.byPath.Len() != r.sessions.NumWatches() || at > r.sessions.NumWatches() {
-		r.Errorf("%d watches by path, %d by session", r.sessions.byPath.Len(), r.sessions.NumWatches())
+		r.Errorf("%d watches by path, %d by session, want equal counts", r.sessions.byPath.Len(), r.sessions.NumWatches())
 	}
 }

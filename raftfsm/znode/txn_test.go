@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// One transaction can create or delete a chain of nested znodes, which share its zxid and time.
 func TestNestedCreate(t *testing.T) {
 	r := newRig(t)
 	r.at(7).do(create("/a"), create("/a/b"), create("/a/b/c"))
@@ -16,7 +17,7 @@ func TestNestedCreate(t *testing.T) {
 	}
 	r.do(remove("/a/b/c"), remove("/a/b"), remove("/a"))
 	if r.tree.Len() != 1 {
-		t.Errorf("%d znodes are left", r.tree.Len())
+		t.Errorf("%d znodes are left, want only the root", r.tree.Len())
 	}
 	r.wantStat("/", Stat{Pzxid: 2, Cversion: 2})
 }
@@ -29,26 +30,26 @@ func TestLaterOpsSeeEarlierOnes(t *testing.T) {
 	)
 	r.wantStat("/a", Stat{Version: 2, Czxid: 1, Mzxid: 1, Pzxid: 1, Cversion: 2, DataLength: 1})
 
-	r.refuses(BadVersion, "/a", set("/a", "3", version(2)), set("/a", "4", version(2)))
-	r.refuses(NoNode, "/a", remove("/a"), set("/a", "3"))
-	r.refuses(NodeExists, "/b", create("/b"), create("/b"))
-	r.refuses(NotEmpty, "/a", create("/a/c"), remove("/a"))
-	r.refuses(NodeExists, "/d", put("/d", ""), absent("/d"))
-	r.refuses(NoNode, "/e", create("/e"), remove("/e"), create("/e/f"))
+	r.wantRejected(BadVersion, "/a", set("/a", "3", version(2)), set("/a", "4", version(2)))
+	r.wantRejected(NoNode, "/a", remove("/a"), set("/a", "3"))
+	r.wantRejected(NodeExists, "/b", create("/b"), create("/b"))
+	r.wantRejected(NotEmpty, "/a", create("/a/c"), remove("/a"))
+	r.wantRejected(NodeExists, "/d", put("/d", ""), absent("/d"))
+	r.wantRejected(NoNode, "/e", create("/e"), remove("/e"), create("/e/f"))
 }
 
-func TestMadeAgainWithinATransaction(t *testing.T) {
+func TestZnodeRecreatedWithinATransactionHasAFreshStat(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/a", "old"))
 	r.do(set("/a", "older"))
 	r.do(remove("/a"), createWith("/a", "new"))
 	r.wantStat("/a", Stat{Czxid: 3, Mzxid: 3, Pzxid: 3, DataLength: 3})
 	r.wantStat("/", Stat{Pzxid: 3, Cversion: 3, NumChildren: 1})
-	r.refuses(BadVersion, "/a", set("/a", "x", exactly(0, 1)))
+	r.wantRejected(BadVersion, "/a", set("/a", "x", exactly(0, 1)))
 }
 
-// Before the refused op ok, then its own code, rolled_back after.
-func TestRefusalShape(t *testing.T) {
+// Ops before the failed one report ok, and those after it report rolled_back.
+func TestCodesOfARejectedTransaction(t *testing.T) {
 	ops := []Op{create("/a"), check("/a"), create("/a"), create("/b"), remove("/")}
 	r := newRig(t)
 	r.do(create("/x"))
@@ -57,10 +58,10 @@ func TestRefusalShape(t *testing.T) {
 		t.Errorf("the codes are %v, want %v", codesOf(res), want)
 	}
 	if res.Code != NodeExists || res.Failed != 2 || res.Ops[2].Path.String() != "/a" || res.Zxid != 1 {
-		t.Errorf("it ended with %s at op %d, %s, zxid %d", res.Code, res.Failed, res.Ops[2].Path, res.Zxid)
+		t.Errorf("Apply() = %s at op %d, path %s, zxid %d, want NodeExists at op 2, path /a, zxid 1", res.Code, res.Failed, res.Ops[2].Path, res.Zxid)
 	}
 	if r.has("/a") || r.has("/b") {
-		t.Error("a part of the transaction happened")
+		t.Error("a part of the rejected transaction was applied")
 	}
 
 	res = r.try(remove("/"), create("/b"))
@@ -73,50 +74,49 @@ func TestRefusalShape(t *testing.T) {
 	}
 }
 
-// Each op alone and all together, taken back by the last: the state must be the same to the byte, and go on as if
-// nothing had been.
+// A failing last op rolls back all earlier ones. The state is identical afterwards, and so is the effect of the next write.
 func TestRollBack(t *testing.T) {
 	steps := []Op{
 		create("/new"), createWith("/new/child", "x"), set("/p", "other"), set("/p", "again"), remove("/q"), createWith("/q", "made again"),
-		remove("/p/c"), numbered("/p/"), put("/put", "x"), set("/", "root"), remove("/put"), remove("/q"),
+		remove("/p/c"), createSequential("/p/"), put("/put", "x"), set("/", "root"), remove("/put"), remove("/q"),
 	}
 	var txns [][]Op
 	for i := range steps {
 		txns = append(txns, steps[:i+1])
 	}
-	for _, op := range []Op{set("/p", "x"), remove("/q"), remove("/p/c"), numbered("/p/"), put("/p", "x")} {
+	for _, op := range []Op{set("/p", "x"), remove("/q"), remove("/p/c"), createSequential("/p/"), put("/p", "x")} {
 		txns = append(txns, []Op{op})
 	}
 	for _, ops := range txns {
-		r, control := forest(t), forest(t)
+		r, control := newSampleRig(t), newSampleRig(t)
 		bytesBefore, lenBefore := r.tree.Bytes(), r.tree.Len()
-		r.refuses(NodeExists, "/", append(slices.Clone(ops), absent("/"))...)
+		r.wantRejected(NodeExists, "/", append(slices.Clone(ops), absent("/"))...)
 		if r.tree.Bytes() != bytesBefore || r.tree.Len() != lenBefore {
-			t.Errorf("rolled back, there are %d znodes with %d bytes", r.tree.Len(), r.tree.Bytes())
+			t.Errorf("rolled back, there are %d znodes with %d bytes, want %d with %d", r.tree.Len(), r.tree.Bytes(), lenBefore, bytesBefore)
 		}
-		r.do(numbered("/p/"))
-		control.do(numbered("/p/"))
+		r.do(createSequential("/p/"))
+		control.do(createSequential("/p/"))
 		if !bytes.Equal(r.encoded(), control.encoded()) {
-			t.Errorf("a transaction of %d ops left something behind", len(ops))
+			t.Errorf("rolling back %d ops changed the effect of the next write", len(ops))
 		}
 	}
 }
 
-func TestUndoIsNotKept(t *testing.T) {
-	r := forest(t)
+func TestUndoLogReleasesItsZnodes(t *testing.T) {
+	r := newSampleRig(t)
 	r.try(set("/p", "x"), set("/p", "y"), create("/p"))
 	r.do(set("/p", "z"))
 	for _, c := range r.undo[:cap(r.undo)] {
 		if c.new != nil || c.old != nil {
-			t.Error("a replaced znode is kept alive by the list of what can be undone")
+			t.Error("the undo log still references a znode after its transaction")
 		}
 	}
 }
 
-func TestEmptyTransaction(t *testing.T) {
+func TestEmptyTransactionUsesNoZxid(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	if res := r.do(); res.Zxid != 1 || r.Zxid() != 1 {
-		t.Errorf("nothing was done at zxid %d", res.Zxid)
+		t.Errorf("an empty transaction returned zxid %d, want 1", res.Zxid)
 	}
 }

@@ -10,6 +10,7 @@ func withType(op Op, t Type) Op {
 	return op
 }
 
+// A value's type enlarges neither a Znode nor an encoded op.
 func TestATypeNeedsNoSpace(t *testing.T) {
 	if size := unsafe.Sizeof(Znode{}); size > 80 {
 		t.Errorf("a Znode has %d bytes, want at most 80", size)
@@ -20,7 +21,7 @@ func TestATypeNeedsNoSpace(t *testing.T) {
 }
 
 func TestATypeIsPartOfTheState(t *testing.T) {
-	typed, other := newRigByNewRules(t), newRigByNewRules(t)
+	typed, other := newRigWithNewestRules(t), newRigWithNewestRules(t)
 	op := withType(create("/a"), NullType)
 	typed.do(op)
 	other.do(create("/a"))
@@ -31,24 +32,24 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 		t.Error("a seed without its types still needs newer rules")
 	}
 	typed.do(set("/a", "a plain write"))
-	typed.refuses(NoNode, "/missing", withType(set("/a", ""), StringType), check("/missing"))
+	typed.wantRejected(NoNode, "/missing", withType(set("/a", ""), StringType), check("/missing"))
 	other.Restore(decode(t, encode(t, typed.State().Plain())))
 	if got := other.tree.Get(path("/a")).Type(); got != NullType {
 		t.Errorf("the restored type is %q, want null", got)
 	}
-	damage(t, typed.encoded())
+	checkDamageIsDetected(t, typed.encoded())
 
 	typed.do(withType(set("/a", ""), InferredType))
 	if rules := typed.State().Plain().Rules; rules != FirstRules {
-		t.Errorf("a backup without types needs the rules %d", rules)
+		t.Errorf("a backup without types needs the rules %d, want FirstRules", rules)
 	}
 }
 
-func TestATypeWaitsForItsRules(t *testing.T) {
+func TestTypeIsRejectedBeforeTypeRules(t *testing.T) {
 	m := NewMachine()
 	m.SetRules(TypeRules - 1)
 	txn := transaction([]Op{withType(create("/a"), NullType)})
 	if code := m.Apply(txn).Code; code != BadArguments || txn.RequiredRules() != TypeRules || m.State().Format() != formatDigest {
-		t.Errorf("got %v, the required rules %d and the format %d", code, txn.RequiredRules(), m.State().Format())
+		t.Errorf("got %v, the required rules %d and the format %d, want BadArguments, TypeRules and formatDigest", code, txn.RequiredRules(), m.State().Format())
 	}
 }

@@ -76,7 +76,7 @@ func TestDamagedMemoryIsNeitherVerifiedNorSaved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newVerifiedRig(t)
 			if err := r.State().Verify(proceed); err != nil {
-				t.Fatalf("before the damage, Verify() = %v", err)
+				t.Fatalf("before the damage, Verify() = %v, want nil", err)
 			}
 			damage(r)
 			r.do(put("/other", "x"))

@@ -275,7 +275,7 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 				m.step()
 				s := m.subject.State()
 				if s.Digest() != m.reloaded.Digest() || s.Versions.Bytes() > m.settings.HistoryBytes {
-					t.Fatalf("step %d: digests %s and %s; %d of %d bytes", step, s.Digest(), m.reloaded.Digest(), s.Versions.Bytes(), m.settings.HistoryBytes)
+					t.Fatalf("step %d: digests %s and %s; %d of %d bytes, want equal digests and a size within the budget", step, s.Digest(), m.reloaded.Digest(), s.Versions.Bytes(), m.settings.HistoryBytes)
 				}
 				paths := 0
 				for _, pool := range m.subject.versionIndex.pools {

@@ -19,10 +19,10 @@ func TestWatchModesHaveNames(t *testing.T) {
 			t.Errorf("mode %d is called %s, want %s", i, m, want)
 		}
 		if got, ok := ParseWatchMode(want); ok != (i >= 1 && i <= 5) || ok && got != m {
-			t.Errorf("%s reads as %d, %t", want, got, ok)
+			t.Errorf("ParseWatchMode(%s) = %d, %t, want success only for the five real modes", want, got, ok)
 		}
 		if got := m.OneShot(); got != (i >= 1 && i <= 3) {
-			t.Errorf("%s goes when it fires: %t", m, got)
+			t.Errorf("%s: OneShot() = %t, want %t", m, got, !got)
 		}
 	}
 	for i, want := range []string{"", "NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged", "SessionEnded", "NodeACLChanged", "unknown"} {
@@ -32,137 +32,137 @@ func TestWatchModesHaveNames(t *testing.T) {
 	}
 }
 
-// What is read and what is told later have nothing between them: one zxid.
-func TestAWatchReadsWhatItIsAbout(t *testing.T) {
+// Adding a watch returns the watched state at the same zxid, so no change can fall between the read and the watch.
+func TestAddWatchReadsAtomically(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.do(createWith("/a", "x"), create("/a/b"), create("/a/c"))
-	res := r.by("ann", watch("/a", DataWatch))
+	res := r.doInSession("ann", watch("/a", DataWatch))
 	if n := res.Ops[0].Znode; res.Zxid != 3 || n == nil || n.Data() != "x" || res.Ops[0].Tree != nil || res.Session.Owner != ann {
-		t.Errorf("a data watch answers %+v at zxid %d", res.Ops[0], res.Zxid)
+		t.Errorf("adding a data watch returned %+v at zxid %d, want the znode without a tree at zxid 3", res.Ops[0], res.Zxid)
 	}
 	r.wantEvents()
 
-	res = r.by("ann", watch("/a", ChildrenWatch))
+	res = r.doInSession("ann", watch("/a", ChildrenWatch))
 	r.do(create("/a/d"), remove("/a/b"), set("/a", "y"))
-	r.wantTold(ann, "NodeChildrenChanged /a", "NodeDataChanged /a")
+	r.wantNotified(ann, "NodeChildrenChanged /a", "NodeDataChanged /a")
 	if got := names(res.Ops[0].Tree.Children(path("/a"), "")); res.Zxid != 4 || !slices.Equal(got, []string{"b", "c"}) {
-		t.Errorf("a children watch answers, at zxid %d, %q", res.Zxid, got)
+		t.Errorf("adding a children watch returned zxid %d and %q, want 4 and [b c]", res.Zxid, got)
 	}
 	if n := res.Ops[0].Tree.Get(path("/a")); n != res.Ops[0].Znode || n.Data() != "x" {
-		t.Errorf("its tree has %q at /a", n.Data())
+		t.Errorf("the returned tree has %q at /a, want \"x\"", n.Data())
 	}
 
-	res = r.by("ann", watch("/no/way", ExistsWatch))
+	res = r.doInSession("ann", watch("/no/way", ExistsWatch))
 	if res.Ops[0].Znode != nil {
-		t.Errorf("a watch on what is missing shows %s", res.Ops[0].Znode.Path())
+		t.Errorf("adding a watch on a missing znode returned %s, want no znode", res.Ops[0].Znode.Path())
 	}
-	r.refusesTo(NoNode, 0, of("ann", watch("/no/way", DataWatch)))
-	r.refusesTo(NoNode, 0, of("ann", watch("/no/way", ChildrenWatch)))
+	r.wantTxnRejected(NoNode, 0, sessionTxn("ann", watch("/no/way", DataWatch)))
+	r.wantTxnRejected(NoNode, 0, sessionTxn("ann", watch("/no/way", ChildrenWatch)))
 	r.wantWatches("ann", "exists /no/way")
 }
 
-func TestAWatchThatIsThereChangesNothing(t *testing.T) {
+func TestAddingAnExistingWatchChangesNothing(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	for _, m := range []WatchMode{DataWatch, ChildrenWatch, PersistentWatch} {
-		first := r.by("ann", watch("/", m))
+		first := r.doInSession("ann", watch("/", m))
 		before := r.encoded()
-		again := r.by("ann", watch("/", m))
+		again := r.doInSession("ann", watch("/", m))
 		if string(r.encoded()) != string(before) || again.Zxid != first.Zxid || again.Ops[0].Znode == nil {
-			t.Errorf("set once more, a %s watch moved the state to zxid %d", m, again.Zxid)
+			t.Errorf("adding a %s watch again returned zxid %d, want the znode and an unchanged state", m, again.Zxid)
 		}
 	}
 	r.wantCounts()
 	r.do(create("/a"))
-	r.wantTold(ann, "NodeChildrenChanged /")
+	r.wantNotified(ann, "NodeChildrenChanged /")
 }
 
-// All kinds on one path are told once for each event, and go one by one (PersistentRecursiveWatcherTest,
-// testSamePathWithDifferentWatchModes).
+// A session with several watches on one path is notified once per event, and each one-shot watch is consumed
+// separately. See testSamePathWithDifferentWatchModes in ZooKeeper's PersistentRecursiveWatcherTest.
 func TestModesOnOnePath(t *testing.T) {
 	r := newRig(t)
 	ann, bob := r.open("ann"), r.open("bob")
 	r.do(create("/a"))
 	for _, m := range []WatchMode{PersistentRecursive, DataWatch, PersistentWatch, ChildrenWatch, ExistsWatch} {
-		r.by("ann", watch("/a", m))
+		r.doInSession("ann", watch("/a", m))
 	}
-	r.by("ann", watch("/", PersistentRecursive))
-	r.by("bob", watch("/a", DataWatch))
+	r.doInSession("ann", watch("/", PersistentRecursive))
+	r.doInSession("bob", watch("/a", DataWatch))
 	all := []string{"persistent_recursive /", "data /a", "exists /a", "children /a", "persistent /a", "persistent_recursive /a"}
 	r.wantWatches("ann", all...)
 
 	r.do(set("/a", "x"))
-	r.wantTold(ann, "NodeDataChanged /a")
-	r.wantTold(bob, "NodeDataChanged /a")
+	r.wantNotified(ann, "NodeDataChanged /a")
+	r.wantNotified(bob, "NodeDataChanged /a")
 	r.wantWatches("ann", "persistent_recursive /", "children /a", "persistent /a", "persistent_recursive /a")
 	r.wantWatches("bob")
 
 	r.do(create("/a/b"))
-	r.wantTold(ann, "NodeCreated /a/b", "NodeChildrenChanged /a")
-	r.wantTold(bob)
+	r.wantNotified(ann, "NodeCreated /a/b", "NodeChildrenChanged /a")
+	r.wantNotified(bob)
 	r.do(remove("/a/b"))
-	r.wantTold(ann, "NodeDeleted /a/b", "NodeChildrenChanged /a")
-	r.by("ann", watch("/a", ChildrenWatch))
-	r.by("ann", watch("/a", DataWatch))
+	r.wantNotified(ann, "NodeDeleted /a/b", "NodeChildrenChanged /a")
+	r.doInSession("ann", watch("/a", ChildrenWatch))
+	r.doInSession("ann", watch("/a", DataWatch))
 	r.do(remove("/a"))
-	r.wantTold(ann, "NodeDeleted /a")
+	r.wantNotified(ann, "NodeDeleted /a")
 	r.wantWatches("ann", "persistent_recursive /", "persistent /a", "persistent_recursive /a")
 	r.do(create("/a"))
-	r.wantTold(ann, "NodeCreated /a")
+	r.wantNotified(ann, "NodeCreated /a")
 	r.wantCounts()
 }
 
 func TestOneShotsFireOnce(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
-	r.by("ann", watch("/a", ExistsWatch))
+	r.doInSession("ann", watch("/a", ExistsWatch))
 	r.do(create("/a"))
-	r.wantTold(ann, "NodeCreated /a")
+	r.wantNotified(ann, "NodeCreated /a")
 	r.do(set("/a", "x"))
-	r.wantTold(ann)
-	r.by("ann", watch("/a", DataWatch))
-	r.by("ann", set("/a", "y")) // its own changes too
-	r.wantTold(ann, "NodeDataChanged /a")
-	r.by("ann", watch("/a", ChildrenWatch))
+	r.wantNotified(ann)
+	r.doInSession("ann", watch("/a", DataWatch))
+	r.doInSession("ann", set("/a", "y")) // A session's own changes fire its watches too.
+	r.wantNotified(ann, "NodeDataChanged /a")
+	r.doInSession("ann", watch("/a", ChildrenWatch))
 	r.do(set("/a", "z"))
-	r.wantTold(ann)
+	r.wantNotified(ann)
 	r.do(create("/a/b"))
-	r.wantTold(ann, "NodeChildrenChanged /a")
+	r.wantNotified(ann, "NodeChildrenChanged /a")
 	r.do(create("/a/c"))
-	r.wantTold(ann)
+	r.wantNotified(ann)
 }
 
-// In a transaction each op fires what it would alone, at one zxid; a one-shot is spent by the first event that fires it;
-// a parent's list is told of once, behind the last of its children that came or went.
-func TestTransactionsFire(t *testing.T) {
+// Each op of a transaction fires the same events as it would alone, all at one zxid. The first matching event consumes
+// a one-shot watch. NodeChildrenChanged is reported once per parent, after the last change to its children.
+func TestTransactionsFireWatches(t *testing.T) {
 	for _, tt := range []struct {
-		name   string
-		ops    []Op
-		events []string
-		told   map[WatchMode][]string // to a watch at /a
+		name     string
+		ops      []Op
+		events   []string
+		notified map[WatchMode][]string // the events for a watch on /a
 	}{
 		{"a set after a set", []Op{set("/a", "1"), set("/a", "2")},
 			[]string{"NodeDataChanged /a", "NodeDataChanged /a"},
 			map[WatchMode][]string{DataWatch: {"NodeDataChanged /a"}, PersistentWatch: {"NodeDataChanged /a", "NodeDataChanged /a"}}},
-		{"two children come", []Op{create("/a/b"), set("/a", "1"), create("/a/c")},
+		{"two children are created", []Op{create("/a/b"), set("/a", "1"), create("/a/c")},
 			[]string{"NodeCreated /a/b", "NodeDataChanged /a", "NodeCreated /a/c", "NodeChildrenChanged /a"},
 			map[WatchMode][]string{
 				DataWatch: {"NodeDataChanged /a"}, ExistsWatch: {"NodeDataChanged /a"}, ChildrenWatch: {"NodeChildrenChanged /a"},
 				PersistentWatch:     {"NodeDataChanged /a", "NodeChildrenChanged /a"},
 				PersistentRecursive: {"NodeCreated /a/b", "NodeDataChanged /a", "NodeCreated /a/c"},
 			}},
-		{"a child comes and goes", []Op{create("/a/b"), remove("/a/b")},
+		{"a child is created and deleted", []Op{create("/a/b"), remove("/a/b")},
 			[]string{"NodeCreated /a/b", "NodeDeleted /a/b", "NodeChildrenChanged /a"},
 			map[WatchMode][]string{ChildrenWatch: {"NodeChildrenChanged /a"}}},
-		{"it goes and comes back", []Op{remove("/a"), create("/a"), set("/a", "1")},
+		{"the znode is recreated", []Op{remove("/a"), create("/a"), set("/a", "1")},
 			[]string{"NodeDeleted /a", "NodeCreated /a", "NodeChildrenChanged /", "NodeDataChanged /a"},
 			map[WatchMode][]string{
 				DataWatch: {"NodeDeleted /a"}, ExistsWatch: {"NodeDeleted /a"}, ChildrenWatch: {"NodeDeleted /a"},
 				PersistentWatch:     {"NodeDeleted /a", "NodeCreated /a", "NodeDataChanged /a"},
 				PersistentRecursive: {"NodeDeleted /a", "NodeCreated /a", "NodeDataChanged /a"},
 			}},
-		{"it goes with its child, and all comes back",
+		{"the znode and its child are recreated",
 			[]Op{create("/a/b"), remove("/a/b"), remove("/a"), create("/a"), create("/a/b"), create("/a/c")},
 			[]string{
 				"NodeCreated /a/b", "NodeDeleted /a/b", "NodeChildrenChanged /a", "NodeDeleted /a", "NodeCreated /a", "NodeChildrenChanged /",
@@ -177,36 +177,37 @@ func TestTransactionsFire(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t)
 			r.do(create("/a"))
-			for m := range tt.told {
+			for m := range tt.notified {
 				r.open(m.String())
-				r.by(m.String(), watch("/a", m))
+				r.doInSession(m.String(), watch("/a", m))
 			}
 			r.do(tt.ops...)
 			r.wantEvents(tt.events...)
-			for m, want := range tt.told {
-				r.wantTold(r.owner(m.String()), want...)
+			for m, want := range tt.notified {
+				r.wantNotified(r.owner(m.String()), want...)
 			}
 			r.wantCounts()
 		})
 	}
 }
 
-// A transaction that fails fires nothing and spends nothing, though the ops before the last would have.
+// A failed transaction neither fires nor consumes a watch, even if its earlier ops would have.
 func TestFailedTransactionsFireNothing(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.do(create("/a"))
 	for _, m := range []WatchMode{DataWatch, ExistsWatch, ChildrenWatch, PersistentWatch, PersistentRecursive} {
-		r.by("ann", watch("/a", m))
+		r.doInSession("ann", watch("/a", m))
 	}
 	watches := watchesOf(r.sessions, ann)
-	r.refuses(NodeExists, "/", set("/a", "x"), create("/a/b"), remove("/a/b"), remove("/a"), create("/"))
+	r.wantRejected(NodeExists, "/", set("/a", "x"), create("/a/b"), remove("/a/b"), remove("/a"), create("/"))
 	r.wantWatches("ann", watches...)
-	r.do(set("/", "x")) // whose events must not be joined by those of what failed
+	r.do(set("/", "x")) // No events of the failed transaction may leak into this one.
 	r.wantEvents("NodeDataChanged /")
-	r.wantTold(ann)
+	r.wantNotified(ann)
 }
 
+// RemoveWatch removes only the session's own watches with that path and mode, and fails with NoWatch if there are none.
 func TestRemovingWatches(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
@@ -214,106 +215,106 @@ func TestRemovingWatches(t *testing.T) {
 	r.do(create("/a"), create("/a/b"), create("/ab"))
 	for _, p := range []string{"/a", "/a/b", "/ab"} {
 		for _, m := range []WatchMode{DataWatch, ChildrenWatch, PersistentWatch} {
-			r.by("ann", watch(p, m))
+			r.doInSession("ann", watch(p, m))
 		}
 	}
-	r.by("bob", watch("/a", DataWatch))
+	r.doInSession("bob", watch("/a", DataWatch))
 	for _, op := range []Op{unwatch("/a", ExistsWatch), unwatch("/a", PersistentRecursive), unwatch("/", AnyWatch), unwatch("/no", DataWatch)} {
-		if res := r.refusesTo(NoWatch, 0, of("ann", op)); res.Ops[0].Path != op.Path {
-			t.Errorf("it is missed at %s", res.Ops[0].Path)
+		if res := r.wantTxnRejected(NoWatch, 0, sessionTxn("ann", op)); res.Ops[0].Path != op.Path {
+			t.Errorf("NoWatch has the path %s, want %s", res.Ops[0].Path, op.Path)
 		}
 	}
-	r.refusesTo(NoWatch, 0, of("bob", unwatch("/a", PersistentWatch)))
+	r.wantTxnRejected(NoWatch, 0, sessionTxn("bob", unwatch("/a", PersistentWatch)))
 	z := r.Zxid()
-	r.by("ann", unwatch("/a", DataWatch))
+	r.doInSession("ann", unwatch("/a", DataWatch))
 	r.wantEvents()
 	if r.Zxid() != z+1 {
-		t.Errorf("a removal moved the state from zxid %d to %d", z, r.Zxid())
+		t.Errorf("a removal moved the state from zxid %d to %d, want %d", z, r.Zxid(), z+1)
 	}
-	r.refusesTo(NoWatch, 0, of("ann", unwatch("/a", DataWatch)))
-	r.by("ann", unwatch("/a/b", AnyWatch))
+	r.wantTxnRejected(NoWatch, 0, sessionTxn("ann", unwatch("/a", DataWatch)))
+	r.doInSession("ann", unwatch("/a/b", AnyWatch))
 	r.wantWatches("ann", "children /a", "persistent /a", "data /ab", "children /ab", "persistent /ab")
 	r.wantWatches("bob", "data /a")
 	r.wantCounts()
-	r.by("ann", unwatch("/a", PersistentWatch))
+	r.doInSession("ann", unwatch("/a", PersistentWatch))
 	r.do(set("/a", "x"))
-	r.wantTold(ann)
-	r.wantTold(r.owner("bob"), "NodeDataChanged /a")
+	r.wantNotified(ann)
+	r.wantNotified(r.owner("bob"), "NodeDataChanged /a")
 }
 
-// Watches go with their session, and are not told of what goes with it too.
-func TestWatchesGoWithTheirSession(t *testing.T) {
+// The watches of a closing session do not fire for the deletion of its own ephemerals.
+func TestWatchesAreRemovedWithTheirSession(t *testing.T) {
 	r := newRig(t)
 	ann, bob := r.open("ann"), r.open("bob")
-	r.by("ann", fleeting("/a"))
+	r.doInSession("ann", createEphemeral("/a"))
 	for _, m := range []WatchMode{DataWatch, PersistentWatch, PersistentRecursive} {
-		r.by("ann", watch("/a", m))
+		r.doInSession("ann", watch("/a", m))
 	}
-	r.by("ann", watch("/", PersistentRecursive))
-	r.by("bob", watch("/a", ExistsWatch))
-	r.by("bob", watch("/", ChildrenWatch))
+	r.doInSession("ann", watch("/", PersistentRecursive))
+	r.doInSession("bob", watch("/a", ExistsWatch))
+	r.doInSession("bob", watch("/", ChildrenWatch))
 	r.do(CloseSessionOp(key("ann")))
 	r.wantEvents("NodeDeleted /a closed", "NodeChildrenChanged /", "SessionEnded closed")
-	r.wantTold(ann, "SessionEnded closed")
-	r.wantTold(bob, "NodeDeleted /a closed", "NodeChildrenChanged /")
+	r.wantNotified(ann, "SessionEnded closed")
+	r.wantNotified(bob, "NodeDeleted /a closed", "NodeChildrenChanged /")
 	r.wantWatches("bob")
 	if n := r.sessions.NumWatches(); n != 0 {
-		t.Errorf("%d watches are left", n)
+		t.Errorf("%d watches are left, want 0", n)
 	}
 	r.wantCounts()
-	r.by("bob", create("/a"))
-	r.wantTold(ann)
+	r.doInSession("bob", create("/a"))
+	r.wantNotified(ann)
 }
 
-func TestWatchesAreBounded(t *testing.T) {
+func TestWatchesPerSessionAreBounded(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.open("bob")
-	r.by("ann", watch("/", DataWatch))
+	r.doInSession("ann", watch("/", DataWatch))
 	r.usageOf(ann).watches = MaxSessionWatches - 1
-	r.by("ann", watch("/", ChildrenWatch))
-	try := func(name string, op Op) Code { return r.Apply(r.accepted(of(name, op))).Code }
+	r.doInSession("ann", watch("/", ChildrenWatch))
+	try := func(name string, op Op) Code { return r.Apply(r.validated(sessionTxn(name, op))).Code }
 	if got := try("ann", watch("/", PersistentWatch)); got != QuotaExceeded {
-		t.Errorf("a watch more: %s", got)
+		t.Errorf("adding a watch beyond the limit = %s, want QuotaExceeded", got)
 	}
 	if got := try("ann", watch("/", DataWatch)); got != OK {
-		t.Errorf("one that is there: %s", got)
+		t.Errorf("adding an existing watch at the limit = %s, want ok", got)
 	}
 	if got := try("ann", watch("/no", DataWatch)); got != NoNode {
-		t.Errorf("one at nothing: %s", got)
+		t.Errorf("adding a data watch on a missing znode = %s, want NoNode", got)
 	}
 	if got := try("bob", watch("/", PersistentWatch)); got != OK {
-		t.Errorf("another session's: %s", got)
+		t.Errorf("adding a watch in another session = %s, want ok", got)
 	}
-	r.by("ann", unwatch("/", DataWatch))
+	r.doInSession("ann", unwatch("/", DataWatch))
 	if got := try("ann", watch("/", PersistentWatch)); got != OK {
-		t.Errorf("once one is gone: %s", got)
+		t.Errorf("adding a watch after a removal = %s, want ok", got)
 	}
-	r.do(create("/a")) // spends one
+	r.do(create("/a")) // This consumes the children watch.
 	if got := try("ann", watch("/a", DataWatch)); got != OK || r.usageOf(ann).watches != MaxSessionWatches {
-		t.Errorf("once one is spent: %s, %d", got, r.usageOf(ann).watches)
+		t.Errorf("adding a watch after one fired = %s with %d watches, want ok with MaxSessionWatches", got, r.usageOf(ann).watches)
 	}
 }
 
-func TestWatchesOfAllAreBounded(t *testing.T) {
+func TestTotalNumberOfWatchesIsBounded(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
 	s := r.mutableSessions()
 	for i := range Owner(MaxWatches - 1) {
-		treeOf(s.byOwner).Load(&Watch{Mode: PersistentWatch, Owner: 2 + i}) // the other index is not asked
+		treeOf(s.byOwner).Load(&Watch{Mode: PersistentWatch, Owner: 2 + i}) // The limit uses only this index.
 	}
-	if res := r.Apply(of("ann", watch("/", DataWatch))); res.Code != OK {
-		t.Errorf("the last watch that fits: %s", res.Code)
+	if res := r.Apply(sessionTxn("ann", watch("/", DataWatch))); res.Code != OK {
+		t.Errorf("the last watch that fits: %s, want ok", res.Code)
 	}
-	if res := r.Apply(of("ann", watch("/", ChildrenWatch))); res.Code != QuotaExceeded {
-		t.Errorf("a watch more: %s", res.Code)
+	if res := r.Apply(sessionTxn("ann", watch("/", ChildrenWatch))); res.Code != QuotaExceeded {
+		t.Errorf("adding a watch beyond the limit = %s, want QuotaExceeded", res.Code)
 	}
-	if res := r.Apply(of("ann", watch("/", DataWatch))); res.Code != OK {
-		t.Errorf("one that is there: %s", res.Code)
+	if res := r.Apply(sessionTxn("ann", watch("/", DataWatch))); res.Code != OK {
+		t.Errorf("adding an existing watch at the limit = %s, want ok", res.Code)
 	}
 }
 
-// flood does so much that the history forgets all there was, and nothing that anybody here watches.
+// flood evicts all existing records from the history by writing to an unwatched path.
 func flood(t testing.TB, m *Machine) {
 	before := m.Zxid()
 	far := Path{"/flood/" + strings.Repeat("f", LegacyPathBytes-len("/flood/"))}
@@ -327,25 +328,25 @@ func flood(t testing.TB, m *Machine) {
 		}
 	}
 	if floor := m.history.Floor(); floor < before {
-		t.Fatalf("the history is known from %d, before the flood it was %d", floor, before)
+		t.Fatalf("the history's floor is %d after the flood, want at least %d", floor, before)
 	}
 }
 
-// forget has the history begin now, as a recovery does: it costs nothing.
-func forget(m *Machine) {
+// resetHistory empties the history, as a recovery does. It is much faster than flood.
+func resetHistory(m *Machine) {
 	before := m.history
 	m.zxid++
 	m.history.resetTo(m.zxid)
 	m.keepSpent(&before, &Record{Zxid: m.zxid})
 }
 
-// spending is the naive twin of what becomes of one-shot watches: who has set them, and all that ever spent one.
-type spending struct {
+// oneShotModel is a naive model of one-shot watches. It keeps the active ones and every event that consumed one.
+type oneShotModel struct {
 	set   map[Watch]bool
 	spent []SpentWatch
 }
 
-func (s *spending) happened(z Zxid, t EventType, p string) {
+func (s *oneShotModel) addEvent(z Zxid, t EventType, p string) {
 	for w := range s.set {
 		fires := map[WatchMode]string{DataWatch: "created deleted data", ExistsWatch: "created deleted data", ChildrenWatch: "deleted children"}[w.Mode]
 		what := map[EventType]string{NodeCreated: "created", NodeDeleted: "deleted", NodeDataChanged: "data", NodeChildrenChanged: "children"}[t]
@@ -356,8 +357,8 @@ func (s *spending) happened(z Zxid, t EventType, p string) {
 	}
 }
 
-// since is what a session has to be told.
-func (s *spending) since(o Owner, after Zxid) (told []string) {
+// since returns the events that SpentSince must report to a session.
+func (s *oneShotModel) since(o Owner, after Zxid) (notified []string) {
 	var last []SpentWatch
 	for _, w := range s.spent {
 		if w.Owner == o && w.Zxid > after {
@@ -368,20 +369,20 @@ func (s *spending) since(o Owner, after Zxid) (told []string) {
 		return cmp.Or(cmp.Compare(a.Zxid, b.Zxid), strings.Compare(a.Path.String(), b.Path.String()), cmp.Compare(a.Mode, b.Mode))
 	})
 	for _, w := range last {
-		told = append(told, fmt.Sprint(w.Type, w.Path, w.Mode))
+		notified = append(notified, fmt.Sprint(w.Type, w.Path, w.Mode))
 	}
-	return told
+	return notified
 }
 
-// Whatever the history has forgotten, a session that comes back can be told what spent its one-shot watches, as long as it lives and has not heard of
-// it; and every member knows the same.
-func TestWhatSpentAWatchIsNotForgotten(t *testing.T) {
-	met := tally{}
+// The event that consumed a one-shot watch stays available until its session acknowledges it or ends, even after the
+// history has dropped it. All members agree on these events.
+func TestSpentWatchEventsOutliveTheHistory(t *testing.T) {
+	coverage := tally{}
 	property := func(t *rapid.T) {
 		m := NewMachine()
 		m.SetRules(SecondRules)
 		m.Apply(transaction([]Op{create("/a"), create("/b")}))
-		naive := spending{set: map[Watch]bool{}}
+		naive := oneShotModel{set: map[Watch]bool{}}
 		names := map[string]Owner{}
 		for _, name := range []string{"ann", "bob"} {
 			names[name] = m.Apply(transaction([]Op{OpenSessionOp(key(name), 10_000)})).Ops[0].Session.Owner
@@ -397,30 +398,30 @@ func TestWhatSpentAWatchIsNotForgotten(t *testing.T) {
 			switch rapid.IntRange(0, 11).Draw(t, "what") {
 			case 0, 1, 2, 3:
 				mode := rapid.SampledFrom([]WatchMode{DataWatch, ExistsWatch, ChildrenWatch, PersistentWatch}).Draw(t, "mode")
-				if do(of(name, watch(p, mode))) && mode.OneShot() {
+				if do(sessionTxn(name, watch(p, mode))) && mode.OneShot() {
 					naive.set[Watch{path(p), mode, names[name]}] = true
 				}
 			case 4, 5:
 				if do(transaction([]Op{set(p, "x")})) {
-					naive.happened(m.Zxid(), NodeDataChanged, p)
+					naive.addEvent(m.Zxid(), NodeDataChanged, p)
 				}
 			case 6, 7:
 				if p != "/" && do(transaction([]Op{create(p)})) {
-					naive.happened(m.Zxid(), NodeCreated, p)
-					naive.happened(m.Zxid(), NodeChildrenChanged, "/")
+					naive.addEvent(m.Zxid(), NodeCreated, p)
+					naive.addEvent(m.Zxid(), NodeChildrenChanged, "/")
 				}
 			case 8:
 				if p != "/" && do(transaction([]Op{remove(p)})) {
-					naive.happened(m.Zxid(), NodeDeleted, p)
-					naive.happened(m.Zxid(), NodeChildrenChanged, "/")
+					naive.addEvent(m.Zxid(), NodeDeleted, p)
+					naive.addEvent(m.Zxid(), NodeChildrenChanged, "/")
 				}
 			case 9:
-				forget(m)
-				forget(second)
-				met["forgot"]++
+				resetHistory(m)
+				resetHistory(second)
+				coverage["forgot"]++
 			case 10:
 				upTo := Zxid(rapid.Uint64Range(0, uint64(m.Zxid())).Draw(t, "up to"))
-				if do(of(name, HeardOp(upTo))) {
+				if do(sessionTxn(name, HeardOp(upTo))) {
 					naive.spent = slices.DeleteFunc(naive.spent, func(w SpentWatch) bool {
 						return w.Owner == names[name] && w.Zxid <= upTo && w.Zxid <= m.history.Floor()
 					})
@@ -429,7 +430,7 @@ func TestWhatSpentAWatchIsNotForgotten(t *testing.T) {
 				if rapid.Bool().Draw(t, "whether") && do(transaction([]Op{CloseSessionOp(key(name))})) {
 					maps.DeleteFunc(naive.set, func(w Watch, _ bool) bool { return w.Owner == names[name] })
 					delete(names, name)
-					met["closed"]++
+					coverage["closed"]++
 				}
 			}
 			s := m.State()
@@ -441,33 +442,33 @@ func TestWhatSpentAWatchIsNotForgotten(t *testing.T) {
 					got = append(got, fmt.Sprint(e.Type, e.Path, e.Watch))
 				}
 				if want := naive.since(o, after); !slices.Equal(got, want) || !whole {
-					t.Fatalf("after %d of %d, %s is told %q, %t; the twin tells %q", after, s.Zxid, name, got, whole, want)
+					t.Fatalf("after zxid %d of %d, SpentSince(%s) = %q, %t, want %q, true", after, s.Zxid, name, got, whole, want)
 				}
 				for range s.Sessions.Spent(o) {
-					met["kept"]++
+					coverage["kept"]++
 				}
 			}
 			if m.Digest() != second.Digest() {
-				t.Fatal("two members went two ways")
+				t.Fatal("the two machines have different digests")
 			}
 		}
-		if m.sessions.spent.Len() > 0 { // else the bytes are those of any history
+		if m.sessions.spent.Len() > 0 { // Other tests cover snapshots without spent watches.
 			if again := reread(t, m); again.Digest() != m.Digest() || !bytes.Equal(rapidEncode(t, again.State()), rapidEncode(t, second.State())) {
-				t.Fatal("a machine that was restored went another way")
+				t.Fatal("the reloaded machine diverged from the original")
 			}
 		}
 	}
-	met.check(t, property, 20, "forgot", "kept", "closed")
+	coverage.check(t, property, 20, "forgot", "kept", "closed")
 }
 
-// Spent watches that are kept count as watches, so that they are as bounded. Where a session had more of them, it is told that it is not told all.
+// Retained spent watches count towards the session's watch limit. If some are dropped, SpentSince reports an incomplete result.
 func TestSpentWatchesAreBounded(t *testing.T) {
-	r := newRigByNewRules(t)
+	r := newRigWithNewestRules(t)
 	r.do(create("/flood"), create("/a"))
 	ann := r.open("ann")
 	spend := func(round string) {
 		for i := range MaxSessionWatches {
-			r.by("ann", watch(fmt.Sprint("/a/", round, i), ExistsWatch))
+			r.doInSession("ann", watch(fmt.Sprint("/a/", round, i), ExistsWatch))
 		}
 		for i := range MaxSessionWatches {
 			r.do(create(fmt.Sprint("/a/", round, i)))
@@ -477,21 +478,21 @@ func TestSpentWatchesAreBounded(t *testing.T) {
 	flood(t, r.Machine)
 	r.wantCounts()
 	if events, whole := r.State().SpentSince(ann, 0); len(events) != MaxSessionWatches || !whole {
-		t.Errorf("%d are kept, all of them: %t", len(events), whole)
+		t.Errorf("SpentSince() returned %d events, complete = %t, want MaxSessionWatches and true", len(events), whole)
 	}
-	r.refusesTo(QuotaExceeded, 0, of("ann", watch("/a", DataWatch)))
-	r.by("ann", HeardOp(r.Zxid()))
+	r.wantTxnRejected(QuotaExceeded, 0, sessionTxn("ann", watch("/a", DataWatch)))
+	r.doInSession("ann", HeardOp(r.Zxid()))
 	r.wantCounts()
 	spend("two-")
 	spend("three-")
 	flood(t, r.Machine)
 	r.wantCounts()
 	if events, whole := r.State().SpentSince(ann, 0); len(events) != MaxSessionWatches || whole {
-		t.Errorf("%d are kept of twice as many, all of them: %t", len(events), whole)
+		t.Errorf("SpentSince() returned %d events, complete = %t, want MaxSessionWatches and false", len(events), whole)
 	}
-	r.by("ann", HeardOp(r.Zxid()))
-	r.by("ann", watch("/a", DataWatch))
+	r.doInSession("ann", HeardOp(r.Zxid()))
+	r.doInSession("ann", watch("/a", DataWatch))
 	if r.wantCounts(); r.sessions.spent.Len() != 0 {
-		t.Errorf("%d are kept that were heard of", r.sessions.spent.Len())
+		t.Errorf("%d spent watches remain after they were acknowledged, want 0", r.sessions.spent.Len())
 	}
 }
