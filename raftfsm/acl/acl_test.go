@@ -11,20 +11,20 @@ func list(t testing.TB, text string) List {
 	t.Helper()
 	entries, err := Parse(text)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("Parse(%q) failed: %v", text, err)
 	}
 	l, err := NewList(entries)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("NewList(%q) failed: %v", text, err)
 	}
 	return l
 }
 
-func are(t testing.TB, ids ...ID) Who {
+func mustWho(t testing.TB, ids ...ID) Who {
 	t.Helper()
 	w, err := NewWho(ids...)
 	if err != nil || w.Validate() != nil {
-		t.Fatalf("%v: %v, %v", ids, err, w.Validate())
+		t.Fatalf("NewWho(%v) = %v, Validate() = %v, want no errors", ids, err, w.Validate())
 	}
 	return w
 }
@@ -37,26 +37,26 @@ func text(l List) string {
 	return strings.Join(entries, ",")
 }
 
-// The hash is ZooKeeper's own vector (AuthTest.testGenerateDigest). Who knows the password is also who the new hash names.
-func TestZooKeepersDigestsHold(t *testing.T) {
+// The hash is ZooKeeper's test vector (AuthTest.testGenerateDigest). A caller with the password matches both hash formats.
+func TestZooKeeperDigestsAreAccepted(t *testing.T) {
 	id := OldDigestOf("super", "test")
 	if id.String() != "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=" {
-		t.Fatalf("super:test is %s", id)
+		t.Fatalf("the digest of super:test is %s, want ZooKeeper's test vector", id)
 	}
-	who := are(t, DigestOf("super", "test"), id)
+	who := mustWho(t, DigestOf("super", "test"), id)
 	if !list(t, "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa").Allows(who, All) || !list(t, DigestOf("super", "test").String()+":r").Allows(who, Read) {
-		t.Error("an imported ACL does not let its owner in")
+		t.Error("a digest ACL denies the caller with the right password")
 	}
-	if list(t, "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa").Allows(are(t, DigestOf("super", "tesu"), OldDigestOf("super", "tesu")), Read) {
-		t.Error("any password will do")
+	if list(t, "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa").Allows(mustWho(t, DigestOf("super", "tesu"), OldDigestOf("super", "tesu")), Read) {
+		t.Error("a digest ACL allows a caller with the wrong password")
 	}
 	if shown := slices.Collect(who.IDs()); len(shown) != 1 || shown[0] != DigestOf("super", "test") {
-		t.Errorf("shown as %v", shown)
+		t.Errorf("IDs() = %v, want only the digest in the new format", shown)
 	}
 }
 
-// Who is let in by which entry, by the reference: ZooKeeper's schemes, each with somebody it names and somebody that it nearly does.
-func TestWhoIsNamed(t *testing.T) {
+// Each of ZooKeeper's schemes is tested with matching identities and with near misses.
+func TestEntriesMatchIdentities(t *testing.T) {
 	addr := func(s string) ID { return AddrID(netip.MustParseAddr(s)) }
 	bob, subject := DigestOf("bob", "secret"), ID{X509, "CN=bob,O=Example"}
 	for _, tt := range []struct {
@@ -88,19 +88,19 @@ func TestWhoIsNamed(t *testing.T) {
 		{"world:anyone:c", []ID{{Scheme: Super}}, true},
 		{"world:anyone:", []ID{bob}, false},
 	} {
-		if got := list(t, tt.entry).Allows(are(t, tt.who...), Read); got != tt.want {
-			t.Errorf("%s lets %v read: %t", tt.entry, tt.who, got)
+		if got := list(t, tt.entry).Allows(mustWho(t, tt.who...), Read); got != tt.want {
+			t.Errorf("%s: Allows(%v, Read) = %t, want %t", tt.entry, tt.who, got, tt.want)
 		}
 	}
 }
 
-// Any entry that fits grants what it says; together they may grant what none does alone.
+// A caller has the union of the permissions of all matching entries.
 func TestPermissionsAddUp(t *testing.T) {
 	bob := DigestOf("bob", "b")
 	l := list(t, "world:anyone:r,"+bob.String()+":cd")
 	for p, want := range map[Perms][2]bool{Read: {true, true}, Create: {false, true}, Read | Delete: {false, true}, Write: {false, false}, All: {false, false}} {
-		if got := [2]bool{l.Allows("", p), l.Allows(are(t, bob), p)}; got != want {
-			t.Errorf("%s: anybody and bob may: %v", p, got)
+		if got := [2]bool{l.Allows("", p), l.Allows(mustWho(t, bob), p)}; got != want {
+			t.Errorf("Allows(%s) for an anonymous caller and for bob = %v, want %v", p, got, want)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestParse(t *testing.T) {
 		bob + ":crwda,ip:::1:r,ip:::FFFF:1.2.3.4:": bob + ":cdrwa,ip:::1:r,ip:1.2.3.4:",
 	} {
 		if got := text(list(t, in)); got != want {
-			t.Errorf("%s is read as %s", in, got)
+			t.Errorf("%s is parsed as %s, want %s", in, got, want)
 		}
 	}
 	for _, in := range []string{
@@ -129,59 +129,59 @@ func TestParse(t *testing.T) {
 			_, err = NewList(entries)
 		}
 		if err == nil {
-			t.Errorf("%.80q is taken", in)
+			t.Errorf("the invalid ACL %.80q was accepted", in)
 		}
 	}
 }
 
-// auth becomes what somebody has shown, not where they come from, and nothing stands for nobody.
+// The auth scheme expands to the caller's authenticated identities, which exclude its address. It fails if there are none.
 func TestExpand(t *testing.T) {
 	entries, err := Parse("auth::rw,world:anyone:r")
 	if err != nil {
 		t.Fatal(err)
 	}
 	bob, subject, addr := DigestOf("bob", "b"), ID{X509, "CN=bob"}, ID{IP, "10.1.2.3"}
-	all, err := Expand(entries, are(t, addr, bob, OldDigestOf("bob", "b"), subject))
+	all, err := Expand(entries, mustWho(t, addr, bob, OldDigestOf("bob", "b"), subject))
 	if want := []Entry{{bob, Read | Write}, {subject, Read | Write}, {ID{World, Anyone}, Read}}; err != nil || !slices.Equal(all, want) {
-		t.Errorf("expanded to %v, %v", all, err)
+		t.Errorf("Expand() = %v, %v, want %v", all, err, want)
 	}
-	if _, err := Expand(entries, are(t, addr)); err != ErrNobody {
-		t.Errorf("an address is taken for somebody: %v", err)
+	if _, err := Expand(entries, mustWho(t, addr)); err != ErrNobody {
+		t.Errorf("Expand() with only an address = %v, want ErrNobody", err)
 	}
 	if _, err := NewList(entries); err == nil {
-		t.Error("auth is kept")
+		t.Error("NewList() accepted an unexpanded auth entry")
 	}
 }
 
-func TestOneListIsKeptOnce(t *testing.T) {
+func TestListsAreInterned(t *testing.T) {
 	a, b := list(t, "world:anyone:r"), list(t, "world:anyone:r")
 	if a != b || a.IsOpen() || a == list(t, "world:anyone:w") {
-		t.Error("lists that say the same are two, or others are one")
+		t.Error("a read-only list must equal an identical list, and differ from the open and write-only lists")
 	}
 	if l := list(t, "world:anyone:cdrwa"); !l.IsOpen() || l.Encoded() != "" || !l.Allows("", All) {
-		t.Error("what is open to all is a list of its own")
+		t.Error("world:anyone:cdrwa is not represented as the open list")
 	}
 }
 
 func TestMaskedShowsNoHash(t *testing.T) {
 	if got := DigestOf("bob", "b").Masked().String(); got != "digest:bob:x" {
-		t.Errorf("masked, it is %s", got)
+		t.Errorf("Masked() = %s, want digest:bob:x", got)
 	}
 	if id := (ID{X509, "CN=a:b"}); id.Masked() != id {
-		t.Errorf("a certificate is masked")
+		t.Errorf("Masked() changed an x509 identity")
 	}
 }
 
-// Whatever comes: it is read and means the same when it is written again, or it is refused.
+// An accepted list survives a round trip, and no accepted list or caller causes a panic.
 func FuzzDecode(f *testing.F) {
 	f.Add(list(f, "world:anyone:r,ip:10.0.0.0/8:w").Encoded())
-	f.Add(string(are(f, ID{Scheme: Super}, DigestOf("bob", "b"), ID{IP, "::1"})))
+	f.Add(string(mustWho(f, ID{Scheme: Super}, DigestOf("bob", "b"), ID{IP, "::1"})))
 	f.Fuzz(func(t *testing.T, s string) {
 		if l, err := Decode(s); err == nil {
 			if l.Encoded() != s || l != Known(s) || list(t, text(l)) != l {
-				t.Errorf("%q is %s", s, text(l))
+				t.Errorf("%q decodes to %s, which does not survive a round trip", s, text(l))
 			}
-			l.Allows(are(t, ID{IP, "10.1.2.3"}, DigestOf("bob", "b")), All)
+			l.Allows(mustWho(t, ID{IP, "10.1.2.3"}, DigestOf("bob", "b")), All)
 		}
 		if w := Who(s); w.Validate() == nil {
 			list(t, "ip:10.0.0.0/8:r,ip:fd00::/9:r,x509:CN=a:r").Allows(w, All)
@@ -192,11 +192,11 @@ func FuzzDecode(f *testing.F) {
 }
 
 func BenchmarkAllows(b *testing.B) {
-	who := are(b, ID{IP, "10.1.2.3"}, DigestOf("bob", "b"), OldDigestOf("bob", "b"))
+	who := mustWho(b, ID{IP, "10.1.2.3"}, DigestOf("bob", "b"), OldDigestOf("bob", "b"))
 	l := list(b, "world:anyone:r,"+DigestOf("ann", "a").String()+":cdrwa,"+DigestOf("bob", "b").String()+":cdrwa")
 	for b.Loop() {
 		if !l.Allows(who, Write) {
-			b.Fatal("refused")
+			b.Fatal("Allows() = false, want true")
 		}
 	}
 }

@@ -26,12 +26,12 @@ func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 			t.Fatalf("NewList(%s) = %q, %v; want an external list that excludes local names", id, l.Encoded(), err)
 		}
 		if decoded, err := Decode(l.Encoded()); err != nil || decoded != l {
-			t.Errorf("Decode(%s) = %q, %v", id, decoded.Encoded(), err)
+			t.Errorf("Decode(%s) = %q, %v, want the original list", id, decoded.Encoded(), err)
 		}
 		for _, other := range ids {
 			who := callerOf(t, other)
 			if got := l.Allows(who, Read); got != (other == id) || who.Validate() != nil {
-				t.Errorf("an entry for %s allows %s: %t; Validate() = %v", id, other, got, who.Validate())
+				t.Errorf("entry %s: Allows(%s) = %t, Validate() = %v, want a valid caller that matches only its own entry", id, other, got, who.Validate())
 			}
 		}
 		if who := callerOf(t, id); who.Legacy() != "" || (who+local).WithoutExternal() != local {
@@ -46,7 +46,7 @@ func TestInvalidExternalIdentities(t *testing.T) {
 		{Group, "sso:" + strings.Repeat("g", MaxPrefixedNameBytes)},
 	} {
 		if _, err := NewList([]Entry{{id, Read}}); err == nil {
-			t.Errorf("NewList(%q) succeeded", id)
+			t.Errorf("NewList(%q) succeeded, want an error", id)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What Java's X500Principal.getName says of the same bytes (OpenJDK), which is what ZooKeeper has in its ACLs.
+// The expected names come from OpenJDK's X500Principal.getName, which ZooKeeper uses in its ACLs.
 func TestASubjectIsWrittenAsZooKeeperWritesIt(t *testing.T) {
 	for der, want := range map[string]string{
 		"302d310b30090603550406130244453110300e060355040a13074578616d706c65310c300a06035504031303626f62":                                                                                                   `CN=bob,O=Example,C=DE`,
@@ -37,13 +37,13 @@ func TestASubjectIsWrittenAsZooKeeperWritesIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		if id, err := SubjectID(raw); err != nil || id != (ID{X509, want}) {
-			t.Errorf("%s is %q, %v; want %q", der, id.Name, err, want)
+			t.Errorf("SubjectID(%s) = %q, %v, want %q", der, id.Name, err, want)
 		}
 	}
 	for _, der := range []string{"", "00", "3000", "300b3109300706035504030c", "300e310c300a06035504030c03ff6578"} {
 		raw, _ := hex.DecodeString(der)
 		if id, err := SubjectID(raw); err == nil {
-			t.Errorf("%q is %v", der, id)
+			t.Errorf("SubjectID(%q) = %v, want an error", der, id)
 		}
 	}
 }

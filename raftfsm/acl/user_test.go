@@ -22,7 +22,7 @@ func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
 	}
 	l, err := NewList(entries)
 	if decoded, decodeErr := Decode(l.Encoded()); err != nil || decodeErr != nil || decoded != l || !l.NamesUsers() {
-		t.Fatalf("NewList: %v; Decode: %v; NamesUsers: %t", err, decodeErr, l.NamesUsers())
+		t.Fatalf("NewList: %v; Decode: %v; NamesUsers: %t, want a list that names users and survives a round trip", err, decodeErr, l.NamesUsers())
 	}
 	for _, c := range []struct {
 		ids  []ID
@@ -36,7 +36,7 @@ func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
 	} {
 		for p := Read; p <= Admin; p <<= 1 {
 			if got := l.Allows(callerOf(t, c.ids...), p); got != (c.want&p != 0) {
-				t.Errorf("%v has permission %s: %t", c.ids, p, got)
+				t.Errorf("Allows(%v, %s) = %t, want %t", c.ids, p, got, !got)
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func TestInvalidUserAndGroupNamesAreRejected(t *testing.T) {
 		{Group, "a\n"}, {Group, strings.Repeat("g", MaxGroupBytes+1)},
 	} {
 		if _, err := NewList([]Entry{{id, Read}}); err == nil {
-			t.Errorf("%q was accepted", id)
+			t.Errorf("NewList(%q) succeeded, want an error", id)
 		}
 	}
 }
@@ -58,10 +58,10 @@ func TestControlCharactersInStoredDigestsStayReadable(t *testing.T) {
 	entries := []Entry{{DigestOf("a\x1b[2J", "secret"), Read}}
 	l, _ := NewList(entries)
 	if _, err := Decode(l.Encoded()); err != nil || l.IsOpen() {
-		t.Errorf("Decode: %v", err)
+		t.Errorf("Decode() = %v, want a restricted list and no error", err)
 	}
 	if err := CheckNames(entries); err == nil || strings.Contains(err.Error(), "\x1b") {
-		t.Errorf("CheckNames: %q", err)
+		t.Errorf("CheckNames() = %q, want an error without the control character", err)
 	}
 }
 
@@ -78,6 +78,7 @@ func TestWhoUserIsAVerifiedName(t *testing.T) {
 	}
 }
 
+// Legacy drops the user, group and x509 identities. WithoutDigests drops the digests of the selected users.
 func TestReducedIdentities(t *testing.T) {
 	ann, oldAnn, bob, ip := DigestOf("ann", "a"), OldDigestOf("ann", "a"), DigestOf("bob", "b"), ID{IP, "10.0.0.1"}
 	w := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, ann, oldAnn, bob, ip, ID{X509, "CN=ann"})
@@ -95,7 +96,7 @@ func TestWhoIsLimitedInCountAndSize(t *testing.T) {
 	for _, ids := range [][]ID{slices.Repeat([]ID{small}, MaxIDs), slices.Repeat([]ID{large}, MaxWhoBytes/(headBytes+MaxIDBytes))} {
 		full := callerOf(t, ids...)
 		if _, err := NewWho(append(ids, small)...); err == nil || (full+callerOf(t, small)).Validate() == nil {
-			t.Errorf("%d identities were accepted", len(ids)+1)
+			t.Errorf("%d identities were accepted, want an error", len(ids)+1)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestFailureStandsUntilTheTaskSucceeds(t *testing.T) {
+func TestFailureIsListedUntilTheTaskSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		list := NewList()

@@ -38,13 +38,13 @@ func TestPasswordEncodings(t *testing.T) {
 	const password = " pä\u010a\u0a0d🔑 " // In UTF-16, some of its bytes are those of line endings.
 	for name, save := range savedAs {
 		if got, err := certs.ReadPassword(strings.NewReader(save(password+"\n")), "f"); got != password || err != nil {
-			t.Errorf("%s: %q, %v", name, got, err)
+			t.Errorf("%s: ReadPassword() = %q, %v, want %q", name, got, err, password)
 		}
 	}
 	r := strings.NewReader("\uFEFFsecret\r\nrest")
 	certs.ReadPassword(r, "f")
 	if rest, _ := io.ReadAll(r); string(rest) != "rest" {
-		t.Errorf("left %q unread", rest)
+		t.Errorf("ReadPassword() left %q unread, want the second line", rest)
 	}
 	for text, want := range map[string]string{
 		"":                                       "no password",
@@ -54,7 +54,7 @@ func TestPasswordEncodings(t *testing.T) {
 		toUTF16(binary.BigEndian, "secret\n"):    "UTF-16",
 	} {
 		if _, err := certs.ReadPassword(strings.NewReader(text), "f"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.20q: %v, want %q", text, err, want)
+			t.Errorf("ReadPassword(%.20q) = %v, want an error containing %q", text, err, want)
 		}
 	}
 }
@@ -78,15 +78,15 @@ func TestPEMEncodings(t *testing.T) {
 		for otherName, saveOther := range savedAs {
 			set, err := certs.Parse([]byte(save(cert)), []byte(saveOther(key)), []byte(save(cert)+saveOther(other)))
 			if err != nil || len(set.CAs) != 2 {
-				t.Errorf("%s and %s: %v, or a CA is missing", name, otherName, err)
+				t.Errorf("%s and %s: Parse() = %v, want two CAs and no error", name, otherName, err)
 			}
 		}
 		if _, err := certs.ParseAuthority([]byte(save(cert)), []byte(save(key))); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: ParseAuthority() failed: %v", name, err)
 		}
 	}
 	if _, err := certs.Parse(nil, nil, []byte(cert[:100]+"\n"+other)); err == nil || !strings.Contains(err.Error(), "1 of its 2") {
-		t.Errorf("a bundle with a truncated certificate: %v", err)
+		t.Errorf("a bundle with a truncated certificate: %v, want an error about 1 of its 2 certificates", err)
 	}
 	if set, err := certs.Parse(nil, nil, []byte("# "+strings.ReplaceAll(cert, "\n", "\n# ")+"\n"+other)); err != nil || len(set.CAs) != 1 {
 		t.Errorf("a bundle with a certificate that is commented out: %v, or that certificate is trusted", err)
@@ -103,7 +103,7 @@ func TestAnEncryptedKeyIsReported(t *testing.T) {
 		os.WriteFile(files.Cert, []byte(cert), 0o600)
 		os.WriteFile(files.Key, []byte(key), 0o600)
 		if _, err := files.Read(); err == nil || !strings.Contains(err.Error(), files.Key+": the private key is encrypted") {
-			t.Errorf("%.40q: %v", key, err)
+			t.Errorf("Read() with the key %.40q = %v, want an error that says that the key is encrypted", key, err)
 		}
 	}
 }

@@ -15,26 +15,26 @@ import (
 	"holt/tests/testutil"
 )
 
-// folder is where a test keeps a certificate, its key and a CA.
-type folder struct {
+// certDir is a temporary directory with a certificate, its key and a CA.
+type certDir struct {
 	t *testing.T
 	Files
 }
 
-func newFolder(t *testing.T) folder {
+func newCertDir(t *testing.T) certDir {
 	dir := t.TempDir()
-	return folder{t, Files{Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}}
+	return certDir{t, Files{Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}}
 }
 
-func (f folder) write(path string, text []byte) {
+func (f certDir) write(path string, text []byte) {
 	f.t.Helper()
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		f.t.Fatal(err)
 	}
 }
 
-// issue writes a CA and a certificate of it, and gives the latter.
-func (f folder) issue(ca *Authority, of For) (cert, key []byte) {
+// issue writes the CA and a new member certificate with its key, and returns the certificate and the key.
+func (f certDir) issue(ca *Authority, of For) (cert, key []byte) {
 	f.t.Helper()
 	root, _, err := ca.PEM()
 	if err != nil {
@@ -58,28 +58,29 @@ func authority(t *testing.T) *Authority {
 	return ca
 }
 
-// Files that are replaced count once they fit together. Until then what was in them goes on, and the log says so if they stay like that.
+// Replaced files take effect once they match each other and the member. Until then, the old certificate stays in use,
+// and a mismatch that persists is logged once.
 func TestFilesThatChangeAreReadAgain(t *testing.T) { synctest.Test(t, testFilesThatChange) }
 
 func testFilesThatChange(t *testing.T) {
-	f, ca := newFolder(t), authority(t)
+	f, ca := newCertDir(t), authority(t)
 	f.issue(ca, For{Name: "m1", Life: time.Hour})
-	var said testutil.Buffer
-	k, err := Keep(f.Files, func(s *Set) error { return s.FitsMember("m1") }, slog.New(slog.NewTextHandler(&said, nil)))
+	var logged testutil.Buffer
+	k, err := Keep(f.Files, func(s *Set) error { return s.FitsMember("m1") }, slog.New(slog.NewTextHandler(&logged, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	go k.Run(t.Context())
 	synctest.Wait()
-	said.Take()
+	logged.Take()
 	poll := func() {
 		time.Sleep(RereadEvery / 2)
 		synctest.Wait()
 	}
 	first := k.Now()
 	poll()
-	if k.Now() != first || said.String() != "" {
-		t.Errorf("nothing has changed, and it says %s", said.String())
+	if k.Now() != first || logged.String() != "" {
+		t.Errorf("unchanged files caused a reload or a log message: %s", logged.String())
 	}
 	cert, key, err := ca.IssueMember(For{Name: "m1", Life: time.Hour})
 	if err != nil {
@@ -87,26 +88,26 @@ func testFilesThatChange(t *testing.T) {
 	}
 	f.write(f.Cert, cert)
 	poll() // between two writes
-	if k.Now() != first || said.String() != "" {
-		t.Errorf("half of it is there, and it says %s", said.String())
+	if k.Now() != first || logged.String() != "" {
+		t.Errorf("a new certificate without its key immediately caused a reload or a log message: %s", logged.String())
 	}
 	poll()
 	poll()
-	if k.Now() != first || strings.Count(said.String(), "\n") != 1 || !strings.Contains(said.String(), "cannot be used") {
-		t.Errorf("half of it stays, and it says %s", said.String())
+	if k.Now() != first || strings.Count(logged.String(), "\n") != 1 || !strings.Contains(logged.String(), "cannot be used") {
+		t.Errorf("after a lasting mismatch, want the old certificate and one warning; log: %s", logged.String())
 	}
 	f.write(f.Key, key)
 	poll()
 	poll()
-	if k.Now() == first || !k.Now().Cert.Leaf.Equal(mustPair(t, cert, key).Leaf) || !strings.Contains(said.String(), "reloaded the certificates") {
-		t.Errorf("the new one does not count: %s", said.String())
+	if k.Now() == first || !k.Now().Cert.Leaf.Equal(mustPair(t, cert, key).Leaf) || !strings.Contains(logged.String(), "reloaded the certificates") {
+		t.Errorf("the new certificate was not loaded and logged; log: %s", logged.String())
 	}
 	second := k.Now()
 	f.issue(ca, For{Name: "m2", Life: time.Hour})
 	poll()
 	poll()
-	if k.Now() != second || !strings.Contains(said.String(), `not for the member \"m1\"`) {
-		t.Errorf("another member's counts: %s", said.String())
+	if k.Now() != second || !strings.Contains(logged.String(), `not for the member \"m1\"`) {
+		t.Errorf("another member's certificate was not rejected with a warning; log: %s", logged.String())
 	}
 }
 
@@ -119,19 +120,19 @@ func mustPair(t *testing.T, cert, key []byte) tls.Certificate {
 	return pair
 }
 
-// The log tells of a certificate's end before it comes, once a day, and when it is there.
-func TestTheLogTellsOfTheDates(t *testing.T) {
-	f, ca := newFolder(t), authority(t)
+// A certificate that is not yet valid, expires soon or has expired causes a warning, which is repeated once a day.
+func TestValidityWarningsAreLogged(t *testing.T) {
+	f, ca := newCertDir(t), authority(t)
 	f.issue(ca, For{Name: "m1", Life: time.Hour})
-	var said bytes.Buffer
-	k, err := Keep(f.Files, nil, slog.New(slog.NewTextHandler(&said, nil)))
+	var logged bytes.Buffer
+	k, err := Keep(f.Files, nil, slog.New(slog.NewTextHandler(&logged, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	now := time.Now()
 	for _, at := range []struct {
-		now  time.Time
-		says string
+		now     time.Time
+		wantLog string
 	}{
 		{now.Add(-30 * 24 * time.Hour), "not valid yet"},
 		{now, ""},
@@ -141,17 +142,16 @@ func TestTheLogTellsOfTheDates(t *testing.T) {
 		{now.Add(2 * time.Hour), ""},
 		{now.Add(26 * time.Hour), "has expired"},
 	} {
-		said.Reset()
+		logged.Reset()
 		k.warnAboutValidity(at.now)
-		if got := said.String(); (at.says == "") != (got == "") || !strings.Contains(got, at.says) {
-			t.Errorf("at %v it says %q, not %q", at.now, got, at.says)
+		if got := logged.String(); (at.wantLog == "") != (got == "") || !strings.Contains(got, at.wantLog) {
+			t.Errorf("at %v, logged %q, want %q", at.now, got, at.wantLog)
 		}
 	}
 }
 
-// What is wrong with files is said with the name of the file.
-func TestFilesThatCannotBeRead(t *testing.T) {
-	f, ca := newFolder(t), authority(t)
+func TestReadErrorNamesTheInvalidFile(t *testing.T) {
+	f, ca := newCertDir(t), authority(t)
 	cert, _ := f.issue(ca, For{Name: "m1", Life: time.Hour})
 	for _, tt := range []struct {
 		path string
@@ -159,26 +159,26 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 	}{
 		{f.Cert, nil}, {f.Cert, []byte("no PEM")}, {f.Cert, bytes.Repeat([]byte("x"), maxFile+1)}, {f.Key, cert}, {f.CA, []byte("no PEM")}, {f.CA, nil},
 	} {
-		was, err := os.ReadFile(tt.path)
+		original, err := os.ReadFile(tt.path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		f.write(tt.path, tt.text)
 		if _, err := f.Read(); err == nil || !strings.Contains(err.Error(), tt.path) {
-			t.Errorf("%s with %.20q: %v", tt.path, tt.text, err)
+			t.Errorf("Read() with %s containing %.20q = %v, want an error that names the file", tt.path, tt.text, err)
 		}
-		f.write(tt.path, was)
+		f.write(tt.path, original)
 	}
 	if err := os.Remove(f.Key); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := f.Read(); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("without a key: %v", err)
+		t.Errorf("Read() without a key file = %v, want ErrNotExist", err)
 	}
 }
 
-// A certificate is a member's if it has its name, alone or with a domain, and nobody else's.
-func TestTheNameOfAMember(t *testing.T) {
+// A certificate belongs to a member if it contains the member's name, with or without a domain, ignoring case.
+func TestNamesMember(t *testing.T) {
 	cert, key, err := authority(t).IssueMember(For{Name: "m1.example", Hosts: []string{"holt-0.holt.svc", "M2"}, Life: time.Hour})
 	if err != nil {
 		t.Fatal(err)
@@ -188,7 +188,7 @@ func TestTheNameOfAMember(t *testing.T) {
 		"m1": true, "m1.example": true, "holt-0": true, "m2": true, "M1": true, "m": false, "m1.": false, "example": false, "holt": false, "": false,
 	} {
 		if NamesMember(leaf, name) != want {
-			t.Errorf("%q: %t", name, !want)
+			t.Errorf("NamesMember(%q) = %t, want %t", name, !want, want)
 		}
 	}
 }

@@ -17,11 +17,11 @@ func TestAuthorsSurviveEncoding(t *testing.T) {
 		}
 		b := c.Append(nil)
 		if err := decoded.Decode(b); err != nil || len(b) > c.Size() {
-			t.Fatalf("%q: %d bytes, estimated as %d: %v", authors, len(b), c.Size(), err)
+			t.Fatalf("authors %q: encoded %d bytes, Size() = %d, Decode() = %v, want a sufficient size and no error", authors, len(b), c.Size(), err)
 		}
 		for i, want := range authors {
 			if txn := &decoded.Txns[i]; txn.Author != want || txn.NeedsSeventhRules() != (want != "") {
-				t.Errorf("transaction %d of %q has the author %q", i, authors, txn.Author)
+				t.Errorf("transaction %d of %q has the author %q, want %q, and the seventh rules only with an author", i, authors, txn.Author, want)
 			}
 		}
 	}

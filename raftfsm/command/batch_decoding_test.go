@@ -11,30 +11,30 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// several is a batch of so many transactions, as bytes.
-func several(count uint64, txns ...[]byte) []byte {
+// rawBatch encodes a batch that declares count transactions.
+func rawBatch(count uint64, txns ...[]byte) []byte {
 	b := append([]byte{kindBatch}, make([]byte, 9)...)
 	return append(binary.AppendUvarint(b, count), slices.Concat(txns...)...)
 }
 
-// headed is a transaction of a batch: its head, then its ops.
-func headed(flags byte, head []byte, ops ...op) []byte {
-	return slices.Concat([]byte{flags}, head, handMade(1, uint64(len(ops)), ops...)[10:])
+// rawTxn encodes one transaction of a batch: its flags, header and ops.
+func rawTxn(flags byte, head []byte, ops ...op) []byte {
+	return slices.Concat([]byte{flags}, head, rawCommand(1, uint64(len(ops)), ops...)[10:])
 }
 
-// Each refusal stands beside what is accepted, for what only batches hold.
-func TestHandMadeBatches(t *testing.T) {
+// The table pairs valid and invalid encodings of the features that only batches have.
+func TestDecodeValidatesBatches(t *testing.T) {
 	create := op{kind: 1, path: "/a"}
 	check := op{kind: 5, path: "/"}
 	ann, once := make([]byte, 32), make([]byte, 32)
-	one := func(o op) []byte { return several(1, headed(0, nil, o)) }
-	kept := func(o op) []byte { return several(1, headed(txnOnce, once, o)) }
-	watch := op{kind: 8, flags: opSession, path: "/a", rest: about(0, 0, 0, 0, 1)}
-	open := op{kind: 6, flags: opSession, path: "/", rest: about(0, 100, 0, 0, 0)}
-	sealed := op{kind: 6, flags: opSession | opSeal, path: "/", rest: append(about(0, 100, 0, 0, 0), slices.Repeat([]byte{7}, 32)...)}
+	one := func(o op) []byte { return rawBatch(1, rawTxn(0, nil, o)) }
+	idempotent := func(o op) []byte { return rawBatch(1, rawTxn(txnOnce, once, o)) }
+	watch := op{kind: 8, flags: opSession, path: "/a", rest: sessionFields(0, 0, 0, 0, 1)}
+	open := op{kind: 6, flags: opSession, path: "/", rest: sessionFields(0, 100, 0, 0, 0)}
+	sealed := op{kind: 6, flags: opSession | opSeal, path: "/", rest: append(sessionFields(0, 100, 0, 0, 0), slices.Repeat([]byte{7}, 32)...)}
 	many := func(n, ops int) (txns [][]byte) {
 		for range n {
-			txns = append(txns, headed(0, nil, slices.Repeat([]op{check}, ops)...))
+			txns = append(txns, rawTxn(0, nil, slices.Repeat([]op{check}, ops)...))
 		}
 		return txns
 	}
@@ -45,34 +45,34 @@ func TestHandMadeBatches(t *testing.T) {
 		bytes []byte
 	}{
 		{"one transaction", true, one(create)},
-		{"two", true, several(2, headed(0, nil, create, check), headed(0, nil, create))},
-		{"none", false, several(0)},
-		{"fewer than said", false, several(2, headed(0, nil, create))},
-		{"more than said", false, several(1, headed(0, nil, create), headed(0, nil, create))},
-		{"more than memory holds", false, several(math.MaxUint64, headed(0, nil, create))},
-		{"as many as can be", true, several(MaxBatchTxns, many(MaxBatchTxns, 1)...)},
-		{"one more", false, several(MaxBatchTxns+1, many(MaxBatchTxns+1, 1)...)},
-		{"as many ops as can be", true, several(2, many(2, MaxBatchOps/2)...)},
-		{"two ops more", false, several(2, many(2, MaxBatchOps/2+1)...)},
-		{"as much data as can be", true, several(2, headed(0, nil, mib, mib), headed(0, nil, mib, mib))},
-		{"a byte more", false, several(3, headed(0, nil, mib, mib), headed(0, nil, mib, mib), headed(0, nil, op{kind: 1, path: "/a", data: "x"}))},
-		{"a transaction without ops", false, several(2, headed(0, nil, create), headed(0, nil))},
-		{"a malformed one behind another", false, several(2, headed(0, nil, create), headed(0, nil, op{kind: 1, path: "a"}))},
+		{"two", true, rawBatch(2, rawTxn(0, nil, create, check), rawTxn(0, nil, create))},
+		{"none", false, rawBatch(0)},
+		{"fewer than declared", false, rawBatch(2, rawTxn(0, nil, create))},
+		{"more than declared", false, rawBatch(1, rawTxn(0, nil, create), rawTxn(0, nil, create))},
+		{"more than memory holds", false, rawBatch(math.MaxUint64, rawTxn(0, nil, create))},
+		{"as many as the limit allows", true, rawBatch(MaxBatchTxns, many(MaxBatchTxns, 1)...)},
+		{"too many transactions", false, rawBatch(MaxBatchTxns+1, many(MaxBatchTxns+1, 1)...)},
+		{"as many ops as the limit allows", true, rawBatch(2, many(2, MaxBatchOps/2)...)},
+		{"too many ops", false, rawBatch(2, many(2, MaxBatchOps/2+1)...)},
+		{"as much data as the limit allows", true, rawBatch(2, rawTxn(0, nil, mib, mib), rawTxn(0, nil, mib, mib))},
+		{"too much data", false, rawBatch(3, rawTxn(0, nil, mib, mib), rawTxn(0, nil, mib, mib), rawTxn(0, nil, op{kind: 1, path: "/a", data: "x"}))},
+		{"a transaction without ops", false, rawBatch(2, rawTxn(0, nil, create), rawTxn(0, nil))},
+		{"a malformed transaction after a valid one", false, rawBatch(2, rawTxn(0, nil, create), rawTxn(0, nil, op{kind: 1, path: "a"}))},
 
-		{"a session", true, several(1, headed(txnSession, ann, create))},
-		{"a session and a key", true, several(1, headed(txnSession|txnOnce, slices.Concat(ann, once), create))},
-		{"a session without its key", false, several(1, headed(txnSession, nil, create))},
-		{"an unknown flag of a head", false, several(1, headed(txnFlags, nil, create))},
-		{"no head", false, several(1, handMade(1, 1, create)[10:])},
-		{"a create that is kept", true, kept(create)},
-		{"a watch that is kept", false, several(1, headed(txnSession|txnOnce, slices.Concat(ann, once), watch))},
-		{"a watch", true, several(1, headed(txnSession, ann, watch))},
-		{"a reap that is kept", false, kept(op{kind: 16, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
+		{"a session", true, rawBatch(1, rawTxn(txnSession, ann, create))},
+		{"a session and a key", true, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), create))},
+		{"a session without its key", false, rawBatch(1, rawTxn(txnSession, nil, create))},
+		{"an unknown flag of a head", false, rawBatch(1, rawTxn(txnFlags, nil, create))},
+		{"no head", false, rawBatch(1, rawCommand(1, 1, create)[10:])},
+		{"a create with an idempotency key", true, idempotent(create)},
+		{"a watch with an idempotency key", false, rawBatch(1, rawTxn(txnSession|txnOnce, slices.Concat(ann, once), watch))},
+		{"a watch", true, rawBatch(1, rawTxn(txnSession, ann, watch))},
+		{"a reap with an idempotency key", false, idempotent(op{kind: 16, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
 		{"a reap", true, one(op{kind: 16, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
-		{"a sealed id that is kept", true, kept(sealed)},
-		{"a sealed id that is not kept", false, one(sealed)},
-		{"an open session that is not kept", true, one(open)},
-		{"a seal cut short", false, kept(op{kind: 6, flags: opSession | opSeal, path: "/", rest: sealed.rest[:len(sealed.rest)-1]})},
+		{"a sealed id with an idempotency key", true, idempotent(sealed)},
+		{"a sealed id without an idempotency key", false, one(sealed)},
+		{"an open session without an idempotency key", true, one(open)},
+		{"a seal cut short", false, idempotent(op{kind: 6, flags: opSession | opSeal, path: "/", rest: sealed.rest[:len(sealed.rest)-1]})},
 
 		{"parents", true, one(op{kind: 2, flags: opParents, path: "/a/b"})},
 		{"parents of a delete", false, one(op{kind: 4, flags: opParents, path: "/a/b"})},
@@ -82,32 +82,32 @@ func TestHandMadeBatches(t *testing.T) {
 		{"a put that replaces", false, one(op{kind: 2, flags: opReplace, path: "/a"})},
 		{"a load with a ttl", true, one(op{kind: 14, mode: 5, flags: opNumber, path: "/a", rest: []byte{9}})},
 		{"a load with a ttl of 0", false, one(op{kind: 14, mode: 5, flags: opNumber, path: "/a", rest: []byte{0}})},
-		{"a load with a ttl below 0", false, one(op{kind: 14, mode: 5, flags: opNumber, path: "/a", rest: nums(math.MaxUint64)})},
-		{"the longest ttl", true, one(op{kind: 1, mode: 5, flags: opNumber, path: "/a", rest: nums(znode.MaxTTL)})},
-		{"a longer ttl", false, one(op{kind: 1, mode: 5, flags: opNumber, path: "/a", rest: nums(znode.MaxTTL + 1)})},
-		{"a load of an ephemeral", false, several(1, headed(txnSession, ann, op{kind: 14, mode: 1, path: "/a"}))},
-		{"a raise", true, one(op{kind: 15, flags: opNumber, path: "/a", rest: nums(znode.MaxCreated)})},
-		{"a raise too far", false, one(op{kind: 15, flags: opNumber, path: "/a", rest: nums(znode.MaxCreated + 1)})},
-		{"a check of a session", true, one(op{kind: 10, flags: opSession, path: "/", rest: aboutNobody(7, 0, 0, 0, 0)})},
-		{"a check of its own session", true, several(1, headed(txnSession, ann, op{kind: 10, flags: opSession, path: "/", rest: aboutNobody(0, 0, 0, 0, 0)}))},
-		{"a check of its own session without one", false, one(op{kind: 10, flags: opSession, path: "/", rest: aboutNobody(0, 0, 0, 0, 0)})},
-		{"a check of a session that says nothing", false, one(op{kind: 10, path: "/"})},
+		{"a load with a ttl below 0", false, one(op{kind: 14, mode: 5, flags: opNumber, path: "/a", rest: uvarint(math.MaxUint64)})},
+		{"the longest ttl", true, one(op{kind: 1, mode: 5, flags: opNumber, path: "/a", rest: uvarint(znode.MaxTTL)})},
+		{"a longer ttl", false, one(op{kind: 1, mode: 5, flags: opNumber, path: "/a", rest: uvarint(znode.MaxTTL + 1)})},
+		{"a load of an ephemeral", false, rawBatch(1, rawTxn(txnSession, ann, op{kind: 14, mode: 1, path: "/a"}))},
+		{"a raise", true, one(op{kind: 15, flags: opNumber, path: "/a", rest: uvarint(znode.MaxCreated)})},
+		{"a raise too far", false, one(op{kind: 15, flags: opNumber, path: "/a", rest: uvarint(znode.MaxCreated + 1)})},
+		{"a check of a session", true, one(op{kind: 10, flags: opSession, path: "/", rest: keylessSessionFields(7, 0, 0, 0, 0)})},
+		{"a check of its own session", true, rawBatch(1, rawTxn(txnSession, ann, op{kind: 10, flags: opSession, path: "/", rest: keylessSessionFields(0, 0, 0, 0, 0)}))},
+		{"a check of its own session without one", false, one(op{kind: 10, flags: opSession, path: "/", rest: keylessSessionFields(0, 0, 0, 0, 0)})},
+		{"a check of a session without session fields", false, one(op{kind: 10, path: "/"})},
 		{"a get", true, one(op{kind: 11, path: "/"})},
 		{"a get with data", false, one(op{kind: 11, path: "/", data: "x"})},
 		{"children at a version", false, one(op{kind: 12, flags: opIf, path: "/", rest: []byte{1, 2, 3}})},
 		{"exists where absent", false, one(op{kind: 13, flags: opAbsent, path: "/"})},
 	} {
 		if err := new(Command).Decode(tt.bytes); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
 		} else if err != nil {
-			refuses(t, tt.bytes, "%s", tt.name)
+			checkMalformed(t, tt.bytes, "%s", tt.name)
 		}
 	}
 }
 
-func nums(n uint64) []byte { return binary.AppendUvarint(nil, n) }
+func uvarint(n uint64) []byte { return binary.AppendUvarint(nil, n) }
 
-// The largest batch that can be made is within the limit of what is read.
+// A batch that reaches the limits on transactions, ops and data fits in MaxCommandBytes and survives a round trip.
 func TestLargestBatchFits(t *testing.T) {
 	p := znode.MustPath("/" + strings.Repeat("x", znode.LegacyPathBytes-1))
 	tags := slices.Repeat([]znode.Tag{{Version: -1, Czxid: math.MaxUint64}}, znode.MaxTags)
@@ -124,12 +124,12 @@ func TestLargestBatchFits(t *testing.T) {
 	}
 	b := c.Append(nil)
 	if len(b) > MaxCommandBytes || len(b) > c.Size() {
-		t.Errorf("%d bytes, the limit is %d, Size says %d", len(b), MaxCommandBytes, c.Size())
+		t.Errorf("encoded %d bytes, want at most the limit %d and Size() = %d", len(b), MaxCommandBytes, c.Size())
 	}
-	if got := decoded(t, b); !same(got, c) {
-		t.Error("it reads as another")
+	if got := decoded(t, b); !sameCommand(got, c) {
+		t.Error("the decoded command differs from the original")
 	}
 	if len(c.Txns) != MaxBatchTxns || len(b) < 2*MaxBatchBytes {
-		t.Errorf("it is not the largest: %d transactions, %d bytes", len(c.Txns), len(b))
+		t.Errorf("the batch has only %d transactions and %d bytes, want it to reach the limits", len(c.Txns), len(b))
 	}
 }

@@ -13,8 +13,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// everyBatch is a command of transactions with and without a session and a key, with every kind of op that came with batches.
-func everyBatch() *Command {
+// sampleBatch returns transactions with and without a session and an idempotency key. They use every kind of op that
+// was introduced with batches.
+func sampleBatch() *Command {
 	a, ann := znode.MustPath("/a"), key(1)
 	once := &znode.Once{Key: [16]byte{1, 2, 3}, Print: [16]byte{4, 5, 6}}
 	open := znode.OpenSessionOp(key(2), 10_000)
@@ -37,23 +38,23 @@ func everyBatch() *Command {
 
 func TestBatchFormatIsFixed(t *testing.T) {
 	want := golden(t, "testdata/batch-v1.hex")
-	if got := everyBatch().Append(nil); !bytes.Equal(got, want) {
+	if got := sampleBatch().Append(nil); !bytes.Equal(got, want) {
 		t.Errorf("the batch is written as\n%s\nand not as in the golden file\n%s", hex.Dump(got), hex.Dump(want))
 	}
-	if got := decoded(t, want); !reflect.DeepEqual(got, everyBatch()) {
-		t.Errorf("the golden file reads as %+v", got)
+	if got := decoded(t, want); !reflect.DeepEqual(got, sampleBatch()) {
+		t.Errorf("the golden file reads as %+v, want %+v", got, sampleBatch())
 	}
 }
 
-func TestBatchesCutShortOrTooLong(t *testing.T) {
-	b := everyBatch().Append(nil)
-	if n := everyBatch().Size(); len(b) > n {
-		t.Errorf("Size says %d, it is %d bytes", n, len(b))
+func TestTruncatedOrOversizedBatchIsRejected(t *testing.T) {
+	b := sampleBatch().Append(nil)
+	if n := sampleBatch().Size(); len(b) > n {
+		t.Errorf("Size() = %d, want at least the encoded length %d", n, len(b))
 	}
 	for n := range b {
-		refuses(t, b[:n], "a batch cut to %d bytes", n)
+		checkMalformed(t, b[:n], "a batch cut to %d bytes", n)
 	}
-	refuses(t, append(bytes.Clone(b), 0), "a batch and a byte more")
+	checkMalformed(t, append(bytes.Clone(b), 0), "a batch and one extra byte")
 	a := znode.MustPath("/a")
 	of := func(txns, ops, data int) *Command {
 		c := &Command{}
@@ -71,45 +72,44 @@ func TestBatchesCutShortOrTooLong(t *testing.T) {
 		c    *Command
 		ok   bool
 	}{
-		{"as many transactions as can be", of(MaxBatchTxns, 1, 1), true},
-		{"a transaction more", of(MaxBatchTxns+1, 1, 1), false},
-		{"as many ops as can be", of(2, MaxBatchOps/2, 1), true},
-		{"two ops more", of(2, MaxBatchOps/2+1, 1), false},
-		{"as much data as can be", of(4, 1, znode.LegacyTxnBytes/4), true},
+		{"as many transactions as the limit allows", of(MaxBatchTxns, 1, 1), true},
+		{"too many transactions", of(MaxBatchTxns+1, 1, 1), false},
+		{"as many ops as the limit allows", of(2, MaxBatchOps/2, 1), true},
+		{"too many ops", of(2, MaxBatchOps/2+1, 1), false},
+		{"as much data as the limit allows", of(4, 1, znode.LegacyTxnBytes/4), true},
 		{"too much data", of(5, 1, znode.LegacyTxnBytes/4), false},
 	} {
 		if err := tt.c.Validate(); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
 		}
 		if b := tt.c.Append(nil); tt.ok {
 			decoded(t, b)
 		} else {
-			refuses(t, b, "%s", tt.name)
+			checkMalformed(t, b, "%s", tt.name)
 		}
 	}
-	refuses(t, (&Command{Seq: math.MaxUint64, Txns: nil}).appendEmpty(), "no transaction")
+	checkMalformed(t, (&Command{Seq: math.MaxUint64, Txns: nil}).appendEmpty(), "no transaction")
 }
 
-// appendEmpty is a batch of nothing.
+// appendEmpty returns the encoding of a batch without transactions.
 func (c *Command) appendEmpty() []byte {
-	b := everyBatch().Append(nil)[:9]
+	b := sampleBatch().Append(nil)[:9]
 	return append(b, 1, 0)
 }
 
-// Whatever was decoded into a command before, what is decoded now is all there is in it.
-func TestACommandIsDecodedIntoAnUsedOne(t *testing.T) {
+func TestDecodeOverwritesAReusedCommand(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		used := new(Command)
 		for range 4 {
 			c := drawBatch(t)
 			if err := c.Validate(); err != nil {
-				t.Fatalf("drawn is what no log holds: %v", err)
+				t.Fatalf("the generated batch is invalid: %v", err)
 			}
 			if n := len(c.Append(nil)); n > c.Size() {
-				t.Fatalf("Size says %d, it is %d bytes", c.Size(), n)
+				t.Fatalf("Size() = %d, want at least the encoded length %d", c.Size(), n)
 			}
-			if err := used.Decode(c.Append(nil)); err != nil || !same(used, c) {
-				t.Fatalf("%+v reads as %+v, %v", c, used, err)
+			if err := used.Decode(c.Append(nil)); err != nil || !sameCommand(used, c) {
+				t.Fatalf("round trip of %+v = %+v, %v, want the same value", c, used, err)
 			}
 		}
 	})

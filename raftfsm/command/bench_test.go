@@ -7,7 +7,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// typical is the command of one set of 256 bytes at a version.
+// typical returns a command with one conditional set of 256 bytes.
 func typical() *Command {
 	op := znode.SetOp(znode.MustPath("/service-0001/instance-0001"), strings.Repeat("x", 256), znode.Tag{Version: 7, Czxid: 123456})
 	return &Command{Origin: 0x0123456789abcdef, Seq: 123456, Txns: []znode.Txn{txn(op)}}
@@ -35,7 +35,7 @@ func BenchmarkCommandDecode(b *testing.B) {
 	}
 }
 
-// An entry of 64 commands, down to their ops.
+// BenchmarkEntryDecode decodes an entry and all of its 64 commands.
 func BenchmarkEntryDecode(b *testing.B) {
 	e := &Entry{Term: 7, Time: 1_700_000_000_000}
 	for range 64 {

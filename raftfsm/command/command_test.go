@@ -16,7 +16,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// golden reads bytes written in hex, with comments behind #.
+// golden reads a file of hexadecimal bytes, in which # starts a comment.
 func golden(t testing.TB, file string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -30,7 +30,7 @@ func golden(t testing.TB, file string) []byte {
 	}
 	b, err := hex.DecodeString(digits.String())
 	if err != nil {
-		t.Fatalf("%s: %v", file, err)
+		t.Fatalf("decoding %s: %v", file, err)
 	}
 	return b
 }
@@ -68,10 +68,10 @@ func decoded(t testing.TB, b []byte) *Command {
 	return c
 }
 
-func refuses(t *testing.T, b []byte, what string, args ...any) {
+func checkMalformed(t *testing.T, b []byte, what string, args ...any) {
 	t.Helper()
 	if err := new(Command).Decode(b); !errors.Is(err, ErrMalformed) {
-		t.Errorf(what+": %v", append(args, err)...)
+		t.Errorf(what+": Decode() = %v, want ErrMalformed", append(args, err)...)
 	}
 }
 
@@ -81,12 +81,12 @@ func TestCommandFormatIsFixed(t *testing.T) {
 		t.Errorf("the command is written as\n%s\nand not as in the golden file\n%s", hex.Dump(got), hex.Dump(want))
 	}
 	if got := decoded(t, want); !reflect.DeepEqual(got, everyOp()) {
-		t.Errorf("the golden file reads as %+v", got)
+		t.Errorf("the golden file reads as %+v, want %+v", got, everyOp())
 	}
 }
 
-// same says whether two commands are equal; no tags and an empty list of them are.
-func same(a, b *Command) bool {
+// sameCommand reports whether two commands are equal. It treats nil and empty lists of tags as equal.
+func sameCommand(a, b *Command) bool {
 	if a.Origin != b.Origin || a.Seq != b.Seq || len(a.Txns) != len(b.Txns) {
 		return false
 	}
@@ -112,39 +112,39 @@ func sameOp(x, y znode.Op) bool {
 }
 
 func TestCommandRoundTrip(t *testing.T) {
-	used := new(Command) // decoding into a command used before leaves nothing of it
+	used := new(Command) // reused, to check that Decode overwrites every field
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCommand(t)
 		b := c.Append([]byte("before"))
 		if string(b[:6]) != "before" {
-			t.Fatal("Append overwrote what was there")
+			t.Fatal("Append() overwrote the buffer's existing content")
 		}
 		if len(b)-6 > c.Size() {
-			t.Fatalf("Size says %d, it is %d bytes", c.Size(), len(b)-6)
+			t.Fatalf("Size() = %d, want at least the encoded length %d", c.Size(), len(b)-6)
 		}
-		if err := used.Decode(b[6:]); err != nil || !same(used, c) {
-			t.Fatalf("%+v reads as %+v, %v", c, used, err)
+		if err := used.Decode(b[6:]); err != nil || !sameCommand(used, c) {
+			t.Fatalf("round trip of %+v = %+v, %v, want the same value", c, used, err)
 		}
 	})
 }
 
-func TestCommandCutShort(t *testing.T) {
+func TestCommandWithMissingOrExtraBytesIsRejected(t *testing.T) {
 	b := everyOp().Append(nil)
 	for n := range b {
-		refuses(t, b[:n], "cut to %d bytes", n)
+		checkMalformed(t, b[:n], "cut to %d bytes", n)
 	}
-	refuses(t, append(bytes.Clone(b), 0), "a byte more")
-	refuses(t, append(bytes.Clone(b), b...), "twice")
+	checkMalformed(t, append(bytes.Clone(b), 0), "one extra byte")
+	checkMalformed(t, append(bytes.Clone(b), b...), "twice")
 }
 
-// op is one op as bytes.
+// op holds the raw fields of an encoded op.
 type op struct {
 	kind, mode, flags byte
 	path, data        string
 	rest              []byte
 }
 
-func handMade(kind byte, count uint64, ops ...op) []byte {
+func rawCommand(kind byte, count uint64, ops ...op) []byte {
 	b := append([]byte{kind}, make([]byte, 9)...)
 	b = binary.AppendUvarint(b, count)
 	for _, o := range ops {
@@ -154,8 +154,8 @@ func handMade(kind byte, count uint64, ops ...op) []byte {
 	return b
 }
 
-// Each refusal stands beside what is accepted: what is decoded can be applied, whoever sent it.
-func TestHandMadeCommands(t *testing.T) {
+// The table pairs valid and invalid encodings. Decode must accept only commands that are safe to apply.
+func TestDecodeValidatesCommands(t *testing.T) {
 	create := op{kind: 1, path: "/a"}
 	set := func(rest ...byte) op { return op{kind: 3, flags: opIf, path: "/a", rest: rest} }
 	many := func(n int, o op) []op {
@@ -171,66 +171,66 @@ func TestHandMadeCommands(t *testing.T) {
 		ok    bool
 		bytes []byte
 	}{
-		{"a create", true, handMade(1, 1, create)},
-		{"another kind of command", false, handMade(3, 1, create)},
-		{"kind 0", false, handMade(0, 1, create)},
+		{"a create", true, rawCommand(1, 1, create)},
+		{"another kind of command", false, rawCommand(3, 1, create)},
+		{"kind 0", false, rawCommand(0, 1, create)},
 		{"nothing", false, nil},
-		{"no ops", false, handMade(1, 0)},
-		{"ops beyond what was said", false, handMade(1, 1, create, create)},
-		{"fewer ops than said", false, handMade(1, 2, create)},
-		{"as many ops as can be", true, handMade(1, 1024, many(1024, create)...)},
-		{"more ops than in a batch", true, handMade(1, 1025, many(1025, create)...)},
-		{"too many ops", false, handMade(1, znode.MaxTxnWork+1, create)},
-		{"a number of ops that no memory holds", false, handMade(1, math.MaxUint64, create)},
-		{"4 MiB of data", true, handMade(1, 4, many(4, op{kind: 1, path: "/a", data: mib})...)},
-		{"too much data", false, handMade(1, 18, append(many(17, op{kind: 1, path: "/a", data: mib}), op{kind: 1, path: "/a", data: "x"})...)},
-		{"data larger than a znode's", false, handMade(1, 1, op{kind: 1, path: "/a", data: strings.Repeat(mib, 16) + "x"})},
+		{"no ops", false, rawCommand(1, 0)},
+		{"more ops than declared", false, rawCommand(1, 1, create, create)},
+		{"fewer ops than declared", false, rawCommand(1, 2, create)},
+		{"as many ops as the limit allows", true, rawCommand(1, 1024, many(1024, create)...)},
+		{"more ops than in a batch", true, rawCommand(1, 1025, many(1025, create)...)},
+		{"too many ops", false, rawCommand(1, znode.MaxTxnWork+1, create)},
+		{"a number of ops that no memory holds", false, rawCommand(1, math.MaxUint64, create)},
+		{"4 MiB of data", true, rawCommand(1, 4, many(4, op{kind: 1, path: "/a", data: mib})...)},
+		{"too much data", false, rawCommand(1, 18, append(many(17, op{kind: 1, path: "/a", data: mib}), op{kind: 1, path: "/a", data: "x"})...)},
+		{"data larger than a znode's", false, rawCommand(1, 1, op{kind: 1, path: "/a", data: strings.Repeat(mib, 16) + "x"})},
 
-		{"kind of op 0", false, handMade(1, 1, op{path: "/a"})},
-		{"an unknown kind of op", false, handMade(1, 1, op{kind: 17, path: "/a"})},
-		{"a mode without its ttl", false, handMade(1, 1, op{kind: 1, mode: 5, path: "/a"})},
-		{"an unknown mode", false, handMade(1, 1, op{kind: 1, mode: 7, path: "/a"})},
-		{"a sequential mode without its ttl", false, handMade(1, 1, op{kind: 1, mode: 6, path: "/a"})},
-		{"a mode with its ttl", true, handMade(1, 1, op{kind: 1, flags: opNumber, mode: 5, path: "/a", rest: []byte{9}})},
-		{"an unknown mode", false, handMade(1, 1, op{kind: 1, mode: 7, path: "/a"})},
-		{"a sequential create", true, handMade(1, 1, op{kind: 1, mode: 2, path: "/a/"})},
-		{"a sequential set", false, handMade(1, 1, op{kind: 3, mode: 2, path: "/a"})},
-		{"a prefix as a path", false, handMade(1, 1, op{kind: 1, path: "/a/"})},
-		{"a prefix that cannot be", false, handMade(1, 1, op{kind: 1, mode: 2, path: "a"})},
-		{"no path", false, handMade(1, 1, op{kind: 1})},
-		{"a path that cannot be", false, handMade(1, 1, op{kind: 1, path: "/a/../b"})},
-		{"a reserved path", false, handMade(1, 1, op{kind: 1, path: "/holt/x"})},
-		{"the root", true, handMade(1, 1, op{kind: 3, path: "/"})},
+		{"kind of op 0", false, rawCommand(1, 1, op{path: "/a"})},
+		{"an unknown kind of op", false, rawCommand(1, 1, op{kind: 17, path: "/a"})},
+		{"a mode without its ttl", false, rawCommand(1, 1, op{kind: 1, mode: 5, path: "/a"})},
+		{"an unknown mode", false, rawCommand(1, 1, op{kind: 1, mode: 7, path: "/a"})},
+		{"a sequential mode without its ttl", false, rawCommand(1, 1, op{kind: 1, mode: 6, path: "/a"})},
+		{"a mode with its ttl", true, rawCommand(1, 1, op{kind: 1, flags: opNumber, mode: 5, path: "/a", rest: []byte{9}})},
+		{"an unknown mode", false, rawCommand(1, 1, op{kind: 1, mode: 7, path: "/a"})},
+		{"a sequential create", true, rawCommand(1, 1, op{kind: 1, mode: 2, path: "/a/"})},
+		{"a sequential set", false, rawCommand(1, 1, op{kind: 3, mode: 2, path: "/a"})},
+		{"a prefix as a path", false, rawCommand(1, 1, op{kind: 1, path: "/a/"})},
+		{"an invalid prefix", false, rawCommand(1, 1, op{kind: 1, mode: 2, path: "a"})},
+		{"no path", false, rawCommand(1, 1, op{kind: 1})},
+		{"an invalid path", false, rawCommand(1, 1, op{kind: 1, path: "/a/../b"})},
+		{"a reserved path", false, rawCommand(1, 1, op{kind: 1, path: "/holt/x"})},
+		{"the root", true, rawCommand(1, 1, op{kind: 3, path: "/"})},
 
-		{"a tag", true, handMade(1, 1, set(1, 2, 3))},
-		{"a flag for tags without any", false, handMade(1, 1, set(0))},
-		{"a flag for tags and an end", false, handMade(1, 1, set())},
-		{"half a tag", false, handMade(1, 1, set(1, 2))},
-		{"as many tags as can be", true, handMade(1, 1, set(append([]byte{16}, make([]byte, 32)...)...))},
-		{"a tag more", false, handMade(1, 1, set(append([]byte{17}, make([]byte, 34)...)...))},
-		{"a number of eleven bytes", false, handMade(1, 1, set(append(bytes.Repeat([]byte{0x81}, 11), make([]byte, 40)...)...))},
-		{"tags of a create", false, handMade(1, 1, op{kind: 1, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
-		{"tags of a put", false, handMade(1, 1, op{kind: 2, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
-		{"a check of absence", true, handMade(1, 1, op{kind: 5, flags: opAbsent, path: "/a"})},
-		{"a check of absence at a version", false, handMade(1, 1, op{kind: 5, flags: opAbsent | opIf, path: "/a", rest: []byte{1, 2, 3}})},
-		{"a delete of what is absent", false, handMade(1, 1, op{kind: 4, flags: opAbsent, path: "/a"})},
-		{"a number that does not come", false, handMade(1, 1, op{kind: 5, flags: opNumber, path: "/a"})},
-		{"a ttl of a check", false, handMade(1, 1, op{kind: 5, flags: opNumber, path: "/a", rest: []byte{9}})},
-		{"a seal of no session", false, handMade(1, 1, op{kind: 5, flags: opSeal, path: "/a", rest: make([]byte, 32)})},
+		{"a tag", true, rawCommand(1, 1, set(1, 2, 3))},
+		{"a flag for tags without any", false, rawCommand(1, 1, set(0))},
+		{"a flag for tags at the end of the input", false, rawCommand(1, 1, set())},
+		{"half a tag", false, rawCommand(1, 1, set(1, 2))},
+		{"as many tags as the limit allows", true, rawCommand(1, 1, set(append([]byte{16}, make([]byte, 32)...)...))},
+		{"too many tags", false, rawCommand(1, 1, set(append([]byte{17}, make([]byte, 34)...)...))},
+		{"a number of eleven bytes", false, rawCommand(1, 1, set(append(bytes.Repeat([]byte{0x81}, 11), make([]byte, 40)...)...))},
+		{"tags of a create", false, rawCommand(1, 1, op{kind: 1, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
+		{"tags of a put", false, rawCommand(1, 1, op{kind: 2, flags: opIf, path: "/a", rest: []byte{1, 2, 3}})},
+		{"a check of absence", true, rawCommand(1, 1, op{kind: 5, flags: opAbsent, path: "/a"})},
+		{"a check of absence at a version", false, rawCommand(1, 1, op{kind: 5, flags: opAbsent | opIf, path: "/a", rest: []byte{1, 2, 3}})},
+		{"a delete with the absent flag", false, rawCommand(1, 1, op{kind: 4, flags: opAbsent, path: "/a"})},
+		{"a number flag without a number", false, rawCommand(1, 1, op{kind: 5, flags: opNumber, path: "/a"})},
+		{"a ttl of a check", false, rawCommand(1, 1, op{kind: 5, flags: opNumber, path: "/a", rest: []byte{9}})},
+		{"a seal of no session", false, rawCommand(1, 1, op{kind: 5, flags: opSeal, path: "/a", rest: make([]byte, 32)})},
 	} {
 		if err := new(Command).Decode(tt.bytes); (err == nil) != tt.ok || err != nil && !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
-func TestCommandLargerThanAnyIsRefused(t *testing.T) {
-	refuses(t, make([]byte, MaxCommandBytes+1), "zeros")
-	b := handMade(1, 1, op{kind: 1, path: "/a"})
-	refuses(t, append(b, make([]byte, MaxCommandBytes)...), "a command and zeros")
+func TestOversizedCommandIsRejected(t *testing.T) {
+	checkMalformed(t, make([]byte, MaxCommandBytes+1), "zeros")
+	b := rawCommand(1, 1, op{kind: 1, path: "/a"})
+	checkMalformed(t, append(b, make([]byte, MaxCommandBytes)...), "a command and zeros")
 }
 
-// The largest command that can be made is within the limit of what is read.
+// A transaction that reaches all the legacy limits fits in MaxCommandBytes and survives a round trip.
 func TestLargestCommandFits(t *testing.T) {
 	p := znode.MustPath("/" + strings.Repeat("x", znode.LegacyPathBytes-1))
 	tags := make([]znode.Tag, znode.MaxTags)
@@ -243,40 +243,40 @@ func TestLargestCommandFits(t *testing.T) {
 	}
 	b := c.Append(nil)
 	if len(b) > MaxCommandBytes || len(b) > c.Size() {
-		t.Errorf("%d bytes, the limit is %d, Size says %d", len(b), MaxCommandBytes, c.Size())
+		t.Errorf("encoded %d bytes, want at most the limit %d and Size() = %d", len(b), MaxCommandBytes, c.Size())
 	}
-	if got := decoded(t, b); !same(got, c) {
-		t.Error("it reads as another")
+	if got := decoded(t, b); !sameCommand(got, c) {
+		t.Error("the decoded command differs from the original")
 	}
 }
 
-// What is accepted can be written, and reads the same then: every member keeps what the first one understood.
+// An accepted command is valid, survives a round trip, and can be applied without a panic.
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(everyOp().Append(nil))
 	for _, c := range sessionCommands() {
 		f.Add(c.Append(nil))
 	}
-	f.Add(everyBatch().Append(nil))
-	f.Add(handMade(1, 1, op{kind: 1, mode: 2, path: "/a/"}))
+	f.Add(sampleBatch().Append(nil))
+	f.Add(rawCommand(1, 1, op{kind: 1, mode: 2, path: "/a/"}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c := new(Command)
 		if err := c.Decode(b); err != nil {
 			if !errors.Is(err, ErrMalformed) {
-				t.Fatalf("an error that is not about the bytes: %v", err)
+				t.Fatalf("Decode() = %v, want ErrMalformed", err)
 			}
 			return
 		}
 		if err := c.Validate(); err != nil {
-			t.Fatalf("it cannot be applied: %v", err)
+			t.Fatalf("Validate() of a decoded command = %v, want nil", err)
 		}
 		again := c.Append(nil)
 		if len(again) > c.Size() {
-			t.Fatalf("Size says %d, it is %d bytes", c.Size(), len(again))
+			t.Fatalf("Size() = %d, want at least the encoded length %d", c.Size(), len(again))
 		}
-		if !same(decoded(t, again), c) {
-			t.Fatalf("%+v reads as another when written again", c)
+		if !sameCommand(decoded(t, again), c) {
+			t.Fatalf("%+v changed in a round trip", c)
 		}
-		m := znode.NewMachine() // which must not panic, whoever is alive
+		m := znode.NewMachine() // Apply must not panic, whether or not the session exists.
 		for i := range c.Txns {
 			m.Apply(&c.Txns[i])
 			if k := c.Txns[i].Session; k != nil {

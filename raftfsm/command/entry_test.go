@@ -15,10 +15,10 @@ func batch() *Entry {
 	return &Entry{Term: 7, Time: 1000, Commands: [][]byte{[]byte("one"), {}, []byte("three")}}
 }
 
-func refusesEntry(t *testing.T, b []byte, what string, args ...any) {
+func checkMalformedEntry(t *testing.T, b []byte, what string, args ...any) {
 	t.Helper()
 	if err := new(Entry).Decode(b); !errors.Is(err, ErrMalformed) {
-		t.Errorf(what+": %v", append(args, err)...)
+		t.Errorf(what+": Decode() = %v, want ErrMalformed", append(args, err)...)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestEntryFormatIsFixed(t *testing.T) {
 		}
 		var got Entry
 		if err := got.Decode(want); err != nil || !reflect.DeepEqual(&got, tt.entry) {
-			t.Errorf("%s reads as %+v, %v", tt.file, got, err)
+			t.Errorf("%s reads as %+v, %v, want %+v", tt.file, got, err, tt.entry)
 		}
 	}
 }
@@ -50,21 +50,21 @@ func TestEntryRoundTrip(t *testing.T) {
 	for _, e := range []*Entry{full, batch(), {Time: -1}} {
 		b := e.Append([]byte("before"))[6:]
 		if len(b) > e.Size() {
-			t.Errorf("Size says %d, it is %d bytes", e.Size(), len(b))
+			t.Errorf("Size() = %d, want at least the encoded length %d", e.Size(), len(b))
 		}
 		if err := used.Decode(b); err != nil || used.Term != e.Term || used.Time != e.Time || len(used.Commands) != len(e.Commands) {
-			t.Fatalf("%+v reads as %+v, %v", e, used, err)
+			t.Fatalf("round trip of %+v = %+v, %v, want the same value", e, used, err)
 		}
 		for i := range e.Commands {
 			if !bytes.Equal(used.Commands[i], e.Commands[i]) {
-				t.Errorf("command %d reads as %q", i, used.Commands[i])
+				t.Errorf("command %d reads as %q, want %q", i, used.Commands[i], e.Commands[i])
 			}
 		}
 	}
 }
 
-// Commands are parts of the entry's bytes; appending to one must not write over the next.
-func TestCommandsOfAnEntryAreApart(t *testing.T) {
+// Decoded commands are slices of the entry's buffer.
+func TestAppendingToACommandDoesNotChangeItsEntry(t *testing.T) {
 	b := batch().Append(nil)
 	var e Entry
 	if err := e.Decode(b); err != nil {
@@ -82,19 +82,19 @@ func TestDamagedEntryIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for n := range b {
-		refusesEntry(t, b[:n], "cut to %d bytes", n)
+		checkMalformedEntry(t, b[:n], "cut to %d bytes", n)
 		if CheckEntry(b[:n]) == nil {
-			t.Errorf("cut to %d bytes it passes for whole", n)
+			t.Errorf("CheckEntry() accepted an entry truncated to %d bytes", n)
 		}
 	}
-	refusesEntry(t, append(bytes.Clone(b), 0), "a byte more")
+	checkMalformedEntry(t, append(bytes.Clone(b), 0), "one extra byte")
 	for i := range b {
 		for bit := range 8 {
 			damaged := bytes.Clone(b)
 			damaged[i] ^= 1 << bit
-			refusesEntry(t, damaged, "byte %d, bit %d", i, bit)
+			checkMalformedEntry(t, damaged, "byte %d, bit %d", i, bit)
 			if CheckEntry(damaged) == nil {
-				t.Errorf("with byte %d, bit %d changed it passes for whole", i, bit)
+				t.Errorf("CheckEntry() accepted an entry with byte %d, bit %d flipped", i, bit)
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func sealed(content []byte) []byte {
 	return b
 }
 
-func TestHandMadeEntries(t *testing.T) {
+func TestDecodeValidatesEntries(t *testing.T) {
 	commands := func(n uint64, present int) []byte {
 		return sealed(append(binary.AppendUvarint([]byte{1, 1}, n), make([]byte, present)...))
 	}
@@ -117,24 +117,24 @@ func TestHandMadeEntries(t *testing.T) {
 		bytes []byte
 	}{
 		{"an epoch", true, commands(0, 0)},
-		{"as many commands as can be", true, commands(256, 256)},
-		{"a command more", false, commands(257, 257)},
+		{"as many commands as the limit allows", true, commands(256, 256)},
+		{"too many commands", false, commands(257, 257)},
 		{"a number of commands that no memory holds", false, commands(math.MaxUint64, 9)},
-		{"fewer commands than said", false, commands(2, 1)},
-		{"more commands than said", false, commands(1, 2)},
+		{"fewer commands than declared", false, commands(2, 1)},
+		{"more commands than declared", false, commands(1, 2)},
 		{"a command longer than the entry", false, sealed([]byte{1, 1, 1, 5, 'x'})},
-		{"a length beyond all", false, sealed(binary.AppendUvarint([]byte{1, 1, 1}, math.MaxUint64))},
+		{"a length of MaxUint64", false, sealed(binary.AppendUvarint([]byte{1, 1, 1}, math.MaxUint64))},
 		{"no content", false, sealed(nil)},
 		{"a term of eleven bytes", false, sealed(append(bytes.Repeat([]byte{0x80}, 11), 1, 0))},
 		{"another version", false, append([]byte{2}, commands(0, 0)[1:]...)},
 	} {
 		if err := new(Entry).Decode(tt.bytes); (err == nil) != tt.ok || err != nil && !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: got error %v, want valid = %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
-// The checksum is put right, or nothing but Append's own bytes would get past it.
+// An accepted entry survives a round trip. Each input gets a correct checksum, so that it reaches the rest of the decoder.
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add(batch().Append(nil)[headBytes:])
 	f.Add((&Entry{Term: 1, Time: -1}).Append(nil)[headBytes:])
@@ -142,16 +142,16 @@ func FuzzDecodeEntry(f *testing.F) {
 		var e, again Entry
 		if err := e.Decode(sealed(content)); err != nil {
 			if !errors.Is(err, ErrMalformed) {
-				t.Fatalf("an error that is not about the bytes: %v", err)
+				t.Fatalf("Decode() = %v, want ErrMalformed", err)
 			}
 			return
 		}
 		b := e.Append(nil)
 		if len(b) > e.Size() {
-			t.Fatalf("Size says %d, it is %d bytes", e.Size(), len(b))
+			t.Fatalf("Size() = %d, want at least the encoded length %d", e.Size(), len(b))
 		}
 		if err := again.Decode(b); err != nil || !reflect.DeepEqual(e, again) {
-			t.Fatalf("%+v reads as %+v, %v", e, again, err)
+			t.Fatalf("round trip of %+v = %+v, %v, want the same value", e, again, err)
 		}
 	})
 }

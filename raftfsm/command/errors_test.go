@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// NotDone and MayRetry classify errors by whether the write was certainly not applied, and whether a retry can help.
 func TestNotDone(t *testing.T) {
 	for _, tt := range []struct {
 		err     error
@@ -18,10 +19,10 @@ func TestNotDone(t *testing.T) {
 		{context.DeadlineExceeded, false}, {nil, false},
 	} {
 		if NotDone(tt.err) != tt.notDone {
-			t.Errorf("%v: certain not to be done: %v", tt.err, !tt.notDone)
+			t.Errorf("NotDone(%v) = %v, want %v", tt.err, !tt.notDone, tt.notDone)
 		}
 		if again := tt.notDone && !errors.Is(tt.err, ErrShuttingDown) && !errors.Is(tt.err, ErrDiskFull); MayRetry(tt.err) != again {
-			t.Errorf("%v: worth another try: %v", tt.err, !again)
+			t.Errorf("MayRetry(%v) = %v, want %v", tt.err, !again, again)
 		}
 	}
 }

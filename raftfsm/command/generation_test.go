@@ -7,7 +7,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestGenerationsNullDataAndPreservedStatsInTheLog(t *testing.T) {
+func TestGenerationsNullDataAndPreservedStatsRoundTrip(t *testing.T) {
 	load := znode.LoadOp(znode.MustPath("/a"), "", znode.Container, 0, true)
 	load.Type = znode.MappingType
 	load.Null, load.Preserved = true, &znode.Preserved{Version: 1, Aversion: 2, Ctime: 3 << 40, Mtime: znode.MaxPreserved}
@@ -20,7 +20,7 @@ func TestGenerationsNullDataAndPreservedStatsInTheLog(t *testing.T) {
 		want := Command{Txns: []znode.Txn{txn}}
 		b := want.Append(nil)
 		if err := got.Decode(b); err != nil || !reflect.DeepEqual(got, want) || len(b) > want.Size() {
-			t.Errorf("%+v is decoded as %+v: %v", want, got, err)
+			t.Errorf("round trip of %+v = %+v, %v, want the same value, encoded within Size()", want, got, err)
 		}
 		if got.Decode(b[:len(b)-1]) == nil {
 			t.Errorf("a truncated %s is accepted", txn.Ops[0].Kind)

@@ -12,7 +12,7 @@ func TestTheLoginOfASessionSurvivesTheLog(t *testing.T) {
 		b := c.Append(nil)
 		var decoded Command
 		if err := decoded.Decode(b); err != nil || *decoded.Txns[0].Ops[0].Session != *c.Txns[0].Ops[0].Session || len(b) > c.Size() {
-			t.Errorf("Decode() of the login %+v = %+v, %v", login, decoded.Txns, err)
+			t.Errorf("Decode() of the login %+v = %+v, %v, want the same login", login, decoded.Txns, err)
 		}
 		if decoded.Decode(b[:len(b)-1]) == nil {
 			t.Errorf("Decode() accepted the truncated login %+v", login)

@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// drawCommand draws any command of one transaction that its constructors can make.
+// drawCommand draws a valid command with one transaction.
 func drawCommand(t *rapid.T) *Command {
 	c := &Command{Origin: Origin(rapid.Uint64().Draw(t, "origin")), Seq: rapid.Uint64().Draw(t, "seq"), Txns: make([]znode.Txn, 1)}
 	if rapid.Bool().Draw(t, "about sessions") {
@@ -25,7 +25,7 @@ func drawCommand(t *rapid.T) *Command {
 	return c
 }
 
-// drawBatch draws a command of several transactions, some of them to be carried out once.
+// drawBatch draws a command of up to four transactions, some of which have idempotency keys.
 func drawBatch(t *rapid.T) *Command {
 	c := drawCommand(t)
 	for range rapid.IntRange(0, 3).Draw(t, "more") {
@@ -36,7 +36,7 @@ func drawBatch(t *rapid.T) *Command {
 		never := slices.ContainsFunc(txn.Ops, func(op znode.Op) bool {
 			return op.Kind == znode.AddWatch || op.Kind == znode.RemoveWatch || op.Kind == znode.Reap
 		})
-		if never || rapid.Bool().Draw(t, "as often as it comes") {
+		if never || rapid.Bool().Draw(t, "no idempotency key") {
 			continue
 		}
 		txn.Once = znode.NewOnce(rapid.String().Draw(t, "key"), txn)
@@ -47,7 +47,7 @@ func drawBatch(t *rapid.T) *Command {
 	return c
 }
 
-// drawOp draws an op of a transaction of a session, or of none.
+// drawOp draws an op. It can be ephemeral only if session is true.
 func drawOp(t *rapid.T, session bool) znode.Op {
 	p := rapid.Map(rapid.StringMatching(`(/[a-c]{1,3}é?){1,4}`), znode.MustPath).Draw(t, "path")
 	data := string(rapid.SliceOf(rapid.Byte()).Draw(t, "data"))
@@ -57,7 +57,7 @@ func drawOp(t *rapid.T, session bool) znode.Op {
 	tags := rapid.SliceOfN(tag, 0, znode.MaxTags)
 	switch rapid.IntRange(0, 13).Draw(t, "kind") {
 	case 0, 1, 2:
-		return drawMaking(t, p, data, session)
+		return drawCreateOrPut(t, p, data, session)
 	case 3:
 		return znode.SetOp(p, data, tags.Draw(t, "tags")...)
 	case 4:
@@ -70,7 +70,7 @@ func drawOp(t *rapid.T, session bool) znode.Op {
 		return rapid.SampledFrom([]znode.Op{znode.GetOp(p), znode.ChildrenOp(p), znode.ExistsOp(p)}).Draw(t, "read")
 	case 8:
 		op := znode.CheckSessionOp(znode.Owner(rapid.Uint64Min(1).Draw(t, "owner")))
-		op.Path = znode.Root // as it is read
+		op.Path = znode.Root // Decode sets this path.
 		return op
 	case 9:
 		mode, ttl := drawMode(t, []znode.Mode{znode.Persistent, znode.Container, znode.PersistentWithTTL})
@@ -89,7 +89,7 @@ func drawOp(t *rapid.T, session bool) znode.Op {
 	return znode.CheckAbsentOp(p)
 }
 
-func drawMaking(t *rapid.T, p znode.Path, data string, session bool) znode.Op {
+func drawCreateOrPut(t *rapid.T, p znode.Path, data string, session bool) znode.Op {
 	modes := []znode.Mode{znode.Persistent, znode.PersistentSequential, znode.Container, znode.PersistentWithTTL, znode.PersistentSequentialWithTTL}
 	if session {
 		modes = append(modes, znode.Ephemeral, znode.EphemeralSequential)

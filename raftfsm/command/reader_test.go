@@ -2,13 +2,12 @@ package command
 
 import "testing"
 
-// Once something is missing, nothing is made of the rest.
-func TestReaderStaysBad(t *testing.T) {
+func TestReaderErrorIsSticky(t *testing.T) {
 	r := reader{b: []byte{3, 2, 1}}
 	if n := r.uint64(); n != 0 || !r.bad {
-		t.Errorf("eight bytes of three are %d", n)
+		t.Errorf("uint64() of three bytes = %d, want 0 and a failed reader", n)
 	}
 	if r.byte() != 0 || r.num() != 0 || r.str() != "" || r.bytes() != nil || r.end() == nil {
-		t.Error("it goes on as if nothing were missing")
+		t.Error("after a failed read, the reader returned data or reported no error")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// steps has one of each kind, as they go into the log.
+// steps returns restore steps of every kind.
 func steps() []RestoreStep {
 	id := RestoreID{1, 2, 3, 15: 16}
 	return []RestoreStep{
@@ -21,29 +21,29 @@ func steps() []RestoreStep {
 	}
 }
 
-func TestStepsOfARestoreComeBackAsTheyWere(t *testing.T) {
+func TestRestoreStepRoundTrip(t *testing.T) {
 	for _, s := range steps() {
 		c := &Command{Origin: 7, Seq: 300, Restore: &s}
 		if err := c.Validate(); err != nil {
-			t.Fatalf("%+v: %v", s, err)
+			t.Fatalf("Validate(%+v) failed: %v", s, err)
 		}
 		b := c.Append(nil)
 		if len(b) > c.Size() {
-			t.Errorf("%+v: %d bytes, Size says %d", s, len(b), c.Size())
+			t.Errorf("%+v: encoded %d bytes, want at most Size() = %d", s, len(b), c.Size())
 		}
 		var got Command
 		if err := got.Decode(b); err != nil {
-			t.Fatalf("%+v: %v", s, err)
+			t.Fatalf("decoding %+v failed: %v", s, err)
 		}
 		if *got.Restore != s || got.Origin != 7 || got.Seq != 300 || len(got.Txns) != 0 {
-			t.Errorf("%+v came back as %+v of %d/%d", s, got.Restore, got.Origin, got.Seq)
+			t.Errorf("%+v is decoded as %+v with origin %d and sequence %d, want the same step, 7 and 300", s, got.Restore, got.Origin, got.Seq)
 		}
 		if got.Grows() != (s.Kind == RestorePiece) {
-			t.Errorf("%+v: Grows is %t", s, got.Grows())
+			t.Errorf("%+v: Grows is %t, want true only for a piece", s, got.Grows())
 		}
 		for i := range b {
 			if err := got.Decode(b[:i]); !errors.Is(err, ErrMalformed) {
-				t.Errorf("%+v, its first %d bytes: %v", s, i, err)
+				t.Errorf("%+v, its first %d bytes: %v, want ErrMalformed", s, i, err)
 			}
 		}
 		if got.Release(); got.Restore != nil {
@@ -52,8 +52,7 @@ func TestStepsOfARestoreComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
-// A transaction after a step must not find the step in the command it is decoded into.
-func TestAStepLeavesNothingForTheNextCommand(t *testing.T) {
+func TestDecodeClearsThePreviousRestoreStep(t *testing.T) {
 	var c Command
 	if err := c.Decode((&Command{Restore: &steps()[1]}).Append(nil)); err != nil {
 		t.Fatal(err)
@@ -62,14 +61,14 @@ func TestAStepLeavesNothingForTheNextCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Restore != nil || len(c.Txns) != 1 {
-		t.Errorf("step %+v, %d transactions", c.Restore, len(c.Txns))
+		t.Errorf("decoded step %+v and %d transactions, want no step and 1 transaction", c.Restore, len(c.Txns))
 	}
 }
 
-func TestStepsThatCannotBe(t *testing.T) {
+func TestInvalidRestoreStepsAreRejected(t *testing.T) {
 	for what, s := range map[string]RestoreStep{
 		"no kind":                   {},
-		"a kind of later":           {Kind: restoreKinds},
+		"an unknown kind":           {Kind: restoreKinds},
 		"a piece without bytes":     {Kind: RestorePiece},
 		"a piece that is too large": {Kind: RestorePiece, Data: strings.Repeat("x", MaxPieceBytes+1)},
 		"a beginning with bytes":    {Kind: RestoreBegin, Data: "x"},
@@ -79,23 +78,23 @@ func TestStepsThatCannotBe(t *testing.T) {
 	} {
 		c := &Command{Restore: &s}
 		if c.Validate() == nil {
-			t.Errorf("%s is valid", what)
+			t.Errorf("%s: Validate() = nil, want an error", what)
 		}
 		var got Command
 		if err := got.Decode(c.Append(nil)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Decode() = %v, want ErrMalformed", what, err)
 		}
 	}
 	b := (&Command{Restore: &steps()[0]}).Append(nil)
 	b[bytes.IndexByte(b, byte(RestoreBegin))+1] = 2
 	var got Command
 	if err := got.Decode(b); !errors.Is(err, ErrMalformed) {
-		t.Errorf("a flag of later: %v", err)
+		t.Errorf("Decode() with an unknown flag = %v, want ErrMalformed", err)
 	}
 }
 
-// What is in a log stays readable: these bytes never change.
-func TestStepsOfARestoreAreWrittenAsEver(t *testing.T) {
+// Existing logs must stay readable, so these bytes must never change.
+func TestRestoreStepFormatIsFixed(t *testing.T) {
 	var lines strings.Builder
 	for _, s := range steps() {
 		lines.WriteString(hex.EncodeToString((&Command{Origin: 0x0123456789abcdef, Seq: 300, Restore: &s}).Append(nil)) + "\n")
@@ -105,6 +104,6 @@ func TestStepsOfARestoreAreWrittenAsEver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if lines.String() != string(want) {
-		t.Errorf("steps are written as\n%s\nand were written as\n%s", lines.String(), want)
+		t.Errorf("the steps are encoded as\n%s\nwant\n%s", lines.String(), want)
 	}
 }

@@ -27,7 +27,7 @@ func TestAffectedSessionsFindsEveryChangeOfALease(t *testing.T) {
 	}
 	for _, b := range [][]byte{nil, {255}, {kindRestore}} {
 		if _, ok := AffectedSessions(b); ok {
-			t.Errorf("AffectedSessions(%v) rules out sessions", b)
+			t.Errorf("AffectedSessions(%v) reported ok, want false because any session may be affected", b)
 		}
 	}
 }

@@ -16,6 +16,6 @@ func TestTheRecordInTheDesign(t *testing.T) {
 	b, _ := makeRecord(nil, position{at: 4096, sum: 0x01020304}, []*raft.Log{entry})
 	got := b[:recordHead+entryHead+len(entry.Data)]
 	if want := tour.Hex(t, "../../docs/design/format-journal.md", "record"); !bytes.Equal(got, want) {
-		t.Errorf("it is % x, not % x", got, want)
+		t.Errorf("the record is encoded as % x, want % x", got, want)
 	}
 }

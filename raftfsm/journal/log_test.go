@@ -14,15 +14,15 @@ import (
 	"holt/raftfsm/journal/journaltest"
 )
 
-// below is a store behind a journal. What it is asked to do may be held up, or fail.
-type below struct {
+// backingStore is the store to which a journal flushes. Tests can intercept its changes or make them fail.
+type backingStore struct {
 	*raft.InmemStore
-	err      error       // of the next changes, nil: they are made
-	onStore  func(n int) // called with how many entries are stored, before they are; nil: nobody
-	onDelete func()      // called before a deletion; nil: nobody
+	err      error       // if not nil, every change fails with this error
+	onStore  func(n int) // optional; called with the number of entries before they are stored
+	onDelete func()      // optional; called before a deletion
 }
 
-func (b *below) StoreLogs(entries []*raft.Log) error {
+func (b *backingStore) StoreLogs(entries []*raft.Log) error {
 	if b.onStore != nil {
 		b.onStore(len(entries))
 	}
@@ -32,7 +32,7 @@ func (b *below) StoreLogs(entries []*raft.Log) error {
 	return b.InmemStore.StoreLogs(entries)
 }
 
-func (b *below) DeleteRange(lo, hi uint64) error {
+func (b *backingStore) DeleteRange(lo, hi uint64) error {
 	if b.onDelete != nil {
 		b.onDelete()
 	}
@@ -42,35 +42,35 @@ func (b *below) DeleteRange(lo, hi uint64) error {
 	return b.InmemStore.DeleteRange(lo, hi)
 }
 
-// desk is what a log in these tests stands on.
-type desk struct {
-	file   journaltest.File
-	below  below
-	failed []error
+// fixture holds a log's file, its backing store and the failures that it has reported.
+type fixture struct {
+	file         journaltest.File
+	backingStore backingStore
+	failed       []error
 }
 
-func newDesk(t *testing.T) *desk {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	d := &desk{below: below{InmemStore: raft.NewInmemStore()}}
+	d := &fixture{backingStore: backingStore{InmemStore: raft.NewInmemStore()}}
 	must(t, Make(&d.file, [IDBytes]byte{1}, simCapacity))
 	return d
 }
 
-func (d *desk) config() Config {
+func (d *fixture) config() Config {
 	return Config{
-		File: &d.file, ID: [IDBytes]byte{1}, Below: &d.below, Passing: func(err error) bool { return errors.Is(err, errFull) },
+		File: &d.file, ID: [IDBytes]byte{1}, Below: &d.backingStore, Passing: func(err error) bool { return errors.Is(err, errFull) },
 		Failed: func(err error) { d.failed = append(d.failed, err) },
 	}
 }
 
-func (d *desk) open(t *testing.T) *Log {
+func (d *fixture) open(t *testing.T) *Log {
 	t.Helper()
 	l, err := Open(d.config())
 	must(t, err)
 	return l
 }
 
-// kill ends the process that l is in.
+// kill stops l without flushing it, as if its process had been killed.
 func kill(l *Log) {
 	close(l.stop)
 	<-l.ended
@@ -83,16 +83,16 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// run gives entries from one index to another.
-func run(from, to uint64) (entries []*raft.Log) {
+// entryRange returns the entries with the indexes from through to.
+func entryRange(from, to uint64) (entries []*raft.Log) {
 	for i := from; i <= to; i++ {
 		entries = append(entries, &raft.Log{Index: i, Term: simTerm, Data: fmt.Append(nil, i)})
 	}
 	return entries
 }
 
-// has says whether the log holds exactly the entries from one index to another, as run makes them.
-func has(l raft.LogStore, from, to uint64) error {
+// checkEntries returns an error unless the log contains exactly entryRange(from, to).
+func checkEntries(l raft.LogStore, from, to uint64) error {
 	first, err1 := l.FirstIndex()
 	last, err2 := l.LastIndex()
 	if err := errors.Join(err1, err2); err != nil || first != from || last != to {
@@ -101,7 +101,7 @@ func has(l raft.LogStore, from, to uint64) error {
 	for i := from; i <= to; i++ {
 		var e raft.Log
 		if err := l.GetLog(i, &e); err != nil || e.Index != i || string(e.Data) != fmt.Sprint(i) {
-			return fmt.Errorf("entry %d: %v, %q, %v", i, e.Index, e.Data, err)
+			return fmt.Errorf("GetLog(%d) = index %v, data %q, %v, want the stored entry", i, e.Index, e.Data, err)
 		}
 	}
 	return nil
@@ -109,7 +109,7 @@ func has(l raft.LogStore, from, to uint64) error {
 
 func TestAnEntryKeepsAllItsFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		want := []*raft.Log{
 			{Index: 9, Term: 3, Type: raft.LogConfiguration, Data: []byte("d"), Extensions: []byte("ext"), AppendedAt: time.Unix(5, 7)},
 			{Index: 10, Term: 4, Type: raft.LogNoop},
@@ -125,27 +125,27 @@ func TestAnEntryKeepsAllItsFields(t *testing.T) {
 				t.Errorf("appended at %v, want %v", e.AppendedAt, w.AppendedAt)
 			}
 			if e.AppendedAt = w.AppendedAt; fmt.Sprint(e) != fmt.Sprint(*w) {
-				t.Errorf("%+v, want %+v", e, *w)
+				t.Errorf("GetLog() = %+v, want %+v", e, *w)
 			}
 		}
 		must(t, l.Close())
 	})
 }
 
-// One byte is another, anywhere in what a member that ended in order has left.
+// After a clean shutdown, one random bit of the file is flipped. Open must report the damage or recover every entry.
 func TestAFlippedByteNeverShortensTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		refused, mended := 0, 0
+		refused, harmless := 0, 0
 		rng := rand.New(rand.NewPCG(1, 0))
 		for range 500 {
-			d := newDesk(t)
+			d := newFixture(t)
 			l := d.open(t)
 			for i := uint64(1); i <= 5; i++ {
-				must(t, l.StoreLogs(run(i, i)))
+				must(t, l.StoreLogs(entryRange(i, i)))
 			}
 			must(t, l.Close())
 			at := rng.Int64N(d.file.Size())
-			if rng.IntN(2) == 0 { // where something is
+			if rng.IntN(2) == 0 { // Aim at the start of a block, which contains data.
 				at = at/blockBytes*blockBytes + rng.Int64N(marksBytes)
 			}
 			d.file.Flip(at, byte(1<<rng.IntN(8)))
@@ -155,32 +155,32 @@ func TestAFlippedByteNeverShortensTheLog(t *testing.T) {
 				continue
 			}
 			must(t, err)
-			if err := has(l, 1, 5); err != nil {
-				t.Fatalf("byte %d: %v", at, err)
+			if err := checkEntries(l, 1, 5); err != nil {
+				t.Fatalf("after flipping a bit in byte %d: %v", at, err)
 			}
 			must(t, l.Close())
-			mended++
+			harmless++
 		}
-		if refused == 0 || mended == 0 {
-			t.Errorf("%d were refused, %d did no harm", refused, mended)
+		if refused == 0 || harmless == 0 {
+			t.Errorf("%d flips were detected and %d were harmless, want some of each", refused, harmless)
 		}
 	})
 }
 
-// What was acknowledged is sealed soon, be it that more comes or not, and then nothing more is written.
+// An acknowledged append is sealed within 2*SealEvery, whether or not more follow. An idle log then stops writing marks.
 func TestAcknowledgedAppendsAreSealedSoon(t *testing.T) {
 	for name, more := range map[string]bool{"while more come": true, "when no more come": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := newDesk(t)
+				d := newFixture(t)
 				l := d.open(t)
 				defer l.Close()
-				must(t, l.StoreLogs(run(1, 1)))
+				must(t, l.StoreLogs(entryRange(1, 1)))
 				end := l.tail.at
 				for i := range uint64(10) {
 					time.Sleep(2 * SealEvery / 10)
 					if more {
-						must(t, l.StoreLogs(run(2+i, 2+i)))
+						must(t, l.StoreLogs(entryRange(2+i, 2+i)))
 					}
 				}
 				synctest.Wait()
@@ -190,163 +190,163 @@ func TestAcknowledgedAppendsAreSealedSoon(t *testing.T) {
 				}
 				time.Sleep(time.Hour)
 				if later, err := readMarks(&d.file); err != nil || later.number > m.number+1 {
-					t.Errorf("marks were written %d times more in an idle hour, %v", later.number-m.number, err)
+					t.Errorf("marks were written %d times more in an idle hour, %v, want at most once", later.number-m.number, err)
 				}
 			})
 		})
 	}
 }
 
-func TestAppendsGoOnWhileOldEntriesAreDeleted(t *testing.T) {
+func TestAppendsContinueWhileOldEntriesAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		l := d.open(t)
 		defer l.Close()
-		must(t, l.StoreLogs(run(1, 10)))
-		d.below.onDelete = func() { must(t, l.StoreLogs(run(11, 12))) }
+		must(t, l.StoreLogs(entryRange(1, 10)))
+		d.backingStore.onDelete = func() { must(t, l.StoreLogs(entryRange(11, 12))) }
 		must(t, l.DeleteRange(1, 5))
-		must(t, has(l, 6, 12))
+		must(t, checkEntries(l, 6, 12))
 	})
 }
 
-// Appends are taken until the journal is full, then refused, and taken again once there is room.
-func TestAFullDiskBehindTheJournal(t *testing.T) {
+// While the backing store is full, appends succeed until the journal is full too. They resume once there is free space.
+func TestAppendsWithAFullBackingStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		l := d.open(t)
-		d.below.err = errFull
+		d.backingStore.err = errFull
 		n, err := uint64(0), error(nil)
 		for ; err == nil && n < 100; n++ {
-			err = l.StoreLogs(run(n+1, n+1))
+			err = l.StoreLogs(entryRange(n+1, n+1))
 		}
 		n-- // the last was refused
 		if !errors.Is(err, errFull) || n != simCapacity/blockBytes {
-			t.Fatalf("after %d appends: %v", n, err)
+			t.Fatalf("after %d appends, StoreLogs() = %v, want errFull exactly when the journal is full", n, err)
 		}
-		must(t, has(l, 1, n))
+		must(t, checkEntries(l, 1, n))
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		d.below.err = nil
-		must(t, l.StoreLogs(run(n+1, n+1)))
+		d.backingStore.err = nil
+		must(t, l.StoreLogs(entryRange(n+1, n+1)))
 		time.Sleep(2 * RetryEvery)
 		must(t, l.Close())
 		l = d.open(t)
-		must(t, has(l, 1, n+1))
+		must(t, checkEntries(l, 1, n+1))
 		must(t, l.Close())
 		if len(d.failed) > 0 {
-			t.Errorf("failed: %v", d.failed)
+			t.Errorf("the log reported the fatal failures %v, want none", d.failed)
 		}
 	})
 }
 
-// A member is killed on a full disk, and starts there: what it has acknowledged is in the journal alone.
-func TestAStartOnAFullDisk(t *testing.T) {
+// A member is killed and restarted on a full disk, so its acknowledged entries exist only in the journal.
+func TestRestartOnAFullDiskKeepsAcknowledgedEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		l := d.open(t)
-		d.below.err = errFull
-		must(t, l.StoreLogs(run(1, 9)))
+		d.backingStore.err = errFull
+		must(t, l.StoreLogs(entryRange(1, 9)))
 		kill(l)
 		for last := uint64(9); last < 12; last++ {
 			l = d.open(t)
-			must(t, has(l, 1, last))
-			must(t, l.StoreLogs(run(last+1, last+1)))
+			must(t, checkEntries(l, 1, last))
+			must(t, l.StoreLogs(entryRange(last+1, last+1)))
 			kill(l)
 			d.file.LosePower(rand.New(rand.NewPCG(last, 0)))
 		}
-		d.below.err = nil
+		d.backingStore.err = nil
 		l = d.open(t)
-		must(t, has(l, 1, 12))
+		must(t, checkEntries(l, 1, 12))
 		must(t, l.Close())
 	})
 }
 
-func TestMuchGoesBelowAtOnce(t *testing.T) {
+func TestEntriesAreFlushedInBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		l := d.open(t)
 		defer l.Close()
 		var steps []int
-		d.below.onStore = func(n int) { steps = append(steps, n) }
+		d.backingStore.onStore = func(n int) { steps = append(steps, n) }
 		const share = simCapacity / blockBytes / FillShare
 		for i := uint64(1); i <= 10*share; i++ {
-			must(t, l.StoreLogs(run(i, i)))
+			must(t, l.StoreLogs(entryRange(i, i)))
 			synctest.Wait()
 		}
 		if len(steps) != 10 {
-			t.Errorf("%d appends went below as %v", 10*share, steps)
+			t.Errorf("%d appends were flushed in batches of %v, want 10 batches", 10*share, steps)
 		}
 	})
 }
 
-func TestAFailureInTheBackgroundIsToldAndIsTheEnd(t *testing.T) {
+func TestBackgroundFailureIsReportedAndStopsAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		l := d.open(t)
-		d.below.err = errors.New("input/output error")
+		d.backingStore.err = errors.New("input/output error")
 		for i := uint64(1); i <= simCapacity/blockBytes/FillShare; i++ {
-			must(t, l.StoreLogs(run(i, i)))
+			must(t, l.StoreLogs(entryRange(i, i)))
 		}
 		synctest.Wait()
-		if len(d.failed) != 1 || !strings.Contains(d.failed[0].Error(), d.below.err.Error()) {
-			t.Fatalf("told: %v", d.failed)
+		if len(d.failed) != 1 || !strings.Contains(d.failed[0].Error(), d.backingStore.err.Error()) {
+			t.Fatalf("reported failures = %v, want only the store's error", d.failed)
 		}
-		if err := l.StoreLogs(run(9, 9)); !errors.Is(err, d.failed[0]) {
-			t.Errorf("the next append: %v", err)
+		if err := l.StoreLogs(entryRange(9, 9)); !errors.Is(err, d.failed[0]) {
+			t.Errorf("the next StoreLogs() = %v, want the reported failure", err)
 		}
 		_ = l.Close()
 	})
 }
 
-// The journal, or the store behind it, is a copy from another time or another folder.
-func TestWhatDoesNotBelongTogetherIsRefused(t *testing.T) {
+// Open fails if the journal is missing, or if it or the backing store comes from another time or directory.
+func TestMismatchedJournalAndStoreAreRejected(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(t *testing.T, d *desk)
+		change func(t *testing.T, d *fixture)
 		want   error
 	}{
-		"the store below is older": {func(t *testing.T, d *desk) { must(t, d.below.InmemStore.DeleteRange(3, 10)) }, ErrStoreDamaged},
-		"the store below is newer": {func(t *testing.T, d *desk) {
-			must(t, d.below.InmemStore.StoreLogs(run(11, 50)))
-			must(t, d.below.InmemStore.DeleteRange(1, 30))
+		"the backing store is older": {func(t *testing.T, d *fixture) { must(t, d.backingStore.InmemStore.DeleteRange(3, 10)) }, ErrStoreDamaged},
+		"the backing store is newer": {func(t *testing.T, d *fixture) {
+			must(t, d.backingStore.InmemStore.StoreLogs(entryRange(11, 50)))
+			must(t, d.backingStore.InmemStore.DeleteRange(1, 30))
 		}, ErrDamaged},
-		"the store below has other entries": {func(t *testing.T, d *desk) {
-			for _, e := range run(1, 20) {
+		"the backing store has other entries": {func(t *testing.T, d *fixture) {
+			for _, e := range entryRange(1, 20) {
 				e.Term++
-				must(t, d.below.InmemStore.StoreLog(e))
+				must(t, d.backingStore.InmemStore.StoreLog(e))
 			}
 		}, ErrDamaged},
-		"another folder's": {func(t *testing.T, d *desk) { must(t, Make(&d.file, [IDBytes]byte{2}, simCapacity)) }, ErrForeign},
-		"no journal":       {func(t *testing.T, d *desk) { d.file = journaltest.File{} }, ErrDamaged},
-		"all zeros": {func(t *testing.T, d *desk) {
+		"the journal of another directory": {func(t *testing.T, d *fixture) { must(t, Make(&d.file, [IDBytes]byte{2}, simCapacity)) }, ErrForeign},
+		"no journal":                       {func(t *testing.T, d *fixture) { d.file = journaltest.File{} }, ErrDamaged},
+		"all zeros": {func(t *testing.T, d *fixture) {
 			_, err := d.file.WriteAt(make([]byte, ringOffset), 0)
 			must(t, err)
 		}, ErrDamaged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := newDesk(t)
-				must(t, d.below.InmemStore.StoreLogs(run(1, 5)))
+				d := newFixture(t)
+				must(t, d.backingStore.InmemStore.StoreLogs(entryRange(1, 5)))
 				l := d.open(t)
-				must(t, l.StoreLogs(run(6, 10)))
+				must(t, l.StoreLogs(entryRange(6, 10)))
 				must(t, l.Close())
 				c.change(t, d)
 				if l, err := Open(d.config()); !errors.Is(err, c.want) {
-					t.Errorf("%v, %v; want %v", l, err, c.want)
+					t.Errorf("Open() = %v, %v; want %v", l, err, c.want)
 				}
 			})
 		})
 	}
 }
 
-func TestAClosedLogTakesNothing(t *testing.T) {
+func TestClosedLogRejectsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		l := d.open(t)
 		must(t, l.Close())
 		must(t, l.Close())
-		for name, err := range map[string]error{"append": l.StoreLogs(run(1, 1)), "delete": l.DeleteRange(1, 1)} {
+		for name, err := range map[string]error{"append": l.StoreLogs(entryRange(1, 1)), "delete": l.DeleteRange(1, 1)} {
 			if !errors.Is(err, ErrClosed) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s after Close() = %v, want ErrClosed", name, err)
 			}
 		}
 	})

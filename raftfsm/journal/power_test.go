@@ -16,8 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
-// Each seed is one machine that lives through simSteps changes of its log, with kills, power losses and failed syncs at any of them, also while it
-// starts. HOLT_TEST_SEEDS sets how many thousands are tried, HOLT_TEST_SEED the one to repeat.
+// Each seed simulates simSteps changes to one log. Kills, power losses and failed syncs can interrupt any change or
+// start. HOLT_TEST_SEEDS sets the number of seeds in thousands, and HOLT_TEST_SEED selects one to repeat.
 const (
 	simSteps    = 120
 	simSeeds    = 60
@@ -29,14 +29,14 @@ var (
 	errKilled = errors.New("the process was killed")
 	errSync   = errors.New("input/output error")
 	errFull   = errors.New("no space left on device")
-	// errUnsynced says that an append was written, and that nobody was told that it is stored.
+	// errUnsynced means that an append was written but not acknowledged.
 	errUnsynced = errors.New("not synced yet")
 )
 
-// twin is a log as a naive mind keeps it.
-type twin map[uint64]string
+// modelLog is a naive model of a log, which maps indexes to data.
+type modelLog map[uint64]string
 
-func (w twin) ends() (first, last uint64) {
+func (w modelLog) bounds() (first, last uint64) {
 	for i := range w {
 		if first == 0 || i < first {
 			first = i
@@ -46,19 +46,19 @@ func (w twin) ends() (first, last uint64) {
 	return first, last
 }
 
-// machine is a disk with a journal and a store below, and a process that may end at any step of theirs.
+// machine simulates a disk with a journal and a backing store, and a process that can be killed at any disk operation.
 type machine struct {
 	rng  *rand.Rand
 	file *journaltest.File
 
-	read, durable twin // of the store below: what is read, and what a power loss leaves
+	read, durable modelLog // the backing store's visible content, and the content that survives a power loss
 
 	left    int  // steps until the process is killed, if it is not negative
-	failing bool // it is a sync that fails in place of the kill
-	full    bool // the store below has no room
+	failing bool // if the last step is a sync, it fails
+	full    bool // the backing store has no free space
 }
 
-// step is one thing that the process does to the disk; it says whether the process is still there to do it.
+// step counts one disk operation. It returns errKilled if the process is dead.
 func (m *machine) step() error {
 	if m.left == 0 {
 		return errKilled
@@ -75,7 +75,7 @@ func (m *machine) WriteAt(p []byte, at int64) (int, error) {
 	if err := m.step(); err != nil {
 		return 0, err
 	}
-	if m.left == 0 { // in the middle of it
+	if m.left == 0 { // The kill interrupts this write.
 		p = p[:m.rng.IntN(len(p)+1)]
 	}
 	n, err := m.file.WriteAt(p, at)
@@ -98,8 +98,8 @@ func (m *machine) Sync() error {
 
 func (m *machine) Close() error { return nil }
 
-// transact does something to the store below, which is read before it is durable.
-func (m *machine) transact(do func(twin)) error {
+// transact changes the backing store. The change becomes visible before it is durable.
+func (m *machine) transact(do func(modelLog)) error {
 	if err := m.step(); err != nil {
 		return err
 	}
@@ -114,8 +114,8 @@ func (m *machine) transact(do func(twin)) error {
 	return nil
 }
 
-func (m *machine) FirstIndex() (uint64, error) { first, _ := m.read.ends(); return first, nil }
-func (m *machine) LastIndex() (uint64, error)  { _, last := m.read.ends(); return last, nil }
+func (m *machine) FirstIndex() (uint64, error) { first, _ := m.read.bounds(); return first, nil }
+func (m *machine) LastIndex() (uint64, error)  { _, last := m.read.bounds(); return last, nil }
 
 func (m *machine) GetLog(index uint64, out *raft.Log) error {
 	data, ok := m.read[index]
@@ -129,20 +129,20 @@ func (m *machine) GetLog(index uint64, out *raft.Log) error {
 func (m *machine) StoreLog(e *raft.Log) error { return m.StoreLogs([]*raft.Log{e}) }
 
 func (m *machine) StoreLogs(entries []*raft.Log) error {
-	return m.transact(func(w twin) { put(w, entries) })
+	return m.transact(func(w modelLog) { put(w, entries) })
 }
 
 func (m *machine) DeleteRange(lo, hi uint64) error {
-	return m.transact(func(w twin) { cut(w, lo, hi) })
+	return m.transact(func(w modelLog) { cut(w, lo, hi) })
 }
 
-func put(w twin, entries []*raft.Log) {
+func put(w modelLog, entries []*raft.Log) {
 	for _, e := range entries {
 		w[e.Index] = string(e.Data)
 	}
 }
 
-func cut(w twin, lo, hi uint64) {
+func cut(w modelLog, lo, hi uint64) {
 	maps.DeleteFunc(w, func(i uint64, _ string) bool { return lo <= i && i <= hi })
 }
 
@@ -156,20 +156,20 @@ func (m *machine) losePower() {
 }
 
 func (m *machine) open() (*Log, error) {
-	m.durable = maps.Clone(m.read) // as the store below does when it is opened
+	m.durable = maps.Clone(m.read) // The real backing store syncs when it is opened.
 	return open(Config{File: m, Below: m, Passing: func(err error) bool { return errors.Is(err, errFull) }, Failed: func(error) {}})
 }
 
-// sim is a machine and what its log must hold.
+// sim is a machine together with the expected content of its log.
 type sim struct {
 	*machine
 	t     *testing.T
 	seed  uint64
 	log   *Log
-	want  twin   // now
-	older []twin // since the last acknowledgement, oldest first: what it may be after a power loss
+	want  modelLog   // the current content
+	older []modelLog // the states since the last acknowledgement, oldest first; a power loss may revert to any of them
 	made  int
-	sent  map[uint64][]*raft.Log // by first index: what was lost is sent again by the leader, and is the same
+	sent  map[uint64][]*raft.Log // by first index, so that lost entries can be resent unchanged, as a leader would
 }
 
 func (s *sim) fail(err error) {
@@ -177,26 +177,26 @@ func (s *sim) fail(err error) {
 	s.t.Fatalf("HOLT_TEST_SEED=%d repeats it: %v", s.seed, err)
 }
 
-// arm has the process end at one of its next steps, or not at all.
-func (s *sim) arm(seldom, steps int) {
-	if s.left = -1; s.rng.IntN(seldom) == 0 {
+// scheduleCrash arranges, with a probability of 1/oneIn, for the process to die within the given number of steps.
+func (s *sim) scheduleCrash(oneIn, steps int) {
+	if s.left = -1; s.rng.IntN(oneIn) == 0 {
 		s.left, s.failing = s.rng.IntN(steps), s.rng.IntN(3) == 0
 	}
 }
 
-// start starts the process until it lives, and compares.
+// start retries until the log opens, and then compares it with the model.
 func (s *sim) start() {
 	for tries := 1; ; tries++ {
 		var err error
 		if s.left = -1; tries < generations-1 {
-			s.arm(2, 12)
+			s.scheduleCrash(2, 12)
 		}
 		s.log, err = s.open()
 		if err == nil {
 			break
 		}
 		if s.left < 0 && !errors.Is(err, errFull) {
-			s.fail(fmt.Errorf("it does not start: %w", err))
+			s.fail(fmt.Errorf("opening the log failed: %w", err))
 		}
 		s.full = false
 		if s.rng.IntN(2) == 0 {
@@ -205,16 +205,16 @@ func (s *sim) start() {
 	}
 	s.left = -1
 	for _, w := range s.older {
-		if s.holds(w) == nil {
+		if s.checkContents(w) == nil {
 			s.want = w
 		}
 	}
-	s.older = nil // whatever it is now counts
+	s.older = nil // The recovered state must be durable from now on.
 	s.compare()
 }
 
-func (s *sim) holds(want twin) error {
-	first, last := want.ends()
+func (s *sim) checkContents(want modelLog) error {
+	first, last := want.bounds()
 	if f, _ := s.log.FirstIndex(); f != first {
 		return fmt.Errorf("the log begins at %d, want %d", f, first)
 	}
@@ -232,14 +232,14 @@ func (s *sim) holds(want twin) error {
 }
 
 func (s *sim) compare() {
-	if err := s.holds(s.want); err != nil {
+	if err := s.checkContents(s.want); err != nil {
 		s.fail(err)
 	}
 }
 
-// change draws something to do to the log, and what it then holds.
-func (s *sim) change() (do func() error, then twin) {
-	first, last := s.want.ends()
+// change returns a random operation on the log and the content expected after it.
+func (s *sim) change() (do func() error, then modelLog) {
+	first, last := s.want.bounds()
 	then = maps.Clone(s.want)
 	remove := func(lo, hi uint64) func() error {
 		cut(then, lo, hi)
@@ -263,7 +263,7 @@ func (s *sim) change() (do func() error, then twin) {
 	if s.rng.IntN(4) > 0 {
 		return func() error { return s.log.StoreLogs(entries) }, then
 	}
-	return func() error { // nobody waits for it yet
+	return func() error { // Append without waiting for the sync.
 		if _, err := s.log.add(entries); err != nil {
 			return err
 		}
@@ -291,27 +291,27 @@ func (s *sim) entries(at uint64) (entries []*raft.Log) {
 	return entries
 }
 
-// aside is what the goroutine of a log does now and then.
-func (s *sim) aside() {
+// runBackgroundWork randomly performs one of the tasks of the log's goroutine.
+func (s *sim) runBackgroundWork() {
 	switch s.rng.IntN(4) {
 	case 0:
 		s.log.maintain()
 	case 1:
 		s.log.flushMu.lock()
-		_ = s.log.flush() // if it fails, so does what comes next
+		_ = s.log.flush() // If the flush fails, the next operation fails too.
 		s.log.flushMu.unlock()
 	}
 }
 
-// act changes the log once. An error says that the process is over.
+// act changes the log once. An error means that the process has died.
 func (s *sim) act() error {
-	s.aside()
+	s.runBackgroundWork()
 	do, then := s.change()
 	err := do()
 	switch {
 	case err == nil:
 		s.older, s.want = nil, then
-	case !errors.Is(err, errFull): // else nothing has changed
+	case !errors.Is(err, errFull): // A full disk leaves the log unchanged.
 		s.older, s.want = append(s.older, s.want), then
 	}
 	if errors.Is(err, errFull) || errors.Is(err, errUnsynced) {
@@ -320,11 +320,11 @@ func (s *sim) act() error {
 	return err
 }
 
-func (s *sim) live() {
+func (s *sim) runSteps() {
 	for range simSteps {
 		time.Sleep(time.Duration(s.rng.IntN(30)) * time.Millisecond)
 		s.full = s.rng.IntN(10) == 0
-		s.arm(8, 10)
+		s.scheduleCrash(8, 10)
 		err := s.act()
 		switch {
 		case err != nil || s.left >= 0 || s.rng.IntN(30) == 0: // killed
@@ -347,50 +347,51 @@ func (s *sim) live() {
 
 func simulate(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: twin{}, left: -1}
+		m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: modelLog{}, left: -1}
 		if err := Make(m, [IDBytes]byte{}, simCapacity); err != nil {
 			t.Fatal(err)
 		}
-		s := &sim{machine: m, t: t, seed: seed, want: twin{}, sent: map[uint64][]*raft.Log{}}
+		s := &sim{machine: m, t: t, seed: seed, want: modelLog{}, sent: map[uint64][]*raft.Log{}}
 		s.start()
-		s.live()
+		s.runSteps()
 	})
 }
 
-// Starts fail in a row, each when it syncs its marks, and then the power goes.
+// The log still opens after several consecutive starts fail to sync their marks and the power is then lost.
 func TestMarksSurviveStartsThatFail(t *testing.T) {
 	for seed := range uint64(200) {
-		m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: twin{}, left: -1}
+		m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: modelLog{}, left: -1}
 		must(t, Make(m, [IDBytes]byte{}, simCapacity))
 		for range generations - 1 {
 			m.left, m.failing = 3, true // two copies and a sync
 			if _, err := m.open(); !errors.Is(err, errSync) {
-				t.Fatalf("it did not fail: %v", err)
+				t.Fatalf("open() = %v, want errSync", err)
 			}
 		}
 		m.losePower()
 		m.left = -1
 		if _, err := m.open(); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatalf("seed %d: open() after the power loss failed: %v", seed, err)
 		}
 	}
 }
 
-// Marks are written, and their sync fails. The next start reads them all the same, finds no room below, and is cut short. Then the power goes.
-func TestAStartOnAFullDiskDoesNotCountOnMarksThatItHasRead(t *testing.T) {
+// The sync of new marks fails. The next start still reads them, finds the backing store full, and is killed. A power
+// loss after that must not lose an acknowledged entry.
+func TestStartOnAFullDiskDoesNotRelyOnUnsyncedMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(300) {
-			m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: twin{}, left: -1}
+			m := &machine{rng: rand.New(rand.NewPCG(seed, 0)), file: &journaltest.File{}, read: modelLog{}, left: -1}
 			must(t, Make(m, [IDBytes]byte{}, simCapacity))
 			l, err := m.open()
 			must(t, err)
-			must(t, l.StoreLogs(run(1, 1)))
+			must(t, l.StoreLogs(entryRange(1, 1)))
 			must(t, l.flush())
-			must(t, l.StoreLogs(run(2, 2)))
+			must(t, l.StoreLogs(entryRange(2, 2)))
 			time.Sleep(2 * SealEvery)
 			m.left, m.failing = 4, true // the record, two copies and a sync
-			if err := l.StoreLogs(run(3, 3)); !errors.Is(err, errSync) {
-				t.Fatalf("it did not fail: %v", err)
+			if err := l.StoreLogs(entryRange(3, 3)); !errors.Is(err, errSync) {
+				t.Fatalf("StoreLogs() = %v, want errSync", err)
 			}
 			m.left, m.failing, m.full = 1+int(seed%10), false, true
 			_, _ = m.open()
@@ -405,7 +406,7 @@ func TestAStartOnAFullDiskDoesNotCountOnMarksThatItHasRead(t *testing.T) {
 	})
 }
 
-func TestWhatWasAcknowledgedSurvivesKillsAndPowerLosses(t *testing.T) {
+func TestAcknowledgedDataSurvivesKillsAndPowerLosses(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, max(simSeeds, 1000*tier.SeedCount(t))) {
 		simulate(t, seed)
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// between is a connection over loopback TCP.
-func between(b *testing.B, table map[byte]Route) *Conn {
+// loopbackConn is a connection over loopback TCP.
+func loopbackConn(b *testing.B, table map[byte]Route) *Conn {
 	b.Helper()
 	ash := overTCP(b, "ash", table)
 	c, err := overTCP(b, "birch", nil).Dial(b.Context(), Target{Addr: ash.Addr().String()}, nil)
@@ -20,13 +20,12 @@ func between(b *testing.B, table map[byte]Route) *Conn {
 	return c
 }
 
-// BenchmarkCall is one round trip of 200 bytes, by so many callers on one
-// connection.
+// BenchmarkCall measures a round trip of 200 bytes with concurrent callers on one connection.
 func BenchmarkCall(b *testing.B) {
 	for _, ordered := range []bool{false, true} {
 		for _, callers := range []int{1, 16, 64, 256} {
 			b.Run(fmt.Sprintf("ordered=%v/callers=%d", ordered, callers), func(b *testing.B) {
-				c := between(b, map[byte]Route{kindEcho: {Handler: echo, Ordered: ordered}})
+				c := loopbackConn(b, map[byte]Route{kindEcho: {Handler: echo, Ordered: ordered}})
 				payload := make([]byte, 200)
 				var left atomic.Int64
 				left.Store(int64(b.N))
@@ -37,7 +36,7 @@ func BenchmarkCall(b *testing.B) {
 					wg.Go(func() {
 						for left.Add(-1) >= 0 {
 							if _, err := c.Call(context.Background(), kindEcho, payload); err != nil {
-								b.Error(err)
+								b.Errorf("Call() failed: %v", err)
 								return
 							}
 						}
@@ -49,15 +48,14 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
-// BenchmarkSend is one one-way message, by so many senders on one connection,
-// until the last was handled.
+// BenchmarkSend measures one-way messages from concurrent senders on one connection, including their handling.
 func BenchmarkSend(b *testing.B) {
 	for _, senders := range []int{1, 64} {
 		for _, size := range []int{200, 64 << 10} {
 			b.Run(fmt.Sprintf("senders=%d/bytes=%d", senders, size), func(b *testing.B) {
 				var handled atomic.Int64
 				all := make(chan struct{})
-				c := between(b, map[byte]Route{kindOrdered: {Ordered: true, Handler: func(context.Context, Peer, byte, []byte) ([]byte, error) {
+				c := loopbackConn(b, map[byte]Route{kindOrdered: {Ordered: true, Handler: func(context.Context, Peer, byte, []byte) ([]byte, error) {
 					if handled.Add(1) == int64(b.N) {
 						close(all)
 					}
@@ -73,7 +71,7 @@ func BenchmarkSend(b *testing.B) {
 					go func() {
 						for left.Add(-1) >= 0 {
 							if err := c.Send(context.Background(), kindOrdered, payload); err != nil {
-								b.Error(err)
+								b.Errorf("Send() failed: %v", err)
 								return
 							}
 						}

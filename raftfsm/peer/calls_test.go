@@ -19,7 +19,7 @@ import (
 
 func number(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)) }
 
-func TestAnswersFindTheirCalls(t *testing.T) {
+func TestConcurrentCallsReceiveTheirOwnResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		member(t, n, "ash", map[byte]Route{
@@ -34,7 +34,7 @@ func TestAnswersFindTheirCalls(t *testing.T) {
 					want := []byte(fmt.Sprintf("%d/%d", g, i))
 					kind := kindEcho + byte(i%2)
 					if got, err := c.Call(t.Context(), kind, want); err != nil || !bytes.Equal(got, want) {
-						t.Errorf("answer %q to %q, %v", got, want, err)
+						t.Errorf("got response %q to %q, error %v, want an echo", got, want, err)
 					}
 				}
 			})
@@ -43,7 +43,7 @@ func TestAnswersFindTheirCalls(t *testing.T) {
 	})
 }
 
-func TestErrorsComeOutOfCall(t *testing.T) {
+func TestCallReturnsRemoteErrors(t *testing.T) {
 	failing := func(err error) map[byte]Route {
 		return map[byte]Route{kindFail: {Handler: func(context.Context, Peer, byte, []byte) ([]byte, error) { return nil, err }}}
 	}
@@ -68,16 +68,15 @@ func TestErrorsComeOutOfCall(t *testing.T) {
 				_, err := c.Call(t.Context(), tt.kind, nil)
 				var remote *RemoteError
 				if !errors.As(err, &remote) || *remote != tt.want || errors.Is(err, ErrNotSent) {
-					t.Errorf("error %v", err)
+					t.Errorf("Call() = %v, want the remote error %+v", err, tt.want)
 				}
 			})
 		})
 	}
 }
 
-// Four goroutines send numbered messages while others keep the connection busy
-// with calls; each one's numbers arrive in order, and so do the pushes the
-// handler makes of them.
+// Four goroutines send numbered messages while others keep the connection busy with calls. Each sender's messages
+// arrive in order, and so do the copies that the handler pushes back.
 func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const senders, each = 4, 3000
@@ -87,11 +86,11 @@ func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 			kindEcho: {Handler: echo},
 			kindOrdered: {Ordered: true, Handler: func(ctx context.Context, from Peer, _ byte, p []byte) ([]byte, error) {
 				if from.Name != "birch" || from.Conn == 0 {
-					t.Errorf("from %+v", from)
+					t.Errorf("the sender is %+v, want birch with a connection ID", from)
 				}
 				g, i := int(p[0]), int(binary.BigEndian.Uint64(p[1:]))
 				if next[g] != i {
-					t.Errorf("sender %d: %d arrived, not %d", g, i, next[g])
+					t.Errorf("sender %d: received message %d, want %d", g, i, next[g])
 				}
 				next[g] = i + 1
 				return nil, from.Send(ctx, p[0], p[1:])
@@ -102,7 +101,7 @@ func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 		total := 0
 		c := dial(t, member(t, n, "birch", nil), at("ash"), func(kind byte, p []byte) {
 			if i := int(binary.BigEndian.Uint64(p)); pushed[kind] != i {
-				t.Errorf("sender %d: push %d came back, not %d", kind, i, pushed[kind])
+				t.Errorf("sender %d: received push %d, want %d", kind, i, pushed[kind])
 			}
 			pushed[kind]++
 			if total++; total == senders*each {
@@ -114,7 +113,7 @@ func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 			wg.Go(func() {
 				for i := range each {
 					if err := c.Send(t.Context(), kindOrdered, append([]byte{byte(g)}, number(i)...)); err != nil {
-						t.Error(err)
+						t.Errorf("Send() failed: %v", err)
 						return
 					}
 				}
@@ -122,7 +121,7 @@ func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 			wg.Go(func() {
 				for range 200 {
 					if _, err := c.Call(t.Context(), kindEcho, []byte("between")); err != nil {
-						t.Error(err)
+						t.Errorf("Call() failed: %v", err)
 						return
 					}
 				}
@@ -133,17 +132,17 @@ func TestOneWayMessagesKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// A handler that blocks stops the reader; then the pipe fills, then the queue,
-// and then senders wait, until their ctx ends or the handler goes on.
+// A blocked handler stops the reader, so the pipe and then the queue fill up. Senders then wait until their context
+// ends or the handler continues.
 func TestABlockedHandlerHoldsSendersBack(t *testing.T) {
 	for _, size := range []int{10, 100_000} {
 		t.Run(fmt.Sprintf("%d bytes", size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				goOn := make(chan struct{})
+				release := make(chan struct{})
 				var handled atomic.Int64
 				n := peertest.New()
 				member(t, n, "ash", map[byte]Route{kindBlock: {Ordered: true, Handler: func(context.Context, Peer, byte, []byte) ([]byte, error) {
-					<-goOn
+					<-release
 					handled.Add(1)
 					return nil, nil
 				}}})
@@ -159,31 +158,31 @@ func TestABlockedHandlerHoldsSendersBack(t *testing.T) {
 						continue
 					}
 					if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrNotSent) {
-						t.Fatalf("error %v", err)
+						t.Fatalf("Send() = %v, want DeadlineExceeded and ErrNotSent", err)
 					}
 					break
 				}
 				frame := frameSize(0, payload)
 				elsewhere := 2*peertest.Buffer + readBuffer + QueueBytes // being written, on the way, being read
 				if limit := QueueFrames + elsewhere/frame; size == 10 && sent > 2*limit {
-					t.Errorf("%d messages were taken, limit %d", sent, limit)
+					t.Errorf("Send() accepted %d messages, want at most twice %d", sent, limit)
 				}
 				if limit := 2*QueueBytes + elsewhere; sent*frame > limit {
-					t.Errorf("%d bytes were taken, limit %d", sent*frame, limit)
+					t.Errorf("Send() accepted %d bytes, want at most %d", sent*frame, limit)
 				}
 				if c.out.frames > QueueFrames || len(c.out.buf) > QueueBytes {
-					t.Errorf("queue holds %d frames, %d bytes", c.out.frames, len(c.out.buf))
+					t.Errorf("queue holds %d frames, %d bytes, want at most QueueFrames and QueueBytes", c.out.frames, len(c.out.buf))
 				}
 				blocked := make(chan error)
 				go func() { blocked <- c.Send(t.Context(), kindBlock, payload) }()
 				synctest.Wait()
-				close(goOn)
+				close(release)
 				if err := <-blocked; err != nil {
-					t.Errorf("after the handler went on: %v", err)
+					t.Errorf("Send() failed after the handler was released: %v", err)
 				}
 				synctest.Wait()
 				if got := handled.Load(); got != int64(sent+1) {
-					t.Errorf("%d of %d handled", got, sent+1)
+					t.Errorf("%d messages were handled, want %d", got, sent+1)
 				}
 			})
 		})
@@ -193,11 +192,11 @@ func TestABlockedHandlerHoldsSendersBack(t *testing.T) {
 func TestUnorderedCallsRunTogetherUpToTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int64
-		goOn := make(chan struct{})
+		release := make(chan struct{})
 		n := peertest.New()
 		member(t, n, "ash", map[byte]Route{kindBlock: {Handler: func(context.Context, Peer, byte, []byte) ([]byte, error) {
 			running.Add(1)
-			<-goOn
+			<-release
 			return nil, nil
 		}}})
 		c := dial(t, member(t, n, "birch", nil), at("ash"), nil)
@@ -205,20 +204,20 @@ func TestUnorderedCallsRunTogetherUpToTheLimit(t *testing.T) {
 		for range MaxConcurrentCalls + 50 {
 			wg.Go(func() {
 				if _, err := c.Call(t.Context(), kindBlock, nil); err != nil {
-					t.Error(err)
+					t.Errorf("Call() failed: %v", err)
 				}
 			})
 		}
 		synctest.Wait()
 		if got := running.Load(); got != MaxConcurrentCalls {
-			t.Errorf("%d run", got)
+			t.Errorf("%d handlers are running, want %d", got, MaxConcurrentCalls)
 		}
-		close(goOn)
+		close(release)
 		wg.Wait()
 	})
 }
 
-func TestALostConnectionFailsWhatIsPending(t *testing.T) {
+func TestLostConnectionFailsPendingCalls(t *testing.T) {
 	tests := map[string]func(*peertest.Network, *Mux){
 		"the member is killed":            func(n *peertest.Network, _ *Mux) { n.Kill("ash") },
 		"the member closes":               func(_ *peertest.Network, m *Mux) { go m.Close() },
@@ -247,20 +246,20 @@ func TestALostConnectionFailsWhatIsPending(t *testing.T) {
 				end(n, ash)
 				for range 10 {
 					if err := <-failed; !errors.Is(err, ErrConnLost) || errors.Is(err, ErrNotSent) {
-						t.Errorf("pending call: %v", err)
+						t.Errorf("pending call: %v, want ErrConnLost without ErrNotSent", err)
 					}
 					if err := <-ended; !errors.Is(err, context.Canceled) {
-						t.Errorf("handler: %v", err)
+						t.Errorf("the handler's context ended with %v, want Canceled", err)
 					}
 				}
 				<-c.Closed()
 				if !errors.Is(c.Err(), ErrConnLost) {
-					t.Errorf("Err %v", c.Err())
+					t.Errorf("Err() = %v, want ErrConnLost", c.Err())
 				}
 				_, err := c.Call(t.Context(), kindBlock, nil)
 				for _, err := range []error{err, c.Send(t.Context(), kindBlock, nil)} {
 					if !errors.Is(err, ErrConnLost) || !errors.Is(err, ErrNotSent) {
-						t.Errorf("afterwards: %v", err)
+						t.Errorf("using the lost connection returned %v, want ErrConnLost and ErrNotSent", err)
 					}
 				}
 			})
@@ -283,17 +282,17 @@ func TestACallEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		_, err := c.Call(ctx, kindBlock, nil)
 		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrNotSent) {
-			t.Errorf("error %v", err)
+			t.Errorf("Call() = %v, want DeadlineExceeded without ErrNotSent", err)
 		}
 		if _, err := c.Call(ctx, kindEcho, nil); !errors.Is(err, ErrNotSent) {
-			t.Errorf("call with a dead context: %v", err)
+			t.Errorf("Call() with an expired context = %v, want ErrNotSent", err)
 		}
-		time.Sleep(2 * time.Second) // the late answer arrives, for nobody
+		time.Sleep(2 * time.Second) // The late response arrives and is discarded.
 		if got, err := c.Call(t.Context(), kindEcho, []byte("next")); err != nil || string(got) != "next" {
-			t.Errorf("next answer %q, %v", got, err)
+			t.Errorf("the next Call() = %q, %v, want \"next\"", got, err)
 		}
 		if len(c.pending) != 0 {
-			t.Errorf("%d calls pending", len(c.pending))
+			t.Errorf("%d calls pending, want 0", len(c.pending))
 		}
 	})
 }
@@ -307,20 +306,19 @@ func TestSizesAreLimited(t *testing.T) {
 		})
 		c := dial(t, member(t, n, "birch", nil), at("ash"), nil)
 		if got, err := c.Call(t.Context(), kindEcho, make([]byte, MaxPayload)); err != nil || len(got) != MaxPayload {
-			t.Errorf("largest payload: %d bytes, %v", len(got), err)
+			t.Errorf("largest payload: %d bytes, %v, want a complete echo", len(got), err)
 		}
 		if _, err := c.Call(t.Context(), kindEcho, make([]byte, MaxPayload+1)); !errors.Is(err, ErrTooLarge) || !errors.Is(err, ErrNotSent) {
-			t.Errorf("too large: %v", err)
+			t.Errorf("Call() with an oversized request = %v, want ErrTooLarge and ErrNotSent", err)
 		}
 		var remote *RemoteError
 		if _, err := c.Call(t.Context(), kindFail, nil); !errors.As(err, &remote) || remote.Code != CodeTooLarge {
-			t.Errorf("too large an answer: %v", err)
+			t.Errorf("Call() with an oversized response = %v, want CodeTooLarge", err)
 		}
 	})
 }
 
-// A proven member that sends something else than frames loses its connection,
-// and nothing else happens.
+// An authenticated member that sends a malformed frame is disconnected immediately, without a response.
 func TestBadFramesEndTheConnection(t *testing.T) {
 	tests := map[string][]byte{
 		"too large":   binary.BigEndian.AppendUint32(nil, MaxFrame+1),
@@ -332,7 +330,7 @@ func TestBadFramesEndTheConnection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := peertest.New()
-				member(t, n, "ash", echoes())
+				member(t, n, "ash", echoRoutes())
 				birch := member(t, n, "birch", nil)
 				c, _, err := birch.connect(t.Context(), at("ash"), KindCalls)
 				if err != nil {
@@ -342,14 +340,14 @@ func TestBadFramesEndTheConnection(t *testing.T) {
 				start := time.Now()
 				c.Write(sent)
 				if answer, _ := io.ReadAll(c); len(answer) != 0 || time.Since(start) > 0 {
-					t.Errorf("answered %q after %v", answer, time.Since(start))
+					t.Errorf("received %q after %v, want an immediate close without data", answer, time.Since(start))
 				}
 			})
 		})
 	}
 }
 
-func TestConnectionsAreRefusedUntilSomebodyServes(t *testing.T) {
+func TestConnectionsAreRefusedUntilTheirKindIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		ash := member(t, n, "ash", nil)
@@ -357,28 +355,28 @@ func TestConnectionsAreRefusedUntilSomebodyServes(t *testing.T) {
 		_, err := birch.Dial(t.Context(), at("ash"), nil)
 		var refused *RefusedError
 		if !errors.As(err, &refused) || refused.Reason != NotServing {
-			t.Errorf("before Serve: %v", err)
+			t.Errorf("before Serve: %v, want a NotServing refusal", err)
 		}
 		if err := ash.Serve(map[byte]Route{kindEcho: {}}); err == nil {
-			t.Error("a route without handler was taken")
+			t.Error("Serve() accepted a route without a handler")
 		}
-		if err := ash.Serve(echoes()); err != nil {
+		if err := ash.Serve(echoRoutes()); err != nil {
 			t.Fatal(err)
 		}
-		if err := ash.Serve(echoes()); err == nil {
-			t.Error("Serve twice")
+		if err := ash.Serve(echoRoutes()); err == nil {
+			t.Error("a second Serve() succeeded, want an error")
 		}
 		dial(t, birch, at("ash"), nil)
 		if _, _, err := birch.connect(t.Context(), at("ash"), KindRaft); !errors.As(err, &refused) || refused.Reason != NotServing {
-			t.Errorf("before RaftLayer: %v", err)
+			t.Errorf("before RaftLayer: %v, want a NotServing refusal", err)
 		}
 	})
 }
 
-func TestProvenConnectionsAreLimited(t *testing.T) {
+func TestAuthenticatedConnectionsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		ash := member(t, n, "ash", echoes())
+		ash := member(t, n, "ash", echoRoutes())
 		birch := member(t, n, "birch", nil)
 		var conns []*Conn
 		for range MaxConns {
@@ -387,14 +385,14 @@ func TestProvenConnectionsAreLimited(t *testing.T) {
 		_, err := birch.Dial(t.Context(), at("ash"), nil)
 		var refused *RefusedError
 		if !errors.As(err, &refused) || refused.Reason != Busy {
-			t.Errorf("one too many: %v", err)
+			t.Errorf("Dial() beyond the limit = %v, want a Busy refusal", err)
 		}
 		conns[0].Close()
 		synctest.Wait()
 		dial(t, birch, at("ash"), nil)
 		ash.Close()
 		if len(ash.open) != 0 || ash.admitted != 0 {
-			t.Errorf("after Close: %d open, %d proven", len(ash.open), ash.admitted)
+			t.Errorf("after Close(), %d connections are open and %d admitted, want 0", len(ash.open), ash.admitted)
 		}
 	})
 }

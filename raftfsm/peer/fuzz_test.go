@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// Whatever arrives, frames are read until the first thing that is none; what was
-// read is written back as the same frame.
+// readFrame returns frames until the input ends or is malformed, and each frame survives a round trip.
 func FuzzReadFrame(f *testing.F) {
 	f.Add(appendFrame(nil, 0, 1, nil))
 	f.Add(appendFrame(appendFrame(nil, 1, 2, []byte("payload")), 1<<63, 255, make([]byte, 300)))
@@ -24,17 +23,17 @@ func FuzzReadFrame(f *testing.F) {
 			id, kind, payload, err := readFrame(r)
 			if err != nil {
 				if err != io.EOF && err != io.ErrUnexpectedEOF && !errors.Is(err, ErrFrame) {
-					t.Fatalf("error %v", err)
+					t.Fatalf("readFrame() = %v, want an EOF or ErrFrame", err)
 				}
 				return
 			}
 			again := appendFrame(nil, id, kind, payload)
 			if len(again) != frameSize(id, payload) {
-				t.Fatalf("size %d, said to be %d", len(again), frameSize(id, payload))
+				t.Fatalf("the frame has %d bytes, but frameSize() = %d", len(again), frameSize(id, payload))
 			}
 			id2, kind2, payload2, err := readFrame(bufio.NewReader(bytes.NewReader(again)))
 			if err != nil || id2 != id || kind2 != kind || !bytes.Equal(payload2, payload) {
-				t.Fatalf("%d %d %q came back as %d %d %q, %v", id, kind, payload, id2, kind2, payload2, err)
+				t.Fatalf("round trip of the frame %d %d %q = %d %d %q, %v, want the same frame", id, kind, payload, id2, kind2, payload2, err)
 			}
 		}
 	})
@@ -48,19 +47,18 @@ func FuzzParseError(f *testing.F) {
 		e, err := parseError(data)
 		if err != nil {
 			if !errors.Is(err, ErrFrame) {
-				t.Fatalf("error %v", err)
+				t.Fatalf("parseError() = %v, want ErrFrame", err)
 			}
 			return
 		}
 		want := data[:min(len(data), 1+len(e.Code)+MaxErrorText)]
 		if got := errorPayload(e); !bytes.Equal(got, want) {
-			t.Fatalf("%q came back as %q", want, got)
+			t.Fatalf("%q came back as %q, want the same bytes", want, got)
 		}
 	})
 }
 
-// Each message of the handshake is read as exactly the bytes it was written as,
-// or not at all, and nothing behind it is touched.
+// An accepted handshake message encodes to the same bytes, and reading it consumes none of the bytes after it.
 func FuzzHandshakeMessages(f *testing.F) {
 	h := hello{kind: KindCalls, name: "birch", wanted: "ash", cluster: "c1"}
 	v := verdict{reason: WrongName, name: "ash", cluster: "c1"}
@@ -70,44 +68,44 @@ func FuzzHandshakeMessages(f *testing.F) {
 	f.Add([]byte(magic + "\x01R" + strings.Repeat("\xff", 300)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := bytes.NewReader(data)
-		if h, said, err := readHello(r); err == nil {
-			if again := h.append(nil); !bytes.Equal(again, said) || !bytes.HasPrefix(data, said) || r.Len() != len(data)-len(said) {
-				t.Fatalf("hello %q came back as %q", said, again)
+		if h, helloBytes, err := readHello(r); err == nil {
+			if again := h.append(nil); !bytes.Equal(again, helloBytes) || !bytes.HasPrefix(data, helloBytes) || r.Len() != len(data)-len(helloBytes) {
+				t.Fatalf("hello %q came back as %q, want the same bytes", helloBytes, again)
 			}
 			if h.name == "" {
-				t.Fatal("a dialer without a name")
+				t.Fatal("readHello() accepted an empty name")
 			}
 		}
 		r = bytes.NewReader(data)
 		if b, err := readChallenge(r); err == nil && (!bytes.HasPrefix(data, b) || r.Len() != len(data)-challengeSize) {
-			t.Fatalf("challenge %q", b)
+			t.Fatalf("readChallenge() = %q, want it to consume and return exactly the first challengeSize bytes", b)
 		}
 		r = bytes.NewReader(data)
 		if v, covered, proof, err := readVerdict(r); err == nil {
 			if again := v.append(nil); !bytes.Equal(again, covered) || len(proof) != proofSize ||
 				!bytes.HasPrefix(data, append(covered[:len(covered):len(covered)], proof...)) || r.Len() != len(data)-len(covered)-proofSize {
-				t.Fatalf("verdict %q came back as %q", covered, again)
+				t.Fatalf("verdict %q came back as %q, want the same bytes", covered, again)
 			}
 		}
 	})
 }
 
-// Whatever a stranger says, he is not let in, and is told at most a challenge.
+// A dialer without the secret is rejected on any input, and receives at most a challenge.
 func FuzzReceive(f *testing.F) {
 	h := hello{kind: KindCalls, name: "birch", wanted: "ash", cluster: "c1"}
 	f.Add(append(h.append(nil), make([]byte, proofSize)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var told bytes.Buffer
+		var response bytes.Buffer
 		rw := struct {
 			io.Reader
 			io.Writer
-		}{bytes.NewReader(data), &told}
+		}{bytes.NewReader(data), &response}
 		_, _, err := serverHandshake(rw, [][]byte{[]byte(secret)}, func(hello) verdict {
-			t.Error("a stranger was judged")
+			t.Error("an unauthenticated dialer reached the admission check")
 			return verdict{}
 		})
-		if !errors.Is(err, ErrAuth) || told.Len() > challengeSize {
-			t.Fatalf("told %d bytes, %v", told.Len(), err)
+		if !errors.Is(err, ErrAuth) || response.Len() > challengeSize {
+			t.Fatalf("serverHandshake() sent %d bytes and returned %v, want at most a challenge and ErrAuth", response.Len(), err)
 		}
 	})
 }

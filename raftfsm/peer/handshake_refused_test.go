@@ -15,10 +15,9 @@ import (
 	"holt/raftfsm/peer/peertest"
 )
 
-// A listener without the secret sends the dialer its own words back: the same
-// nonce as challenge, and the dialer's proof as its own.
+// A listener without the secret returns the dialer's nonce as the challenge, and the dialer's proof as its own.
 func TestAReflectedHandshakeFails(t *testing.T) {
-	if said := []byte("said"); bytes.Equal(proofOf(nil, roleDialer, said), proofOf(nil, roleListener, said)) {
+	if message := []byte("said"); bytes.Equal(proofOf(nil, roleDialer, message), proofOf(nil, roleListener, message)) {
 		t.Error("the proof does not depend on the role")
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -41,30 +40,29 @@ func TestAReflectedHandshakeFails(t *testing.T) {
 		}()
 		_, err := member(t, n, "birch", nil).Dial(t.Context(), at("ash"), nil)
 		if !errors.Is(err, ErrAuth) {
-			t.Errorf("error %v", err)
+			t.Errorf("Dial() = %v, want ErrAuth", err)
 		}
 	})
 }
 
-// A listener without the secret relays everything between the dialer and the
-// dialer's own port, or another member's. With a name wanted, the proof is no
-// good there; without one, the member sees that it talks to itself.
-func TestARelayedHandshakeReachesNobodyElse(t *testing.T) {
+// A listener without the secret relays the connection to the dialer's own port or to another member. If the dialer
+// asked for a name, that name does not match. Otherwise, the member detects that it has dialed itself.
+func TestHandshakeRelayedToTheWrongMemberFails(t *testing.T) {
 	tests := []struct {
 		name, relayTo string
 		to            Target
 		reason        Refusal
 	}{
 		{"to itself, wanted by name", "birch:7", Target{Name: "ash", Addr: "evil:7"}, WrongName},
-		{"to itself, anybody wanted", "birch:7", Target{Addr: "evil:7"}, SameName},
+		{"to itself, without a target name", "birch:7", Target{Addr: "evil:7"}, SameName},
 		{"to another member", "cedar:7", Target{Name: "ash", Addr: "evil:7"}, WrongName},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := peertest.New()
-				birch := member(t, n, "birch", echoes())
-				member(t, n, "cedar", echoes())
+				birch := member(t, n, "birch", echoRoutes())
+				member(t, n, "cedar", echoRoutes())
 				ln, _ := n.Listen("evil:7")
 				defer ln.Close()
 				out := plain(t, n, tt.relayTo)
@@ -80,7 +78,7 @@ func TestARelayedHandshakeReachesNobodyElse(t *testing.T) {
 				_, err := birch.Dial(t.Context(), tt.to, nil)
 				var refused *RefusedError
 				if !errors.As(err, &refused) || refused.Reason != tt.reason {
-					t.Errorf("error %v", err)
+					t.Errorf("Dial() = %v, want the refusal %v", err, tt.reason)
 				}
 			})
 		})
@@ -90,14 +88,14 @@ func TestARelayedHandshakeReachesNobodyElse(t *testing.T) {
 func TestAReplayedHandshakeFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		cfg := configOf(t, n, "birch")
-		var seen *record
+		var seen *recordingConn
 		inner := cfg.Dial
 		cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := inner(ctx, network, addr)
 			if seen == nil {
-				seen = &record{Conn: c}
+				seen = &recordingConn{Conn: c}
 				return seen, err
 			}
 			return c, err
@@ -109,15 +107,15 @@ func TestAReplayedHandshakeFails(t *testing.T) {
 		}
 		c.Close()
 
-		// All the dialer said, to the listener.
+		// Replay the dialer's bytes to the listener.
 		again := plain(t, n, "ash:7")
 		again.Write(seen.written.Bytes())
 		answer, err := io.ReadAll(again)
 		if len(answer) != challengeSize {
-			t.Errorf("the listener answered a replay with %d bytes, %v", len(answer), err)
+			t.Errorf("the listener answered a replay with %d bytes, %v, want only a challenge", len(answer), err)
 		}
 
-		// All the listener said, to the dialer.
+		// Replay the listener's bytes to the dialer.
 		ln, _ := n.Listen("evil:7")
 		defer ln.Close()
 		go func() {
@@ -131,7 +129,7 @@ func TestAReplayedHandshakeFails(t *testing.T) {
 		}()
 		_, err = birch.Dial(t.Context(), Target{Name: "ash", Addr: "evil:7"}, nil)
 		if !errors.Is(err, ErrAuth) {
-			t.Errorf("the dialer said of a replay: %v", err)
+			t.Errorf("Dial() to a replaying listener = %v, want ErrAuth", err)
 		}
 	})
 }
@@ -155,9 +153,9 @@ func relay(dst, src net.Conn, flip int, changed *atomic.Bool) {
 	}
 }
 
-// handshakeOver runs a whole handshake with one byte changed on the way, and
-// reports whether there was such a byte and whether both sides were content.
-func handshakeOver(flipThere, flipBack int) (changed, content bool) {
+// handshakeOver runs a handshake with one byte changed in transit. It reports whether that byte existed and whether
+// both sides succeeded.
+func handshakeOver(flipThere, flipBack int) (changed, succeeded bool) {
 	a, aEnd := net.Pipe()
 	b, bEnd := net.Pipe()
 	// A changed length makes one side wait for bytes that never come.
@@ -166,46 +164,45 @@ func handshakeOver(flipThere, flipBack int) (changed, content bool) {
 	var seen atomic.Bool
 	go relay(bEnd, aEnd, flipThere, &seen)
 	go relay(aEnd, bEnd, flipBack, &seen)
-	heard := make(chan error, 1)
+	serverErr := make(chan error, 1)
 	go func() {
 		_, _, err := serverHandshake(b, [][]byte{[]byte(secret)}, func(hello) verdict { return verdict{name: "ash", cluster: "c1"} })
 		b.Close()
-		heard <- err
+		serverErr <- err
 	}()
 	_, err := clientHandshake(a, []byte(secret), hello{kind: KindRaft, name: "birch", wanted: "ash", cluster: "c1"})
 	a.Close()
-	return seen.Load(), <-heard == nil && err == nil
+	return seen.Load(), <-serverErr == nil && err == nil
 }
 
-// Every byte of every message is covered: change any one on the way, and no
-// connection comes about.
+// Changing any one byte in either direction makes the handshake fail.
 func TestNoByteOfTheHandshakeCanBeChanged(t *testing.T) {
 	for _, dir := range []string{"to the listener", "to the dialer"} {
 		t.Run(dir, func(t *testing.T) {
 			for i := 0; ; i++ {
-				changed, content := false, false
+				changed, succeeded := false, false
 				synctest.Test(t, func(t *testing.T) {
 					if dir == "to the listener" {
-						changed, content = handshakeOver(i, -1)
+						changed, succeeded = handshakeOver(i, -1)
 					} else {
-						changed, content = handshakeOver(-1, i)
+						changed, succeeded = handshakeOver(-1, i)
 					}
 				})
 				if !changed {
-					if !content || i < challengeSize+proofSize {
-						t.Errorf("the handshake ended after %d bytes, content: %v", i, content)
+					if !succeeded || i < challengeSize+proofSize {
+						t.Errorf("the unchanged handshake had %d bytes and success = %v, want a complete, successful one", i, succeeded)
 					}
 					return
 				}
-				if content {
-					t.Errorf("byte %d was changed and nobody noticed", i)
+				if succeeded {
+					t.Errorf("the handshake succeeded although byte %d was changed", i)
 				}
 			}
 		})
 	}
 }
 
-func TestGarbageIsHungUpOnWithoutAWord(t *testing.T) {
+func TestInvalidHelloIsDisconnectedWithoutAResponse(t *testing.T) {
 	tests := map[string]string{
 		"http":          "GET / HTTP/1.1\r\nHost: ash\r\n\r\n" + strings.Repeat("x", helloHead),
 		"zeros":         strings.Repeat("\x00", 1000),
@@ -213,17 +210,17 @@ func TestGarbageIsHungUpOnWithoutAWord(t *testing.T) {
 		"other kind":    magic + "\x01?" + strings.Repeat("R", 1000),
 		"no name":       magic + "\x01R" + strings.Repeat("n", nonceSize) + "\x00\x00\x00",
 	}
-	for name, said := range tests {
+	for name, message := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := peertest.New()
-				member(t, n, "ash", echoes())
+				member(t, n, "ash", echoRoutes())
 				c := plain(t, n, "ash:7")
 				start := time.Now()
-				io.WriteString(c, said)
+				io.WriteString(c, message)
 				answer, err := io.ReadAll(c)
 				if len(answer) != 0 || err != nil || time.Since(start) > 0 {
-					t.Errorf("answered %q, %v after %v", answer, err, time.Since(start))
+					t.Errorf("received %q, %v after %v, want an immediate close without data", answer, err, time.Since(start))
 				}
 			})
 		})

@@ -16,19 +16,19 @@ import (
 	"holt/raftfsm/peer/peertest"
 )
 
-// record remembers what passed through a connection.
-type record struct {
+// recordingConn records the bytes that pass through a connection.
+type recordingConn struct {
 	net.Conn
 	read, written bytes.Buffer
 }
 
-func (r *record) Read(b []byte) (int, error) {
+func (r *recordingConn) Read(b []byte) (int, error) {
 	n, err := r.Conn.Read(b)
 	r.read.Write(b[:n])
 	return n, err
 }
 
-func (r *record) Write(b []byte) (int, error) {
+func (r *recordingConn) Write(b []byte) (int, error) {
 	r.written.Write(b)
 	return r.Conn.Write(b)
 }
@@ -36,34 +36,34 @@ func (r *record) Write(b []byte) (int, error) {
 func TestMembersOfOneClusterConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		birch := member(t, n, "birch", nil)
 		for _, to := range []Target{at("ash"), {Addr: "ash:7"}} {
 			c := dial(t, birch, to, nil)
 			if c.Name() != "ash" {
-				t.Errorf("%v answered as %q", to, c.Name())
+				t.Errorf("%v answered as %q, want ash", to, c.Name())
 			}
 			if got, err := c.Call(t.Context(), kindEcho, []byte("hi")); err != nil || string(got) != "hi" {
-				t.Errorf("answer %q, %v", got, err)
+				t.Errorf("Call() = %q, %v, want \"hi\"", got, err)
 			}
 		}
 	})
 }
 
-func TestADialerIsTurnedDown(t *testing.T) {
+func TestDialerWithTheWrongSecretNameOrClusterIsRefused(t *testing.T) {
 	tests := []struct {
-		name   string
-		dialer func(*Config)
-		to     Target
-		auth   bool // ErrAuth and nothing learnt
-		reason Refusal
-		says   string
+		name     string
+		dialer   func(*Config)
+		to       Target
+		auth     bool // expect ErrAuth, and no data except the challenge
+		reason   Refusal
+		wantText string
 	}{
 		{name: "dialer has another secret", dialer: func(c *Config) { c.Secret = []byte("guess") }, to: at("ash"), auth: true},
 		{name: "dialer has no secret", dialer: func(c *Config) { c.Secret, c.LoopbackOnly = nil, true }, to: at("ash"), auth: true},
-		{name: "another member wanted", to: Target{Name: "cedar", Addr: "ash:7"}, reason: WrongName, says: `belongs to member "ash"`},
-		{name: "another cluster", dialer: func(c *Config) { c.Cluster = "c2" }, to: at("ash"), reason: WrongCluster, says: `another cluster, "c1"`},
-		{name: "same name", dialer: func(c *Config) { c.Name = "ash" }, to: at("ash"), reason: SameName, says: "two members share a name"},
+		{name: "another member wanted", to: Target{Name: "cedar", Addr: "ash:7"}, reason: WrongName, wantText: `belongs to member "ash"`},
+		{name: "another cluster", dialer: func(c *Config) { c.Cluster = "c2" }, to: at("ash"), reason: WrongCluster, wantText: `another cluster, "c1"`},
+		{name: "same name", dialer: func(c *Config) { c.Name = "ash" }, to: at("ash"), reason: SameName, wantText: "two members share a name"},
 		{name: "wrong secret hides a wrong name", dialer: func(c *Config) { c.Secret = []byte("guess") },
 			to: Target{Name: "cedar", Addr: "ash:7"}, auth: true},
 	}
@@ -71,38 +71,38 @@ func TestADialerIsTurnedDown(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := peertest.New()
-				member(t, n, "ash", echoes())
+				member(t, n, "ash", echoRoutes())
 				cfg := configOf(t, n, "birch")
 				if tt.dialer != nil {
 					tt.dialer(&cfg)
 				}
-				var seen *record
+				var seen *recordingConn
 				inner := cfg.Dial
 				cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 					c, err := inner(ctx, network, addr)
-					seen = &record{Conn: c}
+					seen = &recordingConn{Conn: c}
 					return seen, err
 				}
 				_, err := listen(t, cfg).Dial(t.Context(), tt.to, nil)
 				if errors.Is(err, ErrAuth) != tt.auth {
-					t.Fatalf("error %v", err)
+					t.Fatalf("Dial() = %v, want ErrAuth: %t", err, tt.auth)
 				}
 				if tt.auth {
 					if got := seen.read.Len(); got != challengeSize {
-						t.Errorf("a stranger was told %d bytes, not just the challenge's %d", got, challengeSize)
+						t.Errorf("an unauthenticated dialer received %d bytes, want only the challenge's %d", got, challengeSize)
 					}
 					return
 				}
 				var refused *RefusedError
-				if !errors.As(err, &refused) || refused.Reason != tt.reason || !strings.Contains(err.Error(), tt.says) {
-					t.Errorf("error %v", err)
+				if !errors.As(err, &refused) || refused.Reason != tt.reason || !strings.Contains(err.Error(), tt.wantText) {
+					t.Errorf("Dial() = %v, want the refusal %v containing %q", err, tt.reason, tt.wantText)
 				}
 			})
 		})
 	}
 }
 
-func TestAListenerWithAnotherSecretIsNotBelieved(t *testing.T) {
+func TestDialerRejectsAListenerWithAnotherSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		ln, _ := n.Listen("ash:7")
@@ -113,25 +113,25 @@ func TestAListenerWithAnotherSecretIsNotBelieved(t *testing.T) {
 				return
 			}
 			defer c.Close()
-			h, said, _ := readHello(c)
+			h, helloBytes, _ := readHello(c)
 			challenge := newChallenge()
 			c.Write(challenge)
 			io.ReadFull(c, make([]byte, proofSize))
 			v := verdict{reason: accepted, name: h.wanted}
 			b := v.append(nil)
-			c.Write(append(b, proofOf([]byte("guess"), roleListener, said, challenge, b)...))
+			c.Write(append(b, proofOf([]byte("guess"), roleListener, helloBytes, challenge, b)...))
 		}()
 		_, err := member(t, n, "birch", nil).Dial(t.Context(), at("ash"), nil)
 		if !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "does not know the shared secret") {
-			t.Errorf("error %v", err)
+			t.Errorf("Dial() = %v, want ErrAuth about the shared secret", err)
 		}
 	})
 }
 
-func TestASlowStrangerIsCutOff(t *testing.T) {
+func TestSlowHandshakeTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		c := plain(t, n, "ash:7")
 		start := time.Now()
 		var trickle sync.WaitGroup
@@ -148,13 +148,13 @@ func TestASlowStrangerIsCutOff(t *testing.T) {
 		})
 		io.ReadAll(c)
 		if took := time.Since(start); took != HandshakeTimeout {
-			t.Errorf("cut off after %v", took)
+			t.Errorf("disconnected after %v, want %v", took, HandshakeTimeout)
 		}
 		trickle.Wait()
 	})
 }
 
-func TestADialerDoesNotWaitForASilentListener(t *testing.T) {
+func TestDialToASilentListenerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		ln, _ := n.Listen("ash:7")
@@ -162,34 +162,34 @@ func TestADialerDoesNotWaitForASilentListener(t *testing.T) {
 		birch := member(t, n, "birch", nil)
 		start := time.Now()
 		if _, err := birch.Dial(t.Context(), at("ash"), nil); !errors.Is(err, ErrAuth) || time.Since(start) != HandshakeTimeout {
-			t.Errorf("%v after %v", err, time.Since(start))
+			t.Errorf("Dial() = %v after %v, want ErrAuth after HandshakeTimeout", err, time.Since(start))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start = time.Now()
 		if _, err := birch.Dial(ctx, at("ash"), nil); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != time.Second {
-			t.Errorf("%v after %v", err, time.Since(start))
+			t.Errorf("Dial() = %v after %v, want DeadlineExceeded after 1s", err, time.Since(start))
 		}
 	})
 }
 
-func TestUnprovenConnectionsAreLimited(t *testing.T) {
+func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		birch := member(t, n, "birch", nil)
-		proven := dial(t, birch, at("ash"), nil)
-		synctest.Wait() // the dialer is done before the listener has given its place back
+		authenticated := dial(t, birch, at("ash"), nil)
+		synctest.Wait() // Dial can return before the listener releases its handshake slot.
 		for range MaxHandshakes {
 			plain(t, n, "ash:7")
 		}
 		synctest.Wait()
 		start := time.Now()
 		if b, _ := io.ReadAll(plain(t, n, "ash:7")); len(b) != 0 || time.Since(start) > 0 {
-			t.Errorf("one too many got %q after %v", b, time.Since(start))
+			t.Errorf("a connection beyond the limit received %q after %v, want an immediate close", b, time.Since(start))
 		}
-		if _, err := proven.Call(t.Context(), kindEcho, nil); err != nil {
-			t.Errorf("a proven connection suffers: %v", err)
+		if _, err := authenticated.Call(t.Context(), kindEcho, nil); err != nil {
+			t.Errorf("Call() on the authenticated connection failed: %v", err)
 		}
 		time.Sleep(HandshakeTimeout) // virtual
 		synctest.Wait()
@@ -200,11 +200,11 @@ func TestUnprovenConnectionsAreLimited(t *testing.T) {
 func TestAJoiningMemberNeedsNoClusterID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		cfg := configOf(t, n, "birch")
 		cfg.Cluster = ""
 		birch := listen(t, cfg)
-		birch.Serve(echoes())
+		birch.Serve(echoRoutes())
 		dial(t, birch, at("ash"), nil)
 		cfg = configOf(t, n, "cedar")
 		cfg.Cluster = "c2"
@@ -215,7 +215,7 @@ func TestAJoiningMemberNeedsNoClusterID(t *testing.T) {
 		_, err := cedar.Dial(t.Context(), at("birch"), nil)
 		var refused *RefusedError
 		if !errors.As(err, &refused) || refused.Reason != WrongCluster || refused.Cluster != "c1" {
-			t.Errorf("error %v", err)
+			t.Errorf("Dial() after SetCluster() = %v, want a WrongCluster refusal from c1", err)
 		}
 	})
 }
@@ -223,8 +223,8 @@ func TestAJoiningMemberNeedsNoClusterID(t *testing.T) {
 func TestConfigValidate(t *testing.T) {
 	good := Config{Name: "ash", Secret: []byte(secret), BindAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	tests := map[string]struct {
-		change func(*Config)
-		says   string
+		change   func(*Config)
+		wantText string
 	}{
 		"good":          {func(*Config) {}, ""},
 		"loopback only": {func(c *Config) { c.Secret, c.LoopbackOnly = nil, true }, ""},
@@ -241,16 +241,16 @@ func TestConfigValidate(t *testing.T) {
 			cfg := good
 			tt.change(&cfg)
 			err := cfg.Validate()
-			if (err == nil) != (tt.says == "") || err != nil && !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("error %v", err)
+			if (err == nil) != (tt.wantText == "") || err != nil && !strings.Contains(err.Error(), tt.wantText) {
+				t.Errorf("Validate() = %v, want an error containing %q (nil if empty)", err, tt.wantText)
 			}
 		})
 	}
 }
 
-// Versions took one secret for several, by what else was in its file or variable. Members that hold either form find each other, whoever
-// dials, and each dial tries first what the last one found.
-func TestMembersFindEachOtherByEitherFormOfTheSecret(t *testing.T) {
+// Earlier releases treated extra bytes, such as a byte order mark, as part of the secret. A member with both forms
+// connects to members with either, in both directions. Each dial first tries the form that last worked.
+func TestMembersConnectWithEitherFormOfTheSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		marked := []byte("\ufeff" + secret)
@@ -264,20 +264,20 @@ func TestMembersFindEachOtherByEitherFormOfTheSecret(t *testing.T) {
 				return inner(ctx, network, addr)
 			}
 			m := listen(t, cfg)
-			if err := m.Serve(echoes()); err != nil {
+			if err := m.Serve(echoRoutes()); err != nil {
 				t.Fatal(err)
 			}
 			return m
 		}
 		all := map[string]*Mux{
-			"plain":  open("plain", []byte(secret), nil),   // of any version
-			"marked": open("marked", marked, nil),          // of an old one
-			"both":   open("both", []byte(secret), marked), // the same file, of this one
+			"plain":  open("plain", []byte(secret), nil),   // any release
+			"marked": open("marked", marked, nil),          // an earlier release
+			"both":   open("both", []byte(secret), marked), // this release, with the same file
 			"other":  open("other", []byte("another"), nil),
 		}
 		for _, tt := range []struct {
 			from, to string
-			dials    int // 0: they are strangers
+			dials    int // 0 if authentication must fail
 		}{
 			{"both", "plain", 1}, {"both", "marked", 2}, {"both", "marked", 1}, {"both", "plain", 2},
 			{"plain", "both", 1}, {"marked", "both", 1}, {"plain", "marked", 0}, {"both", "other", 0}, {"other", "both", 0},
@@ -286,7 +286,7 @@ func TestMembersFindEachOtherByEitherFormOfTheSecret(t *testing.T) {
 			c, err := all[tt.from].Dial(t.Context(), at(tt.to), nil)
 			switch {
 			case tt.dials == 0 && !errors.Is(err, ErrAuth):
-				t.Errorf("%s found %s: %v", tt.from, tt.to, err)
+				t.Errorf("%s dialed %s and got %v, want ErrAuth", tt.from, tt.to, err)
 			case tt.dials > 0 && (err != nil || dials != tt.dials):
 				t.Errorf("%s dialed %s %d times, want %d: %v", tt.from, tt.to, dials, tt.dials, err)
 			}

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const secret = "an old oak door"
 
-// configOf is a member of the usual cluster on a network in memory.
+// configOf returns the configuration of a member of cluster c1 on an in-memory network.
 func configOf(t *testing.T, n *peertest.Network, name string) Config {
 	t.Helper()
 	ln, err := n.Listen(name + ":7")
@@ -45,7 +45,7 @@ func listen(t *testing.T, cfg Config) *Mux {
 	return m
 }
 
-// member is a member of the usual cluster that answers the routes.
+// member starts a member of cluster c1 that serves the given routes, if any.
 func member(t *testing.T, n *peertest.Network, name string, table map[byte]Route) *Mux {
 	t.Helper()
 	m := listen(t, configOf(t, n, name))
@@ -57,7 +57,7 @@ func member(t *testing.T, n *peertest.Network, name string, table map[byte]Route
 	return m
 }
 
-// at is the target of a member made by member.
+// at returns the Target of the named test member.
 func at(name string) Target { return Target{Name: name, Addr: name + ":7"} }
 
 // dial opens a connection that the test closes.
@@ -71,7 +71,7 @@ func dial(t *testing.T, m *Mux, to Target, push OnPush) *Conn {
 	return c
 }
 
-// plain opens an unproven connection from a stranger.
+// plain opens a raw connection without a handshake.
 func plain(t *testing.T, n *peertest.Network, addr string) net.Conn {
 	t.Helper()
 	c, err := n.Dialer("stranger")(t.Context(), "tcp", addr)
@@ -84,7 +84,7 @@ func plain(t *testing.T, n *peertest.Network, addr string) net.Conn {
 
 // The kinds of call the tests use.
 const (
-	kindEcho    byte = 1 // answers with the payload
+	kindEcho    byte = 1 // responds with the payload
 	kindOrdered byte = 2
 	kindBlock   byte = 3 // waits for its ctx, or for the test
 	kindFail    byte = 4
@@ -93,8 +93,8 @@ const (
 
 func echo(_ context.Context, _ Peer, _ byte, payload []byte) ([]byte, error) { return payload, nil }
 
-// echoes is the simplest table.
-func echoes() map[byte]Route { return map[byte]Route{kindEcho: {Handler: echo}} }
+// echoRoutes returns a route table with only the echo handler.
+func echoRoutes() map[byte]Route { return map[byte]Route{kindEcho: {Handler: echo}} }
 
 // eventually polls a condition on real time.
 func eventually(t *testing.T, what string, ok func() bool) {

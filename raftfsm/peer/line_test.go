@@ -38,14 +38,14 @@ func TestALineDeliversCallsAndMessagesInOrder(t *testing.T) {
 			t.Errorf("the response is %q, %v; want b", b, err)
 		}
 		if order := []string{<-got, <-got, <-got}; !slices.Equal(order, []string{"a", "b", "c"}) {
-			t.Errorf("the handler received %q", order)
+			t.Errorf("the handler received %q, want a, b, c", order)
 		}
 		if err := l.Request(kindEcho, nil); err != nil {
 			t.Fatal(err)
 		}
 		_, err := l.Response()
 		if remote, ok := errors.AsType[*RemoteError](err); !ok || remote.Code != CodeUnknownKind {
-			t.Errorf("a call of an unknown kind returned %v", err)
+			t.Errorf("a call of an unknown kind returned %v, want CodeUnknownKind", err)
 		}
 	})
 }

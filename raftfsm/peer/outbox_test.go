@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// A large message that waits for room is not overtaken by small ones that would
-// fit, or it might wait for ever.
-func TestWhoWaitsForRoomIsNotOvertaken(t *testing.T) {
+// Small messages that would fit must not overtake a large one that waits for space, or it could starve.
+func TestWaitingMessageIsNotOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOutbox()
 		put := func(id uint64, size int) error {
@@ -27,7 +26,7 @@ func TestWhoWaitsForRoomIsNotOvertaken(t *testing.T) {
 		go func() { large <- o.put(t.Context(), 2, 0, make([]byte, QueueBytes/2)) }()
 		synctest.Wait()
 		if err := put(3, 10); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("a small one got in: %v", err)
+			t.Errorf("put() of a small message = %v, want DeadlineExceeded", err)
 		}
 
 		r, w := io.Pipe()
@@ -37,11 +36,11 @@ func TestWhoWaitsForRoomIsNotOvertaken(t *testing.T) {
 		for want := uint64(1); want <= 4; want++ {
 			if want == 3 {
 				if err := <-large; err != nil {
-					t.Errorf("the large one: %v", err)
+					t.Errorf("put() of the large message failed: %v", err)
 				}
 				for id := uint64(3); id <= 4; id++ {
 					if err := put(id, 10); err != nil {
-						t.Error(err)
+						t.Errorf("put() of a small message failed: %v", err)
 					}
 				}
 			}
@@ -51,10 +50,10 @@ func TestWhoWaitsForRoomIsNotOvertaken(t *testing.T) {
 		}
 		o.fail(ErrClosed)
 		if err := <-ended; !errors.Is(err, ErrClosed) {
-			t.Errorf("the writer ended with %v", err)
+			t.Errorf("the writer ended with %v, want ErrClosed", err)
 		}
 		if err := put(5, 10); !errors.Is(err, ErrClosed) {
-			t.Errorf("afterwards: %v", err)
+			t.Errorf("put() after fail() = %v, want ErrClosed", err)
 		}
 	})
 }

@@ -30,24 +30,24 @@ func TestAPoolKeepsOneConnection(t *testing.T) {
 		n := peertest.New()
 		p := pool(t, member(t, n, "birch", nil), PoolConfig{})
 		if c, ok := p.Try(at("ash")); ok {
-			t.Errorf("a connection to a member that is not there: %v", c)
+			t.Errorf("Try() = %v before the member started, want no connection", c)
 		}
 		synctest.Wait()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		first, err := p.Get(t.Context(), at("ash"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 10 {
 			if c, err := p.Get(t.Context(), at("ash")); c != first || err != nil {
-				t.Errorf("another connection, %v", err)
+				t.Errorf("Get() did not return the first connection; error: %v", err)
 			}
 		}
 		if c, ok := p.Try(at("ash")); !ok || c != first {
-			t.Error("Try finds none")
+			t.Error("Try() did not return the first connection")
 		}
 		if n.Conns() != 1 {
-			t.Errorf("%d connections", n.Conns())
+			t.Errorf("%d connections, want 1", n.Conns())
 		}
 	})
 }
@@ -73,10 +73,10 @@ func TestAStartingMemberCausesNoWarningAtFirst(t *testing.T) {
 	})
 }
 
-func TestAPoolRedialsAndTellsWhatWentDown(t *testing.T) {
+func TestPoolReportsALostConnectionAndRedials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		ash := member(t, n, "ash", echoes())
+		ash := member(t, n, "ash", echoRoutes())
 		var birch *Mux
 		downs := make(chan Target, 10)
 		dead := make(chan bool, 10)
@@ -92,7 +92,7 @@ func TestAPoolRedialsAndTellsWhatWentDown(t *testing.T) {
 		n.Kill("ash")
 		ash.Close()
 		if to := <-downs; to != at("ash") {
-			t.Errorf("%v went down", to)
+			t.Errorf("%v went down, want ash", to)
 		}
 		if !<-dead {
 			t.Error("a dead process was not recognised")
@@ -100,23 +100,23 @@ func TestAPoolRedialsAndTellsWhatWentDown(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := p.Get(ctx, at("ash")); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrNotSent) {
-			t.Errorf("get while it is down: %v", err)
+			t.Errorf("Get() while the member is down = %v, want DeadlineExceeded and ErrNotSent", err)
 		}
 
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		start := time.Now()
 		c, err := p.Get(t.Context(), at("ash"))
 		if err != nil || c == old {
-			t.Fatalf("same connection %v, %v", c == old, err)
+			t.Fatalf("Get() after the restart: same connection = %v, error %v, want a new connection", c == old, err)
 		}
 		if took := time.Since(start); took > BackoffMax {
-			t.Errorf("redialed after %v", took)
+			t.Errorf("redialed after %v, want at most BackoffMax", took)
 		}
 		if _, err := c.Call(t.Context(), kindEcho, nil); err != nil {
-			t.Error(err)
+			t.Errorf("Call() on the new connection failed: %v", err)
 		}
 		if len(downs) != 0 {
-			t.Errorf("also down: %v", <-downs)
+			t.Errorf("unexpected second OnDown call for %v", <-downs)
 		}
 	})
 }
@@ -144,15 +144,15 @@ func TestAPoolDialsLessAndLessOften(t *testing.T) {
 			want = min(2*want, BackoffMax)
 		}
 		if len(dials) < 20 || len(dials) > 50 {
-			t.Errorf("%d dials in 10 s", len(dials))
+			t.Errorf("%d dials in 10 s, want 20 to 50", len(dials))
 		}
 	})
 }
 
-func TestDroppingATargetIsQuiet(t *testing.T) {
+func TestDropClosesTheConnectionWithoutCallingOnDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		var downs atomic.Int64
 		p := pool(t, member(t, n, "birch", nil), PoolConfig{OnDown: func(Target) { downs.Add(1) }})
 		c, err := p.Get(t.Context(), at("ash"))
@@ -164,7 +164,7 @@ func TestDroppingATargetIsQuiet(t *testing.T) {
 		<-c.Closed()
 		time.Sleep(time.Minute) // virtual
 		if n.Conns() != 0 || downs.Load() != 0 {
-			t.Errorf("%d connections, %d downs", n.Conns(), downs.Load())
+			t.Errorf("after Drop(), got %d connections and %d OnDown calls, want 0", n.Conns(), downs.Load())
 		}
 		waiting := make(chan error)
 		go func() {
@@ -174,7 +174,7 @@ func TestDroppingATargetIsQuiet(t *testing.T) {
 		synctest.Wait()
 		p.Drop(at("nobody"))
 		if err := <-waiting; !errors.Is(err, ErrClosed) {
-			t.Errorf("waiting for a dropped target: %v", err)
+			t.Errorf("waiting for a dropped target: %v, want ErrClosed", err)
 		}
 	})
 }
@@ -187,14 +187,14 @@ func TestAPoolIsLimitedAndCloses(t *testing.T) {
 			p.Try(at(fmt.Sprint("m", i)))
 		}
 		if _, err := p.Get(t.Context(), at("ash")); !errors.Is(err, ErrTooManyTargets) {
-			t.Errorf("one too many: %v", err)
+			t.Errorf("Get() beyond the limit = %v, want ErrTooManyTargets", err)
 		}
 		p.Close()
 		if _, err := p.Get(t.Context(), at("m1")); !errors.Is(err, ErrClosed) {
-			t.Errorf("after Close: %v", err)
+			t.Errorf("after Close: %v, want ErrClosed", err)
 		}
 		if _, ok := p.Try(at("m1")); ok {
-			t.Error("Try after Close")
+			t.Error("Try() returned a connection after Close()")
 		}
 	})
 }
@@ -215,32 +215,32 @@ func TestPushesNameTheirTarget(t *testing.T) {
 		}
 		c.Send(t.Context(), kindOrdered, []byte("hi"))
 		if s := <-got; s != "ash@ash:7 7hi" {
-			t.Errorf("pushed %q", s)
+			t.Errorf("OnPush received %q, want \"ash@ash:7 7hi\"", s)
 		}
 	})
 }
 
-// Only a refusal is one: an unknown host, a silent link or a listener is not.
+// Refused is true for a closed port, but not for a listening port, a silent link or a canceled context.
 func TestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		member(t, n, "ash", nil)
 		birch := member(t, n, "birch", nil)
 		if birch.Refused(t.Context(), "ash:7") {
-			t.Error("a listener refuses")
+			t.Error("Refused() = true for a listening port")
 		}
 		if !birch.Refused(t.Context(), "ash:8") {
-			t.Error("an unused port does not refuse")
+			t.Error("Refused() = false for a closed port")
 		}
 		n.Cut("ash", "birch")
 		start := time.Now()
 		if birch.Refused(t.Context(), "ash:8") || time.Since(start) != DialTimeout {
-			t.Errorf("a silent link: after %v", time.Since(start))
+			t.Errorf("Refused() on a silent link returned after %v, want false after DialTimeout", time.Since(start))
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if birch.Refused(ctx, "ash:8") {
-			t.Error("a dead context refuses")
+			t.Error("Refused() = true with a canceled context")
 		}
 	})
 }

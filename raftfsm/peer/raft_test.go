@@ -35,7 +35,7 @@ func (c *counter) count() uint64 {
 	return c.n
 }
 
-func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return counted(c.count()), nil }
+func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return counterSnapshot(c.count()), nil }
 
 func (c *counter) Restore(r io.ReadCloser) error {
 	defer r.Close()
@@ -44,9 +44,9 @@ func (c *counter) Restore(r io.ReadCloser) error {
 	return binary.Read(r, binary.BigEndian, &c.n)
 }
 
-type counted uint64
+type counterSnapshot uint64
 
-func (n counted) Persist(s raft.SnapshotSink) error {
+func (n counterSnapshot) Persist(s raft.SnapshotSink) error {
 	if err := binary.Write(s, binary.BigEndian, uint64(n)); err != nil {
 		s.Cancel()
 		return err
@@ -54,7 +54,7 @@ func (n counted) Persist(s raft.SnapshotSink) error {
 	return s.Close()
 }
 
-func (counted) Release() {}
+func (counterSnapshot) Release() {}
 
 // node is a raft node over a Mux.
 type node struct {
@@ -91,7 +91,7 @@ func start(t *testing.T, n *peertest.Network, name string, all []string) *node {
 	}
 	x.stop = sync.OnceFunc(func() {
 		if err := x.raft.Shutdown().Error(); err != nil {
-			t.Error(err)
+			t.Errorf("Shutdown() failed: %v", err)
 		}
 		trans.Close()
 		trans.CloseStreams()
@@ -112,7 +112,7 @@ func leader(t *testing.T, nodes ...*node) *node {
 		}
 		time.Sleep(100 * time.Millisecond) // virtual
 	}
-	t.Fatal("nobody leads")
+	t.Fatal("no leader was elected within a minute")
 	return nil
 }
 
@@ -126,9 +126,8 @@ func write(t *testing.T, x *node, commands int) {
 	}
 }
 
-// Raft elects, replicates, survives a leader cut off and one killed, and brings a
-// member that missed everything up by a snapshot, all over the authenticated
-// connections. Everything ends when it is closed: the bubble would not end else.
+// Over authenticated connections, Raft elects a leader, replicates, survives an isolated and a killed leader, and sends
+// a snapshot to a lagging member. synctest also checks that closing stops every goroutine.
 func TestRaftRunsOverTheLayer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -159,7 +158,7 @@ func TestRaftRunsOverTheLayer(t *testing.T) {
 		time.Sleep(time.Minute) // virtual
 		for _, x := range nodes {
 			if got := x.fsm.count(); got != 120 {
-				t.Errorf("%s counts %d", x.name, got)
+				t.Errorf("%s applied %d commands, want 120", x.name, got)
 			}
 		}
 
@@ -170,10 +169,10 @@ func TestRaftRunsOverTheLayer(t *testing.T) {
 		time.Sleep(time.Minute) // virtual
 		for _, x := range others(old) {
 			if got := x.fsm.count(); got != 125 {
-				t.Errorf("%s counts %d", x.name, got)
+				t.Errorf("%s applied %d commands, want 125", x.name, got)
 			}
 			if got := string(x.raft.Leader()); got != "ash:7" && got != "birch:7" && got != "cedar:7" {
-				t.Errorf("leader's address %q", got)
+				t.Errorf("leader's address %q, want a member's address", got)
 			}
 		}
 	})
@@ -188,7 +187,7 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 		first := ash.RaftLayer("ash:7")
 		out := birch.RaftLayer("birch.example:7")
 		if got := out.Addr().String(); got != "birch.example:7" {
-			t.Errorf("address %q", got)
+			t.Errorf("Addr() = %q, want birch.example:7", got)
 		}
 		c, err := out.Dial("ash:7", time.Second)
 		if err != nil {
@@ -201,7 +200,7 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 		io.WriteString(c, "vote")
 		got := make([]byte, 4)
 		if _, err := io.ReadFull(in, got); err != nil || string(got) != "vote" {
-			t.Errorf("read %q, %v", got, err)
+			t.Errorf("read %q, %v, want \"vote\"", got, err)
 		}
 
 		second := ash.RaftLayer("ash:7")
@@ -209,7 +208,7 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 			t.Error("the first layer still accepts")
 		}
 		if _, err := c.Read(got); err != io.EOF {
-			t.Errorf("the first layer's connection: %v", err)
+			t.Errorf("the first layer's connection: %v, want EOF", err)
 		}
 		for range RaftBacklog {
 			if _, err := out.Dial("ash:7", time.Second); err != nil {
@@ -222,24 +221,24 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := over.Read(got); err != io.EOF {
-			t.Errorf("a connection over the backlog: %v", err)
+			t.Errorf("a connection over the backlog: %v, want EOF", err)
 		}
 		second.Close()
 		out.Close()
 		synctest.Wait()
 		if n.Conns() != 0 {
-			t.Errorf("%d connections left", n.Conns())
+			t.Errorf("%d connections left, want 0", n.Conns())
 		}
 		if _, err := out.Dial("ash:7", time.Second); err == nil {
-			t.Error("a closed layer dials")
+			t.Error("Dial() succeeded on a closed layer")
 		}
 	})
 }
 
-func TestARaftAddressNamesAMemberOrAny(t *testing.T) {
+func TestRaftAddressCarriesAnOptionalMemberName(t *testing.T) {
 	for _, want := range []Target{{"ash", "ash:7"}, {"", "ash:7"}, {"an odd name", "[::1]:7"}} {
 		if got := raftTarget(RaftAddress(want)); got != want {
-			t.Errorf("%+v became %+v", want, got)
+			t.Errorf("round trip of %+v = %+v, want the same target", want, got)
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -249,13 +248,13 @@ func TestARaftAddressNamesAMemberOrAny(t *testing.T) {
 		ash.RaftLayer("ash:7")
 		out := birch.RaftLayer("birch:7")
 		if c, err := out.Dial(RaftAddress(Target{"ash", "ash:7"}), time.Second); err != nil {
-			t.Errorf("by its name: %v", err)
+			t.Errorf("Dial() with the right name failed: %v", err)
 		} else {
 			c.Close()
 		}
 		var refused *RefusedError
 		if _, err := out.Dial(RaftAddress(Target{"cedar", "ash:7"}), time.Second); !errors.As(err, &refused) || refused.Reason != WrongName {
-			t.Errorf("by the name of another: %v", err)
+			t.Errorf("Dial() with another member's name = %v, want a WrongName refusal", err)
 		}
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/peer/peertest"
 )
 
-// A frozen member takes a connection and says nothing. Whoever stops does not wait for the end of the handshake.
-func TestClosingTheLayerOfRaftEndsWhatIsBeingDialed(t *testing.T) {
+// A frozen member accepts a connection but never responds. Shutdown must not wait for that handshake to time out.
+func TestClosingTheRaftLayerCancelsPendingDials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		if _, err := n.Listen("frozen:7"); err != nil {
@@ -25,7 +25,7 @@ func TestClosingTheLayerOfRaftEndsWhatIsBeingDialed(t *testing.T) {
 		begun := time.Now()
 		layer.Close()
 		if err := <-done; err == nil || time.Since(begun) > 0 {
-			t.Errorf("%v, %v after the layer was closed", err, time.Since(begun))
+			t.Errorf("Dial() returned %v, %v after Close(), want an immediate error", err, time.Since(begun))
 		}
 	})
 }

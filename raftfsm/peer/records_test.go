@@ -54,10 +54,10 @@ func TestDamagedRecordsAreNeverDelivered(t *testing.T) {
 		damaged := slices.Clone(wire)
 		damaged[bit/8] ^= 1 << (bit % 8)
 		if got, err := decodeRecords(damaged); !errors.Is(err, errDamaged) || !bytes.HasPrefix(message, got) {
-			t.Errorf("with bit %d flipped, read %q, error %v", bit, got, err)
+			t.Errorf("with bit %d flipped, read %q, error %v, want errDamaged", bit, got, err)
 		}
 	}
 	if got, err := decodeRecords(wire[len(wire)/2:]); !errors.Is(err, errDamaged) {
-		t.Errorf("without the first record, read %q, error %v", got, err)
+		t.Errorf("without the first record, read %q, error %v, want errDamaged", got, err)
 	}
 }

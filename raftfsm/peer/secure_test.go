@@ -19,7 +19,7 @@ import (
 	"holt/tests/testutil"
 )
 
-// ca is a CA that vouches for members.
+// ca returns a new certificate authority.
 func ca(t *testing.T, name string) *certs.Authority {
 	t.Helper()
 	a, err := certs.NewAuthority(name, 24*time.Hour)
@@ -31,7 +31,7 @@ func ca(t *testing.T, name string) *certs.Authority {
 
 type issuer func(certs.For) (cert, key []byte, err error)
 
-// cert is what issue makes, beside the CAs that its holder trusts.
+// cert returns a newly issued certificate together with the CAs that its holder trusts.
 func cert(t *testing.T, issue issuer, f certs.For, trusted ...*certs.Authority) *certs.Set {
 	t.Helper()
 	if f.Life == 0 {
@@ -56,21 +56,21 @@ func cert(t *testing.T, issue issuer, f certs.For, trusted ...*certs.Authority) 
 	return s
 }
 
-func always(s *certs.Set) *TLS { return &TLS{Now: func() *certs.Set { return s }} }
+func staticTLS(s *certs.Set) *TLS { return &TLS{Now: func() *certs.Set { return s }} }
 
-// encrypted is a member that answers echoes and wants TLS, and what it logs.
-func encrypted(t *testing.T, n *peertest.Network, name string, with *TLS) (*Mux, *testutil.Buffer) {
+// tlsMember starts an echoing member with the given TLS settings, and returns it and its log.
+func tlsMember(t *testing.T, n *peertest.Network, name string, with *TLS) (*Mux, *testutil.Buffer) {
 	t.Helper()
-	cfg, said := configOf(t, n, name), new(testutil.Buffer)
-	cfg.TLS, cfg.Logger = with, slog.New(slog.NewTextHandler(said, nil))
+	cfg, output := configOf(t, n, name), new(testutil.Buffer)
+	cfg.TLS, cfg.Logger = with, slog.New(slog.NewTextHandler(output, nil))
 	m := listen(t, cfg)
-	if err := m.Serve(echoes()); err != nil {
+	if err := m.Serve(echoRoutes()); err != nil {
 		t.Fatal(err)
 	}
-	return m, said
+	return m, output
 }
 
-func talks(t *testing.T, from *Mux, to string) error {
+func dialAndEcho(t *testing.T, from *Mux, to string) error {
 	t.Helper()
 	c, err := from.Dial(t.Context(), at(to), nil)
 	if err != nil {
@@ -78,30 +78,30 @@ func talks(t *testing.T, from *Mux, to string) error {
 	}
 	defer c.Close()
 	if got, err := c.Call(t.Context(), kindEcho, []byte("hi")); err != nil || string(got) != "hi" {
-		t.Errorf("%q came back, %v", got, err)
+		t.Errorf("Call() = %q, %v, want an echo", got, err)
 	}
 	return nil
 }
 
-// Members with certificates of one CA talk, with a secret and in its place, and nobody on the wire reads what they say.
+// Members with certificates from one CA connect with or without a shared secret, and their traffic is encrypted.
 func TestMembersTalkInTLS(t *testing.T) {
 	for name, secret := range map[string][]byte{"besides the secret": []byte(secret), "in place of it": nil} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, oak := peertest.New(), ca(t, "oak")
-				var seen *record
+				n, clusterCA := peertest.New(), ca(t, "oak")
+				var seen *recordingConn
 				open := func(name string) *Mux {
 					cfg := configOf(t, n, name)
-					cfg.TLS, cfg.Secret = always(cert(t, oak.IssueMember, certs.For{Name: name}, oak)), secret
+					cfg.TLS, cfg.Secret = staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: name}, clusterCA)), secret
 					inner := cfg.Dial
 					cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 						c, err := inner(ctx, network, addr)
-						seen = &record{Conn: c}
+						seen = &recordingConn{Conn: c}
 						return seen, err
 					}
 					return listen(t, cfg)
 				}
-				if err := open("ash").Serve(echoes()); err != nil {
+				if err := open("ash").Serve(echoRoutes()); err != nil {
 					t.Fatal(err)
 				}
 				c, err := open("birch").Dial(t.Context(), at("ash"), nil)
@@ -110,12 +110,12 @@ func TestMembersTalkInTLS(t *testing.T) {
 				}
 				word := []byte("a word that nobody else is to read")
 				if got, err := c.Call(t.Context(), kindEcho, word); err != nil || !bytes.Equal(got, word) {
-					t.Errorf("%q came back, %v", got, err)
+					t.Errorf("Call() = %q, %v, want an echo", got, err)
 				}
 				c.Close()
-				for _, said := range []*bytes.Buffer{&seen.read, &seen.written} {
-					if said.Len() < 2*len(word) || bytes.Contains(said.Bytes(), word) || bytes.Contains(said.Bytes(), []byte(magic)) {
-						t.Errorf("%d bytes, which can be read", said.Len())
+				for _, output := range []*bytes.Buffer{&seen.read, &seen.written} {
+					if output.Len() < 2*len(word) || bytes.Contains(output.Bytes(), word) || bytes.Contains(output.Bytes(), []byte(magic)) {
+						t.Errorf("the %d recorded bytes are too few or contain plaintext", output.Len())
 					}
 				}
 			})
@@ -123,49 +123,49 @@ func TestMembersTalkInTLS(t *testing.T) {
 	}
 }
 
-// Who does not belong is refused, and the log of the member that refuses says why.
-func TestWhoDoesNotBelongIsRefused(t *testing.T) {
+// The listener also logs the reason for each refusal.
+func TestDialerWithInvalidCredentialsIsRefused(t *testing.T) {
 	now := func() time.Time { return time.Now() }
 	tests := []struct {
 		name   string
-		dialer func(t *testing.T, cfg *Config, oak *certs.Authority)
+		dialer func(t *testing.T, cfg *Config, clusterCA *certs.Authority)
 		logs   []string
 	}{
 		{"without TLS", func(_ *testing.T, cfg *Config, _ *certs.Authority) { cfg.TLS = nil }, []string{"cause=plain", "HOLT_PEER_TLS_OPTIONAL"}},
-		{"of a foreign CA", func(t *testing.T, cfg *Config, oak *certs.Authority) {
-			cfg.TLS = always(cert(t, ca(t, "elm").IssueMember, certs.For{Name: "birch"}, oak))
+		{"of a foreign CA", func(t *testing.T, cfg *Config, clusterCA *certs.Authority) {
+			cfg.TLS = staticTLS(cert(t, ca(t, "elm").IssueMember, certs.For{Name: "birch"}, clusterCA))
 		}, []string{"cause=certificate", "birch", "signed by", "elm"}},
-		{"expired", func(t *testing.T, cfg *Config, oak *certs.Authority) {
-			cfg.TLS = always(cert(t, oak.IssueMember, certs.For{Name: "birch", From: now().Add(-2 * time.Hour)}, oak))
+		{"expired", func(t *testing.T, cfg *Config, clusterCA *certs.Authority) {
+			cfg.TLS = staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch", From: now().Add(-2 * time.Hour)}, clusterCA))
 		}, []string{"cause=certificate", "birch", "expired on 1999-12-31 23:00:00 UTC"}},
-		{"not valid yet", func(t *testing.T, cfg *Config, oak *certs.Authority) {
-			cfg.TLS = always(cert(t, oak.IssueMember, certs.For{Name: "birch", From: now().Add(2 * time.Hour)}, oak))
+		{"not valid yet", func(t *testing.T, cfg *Config, clusterCA *certs.Authority) {
+			cfg.TLS = staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch", From: now().Add(2 * time.Hour)}, clusterCA))
 		}, []string{"cause=certificate", "birch", "not valid before 2000-01-01 02:00:00 UTC"}},
-		{"a client's", func(t *testing.T, cfg *Config, oak *certs.Authority) {
-			cfg.TLS = always(cert(t, oak.IssueClient, certs.For{Name: "birch"}, oak))
+		{"a client's", func(t *testing.T, cfg *Config, clusterCA *certs.Authority) {
+			cfg.TLS = staticTLS(cert(t, clusterCA.IssueClient, certs.For{Name: "birch"}, clusterCA))
 		}, []string{"cause=certificate", "birch", "a client's, not a member's"}},
-		{"another member's", func(t *testing.T, cfg *Config, oak *certs.Authority) {
-			cfg.TLS = always(cert(t, oak.IssueMember, certs.For{Name: "cedar"}, oak))
+		{"another member's", func(t *testing.T, cfg *Config, clusterCA *certs.Authority) {
+			cfg.TLS = staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "cedar"}, clusterCA))
 		}, []string{"member refused", "member=birch", "the certificate is another member's"}},
 		{"without the secret", func(_ *testing.T, cfg *Config, _ *certs.Authority) { cfg.Secret = nil }, []string{"cause=secret"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, oak := peertest.New(), ca(t, "oak")
-				ash, said := encrypted(t, n, "ash", always(cert(t, oak.IssueMember, certs.For{Name: "ash"}, oak)))
+				n, clusterCA := peertest.New(), ca(t, "oak")
+				ash, output := tlsMember(t, n, "ash", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "ash"}, clusterCA)))
 				cfg := configOf(t, n, "birch")
-				cfg.LoopbackOnly = true // which lets it be without a secret
-				cfg.TLS = always(cert(t, oak.IssueMember, certs.For{Name: "birch"}, oak))
-				tt.dialer(t, &cfg, oak)
-				err := talks(t, listen(t, cfg), "ash")
+				cfg.LoopbackOnly = true // This allows an empty secret.
+				cfg.TLS = staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch"}, clusterCA))
+				tt.dialer(t, &cfg, clusterCA)
+				err := dialAndEcho(t, listen(t, cfg), "ash")
 				synctest.Wait()
 				if err == nil || errors.Is(err, errNoTLS) {
-					t.Errorf("the dialer is told %v", err)
+					t.Errorf("Dial() = %v, want an error other than errNoTLS", err)
 				}
 				for _, part := range tt.logs {
-					if !strings.Contains(said.String(), part) {
-						t.Errorf("nothing of %q in\n%s", part, said)
+					if !strings.Contains(output.String(), part) {
+						t.Errorf("the log does not contain %q:\n%s", part, output)
 					}
 				}
 				if ash.Counts().Plain != 0 {
@@ -176,49 +176,49 @@ func TestWhoDoesNotBelongIsRefused(t *testing.T) {
 	}
 }
 
-// A dialer believes no listener whose certificate is wrong, and says what is wrong with it.
-func TestNoListenerWithAWrongCertificateIsBelieved(t *testing.T) {
-	for says, issue := range map[string]func(t *testing.T, oak *certs.Authority) *certs.Set{
-		"signed by \"elm\"": func(t *testing.T, oak *certs.Authority) *certs.Set {
-			return cert(t, ca(t, "elm").IssueMember, certs.For{Name: "ash"}, oak)
+// The dialer's error also describes the problem with the certificate.
+func TestDialerRejectsAnInvalidListenerCertificate(t *testing.T) {
+	for wantText, issue := range map[string]func(t *testing.T, clusterCA *certs.Authority) *certs.Set{
+		"signed by \"elm\"": func(t *testing.T, clusterCA *certs.Authority) *certs.Set {
+			return cert(t, ca(t, "elm").IssueMember, certs.For{Name: "ash"}, clusterCA)
 		},
-		"expired on": func(t *testing.T, oak *certs.Authority) *certs.Set {
-			return cert(t, oak.IssueMember, certs.For{Name: "ash", From: time.Now().Add(-2 * time.Hour)}, oak)
+		"expired on": func(t *testing.T, clusterCA *certs.Authority) *certs.Set {
+			return cert(t, clusterCA.IssueMember, certs.For{Name: "ash", From: time.Now().Add(-2 * time.Hour)}, clusterCA)
 		},
-		"does not belong to member \"ash\"": func(t *testing.T, oak *certs.Authority) *certs.Set {
-			return cert(t, oak.IssueMember, certs.For{Name: "cedar"}, oak)
+		"does not belong to member \"ash\"": func(t *testing.T, clusterCA *certs.Authority) *certs.Set {
+			return cert(t, clusterCA.IssueMember, certs.For{Name: "cedar"}, clusterCA)
 		},
-		"another use": func(t *testing.T, oak *certs.Authority) *certs.Set {
-			return cert(t, oak.IssueClient, certs.For{Name: "ash"}, oak)
+		"another use": func(t *testing.T, clusterCA *certs.Authority) *certs.Set {
+			return cert(t, clusterCA.IssueClient, certs.For{Name: "ash"}, clusterCA)
 		},
 	} {
-		t.Run(says, func(t *testing.T) {
+		t.Run(wantText, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, oak := peertest.New(), ca(t, "oak")
-				_, said := encrypted(t, n, "ash", always(issue(t, oak)))
-				birch, _ := encrypted(t, n, "birch", always(cert(t, oak.IssueMember, certs.For{Name: "birch"}, oak)))
-				if err := talks(t, birch, "ash"); err == nil || !strings.Contains(err.Error(), says) {
-					t.Errorf("the dialer says %v", err)
+				n, clusterCA := peertest.New(), ca(t, "oak")
+				_, output := tlsMember(t, n, "ash", staticTLS(issue(t, clusterCA)))
+				birch, _ := tlsMember(t, n, "birch", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch"}, clusterCA)))
+				if err := dialAndEcho(t, birch, "ash"); err == nil || !strings.Contains(err.Error(), wantText) {
+					t.Errorf("Dial() = %v, want an error containing %q", err, wantText)
 				}
 				synctest.Wait()
-				if !strings.Contains(says, "does not belong") && !strings.Contains(said.String(), "refused this certificate") {
-					t.Errorf("the listener says\n%s", said)
+				if !strings.Contains(wantText, "does not belong") && !strings.Contains(output.String(), "refused this certificate") {
+					t.Errorf("the listener did not log that its certificate was refused:\n%s", output)
 				}
 			})
 		})
 	}
 }
 
-// A stranger on the port gets nothing: whatever is said, not a byte of ours, and the log has a line with the cause.
-func TestAStrangerOnAPortWithTLSGetsNothing(t *testing.T) {
+// A client that is not a member receives no application data, and each refusal is logged and counted.
+func TestTLSPortRefusesNonMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, oak := peertest.New(), ca(t, "oak")
-		ash, said := encrypted(t, n, "ash", always(cert(t, oak.IssueMember, certs.For{Name: "ash"}, oak)))
+		n, clusterCA := peertest.New(), ca(t, "oak")
+		ash, output := tlsMember(t, n, "ash", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "ash"}, clusterCA)))
 		for _, raw := range []string{"GET / HTTP/1.1\r\n\r\n", "\x00\x01\x02\x03\x04\x05", magic + strings.Repeat("\x01", 100)} {
 			c := plain(t, n, "ash:7")
 			io.WriteString(c, raw)
 			if got, err := io.ReadAll(c); len(got) != 0 || err != nil {
-				t.Errorf("%q is answered %q, %v", raw, got, err)
+				t.Errorf("the response to %q is %q, %v, want a close without data", raw, got, err)
 			}
 			time.Sleep(2 * refusalLogInterval)
 		}
@@ -232,49 +232,48 @@ func TestAStrangerOnAPortWithTLSGetsNothing(t *testing.T) {
 				_, err = c.Read(make([]byte, 1))
 			}
 			if err == nil {
-				t.Errorf("%v is let in", cfg.NextProtos)
+				t.Errorf("a client with the protocols %v and no certificate was accepted", cfg.NextProtos)
 			}
 			synctest.Wait()
-			if !strings.Contains(said.String(), cause) {
-				t.Errorf("nothing of %q in\n%s", cause, said)
+			if !strings.Contains(output.String(), cause) {
+				t.Errorf("the log does not contain %q:\n%s", cause, output)
 			}
 			time.Sleep(2 * refusalLogInterval)
 		}
 		counts := ash.Counts()
-		if counts.Refused[CauseStranger] != 4 || counts.Refused[CausePlain] != 1 || strings.Count(said.String(), "connection refused") != 5 {
-			t.Errorf("counted %v; logged\n%s", counts, said)
+		if counts.Refused[CauseStranger] != 4 || counts.Refused[CausePlain] != 1 || strings.Count(output.String(), "connection refused") != 5 {
+			t.Errorf("Counts() = %v, want 4 refused non-members and 1 plaintext refusal, each logged:\n%s", counts, output)
 		}
 	})
 }
 
-// What a member said on the wire is no good a second time, and neither is what it says to somebody in the middle.
-func TestNothingInTLSCanBeReplayedOrPassedOn(t *testing.T) {
+func TestTLSHandshakeCannotBeReplayedOrRelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, oak := peertest.New(), ca(t, "oak")
-		_, said := encrypted(t, n, "ash", always(cert(t, oak.IssueMember, certs.For{Name: "ash"}, oak)))
+		n, clusterCA := peertest.New(), ca(t, "oak")
+		_, output := tlsMember(t, n, "ash", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "ash"}, clusterCA)))
 		cfg := configOf(t, n, "birch")
-		cfg.TLS = always(cert(t, oak.IssueMember, certs.For{Name: "birch"}, oak))
-		var seen *record
+		cfg.TLS = staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch"}, clusterCA))
+		var seen *recordingConn
 		inner := cfg.Dial
 		cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := inner(ctx, network, addr)
-			seen = &record{Conn: c}
+			seen = &recordingConn{Conn: c}
 			return seen, err
 		}
 		birch := listen(t, cfg)
-		if err := talks(t, birch, "ash"); err != nil {
+		if err := dialAndEcho(t, birch, "ash"); err != nil {
 			t.Fatal(err)
 		}
 		again := plain(t, n, "ash:7")
 		again.Write(seen.written.Bytes())
 		io.Copy(io.Discard, again)
 		synctest.Wait()
-		if !strings.Contains(said.String(), "connection refused") {
-			t.Errorf("a replay left no line:\n%s", said)
+		if !strings.Contains(output.String(), "connection refused") {
+			t.Errorf("the replay was not logged as refused:\n%s", output)
 		}
 
-		// Somebody has cedar's certificate, but not the secret, and sits between birch and ash at cedar's address.
-		thief := cert(t, oak.IssueMember, certs.For{Name: "cedar"}, oak)
+		// An attacker with cedar's certificate and address, but without the secret, relays between birch and ash.
+		thief := cert(t, clusterCA.IssueMember, certs.For{Name: "cedar"}, clusterCA)
 		ln, _ := n.Listen("cedar:7")
 		defer ln.Close()
 		go func() {
@@ -283,12 +282,12 @@ func TestNothingInTLSCanBeReplayedOrPassedOn(t *testing.T) {
 				return
 			}
 			defer in.Close()
-			from, err := always(thief).serverLink(t.Context(), in)
+			from, err := staticTLS(thief).serverLink(t.Context(), in)
 			if err != nil {
 				return
 			}
 			out, _ := n.Dialer("cedar")(t.Context(), "tcp", "ash:7")
-			to, err := always(thief).clientLink(t.Context(), out)
+			to, err := staticTLS(thief).clientLink(t.Context(), out)
 			if err != nil {
 				return
 			}
@@ -299,29 +298,29 @@ func TestNothingInTLSCanBeReplayedOrPassedOn(t *testing.T) {
 		time.Sleep(2 * refusalLogInterval)
 		if c, err := birch.Dial(t.Context(), Target{Addr: "cedar:7"}, nil); err == nil {
 			c.Close()
-			t.Error("birch talks to ash through somebody else")
+			t.Error("birch connected to ash through the relay, want an error")
 		}
 		synctest.Wait()
-		if !strings.Contains(said.String(), "cause=secret") {
-			t.Errorf("ash says\n%s", said)
+		if !strings.Contains(output.String(), "cause=secret") {
+			t.Errorf("ash did not log cause=secret:\n%s", output)
 		}
 	})
 }
 
-// A cluster moves from plain to TLS member by member: at each step everybody reaches everybody.
+// All members can reach each other at every step of a rolling migration from plaintext to TLS.
 func TestAClusterMovesToTLSMemberByMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, oak := peertest.New(), ca(t, "oak")
+		n, clusterCA := peertest.New(), ca(t, "oak")
 		names := []string{"ash", "birch", "cedar"}
 		members := make(map[string]*Mux)
 		restart := func(name string, with *TLS) {
 			if m := members[name]; m != nil {
 				m.Close()
 			}
-			members[name], _ = encrypted(t, n, name, with)
+			members[name], _ = tlsMember(t, n, name, with)
 		}
 		of := func(name string, optional bool) *TLS {
-			with := always(cert(t, oak.IssueMember, certs.For{Name: name}, oak))
+			with := staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: name}, clusterCA))
 			with.Optional = optional
 			return with
 		}
@@ -331,7 +330,7 @@ func TestAClusterMovesToTLSMemberByMember(t *testing.T) {
 					if from == to {
 						continue
 					}
-					if err := talks(t, members[from], to); err != nil {
+					if err := dialAndEcho(t, members[from], to); err != nil {
 						t.Errorf("%s: %s does not reach %s: %v", when, from, to, err)
 					}
 				}
@@ -347,7 +346,7 @@ func TestAClusterMovesToTLSMemberByMember(t *testing.T) {
 		}
 		c := dial(t, members["ash"], at("birch"), nil)
 		if plain := members["birch"].Counts().Plain; plain != 0 {
-			t.Errorf("%d connections without TLS once all can", plain)
+			t.Errorf("%d plaintext connections after all members got certificates, want 0", plain)
 		}
 		c.Close()
 		for _, name := range names {
@@ -357,16 +356,15 @@ func TestAClusterMovesToTLSMemberByMember(t *testing.T) {
 	})
 }
 
-// Once the move is over, nobody on the wire can have two members do without TLS.
-func TestNobodyCanTakeTLSAway(t *testing.T) {
+func TestRequiredTLSNeverFallsBackToPlaintext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, oak := peertest.New(), ca(t, "oak")
-		birch, _ := encrypted(t, n, "birch", always(cert(t, oak.IssueMember, certs.For{Name: "birch"}, oak)))
+		n, clusterCA := peertest.New(), ca(t, "oak")
+		birch, _ := tlsMember(t, n, "birch", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch"}, clusterCA)))
 		ln, _ := n.Listen("ash:7")
 		defer ln.Close()
-		var plainly atomic.Bool
+		var sawPlaintext atomic.Bool
 		go func() {
-			for { // it hangs up on TLS, as a member does that does not know it
+			for { // Close every connection, as a member without TLS support would.
 				c, err := ln.Accept()
 				if err != nil {
 					return
@@ -374,44 +372,44 @@ func TestNobodyCanTakeTLSAway(t *testing.T) {
 				first := make([]byte, 1)
 				io.ReadFull(c, first)
 				if first[0] == magic[0] {
-					plainly.Store(true)
+					sawPlaintext.Store(true)
 				}
 				c.Close()
 			}
 		}()
-		if err := talks(t, birch, "ash"); !errors.Is(err, errNoTLS) || plainly.Load() {
-			t.Errorf("error %v, without TLS %t", err, plainly.Load())
+		if err := dialAndEcho(t, birch, "ash"); !errors.Is(err, errNoTLS) || sawPlaintext.Load() {
+			t.Errorf("Dial() = %v, tried plaintext = %t, want errNoTLS and false", err, sawPlaintext.Load())
 		}
 	})
 }
 
-// A certificate that is replaced counts from the next connection on, and those that there are go on.
-func TestARotatedCertificateCounts(t *testing.T) {
+// Existing connections keep working after the rotation.
+func TestRotatedCertificateAppliesToNewConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, oak, elm := peertest.New(), ca(t, "oak"), ca(t, "elm")
+		n, clusterCA, otherCA := peertest.New(), ca(t, "oak"), ca(t, "elm")
 		var now atomic.Pointer[certs.Set]
-		now.Store(cert(t, oak.IssueMember, certs.For{Name: "ash"}, oak, elm))
-		encrypted(t, n, "ash", &TLS{Now: now.Load})
-		birch, _ := encrypted(t, n, "birch", always(cert(t, oak.IssueMember, certs.For{Name: "birch", Life: 20 * time.Hour}, oak, elm)))
+		now.Store(cert(t, clusterCA.IssueMember, certs.For{Name: "ash"}, clusterCA, otherCA))
+		tlsMember(t, n, "ash", &TLS{Now: now.Load})
+		birch, _ := tlsMember(t, n, "birch", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "birch", Life: 20 * time.Hour}, clusterCA, otherCA)))
 		c := dial(t, birch, at("ash"), nil)
 		time.Sleep(2 * time.Hour)
-		if err := talks(t, birch, "ash"); err == nil {
-			t.Error("an expired certificate is taken")
+		if err := dialAndEcho(t, birch, "ash"); err == nil {
+			t.Error("an expired certificate was accepted")
 		}
-		now.Store(cert(t, elm.IssueMember, certs.For{Name: "ash"}, oak, elm))
-		if err := talks(t, birch, "ash"); err != nil {
-			t.Errorf("with a new certificate: %v", err)
+		now.Store(cert(t, otherCA.IssueMember, certs.For{Name: "ash"}, clusterCA, otherCA))
+		if err := dialAndEcho(t, birch, "ash"); err != nil {
+			t.Errorf("Dial() with the new certificate failed: %v", err)
 		}
 		if _, err := c.Call(t.Context(), kindEcho, nil); err != nil {
-			t.Errorf("the old connection: %v", err)
+			t.Errorf("Call() on the old connection failed: %v", err)
 		}
 	})
 }
 
 func TestOnlyARefusalIsReportedAsFailedAuthentication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, oak := peertest.New(), ca(t, "oak")
-		secure, _ := encrypted(t, n, "secure", always(cert(t, oak.IssueMember, certs.For{Name: "secure"}, oak)))
+		n, clusterCA := peertest.New(), ca(t, "oak")
+		secure, _ := tlsMember(t, n, "secure", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "secure"}, clusterCA)))
 		plaintext := member(t, n, "plaintext", nil)
 		frozen, _ := n.Listen("frozen:7")
 		defer frozen.Close()

@@ -45,7 +45,7 @@ func TestRaftRequestMayBeSlowButMustNotStall(t *testing.T) {
 		}
 		start := time.Now()
 		if _, err := in.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != RequestStallTimeout {
-			t.Errorf("reading a stalled request: %v after %v", err, time.Since(start))
+			t.Errorf("reading a stalled request: %v after %v, want a timeout after RequestStallTimeout", err, time.Since(start))
 		}
 		if _, err := in.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("reading again: %v, want a closed connection", err)
@@ -56,7 +56,7 @@ func TestRaftRequestMayBeSlowButMustNotStall(t *testing.T) {
 func TestStalledFrameEndsTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
+		member(t, n, "ash", echoRoutes())
 		conn := dial(t, member(t, n, "birch", nil), at("ash"), nil)
 		time.Sleep(time.Hour)
 		if err := conn.Err(); err != nil {

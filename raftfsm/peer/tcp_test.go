@@ -15,7 +15,7 @@ import (
 	"holt/raftfsm/background"
 )
 
-// overTCP is a member on a loopback port of its own.
+// overTCP starts a member on its own loopback port.
 func overTCP(t testing.TB, name string, table map[byte]Route) *Mux {
 	t.Helper()
 	m, err := Listen(Config{
@@ -32,8 +32,8 @@ func overTCP(t testing.TB, name string, table map[byte]Route) *Mux {
 }
 
 func TestCallsOverTCP(t *testing.T) {
-	ash := overTCP(t, "ash", echoes())
-	birch := overTCP(t, "birch", echoes())
+	ash := overTCP(t, "ash", echoRoutes())
+	birch := overTCP(t, "birch", echoRoutes())
 	to := Target{Name: "ash", Addr: ash.Addr().String()}
 	c, err := birch.Dial(t.Context(), to, nil)
 	if err != nil {
@@ -46,7 +46,7 @@ func TestCallsOverTCP(t *testing.T) {
 			payload := bytes.Repeat([]byte{byte(g)}, 1+g*100_000)
 			for range 20 {
 				if got, err := c.Call(t.Context(), kindEcho, payload); err != nil || !bytes.Equal(got, payload) {
-					t.Errorf("%d bytes came back of %d, %v", len(got), len(payload), err)
+					t.Errorf("Call() returned %d of %d bytes, error %v, want an identical echo", len(got), len(payload), err)
 					return
 				}
 			}
@@ -55,9 +55,9 @@ func TestCallsOverTCP(t *testing.T) {
 	wg.Wait()
 }
 
-func TestAMemberThatGoesAndComesBackOverTCP(t *testing.T) {
-	ash := overTCP(t, "ash", echoes())
-	birch := overTCP(t, "birch", echoes())
+func TestPoolReconnectsToARestartedMemberOverTCP(t *testing.T) {
+	ash := overTCP(t, "ash", echoRoutes())
+	birch := overTCP(t, "birch", echoRoutes())
 	to := Target{Name: "ash", Addr: ash.Addr().String()}
 	down := make(chan Target, 100)
 	p := NewPool(birch, PoolConfig{OnDown: func(to Target) { down <- to }})
@@ -66,12 +66,12 @@ func TestAMemberThatGoesAndComesBackOverTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	if birch.Refused(t.Context(), to.Addr) {
-		t.Error("refused while it listens")
+		t.Error("Refused() = true while the member is listening")
 	}
 	ash.Close()
 	<-down
 	if !birch.Refused(t.Context(), to.Addr) {
-		t.Error("not refused when it is gone")
+		t.Error("Refused() = false after the member closed")
 	}
 	var ln net.Listener
 	eventually(t, "the port can be bound again", func() (ok bool) {
@@ -84,20 +84,20 @@ func TestAMemberThatGoesAndComesBackOverTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer back.Close()
-	back.Serve(echoes())
+	back.Serve(echoRoutes())
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if c, err := p.Get(ctx, to); err != nil || c.Name() != "ash" {
-		t.Errorf("after it came back: %v", err)
+		t.Errorf("Get() after the restart = %v, want a connection to ash", err)
 	}
 }
 
-func TestWithoutASecretOnlyThisMachine(t *testing.T) {
+func TestMemberWithoutASecretUsesOnlyLoopback(t *testing.T) {
 	open := Config{Name: "ash", LoopbackOnly: true, Logger: slog.New(slog.DiscardHandler)}
 	open.BindAddr = "0.0.0.0:0"
 	if m, err := Listen(open); err == nil {
 		m.Close()
-		t.Error("listens to everybody")
+		t.Error("Listen() on all interfaces succeeded without a secret")
 	}
 	open.BindAddr = "127.0.0.1:0"
 	ash, err := Listen(open)
@@ -105,13 +105,13 @@ func TestWithoutASecretOnlyThisMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ash.Close()
-	ash.Serve(echoes())
+	ash.Serve(echoRoutes())
 	open.Name = "birch"
-	// A name that leads to another machine: the connection says where it went.
+	// Simulate a name that resolves to another machine, which only the connection's remote address reveals.
 	open.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, network, ash.Addr().String())
 		if addr == "far:7" && err == nil {
-			return elsewhere{c}, nil
+			return remoteConn{c}, nil
 		}
 		return c, err
 	}
@@ -126,14 +126,14 @@ func TestWithoutASecretOnlyThisMachine(t *testing.T) {
 	}
 	c.Close()
 	if _, err := birch.Dial(t.Context(), Target{Addr: "far:7"}, nil); err == nil || !strings.Contains(err.Error(), "another machine") {
-		t.Errorf("dials another machine: %v", err)
+		t.Errorf("Dial() = %v, want an error about another machine", err)
 	}
 }
 
-// elsewhere is a connection that claims to lead to another machine.
-type elsewhere struct{ net.Conn }
+// remoteConn is a connection that claims to lead to another machine.
+type remoteConn struct{ net.Conn }
 
-func (elsewhere) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 7} }
+func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 7} }
 
 func TestTheUserTimeoutCanBeSet(t *testing.T) {
 	if runtime.GOOS != "linux" {
@@ -150,27 +150,26 @@ func TestTheUserTimeoutCanBeSet(t *testing.T) {
 	}
 	defer c.Close()
 	if err := setUserTimeout(c.(*net.TCPConn)); err != nil {
-		t.Error(err)
+		t.Errorf("setUserTimeout() failed: %v", err)
 	}
 	c.Close()
 	if err := setUserTimeout(c.(*net.TCPConn)); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("on a closed connection: %v", err)
+		t.Errorf("setUserTimeout() on a closed connection = %v, want ErrClosed", err)
 	}
 }
 
-// A listener that fails once in a while goes on accepting.
-func TestAFailedAcceptIsWaitedOut(t *testing.T) {
+func TestFailedAcceptIsReportedAndRetried(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	tasks := background.NewList()
-	ash, err := Listen(Config{Name: "ash", Secret: []byte(secret), Listener: &flaky{Listener: ln, failures: 3}, Logger: tasks.Logger(slog.DiscardHandler)})
+	ash, err := Listen(Config{Name: "ash", Secret: []byte(secret), Listener: &flakyListener{Listener: ln, failures: 3}, Logger: tasks.Logger(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ash.Close()
-	ash.Serve(echoes())
+	ash.Serve(echoRoutes())
 	c, err := overTCP(t, "birch", nil).Dial(t.Context(), Target{Addr: ln.Addr().String()}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -181,12 +180,12 @@ func TestAFailedAcceptIsWaitedOut(t *testing.T) {
 	}
 }
 
-type flaky struct {
+type flakyListener struct {
 	net.Listener
 	failures int // touched by the accept loop only
 }
 
-func (f *flaky) Accept() (net.Conn, error) {
+func (f *flakyListener) Accept() (net.Conn, error) {
 	if f.failures > 0 {
 		f.failures--
 		return nil, errors.New("too many open files")

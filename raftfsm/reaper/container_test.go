@@ -13,189 +13,192 @@ const (
 	linger = znode.ContainerLinger * time.Millisecond
 )
 
-func TestAContainerGoesALingerAfterItsLastChild(t *testing.T) {
-	tell(t, func(f *fake) {
+func TestEmptyContainerIsDeletedAfterTheLingerTime(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"))
-		f.do(plain("/c/a"))
-		f.do(plain("/c/b"))
-		f.pass(time.Hour)
-		f.holds("/c", "/c/a", "/c/b")
+		f.do(persistent("/c/a"))
+		f.do(persistent("/c/b"))
+		f.advance(time.Hour)
+		f.wantPaths("/c", "/c/a", "/c/b")
 		f.do(remove("/c/a"))
-		f.pass(time.Hour)
-		f.holds("/c", "/c/b")
+		f.advance(time.Hour)
+		f.wantPaths("/c", "/c/b")
 		f.do(remove("/c/b"))
-		f.pass(linger - time.Millisecond)
-		f.holds("/c")
-		f.pass(time.Millisecond + batchPause) // it was known when to look again
-		f.holds()
+		f.advance(linger - time.Millisecond)
+		f.wantPaths("/c")
+		f.advance(time.Millisecond + batchPause) // The reaper wakes at the deadline, without waiting for its next periodic check.
+		f.wantPaths()
 		if f.reaped[znode.Container] != 1 || f.reaped[znode.PersistentWithTTL] != 0 {
-			t.Errorf("counted %v", f.reaped)
+			t.Errorf("deletions by mode = %v, want only 1 container", f.reaped)
 		}
 	})
 }
 
-// Whoever comes back to a container within the linger finds it, time after time, and each time it has as long again.
-func TestAContainerThatIsUsedChildAfterChildStays(t *testing.T) {
-	tell(t, func(f *fake) {
+// Each deletion of a container's last child restarts the linger time. Setting the container's data does not.
+func TestReusingAContainerRestartsItsLingerTime(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"))
 		for range 5 {
-			f.do(plain("/c/a"))
+			f.do(persistent("/c/a"))
 			f.do(remove("/c/a"))
-			f.pass(linger - time.Millisecond)
-			f.holds("/c")
+			f.advance(linger - time.Millisecond)
+			f.wantPaths("/c")
 		}
-		f.do(plain("/c/a"), remove("/c/a")) // in one transaction as well
-		f.pass(linger - time.Millisecond)
-		f.do(setData("/c")) // which is no use of it
-		f.holds("/c")
+		f.do(persistent("/c/a"), remove("/c/a")) // in one transaction as well
+		f.advance(linger - time.Millisecond)
+		f.do(setData("/c")) // This does not restart the linger time.
+		f.wantPaths("/c")
 		if all := f.proposed(); len(all) > 0 {
-			t.Errorf("proposed %+v", all)
+			t.Errorf("proposed %+v, want no proposals", all)
 		}
-		f.pass(soon)
-		f.holds()
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
-// A container that was never used stays for the grace, counted from when it was made, whatever its data.
-func TestAContainerThatWasNeverUsedStaysForAGrace(t *testing.T) {
-	tell(t, func(f *fake) {
+// The grace period starts when the container is created, and setting its data does not extend it.
+func TestUnusedContainerIsDeletedAfterTheGracePeriod(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		f.do(container("/c"))
-		f.pass(grace - time.Second)
+		f.advance(grace - time.Second)
 		f.do(setData("/c"))
-		f.pass(time.Second - time.Millisecond)
-		f.holds("/c")
-		f.pass(soon)
-		f.holds()
+		f.advance(time.Second - time.Millisecond)
+		f.wantPaths("/c")
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
-func TestContainersGoFromTheLeavesUp(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(container("/c"), container("/c/d"), container("/c/d/e"), container("/c/d/e/f"), plain("/c/d/e/f/g"),
-			plain("/p"), container("/p/q"), plain("/p/q/r"))
+func TestNestedContainersAreDeletedFromTheLeavesUp(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
+		f.do(container("/c"), container("/c/d"), container("/c/d/e"), container("/c/d/e/f"), persistent("/c/d/e/f/g"),
+			persistent("/p"), container("/p/q"), persistent("/p/q/r"))
 		f.do(remove("/c/d/e/f/g"), remove("/p/q/r"))
-		f.pass(linger - time.Millisecond)
-		f.holds("/c", "/c/d", "/c/d/e", "/c/d/e/f", "/p", "/p/q")
-		for _, left := range [][]string{{"/c", "/c/d", "/c/d/e", "/p"}, {"/c", "/c/d", "/p"}, {"/c", "/p"}, {"/p"}} { // /p is no container
-			f.pass(time.Millisecond + batchPause)
-			f.holds(left...)
-			f.pass(linger - time.Millisecond - batchPause) // counted from when the one within went
-			f.holds(left...)
+		f.advance(linger - time.Millisecond)
+		f.wantPaths("/c", "/c/d", "/c/d/e", "/c/d/e/f", "/p", "/p/q")
+		for _, left := range [][]string{{"/c", "/c/d", "/c/d/e", "/p"}, {"/c", "/c/d", "/p"}, {"/c", "/p"}, {"/p"}} { // /p is not a container
+			f.advance(time.Millisecond + batchPause)
+			f.wantPaths(left...)
+			f.advance(linger - time.Millisecond - batchPause) // The linger time starts when the inner container is deleted.
+			f.wantPaths(left...)
 		}
 		var order []string
 		for _, b := range f.proposed() {
 			order = append(order, b.paths...)
 		}
 		if want := []string{"/c/d/e/f", "/p/q", "/c/d/e", "/c/d", "/c"}; !slices.Equal(order, want) {
-			t.Errorf("reaped in the order %q", order)
+			t.Errorf("reaped in the order %q, want %q", order, want)
 		}
 	})
 }
 
-// Between the look and the transaction a child appears: the container is not empty any more, and stays as long as it is there.
-func TestAContainerThatIsUsedAgainMeanwhileStays(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(container("/c"), plain("/c/a"))
+// A child is created between the reaper's scan and its transaction. The container stays until it is empty again.
+func TestContainerSurvivesAConcurrentChildCreation(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
+		f.do(container("/c"), persistent("/c/a"))
 		f.do(remove("/c/a"))
-		f.set(func() { f.before = func() { f.do(plain("/c/b")) } })
-		f.pass(linger + soon)
-		f.holds("/c", "/c/b")
+		f.set(func() { f.before = func() { f.do(persistent("/c/b")) } })
+		f.advance(linger + reapDelay)
+		f.wantPaths("/c", "/c/b")
 		if all := f.proposed(); len(all) != 1 || all[0].codes[0] != znode.NotEmpty {
-			t.Errorf("the test shows nothing, or it was proposed again: %+v", all)
+			t.Errorf("proposed %+v, want one batch that fails with NotEmpty", all)
 		}
-		f.do(remove("/c/b")) // it need not rest
-		f.pass(linger - time.Millisecond)
-		f.holds("/c")
-		f.pass(soon)
-		f.holds()
+		f.do(remove("/c/b")) // The earlier rejection does not delay the next attempt.
+		f.advance(linger - time.Millisecond)
+		f.wantPaths("/c")
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
-// Between the look and the transaction a child comes and goes: the container stays for another linger. It is not held to be one that is
-// refused although it is due: what falls due before it meanwhile does not wait.
-func TestAContainerThatWasUsedMeanwhileStaysForAnotherLinger(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(withTTL("/t", time.Second), plain("/t/a"))
-		f.do(container("/c"), plain("/c/a"))
+// A child is created and deleted between the reaper's scan and its transaction. The rejected deletion does not trigger
+// the retry delay, so a znode with an earlier deadline is still deleted promptly.
+func TestConcurrentUseOfAContainerRestartsItsLingerTime(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
+		f.do(withTTL("/t", time.Second), persistent("/t/a"))
+		f.do(container("/c"), persistent("/c/a"))
 		f.do(remove("/c/a"))
-		f.set(func() { f.before = func() { f.do(plain("/c/b"), remove("/c/b")) } })
-		f.pass(linger + batchPause)
+		f.set(func() { f.before = func() { f.do(persistent("/c/b"), remove("/c/b")) } })
+		f.advance(linger + batchPause)
 		if all := f.proposed(); len(all) != 1 || all[0].codes[0] != znode.BadVersion {
-			t.Errorf("the test shows nothing, or it was proposed again: %+v", all)
+			t.Errorf("proposed %+v, want one batch that fails with BadVersion", all)
 		}
 		f.do(remove("/t/a"))
-		f.pass(soon)
-		f.holds("/c")
-		f.pass(linger - batchPause - soon - time.Millisecond)
-		f.holds("/c")
-		f.pass(soon)
-		f.holds()
+		f.advance(reapDelay)
+		f.wantPaths("/c")
+		f.advance(linger - batchPause - reapDelay - time.Millisecond)
+		f.wantPaths("/c")
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
-// Another container at the same path is not the one that was seen, though it is due as well by the time of the log, which leaps.
-func TestAContainerThatWasMadeAnewMeanwhileStays(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(container("/c"), plain("/c/a"))
+// A container is recreated between the reaper's scan and its transaction. That transaction fails, even though a clock
+// jump has made the new container due as well. The next scan deletes it.
+func TestStaleDeletionDoesNotMatchARecreatedContainer(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
+		f.do(container("/c"), persistent("/c/a"))
 		f.do(remove("/c/a"))
 		f.set(func() {
 			f.before = func() {
 				f.do(remove("/c"))
 				f.do(container("/c"))
-				f.do(plain("/c/a"))
-				f.do(remove("/c/a"), setData("/c"), plain("/c/b"))
+				f.do(persistent("/c/a"))
+				f.do(remove("/c/a"), setData("/c"), persistent("/c/b"))
 				f.do(remove("/c/b"))
 				f.set(func() { f.ahead = linger })
 			}
 		})
-		f.pass(linger + soon)
-		f.holds() // seen anew, it went with the next look
+		f.advance(linger + reapDelay)
+		f.wantPaths()
 		codes := []znode.Code{}
 		for _, b := range f.proposed() {
 			codes = append(codes, b.codes...)
 		}
 		if !slices.Equal(codes, []znode.Code{znode.BadVersion, znode.OK}) {
-			t.Errorf("ended with %v", codes)
+			t.Errorf("result codes = %v, want BadVersion and then OK", codes)
 		}
 	})
 }
 
-func TestWhatATransactionLeavesOfAContainerCounts(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(container("/used"), plain("/used/a"), remove("/used/a"))
-		f.do(container("/full"), plain("/full/a"))
+// A container that its own transaction empties gets the linger time, one that never had a child gets the grace period,
+// and one with a child stays.
+func TestContainerDeadlineDependsOnTheResultOfItsTransaction(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
+		f.do(container("/used"), persistent("/used/a"), remove("/used/a"))
+		f.do(container("/full"), persistent("/full/a"))
 		f.do(container("/new"))
-		f.pass(linger - time.Millisecond)
-		f.holds("/used", "/full", "/full/a", "/new")
-		f.pass(soon)
-		f.holds("/full", "/full/a", "/new")
-		f.pass(grace)
-		f.holds("/full", "/full/a")
+		f.advance(linger - time.Millisecond)
+		f.wantPaths("/used", "/full", "/full/a", "/new")
+		f.advance(reapDelay)
+		f.wantPaths("/full", "/full/a", "/new")
+		f.advance(grace)
+		f.wantPaths("/full", "/full/a")
 	})
 }
 
-// Thousands of containers lose their child at once. They go, at no more than the rate that there may be, one batch at a time.
+// Thousands of containers become empty at once. They are deleted one batch at a time, within the rate limit.
 func TestReapingIsPaced(t *testing.T) {
 	const n, perTxn = 5000, 500
-	for name, takes := range map[string]time.Duration{"quick": 0, "slow": 300 * time.Millisecond} {
+	for name, latency := range map[string]time.Duration{"quick": 0, "slow": 300 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
-			tell(t, func(f *fake) {
-				f.set(func() { f.takes = takes })
+			runReaperTest(t, func(f *fake) {
+				f.set(func() { f.latency = latency })
 				all := numbered("/c", n, container)
 				for chunk := range slices.Chunk(all, perTxn) {
 					f.do(chunk...)
 				}
 				began := time.Now().Add(linger)
 				for _, c := range all {
-					f.do(plain(c.Path.String()+"/a"), remove(c.Path.String()+"/a"))
+					f.do(persistent(c.Path.String()+"/a"), remove(c.Path.String()+"/a"))
 				}
 				least := n * time.Second / MaxPerSecond
-				most := (n/BatchSize + 1) * (batchPause + takes)
-				f.pass(linger + most + soon)
-				f.holds()
+				most := (n/BatchSize + 1) * (batchPause + latency)
+				f.advance(linger + most + reapDelay)
+				f.wantPaths()
 				batches := f.proposed()
 				if took := batches[len(batches)-1].at.Sub(began); took < least-batchPause {
-					t.Errorf("%d took %v, it should be %v at least", n, took, least)
+					t.Errorf("deleting %d containers took %v, want at least %v", n, took, least)
 				}
 				for i, b := range batches {
 					within := len(b.paths)
@@ -203,11 +206,11 @@ func TestReapingIsPaced(t *testing.T) {
 						within += len(batches[j].paths)
 					}
 					if within > MaxPerSecond+BatchSize || len(b.paths) > BatchSize {
-						t.Fatalf("batch %d has %d, %d within a second", i, len(b.paths), within)
+						t.Fatalf("batch %d has %d paths, with %d in the last second, want at most BatchSize and MaxPerSecond+BatchSize", i, len(b.paths), within)
 					}
 				}
 				if f.reaped[znode.Container] != n {
-					t.Errorf("counted %v", f.reaped)
+					t.Errorf("deletions by mode = %v, want %d containers", f.reaped, n)
 				}
 			})
 		})

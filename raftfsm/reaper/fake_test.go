@@ -15,40 +15,40 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// fake is a member around a state, without a log: what is proposed is applied at once, or as the test says.
+// fake is a member with a state machine but no log. It applies proposals immediately unless a test injects a fault.
 type fake struct {
 	testing.TB
 	reaper *Reaper
 	tasks  *background.List
 
-	mu      sync.Mutex // guards what follows
-	machine *znode.Machine
-	state   *znode.State
-	term    uint64
-	leads   bool
-	behind  bool          // no state can be had
-	ahead   time.Duration // of this member's clock, for its entries and its reaper
-	late    time.Duration // that the clock of the log goes behind that of the reaper
-	takes   time.Duration // how long a batch is under way before it is applied
-	before  func()        // once, when a batch is about to be applied
-	stuck   func(p znode.Path) bool
-	failing error // instead of carrying anything out
-	lost    error // after having carried it out
-	looks   int
-	batches []batch
-	busy    bool
-	reaped  map[znode.Mode]int
+	mu         sync.Mutex // guards the fields below
+	machine    *znode.Machine
+	state      *znode.State
+	term       uint64
+	leads      bool
+	behind     bool          // State returns ErrBehind
+	ahead      time.Duration // offset of this member's clock, which its entries and its reaper use
+	late       time.Duration // how far the log's clock lags behind the reaper's
+	latency    time.Duration // how long a batch is in flight before it is applied
+	before     func()        // called once, just before a batch is applied
+	stuck      func(p znode.Path) bool
+	failing    error // returned without applying the batch
+	lost       error // returned after applying the batch
+	stateReads int
+	batches    []batch
+	busy       bool
+	reaped     map[znode.Mode]int
 }
 
-// batch is what was proposed at a time.
+// batch records one call of ProposeAll.
 type batch struct {
 	at    time.Time
 	paths []string
 	codes []znode.Code
 }
 
-// tell runs a test in a bubble with a reaper on a member that leads, LeaderGrace after it began to.
-func tell(t *testing.T, story func(f *fake)) {
+// runReaperTest runs test in virtual time, with a reaper on a member that has been the leader for LeaderGrace.
+func runReaperTest(t *testing.T, test func(f *fake)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{TB: t, machine: znode.NewMachine(), term: 7, leads: true, reaped: map[znode.Mode]int{}}
@@ -60,12 +60,12 @@ func tell(t *testing.T, story func(f *fake)) {
 		})
 		defer func() {
 			if err := f.reaper.Close(); err != nil {
-				t.Error(err)
+				t.Errorf("Close() failed: %v", err)
 			}
 		}()
 		time.Sleep(LeaderGrace)
 		synctest.Wait()
-		story(f)
+		test(f)
 	})
 }
 
@@ -85,7 +85,7 @@ func (f *fake) set(change func()) {
 func (f *fake) State() (*znode.State, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.looks++
+	f.stateReads++
 	if f.behind {
 		return nil, command.ErrBehind
 	}
@@ -104,22 +104,22 @@ func (f *fake) LeaderTerm() (uint64, bool) {
 func (f *fake) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
 	cmd := command.Command{Txns: txns}
 	if err := cmd.Validate(); err != nil {
-		f.Errorf("proposed what nobody may propose: %v", err)
+		f.Errorf("the reaper proposed an invalid command: %v", err)
 	}
 	f.mu.Lock()
 	if f.busy {
-		f.Error("two batches are under way")
+		f.Error("two batches are in flight, want at most one")
 	}
 	f.busy = true
-	takes, before, failing := f.takes, f.before, f.failing
+	latency, before, failing := f.latency, f.before, f.failing
 	f.before = nil
 	at := time.Now()
 	f.mu.Unlock()
-	if takes > 0 {
+	if latency > 0 {
 		select {
 		case <-ctx.Done():
 			failing = command.ErrUnknown
-		case <-time.After(takes):
+		case <-time.After(latency):
 		}
 	}
 	if before != nil {
@@ -133,7 +133,7 @@ func (f *fake) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 	for i := range txns {
 		b.paths = append(b.paths, txns[i].Ops[0].Path.String())
 		if failing == nil {
-			results = append(results, f.carryOut(&txns[i]))
+			results = append(results, f.apply(&txns[i]))
 			b.codes = append(b.codes, results[i].Code)
 		}
 	}
@@ -144,8 +144,8 @@ func (f *fake) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 	return results, f.lost
 }
 
-// carryOut applies one transaction; mu is held.
-func (f *fake) carryOut(txn *znode.Txn) *znode.Result {
+// apply applies one transaction; mu is held.
+func (f *fake) apply(txn *znode.Txn) *znode.Result {
 	if p := txn.Ops[0].Path; f.stuck != nil && txn.Ops[0].Kind == znode.Reap && f.stuck(p) {
 		r := &znode.Result{Code: znode.BadVersion, Ops: []znode.OpResult{{Code: znode.BadVersion, Znode: f.state.Tree.Get(p)}}}
 		return r
@@ -156,27 +156,27 @@ func (f *fake) carryOut(txn *znode.Txn) *znode.Result {
 	return r
 }
 
-// do has a transaction of somebody else carried out.
+// do applies a client's transaction, which must succeed.
 func (f *fake) do(ops ...znode.Op) {
 	f.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if r := f.carryOut(&znode.Txn{Ops: ops}); r.Code != znode.OK {
-		f.Fatalf("%v: %s", ops, r.Code)
+	if r := f.apply(&znode.Txn{Ops: ops}); r.Code != znode.OK {
+		f.Fatalf("Apply(%v) = %s, want ok", ops, r.Code)
 	}
 }
 
-// pass lets time pass, and all that is due then.
-func (f *fake) pass(d time.Duration) {
+// advance moves virtual time forward and waits until the reaper is idle.
+func (f *fake) advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// soon is by when what is due must be gone.
-const soon = CheckEvery + 2*batchPause
+// reapDelay is the longest time that a znode may exist after its deadline.
+const reapDelay = CheckEvery + 2*batchPause
 
-// holds fails the test unless exactly these are there, beside the root.
-func (f *fake) holds(want ...string) {
+// wantPaths fails the test unless the tree contains exactly these paths and the root.
+func (f *fake) wantPaths(want ...string) {
 	f.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,11 +189,11 @@ func (f *fake) holds(want ...string) {
 	slices.Sort(want)
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		f.Fatalf("there are %q, there should be %q", got, want)
+		f.Fatalf("the tree contains %q, want %q", got, want)
 	}
 }
 
-// proposed is all that was proposed so far, in order, and forgets it.
+// proposed returns and clears the recorded batches.
 func (f *fake) proposed() (all []batch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -205,7 +205,7 @@ func container(p string) znode.Op {
 	return znode.CreateOp(znode.MustPath(p), "", znode.Container)
 }
 
-func plain(p string) znode.Op { return znode.CreateOp(znode.MustPath(p), "", znode.Persistent) }
+func persistent(p string) znode.Op { return znode.CreateOp(znode.MustPath(p), "", znode.Persistent) }
 
 func withTTL(p string, ttl time.Duration) znode.Op {
 	op := znode.CreateOp(znode.MustPath(p), "", znode.PersistentWithTTL)
@@ -217,7 +217,7 @@ func setData(p string) znode.Op { return znode.SetOp(znode.MustPath(p), "x") }
 
 func remove(p string) znode.Op { return znode.DeleteOp(znode.MustPath(p)) }
 
-// numbered are n ops, one for each path that begins so.
+// numbered returns n ops, for paths that consist of the prefix and a number.
 func numbered(prefix string, n int, op func(p string) znode.Op) (ops []znode.Op) {
 	for i := range n {
 		ops = append(ops, op(fmt.Sprintf("%s%05d", prefix, i)))

@@ -37,25 +37,27 @@ func (f *fake) remaining(pathOf func(int) string, count int) (left int) {
 func keyPath(i int) string   { return fmt.Sprintf("/app/seen/k%06d", i) }
 func claimPath(i int) string { return fmt.Sprintf("/app/jobs/item-%d/taken", i) }
 
+// A claim is a znode with a short TTL. It is deleted on time although 100,000 expired znodes wait in another subtree,
+// also after a change of leader.
 func TestAClaimEndsOnTimeBehindABacklog(t *testing.T) {
 	tier.Slow(t)
 	const keys = 100_000
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.flood(keyPath, 0, keys, time.Second)
-		f.pass(time.Second)
+		f.advance(time.Second)
 		expired := time.Now()
 		for _, newLeader := range []bool{false, true} {
 			f.flood(claimPath, 0, 1, 2*time.Second)
-			f.pass(2 * time.Second)
+			f.advance(2 * time.Second)
 			if newLeader {
 				f.set(func() { f.term++ })
 			}
-			f.pass(3 * time.Second)
+			f.advance(3 * time.Second)
 			if f.remaining(claimPath, 1) != 0 {
 				f.Fatalf("the claim exists 3 s after its TTL (new leader: %t)", newLeader)
 			}
 		}
-		f.pass(time.Until(expired.Add(keys*time.Second/MaxPerSecond + LeaderGrace + 2*batchPause)))
+		f.advance(time.Until(expired.Add(keys*time.Second/MaxPerSecond + LeaderGrace + 2*batchPause)))
 		if left := f.remaining(keyPath, keys); left != 0 {
 			f.Errorf("%d keys are left after the time that MaxPerSecond requires", left)
 		}
@@ -74,13 +76,13 @@ func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testin
 		"several subtrees":      func(i int) string { return fmt.Sprintf("/app/shard-%d/k%d", i%3, i) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			tell(t, func(f *fake) {
+			runReaperTest(t, func(f *fake) {
 				for i := range 100 {
 					f.flood(pathOf, i*perStep, perStep, 2*time.Second)
 					if i == 50 {
 						f.flood(claimPath, 0, claims, 2*time.Second)
 					}
-					f.pass(step)
+					f.advance(step)
 				}
 				if left := f.remaining(claimPath, claims); left != 0 {
 					f.Errorf("%d of %d claims exist 3 s after their TTL", left, claims)
@@ -95,16 +97,16 @@ func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testin
 
 func TestAZnodeThatExpiresBeforeItsWriteIsAppliedOvertakesAFlood(t *testing.T) {
 	const perStep, step = 200, 100 * time.Millisecond
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.flood(keyPath, 0, 5*MaxPerSecond, time.Millisecond)
-		f.pass(time.Second)
+		f.advance(time.Second)
 		f.set(func() { f.late = 3 * step }) // Each entry is applied this long after its timestamp.
 		for i := range 40 {
 			f.flood(keyPath, 5*MaxPerSecond+i*perStep, perStep, time.Second)
 			if i == 20 {
 				f.flood(claimPath, 0, 1, 10*time.Millisecond)
 			}
-			f.pass(step)
+			f.advance(step)
 		}
 		if f.remaining(claimPath, 1) != 0 {
 			f.Error("the znode exists 2 s after its TTL")
@@ -112,12 +114,13 @@ func TestAZnodeThatExpiresBeforeItsWriteIsAppliedOvertakesAFlood(t *testing.T) {
 	})
 }
 
+// The deletion of a newly expired znode goes ahead of the backlog, but is rejected. It must not be retried in every batch.
 func TestARejectedZnodeThatOvertookIsRetriedOnlyAfterRetryAfter(t *testing.T) {
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.set(func() { f.stuck = func(p znode.Path) bool { return p.String() == claimPath(0) } })
 		f.flood(keyPath, 0, 3*MaxPerSecond, time.Second)
 		f.flood(claimPath, 0, 1, 2*time.Second)
-		f.pass(RetryAfter + 5*time.Second)
+		f.advance(RetryAfter + 5*time.Second)
 		var attempts []time.Time
 		for _, b := range f.proposed() {
 			if slices.Contains(b.paths, claimPath(0)) {
@@ -130,13 +133,15 @@ func TestARejectedZnodeThatOvertookIsRetriedOnlyAfterRetryAfter(t *testing.T) {
 	})
 }
 
+// Znodes with a short TTL get extra time after a clock jump. During that time, they are neither deleted ahead of the
+// backlog nor counted in it.
 func TestASparedZnodeNeitherOvertakesNorCountsAsBacklog(t *testing.T) {
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.flood(keyPath, 0, 3*MaxPerSecond, 2*time.Minute)
-		f.pass(110 * time.Second)
+		f.advance(110 * time.Second)
 		f.flood(claimPath, 0, 100, 30*time.Second)
 		f.set(func() { f.ahead = time.Hour })
-		f.pass(10 * time.Second)
+		f.advance(10 * time.Second)
 		if left, backlog := f.remaining(claimPath, 100), f.reaper.Backlog(); left != 100 || backlog != 0 {
 			f.Errorf("%d claims are left and Backlog() = %d, want 100 and 0", left, backlog)
 		}
@@ -145,10 +150,10 @@ func TestASparedZnodeNeitherOvertakesNorCountsAsBacklog(t *testing.T) {
 
 func TestTheLeaderReportsItsBacklog(t *testing.T) {
 	const keys = maxBacklog + 3*MaxPerSecond
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.flood(keyPath, 0, keys, time.Second)
 		f.flood(claimPath, 0, 500, time.Hour)
-		f.pass(2 * time.Second)
+		f.advance(2 * time.Second)
 		if got, want := f.reaper.Backlog(), f.remaining(keyPath, keys); got != want {
 			f.Errorf("Backlog() = %d, want %d", got, want)
 		}
@@ -156,7 +161,7 @@ func TestTheLeaderReportsItsBacklog(t *testing.T) {
 			f.Errorf("the failures are %v, want one that names a key", failures)
 		}
 		f.set(func() { f.leads = false })
-		f.pass(CheckEvery)
+		f.advance(CheckEvery)
 		if got, failures := f.reaper.Backlog(), f.tasks.Failures(); got != 0 || len(failures) != 0 {
 			f.Errorf("a follower has the backlog %d and the failures %v, want none", got, failures)
 		}

@@ -12,189 +12,187 @@ import (
 	"holt/tests/tier"
 )
 
-func TestOnlyAMemberThatLeadsReaps(t *testing.T) {
-	tell(t, func(f *fake) {
+func TestOnlyAnUpToDateLeaderReaps(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		f.set(func() { f.leads = false })
-		f.pass(soon)
+		f.advance(reapDelay)
 		f.do(withTTL("/t", ttl))
-		f.pass(time.Hour)
-		f.holds("/t")
+		f.advance(time.Hour)
+		f.wantPaths("/t")
 		f.set(func() { f.leads, f.behind = true, true })
-		f.pass(time.Hour)
+		f.advance(time.Hour)
 		f.set(func() { f.behind = false })
-		f.holds("/t")
-		f.pass(soon)
-		f.holds()
+		f.wantPaths("/t")
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
-// What was waiting for a leader goes first: a new leader rests before it reaps.
-func TestANewLeaderLetsOthersGoFirst(t *testing.T) {
-	tell(t, func(f *fake) {
+// The delay lets renewals that were waiting for a leader be applied first.
+func TestNewLeaderWaitsBeforeReaping(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		const justBefore = 10 * time.Millisecond
 		f.do(withTTL("/t", ttl))
 		f.set(func() { f.leads = false })
-		f.pass(time.Hour - justBefore)
+		f.advance(time.Hour - justBefore)
 		f.set(func() { f.leads, f.term = true, 8 })
-		f.pass(justBefore + LeaderGrace - time.Millisecond)
+		f.advance(justBefore + LeaderGrace - time.Millisecond)
 		f.do(setData("/t"))
-		f.pass(ttl - justBefore)
-		f.holds("/t")
-		f.set(func() { f.term = 9 }) // it lost leadership and regained it between two looks
-		f.pass(justBefore + LeaderGrace - time.Millisecond)
-		f.holds("/t")
-		f.pass(soon)
-		f.holds()
+		f.advance(ttl - justBefore)
+		f.wantPaths("/t")
+		f.set(func() { f.term = 9 }) // Leadership was lost and regained between two scans.
+		f.advance(justBefore + LeaderGrace - time.Millisecond)
+		f.wantPaths("/t")
+		f.advance(reapDelay)
+		f.wantPaths()
 		if n := len(f.proposed()); n != 1 {
-			t.Errorf("proposed %d times", n)
+			t.Errorf("proposed %d times, want 1", n)
 		}
 	})
 }
 
-func TestWhatNobodyCarriesOutIsProposedAgain(t *testing.T) {
+func TestFailedDeletionIsRetriedUnlessItWasApplied(t *testing.T) {
 	for name, err := range map[string]error{"no leader": command.ErrNoLeader, "unknown, not done": command.ErrUnknown, "throttled": command.ErrThrottled} {
 		t.Run(name, func(t *testing.T) {
-			tell(t, func(f *fake) {
+			runReaperTest(t, func(f *fake) {
 				f.do(withTTL("/t", ttl))
 				f.set(func() { f.failing = err })
-				f.pass(ttl + time.Minute)
-				f.holds("/t")
+				f.advance(ttl + time.Minute)
+				f.wantPaths("/t")
 				if n := len(f.proposed()); n < 30 || n > 61 {
-					t.Errorf("proposed %d times in a minute", n)
+					t.Errorf("proposed %d times in a minute, want 30 to 61", n)
 				}
 				f.set(func() { f.failing = nil })
-				f.pass(soon)
-				f.holds()
+				f.advance(reapDelay)
+				f.wantPaths()
 			})
 		})
 	}
 	t.Run("unknown, done", func(t *testing.T) {
-		tell(t, func(f *fake) {
+		runReaperTest(t, func(f *fake) {
 			f.do(withTTL("/t", ttl))
 			f.set(func() { f.lost = command.ErrUnknown })
-			f.pass(ttl + time.Minute)
-			f.holds()
+			f.advance(ttl + time.Minute)
+			f.wantPaths()
 			if n := len(f.proposed()); n != 1 {
-				t.Errorf("proposed %d times", n)
+				t.Errorf("proposed %d times, want 1", n)
 			}
 		})
 	})
 	t.Run("no answer", func(t *testing.T) {
-		tell(t, func(f *fake) {
+		runReaperTest(t, func(f *fake) {
 			f.do(withTTL("/t", ttl))
-			f.set(func() { f.takes = time.Hour })
-			f.pass(ttl + soon)
-			f.set(func() { f.takes = 0 })
-			f.pass(proposeTimeout + failPause + soon)
-			f.holds()
+			f.set(func() { f.latency = time.Hour })
+			f.advance(ttl + reapDelay)
+			f.set(func() { f.latency = 0 })
+			f.advance(proposeTimeout + failPause + reapDelay)
+			f.wantPaths()
 		})
 	})
 }
 
-// Nothing is proposed where nothing is due, and looking costs little.
-func TestAnIdleReaperLooksOnceASecond(t *testing.T) {
-	tell(t, func(f *fake) {
+func TestIdleReaperScansOnceASecondAndProposesNothing(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/t", 2*time.Hour))
-		f.do(plain("/p"))
-		f.set(func() { f.looks = 0 })
-		f.pass(time.Hour)
-		if f.looks > int(time.Hour/CheckEvery)+1 || len(f.proposed()) > 0 {
-			t.Errorf("%d looks in an hour, %v", f.looks, f.proposed())
+		f.do(persistent("/p"))
+		f.set(func() { f.stateReads = 0 })
+		f.advance(time.Hour)
+		if f.stateReads > int(time.Hour/CheckEvery)+1 || len(f.proposed()) > 0 {
+			t.Errorf("the idle reaper scanned too often (%d times in an hour) or made a proposal; unread batches: %v", f.stateReads, f.proposed())
 		}
 	})
 }
 
-// The clock of this leader is behind that of the one before: the time of the log stands still until it has caught up, and so does the
-// linger of a container.
-func TestAClockThatIsBehindHoldsUpContainers(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(container("/c"), plain("/c/a"), withTTL("/t", ttl))
+// If the leader's clock is behind its predecessor's, the log's time stops until the clock catches up. Linger times and
+// TTLs stop with it.
+func TestClockSetbackDelaysExpiry(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
+		f.do(container("/c"), persistent("/c/a"), withTTL("/t", ttl))
 		f.set(func() { f.ahead = -time.Hour })
 		f.do(remove("/c/a"))
-		f.pass(time.Hour)
-		f.holds("/c", "/t") // the log's time has stood still
-		f.pass(linger - time.Millisecond)
-		f.holds("/c", "/t")
-		f.pass(soon)
-		f.holds("/t")
-		f.pass(ttl - linger)
-		f.holds()
+		f.advance(time.Hour)
+		f.wantPaths("/c", "/t") // the log's time has stood still
+		f.advance(linger - time.Millisecond)
+		f.wantPaths("/c", "/t")
+		f.advance(reapDelay)
+		f.wantPaths("/t")
+		f.advance(ttl - linger)
+		f.wantPaths()
 	})
 }
 
-// The clock of this leader is ahead of that of the one before: a container that was just emptied goes early, one with a child does not.
+// If the leader's clock is ahead of its predecessor's, an empty container is deleted early, but one with a child stays.
 func TestAClockThatIsAheadCutsTheLingerShort(t *testing.T) {
-	tell(t, func(f *fake) {
-		f.do(container("/c"), plain("/c/a"), container("/used"), plain("/used/a"))
+	runReaperTest(t, func(f *fake) {
+		f.do(container("/c"), persistent("/c/a"), container("/used"), persistent("/used/a"))
 		f.do(remove("/c/a"))
-		f.pass(linger / 2)
+		f.advance(linger / 2)
 		f.set(func() { f.ahead = linger / 4 })
-		f.pass(linger/4 - time.Millisecond)
-		f.holds("/c", "/used", "/used/a")
+		f.advance(linger/4 - time.Millisecond)
+		f.wantPaths("/c", "/used", "/used/a")
 		f.set(func() { f.ahead = time.Hour })
-		f.pass(soon)
-		f.holds("/used", "/used/a")
+		f.advance(reapDelay)
+		f.wantPaths("/used", "/used/a")
 		f.do(remove("/used/a"))
-		f.pass(linger - time.Millisecond) // of what comes now, it has all
-		f.holds("/used")
-		f.pass(soon)
-		f.holds()
+		f.advance(linger - time.Millisecond) // A container that is emptied after the jump gets its full linger time.
+		f.wantPaths("/used")
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
-// What is due by the clock of the reaper and not by that of the log is not asked for in haste.
-func TestARefusalOfWhatIsDueIsNotRepeatedInHaste(t *testing.T) {
-	tell(t, func(f *fake) {
+// The znode has expired by the reaper's clock but not by the log's, so its deletion is rejected.
+func TestRejectedDeletionIsRetriedAfterADelay(t *testing.T) {
+	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/t", ttl))
 		f.set(func() { f.late = 10 * time.Minute })
-		f.pass(ttl + time.Minute)
-		f.holds("/t")
+		f.advance(ttl + time.Minute)
+		f.wantPaths("/t")
 		if n := len(f.proposed()); n == 0 || n > 8 {
-			t.Errorf("proposed %d times in a minute", n)
+			t.Errorf("proposed %d times in a minute, want 1 to 8", n)
 		}
 		f.set(func() { f.late = 0 })
-		f.pass(RetryAfter + soon)
-		f.holds()
+		f.advance(RetryAfter + reapDelay)
+		f.wantPaths()
 	})
 }
 
-// Thousands are refused for whatever reason, again and again. Those behind them go nonetheless, and those before them.
-func TestWhatIsRefusedStarvesNobody(t *testing.T) {
+// Thousands of deletions are rejected repeatedly. Znodes with earlier and with later deadlines are still deleted.
+func TestRejectedDeletionsDoNotStarveOthers(t *testing.T) {
 	tier.Slow(t)
 	const n = 15 * MaxPerSecond
-	tell(t, func(f *fake) {
-		f.do(withTTL("/c", ttl), plain("/c/a"))
-		f.pass(time.Second)
+	runReaperTest(t, func(f *fake) {
+		f.do(withTTL("/c", ttl), persistent("/c/a"))
+		f.advance(time.Second)
 		stuck := numbered("/s", n, func(p string) znode.Op { return withTTL(p, ttl) })
 		for len(stuck) > 0 {
 			f.do(stuck[:1000]...)
 			stuck = stuck[1000:]
 		}
-		f.pass(time.Second)
+		f.advance(time.Second)
 		f.do(withTTL("/t", ttl))
 		f.set(func() { f.stuck = func(p znode.Path) bool { return strings.HasPrefix(p.String(), "/s") } })
-		f.pass(ttl + n*time.Second/MaxPerSecond + soon)
+		f.advance(ttl + n*time.Second/MaxPerSecond + reapDelay)
 		if f.state.Tree.Get(znode.MustPath("/t")) != nil {
-			t.Error("what is behind them is there still")
+			t.Error("/t, whose deadline follows those of the rejected znodes, was not deleted")
 		}
 		f.do(remove("/c/a"))
-		f.pass(n*time.Second/MaxPerSecond + RetryAfter + soon)
+		f.advance(n*time.Second/MaxPerSecond + RetryAfter + reapDelay)
 		if f.state.Tree.Get(znode.MustPath("/c")) != nil {
-			t.Error("what is before them is there still")
+			t.Error("/c, whose deadline precedes those of the rejected znodes, was not deleted")
 		}
 		f.set(func() { f.stuck = nil })
-		f.pass(2*n*time.Second/MaxPerSecond + RetryAfter + soon)
-		f.holds()
+		f.advance(2*n*time.Second/MaxPerSecond + RetryAfter + reapDelay)
+		f.wantPaths()
 	})
 }
 
-// The order of places is that of the tree.
-func TestPlacesAreInTheOrderOfTheTree(t *testing.T) {
+func TestDueKeyOrderMatchesTreeDue(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	m := znode.NewMachine()
 	dirs := []string{"", "/a", "/b", "/ab", "/a/b", "/a-b", "/a0"}
 	for _, d := range dirs[1:] {
-		op := plain(d)
+		op := persistent(d)
 		m.Apply(&znode.Txn{Ops: []znode.Op{op}})
 	}
 	for i := range 1000 {
@@ -207,12 +205,12 @@ func TestPlacesAreInTheOrderOfTheTree(t *testing.T) {
 	for z := range m.State().Tree.Due(1 << 60) {
 		p := dueKeyOf(z)
 		if !last.before(p) || p.before(last) {
-			t.Fatalf("%+v, then %+v", last, p)
+			t.Fatalf("Due() yielded %+v and then %+v, want strictly increasing keys", last, p)
 		}
 		last = p
 		n++
 	}
 	if n < 500 {
-		t.Errorf("%d znodes show nothing", n)
+		t.Errorf("only %d znodes were compared, want at least 500", n)
 	}
 }

@@ -7,56 +7,60 @@ import (
 
 func (f *fake) leap(d time.Duration) { f.set(func() { f.ahead += d }) }
 
+// After a forward clock jump, a znode with a TTL of up to a minute gets one more full TTL.
 func TestALeapSparesShortTTLsForOneTTL(t *testing.T) {
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/short", 10*time.Second), withTTL("/minute", time.Minute), withTTL("/long", time.Minute+time.Millisecond))
 		f.leap(2 * time.Minute)
-		f.pass(10 * time.Second)
-		f.holds("/short", "/minute")
-		f.pass(soon)
-		f.holds("/minute")
-		f.pass(50 * time.Second)
-		f.holds()
+		f.advance(10 * time.Second)
+		f.wantPaths("/short", "/minute")
+		f.advance(reapDelay)
+		f.wantPaths("/minute")
+		f.advance(50 * time.Second)
+		f.wantPaths()
 	})
 }
 
+// Repeated clock jumps do not keep a znode alive unless its data is also set.
 func TestFurtherLeapsSpareOnlyARenewedZnode(t *testing.T) {
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/renewed", 10*time.Second), withTTL("/abandoned", 10*time.Second))
 		for round := range 40 {
 			f.leap(2 * time.Minute)
-			f.pass(3 * time.Second)
+			f.advance(3 * time.Second)
 			f.do(setData("/renewed"))
 			if round >= 3 {
-				f.holds("/renewed")
+				f.wantPaths("/renewed")
 			}
 		}
 	})
 }
 
+// The extra TTL after a clock jump starts at the jump, not at the election.
 func TestANewLeaderCountsFromTheLeapThatItSawAsAFollower(t *testing.T) {
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/claim", 30*time.Second))
 		f.set(func() { f.leads = false })
 		f.leap(2 * time.Minute)
-		f.pass(20 * time.Second)
+		f.advance(20 * time.Second)
 		f.set(func() { f.leads = true })
-		f.pass(10 * time.Second)
-		f.holds("/claim")
-		f.pass(soon)
-		f.holds()
+		f.advance(10 * time.Second)
+		f.wantPaths("/claim")
+		f.advance(reapDelay)
+		f.wantPaths()
 	})
 }
 
+// A forward clock jump is detected even if the clock was further ahead earlier and was then set back.
 func TestALeapAfterASetbackSparesShortTTLs(t *testing.T) {
-	tell(t, func(f *fake) {
+	runReaperTest(t, func(f *fake) {
 		f.leap(time.Hour)
-		f.pass(time.Minute)
+		f.advance(time.Minute)
 		f.leap(-time.Hour)
-		f.pass(time.Minute)
+		f.advance(time.Minute)
 		f.do(withTTL("/claim", 10*time.Second))
 		f.leap(2 * time.Minute)
-		f.pass(10 * time.Second)
-		f.holds("/claim")
+		f.advance(10 * time.Second)
+		f.wantPaths("/claim")
 	})
 }

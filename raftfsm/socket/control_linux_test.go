@@ -49,7 +49,7 @@ func TestUnacknowledgedCountsTheSendBuffer(t *testing.T) {
 	control := socket.ControlOf(c)
 	written := fillBuffers(c)
 	if n := control.Unacknowledged(); n <= 0 || int64(n) > written {
-		t.Errorf("Unacknowledged() = %d after %d bytes that the peer has not read", n, written)
+		t.Errorf("Unacknowledged() = %d after %d bytes that the peer has not read, want a positive count of at most that many", n, written)
 	}
 	if _, err := io.CopyN(io.Discard, peer, written); err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestResetOnCloseDiscardsTheSendBuffer(t *testing.T) {
 		c.Close()
 		received, err := io.Copy(io.Discard, peer)
 		if errors.Is(err, syscall.ECONNRESET) != reset || (received < written) != reset {
-			t.Errorf("with reset = %v, the peer received %d of %d bytes, and the error %v", reset, received, written, err)
+			t.Errorf("with reset = %v, the peer received %d of %d bytes and the error %v, want lost data and ECONNRESET exactly after a reset", reset, received, written, err)
 		}
 	}
 }

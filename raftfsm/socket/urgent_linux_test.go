@@ -116,6 +116,6 @@ func TestAClosedConnectionIsNoLongerUrgent(t *testing.T) {
 	defer l.Close()
 	c, _ := connect(t, l, WrapUrgent)
 	if c.Close(); len(urgent.open) != 0 {
-		t.Errorf("%d urgent connections remain", len(urgent.open))
+		t.Errorf("%d urgent connections remain, want 0", len(urgent.open))
 	}
 }

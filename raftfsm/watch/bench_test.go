@@ -8,10 +8,10 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// benchRig is a rig with /a, and subscriptions to each of the paths.
+// benchRig returns a rig with the znode /a, and one subscription for each path.
 func benchRig(b *testing.B, watched ...string) (*rig, []*Subscription) {
 	r := newRig(b)
-	r.then(create("/a"))
+	r.doAndPublish(create("/a"))
 	var subs []*Subscription
 	for _, p := range watched {
 		subs = append(subs, r.subscribe(Filter{Paths: paths(p), Data: true, Children: true}, r.Zxid()))
@@ -19,8 +19,7 @@ func benchRig(b *testing.B, watched ...string) (*rig, []*Subscription) {
 	return r, subs
 }
 
-// published shows the hub one more write of /a and waits until it is dispatched. It is given the state, so that what
-// is measured is the hub.
+// published publishes s and waits until it is dispatched. The state is prepared in advance, so that only the hub is measured.
 func (r *rig) published(s *znode.State) {
 	r.hub.Publish(s)
 	for r.hub.upTo() < s.Zxid {
@@ -28,7 +27,7 @@ func (r *rig) published(s *znode.State) {
 	}
 }
 
-// states are those after each of n writes. The history of each begins shortly before it.
+// states writes /a n times and returns the state after each write.
 func (r *rig) states(n int) (states []*znode.State) {
 	for range n {
 		r.do(write("/a"))
@@ -37,7 +36,7 @@ func (r *rig) states(n int) (states []*znode.State) {
 	return states
 }
 
-// run publishes b.N states, without the time it takes to make them, and between them calls drain.
+// run publishes b.N states and calls drain after each. Creating the states is not timed.
 func (r *rig) run(b *testing.B, drain func()) {
 	const at = 1000
 	b.ReportAllocs()
@@ -53,7 +52,7 @@ func (r *rig) run(b *testing.B, drain func()) {
 	}
 }
 
-// BenchmarkFanOut5000 is one write that 5,000 subscriptions are about: until it is in all queues.
+// BenchmarkFanOut5000 measures the time to queue one write for 5,000 subscriptions.
 func BenchmarkFanOut5000(b *testing.B) {
 	all := make([]string, 5000)
 	for i := range all {
@@ -66,14 +65,14 @@ func BenchmarkFanOut5000(b *testing.B) {
 		for _, s := range subs {
 			<-s.Ready()
 			if n, _, _ := s.Take(buf); n != 1 {
-				b.Fatalf("%d messages", n)
+				b.Fatalf("Take() returned %d messages, want 1", n)
 			}
 		}
 		b.StartTimer()
 	})
 }
 
-// BenchmarkFanOut5000Taken is the same with 5,000 goroutines that wait and take: until all have it.
+// BenchmarkFanOut5000Taken measures the time until 5,000 waiting goroutines have all received one write.
 func BenchmarkFanOut5000Taken(b *testing.B) {
 	all := make([]string, 5000)
 	for i := range all {
@@ -103,13 +102,12 @@ func BenchmarkFanOut5000Taken(b *testing.B) {
 	})
 }
 
-// BenchmarkPublishNobodyListens is a write while there is no subscription.
-func BenchmarkPublishNobodyListens(b *testing.B) {
+func BenchmarkPublishWithoutSubscriptions(b *testing.B) {
 	r, _ := benchRig(b)
 	r.run(b, func() {})
 }
 
-// BenchmarkPublishOtherPaths is a write that none of 10,000 subscriptions is about.
+// BenchmarkPublishOtherPaths measures a write that matches none of 10,000 subscriptions.
 func BenchmarkPublishOtherPaths(b *testing.B) {
 	var others []string
 	for i := range 10_000 {
@@ -119,7 +117,7 @@ func BenchmarkPublishOtherPaths(b *testing.B) {
 	r.run(b, func() {})
 }
 
-// BenchmarkPublishOnly is what the caller of Publish pays.
+// BenchmarkPublishOnly measures the cost of Publish to its caller.
 func BenchmarkPublishOnly(b *testing.B) {
 	r, _ := benchRig(b, "/a")
 	s := r.State()

@@ -10,22 +10,23 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A closed subscription returns no messages. A closed hub rejects new subscriptions, but existing ones can still be drained.
 func TestClose(t *testing.T) {
 	r := newRig(t)
-	r.then(create("/a"))
-	s, other := r.subscribe(onA(), 1), r.subscribe(onA(), 0)
-	r.then(write("/a"))
+	r.doAndPublish(create("/a"))
+	s, other := r.subscribe(filterOnA(), 1), r.subscribe(filterOnA(), 0)
+	r.doAndPublish(write("/a"))
 	s.Close()
 	s.Close()
 	if n, upTo, lost := s.Take(make([]*Message, 9)); n != 0 || upTo != 1 || lost {
-		t.Errorf("a closed subscription gave %d messages up to %d", n, upTo)
+		t.Errorf("after Close(), Take() returned %d messages up to %d, want 0 up to 1", n, upTo)
 	}
 	if n, _ := r.hub.Streams(); n != 1 {
-		t.Errorf("%d subscriptions, want the other", n)
+		t.Errorf("%d subscriptions remain, want 1", n)
 	}
 	select {
 	case <-other.Done():
-		t.Error("done before the hub is closed")
+		t.Error("Done() was closed before the hub")
 	default:
 	}
 	r.hub.Close()
@@ -34,19 +35,19 @@ func TestClose(t *testing.T) {
 	r.want(other, "1: +/a", "2: =/a")
 	r.do(write("/a"))
 	r.hub.Publish(r.State())
-	if _, err := r.hub.Subscribe(onA(), 0); !errors.Is(err, ErrClosed) {
-		t.Errorf("subscribing to a closed hub: %v", err)
+	if _, err := r.hub.Subscribe(filterOnA(), 0); !errors.Is(err, ErrClosed) {
+		t.Errorf("subscribing to a closed hub: %v, want ErrClosed", err)
 	}
 	other.Close()
 	if n, _ := r.hub.Streams(); n != 0 || len(r.hub.index.at)+r.hub.index.n > 0 {
-		t.Errorf("%d subscriptions are left", n)
+		t.Errorf("%d subscriptions are left, want none, and an empty index", n)
 	}
 }
 
-// TestCloseAtAnyTime closes subscriptions, live and behind, while they take and the hub offers.
+// Live and lagging subscriptions can be closed concurrently with Take and with dispatching, without leaks.
 func TestCloseAtAnyTime(t *testing.T) {
 	r := newRig(t)
-	r.then(create("/a"))
+	r.doAndPublish(create("/a"))
 	for range 30 {
 		for range 50 {
 			r.do(write("/a"))
@@ -54,7 +55,7 @@ func TestCloseAtAnyTime(t *testing.T) {
 		before := r.publish()
 		var takers sync.WaitGroup
 		for i := range znode.Zxid(8) {
-			s := r.subscribe(onA(), before-i%2*40)
+			s := r.subscribe(filterOnA(), before-i%2*40)
 			takers.Go(func() {
 				buf := make([]*Message, 3)
 				for n, upTo := 0, znode.Zxid(0); upTo < before+i*4; {
@@ -69,42 +70,41 @@ func TestCloseAtAnyTime(t *testing.T) {
 					s.Take(buf)
 				}
 				closed.Wait()
-				_, stood, _ := s.Take(buf)
-				if n, upTo, lost := s.Take(buf); n != 0 || upTo != stood || lost {
-					t.Errorf("closed, it gave %d messages up to %d", n, upTo)
+				_, closedAt, _ := s.Take(buf)
+				if n, upTo, lost := s.Take(buf); n != 0 || upTo != closedAt || lost {
+					t.Errorf("after Close(), Take() returned %d messages up to %d, want 0 up to %d", n, upTo, closedAt)
 				}
 			})
 		}
 		for range 50 {
-			r.then(write("/a"))
+			r.doAndPublish(write("/a"))
 		}
 		takers.Wait()
 	}
 	if n, _ := r.hub.Streams(); n != 0 || len(r.hub.index.at) != 0 || r.hub.pending.Load() != 0 {
-		t.Errorf("%d subscriptions and %d bytes are left", n, r.hub.pending.Load())
+		t.Errorf("%d subscriptions and %d bytes are left, want none, and an empty index", n, r.hub.pending.Load())
 	}
 }
 
-func TestLimits(t *testing.T) {
+func TestSubscriptionsAndTheirPathsAreLimited(t *testing.T) {
 	h := NewHub(Config{MaxSubscriptions: 2})
 	defer h.Close()
-	one, _ := h.Subscribe(onA(), 0)
+	one, _ := h.Subscribe(filterOnA(), 0)
 	h.Subscribe(Filter{Session: 3}, 0)
-	if _, err := h.Subscribe(onA(), 0); !errors.Is(err, ErrTooMany) {
-		t.Errorf("the third of two: %v", err)
+	if _, err := h.Subscribe(filterOnA(), 0); !errors.Is(err, ErrTooMany) {
+		t.Errorf("Subscribe() beyond MaxSubscriptions = %v, want ErrTooMany", err)
 	}
 	one.Close()
 	f := Filter{Paths: make([]znode.Path, MaxPaths+1)}
 	if _, err := h.Subscribe(f, 0); !errors.Is(err, ErrTooMany) {
-		t.Errorf("too many paths: %v", err)
+		t.Errorf("Subscribe() with too many paths = %v, want ErrTooMany", err)
 	}
 	f.Paths = f.Paths[1:]
 	if _, err := h.Subscribe(f, 0); err != nil {
-		t.Errorf("after one was closed: %v", err)
+		t.Errorf("Subscribe() failed after a subscription was closed: %v", err)
 	}
 }
 
-// TestIdleSubscriptionIsSmall: 10,000 streams of nothing are to cost little.
 func TestIdleSubscriptionIsSmall(t *testing.T) {
 	r := newRig(t)
 	const many = 10_000
@@ -126,7 +126,7 @@ func TestIdleSubscriptionIsSmall(t *testing.T) {
 	each := (heap() - before) / many
 	t.Logf("%d bytes", each)
 	if each > 400 {
-		t.Errorf("an idle subscription takes %d bytes", each)
+		t.Errorf("an idle subscription takes %d bytes, want at most 400", each)
 	}
 	runtime.KeepAlive(filters)
 	for _, s := range subs {

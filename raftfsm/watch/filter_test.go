@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// TestFilters does the same things under every filter; each is asked twice: as they happen, and out of the history.
+// Each filter selects the expected events from the same transactions, both live and from the history.
 func TestFilters(t *testing.T) {
 	steps := [][]znode.Op{
 		1:  {create("/a")},
@@ -40,7 +40,7 @@ func TestFilters(t *testing.T) {
 		{"data below", data(deep(b)), []string{"3: +/a/b", "4: +/a/b/c", "5: =/a/b/c", "8: -/a/b/c", "9: -/a/b"}},
 		{"children below", children(deep(b)), []string{"9: -/a/b"}},
 		{"neither below", deep(b), nil},
-		{"a sibling with the same beginning", all(deep(ab)), []string{"2: +/ab", "7: =/ab", "10: -/ab"}},
+		{"a sibling with the same prefix", all(deep(ab)), []string{"2: +/ab", "7: =/ab", "10: -/ab"}},
 		{"the root", all(root), []string{"1: */", "2: */", "6: =/", "10: */"}},
 		{"the root's data", data(root), []string{"6: =/"}},
 		{"everything", all(deep(root)), []string{"1: +/a", "2: +/ab", "3: +/a/b", "4: +/a/b/c =/a", "5: =/a/b/c", "6: =/",
@@ -50,20 +50,20 @@ func TestFilters(t *testing.T) {
 			"4: =/a", "7: =/ab", "8: */a", "9: */a", "10: -/a -/ab"}},
 		{"one below the other, twice", data(deep(Filter{Paths: paths("/a/b", "/a", "/a", "/a/b/c")})), []string{"1: +/a", "3: +/a/b",
 			"4: +/a/b/c =/a", "5: =/a/b/c", "8: -/a/b/c +/a/x -/a/x", "9: -/a/b", "10: -/a"}},
-		{"what never is", all(deep(Filter{Paths: paths("/a/b/c/d", "/b")})), nil},
+		{"paths that never exist", all(deep(Filter{Paths: paths("/a/b/c/d", "/b")})), nil},
 		{"no path", all(none), nil},
-		{"a session, where none is told anything", all(Filter{Paths: paths("/a"), Session: 5}), nil},
+		{"a session without watches", all(Filter{Paths: paths("/a"), Session: 5}), nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t)
 			live := r.subscribe(c.Filter, 0)
 			for i, ops := range steps[1:] {
-				if z := r.then(ops...); z != znode.Zxid(i+1) {
-					t.Fatalf("step %d was at zxid %d", i+1, z)
+				if z := r.doAndPublish(ops...); z != znode.Zxid(i+1) {
+					t.Fatalf("step %d was at zxid %d, want %d", i+1, z, i+1)
 				}
 			}
 			if live.behind {
-				t.Error("the subscription is behind")
+				t.Error("the live subscription fell behind")
 			}
 			r.want(live, c.want...)
 			late := r.subscribe(c.Filter, 0)
@@ -77,7 +77,7 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// TestSessionStream: what the watches of a session fire, and its end, on the stream of that session alone.
+// A session's stream contains only the events of that session's watches, and the end of the session.
 func TestSessionStream(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -98,11 +98,11 @@ func TestSessionStream(t *testing.T) {
 	}
 
 	r.doAs(k2, znode.CreateOp(znode.MustPath("/a/e"), "", znode.Ephemeral)) // 8
-	r.then(write("/a"), create("/b"))                                       // 9
-	r.then(write("/a"), write("/b"))                                        // 10
-	r.then(znode.CloseSessionOp(*k2))                                       // 11
-	r.then(znode.KillSessionOp(o))                                          // 12
-	r.then(write("/a"))                                                     // 13
+	r.doAndPublish(write("/a"), create("/b"))                               // 9
+	r.doAndPublish(write("/a"), write("/b"))                                // 10
+	r.doAndPublish(znode.CloseSessionOp(*k2))                               // 11
+	r.doAndPublish(znode.KillSessionOp(o))                                  // 12
+	r.doAndPublish(write("/a"))                                             // 13
 
 	want := []string{"8: +/a/e", "9: =/a", "10: =/a", "11: -/a/e(closed)", "12: !/(killed)"}
 	r.want(one, want...)

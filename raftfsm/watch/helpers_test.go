@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// rig is a machine and a hub that is shown what it does.
+// rig is a state machine and the hub to which it publishes.
 type rig struct {
 	testing.TB
 	*znode.Machine
@@ -41,39 +41,38 @@ func create(p string) znode.Op { return znode.CreateOp(znode.MustPath(p), "", zn
 func write(p string) znode.Op  { return znode.SetOp(znode.MustPath(p), "d") }
 func remove(p string) znode.Op { return znode.DeleteOp(znode.MustPath(p)) }
 
-// do applies a transaction that must succeed, without showing it to the hub.
+// do applies a transaction that must succeed, without publishing it.
 func (r *rig) do(ops ...znode.Op) znode.Zxid { return r.doAs(nil, ops...) }
 
 func (r *rig) doAs(k *znode.SessionKey, ops ...znode.Op) znode.Zxid {
 	r.Helper()
 	res := r.Apply(&znode.Txn{Ops: ops, Session: k})
 	if res.Code != znode.OK {
-		r.Fatalf("refused: %s at op %d", res.Code, res.Failed)
+		r.Fatalf("Apply() = %s at op %d, want ok", res.Code, res.Failed)
 	}
 	return res.Zxid
 }
 
-// publish shows the hub the state and waits until it has dispatched it.
+// publish publishes the state and waits until the hub has dispatched it.
 func (r *rig) publish() znode.Zxid {
 	r.Helper()
 	r.hub.Publish(r.State())
-	r.reach(r.Zxid())
+	r.awaitDispatch(r.Zxid())
 	return r.Zxid()
 }
 
-func (r *rig) reach(z znode.Zxid) {
+func (r *rig) awaitDispatch(z znode.Zxid) {
 	r.Helper()
 	eventually(r, func() bool { return r.hub.upTo() >= z })
 }
 
-// then is do and publish.
-func (r *rig) then(ops ...znode.Op) znode.Zxid {
+func (r *rig) doAndPublish(ops ...znode.Op) znode.Zxid {
 	r.Helper()
 	r.do(ops...)
 	return r.publish()
 }
 
-// open opens the session with a key of that byte.
+// open opens a session whose key starts with the given byte.
 func (r *rig) open(key byte) (*znode.SessionKey, znode.Owner) {
 	r.Helper()
 	k := &znode.SessionKey{key}
@@ -89,8 +88,7 @@ func (r *rig) subscribe(f Filter, after znode.Zxid) *Subscription {
 	return s
 }
 
-// want takes all there is and says what it must be: a line a message, such as "3: +/a *//", see text. The last upTo must
-// be that of the state.
+// want drains s and compares its messages with lines, in the format of text. The subscription must reach the state's zxid.
 func (r *rig) want(s *Subscription, lines ...string) {
 	r.Helper()
 	var got []string
@@ -116,7 +114,7 @@ func (r *rig) want(s *Subscription, lines ...string) {
 		r.Errorf("got\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
 	}
 	if upTo < r.Zxid() {
-		r.Errorf("all was taken up to %d, the state is at %d", upTo, r.Zxid())
+		r.Errorf("the drained subscription is at zxid %d, want %d", upTo, r.Zxid())
 	}
 	s.Sent(upTo)
 }
@@ -130,7 +128,7 @@ func ready(s *Subscription) bool {
 	}
 }
 
-// text is a message in short: + created, - deleted, = data changed, * children changed, ! session ended.
+// text formats a message: + created, - deleted, = data changed, * children changed, ! session ended.
 func text(m *Message) string {
 	b := fmt.Sprintf("%d:", m.Zxid)
 	for _, e := range m.Events {

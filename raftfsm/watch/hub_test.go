@@ -8,9 +8,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func onA() Filter { return Filter{Paths: paths("/a"), Data: true, Children: true} }
+func filterOnA() Filter { return Filter{Paths: paths("/a"), Data: true, Children: true} }
 
-// lines is what a subscription to /a is to be given of writes from first to last.
+// lines returns the expected messages for writes to /a with the zxids first through last.
 func lines(first, last znode.Zxid) (want []string) {
 	for z := first; z <= last; z++ {
 		want = append(want, fmt.Sprintf("%d: =/a", z))
@@ -18,22 +18,22 @@ func lines(first, last znode.Zxid) (want []string) {
 	return want
 }
 
-// TestQueueFull: who does not take for long reads on in the history, misses nothing, and is live again.
+// A subscriber whose queue overflows catches up from the history, misses no event, and becomes live again.
 func TestQueueFull(t *testing.T) {
 	r := newRig(t)
-	r.then(create("/a"))
-	s := r.subscribe(onA(), 1)
+	r.doAndPublish(create("/a"))
+	s := r.subscribe(filterOnA(), 1)
 	for range MaxPending {
-		r.then(write("/a"))
+		r.doAndPublish(write("/a"))
 	}
 	if s.behind || len(s.pending) != MaxPending {
-		t.Fatalf("behind %t with %d messages", s.behind, len(s.pending))
+		t.Fatalf("behind %t with %d messages, want a live subscription with a full queue", s.behind, len(s.pending))
 	}
 	for range 100 {
-		r.then(write("/a"))
+		r.doAndPublish(write("/a"))
 	}
 	if !s.behind || len(s.pending) != MaxPending {
-		t.Fatalf("behind %t with %d messages", s.behind, len(s.pending))
+		t.Fatalf("behind %t with %d messages, want a lagging subscription with a full queue", s.behind, len(s.pending))
 	}
 	<-s.Ready()
 	buf := make([]*Message, 1000)
@@ -43,33 +43,33 @@ func TestQueueFull(t *testing.T) {
 	}
 	r.want(s, lines(2+MaxPending, 101+MaxPending)...)
 	if s.behind || cap(s.pending) > maxIdleQueue {
-		t.Errorf("it is not live again: behind %t, a queue of %d", s.behind, cap(s.pending))
+		t.Errorf("after catching up, behind = %t and the queue's capacity is %d, want false and at most maxIdleQueue", s.behind, cap(s.pending))
 	}
 	r.want(s)
-	last := r.then(write("/a"))
+	last := r.doAndPublish(write("/a"))
 	r.want(s, lines(last, last)...)
 	if s.behind {
-		t.Error("it did not stay live")
+		t.Error("the subscription fell behind again after one write")
 	}
 	if r.hub.pending.Load() != 0 {
-		t.Errorf("%d bytes counted in empty queues", r.hub.pending.Load())
+		t.Errorf("%d bytes counted in empty queues, want 0", r.hub.pending.Load())
 	}
 }
 
-// TestRoomForAllQueues: what is pending in all queues together is bounded; beyond, it is read from the history.
-func TestRoomForAllQueues(t *testing.T) {
+// Messages beyond the shared limit are read from the history.
+func TestTotalSizeOfQueuesIsBounded(t *testing.T) {
 	r := newRig(t)
 	name := "/" + strings.Repeat("x", 2000)
-	r.then(create(name))
+	r.doAndPublish(create(name))
 	one, two := r.subscribe(Filter{Paths: paths(name), Data: true}, 1), r.subscribe(Filter{Paths: paths(name), Data: true}, 1)
-	r.then(write(name))
+	r.doAndPublish(write(name))
 	each := r.hub.pending.Load()
 	if each < 2000 || each > 3000 {
-		t.Fatalf("a message of a path of 2000 bytes in two queues counts %d", each)
+		t.Fatalf("a message of a path of 2000 bytes in two queues counts %d, want 2000 to 3000", each)
 	}
-	r.hub.pending.Add(MaxPendingBytes - 2*each) // as if others had it
-	r.then(write(name))
-	r.then(write(name))
+	r.hub.pending.Add(MaxPendingBytes - 2*each) // Simulate other queues that use the rest.
+	r.doAndPublish(write(name))
+	r.doAndPublish(write(name))
 	if len(one.pending) != 2 || !one.behind || !two.behind {
 		t.Errorf("%d messages are pending, behind %t; want 2, true", len(one.pending), one.behind)
 	}
@@ -77,11 +77,11 @@ func TestRoomForAllQueues(t *testing.T) {
 	r.want(one, want...)
 	r.want(two, want...)
 	if got := r.hub.pending.Load(); got != MaxPendingBytes-2*each {
-		t.Errorf("afterwards %d are counted, want none of these", got-MaxPendingBytes+2*each)
+		t.Errorf("%d bytes are still counted for the drained queues, want 0", got-MaxPendingBytes+2*each)
 	}
 }
 
-// TestTakeIsBounded: a Take that finds nothing in a long history gives the turn back, and says how far it came.
+// Take scans at most MaxScan records of the history, and reports its progress even if none matches.
 func TestTakeIsBounded(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -91,35 +91,35 @@ func TestTakeIsBounded(t *testing.T) {
 	}
 	r.do(write("/a"))
 	r.publish()
-	s := r.subscribe(onA(), 2)
+	s := r.subscribe(filterOnA(), 2)
 	var calls int
 	var before znode.Zxid
 	for n := 0; n == 0; calls++ {
 		if !ready(s) {
-			t.Fatal("Ready does not say that there is more")
+			t.Fatal("Ready() is not signaled although records remain")
 		}
 		var upTo znode.Zxid
 		if n, upTo, _ = s.Take(make([]*Message, 9)); upTo <= before {
-			t.Fatalf("no way was made: up to %d after %d", upTo, before)
+			t.Fatalf("Take() made no progress: upTo = %d after %d", upTo, before)
 		} else if n == 0 && upTo > before+MaxScan {
-			t.Errorf("looked at records from %d to %d in one call", before, upTo)
+			t.Errorf("one Take() scanned from %d to %d, want at most MaxScan records", before, upTo)
 		}
 		before = upTo
 	}
 	if calls < 6 || before != r.Zxid() {
-		t.Errorf("found after %d calls up to %d", calls, before)
+		t.Errorf("the event was found after %d calls at zxid %d, want at least 6 calls and the last zxid", calls, before)
 	}
 }
 
-// TestHistoryTooShort has subscriptions that stand still while so much is written that the history forgets where they are.
+// Subscribers stop reading while the history is truncated. They report a loss only if they needed the dropped records.
 func TestHistoryTooShort(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	r.do(create("/b"))
 	r.publish() // 2
 	quiet, busy := r.subscribe(Filter{Paths: paths("/c"), Data: true}, 2), r.subscribe(Filter{Paths: paths("/b"), Data: true}, 2)
-	few := r.subscribe(onA(), 2)
-	r.then(write("/a")) // 3
+	few := r.subscribe(filterOnA(), 2)
+	r.doAndPublish(write("/a")) // 3
 	for range znode.MaxHistoryRecords + 2000 {
 		r.do(write("/b"))
 		if r.Zxid()%5000 == 0 {
@@ -129,11 +129,11 @@ func TestHistoryTooShort(t *testing.T) {
 	z := r.publish()
 	floor := r.State().History.Floor()
 	if floor < 1000 {
-		t.Fatalf("the history reaches back to %d", floor)
+		t.Fatalf("the history reaches back to %d, want a floor of at least 1000", floor)
 	}
-	before, after := r.subscribe(onA(), floor-1), r.subscribe(onA(), floor)
+	before, after := r.subscribe(filterOnA(), floor-1), r.subscribe(filterOnA(), floor)
 
-	r.want(few, lines(3, 3)...) // it was in its queue in time
+	r.want(few, lines(3, 3)...) // The message was queued before the truncation.
 	r.want(quiet)               // there was nothing to miss
 	var pending []string
 	for at := znode.Zxid(4); at < 4+MaxPending; at++ {
@@ -143,10 +143,10 @@ func TestHistoryTooShort(t *testing.T) {
 	r.want(before, fmt.Sprintf("lost to %d", z))
 	r.want(after)
 
-	// It can hold no more, but all that it holds not is still in the history.
-	full := r.subscribe(onA(), z)
+	// This queue overflows, but the message that does not fit is still in the history.
+	full := r.subscribe(filterOnA(), z)
 	for range MaxPending {
-		r.then(write("/a"))
+		r.doAndPublish(write("/a"))
 	}
 	for range znode.MaxHistoryRecords + 2000 {
 		r.do(write("/b"))
@@ -154,23 +154,23 @@ func TestHistoryTooShort(t *testing.T) {
 			r.publish()
 		}
 	}
-	y := r.then(write("/a"))
+	y := r.doAndPublish(write("/a"))
 	if !full.behind {
-		t.Error("a queue holds too much")
+		t.Error("the subscription is live although its queue overflowed")
 	}
 	r.want(full, append(lines(z+1, z+MaxPending), lines(y, y)...)...)
 	r.want(before, append(lines(z+1, z+MaxPending), lines(y, y)...)...)
 	z = y
 
-	// And on they go.
-	r.then(write("/b"), write("/a"))
+	// Later events are delivered normally.
+	r.doAndPublish(write("/b"), write("/a"))
 	r.want(before, lines(z+1, z+1)...)
 	s := r.subscribe(Filter{Paths: paths("/b"), Data: true}, z)
 	r.want(s, fmt.Sprintf("%d: =/b", z+1))
 }
 
-// TestHubAheadOfTake: while Take reads the history of a state, the hub comes to a later one, and does not give what is in it
-// to a subscription that is behind. It must be found to be behind still.
+// While Take reads the history of one state, the hub may dispatch a later state and skip the lagging subscription. The
+// subscription must remain behind until it has read that state too.
 func TestHubAheadOfTake(t *testing.T) {
 	for name, later := range map[string]func(*Subscription){
 		"a message":  func(s *Subscription) { s.offer(3, &Message{Zxid: 3, Events: make([]znode.Event, 1)}) },
@@ -179,66 +179,66 @@ func TestHubAheadOfTake(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.do(create("/a"))
-			r.then(write("/a"))
-			s := r.subscribe(onA(), 0)
+			r.doAndPublish(write("/a"))
+			s := r.subscribe(filterOnA(), 0)
 			<-s.Ready()
 			later(s)
 			ready(s)
 			if n, upTo, lost := s.Take(make([]*Message, 9)); n != 2 || upTo != 2 || lost {
-				t.Errorf("%d messages up to %d, lost %t", n, upTo, lost)
+				t.Errorf("Take() returned %d messages up to %d, lost = %t, want 2 up to 2 and no loss", n, upTo, lost)
 			}
 			if !s.behind || !ready(s) {
-				t.Error("nothing brings it to what it was not given")
+				t.Error("the subscription is not both behind and ready, so it would miss the skipped state")
 			}
-			r.then(write("/a"))
+			r.doAndPublish(write("/a"))
 			r.want(s, lines(3, 3)...)
 			if s.behind {
-				t.Error("it is still behind")
+				t.Error("the subscription is still behind after catching up")
 			}
 		})
 	}
 }
 
-// TestSnapshotInstalled: the state jumps, and its history does not reach back to the last one.
+// A new state whose history does not reach the previous state causes a loss for subscriptions that are before its floor.
 func TestSnapshotInstalled(t *testing.T) {
 	r := newRig(t)
 	k, o := r.open(1)
 	r.do(create("/a"))
 	r.doAs(k, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
 	z := r.publish() // 3
-	idle, deep := r.subscribe(onA(), z), r.subscribe(Filter{Paths: paths("/"), Recursive: true, Data: true}, 0)
+	idle, deep := r.subscribe(filterOnA(), z), r.subscribe(Filter{Paths: paths("/"), Recursive: true, Data: true}, 0)
 	r.want(deep, "2: +/a")
-	told, still := r.subscribe(Filter{Session: o}, z), r.subscribe(Filter{Paths: paths("/b"), Data: true}, z)
-	r.then(write("/a")) // 4: pending at all
+	ofSession, unaffected := r.subscribe(Filter{Session: o}, z), r.subscribe(Filter{Paths: paths("/b"), Data: true}, z)
+	r.doAndPublish(write("/a")) // 4: queued for the matching subscriptions
 	for range znode.MaxHistoryRecords + 2000 {
 		r.do(write("/a"))
 	}
 	now := r.Zxid()
 	floor := r.State().History.Floor()
-	ahead, inside := r.subscribe(onA(), now+3), r.subscribe(onA(), floor+1)
+	ahead, inside := r.subscribe(filterOnA(), now+3), r.subscribe(filterOnA(), floor+1)
 	r.publish()
 	lost := fmt.Sprintf("lost to %d", now)
-	<-still.Ready()
-	r.want(still, lost)
+	<-unaffected.Ready()
+	r.want(unaffected, lost)
 	r.want(idle, "4: =/a", lost)
 	r.want(deep, "4: =/a", lost)
-	r.want(told, "4: =/a", lost)
+	r.want(ofSession, "4: =/a", lost)
 	r.want(ahead)
 	r.want(inside, lines(floor+2, now)...)
 
 	for range 5 {
-		r.then(write("/a"))
+		r.doAndPublish(write("/a"))
 	}
-	for _, s := range []*Subscription{idle, deep, told, inside} {
+	for _, s := range []*Subscription{idle, deep, ofSession, inside} {
 		r.want(s, lines(now+1, now+5)...)
 	}
 	r.want(ahead, lines(now+4, now+5)...)
 }
 
-// TestJumpWithinHistory: a state that left others out is no loss while its history is whole.
+// Skipping states loses no events as long as the history covers them.
 func TestJumpWithinHistory(t *testing.T) {
 	r := newRig(t)
-	s := r.subscribe(onA(), 0) // before there is any state
+	s := r.subscribe(filterOnA(), 0) // before there is any state
 	r.do(create("/a"))
 	for range 20 {
 		r.do(write("/a"))
@@ -246,33 +246,33 @@ func TestJumpWithinHistory(t *testing.T) {
 	r.publish()
 	r.want(s, append([]string{"1: +/a"}, lines(2, 21)...)...)
 	old := r.State()
-	r.then(write("/a"))
-	r.hub.Publish(old) // is not news
-	r.then(write("/a"))
+	r.doAndPublish(write("/a"))
+	r.hub.Publish(old) // ignored
+	r.doAndPublish(write("/a"))
 	r.want(s, lines(22, 23)...)
 }
 
-// TestAheadOfTheState: nothing is given, and no position said, that is before the one asked for.
+// A subscription that starts at a future zxid returns no earlier message or position.
 func TestAheadOfTheState(t *testing.T) {
 	r := newRig(t)
-	r.then(create("/a"))
-	s := r.subscribe(onA(), 4)
+	r.doAndPublish(create("/a"))
+	s := r.subscribe(filterOnA(), 4)
 	for range 3 { // 2, 3, 4
-		r.then(write("/a"))
+		r.doAndPublish(write("/a"))
 		if n, upTo, lost := s.Take(make([]*Message, 9)); n != 0 || upTo != 4 || lost {
-			t.Fatalf("%d messages up to %d, lost %t", n, upTo, lost)
+			t.Fatalf("Take() returned %d messages up to %d, lost = %t, want 0 up to 4 and no loss", n, upTo, lost)
 		}
 	}
-	r.then(write("/a"))
+	r.doAndPublish(write("/a"))
 	r.want(s, lines(5, 5)...)
 }
 
-// TestBookmark: a quiet subscription moves along with the state, one with something to take does not pass it.
+// A subscription's position follows the state, but never passes a message that has not been taken.
 func TestBookmark(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
-	r.then(create("/b"))
-	s := r.subscribe(onA(), 2)
+	r.doAndPublish(create("/b"))
+	s := r.subscribe(filterOnA(), 2)
 	buf := make([]*Message, 2)
 	take := func(wantN int, want znode.Zxid) {
 		t.Helper()
@@ -281,14 +281,14 @@ func TestBookmark(t *testing.T) {
 		}
 	}
 	take(0, 2)
-	r.then(write("/b"))
+	r.doAndPublish(write("/b"))
 	take(0, 3)
 	for range 3 {
-		r.then(write("/a")) // 4, 6, 8
-		r.then(write("/b"))
+		r.doAndPublish(write("/a")) // 4, 6, 8
+		r.doAndPublish(write("/b"))
 	}
 	if n, upTo, _ := s.Take(nil); n != 0 || upTo != 3 {
-		t.Errorf("without room, %d messages up to %d", n, upTo)
+		t.Errorf("Take(nil) returned %d messages up to %d, want 0 up to 3", n, upTo)
 	}
 	<-s.Ready()
 	take(2, 6)
@@ -297,16 +297,16 @@ func TestBookmark(t *testing.T) {
 	r.open(1) // no events at all
 	r.publish()
 	take(0, 10)
-	s = r.subscribe(onA(), 4) // from the history: 6 and 8
+	s = r.subscribe(filterOnA(), 4) // from the history: 6 and 8
 	buf = make([]*Message, 3)
 	take(2, 10)
 }
 
-// TestSharedMessages: subscriptions that want the same events share the message, whatever their filters.
+// Subscriptions that match the same events share one message, even if their filters differ.
 func TestSharedMessages(t *testing.T) {
 	r := newRig(t)
 	all := []*Subscription{
-		r.subscribe(onA(), 0),
+		r.subscribe(filterOnA(), 0),
 		r.subscribe(Filter{Paths: paths("/a"), Data: true}, 0),
 		r.subscribe(Filter{Paths: paths("/"), Recursive: true, Data: true}, 0),
 		r.subscribe(Filter{Paths: paths("/a", "/"), Recursive: true, Data: true}, 0),
@@ -314,7 +314,7 @@ func TestSharedMessages(t *testing.T) {
 		r.subscribe(Filter{Paths: paths("/", "/b"), Data: true, Children: true}, 0),
 	}
 	r.do(create("/a"))
-	r.then(create("/b"), write("/a"))
+	r.doAndPublish(create("/b"), write("/a"))
 	var got [][]*Message
 	for _, s := range all {
 		buf := make([]*Message, 3)
@@ -322,10 +322,10 @@ func TestSharedMessages(t *testing.T) {
 		got = append(got, buf[:n])
 	}
 	if got[0][0] != got[1][0] || got[0][0] != got[2][0] || got[0][0] != got[3][0] {
-		t.Error("the beginning of /a is not shared")
+		t.Error("the message for the creation of /a is not shared")
 	}
 	if got[0][1] != got[1][1] || got[2][1] != got[3][1] || got[0][1] == got[2][1] {
-		t.Error("the second transaction is not shared by those who want the same of it")
+		t.Error("messages of the second transaction are not shared by exactly the subscriptions with the same events")
 	}
 	for i, want := range []string{"2: =/a", "2: =/a", "2: +/b =/a", "2: +/b =/a", "", "2: +/b */"} {
 		if want != "" && text(got[i][1]) != want {
@@ -333,11 +333,11 @@ func TestSharedMessages(t *testing.T) {
 		}
 	}
 	if text(got[4][0]) != "2: +/b" || text(got[5][0]) != "1: */" {
-		t.Errorf("the last two were given %s and %s", text(got[4][0]), text(got[5][0]))
+		t.Errorf("the last two subscriptions received %s and %s, want 2: +/b and 1: */", text(got[4][0]), text(got[5][0]))
 	}
 }
 
-// TestManySets: a transaction of which nearly every subscription wants something else.
+// Each subscription receives its own events when a transaction is split into more subsets than the hub retains.
 func TestManySets(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -357,11 +357,11 @@ func TestManySets(t *testing.T) {
 			want = append(want, fmt.Sprintf("+%s +%s", first, second))
 		}
 	}
-	r.then(ops...)
+	r.doAndPublish(ops...)
 	for i, s := range subs {
 		r.want(s, "2: "+want[i])
 	}
-	r.then(write("/a/5"))
+	r.doAndPublish(write("/a/5"))
 	for i, s := range subs {
 		if i/2 == 5 || i/2 == many-2 {
 			r.want(s, "3: =/a/5")

@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// long is a path of some thousand bytes, which is made with all above it.
+// long creates a path of about 4,000 bytes with its ancestors, and returns it.
 func (r *rig) long() string {
 	r.Helper()
 	p := "/long"
@@ -28,7 +28,7 @@ func repeated(n int, op znode.Op) (ops []znode.Op) {
 	return ops
 }
 
-// TestCatchingUpIsCheap: what streams hold that catch up on large records, and are slow to send them, is not those records.
+// Slow streams that catch up on large records do not each keep a copy of those records in memory.
 func TestCatchingUpIsCheap(t *testing.T) {
 	const streams, limit = 8, 1 << 20
 	r := newRig(t)
@@ -50,17 +50,17 @@ func TestCatchingUpIsCheap(t *testing.T) {
 		s := r.subscribe(Filter{Paths: paths("/"), Recursive: true, Data: true}, from)
 		held[i] = make([]*Message, 32)
 		if n, _, lost := s.Take(held[i]); n != 3 || lost {
-			t.Fatalf("%d messages, lost: %v", n, lost)
+			t.Fatalf("Take() returned %d messages, lost = %v, want 3 and no loss", n, lost)
 		}
 	}
 	if each := (heap() - before) / streams; each > limit {
-		t.Errorf("each holds %d bytes", each)
+		t.Errorf("each stream holds %d bytes, want at most %d", each, limit)
 	}
 	runtime.KeepAlive(held)
 }
 
-// TestManyLargeMessages: where as many subscriptions want as many different large parts of a transaction, they are not all made at
-// once, and everybody is given its own all the same.
+// When many subscriptions match different large parts of a transaction, the hub does not build all the messages at
+// once. Each subscription still receives its own.
 func TestManyLargeMessages(t *testing.T) {
 	for name, tt := range map[string]struct{ subs, events int }{
 		"bytes": {40, znode.LegacyTxnOps - 40}, // 4 MB each
@@ -88,31 +88,30 @@ func TestManyLargeMessages(t *testing.T) {
 			}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			z := r.then(append(ops, repeated(tt.events, write(big))...)...)
+			z := r.doAndPublish(append(ops, repeated(tt.events, write(big))...)...)
 			runtime.ReadMemStats(&after)
-			if made := after.TotalAlloc - before.TotalAlloc; made > 2*MaxPendingBytes {
-				t.Errorf("%d bytes were made", made)
+			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 2*MaxPendingBytes {
+				t.Errorf("dispatching allocated %d bytes, want at most 2*MaxPendingBytes", allocated)
 			}
 			if n := cap(r.hub.matching.sets); n > maxRetainedSets {
-				t.Errorf("room for %d sets is kept", n)
+				t.Errorf("the hub retains capacity for %d sets, want at most %d", n, maxRetainedSets)
 			}
 			for i, s := range subs {
 				var buf [4]*Message
 				n, upTo, lost := s.Take(buf[:])
 				if n != 1 || upTo != z || lost || buf[0].Zxid != z || len(buf[0].Events) != tt.events+1 {
-					t.Fatalf("%d was given %d messages up to %d, lost: %v", i, n, upTo, lost)
+					t.Fatalf("subscription %d received %d messages up to %d, lost = %v, want one complete message at %d", i, n, upTo, lost, z)
 				}
 				if p := buf[0].Events[0].Path.String(); p != fmt.Sprintf("/own%d", i) {
-					t.Fatalf("%d was given what is at %s", i, p)
+					t.Fatalf("subscription %d received an event for %s, want its own path", i, p)
 				}
 			}
 		})
 	}
 }
 
-// TestAllPaths: what subscriptions have in the index is bounded by their paths, not by their number alone. Those of few
-// paths are bounded by that.
-func TestAllPaths(t *testing.T) {
+// Subscriptions with at most FewPaths paths are exempt, because the limit on subscriptions already bounds them.
+func TestTotalNumberOfPathsIsLimited(t *testing.T) {
 	r := newRig(t)
 	names := make([]string, MaxPaths)
 	for i := range names {
@@ -126,10 +125,10 @@ func TestAllPaths(t *testing.T) {
 	more := f
 	more.Paths = f.Paths[:FewPaths+1]
 	if _, err := r.hub.Subscribe(more, 0); err != ErrTooMany {
-		t.Errorf("one more: %v", err)
+		t.Errorf("Subscribe() beyond MaxAllPaths = %v, want ErrTooMany", err)
 	}
 	r.subscribe(Filter{Session: 1}, 0)
-	r.subscribe(Filter{Paths: f.Paths[:FewPaths], Data: true}, 0).Close() // they are not locked out
+	r.subscribe(Filter{Paths: f.Paths[:FewPaths], Data: true}, 0).Close() // A small subscription is still accepted.
 	subs[0].Close()
 	r.subscribe(f, 0)
 }

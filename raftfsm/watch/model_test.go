@@ -13,85 +13,84 @@ import (
 	"holt/tests/tier"
 )
 
-// The naive twin: everything that was ever done is kept, and what a subscription must be given is found by looking at all
-// of it. Transactions are random, and so are the subscriptions, where they begin, how slow they are and when they end.
-// A writer and many takers run at the same time.
+// The naive model keeps every record and scans them all to find a subscription's expected messages. Transactions,
+// filters, starting points, delays and lifetimes are random. One writer and many subscribers run concurrently.
 
-func TestTwin(t *testing.T) {
+func TestHubMatchesNaiveModel(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 4) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { runTwin(t, seed, 2500, 40) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runModelTest(t, seed, 2500, 40) })
 	}
 }
 
-// TestTwinInAHurry has a writer that waits for hardly anybody: most takers are behind most of the time.
-func TestTwinInAHurry(t *testing.T) { runTwin(t, 99, 15_000, 12) }
+// The writer rarely waits, so most subscribers read from the history most of the time.
+func TestHubMatchesNaiveModelWithAFastWriter(t *testing.T) { runModelTest(t, 99, 15_000, 12) }
 
-func runTwin(t *testing.T, seed uint64, txns, takers int) {
-	w := &world{rig: newRig(t), rng: rand.New(rand.NewPCG(seed, 1)), hurry: txns > 10_000}
+func runModelTest(t *testing.T, seed uint64, txns, subscribers int) {
+	w := &simulation{rig: newRig(t), rng: rand.New(rand.NewPCG(seed, 1)), fastWriter: txns > 10_000}
 	w.moved.L = &w.mu
 	w.populate()
 	w.published(w.publish(), false)
 
 	var all sync.WaitGroup
-	results := make([]*taker, takers)
-	for i := range takers {
-		tk := &taker{world: w, rng: rand.New(rand.NewPCG(seed, uint64(i)+10)), final: make(chan znode.Zxid, 1)}
-		results[i] = tk
-		begin := znode.Zxid(tk.rng.IntN(txns / 4)) // about a third of the transactions change anything
-		all.Go(func() { tk.run(begin) })
+	results := make([]*subscriber, subscribers)
+	for i := range subscribers {
+		sub := &subscriber{simulation: w, rng: rand.New(rand.NewPCG(seed, uint64(i)+10)), final: make(chan znode.Zxid, 1)}
+		results[i] = sub
+		begin := znode.Zxid(sub.rng.IntN(txns / 4)) // about a third of the transactions change anything
+		all.Go(func() { sub.run(begin) })
 	}
 	for i := range txns {
 		w.step()
-		if w.hurry && i >= txns/2 && i%(txns/10) == 0 {
-			w.rest()
+		if w.fastWriter && i >= txns/2 && i%(txns/10) == 0 {
+			w.stepUntilLive()
 		}
 	}
-	w.note()
+	w.saveRecords()
 	last := w.publish()
 	w.published(last, true)
-	for _, tk := range results {
-		tk.final <- last
+	for _, sub := range results {
+		sub.final <- last
 	}
 	all.Wait()
 
-	for i, tk := range results {
-		for _, part := range tk.parts {
-			if err := part.check(w.records, last); err != nil {
-				t.Errorf("taker %d, %+v after %d: %v", i, part.filter, part.after, err)
+	for i, sub := range results {
+		for _, d := range sub.deliveries {
+			if err := d.check(w.records, last); err != nil {
+				t.Errorf("subscriber %d, filter %+v after zxid %d: %v", i, d.filter, d.after, err)
 			}
 		}
 	}
 	live, behind := w.live.Load(), w.behind.Load()
 	t.Logf("%d records; messages taken live %d, from the history %d", len(w.records), live, behind)
 	if behind == 0 || live == 0 {
-		t.Error("one of the two ways was not gone at all")
+		t.Error("the run did not cover both live delivery and reading from the history")
 	}
 	if n, _ := w.hub.Streams(); n != 0 || w.hub.pending.Load() != 0 {
-		t.Errorf("%d subscriptions and %d bytes are left", n, w.hub.pending.Load())
+		t.Errorf("%d subscriptions and %d bytes are left, want none", n, w.hub.pending.Load())
 	}
 }
 
-// world is the rig, what was ever done, and who watches.
-type world struct {
+// simulation holds the rig, its sessions and every record that it has produced.
+type simulation struct {
 	*rig
-	rng      *rand.Rand
-	hurry    bool
-	sessions []*znode.SessionKey
-	owners   []znode.Owner
-	records  []znode.Record
-	seen     znode.Zxid
+	rng        *rand.Rand
+	fastWriter bool
+	sessions   []*znode.SessionKey
+	owners     []znode.Owner
+	records    []znode.Record
+	seen       znode.Zxid
 
-	mu    sync.Mutex // guards what follows
-	moved sync.Cond
-	at    znode.Zxid // the last that was published
-	over  bool       // there will be no other
+	mu       sync.Mutex // guards the fields below
+	moved    sync.Cond
+	at       znode.Zxid // the last published zxid
+	finished bool       // no more states will be published
 
 	live, behind atomic.Int64
 }
 
-var twinNames = []string{"/", "/a", "/ab", "/a/b", "/a/b/c", "/a/bc", "/b", "/b/a", "/b/a/b"}
+var modelPaths = []string{"/", "/a", "/ab", "/a/b", "/a/b/c", "/a/bc", "/b", "/b/a", "/b/a/b"}
 
-func (w *world) populate() {
+func (w *simulation) populate() {
 	for i := range 4 {
 		k, o := w.open(byte(i + 1))
 		w.sessions, w.owners = append(w.sessions, k), append(w.owners, o)
@@ -99,17 +98,17 @@ func (w *world) populate() {
 			w.doAs(k, znode.AddWatchOp(znode.MustPath(p), znode.PersistentRecursive-znode.WatchMode(i%2)))
 		}
 	}
-	w.note()
+	w.saveRecords()
 }
 
-// step is one transaction, refused or not, and sometimes shows the state to the hub.
-func (w *world) step() {
+// step applies one random transaction, which may fail, and sometimes publishes the state.
+func (w *simulation) step() {
 	txn := &znode.Txn{}
 	if w.rng.IntN(3) == 0 {
 		txn.Session = w.sessions[w.rng.IntN(len(w.sessions))]
 	}
 	for range 1 + w.rng.IntN(3)*w.rng.IntN(2) {
-		p := znode.MustPath(twinNames[w.rng.IntN(len(twinNames))])
+		p := znode.MustPath(modelPaths[w.rng.IntN(len(modelPaths))])
 		switch n := w.rng.IntN(20); {
 		case n < 5 && txn.Session != nil && len(p.String()) > 4:
 			txn.Ops = append(txn.Ops, znode.CreateOp(p, "", znode.Ephemeral))
@@ -126,18 +125,18 @@ func (w *world) step() {
 	}
 	w.Apply(txn)
 	if w.rng.IntN(5) == 0 {
-		w.note()
+		w.saveRecords()
 		w.hub.Publish(w.State())
 		w.published(w.Zxid(), false)
-		if !w.hurry && w.rng.IntN(2) == 0 {
-			w.reach(w.Zxid())
+		if !w.fastWriter && w.rng.IntN(2) == 0 {
+			w.awaitDispatch(w.Zxid())
 		}
 	}
 }
 
-// rest writes on, and lets the takers run, until one of them was given something live: a writer that is quick enough would be at its end
-// before anybody has caught up.
-func (w *world) rest() {
+// stepUntilLive keeps writing and yielding until a subscriber receives a live message. A fast writer could otherwise
+// finish before any subscriber catches up.
+func (w *simulation) stepUntilLive() {
 	before := w.live.Load()
 	eventually(w, func() bool {
 		w.step()
@@ -145,29 +144,29 @@ func (w *world) rest() {
 	})
 }
 
-func (w *world) published(z znode.Zxid, last bool) {
+func (w *simulation) published(z znode.Zxid, last bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.at, w.over = z, last
+	w.at, w.finished = z, last
 	w.moved.Broadcast()
 }
 
-// await waits until so much was published, or all, and gives how much it is.
-func (w *world) await(z znode.Zxid) znode.Zxid {
+// await waits until z is published or the writer has finished, and returns the last published zxid.
+func (w *simulation) await(z znode.Zxid) znode.Zxid {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for w.at < z && !w.over {
+	for w.at < z && !w.finished {
 		w.moved.Wait()
 	}
 	return w.at
 }
 
-// note keeps the records that are new.
-func (w *world) note() {
+// saveRecords copies the new records from the history.
+func (w *simulation) saveRecords() {
 	h := w.State().History
 	records, whole := h.After(w.seen)
 	if !whole {
-		w.Fatal("the twin missed something")
+		w.Fatal("the history dropped records before the model saved them")
 	}
 	for r := range records {
 		w.records = append(w.records, znode.Record{Zxid: r.Zxid, Events: slices.Clone(r.Events), Told: slices.Clone(r.Told)})
@@ -175,140 +174,140 @@ func (w *world) note() {
 	w.seen = w.Zxid()
 }
 
-// part is what one subscription was given.
-type part struct {
-	filter   Filter
-	after    znode.Zxid
-	messages []*Message
-	stands   []stand
-	ended    bool // before the last transaction
+// delivery records the messages that one subscription received.
+type delivery struct {
+	filter    Filter
+	after     znode.Zxid
+	messages  []*Message
+	positions []position
+	ended     bool // before the last transaction
 }
 
-// stand is upTo after so many messages.
-type stand struct {
+// position is the upTo that Take reported after n messages.
+type position struct {
 	n    int
 	upTo znode.Zxid
 }
 
-// taker has one subscription after the other: each goes on where the last ended.
-type taker struct {
-	*world
-	rng   *rand.Rand
-	final chan znode.Zxid
-	parts []*part
+// subscriber opens a series of subscriptions, each of which resumes where the previous one ended.
+type subscriber struct {
+	*simulation
+	rng        *rand.Rand
+	final      chan znode.Zxid
+	deliveries []*delivery
 }
 
-func (tk *taker) run(begin znode.Zxid) {
-	f := tk.filter()
-	after := int64(tk.await(begin)) + int64(tk.rng.IntN(201)) - 100
+func (sub *subscriber) run(begin znode.Zxid) {
+	f := sub.filter()
+	after := int64(sub.await(begin)) + int64(sub.rng.IntN(201)) - 100
 	next, final := znode.Zxid(max(after, 0)), znode.Zxid(0)
 	for final == 0 {
-		next, final = tk.subscription(f, next)
+		next, final = sub.subscription(f, next)
 	}
 }
 
-// subscription takes for a while, or until all was done, and gives where it stood.
-func (tk *taker) subscription(f Filter, after znode.Zxid) (upTo, final znode.Zxid) {
-	s, err := tk.hub.Subscribe(f, after)
+// subscription reads for a random number of calls or until the writer finishes, and returns its position.
+func (sub *subscriber) subscription(f Filter, after znode.Zxid) (upTo, final znode.Zxid) {
+	s, err := sub.hub.Subscribe(f, after)
 	if err != nil {
-		tk.Error(err)
+		sub.Error(err)
 		return 0, 1
 	}
 	defer s.Close()
-	p := &part{filter: f, after: after}
-	tk.parts = append(tk.parts, p)
-	life, buf := 1+tk.rng.IntN(300), make([]*Message, 1+tk.rng.IntN(9))
-	slow := tk.rng.IntN(2) == 0
-	for range life {
+	p := &delivery{filter: f, after: after}
+	sub.deliveries = append(sub.deliveries, p)
+	takes, buf := 1+sub.rng.IntN(300), make([]*Message, 1+sub.rng.IntN(9))
+	slow := sub.rng.IntN(2) == 0
+	for range takes {
 		select {
 		case <-s.Ready():
-		case final = <-tk.final:
-			return tk.finish(s, p, buf, final), final
+		case final = <-sub.final:
+			return sub.finish(s, p, buf, final), final
 		}
-		if slow && tk.rng.IntN(4) == 0 { // so long that its queue fills
-			tk.await(tk.await(0) + znode.Zxid(tk.rng.IntN(400)))
+		if slow && sub.rng.IntN(4) == 0 { // Pause long enough for the queue to fill.
+			sub.await(sub.await(0) + znode.Zxid(sub.rng.IntN(400)))
 		}
-		upTo = tk.take(s, p, buf)
+		upTo = sub.take(s, p, buf)
 	}
 	p.ended = true
 	return max(upTo, after), 0
 }
 
-func (tk *taker) finish(s *Subscription, p *part, buf []*Message, final znode.Zxid) (upTo znode.Zxid) {
+func (sub *subscriber) finish(s *Subscription, p *delivery, buf []*Message, final znode.Zxid) (upTo znode.Zxid) {
 	for upTo < final {
-		upTo = tk.take(s, p, buf)
+		upTo = sub.take(s, p, buf)
 	}
 	if n, _, _ := s.Take(buf); n > 0 {
-		tk.Errorf("after the last transaction there was more")
+		sub.Errorf("Take() returned a message after the last transaction")
 	}
 	return upTo
 }
 
-func (tk *taker) take(s *Subscription, p *part, buf []*Message) znode.Zxid {
+func (sub *subscriber) take(s *Subscription, p *delivery, buf []*Message) znode.Zxid {
 	s.mu.Lock()
-	from := &tk.live
+	from := &sub.live
 	if s.behind && len(s.pending) == 0 {
-		from = &tk.behind
+		from = &sub.behind
 	}
 	s.mu.Unlock()
 	n, upTo, lost := s.Take(buf)
 	if lost {
-		tk.Errorf("lost at %d, with a history that is whole", upTo)
+		sub.Errorf("Take() reported a loss at %d although the history is complete", upTo)
 	}
 	from.Add(int64(n))
 	p.messages = append(p.messages, buf[:n]...)
-	p.stands = append(p.stands, stand{len(p.messages), upTo})
-	if tk.rng.IntN(3) > 0 {
+	p.positions = append(p.positions, position{len(p.messages), upTo})
+	if sub.rng.IntN(3) > 0 {
 		s.Sent(upTo)
 	}
 	return upTo
 }
 
-func (tk *taker) filter() (f Filter) {
-	if tk.rng.IntN(5) == 0 {
-		return Filter{Session: tk.owners[tk.rng.IntN(len(tk.owners))]}
+func (sub *subscriber) filter() (f Filter) {
+	if sub.rng.IntN(5) == 0 {
+		return Filter{Session: sub.owners[sub.rng.IntN(len(sub.owners))]}
 	}
-	for range 1 + tk.rng.IntN(3) {
-		f.Paths = append(f.Paths, znode.MustPath(twinNames[tk.rng.IntN(len(twinNames))]))
+	for range 1 + sub.rng.IntN(3) {
+		f.Paths = append(f.Paths, znode.MustPath(modelPaths[sub.rng.IntN(len(modelPaths))]))
 	}
-	f.Recursive, f.Data, f.Children = tk.rng.IntN(2) == 0, tk.rng.IntN(4) > 0, tk.rng.IntN(2) == 0
+	f.Recursive, f.Data, f.Children = sub.rng.IntN(2) == 0, sub.rng.IntN(4) > 0, sub.rng.IntN(2) == 0
 	return f
 }
 
-// check compares with what should have been given, and says what is wrong.
-func (p *part) check(records []znode.Record, last znode.Zxid) error {
+// check compares the received messages and positions with the model.
+func (p *delivery) check(records []znode.Record, last znode.Zxid) error {
 	upTo := p.after
-	if len(p.stands) > 0 {
-		upTo = p.stands[len(p.stands)-1].upTo
+	if len(p.positions) > 0 {
+		upTo = p.positions[len(p.positions)-1].upTo
 	}
 	if !p.ended && upTo < last {
-		return fmt.Errorf("it ended at %d of %d", upTo, last)
+		return fmt.Errorf("the subscription ended at zxid %d, want %d", upTo, last)
 	}
 	want := naive(records, p.filter, p.after, upTo)
 	for i, m := range p.messages {
 		if i >= len(want) || text(m) != text(want[i]) {
-			return fmt.Errorf("message %d of %d is %s; of %d it should be %v", i, len(p.messages), text(m), len(want), want[i:min(i+1, len(want))])
+			return fmt.Errorf("message %d of %d is %s; the model has %d messages and expects %v", i, len(p.messages), text(m), len(want), want[i:min(i+1, len(want))])
 		}
 	}
 	if len(want) > len(p.messages) {
-		return fmt.Errorf("%d messages, it should be %d; the first that is not there is %s", len(p.messages), len(want), text(want[len(p.messages)]))
+		return fmt.Errorf("got %d messages, want %d; the first missing one is %s", len(p.messages), len(want), text(want[len(p.messages)]))
 	}
 	before := p.after
-	for _, s := range p.stands {
+	for _, s := range p.positions {
 		switch {
 		case s.upTo < before:
 			return fmt.Errorf("upTo went back from %d to %d", before, s.upTo)
 		case s.n > 0 && p.messages[s.n-1].Zxid > s.upTo:
-			return fmt.Errorf("upTo is %d before the message it has given, %s", s.upTo, text(p.messages[s.n-1]))
+			return fmt.Errorf("upTo = %d is before the delivered message %s", s.upTo, text(p.messages[s.n-1]))
 		case s.n < len(want) && want[s.n].Zxid <= s.upTo:
-			return fmt.Errorf("upTo is %d with %s not given", s.upTo, text(want[s.n]))
+			return fmt.Errorf("upTo = %d has passed the undelivered message %s", s.upTo, text(want[s.n]))
 		}
 		before = s.upTo
 	}
 	return nil
 }
 
-// naive is what a filter wants of the records after a zxid up to another.
+// naive returns the messages that f selects from the records in (after, upTo].
 func naive(records []znode.Record, f Filter, after, upTo znode.Zxid) (want []*Message) {
 	for _, r := range records {
 		if r.Zxid <= after || r.Zxid > upTo {
@@ -316,7 +315,7 @@ func naive(records []znode.Record, f Filter, after, upTo znode.Zxid) (want []*Me
 		}
 		m := &Message{Zxid: r.Zxid}
 		for i, e := range r.Events {
-			if naively(f, e, slices.Contains(r.Told, znode.Told{Owner: f.Session, Event: i})) {
+			if naiveMatch(f, e, slices.Contains(r.Told, znode.Told{Owner: f.Session, Event: i})) {
 				m.Events = append(m.Events, e)
 			}
 		}
@@ -327,9 +326,9 @@ func naive(records []znode.Record, f Filter, after, upTo znode.Zxid) (want []*Me
 	return want
 }
 
-func naively(f Filter, e znode.Event, told bool) bool {
+func naiveMatch(f Filter, e znode.Event, notified bool) bool {
 	if f.Session != 0 {
-		return told
+		return notified
 	}
 	at, below := false, false
 	for _, p := range f.Paths {

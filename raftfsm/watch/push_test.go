@@ -11,11 +11,11 @@ import (
 func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
 	const subscriptions, writes = 5 * pushBatch, 20
 	r := newRig(t)
-	r.then(create("/a"))
+	r.doAndPublish(create("/a"))
 	var mu sync.Mutex // guards taken, and serializes the calls of Take
 	taken := make(map[*Subscription]int)
 	for range subscriptions {
-		s := r.subscribe(onA(), 1)
+		s := r.subscribe(filterOnA(), 1)
 		s.SetPush(func() bool {
 			mu.Lock()
 			defer mu.Unlock()
@@ -25,7 +25,7 @@ func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
 		})
 	}
 	for range writes {
-		r.then(write("/a"))
+		r.doAndPublish(write("/a"))
 	}
 	r.hub.Close() // It waits for the workers.
 	if len(taken) != subscriptions {
@@ -33,7 +33,7 @@ func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
 	}
 	for s, n := range taken {
 		if woken := ready(s); n != writes || woken {
-			t.Fatalf("a subscription took %d of %d messages; woken: %t", n, writes, woken)
+			t.Fatalf("a subscription took %d of %d messages; woken: %t, want all messages without a wakeup", n, writes, woken)
 		}
 	}
 }
@@ -50,13 +50,13 @@ func TestTheSubscriberIsWokenIfAMessageIsNotPushed(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t)
-			r.then(create("/a"))
-			s, pushes := r.subscribe(onA(), 1), 0
+			r.doAndPublish(create("/a"))
+			s, pushes := r.subscribe(filterOnA(), 1), 0
 			s.SetPush(func() bool { pushes++; return false })
-			r.then(slices.Repeat([]znode.Op{write("/a")}, tt.events)...)
+			r.doAndPublish(slices.Repeat([]znode.Op{write("/a")}, tt.events)...)
 			r.hub.Close()
 			if woken := ready(s); pushes != tt.wantPushes || !woken {
-				t.Errorf("%d pushes, want %d; woken: %t", pushes, tt.wantPushes, woken)
+				t.Errorf("got %d pushes, want %d; woken = %t, want true", pushes, tt.wantPushes, woken)
 			}
 		})
 	}
