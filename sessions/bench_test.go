@@ -9,8 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// keeper is a tracker that keeps the leases of so many sessions, and nobody who expires them.
-func keeper(b *testing.B, sessions int) (*fake, *tracker) {
+// newBenchTracker returns a leader's tracker with the given number of sessions, none of which expires during a benchmark.
+func newBenchTracker(b *testing.B, sessions int) (*fake, *tracker) {
 	f := cluster(b, 1)
 	b.Cleanup(f.close)
 	for i := range sessions {
@@ -20,7 +20,7 @@ func keeper(b *testing.B, sessions int) (*fake, *tracker) {
 	f.lead(0)
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()
-	for f.members[0].kept() < sessions {
+	for f.members[0].leaseCount() < sessions {
 		<-ticker.C
 	}
 	return f, f.members[0].leases.tracker
@@ -28,9 +28,9 @@ func keeper(b *testing.B, sessions int) (*fake, *tracker) {
 
 const benchSessions = 100_000
 
-// One renewal that reached the leader, of 100,000 sessions.
+// BenchmarkTouch measures one renewal on a leader with 100,000 sessions.
 func BenchmarkTouch(b *testing.B) {
-	_, t := keeper(b, benchSessions)
+	_, t := newBenchTracker(b, benchSessions)
 	keys := make([]znode.SessionKey, benchSessions)
 	for i := range keys {
 		keys[i] = key(i)
@@ -44,9 +44,9 @@ func BenchmarkTouch(b *testing.B) {
 	}
 }
 
-// A full question to the leader: decoded, recorded, confirmed, answered and encoded.
+// BenchmarkKeepaliveBatch measures how long the leader takes to decode, record, confirm and respond to a full batch.
 func BenchmarkKeepaliveBatch(b *testing.B) {
-	f, _ := keeper(b, benchSessions)
+	f, _ := newBenchTracker(b, benchSessions)
 	keys := make([]znode.SessionKey, MaxBatch)
 	for i := range keys {
 		keys[i] = key(i * 7919 % benchSessions)
@@ -58,13 +58,13 @@ func BenchmarkKeepaliveBatch(b *testing.B) {
 			b.Fatal(err)
 		}
 		if answers, err := decodeReplies(answer, kindRenew); err != nil || len(answers) != MaxBatch || answers[0].status != statusAlive {
-			b.Fatal(err)
+			b.Fatalf("decodeReplies() = %v, want MaxBatch replies that start with a live session", err)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/MaxBatch, "ns/key")
 }
 
-// What a member does for one caller that renews one session, 1,000 at a time, without the leader.
+// BenchmarkGather measures the batcher's cost per single-session caller, in batches of 1,000 and without a leader.
 func BenchmarkGather(b *testing.B) {
 	a := newBatcher(func(_ context.Context, keys []znode.SessionKey, _ bool) ([]leaseReply, error) {
 		answers := make([]leaseReply, len(keys))
@@ -88,8 +88,8 @@ func BenchmarkGather(b *testing.B) {
 	}
 }
 
-// Ten thousand sessions whose time comes at once, of a log that takes 1 ms: from then until the last has ended. Up to a tick of
-// it is waiting.
+// BenchmarkExpire10000 measures the time to expire 10,000 sessions with the same deadline, with a log latency of 1 ms.
+// The result includes up to one tick of waiting.
 func BenchmarkExpire10000(b *testing.B) {
 	const sessions, timeout = 10_000, 100 * time.Millisecond
 	ticker := time.NewTicker(time.Millisecond)
@@ -100,7 +100,7 @@ func BenchmarkExpire10000(b *testing.B) {
 		m := f.members[0]
 		m.set(func(m *member) {
 			m.latency = time.Millisecond
-			m.confirm = func(context.Context) error { return command.ErrNoLeader } // nobody ends before all are there
+			m.confirm = func(context.Context) error { return command.ErrNoLeader } // No session may expire before all are open.
 		})
 		f.lead(0)
 		for i := range sessions {

@@ -11,17 +11,16 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// What a leader proposed in its term does nothing in the next.
-func TestEndProposedByDeposedLeaderIsRefused(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+func TestExpiryProposedByADeposedLeaderIsRejected(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		f.open(1, 2*time.Second)
 		var refused *znode.Result
 		f.members[0].set(func(m *member) {
 			m.propose = func(_ context.Context, txn *znode.Txn) (r *znode.Result, err error) {
-				time.Sleep(3 * time.Second) // it is in the log of the next leader by then
-				refused, err = f.carryOut(txn)
+				time.Sleep(3 * time.Second) // By then, the next leader has taken over.
+				refused, err = f.apply(txn)
 				return refused, err
 			}
 		})
@@ -29,97 +28,98 @@ func TestEndProposedByDeposedLeaderIsRefused(t *testing.T) {
 		f.lead(1)
 		changed := time.Now()
 		time.Sleep(1900 * time.Millisecond)
-		f.mustKeep(2, 1)
+		f.mustKeepalive(2, 1)
 		time.Sleep(1900 * time.Millisecond)
-		f.mustKeep(2, 1)
+		f.mustKeepalive(2, 1)
 		if refused == nil || refused.Code != znode.StaleTerm {
-			t.Errorf("the proposal ended as %+v", refused)
+			t.Errorf("the proposal ended as %+v, want StaleTerm", refused)
 		}
 		renewed := time.Now()
 		time.Sleep(4 * time.Second)
-		within(t, "the end", f.endOf(1), renewed, 2*time.Second, 3*time.Second)
-		within(t, "the end", f.endOf(1), changed, 4*time.Second, 10*time.Second)
+		within(t, "the expiry", f.endOf(1), renewed, 2*time.Second, 3*time.Second)
+		within(t, "the expiry", f.endOf(1), changed, 4*time.Second, 10*time.Second)
 		if f.ended()[0].term != 2 {
-			t.Errorf("it ended in term %d", f.ended()[0].term)
+			t.Errorf("the session expired in term %d, want 2", f.ended()[0].term)
 		}
 	})
 }
 
-// Between the proposal of its end and what becomes of it, a session is not said to be alive.
-func TestKeepaliveWaitsForTheEnd(t *testing.T) {
-	const timeout, takes = 2 * time.Second, 3 * time.Second
+// While a session's expiry is in flight, a keepalive waits. It succeeds only if the expiry was certainly not applied.
+func TestKeepaliveWaitsForAProposedExpiry(t *testing.T) {
+	const timeout, proposalDelay = 2 * time.Second, 3 * time.Second
 	for _, tt := range []struct {
-		name   string
-		become func(f *fake, txn *znode.Txn) (*znode.Result, error)
-		lives  bool
+		name    string
+		outcome func(f *fake, txn *znode.Txn) (*znode.Result, error)
+		lives   bool
 	}{
-		{"it is carried out", (*fake).carryOut, false},
-		{"it is not done", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, command.ErrNoLeader }, true},
-		{"there is no room", func(*fake, *znode.Txn) (*znode.Result, error) {
+		{"applied", (*fake).apply, false},
+		{"not applied", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, command.ErrNoLeader }, true},
+		{"throttled", func(*fake, *znode.Txn) (*znode.Result, error) {
 			return nil, errors.Join(command.ErrThrottled, errMalformedFrame)
 		}, true},
-		{"unknown, and was done", func(f *fake, txn *znode.Txn) (*znode.Result, error) {
-			_, _ = f.carryOut(txn)
+		{"unknown outcome, applied", func(f *fake, txn *znode.Txn) (*znode.Result, error) {
+			_, _ = f.apply(txn)
 			return nil, command.ErrUnknown
 		}, false},
-		{"unknown, and was not done", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, command.ErrUnknown }, false},
-		{"an error nobody knows", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, context.Canceled }, false},
-		{"it was ended by another", func(f *fake, txn *znode.Txn) (*znode.Result, error) {
-			if _, err := f.carryOut(&znode.Txn{Ops: []znode.Op{znode.KillSessionOp(txn.Ops[0].Session.Owner)}}); err != nil {
+		{"unknown outcome, not applied", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, command.ErrUnknown }, false},
+		{"an unrecognized error", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, context.Canceled }, false},
+		{"the session is killed first", func(f *fake, txn *znode.Txn) (*znode.Result, error) {
+			if _, err := f.apply(&znode.Txn{Ops: []znode.Op{znode.KillSessionOp(txn.Ops[0].Session.Owner)}}); err != nil {
 				return nil, err
 			}
-			return f.carryOut(txn)
+			return f.apply(txn)
 		}, false},
 		{"a transaction of the session overtakes it", func(f *fake, txn *znode.Txn) (*znode.Result, error) {
 			k := key(1)
-			if _, err := f.carryOut(&znode.Txn{Ops: []znode.Op{znode.AddWatchOp(znode.Root, znode.ExistsWatch)}, Session: &k}); err != nil {
+			if _, err := f.apply(&znode.Txn{Ops: []znode.Op{znode.AddWatchOp(znode.Root, znode.ExistsWatch)}, Session: &k}); err != nil {
 				return nil, err
 			}
-			return f.carryOut(txn)
+			return f.apply(txn)
 		}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			story(t, func(t *testing.T) {
-				f := led(t, 2)
+			inVirtualTime(t, func(t *testing.T) {
+				f := clusterWithLeader(t, 2)
 				defer f.close()
 				f.open(1, timeout)
 				proposed, tries := make(chan struct{}), 0
 				f.members[0].set(func(m *member) {
 					m.propose = func(_ context.Context, txn *znode.Txn) (*znode.Result, error) {
 						if tries++; tries > 1 {
-							return f.carryOut(txn) // the log works again
+							return f.apply(txn) // the log works again
 						}
 						close(proposed)
-						time.Sleep(takes)
-						return tt.become(f, txn)
+						time.Sleep(proposalDelay)
+						return tt.outcome(f, txn)
 					}
 				})
 				<-proposed
-				if l, err := f.keep(1, 1, takes-time.Second); err != command.ErrNoLeader {
-					t.Errorf("acknowledged while the end is proposed: %+v, %v", l, err)
+				if l, err := f.keepalive(1, 1, proposalDelay-time.Second); err != command.ErrNoLeader {
+					t.Errorf("Keepalive() with an expiry in flight = %+v, %v, want ErrNoLeader", l, err)
 				}
 				begin := time.Now()
-				l, err := f.keep(1, 1, 10*time.Second)
+				l, err := f.keepalive(1, 1, 10*time.Second)
 				if err != nil || l.Alive != tt.lives || !tt.lives && l.Reason == 0 {
-					t.Errorf("%+v, %v, want %v", l, err, tt.lives)
+					t.Errorf("Keepalive() = %+v, %v, want alive = %v", l, err, tt.lives)
 				}
 				if took := time.Since(begin); took > time.Second+retryPause+tick {
-					t.Errorf("it took %v", took)
+					t.Errorf("Keepalive() took %v, want at most %v", took, time.Second+retryPause+tick)
 				}
 				if tt.lives {
 					begin = time.Now()
 					time.Sleep(4 * time.Second)
-					within(t, "the end, if it is silent again", f.endOf(1), begin, timeout, timeout+time.Second)
+					within(t, "the expiry after the last keepalive", f.endOf(1), begin, timeout, timeout+time.Second)
 				}
 			})
 		})
 	}
 }
 
-// Nor if it was renewed in time, but the quorum took longer to confirm that than the session had.
-func TestEndIsProposedBeforeTheRenewalIsConfirmed(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 2)
+// A keepalive arrives in time, but the session's expiry is proposed before the quorum confirms it. The keepalive must
+// not be acknowledged.
+func TestExpiryIsProposedBeforeTheRenewalIsConfirmed(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 2)
 		defer f.close()
 		f.open(1, 100*time.Millisecond)
 		var confirms atomic.Int64
@@ -132,22 +132,22 @@ func TestEndIsProposedBeforeTheRenewalIsConfirmed(t *testing.T) {
 			}
 			m.propose = func(_ context.Context, txn *znode.Txn) (*znode.Result, error) {
 				time.Sleep(3 * time.Second)
-				return f.carryOut(txn)
+				return f.apply(txn)
 			}
 		})
-		if l, err := f.keep(1, 1, 2*time.Second); err != command.ErrNoLeader {
-			t.Errorf("acknowledged while the end is proposed: %+v, %v", l, err)
+		if l, err := f.keepalive(1, 1, 2*time.Second); err != command.ErrNoLeader {
+			t.Errorf("Keepalive() with an expiry in flight = %+v, %v, want ErrNoLeader", l, err)
 		}
-		if l, err := f.keep(1, 1, 10*time.Second); err != nil || l.Alive {
-			t.Errorf("%+v, %v", l, err)
+		if l, err := f.keepalive(1, 1, 10*time.Second); err != nil || l.Alive {
+			t.Errorf("Keepalive() = %+v, %v, want an expired session", l, err)
 		}
 	})
 }
 
-// What is unknown once stays so: the first proposal may be carried out long after the second was refused.
-func TestUnknownEndIsNotTakenBack(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 2)
+// An expiry with an unknown outcome may be applied long after its retries were rejected, so keepalives stay blocked.
+func TestExpiryWithAnUnknownOutcomeBlocksKeepalives(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 2)
 		defer f.close()
 		f.open(1, 2*time.Second)
 		var first *znode.Txn
@@ -161,30 +161,30 @@ func TestUnknownEndIsNotTakenBack(t *testing.T) {
 			}
 		})
 		time.Sleep(10 * time.Second)
-		if l, err := f.keep(1, 1, 5*time.Second); err != command.ErrNoLeader {
-			t.Errorf("acknowledged: %+v, %v", l, err)
+		if l, err := f.keepalive(1, 1, 5*time.Second); err != command.ErrNoLeader {
+			t.Errorf("Keepalive() = %+v, %v, want ErrNoLeader", l, err)
 		}
 		if n := f.members[0].counted().proposed; n < 5 || n > 15 {
-			t.Errorf("proposed %d times in 13 s", n)
+			t.Errorf("proposed %d times in 13 s, want 5 to 15", n)
 		}
-		if _, err := f.carryOut(first); err != nil {
+		if _, err := f.apply(first); err != nil {
 			t.Fatal(err)
 		}
-		if l, err := f.keep(1, 1, time.Second); err != nil || l.Reason != znode.Expired {
-			t.Errorf("%+v, %v", l, err)
+		if l, err := f.keepalive(1, 1, time.Second); err != nil || l.Reason != znode.Expired {
+			t.Errorf("Keepalive() = %+v, %v, want an expired session", l, err)
 		}
 		n := f.members[0].counted().proposed
 		time.Sleep(5 * time.Second)
 		if more := f.members[0].counted().proposed - n; more > 0 {
-			t.Errorf("proposed %d times after it was done", more)
+			t.Errorf("the expiry was proposed %d more times after it was applied, want 0", more)
 		}
 	})
 }
 
-// A leader that seems to be none for a moment, and is in the same term again, has its proposals under way still.
+// A member that briefly appears to lose leadership, and resumes in the same term, still remembers its expiries in flight.
 func TestALeaderThatLeadsAgainInTheSameTerm(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 2)
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 2)
 		defer f.close()
 		f.open(1, 2*time.Second)
 		f.open(2, 3*time.Second)
@@ -192,36 +192,36 @@ func TestALeaderThatLeadsAgainInTheSameTerm(t *testing.T) {
 			m.propose = func(_ context.Context, txn *znode.Txn) (*znode.Result, error) {
 				time.Sleep(4 * time.Second)
 				m.set(func(m *member) { m.propose = nil })
-				return f.carryOut(txn)
+				return f.apply(txn)
 			}
 		})
-		time.Sleep(2500 * time.Millisecond) // the end of the first is proposed
+		time.Sleep(2500 * time.Millisecond) // The expiry of the first session is now in flight.
 		f.members[0].set(func(m *member) { m.term = 0 })
 		time.Sleep(tick)
 		f.members[0].set(func(m *member) { m.term = 1 })
 		time.Sleep(2 * tick)
-		if l, err := f.keep(1, 1, 2*time.Second); err != command.ErrNoLeader {
-			t.Errorf("acknowledged while its end is proposed: %+v, %v", l, err)
+		if l, err := f.keepalive(1, 1, 2*time.Second); err != command.ErrNoLeader {
+			t.Errorf("Keepalive() with an expiry in flight = %+v, %v, want ErrNoLeader", l, err)
 		}
-		f.mustKeep(1, 2)
-		if l, err := f.keep(1, 1, 10*time.Second); err != nil || l.Alive {
-			t.Errorf("%+v, %v", l, err)
+		f.mustKeepalive(1, 2)
+		if l, err := f.keepalive(1, 1, 10*time.Second); err != nil || l.Alive {
+			t.Errorf("Keepalive() = %+v, %v, want an expired session", l, err)
 		}
 	})
 }
 
-// Thousands whose time comes together are ended a few at a time.
-func TestManyEndTogether(t *testing.T) {
-	story(t, func(t *testing.T) {
+// A thousand sessions with the same deadline expire promptly, with at most MaxProposals proposals in flight.
+func TestManySessionsExpireTogether(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		const sessions = 1000
-		f := led(t, 1)
+		f := clusterWithLeader(t, 1)
 		defer f.close()
 		m := f.members[0]
 		m.set(func(m *member) {
 			m.latency = 3 * time.Millisecond
 			m.propose = func(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 				sleep(ctx, time.Duration(txn.Ops[0].Session.Owner%5)*6*time.Millisecond)
-				return f.carryOut(txn)
+				return f.apply(txn)
 			}
 		})
 		for i := range sessions {
@@ -230,31 +230,31 @@ func TestManyEndTogether(t *testing.T) {
 		begin := time.Now()
 		time.Sleep(2500 * time.Millisecond)
 		f.open(sessions, 2*time.Second)
-		f.mustKeep(0, sessions)
+		f.mustKeepalive(0, sessions)
 		time.Sleep(500 * time.Millisecond)
 		if n := len(f.ended()); n != sessions {
-			t.Errorf("%d of %d ended, %v after their timeout", n, sessions, time.Since(begin)-2*time.Second)
+			t.Errorf("%d of %d ended, %v after their timeout, want all of them", n, sessions, time.Since(begin)-2*time.Second)
 		}
-		if c := m.counted(); c.most > MaxProposals || c.proposed != sessions || c.confirms > 1+1+sessions/refillThreshold {
-			t.Errorf("%+v", c)
+		if c := m.counted(); c.maxInFlight > MaxProposals || c.proposed != sessions || c.confirms > 1+1+sessions/refillThreshold {
+			t.Errorf("counts = %+v, want one proposal per session, at most MaxProposals in flight, and one confirmation per refill", c)
 		}
 	})
 }
 
-// Nothing is lost where the state cannot be read; it is tried again.
-func TestStateThatCannotBeRead(t *testing.T) {
-	story(t, func(t *testing.T) {
+// Keepalives fail while a new leader cannot read the state. Once it can, sessions get their full timeout and then expire.
+func TestLeaderRetriesReadingTheState(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		f := cluster(t, 1)
 		defer f.close()
 		f.members[0].set(func(m *member) { m.stateErr = command.ErrBehind })
 		f.lead(0)
 		f.open(1, 2*time.Second)
-		if _, err := f.keep(0, 1, 5*time.Second); err != command.ErrNoLeader {
-			t.Error(err)
+		if _, err := f.keepalive(0, 1, 5*time.Second); err != command.ErrNoLeader {
+			t.Errorf("Keepalive() = %v, want ErrNoLeader", err)
 		}
 		f.members[0].set(func(m *member) { m.stateErr = nil })
 		begin := time.Now()
 		time.Sleep(4 * time.Second)
-		within(t, "the end", f.endOf(1), begin, 2*time.Second, 3*time.Second)
+		within(t, "the expiry", f.endOf(1), begin, 2*time.Second, 3*time.Second)
 	})
 }

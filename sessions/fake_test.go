@@ -20,59 +20,59 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake is several members around one state, without a log: what is proposed is applied everywhere at once. Leadership goes
-// where the test says.
+// fake is a cluster whose members share one state and have no log. Proposals are applied everywhere at once, and the
+// test chooses the leader.
 type fake struct {
 	testing.TB
 	state   atomic.Pointer[znode.State]
 	members []*member
 
-	mu      sync.Mutex // guards what follows
-	machine *znode.Machine
-	term    uint64
-	leader  *member // nil: nobody
-	ends    []ending
-	deaths  map[znode.SessionKey]ending
-	asks    []asked
+	mu        sync.Mutex // guards the fields below
+	machine   *znode.Machine
+	term      uint64
+	leader    *member // nil if there is no leader
+	ends      []sessionEnd
+	endsByKey map[znode.SessionKey]sessionEnd
+	requests  []leaderRequest
 }
 
-// ending is the end of a session, as it was applied.
-type ending struct {
+// sessionEnd is the end of a session, as it was applied.
+type sessionEnd struct {
 	session *znode.Session
 	at      time.Time
 	term    uint64 // of the leader
 }
 
-// asked is one question that reached a leader.
-type asked struct {
+// leaderRequest records a request that reached a leader.
+type leaderRequest struct {
 	at   time.Time
 	from *member
 	kind requestKind
 	keys int
 }
 
-// member is one of them. The test sets what goes wrong, before or while it does.
+// member is a member of a fake cluster. Tests inject faults through its fields, at any time.
 type member struct {
 	*fake
 	name   string
 	leases *Leases
 
-	mu       sync.Mutex // guards what follows
-	term     uint64     // in which it believes to lead; 0: none
-	cut      bool       // from all others
+	mu       sync.Mutex // guards the fields below
+	term     uint64     // the term in which it believes that it leads, or 0
+	cut      bool       // partitioned from all other members
 	latency  time.Duration
-	confirm  func(ctx context.Context) error                                  // instead, if not nil
-	propose  func(ctx context.Context, txn *znode.Txn) (*znode.Result, error) // instead, if not nil
-	stalled  chan struct{}                                                    // until it is closed, nothing of this process goes on
-	stallAt  string                                                           // only at this call
+	confirm  func(ctx context.Context) error                                  // if not nil, replaces Confirm
+	propose  func(ctx context.Context, txn *znode.Txn) (*znode.Result, error) // if not nil, replaces Propose
+	stalled  chan struct{}                                                    // if not nil, calls block until it is closed
+	stallAt  string                                                           // if not empty, only this call blocks
 	stateErr error
 	counts
 }
 
 // counts is how often a member was called.
 type counts struct {
-	confirms, proposed int
-	now, most          int // proposals under way
+	confirms, proposed    int
+	inFlight, maxInFlight int // proposals
 }
 
 func (m *member) counted() counts {
@@ -81,9 +81,9 @@ func (m *member) counted() counts {
 	return m.counts
 }
 
-// cluster is so many members of whom the first leads, in term 1.
+// cluster returns a fake cluster without a leader.
 func cluster(tb testing.TB, members int) *fake {
-	f := &fake{TB: tb, machine: znode.NewMachine(), deaths: make(map[znode.SessionKey]ending)}
+	f := &fake{TB: tb, machine: znode.NewMachine(), endsByKey: make(map[znode.SessionKey]sessionEnd)}
 	f.state.Store(f.machine.State())
 	for i := range members {
 		f.members = append(f.members, &member{fake: f, name: string(rune('a' + i)), leases: New(Config{})})
@@ -94,8 +94,8 @@ func cluster(tb testing.TB, members int) *fake {
 	return f
 }
 
-// led is a cluster whose first member leads and keeps the leases.
-func led(tb testing.TB, members int) *fake {
+// clusterWithLeader returns a fake cluster whose first member is the leader and tracks the leases.
+func clusterWithLeader(tb testing.TB, members int) *fake {
 	f := cluster(tb, members)
 	f.lead(0)
 	time.Sleep(tick + time.Millisecond)
@@ -105,12 +105,12 @@ func led(tb testing.TB, members int) *fake {
 func (f *fake) close() {
 	for _, m := range f.members {
 		if err := m.leases.Close(); err != nil {
-			f.Error(err)
+			f.Errorf("Close() failed: %v", err)
 		}
 	}
 }
 
-// lead makes a member the leader of the next term. Whoever led is told.
+// lead makes a member the leader of the next term, and notifies the previous leader.
 func (f *fake) lead(i int) {
 	f.depose(true)
 	f.mu.Lock()
@@ -121,13 +121,13 @@ func (f *fake) lead(i int) {
 	f.members[i].set(func(m *member) { m.term = term })
 }
 
-// depose ends the leader's term. Without being told, it goes on believing that it leads.
-func (f *fake) depose(told bool) {
+// depose ends the leader's term. Unless it is notified, it still believes that it leads.
+func (f *fake) depose(notified bool) {
 	f.mu.Lock()
 	old := f.leader
 	f.leader = nil
 	f.mu.Unlock()
-	if old != nil && told {
+	if old != nil && notified {
 		old.set(func(m *member) { m.term = 0 })
 	}
 }
@@ -138,7 +138,7 @@ func (m *member) set(change func(*member)) {
 	change(m)
 }
 
-// stall stops the process of a member until resume, at any of its calls, or only at that one.
+// stall blocks the member at the named call, or at any call if at is empty, until resume.
 func (m *member) stall(at string) {
 	m.set(func(m *member) { m.stalled, m.stallAt = make(chan struct{}), at })
 }
@@ -147,12 +147,12 @@ func (m *member) resume() {
 	m.set(func(m *member) { close(m.stalled); m.stalled = nil })
 }
 
-// pass is where the process may be stopped.
-func (m *member) pass(at string) {
+// stallPoint blocks while the member is stalled at this call.
+func (m *member) stallPoint(at string) {
 	m.mu.Lock()
 	c := m.stalled
 	if m.stallAt != at && (m.stallAt != "" || at == "state") {
-		c = nil // a state is also read under the tracker's lock, and who waits for that stops virtual time
+		c = nil // State is also called under the tracker's lock, and waiting for a mutex stops virtual time.
 	}
 	m.mu.Unlock()
 	if c != nil {
@@ -162,20 +162,20 @@ func (m *member) pass(at string) {
 
 func (m *member) State() (*znode.State, error) {
 	s := m.fake.state.Load()
-	m.pass("state")
+	m.stallPoint("state")
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return s, m.stateErr
 }
 
 func (m *member) LeaderTerm() (uint64, bool) {
-	m.pass("term")
+	m.stallPoint("term")
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.term, m.term != 0
 }
 
-// leads says whether this member really leads, and can show it.
+// leads reports whether this member is the real leader and can reach a quorum.
 func (m *member) leads() bool {
 	m.fake.mu.Lock()
 	defer m.fake.mu.Unlock()
@@ -187,12 +187,12 @@ func (m *member) leads() bool {
 func (m *member) Confirm(ctx context.Context) error {
 	m.mu.Lock()
 	m.confirms++
-	instead, latency := m.confirm, m.latency
+	override, latency := m.confirm, m.latency
 	m.mu.Unlock()
-	m.pass("confirm")
-	defer m.pass("confirmed")
-	if instead != nil {
-		return instead(ctx)
+	m.stallPoint("confirm")
+	defer m.stallPoint("confirmed")
+	if override != nil {
+		return override(ctx)
 	}
 	if !sleep(ctx, latency) || !m.leads() {
 		return command.ErrNoLeader
@@ -209,14 +209,14 @@ func (m *member) ApplyProgress() (applied, committed uint64) { return 0, 0 }
 func (m *member) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 	m.mu.Lock()
 	m.proposed++
-	m.now++
-	m.most = max(m.most, m.now)
-	instead, latency := m.propose, m.latency
+	m.inFlight++
+	m.maxInFlight = max(m.maxInFlight, m.inFlight)
+	override, latency := m.propose, m.latency
 	m.mu.Unlock()
-	defer m.set(func(m *member) { m.now-- })
-	m.pass("propose")
-	if instead != nil {
-		return instead(ctx, txn)
+	defer m.set(func(m *member) { m.inFlight-- })
+	m.stallPoint("propose")
+	if override != nil {
+		return override(ctx, txn)
 	}
 	if !sleep(ctx, latency) {
 		return nil, command.ErrUnknown
@@ -228,11 +228,11 @@ func (m *member) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, er
 		<-ctx.Done()
 		return nil, command.ErrUnknown
 	}
-	return m.carryOut(txn)
+	return m.apply(txn)
 }
 
-// carryOut applies a transaction in the current term.
-func (f *fake) carryOut(txn *znode.Txn) (*znode.Result, error) {
+// apply applies a transaction in the current term.
+func (f *fake) apply(txn *znode.Txn) (*znode.Result, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.leader == nil {
@@ -249,9 +249,9 @@ func (f *fake) carryOut(txn *znode.Txn) (*znode.Result, error) {
 		kind := command.SessionOpened
 		if !f.machine.Lives(s.Owner) {
 			kind = command.SessionClosed
-			e := ending{s, time.Now(), f.term}
+			e := sessionEnd{s, time.Now(), f.term}
 			f.ends = append(f.ends, e)
-			f.deaths[s.Key] = e
+			f.endsByKey[s.Key] = e
 		}
 		changes = append(changes, command.SessionChange{Session: s, Kind: kind})
 	}
@@ -271,17 +271,17 @@ func (m *member) AskLeader(ctx context.Context, payload []byte) ([]byte, error) 
 	if to == nil || to == m || cut || to.isCut() || !sleep(ctx, latency) {
 		return nil, command.ErrNoLeader
 	}
-	to.pass("ask")
+	to.stallPoint("ask")
 	q, err := decodeRequest(payload)
 	if err != nil {
 		m.Error(err)
 	}
 	m.fake.mu.Lock()
-	m.fake.asks = append(m.fake.asks, asked{time.Now(), m, q.kind, len(q.keys) + len(q.owners)})
+	m.fake.requests = append(m.fake.requests, leaderRequest{time.Now(), m, q.kind, len(q.keys) + len(q.owners)})
 	m.fake.mu.Unlock()
 	b, err := to.leases.OnAsk(ctx, payload)
 	if err == nil && (!sleep(ctx, latency) || to.isCut() || m.isCut()) {
-		err = errors.New("the answer was lost")
+		err = errors.New("the response was lost")
 	}
 	if err != nil {
 		return nil, errors.Join(command.ErrNoLeader, err)
@@ -295,8 +295,8 @@ func (m *member) isCut() bool {
 	return m.cut
 }
 
-// kept is how many leases the member keeps.
-func (m *member) kept() int {
+// leaseCount returns the number of leases that the member tracks.
+func (m *member) leaseCount() int {
 	t := m.leases.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -306,7 +306,7 @@ func (m *member) kept() int {
 	return len(t.leading.table.leases)
 }
 
-// key is that of the session with that number.
+// key returns the key of session i.
 func key(i int) (k znode.SessionKey) {
 	var id [16]byte
 	binary.BigEndian.PutUint64(id[:], uint64(i)+1)
@@ -316,25 +316,25 @@ func key(i int) (k znode.SessionKey) {
 // open opens a session.
 func (f *fake) open(i int, timeout time.Duration) *znode.Session {
 	f.Helper()
-	r, err := f.carryOut(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key(i), timeout.Milliseconds())}})
+	r, err := f.apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key(i), timeout.Milliseconds())}})
 	if err != nil || r.Code != znode.OK {
 		f.Fatalf("session %d cannot be opened: %v, %v", i, r, err)
 	}
 	return r.Ops[0].Session
 }
 
-// lives says whether a session is alive in the state.
+// lives reports whether a session is alive in the state.
 func (f *fake) lives(i int) bool { return f.state.Load().Sessions.ByKey(key(i)) != nil }
 
-// endOf is when a session ended; not at all is the zero time.
+// endOf returns when a session ended, or the zero time if it has not.
 func (f *fake) endOf(i int) time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.deaths[key(i)].at
+	return f.endsByKey[key(i)].at
 }
 
-// ended is all that did.
-func (f *fake) ended() []ending {
+// ended returns the sessions that have ended, in order.
+func (f *fake) ended() []sessionEnd {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.ends)
@@ -346,8 +346,8 @@ func (f *fake) lenEnded() int {
 	return len(f.ends)
 }
 
-// keep renews a session through a member, within so much time.
-func (f *fake) keep(m, i int, within time.Duration) (command.Lease, error) {
+// keepalive renews session i through member m, with the given timeout.
+func (f *fake) keepalive(m, i int, within time.Duration) (command.Lease, error) {
 	ctx, cancel := context.WithTimeout(f.Context(), within)
 	defer cancel()
 	leases, err := f.members[m].leases.Keepalive(ctx, []znode.SessionKey{key(i)})
@@ -357,20 +357,20 @@ func (f *fake) keep(m, i int, within time.Duration) (command.Lease, error) {
 	return leases[0], nil
 }
 
-// mustKeep renews a session that must be alive.
-func (f *fake) mustKeep(m, i int) command.Lease {
+// mustKeepalive renews a session that must be alive.
+func (f *fake) mustKeepalive(m, i int) command.Lease {
 	f.Helper()
-	l, err := f.keep(m, i, time.Minute)
+	l, err := f.keepalive(m, i, time.Minute)
 	if err != nil || !l.Alive {
-		f.Fatalf("session %d: %+v, %v; it must be alive", i, l, err)
+		f.Fatalf("Keepalive(session %d) = %+v, %v, want a live session", i, l, err)
 	}
 	return l
 }
 
-// story runs a test in virtual time.
-func story(t *testing.T, tell func(t *testing.T)) {
+// inVirtualTime runs a test in virtual time.
+func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
-	synctest.Test(t, tell)
+	synctest.Test(t, test)
 }
 
 // sleep waits for d, and reports whether ctx is still active.

@@ -11,17 +11,17 @@ import (
 	"holt/tests/tier"
 )
 
-// naive is the table as one would write it first: who is held, and the deadline of each.
+// naive is a model of the lease table that maps each session to its deadline.
 type naive map[znode.Owner]time.Duration
 
-// What the table takes is what has passed its deadline, neither more nor less, whatever happened before.
+// After any sequence of operations, takeOverdue returns exactly the sessions whose deadlines have passed.
 func TestTableAgreesWithNaive(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		table, model := newLeaseTable(znode.NewMachine().State().Sessions, 0), naive{}
 		all, taken := map[znode.Owner]*znode.Session{}, map[znode.Owner]*lease{}
 		now := time.Duration(0)
-		granted := map[znode.Owner]bool{} // those that were not heard of since a grant
+		granted := map[znode.Owner]bool{} // sessions that have not been renewed since a grant
 		for owner := znode.Owner(1); owner <= 1000; owner++ {
 			s := &znode.Session{Key: key(int(owner)), Owner: owner, Timeout: 100 + r.Int64N(3000)}
 			all[owner] = s
@@ -68,24 +68,24 @@ func TestTableAgreesWithNaive(t *testing.T) {
 			}
 		}
 		if len(table.leases) != len(model)+len(taken) || len(table.checks) > 2*len(model)+2*maxStale {
-			t.Fatalf("seed %d: %d leases and %d checks of %d sessions", seed, len(table.leases), len(table.checks), len(model))
+			t.Fatalf("seed %d: %d leases and %d checks of %d sessions, want one lease per session and a bounded number of stale checks", seed, len(table.leases), len(table.checks), len(model))
 		}
 	}
 }
 
-// takeAll takes what is due and compares.
+// takeAll takes all overdue leases and compares them with the model.
 func takeAll(t *testing.T, table *leaseTable, model naive, taken map[znode.Owner]*lease, now time.Duration) {
 	t.Helper()
 	for {
 		due, complete := table.due(now, 3)
 		batch, all := table.takeOverdue(make([]*lease, 0, 2), now, 1, 1000)
 		if complete && due != (len(batch) > 0) {
-			t.Fatalf("due: %v, taken %d", due, len(batch))
+			t.Fatalf("due() = %v, but takeOverdue() returned %d leases", due, len(batch))
 		}
 		for _, l := range batch {
 			o := l.session.Owner
 			if d, held := model[o]; !held || d > now {
-				t.Fatalf("%s is taken at %v, its deadline is %v", o, now, d)
+				t.Fatalf("takeOverdue() returned %s at %v, but its deadline in the model is %v", o, now, d)
 			}
 			delete(model, o)
 			taken[o] = l
@@ -96,12 +96,12 @@ func takeAll(t *testing.T, table *leaseTable, model naive, taken map[znode.Owner
 	}
 	for o, d := range model {
 		if d <= now {
-			t.Fatalf("%s is not taken at %v, its deadline is %v", o, now, d)
+			t.Fatalf("takeOverdue() omitted %s at %v, although its deadline is %v", o, now, d)
 		}
 	}
 }
 
-// Sessions that are closed long before their time leave nothing behind.
+// Sessions that are closed long before their deadlines leave no leases and only a bounded number of stale checks.
 func TestClosedSessionsLeaveNothing(t *testing.T) {
 	table := newLeaseTable(znode.NewMachine().State().Sessions, 0)
 	for i := range 20_000 {
@@ -110,15 +110,15 @@ func TestClosedSessionsLeaveNothing(t *testing.T) {
 			table.apply([]command.SessionChange{{Session: s, Kind: kind}}, time.Duration(i)*time.Millisecond)
 		}
 		if len(table.leases) > 0 || len(table.checks) > 4*maxStale {
-			t.Fatalf("after %d: %d leases, %d checks", i, len(table.leases), len(table.checks))
+			t.Fatalf("after session %d: %d leases and %d checks, want 0 and at most %d", i, len(table.leases), len(table.checks), 4*maxStale)
 		}
 	}
 }
 
-// bytesPerLease bounds the memory of one session on the leader, beside the state.
+// bytesPerLease bounds the leader's memory per session, excluding the state.
 const bytesPerLease = 128
 
-func TestMemoryOfALease(t *testing.T) {
+func TestMemoryPerLeaseIsBounded(t *testing.T) {
 	const n = 100_000
 	sessions := make([]*znode.Session, n)
 	for i := range sessions {
@@ -138,7 +138,7 @@ func TestMemoryOfALease(t *testing.T) {
 	per := (inUse() - before) / n
 	t.Logf("%d bytes a lease", per)
 	if per > bytesPerLease || per < 24 {
-		t.Errorf("%d bytes a lease, the limit is %d", per, bytesPerLease)
+		t.Errorf("a lease takes %d bytes, want 24 to %d", per, bytesPerLease)
 	}
 	runtime.KeepAlive(table)
 	runtime.KeepAlive(sessions)

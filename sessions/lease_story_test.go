@@ -17,16 +17,16 @@ var timeouts = []time.Duration{
 func within(t testing.TB, what string, at, from time.Time, least, most time.Duration) {
 	t.Helper()
 	if at.IsZero() {
-		t.Errorf("%s: not at all, %v after", what, time.Since(from))
+		t.Errorf("%s has not happened after %v", what, time.Since(from))
 	} else if d := at.Sub(from); d < least || d > most {
-		t.Errorf("%s: after %v, it must be %v to %v", what, d, least, most)
+		t.Errorf("%s happened after %v, want %v to %v", what, d, least, most)
 	}
 }
 
-func TestSilentSessionEnds(t *testing.T) {
+func TestSessionExpiresOneTimeoutAfterItsLastActivity(t *testing.T) {
 	for _, timeout := range timeouts {
-		story(t, func(t *testing.T) {
-			f := led(t, 3)
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 3)
 			defer f.close()
 			begin := time.Now()
 			f.open(1, timeout)
@@ -34,43 +34,43 @@ func TestSilentSessionEnds(t *testing.T) {
 			f.open(3, timeout)
 			time.Sleep(timeout * 2 / 3)
 			renewed := time.Now()
-			f.mustKeep(1, 2)
-			if r, err := f.carryOut(&znode.Txn{Session: new(key(3)), Ops: []znode.Op{znode.CheckOp(znode.Root)}}); err != nil || r.Code != znode.OK {
-				t.Fatal(r, err)
+			f.mustKeepalive(1, 2)
+			if r, err := f.apply(&znode.Txn{Session: new(key(3)), Ops: []znode.Op{znode.CheckOp(znode.Root)}}); err != nil || r.Code != znode.OK {
+				t.Fatalf("apply() = %+v, %v, want ok", r, err)
 			}
 			time.Sleep(timeout + 2*time.Second)
-			within(t, "the end of one that was silent", f.endOf(1), begin, timeout, timeout+time.Second)
-			within(t, "the end of one that was renewed", f.endOf(2), renewed, timeout, timeout+time.Second)
-			within(t, "the end of one that wrote", f.endOf(3), renewed, timeout, timeout+time.Second)
-			if l, err := f.keep(2, 1, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
-				t.Errorf("renewed after its end: %+v, %v", l, err)
+			within(t, "the expiry of a session that was silent", f.endOf(1), begin, timeout, timeout+time.Second)
+			within(t, "the expiry of a session that was renewed", f.endOf(2), renewed, timeout, timeout+time.Second)
+			within(t, "the expiry of a session that wrote", f.endOf(3), renewed, timeout, timeout+time.Second)
+			if l, err := f.keepalive(2, 1, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
+				t.Errorf("Keepalive() after the expiry = %+v, %v, want an expired session", l, err)
 			}
 		})
 	}
 }
 
-func TestRenewedJustInTimeLives(t *testing.T) {
+func TestSessionRenewedJustInTimeStaysAlive(t *testing.T) {
 	for _, timeout := range timeouts[:5] {
-		story(t, func(t *testing.T) {
-			f := led(t, 3)
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 3)
 			defer f.close()
 			f.members[1].set(func(m *member) { m.latency = 5 * time.Millisecond })
 			f.open(1, timeout)
 			f.open(2, timeout)
 			for range 20 {
-				time.Sleep(timeout - 12*time.Millisecond) // 5 there, 5 back
-				f.mustKeep(1, 2)
+				time.Sleep(timeout - 12*time.Millisecond) // The latency is 5 ms in each direction.
+				f.mustKeepalive(1, 2)
 				time.Sleep(time.Millisecond)
-				f.mustKeep(0, 1)
+				f.mustKeepalive(0, 1)
 			}
 		})
 	}
 }
 
-// A lease says how long it has, and to look at it does not renew it.
+// Lookup reports a lease's remaining time without renewing it.
 func TestLookupDoesNotRenew(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		begin := time.Now()
 		owner := f.open(1, 4*time.Second).Owner
@@ -89,19 +89,19 @@ func TestLookupDoesNotRenew(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Second)
-		within(t, "the end of one that was looked at", f.endOf(1), begin, 4*time.Second, 5*time.Second)
+		within(t, "the expiry of a session that was looked at", f.endOf(1), begin, 4*time.Second, 5*time.Second)
 		if got, want := look(owner), (command.Lease{Owner: owner, Reason: znode.Expired}); got != want {
 			t.Errorf("after its end: %+v, want %+v", got, want)
 		}
 		if got := look(99); got != (command.Lease{}) {
-			t.Errorf("one that never was: %+v", got)
+			t.Errorf("Lookup() of an unknown session = %+v, want the zero lease", got)
 		}
 	})
 }
 
-func TestKeepaliveSaysHowItStands(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+func TestKeepaliveReportsTheStatusOfEachSession(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		owners := make([]znode.Owner, 4)
 		for i := range owners {
@@ -109,11 +109,11 @@ func TestKeepaliveSaysHowItStands(t *testing.T) {
 		}
 		must := func(r *znode.Result, err error) {
 			if err != nil || r.Code != znode.OK {
-				t.Fatal(r, err)
+				t.Fatalf("apply() = %+v, %v, want ok", r, err)
 			}
 		}
-		must(f.carryOut(&znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(1))}}))
-		must(f.carryOut(&znode.Txn{Ops: []znode.Op{znode.KillSessionOp(owners[2])}}))
+		must(f.apply(&znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(1))}}))
+		must(f.apply(&znode.Txn{Ops: []znode.Op{znode.KillSessionOp(owners[2])}}))
 		time.Sleep(time.Second)
 		got, err := f.members[1].leases.Keepalive(t.Context(), []znode.SessionKey{key(9), key(2), key(1), key(0), key(0)})
 		if err != nil {
@@ -124,37 +124,37 @@ func TestKeepaliveSaysHowItStands(t *testing.T) {
 			{}, {Owner: owners[2], Reason: znode.Killed}, {Owner: owners[1], Reason: znode.Closed}, alive, alive,
 		} {
 			if got[i] != want {
-				t.Errorf("answer %d: %+v, want %+v", i, got[i], want)
+				t.Errorf("lease %d = %+v, want %+v", i, got[i], want)
 			}
 		}
 		if got, err := f.members[1].leases.Keepalive(t.Context(), nil); len(got) > 0 || err != nil {
-			t.Errorf("no keys: %v, %v", got, err)
+			t.Errorf("Keepalive() without keys = %v, %v, want no leases and no error", got, err)
 		}
 	})
 }
 
-// The state has the session, but what came with it has not been told yet.
+// The session is already in the state, but Applied has not yet reported it to the tracker.
 func TestSessionOpenedJustNowCanBeRenewed(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 1)
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 1)
 		defer f.close()
 		begin := time.Now()
 		f.mu.Lock()
 		f.machine.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(key(1), 5000)}})
 		f.state.Store(f.machine.State())
 		f.mu.Unlock()
-		if f.mustKeep(0, 1); time.Since(begin) > 2*batchGap {
-			t.Errorf("it took %v", time.Since(begin))
+		if f.mustKeepalive(0, 1); time.Since(begin) > 2*batchGap {
+			t.Errorf("Keepalive() took %v, want at most %v", time.Since(begin), 2*batchGap)
 		}
 		time.Sleep(7 * time.Second)
-		within(t, "its end", f.endOf(1), begin, 5*time.Second, 6*time.Second+2*batchGap)
+		within(t, "the expiry", f.endOf(1), begin, 5*time.Second, 6*time.Second+2*batchGap)
 	})
 }
 
 func TestNewLeaderGrantsTheTimeoutOnce(t *testing.T) {
 	for _, timeout := range timeouts[:5] {
-		story(t, func(t *testing.T) {
-			f := led(t, 3)
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 3)
 			defer f.close()
 			f.open(1, timeout)
 			time.Sleep(timeout * 9 / 10)
@@ -164,23 +164,25 @@ func TestNewLeaderGrantsTheTimeoutOnce(t *testing.T) {
 			f.open(2, timeout)
 			opened := time.Now()
 			time.Sleep(timeout + 2*time.Second)
-			within(t, "the end of the silent one", f.endOf(1), changed, timeout, timeout+time.Second)
-			within(t, "the end of one opened under the new leader", f.endOf(2), opened, timeout, timeout+time.Second)
+			within(t, "the expiry of the silent session", f.endOf(1), changed, timeout, timeout+time.Second)
+			within(t, "the expiry of a session opened under the new leader", f.endOf(2), opened, timeout, timeout+time.Second)
 		})
 	}
 }
 
+// An idle follower that becomes the leader tracks the leases within one tick if Elected notifies it, and within
+// followerTick otherwise.
 func TestARestingFollowerTakesOverWithoutDelay(t *testing.T) {
 	const timeout = 4 * time.Second
-	for told, delay := range map[bool]time.Duration{true: tick, false: followerTick} {
-		story(t, func(t *testing.T) {
-			f := led(t, 3)
+	for notified, delay := range map[bool]time.Duration{true: tick, false: followerTick} {
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 3)
 			defer f.close()
 			f.open(1, timeout)
 			leases := f.members[1].leases
 			leases.Elected(false)
 			time.Sleep(tick)
-			if told {
+			if notified {
 				leases.Elected(true)
 			}
 			time.Sleep(tick / 2) // A leader must first apply an entry of its term.
@@ -188,7 +190,7 @@ func TestARestingFollowerTakesOverWithoutDelay(t *testing.T) {
 			elected := time.Now()
 			time.Sleep(delay)
 			if leases.tracker.tracked() == nil {
-				t.Errorf("told=%v: the leases were not taken over within %v", told, delay)
+				t.Errorf("notified = %v: the leases were not taken over within %v", notified, delay)
 			}
 			time.Sleep(2 * timeout)
 			within(t, "the expiry", f.endOf(1), elected, timeout+delay-2*tick, timeout+delay+time.Second)
@@ -196,9 +198,9 @@ func TestARestingFollowerTakesOverWithoutDelay(t *testing.T) {
 	}
 }
 
-// Sessions that come and go while a new leader reads the state are neither lost nor brought back.
+// Sessions that open or close while a new leader reads the state are neither missed nor revived.
 func TestChangesWhileTheLeaderTakesOver(t *testing.T) {
-	story(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		f := cluster(t, 2)
 		defer f.close()
 		f.lead(0)
@@ -210,52 +212,52 @@ func TestChangesWhileTheLeaderTakesOver(t *testing.T) {
 		f.open(3, 4*time.Second)
 		f.open(4, 4*time.Second)
 		for _, i := range []int{2, 4} {
-			if _, err := f.carryOut(&znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(i))}}); err != nil {
+			if _, err := f.apply(&znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(i))}}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		f.members[1].resume()
-		took := time.Now()
+		resumed := time.Now()
 		time.Sleep(tick)
-		if n := f.members[1].kept(); n != 2 {
-			t.Errorf("%d leases, two sessions are alive", n)
+		if n := f.members[1].leaseCount(); n != 2 {
+			t.Errorf("the new leader tracks %d leases, want 2", n)
 		}
 		time.Sleep(6 * time.Second)
-		within(t, "the end of the first", f.endOf(1), took, 4*time.Second, 5*time.Second)
-		within(t, "the end of the third", f.endOf(3), took, 4*time.Second, 5*time.Second)
+		within(t, "the end of the first", f.endOf(1), resumed, 4*time.Second, 5*time.Second)
+		within(t, "the end of the third", f.endOf(3), resumed, 4*time.Second, 5*time.Second)
 	})
 }
 
-// While nobody leads, nothing is acknowledged and nobody ends. It is waited for as long as the caller likes.
+// Without a leader, no renewal is acknowledged and no session expires. A keepalive waits for a leader until its context ends.
 func TestNoLeader(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		f.open(1, 2*time.Second)
 		f.depose(true)
 		begin := time.Now()
-		if l, err := f.keep(1, 1, 10*time.Second); err != command.ErrNoLeader || time.Since(begin) != 10*time.Second {
-			t.Errorf("after %v: %+v, %v", time.Since(begin), l, err)
+		if l, err := f.keepalive(1, 1, 10*time.Second); err != command.ErrNoLeader || time.Since(begin) != 10*time.Second {
+			t.Errorf("after %v, Keepalive() = %+v, %v, want ErrNoLeader after 10s", time.Since(begin), l, err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := f.members[1].leases.Lookup(ctx, []znode.Owner{1}); err != command.ErrNoLeader {
-			t.Error(err)
+			t.Errorf("Lookup() with a canceled context = %v, want ErrNoLeader", err)
 		}
 		waited := make(chan command.Lease)
-		go func() { l, _ := f.keep(1, 1, 10*time.Second); waited <- l }()
+		go func() { l, _ := f.keepalive(1, 1, 10*time.Second); waited <- l }()
 		time.Sleep(5 * time.Second)
 		f.lead(2)
 		begin = time.Now()
 		if l := <-waited; !l.Alive || time.Since(begin) > 500*time.Millisecond {
-			t.Errorf("%v after there was a leader: %+v", time.Since(begin), l)
+			t.Errorf("%v after the election, Keepalive() = %+v, want a live session within 500ms", time.Since(begin), l)
 		}
 	})
 }
 
-func TestTouchRenews(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+func TestTouchRenewsWithoutAQuorumCheck(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		f.open(1, 2*time.Second)
 		f.open(2, 2*time.Second)
@@ -266,7 +268,7 @@ func TestTouchRenews(t *testing.T) {
 		}
 		last := time.Now()
 		if n := f.members[0].counted().confirms; n > 0 {
-			t.Errorf("a quorum was asked %d times, and nobody waited", n)
+			t.Errorf("touches caused %d quorum checks, want 0", n)
 		}
 		time.Sleep(4 * time.Second)
 		within(t, "the end of the first", f.endOf(1), last, 2*time.Second, 3*time.Second)

@@ -10,19 +10,19 @@ import (
 	"holt/tests/tier"
 )
 
-// crowd is many sessions, of which some fall silent.
-type crowd struct {
+// sessionLoad renews many sessions, some of which stop renewing.
+type sessionLoad struct {
 	*fake
 	rng      *rand.Rand
 	timeout  []time.Duration
-	next     []time.Time // to renew
-	silent   []time.Time // from when on; zero: never
+	next     []time.Time // when each session is next renewed
+	silent   []time.Time // when each session stops renewing, or zero for never
 	wg       sync.WaitGroup
-	mu       sync.Mutex  // guards what follows
-	from, to []time.Time // the last renewal was asked for, and acknowledged
+	mu       sync.Mutex  // guards the fields below
+	from, to []time.Time // when the last renewal was sent and acknowledged
 }
 
-func (c *crowd) step(now time.Time) {
+func (c *sessionLoad) step(now time.Time) {
 	due := make([][]int, len(c.members))
 	for i := range c.next {
 		if now.Before(c.next[i]) || !c.silent[i].IsZero() && now.After(c.silent[i]) {
@@ -35,14 +35,14 @@ func (c *crowd) step(now time.Time) {
 	for m, sessions := range due {
 		for len(sessions) > 0 {
 			n := min(len(sessions), 1+c.rng.IntN(400))
-			mine := sessions[:n]
-			c.wg.Go(func() { c.renew(m, mine) })
+			batch := sessions[:n]
+			c.wg.Go(func() { c.renew(m, batch) })
 			sessions = sessions[n:]
 		}
 	}
 }
 
-func (c *crowd) renew(m int, sessions []int) {
+func (c *sessionLoad) renew(m int, sessions []int) {
 	keys := make([]znode.SessionKey, len(sessions))
 	for at, i := range sessions {
 		keys[at] = key(i)
@@ -57,22 +57,22 @@ func (c *crowd) renew(m int, sessions []int) {
 	defer c.mu.Unlock()
 	for at, i := range sessions {
 		if !leases[at].Alive {
-			c.Errorf("session %d of %v is over, and was renewed %v before", i, c.timeout[i], begin.Sub(c.from[i]))
+			c.Errorf("session %d with timeout %v has ended, although it was renewed %v ago", i, c.timeout[i], begin.Sub(c.from[i]))
 			continue
 		}
 		c.from[i], c.to[i] = begin, time.Now()
 	}
 }
 
-// Nobody who is heard of ends, and everybody else does, in time; and the leader is asked a few times a second.
+// Renewed sessions stay alive and silent ones expire on time. Each member sends the leader at most one request per batchGap.
 func TestHundredThousandSessions(t *testing.T) {
 	tier.Long(t)
 	const sessions, period = 100_000, 20 * time.Second
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		f.set(func(m *member) { m.latency = 2 * time.Millisecond })
-		c := &crowd{fake: f, rng: rand.New(rand.NewPCG(1, 2))}
+		c := &sessionLoad{fake: f, rng: rand.New(rand.NewPCG(1, 2))}
 		for i := range sessions {
 			c.timeout = append(c.timeout, 8*time.Second+time.Duration(c.rng.Int64N(int64(12*time.Second))))
 			f.open(i, c.timeout[i])
@@ -94,10 +94,10 @@ func TestHundredThousandSessions(t *testing.T) {
 				t.Fatalf("session %d ended and was not silent", i)
 			case c.silent[i].IsZero():
 			case at.Sub(c.from[i]) < c.timeout[i] || at.Sub(c.to[i]) > c.timeout[i]+time.Second:
-				t.Fatalf("session %d of %v ended %v after its renewal", i, c.timeout[i], at.Sub(c.from[i]))
+				t.Fatalf("session %d of %v ended %v after its renewal, want within a second after its timeout", i, c.timeout[i], at.Sub(c.from[i]))
 			}
 		}
-		f.checkQuestions(begin)
+		f.checkRequests(begin)
 	})
 }
 
@@ -107,21 +107,21 @@ func (f *fake) set(change func(m *member)) {
 	}
 }
 
-// checkQuestions checks that no member asked too often, or too much at a time.
-func (f *fake) checkQuestions(since time.Time) {
+// checkRequests checks the size and the spacing of each member's requests.
+func (f *fake) checkRequests(since time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	last, keys := make(map[*member]time.Time), 0
-	for _, a := range f.asks {
+	for _, a := range f.requests {
 		if a.keys > MaxBatch {
-			f.Errorf("a question about %d sessions", a.keys)
+			f.Errorf("a request had %d sessions, want at most MaxBatch", a.keys)
 		}
-		// They are noted after the network, which is as slow for all.
+		// Requests are recorded on arrival, and all have the same latency.
 		if gap := a.at.Sub(last[a.from]); gap < batchGap {
-			f.Errorf("two questions within %v", gap)
+			f.Errorf("two requests were %v apart, want at least batchGap", gap)
 		}
 		last[a.from] = a.at
 		keys += a.keys
 	}
-	f.Logf("%d questions about %d sessions in %v", len(f.asks), keys, time.Since(since))
+	f.Logf("%d requests for %d sessions in %v", len(f.requests), keys, time.Since(since))
 }

@@ -11,8 +11,8 @@ import (
 // ExpiresIn counts from the moment the call returns, however long the leader's response was in transit.
 func TestRemainingTimeExcludesTransit(t *testing.T) {
 	for _, call := range []string{"Keepalive", "Lookup"} {
-		story(t, func(t *testing.T) {
-			f := led(t, 3)
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 3)
 			defer f.close()
 			owner := f.open(1, 3*time.Second).Owner
 			follower := f.members[1]
@@ -25,7 +25,7 @@ func TestRemainingTimeExcludesTransit(t *testing.T) {
 				leases, err = follower.leases.Lookup(t.Context(), []znode.Owner{owner})
 			}
 			if err != nil || leases[0].ExpiresIn <= 0 {
-				t.Fatalf("%s returned %+v, %v", call, leases, err)
+				t.Fatalf("%s returned %+v, %v, want a positive remaining time", call, leases, err)
 			}
 			time.Sleep(time.Duration(leases[0].ExpiresIn) * time.Millisecond)
 			if !f.lives(1) {
@@ -37,8 +37,8 @@ func TestRemainingTimeExcludesTransit(t *testing.T) {
 
 // A call that needs several requests to the leader subtracts the wait for the later ones from the earlier leases.
 func TestRemainingTimeExcludesLaterBatches(t *testing.T) {
-	story(t, func(t *testing.T) {
-		f := led(t, 3)
+	inVirtualTime(t, func(t *testing.T) {
+		f := clusterWithLeader(t, 3)
 		defer f.close()
 		f.open(0, 10*time.Second)
 		f.members[1].set(func(m *member) { m.latency = 900 * time.Millisecond })

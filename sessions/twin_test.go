@@ -14,39 +14,37 @@ import (
 )
 
 const (
-	twinSessions = 12
-	twinRounds   = 4
-	network      = 10 * time.Millisecond // the most that an answer takes
-	// recoveryTime is how long after the end of all trouble its effects may last: a proposal that hangs, the pause until it is
-	// proposed again, a quorum that is waited for.
+	modelSessions = 12
+	faultRounds   = 4
+	maxLatency    = 10 * time.Millisecond // the longest network delay
+	// recoveryTime is how long the effects of a fault may last after it is healed: a hanging proposal, the pause before its
+	// retry, and a pending quorum check.
 	recoveryTime = proposeTimeout + retryPause + confirmTimeout
 )
 
-// twin is what one may say about a session without knowing how leases work: when it was certainly renewed, when it may have
-// been, and so between when and when it may end.
-type twin struct {
+// sessionModel bounds when a session may expire, using only the times of its acknowledged and attempted renewals.
+type sessionModel struct {
 	timeout time.Duration
-	// acked is the latest moment at which a renewal began that was acknowledged: the session must not end before its timeout
-	// after that.
+	// acked is the start of the latest acknowledged renewal. The session must live for its timeout after that.
 	acked time.Time
-	// tried is when it was heard of last in any way: it must end by its timeout after that, all being well.
+	// tried is the time of the latest attempted renewal. In a healthy cluster, the session expires one timeout later.
 	tried time.Time
-	// closed says that its own end was asked for.
+	// closed reports whether the client has tried to close the session.
 	closed bool
 }
 
-// chaos is members, sessions and trouble.
+// chaos runs clients against a fake cluster while it injects faults.
 type chaos struct {
 	*fake
 	seed uint64
-	stop chan struct{} // clients
+	stop chan struct{} // closed to stop the clients
 	wg   sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
-	rng   *rand.Rand
-	twins [twinSessions]twin
-	quiet [twinSessions]bool // whether its client is silent
-	acks  int
+	mu     sync.Mutex // guards the fields below
+	rng    *rand.Rand
+	models [modelSessions]sessionModel
+	quiet  [modelSessions]bool // whether its client is silent
+	acks   int
 }
 
 func (c *chaos) intn(n int) int {
@@ -67,16 +65,16 @@ func (c *chaos) wait(most time.Duration) bool {
 }
 
 func (c *chaos) fail(i int, format string, args ...any) {
-	c.Errorf("seed %d, session %d of %v: %s", c.seed, i, c.twins[i].timeout, fmt.Sprintf(format, args...))
+	c.Errorf("seed %d, session %d of %v: %s", c.seed, i, c.models[i].timeout, fmt.Sprintf(format, args...))
 }
 
-// ack checks a renewal that was acknowledged, begun at that time and with so much left, and notes it.
+// ack checks and records an acknowledged renewal, given its start and the remaining time that it reported.
 func (c *chaos) ack(i int, begin time.Time, left time.Duration) {
 	end := c.endOf(i)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.acks++
-	w := &c.twins[i]
+	w := &c.models[i]
 	w.tried = time.Now()
 	if begin.After(w.acked) {
 		w.acked = begin
@@ -87,55 +85,55 @@ func (c *chaos) ack(i int, begin time.Time, left time.Duration) {
 	if !end.IsZero() {
 		c.checkEnd(i, end)
 		if begin.After(end) {
-			c.fail(i, "it is said to be alive %v after its end", begin.Sub(end))
+			c.fail(i, "a renewal was acknowledged %v after the session ended", begin.Sub(end))
 		}
 	}
 }
 
 // checkEnd checks that the session did not end too early.
 func (c *chaos) checkEnd(i int, end time.Time) {
-	if w := &c.twins[i]; !w.closed && end.Sub(w.acked) < w.timeout {
-		c.fail(i, "it ended %v after a renewal", end.Sub(w.acked))
+	if w := &c.models[i]; !w.closed && end.Sub(w.acked) < w.timeout {
+		c.fail(i, "the session ended only %v after an acknowledged renewal", end.Sub(w.acked))
 	}
 }
 
-// check looks at all sessions: nobody ended too early, and if all has been well since some time, nobody ends too late.
-func (c *chaos) check(well time.Time) {
-	for i := range c.twins {
+// check verifies that no session has expired early. Unless healthySince is zero, it also verifies that none is overdue.
+func (c *chaos) check(healthySince time.Time) {
+	for i := range c.models {
 		end := c.endOf(i)
 		c.mu.Lock()
-		w := &c.twins[i]
-		from := well.Add(recoveryTime)
+		w := &c.models[i]
+		from := healthySince.Add(recoveryTime)
 		if w.tried.After(from) {
 			from = w.tried
 		}
 		switch late := time.Since(from) - w.timeout; {
 		case !end.IsZero():
 			c.checkEnd(i, end)
-		case !well.IsZero() && c.quiet[i] && late > time.Second:
-			c.fail(i, "it has been silent for %v and lives", time.Since(w.tried))
-			w.tried = time.Now() // say so once
+		case !healthySince.IsZero() && c.quiet[i] && late > time.Second:
+			c.fail(i, "the session is still alive after %v of silence", time.Since(w.tried))
+			w.tried = time.Now() // Report it only once.
 		}
 		c.mu.Unlock()
 	}
 }
 
-// client is one session's, now and then silent for longer than it may be.
+// client uses one session, and sometimes stays silent for longer than its timeout.
 func (c *chaos) client(i int) {
-	timeout := c.twins[i].timeout
+	timeout := c.models[i].timeout
 	for c.wait(timeout * 2 / 3) {
 		m := c.intn(len(c.members))
 		begin := time.Now()
 		c.tried(i)
 		switch n := c.intn(40); {
 		case n < 30:
-			l, err := c.keep(m, i, timeout/4)
+			l, err := c.keepalive(m, i, timeout/4)
 			c.tried(i)
 			switch {
 			case err == nil && l.Alive:
 				c.ack(i, begin, time.Duration(l.ExpiresIn)*time.Millisecond)
 			case err == nil && c.endOf(i).IsZero():
-				c.fail(i, "it is said to be over, and is not: %+v", l)
+				c.fail(i, "Keepalive() = %+v, but the session is alive", l)
 			case err == nil:
 				return
 			}
@@ -146,9 +144,9 @@ func (c *chaos) client(i int) {
 			c.write(i, begin)
 		case n == 36 && timeout < 2*time.Second:
 			c.mu.Lock()
-			c.twins[i].closed = true
+			c.models[i].closed = true
 			c.mu.Unlock()
-			if _, err := c.carryOut(&znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(i))}}); err == nil {
+			if _, err := c.apply(&znode.Txn{Ops: []znode.Op{znode.CloseSessionOp(key(i))}}); err == nil {
 				return
 			}
 		case n == 37:
@@ -164,14 +162,14 @@ func (c *chaos) client(i int) {
 func (c *chaos) tried(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.twins[i].tried = time.Now()
+	c.models[i].tried = time.Now()
 }
 
-// touched: it can take until the end of a question under way.
+// touched records a touch, which may not be sent until the request in flight has finished.
 func (c *chaos) touched(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.twins[i].tried = time.Now().Add(2 * requestTimeout)
+	c.models[i].tried = time.Now().Add(2 * requestTimeout)
 }
 
 func (c *chaos) silence(i int, quiet bool) {
@@ -180,20 +178,20 @@ func (c *chaos) silence(i int, quiet bool) {
 	c.quiet[i] = quiet
 }
 
-// write is a transaction of the session. It counts as a renewal only if the session had time left: afterwards it may
-// overtake the proposal of the end.
+// write applies a transaction of the session. It counts as a renewal only if the session had time left, because its
+// expiry may otherwise already be in flight.
 func (c *chaos) write(i int, begin time.Time) {
-	r, err := c.carryOut(&znode.Txn{Session: new(key(i)), Ops: []znode.Op{znode.CheckOp(znode.Root)}})
+	r, err := c.apply(&znode.Txn{Session: new(key(i)), Ops: []znode.Op{znode.CheckOp(znode.Root)}})
 	c.mu.Lock()
-	left := begin.Sub(c.twins[i].acked) < c.twins[i].timeout
+	left := begin.Sub(c.models[i].acked) < c.models[i].timeout
 	c.mu.Unlock()
 	if err == nil && r.Code == znode.OK && left {
 		c.ack(i, begin, 0)
 	}
 }
 
-// trouble does one thing that goes wrong.
-func (c *chaos) trouble() {
+// injectFault injects or clears one random fault.
+func (c *chaos) injectFault() {
 	m := c.members[c.intn(len(c.members))]
 	c.fake.mu.Lock()
 	if c.leader != nil && c.intn(2) == 0 {
@@ -230,8 +228,8 @@ func (c *chaos) trouble() {
 	case 7:
 		m.set(func(m *member) { m.confirm, m.propose = nil, nil })
 	case 8:
-		m.set(func(m *member) { m.propose = c.mess(m) })
-	case 9: // for a moment it seems to be none
+		m.set(func(m *member) { m.propose = c.unreliablePropose(m) })
+	case 9: // The member briefly appears to lose leadership.
 		var was uint64
 		m.set(func(m *member) { was, m.term = m.term, 0 })
 		time.Sleep(2 * tick)
@@ -243,8 +241,8 @@ func (c *chaos) trouble() {
 	}
 }
 
-// mess is a log that does all that a log may.
-func (c *chaos) mess(m *member) func(context.Context, *znode.Txn) (*znode.Result, error) {
+// unreliablePropose returns a Propose function that randomly succeeds, fails, hangs or reports an unknown outcome.
+func (c *chaos) unreliablePropose(m *member) func(context.Context, *znode.Txn) (*znode.Result, error) {
 	return func(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 		sleep(ctx, time.Duration(c.intn(int(time.Second))))
 		switch c.intn(5) {
@@ -252,19 +250,19 @@ func (c *chaos) mess(m *member) func(context.Context, *znode.Txn) (*znode.Result
 			return nil, command.ErrNoLeader
 		case 1:
 			return nil, command.ErrUnknown
-		case 2: // and is carried out later
+		case 2: // The transaction is applied later.
 			late := time.Duration(c.intn(int(3 * time.Second)))
-			c.wg.Go(func() { time.Sleep(late); _, _ = c.carryOut(txn) })
+			c.wg.Go(func() { time.Sleep(late); _, _ = c.apply(txn) })
 			return nil, command.ErrUnknown
 		case 3:
 			<-ctx.Done()
 			return nil, command.ErrUnknown
 		}
-		return c.carryOut(txn)
+		return c.apply(txn)
 	}
 }
 
-// wake lets a stopped process go on.
+// wake resumes a member if it is stalled.
 func (m *member) wake() {
 	m.set(func(m *member) {
 		if m.stalled != nil {
@@ -274,7 +272,7 @@ func (m *member) wake() {
 	})
 }
 
-// heal ends all trouble.
+// heal clears all faults and elects a leader.
 func (c *chaos) heal() {
 	c.set(func(m *member) { m.cut, m.confirm, m.propose = false, nil, nil })
 	for _, m := range c.members {
@@ -293,42 +291,42 @@ func (c *chaos) heal() {
 	c.lead(c.intn(len(c.members)))
 }
 
-// Whatever goes wrong: nobody ends before the timeout after a renewal that was acknowledged, what is acknowledged is true, and
-// once all is well those who are silent end in time.
-func TestRandomTroubleAgainstTwin(t *testing.T) {
+// Under random faults, no session expires within its timeout of an acknowledged renewal, and keepalives report the true
+// status. Once the cluster is healthy, silent sessions expire on time.
+func TestLeasesMatchTheModelUnderRandomFaults(t *testing.T) {
 	tier.Slow(t)
 	acks, ends := 0, 0
 	for _, seed := range tier.SeedRange(t, 60) {
-		story(t, func(t *testing.T) {
-			f := led(t, 3)
+		inVirtualTime(t, func(t *testing.T) {
+			f := clusterWithLeader(t, 3)
 			defer f.close()
 			c := &chaos{fake: f, seed: seed, stop: make(chan struct{}), rng: rand.New(rand.NewPCG(seed, 7))}
-			f.set(func(m *member) { m.latency = time.Duration(c.intn(int(network))) })
-			for i := range c.twins {
-				c.twins[i] = twin{timeout: 500*time.Millisecond + time.Duration(c.intn(int(5*time.Second))).Truncate(time.Millisecond), acked: time.Now(), tried: time.Now()}
-				f.open(i, c.twins[i].timeout)
+			f.set(func(m *member) { m.latency = time.Duration(c.intn(int(maxLatency))) })
+			for i := range c.models {
+				c.models[i] = sessionModel{timeout: 500*time.Millisecond + time.Duration(c.intn(int(5*time.Second))).Truncate(time.Millisecond), acked: time.Now(), tried: time.Now()}
+				f.open(i, c.models[i].timeout)
 				c.wg.Go(func() { c.client(i); c.silence(i, true) })
 			}
-			for range twinRounds {
+			for range faultRounds {
 				for range 15 {
 					time.Sleep(time.Duration(c.intn(int(time.Second))))
-					c.trouble()
+					c.injectFault()
 					c.check(time.Time{})
 				}
 				c.heal()
-				for well := time.Now(); time.Since(well) < 12*time.Second; {
+				for healthySince := time.Now(); time.Since(healthySince) < 12*time.Second; {
 					time.Sleep(tick)
-					c.check(well)
+					c.check(healthySince)
 				}
 			}
 			close(c.stop)
 			c.wg.Wait()
-			well := time.Now()
+			healthySince := time.Now()
 			time.Sleep(recoveryTime + 10*time.Second)
-			c.check(well)
+			c.check(healthySince)
 			acks += c.acks
 			ends += len(f.ended())
 		})
 	}
-	t.Logf("%d renewals acknowledged, %d of %d sessions ended", acks, ends, 60*twinSessions)
+	t.Logf("%d renewals acknowledged, %d of %d sessions ended", acks, ends, 60*modelSessions)
 }

@@ -116,12 +116,12 @@ func TestCloseGivesUpOnAStuckDestination(t *testing.T) {
 		log.Record(audit.Record{Op: "stuck"})
 		begun := time.Now()
 		if log.Close(); time.Since(begun) > 5*time.Second {
-			t.Errorf("Close took %v", time.Since(begun))
+			t.Errorf("Close took %v, want at most 5s", time.Since(begun))
 		}
 	})
 }
 
-func TestConcurrentRecordsStayWhole(t *testing.T) {
+func TestConcurrentRecordsStayIntactAndOrdered(t *testing.T) {
 	d := &destination{free: 1 << 30}
 	log := audit.New(audit.Config{Destination: d, Logger: discard})
 	const hostile = "a\n{\"op\":\"forged\"}\x1b[2J"
@@ -138,7 +138,7 @@ func TestConcurrentRecordsStayWhole(t *testing.T) {
 	next := map[string]uint64{}
 	for _, r := range parse(t, d.text.String()) {
 		if r.User != hostile || r.Zxid != next[r.Op] {
-			t.Fatalf("unexpected record %+v", r)
+			t.Fatalf("unexpected record %+v, want zxid %d and the original user", r, next[r.Op])
 		}
 		next[r.Op]++
 	}
@@ -195,6 +195,6 @@ func TestFileTerminatesALineThatACrashCutShort(t *testing.T) {
 		f.Close()
 	}
 	if got, _ := os.ReadFile(path); string(got) != "whole\ncut sh\nnew\nnew\n" {
-		t.Errorf("the file contains %q", got)
+		t.Errorf("the file contains %q, want the partial line terminated once, followed by two new lines", got)
 	}
 }

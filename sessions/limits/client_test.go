@@ -21,11 +21,11 @@ func TestRatesFollowRecentActivity(t *testing.T) {
 		}
 		u := usageOf(table, ClientID{User: "a"})
 		if u.Requests.Total != 3000 || u.Bytes.Total != 300_000 || math.Abs(u.Requests.Rate-50) > 1 || math.Abs(u.Bytes.Rate-5000) > 100 {
-			t.Errorf("after a minute at 50 requests per second: %+v, %+v", u.Requests, u.Bytes)
+			t.Errorf("after a minute at 50 requests per second: %+v, %+v, want 3000 requests at 50/s and 300000 bytes at 5000/s", u.Requests, u.Bytes)
 		}
 		time.Sleep(time.Minute)
 		if u := usageOf(table, ClientID{User: "a"}); u.Requests.Total != 3000 || u.Requests.Rate > 0.2 {
-			t.Errorf("after an idle minute: %+v", u.Requests)
+			t.Errorf("after an idle minute: %+v, want a total of 3000 and a rate near 0", u.Requests)
 		}
 		time.Sleep(idleClientTime)
 		if all := table.Clients(); len(all) != 0 {
@@ -59,20 +59,20 @@ func TestWarningsAreRateLimited(t *testing.T) {
 		}
 		const line = `msg="client throttled" client="hog\nforged" pool=streams held=5 limit=5 rejections=`
 		if strings.Count(log.String(), line) != 3 || strings.Count(log.String(), "\n") != 3 {
-			t.Errorf("the log of 25 seconds is:\n%s", &log)
+			t.Errorf("want exactly 3 throttling warnings in 25 seconds, got:\n%s", &log)
 		}
 		time.Sleep(warningPeriod)
 		log.Reset()
 		hog.CountRejection()
 		hog.CountRejection()
 		if n := strings.Count(log.String(), `msg="client exceeded a quota" client="hog`); n != 1 {
-			t.Errorf("two rejections by a quota caused %d warnings", n)
+			t.Errorf("two rejections by a quota caused %d warnings, want 1", n)
 		}
 		for i := range 100 {
 			_ = open(table, fmt.Sprint(i)).Reject(Streams)
 		}
 		if n := strings.Count(log.String(), "\n"); n != maxWarnings {
-			t.Errorf("100 clients caused %d warnings", n)
+			t.Errorf("100 clients caused %d warnings, want %d", n, maxWarnings)
 		}
 	})
 }
@@ -91,6 +91,6 @@ func TestAdmissionAllocatesNothing(t *testing.T) {
 		c.Close()
 	})
 	if allocations != 0 {
-		t.Errorf("a write takes %v allocations", allocations)
+		t.Errorf("a write takes %v allocations, want 0", allocations)
 	}
 }

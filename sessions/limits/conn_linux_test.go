@@ -25,6 +25,6 @@ func TestTheKernelAcceptsLittleOfAnUnreadResponse(t *testing.T) {
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(200 * time.Millisecond))
 	if n, _ := c.Write(make([]byte, 16<<20)); n > 1<<20 {
-		t.Errorf("the kernel accepted %d bytes", n)
+		t.Errorf("the kernel accepted %d bytes, want at most 1 MiB", n)
 	}
 }

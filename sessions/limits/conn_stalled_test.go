@@ -57,7 +57,7 @@ func TestCloseStalledSparesIdleAndSlowClients(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		for name, c := range conns {
 			if closed := c.closed.Load(); closed != (name == "stalled") {
-				t.Errorf("the %s connection was closed: %v", name, closed)
+				t.Errorf("the %s connection was closed: %v, want %v", name, closed, !closed)
 			}
 		}
 	})

@@ -71,15 +71,16 @@ func TestANewConnectionReplacesAnIdleOneOfTheHeaviestClient(t *testing.T) {
 			t.Error("the closed connection is not the first one that has been idle for long")
 		}
 		if leaked[2].Busy() {
-			t.Error("a request may begin on a connection that was closed to make room")
+			t.Error("Busy() = true for an evicted connection, want false")
 		}
 		leaked[2].Close()
 		if used := table.InUse(Connections); used != table.Limit(Connections) {
-			t.Errorf("%d connections are counted", used)
+			t.Errorf("%d connections are counted, want the limit", used)
 		}
 	})
 }
 
+// A connection beyond the limit is on probation until a request identifies its client. Only a light client is then admitted.
 func TestTheFirstRequestDecidesAboutAConnectionOnProbation(t *testing.T) {
 	table := newTable(t, Config{MaxConnections: 64})
 	proxy := address(1)
@@ -90,10 +91,10 @@ func TestTheFirstRequestDecidesAboutAConnectionOnProbation(t *testing.T) {
 	var same Claim
 	table.Open(&same, proxy, time.Now())
 	if err := c.Assign(&same); !isFull(err, Connections) || !c.OnProbation() {
-		t.Errorf("the heaviest client: %v", err)
+		t.Errorf("Assign() to the heaviest client = %v, want a full pool and continued probation", err)
 	}
 	if err := c.Assign(open(table, "newcomer")); err != nil || c.OnProbation() {
-		t.Errorf("a newcomer behind the same proxy: %v", err)
+		t.Errorf("Assign() to a new client behind the same proxy = %v, want success and no probation", err)
 	}
 }
 
@@ -132,7 +133,7 @@ func TestConnectionsNeverExceedTheConfiguredTotal(t *testing.T) {
 			c.Close()
 		}
 		if open != total || table.InUse(Connections) != 0 || table.probation.conns.Len() != 0 {
-			t.Errorf("busy=%t: %d connections were open, and %d are counted after Close", busy, open, table.InUse(Connections))
+			t.Errorf("busy=%t: %d connections were open, and %d are counted after Close, want %d and 0", busy, open, table.InUse(Connections), total)
 		}
 	}
 }
@@ -144,7 +145,7 @@ type failingListener struct {
 
 func (l failingListener) Accept() (net.Conn, error) { return nil, l.err }
 
-func TestFailedAcceptIsAStandingFailure(t *testing.T) {
+func TestFailedAcceptIsListedAsATemporaryFailure(t *testing.T) {
 	for err, want := range map[error]int{net.ErrClosed: 0, syscall.EMFILE: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			tasks := background.NewList()

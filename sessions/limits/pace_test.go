@@ -50,11 +50,11 @@ func TestOnlyTheRejectionsOfAHeavyClientWait(t *testing.T) {
 			return time.Since(begun)
 		}
 		if took := reject(hog); took != 0 {
-			t.Errorf("a rejection on an idle member took %s", took)
+			t.Errorf("a rejection on an idle member took %s, want no delay", took)
 		}
-		table.rejections.passing <- struct{}{} // The member is so busy that nobody gets a turn.
+		table.rejections.passing <- struct{}{} // Simulate a member so busy that no rejection gets its turn.
 		if took := reject(open(table, "light")); took != 0 {
-			t.Errorf("the rejection of a light client took %s", took)
+			t.Errorf("the rejection of a light client took %s, want no delay", took)
 		}
 		waits := make(chan time.Duration, pacedRejectionsPerRequest*limit)
 		for range cap(waits) {
@@ -62,11 +62,11 @@ func TestOnlyTheRejectionsOfAHeavyClientWait(t *testing.T) {
 		}
 		synctest.Wait()
 		if took := reject(hog); took != 0 {
-			t.Errorf("a rejection beyond the limit of the queue took %s", took)
+			t.Errorf("a rejection beyond the limit of the queue took %s, want no delay", took)
 		}
 		for range cap(waits) {
 			if took := <-waits; took < maxRejectionWait/2 || took > maxRejectionWait {
-				t.Errorf("a rejection of the heavy client took %s", took)
+				t.Errorf("a rejection of the heavy client took %s, want %s to %s", took, maxRejectionWait/2, maxRejectionWait)
 			}
 		}
 	})

@@ -14,7 +14,7 @@ func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
 		table := newTable(t, Config{})
 		hog, newcomer := open(table, "hog"), open(table, "newcomer")
 		if got := fill(hog, p); got != table.Limit(p) {
-			t.Errorf("%s: one client got %d of %d units", p, got, table.Limit(p))
+			t.Errorf("%s: one client got %d of %d units, want all of them", p, got, table.Limit(p))
 		}
 		if err := newcomer.Acquire(p, 1); err != nil {
 			t.Errorf("%s: the newcomer was rejected: %v", p, err)
@@ -26,7 +26,7 @@ func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
 		hog.Close()
 		newcomer.Close()
 		if used := table.InUse(p); used != 0 {
-			t.Errorf("%s: %d units are in use after Close", p, used)
+			t.Errorf("%s: %d units are in use after Close, want 0", p, used)
 		}
 	}
 }
@@ -37,12 +37,12 @@ func TestSeveralHeavyClientsCannotExhaustTheHeadroom(t *testing.T) {
 	for i := range 6 {
 		got := fill(open(table, fmt.Sprint("hog", i)), Streams)
 		if got == 0 || got >= previous {
-			t.Errorf("client %d got %d streams, after %d for the one before", i, got, previous)
+			t.Errorf("client %d got %d streams, after %d for the one before, want fewer but at least 1", i, got, previous)
 		}
 		previous = got
 	}
 	if err := open(table, "newcomer").Acquire(Streams, 1); err != nil {
-		t.Error(err)
+		t.Errorf("Acquire() for a new client failed: %v", err)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestEqualClientsDoNotUseTheHeadroom(t *testing.T) {
 	table := newTable(t, Config{MaxStreams: 100})
 	for i := range 101 {
 		if err := open(table, fmt.Sprint(i)).Acquire(Streams, 1); (err == nil) != (i < 100) {
-			t.Fatalf("client %d: %v", i, err)
+			t.Fatalf("client %d: Acquire() = %v, want success only for the first 100", i, err)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func TestUnitsMoveToTheUserAfterALogin(t *testing.T) {
 	c.Force(Bytes, 7)
 	table.Open(&c, ClientID{User: "ann", Address: address(1).Address}, time.Now())
 	if before, after := usageOf(table, address(1)), usageOf(table, ClientID{User: "ann"}); before.Held[Bytes] != 0 || after.Held[Bytes] != 7 {
-		t.Errorf("the address holds %d bytes and the user %d", before.Held[Bytes], after.Held[Bytes])
+		t.Errorf("the address holds %d bytes and the user %d, want 0 and 7", before.Held[Bytes], after.Held[Bytes])
 	}
 	c.Close()
 	c.Release(Bytes, 7)
@@ -125,16 +125,16 @@ func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
 			return table.Limit(SmallWrites)
 		}
 		if got := round(10, time.Millisecond); got != minSmallWrites {
-			t.Errorf("a few fast writes changed the limit to %d", got)
+			t.Errorf("a few fast writes changed the limit to %d, want %d", got, minSmallWrites)
 		}
 		for range 15 {
 			round(table.Limit(SmallWrites), time.Millisecond)
 		}
 		if got := round(10, time.Second); got != MaxWriteWork {
-			t.Errorf("the limit is %d after many fast writes and a few slow ones", got)
+			t.Errorf("the limit is %d after many fast writes and a few slow ones, want %d", got, MaxWriteWork)
 		}
 		if got := round(2000, time.Second); got != minSmallWrites {
-			t.Errorf("the limit is %d after a backlog of slow writes", got)
+			t.Errorf("the limit is %d after a backlog of slow writes, want %d", got, minSmallWrites)
 		}
 	})
 }
@@ -172,10 +172,10 @@ func TestTheEndOfAReplicatedPoolIsKeptForLightClients(t *testing.T) {
 	}
 	c := open(table, "a")
 	if err := c.AdmitReplicated(Sessions, 1500, 1400, 1400); !isFull(err, Sessions) {
-		t.Errorf("the heaviest client: %v", err)
+		t.Errorf("AdmitReplicated() for the heaviest client = %v, want a full pool", err)
 	}
 	if err := c.AdmitReplicated(Sessions, 1500, 1400, 100); err != nil {
-		t.Errorf("a light client: %v", err)
+		t.Errorf("AdmitReplicated() for a light client failed: %v", err)
 	}
 }
 

@@ -62,6 +62,8 @@ func TestSmallRequestsDoNotStarveALargeOne(t *testing.T) {
 	}
 }
 
+// Wait fails after MaxQueueWait. While a client's queue is stale, its further calls fail immediately, but other clients
+// are admitted.
 func TestWaitRejectsAfterItsLimitAndThenAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{})
@@ -71,33 +73,33 @@ func TestWaitRejectsAfterItsLimitAndThenAtOnce(t *testing.T) {
 		go func() { waited <- c.Wait(t.Context(), SmallWrites, 1) }()
 		time.Sleep(staleQueue)
 		if err := c.Wait(t.Context(), SmallWrites, 1); !isFull(err, SmallWrites) || time.Since(begun) != staleQueue {
-			t.Errorf("behind a stale queue: %v after %s", err, time.Since(begun))
+			t.Errorf("Wait() behind a stale queue = %v after %s, want an immediate rejection", err, time.Since(begun))
 		}
 		if err := open(table, "b").Wait(t.Context(), SmallWrites, 1); err != nil || time.Since(begun) != staleQueue {
-			t.Errorf("another client: %v after %s", err, time.Since(begun))
+			t.Errorf("Wait() for another client = %v after %s, want immediate success", err, time.Since(begun))
 		}
 		if err := <-waited; !isFull(err, SmallWrites) || time.Since(begun) != MaxQueueWait {
-			t.Errorf("in the queue: %v after %s", err, time.Since(begun))
+			t.Errorf("the queued Wait() = %v after %s, want a rejection after MaxQueueWait", err, time.Since(begun))
 		}
 		if u := table.Usage(SmallWrites); u.Waiting != 0 || u.Rejections != 2 {
-			t.Errorf("the pool reports %+v", u)
+			t.Errorf("the pool reports %+v, want no waiters and 2 rejections", u)
 		}
 	})
 }
 
-func TestBlockWaitsUntilThereIsRoomOrTheCallerLeaves(t *testing.T) {
+func TestBlockWaitsForCapacityOrCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{MaxBytes: 100})
 		c := open(table, "a")
 		c.Force(Bytes, 100)
 		time.AfterFunc(time.Hour, func() { c.Release(Bytes, 10) })
 		if err := c.Block(t.Context(), Bytes, 10); err != nil {
-			t.Error(err)
+			t.Errorf("Block() failed after capacity was released: %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Hour, cancel)
 		if err := c.Block(ctx, Bytes, 10); !isFull(err, Bytes) || table.Usage(Bytes) != (PoolUsage{InUse: 100, Limit: 100}) {
-			t.Errorf("after the caller has left: %v, %+v", err, table.Usage(Bytes))
+			t.Errorf("canceled Block() = %v with the usage %+v, want a full pool and no waiters or rejections", err, table.Usage(Bytes))
 		}
 	})
 }
@@ -110,7 +112,7 @@ func TestTheBytesThatOneClientWaitsForAreBounded(t *testing.T) {
 		}
 		begun := time.Now()
 		if err := c.Wait(t.Context(), Bytes, 1); err == nil || time.Since(begun) != 0 {
-			t.Errorf("%v after %s", err, time.Since(begun))
+			t.Errorf("Wait() = %v after %s, want an immediate error", err, time.Since(begun))
 		}
 	})
 }

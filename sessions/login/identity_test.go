@@ -12,6 +12,7 @@ import (
 
 var loopback = netip.MustParseAddr("127.0.0.1")
 
+// An identity accumulates up to MaxLogins logins. A repeated login changes nothing, and copies are independent.
 func TestLoginsAddUpToALimit(t *testing.T) {
 	a := must(New(Config{Super: acl.DigestOf("root", "secret").Name}))
 	id := Identity{Peer: loopback}
@@ -46,6 +47,6 @@ func TestLoginsThatDoNotFitAreRejected(t *testing.T) {
 		err = a.Password(t.Context(), &id, fmt.Sprint(strings.Repeat("n", 500), i), "secret", loopback)
 	}
 	if err == nil || id.Who().Validate() != nil {
-		t.Errorf("the last login returned %v, and the identity is %d bytes", err, len(id.Who()))
+		t.Errorf("the last login returned %v, and the identity is %d bytes, want an error and a valid identity", err, len(id.Who()))
 	}
 }

@@ -28,7 +28,7 @@ func checkerWithOneSlot() *passwordChecker {
 
 func TestARepeatedWrongPasswordCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &door{T: t, logins: newPasswordChecker()}
+		d := &loginFixture{T: t, logins: newPasswordChecker()}
 		for range 2 * MaxFailedUserLogins {
 			d.login("10.0.0.1", "ann", "old", "new", rejected)
 			d.login("10.0.0.1", "removed", "old", "", rejected)
@@ -62,6 +62,7 @@ func TestEqualLoginsShareOneHash(t *testing.T) {
 	})
 }
 
+// A password check finishes and is cached even if its caller times out, so the next login succeeds immediately.
 func TestAHashOutlivesTheLoginThatGaveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, hasher := checkerWithOneSlot(), &slowHasher{}

@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// door has users whose hashes are their passwords, and counts how often one was hashed.
-type door struct {
+// loginFixture treats each hash as the password itself, and counts the comparisons.
+type loginFixture struct {
 	*testing.T
 	logins *passwordChecker
 	hashed int
 }
 
-func (d *door) login(addr, user, password, hash string, want verdict) {
+func (d *loginFixture) login(addr, user, password, hash string, want verdict) {
 	d.Helper()
 	got := d.logins.check(d.Context(), source{user, site(netip.MustParseAddr(addr))}, password, hash, func(hash, password string) bool {
 		d.hashed++
 		return hash == password && hash != ""
 	})
 	if got != want {
-		d.Errorf("%s from %s with %s: %d, want %d", user, addr, password, got, want)
+		d.Errorf("login of %s from %s with %s = %d, want %d", user, addr, password, got, want)
 	}
 }
 
-// Who guesses is put off, by address and by user; who has logged in before is not, whatever others do.
+// Failed logins are rate-limited by address and by user. A login that has succeeded from the same address before is exempt.
 func TestFailedLoginsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &door{T: t, logins: newPasswordChecker()}
+		d := &loginFixture{T: t, logins: newPasswordChecker()}
 		guess := rand.Text
 		d.login("10.0.0.1", "ann", "a", "a", accepted)
 		for range MaxFailedLogins {
@@ -40,7 +40,7 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 		d.login("10.0.0.1", "ann", guess(), "a", rateLimited)
 		d.login("10.0.0.1", "bob", "b", "b", rateLimited)
 		if d.hashed != hashed {
-			t.Error("what is put off is hashed")
+			t.Error("a rate-limited password was hashed")
 		}
 		d.login("10.0.0.1", "ann", "a", "a", accepted)
 		d.login("10.0.0.2", "bob", "b", "b", accepted)
@@ -48,7 +48,7 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 		d.login("10.0.0.1", "ann", guess(), "a", rejected)
 		d.login("10.0.0.1", "ann", guess(), "a", rateLimited)
 
-		t.Log("from many addresses the user counts")
+		t.Log("failures from many addresses count against the user")
 		for n := range MaxFailedUserLogins {
 			d.login(fmt.Sprintf("10.1.0.%d", n), "bob", guess(), "b", rejected)
 		}
@@ -57,7 +57,7 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 		time.Sleep(FailedUserLoginTime)
 		d.login("10.2.0.1", "bob", "b", "b", accepted)
 
-		t.Log("one customer has a whole network of IPv6")
+		t.Log("an IPv6 /64 network counts as one address")
 		for n := range MaxFailedLogins {
 			d.login(fmt.Sprintf("2001:db8::%x", n+1), "cid", guess(), "", rejected)
 		}
@@ -66,9 +66,9 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 	})
 }
 
-// What is remembered is bounded, and who comes again and again is never hashed twice. Another hash on the list makes an old password wrong.
-func TestLoginsThatAreRemembered(t *testing.T) {
-	d := &door{T: t, logins: newPasswordChecker()}
+// The cache is bounded, and a frequent login stays in it. Changing the stored hash invalidates the old password.
+func TestSuccessfulLoginsAreCached(t *testing.T) {
+	d := &loginFixture{T: t, logins: newPasswordChecker()}
 	for n := range 2*MaxKnownLogins + 1 {
 		user := fmt.Sprint(n)
 		d.login("10.0.0.1", user, user, user, accepted)
@@ -76,24 +76,24 @@ func TestLoginsThatAreRemembered(t *testing.T) {
 	}
 	l := d.logins
 	if most := max(len(l.verified.young)+len(l.verified.old), len(l.known.young)+len(l.known.old)); d.hashed != 2*MaxKnownLogins+1 || most > MaxKnownLogins {
-		t.Errorf("%d hashes, %d logins are remembered", d.hashed, most)
+		t.Errorf("computed %d hashes and cached %d logins, want one hash per user and at most MaxKnownLogins", d.hashed, most)
 	}
 	d.login("10.0.0.1", "0", "0", "new", rejected)
 	d.login("10.0.0.1", "0", "new", "new", accepted)
 	d.login("10.0.0.1", "0", "0", "", rejected)
 }
 
-// Passwords are hashed a few at a time, and only so many wait for it.
+// The numbers of concurrent and of waiting password checks are both limited.
 func TestPasswordChecksAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, open, most, now := newPasswordChecker(), make(chan struct{}), 0, make(chan int, 1)
-		now <- 0
+		l, release, most, running := newPasswordChecker(), make(chan struct{}), 0, make(chan int, 1)
+		running <- 0
 		slow := func(string, string) bool {
-			n := <-now + 1
+			n := <-running + 1
 			most = max(most, n)
-			now <- n
-			<-open
-			now <- <-now - 1
+			running <- n
+			<-release
+			running <- <-running - 1
 			return true
 		}
 		verdicts := make(chan verdict, MaxPasswordChecks+1)
@@ -102,27 +102,27 @@ func TestPasswordChecksAreBounded(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := l.check(t.Context(), source{"one more", "a"}, "p", "h", slow); got != overloaded {
-			t.Errorf("one more: %d", got)
+			t.Errorf("check() beyond MaxPasswordChecks = %d, want overloaded", got)
 		}
-		close(open)
+		close(release)
 		for range MaxPasswordChecks {
 			if got := <-verdicts; got != accepted {
-				t.Errorf("one that waited: %d", got)
+				t.Errorf("a queued check() = %d, want accepted", got)
 			}
 		}
 		if most > cap(l.slots) {
-			t.Errorf("%d were hashed at once", most)
+			t.Errorf("%d passwords were hashed at once, want at most %d", most, cap(l.slots))
 		}
 	})
 }
 
 func TestARepeatedWrongPasswordIsHashedOnce(t *testing.T) {
-	d := &door{T: t, logins: newPasswordChecker()}
+	d := &loginFixture{T: t, logins: newPasswordChecker()}
 	for n := range 20 {
 		d.login(fmt.Sprintf("10.0.0.%d", n), "ann", "old", "new", rejected)
 	}
 	if d.hashed != 1 {
-		t.Errorf("the password was hashed %d times", d.hashed)
+		t.Errorf("the password was hashed %d times, want 1", d.hashed)
 	}
 	d.login("10.0.0.1", "ann", "old", "old", accepted) // The stored password has changed back.
 }

@@ -44,7 +44,7 @@ func TestKeysAreFetchedWithTheCurrentTokenFile(t *testing.T) {
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatalf("Verify() with the key %s = %v", key.ID, err)
+				t.Fatalf("Verify() with the key %s = %v, want success within a minute", key.ID, err)
 			}
 		}
 		if _, err := verifier.Verify(t.Context(), key.Sign("ann", claims{"iss": "https://other.example"})); err == nil {

@@ -163,13 +163,13 @@ func TestKeysComeOnlyFromTrustedURLs(t *testing.T) {
 			}
 			for deadline := time.Now().Add(time.Minute); c.logged == "" && err != nil; _, err = v.Verify(t.Context(), token) {
 				if time.Sleep(100 * time.Millisecond); time.Now().After(deadline) { // A busy machine can exceed KeyFetchWait.
-					t.Fatalf("Verify() = %v", err)
+					t.Fatalf("Verify() = %v, want success within a minute", err)
 				}
 			}
 			payload := fmt.Appendf(nil, `{"iss":%q,"aud":"holt","sub":"ann","exp":9e9}`, p.URL)
 			pointing := stranger.SignRaw(payload, map[jose.HeaderKey]any{"jku": p.URL + "/elsewhere", "x5u": p.URL + "/elsewhere"})
 			if _, err := v.Verify(t.Context(), pointing); err == nil || p.strayed.Load() {
-				t.Errorf("Verify() = %v; an untrusted URL was requested: %t", err, p.strayed.Load())
+				t.Errorf("Verify() = %v; an untrusted URL was requested: %t, want an error and false", err, p.strayed.Load())
 			}
 		})
 	}

@@ -198,7 +198,7 @@ func TestTheLargestJWTFitsBesideACertificate(t *testing.T) {
 	subject := pkix.Name{CommonName: strings.Repeat("c", acl.MaxIDBytes-len("CN="))}
 	leaf := &x509.Certificate{RawSubject: must(asn1.Marshal(subject.ToRDNSequence())), NotAfter: time.Now().Add(time.Hour)}
 	if err := errors.Join(m.Certificate(id, leaf), id.Who().Validate()); err != nil {
-		t.Error(err)
+		t.Errorf("adding a certificate to the largest JWT failed: %v", err)
 	}
 }
 
@@ -279,7 +279,7 @@ func TestTheUserNameBesideAJWTIsIgnored(t *testing.T) {
 	for _, c := range [][2]string{{"bob", token}, {"", token}, {"sso:ann", token + "\n"}, {login.MemberUser, token}, {token, ""}, {"sso", "ann:" + token}} {
 		var id login.Identity
 		if err := m.Password(t.Context(), &id, c[0], c[1], netip.Addr{}); err != nil || identities(&id) != "user:sso:ann" {
-			t.Errorf("Password(%.12q, %.12q) = %v with the identities %q", c[0], c[1], err, identities(&id))
+			t.Errorf("Password(%.12q, %.12q) = %v with the identities %q, want a login as user:sso:ann", c[0], c[1], err, identities(&id))
 		}
 	}
 }
@@ -300,7 +300,7 @@ func TestTheNewestJWTOfAUserPrevailsInAnyOrder(t *testing.T) {
 		var id login.Identity
 		for _, token := range slices.Repeat(tokens, 3) {
 			if err := m.ResentPassword(t.Context(), &id, "x", token, netip.Addr{}); err != nil {
-				t.Fatalf("ResentPassword() = %v", err)
+				t.Fatalf("ResentPassword() = %v, want nil", err)
 			}
 		}
 		if got, want := identities(&id), "user:sso:ann group:sso:pay"; got != want || m.failures != 0 {
@@ -366,7 +366,7 @@ func FuzzClaims(f *testing.F) {
 		}
 		for one := range id.Who().IDs() {
 			if !strings.HasPrefix(one.Name, jwttest.Prefix) || id.Who().Validate() != nil {
-				t.Errorf("the claims gave the identity %q", one)
+				t.Errorf("the claims gave the identity %q, want a valid name with the issuer's prefix", one)
 			}
 		}
 	})
@@ -381,7 +381,7 @@ func FuzzToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, token string) {
 		var id login.Identity
 		if err := m.Token(t.Context(), &id, token); err == nil && identities(&id) != "user:sso:ann" {
-			t.Errorf("the token gave the identities %q", identities(&id))
+			t.Errorf("the token gave the identities %q, want only user:sso:ann", identities(&id))
 		}
 	})
 }

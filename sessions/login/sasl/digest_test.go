@@ -55,7 +55,7 @@ func TestDigestLoginProvesTheUserName(t *testing.T) {
 		e := s.Begin()
 		step, err := e.Step(digestAnswer(must(e.Step(nil)).Token, tt.user, tt.password, tt.changes))
 		if err != nil || step.Valid == nil || step.Name[:2] != tt.user[:2] || !strings.HasPrefix(string(step.Token), "rspauth=") {
-			t.Errorf("the login of %+q gives %+v, %v", tt, step, err)
+			t.Errorf("the login of %+q gives %+v, %v, want a valid login as that user with an rspauth token", tt, step, err)
 		}
 	}
 }

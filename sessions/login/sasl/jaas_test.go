@@ -65,7 +65,7 @@ func TestJAASFilesAreReadAsPeopleWriteThem(t *testing.T) {
 	for name, text := range equivalentJAAS {
 		got, err := loadSecrets(writeFile(t, filepath.Join(t.TempDir(), "jaas"), text), readFile)
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: loadSecrets() failed: %v", name, err)
 		} else if !maps.Equal(got.passwords, want) {
 			t.Errorf("%s: the users are %q, want %q", name, got.passwords, want)
 		}
@@ -164,7 +164,7 @@ func FuzzJAAS(f *testing.F) {
 		quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(value)
 		sections, err := parseJAAS([]byte(`S { m required o="` + quoted + `"; };`))
 		if err != nil || sections["S"][0].options["o"].value != value {
-			t.Errorf("the value %q is read as %+v, %v", value, sections, err)
+			t.Errorf("the value %q is read as %+v, %v, want it unchanged", value, sections, err)
 		}
 	})
 }

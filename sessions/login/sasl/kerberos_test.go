@@ -171,7 +171,7 @@ func TestKerberosLoginProvesTheNameInTheTicket(t *testing.T) {
 			change(c)
 			e, _ := c.begin(t, s)
 			if step, err := e.Step(c.lastToken()); err != nil || step.Valid == nil || step.Token != nil || step.Name != "kafka/b1@"+localRealm {
-				t.Errorf("%s, encryption type %d: the last step is %+v, %v", name, encryption, step, err)
+				t.Errorf("%s, encryption type %d: the last step is %+v, %v, want a login with the ticket's name", name, encryption, step, err)
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func TestRulesGiveTheShortName(t *testing.T) {
 	for _, tt := range shortNames {
 		rules, err := ParseRules(tt[0])
 		if err != nil {
-			t.Errorf("ParseRules(%q) = %v", tt[0], err)
+			t.Errorf("ParseRules(%q) = %v, want nil", tt[0], err)
 		}
 		got, err := Names{rules, true, true}.of(parsePrincipal(tt[1]), "A.COM")
 		if got != tt[2] || (err == nil) != (tt[2] != "") {
@@ -62,7 +62,7 @@ func TestTheHostAndRealmAreAppendedUnlessRemoved(t *testing.T) {
 		}
 	}
 	if got, err := (Names{}).of(principal{[]string{"hdfs/nn1"}, "A.COM"}, "A.COM"); err == nil {
-		t.Errorf("a single component that contains a slash passes for %q", got)
+		t.Errorf("a single component that contains a slash was accepted as %q", got)
 	}
 }
 
@@ -87,7 +87,7 @@ func FuzzRules(f *testing.F) {
 			return
 		}
 		if name, err := (Names{rules, true, true}).of(parsePrincipal(client), "A.COM"); err == nil && !isSimpleName(name) && name != client {
-			t.Errorf("the rules %q turn %q into %q", text, client, name)
+			t.Errorf("the rules %q turn %q into %q, want a simple name or the unchanged principal", text, client, name)
 		}
 	})
 }

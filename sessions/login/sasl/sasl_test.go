@@ -83,7 +83,7 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 		change(r.jaas, strings.Replace(text, "hunter2", "hunter3", 1))
 		must(digestLogin("kafka", "hunter3"))
 		if _, err := digestLogin("kafka", "hunter2"); err == nil || kafka.Valid() {
-			t.Errorf("the old password gives %v, and its login is valid: %t", err, kafka.Valid())
+			t.Errorf("the old password gives %v, and its login is valid: %t, want an error and false", err, kafka.Valid())
 		}
 		if !zoe.Valid() || !broker.Valid() {
 			t.Errorf("the unaffected logins are valid: %t and %t, want both", zoe.Valid(), broker.Valid())
