@@ -274,7 +274,7 @@ func (m *member) AskLeader(ctx context.Context, payload []byte) ([]byte, error) 
 	to.stallPoint("ask")
 	q, err := decodeRequest(payload)
 	if err != nil {
-		m.Error(err)
+		m.Errorf("decodeRequest() failed: %v", err)
 	}
 	m.fake.mu.Lock()
 	m.fake.requests = append(m.fake.requests, leaderRequest{time.Now(), m, q.kind, len(q.keys) + len(q.owners)})

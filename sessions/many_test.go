@@ -50,7 +50,7 @@ func (c *sessionLoad) renew(m int, sessions []int) {
 	begin := time.Now()
 	leases, err := c.members[m].leases.Keepalive(c.Context(), keys)
 	if err != nil {
-		c.Error(err)
+		c.Errorf("Keepalive() failed: %v", err)
 		return
 	}
 	c.mu.Lock()

@@ -97,8 +97,8 @@ func TestIdleReaperScansOnceASecondAndProposesNothing(t *testing.T) {
 		f.do(persistent("/p"))
 		f.set(func() { f.stateReads = 0 })
 		f.advance(time.Hour)
-		if f.stateReads > int(time.Hour/CheckEvery)+1 || len(f.proposed()) > 0 {
-			t.Errorf("the idle reaper scanned too often (%d times in an hour) or made a proposal; unread batches: %v", f.stateReads, f.proposed())
+		if batches := f.proposed(); f.stateReads > int(time.Hour/CheckEvery)+1 || len(batches) > 0 {
+			t.Errorf("the idle reaper scanned %d times in an hour and proposed %v, want one scan per CheckEvery and no proposal", f.stateReads, batches)
 		}
 	})
 }

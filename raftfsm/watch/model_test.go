@@ -210,7 +210,7 @@ func (sub *subscriber) run(begin znode.Zxid) {
 func (sub *subscriber) subscription(f Filter, after znode.Zxid) (upTo, final znode.Zxid) {
 	s, err := sub.hub.Subscribe(f, after)
 	if err != nil {
-		sub.Error(err)
+		sub.Errorf("Subscribe() failed: %v", err)
 		return 0, 1
 	}
 	defer s.Close()
