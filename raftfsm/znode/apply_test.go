@@ -139,8 +139,12 @@ func TestDeleteOnceChildrenAreGone(t *testing.T) {
 // A znode must not keep the request that created it in memory.
 func TestDataIsCopied(t *testing.T) {
 	r := newRig(t)
-	r.do(createWith("/a", strings.Repeat("x", DefaultDataBytes)), createWith("/b", ""))
+	large, empty := createWith("/a", strings.Repeat("x", DefaultDataBytes)), createWith("/b", "")
+	r.do(large, empty)
 	a, b := r.tree.Get(path("/a")), r.tree.Get(path("/b"))
+	if sameBytes(a.Data(), large.Data) || sameBytes(b.Path().String(), empty.Path.String()) {
+		t.Error("a znode shares its data or path with the op that created it, want a copy")
+	}
 	if len(a.Data()) != DefaultDataBytes || b.Data() != "" || r.tree.Bytes() != DefaultDataBytes {
 		t.Errorf("data of %d and %d bytes, %d together, want DefaultDataBytes, 0 and DefaultDataBytes", len(a.Data()), len(b.Data()), r.tree.Bytes())
 	}
