@@ -27,7 +27,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Know all members":                          {"writeMovesOnWithItsKey"},
 		"Limit every attempt":                       random,
 		"Never read backwards":                      {"TestWaitersLeaveAMemberThatIsCutOff"},
-		"Trust only members":                        {"redirectIsNotFollowed", "TestAnswersThatAreNotHolts", "test_only_a_member_can", "only a member can"},
+		"Trust only members":                        {"redirectIsNotFollowed", "TestForeignOrOversizedResponsesAreUnexpected", "test_only_a_member_can", "only a member can"},
 		"Escape each name of a path":                {"TestPathsArriveAsWritten", "test_data_and_names", "data and names"},
 		"Expect additions":                          {"additionsAreTolerated"},
 		"Expect several members behind one address": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
@@ -37,12 +37,12 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Outlast a dead name server":                {"TestKnownAddressesOutlastTheResolver", "test_known_address", "a known address"},
 
 		"Give each write a new random `Idempotency-Key`": {"writeMovesOnWithItsKey"},
-		"Stop retrying after five minutes":               {"TestAWriteIsNotSentAgainForEver", "test_write_is_not_retried", "a write is not retried"},
+		"Stop retrying after five minutes":               {"TestWriteRetriesStopBeforeStoredOutcomesExpire", "test_write_is_not_retried", "a write is not retried"},
 		"Report three outcomes":                          {"TestOutcomesAreDistinct"},
 		"Try the next member":                            {"writeMovesOnWithItsKey"},
 
-		"Count the lease":                    {"TestSessionCountsFromTheSending", "test_lease_counts", "the lease counts"},
-		"Use both clocks":                    {"TestSessionLooksAtTheClock", "test_either_clock", "either clock"},
+		"Count the lease":                    {"TestRenewedLeaseCountsFromTheRequest", "test_lease_counts", "the lease counts"},
+		"Use both clocks":                    {"TestSessionExpiresWhileItsKeepaliveIsFrozen", "test_either_clock", "either clock"},
 		"Renew after a third of the timeout": {"TestARenewalTriesEveryAddress"},
 		"End the lease on time":              {"TestHolderLearnsOfALoss", "lostLockSaysWhy"},
 		"A lost session stays lost":          {"TestSessionIsLostWithoutAcknowledgement", "test_either_clock", "either clock"},
@@ -55,7 +55,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Wait for as long as the session lives":                 random,
 		"Check the lease after the lock is granted":             {"lateGrantIsIgnored", "test_grant_does_not_extend", "a grant does not extend"},
 		"Tell the holder when the lease ends":                   {"lostLockSaysWhy", "holderLearnsOfAKill", "holderWithoutReadWarns"},
-		"Leave no entry behind":                                 {"TestTheWaiterThatGaveUpAndStayed", "test_delayed_request", "a delayed request"},
+		"Leave no entry behind":                                 {"TestAbandonedLockRequestLeavesTheQueue", "test_delayed_request", "a delayed request"},
 
 		"Resume with `Last-Event-ID`":     {random[0], "TestWatchesDoNotResumeInAWipedCluster"},
 		"Report each `reset`":             {random[0], "TestStateFollowsAnInterruptedReset", "test_interrupted_reset", "an interrupted reset"},

@@ -56,7 +56,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "{command.ErrUnknown, OutcomeUnknown}",
 		new:     "{command.ErrUnknown, Behind}",
-		test:    "TestDoneNotDoneAndUnknownAreToldApart",
+		test:    "TestWriteErrorsDistinguishNotAppliedFromUnknown",
 		testPkg: "httpapi",
 	}, {
 		name: "a conditional write ignores the version",
@@ -422,7 +422,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/diagnosis",
 		old:     "but add HOLT_REPLACE=true and the URL of a running member in HOLT_JOIN; ",
 		new:     "",
-		test:    "TestTheDoctorsAdviceBringsBackTheFounderOfAGrownCluster",
+		test:    "TestDoctorAdvisesHowToReplaceTheWipedBootstrapMember",
 		testPkg: "tests/process",
 	}, {
 		name: "a chain continues past the trusted root",
@@ -521,14 +521,14 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/login",
 		old:     "case behind != nil && c.account != nil:",
 		new:     "case behind != nil && false:",
-		test:    "TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount",
+		test:    "TestMemberThatHasNotLoadedAccountsReturns503InsteadOf401",
 		testPkg: "httpapi",
 	}, {
 		name:    "a member without a state calls a password wrong",
 		pkg:     "sessions/login",
 		old:     "if accountsUnknown { //",
 		new:     "if false { //",
-		test:    "TestAMemberWithoutAccountsRejectsNoLoginOfAnAccount",
+		test:    "TestMemberThatHasNotLoadedAccountsReturns503InsteadOf401",
 		testPkg: "httpapi",
 	}, {
 		name: "a member without a state refuses a scrape",
@@ -635,7 +635,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "p.caller.bind(&txn, key, nil)",
 		new:     "p.caller.bind(&txn, \"\", nil)",
-		test:    "TestPipelineKeys",
+		test:    "TestPipelineReplaysLinesWithIdempotencyKeys",
 		testPkg: "httpapi",
 	}},
 	"Reads": {{
@@ -868,7 +868,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "s.acknowledge(a.sent,",
 		new:  "s.acknowledge(time.Now(),",
-		test: "TestSessionCountsFromTheSending",
+		test: "TestRenewedLeaseCountsFromTheRequest",
 	}, {
 		name: "a batch of renewals counts from the response",
 		pkg:  "httpapi/client",
@@ -1766,7 +1766,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "set.Type = current.Type().To(old.Type())",
 		new:     "",
-		test:    "TestTypesGoWhereverValuesGo",
+		test:    "TestValueTypesSurviveExportsRevertsAndTransactions",
 		testPkg: "httpapi",
 	}, {
 		name: "a seed loses its types",
@@ -2302,13 +2302,13 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi",
 		old:  "req.path), adviseOnRoute(req.path))",
 		new:  "req.path))",
-		test: "TestAWrongGuessGetsTheHintThatFits",
+		test: "TestAGuessedRouteOrParameterGetsTheMatchingHint",
 	}, {
 		name: "a guessed parameter gets no hint",
 		pkg:  "httpapi",
 		old:  "known + req.adviseOnParameter(name)",
 		new:  "known",
-		test: "TestAWrongGuessGetsTheHintThatFits",
+		test: "TestAGuessedRouteOrParameterGetsTheMatchingHint",
 	}, {
 		name: "an import drops the users' znodes in ZooKeeper's own subtree in silence",
 		pkg:  "cmd/holt/zookeeper",

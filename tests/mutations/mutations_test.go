@@ -164,6 +164,26 @@ func TestEveryMutationApplies(t *testing.T) {
 	}
 }
 
+func TestEveryMutationNamesAnExistingTest(t *testing.T) {
+	sources := map[string]string{} // the text of the test files, by package
+	for _, m := range slices.Concat(slices.Collect(maps.Values(faults))...) {
+		pkg := cmp.Or(m.testPkg, m.pkg)
+		if sources[pkg] == "" {
+			files, _ := filepath.Glob(filepath.Join(repository, pkg, "*_test.go")) // The pattern is valid.
+			for _, file := range files {
+				text, err := os.ReadFile(file)
+				if err != nil {
+					t.Fatal(err)
+				}
+				sources[pkg] += string(text)
+			}
+		}
+		if function, _, _ := strings.Cut(m.test, "/"); !strings.Contains(sources[pkg], "func "+function+"(") {
+			t.Errorf("the mutation %q names %s, which %s does not have", m.name, m.test, pkg)
+		}
+	}
+}
+
 func TestEverySectionOfTheGuaranteesHasAMutation(t *testing.T) {
 	tier.Long(t)
 	page, err := os.ReadFile(filepath.Join(repository, "docs/guarantees.md"))
