@@ -110,8 +110,8 @@ func (req *request) parseLockRequest() (lr locks.Request, s service.View, err er
 			return lr, s, err
 		}
 	}
-	if s.Rules() < znode.ThirdRules {
-		return lr, s, newProblem(wire.Behind, "a lock "+command.NeedsVersion(znode.ThirdRules, s.Rules()))
+	if s.Rules() < znode.LockRules {
+		return lr, s, newProblem(wire.Behind, "a lock "+command.NeedsVersion(znode.LockRules, s.Rules()))
 	}
 	return lr, s, req.parseSeenZxid()
 }

@@ -122,7 +122,7 @@ func (a *API) putSnapshot(req *request) error {
 		return err
 	}
 	if exact {
-		if err := a.service.RequireRules("an exact import", znode.EighthRules); err != nil {
+		if err := a.service.RequireRules("an exact import", znode.Version9Rules); err != nil {
 			return err
 		}
 	}

@@ -221,7 +221,7 @@ func (l *treeLoad) checkACL(op *znode.Op) error {
 	if !op.WithACL {
 		return nil
 	}
-	err := l.req.api.service.RequireRules("a tree with ACLs", znode.FifthRules)
+	err := l.req.api.service.RequireRules("a tree with ACLs", znode.ACLImportRules)
 	if err != nil && op.ACL.IsOpen() {
 		op.WithACL, err = false, nil
 	}
@@ -541,7 +541,7 @@ func (l *treeLoad) requirePreserving() error {
 	if err := s.RequireSuperuser(&l.req.caller); err != nil {
 		return err
 	}
-	return s.RequireRules("an import that preserves versions and times", znode.SeventhRules)
+	return s.RequireRules("an import that preserves versions and times", znode.ZooKeeperRules)
 }
 
 // preserve adds the versions, times and null data of a line to its op, and records the line's highest zxid.

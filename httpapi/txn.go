@@ -264,7 +264,7 @@ func (req *request) parseUntypedOp(o *wire.Op) (op znode.Op, err error) {
 	}
 	tags, err := opTags(o, path)
 	if err == nil && o.Czxid != nil && (o.Version == nil || *o.Version == znode.AnyVersion) {
-		err = req.api.service.RequireRules("czxid without version", znode.SecondRules)
+		err = req.api.service.RequireRules("czxid without version", znode.AnyVersionRules)
 	}
 	if err != nil {
 		return op, err

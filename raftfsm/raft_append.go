@@ -175,7 +175,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 func (f *follower) appendOnLine(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	size := guard.AppendBytes(req)
 	limit := maxLineAppend
-	if f.node.progress.latest.Load().state.Rules < znode.EighthRules {
+	if f.node.progress.latest.Load().state.Rules < znode.LargeTxnRules {
 		limit = maxOlderLineAppend
 	}
 	// The line is busy if an append of an earlier term is still waiting for its response.

@@ -45,8 +45,8 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 
 // RestoreWithAccess is like Restore, but also replaces the policies, accounts and quotas with those in s.
 func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
-	if rules := n.progress.latest.Load().state.Rules; rules < znode.SeventhRules { // An older member could not decode the last step.
-		return 0, fmt.Errorf("%w: restoring policies, accounts and quotas %s", command.ErrOldMember, command.NeedsVersion(znode.SeventhRules, rules))
+	if rules := n.progress.latest.Load().state.Rules; rules < znode.Version8Rules { // An older member could not decode the last step.
+		return 0, fmt.Errorf("%w: restoring policies, accounts and quotas %s", command.ErrOldMember, command.NeedsVersion(znode.Version8Rules, rules))
 	}
 	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, WithAccess: true})
 }
@@ -61,7 +61,7 @@ func (n *Node) RestoreGuardingAccess(ctx context.Context, s *znode.State, replac
 	if current.AccessDroppedBy(s) != nil {
 		return 0, command.ErrDropsAccess
 	}
-	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, GuardAccess: current.Rules >= znode.EighthRules})
+	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, GuardAccess: current.Rules >= znode.Version9Rules})
 }
 
 // RestoreReturningPolicies is like Restore, but from cluster version 10 on it uses znode.Machine.RestoreReturningPolicies.
@@ -76,8 +76,8 @@ func (n *Node) Import(ctx context.Context, s *znode.State, replace bool) (znode.
 	if err := s.Importable(); err != nil {
 		return 0, fmt.Errorf("%w: %w", command.ErrUnreadable, err)
 	}
-	if rules := n.progress.latest.Load().state.Rules; rules < znode.EighthRules {
-		return 0, fmt.Errorf("%w: an exact import %s", command.ErrOldMember, command.NeedsVersion(znode.EighthRules, rules))
+	if rules := n.progress.latest.Load().state.Rules; rules < znode.Version9Rules {
+		return 0, fmt.Errorf("%w: an exact import %s", command.ErrOldMember, command.NeedsVersion(znode.Version9Rules, rules))
 	}
 	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, Import: true})
 }
@@ -95,8 +95,8 @@ func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.Res
 		return 0, err
 	}
 	rules := n.progress.latest.Load().state.Rules
-	if s.Tree.Guarded() && rules < znode.FourthRules {
-		return 0, fmt.Errorf("%w: a backup with ACLs %s", command.ErrOldMember, command.NeedsVersion(znode.FourthRules, rules))
+	if s.Tree.Guarded() && rules < znode.ACLRules {
+		return 0, fmt.Errorf("%w: a backup with ACLs %s", command.ErrOldMember, command.NeedsVersion(znode.ACLRules, rules))
 	}
 	if !end.Import {
 		s = s.Plain() // some members may read only the plain format
@@ -106,7 +106,7 @@ func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.Res
 	}
 	// Older rules continue from the backup's zxid, so the backup itself is lifted. That would hide from a cluster with
 	// znodes that it is ahead of the backup, but such a cluster continues from its own zxid anyway.
-	if rules < znode.EighthRules && n.progress.latest.Load().state.Tree.Len() == 1 {
+	if rules < znode.Version9Rules && n.progress.latest.Load().state.Tree.Len() == 1 {
 		s = s.Lift(s.ZxidBound(n.Now().UnixMilli()))
 	}
 	for try := 1; ; try++ {

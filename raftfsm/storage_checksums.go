@@ -86,7 +86,7 @@ func (f *Folder) upgrade() error {
 // upgradeStorage upgrades the data directory once this member has reached cluster version 9. An older program that opens the
 // directory before then stops at the entry or the snapshot that raised the version.
 func (n *Node) upgradeStorage() {
-	if n.cfg.Storage.Upgrade == nil || !n.awaitRules(znode.EighthRules) {
+	if n.cfg.Storage.Upgrade == nil || !n.awaitRules(znode.Version9Rules) {
 		return
 	}
 	status := background.Track(n.log, background.Task{Name: "storage_upgrade", Problem: "cannot upgrade the data directory yet", Action: checkDataDir})

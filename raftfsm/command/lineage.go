@@ -9,7 +9,7 @@ import (
 // KindLineage is the kind of a NewLineage command.
 const KindLineage = 9
 
-// NewLineage gives the cluster its lineage, unless it has one. It requires znode.EighthRules.
+// NewLineage gives the cluster its lineage, unless it has one. It requires znode.Version9Rules.
 type NewLineage struct{ Lineage znode.Lineage }
 
 // Append appends the encoding of l to b: the kind, and the lineage as a little-endian u64.

@@ -10,13 +10,13 @@ import (
 
 // LogVersion is the newest log version that this version of holt can read. It also reads all earlier versions. Version
 // 1 has only transactions, and version 2 adds Mark, Verdict and RestoreStep. Each later version adds one set of
-// znode.Rules, which a NewRules command activates: version 3 adds SecondRules, and so on up to version 13, which adds
+// znode.Rules, which a NewRules command activates: version 3 adds Version3Rules, and so on up to version 13, which adds
 // Version13Rules. The manual calls the log version in use the cluster version.
 //
 // A leader uses the features of a version only after every member has reported that it can read that version.
 const LogVersion = 13
 
-// beforeRules is the last log version that has only znode.FirstRules.
+// beforeRules is the last log version that has only znode.Version2Rules.
 const beforeRules = 2
 
 // RulesOf returns the newest rules that a log version supports.

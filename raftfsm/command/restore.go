@@ -25,11 +25,11 @@ type RestoreStep struct {
 	Number uint64
 	// Replace allows RestoreEnd to replace a tree that is not empty.
 	Replace bool
-	// WithAccess makes RestoreEnd use znode.Machine.RestoreWithAccess. It requires znode.SeventhRules.
+	// WithAccess makes RestoreEnd use znode.Machine.RestoreWithAccess. It requires znode.Version8Rules.
 	WithAccess bool
-	// GuardAccess makes RestoreEnd fail if it would drop access rules of the backup. It requires znode.EighthRules.
+	// GuardAccess makes RestoreEnd fail if it would drop access rules of the backup. It requires znode.Version9Rules.
 	GuardAccess bool
-	// Import makes RestoreEnd use znode.Machine.Import. It requires znode.EighthRules.
+	// Import makes RestoreEnd use znode.Machine.Import. It requires znode.Version9Rules.
 	Import bool
 	// ReturnPolicies makes RestoreEnd use znode.Machine.RestoreReturningPolicies. It requires znode.ReturningPolicyRules.
 	ReturnPolicies bool

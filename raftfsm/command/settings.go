@@ -10,7 +10,7 @@ import (
 // KindSettings is the kind of a NewSettings command.
 const KindSettings = 8
 
-// NewSettings changes the settings for all later transactions. It requires znode.SeventhRules.
+// NewSettings changes the settings for all later transactions. It requires znode.Version8Rules.
 type NewSettings struct{ Settings znode.Settings }
 
 // awaitDataSuffix begins with 0, so that it cannot be mistaken for SurplusBytes.

@@ -288,7 +288,7 @@ func (m *Machine) changeAccount(op *Op) OpResult {
 	c := op.AccountChange()
 	old := m.accounts.Get(c.User)
 	switch {
-	case m.rules < SeventhRules:
+	case m.rules < AccountRules:
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	case !m.caller.Super() && !(m.caller.IsUser(c.User) && c.Permitted(old)):
 		return refused(NoAuth, op.Path, nil)
@@ -342,7 +342,7 @@ type TokenUse struct {
 }
 
 // RecordTokenUseOp returns an op that advances Token.LastUsed. It ignores tokens that no longer exist, so it is never
-// rejected and is safe to repeat. It takes 1 to MaxTokenUses uses and requires EighthRules.
+// rejected and is safe to repeat. It takes 1 to MaxTokenUses uses and requires TokenUseRules.
 func RecordTokenUseOp(uses []TokenUse) Op {
 	var b []byte
 	for _, use := range uses {
@@ -375,7 +375,7 @@ func (op *Op) validateTokenUses() error {
 
 // recordTokenUse applies a RecordTokenUse op. It is alone in its transaction, so it never has to be rolled back.
 func (m *Machine) recordTokenUse(op *Op) OpResult {
-	if m.rules < EighthRules {
+	if m.rules < TokenUseRules {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
 	uses, _ := op.tokenUses()
@@ -409,7 +409,7 @@ func (a *Account) hasUsedTokens() bool {
 	return slices.ContainsFunc(a.Tokens, func(t Token) bool { return t.LastUsed != 0 })
 }
 
-// hasUsedTokens reports whether a use has been recorded for any token, which only EighthRules can store.
+// hasUsedTokens reports whether a use has been recorded for any token, which only TokenUseRules can store.
 func (t *Accounts) hasUsedTokens() bool {
 	for a := range t.All() {
 		if a.hasUsedTokens() {

@@ -161,7 +161,7 @@ func (d *decoder) accounts(s *State) error {
 		if err != nil {
 			return corrupt("the account after %q is invalid: %v", last, err)
 		}
-		if a.hasUsedTokens() && s.Rules < EighthRules {
+		if a.hasUsedTokens() && s.Rules < TokenUseRules {
 			return corrupt("the account %q records the use of tokens, which its rules do not allow", a.Name)
 		}
 		table.put(a)

@@ -52,7 +52,7 @@ func (m *Machine) firstUnreadableOp(txn *Txn) (int, OpResult) {
 func (m *Machine) setACL(op *Op) OpResult {
 	n := m.tree.Get(op.Path)
 	switch {
-	case m.rules < FourthRules:
+	case m.rules < ACLRules:
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	case n == nil:
 		return refused(NoNode, op.Path, nil)

@@ -31,11 +31,11 @@ func (m *Machine) appendEvent(e Event) {
 // record does.
 const maxTold = MaxWatches
 
-// tooManyTold reports whether the current record has exceeded maxTold. From EighthRules on, the notifications that were
+// tooManyTold reports whether the current record has exceeded maxTold. From Version9Rules on, the notifications that were
 // merged count too, because a session can watch every ancestor of a znode.
 func (m *Machine) tooManyTold() bool {
 	told := len(m.record.Told)
-	if m.rules >= EighthRules {
+	if m.rules >= Version9Rules {
 		told += m.mergedTold
 	}
 	return told > maxTold
@@ -62,7 +62,7 @@ func (m *Machine) recordHistory(z Zxid) {
 		}
 	}
 	limits := m.retention
-	if m.rules >= EighthRules {
+	if m.rules >= Version9Rules {
 		limits.largeEventBytes = MaxLargeRecordBytes
 	}
 	if m.tooManyTold() || r.eventBytes() > MaxLargeRecordBytes {
@@ -71,7 +71,7 @@ func (m *Machine) recordHistory(z Zxid) {
 		slices.SortFunc(r.Told, compareTold)
 		m.history.add(r, &limits)
 	}
-	if m.rules >= SecondRules && m.history.floor > before.floor {
+	if m.rules >= SpentWatchRules && m.history.floor > before.floor {
 		m.keepSpent(&before, r)
 	}
 	if cap(r.Told) > maxRetainedTold {
@@ -107,7 +107,7 @@ func (m *Machine) fireWatches(i int, e Event) {
 			break // One-shot modes sort first.
 		}
 		t := Told{Owner: w.Owner, Event: i}
-		if m.rules >= SecondRules {
+		if m.rules >= SpentWatchRules {
 			t.Spent = spentBy(w.Mode)
 		}
 		r.Told = append(r.Told, t)

@@ -131,7 +131,7 @@ func (m *Machine) denyTreeDelete(n *Znode) (r OpResult, denied bool) {
 
 // changePolicy applies SetPolicy and RemovePolicy. No watch fires.
 func (m *Machine) changePolicy(op *Op) OpResult {
-	if m.rules < SeventhRules {
+	if m.rules < PolicyRules {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
 	nearest, covered := m.policies.Nearest(op.Path)

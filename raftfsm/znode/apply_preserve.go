@@ -16,14 +16,14 @@ const (
 )
 
 // Preserved is the metadata that a Load op copies from the source of an import. The fields are those of Stat. It
-// requires SeventhRules.
+// requires ZooKeeperRules.
 type Preserved struct {
 	Version, Aversion int64
 	Ctime, Mtime      int64
 }
 
 // LiftZxidOp returns an op that makes the state's zxid greater than z, unless it already is. It must be the only op in
-// its transaction, and requires SeventhRules.
+// its transaction, and requires ZooKeeperRules.
 func LiftZxidOp(z Zxid) Op { return Op{Kind: LiftZxid, Created: uint64(z)} }
 
 // validatePreserved checks the type of an op, and the parts that exist for compatibility with ZooKeeper.
@@ -50,7 +50,7 @@ func (op *Op) validatePreserved() error {
 
 // nextZxid returns the zxid that txn gets if it changes the state.
 func (m *Machine) nextZxid(txn *Txn) Zxid {
-	if len(txn.Ops) == 1 && txn.Ops[0].Kind == LiftZxid && m.rules >= SeventhRules {
+	if len(txn.Ops) == 1 && txn.Ops[0].Kind == LiftZxid && m.rules >= ZooKeeperRules {
 		return max(m.zxid, Zxid(txn.Ops[0].Created)) + 1
 	}
 	if m.sessions.imported != nil && len(txn.Ops) == 1 && txn.Ops[0].Kind == OpenSession {
@@ -61,7 +61,7 @@ func (m *Machine) nextZxid(txn *Txn) Zxid {
 
 // liftZxid applies a LiftZxid op, whose zxid nextZxid has already chosen.
 func (m *Machine) liftZxid(op *Op) OpResult {
-	if m.rules < SeventhRules {
+	if m.rules < ZooKeeperRules {
 		return refused(BadArguments, Root, nil) // The proposer should have checked the rules.
 	}
 	m.dirty = m.zxid <= Zxid(op.Created)

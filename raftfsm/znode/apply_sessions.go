@@ -45,7 +45,7 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	if _, taken := m.sessions.keys.Get(keyEntry{key: k}); taken {
 		return refused(BadArguments, Root, nil) // Session IDs are never reused.
 	}
-	provisional := op.Session.Login.Await && m.rules >= EighthRules
+	provisional := op.Session.Login.Await && m.rules >= SessionLoginRules
 	if m.sessions.Len() >= MaxSessions || provisional && !m.sessions.AdmitsProvisional(op.Session.Label.From) {
 		return refused(QuotaExceeded, Root, nil)
 	}
@@ -58,7 +58,7 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	t := m.mutableSessions()
 	t.evictTombstones(m.now-TombstoneTime, m.retention.tombstones)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z, Provisional: provisional}
-	if m.rules >= SixthRules { // Older snapshot formats cannot store a label.
+	if m.rules >= SessionLabelRules { // Older snapshot formats cannot store a label.
 		s.Label = op.Session.Label.clone()
 	}
 	m.recordLogin(s, op.Session.Login)

@@ -8,7 +8,7 @@ import (
 )
 
 // Author identifies the client that sent a transaction. It is recorded with each change and never affects a permission.
-// The empty Author is unknown. An Author requires SeventhRules.
+// The empty Author is unknown. An Author requires HistoryRules.
 //
 // The first byte holds the length of the address (0, 4 or 16) and the bit authorUnverified. The address and the user
 // name follow.

@@ -448,12 +448,12 @@ func (d *decoder) rules(s *State) error {
 		return d.bad
 	case rules == 0 && d.version < formatACLs:
 		return corrupt("the rules section must not name the first rules in this format")
-	case d.aclEvents && rules < uint64(FourthRules):
+	case d.aclEvents && rules < uint64(Version5Rules):
 		return corrupt("the history contains ACLs, which rules version %d does not support", rules)
 	case rules > uint64(NewestRules):
 		return fmt.Errorf("%w: rules version %d is newer than the supported version %d", ErrLaterFormat, rules, NewestRules)
-	case (rules >= uint64(SixthRules)) != (d.version >= formatLabels), (rules >= uint64(SeventhRules)) != (d.version >= formatOptional),
-		(rules >= uint64(EighthRules)) != (d.version >= formatDigest), (rules >= uint64(TypeRules)) != (d.version >= formatTypes):
+	case (rules >= uint64(Version7Rules)) != (d.version >= formatLabels), (rules >= uint64(Version8Rules)) != (d.version >= formatOptional),
+		(rules >= uint64(Version9Rules)) != (d.version >= formatDigest), (rules >= uint64(TypeRules)) != (d.version >= formatTypes):
 		return corrupt("rules version %d does not match format version %d", rules, d.version)
 	}
 	s.Rules = Rules(rules)
@@ -477,7 +477,7 @@ func (d *decoder) rules(s *State) error {
 	return d.bad
 }
 
-// outcomes reads the outcomes section, which holds the outcomes that were stored before EighthRules.
+// outcomes reads the outcomes section, which holds the outcomes that were stored before Version9Rules.
 func (d *decoder) outcomes(s *State) error {
 	if err := d.section(sectionOutcomes); err != nil {
 		return err
@@ -488,7 +488,7 @@ func (d *decoder) outcomes(s *State) error {
 // sectionClientOutcomes is the tag of clientOutcomesSection.
 const sectionClientOutcomes = 20
 
-// clientOutcomesSection stores the outcomes that were stored under EighthRules. It holds the number of clients, and then
+// clientOutcomesSection stores the outcomes that were stored under Version9Rules. It holds the number of clients, and then
 // the key and the outcomes of each, sorted by key.
 var clientOutcomesSection = optionalSection{
 	tag:     sectionClientOutcomes,
@@ -505,7 +505,7 @@ var clientOutcomesSection = optionalSection{
 }
 
 func (d *decoder) clientOutcomes(s *State) error {
-	if s.Rules < EighthRules {
+	if s.Rules < Version9Rules {
 		return corrupt("the outcomes have clients, which rules version %d does not support", s.Rules)
 	}
 	last := noClient

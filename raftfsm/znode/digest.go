@@ -23,7 +23,7 @@ const (
 //
 // The digest covers the zxid, the time, every znode (path, data, stat and ACL), live and ended sessions, their
 // watches, the settings, the quotas, the policies, the accounts, the previous versions and the stored outcomes. It excludes
-// the recent events and the outcomes from before EighthRules, which can differ between healthy members after an upgrade.
+// the recent events and the outcomes from before Version9Rules, which can differ between healthy members after an upgrade.
 //
 // Each znode and session is hashed separately and the hashes are added up, so a change costs two hashes regardless of
 // the size of the tree. State.Verify, Encode and the decoder recompute the sums from the data.
@@ -43,8 +43,8 @@ func (s *State) digestWith(versions uint64) Digest {
 }
 
 // HistoryMayDiffer reports whether healthy members can have different previous versions in this state. The program that
-// introduced SeventhRules recorded them incorrectly after it had loaded a snapshot.
-func (s *State) HistoryMayDiffer() bool { return s.Rules == SeventhRules && s.Versions.Enabled() }
+// introduced Version8Rules recorded them incorrectly after it had loaded a snapshot.
+func (s *State) HistoryMayDiffer() bool { return s.Rules == Version8Rules && s.Versions.Enabled() }
 
 // ComparableDigest returns the digest of s in the given version. ok is false if the version is unknown, or if the digest
 // could stop a member only because its history differs.

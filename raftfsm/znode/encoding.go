@@ -129,15 +129,15 @@ func (s *State) formatVersion() byte {
 	switch {
 	case s.Rules >= TypeRules:
 		return formatTypes
-	case s.Rules >= EighthRules:
+	case s.Rules >= Version9Rules:
 		return formatDigest
-	case s.Rules >= SeventhRules:
+	case s.Rules >= Version8Rules:
 		return formatOptional
-	case s.Rules >= SixthRules:
+	case s.Rules >= Version7Rules:
 		return formatLabels
-	case s.Rules >= FourthRules || s.Tree.Guarded():
+	case s.Rules >= Version5Rules || s.Tree.Guarded():
 		return formatACLs
-	case s.Rules > FirstRules:
+	case s.Rules > Version2Rules:
 		return formatRules
 	case s.History.restored > 0:
 		return formatRestored

@@ -17,7 +17,7 @@ const (
 	MaxHistoryBytes = 16 << 20
 	// MaxHistoryRecords limits the number of records.
 	MaxHistoryRecords = 100_000
-	// MaxLargeRecordBytes is a separate budget, from EighthRules on, for the chunks of more than largeChunkBytes. The
+	// MaxLargeRecordBytes is a separate budget, from Version9Rules on, for the chunks of more than largeChunkBytes. The
 	// record of a huge transaction, such as the end of a session with 200,000 ephemeral znodes, would otherwise evict all
 	// others and then itself, and every client with a watch would lose its place.
 	MaxLargeRecordBytes = 128 << 20

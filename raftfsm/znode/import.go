@@ -36,7 +36,7 @@ func (s *State) Importable() error {
 }
 
 // Import replaces the machine's tree and sessions with those of a ZooKeeper server in one transaction, and returns the
-// sessions that this ended and opened. s must be Importable, and EighthRules must be in force.
+// sessions that this ended and opened. s must be Importable, and Version9Rules must be in force.
 //
 // It differs from Restore in that the sessions of s stay alive and every znode keeps its stat. The quotas of s are added
 // to the machine's, whose policies and accounts stay.
@@ -126,7 +126,7 @@ func NewImportBuilder(zxid Zxid, timeouts map[uint64]int64, now int64) (*ImportB
 		return nil, fmt.Errorf("there are %d sessions; the limit is %d", len(timeouts), MaxSessions)
 	}
 	ids := slices.Sorted(maps.Keys(timeouts))
-	s := &State{Zxid: max(zxid, Zxid(len(ids))+1), Rules: EighthRules, Tree: emptyTree(), Sessions: newSessions()}
+	s := &State{Zxid: max(zxid, Zxid(len(ids))+1), Rules: Version9Rules, Tree: emptyTree(), Sessions: newSessions()}
 	s.History.resetTo(s.Zxid)
 	s.Sessions.setImported(newImportedSessions(zxid, 1, ids))
 	for i, id := range ids {

@@ -59,7 +59,7 @@ const (
 	MaxReadBytes      = 4 << 20
 	MaxLargeReadBytes = MaxReadBytes + MaxDataBytes
 	// MaxACLChangeBytes limits the data of the znodes whose ACL one transaction sets, because each change stores a
-	// previous version with all of the data. No transaction before EighthRules can exceed it.
+	// previous version with all of the data. No transaction before LargeTxnRules can exceed it.
 	MaxACLChangeBytes = LegacyTxnOps * LegacyDataBytes
 	// MaxKeptReadBytes replaces MaxReadBytes for a transaction with an idempotency key, whose results are stored.
 	MaxKeptReadBytes = 64 << 10
@@ -75,7 +75,7 @@ const (
 	OutcomeTime = 10 * 60 * 1000
 )
 
-// The limits before EighthRules. A member that does not know those rules cannot decode a transaction that exceeds them.
+// The limits before LargeTxnRules. A member that does not know those rules cannot decode a transaction that exceeds them.
 const (
 	LegacyPathBytes         = 4096
 	LegacyDataBytes         = 1 << 20
@@ -86,7 +86,7 @@ const (
 
 // SessionEphemerals returns the limit on the ephemeral znodes of one session under these rules.
 func (r Rules) SessionEphemerals() int {
-	if r < EighthRules {
+	if r < LargeTxnRules {
 		return LegacySessionEphemerals
 	}
 	return MaxSessionEphemerals
@@ -161,7 +161,7 @@ func (s *TxnSize) Add(op *Op) {
 	s.largeOp = s.largeOp || path > LegacyPathBytes || len(op.Data) > LegacyDataBytes || op.ACL.ExceedsLegacyLimits()
 }
 
-// ExceedsLegacyLimits reports whether the transaction must not be proposed before EighthRules because of its size.
+// ExceedsLegacyLimits reports whether the transaction must not be proposed before LargeTxnRules because of its size.
 func (s *TxnSize) ExceedsLegacyLimits() bool {
 	return s.largeOp || s.Ops > LegacyTxnOps || s.Bytes > LegacyTxnBytes
 }
@@ -192,7 +192,7 @@ func (l TxnLimits) Check(s *TxnSize) error {
 }
 
 // exceedsLegacyLimits reports whether the tree, the watches, the quotas or the policies hold a path, a value or an ACL
-// that only EighthRules allow. It visits every znode.
+// that only LargeTxnRules allow. It visits every znode.
 func (s *State) exceedsLegacyLimits() bool {
 	long := func(p Path) bool { return len(p.String()) > LegacyPathBytes }
 	for n := range s.Tree.scan() {

@@ -11,7 +11,7 @@ import (
 
 // Lineage is a random number that tells the backups of one cluster from those of any other. The cluster ID cannot do
 // that, because a cluster that is rebuilt from the same member list gets the same ID. A restore does not change the
-// lineage. The zero value means that it is unknown, as it is before EighthRules.
+// lineage. The zero value means that it is unknown, as it is before Version9Rules.
 type Lineage uint64
 
 // String returns the lineage as 16 hexadecimal digits, or "" if it is unknown.
@@ -44,10 +44,10 @@ func (l Lineage) hash() uint64 {
 	return h.sum()
 }
 
-// SetLineage gives the state its lineage, unless it has one or the rules are older than EighthRules. It does not use a
+// SetLineage gives the state its lineage, unless it has one or the rules are older than Version9Rules. It does not use a
 // zxid.
 func (m *Machine) SetLineage(l Lineage) {
-	if m.lineage == 0 && m.rules >= EighthRules {
+	if m.lineage == 0 && m.rules >= Version9Rules {
 		m.lineage = l
 	}
 }

@@ -87,7 +87,7 @@ type State struct {
 	// Rules are the rules for the next transaction. They change at the same log position on every member, without using
 	// a zxid.
 	Rules Rules
-	// Lineage identifies the cluster in its backups. It is set together with EighthRules.
+	// Lineage identifies the cluster in its backups. It is set together with Version9Rules.
 	Lineage Lineage
 	// Settings change in the same way as the rules.
 	Settings Settings

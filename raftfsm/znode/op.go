@@ -56,7 +56,7 @@ const (
 	// Heard discards the spent watches that the transaction's session has acknowledged. It must be the only op in its
 	// transaction.
 	Heard
-	// SetACL replaces the ACL of an existing znode. This op, like any op with an ACL, requires FourthRules.
+	// SetACL replaces the ACL of an existing znode. This op, like any op with an ACL, requires ACLRules.
 	SetACL
 	// SetQuota sets or removes the quota of a subtree. It must be the only op in its transaction.
 	SetQuota
@@ -74,7 +74,7 @@ const (
 	ChangeAccount
 	// RecordTokenUse notes when tokens were last used. It must be the only op in its transaction. See RecordTokenUseOp.
 	RecordTokenUse
-	// SetLogin records the login of the transaction's session. It requires EighthRules. See SetLoginOp.
+	// SetLogin records the login of the transaction's session. It requires SessionLoginRules. See SetLoginOp.
 	SetLogin
 	// CheckDocument changes nothing, but rejects the transaction unless a subtree has a DocumentTag. See CheckDocumentOp.
 	CheckDocument
@@ -110,22 +110,22 @@ var opTable = [kinds]struct {
 	since  Rules
 	traits opTraits
 }{
-	Create:         {"create", FirstRules, writesZnode | takesParents},
-	Put:            {"put", FirstRules, writesZnode | takesParents},
-	Set:            {"set", FirstRules, growsState | takesData | takesIf},
-	Delete:         {"delete", FirstRules, takesIf | takesRecursive},
-	Check:          {"check", FirstRules, takesIf},
-	OpenSession:    {"open_session", FirstRules, managesSession | growsState | takesLogin},
-	CloseSession:   {"close_session", FirstRules, managesSession},
-	AddWatch:       {"add_watch", FirstRules, managesSession | needsSession | repeatable | growsState},
-	RemoveWatch:    {"remove_watch", FirstRules, managesSession | needsSession | repeatable},
-	CheckSession:   {"check_session", FirstRules, takesSession},
-	Get:            {"get", FirstRules, returnsRead},
-	Children:       {"children", FirstRules, returnsRead},
-	Exists:         {"exists", FirstRules, returnsRead},
-	Load:           {"load", FirstRules, writesZnode},
-	Raise:          {"raise", FirstRules, takesCreated},
-	Reap:           {"reap", FirstRules, repeatable | takesIf},
+	Create:         {"create", Version2Rules, writesZnode | takesParents},
+	Put:            {"put", Version2Rules, writesZnode | takesParents},
+	Set:            {"set", Version2Rules, growsState | takesData | takesIf},
+	Delete:         {"delete", Version2Rules, takesIf | takesRecursive},
+	Check:          {"check", Version2Rules, takesIf},
+	OpenSession:    {"open_session", Version2Rules, managesSession | growsState | takesLogin},
+	CloseSession:   {"close_session", Version2Rules, managesSession},
+	AddWatch:       {"add_watch", Version2Rules, managesSession | needsSession | repeatable | growsState},
+	RemoveWatch:    {"remove_watch", Version2Rules, managesSession | needsSession | repeatable},
+	CheckSession:   {"check_session", Version2Rules, takesSession},
+	Get:            {"get", Version2Rules, returnsRead},
+	Children:       {"children", Version2Rules, returnsRead},
+	Exists:         {"exists", Version2Rules, returnsRead},
+	Load:           {"load", Version2Rules, writesZnode},
+	Raise:          {"raise", Version2Rules, takesCreated},
+	Reap:           {"reap", Version2Rules, repeatable | takesIf},
 	Heard:          {"heard", SpentWatchRules, managesSession | needsSession | repeatable},
 	SetACL:         {"set_acl", ACLRules, growsState | takesACL | takesIf},
 	SetQuota:       {"set_quota", QuotaRules, exclusive | takesData},
@@ -159,7 +159,7 @@ type Tag struct {
 	Czxid   Zxid
 }
 
-// AnyVersion is the Version of a Tag that compares only the czxid. It requires SecondRules, because older members treat
+// AnyVersion is the Version of a Tag that compares only the czxid. It requires AnyVersionRules, because older members treat
 // it as a version that no znode has.
 const AnyVersion = -1
 
@@ -185,9 +185,9 @@ type Op struct {
 	// Replace makes Load overwrite an existing znode.
 	Replace bool
 	// WithACL makes Load import the ACL too. If it is false, ACL must be open and an existing znode keeps its ACL. It
-	// requires FifthRules.
+	// requires ACLImportRules.
 	WithACL bool
-	// Null makes the data null, which ZooKeeper distinguishes from empty. Data must be empty. It requires SeventhRules.
+	// Null makes the data null, which ZooKeeper distinguishes from empty. Data must be empty. It requires ZooKeeperRules.
 	Null bool
 	// Type is the type of the data. With NoType, Set and Put keep the znode's type, and Load removes it.
 	Type Type
@@ -214,7 +214,7 @@ func PutOp(p Path, data string) Op { return Op{Kind: Put, Path: p, Data: data} }
 
 // QueueOp returns an op that adds the transaction's session to the queue under the parent of p. The queue entry is an
 // ephemeral sequential znode with the prefix p. If the session already has such an entry, the op only updates its data,
-// so it is safe to repeat. A missing parent is created as a container. The op requires ThirdRules.
+// so it is safe to repeat. A missing parent is created as a container. The op requires LockRules.
 func QueueOp(p Prefix, data string) Op {
 	return Op{Kind: Put, Mode: EphemeralSequential, Path: Path(p), Data: data, Parents: true}
 }

@@ -216,7 +216,7 @@ type outcomePos struct {
 }
 
 // digestSum returns the queue's contribution to the digest. Multiplying by the key, which is odd, ties the outcomes to
-// their client. The key noClient is 0, which leaves out the outcomes that were stored before EighthRules.
+// their client. The key noClient is 0, which leaves out the outcomes that were stored before Version9Rules.
 func (q *outcomeQueue) digestSum() uint64 { return q.sum * uint64(q.client) }
 
 // weight measures the larger of the queue's shares of MaxOutcomes and of MaxOutcomeBytes.

@@ -57,7 +57,7 @@ func (f formerPolicy) rank() Zxid {
 }
 
 // formerPolicies is an immutable record of the changes of policies since previous versions began to be kept. It keeps
-// an old value closed to the callers that a later policy admits. A nil *formerPolicies is empty. It requires EighthRules.
+// an old value closed to the callers that a later policy admits. A nil *formerPolicies is empty. It requires Version9Rules.
 type formerPolicies struct {
 	entries []formerPolicy // sorted by compareFormer
 	newest  Zxid           // the zxid of the last change
@@ -155,7 +155,7 @@ func (t *formerPolicies) heaviestSubtree() (top Path, within []formerPolicy) {
 
 // recordPolicyChange notes what is attached to p, before the current transaction changes it.
 func (m *Machine) recordPolicyChange(p Path) {
-	if m.rules < EighthRules || !m.versions.Enabled() {
+	if m.rules < Version9Rules || !m.versions.Enabled() {
 		return
 	}
 	f := formerPolicy{path: Path{strings.Clone(p.s)}, until: m.zxid + 1} // The path may share memory with a log entry.
@@ -246,7 +246,7 @@ func (d *decoder) formerPolicies(s *State) error {
 		}
 		entries = append(entries, f)
 	}
-	if s.Rules < EighthRules || !s.Versions.Enabled() {
+	if s.Rules < Version9Rules || !s.Versions.Enabled() {
 		return corrupt("the state has former policies, but cannot keep any")
 	}
 	s.Versions.policies = newFormerPolicies(entries)

@@ -20,7 +20,7 @@ const (
 	FreeMetadataBytes = 256
 )
 
-// Usage measures a subtree as ZooKeeper does, except that from EighthRules on, long paths and ACLs count as data.
+// Usage measures a subtree as ZooKeeper does, except that from Version9Rules on, long paths and ACLs count as data.
 // Otherwise a subtree within its quota could hold twelve kilobytes for each znode.
 type Usage struct {
 	Count int64 // znodes, including the root of the subtree
@@ -169,7 +169,7 @@ func (n *Znode) usage(rules Rules) Usage {
 		return Usage{}
 	}
 	bytes := len(n.Data())
-	if rules >= EighthRules {
+	if rules >= Version9Rules {
 		bytes += max(int(n.pathLen)-FreeMetadataBytes, 0) + max(len(n.acl.Encoded())-FreeMetadataBytes, 0)
 	}
 	return Usage{1, int64(bytes)}
@@ -214,7 +214,7 @@ func decodeQuotaLimits(data string) (QuotaLimits, error) {
 // sectionQuotas is the tag of quotasSection, and the prefix of the hash of a quota.
 const sectionQuotas = 9
 
-// quotasSection stores the paths and limits of the quotas, and from EighthRules on their overage. The decoder recounts their usage.
+// quotasSection stores the paths and limits of the quotas, and from Version9Rules on their overage. The decoder recounts their usage.
 var quotasSection = optionalSection{
 	tag:     sectionQuotas,
 	present: func(s *State) bool { return s.Quotas.Len() > 0 },
@@ -222,7 +222,7 @@ var quotasSection = optionalSection{
 		e.num(uint64(s.Quotas.Len()))
 		for q := range s.Quotas.All() {
 			e.write(appendString(appendString(e.buf[:0], q.Path.String()), string(q.QuotaLimits.append(nil))))
-			if s.Rules >= EighthRules {
+			if s.Rules >= Version9Rules {
 				e.write(appendNums(e.buf[:0], uint64(q.overage.Count), uint64(q.overage.Bytes)))
 			}
 		}
@@ -249,7 +249,7 @@ func (d *decoder) quotas(s *State) error {
 			return corrupt("the quota of %s is invalid: %v", p, err)
 		}
 		q := Quota{Path: p, QuotaLimits: limits, Used: s.Tree.usage(p, s.Rules)}
-		if s.Rules >= EighthRules {
+		if s.Rules >= Version9Rules {
 			most := q.excess()
 			q.overage = Usage{int64(d.count(uint64(most.Count))), int64(d.count(uint64(most.Bytes)))}
 		}
@@ -288,7 +288,7 @@ func (m *Machine) setQuota(op *Op) OpResult {
 func (m *Machine) changeQuota(op *Op) OpResult {
 	q, exists := m.quotas.Get(op.Path)
 	switch {
-	case m.rules < SeventhRules:
+	case m.rules < QuotaRules:
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	case op.Data == "" && !exists:
 		return refused(NoNode, op.Path, nil)
@@ -406,13 +406,13 @@ func (m *Machine) chargeQuotas() (rejectedBy Path, ok bool) {
 // none or replace is true; then it takes those of the backup.
 func (m *Machine) restoreQuotas(backup *State, replace bool) {
 	from := &m.quotas
-	if m.rules >= SeventhRules && (replace || m.quotas.Len() == 0) {
+	if m.rules >= QuotaRules && (replace || m.quotas.Len() == 0) {
 		from = &backup.Quotas
 	}
 	m.quotas = from.recounted(m.tree, m.rules)
 }
 
-// From EighthRules on, a hard quota has a reserve above each of its limits that only locks and the claims of queue items
+// From Version9Rules on, a hard quota has a reserve above each of its limits that only locks and the claims of queue items
 // may use. Without it, a queue that has filled its quota could never be drained, because a claim is a new znode.
 const (
 	// MinQuotaReserveCount and MinQuotaReserveBytes are the smallest reserves of a quota.
@@ -451,7 +451,7 @@ func (q *Quota) excess() (u Usage) {
 
 func (q *Quota) resetOverage(rules Rules) {
 	q.overage = Usage{}
-	if rules >= EighthRules {
+	if rules >= Version9Rules {
 		q.overage = q.excess()
 	}
 }
@@ -484,7 +484,7 @@ func (m *Machine) quotaAdmits(q *Quota, delta Usage) bool {
 // The shares differ so that leaked ephemeral znodes and the parents that they leave behind cannot prevent claims, and
 // claims cannot prevent locks.
 func (m *Machine) quotaShare(root Path, measure func(Usage) int64) reserveShare {
-	if m.rules < EighthRules {
+	if m.rules < Version9Rules {
 		return noReserve
 	}
 	share, ephemerals, parents := modestSessionShare, false, false

@@ -27,7 +27,7 @@ func (s *State) Restorable() error {
 // Restore replaces the machine's tree with the tree of the backup s in one transaction, and returns the sessions that
 // this ended. s must be Restorable.
 //
-// The new zxid exceeds the machine's and the backup's, and under EighthRules also the backup's ZxidBound. The new time is
+// The new zxid exceeds the machine's and the backup's, and under Version9Rules also the backup's ZxidBound. The new time is
 // the later of the two, but under TimeCorrectionRules a backup from the future is set back to the machine's time.
 // All sessions end, together with their ephemeral znodes and watches. The backup's sessions leave no trace, and
 // the machine's sessions are recorded as killed. The history, the previous versions and the stored outcomes are
@@ -41,7 +41,7 @@ func (m *Machine) Restore(s *State) (ended []*Session) { return m.restore(s, fal
 func (m *Machine) restore(s *State, withAccess bool) (ended []*Session) {
 	ownTime := m.now
 	z, now := max(m.zxid, s.Zxid)+1, max(m.now, s.Time)
-	if m.rules >= EighthRules {
+	if m.rules >= Version9Rules {
 		z = max(z, s.ZxidBound(now)+1)
 	}
 	tree := s.Tree.withoutTrails()
@@ -352,7 +352,7 @@ func (s *State) Lift(z Zxid) *State {
 	lifted := *s
 	lifted.Zxid = z
 	lifted.History.resetTo(z)
-	if s.Rules >= SecondRules { // The sessions survive, so retain the watches that were spent in the discarded history.
+	if s.Rules >= SpentWatchRules { // The sessions survive, so retain the watches that were spent in the discarded history.
 		m := FromState(&lifted)
 		m.keepSpent(&s.History, &Record{Zxid: z})
 		lifted.Sessions = m.State().Sessions
@@ -360,18 +360,18 @@ func (s *State) Lift(z Zxid) *State {
 	return &lifted
 }
 
-// Plain returns a copy of s reduced to the parts that Restore needs: it has no history and uses FirstRules. Members
-// that only know FirstRules can decode it, unless the tree has ACLs, null data or types, or s has any accessParts.
+// Plain returns a copy of s reduced to the parts that Restore needs: it has no history and uses Version2Rules. Members
+// that only know Version2Rules can decode it, unless the tree has ACLs, null data or types, or s has any accessParts.
 func (s *State) Plain() *State {
 	plain := *s
 	plain.forgetImport()
-	plain.Rules = FirstRules
+	plain.Rules = Version2Rules
 	plain.Settings, plain.overage, plain.Outcomes = Settings{}, 0, Outcomes{}
 	if s.Tree.HasNullData() || s.Tree.namesUsers() || len(s.AccessParts()) > 0 {
-		plain.Rules = SeventhRules // No older format can store these.
+		plain.Rules = Version8Rules // No older format can store these.
 	}
 	if s.namesExternal() || s.Accounts.hasUsedTokens() || s.exceedsLegacyLimits() {
-		plain.Rules = EighthRules
+		plain.Rules = Version9Rules
 	}
 	if s.Tree.HasTypes() {
 		plain.Rules = TypeRules

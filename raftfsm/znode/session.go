@@ -160,7 +160,7 @@ func RemoveWatchOp(p Path, m WatchMode) Op {
 func HeardOp(upTo Zxid) Op { return Op{Kind: Heard, Session: &SessionOp{Used: upTo}} }
 
 // Label helps operators identify a session. It has no effect on behavior, and either field may be empty. Labels require
-// SixthRules.
+// SessionLabelRules.
 type Label struct {
 	Name string // chosen by the client; need not be unique
 	From string // IP address from which the session was opened, without a zone
@@ -191,7 +191,7 @@ func (l Label) clone() Label { return Label{strings.Clone(l.Name), strings.Clone
 // Generation numbers the successive connections of a session. A protocol that ties a session to one connection puts the
 // connection's generation into each transaction. Once a newer connection has taken the session over, the transactions
 // of the older one are rejected, even if they were proposed earlier. The zero value disables that check. Generations
-// require SeventhRules.
+// require ZooKeeperRules.
 type Generation uint64
 
 // FirstGeneration is the generation of a session that has never been taken over.
@@ -211,7 +211,7 @@ func TakeOverOp(timeout int64) Op { return Op{Kind: TakeOver, Session: &SessionO
 
 // takeOver applies a TakeOver op. The updated session is stored by markSessionUsed and returned in Result.Session.
 func (m *Machine) takeOver(op *Op) OpResult {
-	if m.rules < SeventhRules {
+	if m.rules < ZooKeeperRules {
 		return refused(BadArguments, Root, nil) // The proposer should have checked the rules.
 	}
 	if !m.loginWithinShare(op.Session.Login) {

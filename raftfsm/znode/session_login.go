@@ -38,7 +38,7 @@ const (
 	userSources
 )
 
-// SessionUser is the verified user of a session. The zero value means that there is none. It requires EighthRules.
+// SessionUser is the verified user of a session. The zero value means that there is none. It requires SessionLoginRules.
 type SessionUser struct {
 	Name   string
 	Source UserSource
@@ -78,7 +78,7 @@ func (u SessionUser) validate() error {
 }
 
 // Login describes the connection of a session to OpenSession, TakeOver and SetLogin. Any but the zero value requires
-// EighthRules.
+// SessionLoginRules.
 type Login struct {
 	// User is the verified user of the connection, if it has one.
 	User SessionUser
@@ -131,7 +131,7 @@ func (m *Machine) takeoverIsOverdue(txn *Txn) bool {
 
 // recordLogin applies l to s, which must not be shared yet.
 func (m *Machine) recordLogin(s *Session, l Login) {
-	if m.rules < EighthRules { // The proposer should have checked the rules.
+	if m.rules < SessionLoginRules { // The proposer should have checked the rules.
 		return
 	}
 	if l.User.Replaces(s.User) {
@@ -151,7 +151,7 @@ func (m *Machine) recordLogin(s *Session, l Login) {
 
 // setLogin applies a SetLogin op. The updated session is stored by markSessionUsed and returned in Result.Session.
 func (m *Machine) setLogin(op *Op) OpResult {
-	if m.rules < EighthRules {
+	if m.rules < SessionLoginRules {
 		return refused(BadArguments, Root, nil) // The proposer should have checked the rules.
 	}
 	if !m.loginWithinShare(op.Session.Login) {
@@ -209,7 +209,7 @@ func (s *Session) loginFlags() uint64 {
 // omitted if State.Plain has lowered the rules, since a restore ends all sessions.
 var loginsSection = optionalSection{
 	tag:     17,
-	present: func(s *State) bool { return s.Rules >= EighthRules && s.Sessions.numWithLogin() > 0 },
+	present: func(s *State) bool { return s.Rules >= SessionLoginRules && s.Sessions.numWithLogin() > 0 },
 	encode: func(e *encoder, s *State) {
 		e.num(uint64(s.Sessions.numWithLogin()))
 		for n := range s.Sessions.All(0) {
@@ -240,7 +240,7 @@ func (d *decoder) logins(s *State) error {
 			return err
 		}
 		found := s.Sessions.Get(owner)
-		if found == nil || owner <= last || s.Rules < EighthRules {
+		if found == nil || owner <= last || s.Rules < SessionLoginRules {
 			return corrupt("the login of session %s is unexpected", owner)
 		}
 		session := *found

@@ -7,7 +7,7 @@ const MaxSettingBytes = 1 << 50
 
 // Settings are the limits that the leader derives from the configuration of all members. Apply reads only these, so
 // members that are configured differently still compute the same results. Like the rules, they change at the same log
-// position on every member without using a zxid. They require SeventhRules.
+// position on every member without using a zxid. They require Version8Rules.
 type Settings struct {
 	// QuotaBytes limits the size of the state (see State.Size). 0 means that there is no limit yet.
 	QuotaBytes int64
@@ -29,14 +29,14 @@ func (s Settings) Validate() error {
 	return nil
 }
 
-// SetSettings switches to s for the following transactions. It does nothing before SeventhRules, whose state format is
+// SetSettings switches to s for the following transactions. It does nothing before Version8Rules, whose state format is
 // the first that can store settings.
 func (m *Machine) SetSettings(s Settings) {
 	if m.rules < SurplusBudgetRules {
 		s.SurplusBytes = 0
 	}
 	s.AwaitData = (s.AwaitData || m.settings.AwaitData) && m.rules >= AwaitDataRules && !hasData(m.tree, &m.history)
-	if m.rules < SeventhRules || s == m.settings {
+	if m.rules < Version8Rules || s == m.settings {
 		return
 	}
 	quotaChanged := s.QuotaBytes != m.settings.QuotaBytes

@@ -2,7 +2,7 @@ package znode
 
 import "github.com/cespare/xxhash/v2"
 
-// From EighthRules on, the tables that every team can add to are shared, so that no team can use one up for the others or
+// From Version9Rules on, the tables that every team can add to are shared, so that no team can use one up for the others or
 // for the superuser. Only growth is judged, so a table that was already fuller when the rules changed stays as it is.
 const (
 	// superuserDivisor is the ratio of the limits on policies and tokens to their part that only the superuser may fill.
@@ -41,7 +41,7 @@ func leavesSuperuserPart(used, limit int) bool { return used <= limit-limit/supe
 // quota, which only the superuser can set.
 func (m *Machine) policiesWithinShare(changed *Policies, p Path) bool {
 	grows := changed.Len() > m.policies.Len() || changed.Bytes() > m.policies.Bytes()
-	if m.rules < EighthRules || m.caller.Super() || !grows {
+	if m.rules < Version9Rules || m.caller.Super() || !grows {
 		return true
 	}
 	if !leavesSuperuserPart(changed.Len(), MaxPolicies) || !leavesSuperuserPart(changed.Bytes(), MaxPolicyBytes) {
@@ -79,7 +79,7 @@ func (qs *Quotas) nearestHard(p Path) (root Path, ok bool) {
 
 // tokensWithinShare reports whether the caller may turn the table of accounts into changed, in which it has the account a.
 func (m *Machine) tokensWithinShare(changed *Accounts, a *Account) bool {
-	if m.rules < EighthRules || m.caller.Super() || changed.byToken.Len() <= m.accounts.byToken.Len() {
+	if m.rules < Version9Rules || m.caller.Super() || changed.byToken.Len() <= m.accounts.byToken.Len() {
 		return true
 	}
 	used, pool := changed.byToken.Len(), sharedPool{size: tokenPool, factor: 1, modest: modestTokens}
@@ -90,7 +90,7 @@ func (m *Machine) tokensWithinShare(changed *Accounts, a *Account) bool {
 // user name, or of the address of a client that has none. Clients of which neither is known share one key.
 type clientKey uint64
 
-// noClient is the key of everything that was stored before EighthRules.
+// noClient is the key of everything that was stored before Version9Rules.
 const noClient clientKey = 0
 
 func userKey(name string) clientKey { return clientKey(xxhash.Sum64String(name)<<2 | 1) }
@@ -101,7 +101,7 @@ func addressKey(address string) clientKey { return clientKey(xxhash.Sum64String(
 // author, but adds the caller's identities if an ACL or a policy requires them.
 func (m *Machine) clientOf(txn *Txn) clientKey {
 	switch author := txn.Author; {
-	case m.rules < EighthRules:
+	case m.rules < Version9Rules:
 		return noClient
 	case author.User() != "" && !author.Unverified():
 		return userKey(author.User())
@@ -114,7 +114,7 @@ func (m *Machine) clientOf(txn *Txn) clientKey {
 }
 
 // Sessions and watches belong to no subtree, so no quota limits them, although they count towards the size of the state.
-// A cluster that has a hard quota therefore shares them among its clients, from EighthRules on. Without a hard quota, any
+// A cluster that has a hard quota therefore shares them among its clients, from Version9Rules on. Without a hard quota, any
 // client can fill the state with znodes, and a limit on its sessions would protect no one.
 const (
 	// sessionPoolDivisor is the ratio of the size limit to the bytes of sessions and watches that all clients share.
@@ -220,7 +220,7 @@ func (h *holdings) update(old, s *Session) {
 
 // sessionsWithinShare reports whether the client of s may hold one more session or watch.
 func (m *Machine) sessionsWithinShare(s *Session, more holding) bool {
-	if m.rules < EighthRules || m.quotas.hard == 0 {
+	if m.rules < Version9Rules || m.quotas.hard == 0 {
 		return true
 	}
 	used := holding{int64(m.sessions.Len()), int64(m.sessions.numCounted()), m.sessions.size}.plus(more)

@@ -189,7 +189,7 @@ func (m *Machine) txnShare() reserveShare {
 			share, ephemerals = min(share, m.sessionShare(n.Owner())), true
 		case c.old != nil || n.Data() != "":
 			return noReserve
-		case n.isClaim() && m.rules >= EighthRules: // Without its claims, a queue that has filled the state cannot be drained.
+		case n.isClaim() && m.rules >= Version9Rules: // Without its claims, a queue that has filled the state cannot be drained.
 			share = min(share, largeSessionShare)
 		case n.Mode() != Container:
 			parents = true

@@ -4,7 +4,7 @@ import "holt/raftfsm/acl"
 
 // EraseHistoryOp returns an op that erases the data of the previous versions of p and, if recursive is set, of its
 // descendants, whether they exist or were deleted. OpResult.Deleted is the number of values erased. The op must be alone
-// in its transaction, and requires SeventhRules.
+// in its transaction, and requires HistoryRules.
 func EraseHistoryOp(p Path, recursive bool) Op {
 	return Op{Kind: EraseHistory, Path: p, Recursive: recursive}
 }
@@ -12,7 +12,7 @@ func EraseHistoryOp(p Path, recursive bool) Op {
 // eraseHistory checks an EraseHistoryOp and selects its znodes, which recordVersions then changes. The caller needs the
 // admin permission on the op's path and on each of those znodes. For a deleted znode, its last ACL decides.
 func (m *Machine) eraseHistory(op *Op) (result OpResult) {
-	if m.rules < SeventhRules {
+	if m.rules < HistoryRules {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
 	top := m.versions.latest(m.tree, op.Path)

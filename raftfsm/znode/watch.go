@@ -112,7 +112,7 @@ type Event struct {
 }
 
 // Told is a notification: the event at index Event fired a watch of the session Owner. Spent holds the one-shot watches
-// that this removed; under FirstRules it is always 0.
+// that this removed; under Version2Rules it is always 0.
 type Told struct {
 	Owner Owner
 	Event int
@@ -299,7 +299,7 @@ func lessSpent(a, b SpentWatch) bool {
 
 // SpentSince returns the last event that fired each of the session's one-shot watches after the given zxid, oldest
 // first. It serves clients whose position is too old to replay every transaction. whole is false if some spent watches
-// could not be retained. Under FirstRules spent watches are not recorded.
+// could not be retained. Under Version2Rules spent watches are not recorded.
 func (s *State) SpentSince(o Owner, after Zxid) (events []Event, whole bool) {
 	last := make(map[Watch]SpentWatch)
 	whole = true

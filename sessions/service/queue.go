@@ -337,7 +337,7 @@ func (s *Service) readClaim(ctx context.Context, c *Caller, ref ClaimRef) (View,
 	}
 	v, err := s.CatchUp(ctx, c, ref.Token)
 	if err == nil {
-		err = s.RequireRules("a fencing token", znode.SecondRules)
+		err = s.RequireRules("a fencing token", znode.AnyVersionRules)
 	}
 	if err != nil {
 		return v, nil, err

@@ -46,7 +46,7 @@ func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repe
 		}
 	}
 	c.setAuthor(state, txns)
-	if state.Guarded() || !repeatable && state.Rules >= znode.FourthRules {
+	if state.Guarded() || !repeatable && state.Rules >= znode.ACLRules {
 		for i := range txns {
 			txns[i].Who = c.Identity.Who()
 		}
@@ -130,12 +130,12 @@ func (s *Service) CheckTxnSize(size *znode.TxnSize, keyed bool) error {
 const largeWrite = "a write with more than 1,024 ops, 4 MiB in total, 1 MiB in a znode, 4,096 bytes in a path, or 64 entries or 8 KiB in an ACL"
 
 // setAuthor names the caller as the author of its transactions. The state needs the author for the previous versions of
-// znodes, and to charge a stored outcome to its client. Both imply SeventhRules, so an author never reaches a member that
+// znodes, and to charge a stored outcome to its client. Both imply HistoryRules, so an author never reaches a member that
 // cannot decode it.
 func (c *Caller) setAuthor(state *znode.State, txns []znode.Txn) {
 	var author znode.Author
 	for i := range txns {
-		storesOutcome := txns[i].Once != nil && state.Rules >= znode.EighthRules
+		storesOutcome := txns[i].Once != nil && state.Rules >= znode.Version9Rules
 		storesVersion := state.Versions.Enabled() && slices.ContainsFunc(txns[i].Ops, mayChangePersistentZnodes)
 		if !storesOutcome && !storesVersion {
 			continue

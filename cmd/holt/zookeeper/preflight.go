@@ -97,7 +97,7 @@ func (p *Preflight) checkServers() {
 
 // CheckCluster adds the findings that depend on the cluster that will receive the import. Unless limits is nil, it calls CheckPort.
 func (p *Preflight) CheckCluster(cluster *wire.Cluster, limits *wire.Limits) {
-	switch needed := int(command.VersionOf(znode.EighthRules)); {
+	switch needed := int(command.VersionOf(znode.Version9Rules)); {
 	case cluster.ClusterVersion == 0:
 		p.Add(Blocker, "member %s has not caught up, so the cluster's version is unknown; wait until 'holt status' succeeds", cluster.Name)
 	case cluster.ClusterVersion < needed:

@@ -157,7 +157,7 @@ func (c *conn) connect(r *connectRequest) error {
 // awaitLastZxid keeps a client from reading an older state than it has seen on another member.
 func (c *conn) awaitLastZxid(z znode.Zxid) error {
 	svc := c.server.service
-	if err := svc.RequireRules("the ZooKeeper protocol", znode.SeventhRules); err != nil {
+	if err := svc.RequireRules("the ZooKeeper protocol", znode.ZooKeeperRules); err != nil {
 		return err
 	}
 	if err := svc.RequireData(&c.caller); err != nil {

@@ -50,7 +50,7 @@ func (c *conn) addLogin(scheme, credentials string, null bool) error {
 // other members would not grant access to the ACLs that name them.
 func (c *conn) addDigestLogin(credentials string) error {
 	svc := c.server.service
-	if svc.RequireRules("an unusual digest login", znode.EighthRules) == nil {
+	if svc.RequireRules("an unusual digest login", znode.Version9Rules) == nil {
 		return svc.Logins().ZooKeeperDigest(c.ctx, &c.caller.Identity, credentials, c.caller.Address)
 	}
 	user, password, _ := strings.Cut(credentials, ":")
