@@ -43,74 +43,74 @@ func accountServer(t *testing.T, changes ...func(*login.Config)) (*apitest.Node,
 	}
 }
 
-func TestWhichPasswordIsTheNewOne(t *testing.T) {
+func TestUserSubcommandsDistinguishTheNewPasswordFromTheLogin(t *testing.T) {
 	_, file := accountServer(t)
 	root := file("root")
 	hasPassword := func(password string) {
 		t.Helper()
-		ends(t, cli.ExitDone, "", "token", "ls", "--user", "ann", "--password-file", file(password))
+		mustExit(t, cli.ExitDone, "", "token", "ls", "--user", "ann", "--password-file", file(password))
 	}
-	ends(t, cli.ExitDone, "typed\n", "user", "add", "ann", "--user", "root", "--password-file", root)
+	mustExit(t, cli.ExitDone, "typed\n", "user", "add", "ann", "--user", "root", "--password-file", root)
 	hasPassword("typed")
-	ends(t, cli.ExitDone, "", "user", "add", "ann", "--user", "root", "--password-file", root, "--new-password-file", file("named"))
+	mustExit(t, cli.ExitDone, "", "user", "add", "ann", "--user", "root", "--password-file", root, "--new-password-file", file("named"))
 	hasPassword("named")
 
 	t.Setenv("HOLT_USER", "root")
 	t.Setenv("HOLT_PASSWORD_FILE", root)
-	ends(t, cli.ExitDone, "", "user", "add", "ann", "--password-file", file("as in a users file"))
+	mustExit(t, cli.ExitDone, "", "user", "add", "ann", "--password-file", file("as in a users file"))
 	hasPassword("as in a users file")
-	ends(t, cli.ExitDone, "not root's\n", "user", "passwd", "ann", "--password-file", root)
+	mustExit(t, cli.ExitDone, "not root's\n", "user", "passwd", "ann", "--password-file", root)
 	hasPassword("not root's")
-	ends(t, cli.ExitDone, "own\n", "user", "passwd", "--user", "ann", "--password-file", file("not root's"))
+	mustExit(t, cli.ExitDone, "own\n", "user", "passwd", "--user", "ann", "--password-file", file("not root's"))
 	hasPassword("own")
 
 	// The login in the environment must not become the password of a user in a users file.
 	list := filepath.Join(t.TempDir(), "users")
-	ends(t, cli.ExitUsage, "", "user", "add", "bob", "--users-file", list)
+	mustExit(t, cli.ExitUsage, "", "user", "add", "bob", "--users-file", list)
 	t.Setenv("HOLT_SUPER", "root:hash")
-	if _, warning := ends(t, cli.ExitDone, "x", "user", "add", "root", "--users-file", list); !strings.Contains(warning, "HOLT_SUPER") {
+	if _, warning := mustExit(t, cli.ExitDone, "x", "user", "add", "root", "--users-file", list); !strings.Contains(warning, "HOLT_SUPER") {
 		t.Errorf("there is no warning about the superuser: %q", warning)
 	}
-	ends(t, cli.ExitNotFound, "x", "user", "passwd", "bob", "--users-file", list)
-	ends(t, cli.ExitDone, "", "user", "rm", "root", "--users-file", list)
-	ends(t, cli.ExitNotFound, "", "user", "rm", "root", "--users-file", list)
+	mustExit(t, cli.ExitNotFound, "x", "user", "passwd", "bob", "--users-file", list)
+	mustExit(t, cli.ExitDone, "", "user", "rm", "root", "--users-file", list)
+	mustExit(t, cli.ExitNotFound, "", "user", "rm", "root", "--users-file", list)
 }
 
 func TestUserAndTokenSubcommands(t *testing.T) {
 	node, file := accountServer(t)
 	t.Setenv("HOLT_USER", "root")
 	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
-	ends(t, cli.ExitDone, "", "user", "add", "bot", "--no-password", "--group", "pay", "--group", "ops")
-	token, _ := ends(t, cli.ExitDone, "", "token", "create", "bot", "--name", "deploy", "--ttl", "90d")
+	mustExit(t, cli.ExitDone, "", "user", "add", "bot", "--no-password", "--group", "pay", "--group", "ops")
+	token, _ := mustExit(t, cli.ExitDone, "", "token", "create", "bot", "--name", "deploy", "--ttl", "90d")
 	state, _ := node.State()
 	if created := state.Accounts.Get("bot").Tokens[0]; created.Expires-created.Created != 90*24*3600*1000 {
-		t.Errorf("the token lasts %d ms", created.Expires-created.Created)
+		t.Errorf("the token lasts %d ms, want 90 days", created.Expires-created.Created)
 	}
-	ends(t, cli.ExitUsage, "", "token", "create", "bot", "--ttl", "0")
-	if out, _ := ends(t, cli.ExitDone, "", "user", "ls"); out != "NAME  PASSWORD  TOKENS  GROUPS\nbot   no        1       ops,pay\n" {
-		t.Errorf("user ls printed %q", out)
+	mustExit(t, cli.ExitUsage, "", "token", "create", "bot", "--ttl", "0")
+	if out, _ := mustExit(t, cli.ExitDone, "", "user", "ls"); out != "NAME  PASSWORD  TOKENS  GROUPS\nbot   no        1       ops,pay\n" {
+		t.Errorf("user ls printed %q, want one row for bot, with one token and two groups", out)
 	}
 	saved := file("\ufeff " + strings.TrimSpace(token) + " \r\n")
-	list, _ := ends(t, cli.ExitDone, "", "token", "ls", "--token-file", saved)
-	ends(t, cli.ExitRefused, "", "user", "ls", "--token-file", saved) // The flag overrides the superuser in the environment.
-	ends(t, cli.ExitUsage, "", "user", "ls", "--token-file", saved, "--user", "root")
-	ends(t, cli.ExitUsage, "", "user", "ls", "--token-file", file("a password"))
-	if _, said := ends(t, cli.ExitUsage, "", "token", "revoke", "bot", strings.TrimSpace(token)); strings.Contains(said, token[5:20]) {
-		t.Errorf("the error repeats the token: %s", said)
+	list, _ := mustExit(t, cli.ExitDone, "", "token", "ls", "--token-file", saved)
+	mustExit(t, cli.ExitRefused, "", "user", "ls", "--token-file", saved) // The flag overrides the superuser in the environment.
+	mustExit(t, cli.ExitUsage, "", "user", "ls", "--token-file", saved, "--user", "root")
+	mustExit(t, cli.ExitUsage, "", "user", "ls", "--token-file", file("a password"))
+	if _, stderr := mustExit(t, cli.ExitUsage, "", "token", "revoke", "bot", strings.TrimSpace(token)); strings.Contains(stderr, token[5:20]) {
+		t.Errorf("the error repeats the token: %s", stderr)
 	}
 	_, row, _ := strings.Cut(list, "\n")
 	if strings.HasSuffix(row, "-\n") {
 		t.Errorf("the token that listed itself has no last use: %s", row)
 	}
 	id := strings.Fields(row)[0]
-	ends(t, cli.ExitDone, "", "token", "revoke", "bot", id)
-	ends(t, cli.ExitNotFound, "", "token", "revoke", "bot", id)
-	ends(t, cli.ExitRefused, "", "get", "/", "--token-file", saved)
-	ends(t, cli.ExitUsage, "", "user", "groups", "bot")
-	ends(t, cli.ExitDone, "", "user", "groups", "bot", "--none")
-	ends(t, cli.ExitUsage, "x", "user", "passwd", "root")
-	ends(t, cli.ExitDone, "", "user", "rm", "bot")
-	ends(t, cli.ExitNotFound, "x", "user", "passwd", "bot")
+	mustExit(t, cli.ExitDone, "", "token", "revoke", "bot", id)
+	mustExit(t, cli.ExitNotFound, "", "token", "revoke", "bot", id)
+	mustExit(t, cli.ExitRefused, "", "get", "/", "--token-file", saved)
+	mustExit(t, cli.ExitUsage, "", "user", "groups", "bot")
+	mustExit(t, cli.ExitDone, "", "user", "groups", "bot", "--none")
+	mustExit(t, cli.ExitUsage, "x", "user", "passwd", "root")
+	mustExit(t, cli.ExitDone, "", "user", "rm", "bot")
+	mustExit(t, cli.ExitNotFound, "x", "user", "passwd", "bot")
 }
 
 // A stored ACL may contain control characters, because earlier versions accepted them.
@@ -123,7 +123,7 @@ func TestACLGetEscapesControlCharacters(t *testing.T) {
 	if _, err := node.Propose(context.Background(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
 		t.Fatal(err)
 	}
-	if out, _ := ends(t, cli.ExitDone, "", "acl", "get", "/a"); out != `x509:CN=é\x1b[2J\u009b\nworld:cdrwa`+"\nworld:anyone:r\n" {
-		t.Errorf("acl get printed %q", out)
+	if out, _ := mustExit(t, cli.ExitDone, "", "acl", "get", "/a"); out != `x509:CN=é\x1b[2J\u009b\nworld:cdrwa`+"\nworld:anyone:r\n" {
+		t.Errorf("acl get printed %q, want escaped control characters", out)
 	}
 }

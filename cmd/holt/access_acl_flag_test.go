@@ -61,7 +61,7 @@ func TestACLFlagProtectsTheZnodesOfRunningCommands(t *testing.T) {
 		"/lock": {"lock /lock", 2}, "/elect": {"elect /elect", 2}, "/register": {"register /register/a", 2},
 		"/once": {"once /once --every 1h", 2}, "/barrier": {"barrier together /barrier 1", 3}, "/queue": {"queue take /queue", 3},
 	} {
-		p := startVerb(t, s, false, append(strings.Fields(c.line), "--acl", loopbackOnly, "--", "sleep", "60")...)
+		p := startSubcommand(t, s, false, append(strings.Fields(c.line), "--acl", loopbackOnly, "--", "sleep", "60")...)
 		processtest.Eventually(t, "the znodes of "+c.line, func() bool {
 			return s.State().Tree.Get(znode.MustPath(path)) != nil && protectedZnodes(t, s, path) == c.znodes
 		})

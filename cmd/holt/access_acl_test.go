@@ -9,7 +9,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// An ACL is set as it is printed; auth is whoever --user says, and nobody else reads the znode then.
+// acl set accepts the format that acl get prints, and auth stands for the user given with --user. The subcommands get,
+// export, import and diff respect the resulting ACLs.
 func TestACLsOnTheCommandLine(t *testing.T) {
 	serve(t)
 	file := filepath.Join(t.TempDir(), "password")
@@ -19,7 +20,7 @@ func TestACLsOnTheCommandLine(t *testing.T) {
 	run := func(exit int, want string, args ...string) {
 		t.Helper()
 		if got, out, err := holt(t.Context(), "", args...); got != exit || !strings.Contains(out+err, want) {
-			t.Errorf("holt %s: exit %d, %s%s", strings.Join(args, " "), got, out, err)
+			t.Errorf("holt %s: exit status %d, %s%s; want %d and %q", strings.Join(args, " "), got, out, err, exit, want)
 		}
 	}
 	bob := []string{"--user", "bob", "--password-file", file}
@@ -61,7 +62,7 @@ func TestACLsOnTheCommandLine(t *testing.T) {
 
 func TestADenialWithoutASuperuserSaysHowToConfigureOne(t *testing.T) {
 	serve(t)
-	ends(t, cli.ExitDone, "", "create", "/motd", "hello", "--acl", "world:anyone:r")
+	mustExit(t, cli.ExitDone, "", "create", "/motd", "hello", "--acl", "world:anyone:r")
 	for command, cause := range map[string]string{
 		"snapshot save -":                "a znode has an ACL",
 		"session kill s1":                "a znode has an ACL",

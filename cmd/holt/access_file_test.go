@@ -28,14 +28,14 @@ quotas:
     hard: true
 `
 
-func TestAccessIsKeptInAFile(t *testing.T) {
+func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 	node, file := accountServer(t)
 	t.Setenv("HOLT_USER", "root")
 	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
 	wantNoWrite := func(status int, text string, args ...string) (output string) {
 		t.Helper()
 		before := node.Proposed()
-		out, warnings := ends(t, status, text, append([]string{"access", "apply", "-"}, args...)...)
+		out, warnings := mustExit(t, status, text, append([]string{"access", "apply", "-"}, args...)...)
 		if node.Proposed() != before {
 			t.Errorf("holt access apply %v wrote to the cluster: %s%s", args, out, warnings)
 		}
@@ -45,20 +45,20 @@ func TestAccessIsKeptInAFile(t *testing.T) {
 	plan := wantNoWrite(cli.ExitFailed, teamAccessFile, "--dry-run")
 	wantNoWrite(cli.ExitUsage, teamAccessFile+"  /b: {count: many}\n")
 	wantNoWrite(cli.ExitUsage, strings.Replace(teamAccessFile, "billing", "root", 1))
-	if out, _ := ends(t, cli.ExitDone, "", "access", "apply", file(teamAccessFile)); strings.Count(out, "+ ") != 5 || !strings.HasPrefix(plan, out) {
+	if out, _ := mustExit(t, cli.ExitDone, "", "access", "apply", file(teamAccessFile)); strings.Count(out, "+ ") != 5 || !strings.HasPrefix(plan, out) {
 		t.Errorf("the dry run printed\n%s\nand the real one\n%s\nwant the same five steps", plan, out)
 	}
-	if out, _ := ends(t, cli.ExitDone, "", "access", "export"); out != teamAccessFile {
+	if out, _ := mustExit(t, cli.ExitDone, "", "access", "export"); out != teamAccessFile {
 		t.Errorf("the export is\n%s\nwant the file", out)
 	}
 	wantNoWrite(cli.ExitDone, teamAccessFile, "--dry-run", "--prune")
 
 	// Secrets stay in the cluster, and survive a round trip.
 	digest := acl.DigestOf("old", "secret").String()
-	ends(t, cli.ExitDone, "", "policy", "set", "/legacy", digest+":r")
-	ends(t, cli.ExitDone, "ann\n", "user", "passwd", "ann")
+	mustExit(t, cli.ExitDone, "", "policy", "set", "/legacy", digest+":r")
+	mustExit(t, cli.ExitDone, "ann\n", "user", "passwd", "ann")
 	for _, format := range []string{"--json=false", "--json"} {
-		exported, _ := ends(t, cli.ExitDone, "", "access", "export", format)
+		exported, _ := mustExit(t, cli.ExitDone, "", "access", "export", format)
 		if strings.Contains(exported, digest) || !strings.Contains(exported, "digest:old:x:r") {
 			t.Errorf("the export must have the entry without its hash:\n%s", exported)
 		}
@@ -74,10 +74,10 @@ func TestAccessIsKeptInAFile(t *testing.T) {
 		t.Errorf("the refusal does not name its reason: %s", out)
 	}
 	const pruned = "users:\n  ann:\n    groups: [ops, superusers]\npolicies:\n  /:\n    - group:ops:r\nquotas: {}\n"
-	if _, warnings := ends(t, cli.ExitDone, pruned, "access", "apply", "-", "--prune"); !strings.Contains(warnings, "group:ops gains the read permission on /pay") {
+	if _, warnings := mustExit(t, cli.ExitDone, pruned, "access", "apply", "-", "--prune"); !strings.Contains(warnings, "group:ops gains the read permission on /pay") {
 		t.Errorf("there is no warning about the exposed subtree: %s", warnings)
 	}
-	if out, _ := ends(t, cli.ExitDone, "", "access", "export"); out != pruned {
+	if out, _ := mustExit(t, cli.ExitDone, "", "access", "export"); out != pruned {
 		t.Errorf("the export is\n%s\nwant\n%s", out, pruned)
 	}
 }
@@ -85,7 +85,7 @@ func TestAccessIsKeptInAFile(t *testing.T) {
 func TestTakingOverAUserOfTheUsersFileCausesAWarning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	for _, name := range []string{"billing", "search"} {
-		ends(t, cli.ExitDone, "secret\n", "user", "add", name, "--users-file", path)
+		mustExit(t, cli.ExitDone, "secret\n", "user", "add", name, "--users-file", path)
 	}
 	list, err := users.Open(path, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -104,7 +104,7 @@ func TestTakingOverAUserOfTheUsersFileCausesAWarning(t *testing.T) {
 		{"user add search --no-password", cli.ExitDone, 1},
 		{"user add other --no-password", cli.ExitDone, 0},
 	} {
-		if _, got := ends(t, c.status, teamAccessFile, strings.Fields(c.command)...); strings.Count(got, "users file") != c.warnings {
+		if _, got := mustExit(t, c.status, teamAccessFile, strings.Fields(c.command)...); strings.Count(got, "users file") != c.warnings {
 			t.Errorf("holt %s printed %q, want %d warnings about the users file", c.command, got, c.warnings)
 		}
 	}

@@ -10,28 +10,29 @@ import (
 	"holt/cmd/holt/users"
 )
 
-// A list is made and changed, and a digest is what an ACL takes. No password is on the command line.
+// user add creates and updates a users file, and digest prints an ID for an ACL. Both read the password from standard
+// input.
 func TestUsersAndDigests(t *testing.T) {
 	list := filepath.Join(t.TempDir(), "users")
-	out, _ := ends(t, cli.ExitDone, "secret\n", "user", "add", "bob", "--users-file", list)
+	out, _ := mustExit(t, cli.ExitDone, "secret\n", "user", "add", "bob", "--users-file", list)
 	if out != "added bob to "+list+"\n" {
-		t.Errorf("printed %q", out)
+		t.Errorf("user add printed %q, want it to report the new user", out)
 	}
 	t.Setenv("HOLT_USERS_FILE", list)
-	if out, _ = ends(t, cli.ExitDone, "better", "user", "add", "bob"); !strings.HasPrefix(out, "changed the password of bob") {
-		t.Errorf("printed %q", out)
+	if out, _ = mustExit(t, cli.ExitDone, "better", "user", "add", "bob"); !strings.HasPrefix(out, "changed the password of bob") {
+		t.Errorf("the second user add printed %q, want it to report a changed password", out)
 	}
 	l, err := users.Open(list, slog.New(slog.DiscardHandler))
 	if err != nil || !l.Fits(l.Hash("bob"), "better") || l.Fits(l.Hash("bob"), "secret") {
-		t.Errorf("the list has another password, %v", err)
+		t.Errorf("the users file does not accept only the new password (error: %v)", err)
 	}
-	if out, _ = ends(t, cli.ExitDone, "secret\n", "digest", "bob"); out != "bob:huAluaVu3uER4LIpielGv9Qqk5x3YVDr6I2R/mXf2wE=\n" {
-		t.Errorf("printed %q", out)
+	if out, _ = mustExit(t, cli.ExitDone, "secret\n", "digest", "bob"); out != "bob:huAluaVu3uER4LIpielGv9Qqk5x3YVDr6I2R/mXf2wE=\n" {
+		t.Errorf("holt digest printed %q, want the SHA-256 digest of bob:secret", out)
 	}
 	for _, wrong := range [][]string{{"user", "add", "a:b"}, {"digest", "a:b"}, {"digest", "bob", "--password-file", "/no/such/file"}} {
-		ends(t, cli.ExitUsage, "secret", wrong...)
+		mustExit(t, cli.ExitUsage, "secret", wrong...)
 	}
-	ends(t, cli.ExitUsage, "", "user", "add", "bob")
+	mustExit(t, cli.ExitUsage, "", "user", "add", "bob")
 	t.Setenv("HOLT_USERS_FILE", "")
-	ends(t, cli.ExitUsage, "secret", "user", "add", "bob")
+	mustExit(t, cli.ExitUsage, "secret", "user", "add", "bob")
 }

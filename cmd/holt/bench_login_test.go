@@ -27,7 +27,7 @@ func TestBenchLogsInAndNeedsNoTemporaryDirectory(t *testing.T) {
 		"--work=read,pipeline", "--clients=1", "--duration=200ms", "--warmup=0s", "--keys=2", "--json")
 	var report struct{ Rows []struct{ Ops, Errors int64 } }
 	if err := json.Unmarshal([]byte(out), &report); exit != 0 || err != nil || len(report.Rows) != 2 {
-		t.Fatalf("status %d: %s%s", exit, out, errText)
+		t.Fatalf("holt bench exited with status %d: %s%s, want 0 and two rows", exit, out, errText)
 	}
 	for _, row := range report.Rows {
 		if row.Ops == 0 || row.Errors > 0 {

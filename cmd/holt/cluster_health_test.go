@@ -14,7 +14,7 @@ import (
 	"holt/tests/tier"
 )
 
-func TestHealth(t *testing.T) {
+func TestHealthFindsItsMemberAndReportsItsStatus(t *testing.T) {
 	s := serve(t)
 	addr := strings.TrimPrefix(s.URL, "http://")
 	_, port, _ := net.SplitHostPort(addr)
@@ -26,7 +26,7 @@ func TestHealth(t *testing.T) {
 		env, endpoints, args string
 		faults               apitest.Faults
 		exit                 int
-		says                 string
+		want                 string
 	}{
 		{"", none, "health " + s.URL, apitest.Faults{}, 0, "ok"},
 		{"", none, "health --live " + s.URL + "/", apitest.Faults{}, 0, "ok"},
@@ -47,22 +47,21 @@ func TestHealth(t *testing.T) {
 		t.Setenv("HOLT_ENDPOINTS", c.endpoints)
 		s.Node.Fail(c.faults)
 		exit, out, err := holt(t.Context(), "", strings.Fields(c.args)...)
-		if said := out + err; exit != c.exit || !strings.Contains(said, c.says) || strings.Count(said, "\n") != 1 {
-			t.Errorf("%s with HOLT_HTTP_ADDR=%s: exit %d, %q; want %d, %q", c.args, c.env, exit, said, c.exit, c.says)
+		if output := out + err; exit != c.exit || !strings.Contains(output, c.want) || strings.Count(output, "\n") != 1 {
+			t.Errorf("%s with HOLT_HTTP_ADDR=%s: exit %d, %q; want %d, %q", c.args, c.env, exit, output, c.exit, c.want)
 		}
 	}
 }
 
-// A member that takes the connection and says nothing is as bad as none.
-func TestHealthWaitsThreeSeconds(t *testing.T) {
+func TestHealthTimesOutOnASilentMember(t *testing.T) {
 	tier.Slow(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	exit, _, said := holt(t.Context(), "", "health", "http://"+l.Addr().String())
-	if exit != 1 || !strings.Contains(said, "no response from http://"+l.Addr().String()+"/readyz within 3s") {
-		t.Errorf("exit %d: %s", exit, said)
+	exit, _, output := holt(t.Context(), "", "health", "http://"+l.Addr().String())
+	if exit != 1 || !strings.Contains(output, "no response from http://"+l.Addr().String()+"/readyz within 3s") {
+		t.Errorf("exit status %d, stderr %s; want 1 and a timeout after 3s", exit, output)
 	}
 }

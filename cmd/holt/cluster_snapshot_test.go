@@ -23,83 +23,83 @@ import (
 	"holt/tests/tier"
 )
 
-// saveTo saves a backup of garden's server.
-func saveTo(t *testing.T) (s *clienttest.Server, file string) {
+// saveBackup starts a server with serveAllModes and saves its backup in a file.
+func saveBackup(t *testing.T) (s *clienttest.Server, file string) {
 	t.Helper()
-	s, file = garden(t), filepath.Join(t.TempDir(), "backup")
-	ends(t, cli.ExitDone, "", "snapshot", "save", file)
+	s, file = serveAllModes(t), filepath.Join(t.TempDir(), "backup")
+	mustExit(t, cli.ExitDone, "", "snapshot", "save", file)
 	return s, file
 }
 
-func TestABackupIsSavedLookedAtAndRestored(t *testing.T) {
-	s, file := saveTo(t)
+func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
+	s, file := saveBackup(t)
 	zxid := s.State().Zxid
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("Stat(backup) = %v, %v; want the mode 0600", info, err)
 	}
-	if _, said := ends(t, cli.ExitUsage, "", "snapshot", "save", file); !strings.Contains(said, "--force") {
-		t.Error(said)
+	if _, stderr := mustExit(t, cli.ExitUsage, "", "snapshot", "save", file); !strings.Contains(stderr, "--force") {
+		t.Errorf("saving over an existing file printed %q, want advice to use --force", stderr)
 	}
-	_, said := ends(t, cli.ExitDone, "", "snapshot", "save", file, "--force", "--json", "--consistency", "linearizable")
+	_, stderr := mustExit(t, cli.ExitDone, "", "snapshot", "save", file, "--force", "--json", "--consistency", "linearizable")
 	type backupReport struct {
 		File  string
 		Zxid  uint64
 		Bytes int64
 	}
-	var is backupReport
+	var saved backupReport
 	b, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal([]byte(said), &is) != nil || is != (backupReport{file, uint64(zxid), int64(len(b))}) {
-		t.Errorf("%v, said %s of %d bytes", err, said, len(b))
+	if err != nil || json.Unmarshal([]byte(stderr), &saved) != nil || saved != (backupReport{file, uint64(zxid), int64(len(b))}) {
+		t.Errorf("save --json printed %s for a file of %d bytes (%v), want its name, zxid and size", stderr, len(b), err)
 	}
-	if out, _ := ends(t, cli.ExitDone, "", "snapshot", "save", "-"); out != string(b) {
-		t.Error("on standard output it is another")
+	if out, _ := mustExit(t, cli.ExitDone, "", "snapshot", "save", "-"); out != string(b) {
+		t.Error("the backup on standard output differs from the file")
 	}
 	for _, in := range [][2]string{{file, ""}, {"-", string(b)}} {
-		if out, _ := ends(t, cli.ExitDone, in[1], "snapshot", "verify", in[0]); !strings.Contains(out, "is intact") {
-			t.Error(out)
+		if out, _ := mustExit(t, cli.ExitDone, in[1], "snapshot", "verify", in[0]); !strings.Contains(out, "is intact") {
+			t.Errorf("snapshot verify printed %q, want it to report an intact backup", out)
 		}
 	}
-	out, _ := ends(t, cli.ExitDone, "", "snapshot", "inspect", file, "--json", "--top", "2")
+	out, _ := mustExit(t, cli.ExitDone, "", "snapshot", "inspect", file, "--json", "--top", "2")
 	type subtreeSize struct {
 		Path   string
 		Znodes int
 		Bytes  int64
 	}
-	var has struct {
+	var report struct {
 		Format, Znodes, Sessions, Ephemerals int
 		Zxid                                 uint64
 		DataBytes                            int64 `json:"data_bytes"`
 		Largest                              []subtreeSize
 	}
-	if err := json.Unmarshal([]byte(out), &has); err != nil {
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		t.Fatal(err)
 	}
 	tree := s.State().Tree
-	if has.Zxid != uint64(zxid) || has.Znodes != tree.Len() || has.DataBytes != tree.Bytes() || has.Sessions != 1 || has.Ephemerals != 1 || has.Format != s.State().Format() ||
-		len(has.Largest) != 2 || has.Largest[0] != (subtreeSize{"/", tree.Len(), tree.Bytes()}) || has.Largest[1] != (subtreeSize{"/app", tree.Len() - 1, tree.Bytes()}) {
-		t.Errorf("%+v", has)
+	if report.Zxid != uint64(zxid) || report.Znodes != tree.Len() || report.DataBytes != tree.Bytes() || report.Sessions != 1 || report.Ephemerals != 1 || report.Format != s.State().Format() ||
+		len(report.Largest) != 2 || report.Largest[0] != (subtreeSize{"/", tree.Len(), tree.Bytes()}) || report.Largest[1] != (subtreeSize{"/app", tree.Len() - 1, tree.Bytes()}) {
+		t.Errorf("inspect --json reported %+v, which does not match the server's state", report)
 	}
-	if out, _ := ends(t, cli.ExitDone, "", "snapshot", "inspect", file); !strings.Contains(out, "last change  1970-01-01T00:00:00Z\n") || !strings.Contains(out, "/app\n") {
-		t.Error(out)
+	if out, _ := mustExit(t, cli.ExitDone, "", "snapshot", "inspect", file); !strings.Contains(out, "last change  1970-01-01T00:00:00Z\n") || !strings.Contains(out, "/app\n") {
+		t.Errorf("inspect printed %q, want the time of the last change and /app", out)
 	}
 
 	s.Apply(znode.PutOp(znode.MustPath("/app"), "newer"))
-	if _, said := ends(t, cli.ExitRefused, "", "snapshot", "restore", file); !strings.Contains(said, "--replace") || dataAt(s, "/app") != "newer" {
-		t.Error(said)
+	if _, stderr := mustExit(t, cli.ExitRefused, "", "snapshot", "restore", file); !strings.Contains(stderr, "--replace") || dataAt(s, "/app") != "newer" {
+		t.Errorf("a restore into a nonempty tree printed %q, want advice to use --replace and no change", stderr)
 	}
-	out, _ = ends(t, cli.ExitDone, "", "snapshot", "restore", file, "--replace", "--json")
+	out, _ = mustExit(t, cli.ExitDone, "", "snapshot", "restore", file, "--replace", "--json")
 	if !strings.Contains(out, `"from":`) || dataAt(s, "/app") != "one" || dataAt(s, "/app/e") != "(none)" {
-		t.Error(out)
+		t.Errorf("restore --replace printed %q, want a JSON report and the old data without the ephemeral znode", out)
 	}
-	ends(t, cli.ExitDone, string(b), "snapshot", "restore", "-", "--replace")
+	mustExit(t, cli.ExitDone, string(b), "snapshot", "restore", "-", "--replace")
 	if s.State().Zxid <= znode.ClockZxid(s.State().Time) {
-		t.Errorf("zxid %d", s.State().Zxid)
+		t.Errorf("the zxid after the restore is %d, want one above the zxid derived from the clock", s.State().Zxid)
 	}
 }
 
-func TestBackupsThatFail(t *testing.T) {
+func TestSnapshotSubcommandsReportFailures(t *testing.T) {
 	tier.Slow(t)
-	s, file := saveTo(t)
+	s, file := saveBackup(t)
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -110,9 +110,9 @@ func TestBackupsThatFail(t *testing.T) {
 	}
 	before := s.State().Zxid
 	for _, c := range []struct {
-		args string
-		exit int
-		says string
+		args    string
+		exit    int
+		wantErr string
 	}{
 		{"verify " + bad, cli.ExitFailed, "ends too early"},
 		{"inspect " + bad, cli.ExitFailed, "ends too early"},
@@ -123,59 +123,57 @@ func TestBackupsThatFail(t *testing.T) {
 		{"save /no/such/folder/file", cli.ExitFailed, "no such file"},
 		{"restore " + file + " --replace --endpoints http://" + processtest.RefusingAddr(t), cli.ExitUnreachable, "no response"},
 	} {
-		if _, said := ends(t, c.exit, "", append([]string{"snapshot"}, strings.Fields(c.args)...)...); !strings.Contains(said, c.says) || strings.Count(said, "\n") != 1 {
-			t.Errorf("%s: said %q, want %q", c.args, said, c.says)
+		if _, stderr := mustExit(t, c.exit, "", append([]string{"snapshot"}, strings.Fields(c.args)...)...); !strings.Contains(stderr, c.wantErr) || strings.Count(stderr, "\n") != 1 {
+			t.Errorf("%s: stderr %q, want %q", c.args, stderr, c.wantErr)
 		}
 	}
 	if s.State().Zxid != before {
-		t.Error("something was done")
+		t.Error("a failed subcommand changed the state")
 	}
-	// A member that cannot be reached is passed over; one that has the backup is the last that is asked.
-	ends(t, cli.ExitDone, "", "snapshot", "restore", file, "--replace", "--endpoints", "http://"+processtest.RefusingAddr(t)+","+s.URL)
+	// A restore skips an unreachable member, but tries no other member once one may have applied the backup.
+	mustExit(t, cli.ExitDone, "", "snapshot", "restore", file, "--replace", "--endpoints", "http://"+processtest.RefusingAddr(t)+","+s.URL)
 	s.Node.Fail(apitest.Faults{Propose: command.ErrUnknown})
-	ends(t, cli.ExitUnknown, "", "snapshot", "restore", file, "--replace")
+	mustExit(t, cli.ExitUnknown, "", "snapshot", "restore", file, "--replace")
 	s.Node.Fail(apitest.Faults{Propose: command.ErrNoLeader})
-	ends(t, cli.ExitUnreachable, "", "snapshot", "restore", file, "--replace", "--endpoints", s.URL+","+s.URL)
+	mustExit(t, cli.ExitUnreachable, "", "snapshot", "restore", file, "--replace", "--endpoints", s.URL+","+s.URL)
 	s.Node.Fail(apitest.Faults{})
 	s.Lose(1)
-	ends(t, cli.ExitUnknown, "", "snapshot", "restore", file, "--replace", "--endpoints", s.URL+","+s.URL)
+	mustExit(t, cli.ExitUnknown, "", "snapshot", "restore", file, "--replace", "--endpoints", s.URL+","+s.URL)
 }
 
-// A backup that breaks off on the way leaves no file, and one that comes in full but wrong neither.
-func TestASaveThatIsCutOff(t *testing.T) {
-	s := garden(t)
+func TestATruncatedOrInvalidDownloadLeavesNoBackupFile(t *testing.T) {
+	s := serveAllModes(t)
 	file := filepath.Join(t.TempDir(), "backup")
-	for what, c := range map[string]struct {
-		exit   int
-		answer http.HandlerFunc
+	for name, c := range map[string]struct {
+		exit    int
+		respond http.HandlerFunc
 	}{
-		"cut": {cli.ExitUnreachable, func(w http.ResponseWriter, _ *http.Request) {
+		"truncated": {cli.ExitUnreachable, func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write([]byte("holtstate"))
 			_ = http.NewResponseController(w).Flush()
 			panic(http.ErrAbortHandler)
 		}},
-		"wrong": {cli.ExitFailed, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("holtstate, but not one")) }},
+		"invalid": {cli.ExitFailed, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("holtstate, but not one")) }},
 	} {
-		s.Before(c.answer)
-		_, said := ends(t, c.exit, "", "snapshot", "save", file, "--endpoints", s.URL)
+		s.Before(c.respond)
+		_, stderr := mustExit(t, c.exit, "", "snapshot", "save", file, "--endpoints", s.URL)
 		entries, err := os.ReadDir(filepath.Dir(file))
 		if err != nil || len(entries) > 0 {
-			t.Errorf("%s: %v, %v; said %s", what, entries, err, said)
+			t.Errorf("%s: the directory contains %v (%v), want no files; stderr: %s", name, entries, err, stderr)
 		}
 	}
 }
 
-// Whoever interrupts a restore before the backup has gone out knows that nothing was done.
-func TestARestoreThatIsInterrupted(t *testing.T) {
-	s := garden(t)
+func TestARestoreInterruptedBeforeItsUploadChangesNothing(t *testing.T) {
+	s := serveAllModes(t)
 	before := s.State().Zxid
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if exit, _, said := holt(ctx, "x", "snapshot", "restore", "-", "--replace"); exit == cli.ExitDone || exit == cli.ExitUnknown {
-		t.Errorf("exit %d, said %s", exit, said)
+	if exit, _, stderr := holt(ctx, "x", "snapshot", "restore", "-", "--replace"); exit == cli.ExitDone || exit == cli.ExitUnknown {
+		t.Errorf("exit status %d, stderr %q; want a definite failure", exit, stderr)
 	}
 	if s.State().Zxid != before {
-		t.Error("something was done")
+		t.Error("the interrupted restore changed the state")
 	}
 }
 
@@ -200,7 +198,7 @@ func TestABackupWhoseNameEndsInAgeIsNeverPlaintext(t *testing.T) {
 	} {
 		t.Setenv("HOLT_BACKUP_RECIPIENTS", tt.variable)
 		file := filepath.Join(t.TempDir(), tt.name)
-		ends(t, tt.exit, "", append([]string{"snapshot", "save", file}, tt.flags...)...)
+		mustExit(t, tt.exit, "", append([]string{"snapshot", "save", file}, tt.flags...)...)
 		if content, _ := os.ReadFile(file); string(content[:min(len(content), 4)]) != tt.prefix {
 			t.Errorf("%+v: the file starts with %.10q", tt, content)
 		}
@@ -260,32 +258,32 @@ func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
 				t.Fatalf("a write to the full tree printed %q, want quota_exceeded", stderr)
 			}
 
-			backup, _ := ends(t, cli.ExitDone, "", "snapshot", "save", "-")
-			out, _ := ends(t, cli.ExitDone, backup, "snapshot", "inspect", "-")
+			backup, _ := mustExit(t, cli.ExitDone, "", "snapshot", "save", "-")
+			out, _ := mustExit(t, cli.ExitDone, backup, "snapshot", "inspect", "-")
 			found := regexp.MustCompile(`mostly in +(\S+) .* such as (\S+)`).FindStringSubmatch(out)
 			if found == nil || found[1] != c.parent || !strings.HasPrefix(found[2], prefix) || !strings.Contains(out, "  "+c.parent+"\n") {
 				t.Fatalf("inspect does not point at %s*:\n%s", prefix, out)
 			}
 			if c.shared {
-				names, _ := ends(t, cli.ExitDone, "", "ls", found[1], "--prefix", "leak-")
+				names, _ := mustExit(t, cli.ExitDone, "", "ls", found[1], "--prefix", "leak-")
 				for name := range strings.FieldsSeq(names) {
-					ends(t, cli.ExitDone, "", "rm", "-r", "--batch", path.Join(found[1], name))
+					mustExit(t, cli.ExitDone, "", "rm", "-r", "--batch", path.Join(found[1], name))
 				}
 			} else {
-				ends(t, cli.ExitDone, "", "rm", "-r", "--batch", found[1])
+				mustExit(t, cli.ExitDone, "", "rm", "-r", "--batch", found[1])
 			}
 			if got := s.State().Tree.Len(); got != healthy {
 				t.Errorf("%d znodes remain, want the %d healthy ones", got, healthy)
 			}
-			ends(t, cli.ExitDone, "", "set", "/new", "x")
+			mustExit(t, cli.ExitDone, "", "set", "/new", "x")
 		})
 	}
 }
 
 func TestInspectKeepsTheColumnsThatScriptsRead(t *testing.T) {
 	s := serve(t)
-	backup, _ := ends(t, cli.ExitDone, "", "snapshot", "save", "-")
-	out, _ := ends(t, cli.ExitDone, backup, "snapshot", "inspect", "-", "--top=1")
+	backup, _ := mustExit(t, cli.ExitDone, "", "snapshot", "save", "-")
+	out, _ := mustExit(t, cli.ExitDone, backup, "snapshot", "inspect", "-", "--top=1")
 	_, table, _ := strings.Cut(out, "\nlargest subtrees:\n")
 	tree := s.State().Tree
 	want := fmt.Sprintf("ZNODES BYTES PATH %d %d /", tree.Len(), tree.Bytes())
@@ -296,16 +294,16 @@ func TestInspectKeepsTheColumnsThatScriptsRead(t *testing.T) {
 
 func TestInspectMeasuresAsTheSizeLimitDoes(t *testing.T) {
 	s := serve(t)
-	session, _ := ends(t, cli.ExitDone, "", "session", "open")
+	session, _ := mustExit(t, cli.ExitDone, "", "session", "open")
 	before := s.State().LiveBytes()
-	ends(t, cli.ExitDone, "", "create", "/leak", strings.Repeat("x", 5000), "--ephemeral", "--session="+strings.TrimSpace(session), "--acl", "world:anyone:r")
+	mustExit(t, cli.ExitDone, "", "create", "/leak", strings.Repeat("x", 5000), "--ephemeral", "--session="+strings.TrimSpace(session), "--acl", "world:anyone:r")
 	want := s.State().LiveBytes() - before
 
 	backup, err := s.Node.Bytes()
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, _ := ends(t, cli.ExitDone, string(backup), "snapshot", "inspect", "-", "--json", "--top=2")
+	out, _ := mustExit(t, cli.ExitDone, string(backup), "snapshot", "inspect", "-", "--json", "--top=2")
 	var report struct {
 		Largest []struct {
 			Path string

@@ -11,12 +11,12 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// matches says whether all of s is as the regular expression has it.
+// matches reports whether s equals want, or matches it in full as a regular expression.
 func matches(want, s string) bool {
 	return s == want || regexp.MustCompile(`\A(?:`+want+`)\z`).MatchString(s)
 }
 
-func TestStatusOfAClusterThatIsWell(t *testing.T) {
+func TestStatusOfAHealthyCluster(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{
 		Others: []httpapi.Member{{ID: "n2", Voter: true}, {ID: "watcher", Observer: true}, {ID: "new", Observer: true}},
@@ -32,10 +32,10 @@ func TestStatusOfAClusterThatIsWell(t *testing.T) {
 		`n2 +follower +ready +3 +0 +0 +0 +0 +1.5 GiB +none +v2 +1d1h` + "\n" +
 		`watcher +observer +ready +3 +0 +.*` + "\n" + `new +observer +ready +2 +1 +.*` + "\n" + "cluster version 13\n"
 	if exit != 0 || err != "" || !matches(want, out) {
-		t.Errorf("exit %d, said %q, printed\n%s", exit, err, out)
+		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 0 and\n%s", exit, err, out, want)
 	}
 	if exit, out, err := holt(t.Context(), "", "status", "--json"); exit != 0 || err != "" || !strings.HasPrefix(out, `{"name":"n1","cluster_id":"c1",`) {
-		t.Errorf("exit %d, said %q, printed\n%s", exit, err, out)
+		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 0 and the report as JSON", exit, err, out)
 	}
 }
 
@@ -44,17 +44,17 @@ func TestStatusShowsTheSizeOfTheHistory(t *testing.T) {
 	holt(t.Context(), "", "set", "/large", strings.Repeat("x", 900))
 	holt(t.Context(), "", "rm", "/large")
 	if _, out, _ := holt(t.Context(), "", "status"); !matches(`(?s).*history size 1\.\d KiB .*`, out) {
-		t.Errorf("holt status printed\n%s", out)
+		t.Errorf("holt status printed\n%s\nwant a history size between 1 and 2 KiB", out)
 	}
 }
 
-func TestStatusSaysWhatIsWrong(t *testing.T) {
+func TestStatusReportsAMissingLeaderAndAnUnreachableMember(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{NoLeader: true, Others: []httpapi.Member{{ID: "n2", RaftAddr: "old:7071", Voter: true}}})
 	exit, out, err := holt(t.Context(), "", "status")
 	if exit != cli.ExitFailed || err != "holt status: there is no leader; "+
 		"member n1 cannot reach n2 at old:7071, so its writes fail: start the members that are down or, if they have moved, see 'holt readdress --help'\n" ||
 		!strings.Contains(out, "n2      follower  no answer  -") {
-		t.Errorf("exit %d, said %q, printed\n%s", exit, err, out)
+		t.Errorf("exit status %d, stderr %q, printed\n%s\nwant 1, no leader and an unreachable n2", exit, err, out)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/command"
 )
 
-func TestClusterVerbs(t *testing.T) {
+func TestClusterSubcommandsChangeMembersAndTheLeader(t *testing.T) {
 	s := serve(t)
 	n3 := httpapi.Member{ID: "n3", RaftAddr: "n3:7071", URL: "http://n3:7070"}
 	s.Node.Fail(apitest.Faults{Others: []httpapi.Member{n3}})
@@ -40,7 +40,7 @@ func TestClusterVerbs(t *testing.T) {
 	} {
 		exit, out, err := holt(t.Context(), "", strings.Fields(c.args)...)
 		if exit != c.exit || !matches(c.out, out) || !strings.Contains(err, c.err) || c.err == "" && err != "" {
-			t.Errorf("%s: exit %d, printed %q, said %q; want %d, %q, %q", c.args, exit, out, err, c.exit, c.out, c.err)
+			t.Errorf("%s: exit status %d, stdout %q, stderr %q; want %d, %q, %q", c.args, exit, out, err, c.exit, c.out, c.err)
 		}
 	}
 }
@@ -49,29 +49,29 @@ func TestClusterVerbs(t *testing.T) {
 func TestAddWaitsForTheMember(t *testing.T) {
 	s := serve(t)
 	n2 := httpapi.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}
-	looks := 0
+	polls := 0
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.RawQuery == "" {
 			return
 		}
-		looks++
+		polls++
 		reports := map[int]httpapi.Report{2: {Ready: false}, 3: {Ready: true}}
 		f := apitest.Faults{Others: []httpapi.Member{n2}}
-		if report, ok := reports[looks]; ok {
+		if report, ok := reports[polls]; ok {
 			f.Reports = map[string]httpapi.Report{"n2": report}
 		}
 		s.Node.Fail(f)
 	})
-	if exit, out, err := holt(t.Context(), "", "cluster", "add", "n2", "n2:7071", "http://n2:7070", "--wait"); exit != 0 || looks != 3 || out != "n2 is a voting member\n" {
-		t.Errorf("exit %d after %d looks: %q %q", exit, looks, out, err)
+	if exit, out, err := holt(t.Context(), "", "cluster", "add", "n2", "n2:7071", "http://n2:7070", "--wait"); exit != 0 || polls != 3 || out != "n2 is a voting member\n" {
+		t.Errorf("exit status %d after %d polls, stdout %q, stderr %q; want 0 and a voting member after 3 polls", exit, polls, out, err)
 	}
 }
 
-func TestAChangeThatMayHaveBeenMadeIsUnknown(t *testing.T) {
+func TestAMembershipChangeReportsAnUnknownOutcome(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{Change: command.ErrUnknown})
 	exit, _, err := holt(t.Context(), "", "cluster", "remove", "n2", "--timeout", "500ms")
 	if exit != cli.ExitUnknown || !strings.Contains(err, "(outcome_unknown)") {
-		t.Errorf("exit %d: %s", exit, err)
+		t.Errorf("exit status %d, stderr %s; want 5 and outcome_unknown", exit, err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestATerminalShowsChangesAndFaultsInColour(t *testing.T) {
-	s := garden(t)
+	s := serveAllModes(t)
 	s.Node.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2", Voter: true}}})
 	inColour := func(args string) string {
 		var out strings.Builder
@@ -19,12 +19,12 @@ func TestATerminalShowsChangesAndFaultsInColour(t *testing.T) {
 		return out.String()
 	}
 	if got := inColour("diff /app/x /app --no-data"); !strings.Contains(got, "\x1b[32m+ /app/box\x1b[m\n") {
-		t.Errorf("%q", got)
+		t.Errorf("holt diff printed %q, want the added znode in green", got)
 	}
 	if got := inColour("status"); strings.Count(got, "\x1b[31m") != 1 || !strings.Contains(got, "\x1b[31mn2 ") || !strings.Contains(got, "\x1b[m\ncluster version") {
-		t.Errorf("%q", got)
+		t.Errorf("holt status printed %q, want only the row of n2 in red", got)
 	}
 	if _, plain, _ := holt(t.Context(), "", "status"); strings.Contains(plain, "\x1b") {
-		t.Errorf("in a pipe it is %q", plain)
+		t.Errorf("without a terminal, holt status printed %q, want no escape sequences", plain)
 	}
 }

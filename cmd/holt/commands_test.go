@@ -24,7 +24,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// serve starts a server with /app = "one", /app/x = "é" and /app/y = "\xff", and looks for goroutines left at the end.
+// serve starts a server with /app = "one", /app/x = "é" and /app/y = "\xff", and checks for leaked goroutines at the end.
 func serve(t *testing.T) *clienttest.Server {
 	t.Helper()
 	before := goleak.IgnoreCurrent()
@@ -38,14 +38,14 @@ func serve(t *testing.T) *clienttest.Server {
 	return s
 }
 
-// holt runs a command line as the program does.
+// holt runs a command line in this process, and returns its exit status, standard output and standard error.
 func holt(ctx context.Context, in string, args ...string) (exit int, out, err string) {
 	var o, e bytes.Buffer
 	exit = execute(ctx, &commands{}, args, &cli.Console{In: strings.NewReader(in), Out: &o, Err: &e})
 	return exit, o.String(), e.String()
 }
 
-// dataAt is the data of a znode, "(none)" without one.
+// dataAt returns the data of a znode, or "(none)" if it does not exist.
 func dataAt(s *clienttest.Server, path string) string {
 	n := s.State().Tree.Get(znode.MustPath(path))
 	if n == nil {
@@ -54,43 +54,43 @@ func dataAt(s *clienttest.Server, path string) string {
 	return n.Data()
 }
 
-// verbCase is a command line, and what comes of it on the state that serve makes.
-type verbCase struct {
+// commandCase is a command line and its expected result on the tree that serve creates.
+type commandCase struct {
 	args string // separated by spaces
 	in   string
 	exit int
 	out  string // a regular expression for all of standard output
-	err  string // a part of standard error; "" means nothing may be there
+	err  string // a part of standard error; "" means that it must be empty
 	at   string // path=data afterwards
 }
 
-// stampOf1 is the time of one of the first transactions: a server in memory counts them for a clock.
-const stampOf1 = `1970-01-01T00:00:00.00\dZ`
+// earlyTimestamp matches the time of the first transactions. The in-memory server's clock advances by 1 ms with each.
+const earlyTimestamp = `1970-01-01T00:00:00.00\dZ`
 
-func tryAll(t *testing.T, cases []verbCase) {
+func runCommandCases(t *testing.T, cases []commandCase) {
 	t.Helper()
 	for _, c := range cases {
 		t.Run(c.args, func(t *testing.T) {
 			s := serve(t)
 			exit, out, err := holt(t.Context(), c.in, strings.Fields(c.args)...)
 			if exit != c.exit {
-				t.Errorf("exit %d, want %d", exit, c.exit)
+				t.Errorf("exit status %d, want %d", exit, c.exit)
 			}
 			if out != c.out && !regexp.MustCompile(`\A(?:`+c.out+`)\z`).MatchString(out) {
 				t.Errorf("printed %q, want %q", out, c.out)
 			}
 			if !strings.Contains(err, c.err) || c.err == "" && err != "" || strings.Count(err, "\n") > 1 {
-				t.Errorf("said %q, want one line with %q", err, c.err)
+				t.Errorf("stderr %q, want one line with %q", err, c.err)
 			}
 			if path, data, ok := strings.Cut(c.at, "="); ok && dataAt(s, path) != data {
-				t.Errorf("at %s is %.50q, want %.50q", path, dataAt(s, path), data)
+				t.Errorf("%s contains %.50q, want %.50q", path, dataAt(s, path), data)
 			}
 		})
 	}
 }
 
 func TestGet(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "get /app", out: "one"},
 		{args: "get /app/y", out: "\xff"},
 		{args: "get /app --consistency linearizable", out: "one"},
@@ -112,7 +112,7 @@ func TestSet(t *testing.T) {
 	if err := os.WriteFile(file, []byte("from\x00a file"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "set /app two", at: "/app=two"},
 		{args: "set /new two", at: "/new=two"},
 		{args: "set /app -", in: "from\nstdin", at: "/app=from\nstdin"},
@@ -144,7 +144,7 @@ func TestSet(t *testing.T) {
 }
 
 func TestCreate(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "create /new", out: "/new\n", at: "/new="},
 		{args: "create /new two", out: "/new\n", at: "/new=two"},
 		{args: "create /new - --json", in: "two", out: `{"path":"/new","stat":{.*}}\n`, at: "/new=two"},
@@ -168,7 +168,7 @@ func TestCreate(t *testing.T) {
 }
 
 func TestRm(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "rm /app/x", at: "/app/x=(none)"},
 		{args: "rm /app/x --json", out: `{"zxid":4}\n`, at: "/app/x=(none)"},
 		{args: "rm /app/x --version 3", exit: cli.ExitPrecondition, err: "(bad_version)", at: "/app/x=é"},
@@ -192,22 +192,22 @@ func TestRm(t *testing.T) {
 }
 
 func TestLs(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "ls", out: "app\n"},
 		{args: "ls /app", out: "x\ny\n"},
 		{args: "ls /app --prefix y", out: "y\n"},
 		{args: "ls /app/x", out: ""},
 		{args: "ls -R", out: "/app\n/app/x\n/app/y\n"},
 		{args: "ls /app -R", out: "/app/x\n/app/y\n"},
-		{args: "ls -l /app", out: " +0 +0 +2  " + stampOf1 + "  x\n +0 +0 +1  " + stampOf1 + "  y\n"},
-		{args: "ls -lR", out: " +0 +2 +3  " + stampOf1 + "  /app\n.*  /app/x\n.*  /app/y\n"},
+		{args: "ls -l /app", out: " +0 +0 +2  " + earlyTimestamp + "  x\n +0 +0 +1  " + earlyTimestamp + "  y\n"},
+		{args: "ls -lR", out: " +0 +2 +3  " + earlyTimestamp + "  /app\n.*  /app/x\n.*  /app/y\n"},
 		{args: "ls --json", out: `{"path":"/app","stat":{.*"num_children":2}}\n`},
 		{args: "ls /none", exit: cli.ExitNotFound, err: "(no_node)"},
 	})
 }
 
 func TestFind(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "find X", out: "/app/x\n"},
 		{args: "find ap --in name", out: "/app\n"},
 		{args: "find /APP/ /app", out: "/app/x\n/app/y\n"},
@@ -223,9 +223,9 @@ func TestFind(t *testing.T) {
 	})
 }
 
-func TestStatClusterVersion(t *testing.T) {
-	tryAll(t, []verbCase{
-		{args: "stat /app", out: "path +/app\nmode +persistent\nttl +none\ntag +\"0.1\"\nversion +0\n(.*\n)*mtime +" + stampOf1 + "\n(.*\n)*num_children +2\n"},
+func TestStatClusterAndVersionSubcommands(t *testing.T) {
+	runCommandCases(t, []commandCase{
+		{args: "stat /app", out: "path +/app\nmode +persistent\nttl +none\ntag +\"0.1\"\nversion +0\n(.*\n)*mtime +" + earlyTimestamp + "\n(.*\n)*num_children +2\n"},
 		{args: "stat /app --json", out: `{"path":"/app","stat":{.*},"mode":"persistent","ttl_ms":0}\n`},
 		{args: "stat /none", exit: cli.ExitNotFound, err: "znode /none does not exist (no_node)"},
 		{args: "stat /app//", exit: cli.ExitUsage, err: "(bad_arguments)"},
@@ -235,9 +235,10 @@ func TestStatClusterVersion(t *testing.T) {
 	})
 }
 
-// Every way a server can fail has its exit code, and with --json the problem is on standard error.
+// Each kind of server failure maps to an exit status and an error code. With --json, standard error contains the problem
+// as JSON.
 func TestFailuresAndTheirExitCodes(t *testing.T) {
-	breaks := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	abort := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		panic(http.ErrAbortHandler)
 	})
@@ -254,8 +255,8 @@ func TestFailuresAndTheirExitCodes(t *testing.T) {
 		{"a write on a full disk", apitest.Faults{Propose: command.ErrDiskFull}, nil, "create /new", cli.ExitRefused, client.DiskFull},
 		{"a linearizable read without a leader", apitest.Faults{Linearizable: command.ErrNoLeader}, nil, "get /app --consistency=linearizable", cli.ExitUnreachable, client.NoLeader},
 		{"a read of a member that is behind", apitest.Faults{State: command.ErrBehind}, nil, "ls /app", cli.ExitUnreachable, client.Behind},
-		{"a write that breaks off", apitest.Faults{}, breaks, "rm /app/x", cli.ExitUnknown, client.OutcomeUnknown},
-		{"a read that breaks off", apitest.Faults{}, breaks, "stat /app", cli.ExitUnreachable, client.Unreachable},
+		{"a write whose connection breaks", apitest.Faults{}, abort, "rm /app/x", cli.ExitUnknown, client.OutcomeUnknown},
+		{"a read whose connection breaks", apitest.Faults{}, abort, "stat /app", cli.ExitUnreachable, client.Unreachable},
 		{"another web server", apitest.Faults{}, http.NotFound, "get /app", cli.ExitFailed, client.Unexpected},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -264,12 +265,12 @@ func TestFailuresAndTheirExitCodes(t *testing.T) {
 			s.Before(c.before)
 			exit, out, err := holt(t.Context(), "", append(strings.Fields(c.args), "--timeout=500ms")...)
 			if exit != c.exit || out != "" || !strings.Contains(err, "("+string(c.code)+"); ") {
-				t.Errorf("exit %d, printed %q, said %q; want exit %d and %s", exit, out, err, c.exit, c.code)
+				t.Errorf("exit status %d, stdout %q, stderr %q; want exit status %d and %s", exit, out, err, c.exit, c.code)
 			}
 			exit, _, err = holt(t.Context(), "", append(strings.Fields(c.args), "--timeout=500ms", "--json")...)
 			var p wire.Problem
 			if jerr := json.Unmarshal([]byte(err), &p); jerr != nil || p.Code != wire.Code(c.code) || p.Detail == "" || exit != c.exit {
-				t.Errorf("with --json: exit %d, %q (%v); want code %s", exit, err, jerr, c.code)
+				t.Errorf("with --json: exit status %d, stderr %q (%v); want code %s", exit, err, jerr, c.code)
 			}
 		})
 	}
@@ -279,47 +280,47 @@ func TestUsageErrorsAsJSON(t *testing.T) {
 	exit, _, err := holt(t.Context(), "", "get", "--json")
 	var p wire.Problem
 	if jerr := json.Unmarshal([]byte(err), &p); jerr != nil || p.Code != "usage" || exit != cli.ExitUsage {
-		t.Errorf("exit %d, %q, %v", exit, err, jerr)
+		t.Errorf("exit status %d, stderr %q (decoding: %v); want 2 and a JSON problem with the code usage", exit, err, jerr)
 	}
 }
 
-// With one member gone the others do; with all gone the exit code says so.
+// A subcommand skips an endpoint that is down, and exits with status 6 if all are down. An empty list selects the default.
 func TestEndpoints(t *testing.T) {
 	s := serve(t)
-	gone := clienttest.New()
-	gone.Close()
-	if exit, out, err := holt(t.Context(), "", "get", "/app", "--endpoints", gone.URL+","+s.URL); exit != 0 || out != "one" {
-		t.Errorf("one gone: exit %d, %q, %q", exit, out, err)
+	stopped := clienttest.New()
+	stopped.Close()
+	if exit, out, err := holt(t.Context(), "", "get", "/app", "--endpoints", stopped.URL+","+s.URL); exit != 0 || out != "one" {
+		t.Errorf("a read with one endpoint down: exit status %d, stdout %q, stderr %q; want 0 and the data", exit, out, err)
 	}
-	if exit, out, err := holt(t.Context(), "", "set", "/app", "two", "--endpoints", gone.URL+", "+s.URL+","); exit != 0 || out != "" {
-		t.Errorf("one gone, a write: exit %d, %q, %q", exit, out, err)
+	if exit, out, err := holt(t.Context(), "", "set", "/app", "two", "--endpoints", stopped.URL+", "+s.URL+","); exit != 0 || out != "" {
+		t.Errorf("a write with one endpoint down: exit status %d, stdout %q, stderr %q; want 0 and no output", exit, out, err)
 	}
-	exit, _, err := holt(t.Context(), "", "set", "/app", "three", "--endpoints", gone.URL, "--timeout", "200ms")
+	exit, _, err := holt(t.Context(), "", "set", "/app", "three", "--endpoints", stopped.URL, "--timeout", "200ms")
 	if exit != cli.ExitUnreachable || !strings.Contains(err, "connection refused (unreachable)") || dataAt(s, "/app") != "two" {
-		t.Errorf("all gone: exit %d, %q, /app is %q", exit, err, dataAt(s, "/app"))
+		t.Errorf("a write with all endpoints down: exit status %d, stderr %q, data %q; want 6, unreachable and no change", exit, err, dataAt(s, "/app"))
 	}
 	t.Setenv("HOLT_ENDPOINTS", "")
 	if got := (&cli.ClientFlags{Endpoints: []string{""}}).URLs(); len(got) != 1 || got[0] != cli.DefaultEndpoint {
-		t.Errorf("an empty variable gives %q", got)
+		t.Errorf("an empty variable gives %q, want the default endpoint", got)
 	}
 }
 
-// An interrupt ends a read with exit code 1; of a write that was sent it leaves the outcome unknown.
+// An interrupted read exits with status 1. An interrupted write that was already sent has an unknown outcome.
 func TestInterrupt(t *testing.T) {
 	for args, want := range map[string]int{"get /app --consistency=linearizable": cli.ExitFailed, "set /app two": cli.ExitUnknown} {
 		s := serve(t)
 		s.Node.Fail(apitest.Faults{Hold: true})
 		ctx, cancel := context.WithCancel(t.Context())
-		s.Before(func(http.ResponseWriter, *http.Request) { cancel() }) // it is on its way now
+		s.Before(func(http.ResponseWriter, *http.Request) { cancel() }) // The request has been sent.
 		exit, _, err := holt(ctx, "", strings.Fields(args)...)
 		if exit != want {
-			t.Errorf("%s: exit %d, %q; want %d", args, exit, err, want)
+			t.Errorf("%s: exit status %d, stderr %q; want %d", args, exit, err, want)
 		}
 		s.Node.Fail(apitest.Faults{})
 	}
 }
 
-// A listing goes through all the pages, and through a tree that changes under it.
+// ls reads all pages of a listing, and ls -R tolerates a znode that is deleted during the walk.
 func TestLongListings(t *testing.T) {
 	s := serve(t)
 	var want strings.Builder
@@ -329,20 +330,20 @@ func TestLongListings(t *testing.T) {
 		want.WriteString(name + "\n")
 	}
 	if exit, out, err := holt(t.Context(), "", "ls", "/app/x"); exit != 0 || out != want.String() {
-		t.Errorf("exit %d, %d bytes instead of %d, %q", exit, len(out), want.Len(), err)
+		t.Errorf("holt ls: exit status %d and %d bytes of output, want 0 and %d bytes; stderr: %q", exit, len(out), want.Len(), err)
 	}
 	s.Apply(znode.CreateOp(znode.MustPath("/app/y/z"), "", znode.Persistent))
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/app/y") { // it was listed, and is deleted before it is entered
+		if strings.HasSuffix(r.URL.Path, "/app/y") { // Delete /app/y after it was listed, but before its children are.
 			s.Apply(znode.DeleteOp(znode.MustPath("/app/y/z")), znode.DeleteOp(znode.MustPath("/app/y")))
 		}
 	})
 	if exit, out, err := holt(t.Context(), "", "ls", "-R", "/app"); exit != 0 || !strings.HasSuffix(out, "/app/y\n") {
-		t.Errorf("exit %d, %q", exit, err)
+		t.Errorf("holt ls -R: exit status %d, stderr %q; want 0 and a listing that ends with /app/y", exit, err)
 	}
 }
 
-// What a server says cannot spoil the terminal.
+// Control characters in a server's error message must not reach the terminal.
 func TestErrorsAreOneLineOfText(t *testing.T) {
 	s := serve(t)
 	s.Before(func(w http.ResponseWriter, _ *http.Request) {
@@ -351,19 +352,18 @@ func TestErrorsAreOneLineOfText(t *testing.T) {
 	})
 	_, _, err := holt(t.Context(), "", "rm", "/app")
 	if strings.ContainsAny(strings.TrimSuffix(err, "\n"), "\n\x1b\x07\u009b") {
-		t.Errorf("said %q", err)
+		t.Errorf("stderr %q, want one line without control characters", err)
 	}
 }
 
-// Output that cannot be written is an error, not a short answer.
-func TestOutputThatFails(t *testing.T) {
+func TestAFailedWriteToStandardOutputIsAnError(t *testing.T) {
 	serve(t)
 	var e bytes.Buffer
-	if exit := execute(t.Context(), &commands{}, []string{"get", "/app"}, &cli.Console{Out: full{}, Err: &e}); exit != cli.ExitFailed {
-		t.Errorf("exit %d, %q", exit, e.String())
+	if exit := execute(t.Context(), &commands{}, []string{"get", "/app"}, &cli.Console{Out: failingWriter{}, Err: &e}); exit != cli.ExitFailed {
+		t.Errorf("exit status %d, stderr %q; want 1", exit, e.String())
 	}
 }
 
-type full struct{}
+type failingWriter struct{}
 
-func (full) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
+func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }

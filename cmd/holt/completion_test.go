@@ -10,8 +10,7 @@ import (
 	"holt/tests/tier"
 )
 
-// serve has /app with x and y.
-func TestAWordIsCompleted(t *testing.T) {
+func TestCompletionOffersSubcommandsFlagsAndPaths(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
 	for _, name := range []string{"/app/x/deep", "/other", "/odd $(name)"} {
@@ -28,18 +27,18 @@ func TestAWordIsCompleted(t *testing.T) {
 		{at[1:] + "ls /o", "/odd\\ \\$\\(name\\) /other"}, {"ls --endpoints=" + s.URL + " /ot", "/other"}, {"ls -lR" + at + "-- /ot", "/other"},
 		{"watch" + at + "/app /ot", "/other"}, {"get" + at + "/app /ot", ""},
 		{"list" + at + "/ot", "/other"}, {"remove" + at + "/ot", "/other"}, {"quota list" + at + "/ot", "/other"},
-		{"get /", ""}, // nobody answers
+		{"get /", ""}, // The endpoint is unreachable.
 		{"snapshot save ", ":files"}, {"export -o ", ":files"}, {"serve --data-dir=", ":files"}, {"set /app ", ""},
 	} {
 		words := strings.Split(c.line, " ")
 		exit, out, err := holt(t.Context(), "", "complete", "bash", "--", "holt "+c.line, words[len(words)-1])
 		if got := strings.Join(strings.Split(strings.TrimSpace(out), "\n"), " "); exit != cli.ExitDone || err != "" || got != c.want {
-			t.Errorf("holt %s: exit code %d, %q, want %q, said %q", c.line, exit, got, c.want, err)
+			t.Errorf("holt %s: exit status %d, %q, want %q, stderr %q", c.line, exit, got, c.want, err)
 		}
 	}
 }
 
-// To bash a word begins behind each colon and equals sign, and only that end of it is replaced.
+// Bash starts a new word after each colon and equals sign, and replaces only that last part.
 func TestBashGetsTheEndOfAWord(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/a:b=cd"), "", znode.Persistent))
@@ -49,12 +48,12 @@ func TestBashGetsTheEndOfAWord(t *testing.T) {
 		{`holt get /odd\ n`, `/odd\ n`, `/odd\ name\;` + "\n"}, {`holt get "/odd n`, "/odd n", ""}, {"holt get /a:b=c", "other", ""}, {"", "", ""}, {"holt", "", ""},
 	} {
 		if exit, out, err := holt(t.Context(), "", "complete", "bash", "--", c.line, c.piece); exit != cli.ExitDone || err != "" || out != c.want {
-			t.Errorf("%s: exit code %d, %q, want %q, said %q", c.line, exit, out, c.want, err)
+			t.Errorf("%s: exit status %d, output %q, want %q, stderr %q", c.line, exit, out, c.want, err)
 		}
 	}
 }
 
-// Of many znodes only some are shown, which must not look like all there are.
+// Completion offers at most maxCompleted znodes, and adds an entry to show that the list is incomplete.
 func TestACompletionIsBounded(t *testing.T) {
 	s := serve(t)
 	for i := range maxCompleted + 1 {
@@ -63,6 +62,6 @@ func TestACompletionIsBounded(t *testing.T) {
 	exit, out, err := holt(t.Context(), "", "complete", "fish", "--", "get", "/app/job-")
 	lines := strings.Split(strings.TrimSpace(out), "\n")
 	if exit != cli.ExitDone || err != "" || len(lines) != maxCompleted+1 || !strings.HasPrefix(lines[maxCompleted], "/app/job-\t") {
-		t.Errorf("exit code %d, %d lines, the last %q, said %q", exit, len(lines), lines[len(lines)-1], err)
+		t.Errorf("exit status %d, %d lines, the last %q, stderr %q; want 0 and %d lines, ending with the prefix itself", exit, len(lines), lines[len(lines)-1], err, maxCompleted+1)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// page is an answer of something between the command and the members.
-func page(status int, server string) http.HandlerFunc {
+// proxyErrorPage returns a handler that responds with an HTML page, as a proxy in front of the members might.
+func proxyErrorPage(status int, server string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Content-Type", "text/html")
@@ -22,15 +22,15 @@ func page(status int, server string) http.HandlerFunc {
 	}
 }
 
-// What answers in place of a member is named, and nobody is told to do again what cannot work.
-func TestWhatIsInBetweenIsNamed(t *testing.T) {
+// If a proxy responds in place of a member, the error names it, and advises a retry only if one could succeed.
+func TestErrorsNameTheProxyThatResponded(t *testing.T) {
 	s := serve(t)
 	export := `{"path":"/new","mode":"persistent","data":"x"}`
 	for _, tt := range []struct {
 		status   int
 		in, args string
 		exit     int
-		again    bool // whether it is worth another try
+		again    bool // whether the error should advise a retry
 	}{
 		{413, "", "set /app two", cli.ExitRefused, false},
 		{413, export, "import /new", cli.ExitRefused, false},
@@ -44,16 +44,16 @@ func TestWhatIsInBetweenIsNamed(t *testing.T) {
 		{302, export, "import /new", cli.ExitFailed, false},
 		{502, "", "set /app two --timeout 1s", cli.ExitUnknown, true},
 	} {
-		s.Before(page(tt.status, "nginx/1.22.1"))
-		exit, _, said := holt(t.Context(), tt.in, strings.Fields(tt.args)...)
-		again := strings.Contains(said, "; to retry safely") || strings.Contains(said, "; repeat the command with") || strings.Contains(said, "run the import again")
-		if exit != tt.exit || !strings.Contains(said, "nginx/1.22.1") || again != tt.again || !again && !strings.Contains(said, "connect to a member directly") {
-			t.Errorf("%d to %s: exit %d, want %d: %s", tt.status, tt.args, exit, tt.exit, said)
+		s.Before(proxyErrorPage(tt.status, "nginx/1.22.1"))
+		exit, _, stderr := holt(t.Context(), tt.in, strings.Fields(tt.args)...)
+		again := strings.Contains(stderr, "; to retry safely") || strings.Contains(stderr, "; repeat the command with") || strings.Contains(stderr, "run the import again")
+		if exit != tt.exit || !strings.Contains(stderr, "nginx/1.22.1") || again != tt.again || !again && !strings.Contains(stderr, "connect to a member directly") {
+			t.Errorf("HTTP %d in response to %s: exit status %d, want %d; stderr %q, want the proxy's name and advice to retry: %t", tt.status, tt.args, exit, tt.exit, stderr, tt.again)
 		}
 	}
 }
 
-// A tree that may be whole, but nobody says so, is no export, and it is not the members' fault.
+// Without its trailer, an export may be incomplete. It fails, leaves no file, and blames the proxy instead of the members.
 func TestAnExportWithoutItsTrailer(t *testing.T) {
 	s := serve(t)
 	s.Before(func(w http.ResponseWriter, _ *http.Request) {
@@ -62,8 +62,8 @@ func TestAnExportWithoutItsTrailer(t *testing.T) {
 		_, _ = io.WriteString(w, `{"path":"/app","mode":"persistent","data":""}`+"\n")
 	})
 	file := filepath.Join(t.TempDir(), "out")
-	exit, _, said := holt(t.Context(), "", "export", "/app", "-o", file)
-	if _, err := os.Stat(file); err == nil || exit != cli.ExitFailed || !strings.Contains(said, "drops trailers (nginx/1.22.1)") || strings.Contains(said, "no response") {
-		t.Errorf("exit %d: %s, %v", exit, said, err)
+	exit, _, stderr := holt(t.Context(), "", "export", "/app", "-o", file)
+	if _, err := os.Stat(file); err == nil || exit != cli.ExitFailed || !strings.Contains(stderr, "drops trailers (nginx/1.22.1)") || strings.Contains(stderr, "no response") {
+		t.Errorf("exit status %d, stderr %q, Stat error %v; want 1, a message about dropped trailers and no file", exit, stderr, err)
 	}
 }

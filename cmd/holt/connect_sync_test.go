@@ -63,6 +63,7 @@ func TestDemoteIgnoresTheListOfAMemberWithoutALeader(t *testing.T) {
 	}
 }
 
+// Without a quorum, reads warn that they may be stale, or fail if HOLT_SYNC is "required". Writes send no sync.
 func TestCommandsWithoutAQuorum(t *testing.T) {
 	const warning = "holt: warning: no member has confirmed a quorum, so the result may be stale\n"
 	for _, c := range []struct {
@@ -128,7 +129,7 @@ func TestProgramsInheritTheMemberAndTheNeedForASync(t *testing.T) {
 		{"watch /app --once --since 1 --exec", ""},
 	} {
 		args := append(strings.Fields(strings.Replace(c.args, " /", " --endpoints "+bad.URL+","+good+" /", 1)), report)
-		p := startVerb(t, s, false, args...)
+		p := startSubcommand(t, s, false, args...)
 		want := "<" + c.want + " " + good + "," + bad.URL + ">"
 		if status, _ := p.Exit(); status != 0 || !strings.Contains(p.Output(), want) {
 			t.Errorf("%s: exit status %d with the output %q, want %q", c.args, status, p.Output(), want)

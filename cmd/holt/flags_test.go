@@ -14,8 +14,9 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-// What a value is does not depend on what it comes from, nor on what an editor, a shell or an env file left around it.
-func TestAValueIsReadAlikeWhereverItComesFrom(t *testing.T) {
+// A flag and a variable give the same value, even with white space or a byte order mark around it. Invalid text is
+// rejected.
+func TestFlagsAndVariablesAreNormalizedAlike(t *testing.T) {
 	for _, c := range []struct {
 		flag, text string
 		want       any
@@ -36,32 +37,32 @@ func TestAValueIsReadAlikeWhereverItComesFrom(t *testing.T) {
 		fields := reflect.VisibleFields(reflect.TypeFor[member.Config]())
 		i := slices.IndexFunc(fields, func(f reflect.StructField) bool { return setting.Flag(f) == c.flag })
 		t.Run(c.flag+"="+c.text, func(t *testing.T) {
-			got, err := byFlag(t, "--"+c.flag+"="+c.text)
-			if is := reflect.ValueOf(got).Field(i).Interface(); err != nil || !reflect.DeepEqual(is, c.want) {
-				t.Errorf("as a flag %#v, %v, want %#v", is, err, c.want)
+			got, err := parseServeFlag(t, "--"+c.flag+"="+c.text)
+			if value := reflect.ValueOf(got).Field(i).Interface(); err != nil || !reflect.DeepEqual(value, c.want) {
+				t.Errorf("the flag gives %#v, %v; want %#v", value, err, c.want)
 			}
 			if c.flag == "voter" {
-				return // goes with another
+				return // HOLT_VOTER=no is valid only together with HOLT_JOIN.
 			}
-			t.Setenv("HOLT_DIGEST_EVERY", "") // as if it were not there
+			t.Setenv("HOLT_DIGEST_EVERY", "") // An empty variable counts as unset.
 			t.Setenv(setting.Variable(fields[i]), c.text)
 			got, err = member.Load(member.Config{}, noFlag)
-			if is := reflect.ValueOf(got).Field(i).Interface(); err != nil || !reflect.DeepEqual(is, c.want) {
-				t.Errorf("as a variable %#v, %v, want %#v", is, err, c.want)
+			if value := reflect.ValueOf(got).Field(i).Interface(); err != nil || !reflect.DeepEqual(value, c.want) {
+				t.Errorf("the variable gives %#v, %v; want %#v", value, err, c.want)
 			}
 		})
 	}
-	for _, c := range []struct{ flag, text, says string }{
+	for _, c := range []struct{ flag, text, wantErr string }{
 		{"log-level", "de\x00bug", "U+0000"}, {"log-format", `"text"`, "quotes"}, {"http-addr", "a\tb:1", "a tab"}, {"max-streams", "1O", "number"},
 	} {
-		if _, err := byFlag(t, "--"+c.flag+"="+c.text); err == nil || !strings.Contains(err.Error(), "--"+c.flag) || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("--%s=%q: %v", c.flag, c.text, err)
+		if _, err := parseServeFlag(t, "--"+c.flag+"="+c.text); err == nil || !strings.Contains(err.Error(), "--"+c.flag) || !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("--%s=%q: got %v, want an error with the flag's name and %q", c.flag, c.text, err, c.wantErr)
 		}
 	}
 }
 
-// byFlag is what a command line with this flag makes of the configuration.
-func byFlag(t *testing.T, flag string) (member.Config, error) {
+// parseServeFlag returns the configuration that holt serve gets from one flag.
+func parseServeFlag(t *testing.T, flag string) (member.Config, error) {
 	t.Helper()
 	var c commands
 	parser, err := newParser(&c, cli.OSConsole())
@@ -72,8 +73,8 @@ func byFlag(t *testing.T, flag string) (member.Config, error) {
 	return c.Serve.Config, err
 }
 
-// People write what they know from elsewhere.
-func TestOtherWaysToSayIt(t *testing.T) {
+// As in other tools, flags may precede the subcommand, and --version and delete are accepted.
+func TestAlternativeCommandLineForms(t *testing.T) {
 	s := serve(t)
 	t.Setenv("HOLT_ENDPOINTS", "http://127.0.0.1:1")
 	for _, c := range []struct{ args, out string }{
@@ -84,23 +85,23 @@ func TestOtherWaysToSayIt(t *testing.T) {
 		{"--endpoints " + s.URL + " delete /app/x", ""},
 	} {
 		if exit, out, err := holt(t.Context(), "", strings.Fields(c.args)...); exit != cli.ExitDone || c.out != "" && out != c.out {
-			t.Errorf("holt %s: exit code %d, %q, %s", c.args, exit, out, err)
+			t.Errorf("holt %s: exit status %d, output %q, stderr %s; want 0 and the output %q, if specified", c.args, exit, out, err, c.out)
 		}
 	}
 	if at := dataAt(s, "/app/x"); at != "(none)" {
-		t.Errorf("it is still there: %s", at)
+		t.Errorf("/app/x still contains %q after holt delete", at)
 	}
 	for _, args := range []string{"--endpoints", "--no-such ls /", "--version ls"} {
 		if exit, _, _ := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitUsage {
-			t.Errorf("holt %s: exit code %d", args, exit)
+			t.Errorf("holt %s: exit status %d, want a usage error", args, exit)
 		}
 	}
 }
 
 func noFlag(string) bool { return false }
 
-// Every field has the flag kong gives it, and a variable of the same name.
-func TestFlagsAndVariablesHaveTheSameNames(t *testing.T) {
+// Every field of member.Config has a flag of holt serve with the name that setting.Flag derives.
+func TestEverySettingHasAFlag(t *testing.T) {
 	var s commands
 	parser, err := newParser(&s, cli.OSConsole())
 	if err != nil {
@@ -118,8 +119,8 @@ func TestFlagsAndVariablesHaveTheSameNames(t *testing.T) {
 	}
 }
 
-// HOLT_REQUIRE_PRECONDITION was true or false, and as a flag needed no value: it still is and does, and knows all as well.
-func TestPreconditionsAreAskedForInDegrees(t *testing.T) {
+// HOLT_REQUIRE_PRECONDITION stays compatible with a Boolean setting, whose flag needs no value.
+func TestRequirePreconditionAcceptsBooleansAndAll(t *testing.T) {
 	var s commands
 	parser, err := newParser(&s, cli.OSConsole())
 	if err != nil {
@@ -128,17 +129,17 @@ func TestPreconditionsAreAskedForInDegrees(t *testing.T) {
 	const none, alone, inTxns = 0, 1, 2
 	for value, want := range map[string]int{"": alone, "=true": alone, "=1": alone, "=false": none, "=all": inTxns} {
 		if _, err := parser.Parse([]string{"serve", "--require-precondition" + value, "--name", "m1"}); err != nil || int(s.Serve.RequirePrecondition) != want {
-			t.Errorf("the flag with %q is %d, %v", value, s.Serve.RequirePrecondition, err)
+			t.Errorf("the flag with %q is %d, %v; want %d", value, s.Serve.RequirePrecondition, err, want)
 		}
 		if value == "" {
 			continue
 		}
 		t.Setenv("HOLT_REQUIRE_PRECONDITION", value[1:])
 		if cfg, err := member.Load(member.Config{}, noFlag); err != nil || int(cfg.RequirePrecondition) != want {
-			t.Errorf("the variable with %q is %d, %v", value, cfg.RequirePrecondition, err)
+			t.Errorf("the variable with %q is %d, %v; want %d", value, cfg.RequirePrecondition, err, want)
 		}
 	}
 	if _, err := parser.Parse([]string{"serve", "--require-precondition=some"}); err == nil {
-		t.Error("it may be anything")
+		t.Error("--require-precondition=some was accepted, want an error")
 	}
 }

@@ -16,7 +16,7 @@ func helpText(t *testing.T, args string) string {
 	t.Helper()
 	exit, out, err := holt(t.Context(), "", strings.Fields(args)...)
 	if exit != cli.ExitDone || err != "" {
-		t.Fatalf("holt %s: exit status %d, %q", args, exit, err)
+		t.Fatalf("holt %s: exit status %d, stderr %q; want 0 and no message", args, exit, err)
 	}
 	return out
 }

@@ -18,7 +18,7 @@ func TestHistoryCommands(t *testing.T) {
 	s := serve(t) // It has written zxids 1 to 3.
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
 	const row = ` +\S+Z +`
-	for _, step := range []verbCase{
+	for _, step := range []commandCase{
 		{args: "set /app/x -", in: "a\nb\x1b[2J\n"},
 		{args: "set /app/x -", in: "a\nc\n"},
 		{args: "acl set /app/x world:anyone:rwa", out: ".*\n"},
@@ -54,7 +54,7 @@ func TestHistoryCommands(t *testing.T) {
 	} {
 		exit, out, err := holt(t.Context(), step.in, strings.Fields(step.args)...)
 		if exit != step.exit || !regexp.MustCompile(`\A(?:`+step.out+`)\z`).MatchString(out) || !strings.Contains(err, step.err) || step.err == "" && err != "" {
-			t.Errorf("holt %s exited with status %d and printed\n%s%s", step.args, exit, out, err)
+			t.Errorf("holt %s exited with status %d and printed\n%s%s\nwant status %d, stdout %q and stderr with %q", step.args, exit, out, err, step.exit, step.out, step.err)
 		}
 	}
 }
@@ -63,7 +63,7 @@ func TestHistoryDiffShowsAChangeOfType(t *testing.T) {
 	s := serve(t)
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
 	for _, source := range []string{`pin: "1234"`, `pin: "5678"`, "pin: 5678", "pin: none"} {
-		ends(t, cli.ExitDone, source, "apply", "/till", "-", "--values=typed")
+		mustExit(t, cli.ExitDone, source, "apply", "/till", "-", "--values=typed")
 	}
 	types := func() string {
 		return strings.Join(regexp.MustCompile(`\(type.*`).FindAllString(succeed(t, "history /till/pin --diff"), -1), " ")
@@ -86,7 +86,7 @@ func TestLongHistoryIsReadInFewPages(t *testing.T) {
 	s := serve(t)
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
 	applyNumbered(s, "/big/%d", changes-1, createEmpty)
-	out, _ := ends(t, cli.ExitDone, "", "history", "/big", "-R", "-n", "0", "--json", "--timeout=2m")
+	out, _ := mustExit(t, cli.ExitDone, "", "history", "/big", "-R", "-n", "0", "--json", "--timeout=2m")
 	pages := make(map[string]bool)
 	for _, r := range s.Requests() {
 		pages[r.URL.Query().Get("before")] = true
@@ -130,17 +130,17 @@ func TestAdviceForATooLargeRevertRestoresTheSubtree(t *testing.T) {
 			applyNumbered(s, "/app/changed-%d", c.changed, func(path znode.Path) znode.Op { return znode.PutOp(path, "wrong") })
 			applyNumbered(s, "/app/created/%d", c.created, createEmpty)
 
-			_, stderr := ends(t, cli.ExitRefused, "", "revert", "/app", "-R", "--to", zxid, timeout)
+			_, stderr := mustExit(t, cli.ExitRefused, "", "revert", "/app", "-R", "--to", zxid, timeout)
 			for _, advice := range []string{"one by one", "holt export --at", "holt import --replace", "holt rm -r --batch"} {
 				if !strings.Contains(stderr, advice) {
 					t.Errorf("the error %q lacks the advice %q", stderr, advice)
 				}
 			}
-			export, _ := ends(t, cli.ExitDone, "", "export", "/app", "--at", zxid, timeout)
+			export, _ := mustExit(t, cli.ExitDone, "", "export", "/app", "--at", zxid, timeout)
 			if c.created > 0 {
-				ends(t, cli.ExitDone, "", "rm", "-r", "--batch", "/app/created", timeout)
+				mustExit(t, cli.ExitDone, "", "rm", "-r", "--batch", "/app/created", timeout)
 			}
-			ends(t, cli.ExitDone, export, "import", "/app", "--replace", timeout)
+			mustExit(t, cli.ExitDone, export, "import", "/app", "--replace", timeout)
 			if got := values(); !maps.Equal(got, want) {
 				t.Errorf("the %d znodes differ from the %d at zxid %s", len(got), len(want), zxid)
 			}

@@ -9,8 +9,8 @@ import (
 	"holt/tests/testutil"
 )
 
-// TestMain makes the test binary holt itself when it is started with a verb, as the program starts itself: what is
-// tested then is a process of its own.
+// TestMain runs the test binary as holt if its first argument is a subcommand. This lets the tests, and holt itself, start
+// holt as a separate process.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(run())

@@ -10,8 +10,8 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
-// An address may be somebody else's for a moment, at the first start and later.
-func TestAnAddressInUseMayPass(t *testing.T) {
+// Another process may hold an address briefly, both at the first start and at a restart.
+func TestAnAddressInUseIsATransientFailure(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func TestAnAddressInUseMayPass(t *testing.T) {
 		for _, variable := range []string{"HOLT_HTTP_ADDR", "HOLT_RAFT_ADDR"} {
 			s := processtest.Serve(t, "", dir, variable+"="+taken.Addr().String())
 			if code, _ := s.Exit(); code != cli.ExitTransient || !strings.Contains(s.Output(), variable) || !strings.Contains(s.Output(), "is holt already running?") {
-				t.Errorf("%s, later %t: exit code %d, %s", variable, later, code, s.Output())
+				t.Errorf("%s in use (restart: %t): exit status %d, output %q; want %d, the variable and a hint", variable, later, code, s.Output(), cli.ExitTransient)
 			}
 		}
 	}

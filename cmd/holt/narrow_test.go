@@ -7,24 +7,24 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// A verb is parsed without the others, and has the flags that it has among them.
-func TestOnlyTheVerbThatIsGivenIsRead(t *testing.T) {
-	whole, err := newParser(&commands{}, cli.OSConsole())
+// The parser is built only for the given subcommand, which keeps all its flags. Those in aboutAll get the complete parser.
+func TestTheParserIsNarrowedToTheGivenSubcommand(t *testing.T) {
+	complete, err := newParser(&commands{}, cli.OSConsole())
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, verb := range whole.Model.Children {
-		parser, err := newParser(narrowed(&commands{}, []string{verb.Name}), cli.OSConsole())
+	for _, subcommand := range complete.Model.Children {
+		parser, err := newParser(narrowed(&commands{}, []string{subcommand.Name}), cli.OSConsole())
 		if err != nil {
-			t.Fatalf("%s: %v", verb.Name, err)
+			t.Fatalf("building the parser for %s: %v", subcommand.Name, err)
 		}
 		switch got := parser.Model.Children; {
-		case slices.Contains(aboutAll, verb.Name):
-			if len(got) != len(whole.Model.Children) {
-				t.Errorf("%s knows only %d verbs", verb.Name, len(got))
+		case slices.Contains(aboutAll, subcommand.Name):
+			if len(got) != len(complete.Model.Children) {
+				t.Errorf("the parser for %s has only %d subcommands, want all", subcommand.Name, len(got))
 			}
-		case len(got) != 1 || got[0].Summary() != verb.Summary() || len(got[0].Flags) != len(verb.Flags):
-			t.Errorf("%s: %d verbs are read, first %s", verb.Summary(), len(got), got[0].Summary())
+		case len(got) != 1 || got[0].Summary() != subcommand.Summary() || len(got[0].Flags) != len(subcommand.Flags):
+			t.Errorf("the parser for %s has %d subcommands, starting with %s; want only that one, with all its flags", subcommand.Summary(), len(got), got[0].Summary())
 		}
 	}
 }

@@ -16,8 +16,7 @@ import (
 	"holt/tests/tier"
 )
 
-// What is there already stays what it is: a file its mode, a link a link, a pipe a pipe.
-func TestWhereAnExportIsWrittenTo(t *testing.T) {
+func TestExportAndSavePreserveFileModesLinksAndPipes(t *testing.T) {
 	serve(t)
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -32,21 +31,21 @@ func TestWhereAnExportIsWrittenTo(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, verb := range [][]string{{"export", "/app", "-o"}, {"snapshot", "save", "--force"}} {
+	for _, subcommand := range [][]string{{"export", "/app", "-o"}, {"snapshot", "save", "--force"}} {
 		for name, target := range map[string]string{"link": "file", "dangling": "made"} {
-			ends(t, cli.ExitDone, "", append(verb, at(name))...)
+			mustExit(t, cli.ExitDone, "", append(subcommand, at(name))...)
 			link, err := os.Lstat(at(name))
 			if err != nil || link.Mode()&os.ModeSymlink == 0 {
-				t.Errorf("%v: the link is %v, %v", verb, link, err)
+				t.Errorf("%v: the link is %v, %v; want it to remain a symbolic link", subcommand, link, err)
 			}
 			if b, err := os.ReadFile(at(target)); err != nil || len(b) < 50 {
-				t.Errorf("%v: behind the link are %d bytes, %v", verb, len(b), err)
+				t.Errorf("%v: the link's target has %d bytes (%v), want at least 50", subcommand, len(b), err)
 			}
 		}
 		if info, err := os.Stat(at("file")); err != nil || info.Mode().Perm() != 0o644 {
-			t.Errorf("%v: the file is %v, %v", verb, info, err)
+			t.Errorf("%v: the file is %v, %v; want it to keep the mode 0644", subcommand, info, err)
 		}
-		pipe := at("pipe-" + verb[0])
+		pipe := at("pipe-" + subcommand[0])
 		if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -54,23 +53,23 @@ func TestWhereAnExportIsWrittenTo(t *testing.T) {
 		go func() {
 			b, err := os.ReadFile(pipe)
 			if err != nil {
-				t.Error(err)
+				t.Errorf("reading the pipe: %v", err)
 			}
 			read <- string(b)
 		}()
-		if verb[0] == "snapshot" {
-			verb = verb[:2] // nothing that could be lost is overwritten
+		if subcommand[0] == "snapshot" {
+			subcommand = subcommand[:2] // A pipe needs no --force, because no data is overwritten.
 		}
-		ends(t, cli.ExitDone, "", append(verb, pipe)...)
+		mustExit(t, cli.ExitDone, "", append(subcommand, pipe)...)
 		if got := <-read; len(got) < 50 {
-			t.Errorf("%v: through the pipe came %q", verb, got)
+			t.Errorf("%v: read %q from the pipe, want at least 50 bytes", subcommand, got)
 		}
 		if info, err := os.Lstat(pipe); err != nil || info.Mode()&os.ModeNamedPipe == 0 {
-			t.Errorf("%v: the pipe is %v, %v", verb, info, err)
+			t.Errorf("%v: the pipe is %v, %v; want it to remain a named pipe", subcommand, info, err)
 		}
 	}
 	if left, err := filepath.Glob(at(".*")); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("found the temporary files %v (%v), want none", left, err)
 	}
 }
 
@@ -202,9 +201,9 @@ func TestABackupStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
 	}
 }
 
-// Data is stored as it was given, also where it is no text.
+// Data arguments are stored byte for byte, even if they are not UTF-8. Paths and JSON must be valid UTF-8.
 func TestArgumentsAreBytes(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "set /app caf\xe9", at: "/app=caf\xe9"},
 		{args: "create /new caf\xe9\xff", out: "/new\n", at: "/new=caf\xe9\xff"},
 		{args: "get /caf\xe9", exit: cli.ExitUsage, err: "UTF-8"},
@@ -213,8 +212,8 @@ func TestArgumentsAreBytes(t *testing.T) {
 	})
 }
 
-// What a command of --exec leaves running can go on printing when the command has ended, and when holt has.
-func TestWhatExecLeavesRunningKeepsItsOutput(t *testing.T) {
+// A background process that --exec started can still write to standard output after the subcommand has returned.
+func TestABackgroundProcessOfExecKeepsItsOutput(t *testing.T) {
 	tier.Slow(t)
 	serve(t)
 	dir := t.TempDir()
@@ -231,15 +230,15 @@ func TestWhatExecLeavesRunningKeepsItsOutput(t *testing.T) {
 	exit := execute(t.Context(), &commands{}, []string{"watch", "/app", "--once", "--since", "0", "--exec", background},
 		&cli.Console{In: strings.NewReader(""), Out: out, Err: io.Discard})
 	if exit != cli.ExitDone {
-		t.Fatalf("exit %d", exit)
+		t.Fatalf("holt watch: exit status %d, want 0", exit)
 	}
 	if err := os.WriteFile(gate, []byte("second\n"), 0); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(gate); err != nil || string(b) != "done\n" {
-		t.Errorf("it ended with %q, %v", b, err)
+		t.Errorf("the background process reported %q, %v; want done", b, err)
 	}
 	if b, err := os.ReadFile(out.Name()); err != nil || string(b) != "first\nsecond\n" {
-		t.Errorf("it printed %q, %v", b, err)
+		t.Errorf("the background process printed %q, %v; want the lines first and second", b, err)
 	}
 }

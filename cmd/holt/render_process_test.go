@@ -46,7 +46,7 @@ func TestRenderCheckSeesTheOutputsExtension(t *testing.T) {
 	e := newScriptEnv(t, "")
 	e.write("t", "text")
 	if status, out := e.run(`holt render t -o out.yaml --check 'test "${HOLT_FILE##*.}" = yaml'`); status != cli.ExitDone {
-		t.Errorf("exit status %d, %q", status, out)
+		t.Errorf("exit status %d, output %q; want 0 from a check that requires the extension .yaml", status, out)
 	}
 }
 

@@ -37,7 +37,7 @@ func fileText(name string) string {
 
 func TestRenderArguments(t *testing.T) {
 	renderDir(t, `{{get "/app"}}`)
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "render t", out: "one"},
 		{args: "render - -o -", in: `{{ls "/app"}}`, out: "[x y]"},
 		{args: "render -", in: `a{{get "/none"}}`, exit: cli.ExitNotFound, err: "stdin:1:3"},
@@ -57,12 +57,12 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	s := serve(t)
 	renderDir(t, `{{get "/app/x"}}`)
 	x := znode.MustPath("/app/x")
-	expect := func(status int, said, contents, reloads string, more ...string) {
+	expect := func(status int, message, contents, reloads string, more ...string) {
 		t.Helper()
 		exit, out, err := holt(t.Context(), "", append([]string{"render", "t", "-o", "out",
 			"--check", `! grep -q bad "$HOLT_FILE"`, "--reload", `cat "$HOLT_FILE" >>reloads`}, more...)...)
-		if exit != status || !strings.Contains(out+err, said) || fileText("out") != contents || fileText("reloads") != reloads {
-			t.Errorf("exit status %d, %q, the file has %q, reloaded %q", exit, out+err, fileText("out"), fileText("reloads"))
+		if exit != status || !strings.Contains(out+err, message) || fileText("out") != contents || fileText("reloads") != reloads {
+			t.Errorf("exit status %d, %q, the file has %q, reloaded %q; want %d, %q, %q and %q", exit, out+err, fileText("out"), fileText("reloads"), status, message, contents, reloads)
 		}
 		if left, _ := filepath.Glob(".out*"); left != nil {
 			t.Errorf("temporary files are left: %q", left)
@@ -90,6 +90,7 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	expect(cli.ExitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")
 }
 
+// render --watch debounces changes, and recovers from a missing znode, a failed check, a failed reload and an outage.
 func TestRenderWatch(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
@@ -106,14 +107,14 @@ func TestRenderWatch(t *testing.T) {
 			t.Errorf("an interrupt is reported as a failure:\n%s", &log)
 		}
 	}()
-	await := func(said, reloads string) {
+	await := func(message, reloads string) {
 		t.Helper()
 		poller := testutil.Poller{Timeout: 30 * time.Second, Interval: 10 * time.Millisecond}
-		if !poller.Until(func() bool { return strings.Contains(log.String(), said) && fileText("reloads") == reloads }) {
-			t.Fatalf("reloaded %q, want %q and the message %q in:\n%s", fileText("reloads"), reloads, said, &log)
+		if !poller.Until(func() bool { return strings.Contains(log.String(), message) && fileText("reloads") == reloads }) {
+			t.Fatalf("reloaded %q, want %q and the message %q in:\n%s", fileText("reloads"), reloads, message, &log)
 		}
 		if !strings.HasSuffix(reloads, fileText("out")) {
-			t.Fatalf("the file has %q after the reloads %q", fileText("out"), reloads)
+			t.Fatalf("the file has %q after the reloads %q, want the contents of the last reload", fileText("out"), reloads)
 		}
 	}
 	v := znode.MustPath("/app/v")

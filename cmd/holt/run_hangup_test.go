@@ -14,8 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// startVerb starts a client's verb as a process, through nohup if that is asked for.
-func startVerb(t *testing.T, s *clienttest.Server, nohup bool, args ...string) *processtest.Process {
+// startSubcommand starts a client subcommand as a process, optionally under nohup.
+func startSubcommand(t *testing.T, s *clienttest.Server, nohup bool, args ...string) *processtest.Process {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -29,47 +29,46 @@ func startVerb(t *testing.T, s *clienttest.Server, nohup bool, args ...string) *
 	return processtest.Start(t, cmd)
 }
 
-// A terminal that is closed ends what a TERM ends, in the same order; what was started by nohup goes on.
-func TestAClosedTerminal(t *testing.T) {
+func TestSIGHUPStopsASubcommandGracefullyExceptUnderNohup(t *testing.T) {
 	tier.Slow(t)
 	const command = `trap "echo ended; exit" TERM; sleep 60 & echo "begun $HOLT_DATA"; wait`
 	t.Run("ends the session of an ephemeral", func(t *testing.T) {
 		s := serve(t)
-		p := startVerb(t, s, false, "create", "/lock", "me", "--ephemeral", "--session-timeout", "10m")
+		p := startSubcommand(t, s, false, "create", "/lock", "me", "--ephemeral", "--session-timeout", "10m")
 		p.Await("(/lock)\n")
 		p.Signal(syscall.SIGHUP)
 		if code, sig := p.Exit(); code != cli.ExitDone || dataAt(s, "/lock") != "(none)" {
-			t.Errorf("exit code %d, signal %v, and at /lock is %s", code, sig, dataAt(s, "/lock"))
+			t.Errorf("exit status %d, signal %v, data %q; want 0 and /lock deleted", code, sig, dataAt(s, "/lock"))
 		}
 	})
 	t.Run("ends the command of a watch", func(t *testing.T) {
 		s := serve(t)
-		p := startVerb(t, s, false, "watch", "/app", "--since", "3", "--data", "--exec", command)
+		p := startSubcommand(t, s, false, "watch", "/app", "--since", "3", "--data", "--exec", command)
 		put(s, "/app", "two")
 		p.Await("(begun two)\n")
 		p.Signal(syscall.SIGHUP)
 		if code, sig := p.Exit(); code != cli.ExitDone || p.Output() != "begun two\nended\n" {
-			t.Errorf("exit code %d, signal %v, said %q", code, sig, p.Output())
+			t.Errorf("exit status %d, signal %v, stderr %q; want 0 and a command that handled SIGTERM", code, sig, p.Output())
 		}
 	})
-	t.Run("leaves an ephemeral to nohup", func(t *testing.T) {
+	t.Run("keeps an ephemeral znode under nohup", func(t *testing.T) {
 		s := serve(t)
-		p := startVerb(t, s, true, "create", "/lock", "me", "--ephemeral", "--session-timeout", "4s")
+		p := startSubcommand(t, s, true, "create", "/lock", "me", "--ephemeral", "--session-timeout", "4s")
 		p.Await("(/lock)\n")
 		p.Signal(syscall.SIGHUP)
 		before := renewals(s.Requests())
 		processtest.Eventually(t, "the session is renewed after the hangup", func() bool { return renewals(s.Requests()) >= before+2 })
 		if dataAt(s, "/lock") != "me" {
-			t.Error("the znode is gone")
+			t.Error("/lock did not survive SIGHUP under nohup")
 		}
 		p.Signal(syscall.SIGTERM)
 		if code, _ := p.Exit(); code != cli.ExitDone || dataAt(s, "/lock") != "(none)" {
-			t.Errorf("exit code %d, and at /lock is %s", code, dataAt(s, "/lock"))
+			t.Errorf("after SIGTERM: exit status %d, data %q; want 0 and /lock deleted", code, dataAt(s, "/lock"))
 		}
 	})
-	t.Run("leaves a watch to nohup", func(t *testing.T) {
+	t.Run("keeps watching under nohup", func(t *testing.T) {
 		s := serve(t)
-		p := startVerb(t, s, true, "watch", "/app", "--since", "3", "--data", "--exec", `echo "saw $HOLT_DATA"`)
+		p := startSubcommand(t, s, true, "watch", "/app", "--since", "3", "--data", "--exec", `echo "saw $HOLT_DATA"`)
 		put(s, "/app", "two")
 		p.Await("(saw two)\n")
 		p.Signal(syscall.SIGHUP)
@@ -77,12 +76,12 @@ func TestAClosedTerminal(t *testing.T) {
 		p.Await("(saw three)\n")
 		p.Signal(syscall.SIGTERM)
 		if code, _ := p.Exit(); code != cli.ExitDone {
-			t.Errorf("exit code %d", code)
+			t.Errorf("exit status %d after SIGTERM, want 0", code)
 		}
 	})
 }
 
-// renewals counts the requests that keep a session.
+// renewals counts the keepalive requests.
 func renewals(all []*http.Request) (n int) {
 	for _, r := range all {
 		if strings.HasSuffix(r.URL.Path, "/keepalive") {

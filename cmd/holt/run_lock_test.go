@@ -14,7 +14,7 @@ import (
 	"holt/tests/tier"
 )
 
-// places are how many stand in the queue of a lock.
+// countChildren returns the number of children of a znode, such as the entries of a lock queue, or 0 if it does not exist.
 func countChildren(s *clienttest.Server, lock string) int {
 	n := s.State().Tree.Get(znode.MustPath(lock))
 	if n == nil {
@@ -23,24 +23,25 @@ func countChildren(s *clienttest.Server, lock string) int {
 	return int(n.NumChildren())
 }
 
-// The verbs that run a command end as it does, or as env and timeout do where it did not run or was told to end.
+// lock, elect and register exit with their program's status. If it did not run, they use 125 to 127, as env and timeout
+// do, or the status given with --conflict-exit-code.
 func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 	s := serve(t)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startVerb(t, s, false, "lock", "/taken", "--", "/bin/sh", "-c", "echo held; sleep 600").Await("held")
-	startVerb(t, s, false, "lock", "/pair", "--limit", "2", "--", "/bin/sh", "-c", "echo held; sleep 600").Await("held")
+	startSubcommand(t, s, false, "lock", "/taken", "--", "/bin/sh", "-c", "echo held; sleep 600").Await("held")
+	startSubcommand(t, s, false, "lock", "/pair", "--limit", "2", "--", "/bin/sh", "-c", "echo held; sleep 600").Await("held")
 	for _, c := range []struct {
 		args string
 		exit int
-		says string
+		want string
 	}{
 		{"lock /a -- true", 0, ""},
 		{"lock /a -- /bin/sh -c exit\t3", 3, ""},
 		{"lock /a -- /bin/sh -c kill\t-9\t$$", 137, ""},
-		{"lock /a -- /bin/echo $HOME;x *", 0, "$HOME;x *"}, // no shell is between
+		{"lock /a -- /bin/echo $HOME;x *", 0, "$HOME;x *"}, // No shell expands the arguments.
 		{"lock /a --limit 2 --data me -- true", 0, ""},
 		{"lock /pair --limit 3 -- /bin/echo ran", 125, "use the same --limit"},
 		{"lock /a --shared -- true", 0, ""},
@@ -61,10 +62,10 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 		for i := range args {
 			args[i] = strings.ReplaceAll(args[i], "\t", " ")
 		}
-		p := startVerb(t, s, false, args...)
+		p := startSubcommand(t, s, false, args...)
 		code, _ := p.Exit()
-		if code != c.exit || !strings.Contains(p.Output(), c.says) || strings.Contains(p.Output(), "ran\n") {
-			t.Errorf("%s: exit code %d, want %d: %q, want %q in it", c.args, code, c.exit, p.Output(), c.says)
+		if code != c.exit || !strings.Contains(p.Output(), c.want) || strings.Contains(p.Output(), "ran\n") {
+			t.Errorf("%s: exit code %d, want %d: %q, want %q in it", c.args, code, c.exit, p.Output(), c.want)
 		}
 	}
 	if n := countChildren(s, "/a") + countChildren(s, "/taken"); n != 1 {
@@ -72,60 +73,60 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 	}
 }
 
-// TERM, INT and HUP are the command's to answer, and it has the lock until it has ended.
+// holt lock forwards SIGTERM, SIGINT and SIGHUP to its program, exits with the program's status, and releases the lock.
 func TestSignalsArePassedOn(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		t.Run(sig.String(), func(t *testing.T) {
 			s := serve(t)
-			p := startVerb(t, s, false, "lock", "/a", "--", "/bin/sh", "-c", `trap "echo told; exit 7" TERM INT HUP; echo "(begun)"; while :; do sleep 0.05; done`)
+			p := startSubcommand(t, s, false, "lock", "/a", "--", "/bin/sh", "-c", `trap "echo told; exit 7" TERM INT HUP; echo "(begun)"; while :; do sleep 0.05; done`)
 			p.Await(`(\(begun\))`)
 			if countChildren(s, "/a") != 1 {
-				t.Error("it does not hold the lock")
+				t.Error("the lock is not held while the program runs")
 			}
 			p.Signal(sig)
 			if code, by := p.Exit(); code != 7 || !strings.Contains(p.Output(), "told") {
-				t.Errorf("exit code %d, signal %v: %q", code, by, p.Output())
+				t.Errorf("exit status %d, signal %v, output %q; want 7 and the output of the signal handler", code, by, p.Output())
 			}
 			if countChildren(s, "/a") != 0 {
-				t.Error("the lock is held still")
+				t.Error("the lock is still held after the program has exited")
 			}
 		})
 	}
 }
 
-// A lock is lost when its session ends, and when somebody deletes the place in the queue.
+// A lock is lost when its session ends or its lock queue entry is deleted.
 func TestACommandEndsWhenItsLockIsLost(t *testing.T) {
 	tier.Slow(t)
-	for what, lose := range map[string]func(s *clienttest.Server, place znode.Path){
-		"the session was ended": func(s *clienttest.Server, place znode.Path) { s.Node.Expire(s.State().Tree.Get(place).Owner()) },
-		"the place was deleted": func(s *clienttest.Server, place znode.Path) { s.Apply(znode.DeleteOp(place)) },
+	for name, lose := range map[string]func(s *clienttest.Server, entry znode.Path){
+		"the session was ended": func(s *clienttest.Server, entry znode.Path) { s.Node.Expire(s.State().Tree.Get(entry).Owner()) },
+		"the entry was deleted": func(s *clienttest.Server, entry znode.Path) { s.Apply(znode.DeleteOp(entry)) },
 	} {
-		t.Run(what, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := clienttest.New()
 			t.Cleanup(s.Close)
-			p := startVerb(t, s, false, "lock", "/a", "--session-timeout", "12s", "--", "/bin/sh", "-c", `echo "($HOLT_LOCK)"; while :; do sleep 0.05; done`)
+			p := startSubcommand(t, s, false, "lock", "/a", "--session-timeout", "12s", "--", "/bin/sh", "-c", `echo "($HOLT_LOCK)"; while :; do sleep 0.05; done`)
 			lose(s, znode.MustPath(p.Await(`\((/a/.*)\)`)))
 			if code, by := p.Exit(); code != cli.ExitLost {
-				t.Errorf("exit code %d, signal %v: %q", code, by, p.Output())
+				t.Errorf("exit status %d, signal %v, output %q; want %d", code, by, p.Output(), cli.ExitLost)
 			}
 		})
 	}
 }
 
-// Whoever observes an election learns each leader, and is no candidate.
+// elect --observe prints each leader without becoming a candidate.
 func TestAnElectionIsObserved(t *testing.T) {
 	s := serve(t)
-	o := startVerb(t, s, false, "elect", "/e", "--observe")
-	o.Await(`(^\n)`) // nobody leads
+	o := startSubcommand(t, s, false, "elect", "/e", "--observe")
+	o.Await(`(^\n)`) // There is no leader yet.
 	for _, name := range []string{"one", "two"} {
-		if code, _ := startVerb(t, s, false, "elect", "/e", "--data", name, "--", "true").Exit(); code != cli.ExitDone {
-			t.Errorf("exit code %d", code)
+		if code, _ := startSubcommand(t, s, false, "elect", "/e", "--data", name, "--", "true").Exit(); code != cli.ExitDone {
+			t.Errorf("the candidate exited with status %d, want 0", code)
 		}
 	}
 	o.Await(`(one\n\ntwo\n\n)`)
 	o.Signal(syscall.SIGTERM)
 	if code, _ := o.Exit(); code != cli.ExitDone {
-		t.Errorf("the observer ends with %d", code)
+		t.Errorf("the observer exited with status %d after SIGTERM, want 0", code)
 	}
 }

@@ -26,7 +26,7 @@ func TestOnceLateRunDoesNotCancelTheNextScheduledRun(t *testing.T) {
 	}
 }
 
-func TestOnceKeepsTheTurnIfTheJobCannotStart(t *testing.T) {
+func TestOnceDoesNotCountAJobThatCannotStartAsARun(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
 	for name, text := range map[string]string{

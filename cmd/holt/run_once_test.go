@@ -43,7 +43,7 @@ func TestOnceRunsOncePerPeriodByTheLeadersClock(t *testing.T) {
 	expect("", 3, "ran\n")
 	host, _ := os.Hostname()
 	if r := lastRun(); r.Host != host || r.ExitStatus == nil || *r.ExitStatus != 3 {
-		t.Errorf("recorded %s", dataAt(e.server, "/cron/job"))
+		t.Errorf("holt once recorded %s, want this host and the exit status 3", dataAt(e.server, "/cron/job"))
 	}
 	expect("", 0, "") // a failed run is not retried
 	expect("--conflict-exit-code 75 --verbose", 75, "holt once: skipped: the last run started at 1970")
@@ -60,16 +60,16 @@ func TestOnceSkipsWhileTheLastRunIsInProgress(t *testing.T) {
 	put(e.server, "/clock", "")
 	const line = "holt once /job --every 1ms --verbose -- echo second"
 	if status, out := e.run(line); status != cli.ExitDone || out != "holt once: skipped: the last run is still in progress\n" {
-		t.Errorf("exit status %d, %q", status, out)
+		t.Errorf("exit status %d, output %q; want 0 and a skipped run", status, out)
 	}
 	e.server.Node.Expire(e.server.State().Tree.Get(znode.MustPath("/job/running")).Owner())
 	if status, out := e.run(line); status != cli.ExitDone || out != "second\n" {
-		t.Errorf("after the session expired: exit status %d, %q", status, out)
+		t.Errorf("after the session expired: exit status %d, output %q; want 0 and a second run", status, out)
 	}
 }
 
 func TestOnceRejectsBadInput(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "once /app --every 1h -- true", exit: cli.ExitNotRun, err: "holt once did not write", at: "/app=one"},
 		{args: "once /job -- true", exit: cli.ExitUsage, err: "--every", at: "/job=(none)"},
 		{args: "once /job --every 0s -- true", exit: cli.ExitUsage, err: "--every must be more than 0", at: "/job=(none)"},

@@ -19,8 +19,8 @@ import (
 	"holt/tests/tier"
 )
 
-func TestQueueVerbs(t *testing.T) {
-	tryAll(t, []verbCase{
+func TestQueueBarrierAndRelatedSubcommandsHandleTheirArguments(t *testing.T) {
+	runCommandCases(t, []commandCase{
 		{args: "queue put /jobs sweep", out: "/jobs/item-0000000000\n", at: "/jobs/item-0000000000=sweep"},
 		{args: "queue put /jobs - --json", in: "sweep", out: `{"path":"/jobs/item-0000000000","id":4,"uid":"4-83958fd2850e6e6b"}` + "\n", at: "/jobs/item-0000000000=sweep"},
 		{args: "queue put jobs sweep", exit: cli.ExitUsage, err: "must begin with /"},
@@ -45,24 +45,22 @@ func TestQueueVerbs(t *testing.T) {
 	})
 }
 
-// What is taken without a command is gone, as it was put.
-func TestAnItemIsPrintedAsItIs(t *testing.T) {
+func TestQueueTakeWithoutACommandPrintsAndRemovesTheItem(t *testing.T) {
 	serve(t)
 	for args, want := range map[string]string{"queue take /jobs": "\xff\n", "queue take /jobs --json": `{"data":"/wo=","encoding":"base64","path":"/jobs/item-000000000`} {
 		if exit, _, err := holt(t.Context(), "\xff\n", "queue", "put", "/jobs", "-"); exit != cli.ExitDone {
 			t.Fatal(err)
 		}
 		if exit, out, err := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitDone || !strings.HasPrefix(out, want) {
-			t.Errorf("exit %d, %q, %q", exit, out, err)
+			t.Errorf("exit status %d, output %q, stderr %q; want 0 and the prefix %q", exit, out, err, want)
 		}
 	}
 	if exit, out, _ := holt(t.Context(), "", "ls", "/jobs"); exit != cli.ExitDone || strings.Contains(out, "item-") {
-		t.Errorf("%q is left", out)
+		t.Errorf("holt ls printed %q, want no remaining items", out)
 	}
 }
 
-// An item is gone when its command has done it, and somebody else's when that failed.
-func TestAnItemIsDoneWhenItsCommandIs(t *testing.T) {
+func TestQueueTakeRemovesTheItemOnlyIfItsCommandSucceeds(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/jobs"), "", znode.Persistent))
 	s.Apply(znode.CreateOp(znode.MustPath("/jobs/item-0000000000"), "sweep", znode.Persistent))
@@ -74,70 +72,68 @@ func TestAnItemIsDoneWhenItsCommandIs(t *testing.T) {
 		{`echo "$HOLT_DATA at $HOLT_PATH"; exit 3`, 3, "sweep"},
 		{`echo "$HOLT_DATA at $HOLT_PATH"`, 0, "(none)"},
 	} {
-		p := startVerb(t, s, false, "queue", "take", "/jobs", "--backoff", "0s", "--", "/bin/sh", "-c", c.line)
+		p := startSubcommand(t, s, false, "queue", "take", "/jobs", "--backoff", "0s", "--", "/bin/sh", "-c", c.line)
 		if code, _ := p.Exit(); code != c.exit || p.Output() != "sweep at /jobs/item-0000000000\n" {
-			t.Errorf("exit code %d, want %d: %q", code, c.exit, p.Output())
+			t.Errorf("exit status %d, want %d, output %q, want the item's data and path", code, c.exit, p.Output())
 		}
 		if left := dataAt(s, "/jobs/item-0000000000"); left != c.left {
-			t.Errorf("%q is left, want %q", left, c.left)
+			t.Errorf("the item contains %q, want %q", left, c.left)
 		}
 	}
-	p := startVerb(t, s, false, "queue", "take", "/jobs", "--wait", "0s", "--", "/bin/echo", "ran")
+	p := startSubcommand(t, s, false, "queue", "take", "/jobs", "--wait", "0s", "--", "/bin/echo", "ran")
 	if code, _ := p.Exit(); code != cli.ExitNotRun || strings.Contains(p.Output(), "ran\n") {
-		t.Errorf("without an item: exit code %d, %q", code, p.Output())
+		t.Errorf("without an item: exit status %d, output %q; want 125 and no run", code, p.Output())
 	}
 }
 
-// An item that somebody took away from a command is not removed by it.
-func TestACommandEndsWhenItsItemIsSomebodyElses(t *testing.T) {
+func TestALostClaimStopsTheCommandAndKeepsTheItem(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.CreateOp(znode.MustPath("/jobs"), "", znode.Persistent))
 	s.Apply(znode.CreateOp(znode.MustPath("/jobs/item-0000000000"), "sweep", znode.Persistent))
-	p := startVerb(t, s, false, "queue", "take", "/jobs", "--session-timeout", "4s", "--", "/bin/sh", "-c", `echo "(begun)"; while :; do sleep 0.05; done`)
+	p := startSubcommand(t, s, false, "queue", "take", "/jobs", "--session-timeout", "4s", "--", "/bin/sh", "-c", `echo "(begun)"; while :; do sleep 0.05; done`)
 	p.Await(`(\(begun\))`)
 	s.Apply(znode.DeleteOp(znode.MustPath("/jobs/item-0000000000/taken")))
 	if code, _ := p.Exit(); code != cli.ExitLost || dataAt(s, "/jobs/item-0000000000") != "sweep" {
-		t.Errorf("exit code %d, %q", code, p.Output())
+		t.Errorf("exit status %d, output %q; want 124 and the item still in the queue", code, p.Output())
 	}
 }
 
-// A command of a group begins when all are there, and none goes on before all have ended.
-func TestCommandsRunTogether(t *testing.T) {
+func TestBarrierTogetherRunsEachCommandAndReturnsItsStatus(t *testing.T) {
 	s := serve(t)
-	first := startVerb(t, s, false, "barrier", "together", "/step", "2", "--", "/bin/sh", "-c", "echo ran; exit 3")
-	second := startVerb(t, s, false, "barrier", "together", "/step", "2", "--", "/bin/sh", "-c", `echo "(begun)"; read line <"$0"`, t.TempDir()+"/none")
+	first := startSubcommand(t, s, false, "barrier", "together", "/step", "2", "--", "/bin/sh", "-c", "echo ran; exit 3")
+	second := startSubcommand(t, s, false, "barrier", "together", "/step", "2", "--", "/bin/sh", "-c", `echo "(begun)"; read line <"$0"`, t.TempDir()+"/none")
 	second.Await(`(\(begun\))`)
 	if code, _ := first.Exit(); code != 3 || first.Output() != "ran\n" {
-		t.Errorf("exit code %d, %q", code, first.Output())
+		t.Errorf("the first participant: exit status %d, output %q; want 3 and one run", code, first.Output())
 	}
 	if code, _ := second.Exit(); code == 0 {
-		t.Errorf("exit code %d, %q", code, second.Output())
+		t.Errorf("the second participant: exit status %d, output %q; want the failure of its command", code, second.Output())
 	}
 }
 
-// A service is started at once, and again at each change, after its last run has ended.
+// watch --restart starts the service immediately. After a change, it stops the service before it starts it again.
 func TestWatchRestartsAService(t *testing.T) {
 	s := serve(t)
-	p := startVerb(t, s, false, "watch", "/app", "--data", "--restart", "--exec", `trap "echo ended; exit" TERM; echo "begins: $HOLT_EVENT $HOLT_DATA."; while :; do sleep 0.05; done`)
+	p := startSubcommand(t, s, false, "watch", "/app", "--data", "--restart", "--exec", `trap "echo ended; exit" TERM; echo "begins: $HOLT_EVENT $HOLT_DATA."; while :; do sleep 0.05; done`)
 	p.Await(`(begins: open one\.\n)`)
 	put(s, "/app", "two")
 	p.Await(`ended\n(begins: NodeDataChanged two\.\n)`)
 	p.Signal(syscall.SIGTERM)
 	if code, _ := p.Exit(); code != cli.ExitDone || strings.Count(p.Output(), "ended\n") != 2 {
-		t.Errorf("exit code %d, %q", code, p.Output())
+		t.Errorf("exit status %d, output %q; want 0 and two graceful stops", code, p.Output())
 	}
 }
 
-// A service that has a signal for it is told so, and the watch ends as it does.
+// watch --signal signals the service after a change, and exits with the service's status. Invalid flags are rejected.
 func TestWatchSignalsAService(t *testing.T) {
 	s := serve(t)
-	p := startVerb(t, s, false, "watch", "/app", "--signal", "sighup", "--exec", `trap "echo told; exit 7" HUP; echo "(begun)"; while :; do sleep 0.05; done`)
+	p := startSubcommand(t, s, false, "watch", "/app", "--signal", "sighup", "--exec", `trap "echo told; exit 7" HUP; echo "(begun)"; while :; do sleep 0.05; done`)
 	p.Await(`(\(begun\))`)
 	put(s, "/app", "two")
 	if code, _ := p.Exit(); code != 7 || !strings.Contains(p.Output(), "told\n") {
-		t.Errorf("exit code %d, %q", code, p.Output())
+		t.Errorf("exit status %d, output %q; want 7 and the output of the signal handler", code, p.Output())
 	}
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "watch /app --restart", exit: cli.ExitUsage, err: "require --exec"},
 		{args: "watch /app --exec true --restart --once", exit: cli.ExitUsage, err: "cannot be used with --once"},
 		{args: "watch /app --exec true --signal KILL", exit: cli.ExitUsage, err: "--signal must be one of HUP, INT"},
@@ -187,7 +183,7 @@ func TestItemThatKillsItsWorkerIsDeadLettered(t *testing.T) {
 	e.server.Apply(znode.DeleteOp(znode.MustPath("/jobs/item-0000000000/taken"))) // the claim expires
 	status, out := e.run("holt queue take /jobs --dead-letter /failed --max-attempts 1 -- printenv HOLT_DATA")
 	if status != cli.ExitDone || !strings.HasSuffix(out, "\nwater\n") || dataAt(e.server, "/failed/item-0000000000") != "sweep" {
-		t.Errorf("exit status %d, %q", status, out)
+		t.Errorf("exit status %d, output %q; want 0, the first item in /failed and a run for the second", status, out)
 	}
 }
 
@@ -201,7 +197,7 @@ func TestDeadLetterStaysProtected(t *testing.T) {
 		e.run("holt queue take /private --dead-letter /failed --max-attempts 1" + loginAsBob + "-- false")
 		anonymous, _ := e.run("holt get /failed/item-0000000000")
 		if _, out := e.run("holt get /failed/item-0000000000" + loginAsBob); anonymous != cli.ExitRefused || out != "classified" {
-			t.Errorf("with %s: an anonymous read exits with %d, and bob reads %q", perms, anonymous, out)
+			t.Errorf("with %s: an anonymous read exits with %d, and bob reads %q; want 7 and the data", perms, anonymous, out)
 		}
 	}
 }
@@ -214,15 +210,15 @@ func TestBarrierTogetherRejectsADifferentSize(t *testing.T) {
 	processtest.Eventually(t, "the first participant has arrived", func() bool { return countChildren(e.server, "/step") == 1 })
 	for _, size := range []string{"1", "3"} {
 		if status, out := e.run("holt barrier together /step " + size + " -- echo ran"); status != cli.ExitNotRun || !strings.Contains(out, "in use with size 2, not "+size) {
-			t.Errorf("size %s: exit status %d, %q", size, status, out)
+			t.Errorf("size %s: exit status %d, output %q; want 125 and an error about the size", size, status, out)
 		}
 	}
 	if dataAt(e.server, "/step/ready") != "(none)" {
-		t.Fatal("the barrier opened")
+		t.Fatal("the barrier opened with only one valid participant")
 	}
 	e.run("holt barrier together /step 2 -- true")
 	if status, _ := first.Exit(); status != cli.ExitDone || first.Output() != "ran\n" {
-		t.Errorf("exit status %d", status)
+		t.Errorf("the first participant: exit status %d, output %q; want 0 and one run", status, first.Output())
 	}
 	if status, out := e.run("holt barrier together /step 1 -- true"); status != cli.ExitDone {
 		t.Errorf("a later round cannot use another size: %q", out)
@@ -294,7 +290,7 @@ func TestAWorkerThatCannotRenewKeepsNoClaim(t *testing.T) {
 	}
 }
 
-func TestQueueWorkStopsInOrder(t *testing.T) {
+func TestQueueWorkStopsGracefully(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, program string
@@ -365,7 +361,7 @@ func TestQueueWorkReplacesOnlyItsOwnSession(t *testing.T) {
 	}
 }
 
-func TestQueueWorkStopsInOrderAsProcess1(t *testing.T) {
+func TestQueueWorkStopsGracefullyAsProcess1(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "unshare")
 	t.Parallel()
@@ -458,7 +454,7 @@ func TestQueueStatusCountsALongQueueOrSaysWhatItOmits(t *testing.T) {
 			applyNumbered(s, "/jobs/item-%010d", c.items, createEmpty)
 			applyNumbered(s, "/jobs/item-%010d/taken", c.delayed, func(path znode.Path) znode.Op { return claim(path, "delayed: failed") })
 			s.Apply(claim(znode.MustPath(fmt.Sprintf("/jobs/item-%010d/taken", c.running)), "running: worker-1"))
-			out, _ := ends(t, cli.ExitDone, "", "queue", "status", "/jobs", "--timeout=2m")
+			out, _ := mustExit(t, cli.ExitDone, "", "queue", "status", "/jobs", "--timeout=2m")
 			for _, want := range c.want {
 				if !strings.Contains(out, want) {
 					t.Errorf("the output lacks %q:\n%s", want, out)

@@ -42,7 +42,7 @@ func TestRegisterReplacesACrashedInstanceAndADeletedZnode(t *testing.T) {
 	crashed.Signal(syscall.SIGKILL)
 	e.start("holt register /web/a --data new -- sh program").Await("serving")
 	if got := dataAt(e.server, "/web/a"); got != "new" {
-		t.Fatalf("the znode holds %q after the restart", got)
+		t.Fatalf("the znode holds %q after the restart, want \"new\"", got)
 	}
 	e.server.Apply(znode.DeleteOp(znode.MustPath("/web/a")))
 	e.awaitData("/web/a", "new")
@@ -55,7 +55,7 @@ func TestRegisterDoesNotReplaceAPersistentZnode(t *testing.T) {
 	for _, flag := range []string{"", "--keep-running"} {
 		status, out := e.run("holt register /config " + flag + " -- echo ran")
 		if status != cli.ExitNotRun || !strings.Contains(out, "(node_exists)") || dataAt(e.server, "/config") != "precious" {
-			t.Errorf("with %q: exit status %d, %q", flag, status, out)
+			t.Errorf("with %q: exit status %d, output %q; want 125, node_exists and unchanged data", flag, status, out)
 		}
 	}
 }

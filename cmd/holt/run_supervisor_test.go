@@ -401,7 +401,7 @@ done 2>/dev/null; echo finished`)
 		interrupts = 0 // The command has not used the terminal, and holt watch forwards no signals.
 	}
 	if out := term.Output(); strings.Count(out, "(INT)") != interrupts || strings.Count(out, "(TERM)") != 1 {
-		t.Errorf("want %d SIGINT and one SIGTERM", interrupts)
+		t.Errorf("got the output %q, want %d SIGINT and one SIGTERM", out, interrupts)
 	}
 }
 
@@ -497,7 +497,7 @@ func TestWatchRestartGivesAGracePeriod(t *testing.T) {
 	put(e.server, "/x", "new")
 	p.Await("started for NodeCreated\n")
 	if want := "started for open\nstopped\nstarted for NodeCreated\n"; p.Output() != want {
-		t.Errorf("want the output %q", want)
+		t.Errorf("got the output %q, want %q", p.Output(), want)
 	}
 }
 

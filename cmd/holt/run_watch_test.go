@@ -20,35 +20,35 @@ import (
 	"holt/tests/tier"
 )
 
-// running is a verb that goes on until it is interrupted.
-type running struct {
+// backgroundCommand is a subcommand that runs in a goroutine of the test.
+type backgroundCommand struct {
 	t      *testing.T
 	cancel context.CancelFunc
 	ended  chan int
-	out    screen
-	err    screen
+	out    liveOutput
+	err    liveOutput
 }
 
-// screen is what a verb prints, to be read while it runs.
-type screen struct {
+// liveOutput collects the output of a subcommand, and can be read while it runs.
+type liveOutput struct {
 	testutil.Buffer
-	more chan struct{} // has a value when the buffer has grown
+	grown chan struct{} // has a value when the buffer has grown
 }
 
-func (s *screen) Write(p []byte) (int, error) {
+func (s *liveOutput) Write(p []byte) (int, error) {
 	n, err := s.Buffer.Write(p)
 	select {
-	case s.more <- struct{}{}:
+	case s.grown <- struct{}{}:
 	default:
 	}
 	return n, err
 }
 
 // start runs a command line in the background.
-func start(t *testing.T, args ...string) *running {
+func start(t *testing.T, args ...string) *backgroundCommand {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{t: t, cancel: cancel, ended: make(chan int, 1), out: screen{more: make(chan struct{}, 1)}, err: screen{more: make(chan struct{}, 1)}}
+	r := &backgroundCommand{t: t, cancel: cancel, ended: make(chan int, 1), out: liveOutput{grown: make(chan struct{}, 1)}, err: liveOutput{grown: make(chan struct{}, 1)}}
 	go func() {
 		r.ended <- execute(ctx, &commands{}, args, &cli.Console{In: strings.NewReader(""), Out: &r.out, Err: &r.err})
 	}()
@@ -56,56 +56,56 @@ func start(t *testing.T, args ...string) *running {
 	return r
 }
 
-// until waits until standard output has something.
-func (r *running) until(part string) {
+// awaitOutput waits until standard output contains part.
+func (r *backgroundCommand) awaitOutput(part string) {
 	r.t.Helper()
 	tooLong := time.After(time.Minute)
 	for !strings.Contains(r.out.String(), part) {
 		select {
-		case <-r.out.more:
+		case <-r.out.grown:
 		case exit := <-r.ended:
 			r.ended <- exit
 			if !strings.Contains(r.out.String(), part) {
-				r.t.Fatalf("it ended with %d, printed %q, said %q; no %q", exit, r.out.String(), r.err.String(), part)
+				r.t.Fatalf("the subcommand exited with status %d, stdout %q and stderr %q before it printed %q", exit, r.out.String(), r.err.String(), part)
 			}
 		case <-tooLong:
-			r.t.Fatalf("printed %q, said %q; no %q", r.out.String(), r.err.String(), part)
+			r.t.Fatalf("timed out with stdout %q and stderr %q while waiting for %q", r.out.String(), r.err.String(), part)
 		}
 	}
 }
 
-// ends waits for the end and gives the exit code.
-func (r *running) ends() int {
+// awaitExit waits for the subcommand to return, and returns its exit status.
+func (r *backgroundCommand) awaitExit() int {
 	r.t.Helper()
 	select {
 	case exit := <-r.ended:
 		return exit
 	case <-time.After(time.Minute):
-		r.t.Fatalf("it does not end; printed %q, said %q", r.out.String(), r.err.String())
+		r.t.Fatalf("the subcommand did not exit within a minute; stdout %q, stderr %q", r.out.String(), r.err.String())
 		return -1
 	}
 }
 
-// interrupt stops it as Ctrl-C does.
-func (r *running) interrupt() int {
+// interrupt stops the subcommand as Ctrl-C does, and returns its exit status.
+func (r *backgroundCommand) interrupt() int {
 	r.t.Helper()
 	r.cancel()
-	return r.ends()
+	return r.awaitExit()
 }
 
 func put(s *clienttest.Server, path, data string) { s.Apply(znode.PutOp(znode.MustPath(path), data)) }
 
-// A watch tells changes line by line until it is interrupted, which is its normal end.
+// watch prints a line for each change until it is interrupted, and then exits with status 0.
 func TestWatchFollows(t *testing.T) {
 	s := serve(t)
 	w := start(t, "watch", "/app", "--recursive", "--initial", "--data")
-	w.until("State /app/y \"\\xff\"\n")
+	w.awaitOutput("State /app/y \"\\xff\"\n")
 	put(s, "/app", "two\nlines")
 	put(s, "/app/new", "")
 	s.Apply(znode.DeleteOp(znode.MustPath("/app/x")))
-	w.until("NodeDeleted")
+	w.awaitOutput("NodeDeleted")
 	if exit := w.interrupt(); exit != cli.ExitDone || w.err.String() != "" {
-		t.Errorf("exit %d, %q", exit, w.err.String())
+		t.Errorf("exit status %d, stderr %q; want 0 and no message", exit, w.err.String())
 	}
 	want := "1 State /app \"one\"\n2 State /app/x \"é\"\n3 State /app/y \"\\xff\"\n" +
 		"4 NodeDataChanged /app \"two\\nlines\"\n5 NodeCreated /app/new \"\"\n6 NodeDeleted /app/x\n"
@@ -114,7 +114,7 @@ func TestWatchFollows(t *testing.T) {
 	}
 }
 
-// What happened before is told from --since on; --events narrows it, --once ends it.
+// --since replays the changes after a zxid, --events filters them, and --once exits after the first.
 func TestWatchSinceAndOnce(t *testing.T) {
 	for args, want := range map[string]string{
 		"watch /app --once --since 3":                    "4 NodeDataChanged /app\n",
@@ -129,7 +129,7 @@ func TestWatchSinceAndOnce(t *testing.T) {
 			put(s, "/app/new", "n")
 			put(s, "/app/new", "m")
 			if exit, out, err := holt(t.Context(), "", strings.Fields(args)...); exit != cli.ExitDone || out != want || err != "" {
-				t.Errorf("exit %d, %q, %q; want %q", exit, out, err, want)
+				t.Errorf("exit status %d, output %q, stderr %q; want %q", exit, out, err, want)
 			}
 		})
 	}
@@ -142,18 +142,18 @@ func TestWatchAsJSON(t *testing.T) {
 	var opened, changed map[string]any
 	lines := strings.Split(out, "\n")
 	if exit != cli.ExitDone || len(lines) != 3 {
-		t.Fatalf("exit %d, %q, %q", exit, out, err)
+		t.Fatalf("exit status %d, output %q, stderr %q; want 0 and two lines", exit, out, err)
 	}
 	if e1, e2 := json.Unmarshal([]byte(lines[0]), &opened), json.Unmarshal([]byte(lines[1]), &changed); e1 != nil || e2 != nil {
-		t.Fatal(e1, e2)
+		t.Fatalf("decoding the two lines: %v, %v", e1, e2)
 	}
 	if opened["event"] != "open" || opened["zxid"] != 3.0 || changed["event"] != nil || changed["zxid"] != 4.0 {
-		t.Errorf("printed %q", out)
+		t.Errorf("printed %q, want an open event at zxid 3 and a change at zxid 4", out)
 	}
 }
 
-func TestWatchMistakes(t *testing.T) {
-	tryAll(t, []verbCase{
+func TestWatchReportsInvalidArgumentsAndAnUnreachableServer(t *testing.T) {
+	runCommandCases(t, []commandCase{
 		{args: "watch app", exit: cli.ExitUsage, err: "must begin with /"},
 		{args: "watch", exit: cli.ExitUsage, err: "holt watch: "},
 		{args: "watch /a//b", exit: cli.ExitUsage, err: "(bad_arguments)"},
@@ -164,34 +164,35 @@ func TestWatchMistakes(t *testing.T) {
 	})
 }
 
-// An unfulfilled --once that is interrupted is no success.
+// watch --once fails if it is interrupted before a change.
 func TestWatchOnceInterrupted(t *testing.T) {
 	serve(t)
 	w := start(t, "watch", "/app", "--once", "--json")
-	w.until("open")
+	w.awaitOutput("open")
 	if exit := w.interrupt(); exit != cli.ExitFailed || !strings.Contains(w.err.String(), `"no response: context canceled"`) {
-		t.Errorf("exit %d, %q", exit, w.err.String())
+		t.Errorf("exit status %d, stderr %q; want 1 and an error about the interrupt", exit, w.err.String())
 	}
 	w = start(t, "watch", "/app", "--once", "--initial")
-	w.until("State /app")
+	w.awaitOutput("State /app")
 	if exit := w.interrupt(); exit != cli.ExitFailed || w.err.String() != "holt watch: interrupted\n" {
-		t.Errorf("exit %d, %q", exit, w.err.String())
+		t.Errorf("exit status %d, stderr %q; want 1 and an error about the interrupt", exit, w.err.String())
 	}
 }
 
-// CMD is told of the change in its environment, and of nothing that is another's. That it fails is said.
+// The command receives each change in environment variables, which override inherited ones. Its failure is reported, but
+// does not end the watch.
 func TestWatchExec(t *testing.T) {
 	s := serve(t)
 	t.Setenv("HOLT_DATA", "another's")
 	w := start(t, "watch", "/app", "--initial", "--data", "--exec", `echo "$HOLT_EVENT $HOLT_PATH $HOLT_ZXID ${HOLT_DATA-none}."; exit 3`)
-	w.until("open /app 3 one.\n")
+	w.awaitOutput("open /app 3 one.\n")
 	put(s, "/app", "c; echo $(id)")
-	w.until("NodeDataChanged /app 4 c; echo $(id).\n")
+	w.awaitOutput("NodeDataChanged /app 4 c; echo $(id).\n")
 	if exit := w.interrupt(); exit != cli.ExitDone {
-		t.Errorf("exit %d", exit)
+		t.Errorf("exit status %d after an interrupt, want 0", exit)
 	}
 	if e := w.err.String(); !strings.HasPrefix(e, "holt watch: --exec: exit status 3\n") {
-		t.Errorf("said %q", e)
+		t.Errorf("stderr %q, want a report of the command's exit status 3", e)
 	}
 }
 
@@ -201,16 +202,17 @@ func TestWatchDebounce(t *testing.T) {
 		put(s, "/app", fmt.Sprint(n))
 	}
 	w := start(t, "watch", "/app", "--since", "3", "--debounce", "500ms", "--exec", `echo $HOLT_ZXID`)
-	w.until("23\n")
+	w.awaitOutput("23\n")
 	if exit := w.interrupt(); exit != cli.ExitDone || w.out.String() != "23\n" {
-		t.Errorf("exit %d, %q, %q", exit, w.out.String(), w.err.String())
+		t.Errorf("exit status %d, output %q, stderr %q; want 0 and one run, for zxid 23", exit, w.out.String(), w.err.String())
 	}
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "watch /app --debounce 1s", exit: cli.ExitUsage, err: "--debounce requires --exec"},
 		{args: "watch /app --debounce=-1s --exec true", exit: cli.ExitUsage, err: "cannot be negative"},
 	})
 }
 
+// HOLT_DATA is unset for data that is too long or contains a NUL. With --once, a failed command makes holt fail.
 func TestWatchExecOnce(t *testing.T) {
 	binary, long := "a\x00b", strings.Repeat("x", 64<<10+1)
 	for data, want := range map[string]string{"two": "two", binary: "none", long: "none", "": ""} {
@@ -218,22 +220,22 @@ func TestWatchExecOnce(t *testing.T) {
 		put(s, "/app", data)
 		exit, out, err := holt(t.Context(), "", "watch", "/app", "--since", "3", "--once", "--data", "--exec", `printf %s "${HOLT_DATA-none}"`)
 		if exit != cli.ExitDone || out != want || err != "" {
-			t.Errorf("exit %d, %.20q, %q; want %q", exit, out, err, want)
+			t.Errorf("exit status %d, output %.20q, stderr %q; want %q", exit, out, err, want)
 		}
 		if exit, _, err := holt(t.Context(), "", "watch", "/app", "--since", "3", "--once", "--exec", "exit 3"); exit != cli.ExitFailed || !strings.Contains(err, "exit status 3") {
-			t.Errorf("a CMD that fails: exit %d, %q", exit, err)
+			t.Errorf("with a failing command: exit status %d, stderr %q; want 1 and the command's status", exit, err)
 		}
 	}
 }
 
-// An interrupt ends a CMD that runs, with all that it started.
+// After an interrupt, watch stops its running command with SIGTERM and exits with status 0.
 func TestWatchExecInterrupted(t *testing.T) {
 	s := serve(t)
 	w := start(t, "watch", "/app", "--exec", `trap "echo ended; exit" TERM; sleep 60 & echo begun; wait`, "--since", "3")
 	put(s, "/app", "two")
-	w.until("begun")
+	w.awaitOutput("begun")
 	if exit := w.interrupt(); exit != cli.ExitDone || w.out.String() != "begun\nended\n" || w.err.String() != "" {
-		t.Errorf("exit %d, %q, %q", exit, w.out.String(), w.err.String())
+		t.Errorf("exit status %d, output %q, stderr %q; want 0, a command that handled SIGTERM, and no message", exit, w.out.String(), w.err.String())
 	}
 }
 
@@ -256,7 +258,7 @@ func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
 	backup := s.State()
 	w := start(t, "watch", "/app", "--since", "3", "--data", "--exec", `echo "$HOLT_EVENT=${HOLT_DATA-unset}."`)
 	s.Apply(znode.PutOp(znode.MustPath("/app"), "two"), znode.PutOp(znode.MustPath("/app/child"), ""))
-	w.until("NodeChildrenChanged=two.")
+	w.awaitOutput("NodeChildrenChanged=two.")
 
 	var refused atomic.Bool
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
@@ -267,9 +269,9 @@ func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
 	if _, err := s.Node.Restore(t.Context(), backup, true); err != nil {
 		t.Fatal(err)
 	}
-	w.until("reset=one.")
+	w.awaitOutput("reset=one.")
 	s.Apply(znode.DeleteTreeOp(znode.MustPath("/app")))
-	w.until("NodeDeleted=unset.")
+	w.awaitOutput("NodeDeleted=unset.")
 	if exit := w.interrupt(); exit != cli.ExitDone || strings.Count(w.out.String(), "unset") != 1 {
 		t.Errorf("watch exited with %d after the runs %q, want 0 and data in all but the last", exit, w.out.String())
 	}
@@ -308,19 +310,19 @@ func TestWatchExecRunsForEachPathAfterAReset(t *testing.T) {
 	}
 }
 
-func TestWatchDocumentPrintsEachRelease(t *testing.T) {
+func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	s := serve(t)
 	put(s, "/shop", "")
 	put(s, "/shop/a", "1")
 	w := start(t, "watch", "--document", "/shop", "--once")
-	w.until("\n")
+	w.awaitOutput("\n")
 	put(s, "/shop/a", "1")
 	s.Apply(znode.PutOp(znode.MustPath("/shop/a"), "2"), znode.PutOp(znode.MustPath("/shop/b"), "true"))
-	w.until(`{"a":1}` + "\n" + `{"a":2,"b":true}` + "\n")
+	w.awaitOutput(`{"a":1}` + "\n" + `{"a":2,"b":true}` + "\n")
 	if exit := w.interrupt(); exit != cli.ExitDone {
 		t.Errorf("watch --once exited with %d: %s", exit, w.err.String())
 	}
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "watch --document /a /b", exit: cli.ExitUsage, err: "one path"},
 		{args: "watch --document /a --since 1", exit: cli.ExitUsage, err: "--since"},
 		{args: "watch --document /a//b", exit: cli.ExitUsage, err: "(bad_arguments)"},
@@ -343,15 +345,15 @@ func TestWatchDocumentKeepsItsServiceWithoutAUsableDocument(t *testing.T) {
 	p.Await(`starts: open=\{"a":1\} DocumentChanged=\{"a":2\}`)
 }
 
-func TestWatchDocumentDoesNotTakeALockForARelease(t *testing.T) {
+func TestWatchDocumentDoesNotReportALockAsANewVersion(t *testing.T) {
 	s := serve(t)
 	succeed(t, "set /shop/a 1 --parents")
 	w := start(t, "watch", "--document", "/shop")
-	w.until("\n")
+	w.awaitOutput("\n")
 	t.Setenv("HOLT_SESSION", succeed(t, "session open --session-timeout 10m"))
 	succeed(t, "create /shop/locks/job/me --ephemeral --parents")
 	time.Sleep(200 * time.Millisecond) // Otherwise the watch may see both changes at once.
 	put(s, "/shop/a", "2")
-	w.until(`{"a":1}` + "\n" + `{"a":2,"locks":{"job":""}}` + "\n")
+	w.awaitOutput(`{"a":1}` + "\n" + `{"a":2,"locks":{"job":""}}` + "\n")
 	w.interrupt()
 }

@@ -13,25 +13,25 @@ import (
 	"holt/tests/tier"
 )
 
-// alive is the sessions that are, a line each.
-func alive(t *testing.T) []string {
+// listSessions returns one line for each live session.
+func listSessions(t *testing.T) []string {
 	t.Helper()
 	exit, out, err := holt(t.Context(), "", "session", "ls")
 	if exit != cli.ExitDone {
-		t.Fatalf("exit %d, %q", exit, err)
+		t.Fatalf("holt session ls: exit status %d, stderr %q; want 0", exit, err)
 	}
 	return strings.Fields(strings.ReplaceAll(out, " ", "_"))
 }
 
-// A session's life, each step by the id that the first printed.
-func TestSessionByHand(t *testing.T) {
+// The test opens, uses and closes a session with separate subcommands. No error message may reveal its secret ID.
+func TestSessionLifecycleOnTheCommandLine(t *testing.T) {
 	s := serve(t)
 	exit, id, err := holt(t.Context(), "", "session", "open", "--session-timeout", "10s")
 	if exit != cli.ExitDone || !regexp.MustCompile(`^[0-9a-f]{32}\n$`).MatchString(id) {
-		t.Fatalf("exit %d, %q, %q", exit, id, err)
+		t.Fatalf("holt session open: exit status %d, %q, stderr %q; want 0 and an ID", exit, id, err)
 	}
 	t.Setenv("HOLT_SESSION", strings.TrimSpace(id))
-	for _, c := range []verbCase{
+	for _, c := range []commandCase{
 		{args: "session keepalive", out: `expires in 10s, renew in \d.*s\n`},
 		{args: "session keepalive --json", out: `{"id":"[0-9a-f]{32}","timeout_ms":10000,.*}\n`},
 		{args: "session keepalive " + strings.Repeat("0", 32), exit: cli.ExitRefused, out: "over: unknown\n", err: "(session_expired)"},
@@ -45,7 +45,7 @@ func TestSessionByHand(t *testing.T) {
 		{args: "session show s4 --json", out: `{"owner":"s4",.*"ephemerals":\["/mine"\],"watches":\[\]}\n`},
 		{args: "session close s4", exit: cli.ExitUsage, err: "kill", at: "/mine=two"},
 		{args: "session close", at: "/mine=(none)"},
-		{args: "session close"}, // it is closed
+		{args: "session close"}, // Closing twice succeeds.
 		{args: "session kill s4", exit: cli.ExitRefused, err: "the session was closed (session_expired)"},
 		{args: "session keepalive", exit: cli.ExitRefused, out: "over: closed\n", err: "(session_expired)"},
 		{args: "session show", exit: cli.ExitRefused, err: "(session_expired)"},
@@ -61,19 +61,19 @@ func TestSessionByHand(t *testing.T) {
 	} {
 		exit, out, err := holt(t.Context(), "", strings.Fields(c.args)...)
 		if exit != c.exit || !regexp.MustCompile(`\A(?:`+c.out+`)\z`).MatchString(out) || !strings.Contains(err, c.err) || c.err == "" && err != "" {
-			t.Errorf("%s: exit %d, printed %q, said %q", c.args, exit, out, err)
+			t.Errorf("%s: exit status %d, stdout %q, stderr %q; want %d, %q and %q", c.args, exit, out, err, c.exit, c.out, c.err)
 		}
 		if path, data, ok := strings.Cut(c.at, "="); ok && dataAt(s, path) != data {
-			t.Errorf("%s: at %s is %q, want %q", c.args, path, dataAt(s, path), data)
+			t.Errorf("after %s, %s contains %q, want %q", c.args, path, dataAt(s, path), data)
 		}
 		if strings.Contains(err, strings.TrimSpace(id)) {
-			t.Errorf("%s gives the id away: %q", c.args, err)
+			t.Errorf("%s reveals the session ID: %q", c.args, err)
 		}
 	}
 }
 
-func TestSessionMistakes(t *testing.T) {
-	tryAll(t, []verbCase{
+func TestSessionSubcommandsRejectInvalidArguments(t *testing.T) {
+	runCommandCases(t, []commandCase{
 		{args: "session keepalive", exit: cli.ExitUsage, err: "HOLT_SESSION"},
 		{args: "session close", exit: cli.ExitUsage, err: "HOLT_SESSION"},
 		{args: "session show", exit: cli.ExitUsage, err: "HOLT_SESSION"},
@@ -90,62 +90,60 @@ func TestSessionMistakes(t *testing.T) {
 func TestCreateEphemeralHolds(t *testing.T) {
 	s := serve(t)
 	c := start(t, "create", "--ephemeral", "--sequential", "/app/e-", "me")
-	c.until("/app/e-0000000002\n")
-	if dataAt(s, "/app/e-0000000002") != "me" || len(alive(t)) != 1 {
-		t.Error("it is not there")
+	c.awaitOutput("/app/e-0000000002\n")
+	if dataAt(s, "/app/e-0000000002") != "me" || len(listSessions(t)) != 1 {
+		t.Error("the znode or its session is missing while the command runs")
 	}
-	if exit := c.interrupt(); exit != cli.ExitDone || dataAt(s, "/app/e-0000000002") != "(none)" || len(alive(t)) != 0 {
-		t.Errorf("exit %d, %q; at the path is %q", exit, c.err.String(), dataAt(s, "/app/e-0000000002"))
+	if exit := c.interrupt(); exit != cli.ExitDone || dataAt(s, "/app/e-0000000002") != "(none)" || len(listSessions(t)) != 0 {
+		t.Errorf("after an interrupt: exit status %d, stderr %q, data %q; want 0, no znode and no session", exit, c.err.String(), dataAt(s, "/app/e-0000000002"))
 	}
 }
 
-// A session that an operator ends while it is held ends the command.
-func TestCreateEphemeralIsLost(t *testing.T) {
+func TestACommandThatHoldsASessionFailsWhenTheSessionIsKilled(t *testing.T) {
 	for _, args := range []string{"create --ephemeral /app/e --session-timeout 2s", "session open --keep --session-timeout 2s"} {
 		s := serve(t)
 		c := start(t, strings.Fields(args)...)
-		c.until("\n")
+		c.awaitOutput("\n")
 		s.Apply(znode.KillSessionOp(znode.Owner(4)))
-		if exit := c.ends(); exit != cli.ExitRefused || !strings.Contains(c.err.String(), "the session was ended by an operator (session_expired)") {
-			t.Errorf("%s: exit %d, %q", args, exit, c.err.String())
+		if exit := c.awaitExit(); exit != cli.ExitRefused || !strings.Contains(c.err.String(), "the session was ended by an operator (session_expired)") {
+			t.Errorf("%s: exit status %d, stderr %q; want 7 and session_expired", args, exit, c.err.String())
 		}
 	}
 }
 
-// Without an answer for the whole timeout the session is lost, too.
+// The command reports its session as expired if no keepalive succeeds for a whole timeout.
 func TestCreateEphemeralWithoutServers(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
 	c := start(t, "create", "--ephemeral", "/app/e", "--session-timeout", "2s", "--json")
-	c.until("\n")
+	c.awaitOutput("\n")
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		w.WriteHeader(http.StatusServiceUnavailable)
 		io.WriteString(w, `{"code":"`+string(wire.NoLeader)+`"}`)
 	})
-	if exit := c.ends(); exit != cli.ExitRefused || !strings.Contains(c.err.String(), `"code":"session_expired"`) {
-		t.Errorf("exit %d, %q", exit, c.err.String())
+	if exit := c.awaitExit(); exit != cli.ExitRefused || !strings.Contains(c.err.String(), `"code":"session_expired"`) {
+		t.Errorf("exit status %d, stderr %q; want 7 and session_expired", exit, c.err.String())
 	}
 }
 
-// What cannot be made leaves no session behind.
-func TestCreateEphemeralRefused(t *testing.T) {
+func TestARejectedEphemeralCreateLeavesNoSession(t *testing.T) {
 	serve(t)
 	exit, out, err := holt(t.Context(), "", "create", "--ephemeral", "/app")
-	if exit != cli.ExitPrecondition || out != "" || !strings.Contains(err, "(node_exists)") || len(alive(t)) != 0 {
-		t.Errorf("exit %d, %q, %q, sessions %q", exit, out, err, alive(t))
+	if exit != cli.ExitPrecondition || out != "" || !strings.Contains(err, "(node_exists)") || len(listSessions(t)) != 0 {
+		t.Errorf("exit status %d, output %q, stderr %q, sessions %q; want 4, node_exists and no sessions", exit, out, err, listSessions(t))
 	}
 }
 
-// session open --keep renews it and closes it in the end.
+// session open --keep holds its session until it is interrupted, and then closes it.
 func TestSessionOpenKeep(t *testing.T) {
 	serve(t)
 	c := start(t, "session", "open", "--keep", "--session-timeout", "2s", "--json")
-	c.until(`"owner":"s4"`)
-	if len(alive(t)) != 1 {
-		t.Error("there is none")
+	c.awaitOutput(`"owner":"s4"`)
+	if len(listSessions(t)) != 1 {
+		t.Error("session ls does not list exactly one session while the command runs")
 	}
-	if exit := c.interrupt(); exit != cli.ExitDone || len(alive(t)) != 0 {
-		t.Errorf("exit %d, %q", exit, c.err.String())
+	if exit := c.interrupt(); exit != cli.ExitDone || len(listSessions(t)) != 0 {
+		t.Errorf("after an interrupt: exit status %d, stderr %q; want 0 and no sessions", exit, c.err.String())
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// Lines that come from a file are run in turn, with quotes as in a shell; the exit code is that of the last.
+// holt shell runs the lines of its input in order, with shell quoting, and exits with the status of the last one.
 func TestAShellRunsItsLines(t *testing.T) {
 	serve(t)
 	for in, want := range map[string]struct {
@@ -31,7 +31,7 @@ func TestAShellRunsItsLines(t *testing.T) {
 		strings.Repeat("stat /app >x\n", 2) + "quit": {cli.ExitUsage, ""},
 	} {
 		if exit, out, err := holt(t.Context(), in, "shell"); exit != want.exit || out != want.out {
-			t.Errorf("%.80q: exit %d, printed %q, said %q; want %+v", in, exit, out, err, want)
+			t.Errorf("%.80q: exit status %d, stdout %q, stderr %q; want %+v", in, exit, out, err, want)
 		}
 		if exit, _, err := holt(t.Context(), "", "set", "/app", "one"); exit != cli.ExitDone {
 			t.Fatal(err)
@@ -39,26 +39,26 @@ func TestAShellRunsItsLines(t *testing.T) {
 	}
 }
 
-// The open quote used to drop the precondition, so the znode was deleted unconditionally.
+// Ignoring the text after an unclosed quote could drop a precondition, and delete a znode unconditionally.
 func TestAnUnclosedQuoteRunsNothing(t *testing.T) {
 	s := serve(t)
 	exit, _, err := holt(t.Context(), "rm /app/x --tag='0.1\nrm /app/y\n", "shell")
 	if exit != cli.ExitUsage || !strings.Contains(err, "line 1: column 17") || dataAt(s, "/app/x") != "é" || dataAt(s, "/app/y") != "\xff" {
-		t.Errorf("in a script: exit status %d, %q", exit, err)
+		t.Errorf("in a script: exit status %d, stderr %q; want 2, the position of the quote and no deletion", exit, err)
 	}
 
 	typed := []string{"rm /app/x --tag='0.1", "holt", "help rm", "get /app/x"}
-	var out, said bytes.Buffer
-	result := runLines(t.Context(), &cli.Console{Out: &out, Err: &said}, true, func(context.Context) (line string, err error) {
+	var out, stderr bytes.Buffer
+	result := runLines(t.Context(), &cli.Console{Out: &out, Err: &stderr}, true, func(context.Context) (line string, err error) {
 		if len(typed) == 0 {
 			return "", io.EOF
 		}
 		line, typed = typed[0], typed[1:]
 		return line, nil
 	})
-	if result != nil || !strings.Contains(said.String(), "syntax error") ||
+	if result != nil || !strings.Contains(stderr.String(), "syntax error") ||
 		!strings.Contains(out.String(), "Usage: holt rm") || !strings.HasSuffix(out.String(), "é") {
-		t.Errorf("at a prompt: %v, said %q, printed %q", result, said.String(), out.String())
+		t.Errorf("at a prompt: %v, stderr %q, printed %q; want a syntax error, and the later lines to run", result, stderr.String(), out.String())
 	}
 }
 
@@ -79,7 +79,7 @@ func TestTheShellWarnsWhenItRemovesQuotesFromJSON(t *testing.T) {
 		{`"text" # {"a":1}`, `text`, false},
 		{`}{`, `}{`, false},
 	} {
-		_, stderr := ends(t, cli.ExitDone, "set /app "+tt.typed, "shell")
+		_, stderr := mustExit(t, cli.ExitDone, "set /app "+tt.typed, "shell")
 		if got := dataAt(s, "/app"); got != tt.stored || strings.Contains(stderr, "single quotes") != tt.warns {
 			t.Errorf("set /app %s stored %s and printed %q, want %s and a warning: %t", tt.typed, got, stderr, tt.stored, tt.warns)
 		}

@@ -32,7 +32,7 @@ func TestEveryDurationAndSizeFlagAcceptsUnits(t *testing.T) {
 				continue
 			}
 			if err := f.Parse(kong.Scan(text), reflect.New(f.Target.Type()).Elem()); err != nil {
-				t.Errorf("holt %s --%s %q: %v", subcommand.Path(), f.Name, text, err)
+				t.Errorf("holt %s --%s %q: %v, want the value to be accepted", subcommand.Path(), f.Name, text, err)
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func TestVariablesAcceptUnits(t *testing.T) {
 }
 
 func TestBothShortFlagsMeanRecursive(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "ls -r /app", out: "/app/x\n/app/y\n"},
 		{args: "ls -lr /app", out: `(?s).*/app/y.*`},
 		{args: "rm -R /app", at: "/app=(none)"},
@@ -60,7 +60,7 @@ func TestBothShortFlagsMeanRecursive(t *testing.T) {
 }
 
 func TestUnknownCommandsGetASuggestion(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "backup file", exit: cli.ExitUsage, err: "'holt snapshot save'"},
 		{args: "help backup", exit: cli.ExitUsage, err: "'holt snapshot save'"},
 		{args: "--timeout 5s backup", exit: cli.ExitUsage, err: "'holt snapshot save'"},
@@ -80,7 +80,7 @@ func TestUnknownCommandsGetASuggestion(t *testing.T) {
 }
 
 func TestFlagsOfZkCliWorkOrNameTheirEquivalent(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "create -s /app/task- x", out: `/app/task-\d{10}\n`},
 		{args: "create -e --ttl 1s /app/z", exit: cli.ExitUsage, err: "--ttl applies only to"},
 		{args: "set -v 0 /app/x new", at: "/app/x=new"},

@@ -477,7 +477,7 @@ func TestOnlyReadsAcceptATrailingSlash(t *testing.T) {
 		succeed(t, line)
 	}
 	for _, line := range []string{"rm -r /app/", "set /app/ x", "history erase /app/", "quota rm /team/", "policy rm /team/", "ls /app//"} {
-		ends(t, cli.ExitUsage, "", strings.Fields(line)...)
+		mustExit(t, cli.ExitUsage, "", strings.Fields(line)...)
 	}
 	checkClosedOutput(t, "elect", "/app/", "--observe") // It prints only if it accepts the path.
 }
@@ -485,7 +485,7 @@ func TestOnlyReadsAcceptATrailingSlash(t *testing.T) {
 // succeed runs a command line that must exit with status 0, and returns its output.
 func succeed(t *testing.T, line string) string {
 	t.Helper()
-	stdout, _ := ends(t, cli.ExitDone, "", strings.Fields(line)...)
+	stdout, _ := mustExit(t, cli.ExitDone, "", strings.Fields(line)...)
 	return strings.TrimSpace(stdout)
 }
 
@@ -543,12 +543,12 @@ func TestOtherSpellingsOfSubcommands(t *testing.T) {
 	}
 	for _, line := range []string{"token rm ann " + ids["TOKEN"], "user remove ann", "quota remove /team", "policy remove /team", "remove /app"} {
 		succeed(t, line)
-		ends(t, cli.ExitNotFound, "", strings.Fields(line)...)
+		mustExit(t, cli.ExitNotFound, "", strings.Fields(line)...)
 	}
 }
 
 func TestArgumentsOfAProgramAreNotFlags(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "lock /new test --wait = --wait"},
 		{args: "lock /new test -- = --"},
 		{args: "lock /new no-such-program --json", exit: cli.ExitNoSuchProgram, err: "holt lock: "},
@@ -559,7 +559,7 @@ func TestArgumentsOfAProgramAreNotFlags(t *testing.T) {
 }
 
 func TestWaitOfZeroTriesOnce(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "barrier wait /app --wait 0s", exit: cli.ExitPrecondition, err: "was not lifted"},
 		{args: "barrier together /new 2 --wait 0s -- true", exit: cli.ExitNotRun, err: "not all participants"},
 	})

@@ -32,7 +32,7 @@ import (
 func TestApply(t *testing.T) {
 	const applied = `applied \d changes? at zxid 4\n`
 	large := "a: &a " + strings.Repeat("x", 1<<20)
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "apply /app -", in: "x: é\ny: !!binary /w==", out: "no changes\n", at: "/app=one"},
 		{args: "apply /app -", in: "x: '010'", out: "~ /app/x: é -> 010\n" + applied, err: "--prune", at: "/app/y=\xff"},
 		{args: "apply /app - --prune", in: "{.: one, x: é}", out: `- /app/y: \(1 byte\)\n` + applied, at: "/app/y=(none)"},
@@ -136,24 +136,24 @@ func TestPruningToleratesALock(t *testing.T) {
 func TestTreeCommandsKeepTypes(t *testing.T) {
 	serve(t)
 	const file = "\"%2Ffonts\": {}\ndebug: False\nnone: null\npin: !!str \"1234\"\n"
-	ends(t, 0, "{/fonts: {}, debug: False, none: ~, pin: '1234'}", "apply", "/a", "-", "--values", "typed", "--slashes", "escape")
+	mustExit(t, 0, "{/fonts: {}, debug: False, none: ~, pin: '1234'}", "apply", "/a", "-", "--values", "typed", "--slashes", "escape")
 	succeed(t, "cp --recursive /a /b")
 	succeed(t, "mv /b /c")
 	export := succeed(t, "export /c")
-	ends(t, 0, export, "import", "/d")
-	if got, _ := ends(t, 0, "", "export", "/d", "--format", "yaml"); got != file {
+	mustExit(t, 0, export, "import", "/d")
+	if got, _ := mustExit(t, 0, "", "export", "/d", "--format", "yaml"); got != file {
 		t.Errorf("got the export %q, want %q", got, file)
 	}
-	plan, _ := ends(t, 0, "pin: 1234", "apply", "/d", "-", "--no-values")
-	diff, _ := ends(t, 1, "", "diff", "/a", "/d")
-	dryRun, _ := ends(t, 0, export, "import", "/d", "--replace", "--dry-run")
+	plan, _ := mustExit(t, 0, "pin: 1234", "apply", "/d", "-", "--no-values")
+	diff, _ := mustExit(t, 1, "", "diff", "/a", "/d")
+	dryRun, _ := mustExit(t, 0, export, "import", "/d", "--replace", "--dry-run")
 	for _, got := range []string{plan, diff, dryRun} {
 		if !strings.HasPrefix(got, "~ /d/pin (type") {
 			t.Errorf("got %q, want a change of type", got)
 		}
 	}
 	succeed(t, "acl set /d/pin world:anyone:rw")
-	if _, got := ends(t, 1, "code: 1234", "apply", "/d", "-", "--prune", "--dry-run"); !strings.Contains(got, "loses that protection") {
+	if _, got := mustExit(t, 1, "code: 1234", "apply", "/d", "-", "--prune", "--dry-run"); !strings.Contains(got, "loses that protection") {
 		t.Errorf("a rename printed %q, want a warning", got)
 	}
 }
@@ -168,7 +168,7 @@ func TestApplyIsNotMisledByALaggingMember(t *testing.T) {
 	}
 	// Other commands read a member that is cut off, with a warning. Here, its state would show nothing to do.
 	s.Node.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
-	ends(t, cli.ExitUnreachable, "x: é", "apply", "/app", "-", "--timeout=500ms")
+	mustExit(t, cli.ExitUnreachable, "x: é", "apply", "/app", "-", "--timeout=500ms")
 }
 
 func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
@@ -179,15 +179,15 @@ func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
 		succeed(t, "create "+line)
 	}
 	dir := t.TempDir()
-	ends(t, cli.ExitUsage, "", "apply", "/app", dir, "--prune")
+	mustExit(t, cli.ExitUsage, "", "apply", "/app", dir, "--prune")
 	if err := os.WriteFile(filepath.Join(dir, "box"), []byte("new"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, 0, "", "apply", "/app", dir, "--prune")
-	ends(t, cli.ExitRefused, "lock/a/me: 1", "apply", "/app", "-")
-	ends(t, cli.ExitRefused, "lock/a/me/child: 1", "apply", "/app", "-")
-	ends(t, cli.ExitRefused, "a: 1", "apply", "/app/lock/a/me/child", "-")
-	got, stderr := ends(t, 0, "", "export", "/app", "--format", "yaml")
+	mustExit(t, 0, "", "apply", "/app", dir, "--prune")
+	mustExit(t, cli.ExitRefused, "lock/a/me: 1", "apply", "/app", "-")
+	mustExit(t, cli.ExitRefused, "lock/a/me/child: 1", "apply", "/app", "-")
+	mustExit(t, cli.ExitRefused, "a: 1", "apply", "/app/lock/a/me/child", "-")
+	got, stderr := mustExit(t, 0, "", "export", "/app", "--format", "yaml")
 	const want = ".: one\nbox: new\nlock:\n  a: \"\"\nsub:\n  \".git\":\n    HEAD: \"\"\n"
 	if got != want || !strings.Contains(stderr, "1 ephemeral, 1 ACL and 1 mode") {
 		t.Errorf("the export is %q with the message %q, want %q and one omission of each kind", got, stderr, want)
@@ -205,11 +205,11 @@ func TestApplyReplacesListsAndFormerValues(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			serve(t)
-			ends(t, 0, tt.before, "apply", "/got", "-")
-			ends(t, 0, tt.want, "apply", "/want", "-")
-			ends(t, 0, tt.source, strings.Fields("apply /got - "+tt.flags)...)
+			mustExit(t, 0, tt.before, "apply", "/got", "-")
+			mustExit(t, 0, tt.want, "apply", "/want", "-")
+			mustExit(t, 0, tt.source, strings.Fields("apply /got - "+tt.flags)...)
 			succeed(t, "diff /want /got")
-			ends(t, 0, tt.source, strings.Fields("apply /got - --dry-run "+tt.flags)...)
+			mustExit(t, 0, tt.source, strings.Fields("apply /got - --dry-run "+tt.flags)...)
 		})
 	}
 }
@@ -219,7 +219,7 @@ func TestADirectoryClearsNoData(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "x"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, 0, "", "apply", "/app", dir, "--prune")
+	mustExit(t, 0, "", "apply", "/app", dir, "--prune")
 	if got := dataAt(s, "/app/x"); got != "é" {
 		t.Errorf("/app/x has %q, want its earlier data", got)
 	}
@@ -229,7 +229,7 @@ func TestAnAppliedQueueTakesItems(t *testing.T) {
 	s := serve(t)
 	succeed(t, "create /box --mode container --acl world:anyone:cdrw")
 	for _, queue := range []string{"/new", "/app/x", "/box"} {
-		ends(t, 0, "{.: own, item-0000000002: a, item-0000000007: b}", "apply", queue, "-")
+		mustExit(t, 0, "{.: own, item-0000000002: a, item-0000000007: b}", "apply", queue, "-")
 		if got := succeed(t, "queue put "+queue+" c"); got != queue+"/item-0000000008" || dataAt(s, queue) != "own" {
 			t.Errorf("the next item is %s and the queue has the data %q, want number 8 and \"own\"", got, dataAt(s, queue))
 		}
@@ -241,18 +241,18 @@ func TestApplyBelowAnACL(t *testing.T) {
 	const entries = "world:anyone:crw"
 	succeed(t, "acl set /app/x "+entries)
 	for _, root := range []string{"/app/x", "/app/x/a/b"} {
-		if _, got := ends(t, 1, "key: 1", "apply", root, "-", "--dry-run"); !strings.Contains(got, "add --acl") {
+		if _, got := mustExit(t, 1, "key: 1", "apply", root, "-", "--dry-run"); !strings.Contains(got, "add --acl") {
 			t.Errorf("applying to %s printed %q, want a warning", root, got)
 		}
 	}
-	if _, got := ends(t, 0, "db:", "apply", "/app/x", "-", "--json"); !strings.Contains(got, "add --acl") {
+	if _, got := mustExit(t, 0, "db:", "apply", "/app/x", "-", "--json"); !strings.Contains(got, "add --acl") {
 		t.Errorf("got the summary %q, want a warning", got)
 	}
-	_, warnings := ends(t, 0, "db: {key: 1}", "apply", "/app/x", "-", "--acl", entries)
+	_, warnings := mustExit(t, 0, "db: {key: 1}", "apply", "/app/x", "-", "--acl", entries)
 	if got := succeed(t, "acl get /app/x/db/key"); got != entries || warnings != "" {
 		t.Errorf("got the ACL %q and the warnings %q, want %q and none", got, warnings, entries)
 	}
-	if _, got := ends(t, 0, "y: secret", "apply", "/app", "-", "--acl", entries); !strings.Contains(got, "/app/y keep their open ACL") {
+	if _, got := mustExit(t, 0, "y: secret", "apply", "/app", "-", "--acl", entries); !strings.Contains(got, "/app/y keep their open ACL") {
 		t.Errorf("applying to an existing znode printed %q, want a warning that it stays open", got)
 	}
 }
@@ -260,16 +260,16 @@ func TestApplyBelowAnACL(t *testing.T) {
 func TestApplyWithAnUnreadableZnode(t *testing.T) {
 	serve(t)
 	succeed(t, "acl set /app/y world:anyone:w")
-	ends(t, cli.ExitRefused, "x: 1", "apply", "/app", "-", "--prune")
-	ends(t, cli.ExitRefused, "y: 1", "apply", "/app", "-")
-	ends(t, cli.ExitDone, "z: 1", "apply", "/app", "-")
+	mustExit(t, cli.ExitRefused, "x: 1", "apply", "/app", "-", "--prune")
+	mustExit(t, cli.ExitRefused, "y: 1", "apply", "/app", "-")
+	mustExit(t, cli.ExitDone, "z: 1", "apply", "/app", "-")
 }
 
 func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	prepareSubcommand(t)
 	endpoints := os.Getenv("HOLT_ENDPOINTS")
 	apply := func(path string) (undo []string) {
-		out, _ := ends(t, 0, "{.: 1, a/b: 2}", "apply", path, "-", "--prune")
+		out, _ := mustExit(t, 0, "{.: 1, a/b: 2}", "apply", path, "-", "--prune")
 		_, line, _ := strings.Cut(out, "\nholt ")
 		undo, err := shellwords.Split(strings.TrimSpace(line))
 		if err != nil || !strings.Contains(line, endpoints) {
@@ -279,14 +279,14 @@ func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	}
 	before := succeed(t, "export --format yaml")
 	for _, path := range []string{"/jobs", "/it's $new/below"} {
-		ends(t, 0, "", apply(path)...)
+		mustExit(t, 0, "", apply(path)...)
 		if after := succeed(t, "export --format yaml"); after != before {
 			t.Errorf("after the undo at %s, the tree is\n%s\nwant\n%s", path, after, before)
 		}
 	}
 	undo := apply("/app")
 	succeed(t, "set /app later")
-	ends(t, cli.ExitPrecondition, "", undo...)
+	mustExit(t, cli.ExitPrecondition, "", undo...)
 }
 
 func TestApplyPrintsARevertToAZxidForAnOlderCluster(t *testing.T) {
@@ -305,7 +305,7 @@ func TestApplyPrintsARevertToAZxidForAnOlderCluster(t *testing.T) {
 	})
 	defer older.Close()
 	const want = "holt revert /app --recursive --to 3 --unchanged-since 4 --endpoints "
-	if out, _ := ends(t, 0, "x: 1", "apply", "/app", "-", "--endpoints", older.URL); !strings.Contains(out, want) {
+	if out, _ := mustExit(t, 0, "x: 1", "apply", "/app", "-", "--endpoints", older.URL); !strings.Contains(out, want) {
 		t.Errorf("got %q, want %q", out, want)
 	}
 }
@@ -369,7 +369,7 @@ func undoRandomReleases(t *testing.T, random *rand.Rand) {
 		}
 		before := treeValues(s)
 		// Only the first release prunes, because later ones would remove the application's queues.
-		out, _ := ends(t, 0, text, "apply", "/app", "-", fmt.Sprint("--prune=", n == 0))
+		out, _ := mustExit(t, 0, text, "apply", "/app", "-", fmt.Sprint("--prune=", n == 0))
 		_, undo, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "\nholt ")
 		releases = append(releases, release{before, treeValues(s), strings.Fields(undo)})
 		runApplication(t, s, random)
@@ -388,7 +388,7 @@ func undoRandomReleases(t *testing.T, random *rand.Rand) {
 				delete(want, path)
 			}
 		}
-		_, warnings := ends(t, 0, "", r.undo...)
+		_, warnings := mustExit(t, 0, "", r.undo...)
 		if got := treeValues(s); !maps.Equal(got, want) {
 			t.Fatalf("after the undo of release %d, the tree is\n%v\nwant\n%v", n, got, want)
 		}
@@ -438,13 +438,13 @@ func TestReleasesAreUndoneWhileTheApplicationRuns(t *testing.T) {
 func undoConcurrently(t *testing.T, random *rand.Rand) {
 	s := serve(t)
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
-	ends(t, 0, "{service0/key0: old, service1/key0: old, service2: , service3: }", "apply", "/app", "-")
+	mustExit(t, 0, "{service0/key0: old, service1/key0: old, service2: , service3: }", "apply", "/app", "-")
 	before := treeValues(s)
 	stop := startApplication(t)
 	defer stop()
 	for n := range 10 {
 		key := fmt.Sprintf("service%d/key%d", random.IntN(4), random.IntN(2))
-		out, _ := ends(t, 0, fmt.Sprint(key, ": ", n), "apply", "/app", "-")
+		out, _ := mustExit(t, 0, fmt.Sprint(key, ": ", n), "apply", "/app", "-")
 		_, undo, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "\nholt ")
 		succeed(t, undo)
 		if got, want := dataAt(s, "/app/"+key), cmp.Or(before["/app/"+key], "(none)"); got != want {
@@ -460,21 +460,21 @@ func undoConcurrently(t *testing.T, random *rand.Rand) {
 
 func TestTreeCommandsRecognizeEachOthersFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
-	var cases []verbCase
+	var cases []commandCase
 	for _, text := range []string{"host: db1\n", "\n# comment\nhost=db1\n", `{"host":"db1"}`, "{\n  \"host\": 1\n}"} {
 		cases = append(cases,
-			verbCase{args: "import /new --dry-run", in: text, exit: cli.ExitUsage, err: "holt apply"},
-			verbCase{args: "diff /app -", in: text, exit: cli.ExitUsage, err: "holt apply"})
+			commandCase{args: "import /new --dry-run", in: text, exit: cli.ExitUsage, err: "holt apply"},
+			commandCase{args: "diff /app -", in: text, exit: cli.ExitUsage, err: "holt apply"})
 	}
-	tryAll(t, cases)
+	runCommandCases(t, cases)
 	serve(t)
 	for _, path := range []string{"/app", "/app/x", "/app --no-data"} {
-		if _, got := ends(t, cli.ExitUsage, succeed(t, "export "+path), "apply", "/new", "-"); !strings.Contains(got, "holt import") {
+		if _, got := mustExit(t, cli.ExitUsage, succeed(t, "export "+path), "apply", "/new", "-"); !strings.Contains(got, "holt import") {
 			t.Errorf("applying the export of %s printed %q, want it to name holt import", path, got)
 		}
 	}
 	for flags, want := range map[string]string{"-o app.yaml": "add --format yaml", "-o app.ndjson --format yaml": "omit --format"} {
-		if _, got := ends(t, 0, "", strings.Fields("export /app "+flags)...); !strings.Contains(got, want) {
+		if _, got := mustExit(t, 0, "", strings.Fields("export /app "+flags)...); !strings.Contains(got, want) {
 			t.Errorf("export %s printed %q, want %q", flags, got, want)
 		}
 	}
@@ -502,11 +502,11 @@ func TestApplyReadsBackRandomExports(t *testing.T) {
 				paths = append(paths, path)
 			}
 		}
-		document, _ := ends(t, 0, "", "export", root, "--format", "yaml")
-		ends(t, 0, document, "apply", root+"-copy", "-")
-		ends(t, 0, "", "diff", root, root+"-copy")
+		document, _ := mustExit(t, 0, "", "export", root, "--format", "yaml")
+		mustExit(t, 0, document, "apply", root+"-copy", "-")
+		mustExit(t, 0, "", "diff", root, root+"-copy")
 		zxid := s.State().Zxid
-		if out, _ := ends(t, 0, document, "apply", root, "-", "--prune"); s.State().Zxid != zxid {
+		if out, _ := mustExit(t, 0, document, "apply", root, "-", "--prune"); s.State().Zxid != zxid {
 			t.Errorf("seed %d: applying the export changed its origin:\n%s", seed, out)
 		}
 	}
@@ -531,7 +531,7 @@ func TestApplyWarnsWhenItDropsATag(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			serve(t)
-			_, messages := ends(t, cli.ExitDone, c.source+"\n", "apply", "/tagged", "-")
+			_, messages := mustExit(t, cli.ExitDone, c.source+"\n", "apply", "/tagged", "-")
 			wantCount := 1
 			if c.warning == "" {
 				wantCount = 0

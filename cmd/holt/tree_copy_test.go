@@ -55,7 +55,7 @@ func beforeTxn(s *clienttest.Server, n int32, f func()) {
 }
 
 func TestCopyAndMove(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "cp /app /apple", at: "/apple/y=\xff"},
 		{args: "cp -r /app /b", at: "/app/x=é"},
 		{args: "mv /app /b --json", out: `{"path":"/b","zxid":4,"znodes":3,"atomic":true,"skipped":\[\]}\n`, at: "/app=(none)"},
@@ -174,12 +174,13 @@ func TestAFailedLargeMoveReportsItsState(t *testing.T) {
 			})
 			expectRun(t, c.status, c.want, "mv /big /b --timeout 1s")
 			if got := dataAt(s, "/big/n0000"); got != "new" {
-				t.Errorf("the concurrent write was lost: %s", got)
+				t.Errorf("the concurrent write was lost: the znode contains %q", got)
 			}
 		})
 	}
 }
 
+// A move is retried after a lost response. If the outcome stays unknown, mv and cp report that.
 func TestMoveWithALostResponse(t *testing.T) {
 	s := serve(t)
 	s.Lose(1)

@@ -57,14 +57,14 @@ func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			backup, dir := backupWithAccess(t, c.acl, c.policy), filepath.Join(t.TempDir(), "data")
-			_, report := ends(t, c.exit, backup, "export", "--from-snapshot", "-", "--to-zookeeper", dir)
+			_, report := mustExit(t, c.exit, backup, "export", "--from-snapshot", "-", "--to-zookeeper", dir)
 			if !strings.Contains(report, c.listed) {
 				t.Errorf("the report lacks %q:\n%s", c.listed, report)
 			}
 			if _, err := os.Stat(dir); (err == nil) == (c.exit == cli.ExitRefused) {
-				t.Errorf("after status %d, Stat(%s) = %v", c.exit, dir, err)
+				t.Errorf("after status %d, Stat(%s) = %v; want the directory to exist unless the export was refused", c.exit, dir, err)
 			}
-			_, report = ends(t, cli.ExitDone, backup, "export", "--from-snapshot", "-", "--to-zookeeper", t.TempDir(), "--force")
+			_, report = mustExit(t, cli.ExitDone, backup, "export", "--from-snapshot", "-", "--to-zookeeper", t.TempDir(), "--force")
 			if !strings.Contains(report, c.listed) || !strings.HasPrefix(report, "wrote ") {
 				t.Errorf("the forced export lacks %q:\n%s", c.listed, report)
 			}
@@ -73,31 +73,31 @@ func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
 }
 
 func TestExportToZookeeperReportsAsJSON(t *testing.T) {
-	s := garden(t)
-	_, text := ends(t, cli.ExitDone, "", "export", "--to-zookeeper", t.TempDir(), "--json")
+	s := serveAllModes(t)
+	_, text := mustExit(t, cli.ExitDone, "", "export", "--to-zookeeper", t.TempDir(), "--json")
 	var r zookeeper.ExportReport
 	if err := json.Unmarshal([]byte(text), &r); err != nil || strings.Contains(text, "null") {
-		t.Fatalf("the report is %s (%v)", text, err)
+		t.Fatalf("the report is %s (%v), want valid JSON without null", text, err)
 	}
 	if r.Zxid != uint64(s.State().Zxid) || r.Znodes != 7 || r.Sessions != 1 || r.Ephemerals != 1 || r.Properties[0].Name != "zookeeper.extendedTypesEnabled" {
-		t.Errorf("the report is %s", text)
+		t.Errorf("the report is %s, want the current zxid, 7 znodes, 1 session, 1 ephemeral and extendedTypesEnabled", text)
 	}
 }
 
 func TestExportToZookeeperRejectsBadInput(t *testing.T) {
 	serve(t)
 	dir, used := filepath.Join(t.TempDir(), "data"), t.TempDir()
-	ends(t, cli.ExitDone, "", "export", "--to-zookeeper", used)
+	mustExit(t, cli.ExitDone, "", "export", "--to-zookeeper", used)
 	for _, args := range [][]string{
 		{"--to-zookeeper="}, {"--to-zookeeper=-"}, {"--to-zookeeper", used}, {"--to-zookeeper", used, "--force"}, {"--force"}, {"--passwords", "file"},
 		{"--to-zookeeper", dir, "/app"}, {"--to-zookeeper", dir, "--no-acls"}, {"--to-zookeeper", dir, "--no-data"}, {"--to-zookeeper", dir, "--depth=1"},
 		{"--to-zookeeper", dir, "--at=1"}, {"--to-zookeeper", dir, "-o", "file"}, {"--to-zookeeper", dir, "--from-snapshot="},
 		{"--to-zookeeper", dir, "--passwords="},
 	} {
-		ends(t, cli.ExitUsage, "", append([]string{"export"}, args...)...)
+		mustExit(t, cli.ExitUsage, "", append([]string{"export"}, args...)...)
 	}
 	backup := backupWithAccess(t, "world:anyone:r", "")
-	ends(t, cli.ExitFailed, backup[:len(backup)-1], "export", "--to-zookeeper", dir, "--from-snapshot", "-")
+	mustExit(t, cli.ExitFailed, backup[:len(backup)-1], "export", "--to-zookeeper", dir, "--from-snapshot", "-")
 	if _, err := os.Stat(dir); err == nil {
 		t.Errorf("a rejected export created %s", dir)
 	}
@@ -105,15 +105,15 @@ func TestExportToZookeeperRejectsBadInput(t *testing.T) {
 
 func TestDiffComparesStatsOnRequest(t *testing.T) {
 	s := serve(t)
-	before, _ := ends(t, cli.ExitDone, "", "export", "/app")
-	ends(t, cli.ExitDone, before, "diff", "-", "/app", "--stats")
+	before, _ := mustExit(t, cli.ExitDone, "", "export", "/app")
+	mustExit(t, cli.ExitDone, before, "diff", "-", "/app", "--stats")
 	s.Apply(znode.SetOp(znode.MustPath("/app/x"), "é"))
-	ends(t, cli.ExitDone, before, "diff", "-", "/app")
-	if out, _ := ends(t, cli.ExitFailed, before, "diff", "-", "/app", "--stats"); out != "~ /app/x (version, mzxid, mtime)\n" {
-		t.Errorf("holt diff --stats printed %q", out)
+	mustExit(t, cli.ExitDone, before, "diff", "-", "/app")
+	if out, _ := mustExit(t, cli.ExitFailed, before, "diff", "-", "/app", "--stats"); out != "~ /app/x (version, mzxid, mtime)\n" {
+		t.Errorf("holt diff --stats printed %q, want a change of the version, mzxid and mtime of /app/x", out)
 	}
-	if _, message := ends(t, cli.ExitUsage, `{"path":"/app","mode":"persistent","data":""}`, "diff", "-", "/app", "--stats"); !strings.Contains(message, "no stat") {
-		t.Errorf("a line without a stat gives %q", message)
+	if _, message := mustExit(t, cli.ExitUsage, `{"path":"/app","mode":"persistent","data":""}`, "diff", "-", "/app", "--stats"); !strings.Contains(message, "no stat") {
+		t.Errorf("a line without a stat gives %q, want an error about the missing stat", message)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestDiffRejectsBadZookeeperArguments(t *testing.T) {
 		"/ / --zookeeper-password-file pw": "requires --zookeeper-user",
 		"/ --at 1 --stats":                 "cannot be combined",
 	} {
-		_, message := ends(t, cli.ExitUsage, "", strings.Fields("diff "+args)...)
+		_, message := mustExit(t, cli.ExitUsage, "", strings.Fields("diff "+args)...)
 		if !strings.Contains(message, want) || strings.Contains(message, "hunter2") {
 			t.Errorf("holt diff %s printed %q, want %q", args, message, want)
 		}

@@ -16,8 +16,8 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 	dir := filepath.Join("testdata", "zookeeper-exact") // /holt, 30 other znodes and the ephemeral /lock
 	exact := func(exit int, flags ...string) string {
 		t.Helper()
-		out, said := ends(t, exit, "", append([]string{"import", "/", "--exact", "--from-zookeeper", dir}, flags...)...)
-		return out + said
+		out, stderr := mustExit(t, exit, "", append([]string{"import", "/", "--exact", "--from-zookeeper", dir}, flags...)...)
+		return out + stderr
 	}
 	config := filepath.Join(t.TempDir(), "zoo.cfg") // as copied from a server
 	if err := os.WriteFile(config, []byte("clientPort=2181\ndataDir="+filepath.ToSlash(config)+".missing"), 0o600); err != nil {
@@ -38,8 +38,8 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 			t.Errorf("the import printed %q, want %q", step.printed, step.want)
 		}
 	}
-	ends(t, cli.ExitUsage, "", "import", "/app", "--exact", "--from-zookeeper", dir)
-	ends(t, cli.ExitUsage, "", "import", "/", "--exact")
+	mustExit(t, cli.ExitUsage, "", "import", "/app", "--exact", "--from-zookeeper", dir)
+	mustExit(t, cli.ExitUsage, "", "import", "/", "--exact")
 	if s.State().Zxid != before {
 		t.Fatal("a blocked import or a dry run changed the cluster")
 	}
@@ -48,7 +48,7 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 	state := s.State()
 	if !strings.HasPrefix(out, fmt.Sprintf(`{"zxid":%d,`, state.Zxid)) || !strings.Contains(out, `"sessions":1,"ephemerals":1,`) ||
 		!strings.Contains(out, "has no ZooKeeper port") {
-		t.Errorf("the import printed %s", out)
+		t.Errorf("the import printed %s, want the zxid, 1 session, 1 ephemeral and a warning about the port", out)
 	}
 	if lock := state.Tree.Get(znode.MustPath("/lock")); dataAt(s, "/app") != "(none)" || lock == nil || state.Sessions.Get(lock.Owner()) == nil {
 		t.Error("the import did not replace the tree and the sessions")
@@ -58,10 +58,10 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 func TestADryRunFromZooKeeperPrintsOnlyASample(t *testing.T) {
 	serve(t)
 	args := []string{"import", "/new", "--from-zookeeper", filepath.Join("testdata", "zookeeper-exact"), "--dry-run"}
-	if out, _ := ends(t, cli.ExitDone, "", args...); strings.Count(out, "+ /new") != 20 || !strings.Contains(out, "and 12 more") {
-		t.Errorf("the dry run printed:\n%s", out)
+	if out, _ := mustExit(t, cli.ExitDone, "", args...); strings.Count(out, "+ /new") != 20 || !strings.Contains(out, "and 12 more") {
+		t.Errorf("the dry run printed:\n%s\nwant 20 znodes and a count of the other 12", out)
 	}
-	if out, _ := ends(t, cli.ExitDone, "", append(args, "--json")...); strings.Count(out, "\n") != 32 {
-		t.Errorf("the dry run with --json printed:\n%s", out)
+	if out, _ := mustExit(t, cli.ExitDone, "", append(args, "--json")...); strings.Count(out, "\n") != 32 {
+		t.Errorf("the dry run with --json printed:\n%s\nwant all 32 lines", out)
 	}
 }

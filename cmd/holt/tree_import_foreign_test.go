@@ -16,15 +16,15 @@ import (
 	"holt/tests/tier"
 )
 
-// The commands of docs/from-etcd-consul.md, as they are printed there, bring over what other tools export.
-func TestExportsOfOthers(t *testing.T) {
+// The commands in docs/from-etcd-consul.md, run verbatim, import the exports of etcd and Consul and a JSON dump.
+func TestDocumentedCommandsImportTheExportsOfOtherTools(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "jq")
 	b64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	pair := func(key, more string) string {
 		return fmt.Sprintf(`{"key":%q,"create_revision":2,"mod_revision":3,"version":2%s}`, b64(key), more)
 	}
-	for name, is := range map[string]struct {
+	for name, tt := range map[string]struct {
 		export string
 		want   []string
 	}{
@@ -40,21 +40,21 @@ func TestExportsOfOthers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t)
-			said := asPrinted(t, name, is.export)
-			if !regexp.MustCompile(fmt.Sprintf("^%[1]d created, |applied %[1]d changes", len(is.want))).MatchString(said) {
-				t.Errorf("it said %s", said)
+			output := runDocumentedCommand(t, name, tt.export)
+			if !regexp.MustCompile(fmt.Sprintf("^%[1]d created, |applied %[1]d changes", len(tt.want))).MatchString(output) {
+				t.Errorf("the command printed %q, want it to report %d new znodes", output, len(tt.want))
 			}
-			for _, znode := range is.want {
+			for _, znode := range tt.want {
 				if path, data, _ := strings.Cut(znode, "="); dataAt(s, "/"+name+path) != data {
-					t.Errorf("at %s is %q, want %q", path, dataAt(s, "/"+name+path), data)
+					t.Errorf("%s contains %q, want %q", path, dataAt(s, "/"+name+path), data)
 				}
 			}
 		})
 	}
 	t.Run("two keys that are one path", func(t *testing.T) {
 		s := serve(t)
-		if said := asPrinted(t, "consul", `[{"key":"a","value":"MQ=="},{"key":"/a","value":"Mg=="}]`); !strings.Contains(said, "two keys are one path") || dataAt(s, "/consul") != "(none)" {
-			t.Errorf("it said %s", said)
+		if output := runDocumentedCommand(t, "consul", `[{"key":"a","value":"MQ=="},{"key":"/a","value":"Mg=="}]`); !strings.Contains(output, "two keys are one path") || dataAt(s, "/consul") != "(none)" {
+			t.Errorf("the command printed %q, want an error about the colliding keys and no import", output)
 		}
 	})
 }
@@ -102,8 +102,9 @@ func TestTheEtcdMigrationOmitsNothing(t *testing.T) {
 	}
 }
 
-// asPrinted runs the command of the page that reads NAME.json, with this export there, and gives what it said.
-func asPrinted(t *testing.T, name, export string) string {
+// runDocumentedCommand saves export as NAME.json, runs the documented command that reads that file, and returns its
+// output.
+func runDocumentedCommand(t *testing.T, name, export string) string {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "from-etcd-consul.md"))
 	if err != nil {
@@ -127,6 +128,6 @@ func asPrinted(t *testing.T, name, export string) string {
 	}
 	sh := exec.Command("sh", "-c", commands[at][1])
 	sh.Dir, sh.Env = dir, append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
-	said, _ := sh.CombinedOutput() // which tells how it ended
-	return string(said)
+	output, _ := sh.CombinedOutput() // The caller detects a failure in the output.
+	return string(output)
 }

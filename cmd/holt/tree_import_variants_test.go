@@ -9,9 +9,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// Files as editors, Windows and jq save them are read as what was meant, or refused by what is wrong; a dry run refuses what the import
-// does, in the same words.
-func TestExportsAsPeopleSaveThem(t *testing.T) {
+// import accepts files as editors, Windows and jq save them, or names the problem. A dry run gives the same result.
+func TestImportAndItsDryRunAgreeOnFileVariants(t *testing.T) {
 	root := `{"path":"/a","mode":"persistent","data":"one"}` + "\n"
 	b, c := `{"path":"/a/b","mode":"persistent","data":"two"}`+"\n", `{"path":"/a/c","mode":"persistent","data":""}`+"\n"
 	utf16 := "\xff\xfe"
@@ -19,14 +18,14 @@ func TestExportsAsPeopleSaveThem(t *testing.T) {
 		utf16 += string([]byte{byte(r), 0})
 	}
 	const good = ""
-	for name, is := range map[string]struct{ text, wrong string }{
+	for name, tt := range map[string]struct{ text, wantErr string }{
 		"plain":                 {root + b + c, good},
-		"a mark":                {"\uFEFF" + root + b + c, good},
-		"a mark and CRLF":       {"\uFEFF" + strings.ReplaceAll(root+b+c, "\n", "\r\n"), good},
+		"a BOM":                 {"\uFEFF" + root + b + c, good},
+		"a BOM and CRLF":        {"\uFEFF" + strings.ReplaceAll(root+b+c, "\n", "\r\n"), good},
 		"two files in one":      {root + "\uFEFF" + b + "\n" + c, good},
 		"siblings in any order": {root + c + b, good},
 		"no newline at the end": {strings.TrimSpace(root + b), good},
-		"a printed object":      {"{\n  \"path\": \"/a\"\n}\n", "line 1: it ends in the middle: write each znode on one line"},
+		"indented JSON":         {"{\n  \"path\": \"/a\"\n}\n", "line 1: it ends in the middle: write each znode on one line"},
 		"a list":                {"[\n" + root + "]", "jq -c"},
 		"UTF-16":                {utf16, "UTF-16"},
 		"an export of etcd":     {`{"header":{"revision":3},"kvs":[{"key":"L2E=","value":"MQ=="}],"count":1}`, "expected one znode per line"},
@@ -39,7 +38,7 @@ func TestExportsAsPeopleSaveThem(t *testing.T) {
 		"an unknown mode":       {root + strings.ReplaceAll(b, "persistent", "durable"), "line 2: mode must be"},
 		"a ttl without mode":    {root + strings.ReplaceAll(b, `"data"`, `"ttl_ms":5,"data"`), "line 2"},
 		"broken base64":         {root + strings.ReplaceAll(b, `"data"`, `"encoding":"base64","data"`), "line 2"},
-		"a parent that is none": {root + strings.ReplaceAll(b, "/a/b", "/a/x/y"), "line 2: the parent of /a/x/y is missing"},
+		"a missing parent":      {root + strings.ReplaceAll(b, "/a/b", "/a/x/y"), "line 2: the parent of /a/x/y is missing"},
 		"another tree":          {root + strings.ReplaceAll(b, "/a/b", "/b"), "line 2: /b is not below /a"},
 		"a path with dots":      {root + strings.ReplaceAll(b, "/a/b", "/a/.."), "line 2"},
 		"too much data":         {root + strings.ReplaceAll(b, "two", strings.Repeat("x", 1<<20+1)), "line 2: the data of /a/b has more than 1048576 bytes"},
@@ -48,27 +47,28 @@ func TestExportsAsPeopleSaveThem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t)
 			file := filepath.Join(t.TempDir(), "tree")
-			if err := os.WriteFile(file, []byte(is.text), 0o600); err != nil {
+			if err := os.WriteFile(file, []byte(tt.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			dry, dryOut, dryErr := holt(t.Context(), "", "import", "/new", "--dry-run", "-i", file)
 			if dataAt(s, "/new") != "(none)" {
-				t.Fatal("a dry run made something")
+				t.Fatal("the dry run created /new")
 			}
 			exit, out, err := holt(t.Context(), "", "import", "/new", "-i", file)
-			if exit != dry || (exit == cli.ExitDone) != (is.wrong == good) || !strings.Contains(err, is.wrong) || !strings.Contains(dryErr, is.wrong) {
-				t.Fatalf("the dry run ends with %d: %s\nthe import with %d: %s\nwanted %q", dry, dryErr, exit, err, is.wrong)
+			if exit != dry || (exit == cli.ExitDone) != (tt.wantErr == good) || !strings.Contains(err, tt.wantErr) || !strings.Contains(dryErr, tt.wantErr) {
+				t.Fatalf("the dry run exited with status %d: %s\nthe import with status %d: %s\nwant the same status and the error %q", dry, dryErr, exit, err, tt.wantErr)
 			}
 			if exit == cli.ExitDone && !strings.HasSuffix(dryOut, out) {
-				t.Errorf("the dry run says %q, the import %q", dryOut, out)
+				t.Errorf("the dry run printed %q and the import %q, want the same totals", dryOut, out)
 			}
 		})
 	}
 }
 
-// The same for what is typed or piped into the other verbs.
-func TestInputsAsPeopleSaveThem(t *testing.T) {
-	tryAll(t, []verbCase{
+// txn, pipeline and diff accept a byte order mark and CRLF, and set stores them unchanged. Common mistakes get a specific
+// error.
+func TestSubcommandsHandleInputVariantsAndMistakes(t *testing.T) {
+	runCommandCases(t, []commandCase{
 		{args: "txn -", in: "\uFEFF" + `[{"op":"set","path":"/app","data":"1.50"}]` + "\r\n", out: "set /app version 1\n", at: "/app=1.50"},
 		{args: "pipeline", in: "\uFEFF" + `{"op":"set","path":"/app","data":"two"}` + "\r\n" + `{"op":"set","path":"/app","data":"three"}`,
 			out: `{"line":1,.*"code":"ok".*}\n{"line":2,.*"code":"ok".*}\n`, at: "/app=three"},
@@ -88,22 +88,22 @@ func TestInputsAsPeopleSaveThem(t *testing.T) {
 	})
 }
 
-// What of a ZooKeeper tree stays behind is told, also as JSON, and by the exit code unless that was allowed.
-func TestWhatAZooKeeperTreeLeavesBehindIsTold(t *testing.T) {
+// Skipped znodes are listed as text or JSON, and cause exit status 10 unless --allow-missing is given.
+func TestAnImportFromZooKeeperReportsSkippedZnodes(t *testing.T) {
 	serve(t)
 	source := filepath.Join("testdata", "zookeeper-large") // /big has a byte more than a znode may have, and a child
-	out, said := ends(t, cli.ExitLeftOut, "", "import", "/new", "--from-zookeeper", source)
+	out, stderr := mustExit(t, cli.ExitLeftOut, "", "import", "/new", "--from-zookeeper", source)
 	const totals = "3 created, 0 updated, 0 unchanged, 0 kept, 1 skipped\n"
-	if out != totals || !strings.Contains(said, `"/big": `) || !strings.Contains(said, "--allow-missing") {
-		t.Errorf("printed %q, said %q", out, said)
+	if out != totals || !strings.Contains(stderr, `"/big": `) || !strings.Contains(stderr, "--allow-missing") {
+		t.Errorf("printed %q, stderr %q; want %q and a warning about /big", out, stderr, totals)
 	}
-	out, _ = ends(t, cli.ExitLeftOut, "", "import", "/new", "--from-zookeeper", source, "--json")
+	out, _ = mustExit(t, cli.ExitLeftOut, "", "import", "/new", "--from-zookeeper", source, "--json")
 	if !strings.Contains(out, `"same":3`) || !strings.Contains(out, `"zookeeper":{"znodes":3,`) || !strings.Contains(out, `"left_out":1,"left_out_list":["\"/big\": `) {
-		t.Errorf("printed %q", out)
+		t.Errorf("import --json printed %q, want 3 unchanged znodes and /big left out", out)
 	}
-	if out, _ = ends(t, cli.ExitLeftOut, "", "import", "/other", "--from-zookeeper", source, "--dry-run"); !strings.HasSuffix(out, totals) {
+	if out, _ = mustExit(t, cli.ExitLeftOut, "", "import", "/other", "--from-zookeeper", source, "--dry-run"); !strings.HasSuffix(out, totals) {
 		t.Errorf("the dry run printed %q, want it to end with %q", out, totals)
 	}
-	ends(t, cli.ExitDone, "", "import", "/new", "--from-zookeeper", source, "--allow-missing")
-	ends(t, cli.ExitUsage, "", "import", "/new", "--allow-missing")
+	mustExit(t, cli.ExitDone, "", "import", "/new", "--from-zookeeper", source, "--allow-missing")
+	mustExit(t, cli.ExitUsage, "", "import", "/new", "--allow-missing")
 }

@@ -8,7 +8,7 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-func TestAMisspeltVariableIsRefusedAndNobodyElses(t *testing.T) {
+func TestMisspeltVariablesAreRejectedAndUnrelatedOnesIgnored(t *testing.T) {
 	for name, meant := range map[string]string{
 		"HOLT_ENDPOINT": "HOLT_ENDPOINTS", "HOLT_ENPDOINTS": "HOLT_ENDPOINTS", "HOLT_DATADIR": "HOLT_DATA_DIR", "HOLT_DIR": "HOLT_DATA_DIR",
 		"HOLT_SECRET": "HOLT_PEER_SECRET", "HOLT_HTTP_ADDRESS": "HOLT_HTTP_ADDR", "HOLT_URI": "HOLT_URL", "HOLT_SESSIONS": "HOLT_SESSION",
@@ -22,19 +22,19 @@ func TestAMisspeltVariableIsRefusedAndNobodyElses(t *testing.T) {
 	} {
 		err := setting.CheckSpelling([]string{"PATH=/bin", name + "=tcp://10.0.0.1:7070"}, knownVariables())
 		if (err != nil) != (meant != "") || err != nil && (!strings.Contains(err.Error(), name+":") || !strings.Contains(err.Error(), "did you mean "+meant+"?")) {
-			t.Errorf("%s: %v, want %q", name, err, meant)
+			t.Errorf("%s: CheckSpelling() = %v, want the suggestion %q (empty means no error)", name, err, meant)
 		}
 	}
 	if err := setting.CheckSpelling([]string{"HOLT_ENDPOINT="}, knownVariables()); err != nil {
-		t.Errorf("an empty one is an unset one: %v", err)
+		t.Errorf("CheckSpelling() = %v for an empty variable, want nil", err)
 	}
 	s := serve(t)
 	t.Setenv("HOLT_ENDPOINT", s.URL)
 	if exit, _, err := holt(t.Context(), "", "rm", "/app/x"); exit != cli.ExitUsage || !strings.Contains(err, "HOLT_ENDPOINTS") || len(s.Requests()) > 0 {
-		t.Errorf("exit code %d, %s, asked %v", exit, err, s.Requests())
+		t.Errorf("exit status %d, stderr %q, requests %v; want 2, the suggestion HOLT_ENDPOINTS and no requests", exit, err, s.Requests())
 	}
 	if exit, _, err := holt(t.Context(), "", "version"); exit != cli.ExitDone {
-		t.Errorf("version reads none: exit code %d, %s", exit, err)
+		t.Errorf("holt version: exit status %d, stderr %q; want 0, because it reads no variables", exit, err)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestGetWaitsForTheZnode(t *testing.T) {
 }
 
 func TestGetRejectsContradictoryFlags(t *testing.T) {
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "get /app --wait=-1s", exit: cli.ExitUsage, err: "negative"},
 		{args: "get /app --wait 1s --at 1", exit: cli.ExitUsage, err: "--at"},
 		{args: "get /app --slashes escape", exit: cli.ExitUsage, err: "requires --document"},

@@ -18,55 +18,53 @@ import (
 	"holt/tests/tier"
 )
 
-func TestPipelineVerb(t *testing.T) {
+func TestPipelineSubcommandReportsResultsAndErrors(t *testing.T) {
 	for _, tt := range []struct {
 		name, in, args string
 		exit           int
-		out, err       string // parts
+		out, err       string // substrings of the two streams; those in out are separated by |
 	}{
-		{"all is done", `{"id":"a","op":"create","path":"/p"}` + "\n\n  \n" + `{"op":"set","path":"/p","data":"x"}`, "", cli.ExitDone,
+		{"all lines are applied", `{"id":"a","op":"create","path":"/p"}` + "\n\n  \n" + `{"op":"set","path":"/p","data":"x"}`, "", cli.ExitDone,
 			`{"line":1,"id":"a",|{"line":2,|"version":1`, ""},
-		{"nothing to do", "\n", "", cli.ExitDone, "", ""},
-		{"a line is refused, the rest is done", "{}\n" + `{"op":"set","path":"/app","data":"x"}`, "", cli.ExitUsage,
+		{"empty input", "\n", "", cli.ExitDone, "", ""},
+		{"a line is rejected and the next is applied", "{}\n" + `{"op":"set","path":"/app","data":"x"}`, "", cli.ExitUsage,
 			`"code":"bad_arguments"|{"line":2,|"code":"ok"`, "1 of 2 lines were rejected, starting with line 1"},
-		{"the exit code is that of the first", `{"op":"get","path":"/none"}` + "\n{}", "", cli.ExitNotFound, `"code":"no_node"`, "2 of 2 lines were rejected"},
+		{"the first rejection determines the exit status", `{"op":"get","path":"/none"}` + "\n{}", "", cli.ExitNotFound, `"code":"no_node"`, "2 of 2 lines were rejected"},
 		{"without keys", `{"op":"create","path":"/p"}`, "--keyless", cli.ExitDone, `"code":"ok"`, ""},
-		{"both", "", "--keyless --idempotency-key k", cli.ExitUsage, "", "together"},
-		{"a key that cannot be", `{"op":"create","path":"/p"}`, "--idempotency-key " + strings.Repeat("k", 120), cli.ExitUsage, "", "107"},
-		{"a session that is over", `{"op":"create","path":"/p"}`, "--session 0123456789abcdef0123456789abcdef", cli.ExitRefused, `"code":"session_expired"`, "session_expired"},
+		{"both --keyless and a key", "", "--keyless --idempotency-key k", cli.ExitUsage, "", "together"},
+		{"a key that is too long", `{"op":"create","path":"/p"}`, "--idempotency-key " + strings.Repeat("k", 120), cli.ExitUsage, "", "107"},
+		{"an expired session", `{"op":"create","path":"/p"}`, "--session 0123456789abcdef0123456789abcdef", cli.ExitRefused, `"code":"session_expired"`, "session_expired"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			serve(t)
 			exit, out, errText := holt(t.Context(), tt.in, append([]string{"pipeline"}, strings.Fields(tt.args)...)...)
 			if exit != tt.exit || !strings.Contains(errText, tt.err) || (tt.err == "") != (errText == "") {
-				t.Errorf("exit %d, %q", exit, errText)
+				t.Errorf("exit status %d, stderr %q; want %d and %q", exit, errText, tt.exit, tt.err)
 			}
 			for _, part := range strings.Split(tt.out, "|") {
 				if !strings.Contains(out, part) {
-					t.Errorf("%q is not in %s", part, out)
+					t.Errorf("the output lacks %q: %s", part, out)
 				}
 			}
 		})
 	}
 }
 
-// The same lines under the same key are done once.
-func TestPipelineVerbAgain(t *testing.T) {
+func TestPipelineWithTheSameKeyIsAppliedOnce(t *testing.T) {
 	s := serve(t)
 	in := strings.Repeat(`{"op":"create","path":"/app/n-","mode":"persistent_sequential"}`+"\n", 50)
 	for i := range 2 {
 		exit, out, _ := holt(t.Context(), in, "pipeline", "--idempotency-key", "load")
 		if n := strings.Count(out, `"replayed":true`); exit != cli.ExitDone || strings.Count(out, `"code":"ok"`) != 50 || n != 50*i {
-			t.Errorf("exit %d, %d of 50 replayed", exit, n)
+			t.Errorf("exit status %d, %d of 50 replayed; want 0 and 50 successes, %d of them replayed", exit, n, 50*i)
 		}
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/app")).NumChildren(); n != 52 {
-		t.Errorf("%d children", n)
+		t.Errorf("/app has %d children, want 52", n)
 	}
 }
 
-// Answers come while the input goes on.
-func TestPipelineVerbAnswersAtOnce(t *testing.T) {
+func TestPipelinePrintsResultsBeforeItsInputEnds(t *testing.T) {
 	serve(t)
 	in, write := io.Pipe()
 	read, out := io.Pipe()
@@ -75,22 +73,22 @@ func TestPipelineVerbAnswersAtOnce(t *testing.T) {
 		ended <- execute(t.Context(), &commands{}, []string{"pipeline"}, &cli.Console{In: in, Out: out, Err: io.Discard})
 		out.Close()
 	}()
-	answer := make([]byte, 4096)
+	result := make([]byte, 4096)
 	for i := range 3 {
 		fmt.Fprintf(write, `{"op":"create","path":"/p%d"}`+"\n", i)
-		n, err := read.Read(answer)
-		if err != nil || !strings.Contains(string(answer[:n]), fmt.Sprintf(`"path":"/p%d"`, i)) {
-			t.Errorf("%s, %v", answer[:n], err)
+		n, err := read.Read(result)
+		if err != nil || !strings.Contains(string(result[:n]), fmt.Sprintf(`"path":"/p%d"`, i)) {
+			t.Errorf("read %q, %v; want the result for /p%d", result[:n], err, i)
 		}
 	}
 	write.Close()
 	if exit := <-ended; exit != cli.ExitDone {
-		t.Errorf("exit %d", exit)
+		t.Errorf("exit status %d, want 0", exit)
 	}
 }
 
-// What a broken connection leaves unknown is found out; what nobody answers is said to be unknown.
-func TestPipelineVerbWhoseConnectionBreaks(t *testing.T) {
+// The pipeline is resent after a broken connection. If no result arrives in time, the outcome is reported as unknown.
+func TestPipelineRetriesABrokenConnectionAndReportsATimeout(t *testing.T) {
 	s := serve(t)
 	var broken atomic.Bool
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
@@ -99,7 +97,7 @@ func TestPipelineVerbWhoseConnectionBreaks(t *testing.T) {
 		}
 	})
 	if exit, out, err := holt(t.Context(), `{"op":"create","path":"/p"}`, "pipeline"); exit != cli.ExitDone || !broken.Load() {
-		t.Errorf("exit %d: %s %s", exit, out, err)
+		t.Errorf("exit status %d, output %s %s; want 0 after one broken connection", exit, out, err)
 	}
 	s.Before(nil)
 	s.Node.Fail(apitest.Faults{Hold: true})
@@ -108,28 +106,29 @@ func TestPipelineVerbWhoseConnectionBreaks(t *testing.T) {
 	defer cancel()
 	exit, _, err := holt(ctx, `{"op":"create","path":"/q"}`, "pipeline", "--timeout", "500ms", "--idempotency-key", "mine")
 	if exit != cli.ExitUnknown || !strings.Contains(err, "repeat the command") {
-		t.Errorf("exit %d: %s", exit, err)
+		t.Errorf("exit status %d, stderr %s; want 5 and advice to repeat the command", exit, err)
 	}
 }
 
-// The message about an unknown outcome has a key, also where none was given, and under it the lines are done once.
-func TestPipelineVerbThatMustBeRunAgain(t *testing.T) {
+// After an unknown outcome, the error gives the generated idempotency key. Repeats with that key apply each line only
+// once.
+func TestPipelineCanBeRepeatedWithItsGeneratedKey(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	lines := strings.Repeat(`{"op":"create","path":"/n-","mode":"persistent_sequential"}`+"\n", 3)
 	exit, _, err := holt(t.Context(), lines, "pipeline", "--timeout", "500ms")
 	key := regexp.MustCompile(` --idempotency-key (\S+) \(lines that were already applied are skipped\)\n$`).FindStringSubmatch(err)
 	if exit != cli.ExitUnknown || key == nil {
-		t.Fatalf("exit %d: %s", exit, err)
+		t.Fatalf("exit status %d, stderr %s; want 5 and an idempotency key", exit, err)
 	}
 	s.Node.Fail(apitest.Faults{})
 	for range 2 {
 		if exit, out, err := holt(t.Context(), lines, "pipeline", "--idempotency-key", key[1]); exit != cli.ExitDone || !strings.Contains(out, "/n-0000000003") {
-			t.Errorf("exit %d: %s %s", exit, out, err)
+			t.Errorf("exit status %d, output %s %s; want 0 and the result /n-0000000003", exit, out, err)
 		}
 	}
 	if n := s.State().Tree.Get(znode.MustPath("/")).NumChildren(); n != 4 {
-		t.Errorf("%d children, want /app and three", n)
+		t.Errorf("the root has %d children, want /app and three new znodes", n)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 	"holt/tests/tier"
 )
 
-// What is made is of the kind that was asked for.
+// create gives the znode the requested mode, TTL and sequence number.
 func TestCreateModes(t *testing.T) {
 	for args, want := range map[string]string{
 		"create /new":                  `"mode":"persistent","ttl_ms":0`,
@@ -33,19 +33,18 @@ func TestCreateModes(t *testing.T) {
 		serve(t)
 		exit, path, err := holt(t.Context(), "", strings.Fields(args)...)
 		if exit != cli.ExitDone {
-			t.Fatalf("%s: exit %d, %q", args, exit, err)
+			t.Fatalf("%s: exit status %d, stderr %q; want 0", args, exit, err)
 		}
 		if _, out, _ := holt(t.Context(), "", "get", "--json", strings.TrimSpace(path)); !strings.Contains(out, want) {
-			t.Errorf("%s made %s, want %s", args, out, want)
+			t.Errorf("%s created %s, want %s", args, out, want)
 		}
 		if strings.Contains(args, "sequential") != (path == "/new0000000001\n") {
-			t.Errorf("%s made %q", args, path)
+			t.Errorf("%s created %q, want a sequence number only with --sequential", args, path)
 		}
 	}
 }
 
-// A write whose answer is lost is done once, and the command knows.
-func TestLostAnswersOfCommands(t *testing.T) {
+func TestAWriteWithALostResponseSucceedsAndIsAppliedOnce(t *testing.T) {
 	s := serve(t)
 	for _, c := range []struct{ args, out string }{
 		{"create --sequential /app/x/job-", "/app/x/job-0000000000\n"},
@@ -54,31 +53,32 @@ func TestLostAnswersOfCommands(t *testing.T) {
 		{"rm /app/x/job-0000000000", ""},
 		{`txn [{"op":"delete","path":"/app/y"}]`, "delete /app/y 1\n"},
 		{"rm -r /app/x", ""},
-		{"create /e --ephemeral --session " + openedBy(t), "/e\n"},
+		{"create /e --ephemeral --session " + openSessionID(t), "/e\n"},
 	} {
 		s.Lose(1)
 		if exit, out, err := holt(t.Context(), "", strings.Fields(c.args)...); exit != cli.ExitDone || out != c.out {
-			t.Errorf("%s: exit %d, printed %q, said %q", c.args, exit, out, err)
+			t.Errorf("%s: exit status %d, stdout %q, stderr %q; want 0 and %q", c.args, exit, out, err, c.out)
 		}
 	}
 	s.Lose(1)
-	if openedBy(t); s.State().Sessions.Len() != 2 {
-		t.Errorf("%d sessions were opened by two commands", s.State().Sessions.Len())
+	if openSessionID(t); s.State().Sessions.Len() != 2 {
+		t.Errorf("%d sessions were opened by two commands, want 2", s.State().Sessions.Len())
 	}
 }
 
-// openedBy is the id of a session that the command opened.
-func openedBy(t *testing.T) string {
+// openSessionID runs holt session open and returns the session's ID.
+func openSessionID(t *testing.T) string {
 	t.Helper()
 	exit, id, err := holt(t.Context(), "", "session", "open")
 	if exit != cli.ExitDone {
-		t.Fatalf("exit %d, %q", exit, err)
+		t.Fatalf("exit status %d, stderr %q; want 0", exit, err)
 	}
 	return strings.TrimSpace(id)
 }
 
-// An outcome that stays unknown has its exit code, and a key to ask for it, which gives what was done.
-func TestUnknownOutcomesCanBeAskedFor(t *testing.T) {
+// A write with an unknown outcome exits with status 5 and prints its idempotency key. A repeat with that key returns the
+// original result without applying the write again.
+func TestAnUnknownOutcomeIsResolvedWithItsIdempotencyKey(t *testing.T) {
 	tier.Slow(t)
 	for _, c := range []struct{ args, out string }{
 		{"create --sequential /app/x/job-", "/app/x/job-0000000000\n"},
@@ -93,36 +93,36 @@ func TestUnknownOutcomesCanBeAskedFor(t *testing.T) {
 		exit, out, err := holt(t.Context(), "", args...)
 		found := regexp.MustCompile(`\(outcome_unknown\); to retry safely, repeat the command with --idempotency-key (\S+)\n$`).FindStringSubmatch(err)
 		if exit != cli.ExitUnknown || out != "" || found == nil {
-			t.Errorf("%s: exit %d, printed %q, said %q", c.args, exit, out, err)
+			t.Errorf("%s: exit status %d, stdout %q, stderr %q; want 5 and advice with the idempotency key", c.args, exit, out, err)
 			continue
 		}
 		own := append(args, "--json", "--idempotency-key", found[1])
 		exit, _, err = holt(t.Context(), "", own...)
 		var p cli.Problem
 		if jerr := json.Unmarshal([]byte(err), &p); jerr != nil || exit != cli.ExitUnknown || p.IdempotencyKey != found[1] || p.Code != "outcome_unknown" {
-			t.Errorf("%s: exit %d, said %q, %v", c.args, exit, err, jerr)
+			t.Errorf("%s: exit status %d, stderr %q, %v; want 5 and a JSON problem with outcome_unknown and the key", c.args, exit, err, jerr)
 		}
 		s.Node.Fail(apitest.Faults{})
 		zxid := s.State().Zxid
 		if exit, out, err := holt(t.Context(), "", append(strings.Fields(c.args), "--idempotency-key", found[1])...); exit != cli.ExitDone || out != c.out {
-			t.Errorf("%s again: exit %d, printed %q, said %q", c.args, exit, out, err)
+			t.Errorf("%s again: exit status %d, stdout %q, stderr %q; want 0 and %q", c.args, exit, out, err, c.out)
 		}
 		if exit, _, err := holt(t.Context(), "", "rm", "/app/x", "--idempotency-key", found[1]); exit != cli.ExitRefused || !strings.Contains(err, "(idempotency_mismatch); use a new") {
-			t.Errorf("another write under that key: exit %d, said %q", exit, err)
+			t.Errorf("another write under that key: exit status %d, stderr %q; want 7 and idempotency_mismatch", exit, err)
 		}
 		if now := s.State().Zxid; now != zxid {
-			t.Errorf("%s: it was done %d times more", c.args, now-zxid)
+			t.Errorf("%s: the repeats caused %d more transactions, want none", c.args, now-zxid)
 		}
 	}
 }
 
-// A session's key gives the same session for as long as it lives.
+// session open returns the same session for the same idempotency key, and fails once that session is closed.
 func TestSessionOpenedUnderAKey(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	exit, _, err := holt(t.Context(), "", "session", "open", "--idempotency-key", "boot-17", "--timeout=500ms")
 	if exit != cli.ExitUnknown || !strings.HasSuffix(err, "repeat the command with --idempotency-key boot-17\n") {
-		t.Errorf("exit %d, said %q", exit, err)
+		t.Errorf("exit status %d, stderr %q; want 5 and advice with the idempotency key", exit, err)
 	}
 	s.Node.Fail(apitest.Faults{})
 	open := func() (exit int, id, err string) {
@@ -130,23 +130,23 @@ func TestSessionOpenedUnderAKey(t *testing.T) {
 	}
 	_, first, _ := open()
 	if exit, id, err := open(); exit != cli.ExitDone || id != first || len(first) != 33 {
-		t.Errorf("exit %d, %q after %q, said %q", exit, id, first, err)
+		t.Errorf("exit status %d, %q after %q, stderr %q; want 0 and the same ID twice", exit, id, first, err)
 	}
 	if exit, _, err := holt(t.Context(), "", "session", "close", strings.TrimSpace(first)); exit != cli.ExitDone {
-		t.Fatalf("exit %d, said %q", exit, err)
+		t.Fatalf("exit status %d, stderr %q; want 0", exit, err)
 	}
 	if exit, id, err := open(); exit != cli.ExitRefused || id != "" || !strings.Contains(err, "(session_expired)") {
-		t.Errorf("closed: exit %d, %q, said %q", exit, id, err)
+		t.Errorf("reopening a closed session: exit status %d, stdout %q, stderr %q; want 7 and session_expired", exit, id, err)
 	}
 }
 
-// Where a repetition would be another write, none is advised.
-func TestUnknownOutcomesWithoutAdvice(t *testing.T) {
+// If a repeat would be a new write, the error advises checking the result, and offers no idempotency key.
+func TestAnUnknownOutcomeOffersNoKeyIfARepeatIsUnsafe(t *testing.T) {
 	s := serve(t)
 	for _, args := range []string{"create /e --ephemeral", "session open", "rm -r --batch /app", `txn [{"op":"delete","path":"/app/y"}] --keyless`} {
 		s.Before(func(_ http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost && r.Header.Get("Holt-Session") == "" == strings.HasPrefix(args, "create") {
-				return // the session may be opened
+				return // Let create open its session.
 			}
 			if r.Method != http.MethodPost {
 				return
@@ -155,7 +155,7 @@ func TestUnknownOutcomesWithoutAdvice(t *testing.T) {
 		})
 		exit, _, err := holt(t.Context(), "", append(strings.Fields(args), "--timeout=500ms")...)
 		if exit != cli.ExitUnknown || strings.Contains(err, "idempotency") || !strings.Contains(err, "check the result before retrying") {
-			t.Errorf("%s: exit %d, said %q", args, exit, err)
+			t.Errorf("%s: exit status %d, stderr %q; want 5 and advice to check the result, without a key", args, exit, err)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func TestTxn(t *testing.T) {
 	}
 	reads := `[{"op":"create","path":"/new","data":"/w==","encoding":"base64"},{"op":"get","path":"/new"},{"op":"children","path":"/app"},` +
 		`{"op":"exists","path":"/none"},{"op":"check","path":"/app","version":0},{"op":"delete","path":"/app","recursive":true}]`
-	tryAll(t, []verbCase{
+	runCommandCases(t, []commandCase{
 		{args: "txn", in: reads, out: `create /new version 0\nget /new "\\xff"\nchildren /app "x" "y"\nexists /none false\ncheck /app version 0\ndelete /app 3\n`, at: "/app=(none)"},
 		{args: "txn -", in: `{"ops":` + reads + `}`, out: "(.*\n){6}", at: "/new=\xff"},
 		{args: "txn --json", in: reads, out: `{"zxid":4,"results":\[{"op":"create","path":"/new","stat":{.*},{"op":"delete",.*"deleted":3}\]}\n`, at: "/new=\xff"},
@@ -193,30 +193,31 @@ func TestTxn(t *testing.T) {
 	})
 }
 
-// What is read beside a write has little room, unless there is no key.
-func TestTxnThatReadsMuch(t *testing.T) {
+// A transaction that writes with an idempotency key may read only a little data. Keyless and read-only ones may read more.
+func TestTxnLimitsItsReadsIfItWritesWithAKey(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.PutOp(znode.MustPath("/app"), strings.Repeat("x", 100_000)))
 	ops := `[{"op":"get","path":"/app"},{"op":"delete","path":"/app/x"}]`
 	if exit, _, err := holt(t.Context(), ops, "txn"); exit != cli.ExitRefused || !strings.Contains(err, "(too_large); read less data in one transaction, or use --keyless") {
-		t.Errorf("exit %d, said %q", exit, err)
+		t.Errorf("exit status %d, stderr %q; want 7, too_large and advice to use --keyless", exit, err)
 	}
 	if exit, out, err := holt(t.Context(), ops, "txn", "--keyless"); exit != cli.ExitDone || len(out) < 100_000 {
-		t.Errorf("without a key: exit %d, said %q", exit, err)
+		t.Errorf("without a key: exit status %d, stderr %q; want 0 and all the data", exit, err)
 	}
 	if exit, out, err := holt(t.Context(), `[{"op":"get","path":"/app"}]`, "txn"); exit != cli.ExitDone || len(out) < 100_000 {
-		t.Errorf("reads alone: exit %d, said %q", exit, err)
+		t.Errorf("reads alone: exit status %d, stderr %q; want 0 and all the data", exit, err)
 	}
 }
 
-// plant makes a tree below /big: folders of one znode with so many children each, and a deep one.
-func plant(s *clienttest.Server, folders, children int) (znodes int64) {
+// createTree creates /big with the given numbers of parents and of children in each, plus one deeper chain. It returns the
+// number of znodes.
+func createTree(s *clienttest.Server, parents, children int) (znodes int64) {
 	s.Apply(znode.CreateOp(znode.MustPath("/big"), "", znode.Persistent))
 	make := func(path string) znode.Op {
 		znodes++
 		return znode.CreateOp(znode.MustPath(path), "", znode.Persistent)
 	}
-	for f := range folders {
+	for f := range parents {
 		ops := []znode.Op{make(fmt.Sprintf("/big/%03d", f))}
 		for c := range children {
 			ops = append(ops, make(fmt.Sprintf("/big/%03d/%04d", f, c)))
@@ -227,35 +228,36 @@ func plant(s *clienttest.Server, folders, children int) (znodes int64) {
 	return znodes + 1
 }
 
-// What is too much for one transaction is refused with its number, and goes in steps.
-func TestRmInSteps(t *testing.T) {
-	for _, c := range []struct{ folders, children int }{{13, 1000}, {2, 10_900}, {600, 20}} {
+// rm -r rejects a subtree that is too large for one transaction and reports its size. With --batch, it deletes the
+// subtree.
+func TestRmNeedsBatchForALargeSubtree(t *testing.T) {
+	for _, c := range []struct{ parents, children int }{{13, 1000}, {2, 10_900}, {600, 20}} {
 		s := serve(t)
-		n := plantAll(s, c.folders, c.children)
+		n := createLargeTree(s, c.parents, c.children)
 		exit, _, err := holt(t.Context(), "", "rm", "-r", "/big")
 		if exit != cli.ExitRefused || !strings.Contains(err, fmt.Sprintf("at most %d znodes", znode.MaxTreeDelete)) ||
 			!strings.Contains(err, fmt.Sprintf(" %d (too_large); ", n)) || !strings.Contains(err, "--batch") {
-			t.Errorf("%+v: exit %d, said %q", c, exit, err)
+			t.Errorf("%+v: exit status %d, stderr %q; want 7, the limit, the size and advice to use --batch", c, exit, err)
 		}
 		exit, out, err := holt(t.Context(), "", "rm", "-r", "--batch", "--json", "/big")
-		var did struct {
+		var summary struct {
 			Zxid                  uint64
 			Deleted, Transactions int64
 		}
-		if jerr := json.Unmarshal([]byte(out), &did); jerr != nil || exit != cli.ExitDone || did.Deleted != n || did.Zxid != uint64(s.State().Zxid) {
-			t.Errorf("%+v: exit %d, printed %q, said %q; want %d deleted", c, exit, out, err, n)
+		if jerr := json.Unmarshal([]byte(out), &summary); jerr != nil || exit != cli.ExitDone || summary.Deleted != n || summary.Zxid != uint64(s.State().Zxid) {
+			t.Errorf("%+v: exit status %d, stdout %q, stderr %q; want %d deleted", c, exit, out, err, n)
 		}
-		if did.Transactions > 60 || dataAt(s, "/big") != "(none)" || dataAt(s, "/app/x") != "é" {
-			t.Errorf("%+v: %d transactions, %q at /big", c, did.Transactions, dataAt(s, "/big"))
+		if summary.Transactions > 60 || dataAt(s, "/big") != "(none)" || dataAt(s, "/app/x") != "é" {
+			t.Errorf("%+v: %d transactions, %q at /big; want at most 60 transactions, and only /big deleted", c, summary.Transactions, dataAt(s, "/big"))
 		}
 	}
 }
 
-// plantAll is plant with any number of children.
-func plantAll(s *clienttest.Server, folders, children int) int64 {
-	n := plant(s, folders, min(children, 1000))
+// createLargeTree is like createTree, but allows more children than fit in one transaction.
+func createLargeTree(s *clienttest.Server, parents, children int) int64 {
+	n := createTree(s, parents, min(children, 1000))
 	for at := 1000; at < children; at += 1000 {
-		for f := range folders {
+		for f := range parents {
 			var ops []znode.Op
 			for c := at; c < min(children, at+1000); c++ {
 				ops = append(ops, znode.CreateOp(znode.MustPath(fmt.Sprintf("/big/%03d/%04d", f, c)), "", znode.Persistent))
@@ -267,10 +269,9 @@ func plantAll(s *clienttest.Server, folders, children int) int64 {
 	return n
 }
 
-// Others may delete and make znodes meanwhile.
-func TestRmInStepsWhileOthersWrite(t *testing.T) {
+func TestRmBatchToleratesConcurrentCreatesAndDeletes(t *testing.T) {
 	s := serve(t)
-	plantAll(s, 12, 1000)
+	createLargeTree(s, 12, 1000)
 	steps := 0
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/txn" {
@@ -292,14 +293,13 @@ func TestRmInStepsWhileOthersWrite(t *testing.T) {
 		}
 	})
 	if exit, _, err := holt(t.Context(), "", "rm", "-r", "--batch", "/big"); exit != cli.ExitDone || dataAt(s, "/big") != "(none)" || steps < 5 {
-		t.Errorf("exit %d, said %q, %q at /big, %d steps", exit, err, dataAt(s, "/big"), steps)
+		t.Errorf("exit status %d, stderr %q, %q at /big, %d steps; want 0, and /big deleted in at least 5 steps", exit, err, dataAt(s, "/big"), steps)
 	}
 }
 
-// Broken off, it says how far it came; what it has no time for is left.
-func TestRmInStepsThatBreaksOff(t *testing.T) {
+func TestAFailedRmBatchReportsItsProgress(t *testing.T) {
 	s := serve(t)
-	n := plantAll(s, 13, 1000)
+	n := createLargeTree(s, 13, 1000)
 	s.Before(func(http.ResponseWriter, *http.Request) {
 		if have := s.State().Tree.Len(); have < int(n) {
 			s.Node.Fail(apitest.Faults{Propose: command.ErrNoLeader})
@@ -307,10 +307,10 @@ func TestRmInStepsThatBreaksOff(t *testing.T) {
 	})
 	exit, _, err := holt(t.Context(), "", "rm", "-r", "--batch", "/big", "--timeout=500ms")
 	if exit != cli.ExitUnreachable || !regexp.MustCompile(`^holt rm: deleted \d+ znodes?; run the command again to delete the rest\nholt rm: .*\(no_leader\)`).MatchString(err) {
-		t.Errorf("exit %d, said %q", exit, err)
+		t.Errorf("exit status %d, stderr %q; want 6, the number of deleted znodes and no_leader", exit, err)
 	}
 	if dataAt(s, "/big") == "(none)" || bytes.Contains([]byte(err), []byte(" 0 znodes")) {
-		t.Error("it did not break off in the middle")
+		t.Error("rm deleted all of /big or none of it, want a partial deletion")
 	}
 }
 
@@ -451,7 +451,7 @@ func TestRmBatchFinishesBesideOtherClients(t *testing.T) {
 					c.interfere(s, sent)
 				}
 			})
-			_, stderr := ends(t, cli.ExitDone, "", "rm", "-r", "--batch", "/jobs", "--timeout=2m")
+			_, stderr := mustExit(t, cli.ExitDone, "", "rm", "-r", "--batch", "/jobs", "--timeout=2m")
 			if dataAt(s, "/jobs") != "(none)" {
 				t.Error("/jobs still exists")
 			}

@@ -45,7 +45,7 @@ func wantRoundTrip(t *testing.T, m *znode.Machine) {
 		for _, options := range map[bool][]string{false: {"", "typed "}, true: {"", "text "}}[format.Text] {
 			plan := mustPlan(t, m, "prune swap "+options+string(text)) // Without a swap, JSON's false over False gets a warning.
 			if err != nil || len(plan.Steps) > 0 || options != "" && warningsOf(plan) != nil {
-				t.Fatalf("writing back %s%q has the steps %+v and the warnings %q (%v)", options, text, plan.Steps, warningsOf(plan), err)
+				t.Fatalf("writing back %s%q has the steps %+v and the warnings %q (%v), want none", options, text, plan.Steps, warningsOf(plan), err)
 			}
 		}
 	}

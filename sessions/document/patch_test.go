@@ -117,6 +117,8 @@ func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 	}
 }
 
+// The plan gives é both a value and children, so a patch from its base may do the same. It must report a conflict for db,
+// which only became a scalar after the plan.
 func TestTheBaseOfAPlanMixesOnlyTheKeysThatThePlanDid(t *testing.T) {
 	m := newMachine()
 	apply(t, m, "{é: {x: 1}, db: {host: h}}")

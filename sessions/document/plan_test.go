@@ -130,7 +130,7 @@ var planCases = []struct{ before, source, want string }{
 	{"{a: 1}", "{q/item-0000000007: x}", `{"a":1,"q":{"item-0000000007":"x"}}`},
 }
 
-func TestPlan(t *testing.T) {
+func TestApplyingAPlanGivesTheExpectedDocument(t *testing.T) {
 	for _, tt := range planCases {
 		m := newMachine()
 		apply(t, m, tt.before)
@@ -167,6 +167,8 @@ func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
 	}
 }
 
+// For any two accepted documents, each plan is idempotent, equals the patch from its base, and gives a tree that survives
+// encoding and writing back.
 func FuzzPlan(f *testing.F) {
 	for _, tt := range planCases {
 		f.Add(tt.before, tt.source)

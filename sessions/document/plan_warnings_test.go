@@ -13,7 +13,7 @@ func warningsOf(plan *Plan) []string {
 	return slices.Concat(plan.source.Warnings, plan.Warnings(func(znode.Path) string { return "" }))
 }
 
-func TestWarningsNameWhatAReadWillContradict(t *testing.T) {
+func TestAPlanWarnsIfADocumentMayNotReadBackAsIntended(t *testing.T) {
 	for _, tt := range []struct{ before, source, want string }{ // want matches the only warning, or is "" if there is none
 		{"{}", "{a: False, b: [3.0, ~], c: {}, d: 'no', e: 1.2.3, f: y, g: 1e3, h: 10s, i: 80:80, 404: x}", ""},
 		{"{}", "a: 1\nb: no\nc: [On, {d: yes}]", `^line 2: yes, no.*\(the first of 3 places\)$`},

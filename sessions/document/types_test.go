@@ -56,7 +56,7 @@ func TestRandomJSONIsReadAsItWasWritten(t *testing.T) {
 		written, _ := json.Marshal(map[string]any{"top": randomMapping(rng, 4)})
 		source := "prune typed escape " + string(written)
 		if warnings := warningsOf(mustPlan(t, m, source)); warnings != nil {
-			t.Fatalf("%s has the warnings %q", written, warnings)
+			t.Fatalf("%s has the warnings %q, want none", written, warnings)
 		}
 		wantEquivalentPatch(t, m, source)
 		wantEquivalentPatch(t, m, "escape "+string(written))
@@ -69,16 +69,16 @@ func TestRandomJSONIsReadAsItWasWritten(t *testing.T) {
 		yaml.Unmarshal(asYAML, &parsed)
 		converted, _ := json.Marshal(parsed)
 		if !reflect.DeepEqual(decode(read), decode(written)) || !reflect.DeepEqual(decode(converted), decode(written)) {
-			t.Fatalf("%s is read as %s and as\n%s", written, read, asYAML)
+			t.Fatalf("%s is read as %s and as\n%s\nwant the same values", written, read, asYAML)
 		}
 		respelled, _ := json.Marshal(decode(read)) // Go, like JavaScript, writes 3.0 as 3.
 		if steps := mustPlan(t, m, "prune typed escape "+string(respelled)).Steps; len(steps) > 0 {
-			t.Fatalf("writing back %s has the steps %+v", respelled, steps)
+			t.Fatalf("writing back %s has the steps %+v, want none", respelled, steps)
 		}
 	}
 }
 
-func TestYAMLIsShownAsPeopleWriteIt(t *testing.T) {
+func TestYAMLIsEncodedInAConventionalStyle(t *testing.T) {
 	const file = `"404": !!str "1"
 routes:
   - host: a

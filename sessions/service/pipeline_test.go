@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// applied is a transaction as members carry it out, behind its encoding.
-func applied(t *testing.T, m *znode.Machine, txn *znode.Txn) *znode.Result {
+// applyEncoded encodes, decodes and applies a transaction, as a member does.
+func applyEncoded(t *testing.T, m *znode.Machine, txn *znode.Txn) *znode.Result {
 	t.Helper()
 	var c command.Command
 	if err := c.Decode((&command.Command{Seq: 1, Txns: []znode.Txn{*txn}}).Append(nil)); err != nil {
@@ -18,49 +18,49 @@ func applied(t *testing.T, m *znode.Machine, txn *znode.Txn) *znode.Result {
 	return m.Apply(&c.Txns[0])
 }
 
-// The session that a transaction belongs to is told from one that it asks about, also where it asks about it first.
-func TestWhichSessionIsOver(t *testing.T) {
+// A failed check of another session must not set SessionOver. A replay with an idempotency key gives the same result.
+func TestSessionOverRefersOnlyToTheTransactionsOwnSession(t *testing.T) {
 	m := znode.NewMachine()
 	m.Advance(1000, 1)
-	alive, over := znode.SessionKey{1}, znode.SessionKey{2}
+	alive, ended := znode.SessionKey{1}, znode.SessionKey{2}
 	m.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(alive, 10_000)}})
-	for what, tt := range map[string]struct {
+	for name, tt := range map[string]struct {
 		key  znode.SessionKey
 		op   znode.Op
 		want bool
 	}{
-		"its own, which it asks about":       {over, znode.CheckSessionOp(0), true},
-		"its own, while it asks for another": {over, znode.CheckSessionOp(1), true},
-		"its own":                            {over, znode.CheckOp(znode.Root), true},
-		"another":                            {alive, znode.CheckSessionOp(99), false},
+		"an ended session checks itself":      {ended, znode.CheckSessionOp(0), true},
+		"an ended session checks a live one":  {ended, znode.CheckSessionOp(1), true},
+		"an ended session checks a znode":     {ended, znode.CheckOp(znode.Root), true},
+		"a live session checks a missing one": {alive, znode.CheckSessionOp(99), false},
 	} {
 		txn := &znode.Txn{Ops: []znode.Op{tt.op}}
 		txn.Session = &tt.key
-		if got := applied(t, m, txn).SessionOver; got != tt.want {
-			t.Errorf("%s: own is %t", what, got)
+		if got := applyEncoded(t, m, txn).SessionOver; got != tt.want {
+			t.Errorf("%s: SessionOver = %t, want %t", name, got, tt.want)
 		}
-		txn.Once = znode.NewOnce(what, txn)
+		txn.Once = znode.NewOnce(name, txn)
 		for _, replayed := range []bool{false, true} {
-			if r := applied(t, m, txn); r.SessionOver != tt.want || r.Replayed != replayed {
-				t.Errorf("%s, under a key: own is %t, replayed %t", what, r.SessionOver, r.Replayed)
+			if r := applyEncoded(t, m, txn); r.SessionOver != tt.want || r.Replayed != replayed {
+				t.Errorf("%s, with an idempotency key: SessionOver = %t and Replayed = %t, want %t and %t", name, r.SessionOver, r.Replayed, tt.want, replayed)
 			}
 		}
 	}
 }
 
-// However many lines there are, what a batch may have all members do in one step is bounded; one line alone always fits.
-func TestABatchHasSoMuchWork(t *testing.T) {
+// Every member applies a batch in one step, so a batch holds fewer pipeline lines if their ops are expensive.
+func TestABatchIsLimitedByItsEstimatedWork(t *testing.T) {
 	deep := znode.CreateOp(znode.MustPath(strings.Repeat("/d", znode.MaxPathDepth)), "", znode.Persistent)
 	deep.Parents = true
-	for what, tt := range map[string]struct {
+	for name, tt := range map[string]struct {
 		op       znode.Op
 		ops, fit int
 	}{
-		"recursive deletes": {znode.DeleteTreeOp(znode.MustPath("/a")), 1, 3},
-		"many in each":      {znode.DeleteTreeOp(znode.MustPath("/a")), 50, 3},
-		"lists":             {znode.ChildrenOp(znode.Root), 1, 79},
-		"parents":           {deep, 10, 31},
-		"sets":              {znode.SetOp(znode.Root, ""), 1, command.MaxBatchTxns},
+		"recursive deletes":     {znode.DeleteTreeOp(znode.MustPath("/a")), 1, 3},
+		"many deletes per line": {znode.DeleteTreeOp(znode.MustPath("/a")), 50, 3},
+		"lists":                 {znode.ChildrenOp(znode.Root), 1, 79},
+		"parents":               {deep, 10, 31},
+		"sets":                  {znode.SetOp(znode.Root, ""), 1, command.MaxBatchTxns},
 	} {
 		var b Batch[int]
 		fit := 0
@@ -74,7 +74,7 @@ func TestABatchHasSoMuchWork(t *testing.T) {
 			}
 		}
 		if fit != tt.fit {
-			t.Errorf("%s: %d lines, want %d", what, fit, tt.fit)
+			t.Errorf("%s: the batch accepted %d lines, want %d", name, fit, tt.fit)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOnlyItsKeyOpensASeal(t *testing.T) {
+func TestASealedSessionIDCanBeUnsealedOnlyWithItsKey(t *testing.T) {
 	id := SessionID{1, 2, 3, 15: 16}
 	one, two := seal("key", id), seal("key", id)
 	if one == two {

@@ -113,7 +113,7 @@ func FindRoot() (string, error) {
 		}
 		up := filepath.Dir(dir)
 		if up == dir {
-			return "", fmt.Errorf("no go.mod above the working folder")
+			return "", fmt.Errorf("no go.mod above the working directory")
 		}
 		dir = up
 	}

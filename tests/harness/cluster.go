@@ -22,7 +22,7 @@ type Cluster struct {
 }
 
 // NewCluster returns a cluster of n unstarted members, named a, b, c and so on. They share a peer secret.
-func (b *Binary) NewCluster(t testing.TB, n int, more Env) *Cluster {
+func (b *Binary) NewCluster(t testing.TB, n int, extraEnv Env) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
 	var list []string
@@ -34,7 +34,7 @@ func (b *Binary) NewCluster(t testing.TB, n int, more Env) *Cluster {
 	for _, m := range c.Members {
 		m.Env["HOLT_CLUSTER"] = strings.Join(list, ",")
 		m.Env["HOLT_PEER_SECRET"] = "a secret of the tests"
-		for k, v := range more {
+		for k, v := range extraEnv {
 			m.Env[k] = v
 		}
 	}
@@ -116,21 +116,21 @@ func (c *Cluster) Equal() int {
 	})
 	for i, s := range states[1:] {
 		if s != states[0] {
-			c.t.Fatalf("members %s and %s are at one zxid with different states, of %d and %d bytes; they differ from byte %d",
-				c.Members[0].Name, c.Members[i+1].Name, len(states[0]), len(s), differ(states[0], s))
+			c.t.Fatalf("members %s and %s are at the same zxid with different states, of %d and %d bytes; they differ from byte %d",
+				c.Members[0].Name, c.Members[i+1].Name, len(states[0]), len(s), firstDifference(states[0], s))
 		}
 	}
 	return len(states[0])
 }
 
 // statesAtOneZxid waits until all members have reached the same zxid, and returns their encoded states and that zxid.
-func (c *Cluster) statesAtOneZxid(how client.Consistency) (states []string, zxid string) {
+func (c *Cluster) statesAtOneZxid(consistency client.Consistency) (states []string, zxid string) {
 	c.t.Helper()
 	states = make([]string, len(c.Members))
-	Eventually(c.t, SettleTime, "all members are at one zxid", func() bool {
+	Eventually(c.t, SettleTime, "all members are at the same zxid", func() bool {
 		zxids := make(map[string]bool)
 		for i, m := range c.Members {
-			status, header, body := m.Get("/v1/snapshot?consistency=" + string(how))
+			status, header, body := m.Get("/v1/snapshot?consistency=" + string(consistency))
 			if status != http.StatusOK {
 				return false
 			}
@@ -145,8 +145,8 @@ func (c *Cluster) statesAtOneZxid(how client.Consistency) (states []string, zxid
 	return states, zxid
 }
 
-// differ returns the offset of the first byte at which a and b differ.
-func differ(a, b string) int {
+// firstDifference returns the offset of the first byte at which a and b differ.
+func firstDifference(a, b string) int {
 	n := min(len(a), len(b))
 	for i := range n {
 		if a[i] != b[i] {

@@ -11,7 +11,7 @@ import (
 func (b *Binary) Contained(t testing.TB, log *Log, cmd *exec.Cmd) *Process {
 	t.Helper()
 	const flags = PIDNamespace | MountNamespace
-	requirePrivate(t, flags)
+	requireNamespaces(t, flags)
 	// The shell stays as process 1, because a program in that position would ignore most signals.
 	const script = `mount --make-rprivate / && mount -t proc proc /proc || exit 99; "$@"; exit $?`
 	shell := exec.Command("sh", append([]string{"-c", script, "sh"}, cmd.Args...)...)

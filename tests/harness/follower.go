@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// quiet is how long a Follower waits without receiving data before it considers the member dead and reconnects.
-	quiet = 3 * time.Second
+	// idleTimeout is how long a Follower waits without receiving data before it considers the member dead and reconnects.
+	idleTimeout = 3 * time.Second
 	// backOff is the delay before a Follower reconnects.
 	backOff = 100 * time.Millisecond
 )
@@ -90,12 +90,12 @@ func (f *Follower) Messages() []Received {
 }
 
 // Await waits for a message that satisfies the predicate and returns the first such message.
-func (f *Follower) Await(within time.Duration, what string, is func(Message) bool) Received {
+func (f *Follower) Await(within time.Duration, what string, matches func(Message) bool) Received {
 	f.t.Helper()
 	var found Received
 	Eventually(f.t, within, fmt.Sprintf("%s on %s", what, f.Target), func() bool {
 		for _, m := range f.Messages() {
-			if is(m.Message) {
+			if matches(m.Message) {
 				found = m
 				return true
 			}
@@ -134,14 +134,14 @@ func (f *Follower) connect(ctx context.Context, transport http.RoundTripper, m *
 	if f.hold > 0 {
 		defer time.AfterFunc(f.hold, cancel).Stop()
 	}
-	silence := time.AfterFunc(quiet, cancel)
-	defer silence.Stop()
+	idleTimer := time.AfterFunc(idleTimeout, cancel)
+	defer idleTimer.Stop()
 
 	conn := f.begin(Connection{Member: m.Name, LastID: lastID, Begun: time.Now()})
 	defer func() { f.update(conn, func(c *Connection) { c.Left, c.Over = ctx.Err() != nil, true }) }()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.URL+f.Target, nil)
 	if err != nil {
-		f.t.Error(err)
+		f.t.Errorf("creating the watch request: %v", err)
 		return lastID
 	}
 	if lastID != "" {
@@ -158,7 +158,7 @@ func (f *Follower) connect(ctx context.Context, transport http.RoundTripper, m *
 		f.update(conn, func(c *Connection) { c.Problem = string(body) })
 		return lastID
 	}
-	stream := NewEventStream(alarmed{res.Body, silence})
+	stream := NewEventStream(idleTimerReader{res.Body, idleTimer})
 	stream.LastID, stream.id = lastID, lastID
 	for {
 		message, err := stream.Next()
@@ -188,16 +188,16 @@ func (f *Follower) update(conn int, change func(*Connection)) {
 	change(&f.conns[conn])
 }
 
-// alarmed is a reader that resets an idle timer whenever it reads data.
-type alarmed struct {
+// idleTimerReader is a reader that resets an idle timer whenever it reads data.
+type idleTimerReader struct {
 	r     io.Reader
-	alarm *time.Timer
+	timer *time.Timer
 }
 
-func (a alarmed) Read(p []byte) (int, error) {
+func (a idleTimerReader) Read(p []byte) (int, error) {
 	n, err := a.r.Read(p)
 	if n > 0 {
-		a.alarm.Reset(quiet)
+		a.timer.Reset(idleTimeout)
 	}
 	return n, err
 }

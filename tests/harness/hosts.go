@@ -11,14 +11,14 @@ const hostsScript = `mount --make-rprivate / && mount --bind "$1" /etc/hosts && 
 // StartWithHosts starts the member in a mount namespace in which the given file is /etc/hosts.
 func (m *Member) StartWithHosts(hosts string) *Member {
 	m.t.Helper()
-	requirePrivate(m.t, MountNamespace)
+	requireNamespaces(m.t, MountNamespace)
 	return m.StartAs(Namespaces(MountNamespace), "sh", "-c", hostsScript, "sh", hosts, m.bin.Path, "serve")
 }
 
 // RunWithHosts runs a subcommand of holt in the same way, and returns its output and its exit status.
 func (b *Binary) RunWithHosts(t testing.TB, hosts string, env Env, args ...string) (string, int) {
 	t.Helper()
-	requirePrivate(t, MountNamespace)
+	requireNamespaces(t, MountNamespace)
 	log := NewLog(t, "holt "+args[0])
 	args = append([]string{"-c", hostsScript, "sh", hosts, b.Path}, args...)
 	status := b.run(t, log, t.TempDir(), env.list(), Namespaces(MountNamespace), "sh", args...).Exit(3 * ReadyTime)
@@ -28,7 +28,7 @@ func (b *Binary) RunWithHosts(t testing.TB, hosts string, env Env, args ...strin
 // UseHosts makes a command that has not been started see the given file as /etc/hosts.
 func UseHosts(t testing.TB, cmd *exec.Cmd, hosts string) {
 	t.Helper()
-	requirePrivate(t, MountNamespace)
+	requireNamespaces(t, MountNamespace)
 	cmd.Args = append([]string{"sh", "-c", hostsScript, "sh", hosts, cmd.Path}, cmd.Args[1:]...)
 	cmd.Path = "/bin/sh"
 	cmd.Env = append(cmd.Environ(), "RESOLV_MULTI=on") // Otherwise glibc returns only the first address of a name.

@@ -10,9 +10,9 @@ import (
 
 // NewGrowing returns a cluster of n unstarted members, named a, b, c and so on. When they are started, the first
 // bootstraps a single-member cluster and the others join it.
-func (b *Binary) NewGrowing(t testing.TB, n int, more Env) *Cluster {
+func (b *Binary) NewGrowing(t testing.TB, n int, extraEnv Env) *Cluster {
 	t.Helper()
-	c := b.NewCluster(t, n, more)
+	c := b.NewCluster(t, n, extraEnv)
 	for i, m := range c.Members {
 		delete(m.Env, "HOLT_CLUSTER")
 		if i > 0 {
@@ -23,7 +23,7 @@ func (b *Binary) NewGrowing(t testing.TB, n int, more Env) *Cluster {
 }
 
 // NewJoiner returns an unstarted member that is configured to join the cluster through any of its members.
-func (c *Cluster) NewJoiner(b *Binary, name string, more Env) *Member {
+func (c *Cluster) NewJoiner(b *Binary, name string, extraEnv Env) *Member {
 	c.t.Helper()
 	m := b.NewMember(c.t, name)
 	first := c.Members[0]
@@ -34,7 +34,7 @@ func (c *Cluster) NewJoiner(b *Binary, name string, more Env) *Member {
 		}
 		m.Env["HOLT_JOIN"] += other.URL
 	}
-	for k, v := range more {
+	for k, v := range extraEnv {
 		m.Env[k] = v
 	}
 	return m
@@ -80,6 +80,6 @@ func (c *Cluster) Known(name string) wire.Member {
 func (c *Cluster) Votes(within time.Duration, members ...*Member) {
 	c.t.Helper()
 	for _, m := range members {
-		Eventually(c.t, within, "member "+m.Name+" votes", func() bool { return c.Known(m.Name).Voter })
+		Eventually(c.t, within, "member "+m.Name+" is a voter", func() bool { return c.Known(m.Name).Voter })
 	}
 }

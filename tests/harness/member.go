@@ -125,7 +125,7 @@ func (m *Member) Start() *Member {
 func (m *Member) StartAs(attr *syscall.SysProcAttr, name string, args ...string) *Member {
 	m.t.Helper()
 	if m.Process != nil && !m.Ended() {
-		m.t.Fatalf("member %s runs already", m.Name)
+		m.t.Fatalf("member %s is already running", m.Name)
 	}
 	m.Process = m.bin.run(m.t, m.Log, filepath.Dir(m.Dir), m.Env.list(), attr, name, args...)
 	return m
@@ -136,7 +136,7 @@ func (m *Member) Ready() *Member {
 	m.t.Helper()
 	Eventually(m.t, ReadyTime, "member "+m.Name+" is ready", func() bool {
 		if m.Ended() {
-			m.t.Fatalf("member %s ended with code %d", m.Name, m.cmd.ProcessState.ExitCode())
+			m.t.Fatalf("member %s exited with status %d before it was ready", m.Name, m.cmd.ProcessState.ExitCode())
 		}
 		return m.Status("/readyz") == http.StatusOK
 	})
@@ -187,14 +187,14 @@ func newClient(t testing.TB, secure *tls.Config, urls ...string) *client.Client 
 	return c
 }
 
-// askTime is the timeout for the harness's own requests.
-const askTime = 10 * time.Second
+// requestTimeout is the timeout for the harness's own requests.
+const requestTimeout = 10 * time.Second
 
 // Get sends a GET request to the member and returns the status, header and body. The status is 0 if there is no
 // complete response.
 func (m *Member) Get(path string) (int, http.Header, string) {
-	asker := http.Client{Timeout: askTime, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: m.TLS}}
-	res, err := asker.Get(m.URL + path)
+	httpClient := http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: m.TLS}}
+	res, err := httpClient.Get(m.URL + path)
 	if err != nil {
 		return 0, nil, ""
 	}

@@ -25,10 +25,10 @@ type Split struct {
 type link struct{ from, to string }
 
 // NewSplit is like NewCluster, but returns a cluster that can be partitioned.
-func (b *Binary) NewSplit(t testing.TB, n int, more Env) *Split {
+func (b *Binary) NewSplit(t testing.TB, n int, extraEnv Env) *Split {
 	t.Helper()
-	requirePrivate(t, MountNamespace)
-	s := &Split{Cluster: b.NewCluster(t, n, more), links: map[link]*proxy{}, hosts: map[string]string{}}
+	requireNamespaces(t, MountNamespace)
+	s := &Split{Cluster: b.NewCluster(t, n, extraEnv), links: map[link]*proxy{}, hosts: map[string]string{}}
 	var list []string
 	for _, to := range s.Members {
 		_, port, _ := net.SplitHostPort(to.RaftAddr)
@@ -102,19 +102,19 @@ func (s *Split) BlockInbound(m *Member) {
 // Unheard blocks the responses from m to a peer once that peer has sent more than the given number of bytes over one
 // connection. Requests still reach m. The returned function kills m and discards the blocked responses.
 func (s *Split) Unheard(m *Member, after int64) (kill func()) {
-	var ways []*proxy
+	var inbound []*proxy
 	for l, p := range s.links {
 		if l.to == m.Name {
-			ways = append(ways, p)
-			p.unheard.Store(after)
+			inbound = append(inbound, p)
+			p.muteAfter.Store(after)
 		}
 	}
 	return func() {
 		m.Kill()
-		for _, p := range ways {
-			p.unheard.Store(0)
+		for _, p := range inbound {
+			p.muteAfter.Store(0)
 			p.hangUp()
-			p.answers.open()
+			p.responses.open()
 		}
 	}
 }
@@ -184,17 +184,17 @@ func (g *gate) pass() (wasOpen bool) {
 
 // proxy forwards connections to one member. It is closed when the test ends.
 type proxy struct {
-	gate     gate
-	answers  gate         // applies to responses only
-	unheard  atomic.Int64 // number of request bytes after which answers is shut; 0 means never
-	lag      atomic.Pointer[lag]
-	to       string
-	listener net.Listener
-	wg       sync.WaitGroup
+	gate      gate
+	responses gate         // applies to responses only
+	muteAfter atomic.Int64 // number of request bytes after which responses are blocked; 0 means never
+	lag       atomic.Pointer[lag]
+	to        string
+	listener  net.Listener
+	wg        sync.WaitGroup
 
-	mu    sync.Mutex // guards the fields below
-	conns map[net.Conn]bool
-	over  bool
+	mu      sync.Mutex // guards the fields below
+	conns   map[net.Conn]bool
+	stopped bool
 }
 
 func newProxy(t testing.TB, at, to string) *proxy {
@@ -212,11 +212,11 @@ func newProxy(t testing.TB, at, to string) *proxy {
 func (p *proxy) close() {
 	p.listener.Close()
 	p.mu.Lock()
-	p.over = true
+	p.stopped = true
 	p.mu.Unlock()
 	p.hangUp()
 	p.gate.open()
-	p.answers.open()
+	p.responses.open()
 	p.wg.Wait()
 }
 
@@ -229,18 +229,18 @@ func (p *proxy) hangUp() {
 	}
 }
 
-// own registers c to be closed with the proxy. If the proxy is already closed, own closes c and returns false.
-func (p *proxy) own(c net.Conn) bool {
+// track registers c to be closed with the proxy. If the proxy is already closed, track closes c and returns false.
+func (p *proxy) track(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.conns[c] = !p.over
-	if p.over {
+	p.conns[c] = !p.stopped
+	if p.stopped {
 		c.Close()
 	}
-	return !p.over
+	return !p.stopped
 }
 
-func (p *proxy) disown(c net.Conn) {
+func (p *proxy) untrack(c net.Conn) {
 	c.Close()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -253,51 +253,51 @@ func (p *proxy) accept() {
 		if err != nil {
 			return
 		}
-		p.wg.Go(func() { p.carry(c) })
+		p.wg.Go(func() { p.forward(c) })
 	}
 }
 
-// carry forwards one connection. A connection that is opened while the gate is shut never reaches the target member.
-func (p *proxy) carry(from net.Conn) {
-	defer p.disown(from)
-	if !p.own(from) || !p.gate.pass() {
+// forward forwards one connection. A connection that is opened while the gate is shut never reaches the target member.
+func (p *proxy) forward(from net.Conn) {
+	defer p.untrack(from)
+	if !p.track(from) || !p.gate.pass() {
 		return
 	}
 	to, err := net.Dial("tcp", p.to)
 	if err != nil {
 		return
 	}
-	defer p.disown(to)
-	if !p.own(to) {
+	defer p.untrack(to)
+	if !p.track(to) {
 		return
 	}
 	var both sync.WaitGroup
-	both.Go(func() { p.copy(to, from, p.ask()) })
+	both.Go(func() { p.copy(to, from, p.requestHook()) })
 	both.Go(func() {
-		p.copy(from, to, func(int) { p.gate.pass(); p.answers.pass() })
+		p.copy(from, to, func(int) { p.gate.pass(); p.responses.pass() })
 	})
 	both.Wait()
 }
 
-// ask returns the callback for the request direction of one connection. The callback waits at the gate, counts bytes,
-// and blocks responses once the count exceeds p.unheard.
-func (p *proxy) ask() func(bytes int) {
+// requestHook returns the callback for the request direction of one connection. The callback waits at the gate, counts bytes,
+// and blocks responses once the count exceeds p.muteAfter.
+func (p *proxy) requestHook() func(bytes int) {
 	sent := int64(0)
 	return func(bytes int) {
 		p.gate.pass()
 		sent += int64(bytes)
-		if most := p.unheard.Load(); most > 0 && sent > most {
-			p.answers.shut()
+		if limit := p.muteAfter.Load(); limit > 0 && sent > limit {
+			p.responses.shut()
 		}
 	}
 }
 
 // copy forwards one direction of a connection. A shut gate delays the closing of the connection as well as its data.
-func (p *proxy) copy(to, from net.Conn, through func(bytes int)) {
+func (p *proxy) copy(to, from net.Conn, beforeWrite func(bytes int)) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buf)
-		through(n)
+		beforeWrite(n)
 		if lag := p.lag.Load(); lag != nil && bytes.Contains(buf[:n], lag.marker) {
 			time.Sleep(lag.delay)
 		}

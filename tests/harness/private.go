@@ -12,8 +12,8 @@ import (
 	"holt/tests/needs"
 )
 
-// requirePrivate calls needs.Missing if the namespaces selected by flags cannot be created on this machine.
-func requirePrivate(t testing.TB, flags uintptr) {
+// requireNamespaces calls needs.Missing if the namespaces selected by flags cannot be created on this machine.
+func requireNamespaces(t testing.TB, flags uintptr) {
 	t.Helper()
 	needs.Program(t, "mount")
 	if runtime.GOOS != "linux" {
@@ -30,7 +30,7 @@ func requirePrivate(t testing.TB, flags uintptr) {
 // when the process exits, unless Disk has opened it.
 func (m *Member) StartOnSmallDisk(bytes int64) *Member {
 	m.t.Helper()
-	requirePrivate(m.t, MountNamespace)
+	requireNamespaces(m.t, MountNamespace)
 	if err := os.MkdirAll(m.Dir, 0o700); err != nil {
 		m.t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func (m *Member) Disk() string {
 func (b *Binary) Shell(t testing.TB, log *Log, dir, script string) *Process {
 	t.Helper()
 	const flags = NetworkNamespace | PIDNamespace | MountNamespace
-	requirePrivate(t, flags)
+	requireNamespaces(t, flags)
 	const prelude = "mount --make-rprivate / && mount -t proc proc /proc && ip link set lo up || exit 99\n"
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "HOLT_") })
 	return b.run(t, log, dir, append(env, GoEnv()...), Namespaces(flags), "bash", "-c", prelude+script)

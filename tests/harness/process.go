@@ -20,8 +20,8 @@ const (
 	maxLog = 1 << 20
 	// shownLog is the number of bytes at the end of a log that are printed when a test fails.
 	shownLog = 8 << 10
-	// endTime limits how long a killed process may take to exit. Disk I/O can delay the exit.
-	endTime = 60 * time.Second
+	// killTimeout limits how long a killed process may take to exit. Disk I/O can delay the exit.
+	killTimeout = 60 * time.Second
 	// pipeTime limits the wait for remaining output after a process exits, in case one of its children holds the pipes
 	// open.
 	pipeTime = 10 * time.Second
@@ -79,7 +79,7 @@ func (b *Binary) launch(t testing.TB, log *Log, attr *syscall.SysProcAttr, cmd *
 func (p *Process) Kill() {
 	p.t.Helper()
 	_ = p.cmd.Process.Kill() // The process may have exited already.
-	p.wait(endTime)
+	p.wait(killTimeout)
 }
 
 // Signal sends a signal to the process. For SIGSTOP, it also waits until the process has stopped, because on a busy
@@ -87,20 +87,20 @@ func (p *Process) Kill() {
 func (p *Process) Signal(s syscall.Signal) {
 	p.t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
-		p.t.Fatalf("signal %v to process %d: %v", s, p.Pid, err)
+		p.t.Fatalf("sending signal %v to process %d: %v", s, p.Pid, err)
 	}
 	if s == syscall.SIGSTOP {
-		Eventually(p.t, SettleTime, "the process stands still", func() bool { return standsStill(p.Pid) })
+		Eventually(p.t, SettleTime, "the process has stopped", func() bool { return isStopped(p.Pid) })
 	}
 }
 
-// standsStill reports whether all threads of a process are stopped.
-func standsStill(pid int) bool {
+// isStopped reports whether all threads of a process are stopped.
+func isStopped(pid int) bool {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	for _, thread := range threads {
-		stat, gone := os.ReadFile(thread)
+		stat, readErr := os.ReadFile(thread)
 		_, state, _ := strings.Cut(string(stat), ") ")
-		if gone == nil && !strings.HasPrefix(state, "T") {
+		if readErr == nil && !strings.HasPrefix(state, "T") {
 			return false
 		}
 	}
@@ -132,7 +132,7 @@ func (p *Process) wait(within time.Duration) {
 	select {
 	case <-p.done:
 	case <-time.After(within):
-		p.t.Fatalf("process %d has not ended after %v; it said:\n%s", p.Pid, within, p.log.tail())
+		p.t.Fatalf("process %d has not exited after %v; its output ends with:\n%s", p.Pid, within, p.log.tail())
 	}
 }
 
@@ -146,7 +146,7 @@ func NewLog(t testing.TB, name string) *Log {
 	l := &Log{}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the end of what %s said:\n%s", name, l.tail())
+			t.Logf("the output of %s ends with:\n%s", name, l.tail())
 		}
 	})
 	return l

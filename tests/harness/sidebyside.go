@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-// storiesEach is the number of parallel tests per CPU. The tests spend most of their time waiting for timers, elections
+// testsPerCPU is the number of parallel tests per CPU. The tests spend most of their time waiting for timers, elections
 // and disks.
-const storiesEach = 4
+const testsPerCPU = 4
 
-// SideBySide allows storiesEach parallel tests per CPU, unless the -parallel flag was given. Call it from TestMain.
+// SideBySide allows testsPerCPU parallel tests per CPU, unless the -parallel flag was given. Call it from TestMain.
 func SideBySide() {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		_ = flag.Set("test.parallel", strconv.Itoa(storiesEach*runtime.GOMAXPROCS(0))) // The flag exists and accepts any number.
+		_ = flag.Set("test.parallel", strconv.Itoa(testsPerCPU*runtime.GOMAXPROCS(0))) // The flag exists and accepts any number.
 	}
 }
 
@@ -29,16 +29,16 @@ const apartVariable = "HOLT_TEST_APART"
 
 // Apart runs a test in a separate process. Use it for tests with hundreds of busy goroutines. On a slow machine, those
 // would delay the goroutines of other tests by seconds, long enough for their sessions to expire.
-func Apart(t *testing.T, story func(*testing.T)) {
+func Apart(t *testing.T, test func(*testing.T)) {
 	if os.Getenv(apartVariable) == t.Name() {
-		story(t)
+		test(t)
 		return
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-test.timeout="+flag.Lookup("test.timeout").Value.String())
 	cmd.Env = append(os.Environ(), apartVariable+"="+t.Name())
 	out, err := cmd.CombinedOutput()
-	t.Logf("its process said:\n%s", out)
+	t.Logf("output of the separate test process:\n%s", out)
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Errorf("it did not pass there: %v", err)
+		t.Errorf("the test did not pass in its separate process: %v", err)
 	}
 }

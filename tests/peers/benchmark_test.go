@@ -136,10 +136,10 @@ func TestCycleEndsWhenEveryMemberHasANewSnapshot(t *testing.T) {
 	}
 	create(1, "2-1801-1700000000003.tmp")
 	if newest, writing := c.snapshots(); !writing || !slices.Equal(newest, []string{"2-1800-1700000000002", ""}) {
-		t.Errorf("got the snapshots %q and writing=%v while the second member writes its first snapshot", newest, writing)
+		t.Errorf("got the snapshots %q and writing=%v while the second member writes its first snapshot, want only the first member's newest, and true", newest, writing)
 	}
 	create(1, "2-1801-1700000000003")
 	if !cycle.awaitEnd(0) {
-		t.Error("the cycle did not end")
+		t.Error("the cycle did not end although both members have a new snapshot")
 	}
 }

@@ -123,14 +123,14 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		})
 		for _, w := range newWrites {
 			if status, body := asRoot(m, w.method, w.target, w.body); status != http.StatusServiceUnavailable && !strings.Contains(body, "no_user") {
-				t.Errorf("%s %s in a mixed cluster: %d %s", w.method, w.target, status, body)
+				t.Errorf("%s %s in a mixed cluster: %d %s, want 503 or no_user", w.method, w.target, status, body)
 			}
 		}
 		if status, body := asRoot(m, "PUT", "/v1/snapshot?replace=true&with_access=true", oldBackup); status != http.StatusNotImplemented {
-			t.Errorf("a restore with access in a mixed cluster: %d %s", status, body)
+			t.Errorf("a restore with access in a mixed cluster: %d %s, want 501", status, body)
 		}
 		if status, body := asRoot(m, "PUT", fmt.Sprintf("/v1/znodes/own%d?acl=auth::cdrwa", i), "x"); status != http.StatusCreated {
-			t.Errorf("a write with a login in a mixed cluster: %d %s", status, body)
+			t.Errorf("a write with a login in a mixed cluster: %d %s, want 201", status, body)
 		}
 		if zktest.Word(zktest.Addr(m), "isro") == "rw" {
 			t.Error("the ZooKeeper port serves sessions in a mixed cluster")
@@ -145,7 +145,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		harness.Eventually(t, harness.SettleTime, w.method+" "+w.target+" is available", func() bool {
 			status, body := asRoot(c.Members[0], w.method, w.target, w.body)
 			if status >= 300 && status != http.StatusServiceUnavailable {
-				t.Fatalf("%s %s: %d %s", w.method, w.target, status, body)
+				t.Fatalf("%s %s after the upgrade: %d %s, want success or 503", w.method, w.target, status, body)
 			}
 			return status < 300
 		})
@@ -155,24 +155,24 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 	<-stopped
 	for i := range acknowledged.Load() {
 		if _, err := writer.Get(t.Context(), fmt.Sprintf("/w%d", i), client.Local); err != nil {
-			t.Fatalf("acknowledged write %d: %v", i, err)
+			t.Fatalf("reading the acknowledged write %d: %v", i, err)
 		}
 	}
 
 	// The backup carries the policy and the account, and an older backup removes them only on request.
 	_, backup := asRoot(c.Members[0], "GET", "/v1/snapshot?consistency=linearizable", "")
 	for _, step := range []struct {
-		query, backup  string
-		owner, visitor int
+		query, backup    string
+		owner, anonymous int
 	}{{"", oldBackup, 404, 403}, {"&with_access=true", oldBackup, 404, 404}, {"", backup, 200, 403}} {
 		if status, body := asRoot(c.Members[1], "PUT", "/v1/snapshot?replace=true"+step.query, step.backup); status != http.StatusOK {
-			t.Fatalf("restore: %d %s", status, body)
+			t.Fatalf("restore: %d %s, want 200", status, body)
 		}
 		for _, m := range c.Members {
 			const secret = "/v1/znodes/pay/secret?consistency=linearizable"
-			visitor := m.Status(secret)
-			if owner, _ := sendAsUser(t, m, "ann", "a long password", "GET", secret, ""); owner != step.owner || visitor != step.visitor {
-				t.Errorf("member %s responds with %d and %d, want %d and %d", m.Name, owner, visitor, step.owner, step.visitor)
+			anonymous := m.Status(secret)
+			if owner, _ := sendAsUser(t, m, "ann", "a long password", "GET", secret, ""); owner != step.owner || anonymous != step.anonymous {
+				t.Errorf("after the restore, member %s responds with %d to ann and %d to an anonymous caller, want %d and %d", m.Name, owner, anonymous, step.owner, step.anonymous)
 			}
 		}
 	}
@@ -222,7 +222,7 @@ func TestPoliciesOnTheCommandLine(t *testing.T) {
 		{"get /pay/db", 0, "secret"},
 	} {
 		if exit, out := run(step.line); exit != step.exit || !strings.Contains(out, step.want) {
-			t.Errorf("holt %s: exit %d, want %d\n%s", step.line, exit, step.exit, out)
+			t.Errorf("holt %s: exit status %d, want %d\n%s\nwant output that contains %q", step.line, exit, step.exit, out, step.want)
 		}
 	}
 }

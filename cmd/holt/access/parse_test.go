@@ -42,7 +42,7 @@ func yamlOf(t *testing.T, r *Rules) string {
 	return b.String()
 }
 
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+func TestParseAcceptsCommonEncodingsAndStyles(t *testing.T) {
 	var inJSON strings.Builder
 	if err := mustParse(t, cleanFile).WriteJSON(&inJSON); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ users:
     ann: {groups: [superusers, pay]}`,
 	} {
 		if got := yamlOf(t, mustParse(t, text)); got != cleanFile {
-			t.Errorf("%s: the file is read as\n%s", name, got)
+			t.Errorf("%s: the file is read as\n%s\nwant\n%s", name, got, cleanFile)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 	}
 }
 
-// Whatever is accepted can be exported, and the export means the same.
+// Every accepted file can be exported as YAML and as JSON, and both exports parse to the same rules.
 func FuzzParse(f *testing.F) {
 	f.Add(cleanFile)
 	f.Add("users: {'007': {groups: ['no', '~']}, 'null': , '<<': }\npolicies: {\"/a\\u00a0: #b\": ['user:a:', 'x509:CN=a,O=b c:r']}")

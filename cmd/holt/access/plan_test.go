@@ -24,7 +24,7 @@ func planText(t *testing.T, file, cluster string, o Options) (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-func TestPlans(t *testing.T) {
+func TestNewPlanListsItsStepsOrRejectsTheFile(t *testing.T) {
 	first, second := acl.DigestOf("bob", "1").String(), acl.DigestOf("bob", "2").String()
 	twoHashes := fmt.Sprintf("policies: {/a: [%q, %q]}", first+":r", second+":cdrwa")
 	admin := "users: {ann: {groups: superusers}}"
@@ -41,7 +41,7 @@ func TestPlans(t *testing.T) {
 			want: "- user a: no groups\n- quota /a: soft, count 1"},
 		{name: "a hidden hash is kept", file: "policies: {/a: 'digest:bob:x:rw'}", cluster: "policies: {/a: '" + first + ":r'}",
 			want: "~ policy /a: digest:bob:x:r -> digest:bob:x:rw"},
-		{name: "two hidden hashes are told apart", file: "policies: {/a: ['digest:bob:x:cdrwa', 'digest:bob:x:r']}", cluster: twoHashes},
+		{name: "two hidden hashes are distinguished", file: "policies: {/a: ['digest:bob:x:cdrwa', 'digest:bob:x:r']}", cluster: twoHashes},
 		{name: "an ambiguous hash", file: "policies: {/a: 'digest:bob:x:w'}", cluster: twoHashes, wantErr: "line 1: the entry digest:bob:x:w hides"},
 		{name: "an unknown hash", file: "\npolicies: {/b: 'digest:bob:x:r'}", cluster: twoHashes, wantErr: "line 2: the entry digest:bob:x:r hides"},
 		{name: "the superuser's name", file: "users:\n  ann:\n  root:", cluster: admin, options: Options{Superuser: "root"}, wantErr: "line 3: the name \"root\" is reserved"},

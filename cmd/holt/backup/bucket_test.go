@@ -62,7 +62,7 @@ func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
 	if err := store.Delete(t.Context(), "name"); err == nil || !strings.Contains(err.Error(), "found no S3 credentials") {
-		t.Errorf("without credentials, Delete() = %v", err)
+		t.Errorf("without credentials, Delete() = %v; want an error about the missing credentials", err)
 	}
 	for name, text := range map[string]string{
 		"AWS_CONFIG_FILE":             "[profile backup]\r\nregion = north\r\nendpoint_url = " + os.Getenv("AWS_ENDPOINT_URL_S3") + "\r\n",
@@ -83,7 +83,7 @@ func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
 	}
 	err = store.Delete(t.Context(), "name")
 	if got, _ := authorization.Load().(string); err != nil || !strings.Contains(got, "=from-file/") || !strings.Contains(got, "/north/") {
-		t.Errorf("Delete() = %v, with the authorization %q", err, got)
+		t.Errorf("Delete() = %v, with the authorization %q; want the key and the region of the profile", err, got)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestAnInterruptedDownloadContinues(t *testing.T) {
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) || requests.Load() != 2 {
-		t.Errorf("read %d of %d bytes in %d requests: %v", len(got), len(content), requests.Load(), err)
+		t.Errorf("read %d of %d bytes in %d requests: %v, want all bytes in 2 requests", len(got), len(content), requests.Load(), err)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestAnUploadRetriesAPartAndCompletesOnlyAWholeBackup(t *testing.T) {
 			return writeErr
 		})
 		if !errors.Is(err, writeErr) || (completions.Load() == 1) != (writeErr == nil) {
-			t.Errorf("if the writer returns %v, Put() = %v after %d completions", writeErr, err, completions.Load())
+			t.Errorf("if the writer returns %v, Put() = %v after %d completions; want the writer's result, and a completion only after a success", writeErr, err, completions.Load())
 		}
 	}
 }
@@ -176,7 +176,7 @@ func TestTheRequestForTheRegionIsRetried(t *testing.T) {
 		err = store.Delete(t.Context(), "name")
 	}
 	if err != nil {
-		t.Error(err)
+		t.Errorf("deleting after one aborted request for the region: %v, want success", err)
 	}
 }
 
@@ -193,7 +193,7 @@ func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
 			t.Fatal(err)
 		}
 		if profile, err := readProfile(); err != nil || profile["endpoint_url"] != "http://localhost:1" {
-			t.Errorf("%q: readProfile() = %v, %v", text, profile, err)
+			t.Errorf("%q: readProfile() = %v, %v; want the endpoint http://localhost:1", text, profile, err)
 		}
 	}
 }
@@ -235,7 +235,7 @@ func oneObjectServer(t *testing.T) http.HandlerFunc {
 			part, _ := io.ReadAll(r.Body)
 			sum := md5.Sum(part)
 			if r.ContentLength != int64(len(part)) || len(part) > partBytes || r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) {
-				t.Errorf("a part of %d bytes has the length %d and the headers %v", len(part), r.ContentLength, r.Header)
+				t.Errorf("a part of %d bytes has the length %d and the headers %v, want a matching length and MD5 checksum, and at most %d bytes", len(part), r.ContentLength, r.Header, partBytes)
 			}
 			object = append(object, part...)
 		case r.Method == http.MethodPost:

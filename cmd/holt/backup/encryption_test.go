@@ -56,7 +56,7 @@ func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
 			got, err = io.ReadAll(r)
 		}
 		if tt.wantErr == "" && (err != nil || !bytes.Equal(got, plain)) {
-			t.Errorf("%s: %d bytes, %v", name, len(got), err)
+			t.Errorf("%s: Decrypt() gave %d bytes, %v; want the plaintext", name, len(got), err)
 		}
 		if tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)) {
 			t.Errorf("%s: the error is %v, want one that contains %q", name, err, tt.wantErr)
@@ -91,7 +91,7 @@ func TestIdentityFilesAreReadAsEditorsSaveThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		if keys, err := ReadIdentities([]string{file}); err != nil || len(keys) != 1 {
-			t.Errorf("%.30q gives %d keys, %v", saved, len(keys), err)
+			t.Errorf("%.30q gives %d keys, %v; want one key", saved, len(keys), err)
 		}
 	}
 }

@@ -15,18 +15,18 @@ func TestAnUndeletableBackupIsReportedAndTheOthersArePruned(t *testing.T) {
 		c.writeHourly(7)
 		c.wantBackups(1, 5, 6, 7)
 		if got := m.tasks.Failures(); len(got) != 1 || got[0].Name != "backup_pruning" || m.failures != 0 {
-			t.Errorf("the standing failures are %v after %d failed backups, want only backup_pruning", got, m.failures)
+			t.Errorf("the current failures are %v after %d failed backups, want only backup_pruning", got, m.failures)
 		}
 		c.locked(func() { m.heldZxid = 0 })
 		time.Sleep(time.Hour)
 		c.wantBackups(5, 6, 7)
 		if got := m.tasks.Failures(); len(got) != 0 {
-			t.Errorf("the standing failures are %v, want none", got)
+			t.Errorf("the current failures are %v, want none", got)
 		}
 	})
 }
 
-func TestOddBackupsDoNotDisplaceGoodOnes(t *testing.T) {
+func TestMisdatedOrInvalidBackupsDoNotDisplaceGoodOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
 		future := Info{Lineage: 1, Zxid: 900, Time: time.Now().AddDate(1, 0, 0)}

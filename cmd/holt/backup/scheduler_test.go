@@ -190,7 +190,7 @@ func TestBackupsAreWrittenWhileTheStateChanges(t *testing.T) {
 		time.Sleep(3*time.Hour + time.Minute)
 		c.wantBackups(1)
 		if age := time.Since(m.lastSuccess); age > time.Hour {
-			t.Errorf("the backup of an unchanged state counts as %v old", age)
+			t.Errorf("the backup of an unchanged state counts as %v old, want at most an hour", age)
 		}
 		c.writeHourly(4)
 		c.wantBackups(3, 4, 5)
@@ -226,13 +226,13 @@ func TestARebuiltClusterKeepsItsOwnBackupsAndThoseOfTheLostOne(t *testing.T) {
 			lost.wantBackups(101, 102, 103)
 			rebuilt.wantBackups(3, 4, 5)
 			if _, err := os.Stat(unrelated); err != nil {
-				t.Error(err)
+				t.Errorf("an unrelated file did not survive the pruning: %v", err)
 			}
 		})
 	}
 }
 
-// A cluster at version 8 cannot tell its backups from those of another one.
+// A cluster at version 8 cannot distinguish its backups from those of another one.
 func TestAClusterWithoutALineageDeletesOnlyWhatItsProcessWrote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 0)
@@ -333,7 +333,7 @@ func TestShuttingDownDuringABackupIsNoFailure(t *testing.T) {
 		time.Sleep(time.Second)
 		m.stop()
 		if files, err := c.dir.List(t.Context()); err != nil || len(files) > 0 || m.failures > 0 {
-			t.Errorf("the directory has %v (%v) after %d failures", files, err, m.failures)
+			t.Errorf("the directory has %v (%v) after %d failures, want no files and no failures", files, err, m.failures)
 		}
 	})
 }

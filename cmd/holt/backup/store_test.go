@@ -14,7 +14,7 @@ func TestAnotherKindOfURLIsNotTakenForADirectory(t *testing.T) {
 		"backups": true, "/mnt/s3://bucket": true, "s3": true,
 	} {
 		if _, err := OpenStore(location); (err == nil) != valid {
-			t.Errorf("OpenStore(%q) = %v", location, err)
+			t.Errorf("OpenStore(%q) = %v, want success: %t", location, err, valid)
 		}
 	}
 }
@@ -32,6 +32,6 @@ func TestSaveKeepsABackupThatItCannotReadBack(t *testing.T) {
 		t.Errorf("Save() = %v, want %v", err, errUnverified)
 	}
 	if _, err := os.Stat(dir.Path("latest")); err != nil {
-		t.Error(err)
+		t.Errorf("the unverified backup was not kept: %v", err)
 	}
 }

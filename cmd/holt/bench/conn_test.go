@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-func TestAnswers(t *testing.T) {
+func TestReadResponseParsesOneResponseOrFails(t *testing.T) {
 	for _, c := range []struct {
 		name, in string
-		status   int    // of the error, 0 where it is another
+		status   int    // the status of the expected statusError, or 0 for none
 		err      string // "" is success
-		rest     string // what is left for the next answer
+		rest     string // the input that remains for the next response
 	}{
 		{name: "data", in: "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabcHTTP", rest: "HTTP"},
-		{name: "another case", in: "HTTP/1.1 201 Created\r\ncONTENT-lENGTH:0\r\nX: y\r\n\r\n"},
+		{name: "mixed-case header", in: "HTTP/1.1 201 Created\r\ncONTENT-lENGTH:0\r\nX: y\r\n\r\n"},
 		{name: "refused", in: "HTTP/1.1 404 Not Found\r\nContent-Length: 4\r\n\r\ngone!", status: 404, err: "status 404: gone", rest: "!"},
 		{name: "nothing", in: "", err: "EOF"},
 		{name: "half a line", in: "HTTP/1.1 20", err: "EOF"},
@@ -32,11 +32,11 @@ func TestAnswers(t *testing.T) {
 		r := bufio.NewReaderSize(strings.NewReader(c.in), readBuffer)
 		err := (&conn{r: r}).readResponse()
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: %v, want %q", c.name, err, c.err)
+			t.Errorf("%s: readResponse() = %v, want %q", c.name, err, c.err)
 		}
 		var refused *statusError
 		if errors.As(err, &refused) != (c.status != 0) || refused != nil && refused.status != c.status {
-			t.Errorf("%s: %v, want status %d", c.name, err, c.status)
+			t.Errorf("%s: readResponse() = %v, want status %d", c.name, err, c.status)
 		}
 		if rest, _ := r.Peek(r.Buffered()); c.rest != "" && string(rest) != c.rest {
 			t.Errorf("%s: %q is left, want %q", c.name, rest, c.rest)
@@ -44,7 +44,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// The histogram gives the percentiles that sorting gives, at most one part in 32 above.
+// The histogram's percentiles are never below the exact ones, and exceed them by at most 1/32.
 func TestHistogramAgainstSorting(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{1, 2, 10, 1000} {
@@ -69,13 +69,13 @@ func TestHistogramAgainstSorting(t *testing.T) {
 		}
 	}
 	if got := new(histogram).percentile(99); got != 0 {
-		t.Errorf("an empty histogram: %v", got)
+		t.Errorf("p99 of an empty histogram = %v, want 0", got)
 	}
 	for _, d := range []time.Duration{-1, 1 << 62} {
 		var h histogram
 		h.add(d) // must not be out of range
 		if h.n != 1 {
-			t.Error("not counted")
+			t.Errorf("the extreme duration %v was not counted", d)
 		}
 	}
 }

@@ -9,10 +9,9 @@ import (
 	"holt/raftfsm/command"
 )
 
-// A pipeline that does not do what it is asked is told from one that does.
-func TestPipelineThatIsRefused(t *testing.T) {
+func TestPipelineCountsRejectedLinesAsErrors(t *testing.T) {
 	s := start(t)
-	cfg := quick(t, s)
+	cfg := quickConfig(t, s)
 	a, err := newDataset(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -22,20 +21,20 @@ func TestPipelineThatIsRefused(t *testing.T) {
 	}
 	p := a.pipeline(2)
 	run := func(d time.Duration) sample { return p.run(t.Context(), d) }
-	if got := worked(run); got.lat.n == 0 || got.errors != 0 {
-		t.Errorf("%d lines, %d errors, %v", got.lat.n, got.errors, got.firstErr)
+	if got := sampleUntilNonEmpty(run); got.lat.n == 0 || got.errors != 0 {
+		t.Errorf("got %d successful lines and %d errors (first: %v), want only successes", got.lat.n, got.errors, got.firstErr)
 	}
 	s.Node.Fail(apitest.Faults{Propose: command.ErrDiskFull})
-	got := worked(run)
+	got := sampleUntilNonEmpty(run)
 	if got.lat.n != 0 || got.errors == 0 || got.firstErr == nil || !strings.Contains(got.firstErr.Error(), "disk_full") {
-		t.Errorf("%d lines, %d errors, %v", got.lat.n, got.errors, got.firstErr)
+		t.Errorf("with a full disk, got %d successful lines and %d errors (first: %v), want only disk_full", got.lat.n, got.errors, got.firstErr)
 	}
 	s.Node.Fail(apitest.Faults{})
 	if err := a.remove(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	got = worked(run)
+	got = sampleUntilNonEmpty(run)
 	if got.lat.n != 0 || got.errors == 0 || got.firstErr == nil || !strings.Contains(got.firstErr.Error(), "no_node") {
-		t.Errorf("%d lines, %d errors, %v", got.lat.n, got.errors, got.firstErr)
+		t.Errorf("without the znodes, got %d successful lines and %d errors (first: %v), want only no_node", got.lat.n, got.errors, got.firstErr)
 	}
 }

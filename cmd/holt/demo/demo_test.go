@@ -13,8 +13,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// tree is one with the paths of the picture, and a client.
-func tree(t *testing.T) (*clienttest.Server, *client.Client) {
+// newDemoServer starts a server with the demo's top-level znodes, and returns it with a client.
+func newDemoServer(t *testing.T) (*clienttest.Server, *client.Client) {
 	t.Helper()
 	s := clienttest.New()
 	t.Cleanup(s.Close)
@@ -29,26 +29,26 @@ func tree(t *testing.T) (*clienttest.Server, *client.Client) {
 	return s, c
 }
 
-// voice keeps what is said.
-type voice struct {
-	mu   sync.Mutex // guards said
-	said []string
+// logRecorder collects the log lines of masters and workers.
+type logRecorder struct {
+	mu    sync.Mutex // guards lines
+	lines []string
 }
 
-func (v *voice) say(format string, args ...any) {
+func (v *logRecorder) logf(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.said = append(v.said, fmt.Sprintf(format, args...))
+	v.lines = append(v.lines, fmt.Sprintf(format, args...))
 }
 
-func (v *voice) String() string {
+func (v *logRecorder) String() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return strings.Join(v.said, "\n")
+	return strings.Join(v.lines, "\n")
 }
 
-// done are the lines of the ledger.
-func done(t *testing.T, c *client.Client) (lines []string) {
+// ledgerEntries returns the names of the completed tasks in the ledger.
+func ledgerEntries(t *testing.T, c *client.Client) (lines []string) {
 	t.Helper()
 	for line, err := range c.AllChildren(t.Context(), ledger, client.ChildrenQuery{WithData: true}) {
 		if err != nil {
@@ -66,18 +66,17 @@ func await(t *testing.T, c *client.Client, task string) {
 	}
 }
 
-// Masters and workers that are stopped and started hand over to each other what is to be done.
-func TestEachTaskIsDoneOnceWhoeverComesAndGoes(t *testing.T) {
-	_, c := tree(t)
-	var v voice
+func TestEachTaskRunsOnceWhileMastersAndWorkersRestart(t *testing.T) {
+	_, c := newDemoServer(t)
+	var v logRecorder
 	var all sync.WaitGroup
 	begin := func(role func(context.Context)) (end func()) {
 		ctx, cancel := context.WithCancel(t.Context())
 		all.Go(func() { role(ctx) })
 		return cancel
 	}
-	master := func(name string) func() { return begin((&Master{name, c, v.say}).Run) }
-	worker := func(name string) func() { return begin((&Worker{name, c, v.say}).Run) }
+	master := func(name string) func() { return begin((&Master{name, c, v.logf}).Run) }
+	worker := func(name string) func() { return begin((&Worker{name, c, v.logf}).Run) }
 	masters, workers := []func(){master("ann"), master("bob")}, []func(){worker("w0"), worker("w1")}
 	var put []string
 	for round := range 4 {
@@ -97,12 +96,12 @@ func TestEachTaskIsDoneOnceWhoeverComesAndGoes(t *testing.T) {
 		await(t, c, task)
 	}
 	times := map[string]int{}
-	for _, line := range done(t, c) {
+	for _, line := range ledgerEntries(t, c) {
 		times[line]++
 	}
 	for _, task := range put {
 		if times[task] != 1 {
-			t.Errorf("%s was done %d times", task, times[task])
+			t.Errorf("%s was done %d times, want once", task, times[task])
 		}
 	}
 	for i := range masters {
@@ -113,8 +112,8 @@ func TestEachTaskIsDoneOnceWhoeverComesAndGoes(t *testing.T) {
 	t.Log(v.String())
 }
 
-// taken is a task that a worker has the lock for.
-func taken(t *testing.T, c *client.Client, w *Worker) (*client.Session, *client.Held) {
+// lockTask acquires the lock of the task t for a worker, in a new session.
+func lockTask(t *testing.T, c *client.Client, w *Worker) (*client.Session, *client.Held) {
 	t.Helper()
 	s, err := c.OpenSession(t.Context(), time.Minute)
 	if err != nil {
@@ -127,16 +126,16 @@ func taken(t *testing.T, c *client.Client, w *Worker) (*client.Session, *client.
 	return s, lock
 }
 
-// The case of the literature: the lock was given back properly, so the next worker gets it and does the same again.
-func TestATaskThatWasDoneUnderItsLockIsNotDoneAgainUnderTheNext(t *testing.T) {
-	s, c := tree(t)
-	var v voice
-	first, second := &Worker{"a", c, v.say}, &Worker{"b", c, v.say}
+// A lock alone does not prevent duplicate work: after a normal release, the next worker acquires it for the same task.
+func TestTheNextLockHolderDoesNotRepeatAFinishedTask(t *testing.T) {
+	s, c := newDemoServer(t)
+	var v logRecorder
+	first, second := &Worker{"a", c, v.logf}, &Worker{"b", c, v.logf}
 	for _, path := range []string{tasks + "/t", assign + "/a", assign + "/a/t", assign + "/b", assign + "/b/t"} {
 		s.Apply(znode.CreateOp(znode.MustPath(path), "", znode.Persistent))
 	}
 	for _, w := range []*Worker{first, second} {
-		_, lock := taken(t, c, w)
+		_, lock := lockTask(t, c, w)
 		if err := w.finish(t.Context(), lock, "t"); err != nil {
 			t.Fatal(err)
 		}
@@ -144,30 +143,30 @@ func TestATaskThatWasDoneUnderItsLockIsNotDoneAgainUnderTheNext(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if lines := done(t, c); len(lines) != 1 || !strings.Contains(v.String(), "t was done before") {
-		t.Errorf("%q; said %q", lines, v.String())
+	if lines := ledgerEntries(t, c); len(lines) != 1 || !strings.Contains(v.String(), "t was done before") {
+		t.Errorf("the ledger is %q and the log is %q, want one entry and a skipped duplicate", lines, v.String())
 	}
 	if _, err := c.Get(t.Context(), assign+"/b/t", client.Local); client.CodeOf(err) != client.NoNode {
-		t.Errorf("it is still to be done: %v", err)
+		t.Errorf("reading the second worker's assignment: %v, want no_node", err)
 	}
 }
 
-// A worker that was stopped in the middle does not know that its lock is another's by now.
+// A worker that was paused during a task does not know that its session has ended.
 func TestAWorkerThatHasLostItsLockChangesNothing(t *testing.T) {
-	s, c := tree(t)
-	var v voice
-	late := &Worker{"a", c, v.say}
+	s, c := newDemoServer(t)
+	var v logRecorder
+	late := &Worker{"a", c, v.logf}
 	for _, path := range []string{tasks + "/t", assign + "/a", assign + "/a/t"} {
 		s.Apply(znode.CreateOp(znode.MustPath(path), "", znode.Persistent))
 	}
-	session, lock := taken(t, c, late)
+	session, lock := lockTask(t, c, late)
 	if err := c.KillSession(t.Context(), session.Owner); err != nil {
 		t.Fatal(err)
 	}
 	if err := late.finish(t.Context(), lock, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if lines := done(t, c); len(lines) != 0 || !strings.Contains(v.String(), "too late with t") {
-		t.Errorf("%q; said %q", lines, v.String())
+	if lines := ledgerEntries(t, c); len(lines) != 0 || !strings.Contains(v.String(), "too late with t") {
+		t.Errorf("the ledger is %q and the log is %q, want no entry and a message that the worker was too late", lines, v.String())
 	}
 }

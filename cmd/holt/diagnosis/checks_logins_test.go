@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestTokensInUseAreReportedNearTheirEnd(t *testing.T) {
+func TestTokensInUseAreReportedShortlyBeforeTheyExpire(t *testing.T) {
 	const day = 24 * time.Hour
 	super, err := acl.NewWho(acl.ID{Scheme: acl.Super})
 	if err != nil {

@@ -107,7 +107,7 @@ func TestOnlyTheWarningsOfAcceptedChecksBecomeNotes(t *testing.T) {
 	}
 }
 
-func TestATimeThatStandsStillIsReported(t *testing.T) {
+func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.State.Time = e.Now.Add(time.Hour).UnixMilli()
 	if got, want := describe(e, true), "warning clock_skew: the cluster's time stands still"; !strings.HasPrefix(got, want) {
@@ -145,7 +145,7 @@ func TestDetailsNeedAPermission(t *testing.T) {
 	}
 }
 
-func TestTheRecorderForgetsWhatHasPassed(t *testing.T) {
+func TestTheRecorderForgetsFaultsThatHaveEnded(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	r := NewRecorder(func() time.Time { return now })
 	for range maxSyncs {
@@ -239,11 +239,11 @@ func TestAMemberWithoutALeaderDoesNotBlameAWorkingCluster(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Status.Leader = ""
 	if got := describe(e, true); !strings.Contains(got, "there is no leader") {
-		t.Errorf("during an election: %s", got)
+		t.Errorf("during an election: %s, want a finding that there is no leader", got)
 	}
 	e.Members[0].Report.Ready = false
 	if got := describe(e, true); !strings.Contains(got, "m1 hears from no leader") {
-		t.Errorf("while only the others work: %s", got)
+		t.Errorf("while only the others work: %s, want a finding that m1 hears from no leader", got)
 	}
 }
 
@@ -251,15 +251,15 @@ func TestAnUnreachableMemberIsNamedAsTheObstacleToAnUpgrade(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Status.ClusterVersion, e.Members[0].Report.HoldsUpgrade = 8, true
 	if got := describe(e, true); !strings.Contains(got, "upgrade_held") {
-		t.Errorf("with all members: %s", got)
+		t.Errorf("with all members: %s, want upgrade_held", got)
 	}
 	e.Members[2].Report, e.Members[2].Facts = nil, nil
 	if got := describe(e, true); !strings.Contains(got, "stays at version 8 without m3") || strings.Contains(got, "HOLT_UPGRADE") {
-		t.Errorf("without m3: %s", got)
+		t.Errorf("without m3: %s, want m3 as the obstacle instead of HOLT_UPGRADE", got)
 	}
 	e.Status.ClusterVersion = 9
 	if got := describe(e, true); strings.Contains(got, "upgrade_held") {
-		t.Errorf("at the newest version without m3: %s", got)
+		t.Errorf("at the newest version without m3: %s, want no upgrade_held", got)
 	}
 }
 
@@ -268,16 +268,16 @@ func TestBrokenLinkIsReportedUnlessTheMemberIsDown(t *testing.T) {
 	broken := []background.Failure{{Task: background.Task{Name: peer.ConnectionTask, Peer: "m3"}, Error: "no route"}}
 	e.Members[1].Facts.Failures = broken
 	if got := describe(e, true); got != "" {
-		t.Errorf("just after m3 has started: %s", got)
+		t.Errorf("just after m3 has started: %s, want no findings", got)
 	}
 	e.Members[2].Report.UptimeMs = 60_000
 	if got := describe(e, true); !strings.Contains(got, "peer_connection of m2") {
-		t.Errorf("while m3 is running: %s", got)
+		t.Errorf("while m3 is running: %s, want a failing peer_connection of m2", got)
 	}
 	e.Members[0].Facts.Failures = broken
 	e.Members[2].Report, e.Members[2].Facts = nil, nil
 	if got := describe(e, false); strings.Contains(got, "task_failing") || !strings.Contains(got, "no route") {
-		t.Errorf("while m3 is down: %s", got)
+		t.Errorf("while m3 is down: %s, want the connection's error, but no task_failing", got)
 	}
 }
 
@@ -288,7 +288,7 @@ func TestRecoveryIsNotAdvisedWhileOthersRejectTheMember(t *testing.T) {
 			e.Members[i] = Member{MemberStatus: e.Members[i].MemberStatus, Err: err}
 		}
 		if action := examine(e)[0].Action; strings.Contains(action, "holt recover") != want {
-			t.Errorf("after %q, the advice is: %s", err, action)
+			t.Errorf("after %q, the advice is: %s; want it to mention holt recover: %t", err, action, want)
 		}
 	}
 }
@@ -302,7 +302,7 @@ func TestAnonymousWritesAreANoteUntilAPolicyForbidsThem(t *testing.T) {
 		return describe(e, true)
 	}
 	if got := findings(); !strings.HasPrefix(got, "info open_cluster: anonymous clients") {
-		t.Errorf("without a policy: %s", got)
+		t.Errorf("without a policy: %s, want an open_cluster note", got)
 	}
 	readOnly, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read}})
 	if err != nil {
@@ -314,7 +314,7 @@ func TestAnonymousWritesAreANoteUntilAPolicyForbidsThem(t *testing.T) {
 	}
 	machine.Apply(&znode.Txn{Who: super, Ops: []znode.Op{znode.SetPolicyOp(znode.Root, readOnly)}})
 	if got := findings(); got != "" {
-		t.Errorf("with a read-only policy: %s", got)
+		t.Errorf("with a read-only policy: %s, want no findings", got)
 	}
 }
 

@@ -112,7 +112,7 @@ func TestAllMembersShowEachElectionOnceAndAtItsTime(t *testing.T) {
 				t.Fatalf("member %d has the timeline %+v, want the elections of %d and %d", member, entries, second, first)
 			}
 			if late := entries[0].Time.Sub(crashed); late < 0 || late > 10*time.Second {
-				t.Errorf("member %d dates the election %v after the crash", member, late)
+				t.Errorf("member %d dates the election %v after the crash, want 0 to 10s", member, late)
 			}
 		}
 	})
@@ -139,7 +139,7 @@ func TestMembershipChangesAppearOnceAlthoughTheyAreReplayed(t *testing.T) {
 			t.Errorf("the changes are %q, want a demotion, a promotion and a removal", got)
 		}
 		if replayed := c.summaries(absent, wire.TimelineMembership); !slices.Equal(replayed, got) || len(slices.Compact(slices.Clone(got))) != len(got) {
-			t.Errorf("the member that restarted has %q, and the leader %q", replayed, got)
+			t.Errorf("the member that restarted has %q, and the leader %q; want the same entries without duplicates", replayed, got)
 		}
 	})
 }

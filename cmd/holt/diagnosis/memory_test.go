@@ -90,7 +90,7 @@ func TestAStormOfElectionsDisplacesNoOtherEvent(t *testing.T) {
 	}
 	all := m.timeline(true)
 	if len(all) != maxEventsOfKind+1 || all[0].Summary != "a became the leader in term 1000" || all[maxEventsOfKind].Summary != "a started, with holt v1" {
-		t.Errorf("the timeline has %d entries, from %q to %q", len(all), all[0].Summary, all[len(all)-1].Summary)
+		t.Errorf("the timeline has %d entries, from %q to %q; want the newest elections and the start", len(all), all[0].Summary, all[len(all)-1].Summary)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestASampleHasTheRatesAndPercentilesOfItsInterval(t *testing.T) {
 		t.Errorf("a member that was catching up reports %v transactions per second", *s.Transactions)
 	}
 	if idle := newSample(2, &after, &after, 5*time.Second); idle.HTTP != (rates{}) || idle.Transactions == nil || *idle.Transactions != 0 {
-		t.Errorf("an idle interval has the sample %+v", idle)
+		t.Errorf("an idle interval has the sample %+v, want rates of zero", idle)
 	}
 }
 
@@ -127,12 +127,12 @@ func TestSamplesAndFormerMembersAreForgottenAfterFifteenMinutes(t *testing.T) {
 			time.Sleep(SampleInterval)
 			a.sampled(sample{Slot: slotAt(time.Now()), HTTP: rates{Requests: float64(i)}})
 			if kept := len(a.series([]string{"a"}).Members) == 2; kept != (i < keptSamples) {
-				t.Fatalf("after %d intervals, the removed member is listed: %v", i, kept)
+				t.Fatalf("after %d intervals, the removed member is listed: %v; want %v", i, kept, !kept)
 			}
 		}
 		got := a.series([]string{"a"}).Members[0].HTTP.Requests
 		if len(got) != keptSamples || *got[0] != keptSamples+1 || *got[keptSamples-1] != 2*keptSamples {
-			t.Errorf("there are %d samples, from %v to %v", len(got), *got[0], *got[len(got)-1])
+			t.Errorf("there are %d samples, from %v to %v; want the newest %d", len(got), *got[0], *got[len(got)-1], keptSamples)
 		}
 	})
 }

@@ -20,8 +20,8 @@ import (
 	"holt/tests/tier"
 )
 
-// clinic is a simulated cluster in which every member has a Recorder and a Doctor.
-type clinic struct {
+// diagnosedCluster is a simulated cluster in which every member has a Recorder and a Doctor.
+type diagnosedCluster struct {
 	*raftfsmtest.Cluster
 	t       *testing.T
 	doctors [raftfsmtest.MaxMembers]atomic.Pointer[diagnosis.Doctor]
@@ -30,18 +30,18 @@ type clinic struct {
 	configure func(member int, a *raftfsmtest.Attachment)
 }
 
-func story(t *testing.T, cfg raftfsmtest.Config, configure func(int, *raftfsmtest.Attachment), tell func(*clinic)) {
+func runScenario(t *testing.T, cfg raftfsmtest.Config, configure func(int, *raftfsmtest.Attachment), scenario func(*diagnosedCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &clinic{t: t, configure: configure}
+		c := &diagnosedCluster{t: t, configure: configure}
 		cfg.Attach = c.attach
 		c.Cluster = raftfsmtest.New(t, cfg)
 		c.WaitReady()
 		time.Sleep(5 * time.Second)
-		tell(c)
+		scenario(c)
 	})
 }
 
-func (c *clinic) attach(member int) raftfsmtest.Attachment {
+func (c *diagnosedCluster) attach(member int) raftfsmtest.Attachment {
 	now := func() time.Time { return time.Now().Add(time.Duration(c.skew[member].Load())) }
 	recorder := diagnosis.NewRecorder(now)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -69,7 +69,7 @@ func (c *clinic) attach(member int) raftfsmtest.Attachment {
 }
 
 // want checks the findings of a member, other than notes. Each is given as the check, the severity and any member.
-func (c *clinic) want(member int, want ...string) []wire.Finding {
+func (c *diagnosedCluster) want(member int, want ...string) []wire.Finding {
 	c.t.Helper()
 	findings := c.doctors[member].Load().Diagnose(context.Background(), true)
 	findings = slices.DeleteFunc(findings, func(f wire.Finding) bool { return f.Severity == wire.Info })
@@ -86,22 +86,22 @@ func (c *clinic) want(member int, want ...string) []wire.Finding {
 	return findings
 }
 
-func (c *clinic) write(member int, op znode.Op) {
+func (c *diagnosedCluster) write(member int, op znode.Op) {
 	c.t.Helper()
 	if r, err := c.Node(member).Propose(c.t.Context(), &znode.Txn{Ops: []znode.Op{op}}); err != nil || r.Code != znode.OK {
 		c.t.Fatalf("Propose(%s) = %+v, %v", op.Kind, r, err)
 	}
 }
 
-func (c *clinic) check(err error) {
+func (c *diagnosedCluster) check(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func TestMembersFailUntilTheQuorumIsLost(t *testing.T) {
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+func TestFindingsTrackTheLossAndReturnOfTheQuorum(t *testing.T) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, followers := c.Leader(), c.Followers()
 		first, second := c.Name(followers[0]), c.Name(followers[1])
 		c.want(leader)
@@ -131,7 +131,7 @@ func TestMembersFailUntilTheQuorumIsLost(t *testing.T) {
 }
 
 func TestTwoVotersAreAWarningUntilAnObserverIsPromoted(t *testing.T) {
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, observer := c.Leader(), c.Followers()[0]
 		status := c.Node(leader).Status()
 		m := status.Members[slices.IndexFunc(status.Members, func(m raftfsm.MemberStatus) bool { return m.Name == c.Name(observer) })]
@@ -148,7 +148,7 @@ func TestTwoVotersAreAWarningUntilAnObserverIsPromoted(t *testing.T) {
 }
 
 func TestASickMemberIsNamedWithItsCause(t *testing.T) {
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader, sick := c.Leader(), c.Followers()[0]
 		c.Disk(sick).Slow(30 * time.Second)
 		c.write(leader, znode.PutOp(znode.Root, "x"))
@@ -166,7 +166,7 @@ func TestASickMemberIsNamedWithItsCause(t *testing.T) {
 
 func TestFrequentElectionsAreForgottenAfterTenMinutes(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		for range 5 {
 			c.want(0)
 			c.check(c.Node(c.WaitLeader()).Transfer(c.t.Context(), ""))
@@ -179,7 +179,7 @@ func TestFrequentElectionsAreForgottenAfterTenMinutes(t *testing.T) {
 }
 
 func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		for _, skew := range []time.Duration{3 * time.Second, -time.Hour} {
 			c.skew[1].Store(int64(skew))
 			c.want(0, "clock_skew warning "+c.Name(1))
@@ -190,14 +190,14 @@ func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
 	})
 }
 
-func TestAnUpgradeIsFollowedToItsEnd(t *testing.T) {
+func TestFindingsTrackEachStageOfAnUpgrade(t *testing.T) {
 	var upgraded [3]atomic.Bool
 	configure := func(member int, a *raftfsmtest.Attachment) {
 		if a.HoldUpgrade = upgraded[member].Load(); !a.HoldUpgrade {
 			a.Version, a.LogVersion, a.Inspect = "v1", command.VersionOf(znode.SeventhRules), nil
 		}
 	}
-	story(t, raftfsmtest.Config{}, configure, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, configure, func(c *diagnosedCluster) {
 		for member := range upgraded {
 			c.Crash(member)
 			upgraded[member].Store(true)
@@ -216,7 +216,7 @@ func TestAnUpgradeIsFollowedToItsEnd(t *testing.T) {
 
 func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		leader := c.Leader()
 		for i := range 30 {
 			c.write(leader, znode.OpenSessionOp(znode.SessionKey{byte(i + 1)}, 10_000))
@@ -238,7 +238,7 @@ func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
 }
 
 func TestADoctorThatStopsLeavesNoCallerWaiting(t *testing.T) {
-	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {
 		doctor := diagnosis.NewDoctor(c.Node(0), time.Now)
 		running, stop := context.WithCancel(c.t.Context())
 		go doctor.Run(running)

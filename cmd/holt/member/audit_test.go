@@ -21,7 +21,7 @@ func putZnode(t *testing.T, addr, path string) {
 	req, _ := http.NewRequest(http.MethodPut, "http://"+addr+"/v1/znodes"+path, nil)
 	res, err := http.DefaultClient.Do(req)
 	if err != nil || res.StatusCode != http.StatusCreated {
-		t.Fatalf("PUT %s: %v, %v", path, res, err)
+		t.Fatalf("PUT %s: %v, %v; want status 201", path, res, err)
 	}
 	res.Body.Close()
 }
@@ -48,7 +48,7 @@ func TestAuditLogIsRotatedAndFlushedAtShutdown(t *testing.T) {
 		Paths  []string
 	}
 	if err := json.Unmarshal(text, &line); err != nil || line.Member != "m1" || line.Paths[0] != "/after" {
-		t.Errorf("the new file contains %q: %v", text, err)
+		t.Errorf("the new file contains %q: %v, want one record of m1 for /after", text, err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the new file is not private: %v, %v", info, err)

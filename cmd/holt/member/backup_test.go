@@ -12,10 +12,10 @@ import (
 func TestABackupLeavesTheDiskReserveFree(t *testing.T) {
 	state := znode.NewMachine().State()
 	if err := (Config{BackupDir: t.TempDir()}).checkBackupSpace(state); err != nil {
-		t.Errorf("without a reserve: %v", err)
+		t.Errorf("without a reserve, checkBackupSpace() = %v, want nil", err)
 	}
 	if err := (Config{BackupDir: t.TempDir(), DiskReserve: math.MaxUint64 / 2}).checkBackupSpace(state); err == nil {
-		t.Error("a backup may use the reserve")
+		t.Error("checkBackupSpace() = nil with a reserve larger than the disk, want an error")
 	}
 }
 
@@ -28,7 +28,7 @@ func TestAnUnusableBackupLocationIsAConfigurationError(t *testing.T) {
 		m := &member{cfg: Config{BackupDir: location, BackupEvery: time.Hour, BackupKeep: 1}, metrics: metrics}
 		err = m.openBackups()
 		if KindOf(err) != Misconfigured || !strings.Contains(err.Error(), "HOLT_BACKUP_DIR") || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("with %s, openBackups() = %v", location, err)
+			t.Errorf("with %s, openBackups() = %v; want a configuration error that names HOLT_BACKUP_DIR and no secret", location, err)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"holt/raftfsm"
 )
 
-func TestChecksSpeakToPeople(t *testing.T) {
+func TestHealthCheckDetailsDescribeTheState(t *testing.T) {
 	now := time.UnixMilli(1_000_000_000_000)
 	for _, tt := range []struct{ got, want string }{
 		{caughtUpDetail(&raftfsm.Stats{Report: raftfsm.Report{Zxid: 3, AppliedIndex: 4}, LastIndex: 5}), "applied up to zxid 3, log index 4 of 5"},
@@ -25,7 +25,7 @@ func TestChecksSpeakToPeople(t *testing.T) {
 		{digestDetail(&raftfsm.Stats{DigestIndex: 9, DigestDisputed: true}), "the members' states differ and no majority agrees; see the log"},
 	} {
 		if tt.got != tt.want {
-			t.Errorf("%q, want %q", tt.got, tt.want)
+			t.Errorf("the detail is %q, want %q", tt.got, tt.want)
 		}
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"holt/tests/tier"
 )
 
-func TestAMemberThatJoinsMustBeToldHowItIsReached(t *testing.T) {
+func TestAJoiningMemberNeedsReachableAddresses(t *testing.T) {
 	for _, c := range []struct {
 		variables map[string]string
-		names     []string // in the error; none if there is to be none
+		names     []string // texts that the error must contain; nil if Load must succeed
 	}{
 		{map[string]string{}, nil},
 		{map[string]string{"HOLT_VOTER": "false"}, nil},
@@ -42,7 +42,7 @@ func TestAMemberThatJoinsMustBeToldHowItIsReached(t *testing.T) {
 			}
 			_, err := Load(Config{}, noFlag)
 			if (err != nil) != (c.names != nil) {
-				t.Fatal(err)
+				t.Fatalf("Load() = %v, want an error: %t", err, c.names != nil)
 			}
 			for _, name := range c.names {
 				if !strings.Contains(err.Error(), name) {
@@ -53,7 +53,7 @@ func TestAMemberThatJoinsMustBeToldHowItIsReached(t *testing.T) {
 	}
 }
 
-func TestAFirstStartThatCannotListenLeavesNoFolder(t *testing.T) {
+func TestAFirstStartThatCannotListenLeavesNoDataDirectory(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -68,22 +68,21 @@ func TestAFirstStartThatCannotListenLeavesNoFolder(t *testing.T) {
 		cfg.HTTPAddr, cfg.RaftAddr = "127.0.0.1:0", "127.0.0.1:0"
 		set(&cfg)
 		if _, err := open(cfg, testProcess(), newMemberLog(cfg, io.Discard)); KindOf(err) != Transient || !strings.Contains(err.Error(), variable) {
-			t.Errorf("%v, want an error that names %s and may pass", err, variable)
+			t.Errorf("open() = %v, want a transient error that names %s", err, variable)
 		}
 		if _, err := os.Stat(cfg.DataDir); !os.IsNotExist(err) {
-			t.Errorf("%s: the folder is there, and keeps a name that was never served: %v", variable, err)
+			t.Errorf("%s: Stat(data directory) = %v, want it not to exist after a failed first start", variable, err)
 		}
 	}
 }
 
 func noFlag(string) bool { return false }
 
-// A flag wins over a variable, also where it says zero or false.
-func TestAGivenFlagWins(t *testing.T) {
+func TestAFlagOverridesItsVariableEvenWithAZeroValue(t *testing.T) {
 	t.Setenv("HOLT_REQUIRE_PRECONDITION", "true")
 	t.Setenv("HOLT_DISK_RESERVE", "1000")
 	t.Setenv("HOLT_MAX_REQUESTS", "7")
-	t.Setenv("HOLT_LOG_LEVEL", "") // as if it were not there
+	t.Setenv("HOLT_LOG_LEVEL", "") // An empty variable counts as unset.
 	cfg, err := Load(Config{}, func(flag string) bool {
 		return flag == "require-precondition" || flag == "disk-reserve"
 	})
@@ -91,7 +90,7 @@ func TestAGivenFlagWins(t *testing.T) {
 		t.Fatal(err)
 	}
 	if cfg.RequirePrecondition != preconditionOptional || cfg.DiskReserve != 0 || cfg.MaxRequests != 7 || cfg.LogLevel != "info" {
-		t.Errorf("%+v", cfg)
+		t.Errorf("Load() = %+v, want the zero values of both flags, MaxRequests 7 and the log level info", cfg)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/guard"
 )
 
-func TestWhatMayPassIsWorthAnotherTry(t *testing.T) {
+func TestStartErrorsAreClassifiedAsTransientOrPermanent(t *testing.T) {
 	listening := func(err error) error { return &net.OpError{Op: "listen", Err: err} }
 	for _, c := range []struct {
 		err  error

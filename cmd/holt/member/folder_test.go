@@ -16,8 +16,8 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// asks is a request to a member, which must succeed.
-func asks(t *testing.T, method, url, body string) string {
+// mustRequest sends a request that must succeed, and returns the body of the response.
+func mustRequest(t *testing.T, method, url, body string) string {
 	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
@@ -30,30 +30,31 @@ func asks(t *testing.T, method, url, body string) string {
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
 	if err != nil || res.StatusCode > 299 {
-		t.Fatalf("%s %s: %d %s, %v", method, url, res.StatusCode, b, err)
+		t.Fatalf("%s %s: %d %s, %v; want a successful response", method, url, res.StatusCode, b, err)
 	}
 	return string(b)
 }
 
-// urlOf is what the cluster calls its only member by.
+// urlOf returns the URL that the cluster has recorded for its only member.
 func urlOf(t *testing.T, addr string) string {
 	t.Helper()
 	var c wire.Cluster
-	if err := json.Unmarshal([]byte(asks(t, http.MethodGet, "http://"+addr+"/v1/cluster", "")), &c); err != nil || len(c.Members) != 1 {
-		t.Fatalf("%+v, %v", c, err)
+	if err := json.Unmarshal([]byte(mustRequest(t, http.MethodGet, "http://"+addr+"/v1/cluster", "")), &c); err != nil || len(c.Members) != 1 {
+		t.Fatalf("GET /v1/cluster returned %+v, %v; want one member", c, err)
 	}
 	return c.Members[0].URL
 }
 
-// An address without a host is all of this machine's, and no URL. A version kept one made of it, and never served again.
+// A listen address without a host must give a valid URL. A member must also start if an earlier release stored a URL
+// without a host. HOLT_URL replaces the stored URL permanently.
 func TestAnAddressWithoutAHost(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := processtest.Serve(t, "", "HOLT_DATA_DIR="+dir, "HOLT_HTTP_ADDR=:0")
 	addr := s.Ready()
 	if url := urlOf(t, addr); url != "http://0.0.0.0:0" {
-		t.Errorf("the first start: %s", url)
+		t.Errorf("after the first start, the URL is %s, want http://0.0.0.0:0", url)
 	}
-	asks(t, http.MethodPut, "http://"+addr+"/v1/znodes/kept", "whole")
+	mustRequest(t, http.MethodPut, "http://"+addr+"/v1/znodes/kept", "whole")
 	s.Stop()
 
 	list := filepath.Join(dir, raftfsm.MembersFile)
@@ -70,15 +71,15 @@ func TestAnAddressWithoutAHost(t *testing.T) {
 		s = processtest.Serve(t, "", "HOLT_DATA_DIR="+dir, "HOLT_URL="+c.given)
 		addr = s.Ready()
 		processtest.Eventually(t, "its URL is "+c.want, func() bool { return urlOf(t, addr) == c.want })
-		if data := asks(t, http.MethodGet, "http://"+addr+"/v1/znodes/kept", ""); data != "whole" {
-			t.Errorf("it holds %q", data)
+		if data := mustRequest(t, http.MethodGet, "http://"+addr+"/v1/znodes/kept", ""); data != "whole" {
+			t.Errorf("after a restart, /kept contains %q, want \"whole\"", data)
 		}
 		s.Stop()
 	}
 }
 
-// Env files keep quotes. Who began with them goes on.
-func TestAFolderByAStrangeNameIsUsedAndNotMade(t *testing.T) {
+// Env files keep the quotes around values. A member that was created with such settings must still start.
+func TestAnExistingQuotedDirectoryAndNameOnlyCauseWarnings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), `"data"`)
 	f, err := raftfsm.OpenFolder(raftfsm.FolderConfig{
 		Dir: dir, Name: `"m1"`, Members: []raftfsm.Member{{Name: `"m1"`, RaftAddr: "127.0.0.1:0", URL: "http://127.0.0.1:7070"}},
@@ -92,9 +93,9 @@ func TestAFolderByAStrangeNameIsUsedAndNotMade(t *testing.T) {
 	}
 	s := processtest.Serve(t, `cd `+filepath.Dir(dir), `HOLT_DATA_DIR="data"`, `HOLT_NAME="m1"`)
 	s.Ready()
-	for _, said := range []string{`variable=HOLT_DATA_DIR`, `has quotes around it`, `name has quotes around it and cannot be changed`} {
-		if !strings.Contains(s.Output(), said) {
-			t.Errorf("it does not say %q", said)
+	for _, warning := range []string{`variable=HOLT_DATA_DIR`, `has quotes around it`, `name has quotes around it and cannot be changed`} {
+		if !strings.Contains(s.Output(), warning) {
+			t.Errorf("the log lacks %q", warning)
 		}
 	}
 	s.Stop()

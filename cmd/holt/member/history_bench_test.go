@@ -92,7 +92,7 @@ func startBenchMember(b *testing.B, historyBytes string, znodes int) *benchMembe
 	b.Cleanup(func() {
 		_ = stdin.Close() // The process exits at the end of its input.
 		if err := cmd.Wait(); err != nil {
-			b.Error(err)
+			b.Errorf("the member process failed: %v", err)
 		}
 	})
 	return &benchMember{stdin, bufio.NewScanner(stdout)}
@@ -150,7 +150,7 @@ func serveSlices(b *testing.B, znodeCount string) {
 						r.Body, r.ContentLength = io.NopCloser(strings.NewReader(value)), int64(len(value))
 					}
 					if handler.ServeHTTP(w, &r); w.Code >= 300 {
-						b.Errorf("status %d: %s", w.Code, w.Body)
+						b.Errorf("status %d: %s, want a successful response", w.Code, w.Body)
 						return
 					}
 				}
@@ -172,7 +172,7 @@ func openBenchMember(b *testing.B) *member {
 	}
 	b.Cleanup(func() {
 		if err := m.close(); err != nil {
-			b.Error(err)
+			b.Errorf("closing the member: %v", err)
 		}
 	})
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)

@@ -7,22 +7,22 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestTheClusterToJoinIsJudged(t *testing.T) {
-	here := wire.Member{ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true}
-	there := wire.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Observer: true}
-	j, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{here, there}}, false)
+func TestJoinFromValidatesTheClusterToJoin(t *testing.T) {
+	local := wire.Member{ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true}
+	remote := wire.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Observer: true}
+	j, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{local, remote}}, false)
 	if err != nil || j.Cluster != "c1" || len(j.Members) != 2 || j.Members[0].Name != "n1" || !j.Members[0].Voter ||
 		j.Members[1].RaftAddr != "n2:7071" || j.Members[1].URL != "http://n2:7070" || !j.Members[1].Observer {
-		t.Errorf("%+v, %v", j, err)
+		t.Errorf("joinFrom() = %+v, %v; want the cluster c1 with the voter n1 and the observer n2", j, err)
 	}
-	if _, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{here}}, true); err != nil {
-		t.Errorf("all are on this machine: %v", err)
+	if _, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{local}}, true); err != nil {
+		t.Errorf("with only local members and no secret, joinFrom() = %v, want nil", err)
 	}
-	if _, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{here, there}}, true); err == nil || KindOf(err) != Misconfigured ||
+	if _, err := joinFrom(&wire.Cluster{ClusterID: "c1", Members: []wire.Member{local, remote}}, true); err == nil || KindOf(err) != Misconfigured ||
 		!strings.Contains(err.Error(), "HOLT_PEER_SECRET") || !strings.Contains(err.Error(), "n2") {
-		t.Errorf("without a secret: %v", err)
+		t.Errorf("with a remote member and no secret, joinFrom() = %v, want a configuration error that names HOLT_PEER_SECRET and n2", err)
 	}
-	if _, err := joinFrom(&wire.Cluster{Name: "n1", Members: []wire.Member{here}}, false); err == nil || !strings.Contains(err.Error(), "HOLT_JOIN") {
-		t.Errorf("without an id: %v", err)
+	if _, err := joinFrom(&wire.Cluster{Name: "n1", Members: []wire.Member{local}}, false); err == nil || !strings.Contains(err.Error(), "HOLT_JOIN") {
+		t.Errorf("without a cluster ID, joinFrom() = %v, want an error that names HOLT_JOIN", err)
 	}
 }

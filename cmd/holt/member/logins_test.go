@@ -8,36 +8,35 @@ import (
 	"testing"
 )
 
-// Members with one secret show the same, wherever the secret came from; others show another, and nobody shows the secret.
-func TestMembersLogInByTheirSecret(t *testing.T) {
-	const word = "0123456789abcdef"
-	user, password := secret(word).memberLogin()
-	if user == "" || len(password) < 40 || strings.Contains(password, word) {
-		t.Errorf("%s shows %s", user, password)
+// The members' password depends only on the normalized peer secret, and does not contain it.
+func TestTheMemberLoginIsDerivedFromThePeerSecret(t *testing.T) {
+	const peerSecret = "0123456789abcdef"
+	user, password := secret(peerSecret).memberLogin()
+	if user == "" || len(password) < 40 || strings.Contains(password, peerSecret) {
+		t.Errorf("memberLogin() = %q, %q; want a user and a long password that does not contain the secret", user, password)
 	}
-	for text, same := range map[secret]bool{word + "\r\n": true, "\ufeff" + word: true, word + "0": false} {
+	for text, same := range map[secret]bool{peerSecret + "\r\n": true, "\ufeff" + peerSecret: true, peerSecret + "0": false} {
 		if _, other := text.memberLogin(); (other == password) != same {
-			t.Errorf("of %q it is %s", string(text), other)
+			t.Errorf("the secret %q gives the password %s, want the same as for the clean secret: %t", string(text), other, same)
 		}
 	}
 	if user, password := secret("").memberLogin(); user != "" || password != "" {
-		t.Errorf("without a secret it is %s, %s", user, password)
+		t.Errorf("without a secret, memberLogin() = %q, %q; want empty strings", user, password)
 	}
 }
 
-// Who listens to others than this machine without any login says so, in one line.
-func TestAMemberOpenToEverybodySaysSo(t *testing.T) {
+func TestAMemberWarnsIfItListensBeyondLoopbackWithoutLogins(t *testing.T) {
 	for _, tt := range []struct {
-		cfg  Config
-		says int
+		cfg       Config
+		wantLines int
 	}{
 		{Config{HTTPAddr: ":7070"}, 1}, {Config{HTTPAddr: "10.1.2.3:7070"}, 1}, {Config{HTTPAddr: "127.0.0.1:7070"}, 0},
 		{Config{HTTPAddr: ":7070", Super: "x"}, 0}, {Config{HTTPAddr: ":7070", UsersFile: "x"}, 0},
 	} {
 		var log bytes.Buffer
 		(&member{cfg: tt.cfg, log: slog.New(slog.NewTextHandler(&log, nil))}).warnIfUnauthenticated()
-		if strings.Count(log.String(), "\n") != tt.says {
-			t.Errorf("%+v says %q", tt.cfg, log.String())
+		if strings.Count(log.String(), "\n") != tt.wantLines {
+			t.Errorf("with %+v, the log is %q, want %d lines", tt.cfg, log.String(), tt.wantLines)
 		}
 	}
 }
@@ -55,6 +54,6 @@ func TestSASLSettingsAreReadFromTheEnvironment(t *testing.T) {
 	}
 	got, err := cfg.saslConfig()
 	if err != nil || !slices.Equal(got.Superusers, []string{"admin", "hdfs/nn1@A.COM"}) || !got.Names.RemoveHost || got.Names.RemoveRealm {
-		t.Errorf("saslConfig() = %+v, %v", got, err)
+		t.Errorf("saslConfig() = %+v, %v; want two superusers, and RemoveHost but not RemoveRealm", got, err)
 	}
 }

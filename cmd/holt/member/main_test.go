@@ -11,7 +11,7 @@ import (
 	"holt/tests/testutil"
 )
 
-// TestMain makes the test binary a member when it is started as one: what is tested then is a process of its own.
+// TestMain runs the test binary as a member if its first argument is "serve", so that tests can start member processes.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		if err := serve(); err != nil {
@@ -34,7 +34,7 @@ func serve() error {
 	return Run(cfg, testProcess())
 }
 
-// testProcess is a program of the version "test".
+// testProcess returns a Process with the version "test".
 func testProcess() Process {
 	return Process{
 		Version:  "test",

@@ -16,20 +16,20 @@ import (
 )
 
 func TestSignals(t *testing.T) {
-	t.Run("a first TERM or INT stops in order", func(t *testing.T) {
+	t.Run("the first SIGTERM or SIGINT shuts down gracefully", func(t *testing.T) {
 		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 			s := processtest.Serve(t, "")
 			s.Ready()
 			s.Signal(sig)
 			if code, _ := s.Exit(); code != 0 || !strings.Contains(s.Output(), "msg=stopped") {
-				t.Errorf("%v: exit code %d", sig, code)
+				t.Errorf("%v: exit status %d, want 0 and msg=stopped in the log", sig, code)
 			}
 		}
 	})
-	t.Run("a second ends it at once", func(t *testing.T) {
+	t.Run("a second SIGTERM terminates immediately", func(t *testing.T) {
 		s := processtest.Serve(t, "")
 		addr := s.Ready()
-		// A write whose data does not come holds the stop up. The server asks for the data when it has begun with the request.
+		// A write with an unfinished body delays the shutdown. The client sends the body only once the handler has started.
 		r, w := io.Pipe()
 		defer w.Close()
 		go func() {
@@ -50,7 +50,7 @@ func TestSignals(t *testing.T) {
 			t.Errorf("the member ended with signal %v, want SIGTERM", sig)
 		}
 	})
-	t.Run("a hangup asks for nothing", func(t *testing.T) {
+	t.Run("SIGHUP is logged once and otherwise ignored", func(t *testing.T) {
 		s := processtest.Serve(t, "")
 		addr := s.Ready()
 		s.Signal(syscall.SIGHUP)
@@ -60,34 +60,34 @@ func TestSignals(t *testing.T) {
 		}
 		res, err := http.Get("http://" + addr + "/readyz")
 		if err != nil || res.StatusCode != http.StatusOK {
-			t.Fatalf("%v, %v", res, err)
+			t.Fatalf("GET /readyz after SIGHUP = %v, %v; want status 200", res, err)
 		}
 		res.Body.Close()
 		s.Signal(syscall.SIGTERM)
 		if code, _ := s.Exit(); code != 0 || strings.Count(s.Output(), "nothing to reload") != 1 {
-			t.Errorf("exit code %d; it is to be said once", code)
+			t.Errorf("exit status %d, want 0 and exactly one log line about SIGHUP:\n%s", code, s.Output())
 		}
 	})
-	t.Run("QUIT shows what it was doing", func(t *testing.T) {
+	t.Run("SIGQUIT dumps the goroutines", func(t *testing.T) {
 		s := processtest.Serve(t, "")
 		s.Ready()
 		s.Signal(syscall.SIGQUIT)
 		if code, _ := s.Exit(); code != 2 || strings.Count(s.Output(), "\ngoroutine ") < 5 {
-			t.Errorf("exit code %d", code) // the runtime's own for this
+			t.Errorf("exit status %d, want 2 and a goroutine dump", code) // The Go runtime chooses this status.
 		}
 	})
 }
 
-func TestNobodyWaitsForWhatDoesNotEnd(t *testing.T) {
+func TestRunWithTimeoutAbandonsAFunctionThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hangs, failed := make(chan struct{}), errors.New("failed")
 		begun := time.Now()
 		if ended, err := runWithTimeout(closeTime, func() error { <-hangs; return nil }); ended || err != nil || time.Since(begun) != closeTime {
-			t.Errorf("what hangs has ended: %v, %v, after %v", ended, err, time.Since(begun))
+			t.Errorf("for a hanging function, runWithTimeout() = %v, %v after %v; want false, nil after %v", ended, err, time.Since(begun), closeTime)
 		}
 		close(hangs)
 		if ended, err := runWithTimeout(closeTime, func() error { return failed }); !ended || !errors.Is(err, failed) {
-			t.Errorf("what fails: %v, %v", ended, err)
+			t.Errorf("for a failing function, runWithTimeout() = %v, %v; want true and its error", ended, err)
 		}
 	})
 }
@@ -99,9 +99,9 @@ func TestComposeGivesAMemberTimeToStop(t *testing.T) {
 	}
 	found := regexp.MustCompile(`(?m)^ *stop_grace_period: (\S+)$`).FindSubmatch(b)
 	if found == nil {
-		t.Fatal("it says nothing of it")
+		t.Fatal("docker-compose.yml has no stop_grace_period")
 	}
 	if grace, err := time.ParseDuration(string(found[1])); err != nil || grace <= transferTimeout+drainTime+closeTime {
-		t.Errorf("%v, %v; it may take %v", grace, err, transferTimeout+drainTime+closeTime)
+		t.Errorf("stop_grace_period = %v (%v), want more than the %v that a shutdown may take", grace, err, transferTimeout+drainTime+closeTime)
 	}
 }

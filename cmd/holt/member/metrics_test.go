@@ -8,7 +8,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestMetricsCountWhatIsReaped(t *testing.T) {
+func TestMetricsCountReapedZnodesByMode(t *testing.T) {
 	m, err := newMetrics("test")
 	if err != nil {
 		t.Fatal(err)
@@ -19,7 +19,7 @@ func TestMetricsCountWhatIsReaped(t *testing.T) {
 		m.handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		for _, line := range lines {
 			if !strings.Contains(w.Body.String(), "\n"+line+"\n") {
-				t.Errorf("there is no line %s", line)
+				t.Errorf("/metrics lacks the line %s", line)
 			}
 		}
 	}

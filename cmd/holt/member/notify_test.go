@@ -27,7 +27,7 @@ func socketPath(t *testing.T) string {
 	return path
 }
 
-// manager is a service manager's socket.
+// listenAsManager opens a notification socket, as a service manager does.
 func listenAsManager(t *testing.T, name string) *net.UnixConn {
 	t.Helper()
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
@@ -38,8 +38,8 @@ func listenAsManager(t *testing.T, name string) *net.UnixConn {
 	return c
 }
 
-// told is the next message.
-func told(t *testing.T, c *net.UnixConn) string {
+// nextNotification waits for the next message on the socket and returns it.
+func nextNotification(t *testing.T, c *net.UnixConn) string {
 	t.Helper()
 	b := make([]byte, 4096)
 	if err := c.SetReadDeadline(time.Now().Add(processtest.Patience)); err != nil {
@@ -47,12 +47,12 @@ func told(t *testing.T, c *net.UnixConn) string {
 	}
 	n, err := c.Read(b)
 	if err != nil {
-		t.Fatalf("nothing more was told: %v", err)
+		t.Fatalf("waiting for a notification: %v", err)
 	}
 	return string(b[:n])
 }
 
-func TestTheServiceManagerIsToldHowTheMemberIs(t *testing.T) {
+func TestAMemberNotifiesTheServiceManagerOfItsState(t *testing.T) {
 	names := []string{socketPath(t)}
 	if runtime.GOOS == "linux" { // Other systems have no abstract sockets.
 		names = append(names, fmt.Sprintf("@holt-test-%d", os.Getpid()))
@@ -65,22 +65,21 @@ func TestTheServiceManagerIsToldHowTheMemberIs(t *testing.T) {
 			return len(slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s != what }))
 		}
 		for count("WATCHDOG=1") < 2 || count("READY=1") < 1 || !slices.Contains(all, "STATUS=leads") {
-			if all = append(all, told(t, m)); count("WATCHDOG=1") > 200 {
+			if all = append(all, nextNotification(t, m)); count("WATCHDOG=1") > 200 {
 				t.Fatalf("the member never reported that it is ready and the leader: %q", all)
 			}
 		}
 		s.Signal(syscall.SIGTERM)
 		for !strings.Contains(all[len(all)-1], "STOPPING=1") {
-			all = append(all, told(t, m))
+			all = append(all, nextNotification(t, m))
 		}
 		if code, _ := s.Exit(); code != 0 || count("READY=1") != 1 {
-			t.Errorf("exit code %d; told: %q", code, all)
+			t.Errorf("exit status %d after the notifications %q, want 0 and exactly one READY=1", code, all)
 		}
 	}
 }
 
-// One that cannot serve yet is not ready, and says so.
-func TestAMemberWithoutALeaderIsNotAnnounced(t *testing.T) {
+func TestAMemberWithoutALeaderDoesNotReportReadiness(t *testing.T) {
 	name := socketPath(t)
 	m := listenAsManager(t, name)
 	var members []string
@@ -91,18 +90,18 @@ func TestAMemberWithoutALeaderIsNotAnnounced(t *testing.T) {
 		"HOLT_CLUSTER="+strings.Join(members, ","))
 	alive, waits := 0, false
 	for alive < 3 || !waits {
-		switch says := told(t, m); says {
+		switch message := nextNotification(t, m); message {
 		case "WATCHDOG=1":
 			alive++
 		case "STATUS=waiting for a leader":
 			waits = true
 		default:
-			t.Fatalf("told: %q", says)
+			t.Fatalf("got the notification %q, want only watchdog pings and the waiting status", message)
 		}
 	}
 }
 
-func TestAHungMemberIsNotCalledAlive(t *testing.T) {
+func TestAHungMemberDoesNotPingTheWatchdog(t *testing.T) {
 	name := socketPath(t)
 	m := listenAsManager(t, name)
 	t.Setenv("NOTIFY_SOCKET", name)
@@ -110,21 +109,21 @@ func TestAHungMemberIsNotCalledAlive(t *testing.T) {
 	t.Setenv("WATCHDOG_PID", fmt.Sprint(os.Getpid()))
 	n := newNotifier(slog.New(slog.DiscardHandler))
 	if n == nil || n.watchdog != 400*time.Millisecond {
-		t.Fatalf("%+v", n)
+		t.Fatalf("newNotifier() = %+v, want a watchdog period of 400ms", n)
 	}
 	for _, v := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
 		if _, set := os.LookupEnv(v); set {
-			t.Errorf("%s is left for children", v)
+			t.Errorf("%s is still set, so child processes would inherit it", v)
 		}
 	}
 	tasks := background.NewList()
 	status := background.Track(tasks.Logger(slog.DiscardHandler), background.Task{})
 	long := time.Now().Add(-time.Minute)
-	if fed := n.pingWatchdog(t.Context(), func(context.Context) error { return errors.New("it hangs") }, status, long); fed != long {
-		t.Error("it counts as fed")
+	if lastPing := n.pingWatchdog(t.Context(), func(context.Context) error { return errors.New("it hangs") }, status, long); lastPing != long {
+		t.Error("pingWatchdog recorded a ping although the check failed")
 	}
-	if fed := n.pingWatchdog(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, status, long); fed != long {
-		t.Error("it counts as fed, but did not answer in time")
+	if lastPing := n.pingWatchdog(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, status, long); lastPing != long {
+		t.Error("pingWatchdog recorded a ping although the check timed out")
 	}
 	before := tasks.Failures()
 	n.pingWatchdog(t.Context(), func(context.Context) error { return nil }, status, long)
@@ -132,20 +131,20 @@ func TestAHungMemberIsNotCalledAlive(t *testing.T) {
 		t.Errorf("the failures are %v before the successful check and %v after it, want one and none", before, after)
 	}
 	n.send("END")
-	if first := told(t, m); first != "WATCHDOG=1" {
-		t.Errorf("told: %q", first)
+	if first := nextNotification(t, m); first != "WATCHDOG=1" {
+		t.Errorf("the first notification is %q, want WATCHDOG=1", first)
 	}
-	if second := told(t, m); second != "END" {
-		t.Errorf("told besides: %q", second)
+	if second := nextNotification(t, m); second != "END" {
+		t.Errorf("the second notification is %q, want END, because only one check succeeded", second)
 	}
 }
 
-func TestWithoutAServiceManagerNobodyIsTold(t *testing.T) {
+func TestTheNotifierToleratesAMissingServiceManager(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	t.Setenv("WATCHDOG_USEC", "1000")
 	n := newNotifier(slog.New(slog.DiscardHandler))
 	if n != nil {
-		t.Fatalf("%+v", n)
+		t.Fatalf("without NOTIFY_SOCKET, newNotifier() = %+v, want nil", n)
 	}
 	n.send("READY=1")
 	n.run(t.Context(), nil, nil)
@@ -155,7 +154,7 @@ func TestWithoutAServiceManagerNobodyIsTold(t *testing.T) {
 	t.Setenv("WATCHDOG_PID", "1") // another process
 	n = newNotifier(slog.New(slog.DiscardHandler))
 	if n == nil || n.watchdog != 0 {
-		t.Fatalf("%+v", n)
+		t.Fatalf("with another process's WATCHDOG_PID, newNotifier() = %+v, want a notifier without a watchdog", n)
 	}
-	n.send("READY=1") // goes nowhere, and is no error
+	n.send("READY=1") // Sending to a missing socket is harmless.
 }

@@ -11,14 +11,14 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
-func TestProfilesAreForThisMachine(t *testing.T) {
+func TestProfilesAreOptInAndRequireALocalHostHeader(t *testing.T) {
 	off := processtest.Serve(t, "")
 	if off.Ready(); strings.Contains(off.Output(), "pprof") {
-		t.Error("profiles are served though nobody asked for them")
+		t.Error("profiles are served without HOLT_PPROF_ADDR")
 	}
 	s := processtest.Serve(t, "", "HOLT_PPROF_ADDR=127.0.0.1:0")
 	addr := s.Await(`msg="serving profiles" pprof=(\S+)`)
-	ask := func(host string) int {
+	statusFor := func(host string) int {
 		req, err := http.NewRequest(http.MethodGet, "http://"+addr+"/debug/pprof/goroutine?debug=1", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -33,18 +33,18 @@ func TestProfilesAreForThisMachine(t *testing.T) {
 		defer res.Body.Close()
 		b, err := io.ReadAll(res.Body)
 		if err != nil || res.StatusCode == http.StatusOK && !bytes.Contains(b, []byte("goroutine profile")) {
-			t.Errorf("%.100s, %v", b, err)
+			t.Errorf("got the response %.100q, %v; want a goroutine profile", b, err)
 		}
 		return res.StatusCode
 	}
 	for host, want := range map[string]int{"": 200, "localhost": 200, "localhost:1": 200, "evil.example": 421, "evil.example:80": 421} {
-		if got := ask(host); got != want {
-			t.Errorf("as %q: status %d, want %d", host, got, want)
+		if got := statusFor(host); got != want {
+			t.Errorf("with the Host %q: status %d, want %d", host, got, want)
 		}
 	}
 	s.Ready()
 	s.Signal(syscall.SIGTERM)
 	if code, _ := s.Exit(); code != 0 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("exit status %d after SIGTERM, want 0", code)
 	}
 }

@@ -22,35 +22,35 @@ import (
 	"holt/raftfsm/command"
 )
 
-// known is a node that knows of these members.
-type known struct {
-	mu      sync.Mutex // guards what follows
+// fakeRegistrar is the registrar of the member n2, with a member list that the test controls.
+type fakeRegistrar struct {
+	mu      sync.Mutex // guards the fields below
 	members []raftfsm.MemberStatus
 	out     bool
 }
 
-func (k *known) Status() raftfsm.Status {
+func (k *fakeRegistrar) Status() raftfsm.Status {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return raftfsm.Status{Name: "n2", Members: slices.Clone(k.members)}
 }
 
-func (k *known) IsMember() bool {
+func (k *fakeRegistrar) IsMember() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return !k.out && slices.ContainsFunc(k.members, func(m raftfsm.MemberStatus) bool { return m.Name == "n2" })
 }
 
-func (k *known) AddMember(_ context.Context, m command.MemberSpec) error {
-	k.learn(raftfsm.MemberStatus{Member: raftfsm.Member{Name: m.Name, RaftAddr: m.RaftAddr, URL: m.URL}, Voter: m.Voter})
+func (k *fakeRegistrar) AddMember(_ context.Context, m command.MemberSpec) error {
+	k.setMembers(raftfsm.MemberStatus{Member: raftfsm.Member{Name: m.Name, RaftAddr: m.RaftAddr, URL: m.URL}, Voter: m.Voter})
 	return nil
 }
 
-func (*known) CheckSeat() error { return nil }
+func (*fakeRegistrar) CheckSeat() error { return nil }
 
-func (*known) CheckAddress(context.Context, string) error { return nil }
+func (*fakeRegistrar) CheckAddress(context.Context, string) error { return nil }
 
-func (k *known) learn(members ...raftfsm.MemberStatus) {
+func (k *fakeRegistrar) setMembers(members ...raftfsm.MemberStatus) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.members = members
@@ -60,7 +60,7 @@ func n2At(addr string, voter bool) raftfsm.MemberStatus {
 	return raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n2", RaftAddr: addr, URL: "http://n2:7070"}, Voter: voter}
 }
 
-// otherMember is a member that can be asked.
+// otherMember starts a server that receives the registration requests.
 func otherMember(t *testing.T) *clienttest.Server {
 	t.Helper()
 	before := goleak.IgnoreCurrent()
@@ -70,10 +70,11 @@ func otherMember(t *testing.T) *clienttest.Server {
 	return s
 }
 
-// One that joins is made a member, over and over until it knows that it is one, and never again after that.
-func TestOneThatJoinsIsIntroducedUntilItIsAMember(t *testing.T) {
+// A joining member repeats its registration until its own member list includes it. After that it never registers again,
+// even after a restart or its removal.
+func TestAJoiningMemberRegistersUntilItIsListed(t *testing.T) {
 	s := otherMember(t)
-	node, mark := &known{}, filepath.Join(t.TempDir(), joinedFile)
+	node, mark := &fakeRegistrar{}, filepath.Join(t.TempDir(), joinedFile)
 	begin := func() *registration {
 		_, err := os.Stat(mark)
 		i := &registration{node: node, self: n2At("n2:7071", false).Member, voter: true, joinedFile: mark, urls: []string{"", s.URL},
@@ -82,55 +83,54 @@ func TestOneThatJoinsIsIntroducedUntilItIsAMember(t *testing.T) {
 		return i
 	}
 	s.Node.Fail(apitest.Faults{Change: command.ErrNoLeader})
-	asked := 0
+	requests := 0
 	s.Before(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" { // After a refusal, the client checks that a member responds.
 			return
 		}
-		if asked++; r.Method != http.MethodPost || r.URL.Path != "/v1/cluster/members" {
-			t.Errorf("%s %s", r.Method, r.URL)
+		if requests++; r.Method != http.MethodPost || r.URL.Path != "/v1/cluster/members" {
+			t.Errorf("got the request %s %s, want POST /v1/cluster/members", r.Method, r.URL)
 		}
-		switch asked {
+		switch requests {
 		case 2:
 			s.Node.Fail(apitest.Faults{})
-		case 3: // it was made one, and its log has not told it yet: its history was without it
-			node.learn(raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n1"}})
+		case 3: // The member was added, but has so far applied only an older configuration.
+			node.setMembers(raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n1"}})
 		case 4:
-			node.learn(raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n1"}}, n2At("n2:7071", false))
+			node.setMembers(raftfsm.MemberStatus{Member: raftfsm.Member{Name: "n1"}}, n2At("n2:7071", false))
 		}
 	})
 	i := begin()
 	if ok, detail := i.check(); ok || !strings.Contains(detail, "joining") {
-		t.Errorf("%v, %s", ok, detail)
+		t.Errorf("before the registration, check() = %v, %q; want false and joining", ok, detail)
 	}
 	i.run(t.Context())
-	if ok, _ := i.check(); !ok || asked != 4 {
-		t.Errorf("member: %v, asked %d times", ok, asked)
+	if ok, _ := i.check(); !ok || requests != 4 {
+		t.Errorf("check() = %v after %d requests, want true after 4", ok, requests)
 	}
 	st := s.Node.Status()
 	if want := (httpapi.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}); !slices.Contains(st.Members, want) {
-		t.Errorf("the members are %+v", st.Members)
+		t.Errorf("the members are %+v, want them to include %+v", st.Members, want)
 	}
 	begin().run(t.Context()) // a restart
-	node.learn()             // removed
+	node.setMembers()        // removed
 	i = begin()
 	i.run(t.Context())
 	if ok, detail := i.check(); ok || !strings.Contains(detail, "removed") {
-		t.Errorf("%v, %s", ok, detail)
+		t.Errorf("after the removal, check() = %v, %q; want false and removed", ok, detail)
 	}
-	if asked != 4 {
-		t.Errorf("asked again, %d times in all", asked)
+	if requests != 4 {
+		t.Errorf("got %d requests after the restart and the removal, want still 4", requests)
 	}
 }
 
-// A member that has moved tells that once; whatever an operator says afterwards stays.
-func TestOneThatHasMovedTellsItsNewAddress(t *testing.T) {
+func TestAMovedMemberRegistersItsNewAddressAndKeepsItsRole(t *testing.T) {
 	for _, voter := range []bool{true, false} {
 		s := otherMember(t)
 		observer := n2At("old:7071", voter)
 		observer.Observer = !voter
-		node := &known{members: []raftfsm.MemberStatus{observer, {Member: raftfsm.Member{Name: "n1", URL: s.URL}}}}
-		s.Before(func(http.ResponseWriter, *http.Request) { node.learn(n2At("new:7071", voter)) })
+		node := &fakeRegistrar{members: []raftfsm.MemberStatus{observer, {Member: raftfsm.Member{Name: "n1", URL: s.URL}}}}
+		s.Before(func(http.ResponseWriter, *http.Request) { node.setMembers(n2At("new:7071", voter)) })
 		i := &registration{node: node, self: raftfsm.Member{Name: "n2", RaftAddr: "new:7071"}, log: slog.New(slog.DiscardHandler), client: client.New}
 		i.run(t.Context())
 		want := httpapi.Member{ID: "n2", RaftAddr: "new:7071", URL: "http://n2:7070", Voter: voter, Observer: !voter}
@@ -140,38 +140,38 @@ func TestOneThatHasMovedTellsItsNewAddress(t *testing.T) {
 	}
 }
 
-// Even one that is known by an address that nobody else could reach it at.
-func TestOneThatIsAloneTellsItself(t *testing.T) {
-	node := &known{members: []raftfsm.MemberStatus{n2At("0.0.0.0:7071", true)}}
+// The update works even if the recorded Raft address is a wildcard, which no peer could dial.
+func TestASingleMemberUpdatesItsOwnURL(t *testing.T) {
+	node := &fakeRegistrar{members: []raftfsm.MemberStatus{n2At("0.0.0.0:7071", true)}}
 	i := &registration{node: node, self: raftfsm.Member{Name: "n2", URL: "http://elsewhere"}, log: slog.New(slog.DiscardHandler), client: client.New}
 	i.run(t.Context())
-	i.self = raftfsm.Member{Name: "n2", RaftAddr: ":7072", URL: "http://0.0.0.0:7070"} // where it listens says nothing
+	i.self = raftfsm.Member{Name: "n2", RaftAddr: ":7072", URL: "http://0.0.0.0:7070"} // Wildcard addresses must not be registered.
 	i.run(t.Context())
-	if is := node.Status().Members[0]; is.URL != "http://elsewhere" || is.RaftAddr != "0.0.0.0:7071" || !is.Voter {
-		t.Errorf("it is known as %+v", is)
+	if got := node.Status().Members[0]; got.URL != "http://elsewhere" || got.RaftAddr != "0.0.0.0:7071" || !got.Voter {
+		t.Errorf("the member is recorded as %+v, want a voter with the new URL and the old Raft address", got)
 	}
 }
 
-// Why it does not come about is shown where an operator looks, and it can be stopped while it is tried.
-func TestAnIntroductionThatIsRefusedSaysWhy(t *testing.T) {
+// The health check shows why the registration was rejected. The retries continue until the context is cancelled.
+func TestARejectedRegistrationReportsItsReason(t *testing.T) {
 	s := otherMember(t)
 	s.Node.Fail(apitest.Faults{Change: command.Refuse(command.ChangeInvalid, "there are 63 members already")})
 	ctx, cancel := context.WithCancel(t.Context())
-	i := &registration{node: &known{}, self: n2At("n2:7071", false).Member, urls: []string{s.URL}, log: slog.New(slog.DiscardHandler), client: client.New}
+	i := &registration{node: &fakeRegistrar{}, self: n2At("n2:7071", false).Member, urls: []string{s.URL}, log: slog.New(slog.DiscardHandler), client: client.New}
 	i.joining.Store(true)
 	done := make(chan struct{})
 	go func() { i.run(ctx); close(done) }()
-	look := time.NewTicker(time.Millisecond)
-	defer look.Stop()
+	ticker := time.NewTicker(time.Millisecond)
+	defer ticker.Stop()
 	for i.failure.Load() == nil {
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-done:
-			t.Fatal("it has ended")
+			t.Fatal("run returned before its context was cancelled")
 		}
 	}
 	if ok, detail := i.check(); ok || !strings.Contains(detail, "63 members already") {
-		t.Errorf("%v, %s", ok, detail)
+		t.Errorf("check() = %v, %q; want false and the reason for the rejection", ok, detail)
 	}
 	cancel()
 	<-done
@@ -181,7 +181,7 @@ func TestAMemberDoesNotAskItselfToRegister(t *testing.T) {
 	r := &registration{node: emptyCluster{}, urls: []string{"http://a:7070/", "http://b:7070"}}
 	r.self.URL = "http://a:7070"
 	if got := r.endpoints(); len(got) != 1 || got[0] != "http://b:7070" {
-		t.Errorf("the member asks %q", got)
+		t.Errorf("endpoints() = %q, want only http://b:7070", got)
 	}
 }
 

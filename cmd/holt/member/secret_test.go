@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-func TestASecretIsTheSameWhereverItComesFrom(t *testing.T) {
-	const word = "0123456789abcdef"
+func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
+	const clean = "0123456789abcdef"
 	utf16 := "\xff\xfe"
-	for _, r := range word + "\r\n" {
+	for _, r := range clean + "\r\n" {
 		utf16 += string(byte(r)) + "\x00"
 	}
-	for _, text := range []string{word, word + "\n", "\ufeff" + word + "\r\n", " " + word + "\r", utf16} {
+	for _, text := range []string{clean, clean + "\n", "\ufeff" + clean + "\r\n", " " + clean + "\r", utf16} {
 		path := filepath.Join(t.TempDir(), "secret")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -23,15 +23,15 @@ func TestASecretIsTheSameWhereverItComesFrom(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			is, former := secretForms(string(c.PeerSecret))
-			if string(is) != word || (former == nil) != (string(c.PeerSecret) == word) {
-				t.Errorf("%q is %q, before it was %q", text, is, former)
+			current, former := secretForms(string(c.PeerSecret))
+			if string(current) != clean || (former == nil) != (string(c.PeerSecret) == clean) {
+				t.Errorf("the secret %q has the forms %q and %q, want the clean secret, and a former form only if it was normalized", text, current, former)
 			}
 		}
 	}
-	for _, text := range []string{`"` + word + `"`, "~/" + word, "short           ", "a\x00" + word} {
-		if is, former := secretForms(text); string(is) != text || former != nil {
-			t.Errorf("%q is %q, %q", text, is, former)
+	for _, text := range []string{`"` + clean + `"`, "~/" + clean, "short           ", "a\x00" + clean} {
+		if current, former := secretForms(text); string(current) != text || former != nil {
+			t.Errorf("secretForms(%q) = %q, %q; want the text unchanged and no former form", text, current, former)
 		}
 	}
 	for _, text := range []string{"", "\n", "\ufeff\r\n"} {
@@ -40,7 +40,7 @@ func TestASecretIsTheSameWhereverItComesFrom(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := (Config{PeerSecretFile: path}).withSecret(); err == nil || !strings.Contains(err.Error(), path+" is empty") {
-			t.Errorf("of %q: %v", text, err)
+			t.Errorf("with a file that contains %q, withSecret() = %v, want an error about the empty file", text, err)
 		}
 	}
 }

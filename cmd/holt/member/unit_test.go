@@ -14,8 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The unit is one systemd takes, shut off from the rest of the machine, and gives the member the time it needs.
-func TestTheUnitOfSystemd(t *testing.T) {
+// The unit's timeouts and limits suit the member, and it passes the validity and security checks of systemd-analyze.
+func TestTheSystemdUnitIsValidAndFitsTheMember(t *testing.T) {
 	tier.Integration(t)
 	b, err := os.ReadFile("../dist/holt.service")
 	if err != nil {
@@ -37,13 +37,13 @@ func TestTheUnitOfSystemd(t *testing.T) {
 		return time.Duration(n) * time.Second
 	}
 	if stop := seconds("TimeoutStopSec"); stop <= transferTimeout+drainTime+closeTime {
-		t.Errorf("%v to stop, which may take %v", stop, transferTimeout+drainTime+closeTime)
+		t.Errorf("TimeoutStopSec is %v, want more than the %v that a shutdown may take", stop, transferTimeout+drainTime+closeTime)
 	}
 	if watchdog := seconds("WatchdogSec"); watchdog < 20*statusEvery {
-		t.Errorf("a sign of life each %v, and it is looked for each %v", watchdog, statusEvery)
+		t.Errorf("WatchdogSec is %v, want at least 20 times the status interval of %v", watchdog, statusEvery)
 	}
 	if value("Type") != "notify" || value("RestartPreventExitStatus") != "2" {
-		t.Error("the unit does not fit the program")
+		t.Error("the unit lacks Type=notify or RestartPreventExitStatus=2")
 	}
 	// tests/dist runs the manual's settings under this unit, but only in the long tier.
 	for key, want := range map[string]string{
@@ -55,11 +55,11 @@ func TestTheUnitOfSystemd(t *testing.T) {
 	}
 	starts, err := strconv.Atoi(value("StartLimitBurst"))
 	if tried := time.Duration(starts) * seconds("RestartSec"); err != nil || tried < 10*time.Minute || seconds("StartLimitIntervalSec") < tried {
-		t.Errorf("what may pass is tried again for %v, %v, and then it is not the end", tried, err)
+		t.Errorf("the unit retries a failed start for %v (%v), want at least 10 minutes and at most StartLimitIntervalSec", tried, err)
 	}
 	files, err := strconv.ParseUint(value("LimitNOFILE"), 10, 64)
 	if err != nil || files < defaults().demand(0, 0).files {
-		t.Errorf("%d files, %v: the defaults want more", files, err)
+		t.Errorf("LimitNOFILE is %d (%v), want enough for the default settings", files, err)
 	}
 
 	self, err := os.Executable()
@@ -74,7 +74,7 @@ func TestTheUnitOfSystemd(t *testing.T) {
 	if out, err := exec.Command("systemd-analyze", "verify", path).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
-	// In tenths of the worst there is.
+	// The threshold is an exposure level of 1.5 out of 10.
 	if out, err := exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=15", "--no-pager", path).CombinedOutput(); err != nil {
 		t.Errorf("systemd-analyze security: %v\n%s", err, out)
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 )
 
-// typed gives the lines that a terminal makes of what is typed, and what it shows.
+// typed sends keystrokes to a prompt, and returns the lines that it reads and the text that it displays.
 func typed(t *testing.T, text, history string, candidates ...string) (lines []string, shown string) {
 	t.Helper()
 	var out bytes.Buffer
@@ -46,31 +46,32 @@ func TestTabCompletesWords(t *testing.T) {
 		"ls /c -l\x1b[D\x1b[D\x1b[D\t\r": "ls /config  -l",
 	} {
 		if lines, _ := typed(t, text, "", tree...); !slices.Equal(lines, []string{want}) {
-			t.Errorf("%q: %q, want %q", text, lines, want)
+			t.Errorf("typing %q gives %q, want %q", text, lines, want)
 		}
 	}
 	if lines, _ := typed(t, "ls /d\t\r", "", "/d", "/d/"); !slices.Equal(lines, []string{"ls /d/"}) {
-		t.Errorf("%q, want the way down", lines)
+		t.Errorf("completing a znode with children gives %q, want \"ls /d/\"", lines)
 	}
 	if _, shown := typed(t, "ls /app\t\t\r", "", tree...); !strings.Contains(shown, "/app  /app/  /apple") {
-		t.Errorf("the second Tab does not show what there is: %q", shown)
+		t.Errorf("the second Tab does not list the candidates: %q", shown)
 	}
 }
 
-// Ctrl-C drops a line, Ctrl-D ends on an empty one, and the arrows bring back lines of earlier times but for those that begin with a space.
+// Ctrl-C discards a line, and Ctrl-D on an empty line ends the input. The up arrow recalls lines from earlier runs, except
+// those that begin with a space.
 func TestKeysAndHistory(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "history")
 	if lines, _ := typed(t, "get /a\rget /b\x03 set /secret x\r\x04get /c\r", file); !slices.Equal(lines, []string{"get /a", "", " set /secret x"}) {
-		t.Errorf("%q", lines)
+		t.Errorf("read the lines %q, want three, with an empty one for Ctrl-C and none after Ctrl-D", lines)
 	}
 	if lines, _ := typed(t, "get /d\r\x1b[A\x1b[A\r", file); !slices.Equal(lines, []string{"get /d", "get /a"}) {
-		t.Errorf("%q", lines)
+		t.Errorf("read the lines %q, want get /d and the recalled get /a", lines)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil || string(text) != "get /a\nget /d\nget /a\n" {
-		t.Errorf("%q, %v", text, err)
+		t.Errorf("the history file contains %q, %v; want only the three completed get commands", text, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("the history file has the mode %v (%v), want 0600", info.Mode(), err)
 	}
 }

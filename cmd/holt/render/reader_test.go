@@ -29,7 +29,7 @@ func restrictToBob(t *testing.T, s *clienttest.Server, path string) {
 	t.Helper()
 	entries, _ := client.ParseACL("auth::cdrwa")
 	if _, err := connect(t, s, "bob").SetACL(t.Context(), path, entries, client.Any()); err != nil {
-		t.Error(err)
+		t.Errorf("restricting %s to bob: %v", path, err)
 	}
 }
 

@@ -63,7 +63,7 @@ func textOf(t *testing.T, c *client.Client, tmpl *Template) string {
 	return string(result.Text)
 }
 
-func TestFunctions(t *testing.T) {
+func TestTemplateFunctionsReturnValuesOrErrors(t *testing.T) {
 	_, c := newServer(t, "/s=root", "/s/b=2", "/s/a=1", "/s/a/x= deep\n", "/s/a-=3", "/empty=", "/active=/s/b", "/raw=\xff{{.}}",
 		`/db={"port":5432,"big":12345678901234567890,"ratio":0.10,"none":null,"hosts":["<a>"]}`, `/two={} {}`)
 	for source, want := range map[string]string{
@@ -168,7 +168,7 @@ func TestAnUnreadableZnodeIsNotTreatedAsMissing(t *testing.T) {
 			t.Errorf("%s gives %v, want no_auth", source, err)
 		}
 		if _, err := mustParse(t, source).Render(t.Context(), bob, client.Local); err != nil {
-			t.Errorf("%s gives %v for the owner", source, err)
+			t.Errorf("%s gives %v for the owner, want no error", source, err)
 		}
 	}
 	if got := textOf(t, anonymous, mustParse(t, `{{ls "/s"}}`)); got != "[open]" {
@@ -224,7 +224,7 @@ func TestWaitReturnsOnlyForZnodesThatWereUsed(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		if err := tmpl.Wait(ctx, c, WaitOptions{}); (err == nil) != step.matters {
-			t.Errorf("step %d: Wait returned %v", i, err)
+			t.Errorf("step %d: Wait returned %v, want it to notice the change: %t", i, err, step.matters)
 		}
 		cancel()
 	}
@@ -260,7 +260,7 @@ func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
 		release := func() {
 			values := map[string]any{"app": map[string]any{"n": reads.Load()}, "copy": reads.Load()}
 			if _, err := reader.PutDocument(t.Context(), "/", values, client.DocumentOptions{}); err != nil {
-				t.Error(err)
+				t.Errorf("writing the document: %v", err)
 			}
 		}
 		release()

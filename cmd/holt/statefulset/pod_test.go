@@ -67,7 +67,7 @@ func TestOnlyTheFirstPodBootstrapsAndOnlyIfAllOthersAreEmpty(t *testing.T) {
 				cl, err := decide(t, self.ID, r, states, true)
 				bootstraps, joins := cl == nil && err == nil, cl != nil
 				if bootstraps != (i == 0 && combination == 0) || joins != anyLeader {
-					t.Fatalf("%s of %s among %v: Decide() = %v, %v", self.ID, r, states, cl, err)
+					t.Fatalf("%s of %s among %v: Decide() = %v, %v; want a bootstrap: %t, a join: %t", self.ID, r, states, cl, err, i == 0 && combination == 0, anyLeader)
 				}
 			}
 		}

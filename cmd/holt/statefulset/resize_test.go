@@ -127,7 +127,7 @@ func TestAddedPodsGetTheirOwnAddressesAndRoles(t *testing.T) {
 	observer := member("holt-observer-0")
 	observer.Observer = true
 	if c.Members[1].Member != member("holt-1") || c.Members[2].Member != observer {
-		t.Errorf("got the members %+v", c.Members)
+		t.Errorf("got the members %+v, want holt-1 and the observer holt-observer-0 with their own addresses", c.Members)
 	}
 }
 
@@ -163,12 +163,12 @@ func TestShrinkingKeepsAHealthyQuorumAndALeader(t *testing.T) {
 							}
 						}
 						if healthy <= voters/2 || !hasLeader {
-							t.Fatalf("shrinking to %d with %v faulty left %+v", size, isFaulty, c.ClusterReport)
+							t.Fatalf("shrinking to %d with %v faulty left %+v, want a healthy quorum and leader", size, isFaulty, c.ClusterReport)
 						}
 					})
 					refused := errors.As(err, new(*UnsafeError)) && faulty != 0
 					if !refused && (err != nil || len(c.Members) != size) {
-						t.Fatalf("shrinking to %d with %v faulty: %v, %v", size, isFaulty, steps, err)
+						t.Fatalf("shrinking to %d with %v faulty: %v, %v; want that size, or an UnsafeError because of a faulty member", size, isFaulty, steps, err)
 					}
 				}
 			}

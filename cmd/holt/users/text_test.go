@@ -34,7 +34,7 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-func TestFilesAsEditorsSaveThem(t *testing.T) {
+func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 	ann, bob := "änn:"+firstHash, "bob:"+firstHash
 	for name, text := range map[string]string{
 		"byte-order mark":       bom + ann + "\n" + bob,
@@ -48,16 +48,16 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 	} {
 		path := fileWith(t, text)
 		if l, err := Open(path, slog.New(slog.DiscardHandler)); err != nil || l.Hash("änn") != firstHash || l.Hash("bob") != firstHash {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Open() failed or did not return both users' hashes (error: %v)", name, err)
 		}
 		err := Remove(path, "änn")
 		if names, readErr := Names(path); err != nil || readErr != nil || !slices.Equal(names, []string{"bob"}) || !errors.Is(Remove(path, "änn"), ErrNoUser) {
-			t.Errorf("%s: after a removal, the users are %q: %v, %v", name, names, err, readErr)
+			t.Errorf("%s: after a removal, the users are %q: %v, %v; want only bob, and ErrNoUser from a second removal", name, names, err, readErr)
 		}
 	}
 	for text, want := range map[string]string{inUTF16(binary.LittleEndian, bob): "UTF-16", "a\x1b[2J:" + firstHash: "control characters"} {
 		if _, err := Names(fileWith(t, text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("with the file %q, Names() = %v, want an error with %q", text, err, want)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestAnEntryForTheSuperuserIsWarnedAbout(t *testing.T) {
 		l.reloader.Poll()
 		l.reloader.Poll()
 		if strings.Count(log.String(), "HOLT_SUPER;") != step.warnings {
-			t.Errorf("after %q, the log is:\n%s", step.text, &log)
+			t.Errorf("after %q, the log is:\n%s\nwant %d warnings", step.text, &log, step.warnings)
 		}
 	}
 }

@@ -10,20 +10,20 @@ import (
 	"time"
 )
 
-func TestAListIsWrittenAndRead(t *testing.T) {
+func TestSetAddsAUserAndKeepsTheOtherLines(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
-	const before = "# people\n\nann:$2y$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa" // as htpasswd -B has it, and no end of the line
+	const before = "# people\n\nann:$2y$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa" // in the format of htpasswd -B, without a final newline
 	if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, added := range []bool{true, false} {
 		if got, err := Set(path, "bob", "secret"); err != nil || got != added {
-			t.Fatalf("added %t, %v", got, err)
+			t.Fatalf("Set() = %t, %v; want %t, nil", got, err, added)
 		}
 	}
 	text, err := os.ReadFile(path)
 	if err != nil || !strings.HasPrefix(string(text), before+"\nbob:$2a$") || strings.Count(string(text), "\n") != 4 {
-		t.Errorf("the file is %q, %v", text, err)
+		t.Errorf("the file is %q, %v; want the earlier lines and one for bob", text, err)
 	}
 	l, err := Open(path, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -31,12 +31,11 @@ func TestAListIsWrittenAndRead(t *testing.T) {
 	}
 	bob := l.Hash("bob")
 	if l.Hash("ann") == "" || l.Hash("cid") != "" || !l.Fits(bob, "secret") || l.Fits(bob, "Secret") || l.Fits("", "nobody") || l.Fits(bob, strings.Repeat("x", 100)) {
-		t.Error("the list lets in others than it has")
+		t.Error("Hash or Fits gave a wrong result, want only the users ann and bob, and only bob's exact password to match")
 	}
 }
 
-// A change of the file counts soon; one that cannot be read does not.
-func TestAListIsReadAgain(t *testing.T) {
+func TestAReloadAppliesChangesButIgnoresAnUnreadableFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	if _, err := Set(path, "bob", "1"); err != nil {
 		t.Fatal(err)
@@ -46,56 +45,56 @@ func TestAListIsReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := l.Hash("bob")
-	look := func() string {
+	reload := func() string {
 		l.reloader.Poll()
 		l.reloader.Poll()
 		return l.Hash("bob")
 	}
-	if look() != old {
-		t.Error("nothing has changed")
+	if reload() != old {
+		t.Error("the hash changed although the file did not")
 	}
 	if _, err := Set(path, "bob", "2"); err != nil {
 		t.Fatal(err)
 	}
-	now := look()
+	now := reload()
 	if now == old || !l.Fits(now, "2") {
-		t.Error("the new password is not known")
+		t.Error("the new password is not accepted after a reload")
 	}
 	if err := os.WriteFile(path, []byte("bob:plain"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if look() != now {
-		t.Error("a damaged file counts")
+	if reload() != now {
+		t.Error("reloading a malformed file changed the hash")
 	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	if look() != now {
-		t.Error("a missing file counts")
+	if reload() != now {
+		t.Error("reloading a missing file changed the hash")
 	}
 }
 
-func TestListsThatCannotBe(t *testing.T) {
+func TestInvalidUsersFilesAndUsersAreRejected(t *testing.T) {
 	const hash = "$2a$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa"
 	for text, want := range map[string]string{
 		"bob": "line 1", "#\nbob:leak": "line 2", ":" + hash: "line 1", "bob:" + hash + "\nbob:" + hash: "line 2: the user is listed twice",
 		"bob:" + strings.Replace(hash, "$04", "$15", 1): "cost 15", "bob:{SHA}leak": "htpasswd -B",
 	} {
 		if _, err := parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "leak") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("parse(%q) = %v, want an error with %q and no password", text, err, want)
 		}
 	}
 	path := filepath.Join(t.TempDir(), "users")
 	for user, password := range map[string]string{"a:b": "x", "": "x", " bob": "x", "#bob": "x", "bob": strings.Repeat("x", 73)} {
 		if _, err := Set(path, user, password); err == nil {
-			t.Errorf("%q with a password of %d bytes is taken", user, len(password))
+			t.Errorf("Set accepted the user %q with a password of %d bytes", user, len(password))
 		}
 	}
 	if _, err := os.Stat(path); !os.IsNotExist(err) {
-		t.Errorf("a file was made: %v", err)
+		t.Errorf("after the rejected calls, Stat() = %v, want no file", err)
 	}
 	if _, err := Open(path, slog.New(slog.DiscardHandler)); err == nil {
-		t.Error("a file that is not there is a list")
+		t.Error("Open accepted a missing file")
 	}
 }
 

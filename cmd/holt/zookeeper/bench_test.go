@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// BenchmarkSnapshot reads a snapshot of 100,000 znodes of 16 bytes, and says what one of them takes in memory.
+// BenchmarkSnapshot reads a snapshot of 100,000 znodes of 16 bytes, and reports the memory used for each.
 func BenchmarkSnapshot(b *testing.B) {
 	const parents, children = 100, 1000
-	znodes := []persisted{root(parents)}
+	znodes := []snapshotZnode{root(parents)}
 	for p := range parents {
 		dir := fmt.Sprintf("/parent-%03d", p)
-		znodes = append(znodes, open1(dir, "", 1))
+		znodes = append(znodes, openZnode(dir, "", 1))
 		for c := range children {
-			znodes = append(znodes, open1(fmt.Sprintf("%s/n-%010d", dir, c), "0123456789abcdef", 1))
+			znodes = append(znodes, openZnode(fmt.Sprintf("%s/n-%010d", dir, c), "0123456789abcdef", 1))
 		}
 	}
 	file := snapshotOf(nil, znodes...)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The other side of the decoder, to make files that no server would write.
+// These helpers encode ZooKeeper's file formats, so that tests can build files that no server would write.
 
 func num(v any) string {
 	var b bytes.Buffer
@@ -22,18 +22,18 @@ func text(s string) string { return num(int32(len(s))) + s }
 // openACLs is world:anyone:cdrwa as a vector.
 var openACLs = num(int32(1)) + num(int32(31)) + text("world") + text("anyone")
 
-// persisted is a znode of a snapshot.
-type persisted struct {
+// snapshotZnode is a znode of a snapshot.
+type snapshotZnode struct {
 	path    string
 	data    string
 	acl     int64
-	zxid    int64 // of everything
+	zxid    int64 // used as the czxid, mzxid and pzxid
 	created int32
 	owner   int64
 }
 
-// snapshotOf is a whole snapshot file. The ACL with the number 1 is world:anyone:r.
-func snapshotOf(sessions []int64, znodes ...persisted) string {
+// snapshotOf returns a complete snapshot file, in which ACL number 1 is world:anyone:r.
+func snapshotOf(sessions []int64, znodes ...snapshotZnode) string {
 	s := snapshotMagic + num(int32(2)) + num(int64(-1)) + num(int32(len(sessions)))
 	for _, id := range sessions {
 		s += num(id) + num(int32(30000))
@@ -45,12 +45,12 @@ func snapshotOf(sessions []int64, znodes ...persisted) string {
 		all.WriteString(text(z.path) + text(z.data) + num(z.acl) + num([]int64{z.zxid, z.zxid, 0, 0}) + num([]int32{0, z.created, 0}) +
 			num([]int64{z.owner, z.zxid}))
 	}
-	return sealed(all.String() + text("/"))
+	return withChecksum(all.String() + text("/"))
 }
 
-func sealed(s string) string { return s + num(int64(adler32.Checksum([]byte(s)))) + text("/") }
+func withChecksum(s string) string { return s + num(int64(adler32.Checksum([]byte(s)))) + text("/") }
 
-// txnOf is a transaction as a log has it, without what stands around it.
+// txnOf encodes a transaction for a log, without its checksum, length and end marker.
 func txnOf(session, zxid int64, kind int32, body string) string {
 	return num(session) + num(int32(0)) + num([]int64{zxid, 0}) + num(kind) + body
 }
@@ -69,7 +69,7 @@ func multiBody(ops ...string) string {
 
 func opOf(kind int32, body string) string { return num(kind) + text(body) }
 
-// logOf is a whole log file, with room that was made ahead.
+// logOf returns a complete log file, followed by preallocated zeros.
 func logOf(txns ...string) string {
 	s := logMagic + num(int32(2)) + num(int64(0))
 	for _, x := range txns {

@@ -21,7 +21,7 @@ import (
 	"holt/tests/tier"
 )
 
-// line is a line of a tree, which can be compared.
+// line holds the comparable fields of one line of Read's output.
 type line struct {
 	Path     string `json:"path"`
 	Mode     string `json:"mode"`
@@ -31,16 +31,16 @@ type line struct {
 	Encoding string `json:"encoding"`
 }
 
-// moved is what was written of a tree, by path, and in what order.
-type moved struct {
+// readResult holds the lines that Read wrote, by path, along with their order and the report.
+type readResult struct {
 	lines  map[string]line
-	acls   map[string]string // as zkCli has them
+	acls   map[string]string // in the form scheme:id:perms
 	order  []string
 	report *Report
 }
 
-// data is the data of a line as bytes.
-func (m *moved) data(t testing.TB, path string) string {
+// data returns the decoded data of a znode.
+func (m *readResult) data(t testing.TB, path string) string {
 	t.Helper()
 	l, ok := m.lines[path]
 	switch {
@@ -53,33 +53,33 @@ func (m *moved) data(t testing.TB, path string) string {
 		}
 		return string(b)
 	case l.Encoding != "utf8":
-		t.Fatalf("%s: encoding %q", path, l.Encoding)
+		t.Fatalf("%s: encoding %q, want utf8 or base64", path, l.Encoding)
 	}
 	return l.Data
 }
 
-func (m *moved) has(note string) bool {
+func (m *readResult) hasNote(note string) bool {
 	return slices.ContainsFunc(m.report.Notes, func(n string) bool { return strings.Contains(n, note) })
 }
 
-// readAll reads a source and checks what holds for every one: the order of the lines and the sums of the report.
-func readAll(t testing.TB, source string, opt Options) *moved {
+// readAll reads a source, and checks that the lines are sorted and that the report's totals match them.
+func readAll(t testing.TB, source string, opt Options) *readResult {
 	t.Helper()
-	m, err := tryAll(t, source, opt)
+	m, err := tryReadAll(t, source, opt)
 	if err != nil {
 		t.Fatalf("reading %s: %v", source, err)
 	}
 	return m
 }
 
-func tryAll(t testing.TB, source string, opt Options) (*moved, error) {
+func tryReadAll(t testing.TB, source string, opt Options) (*readResult, error) {
 	t.Helper()
 	var out bytes.Buffer
 	report, err := Read(t.Context(), source, &out, opt)
 	if err != nil {
 		return nil, err
 	}
-	m := &moved{lines: map[string]line{}, acls: map[string]string{}, report: report}
+	m := &readResult{lines: map[string]line{}, acls: map[string]string{}, report: report}
 	bytesOfData := 0
 	for text := range strings.Lines(out.String()) {
 		var l struct {
@@ -87,7 +87,7 @@ func tryAll(t testing.TB, source string, opt Options) (*moved, error) {
 			ACL []wire.ACLEntry `json:"acl"`
 		}
 		if err := json.Unmarshal([]byte(text), &l); err != nil {
-			t.Fatalf("line %q: %v", text, err)
+			t.Fatalf("decoding the line %q: %v", text, err)
 		}
 		m.lines[l.Path] = l.line
 		var entries []string
@@ -98,7 +98,7 @@ func tryAll(t testing.TB, source string, opt Options) (*moved, error) {
 		m.order = append(m.order, l.Path)
 		bytesOfData += len(m.data(t, l.Path))
 	}
-	// Sorted by names, an ancestor before what is below it: as if / came before every other character.
+	// Paths are compared name by name, so that each znode is followed directly by its descendants.
 	byNames := func(a, b string) int { return slices.Compare(strings.Split(a, "/"), strings.Split(b, "/")) }
 	if len(m.order) > 1 && m.order[0] == "/" {
 		if !slices.IsSortedFunc(m.order[1:], byNames) {
@@ -114,8 +114,8 @@ func tryAll(t testing.TB, source string, opt Options) (*moved, error) {
 	return m, nil
 }
 
-// plain is what a live ensemble tells of these lines: containers and TTLs look persistent there.
-func plain(lines map[string]line) map[string]line {
+// asSeenLive returns the lines as a live ensemble reports them: containers and TTL znodes appear to be persistent.
+func asSeenLive(lines map[string]line) map[string]line {
 	out := maps.Clone(lines)
 	for p, l := range out {
 		if l.Mode == "container" || l.Mode == "persistent_with_ttl" {
@@ -126,24 +126,24 @@ func plain(lines map[string]line) map[string]line {
 	return out
 }
 
-func same(t testing.TB, what string, got, want map[string]line) {
+func wantSameLines(t testing.TB, what string, got, want map[string]line) {
 	t.Helper()
 	for p := range want {
 		if got[p] != want[p] {
-			t.Errorf("%s: %s is %.200v, not %.200v", what, p, got[p], want[p])
+			t.Errorf("%s: %s is %.200v, want %.200v", what, p, got[p], want[p])
 		}
 	}
 	for p := range got {
 		if _, ok := want[p]; !ok {
-			t.Errorf("%s: %s should not be there", what, p)
+			t.Errorf("%s: found the unexpected znode %s", what, p)
 		}
 	}
 }
 
 var open = zk.WorldACL(zk.PermAll)
 
-// grow makes a tree with one of everything, and gives back the path of a znode with an ACL.
-func grow(t testing.TB, c *zk.Conn) (restricted string) {
+// createSampleTree creates znodes of every kind, and returns the path of one with a restrictive ACL.
+func createSampleTree(t testing.TB, c *zk.Conn) (restricted string) {
 	t.Helper()
 	must := func(path string, err error) string {
 		t.Helper()
@@ -191,7 +191,7 @@ func grow(t testing.TB, c *zk.Conn) (restricted string) {
 		t.Fatal(err)
 	}
 	if _, err := c.Multi(&zk.CreateRequest{Path: "/multi/b", Acl: open}, &zk.CheckVersionRequest{Path: "/multi", Version: 77}); err == nil {
-		t.Fatal("a multi with a wrong version came through")
+		t.Fatal("a multi with a wrong version succeeded")
 	}
 	must(c.Create("/secret", []byte("s"), 0, zk.DigestACL(zk.PermAll, "ann", "pass")))
 	if _, err := c.SetACL("/app/empty", zk.WorldACL(zk.PermRead|zk.PermAdmin), -1); err != nil {
@@ -200,19 +200,19 @@ func grow(t testing.TB, c *zk.Conn) (restricted string) {
 	return "/app/empty"
 }
 
-func TestTheSameTreeIsReadFromALiveServerItsFolderAndASnapshot(t *testing.T) {
+func TestALiveServerItsDataDirectoryAndASnapshotGiveTheSameTree(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)
 	c := server.Client()
-	grow(t, c)
+	createSampleTree(t, c)
 	opt := Options{DropACLs: true}
 
-	folder := readAll(t, server.Copy(), opt) // while the server runs
-	if got := folder.data(t, "/app"); got != "config, changed" {
-		t.Errorf("/app has %q", got)
+	fromDir := readAll(t, server.Copy(), opt) // while the server runs
+	if got := fromDir.data(t, "/app"); got != "config, changed" {
+		t.Errorf("/app has %q, want \"config, changed\"", got)
 	}
-	if got := folder.data(t, "/app/binary"); got != "\x00\xff\xfe<&>" {
-		t.Errorf("/app/binary has %q", got)
+	if got := fromDir.data(t, "/app/binary"); got != "\x00\xff\xfe<&>" {
+		t.Errorf("/app/binary has %q, want the original binary data", got)
 	}
 	for path, want := range map[string]line{
 		"/box":                {Path: "/box", Mode: "container", Created: 1, Data: "b", Encoding: "utf8"},
@@ -227,32 +227,32 @@ func TestTheSameTreeIsReadFromALiveServerItsFolderAndASnapshot(t *testing.T) {
 		"/zookeeper":          {},
 		"/queue/n-0000000001": {},
 	} {
-		if folder.lines[path] != want {
-			t.Errorf("%s is %+v, not %+v", path, folder.lines[path], want)
+		if fromDir.lines[path] != want {
+			t.Errorf("%s is %+v, want %+v", path, fromDir.lines[path], want)
 		}
 	}
-	r := folder.report
+	r := fromDir.report
 	if r.Ephemerals != 1 || r.Containers != 1 || r.TTLs != 1 || r.ACLsDropped != 2 || r.Zxid == 0 || r.NullData == 0 {
-		t.Errorf("the report is %+v", r)
+		t.Errorf("the report is %+v, want 1 ephemeral, 1 container, 1 TTL znode, 2 dropped ACLs, a zxid and null data", r)
 	}
 	if want := []string{"/app/empty: world:anyone:ra", "/secret: digest:ann:x:cdrwa"}; !slices.Equal(r.DroppedACLs, want) {
-		t.Errorf("the ACLs dropped are %q, not %q", r.DroppedACLs, want)
+		t.Errorf("the ACLs dropped are %q, want %q", r.DroppedACLs, want)
 	}
 
-	// A restarted server writes a snapshot; the session goes on, and its ephemeral with it.
+	// A restarted server writes a snapshot. The session and its ephemeral znode survive the restart.
 	server.Restart()
 	again := readAll(t, server.Dir, opt)
-	same(t, "the folder after a restart", again.lines, folder.lines)
+	wantSameLines(t, "the data directory after a restart", again.lines, fromDir.lines)
 	snapshots := server.Snapshots()
 	alone := readAll(t, snapshots[len(snapshots)-1], opt)
-	same(t, "the last snapshot alone", alone.lines, folder.lines)
+	wantSameLines(t, "the last snapshot alone", alone.lines, fromDir.lines)
 	if alone.report.Zxid < r.Zxid {
-		t.Errorf("the snapshot is of %#x, the folder was of %#x", alone.report.Zxid, r.Zxid)
+		t.Errorf("the snapshot is at zxid %#x, want at least the data directory's %#x", alone.report.Zxid, r.Zxid)
 	}
 
-	// A live server lets only those read who may.
-	if _, err := tryAll(t, server.Addr, opt); err == nil || !strings.Contains(err.Error(), "/secret") {
-		t.Errorf("reading what may not be read: %v", err)
+	// A live server enforces ACLs.
+	if _, err := tryReadAll(t, server.Addr, opt); err == nil || !strings.Contains(err.Error(), "/secret") {
+		t.Errorf("reading a live server with an unreadable znode: %v, want an error that names /secret", err)
 	}
 	c = server.Client()
 	if err := c.AddAuth("digest", []byte("ann:pass")); err != nil {
@@ -262,23 +262,24 @@ func TestTheSameTreeIsReadFromALiveServerItsFolderAndASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	live := readAll(t, server.Addr, opt)
-	same(t, "the live server", live.lines, plain(folder.lines))
-	if !live.has("one consistent state") || live.has("WARNING") || !live.has("containers") {
-		t.Errorf("the notes of a quiet server are %q", live.report.Notes)
+	wantSameLines(t, "the live server", live.lines, asSeenLive(fromDir.lines))
+	if !live.hasNote("one consistent state") || live.hasNote("WARNING") || !live.hasNote("containers") {
+		t.Errorf("the notes of a quiet server are %q, want a consistent state, a note on containers and no warning", live.report.Notes)
 	}
 	part := readAll(t, server.Addr+"/app", opt)
-	for p := range folder.lines {
+	for p := range fromDir.lines {
 		if _, ok := part.lines[p]; ok != (p == "/app" || strings.HasPrefix(p, "/app/")) {
-			t.Errorf("%s: in the chroot is %v", p, ok)
+			t.Errorf("with the chroot /app, %s was read: %v, want %v", p, ok, !ok)
 		}
 	}
 	if part.order[0] != "/app" {
-		t.Errorf("the first line is of %s", part.order[0])
+		t.Errorf("the first line is for %s, want /app", part.order[0])
 	}
 }
 
-// A folder has the hashes of passwords, a live server shows them only to who may change the ACL.
-func TestACLsOfAFolderAndOfALiveServer(t *testing.T) {
+// A data directory contains the password hashes of ACLs, but a live server hides them from callers without the admin
+// permission. Reading it then fails unless NarrowACLs is set.
+func TestDigestACLsAreReadFromFilesButHiddenByALiveServer(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)
 	c := server.Client()
@@ -290,21 +291,21 @@ func TestACLsOfAFolderAndOfALiveServer(t *testing.T) {
 	}
 	want := map[string]string{"/": openACL, "/a": "world:anyone:r", "/b": "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa,world:anyone:r"}
 	if m := readAll(t, server.Dir, Options{}); !maps.Equal(m.acls, want) || m.report.LeftOut() {
-		t.Errorf("the ACLs of the folder are %q", m.acls)
+		t.Errorf("the ACLs in the data directory are %q, want %q and no omissions", m.acls, want)
 	}
 	var out bytes.Buffer
 	_, err := Read(t.Context(), server.Addr, &out, Options{})
 	var refused *ACLError
 	if !errors.As(err, &refused) || refused.Path != "/b" || refused.Count != 1 || out.Len() != 0 {
-		t.Errorf("%v, and %d bytes were written", err, out.Len())
+		t.Errorf("Read() = %v after writing %d bytes, want an ACLError for /b and no output", err, out.Len())
 	}
 	want["/b"] = "world:anyone:r"
 	if m := readAll(t, server.Addr, Options{NarrowACLs: true}); !maps.Equal(m.acls, want) || m.report.ACLsNarrowed != 1 {
-		t.Errorf("the ACLs of the live server are %q", m.acls)
+		t.Errorf("the ACLs of the live server are %q, want %q with one reported as narrowed", m.acls, want)
 	}
 }
 
-// Snapshots of a server that is being written to are fuzzy: only with the log are they one state.
+// A snapshot that is taken during writes is fuzzy: it gives a consistent state only together with the log.
 func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t, "zookeeper.snapCount=300", "zookeeper.snapshot.compression.method=gz")
@@ -314,13 +315,13 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	}
 	churn(t, c, 3000)
 	if n := len(server.Snapshots()); n < 3 {
-		t.Fatalf("there are only %d snapshots", n)
+		t.Fatalf("there are only %d snapshots, want at least 3", n)
 	}
 	copied := server.Copy()
-	live, folder := readAll(t, server.Addr, Options{}), readAll(t, copied, Options{})
-	same(t, "the folder", folder.lines, live.lines)
+	live, fromDir := readAll(t, server.Addr, Options{}), readAll(t, copied, Options{})
+	wantSameLines(t, "the data directory", fromDir.lines, live.lines)
 
-	// Without the newest snapshot the one before and more of the log give the same.
+	// If the newest snapshot is damaged, the previous one and more of the log give the same tree.
 	snapshots, err := listFiles(copied, snapshotName())
 	if err != nil {
 		t.Fatal(err)
@@ -330,11 +331,12 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	older := readAll(t, copied, Options{})
-	same(t, "the snapshot before", older.lines, live.lines)
-	if !older.has("skipped an unreadable snapshot") {
-		t.Errorf("nothing is said of the damaged snapshot: %q", older.report.Notes)
+	wantSameLines(t, "the snapshot before", older.lines, live.lines)
+	if !older.hasNote("skipped an unreadable snapshot") {
+		t.Errorf("the notes %q do not mention the damaged snapshot", older.report.Notes)
 	}
-	// With a log missing in between nothing is read. Only the first snapshot stays: where the last ones fall is chance, and they may not need it.
+	// A gap in the logs is an error. Only the first snapshot is kept, because later ones are taken at random points and might
+	// not need the missing log.
 	for _, s := range snapshots[1:] {
 		if err := os.Remove(s.path); err != nil {
 			t.Fatal(err)
@@ -347,12 +349,12 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	if err := os.Remove(logs[len(logs)-2].path); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tryAll(t, copied, Options{}); err == nil || !strings.Contains(err.Error(), "missing") {
-		t.Errorf("with a log missing: %v", err)
+	if _, err := tryReadAll(t, copied, Options{}); err == nil || !strings.Contains(err.Error(), "missing") {
+		t.Errorf("with a log missing: %v, want an error about the missing transactions", err)
 	}
 }
 
-// churn makes, changes and deletes znodes and whole small trees below /w, many requests at a time.
+// churn concurrently creates, changes and deletes znodes and small subtrees below /w.
 func churn(t testing.TB, c *zk.Conn, rounds int) {
 	t.Helper()
 	const workers = 16
@@ -373,7 +375,7 @@ func churn(t testing.TB, c *zk.Conn, rounds int) {
 				case 5:
 					_, err = c.Set(dir, []byte(fmt.Sprint("set", i)), -1)
 				case 6:
-					err = empty(c, dir)
+					err = deleteWithChildren(c, dir)
 				}
 				if err != nil && !slices.Contains([]error{zk.ErrNoNode, zk.ErrNodeExists, zk.ErrNotEmpty}, err) {
 					failed <- err
@@ -390,8 +392,8 @@ func churn(t testing.TB, c *zk.Conn, rounds int) {
 	}
 }
 
-// empty deletes a znode and its children.
-func empty(c *zk.Conn, dir string) error {
+// deleteWithChildren deletes a znode and its children.
+func deleteWithChildren(c *zk.Conn, dir string) error {
 	names, _, err := c.Children(dir)
 	if err != nil {
 		return err
@@ -404,7 +406,7 @@ func empty(c *zk.Conn, dir string) error {
 	return c.Delete(dir, -1)
 }
 
-func TestALiveTreeThatChangesIsSaidToBeNoOneState(t *testing.T) {
+func TestReadWarnsIfALiveTreeChangesDuringTheWalk(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)
 	c := server.Client()
@@ -415,13 +417,13 @@ func TestALiveTreeThatChangesIsSaidToBeNoOneState(t *testing.T) {
 	if _, err := c.Multi(creates...); err != nil {
 		t.Fatal(err)
 	}
-	// The first bytes are written in the second reading: the tree changes then.
+	// Read writes its first bytes during its second pass, so the tree changes during that pass.
 	changed := false
 	w := writerFunc(func(p []byte) (int, error) {
 		if !changed {
 			changed = true
 			if _, err := c.Set("/49", []byte("new"), -1); err != nil {
-				t.Error(err)
+				t.Errorf("changing /49: %v", err)
 			}
 		}
 		return len(p), nil
@@ -433,8 +435,8 @@ func TestALiveTreeThatChangesIsSaidToBeNoOneState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m := (&moved{report: report}); !changed || !m.has("WARNING") {
-		t.Errorf("the notes are %q", report.Notes)
+	if m := (&readResult{report: report}); !changed || !m.hasNote("WARNING") {
+		t.Errorf("the notes are %q, want a warning about the concurrent change", report.Notes)
 	}
 }
 
@@ -454,7 +456,7 @@ func TestReadingEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := writerFunc(func(p []byte) (int, error) { cancel(); return len(p), nil })
 	if _, err := Read(ctx, server.Addr, w, Options{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("a reading that was broken off: %v", err)
+		t.Errorf("Read() = %v after a cancellation, want context.Canceled", err)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestReadExactUsesTheNewestServer(t *testing.T) {
 	} {
 		state, findings, err := readExact(t, tt.dirs...)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: ReadExact() = %v, want nil", name, err)
 		}
 		if got := state.Sessions.NumEphemerals(); got != tt.ephemerals || state.Sessions.Get(1).Timeout != 9000 {
 			t.Errorf("%s: %d ephemerals of %+v, want %d", name, got, state.Sessions.Get(1), tt.ephemerals)
@@ -99,7 +99,7 @@ func TestReadExactRejectsIncompleteFiles(t *testing.T) {
 	withoutLogs := t.TempDir()
 	snapshot := put(t, withoutLogs, "snapshot.0", snapshotOf(nil, root(0)))
 	gap := logOf(txnOf(7, firstEpoch+9, txnDelete, text("/n1")))
-	fuzzy := snapshotOf(nil, root(1), open1("/late", "", firstEpoch+5))
+	fuzzy := snapshotOf(nil, root(1), openZnode("/late", "", firstEpoch+5))
 	for want, paths := range map[string][]string{
 		"has no transaction logs":      {serverDir(t, 1), withoutLogs},
 		"0x100000003 is missing":       {serverDir(t, 1, "log.100000009", gap)},
@@ -133,13 +133,13 @@ func TestReadExactNoticesARunningServer(t *testing.T) {
 }
 
 func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
-	znodes := []persisted{root(0), {path: "/orphan", acl: openACLNumber, owner: 99}, {path: "/unused", acl: openACLNumber, owner: -1 << 63},
-		{path: "/overflowed", acl: openACLNumber, created: -5}, open1("/holt", "", 0), open1("/holt/child", "", 0),
-		open1(systemPath, "", 0), open1(systemPath+"/custom", "", 0), open1(quotaPath, "", 0)}
+	znodes := []snapshotZnode{root(0), {path: "/orphan", acl: openACLNumber, owner: 99}, {path: "/unused", acl: openACLNumber, owner: -1 << 63},
+		{path: "/overflowed", acl: openACLNumber, created: -5}, openZnode("/holt", "", 0), openZnode("/holt/child", "", 0),
+		openZnode(systemPath, "", 0), openZnode(systemPath+"/custom", "", 0), openZnode(quotaPath, "", 0)}
 	for name, limits := range map[string]string{
 		"soft": "count=5,bytes=-1", "hard": "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=-1", "empty": "count=-1,bytes=-1", "broken": "five",
 	} {
-		znodes = append(znodes, open1(quotaPath+"/"+name, "", 0), open1(quotaPath+"/"+name+"/"+limitName, limits, 0))
+		znodes = append(znodes, openZnode(quotaPath+"/"+name, "", 0), openZnode(quotaPath+"/"+name+"/"+limitName, limits, 0))
 	}
 	var txns []string
 	for i := range 100 {
@@ -157,12 +157,12 @@ func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
 		`blocker: holt cannot represent some ACL entries of 100 znodes`, `"/p02" (plugin:ann:cdrwa) and 97 more`,
 		`already ended: "/orphan"`, `affects 1 znode: "/unused"`, `sign bit: "/overflowed"`, `"/broken" (five)`, `enforceQuota=true: "/hard"`)
 	if lines := strings.Count(findings, "\n"); lines > 10 {
-		t.Errorf("the findings have %d lines", lines)
+		t.Errorf("the findings have %d lines, want at most 10", lines)
 	}
 	soft, _ := state.Quotas.Get(znode.MustPath("/soft"))
 	hard, _ := state.Quotas.Get(znode.MustPath("/hard"))
 	if state.Quotas.Len() != 2 || soft.QuotaLimits != (znode.QuotaLimits{Count: 5, Bytes: -1}) || hard.QuotaLimits != (znode.QuotaLimits{Count: -1, Bytes: 9, Hard: true}) {
-		t.Errorf("there are %d quotas, with %+v and %+v", state.Quotas.Len(), soft, hard)
+		t.Errorf("there are %d quotas, with %+v and %+v; want only a soft limit of 5 znodes and a hard limit of 9 bytes", state.Quotas.Len(), soft, hard)
 	}
 	if state.Tree.Get(znode.MustPath("/p00")).ACL().IsOpen() {
 		t.Error("a znode whose ACL cannot be represented is open to everyone")
@@ -230,7 +230,7 @@ func TestSnappySnapshots(t *testing.T) {
 	data := strings.Repeat("some data ", 50)
 	header := string(snappyMagic) + num(int32(1)) + num(int32(snappyVersion))
 	stream := header
-	for block := range slices.Chunk([]byte(snapshotOf(nil, root(1), open1("/a", data, 3))), 200) {
+	for block := range slices.Chunk([]byte(snapshotOf(nil, root(1), openZnode("/a", data, 3))), 200) {
 		stream += text(string(s2.EncodeSnappy(nil, block)))
 	}
 	if tree, err := readSnapshot(t.Context(), strings.NewReader(stream)); err != nil || string(tree.find("/a").data) != data {
@@ -249,7 +249,7 @@ func TestSnappySnapshots(t *testing.T) {
 
 func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
 	if defaultMaxSessionTimeout != service.DefaultMaxSessionTimeout {
-		t.Errorf("the preflight assumes a default limit of %v", defaultMaxSessionTimeout)
+		t.Errorf("the preflight assumes a default limit of %v, want %v", defaultMaxSessionTimeout, service.DefaultMaxSessionTimeout)
 	}
 	for setting, want := range map[string]string{
 		"tickTime=20":                 "HOLT_SESSION_TIMEOUT_MIN=100ms and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX=400ms",
@@ -266,9 +266,9 @@ func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
 }
 
 func TestPreflightPredictsWhichQuotasRejectWrites(t *testing.T) {
-	dir := serverDir(t, 0, "snapshot.0", snapshotOf(nil, root(1), open1("/q", "", 0), open1("/q/"+strings.Repeat("n", 353), "", 0),
-		open1(systemPath, "", 0), open1(quotaPath, "", 0), open1(quotaPath+"/q", "", 0),
-		open1(quotaPath+"/q/"+limitName, "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=-1", 0)))
+	dir := serverDir(t, 0, "snapshot.0", snapshotOf(nil, root(1), openZnode("/q", "", 0), openZnode("/q/"+strings.Repeat("n", 353), "", 0),
+		openZnode(systemPath, "", 0), openZnode(quotaPath, "", 0), openZnode(quotaPath+"/q", "", 0),
+		openZnode(quotaPath+"/q/"+limitName, "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=-1", 0)))
 	// The import cannot be given this zoo.cfg, so it will enforce the quota.
 	config := put(t, dir, "zoo.cfg", "enforceQuota=false\ndataDir="+filepath.ToSlash(dir)+"/missing")
 	_, report, err := ReadExact(t.Context(), []Source{{Path: dir}, {Path: config}}, ExactOptions{Rehearsal: true})
@@ -283,7 +283,7 @@ func TestPreflightComparesTimeoutsWithTheLimitOfThePort(t *testing.T) {
 		p := Preflight{Sessions: 1, ShortestTimeoutMs: 60_000, LongestTimeoutMs: 60_000}
 		p.CheckPort(&wire.Limits{SessionTimeoutMaxMs: 3_600_000, ZooKeeperSessionTimeoutMaxMs: portLimit})
 		if len(p.Findings) != warnings {
-			t.Errorf("with a limit of %d ms, the findings are %v", portLimit, p.Findings)
+			t.Errorf("with a limit of %d ms, the findings are %v; want %d", portLimit, p.Findings, warnings)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestExportConvertsACLsWithoutGrantingMore(t *testing.T) {
 	sha256 := "digest:" + guard.DigestOf("ann", "secret").Name + ":r"
 	sha1 := "digest:" + guard.OldDigestOf("ann", "secret").Name + ":r"
 	otherSHA1 := "digest:" + guard.OldDigestOf("cy", "x").Name + ":w"
-	const nobody = "world:anyone:"
+	const noAccess = "world:anyone:"
 	for _, c := range []struct {
 		name, acl, rootACL string
 		passwords          Passwords
@@ -90,13 +90,13 @@ func TestExportConvertsACLsWithoutGrantingMore(t *testing.T) {
 	}{
 		{name: "supported", acl: "ip:10.0.0.0/8:r,x509:CN=a:w," + sha1, want: "ip:10.0.0.0/8:r,x509:CN=a:w," + sha1},
 		{name: "sasl", acl: "sasl:kafka:cdrwa", want: "sasl:kafka:cdrwa", property: "zookeeper.authProvider.sasl"},
-		{name: "closed on purpose", acl: nobody, want: nobody},
+		{name: "closed on purpose", acl: noAccess, want: noAccess},
 		{name: "some accounts", acl: "group:pay:cdrwa,world:anyone:r", want: "world:anyone:r", narrowed: 1},
-		{name: "only accounts", acl: "user:ann:r,group:pay:cdrwa", want: nobody, locked: 1},
+		{name: "only accounts", acl: "user:ann:r,group:pay:cdrwa", want: noAccess, locked: 1},
 		{name: "the rest grants nothing", acl: "user:ann:r,ip:10.0.0.1:", want: "ip:10.0.0.1:", locked: 1},
 		{name: "a known user", acl: "user:ann:r," + sha256, passwords: Passwords{"ann": {"secret"}}, want: sha1},
-		{name: "a group with a user's name", acl: "group:ann:r", passwords: Passwords{"ann": {"secret"}}, want: nobody, locked: 1},
-		{name: "an issuer with a user's name", acl: "user:ann:bob:r", passwords: Passwords{"ann": {"secret"}}, want: nobody, locked: 1},
+		{name: "a group with a user's name", acl: "group:ann:r", passwords: Passwords{"ann": {"secret"}}, want: noAccess, locked: 1},
+		{name: "an issuer with a user's name", acl: "user:ann:bob:r", passwords: Passwords{"ann": {"secret"}}, want: noAccess, locked: 1},
 		{name: "SHA-256 only", acl: sha256, want: sha256, property: "zookeeper.DigestAuthenticationProvider.digestAlg"},
 		{name: "both hashes in a tree", acl: sha256, rootACL: otherSHA1, want: sha256, locked: 1},
 		{name: "a wrong password", acl: sha256 + "," + otherSHA1, passwords: Passwords{"ann": {"wrong"}}, want: sha256 + "," + otherSHA1, narrowed: 1},
@@ -146,7 +146,7 @@ func TestExportSelectsTheQuotasThatZooKeeperSupports(t *testing.T) {
 	read := readExport(t, e)
 	for _, path := range []string{"/a", "/a-b/c", "/a-b/d"} {
 		if n := read.find(quotaPath + path + "/" + limitName); n == nil || string(n.data) != "count=5,bytes=-1" {
-			t.Errorf("the limits of %s are %+v", path, n)
+			t.Errorf("the limits of %s are %+v, want count=5,bytes=-1", path, n)
 		}
 	}
 	if r := e.Report; r.Quotas.Count != 5 || !r.Lossy() || len(r.Properties) != 0 {
@@ -192,7 +192,7 @@ func TestExportWritesAllFilesOrNone(t *testing.T) {
 		t.Errorf("an interrupted Write() = %v, want %v", err, context.Canceled)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 1 {
-		t.Errorf("an interrupted export left %v", files)
+		t.Errorf("an interrupted export left %v, want only myid", files)
 	}
 	if err := errors.Join(os.Mkdir(filepath.Join(dir, versionDir), 0o755), e.Write(t.Context(), dir, io.Discard)); err != nil {
 		t.Fatalf("writing beside myid and into an empty %s: %v", versionDir, err)
@@ -202,7 +202,7 @@ func TestExportWritesAllFilesOrNone(t *testing.T) {
 	}
 	for _, target := range []string{dir, filepath.Join(dir, "myid"), filepath.Join(t.TempDir(), versionDir)} {
 		if err := e.Write(t.Context(), target, io.Discard); err == nil {
-			t.Errorf("Write(%s) succeeded", target)
+			t.Errorf("Write(%s) succeeded, want an error", target)
 		}
 	}
 }

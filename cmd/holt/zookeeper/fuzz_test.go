@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// fuzzBytes bounds what is unpacked in a fuzz run: a few bytes of gzip can be very many.
+// fuzzBytes limits the decompressed size of an input, because a few bytes of gzip can expand greatly.
 const fuzzBytes = 1 << 20
 
-// Whatever the bytes are, a snapshot is read or it is an error, and what was read can be written and written upon.
+// No input may cause a panic. A snapshot that is accepted can be converted, both before and after a further transaction.
 func FuzzSnapshot(f *testing.F) {
-	good := snapshotOf([]int64{7}, root(2), open1("/a", "data", 3), persisted{"/a/b", "", 1, 4, 0, 7}, persisted{"/c", "", 5, 4, 0, -1 << 63})
+	good := snapshotOf([]int64{7}, root(2), openZnode("/a", "data", 3), snapshotZnode{"/a/b", "", 1, 4, 0, 7}, snapshotZnode{"/c", "", 5, 4, 0, -1 << 63})
 	f.Add([]byte(good))
 	f.Add([]byte(good[:len(good)/2]))
 	f.Add([]byte(gzipped(good)[:60]))
@@ -20,7 +20,7 @@ func FuzzSnapshot(f *testing.F) {
 		if bytes.HasPrefix(b, gzipMagic) && len(b) > fuzzBytes/1000 {
 			return
 		}
-		for _, in := range [][]byte{b, resealed(b)} {
+		for _, in := range [][]byte{b, fixChecksum(b)} {
 			tree, err := readSnapshot(t.Context(), bytes.NewReader(in))
 			if err != nil {
 				continue
@@ -34,16 +34,16 @@ func FuzzSnapshot(f *testing.F) {
 	})
 }
 
-// resealed gives the bytes the checksum that they need, so that more of them come through.
-func resealed(b []byte) []byte {
+// fixChecksum gives the input a valid checksum, so that more inputs are accepted.
+func fixChecksum(b []byte) []byte {
 	const seal = 8 + 5
 	if len(b) < seal {
 		return b
 	}
-	return []byte(sealed(string(b[:len(b)-seal])))
+	return []byte(withChecksum(string(b[:len(b)-seal])))
 }
 
-// A transaction is applied or it is an error, whatever it is; so is a whole log.
+// No input may cause a panic, either as a log or as one transaction. After a successful replay, the tree can be converted.
 func FuzzLog(f *testing.F) {
 	for _, x := range []string{
 		txnOf(7, 6, txnCreate, createBody("/a/x", "data", true, 1)),
@@ -57,7 +57,7 @@ func FuzzLog(f *testing.F) {
 		f.Add([]byte(x))
 		f.Add([]byte(logOf(x)))
 	}
-	start := snapshotOf([]int64{7}, root(2), open1("/a", "data", 3), persisted{"/e", "", openACLNumber, 4, 0, 7})
+	start := snapshotOf([]int64{7}, root(2), openZnode("/a", "data", 3), snapshotZnode{"/e", "", openACLNumber, 4, 0, 7})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, in := range []string{string(b), logOf(string(b))} {
 			tree, err := readSnapshot(t.Context(), bytes.NewReader([]byte(start)))

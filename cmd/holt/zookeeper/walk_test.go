@@ -118,7 +118,7 @@ func TestWalkLimitsTheDataThatItHolds(t *testing.T) {
 			return true, nil
 		})
 		if err != nil {
-			t.Error(err)
+			t.Errorf("walk() = %v, want nil", err)
 		}
 	})
 }

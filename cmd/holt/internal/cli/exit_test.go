@@ -11,19 +11,18 @@ import (
 	"holt/httpapi/client"
 )
 
-// No code of the wire is left without advice.
-func TestEveryCodeHasItsExitCode(t *testing.T) {
+func TestEveryErrorCodeHasAdvice(t *testing.T) {
 	source, err := os.ReadFile("../../../../httpapi/wire/code.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	codes := regexp.MustCompile(`Code = "(\w+)"`).FindAllStringSubmatch(string(source), -1)
 	if len(codes) < 20 {
-		t.Fatalf("only %d codes found", len(codes))
+		t.Fatalf("only %d codes found, want at least 20", len(codes))
 	}
 	for _, m := range append(codes, []string{"", string(client.Unreachable)}, []string{"", string(client.Unexpected)}) {
 		if remedyOf(client.Code(m[1])).advice == "" {
-			t.Errorf("%s has no line in remedyOf", m[1])
+			t.Errorf("remedyOf has no advice for %s", m[1])
 		}
 	}
 }

@@ -38,7 +38,7 @@ func TestAChildInheritsTheLogin(t *testing.T) {
 			}
 			requests := s.Requests()
 			if user, password, _ := requests[len(requests)-1].BasicAuth(); user != "bob" || password != "secret" {
-				t.Errorf("the child logged in as %q with %q", user, password)
+				t.Errorf("the child logged in as %q with %q, want bob with the parent's password", user, password)
 			}
 			if passwordFile != "" && os.Getenv(passwordVariable) != "" {
 				t.Error("the password is in the environment although it has a file")

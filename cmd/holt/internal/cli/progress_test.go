@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-func TestAProgressIsWrittenNowAndThen(t *testing.T) {
+func TestProgressIsPrintedAtIntervalsUntilItEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var said bytes.Buffer
-		con := &Console{Err: &said, Terminal: true}
+		var stderr bytes.Buffer
+		con := &Console{Err: &stderr, Terminal: true}
 		p := con.Progress("import", false)
 		for range 15 {
 			if _, err := p.Write(make([]byte, 1<<20)); err != nil {
@@ -26,8 +26,8 @@ func TestAProgressIsWrittenNowAndThen(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := []string{"", "1.0 MiB", "3.0 MiB", "5.0 MiB", "7.0 MiB", "9.0 MiB", "11.0 MiB, 11.0 MiB/s", "13.0 MiB, 10.8 MiB/s", "15.0 MiB, 10.7 MiB/s", ""}
-		if got := strings.Split(strings.ReplaceAll(said.String(), "holt import: ", ""), clearLine); strings.Join(got, "|") != strings.Join(want, "|") {
-			t.Errorf("%q, want %q", got, want)
+		if got := strings.Split(strings.ReplaceAll(stderr.String(), "holt import: ", ""), clearLine); strings.Join(got, "|") != strings.Join(want, "|") {
+			t.Errorf("the progress lines are %q, want %q", got, want)
 		}
 	})
 }
@@ -40,6 +40,6 @@ func TestAPipeIsNoTerminal(t *testing.T) {
 	defer r.Close()
 	defer w.Close()
 	if isTerminal(w) || isTerminal(new(bytes.Buffer)) {
-		t.Error("it is taken for one")
+		t.Error("isTerminal() = true for a pipe or a buffer, want false")
 	}
 }

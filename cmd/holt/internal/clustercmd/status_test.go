@@ -33,11 +33,11 @@ func TestClusterProblems(t *testing.T) {
 	} {
 		r := &wire.ClusterReport{Leader: c.leader, Members: []wire.MemberReport{member("a", func(*wire.MemberReport) {}), member("b", c.change)}}
 		if got := clusterProblems(r); !slices.Equal(got, c.want) {
-			t.Errorf("%q, want %q", got, c.want)
+			t.Errorf("clusterProblems() = %q, want %q", got, c.want)
 		}
 		var out strings.Builder
 		if err := writeStatus(&cli.Console{Out: &out}, r, time.Now()); err != nil || strings.Count(out.String(), "\n") != 4 {
-			t.Errorf("%v\n%s", err, &out)
+			t.Errorf("writeStatus() = %v, want nil and 4 lines:\n%s", err, &out)
 		}
 	}
 }
@@ -72,17 +72,17 @@ func TestStatusMentionsTheDoctorOnlyAfterAFinding(t *testing.T) {
 	}
 }
 
-func TestNumbersForPeople(t *testing.T) {
+func TestAgesAndSizesAreFormattedWithUnits(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Hour: "0s", 59*time.Second + 999*time.Millisecond: "59s", time.Minute: "1m0s", time.Hour: "1h0m", 25*time.Hour + 59*time.Minute: "1d1h",
 	} {
 		if got := age(d); got != want {
-			t.Errorf("%v is %q, want %q", d, got, want)
+			t.Errorf("age(%v) = %q, want %q", d, got, want)
 		}
 	}
 	for n, want := range map[uint64]string{0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 1 << 40: "1.0 TiB", 1 << 63: "8192.0 PiB"} {
 		if got := cli.FormatSize(n); got != want {
-			t.Errorf("%d is %q, want %q", n, got, want)
+			t.Errorf("FormatSize(%d) = %q, want %q", n, got, want)
 		}
 	}
 }

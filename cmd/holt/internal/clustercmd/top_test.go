@@ -32,6 +32,6 @@ no report from c: the members are down, or are not in --endpoints (--discover as
 		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 	if first := mergeClients(names, reports, "connections").Clients[0]; first.Client != "10.0.0.2" {
-		t.Errorf("the client with the most connections is %+v", first)
+		t.Errorf("the client with the most connections is %+v, want 10.0.0.2", first)
 	}
 }

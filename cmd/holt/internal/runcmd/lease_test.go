@@ -18,7 +18,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// lateInterrupt is a context whose signal is delayed until somebody waits for it.
+// lateInterrupt is a context that is cancelled only when Done is called.
 type lateInterrupt struct {
 	context.Context
 	deliver context.CancelFunc

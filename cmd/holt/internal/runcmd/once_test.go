@@ -29,7 +29,7 @@ func TestScheduleAssignsEachCallToOneTime(t *testing.T) {
 	} {
 		var s schedule
 		if err := s.UnmarshalText([]byte(test.schedule)); err != nil {
-			t.Fatalf("%s: %v", test.name, err)
+			t.Fatalf("%s: parsing the schedule: %v", test.name, err)
 		}
 		call, err := time.Parse(time.DateTime, test.call)
 		if err != nil {

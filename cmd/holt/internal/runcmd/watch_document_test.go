@@ -70,7 +70,7 @@ func (d *watchedDocument) run(steps string) {
 	}
 }
 
-// poll shows the stored document to the filter, and reports whether the program would be told.
+// poll shows the stored document to the filter, and reports whether the program would be notified.
 func (d *watchedDocument) poll() bool {
 	d.t.Helper()
 	body, read, err := d.client.DocumentJSON(d.t.Context(), "/app", client.Local)

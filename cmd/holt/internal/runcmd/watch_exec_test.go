@@ -52,8 +52,8 @@ func TestDebounceDelaysUntilChangesPause(t *testing.T) {
 	}
 }
 
-// Changes that come while CMD runs are one further run, for the last of them, which is waited for.
-func TestWatchExecGathersChanges(t *testing.T) {
+// Changes that arrive while the command runs cause one more run, for the last of them. runEach waits for that run.
+func TestWatchExecCoalescesChanges(t *testing.T) {
 	hold := filepath.Join(t.TempDir(), "hold")
 	if err := os.WriteFile(hold, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestWatchExecGathersChanges(t *testing.T) {
 	}
 	changes.close()
 	if err := <-finished; err != nil || printed() != "begin 1\nend 1\nbegin 4\nend 4\n" {
-		t.Errorf("%v, %q", err, printed())
+		t.Errorf("runEach() = %v with the output %q, want nil and complete runs for the zxids 1 and 4", err, printed())
 	}
 }
 

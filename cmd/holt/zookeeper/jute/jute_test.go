@@ -20,12 +20,12 @@ func TestValuesSurviveARoundTrip(t *testing.T) {
 	}
 	for kind, d := range decoders(b) {
 		if !d.Bool() || d.Int() != -2 || d.Long() != 1<<40 || d.Text() != "ab" {
-			t.Errorf("%s: a value changed", kind)
+			t.Errorf("%s: the decoded values differ from true, -2, 1<<40 and \"ab\"", kind)
 		}
 		_, first := d.Buffer()
 		_, second := d.Buffer()
 		if !first || second || d.Err() != nil {
-			t.Errorf("%s: null is %v for a null buffer and %v for an empty one; error %v", kind, first, second, d.Err())
+			t.Errorf("%s: null is %v for a null buffer and %v for an empty one; error %v, want true, false and nil", kind, first, second, d.Err())
 		}
 	}
 }

@@ -77,7 +77,7 @@ func TestALoginAppliesOnlyToLaterRequests(t *testing.T) {
 	})
 }
 
-func TestThePortIsNoWayAroundRequiredLogins(t *testing.T) {
+func TestThePortEnforcesRequiredLogins(t *testing.T) {
 	required := setup{service: func(c *service.Config) { c.Login.Users, c.Login.RequireLogin = plainUsers{"bob": "pw"}, true }}
 	withCluster(t, required, func(t *testing.T, cluster *testCluster) {
 		for _, request := range []encoded{get("/"), create("/a", 0), encode(opAddWatch, "/", 1), encode(opPing), multi(opMultiRead, get("/"))} {
@@ -103,7 +103,7 @@ func TestThePortIsNoWayAroundRequiredLogins(t *testing.T) {
 	})
 }
 
-func TestThePortIsNoWayAroundPolicies(t *testing.T) {
+func TestThePortEnforcesPolicies(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		member, stranger := cluster.connect(0), cluster.connect(0)
 		member.ok(auth("pay:pw"))

@@ -236,7 +236,7 @@ func (c *client) next() *message {
 	case m := <-c.messages:
 		if m != nil && m.xid != eventXid {
 			if c.answered++; m.xid != c.answered || m.zxid != 0 && m.zxid < c.lastZxid {
-				c.t.Fatalf("response %d has xid %d, and zxid %d after %d", c.answered, m.xid, m.zxid, c.lastZxid)
+				c.t.Fatalf("response %d has xid %d, and zxid %d after %d; want consecutive xids and no decreasing zxid", c.answered, m.xid, m.zxid, c.lastZxid)
 			}
 			c.lastZxid = max(c.lastZxid, m.zxid)
 		}

@@ -76,7 +76,7 @@ func TestUnusualDigestLoginsProveZooKeepersIdentities(t *testing.T) {
 	})
 }
 
-func TestUnusualDigestLoginsAreNoWayAroundRequiredLogins(t *testing.T) {
+func TestUnusualDigestLoginsDoNotBypassRequiredLogins(t *testing.T) {
 	closed := setup{service: func(c *service.Config) { c.Login.RequireLogin = true }}
 	withCluster(t, closed, func(t *testing.T, cluster *testCluster) {
 		for _, credentials := range []string{"root", "", ":secret", "root\n:secret", "root:secret\xff"} {

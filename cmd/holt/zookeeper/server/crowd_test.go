@@ -29,7 +29,7 @@ func (p stallingProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn,
 	return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
 }
 
-func TestACrowdThatReconnectsDuringAStallWaitsAndIsNotRejected(t *testing.T) {
+func TestManyClientsThatReconnectDuringAStallAreQueued(t *testing.T) {
 	tier.Slow(t)
 	var stalledUntil atomic.Int64
 	stalling := setup{service: func(c *service.Config) { c.Proposer = stallingProposer{c.Proposer, &stalledUntil} }}
@@ -66,7 +66,7 @@ func goroutinesCreated() uint64 {
 }
 
 // Raft's heartbeats would have to wait behind thousands of runnable goroutines.
-func TestAnEventForACrowdDoesNotStartAGoroutineForEachClient(t *testing.T) {
+func TestAnEventDoesNotStartAGoroutineForEachClient(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		crowd := make([]*client, 8*maxIdleWorkers)
@@ -80,7 +80,7 @@ func TestAnEventForACrowdDoesNotStartAGoroutineForEachClient(t *testing.T) {
 		}
 		synctest.Wait()
 		if started := goroutinesCreated() - before; started > uint64(len(crowd)/2) {
-			t.Errorf("%d goroutines were started for %d clients", started, len(crowd))
+			t.Errorf("%d goroutines were started for %d clients, want at most half as many", started, len(crowd))
 		}
 		for _, c := range crowd {
 			want(t, "events that arrived without a request", len(c.messages), 2)
@@ -89,7 +89,7 @@ func TestAnEventForACrowdDoesNotStartAGoroutineForEachClient(t *testing.T) {
 }
 
 // Raft's heartbeats would have to wait behind the handshakes that are runnable.
-func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
+func TestConcurrentTLSHandshakesAreNotAllRunnableAtOnce(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients = 1000
 	var begun, crowded atomic.Int64
@@ -112,7 +112,7 @@ func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
 		}
 		synctest.Wait()
 		if begun.Load() != clients || crowded.Load() > clients/4 {
-			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue", begun.Load(), clients, crowded.Load())
+			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue; want all to begin, and at most a quarter ahead of a long queue", begun.Load(), clients, crowded.Load())
 		}
 	})
 }

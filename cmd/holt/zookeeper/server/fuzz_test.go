@@ -69,7 +69,7 @@ func FuzzDecoder(f *testing.F) {
 				var one []byte
 				one, frames = cutFrame(frames)
 				if r := decodeRequest(one[prefixBytes:]); r.xid != xidOf(one) || r.opcode != opcodeOf(one) || len(r.items) > maxShortItems {
-					t.Fatalf("%q was decoded as %+v", one, r)
+					t.Fatalf("%q was decoded as %+v, want the frame's xid and opcode, and at most %d items", one, r, maxShortItems)
 				}
 				decodeConnectRequest(one[prefixBytes:])
 			}

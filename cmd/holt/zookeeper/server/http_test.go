@@ -70,7 +70,7 @@ func TestZooKeeperAndHTTPClientsShareALockQueue(t *testing.T) {
 					return strings.Compare(a[strings.LastIndex(a, style.mark):], b[strings.LastIndex(b, style.mark):])
 				})
 				if len(queue) != 3 || "/lock/"+queue[0] != held || "/lock/"+queue[2] != own {
-					t.Fatalf("the queue is %q", queue)
+					t.Fatalf("the queue is %q, want the first ZooKeeper client, the HTTP client and the last ZooKeeper client", queue)
 				}
 				last.ok(watching(opGetData, "/lock/"+queue[1]))
 				synctest.Wait()
@@ -100,10 +100,10 @@ func TestHTTPListsSessionsWithTheirConnectionsAndWatches(t *testing.T) {
 		cluster.httpClient(0).do("GET", "/v1/sessions", &here)
 		cluster.httpClient(1).do("GET", "/v1/sessions?consistency=linearizable", &elsewhere)
 		if row := elsewhere.Sessions[0]; row.Name != "zookeeper" || row.From != "192.0.2.1" || row.Connection != nil {
-			t.Errorf("another member lists %+v", row)
+			t.Errorf("another member lists %+v, want the name zookeeper, the client's address and no connection", row)
 		}
 		if got := here.Sessions[0].Connection; got == nil || got.Protocol != "zookeeper" || got.Address != "192.0.2.1:0" || got.Watches != 3 {
-			t.Errorf("the session's member lists the connection %+v", got)
+			t.Errorf("the session's member lists the connection %+v, want a ZooKeeper connection from 192.0.2.1 with 3 watches", got)
 		}
 		var session wire.Session
 		cluster.httpClient(0).do("GET", "/v1/sessions/"+znode.Owner(c.session).String(), &session)

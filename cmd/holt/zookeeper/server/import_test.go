@@ -62,7 +62,7 @@ func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 	})
 }
 
-func TestAnEarlyClientIsNotToldThatItsSessionExpired(t *testing.T) {
+func TestAClientThatConnectsBeforeTheImportKeepsItsSession(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		holder, _, expired := zooKeeperClients()
 		for _, holder.lastZxid = range []int64{sourceZxid, 0} { // A client that has only sent pings has seen no zxid.

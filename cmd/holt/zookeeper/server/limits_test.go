@@ -109,7 +109,7 @@ func TestAClientThatFallsTooFarBehindItsEventsIsDisconnected(t *testing.T) {
 	})
 }
 
-func TestThePortIsNoWayAroundAdmission(t *testing.T) {
+func TestThePortEnforcesAdmissionLimits(t *testing.T) {
 	small := setup{service: func(c *service.Config) { c.Limits.MaxRequests, c.Limits.MaxConnections = 4, 32 }}
 	withCluster(t, small, func(t *testing.T, cluster *testCluster) {
 		table, hog := cluster.members[0].service.Limits(), cluster.connect(0)
@@ -123,7 +123,7 @@ func TestThePortIsNoWayAroundAdmission(t *testing.T) {
 		cluster.connectOver(cluster.dialFrom("192.0.2.2", 0)).ok(set("/", "from a light client"))
 		want(t, "responses while the pool is full", len(hog.messages), 0)
 		if silence := time.Since(time.Unix(0, hog.lastHeard.Load())); silence > testTimeout/3 {
-			t.Errorf("the throttled client has heard nothing for %v", silence)
+			t.Errorf("the throttled client has heard nothing for %v, want at most a third of its timeout", silence)
 		}
 		elsewhere.Close()
 		want(t, "data", hog.response().Text(), "from a light client")
@@ -133,14 +133,14 @@ func TestThePortIsNoWayAroundAdmission(t *testing.T) {
 			opened++
 		}
 		if opened < 20 || opened > 32 {
-			t.Errorf("one address opened %d connections, where the limit is 32", opened)
+			t.Errorf("one address opened %d connections, where the limit is 32; want 20 to 32", opened)
 		}
 		cluster.connectOver(cluster.dialFrom("192.0.2.3", 0)).ok(get("/"))
 		hog.ok(get("/"))
 	})
 }
 
-func TestThePortIsNoWayAroundQuotas(t *testing.T) {
+func TestThePortEnforcesQuotas(t *testing.T) {
 	limited := setup{capacity: raftfsm.Capacity{QuotaBytes: 4 << 20}}
 	withCluster(t, limited, func(t *testing.T, cluster *testCluster) {
 		cluster.write(znode.SetQuotaOp(znode.MustPath("/q"), znode.QuotaLimits{Count: 2, Bytes: 10, Hard: true}))

@@ -27,7 +27,7 @@ func TestCreateReadSetAndDelete(t *testing.T) {
 		m = c.ok(opSetData, "/a", "two", 0)
 		changed := m.stat()
 		if changed.Version != 1 || changed.Mzxid != m.zxid || changed.Cversion != 3 || changed.NumChildren != 3 {
-			t.Errorf("the stat after setData is %+v", changed)
+			t.Errorf("the stat after setData is %+v, want version 1, the response's zxid, cversion 3 and 3 children", changed)
 		}
 		m = c.ok(get("/a"))
 		want(t, "data", m.Text(), "two")
@@ -121,7 +121,7 @@ func TestSASLAndUnknownOpcodesAreRejectedAndCloseTheConnection(t *testing.T) {
 	})
 }
 
-func TestMulti(t *testing.T) {
+func TestMultiAndMultiReadReportEachItem(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
 		c.wantBody(c.ok(multi(opMulti)), endOfItems)

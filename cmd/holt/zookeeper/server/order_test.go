@@ -178,7 +178,7 @@ func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
 			}
 		}
 		if fired < rounds/10 {
-			t.Errorf("only %d events were checked", fired)
+			t.Errorf("only %d events were checked, want at least %d", fired, rounds/10)
 		}
 	})
 }
@@ -207,7 +207,7 @@ func TestPingsAreAnsweredWhileAWriteWaits(t *testing.T) {
 		time.Sleep(testTimeout + time.Second)
 		synctest.Wait()
 		if silence := time.Since(time.Unix(0, c.lastHeard.Load())); silence > testTimeout/3 {
-			t.Errorf("the client has heard nothing for %v", silence)
+			t.Errorf("the client has heard nothing for %v, want at most a third of its timeout", silence)
 		}
 		release()
 		want(t, "code of the write", c.response().code, codeOK)

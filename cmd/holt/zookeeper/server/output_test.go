@@ -7,7 +7,7 @@ import (
 )
 
 // The responses to pings are written at every age of the lease, by connections that were renewed at different times.
-func TestGuardsShareTheirWakeupsAndNeverMissTheDeadline(t *testing.T) {
+func TestDeliveryChecksShareTheirWakeupsAndNeverMissTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout, writes = 10 * time.Second, 2000
 		server, wakeups := &Server{started: time.Now()}, map[time.Duration]bool{}
@@ -30,7 +30,7 @@ func TestGuardsShareTheirWakeupsAndNeverMissTheDeadline(t *testing.T) {
 			}
 		}
 		if len(wakeups) > writes/100 {
-			t.Errorf("%d writes cause %d wakeups", writes, len(wakeups))
+			t.Errorf("%d writes cause %d wakeups, want at most %d", writes, len(wakeups), writes/100)
 		}
 	})
 }

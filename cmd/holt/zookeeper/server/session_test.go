@@ -10,7 +10,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestHandshake(t *testing.T) {
+func TestHandshakeOpensResumesOrRejectsASession(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		for size, request := range map[int]encoded{36: frame(0, int64(0), 5000, int64(0), nil), 37: frame(0, int64(0), 5000, int64(0), "", true)} {
 			conn := cluster.dial(0)
@@ -99,9 +99,9 @@ func TestAnElectionDisconnectsNoOne(t *testing.T) {
 	}
 }
 
-// A client believes in its session until it has heard nothing for two thirds of the timeout. Its member is cut off from
-// the leader, but can still serve local reads.
-func TestAClientStopsBelievingBeforeItsSessionExpires(t *testing.T) {
+// A client assumes that its session is alive until it has received nothing for two thirds of the timeout. Here, its member
+// is cut off from the leader, but can still serve local reads.
+func TestAClientOfAnIsolatedMemberTimesOutBeforeItsSessionExpires(t *testing.T) {
 	for name, pause := range map[string]time.Duration{"busy": 10 * time.Millisecond, "idle": 3 * testTimeout} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
@@ -121,11 +121,11 @@ func TestAClientStopsBelievingBeforeItsSessionExpires(t *testing.T) {
 				}
 				closed := time.Now()
 				want(t, "event", rival.next().event(), "NodeDeleted /lock")
-				if margin := time.Since(c.beliefEnd()); margin < testTimeout/10 {
-					t.Errorf("the client's belief ended %v before its session, want at least a tenth of the timeout", margin)
+				if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
+					t.Errorf("the client timed out %v before its session expired, want at least a tenth of the timeout", margin)
 				}
 				if left := time.Since(closed); left < testTimeout/4 {
-					t.Errorf("the client had only %v to reach another member", left)
+					t.Errorf("the client had only %v to reach another member, want at least a quarter of the timeout", left)
 				}
 				previous := &client{session: c.session, password: c.password, timeout: c.timeout}
 				if handshake(t, cluster.dial(follower), previous) != nil {
@@ -150,7 +150,7 @@ func TestASessionLastsForItsTimeoutAfterTheLastRequest(t *testing.T) {
 		last := time.Now()
 		want(t, "event", other.next().event(), "NodeDeleted /e")
 		if lasted := time.Since(last); lasted < testTimeout || lasted > testTimeout+time.Second {
-			t.Errorf("the session expired %v after the last request", lasted)
+			t.Errorf("the session expired %v after the last request, want %v plus at most a second", lasted, testTimeout)
 		}
 	})
 }

@@ -149,7 +149,7 @@ func TestTheSessionOfARevokedClientExpiresAfterItHasNoticed(t *testing.T) {
 	}
 }
 
-func TestARotationKeepsTheSession(t *testing.T) {
+func TestAPasswordRotationKeepsTheSession(t *testing.T) {
 	users := &editableUsers{}
 	withCluster(t, users.setup(threeMembers, true), func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)

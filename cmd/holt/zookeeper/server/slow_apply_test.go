@@ -57,7 +57,7 @@ func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 			for range 20 {
 				time.Sleep(timeout / 10)
 				for i, c := range bystanders {
-					if time.Now().After(c.beliefEnd()) {
+					if time.Now().After(c.readDeadline()) {
 						t.Fatalf("the client of member %d has received nothing for two thirds of its timeout", i)
 					}
 				}

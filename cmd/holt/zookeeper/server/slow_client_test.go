@@ -11,8 +11,8 @@ import (
 	"holt/sessions/limits"
 )
 
-// beliefEnd returns the time until which the client believes in its session, unless it sees its connection close.
-func (c *client) beliefEnd() time.Time {
+// readDeadline returns the time until which the client assumes that its session is alive, unless its connection closes.
+func (c *client) readDeadline() time.Time {
 	return time.Unix(0, c.lastHeard.Load()).Add(2 * c.timeout / 3)
 }
 
@@ -52,7 +52,7 @@ func TestAClientOnASlowLinkKeepsItsConnectionAndSession(t *testing.T) {
 }
 
 // The member has no memory for a backlog, so it cannot reach the pings behind the requests.
-func TestProgressOfTheOutputCountsWhileRequestsAreUnread(t *testing.T) {
+func TestOutputProgressKeepsAConnectionAliveWhileItsPingsAreUnread(t *testing.T) {
 	s, nextLink := withLinks(setup{})
 	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
 		c, member := cluster.connect(0), cluster.members[0]
@@ -96,8 +96,8 @@ func TestTheSendBufferDoesNotOutliveTheLease(t *testing.T) {
 				link.setRate(max(tt.rate, 2000))
 
 				want(t, "event", rival.next().event(), "NodeDeleted /lock")
-				if margin := time.Since(c.beliefEnd()); margin < testTimeout/10 {
-					t.Errorf("the client's belief ended %v before its session, want at least a tenth of the timeout", margin)
+				if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
+					t.Errorf("the client timed out %v before its session expired, want at least a tenth of the timeout", margin)
 				}
 			})
 		})
@@ -159,7 +159,7 @@ func TestASlowClientDoesNotDelayShutdown(t *testing.T) {
 				start := time.Now()
 				want(t, "error", cluster.members[0].server.Shutdown(t.Context()), nil)
 				if took := time.Since(start); took > time.Second {
-					t.Errorf("Shutdown took %v", took)
+					t.Errorf("Shutdown took %v, want at most a second", took)
 				}
 			})
 		})
@@ -177,7 +177,7 @@ func TestASilentClientGetsItsEventsAtOnce(t *testing.T) {
 			writer.ok(set("/", ""))
 			changed := time.Now()
 			if m := c.next(); m == nil || time.Since(changed) > 100*time.Millisecond {
-				t.Fatalf("after %d tenths of the timeout, got the event %v with a delay of %v", tenths, m, time.Since(changed))
+				t.Fatalf("after %d tenths of the timeout, got the event %v with a delay of %v; want an event within 100ms", tenths, m, time.Since(changed))
 			}
 		}
 	})
@@ -196,10 +196,10 @@ func TestEventsKeepADeadClientsSessionForAtMostOneMoreTimeout(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		if lasted := time.Since(last); lasted > 2*testTimeout+time.Second {
-			t.Errorf("the session expired %v after the last request", lasted)
+			t.Errorf("the session expired %v after the last request, want at most two timeouts and a second", lasted)
 		}
-		if margin := time.Since(c.beliefEnd()); margin < testTimeout/10 {
-			t.Errorf("the client's belief ended only %v before its session", margin)
+		if margin := time.Since(c.readDeadline()); margin < testTimeout/10 {
+			t.Errorf("the client timed out %v before its session expired, want at least a tenth of the timeout", margin)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func triggers(e znode.Event, key watchKey) bool {
 	return true
 }
 
-func TestAGapAffectsEveryWatchThatFiredAndNoneOfAnotherTeam(t *testing.T) {
+func TestAHistoryGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *testing.T) {
 	rng, machine := rand.New(rand.NewPCG(1, 53)), znode.NewMachine()
 	apply := func(op znode.Op) { machine.Apply(&znode.Txn{Ops: []znode.Op{op}}) }
 	for _, p := range []string{"/busy", "/quiet", "/quiet/a"} {
