@@ -298,7 +298,7 @@ func TestClusterOperationsRequireTheSuperuser(t *testing.T) {
 
 func TestPathEncodingsAndProxyHeadersDoNotBypassACLs(t *testing.T) {
 	s, _ := startWithVault(t)
-	client := s.bare()
+	client := s.unvalidatedClient()
 	for _, target := range []string{
 		"/v1/znodes/vault", "/v1/znodes/%76ault", "/v1/znodes/%76%61%75%6c%74", "/v1/znodes/plain/../vault", "/v1/znodes/plain/%2e%2e/vault", "/v1/znodes//vault",
 		"/v1/znodes/plain%2f..%2fvault", "/v1/znodes/./vault", "/v1/znodes/%2e/vault", "/v1/znodes/vault/", "/v1/znodes/vault%2f" + secretMarker, "/v1/znodes/vault%2F" + secretMarker,

@@ -164,7 +164,7 @@ func pollLaggingMember(t *testing.T, login string) {
 
 func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
 	s := start(t)
-	s.client = s.bare()
+	s.client = s.unvalidatedClient()
 	s.do("PUT /v1/znodes/web").is(201)
 	for batch := range 9 {
 		var ops []string

@@ -300,7 +300,7 @@ func TestSpecValidatorRejectsInvalidResponses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		res, err := s.bare().Do(r)
+		res, err := s.unvalidatedClient().Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -110,7 +110,7 @@ func TestAStreamIsResetAfterHiddenEventsWithoutTheHistory(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				res, err := s.bare().Do(req)
+				res, err := s.unvalidatedClient().Do(req)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -47,7 +47,7 @@ func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 				name, value, _ := strings.Cut(line, ": ")
 				r.Header.Set(name, value)
 			}
-			client := s.bare()
+			client := s.unvalidatedClient()
 			requests.Go(func() {
 				res, err := client.Do(r)
 				if err == nil {

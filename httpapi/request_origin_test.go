@@ -25,7 +25,7 @@ func TestOnlyOriginsOfMembersHaveCrossOriginAccessByDefault(t *testing.T) {
 			t.Fatal(err)
 		}
 		ask.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}, "Access-Control-Request-Headers": {"if-match"}}
-		res, err := s.bare().Do(ask)
+		res, err := s.unvalidatedClient().Do(ask)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +54,7 @@ func (s *server) preflight(origin, method string, headers ...string) http.Header
 		s.t.Fatal(err)
 	}
 	r.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {method}, "Access-Control-Request-Headers": headers}
-	res, err := s.bare().Do(r)
+	res, err := s.unvalidatedClient().Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func TestAnEmptyBooleanIsTrue(t *testing.T) {
 
 func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 	s := start(t)
-	s.client = s.bare() // The specification has only the canonical spellings.
+	s.client = s.unvalidatedClient() // The specification has only the canonical spellings.
 	s.do("PUT /v1/znodes/a/b?parents=False").is(404)
 	s.do("PUT /v1/znodes/a/b?parents=True&ttl=2+days").is(201)
 	if body := s.do("GET /v1/znodes/a/b?format=json&wait=PT1S").is(200).body; !strings.Contains(body, `"ttl_ms":172800000`) {
@@ -101,7 +101,7 @@ func TestNoContentIsAcceptedInAnyFraming(t *testing.T) {
 
 func TestStreamsIgnoreTheParameterStream(t *testing.T) {
 	s := start(t)
-	s.client = s.bare()
+	s.client = s.unvalidatedClient()
 	s.do("HEAD /v1/watch/app?stream=messages").is(200)
 	s.do("HEAD /v1/sessions/" + s.open().ID + "/events?stream=messages").is(200)
 }
@@ -124,7 +124,7 @@ func TestOnlyABlindResumptionOfADownloadIsRejected(t *testing.T) {
 
 func TestArrayOfOpsGetsAHintAboutTheBodyFormat(t *testing.T) {
 	s := start(t)
-	s.client = s.bare()
+	s.client = s.unvalidatedClient()
 	p := s.do("POST /v1/txn"+withJSON(` [{"op":"create","path":"/a"}]`)).fails(400, wire.BadArguments)
 	if !strings.Contains(p.Detail, `must be an object such as {"ops":[`) || strings.Contains(p.Detail, "not valid JSON") {
 		t.Errorf("the detail is %q, want it to name the form of the body", p.Detail)

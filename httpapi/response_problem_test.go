@@ -276,7 +276,7 @@ func TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader(t *testing.T) {
 func TestAFailedPreconditionGivesItsCause(t *testing.T) {
 	const recreated, foreign = "deleted and created again", "is not an ETag of this route"
 	s := start(t)
-	s.client = s.bare()
+	s.client = s.unvalidatedClient()
 	for _, path := range []string{"/a", "/secret"} {
 		s.do("PUT /v1/znodes" + path).is(201)
 		s.do("DELETE /v1/znodes" + path).is(204)

@@ -9,7 +9,7 @@ import (
 
 func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 	s := start(t)
-	s.client = s.bare() // The specification has none of these requests.
+	s.client = s.unvalidatedClient() // The specification has none of these requests.
 	s.do("PUT /v1/znodes/app").is(201)
 	session := s.open().ID
 	const list = "the basic routes"
@@ -72,7 +72,7 @@ func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 
 func TestZooKeepersAnyVersionGetsAHint(t *testing.T) {
 	s := start(t)
-	s.client = s.bare()
+	s.client = s.unvalidatedClient()
 	s.do("PUT /v1/znodes/app").is(201)
 	for request, body := range map[string]string{
 		"PUT /v1/znodes/app":    "data",

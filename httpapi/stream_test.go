@@ -230,7 +230,7 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 	session := s.open()
 	var bodies []io.Closer
 	for _, target := range []string{"/v1/watch?skip_unreadable=true&recursive=true&path=/plain&path=/vault/" + secretMarker, "/v1/watch/vault/" + secretMarker + "?skip_unreadable=true", "/v1/sessions/" + session.ID + "/events"} {
-		res, err := s.bare().Get("http://" + s.addr + target)
+		res, err := s.unvalidatedClient().Get("http://" + s.addr + target)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -246,7 +246,7 @@ func TestInterruptedImportCanBeRepeated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if res, err := s.bare().Transport.RoundTrip(r); err == nil {
+	if res, err := s.unvalidatedClient().Transport.RoundTrip(r); err == nil {
 		t.Errorf("the truncated import returned %s, want a transport error", res.Status)
 	}
 	loaded := 0

@@ -163,8 +163,8 @@ func TestInvalidExportRequestsAreRejected(t *testing.T) {
 // someID returns a well-formed ID that belongs to no session.
 func someID(digit byte) string { return strings.Repeat(string(digit), 32) }
 
-// bare returns a client without the spec validator, which would buffer whole responses.
-func (s *server) bare() *http.Client {
+// unvalidatedClient returns a client without the spec validator, which would buffer whole responses.
+func (s *server) unvalidatedClient() *http.Client {
 	transport := &http.Transport{DisableCompression: true}
 	s.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
@@ -205,7 +205,7 @@ func TestExportIsConsistentDuringWrites(t *testing.T) {
 	s := start(t)
 	createChildren(s, 20_000, 100)
 	then := s.state()
-	res, err := s.bare().Get("http://" + s.addr + "/v1/tree?include=data")
+	res, err := s.unvalidatedClient().Get("http://" + s.addr + "/v1/tree?include=data")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestUnreadExportIsAborted(t *testing.T) {
 func TestShutdownAbortsExports(t *testing.T) {
 	s := start(t)
 	createChildren(s, 40, 1<<20)
-	res, err := s.bare().Get("http://" + s.addr + "/v1/tree/app?include=data")
+	res, err := s.unvalidatedClient().Get("http://" + s.addr + "/v1/tree/app?include=data")
 	if err != nil {
 		t.Fatal(err)
 	}

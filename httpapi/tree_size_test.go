@@ -78,7 +78,7 @@ func (s *server) load(n, bytes int) *heapSampler {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	res, err := s.bare().Do(r)
+	res, err := s.unvalidatedClient().Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func (s *server) load(n, bytes int) *heapSampler {
 // export exports the imported tree, which has about size bytes.
 func (s *server) export(size int) (znodes int, m *heapSampler) {
 	s.t.Helper()
-	res, err := s.bare().Get("http://" + s.addr + "/v1/tree/l?include=data")
+	res, err := s.unvalidatedClient().Get("http://" + s.addr + "/v1/tree/l?include=data")
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ func (s *server) putSlowly(target string) (*slowBody, <-chan testResponse) {
 		s.t.Fatal(err)
 	}
 	got := make(chan testResponse, 1)
-	client := s.bare()
+	client := s.unvalidatedClient()
 	go func() {
 		res, err := client.Transport.RoundTrip(r)
 		if err != nil {
@@ -93,7 +93,7 @@ func TestTreesOverHTTP2(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 3 * time.Second })
 	createChildren(s, 3000, 100)
-	client := s.bare()
+	client := s.unvalidatedClient()
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
 	client.Transport.(*http.Transport).Protocols = protocols
