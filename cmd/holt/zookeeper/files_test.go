@@ -122,8 +122,14 @@ func TestReplay(t *testing.T) {
 			dir := t.TempDir()
 			put(t, dir, "snapshot.5", tt.snapshot)
 			put(t, dir, "log.4", logOf(tt.log...))
-			if got := readAll(t, dir, Options{}).outline(); !slices.Equal(got, tt.want) {
+			m := readAll(t, dir, Options{})
+			if got := m.outline(); !slices.Equal(got, tt.want) {
 				t.Errorf("the tree is %q, want %q", got, tt.want)
+			}
+			for path, got := range m.acls {
+				if got != openACL && m.lines[path].Mode != "ephemeral" { // Read omits the ACLs of ephemeral znodes.
+					t.Errorf("the ACL of %s is %q, want %q", path, got, openACL)
+				}
 			}
 		})
 	}
