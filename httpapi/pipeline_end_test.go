@@ -272,24 +272,13 @@ func TestPipelineDoesNotApplyTheLastLineOfATruncatedRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	res, err := http.ReadResponse(c.in, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	if !res.Close { // ReadResponse moves the header into this field.
-		t.Error("the response lacks Connection: close")
-	}
-	body, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	a := c.readResponse("POST")
 	var lines []line
-	for text := range strings.Lines(string(body)) {
+	for text := range strings.Lines(a.body) {
 		lines = append(lines, parsed(t, text))
 	}
-	if len(lines) != 2 || lines[0].Code != "ok" || res.StatusCode != http.StatusOK {
-		t.Fatalf("got %d %s, want 200 with one ok and the end line", res.StatusCode, body)
+	if len(lines) != 2 || lines[0].Code != "ok" || a.status != 200 {
+		t.Fatalf("got %d %s, want 200 with one ok and the end line", a.status, a.body)
 	}
 	lines[1].isEnd(t, 1, wire.BadArguments)
 	if a := s.do("GET /v1/znodes/a"); a.body != "1" {
