@@ -19,7 +19,7 @@ func plainPut(p string) znode.Op { return znode.PutOp(path(p), "x") }
 func wantClusterTime(t *testing.T, c *raftfsmtest.Cluster, offset time.Duration) {
 	t.Helper()
 	leader := c.WaitLeader()
-	must(t, c, leader, plainPut("/tick"))
+	mustPropose(t, c, leader, plainPut("/tick"))
 	if got := time.Until(time.UnixMilli(c.States()[leader].Time)); (got - offset).Abs() > time.Second {
 		t.Fatalf("the cluster's time is off by %v, want %v", got, offset)
 	}
@@ -47,15 +47,15 @@ func TestOneWrongClockDoesNotMoveTheTime(t *testing.T) {
 	for _, voters := range []int{2, 3, 5} {
 		for _, offset := range []time.Duration{month, -month} {
 			t.Run(fmt.Sprint(voters, " voters and ", offset), func(t *testing.T) {
-				reapStoryOf(t, voters, func(t *testing.T, c *reaped) {
+				withReapersOn(t, voters, func(t *testing.T, c *reaperCluster) {
 					awaitClusterVersion(c.Cluster, command.LogVersion)
 					created, wrong := time.Now(), c.Leader()
-					must(t, c.Cluster, wrong, withTTL("/ttl", ttl))
+					mustPropose(t, c.Cluster, wrong, withTTL("/ttl", ttl))
 					session := c.open(wrong, timeout)
 
 					c.SetClockOffset(wrong, offset)
 					wantClusterTime(t, c.Cluster, 0)
-					c.endsWithin(session, created.Add(timeout), time.Now().Add(timeout+grace))
+					c.wantEndBetween(session, created.Add(timeout), time.Now().Add(timeout+grace))
 					wantClusterTime(t, c.Cluster, 0)
 
 					c.Restart(wrong)
@@ -70,7 +70,7 @@ func TestOneWrongClockDoesNotMoveTheTime(t *testing.T) {
 						c.handOver(c.WaitLeader())
 						wantClusterTime(t, c.Cluster, 0)
 					}
-					c.goesWithin("/ttl", created.Add(ttl-time.Millisecond), time.Now().Add(ttl+reapSlack))
+					c.wantDeletedBetween("/ttl", created.Add(ttl-time.Millisecond), time.Now().Add(ttl+reapSlack))
 				})
 			})
 		}
@@ -78,7 +78,7 @@ func TestOneWrongClockDoesNotMoveTheTime(t *testing.T) {
 }
 
 func TestTheFirstLeaderChecksItsClockBeforeItsFirstWrite(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 5 {
 			for i := range 3 {
 				c.Crash(i)
@@ -87,10 +87,10 @@ func TestTheFirstLeaderChecksItsClockBeforeItsFirstWrite(t *testing.T) {
 			for i := range 3 {
 				c.Start(i)
 			}
-			must(t, c, 2, plainPut("/first")) // This write waits for the election.
+			mustPropose(t, c, 2, plainPut("/first")) // This write waits for the election.
 			c.WaitReady()
 			if got := time.Since(time.UnixMilli(c.States()[2].Tree.Get(path("/first")).Stat().Mtime)); got.Abs() > time.Minute {
-				t.Fatalf("the first write is dated %v ago", got)
+				t.Fatalf("the first write is dated %v ago, want within a minute of now", got)
 			}
 		}
 	})
@@ -103,29 +103,29 @@ func TestTimeRecoversAfterAllClocksWereWrong(t *testing.T) {
 		for _, offset := range []time.Duration{month, -month} {
 			for _, restart := range []bool{false, true} {
 				t.Run(fmt.Sprint(voters, " voters, ", offset, ", restart ", restart), func(t *testing.T) {
-					reapStoryOf(t, voters, func(t *testing.T, c *reaped) {
+					withReapersOn(t, voters, func(t *testing.T, c *reaperCluster) {
 						awaitClusterVersion(c.Cluster, command.LogVersion)
 						before := time.Now()
-						must(t, c.Cluster, 0, withTTL("/before", ttl))
+						mustPropose(t, c.Cluster, 0, withTTL("/before", ttl))
 
 						setAllClocks(c.Cluster, offset, restart)
 						time.Sleep(settle)
 						wantClusterTime(t, c.Cluster, offset)
 						during := time.Now()
-						must(t, c.Cluster, 0, withTTL("/during", ttl))
+						mustPropose(t, c.Cluster, 0, withTTL("/during", ttl))
 
 						setAllClocks(c.Cluster, 0, restart)
-						must(t, c.Cluster, 0, plainPut("/tick"))
+						mustPropose(t, c.Cluster, 0, plainPut("/tick"))
 						time.Sleep(settle)
 						wantClusterTime(t, c.Cluster, 0)
 						after := time.Now()
-						must(t, c.Cluster, 0, withTTL("/after", time.Second))
+						mustPropose(t, c.Cluster, 0, withTTL("/after", time.Second))
 
-						c.goesWithin("/after", after.Add(time.Second-time.Millisecond), after.Add(time.Second+reapSlack))
+						c.wantDeletedBetween("/after", after.Add(time.Second-time.Millisecond), after.Add(time.Second+reapSlack))
 						if looksLikeSleep := offset > 0; !looksLikeSleep {
-							c.goesWithin("/before", before.Add(ttl-time.Millisecond), after.Add(ttl+reapSlack))
+							c.wantDeletedBetween("/before", before.Add(ttl-time.Millisecond), after.Add(ttl+reapSlack))
 						}
-						c.goesWithin("/during", during.Add(ttl-time.Millisecond), after.Add(ttl+reapSlack))
+						c.wantDeletedBetween("/during", during.Add(ttl-time.Millisecond), after.Add(ttl+reapSlack))
 						c.Converge()
 					})
 				})
@@ -136,7 +136,7 @@ func TestTimeRecoversAfterAllClocksWereWrong(t *testing.T) {
 
 func TestTheTimeIsCorrectedOnlyAfterTheUpgrade(t *testing.T) {
 	plan := newUpgradePlan(1, 9)
-	story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
 		setAllClocks(c, month, true)
 		wantClusterTime(t, c, month)
 		frozen := time.Now()
@@ -156,7 +156,7 @@ func TestTheTimeIsCorrectedOnlyAfterTheUpgrade(t *testing.T) {
 }
 
 func TestAClockThatWasResetDoesNotSetTheTimeBack(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		today := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 		setAllClocks(c, time.Until(today), true)
 		wantClusterTime(t, c, time.Until(today))
@@ -166,23 +166,23 @@ func TestAClockThatWasResetDoesNotSetTheTimeBack(t *testing.T) {
 	})
 }
 
-func TestTimePassesThePointFromWhichItWasSetBack(t *testing.T) {
+func TestATTLExpiresOnTimeAfterTheClockWasSetBack(t *testing.T) {
 	const ttl = 20 * time.Second
-	reapStoryOf(t, 1, func(t *testing.T, c *reaped) {
+	withReapersOn(t, 1, func(t *testing.T, c *reaperCluster) {
 		setAllClocks(c.Cluster, ttl/2, true)
 		wantClusterTime(t, c.Cluster, ttl/2)
 		setAllClocks(c.Cluster, 0, true)
 		time.Sleep(2 * time.Second)
 		created := time.Now()
-		must(t, c.Cluster, 0, withTTL("/ttl", ttl))
-		c.goesWithin("/ttl", created.Add(ttl-time.Millisecond), created.Add(ttl+reapSlack))
+		mustPropose(t, c.Cluster, 0, withTTL("/ttl", ttl))
+		c.wantDeletedBetween("/ttl", created.Add(ttl-time.Millisecond), created.Add(ttl+reapSlack))
 	})
 }
 
-func TestASleepCountsForTTLsButNotForOutcomes(t *testing.T) {
+func TestASystemSuspendExpiresTTLsButNotStoredOutcomes(t *testing.T) {
 	const slept = 25 * time.Hour
 	for _, voters := range []int{1, 3} {
-		reapStoryOf(t, voters, func(t *testing.T, c *reaped) {
+		withReapersOn(t, voters, func(t *testing.T, c *reaperCluster) {
 			awaitClusterVersion(c.Cluster, command.LogVersion)
 			txn := &znode.Txn{Ops: []znode.Op{withTTL("/hour", time.Hour), withTTL("/month", month)}}
 			txn.Once = znode.NewOnce("key", txn)
@@ -204,15 +204,15 @@ func TestASleepCountsForTTLsButNotForOutcomes(t *testing.T) {
 	}
 }
 
-func TestTheReturnOfAClockDoesNotCountInAnIdleCluster(t *testing.T) {
+func TestCorrectingASlowClockDoesNotShortenTTLsInAnIdleCluster(t *testing.T) {
 	const ttl = 20 * time.Second
-	reapStoryOf(t, 1, func(t *testing.T, c *reaped) {
+	withReapersOn(t, 1, func(t *testing.T, c *reaperCluster) {
 		time.Sleep(2 * time.Minute)
 		setAllClocks(c.Cluster, -time.Minute, false) // That is still after the last write.
 		created := time.Now()
-		must(t, c.Cluster, 0, withTTL("/ttl", ttl))
+		mustPropose(t, c.Cluster, 0, withTTL("/ttl", ttl))
 		time.Sleep(4 * time.Second)
 		setAllClocks(c.Cluster, 0, false)
-		c.goesWithin("/ttl", created.Add(ttl-time.Millisecond), created.Add(ttl+reapSlack))
+		c.wantDeletedBetween("/ttl", created.Add(ttl-time.Millisecond), created.Add(ttl+reapSlack))
 	})
 }

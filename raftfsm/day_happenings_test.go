@@ -10,48 +10,48 @@ import (
 	"holt/raftfsm/command"
 )
 
-// happening is an event in a simulated day. It waits for its preconditions and may leave a fault in place.
-type happening struct {
+// dayEvent is an event in a simulated day. It waits for its preconditions and may leave a fault in place.
+type dayEvent struct {
 	name string
 	do   func(*day)
 }
 
-// happenings lists all events. An event that is listed twice occurs twice as often.
-func happenings() []happening {
-	return []happening{
-		{"all is well", (*day).mend},
-		{"a rolling restart", (*day).roll},
+// dayEvents lists all events. An event that is listed twice occurs twice as often.
+func dayEvents() []dayEvent {
+	return []dayEvent{
+		{"all faults are repaired", (*day).repair},
+		{"a rolling restart", (*day).rollingRestart},
 		{"a transfer", (*day).handOver},
-		{"a crash", (*day).fall},
-		{"a crash", (*day).fall},
+		{"a crash", (*day).crashMember},
+		{"a crash", (*day).crashMember},
 		{"all members restart", (*day).powerCut},
-		{"a member is cut off", func(d *day) { d.Isolate(d.anybody()) }},
+		{"a member is cut off", func(d *day) { d.Isolate(d.randomMember()) }},
 		{"a partition", func(d *day) { d.Partition(d.rng.Perm(d.Len())[:2+d.rng.IntN(2)]) }},
-		{"a link is cut", func(d *day) { d.Cut(d.two()) }},
-		{"connections end", func(d *day) { d.HangUp(d.two()) }},
-		{"a slow disk", func(d *day) { d.Disk(d.anybody()).Slow(time.Duration(d.rng.IntN(400)) * time.Millisecond) }},
-		{"a disk hangs", func(d *day) { d.Disk(d.anybody()).Slow(2 * time.Second) }},
-		{"a clock jumps", (*day).jump},
+		{"a link is cut", func(d *day) { d.Cut(d.randomPair()) }},
+		{"connections are closed", func(d *day) { d.HangUp(d.randomPair()) }},
+		{"a slow disk", func(d *day) { d.Disk(d.randomMember()).Slow(time.Duration(d.rng.IntN(400)) * time.Millisecond) }},
+		{"a disk hangs", func(d *day) { d.Disk(d.randomMember()).Slow(2 * time.Second) }},
+		{"a clock jumps", (*day).jumpClock},
 		{"a join", (*day).grow},
 		{"a join", (*day).grow},
 		{"a removal", (*day).shrink},
 		{"a removal", (*day).shrink},
-		{"another kind", (*day).change},
+		{"a role change", (*day).toggleVoter},
 	}
 }
 
-// happen runs one event.
-func (d *day) happen() {
-	if d.unmended++; d.unmended > dayUnmended {
-		d.mend()
+// runRandomEvent runs one event.
+func (d *day) runRandomEvent() {
+	if d.eventsSinceRepair++; d.eventsSinceRepair > dayMaxUnrepaired {
+		d.repair()
 	}
-	if d.leads() && len(d.voters()) < dayMembers {
+	if d.hasLeader() && len(d.voters()) < dayMembers {
 		d.refill()
 		return
 	}
-	all := happenings()
+	all := dayEvents()
 	h := all[d.rng.IntN(len(all))]
-	d.told[h.name]++
+	d.counts[h.name]++
 	h.do(d)
 }
 
@@ -65,8 +65,8 @@ func (d *day) running() (out []int) {
 	return out
 }
 
-// anybody returns one of the running members. Half of the time, it is the leader.
-func (d *day) anybody() int {
+// randomMember returns one of the running members. Half of the time, it is the leader.
+func (d *day) randomMember() int {
 	if l := d.Leader(); l >= 0 && d.rng.IntN(2) == 0 {
 		return l
 	}
@@ -74,7 +74,7 @@ func (d *day) anybody() int {
 	return all[d.rng.IntN(len(all))]
 }
 
-func (d *day) two() (i, j int) {
+func (d *day) randomPair() (i, j int) {
 	all := d.running()
 	p := d.rng.Perm(len(all))
 	return all[p[0]], all[p[1]]
@@ -93,8 +93,8 @@ func (d *day) roster() []raftfsm.MemberStatus {
 	return n.Status().Members
 }
 
-// leads reports whether there is a leader.
-func (d *day) leads() bool { return d.roster() != nil }
+// hasLeader reports whether there is a leader.
+func (d *day) hasLeader() bool { return d.roster() != nil }
 
 // voters returns the names of the voters.
 func (d *day) voters() (out []string) {
@@ -106,9 +106,9 @@ func (d *day) voters() (out []string) {
 	return out
 }
 
-// mend repairs all faults.
-func (d *day) mend() {
-	d.unmended = 0
+// repair repairs all faults.
+func (d *day) repair() {
+	d.eventsSinceRepair = 0
 	d.Heal()
 	for _, i := range d.running() {
 		d.Disk(i).Slow(0)
@@ -126,8 +126,8 @@ func (d *day) start(i int) {
 	d.Start(i)
 }
 
-func (d *day) roll() {
-	d.mend()
+func (d *day) rollingRestart() {
+	d.repair()
 	for _, i := range d.running() {
 		d.WaitReady()
 		d.Stop(i)
@@ -137,8 +137,8 @@ func (d *day) roll() {
 	d.WaitReady()
 }
 
-func (d *day) fall() {
-	i := d.anybody()
+func (d *day) crashMember() {
+	i := d.randomMember()
 	d.Crash(i)
 	if d.rng.IntN(2) == 0 {
 		time.Sleep(time.Duration(d.rng.IntN(10_000)) * time.Millisecond)
@@ -151,16 +151,16 @@ func (d *day) powerCut() {
 		d.Crash(i)
 	}
 	time.Sleep(time.Duration(d.rng.IntN(60_000)) * time.Millisecond)
-	d.mend()
+	d.repair()
 }
 
-func (d *day) jump() {
-	d.drift[d.anybody()].Store(d.rng.Int64N(int64(2*dayDrift)) - int64(dayDrift))
+func (d *day) jumpClock() {
+	d.drift[d.randomMember()].Store(d.rng.Int64N(int64(2*dayDrift)) - int64(dayDrift))
 }
 
-// asked requests a membership change through some member and reports whether it was applied. Only known errors are
+// requestChange requests a membership change through some member and reports whether it was applied. Only known errors are
 // allowed.
-func (d *day) asked(what string, ask func(ctx context.Context, n *raftfsm.Node) error) bool {
+func (d *day) requestChange(what string, ask func(ctx context.Context, n *raftfsm.Node) error) bool {
 	d.t.Helper()
 	all := d.running()
 	n := d.Node(all[d.rng.IntN(len(all))])
@@ -173,14 +173,14 @@ func (d *day) asked(what string, ask func(ctx context.Context, n *raftfsm.Node) 
 	var refused *command.ChangeError
 	switch {
 	case err == nil:
-		d.told[what]++
+		d.counts[what]++
 		return true
 	case errors.As(err, &refused):
-		d.told[what+", refused"]++
-	case slices.ContainsFunc(known, func(k error) bool { return errors.Is(err, k) }):
-		d.told[what+", "+err.Error()]++
+		d.counts[what+", refused"]++
+	case slices.ContainsFunc(allowedErrors, func(k error) bool { return errors.Is(err, k) }):
+		d.counts[what+", "+err.Error()]++
 	default:
-		d.t.Errorf("%s: %v", what, err)
+		d.t.Errorf("the request counted as %q failed with an unexpected error: %v", what, err)
 	}
 	return false
 }
@@ -190,13 +190,13 @@ func (d *day) handOver() {
 	if v := d.voters(); len(v) > 0 && d.rng.IntN(2) == 0 {
 		to = v[d.rng.IntN(len(v))]
 	}
-	d.asked("transferred", func(ctx context.Context, n *raftfsm.Node) error { return n.Transfer(ctx, to) })
+	d.requestChange("transferred", func(ctx context.Context, n *raftfsm.Node) error { return n.Transfer(ctx, to) })
 }
 
 // grow enlarges the cluster. A joining member may crash and restart.
 func (d *day) grow() {
 	if d.rng.IntN(2) == 0 {
-		d.mend()
+		d.repair()
 	}
 	if i := d.join(d.rng.IntN(3) > 0); i >= 0 && d.rng.IntN(3) == 0 {
 		time.Sleep(time.Duration(d.rng.IntN(3000)) * time.Millisecond)
@@ -215,15 +215,15 @@ func (d *day) join(voter bool) int {
 	d.Wipe(i)
 	d.Disk(i).Slow(0)
 	d.start(i)
-	added := d.asked("joined", func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(i, voter)) })
+	added := d.requestChange("joined", func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(i, voter)) })
 	d.runs[i] = true
 	if added && d.rng.IntN(2) == 0 {
-		d.until(d.Name(i)+" is what it is to be", func() bool {
-			m, there := listed(d.Cluster, i)
-			if there && m.Voter == voter {
+		d.until(d.Name(i)+" has its requested role", func() bool {
+			m, exists := listedMember(d.Cluster, i)
+			if exists && m.Voter == voter {
 				return true
 			}
-			d.mend() // it may be what else is broken that keeps it
+			d.repair() // Another fault may be blocking the promotion.
 			return false
 		})
 	}
@@ -233,9 +233,9 @@ func (d *day) join(voter bool) int {
 // shrink removes a member, which may be down or the leader, provided that three voters remain. If a dead member is one
 // of three voters, it is replaced.
 func (d *day) shrink() {
-	i := d.anybody()
+	i := d.randomMember()
 	if v := d.voters(); len(v) <= dayMembers && slices.Contains(v, d.Name(i)) {
-		d.mend()
+		d.repair()
 		d.WaitReady()
 		d.Crash(i)
 		d.WaitLeader(i)
@@ -245,57 +245,57 @@ func (d *day) shrink() {
 
 // refill restores three voters, if that is possible quickly.
 func (d *day) refill() {
-	d.mend()
+	d.repair()
 	d.WaitReady()
 	all := d.roster()
 	if !slices.ContainsFunc(all, func(m raftfsm.MemberStatus) bool { return !m.Voter && !m.Observer }) && d.join(true) < 0 {
 		i := slices.IndexFunc(all, func(m raftfsm.MemberStatus) bool { return m.Observer })
 		for k := range d.Len() {
 			if i >= 0 && d.Name(k) == all[i].Name {
-				d.asked("became a voter", func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(k, true)) })
+				d.requestChange("became a voter", func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(k, true)) })
 			}
 		}
 	}
-	for limit := time.Now().Add(dayBetween); len(d.voters()) < dayMembers && time.Now().Before(limit); {
+	for limit := time.Now().Add(dayMaxEventGap); len(d.voters()) < dayMembers && time.Now().Before(limit); {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
 func (d *day) remove(i int) {
-	if d.asked("removed", func(ctx context.Context, n *raftfsm.Node) error { return n.RemoveMember(ctx, d.Name(i)) }) {
+	if d.requestChange("removed", func(ctx context.Context, n *raftfsm.Node) error { return n.RemoveMember(ctx, d.Name(i)) }) {
 		if d.rng.IntN(2) == 0 {
-			time.Sleep(10 * time.Second) // it runs on, and must disturb nobody
+			time.Sleep(10 * time.Second) // The removed member keeps running, and must not disrupt the cluster.
 		}
 		d.Crash(i)
 		d.runs[i] = false
 	}
 }
 
-// change turns a voter into an observer, or the reverse.
-func (d *day) change() {
-	i := d.anybody()
-	m, there := listed(d.Cluster, i)
-	if !there || m.Voter && len(d.voters()) <= dayMembers {
+// toggleVoter turns a voter into an observer, or the reverse.
+func (d *day) toggleVoter() {
+	i := d.randomMember()
+	m, exists := listedMember(d.Cluster, i)
+	if !exists || m.Voter && len(d.voters()) <= dayMembers {
 		return
 	}
 	what := "became a voter"
 	if m.Voter {
 		what = "became an observer"
 	}
-	d.asked(what, func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(i, !m.Voter)) })
+	d.requestChange(what, func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(i, !m.Voter)) })
 }
 
 // reconcile resolves membership changes with unknown outcomes. It frees the machines that are not members and starts
 // those that are.
 func (d *day) reconcile() {
 	for i := range d.Len() {
-		_, there := listed(d.Cluster, i)
+		_, exists := listedMember(d.Cluster, i)
 		switch {
-		case d.runs[i] && !there:
+		case d.runs[i] && !exists:
 			d.Crash(i)
 			d.runs[i] = false
-		case !d.runs[i] && there:
-			d.t.Errorf("%s was removed and is a member", d.Name(i))
+		case !d.runs[i] && exists:
+			d.t.Errorf("%s is still listed as a member after its removal", d.Name(i))
 		}
 	}
 }

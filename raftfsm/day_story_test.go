@@ -21,43 +21,45 @@ import (
 // Parameters of a simulated day, with a few continuous clients and every kind of cluster event. HOLT_TEST_DAY sets its
 // length. A whole day takes minutes to simulate, so the default is shorter.
 const (
-	dayLength   = 15 * time.Minute
-	dayMembers  = 3
-	daySpares   = 3
-	dayWriters  = 3
-	dayPause    = 3 * time.Second // of a writer between two writes
-	dayStaying  = 4               // sessions that are renewed all day
-	dayTimeout  = 20 * time.Second
-	dayBetween  = 40 * time.Second // between two happenings, at most
-	dayVisit    = 30 * time.Second // of a session that comes and goes, at most
-	dayCalm     = 10               // happenings before it is calm for a while
-	dayUnmended = 4                // happenings before what is broken is mended, at most
-	dayDigest   = time.Minute
+	dayLength        = 15 * time.Minute
+	dayMembers       = 3
+	daySpares        = 3
+	dayWriters       = 3
+	dayPause         = 3 * time.Second // mean pause between two writes of one writer
+	dayLongSessions  = 4               // sessions that are renewed all day
+	dayTimeout       = 20 * time.Second
+	dayMaxEventGap   = 40 * time.Second // longest time between two events
+	dayVisit         = 30 * time.Second // longest time for which a short-lived client is active
+	dayCheckEvery    = 10               // number of events between two checks of the state
+	dayMaxUnrepaired = 4                // most events between two repairs
+	dayDigest        = time.Minute
 	// dayDrift is how far a member's clock is off, at most. Outcomes are kept for ten minutes by the leader's clock.
 	dayDrift = 2 * time.Minute
 )
 
 // day holds the cluster and the clients of a simulated day.
 type day struct {
-	*served
+	*servedCluster
 	rng    *rand.Rand
-	age    atomic.Int64                         // how much later it is by all members' clocks than in the bubble, in ns
-	drift  [raftfsmtest.MaxMembers]atomic.Int64 // of each member's clock, in ns
-	over   chan struct{}                        // closed at its end
-	wg     sync.WaitGroup                       // of writers and of those who stay
-	visits sync.WaitGroup                       // of those who come and go
-	held   atomic.Bool                          // no writer begins another write
-	busy   atomic.Int32                         // writers with a write under way
+	age    atomic.Int64                         // offset of all members' clocks from virtual time, in ns
+	drift  [raftfsmtest.MaxMembers]atomic.Int64 // additional offset of each member's clock, in ns
+	over   chan struct{}                        // closed when the simulation ends
+	wg     sync.WaitGroup                       // tracks the writers and the long-lived clients
+	visits sync.WaitGroup                       // tracks the short-lived clients
+	held   atomic.Bool                          // set while writers must not start a write
+	busy   atomic.Int32                         // number of writers with a write in flight
 
-	// Of the test's goroutine.
-	runs     [raftfsmtest.MaxMembers]bool // is a member, or is to become one
-	unmended int                          // happenings since all was well
-	writers  []*diarist
-	stay     []*guest
-	visitors []*tenant
-	told     map[string]int // what came of it
+	// Only the test's goroutine uses the fields below.
+	runs              [raftfsmtest.MaxMembers]bool // whether each machine is a member or is joining
+	eventsSinceRepair int
+	writers           []*dayWriter
+	longLived         []*longLivedClient
+	visitors          []*sessionClient
+	counts            map[string]int // how often each event and outcome occurred
 }
 
+// Clients write and hold sessions during random faults and membership changes. Every write must be applied exactly once,
+// renewed sessions must survive, abandoned ones must expire, and the members' states must agree.
 func TestADayInTheLifeOfACluster(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -65,7 +67,7 @@ func TestADayInTheLifeOfACluster(t *testing.T) {
 	if s := os.Getenv("HOLT_TEST_DAY"); s != "" {
 		var err error
 		if length, err = time.ParseDuration(s); err != nil || length < time.Minute {
-			t.Fatalf("HOLT_TEST_DAY is how long the day is, such as 24h, not %q", s)
+			t.Fatalf("HOLT_TEST_DAY = %q, want a duration of at least a minute, such as 24h", s)
 		}
 	}
 	for _, seed := range tier.Seeds(t, 1) {
@@ -77,8 +79,8 @@ func TestADayInTheLifeOfACluster(t *testing.T) {
 
 func newDay(t *testing.T, seed uint64) *day {
 	d := &day{
-		served: &served{t: t, ends: map[znode.Owner]time.Time{}}, rng: rand.New(rand.NewPCG(seed, 1)), over: make(chan struct{}),
-		told: map[string]int{},
+		servedCluster: &servedCluster{t: t, ends: map[znode.Owner]time.Time{}}, rng: rand.New(rand.NewPCG(seed, 1)), over: make(chan struct{}),
+		counts: map[string]int{},
 	}
 	d.Cluster = raftfsmtest.NewStopped(t, raftfsmtest.Config{
 		Members: dayMembers, SnapshotBytes: 16 << 10, DigestEvery: dayDigest, Network: raftfsmtest.RandomNetwork(seed),
@@ -89,7 +91,7 @@ func newDay(t *testing.T, seed uint64) *day {
 		},
 	})
 	for range daySpares {
-		d.AddHost() // before anybody asks how many there are
+		d.AddHost() // Add all machines before any client goroutine calls Len.
 	}
 	for i := range dayMembers {
 		d.Start(i)
@@ -97,19 +99,19 @@ func newDay(t *testing.T, seed uint64) *day {
 	}
 	d.WaitReady()
 	for _, p := range []string{"/e", "/w"} {
-		must(t, d.Cluster, 0, znode.CreateOp(path(p), "", znode.Persistent))
+		mustPropose(t, d.Cluster, 0, znode.CreateOp(path(p), "", znode.Persistent))
 	}
 	for k := range dayWriters {
-		w := &diarist{d: d, at: fmt.Sprintf("/w/%d", k), rng: rand.New(rand.NewPCG(seed, uint64(100+k)))}
-		must(t, d.Cluster, 0, znode.CreateOp(path(w.at), "0", znode.Persistent))
+		w := &dayWriter{d: d, at: fmt.Sprintf("/w/%d", k), rng: rand.New(rand.NewPCG(seed, uint64(100+k)))}
+		mustPropose(t, d.Cluster, 0, znode.CreateOp(path(w.at), "0", znode.Persistent))
 		d.writers = append(d.writers, w)
 		d.wg.Go(w.write)
 	}
-	for k := range dayStaying {
-		g := &guest{holder: d.open(k%dayMembers, dayTimeout)}
-		d.mustAs(g.holder, 0, ephemeral(fmt.Sprintf("/e/%s", g.owner)))
-		d.stay = append(d.stay, g)
-		d.wg.Go(func() { g.stays(d, rand.New(rand.NewPCG(seed, uint64(200+k)))) })
+	for k := range dayLongSessions {
+		g := &longLivedClient{holder: d.open(k%dayMembers, dayTimeout)}
+		d.mustProposeAs(g.holder, 0, ephemeral(fmt.Sprintf("/e/%s", g.owner)))
+		d.longLived = append(d.longLived, g)
+		d.wg.Go(func() { g.keepRenewing(d, rand.New(rand.NewPCG(seed, uint64(200+k)))) })
 	}
 	return d
 }
@@ -118,20 +120,20 @@ func newDay(t *testing.T, seed uint64) *day {
 func (d *day) live(length time.Duration) {
 	began := time.Now()
 	for n := 1; time.Since(began) < length; n++ {
-		time.Sleep(time.Duration(d.rng.Int64N(int64(dayBetween))))
-		d.visit()
-		d.happen()
-		if n%dayCalm == 0 {
-			d.calm()
+		time.Sleep(time.Duration(d.rng.Int64N(int64(dayMaxEventGap))))
+		d.startVisitor()
+		d.runRandomEvent()
+		if n%dayCheckEvery == 0 {
+			d.repairAndCheck()
 		}
 	}
-	d.calm()
+	d.repairAndCheck()
 	close(d.over)
 	d.held.Store(false)
 	d.wg.Wait()
 	d.check(d.Converge())
-	d.t.Logf("%v, by the members' clocks %v: %v", time.Since(began).Round(time.Second),
-		(time.Since(began) + time.Duration(d.age.Load())).Round(time.Minute), d.told)
+	d.t.Logf("simulated %v (%v by the members' clocks); counts: %v", time.Since(began).Round(time.Second),
+		(time.Since(began) + time.Duration(d.age.Load())).Round(time.Minute), d.counts)
 }
 
 // hold waits for the writes in flight and blocks new ones.
@@ -145,23 +147,23 @@ func (d *day) until(what string, ok func() bool) {
 	d.t.Helper()
 	poller := testutil.Poller{Timeout: raftfsmtest.Patience, Interval: 100 * time.Millisecond}
 	if !poller.Until(ok) {
-		d.t.Fatalf("%s: not within %v\n%s", what, poller.Timeout, d.Describe())
+		d.t.Fatalf("timed out waiting until %s (limit %v)\n%s", what, poller.Timeout, d.Describe())
 	}
 }
 
-// visit starts a short-lived client that leaves before the next calm period.
-func (d *day) visit() {
-	n := &tenant{rng: rand.New(rand.NewPCG(d.rng.Uint64(), 1))}
+// startVisitor starts a short-lived client that leaves before the next call of repairAndCheck.
+func (d *day) startVisitor() {
+	n := &sessionClient{rng: rand.New(rand.NewPCG(d.rng.Uint64(), 1))}
 	n.timeout = time.Second + time.Duration(d.rng.IntN(int(dayTimeout/time.Millisecond)))*time.Millisecond
 	d.visitors = append(d.visitors, n)
 	quiet := time.Now().Add(time.Duration(d.rng.Int64N(int64(dayVisit))))
-	d.visits.Go(func() { n.live(d.served, quiet, d.over) })
+	d.visits.Go(func() { n.live(d.servedCluster, quiet, d.over) })
 }
 
-// calm repairs all faults, waits until departed clients must have expired, and compares the state with the expected
+// repairAndCheck repairs all faults, waits until departed clients must have expired, and compares the state with the expected
 // one. It then advances the members' clocks by at least an hour.
-func (d *day) calm() {
-	d.mend()
+func (d *day) repairAndCheck() {
+	d.repair()
 	d.visits.Wait()
 	d.hold()
 	d.WaitReady()
@@ -180,18 +182,18 @@ func (d *day) calm() {
 	s := d.Converge()
 	for _, v := range d.visitors {
 		if v.owner != 0 && d.ended(v.owner).IsZero() {
-			d.t.Errorf("%s, timeout %v, was last heard of %v ago and has not ended", v.owner, v.timeout, time.Since(v.tried))
+			d.t.Errorf("session %s with timeout %v was last renewed %v ago, want it to have ended", v.owner, v.timeout, time.Since(v.tried))
 		}
 	}
-	for _, g := range d.stay {
+	for _, g := range d.longLived {
 		if s.Sessions.Get(g.owner) == nil {
-			d.t.Errorf("%s was renewed all the time and has ended", g.owner)
+			d.t.Errorf("session %s ended although it was renewed continuously", g.owner)
 		}
 	}
-	if s.Sessions.Len() != dayStaying || s.Sessions.NumEphemerals() != dayStaying || orphans(s) != nil {
-		d.t.Errorf("%d sessions and %d ephemerals are left, %v", s.Sessions.Len(), s.Sessions.NumEphemerals(), orphans(s))
+	if s.Sessions.Len() != dayLongSessions || s.Sessions.NumEphemerals() != dayLongSessions || orphans(s) != nil {
+		d.t.Errorf("%d sessions, %d ephemerals and orphans %v remain, want %d, %d and none", s.Sessions.Len(), s.Sessions.NumEphemerals(), orphans(s), dayLongSessions, dayLongSessions)
 	}
-	d.told["calm"]++
+	d.counts["state checks"]++
 	d.age.Add(int64(time.Hour) + d.rng.Int64N(int64(time.Hour)))
 	d.held.Store(false)
 }
@@ -200,50 +202,50 @@ func (d *day) calm() {
 func (d *day) check(s *znode.State) {
 	for _, w := range d.writers {
 		w.check(s)
-		d.told["writes"] += w.sets + w.made + w.gone
-		d.told["writes asked for again"] += w.again
-		d.told["writes answered with what had been done"] += w.replayed
+		d.counts["writes"] += w.sets + w.created + w.deleted
+		d.counts["retried writes"] += w.retries
+		d.counts["replayed writes"] += w.replayed
 	}
 	ends := d.truth().Ends()
 	for _, v := range d.visitors {
 		end, over := ends[v.owner]
 		switch at := d.ended(v.owner); {
 		case v.owner == 0:
-			d.told["visitors who were not let in"]++
+			d.counts["visitors that opened no session"]++
 		case !over || at.IsZero():
-			d.t.Errorf("%s has not ended", v.owner)
+			d.t.Errorf("the short-lived session %s has not ended", v.owner)
 		case end.Reason == znode.Closed && (v.closing.IsZero() || at.Before(v.closing)):
-			d.t.Errorf("%s was closed, and not by its holder", v.owner)
+			d.t.Errorf("session %s was closed before its client asked for that", v.owner)
 		case end.Reason == znode.Expired && at.Before(v.renewed.Add(v.timeout)):
-			d.t.Errorf("%s, timeout %v, ended %v after a renewal that was acknowledged", v.owner, v.timeout, at.Sub(v.renewed))
+			d.t.Errorf("session %s with timeout %v expired only %v after an acknowledged renewal", v.owner, v.timeout, at.Sub(v.renewed))
 		default:
-			d.told["visitors"]++
+			d.counts["visitors"]++
 		}
 	}
-	for _, g := range d.stay {
-		d.told["renewals"] += g.acks
+	for _, g := range d.longLived {
+		d.counts["renewals"] += g.acks
 	}
-	for _, what := range []string{"writes", "writes asked for again", "visitors", "renewals", "calm"} {
-		if d.told[what] == 0 {
-			d.t.Errorf("none: %s. The day shows little", what)
+	for _, what := range []string{"writes", "retried writes", "visitors", "renewals", "state checks"} {
+		if d.counts[what] == 0 {
+			d.t.Errorf("the simulation had no %s, want at least one", what)
 		}
 	}
 }
 
-// guest is a client with a long-lived session.
-type guest struct {
+// longLivedClient is a client with a long-lived session.
+type longLivedClient struct {
 	holder
 	acks int
 }
 
-// stays renews the session all day. Several times per timeout, it tries the members in turn until one confirms the
+// keepRenewing renews the session all day. Several times per timeout, it tries the members in turn until one confirms the
 // renewal.
-func (g *guest) stays(d *day, rng *rand.Rand) {
+func (g *longLivedClient) keepRenewing(d *day, rng *rand.Rand) {
 	for {
 		for k := range rng.Perm(d.Len()) {
 			l, err := d.keepalive(g.holder, k, g.timeout/20)
 			if err == nil && !l.Alive {
-				d.t.Errorf("%s is over, %s, and was renewed all the time", g.owner, l.Reason)
+				d.t.Errorf("session %s ended (%s) although it was renewed continuously", g.owner, l.Reason)
 				return
 			}
 			if err == nil {
@@ -259,24 +261,24 @@ func (g *guest) stays(d *day, rng *rand.Rand) {
 	}
 }
 
-// diarist is a client that writes all day and retries each write with an idempotency key until it knows the outcome. It
+// dayWriter is a client that writes all day and retries each write with an idempotency key until it knows the outcome. It
 // is the only writer of its subtree, so it knows the expected contents.
-type diarist struct {
+type dayWriter struct {
 	d         *day
 	at        string
 	rng       *rand.Rand
-	sets      int // of the znode, each of which makes its version one higher
-	made      int // children, of which
-	gone      int // the oldest have been deleted
+	sets      int // number of sets, which is the znode's expected version
+	created   int // number of children created
+	deleted   int // number of children deleted, oldest first
 	keys      int
-	again     int
+	retries   int
 	replayed  int
-	abandoned bool // no answer came
+	abandoned bool // set after a write was rejected or never got a result
 }
 
-func (w *diarist) child(n int) znode.Path { return path(fmt.Sprintf("%s/%d", w.at, n)) }
+func (w *dayWriter) child(n int) znode.Path { return path(fmt.Sprintf("%s/%d", w.at, n)) }
 
-func (w *diarist) write() {
+func (w *dayWriter) write() {
 	for !w.abandoned {
 		select {
 		case <-w.d.over:
@@ -285,51 +287,51 @@ func (w *diarist) write() {
 		}
 		w.d.busy.Add(1)
 		if !w.d.held.Load() {
-			w.once()
+			w.writeNext()
 		}
 		w.d.busy.Add(-1)
 	}
 }
 
-// once performs the next operation.
-func (w *diarist) once() {
+// writeNext performs the next operation.
+func (w *dayWriter) writeNext() {
 	switch w.rng.IntN(4) {
 	case 0:
-		if w.insist(znode.CreateOp(w.child(w.made), "", znode.Persistent)) != nil {
-			w.made++
+		if w.writeWithRetries(znode.CreateOp(w.child(w.created), "", znode.Persistent)) != nil {
+			w.created++
 		}
 	case 1:
-		if w.made-w.gone > 5 && w.insist(znode.DeleteOp(w.child(w.gone))) != nil {
-			w.gone++
+		if w.created-w.deleted > 5 && w.writeWithRetries(znode.DeleteOp(w.child(w.deleted))) != nil {
+			w.deleted++
 		}
 	default:
-		r := w.insist(znode.SetOp(path(w.at), fmt.Sprint(w.sets+1)))
+		r := w.writeWithRetries(znode.SetOp(path(w.at), fmt.Sprint(w.sets+1)))
 		if r == nil {
 			return
 		}
 		if w.sets++; r.Ops[0].Stat().Version != int64(w.sets) {
-			w.d.t.Errorf("write %d of %s made version %d", w.sets, w.at, r.Ops[0].Stat().Version)
+			w.d.t.Errorf("set number %d of %s returned version %d, want the same number", w.sets, w.at, r.Ops[0].Stat().Version)
 		}
 		w.read()
 	}
 }
 
 // read reads back the client's writes through any member.
-func (w *diarist) read() {
+func (w *dayWriter) read() {
 	i := w.rng.IntN(w.d.Len())
 	if w.d.Node(i) == nil {
 		return
 	}
 	s, err := linearizable(w.d.t, w.d.Cluster, i, time.Second)
 	if err == nil && data(s, w.at) != fmt.Sprint(w.sets) {
-		w.d.t.Errorf("%s wrote %d and reads %s", w.at, w.sets, data(s, w.at))
+		w.d.t.Errorf("after %s was set to %d, a linearizable read returned %s", w.at, w.sets, data(s, w.at))
 	}
 }
 
-// insist sends a write through the members in turn until it gets a definite result.
-func (w *diarist) insist(op znode.Op) *znode.Result {
+// writeWithRetries sends a write through the members in turn until it gets a definite result.
+func (w *dayWriter) writeWithRetries(op znode.Op) *znode.Result {
 	w.keys++
-	for limit := time.Now().Add(znode.OutcomeTime * time.Millisecond / 2); time.Now().Before(limit); w.again++ {
+	for limit := time.Now().Add(znode.OutcomeTime * time.Millisecond / 2); time.Now().Before(limit); w.retries++ {
 		txn := &znode.Txn{Ops: []znode.Op{op}}
 		txn.Once = znode.NewOnce(fmt.Sprint(w.at, " ", w.keys), txn)
 		r, err := w.d.do(w.rng.IntN(w.d.Len()), time.Duration(50+w.rng.IntN(3000))*time.Millisecond, txn)
@@ -341,35 +343,35 @@ func (w *diarist) insist(op znode.Op) *znode.Result {
 			w.replayed++
 		}
 		if r.Code != znode.OK {
-			w.d.t.Errorf("write %d at %s, of which there is one: %s", w.keys, w.at, r.Code)
+			w.d.t.Errorf("write %d under %s returned %s, want OK", w.keys, w.at, r.Code)
 			w.abandoned = true
 			return nil
 		}
 		return r
 	}
-	w.d.t.Errorf("write %d at %s had no answer\n%s", w.keys, w.at, w.d.Describe())
+	w.d.t.Errorf("write %d under %s got no result despite retries\n%s", w.keys, w.at, w.d.Describe())
 	w.abandoned = true
 	return nil
 }
 
-func (w *diarist) check(s *znode.State) {
+func (w *dayWriter) check(s *znode.State) {
 	n := s.Tree.Get(path(w.at))
 	if n == nil || n.Version() != int64(w.sets) || n.Data() != fmt.Sprint(w.sets) {
-		w.d.t.Errorf("%s was set %d times; it is %+v", w.at, w.sets, n)
+		w.d.t.Errorf("after %s was set %d times, it is %+v, want that number as its version and data", w.at, w.sets, n)
 		return
 	}
 	var have, want []string
 	for c := range s.Tree.Children(path(w.at), "") {
 		have = append(have, c.Path().String())
 	}
-	for k := w.gone; k < w.made; k++ {
+	for k := w.deleted; k < w.created; k++ {
 		want = append(want, w.child(k).String())
 	}
 	slices.Sort(want)
 	if !slices.Equal(have, want) {
-		w.d.t.Errorf("%s has %v, not %v", w.at, have, want)
+		w.d.t.Errorf("the children of %s are %v, want %v", w.at, have, want)
 	}
 }
 
-// known lists the errors that clients may receive during the simulation.
-var known = []error{command.ErrNoLeader, command.ErrUnknown, command.ErrShuttingDown}
+// allowedErrors lists the errors that clients may receive during the simulation.
+var allowedErrors = []error{command.ErrNoLeader, command.ErrUnknown, command.ErrShuttingDown}

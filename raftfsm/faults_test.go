@@ -12,12 +12,12 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// trouble injects one random fault after another until ctx ends. No fault destroys a disk.
-func trouble(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) {
+// injectRandomFaults injects one random fault after another until ctx ends. No fault destroys a disk.
+func injectRandomFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) {
 	injectFaults(ctx, c, rng, func() {})
 }
 
-// injectFaults is trouble with a check that runs before each repair, and once more when ctx has ended.
+// injectFaults is injectRandomFaults with a check that runs before each repair, and once more when ctx has ended.
 func injectFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand, beforeRepair func()) {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(rng.IntN(int(2*historyLength/historyFaults))) + time.Millisecond)

@@ -11,7 +11,7 @@ import (
 
 // Decoded commands are released after they are applied. Commands of decreasing size must leave no references in the
 // reused buffers.
-func TestAppliedCommandsAreLetGoOf(t *testing.T) {
+func TestAppliedCommandsAreReleased(t *testing.T) {
 	const entries, size = 32, 1 << 18
 	big := znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, strings.Repeat("x", size))}}
 	small := znode.Txn{Ops: []znode.Op{znode.CheckOp(znode.Root)}}
@@ -45,7 +45,7 @@ func TestAppliedCommandsAreLetGoOf(t *testing.T) {
 			f.apply(entryOf(uint64(i+1), 1, 1, 10, commands(entries-i)...))
 		}
 		if kept := inUse() - before; kept > entries*size/4 {
-			t.Errorf("%s: %d MiB are kept of %d entries", what, kept>>20, entries)
+			t.Errorf("%s: %d MiB are retained after %d entries, want at most a quarter of their size", what, kept>>20, entries)
 		}
 		runtime.KeepAlive(f)
 	}
@@ -54,7 +54,7 @@ func TestAppliedCommandsAreLetGoOf(t *testing.T) {
 // inUse returns the number of bytes in use.
 func inUse() int64 {
 	runtime.GC()
-	runtime.GC() // what finalizers and pools held goes with the second
+	runtime.GC() // The second collection frees the objects that finalizers and pools held.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)

@@ -23,7 +23,7 @@ import (
 
 // newTestFSM returns an FSM and the node that it reports to.
 func newTestFSM() (*fsm, *Node) {
-	o, n := newBox()
+	o, n := newTestOutbox()
 	n.size = &logSize{limit: 1 << 40, state: func() int64 { return 0 }}
 	return newFSM(quiet, n.progress, n.proposals, o, n.size), n
 }
@@ -64,25 +64,25 @@ func TestOnlyNewEventsAreLogged(t *testing.T) {
 	}
 }
 
-func TestAnEntryOfAnotherTermIsVoid(t *testing.T) {
+func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 	f, n := newTestFSM()
 	p := startAll(t, n.proposals, 1)[0]
 	n.proposals.markSent([]*proposal{p}, attempt{term: 4})
-	f.ApplyBatch([]*raft.Log{entryOf(1, 5, 5, 10)}) // in the member's own term nothing of the proposal is known yet
-	n.outbox.take(10, 1000)                         // it came back: its term is over
+	f.ApplyBatch([]*raft.Log{entryOf(1, 5, 5, 10)}) // The first entry of term 5 requeues the proposal that was sent in term 4.
+	n.outbox.take(10, 1000)
 	n.proposals.markSent([]*proposal{p}, attempt{term: 5})
 	f.ApplyBatch([]*raft.Log{entryOf(2, 6, 5, 10, p.body)})
 	v := n.progress.latest.Load()
 	if v.state.Zxid != 0 || v.index != 2 || v.term != 6 {
-		t.Errorf("a stale entry was carried out: zxid %d at %d", v.state.Zxid, v.index)
+		t.Errorf("after a stale entry, the zxid is %d at index %d, want 0 at index 2 in term 6", v.state.Zxid, v.index)
 	}
 	if p.stage != waiting || len(n.outbox.queue) != 1 {
-		t.Errorf("its proposal: stage %d, %d in the outbox", p.stage, len(n.outbox.queue))
+		t.Errorf("the proposal has stage %d and the outbox holds %d, want it waiting in the outbox", p.stage, len(n.outbox.queue))
 	}
 	n.proposals.markSent(n.outbox.take(10, 1000), attempt{term: 6})
 	f.ApplyBatch([]*raft.Log{entryOf(3, 6, 6, 10, p.body)})
 	if o := <-p.done; o.err != nil || o.results[0].Zxid != 1 {
-		t.Errorf("proposed again: %+v", o)
+		t.Errorf("the outcome of the resent proposal is %+v, want zxid 1", o)
 	}
 }
 
@@ -103,28 +103,28 @@ func TestNothingIsAppliedBeforeTheDiskHasIt(t *testing.T) {
 	f.ApplyBatch([]*raft.Log{entryOf(3, 6, 6, 10)})
 	f.ApplyBatch([]*raft.Log{entryOf(4, 6, 6, 10)})
 	if at := n.progress.latest.Load().index; at != 2 || !slices.Equal(asked, []uint64{2, 3}) {
-		t.Errorf("applied up to %d, asked for %v", at, asked)
+		t.Errorf("applied up to %d and waited for the indexes %v, want 2 and [2 3]", at, asked)
 	}
 	if _, err := f.Snapshot(); err == nil {
-		t.Error("a snapshot was made")
+		t.Error("Snapshot() succeeded after a failed sync, want an error")
 	}
 }
 
 // A stale entry arrives in a term that the member already knows, so only its content shows that the proposal will not
 // be applied.
-func TestACallInAVoidEntryOfTheSameTermComesBack(t *testing.T) {
+func TestAProposalInAStaleEntryOfAKnownTermIsRequeued(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 6, 6, 10)})
 	p := startAll(t, n.proposals, 1)[0]
 	n.proposals.markSent([]*proposal{p}, attempt{term: 5}) // the role was read just before the election
 	f.ApplyBatch([]*raft.Log{entryOf(2, 6, 5, 10, p.body)})
 	if p.stage != waiting || len(n.outbox.queue) != 1 {
-		t.Errorf("stage %d, %d in the outbox", p.stage, len(n.outbox.queue))
+		t.Errorf("the proposal has stage %d and the outbox holds %d, want it waiting in the outbox", p.stage, len(n.outbox.queue))
 	}
 }
 
 // The state published after an entry is byte-identical however the entries are batched.
-func TestBatchesDoNotShowInTheState(t *testing.T) {
+func TestBatchingDoesNotAffectTheState(t *testing.T) {
 	var logs []*raft.Log
 	body := func(i int) []byte {
 		cmd := command.Command{Origin: 1, Seq: uint64(i), Txns: []znode.Txn{*putTxn(fmt.Sprint(i))}}
@@ -137,7 +137,7 @@ func TestBatchesDoNotShowInTheState(t *testing.T) {
 	for i := range 60 {
 		now := 1000 + int64(i)*10 - rng.Int64N(50) // the clock may go back
 		if i%5 == 0 {
-			logs = append(logs, entryOf(uint64(i+1), 1, 1, now)) // an Epoch
+			logs = append(logs, entryOf(uint64(i+1), 1, 1, now)) // an entry without commands
 		} else {
 			logs = append(logs, entryOf(uint64(i+1), 1, 1, now, body(i)))
 		}
@@ -160,12 +160,12 @@ func TestBatchesDoNotShowInTheState(t *testing.T) {
 			t.Fatalf("round %d: states differ:\n%x\n%x", round, a, b)
 		}
 	}
-	// An entry that changes nothing leaves the state as it was, its time too: members at one zxid have the same bytes,
-	// however much of the log after it each has applied.
+	// An entry that changes nothing does not change the state's time either. Members at one zxid therefore have identical
+	// states, however many later entries each has applied.
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 77)})
 	if got := n.progress.latest.Load().state.Time; got != 0 {
-		t.Errorf("time %d after an entry that changed nothing", got)
+		t.Errorf("time %d after an entry that changed nothing, want 0", got)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestADamagedEntryStopsTheMember(t *testing.T) {
 			l.Data[i] ^= 0x40
 			defer func() {
 				if recover() == nil {
-					t.Errorf("byte %d flipped, and nobody noticed", i)
+					t.Errorf("ApplyBatch() accepted an entry with byte %d damaged, want a panic", i)
 				}
 			}()
 			f.ApplyBatch([]*raft.Log{&l})
@@ -201,21 +201,21 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	}
 	got, err := readSnapshot(bytes.NewReader(b.Bytes()))
 	if err != nil || got.index != v.index || got.term != v.term || !bytes.Equal(encoded(t, got.state), encoded(t, v.state)) {
-		t.Errorf("read back: %+v, %v", got, err)
+		t.Errorf("readSnapshot() = %+v, %v, want the view that was written", got, err)
 	}
 	for k := range b.Len() {
 		if v, err := readSnapshot(bytes.NewReader(b.Bytes()[:k])); err == nil {
-			t.Fatalf("cut to %d of %d bytes: %+v", k, b.Len(), v)
+			t.Fatalf("readSnapshot() of %d of %d bytes = %+v, want an error", k, b.Len(), v)
 		}
 	}
 	other := bytes.Clone(b.Bytes())
 	other[len(snapshotMagic)]++
 	if _, err := readSnapshot(bytes.NewReader(other)); err == nil || !strings.Contains(err.Error(), "version") {
-		t.Errorf("another version: %v", err)
+		t.Errorf("readSnapshot() of an unknown version = %v, want an error about the version", err)
 	}
 }
 
-func TestRestoreReplacesEverything(t *testing.T) {
+func TestRestoreReplacesTheStateAndEndsSentProposals(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(7, 3, 3, 42, (&command.Command{Txns: []znode.Txn{*putTxn("x")}}).Append(nil))})
 	var b bytes.Buffer
@@ -229,9 +229,9 @@ func TestRestoreReplacesEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	if v := m.progress.latest.Load(); v.index != 7 || v.term != 3 || v.state.Zxid != 1 || stages(proposals) != "ew" {
-		t.Errorf("%+v, stages %s", v, stages(proposals))
+		t.Errorf("after Restore(), the view is %+v and the stages are %s, want index 7, term 3, zxid 1 and ew", v, stages(proposals))
 	}
-	// The clock goes on from the snapshot's.
+	// The cluster's time continues from that of the snapshot.
 	g.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
 	f.ApplyBatch([]*raft.Log{entryOf(8, 3, 3, 41)})
 	if !bytes.Equal(encoded(t, n.progress.latest.Load().state), encoded(t, m.progress.latest.Load().state)) {
@@ -243,7 +243,7 @@ type readCloser struct{ *bytes.Reader }
 
 func (readCloser) Close() error { return nil }
 
-func TestProgressWakesWhomItSatisfies(t *testing.T) {
+func TestProgressWakesOnlyWaitersWhoseTargetIsReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &progress{}
 		at := func(i uint64) *view { return &view{state: &znode.State{Zxid: znode.Zxid(i)}, index: 10 * i} }
@@ -278,7 +278,7 @@ func TestProgressWakesWhomItSatisfies(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		for range 300 {
 			if w := <-done; w.wanted < 1000 || w.got != 0 {
-				t.Fatalf("ended with its ctx: %+v", w)
+				t.Fatalf("after the timeout, a waiter returned %+v, want only timed-out waiters, without a view", w)
 			}
 		}
 		for z := uint64(2); z < 22; z++ {
@@ -287,15 +287,15 @@ func TestProgressWakesWhomItSatisfies(t *testing.T) {
 			synctest.Wait()
 			for range left[z] {
 				if w := <-done; w.wanted != z || w.got != z {
-					t.Fatalf("at %d: %+v", z, w)
+					t.Fatalf("at zxid %d, a waiter returned %+v, want that zxid in both fields", z, w)
 				}
 			}
 			if len(done) > 0 {
-				t.Fatalf("at %d: too many", z)
+				t.Fatalf("at zxid %d, more waiters woke than were waiting for it", z)
 			}
 		}
 		if len(p.byZxid)+len(p.byIndex) != 0 {
-			t.Error("waiters are left")
+			t.Error("waiters are still registered after all have returned")
 		}
 	})
 }
@@ -308,7 +308,7 @@ func TestWaitersAreAHeap(t *testing.T) {
 		if rng.IntN(3) == 0 && len(all) > 0 {
 			i := rng.IntN(len(all))
 			if all[i].slot < 0 || q[all[i].slot] != all[i] {
-				t.Fatal("a waiter does not know its slot")
+				t.Fatal("a waiter's slot does not match its position in the heap")
 			}
 			heap.Remove(&q, all[i].slot)
 			all = append(all[:i], all[i+1:]...)
@@ -323,11 +323,11 @@ func TestWaitersAreAHeap(t *testing.T) {
 		select {
 		case <-w.woken:
 			if w.at > 50 || w.slot != -1 {
-				t.Errorf("woken: %d", w.at)
+				t.Errorf("wake(50) woke the waiter for %d, want only waiters up to 50, each removed from the heap", w.at)
 			}
 		default:
 			if w.at <= 50 {
-				t.Errorf("not woken: %d", w.at)
+				t.Errorf("wake(50) did not wake the waiter for %d", w.at)
 			}
 		}
 	}
@@ -339,34 +339,34 @@ func TestALogIsCompactedBySize(t *testing.T) {
 	entry := func(size int) []*raft.Log { return []*raft.Log{{Data: make([]byte, size)}} }
 	s.applied(entry(1000))
 	if due != 0 {
-		t.Error("at the limit")
+		t.Error("a snapshot was requested at the limit, want one only above it")
 	}
 	s.applied(entry(1))
 	if due != 1 {
-		t.Error("not past the limit")
+		t.Error("no snapshot was requested above the limit")
 	}
 	s.applied(entry(5000))
 	if due != 1 {
-		t.Error("again while one is being taken")
+		t.Error("a second snapshot was requested while the first was running")
 	}
 	s.running.Store(false)
 	s.applied(entry(1))
 	if due != 2 {
-		t.Error("what was applied meanwhile does not count")
+		t.Error("the entries applied during a snapshot did not trigger the next one")
 	}
 	s.running.Store(false)
 	state = 1 << 20
 	s.applied(entry(5000))
 	if due != 2 {
-		t.Error("a large state is written out for a small log")
+		t.Error("a snapshot was requested although the log is much smaller than the state")
 	}
 	s.applied(entry(1 << 20))
 	if due != 3 {
-		t.Error("not when the log is as large as the state")
+		t.Error("no snapshot was requested although the log is as large as the state")
 	}
 }
 
-func TestHowMuchLogIsKept(t *testing.T) {
+func TestTheNumberOfTrailingEntriesDependsOnTheirSize(t *testing.T) {
 	tests := []struct {
 		entries, bytes int64
 		want           uint64

@@ -16,15 +16,15 @@ func TestAMemberWithDamagedMemoryStops(t *testing.T) {
 		"found by the snapshot": {SnapshotBytes: 64 << 10},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 				leader := c.WaitLeader()
 				damaged, other := (leader+1)%3, (leader+2)%3
-				must(t, c, leader, znode.PutOp(path("/db"), "primary=db1"))
+				mustPropose(t, c, leader, znode.PutOp(path("/db"), "primary=db1"))
 				c.Converge()
 				value := data(c.States()[damaged], "/db")
 				unsafe.Slice(unsafe.StringData(value), len(value))[0] ^= 2
 				for range 3 {
-					must(t, c, leader, znode.PutOp(path("/filler"), strings.Repeat("x", 64<<10)))
+					mustPropose(t, c, leader, znode.PutOp(path("/filler"), strings.Repeat("x", 64<<10)))
 				}
 				c.Eventually("the member stops", func() bool { return c.Node(damaged) == nil })
 				if err := c.Fatal(damaged); !errors.Is(err, znode.ErrDamagedState) {
@@ -34,7 +34,7 @@ func TestAMemberWithDamagedMemoryStops(t *testing.T) {
 				c.Start(damaged) // The damage has not reached its disk.
 				c.WaitReady()
 				if got := data(c.Converge(), "/db"); got != "primary=db1" {
-					t.Errorf("/db holds %q", got)
+					t.Errorf("after the restart, /db holds %q, want primary=db1", got)
 				}
 			})
 		})

@@ -14,32 +14,32 @@ import (
 )
 
 // reportsStuckLeader reports whether a member has the standing failure that the doctor shows for a stuck leader.
-func (w *ward) reportsStuckLeader() bool {
+func (w *faultCluster) reportsStuckLeader() bool {
 	return slices.ContainsFunc(w.Failures(), func(f background.Failure) bool { return f.Name == "leading" })
 }
 
-func TestALeaderThatAddsNoEntriesGivesWay(t *testing.T) {
+func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 	// Each function leaves a stuck leader, which is either the first or the second member that it is given.
-	for name, inject := range map[string]func(w *ward, leader, second, third int){
-		"in the middle of its term": func(w *ward, leader, _, _ int) { raftfsm.BlockOutbox(w.Node(leader)) },
-		"while a member is down": func(w *ward, leader, second, _ int) {
+	for name, inject := range map[string]func(w *faultCluster, leader, second, third int){
+		"in the middle of its term": func(w *faultCluster, leader, _, _ int) { raftfsm.BlockOutbox(w.Node(leader)) },
+		"while a member is down": func(w *faultCluster, leader, second, _ int) {
 			w.Crash(second)
 			raftfsm.BlockOutbox(w.Node(leader))
 		},
-		"before its first entry, beside unready members": func(w *ward, leader, second, third int) {
+		"before its first entry, beside unready members": func(w *faultCluster, leader, second, third int) {
 			raftfsm.BlockOutbox(w.Node(second))
 			_ = makeLeader(w.Cluster, second)
 			w.Restart(leader)
 			time.Sleep(heartbeat)
 			w.Restart(third)
 		},
-		"although it cannot hand over": func(w *ward, _, second, _ int) {
+		"although it cannot hand over": func(w *faultCluster, _, second, _ int) {
 			raftfsm.RefuseEntries(w.Node(second))
 			_ = makeLeader(w.Cluster, second)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				followers := w.Followers()
 				inject(w, w.Leader(), followers[0], followers[1])
 				requireWrite(t, w.Cluster, followers[1], healthBound)
@@ -54,8 +54,8 @@ func TestALeaderThatAddsNoEntriesGivesWay(t *testing.T) {
 	}
 }
 
-func TestAStuckLeaderGivesWayQuicklyEachTime(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+func TestAStuckLeaderResignsQuicklyEachTime(t *testing.T) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		stuck, other := w.Followers()[0], w.Leader()
 		raftfsm.BlockOutbox(w.Node(stuck))
 		for range 6 {
@@ -68,7 +68,7 @@ func TestAStuckLeaderGivesWayQuicklyEachTime(t *testing.T) {
 }
 
 func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		const stuck = 0 // The first member would win a tie.
 		if err := makeLeader(w.Cluster, stuck); err != nil {
 			t.Fatalf("Transfer() = %v", err)
@@ -89,8 +89,8 @@ func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 	})
 }
 
-func TestAFormerLeaderThatCannotForwardStepsAside(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+func TestAFormerLeaderThatCannotForwardBecomesSick(t *testing.T) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		stuck := w.Followers()[0]
 		unblock := raftfsm.BlockOutbox(w.Node(stuck)) // The goroutine blocks when it opens the next term.
 		if err := makeLeader(w.Cluster, stuck); err != nil {
@@ -109,25 +109,25 @@ func TestAFormerLeaderThatCannotForwardStepsAside(t *testing.T) {
 			t.Error("the member blamed its successor or the network")
 		}
 		unblock()
-		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+		w.waitUntil(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
 		requireWrite(t, w.Cluster, stuck, healthBound)
 	})
 }
 
 func TestAFormerLeaderThatCanForwardKeepsItsClients(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		stuck := w.Leader()
 		raftfsm.RefuseEntries(w.Node(stuck))
 		requireWrite(t, w.Cluster, stuck, healthBound)
 		time.Sleep(30 * heartbeat)
 		if w.Logged("sends its clients to other members") {
-			t.Error("a member stepped aside")
+			t.Error("a member sent its clients away, want all to keep serving")
 		}
 	})
 }
 
 func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
 		unblock := raftfsm.BlockOutbox(w.Node(0))
 		time.Sleep(19 * heartbeat)
 		if h := w.Node(0).Health(); h.Cause != command.CauseLeaderStuck || h.NeedsRestart {
@@ -138,24 +138,24 @@ func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
 			t.Errorf("Health() = %#v, want a stuck leader that needs a restart", h)
 		}
 		unblock()
-		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+		w.waitUntil(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
 	})
 }
 
 func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
 	tier.Slow(t)
-	for name, inject := range map[string]func(w *ward, i int){
-		"slow disks":     func(w *ward, i int) { w.Disk(i).Slow(4 * time.Second) },
-		"hung disks":     func(w *ward, i int) { w.Disk(i).Slow(hungSync) },
-		"low space":      func(w *ward, i int) { w.Disk(i).SetFree(0) },
-		"full disks":     func(w *ward, i int) { w.Disk(i).Break(raftfsmtest.ErrNoSpace) },
-		"slow snapshots": func(w *ward, i int) { w.Disk(i).SlowSnapshots(12 * time.Second) },
-		"a sleep":        func(w *ward, i int) { w.clockSkew[i].Store(int64(24 * time.Hour)) },
-		"a long replay": func(w *ward, i int) {
+	for name, inject := range map[string]func(w *faultCluster, i int){
+		"slow disks":     func(w *faultCluster, i int) { w.Disk(i).Slow(4 * time.Second) },
+		"hung disks":     func(w *faultCluster, i int) { w.Disk(i).Slow(hungSync) },
+		"low space":      func(w *faultCluster, i int) { w.Disk(i).SetFree(0) },
+		"full disks":     func(w *faultCluster, i int) { w.Disk(i).Break(raftfsmtest.ErrNoSpace) },
+		"slow snapshots": func(w *faultCluster, i int) { w.Disk(i).SlowSnapshots(12 * time.Second) },
+		"a sleep":        func(w *faultCluster, i int) { w.clockSkew[i].Store(int64(24 * time.Hour)) },
+		"a long replay": func(w *faultCluster, i int) {
 			w.Restart(i)
 			w.applyDelay[i].Store(int64(8 * time.Second))
 		},
-		"a long restore": func(w *ward, i int) {
+		"a long restore": func(w *faultCluster, i int) {
 			w.applyDelay[i].Store(int64(4 * time.Second))
 			if i == 0 {
 				tree := backup(w.t, 0)
@@ -165,8 +165,8 @@ func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
 	} {
 		for _, members := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s on %d", name, members), func(t *testing.T) {
-				wardStory(t, raftfsmtest.Config{Members: members, SnapshotBytes: 16 << 10}, nil, func(t *testing.T, w *ward) {
-					must(t, w.Cluster, 0, largeWrite(12<<10))
+				withFaultCluster(t, raftfsmtest.Config{Members: members, SnapshotBytes: 16 << 10}, nil, func(t *testing.T, w *faultCluster) {
+					mustPropose(t, w.Cluster, 0, largeWrite(12<<10))
 					for i := range members {
 						inject(w, i)
 						w.keepWriting(i)
@@ -183,7 +183,7 @@ func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
 
 func TestALeaderThatAwaitsDataIsNotStuck(t *testing.T) {
 	attach := func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{AwaitData: true} }
-	story(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(30 * heartbeat)
 		if !c.Node(c.Leader()).Status().AwaitsData {
 			t.Fatal("the cluster does not await data")

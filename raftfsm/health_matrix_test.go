@@ -19,9 +19,9 @@ import (
 // healthBound is the time within which a member must step aside and writes must succeed again.
 const healthBound = 5 * time.Second
 
-// ward is a served cluster whose members can also have a slow Apply, a wrong clock or an older version.
-type ward struct {
-	*served
+// faultCluster is a cluster with sessions whose members can also have a slow Apply, a wrong clock or an older version.
+type faultCluster struct {
+	*servedCluster
 	applyDelay [raftfsmtest.MaxMembers]atomic.Int64 // how long each batch takes; changing it affects a running batch
 	clockSkew  [raftfsmtest.MaxMembers]atomic.Int64
 	background sync.WaitGroup
@@ -41,11 +41,11 @@ func (d delayedApply) Publish(s *znode.State) {
 	d.Watchers.Publish(s)
 }
 
-// wardStory runs a test with a ready cluster. The members listed in older emulate the version before health checks.
-func wardStory(t *testing.T, cfg raftfsmtest.Config, older []int, tell func(t *testing.T, w *ward)) {
+// withFaultCluster runs a test with a ready cluster. The members listed in older emulate the version before health checks.
+func withFaultCluster(t *testing.T, cfg raftfsmtest.Config, older []int, test func(t *testing.T, w *faultCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &ward{served: &served{t: t, ends: map[znode.Owner]time.Time{}}}
+		w := &faultCluster{servedCluster: &servedCluster{t: t, ends: map[znode.Owner]time.Time{}}}
 		cfg.Attach = func(i int) raftfsmtest.Attachment {
 			a := w.attach(i)
 			a.Watchers = delayedApply{a.Watchers, &w.applyDelay[i]}
@@ -61,20 +61,20 @@ func wardStory(t *testing.T, cfg raftfsmtest.Config, older []int, tell func(t *t
 		w.Cluster = raftfsmtest.New(t, cfg)
 		defer func() {
 			w.over.Store(true)
-			w.cure()
+			w.removeFaults()
 			w.background.Wait()
 		}()
 		w.WaitReady()
 		time.Sleep(time.Second)
-		tell(t, w)
+		test(t, w)
 	})
 }
 
 // hungSync is the duration of a sync on a disk that hangs. It outlasts the checks of a fault.
 const hungSync = 15 * time.Second
 
-// cure removes all faults.
-func (w *ward) cure() {
+// removeFaults removes all faults.
+func (w *faultCluster) removeFaults() {
 	w.Heal()
 	for i := range w.Len() {
 		w.applyDelay[i].Store(0)
@@ -86,7 +86,7 @@ func (w *ward) cure() {
 }
 
 // repeat calls step with the given pause until the test ends.
-func (w *ward) repeat(pause time.Duration, step func()) {
+func (w *faultCluster) repeat(pause time.Duration, step func()) {
 	w.background.Go(func() {
 		for !w.over.Load() {
 			step()
@@ -96,12 +96,12 @@ func (w *ward) repeat(pause time.Duration, step func()) {
 }
 
 // keepWriting writes through member i until the test ends.
-func (w *ward) keepWriting(i int) {
-	w.repeat(200*time.Millisecond, func() { _, _ = w.anyhow(i, time.Second, sequential("load")) })
+func (w *faultCluster) keepWriting(i int) {
+	w.repeat(200*time.Millisecond, func() { _, _ = w.proposeOp(i, time.Second, sequential("load")) })
 }
 
 // keepRenewing renews a session like a client that knows the given members and starts at the first.
-func (w *ward) keepRenewing(h holder, members ...int) {
+func (w *faultCluster) keepRenewing(h holder, members ...int) {
 	at := 0
 	w.repeat(h.timeout/3, func() {
 		for !w.over.Load() {
@@ -114,21 +114,21 @@ func (w *ward) keepRenewing(h holder, members ...int) {
 	})
 }
 
-// before fails the test unless ok returns true before the deadline.
-func (w *ward) before(deadline time.Time, what string, ok func() bool) {
+// waitUntil fails the test unless ok returns true before the deadline.
+func (w *faultCluster) waitUntil(deadline time.Time, what string, ok func() bool) {
 	w.t.Helper()
 	for !ok() {
 		if time.Now().After(deadline) {
-			w.t.Fatalf("%s: not in time\n%s%s", what, w.Describe(), w.describeHealth())
+			w.t.Fatalf("timed out waiting until %s\n%s%s", what, w.Describe(), w.describeHealth())
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	if late := time.Since(deadline); late > 20*time.Millisecond {
-		w.t.Fatalf("%s: %v too late", what, late)
+		w.t.Fatalf("the condition %q was met %v after the deadline", what, late)
 	}
 }
 
-func (w *ward) describeHealth() (text string) {
+func (w *faultCluster) describeHealth() (text string) {
 	for i := range w.Len() {
 		if n := w.Node(i); n != nil {
 			text += fmt.Sprintf("%s: level %d, %v\n", w.Name(i), n.Health().Level, n.Health())
@@ -138,13 +138,13 @@ func (w *ward) describeHealth() (text string) {
 }
 
 // succeeds reports whether op is applied through member i within the given time.
-func (w *ward) succeeds(i int, within time.Duration, op znode.Op) bool {
-	r, err := w.anyhow(i, within, op)
+func (w *faultCluster) succeeds(i int, within time.Duration, op znode.Op) bool {
+	r, err := w.proposeOp(i, within, op)
 	return err == nil && r.Code == znode.OK
 }
 
 // allHealthy reports whether every member is healthy.
-func (w *ward) allHealthy() bool {
+func (w *faultCluster) allHealthy() bool {
 	for i := range w.Len() {
 		if w.Node(i).Health().Level != command.Healthy {
 			return false
@@ -156,42 +156,42 @@ func (w *ward) allHealthy() bool {
 // matrixFault is a fault of one member. peers are the members at the other end of its faulty links.
 type matrixFault struct {
 	name   string
-	inject func(w *ward, victim int, peers []int)
+	inject func(w *faultCluster, victim int, peers []int)
 	cause  command.HealthCause // what the victim must report, or "" if that depends on its role
 	benign bool                // no member may become unhealthy, and the leader must stay
 }
 
 func matrixFaults() []matrixFault {
 	faults := []matrixFault{
-		{name: "hung disk", cause: command.CauseDiskStalled, inject: func(w *ward, v int, _ []int) { w.Disk(v).Slow(hungSync) }},
-		{name: "slow disk", benign: true, inject: func(w *ward, v int, _ []int) { w.Disk(v).Slow(150 * time.Millisecond) }},
-		{name: "very slow disk", inject: func(w *ward, v int, _ []int) { w.Disk(v).Slow(400 * time.Millisecond) }},
-		{name: "large packets lost", inject: func(w *ward, v int, peers []int) {
+		{name: "hung disk", cause: command.CauseDiskStalled, inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).Slow(hungSync) }},
+		{name: "slow disk", benign: true, inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).Slow(150 * time.Millisecond) }},
+		{name: "very slow disk", inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).Slow(400 * time.Millisecond) }},
+		{name: "large packets lost", inject: func(w *faultCluster, v int, peers []int) {
 			w.loseLargePackets(v, peers...)
-			_, _ = w.anyhow(w.Leader(), time.Millisecond, largeWrite(30_000))
+			_, _ = w.proposeOp(w.Leader(), time.Millisecond, largeWrite(30_000))
 		}},
-		{name: "full disk", cause: command.CauseDiskStalled, inject: func(w *ward, v int, _ []int) { w.Disk(v).Break(raftfsmtest.ErrNoSpace) }},
-		{name: "disk below the reserve", inject: func(w *ward, v int, _ []int) { w.Disk(v).SetFree(1) }},
-		{name: "stuck apply", cause: command.CauseApplyStuck, inject: func(w *ward, v int, _ []int) { w.applyDelay[v].Store(int64(time.Hour)) }},
-		{name: "clock jumps forward", benign: true, inject: func(w *ward, v int, _ []int) { w.clockSkew[v].Store(int64(time.Hour)) }},
-		{name: "clock jumps back", benign: true, inject: func(w *ward, v int, _ []int) { w.clockSkew[v].Store(int64(-time.Hour)) }},
+		{name: "full disk", cause: command.CauseDiskStalled, inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).Break(raftfsmtest.ErrNoSpace) }},
+		{name: "disk below the reserve", inject: func(w *faultCluster, v int, _ []int) { w.Disk(v).SetFree(1) }},
+		{name: "stuck apply", cause: command.CauseApplyStuck, inject: func(w *faultCluster, v int, _ []int) { w.applyDelay[v].Store(int64(time.Hour)) }},
+		{name: "clock jumps forward", benign: true, inject: func(w *faultCluster, v int, _ []int) { w.clockSkew[v].Store(int64(time.Hour)) }},
+		{name: "clock jumps back", benign: true, inject: func(w *faultCluster, v int, _ []int) { w.clockSkew[v].Store(int64(-time.Hour)) }},
 	}
 	for _, link := range []struct {
 		name   string
 		benign bool
-		inject func(w *ward, from, to int)
+		inject func(w *faultCluster, from, to int)
 	}{
-		{"new connections cut", true, func(w *ward, from, to int) { w.BlockDials(from, to) }},
-		{"existing connections cut", false, func(w *ward, from, to int) { w.Sever(from, to) }},
-		{"all connections cut", false, func(w *ward, from, to int) { w.BlockDials(from, to); w.Sever(from, to) }},
-		{"slow link", true, func(w *ward, from, to int) { w.SlowLink(from, to, 100*time.Millisecond) }},
-		{"very slow link", false, func(w *ward, from, to int) { w.SlowLink(from, to, 3*time.Second) }},
+		{"new connections cut", true, func(w *faultCluster, from, to int) { w.BlockDials(from, to) }},
+		{"existing connections cut", false, func(w *faultCluster, from, to int) { w.Sever(from, to) }},
+		{"all connections cut", false, func(w *faultCluster, from, to int) { w.BlockDials(from, to); w.Sever(from, to) }},
+		{"slow link", true, func(w *faultCluster, from, to int) { w.SlowLink(from, to, 100*time.Millisecond) }},
+		{"very slow link", false, func(w *faultCluster, from, to int) { w.SlowLink(from, to, 3*time.Second) }},
 	} {
-		faults = append(faults, matrixFault{name: link.name + " outbound", benign: link.benign, inject: func(w *ward, v int, peers []int) {
+		faults = append(faults, matrixFault{name: link.name + " outbound", benign: link.benign, inject: func(w *faultCluster, v int, peers []int) {
 			for _, p := range peers {
 				link.inject(w, v, p)
 			}
-		}}, matrixFault{name: link.name + " inbound", benign: link.benign, inject: func(w *ward, v int, peers []int) {
+		}}, matrixFault{name: link.name + " inbound", benign: link.benign, inject: func(w *faultCluster, v int, peers []int) {
 			for _, p := range peers {
 				link.inject(w, p, v)
 			}
@@ -208,7 +208,7 @@ func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
 		for _, fault := range matrixFaults() {
 			t.Run(role+"/"+fault.name, func(t *testing.T) {
 				t.Parallel()
-				wardStory(t, raftfsmtest.Config{NonVoters: 1}, nil, func(_ *testing.T, w *ward) {
+				withFaultCluster(t, raftfsmtest.Config{NonVoters: 1}, nil, func(_ *testing.T, w *faultCluster) {
 					leader := w.WaitLeader()
 					victim, peers := (leader+1)%3, []int{leader}
 					switch role {
@@ -225,10 +225,10 @@ func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
 }
 
 // checkFault injects a fault while a client of the victim waits for a lock. The bystander is a healthy voter.
-func (w *ward) checkFault(fault matrixFault, victim, bystander int, peers []int) {
+func (w *faultCluster) checkFault(fault matrixFault, victim, bystander int, peers []int) {
 	t := w.t
 	waiter := w.open(victim, 6*time.Second)
-	must(t, w.Cluster, victim, znode.CreateOp(path("/lock"), "held", znode.Persistent))
+	mustPropose(t, w.Cluster, victim, znode.CreateOp(path("/lock"), "held", znode.Persistent))
 	w.keepRenewing(waiter, victim, (victim+1)%4, (victim+2)%4, (victim+3)%4)
 	term := w.Node(bystander).Status().Term
 
@@ -236,18 +236,18 @@ func (w *ward) checkFault(fault matrixFault, victim, bystander int, peers []int)
 	deadline := time.Now().Add(healthBound)
 	w.keepWriting(bystander)
 	if fault.cause != "" {
-		w.before(deadline, "the victim steps aside", func() bool {
+		w.waitUntil(deadline, "the victim steps aside", func() bool {
 			h := w.Node(victim).Health()
 			return h.Level == command.Sick && h.Cause == fault.cause && h.NeedsRestart == (h.Cause == command.CauseApplyStuck)
 		})
 	}
 	// A fault may take a moment to show, so only a write at the end of the bound proves that it is overcome.
 	time.Sleep(time.Until(deadline.Add(-700 * time.Millisecond)))
-	w.before(deadline, "a write succeeds", func() bool { return w.succeeds(bystander, time.Until(deadline), sequential("probe")) })
+	w.waitUntil(deadline, "a write succeeds", func() bool { return w.succeeds(bystander, time.Until(deadline), sequential("probe")) })
 
-	must(t, w.Cluster, bystander, znode.DeleteOp(path("/lock")))
+	mustPropose(t, w.Cluster, bystander, znode.DeleteOp(path("/lock")))
 	at := victim
-	w.before(time.Now().Add(healthBound), "the waiter sees the release", func() bool {
+	w.waitUntil(time.Now().Add(healthBound), "the waiter sees the release", func() bool {
 		if w.Node(at).Health().Level >= command.Detached {
 			at = (at + 1) % 4
 		}
@@ -264,13 +264,13 @@ func (w *ward) checkFault(fault matrixFault, victim, bystander int, peers []int)
 		t.Errorf("the bystander's health = %v, want healthy", h)
 	}
 	if now := w.Node(bystander).Status().Term; now != settled || fault.benign && now != term {
-		t.Errorf("the term went from %d through %d to %d", term, settled, now)
+		t.Errorf("the term went from %d through %d to %d, want no election after the recovery, and none at all for a benign fault", term, settled, now)
 	}
 	if fault.benign && w.Logged("makes no progress") {
 		t.Errorf("a member reported a lack of progress")
 	}
-	w.cure()
-	w.before(time.Now().Add(2*hungSync+healthBound), "all members recover", w.allHealthy)
+	w.removeFaults()
+	w.waitUntil(time.Now().Add(2*hungSync+healthBound), "all members recover", w.allHealthy)
 	ctx, cancel := context.WithTimeout(t.Context(), healthBound)
 	defer cancel()
 	if _, err := w.Node(victim).Linearizable(ctx); err != nil {

@@ -15,48 +15,48 @@ import (
 )
 
 // checkUndisturbed fails the test if a member has been unhealthy or the term has changed.
-func (w *ward) checkUndisturbed(term uint64) {
+func (w *faultCluster) checkUndisturbed(term uint64) {
 	w.t.Helper()
 	if w.Logged("makes no progress") || w.Logged("giving up leadership") {
-		w.t.Errorf("a member raised a false alarm")
+		w.t.Errorf("a member logged a health problem, want none")
 	}
 	if now := w.Node(0).Status().Term; now != term {
 		w.t.Errorf("term = %d, want %d", now, term)
 	}
 }
 
-func TestWhatSlowsAllMembersAlikeDisturbsNoClient(t *testing.T) {
+func TestAnEqualSlowdownOfAllMembersCausesNoAlertOrElection(t *testing.T) {
 	tier.Slow(t)
-	for name, slow := range map[string]func(w *ward, i int){
-		"syncs of 250 ms":         func(w *ward, i int) { w.Disk(i).Slow(250 * time.Millisecond) },
-		"syncs of 1 s":            func(w *ward, i int) { w.Disk(i).Slow(time.Second) },
-		"syncs of about 2 s":      func(w *ward, i int) { w.Disk(i).Slow(time.Duration(1800+200*i) * time.Millisecond) },
-		"long transactions":       func(w *ward, i int) { w.applyDelay[i].Store(int64(time.Duration(3+i) * time.Second)) },
-		"slow snapshots":          func(w *ward, i int) { w.Disk(i).SlowSnapshots(10 * time.Second) },
-		"disks below the reserve": func(w *ward, i int) { w.Disk(i).SetFree(1) },
+	for name, slow := range map[string]func(w *faultCluster, i int){
+		"syncs of 250 ms":         func(w *faultCluster, i int) { w.Disk(i).Slow(250 * time.Millisecond) },
+		"syncs of 1 s":            func(w *faultCluster, i int) { w.Disk(i).Slow(time.Second) },
+		"syncs of about 2 s":      func(w *faultCluster, i int) { w.Disk(i).Slow(time.Duration(1800+200*i) * time.Millisecond) },
+		"long transactions":       func(w *faultCluster, i int) { w.applyDelay[i].Store(int64(time.Duration(3+i) * time.Second)) },
+		"slow snapshots":          func(w *faultCluster, i int) { w.Disk(i).SlowSnapshots(10 * time.Second) },
+		"disks below the reserve": func(w *faultCluster, i int) { w.Disk(i).SetFree(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			wardStory(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *faultCluster) {
 				term := w.Node(0).Status().Term
-				must(t, w.Cluster, 0, znode.CreateOp(path("/old"), "", znode.Persistent))
+				mustPropose(t, w.Cluster, 0, znode.CreateOp(path("/old"), "", znode.Persistent))
 				for i := range w.Len() {
 					slow(w, i)
 					w.keepWriting(i)
 				}
 				time.Sleep(30 * time.Second)
-				must(t, w.Cluster, 0, znode.DeleteOp(path("/old")))
+				mustPropose(t, w.Cluster, 0, znode.DeleteOp(path("/old")))
 				w.checkUndisturbed(term)
 			})
 		})
 	}
 }
 
-func TestAnElectionDisturbsNoOtherMember(t *testing.T) {
+func TestAnElectionMakesNoSurvivorUnhealthy(t *testing.T) {
 	for _, sync := range []time.Duration{0, 250 * time.Millisecond, time.Second} {
 		t.Run(sync.String(), func(t *testing.T) {
 			t.Parallel()
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				old := w.WaitLeader()
 				survivor := (old + 1) % 3
 				for i := range w.Len() {
@@ -66,10 +66,10 @@ func TestAnElectionDisturbsNoOtherMember(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				w.Isolate(old)
 				w.Crash(old)
-				must(t, w.Cluster, survivor, sequential("after"))
+				mustPropose(t, w.Cluster, survivor, sequential("after"))
 				time.Sleep(healthBound)
 				if w.Logged("makes no progress") {
-					t.Errorf("a member raised a false alarm")
+					t.Errorf("a member logged a health problem, want none")
 				}
 			})
 		})
@@ -77,28 +77,28 @@ func TestAnElectionDisturbsNoOtherMember(t *testing.T) {
 }
 
 func TestAMemberWithoutAQuorumIsDetachedAndReturnsAfterASnapshot(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
 		cut := (leader + 1) % 3
 		w.Isolate(cut)
-		w.before(time.Now().Add(healthBound), "the member is detached", func() bool {
+		w.waitUntil(time.Now().Add(healthBound), "the member is detached", func() bool {
 			h := w.Node(cut).Health()
 			return h.Level == command.Detached && h.Cause == command.CauseNoQuorum
 		})
 		for range 300 {
-			must(t, w.Cluster, leader, sequential(strings.Repeat("x", 1000)))
+			mustPropose(t, w.Cluster, leader, sequential(strings.Repeat("x", 1000)))
 		}
 		time.Sleep(15 * time.Second)
 		w.Heal()
-		w.before(time.Now().Add(healthBound), "the member recovers", w.allHealthy)
+		w.waitUntil(time.Now().Add(healthBound), "the member recovers", w.allHealthy)
 		if w.Logged("sends its clients") {
-			t.Errorf("the member ended its streams")
+			t.Errorf("the detached member ended its streams, want them kept open")
 		}
 	})
 }
 
 func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
 		sick := (leader + 1) % 3
 		h := w.open(sick, 10*time.Second)
@@ -106,12 +106,12 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 		w.applyDelay[sick].Store(int64(time.Hour))
 		begun := time.Now()
 		w.keepWriting(leader)
-		if _, err := w.anyhow(sick, time.Minute, sequential("in flight")); !errors.Is(err, command.ErrUnknown) {
+		if _, err := w.proposeOp(sick, time.Minute, sequential("in flight")); !errors.Is(err, command.ErrUnknown) {
 			t.Errorf("the write in flight = %v, want ErrUnknown", err)
 		}
-		w.before(begun.Add(healthBound), "the member steps aside", func() bool { return w.Node(sick).Health().Level == command.Sick })
+		w.waitUntil(begun.Add(healthBound), "the member steps aside", func() bool { return w.Node(sick).Health().Level == command.Sick })
 		begun = time.Now()
-		_, writeErr := w.anyhow(sick, time.Minute, sequential("refused"))
+		_, writeErr := w.proposeOp(sick, time.Minute, sequential("refused"))
 		_, readErr := linearizable(t, w.Cluster, sick, time.Minute)
 		_, renewErr := w.keepalive(h, sick, time.Minute)
 		for _, err := range []error{writeErr, readErr, renewErr} {
@@ -126,15 +126,15 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 		if err := w.Node(leader).Transfer(t.Context(), w.Name(sick)); err == nil {
 			t.Errorf("Transfer() to the sick member succeeded")
 		}
-		w.endsWithin(h, begun, begun.Add(h.timeout+grace))
+		w.wantEndBetween(h, begun, begun.Add(h.timeout+grace))
 	})
 }
 
 func TestASingleMemberReportsAStallButKeepsItsClients(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
 		w.applyDelay[0].Store(int64(time.Hour))
 		w.keepWriting(0)
-		w.before(time.Now().Add(healthBound), "the member reports the stall", func() bool { return !w.allHealthy() })
+		w.waitUntil(time.Now().Add(healthBound), "the member reports the stall", func() bool { return !w.allHealthy() })
 		if h := w.Node(0).Health(); h.Cause != command.CauseApplyStuck || h.NeedsRestart {
 			t.Errorf("Health() = %+v, want a stuck Apply that may still finish", h)
 		}
@@ -142,13 +142,13 @@ func TestASingleMemberReportsAStallButKeepsItsClients(t *testing.T) {
 		if h := w.Node(0).Health(); h.Level != command.Stalled || !h.NeedsRestart {
 			t.Errorf("Health() = %+v, want a stall that needs a restart", h)
 		}
-		w.cure()
-		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+		w.removeFaults()
+		w.waitUntil(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
 	})
 }
 
 func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
 		for _, i := range w.Followers() {
 			w.Disk(i).Break(raftfsmtest.ErrNoSpace)
@@ -158,8 +158,8 @@ func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
 		if h := w.Node(leader).Health(); h.Level != command.Stalled || h.Cause != command.CauseNoQuorum {
 			t.Errorf("Health() = %+v, want a stall for lack of a quorum", h)
 		}
-		w.cure()
-		w.before(time.Now().Add(15*time.Second), "all members recover", w.allHealthy)
+		w.removeFaults()
+		w.waitUntil(time.Now().Add(15*time.Second), "all members recover", w.allHealthy)
 	})
 }
 
@@ -168,7 +168,7 @@ func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 	attach := func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Heartbeat: time.Duration(1+3*min(i, 1)) * raftfsm.DefaultHeartbeat}
 	}
-	story(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if leader := c.WaitLeader(); leader != 0 {
 			t.Fatalf("member %d leads, want the one with the shortest heartbeat", leader)
 		}
@@ -182,13 +182,13 @@ func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 }
 
 func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
-	for name, inject := range map[string]func(w *ward, leader int){
-		"every Apply is stuck": func(w *ward, _ int) {
+	for name, inject := range map[string]func(w *faultCluster, leader int){
+		"every Apply is stuck": func(w *faultCluster, _ int) {
 			for i := range w.Len() {
 				w.applyDelay[i].Store(int64(time.Hour))
 			}
 		},
-		"the followers can dial no member": func(w *ward, leader int) {
+		"the followers can dial no member": func(w *faultCluster, leader int) {
 			for from := range w.Len() {
 				for to := range w.Len() {
 					if from != leader {
@@ -200,7 +200,7 @@ func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				leader := w.WaitLeader()
 				term := w.Node(leader).Status().Term
 				inject(w, leader)
@@ -215,9 +215,9 @@ func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
 }
 
 func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
-	for name, inject := range map[string]func(w *ward, leader int){
-		"stuck apply": func(w *ward, leader int) { w.applyDelay[leader].Store(int64(time.Hour)) },
-		"cannot be dialed": func(w *ward, leader int) {
+	for name, inject := range map[string]func(w *faultCluster, leader int){
+		"stuck apply": func(w *faultCluster, leader int) { w.applyDelay[leader].Store(int64(time.Hour)) },
+		"cannot be dialed": func(w *faultCluster, leader int) {
 			for _, f := range w.Followers() {
 				w.BlockDials(f, leader)
 				w.Sever(f, leader)
@@ -225,7 +225,7 @@ func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.WaitLeader(), w.Followers()
 				h := w.open(followers[0], 2*time.Second)
 				w.keepRenewing(h, followers...)
@@ -234,35 +234,35 @@ func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
 				inject(w, leader)
 				time.Sleep(2 * healthBound)
 				if at := w.ended(h.owner); !at.IsZero() || w.Leader() == leader {
-					t.Errorf("the session ended at %v, and the leader went from %d to %d", at, leader, w.Leader())
+					t.Errorf("the session ended at %v, and the leader went from %d to %d, want a live session and a new leader", at, leader, w.Leader())
 				}
 			})
 		})
 	}
 }
 
-func TestASickLeaderFallsSilentIfItCannotTransferLeadership(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+func TestASickLeaderStopsItsHeartbeatsIfItCannotTransferLeadership(t *testing.T) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.WaitLeader(), w.Followers()
 		w.applyDelay[leader].Store(int64(time.Hour))
 		deadline := time.Now().Add(healthBound)
 		w.keepWriting(followers[0])
 		w.BlockTransfers()
-		w.before(deadline, "another member leads", func() bool { return w.Leader() >= 0 && w.Leader() != leader })
-		w.before(deadline, "a write succeeds", func() bool { return w.succeeds(followers[1], time.Second, sequential("probe")) })
+		w.waitUntil(deadline, "another member leads", func() bool { return w.Leader() >= 0 && w.Leader() != leader })
+		w.waitUntil(deadline, "a write succeeds", func() bool { return w.succeeds(followers[1], time.Second, sequential("probe")) })
 		if !w.Logged("stopping_heartbeats=true") {
-			t.Errorf("the leader did not fall silent")
+			t.Errorf("the leader did not log that it stops its heartbeats")
 		}
 	})
 }
 
 func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.WaitLeader(), w.Followers()
 		sick, healthy := followers[0], followers[1] // The lower name would win a tie.
 		w.applyDelay[sick].Store(int64(time.Hour))
-		must(t, w.Cluster, leader, sequential("stuck"))
-		must(t, w.Cluster, leader, sequential("further"))
+		mustPropose(t, w.Cluster, leader, sequential("stuck"))
+		mustPropose(t, w.Cluster, leader, sequential("further"))
 		time.Sleep(healthBound)
 		w.Crash(leader)
 		if next := w.WaitLeader(leader); next != healthy {
@@ -274,7 +274,7 @@ func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
 func TestHealthWorksBesideOlderMembers(t *testing.T) {
 	for name, leads := range map[string]bool{"as the leader": true, "as a follower": false} {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {
 				leader := 1
 				if leads {
 					leader = 0
@@ -284,13 +284,13 @@ func TestHealthWorksBesideOlderMembers(t *testing.T) {
 				}
 				silent := w.open(1, 2*time.Second)
 				term, opened := w.Node(1).Status().Term, time.Now()
-				w.endsWithin(silent, opened, opened.Add(silent.timeout+grace))
+				w.wantEndBetween(silent, opened, opened.Add(silent.timeout+grace))
 				time.Sleep(2 * healthBound)
 				w.checkUndisturbed(term)
 
 				w.applyDelay[0].Store(int64(time.Hour))
 				w.keepWriting(1)
-				w.before(time.Now().Add(healthBound), "the member steps aside", func() bool {
+				w.waitUntil(time.Now().Add(healthBound), "the member steps aside", func() bool {
 					return w.Node(0).Health().Level == command.Sick && w.Leader() > 0
 				})
 			})
@@ -299,7 +299,7 @@ func TestHealthWorksBesideOlderMembers(t *testing.T) {
 }
 
 // highestTerm returns the highest term of the running members.
-func (w *ward) highestTerm() (term uint64) {
+func (w *faultCluster) highestTerm() (term uint64) {
 	for i := range w.Len() {
 		if n := w.Node(i); n != nil {
 			term = max(term, n.Stats().Term)
@@ -310,7 +310,7 @@ func (w *ward) highestTerm() (term uint64) {
 
 // The leader loses its lease while an append to its last follower waits for the leader's own disk.
 func TestAFormerLeaderWithAHungDiskStopsItsHeartbeats(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		w.Disk(leader).Stall(time.Minute)
 		w.Crash(followers[3])
@@ -333,7 +333,7 @@ func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 			"all":           func(bool) bool { return true },
 		} {
 			t.Run(fmt.Sprintf("%s of %d voters", name, voters), func(t *testing.T) {
-				wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+				withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
 					leader, term := w.Leader(), w.highestTerm()
 					h := w.open(leader, 10*time.Second)
 					for _, i := range w.Followers()[voters/2:] {
@@ -351,7 +351,7 @@ func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 						}
 					}
 					if now := w.highestTerm(); now != term {
-						t.Errorf("the term rose from %d to %d", term, now)
+						t.Errorf("the term rose from %d to %d, want no election", term, now)
 					}
 				})
 			})

@@ -69,7 +69,7 @@ func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 		}
 	})
 	if len(levels) != 1 {
-		t.Errorf("levels = %v at %v, want sick once and for all", levels, times)
+		t.Errorf("levels = %v at %v, want sick without any later change", levels, times)
 	}
 }
 

@@ -15,33 +15,33 @@ import (
 
 func largeWrite(bytes int) znode.Op { return znode.PutOp(path("/large"), strings.Repeat("x", bytes)) }
 
-func (w *ward) loseLargePackets(victim int, peers ...int) {
+func (w *faultCluster) loseLargePackets(victim int, peers ...int) {
 	for _, p := range peers {
 		w.LoseLargePackets(victim, p, 8900)
 		w.LoseLargePackets(p, victim, 8900)
 	}
 }
 
-func TestALateLeaderGivesWayToFasterVoters(t *testing.T) {
+func TestASlowLeaderYieldsToFasterVoters(t *testing.T) {
 	tier.Slow(t)
-	for name, inject := range map[string]func(w *ward, leader int, followers []int){
-		"syncs of 400 ms": func(w *ward, leader int, _ []int) { w.Disk(leader).Slow(400 * time.Millisecond) },
-		"syncs of 900 ms": func(w *ward, leader int, _ []int) { w.Disk(leader).Slow(900 * time.Millisecond) },
-		"slow apply":      func(w *ward, leader int, _ []int) { w.applyDelay[leader].Store(int64(400 * time.Millisecond)) },
-		"slow links": func(w *ward, leader int, followers []int) {
+	for name, inject := range map[string]func(w *faultCluster, leader int, followers []int){
+		"syncs of 400 ms": func(w *faultCluster, leader int, _ []int) { w.Disk(leader).Slow(400 * time.Millisecond) },
+		"syncs of 900 ms": func(w *faultCluster, leader int, _ []int) { w.Disk(leader).Slow(900 * time.Millisecond) },
+		"slow apply":      func(w *faultCluster, leader int, _ []int) { w.applyDelay[leader].Store(int64(400 * time.Millisecond)) },
+		"slow links": func(w *faultCluster, leader int, followers []int) {
 			for _, f := range followers {
 				w.SlowLink(leader, f, 220*time.Millisecond)
 			}
 		},
-		"large append lost": func(w *ward, leader int, followers []int) {
+		"large append lost": func(w *faultCluster, leader int, followers []int) {
 			w.loseLargePackets(leader, followers...)
-			_, _ = w.anyhow(leader, time.Second, largeWrite(30_000))
+			_, _ = w.proposeOp(leader, time.Second, largeWrite(30_000))
 		},
-		"large write lost and abandoned": func(w *ward, leader int, followers []int) {
+		"large write lost and abandoned": func(w *faultCluster, leader int, followers []int) {
 			w.loseLargePackets(leader, followers...)
-			_, _ = w.anyhow(followers[1], time.Second, largeWrite(30_000))
+			_, _ = w.proposeOp(followers[1], time.Second, largeWrite(30_000))
 		},
-		"large forwarded write lost": func(w *ward, leader int, followers []int) {
+		"large forwarded write lost": func(w *faultCluster, leader int, followers []int) {
 			w.loseLargePackets(leader, followers...)
 			if !w.succeeds(followers[0], 9*time.Second, largeWrite(30_000)) {
 				w.t.Error("the large write failed")
@@ -50,12 +50,12 @@ func TestALateLeaderGivesWayToFasterVoters(t *testing.T) {
 	} {
 		for _, voters := range []int{3, 5} {
 			t.Run(fmt.Sprint(name, "/", voters), func(t *testing.T) {
-				wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+				withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
 					leader, followers := w.Leader(), w.Followers()
 					deadline := time.Now().Add(10 * time.Second)
 					w.keepWriting(followers[1])
 					inject(w, leader, followers)
-					w.before(deadline, "another member leads, and a write is fast", func() bool {
+					w.waitUntil(deadline, "another member leads, and a write is fast", func() bool {
 						return w.Leader() != leader && w.succeeds(followers[0], 50*time.Millisecond, sequential("probe"))
 					})
 					// The old leader's request to take over may still be on a slow link. It carries no term, so it starts an
@@ -72,36 +72,36 @@ func TestALateLeaderGivesWayToFasterVoters(t *testing.T) {
 	}
 }
 
-func TestALateLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
-	for name, inject := range map[string]func(w *ward, leader, a, b int){
-		"all appends take long": func(w *ward, _, _, _ int) {
+func TestASlowLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
+	for name, inject := range map[string]func(w *faultCluster, leader, a, b int){
+		"all appends take long": func(w *faultCluster, _, _, _ int) {
 			for i := range w.Len() {
 				w.Disk(i).SlowAppends(2 * time.Second) // The followers get an entry only after the leader's append.
 			}
 		},
-		"one follower is as slow": func(w *ward, leader, a, _ int) {
+		"one follower is as slow": func(w *faultCluster, leader, a, _ int) {
 			w.Disk(leader).Slow(400 * time.Millisecond)
 			w.Disk(a).Slow(400 * time.Millisecond)
 		},
-		"the followers cannot reach each other": func(w *ward, leader, a, b int) {
+		"the followers cannot reach each other": func(w *faultCluster, leader, a, b int) {
 			w.Disk(leader).Slow(400 * time.Millisecond)
 			w.Cut(a, b)
 		},
-		"all links lose large packets": func(w *ward, leader, a, b int) {
+		"all links lose large packets": func(w *faultCluster, leader, a, b int) {
 			w.loseLargePackets(leader, a, b)
 			w.loseLargePackets(a, b)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				term := w.Node(leader).Status().Term
 				inject(w, leader, followers[0], followers[1])
-				_, _ = w.anyhow(leader, time.Millisecond, largeWrite(30_000))
+				_, _ = w.proposeOp(leader, time.Millisecond, largeWrite(30_000))
 				w.keepWriting(followers[0])
 				time.Sleep(20 * time.Second)
 				if now := w.Node(leader).Status().Term; now != term {
-					t.Errorf("the term rose from %d to %d", term, now)
+					t.Errorf("the term rose from %d to %d, want no election", term, now)
 				}
 			})
 		})
@@ -109,7 +109,7 @@ func TestALateLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
 }
 
 func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		reported := func() bool {
 			return slices.ContainsFunc(w.Failures(), func(f background.Failure) bool { return f.Name == "forwarding" })
@@ -117,37 +117,37 @@ func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
 		w.LoseLargePackets(followers[0], leader, 8900)
 		w.LoseLargePackets(followers[0], followers[1], 8900)
 		w.keepWriting(followers[0])
-		_, _ = w.anyhow(followers[0], time.Second, largeWrite(30_000))
-		w.before(time.Now().Add(10*time.Second), "the failure is reported", reported)
+		_, _ = w.proposeOp(followers[0], time.Second, largeWrite(30_000))
+		w.waitUntil(time.Now().Add(10*time.Second), "the failure is reported", reported)
 		w.Heal()
-		w.before(time.Now().Add(30*time.Second), "the failure clears", func() bool { return !reported() })
+		w.waitUntil(time.Now().Add(30*time.Second), "the failure clears", func() bool { return !reported() })
 	})
 }
 
-func TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow(t *testing.T) {
-	restart := func(w *ward, i int) { w.Restart(i) }
-	lowSpace := func(w *ward, i int) { w.Disk(i).SetFree(1) }
+func TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace(t *testing.T) {
+	restart := func(w *faultCluster, i int) { w.Restart(i) }
+	lowSpace := func(w *faultCluster, i int) { w.Disk(i).SetFree(1) }
 	for _, tt := range []struct {
 		name   string
-		faults []func(w *ward, follower int)
+		faults []func(w *faultCluster, follower int)
 		limit  time.Duration
 	}{
-		{"one restarts", []func(*ward, int){restart}, healthBound},
-		{"one is low on space", []func(*ward, int){lowSpace}, healthBound},
-		{"both restart", []func(*ward, int){restart, restart}, 4 * healthBound},
-		{"one is low on space and one restarts", []func(*ward, int){lowSpace, restart}, 4 * healthBound},
+		{"one restarts", []func(*faultCluster, int){restart}, healthBound},
+		{"one is low on space", []func(*faultCluster, int){lowSpace}, healthBound},
+		{"both restart", []func(*faultCluster, int){restart, restart}, 4 * healthBound},
+		{"one is low on space and one restarts", []func(*faultCluster, int){lowSpace, restart}, 4 * healthBound},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				w.loseLargePackets(leader, followers...)
-				_, _ = w.anyhow(leader, 100*time.Millisecond, largeWrite(30_000))
+				_, _ = w.proposeOp(leader, 100*time.Millisecond, largeWrite(30_000))
 				for k, inject := range tt.faults {
 					inject(w, followers[k])
 					time.Sleep(heartbeat)
 				}
 				// A member that is low on space may win the election, and then accepts only deletes.
-				if _, err := w.anyhow(followers[1], tt.limit, znode.DeleteOp(path("/probe"))); err != nil {
+				if _, err := w.proposeOp(followers[1], tt.limit, znode.DeleteOp(path("/probe"))); err != nil {
 					t.Fatalf("no delete within %v: %v\n%s", tt.limit, err, w.Describe())
 				}
 				// No follower can receive the large entry, so the log names the chosen one in the handover's error.
@@ -160,7 +160,7 @@ func TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow(t *testing.T) {
 }
 
 func TestASlowLeaderStaysIfTheFasterVotersAreLowOnSpace(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
 		leader, term := w.Leader(), w.Node(0).Status().Term
 		for _, i := range w.Followers() {
 			w.Disk(i).SetFree(1)
@@ -174,29 +174,29 @@ func TestASlowLeaderStaysIfTheFasterVotersAreLowOnSpace(t *testing.T) {
 }
 
 // cutOffPartly cuts the leader off from as many followers as its lease allows, and returns the followers on both sides.
-func (w *ward) cutOffPartly() (leader int, loyal, cut []int) {
+func (w *faultCluster) cutOffPartly() (leader int, connected, cut []int) {
 	leader = w.Leader()
 	followers := w.Followers()
-	loyal, cut = followers[:w.Len()/2], followers[w.Len()/2:]
+	connected, cut = followers[:w.Len()/2], followers[w.Len()/2:]
 	for _, i := range cut {
 		w.Cut(leader, i)
 	}
 	time.Sleep(healthBound)
-	return leader, loyal, cut
+	return leader, connected, cut
 }
 
 // checkStableUnderLargeWrites fails the test if a new term begins while all members forward large writes.
-func (w *ward) checkStableUnderLargeWrites() {
+func (w *faultCluster) checkStableUnderLargeWrites() {
 	w.t.Helper()
 	term := w.highestTerm()
 	for i := range w.Len() {
 		if w.Node(i) != nil {
-			w.repeat(2*time.Second, func() { _, _ = w.anyhow(i, 5*time.Second, largeWrite(10_000)) })
+			w.repeat(2*time.Second, func() { _, _ = w.proposeOp(i, 5*time.Second, largeWrite(10_000)) })
 		}
 	}
 	time.Sleep(40 * time.Second)
 	if now := w.highestTerm(); now != term {
-		w.t.Errorf("the term rose from %d to %d", term, now)
+		w.t.Errorf("the term rose from %d to %d, want no election", term, now)
 	}
 }
 
@@ -206,25 +206,25 @@ func TestAPartlyCutOffLeaderGivesWayToASoundMajority(t *testing.T) {
 		name   string
 		voters int
 		within time.Duration
-		inject func(w *ward, leader, loyal int)
+		inject func(w *faultCluster, leader, connected int)
 	}{
-		{"large packets are lost", 3, 3 * healthBound, func(w *ward, leader, loyal int) { w.loseLargePackets(leader, loyal) }},
-		{"large packets are lost", 5, 3 * healthBound, func(w *ward, leader, loyal int) { w.loseLargePackets(leader, loyal) }},
-		{"the leader's disk hangs", 3, healthBound, func(w *ward, leader, _ int) { w.Disk(leader).Slow(hungSync) }},
-		{"a follower's disk is full", 5, 3 * healthBound, func(w *ward, _, loyal int) { w.Disk(loyal).Break(raftfsmtest.ErrNoSpace) }},
-		{"large packets are lost and all disks are slow", 3, time.Minute, func(w *ward, leader, loyal int) {
+		{"large packets are lost", 3, 3 * healthBound, func(w *faultCluster, leader, connected int) { w.loseLargePackets(leader, connected) }},
+		{"large packets are lost", 5, 3 * healthBound, func(w *faultCluster, leader, connected int) { w.loseLargePackets(leader, connected) }},
+		{"the leader's disk hangs", 3, healthBound, func(w *faultCluster, leader, _ int) { w.Disk(leader).Slow(hungSync) }},
+		{"a follower's disk is full", 5, 3 * healthBound, func(w *faultCluster, _, connected int) { w.Disk(connected).Break(raftfsmtest.ErrNoSpace) }},
+		{"large packets are lost and all disks are slow", 3, time.Minute, func(w *faultCluster, leader, connected int) {
 			slowDown(w.Cluster, 1500*time.Millisecond)
-			w.loseLargePackets(leader, loyal)
+			w.loseLargePackets(leader, connected)
 		}},
 	} {
 		t.Run(fmt.Sprintf("%s, %d voters", tt.name, tt.voters), func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{Members: tt.voters}, nil, func(t *testing.T, w *ward) {
-				leader, loyal, _ := w.cutOffPartly()
-				sound := loyal[len(loyal)-1]
+			withFaultCluster(t, raftfsmtest.Config{Members: tt.voters}, nil, func(t *testing.T, w *faultCluster) {
+				leader, connected, _ := w.cutOffPartly()
+				sound := connected[len(connected)-1]
 				h := w.open(sound, 10*time.Second)
 				w.keepRenewing(h, sound)
-				tt.inject(w, leader, loyal[0])
-				_, _ = w.anyhow(leader, 100*time.Millisecond, largeWrite(30_000))
+				tt.inject(w, leader, connected[0])
+				_, _ = w.proposeOp(leader, 100*time.Millisecond, largeWrite(30_000))
 				if !w.succeeds(sound, tt.within, sequential("x")) {
 					t.Fatalf("no write succeeded within %v\n%s", tt.within, w.Describe())
 				}
@@ -239,34 +239,34 @@ func TestAPartlyCutOffLeaderGivesWayToASoundMajority(t *testing.T) {
 
 func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 	tier.Slow(t)
-	type fault func(w *ward, i int)
-	sound := func(*ward, int) {}
-	full := func(w *ward, i int) { w.Disk(i).Break(raftfsmtest.ErrNoSpace) }
-	stall := func(w *ward, i int) { w.Disk(i).Stall(20*time.Second + time.Duration(i)*100*time.Millisecond) }
-	slow := func(w *ward, i int) { w.Disk(i).Slow(10 * time.Second) }
-	crash := func(w *ward, i int) { w.Crash(i) }
+	type fault func(w *faultCluster, i int)
+	sound := func(*faultCluster, int) {}
+	full := func(w *faultCluster, i int) { w.Disk(i).Break(raftfsmtest.ErrNoSpace) }
+	stall := func(w *faultCluster, i int) { w.Disk(i).Stall(20*time.Second + time.Duration(i)*100*time.Millisecond) }
+	slow := func(w *faultCluster, i int) { w.Disk(i).Slow(10 * time.Second) }
+	crash := func(w *faultCluster, i int) { w.Crash(i) }
 	for _, tt := range []struct {
-		name               string
-		leader, loyal, cut fault
+		name                   string
+		leader, connected, cut fault
 	}{
-		{"the loyal followers are full", sound, full, sound},
-		{"the loyal followers are full and the others dead", sound, full, crash},
-		{"the loyal followers stall and the others are dead", sound, stall, crash},
+		{"the connected followers are full", sound, full, sound},
+		{"the connected followers are full and the others dead", sound, full, crash},
+		{"the connected followers stall and the others are dead", sound, stall, crash},
 		{"all followers are full", sound, full, full},
 		{"all disks stall", stall, stall, stall},
 		{"all disks are slow", slow, slow, slow},
-		{"only the loyal followers are fast", stall, sound, stall},
+		{"only the connected followers are fast", stall, sound, stall},
 	} {
 		for _, voters := range []int{3, 5} {
 			t.Run(fmt.Sprintf("%s, %d voters", tt.name, voters), func(t *testing.T) {
-				wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
-					leader, loyal, cut := w.cutOffPartly()
+				withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
+					leader, connected, cut := w.cutOffPartly()
 					term := w.highestTerm()
 					for _, i := range cut {
 						tt.cut(w, i)
 					}
-					for _, i := range loyal {
-						tt.loyal(w, i)
+					for _, i := range connected {
+						tt.connected(w, i)
 					}
 					tt.leader(w, leader)
 					w.keepWriting(leader)
@@ -283,15 +283,15 @@ func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 // An older member cannot relay a trial, so the leader stops its heartbeats as a last resort.
 func TestAPartlyCutOffLeaderWithAHungDiskGivesWayBesideOlderMembers(t *testing.T) {
 	tier.Slow(t)
-	wardStory(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {
 		if err := transfer(w.Cluster, w.Leader(), w.Name(0)); err != nil {
 			t.Fatal(err)
 		}
 		w.WaitLeader(1, 2)
-		leader, loyal, _ := w.cutOffPartly()
+		leader, connected, _ := w.cutOffPartly()
 		w.Disk(leader).Stall(2 * hungSync)
 		w.keepWriting(leader)
-		if !w.succeeds(loyal[0], hungSync, sequential("x")) {
+		if !w.succeeds(connected[0], hungSync, sequential("x")) {
 			t.Errorf("no write succeeded\n%s", w.Describe())
 		}
 	})
@@ -302,11 +302,11 @@ func TestAFollowerTakesOverFromAPartlyCutOffLeader(t *testing.T) {
 	tier.Slow(t)
 	for _, voters := range []int{3, 5} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(_ *testing.T, w *ward) {
-				leader, loyal, _ := w.cutOffPartly()
-				w.loseLargePackets(leader, loyal...)
-				w.before(time.Now().Add(3*healthBound), "a large write succeeds", func() bool {
-					return w.succeeds(loyal[0], time.Second, largeWrite(30_000))
+			withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(_ *testing.T, w *faultCluster) {
+				leader, connected, _ := w.cutOffPartly()
+				w.loseLargePackets(leader, connected...)
+				w.waitUntil(time.Now().Add(3*healthBound), "a large write succeeds", func() bool {
+					return w.succeeds(connected[0], time.Second, largeWrite(30_000))
 				})
 				w.checkStableUnderLargeWrites()
 			})
@@ -314,23 +314,23 @@ func TestAFollowerTakesOverFromAPartlyCutOffLeader(t *testing.T) {
 	}
 }
 
-func TestLeadershipDoesNotCircleOverABadLink(t *testing.T) {
+func TestABadLinkDoesNotCauseRepeatedElections(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
 		name   string
 		voters int
-		inject func(w *ward, leader int, followers []int)
+		inject func(w *faultCluster, leader int, followers []int)
 	}{
-		{"the third voter is low on space", 3, func(w *ward, _ int, followers []int) { w.Disk(followers[1]).SetFree(1) }},
-		{"the third voter is dead", 3, func(w *ward, _ int, followers []int) { w.Crash(followers[1]) }},
-		{"each end is cut off from another voter", 5, func(w *ward, leader int, followers []int) {
+		{"the third voter is low on space", 3, func(w *faultCluster, _ int, followers []int) { w.Disk(followers[1]).SetFree(1) }},
+		{"the third voter is dead", 3, func(w *faultCluster, _ int, followers []int) { w.Crash(followers[1]) }},
+		{"each end is cut off from another voter", 5, func(w *faultCluster, leader int, followers []int) {
 			w.Cut(leader, followers[1])
 			w.Cut(followers[0], followers[2])
 			w.Disk(followers[3]).SetFree(1)
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{Members: tt.voters}, nil, func(_ *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{Members: tt.voters}, nil, func(_ *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				tt.inject(w, leader, followers)
 				w.loseLargePackets(leader, followers[0])
@@ -343,7 +343,7 @@ func TestLeadershipDoesNotCircleOverABadLink(t *testing.T) {
 // The follower receives the whole log, so the leader could hand over to it. That would only move the bad link under the new leader.
 func TestAFollowerDoesNotReplaceALeaderThatHasAQuorum(t *testing.T) {
 	tier.Slow(t)
-	wardStory(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		w.Disk(followers[1]).SetFree(1)
 		w.LoseLargePackets(followers[0], leader, 1400)

@@ -29,8 +29,8 @@ const (
 	historyKeys    = 4
 	historyLength  = 12 * time.Second
 	historyFaults  = 14
-	historyPauses  = 600 // of a client, at least: a longer history is of about as many ops
-	// historySnapshot is SnapshotBytes in histories: there are dozens of snapshots, and not so many that they are most of what is done.
+	historyPauses  = 600 // minimum number of pauses per client, so that the number of ops does not depend on the length
+	// historySnapshot is the SnapshotBytes setting. It causes dozens of snapshots, but they do not dominate the run time.
 	historySnapshot = 16 << 10
 	checkTimeout    = 3 * time.Minute
 )
@@ -46,16 +46,16 @@ type input struct {
 
 // seen is a znode, or its absence, as a client observed it.
 type seen struct {
-	there   bool
+	exists  bool
 	data    string
 	version int64
 	czxid   znode.Zxid
 }
 
 type output struct {
-	unknown bool // the op may have been carried out, now or later, or never
+	unknown bool // the op may be applied now, later or never
 	code    znode.Code
-	seen    seen // after the op; of a read, what was read
+	seen    seen // the znode after the op, or the result of a read
 }
 
 // model returns the model of one znode. The czxid is not known in advance, so after a create with an unknown outcome it
@@ -84,8 +84,8 @@ func step(s seen, in input, out output) []any {
 	if in.kind == 'r' {
 		return matching(s, out.seen)
 	}
-	if (in.kind == 's' || in.kind == 'd') && s.there && s.czxid == 0 {
-		// Nobody knows yet which znode this is: the one that is meant, or another.
+	if (in.kind == 's' || in.kind == 'd') && s.exists && s.czxid == 0 {
+		// The czxid is still unknown, so the op's tag may or may not match it.
 		meant, other := s, s
 		meant.czxid, other.czxid = in.tag.Czxid, in.tag.Czxid+1
 		states := decided(meant, in, out)
@@ -107,7 +107,7 @@ func decided(s seen, in input, out output) []any {
 	case out.unknown && next == s:
 		return []any{s}
 	case out.unknown:
-		return []any{s, next} // never, or here
+		return []any{s, next} // The op is applied either never or at this point.
 	case out.code != code:
 		return nil
 	case code != znode.OK || in.kind == 'd':
@@ -118,7 +118,7 @@ func decided(s seen, in input, out output) []any {
 
 // matching returns s completed with the observed fields, if both can describe the same znode.
 func matching(s, got seen) []any {
-	if s.there && got.there && s.czxid == 0 {
+	if s.exists && got.exists && s.czxid == 0 {
 		s.czxid = got.czxid
 	}
 	if s != got {
@@ -130,13 +130,13 @@ func matching(s, got seen) []any {
 // apply returns the effect of the op on the znode.
 func apply(s seen, in input) (seen, znode.Code) {
 	switch {
-	case in.kind == 'c' && s.there:
+	case in.kind == 'c' && s.exists:
 		return s, znode.NodeExists
-	case (in.kind == 'c' || in.kind == 'p') && !s.there:
-		return seen{there: true, data: in.data}, znode.OK
+	case (in.kind == 'c' || in.kind == 'p') && !s.exists:
+		return seen{exists: true, data: in.data}, znode.OK
 	case in.kind == 'p':
 		return seen{true, in.data, s.version + 1, s.czxid}, znode.OK
-	case !s.there:
+	case !s.exists:
 		return s, znode.NoNode
 	case in.tag.Version != s.version || in.tag.Czxid != s.czxid:
 		return s, znode.BadVersion
@@ -164,7 +164,7 @@ func (h *history) now() int64 {
 func (h *history) add(client int, in input, out output, call int64) {
 	ret := h.now()
 	if out.unknown {
-		ret = 1 << 60 // it may happen at any time after
+		ret = 1 << 60 // The op may take effect at any later time.
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -174,13 +174,13 @@ func (h *history) add(client int, in input, out output, call int64) {
 // client operates on random znodes through random members until ctx is done, waiting less than pause between
 // operations. It uses read for reads.
 func (h *history) client(ctx context.Context, c *raftfsmtest.Cluster, id int, pause time.Duration, rng *rand.Rand, read readFunc) {
-	known := make([]seen, historyKeys) // as it last saw them
+	known := make([]seen, historyKeys) // the znodes as this client last saw them
 	for n := 0; ctx.Err() == nil; n++ {
 		key := rng.IntN(historyKeys)
 		in := input{kind: "rrrrppssssddc"[rng.IntN(13)], key: key, data: fmt.Sprintf("%d.%d", id, n)}
 		if in.kind == 's' || in.kind == 'd' {
 			in.tag = znode.Tag{Version: known[key].version, Czxid: known[key].czxid}
-			if !known[key].there {
+			if !known[key].exists {
 				in.kind = 'r'
 			}
 		}
@@ -268,9 +268,9 @@ func run(t *testing.T, seed uint64, read readFunc) []porcupine.Operation {
 	return h.ops
 }
 
-// during records client operations under faults for the given duration. It then repairs all faults, calls mended if it
+// during records client operations under faults for the given duration. It then repairs all faults, calls afterRepair if it
 // is not nil, compares the members, and adds their final state to the history.
-func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Duration, read readFunc, faults func(context.Context), mended func()) {
+func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Duration, read readFunc, faults func(context.Context), afterRepair func()) {
 	c.WaitReady()
 	ctx, cancel := context.WithTimeout(context.Background(), length)
 	defer cancel()
@@ -281,8 +281,8 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 	faults(ctx)
 	wg.Wait()
 	repairAll(c)
-	if mended != nil {
-		mended()
+	if afterRepair != nil {
+		afterRepair()
 	}
 	final := c.Converge()
 	for key := range historyKeys {
@@ -314,10 +314,10 @@ func checkHistoryWithFaults(t *testing.T, seed uint64) {
 	}
 	t.Logf("%d ops done, %d of unknown outcome", done, unknown)
 	if done < 50 {
-		t.Errorf("only %d ops were done", done)
+		t.Errorf("only %d ops completed, want at least 50", done)
 	}
 	if got := porcupine.CheckOperationsTimeout(model(), ops, checkTimeout); got != porcupine.Ok {
-		t.Errorf("linearizable: %v (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
+		t.Errorf("the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
 	}
 }
 
@@ -327,7 +327,7 @@ func explain(ops []porcupine.Operation) string {
 	m := model()
 	for key, part := range m.Partition(ops) {
 		slices.SortFunc(part, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
-		// The shortest beginning that is not linearizable ends in the op that fits nowhere.
+		// The shortest prefix that is not linearizable ends with the offending op.
 		n := sort.Search(len(part), func(n int) bool { return !porcupine.CheckOperations(m, part[:n+1]) })
 		if n == len(part) {
 			continue
@@ -349,11 +349,11 @@ func TestStaleReadsAreFound(t *testing.T) {
 			return
 		}
 	}
-	t.Error("members' own states passed for linearizable reads")
+	t.Error("the checker accepted local reads as linearizable for every seed, want a violation")
 }
 
 // The model is checked against a few histories with obvious verdicts.
-func TestTheModel(t *testing.T) {
+func TestTheModelAcceptsOnlyLinearizableHistories(t *testing.T) {
 	op := func(call, ret int64, in input, out output) porcupine.Operation {
 		return porcupine.Operation{Input: in, Output: out, Call: call, Return: ret}
 	}
@@ -369,13 +369,13 @@ func TestTheModel(t *testing.T) {
 	}{
 		{"a read after a write", true, []porcupine.Operation{op(1, 2, put("a"), at("a", 0)), op(3, 4, read, at("a", 0))}},
 		{"a stale read", false, []porcupine.Operation{op(1, 2, put("a"), at("a", 0)), op(3, 4, read, output{})}},
-		{"an unknown write that came later", true, []porcupine.Operation{
+		{"a write with an unknown outcome that is applied later", true, []porcupine.Operation{
 			op(1, 99, put("a"), lost), op(2, 3, read, output{}), op(4, 5, read, at("a", 0))}},
-		{"an unknown write that came and went", false, []porcupine.Operation{
+		{"a write with an unknown outcome that is seen and then lost", false, []porcupine.Operation{
 			op(1, 99, put("a"), lost), op(2, 3, read, at("a", 0)), op(4, 5, read, output{})}},
-		{"a write carried out twice", false, []porcupine.Operation{
+		{"a write that is applied twice", false, []porcupine.Operation{
 			op(1, 2, put("a"), at("a", 0)), op(3, 4, put("b"), at("b", 1)), op(5, 6, read, at("a", 2))}},
-		{"a set at a version that was gone", false, []porcupine.Operation{
+		{"a set at an outdated version", false, []porcupine.Operation{
 			op(1, 2, put("a"), at("a", 0)), op(3, 4, put("b"), at("b", 1)),
 			op(5, 6, input{kind: 's', data: "c", tag: znode.Tag{Version: 0, Czxid: 1}}, at("c", 1))}},
 	}

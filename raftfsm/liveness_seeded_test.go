@@ -30,16 +30,16 @@ func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 			if seed%4 == 0 {
 				cfg.Members = 5
 			}
-			wardStory(t, cfg, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, cfg, nil, func(t *testing.T, w *faultCluster) {
 				m := maintenance{w, rand.New(rand.NewPCG(seed, 0))}
 				w.repeat(300*time.Millisecond, func() {
 					if leader := w.Leader(); leader >= 0 {
-						_, _ = w.anyhow(leader, time.Second, largeWrite(2000))
+						_, _ = w.proposeOp(leader, time.Second, largeWrite(2000))
 					}
 				})
 				for range 4 {
 					m.workDuringFaults()
-					w.cure()
+					w.removeFaults()
 					longest = max(longest, m.awaitWrite())
 					m.awaitAllVoters()
 				}
@@ -57,7 +57,7 @@ func TestEveryVoterLeadsAfterFaultsDuringMaintenance(t *testing.T) {
 
 // maintenance makes random changes to a cluster that has random faults.
 type maintenance struct {
-	*ward
+	*faultCluster
 	rng *rand.Rand
 }
 
@@ -151,7 +151,7 @@ func (m maintenance) chooseRequest(i int) func(context.Context) error {
 // awaitWrite returns how long it takes until a write succeeds. Like a supervisor, it starts members that a full disk has stopped.
 func (m maintenance) awaitWrite() time.Duration {
 	start := time.Now()
-	m.before(start.Add(selfRepairLimit), "a write succeeds", func() bool {
+	m.waitUntil(start.Add(selfRepairLimit), "a write succeeds", func() bool {
 		startAllExcept(m.Cluster, -1)
 		leader := m.Leader()
 		return leader >= 0 && m.succeeds(leader, heartbeat, znode.PutOp(path("/probe"), ""))
@@ -161,11 +161,11 @@ func (m maintenance) awaitWrite() time.Duration {
 
 // awaitAllVoters adds the members that were removed or demoted, and waits until all are healthy voters.
 func (m maintenance) awaitAllVoters() {
-	m.before(time.Now().Add(selfRepairLimit), "all members are healthy voters", func() bool {
+	m.waitUntil(time.Now().Add(selfRepairLimit), "all members are healthy voters", func() bool {
 		time.Sleep(heartbeat)
 		startAllExcept(m.Cluster, -1)
 		for i := range m.Len() {
-			if status, _ := listed(m.Cluster, i); status.Voter {
+			if status, _ := listedMember(m.Cluster, i); status.Voter {
 				continue
 			}
 			if leader := m.Leader(); leader >= 0 {
@@ -191,7 +191,7 @@ func TestASoundMajorityWritesWhateverFailsAroundIt(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			cfg := raftfsmtest.Config{Members: 3 + 2*rng.IntN(2), NonVoters: rng.IntN(2), Network: raftfsmtest.RandomNetwork(seed)}
-			wardStory(t, cfg, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, cfg, nil, func(t *testing.T, w *faultCluster) {
 				m := maintenance{w, rng}
 				// The faults are chosen by role, so that a seed means the same whichever member was elected.
 				byRole := append([]int{w.Leader()}, w.Followers()...)

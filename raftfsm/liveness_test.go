@@ -25,7 +25,7 @@ const (
 func writeEntries(t *testing.T, c *raftfsmtest.Cluster, i, count int) {
 	t.Helper()
 	for k := range count {
-		must(t, c, i, znode.PutOp(path("/filler"), fmt.Sprint(k, strings.Repeat("x", 200))))
+		mustPropose(t, c, i, znode.PutOp(path("/filler"), fmt.Sprint(k, strings.Repeat("x", 200))))
 	}
 }
 
@@ -51,7 +51,7 @@ func TestClusterSurvivesAFreezeDuringASnapshotTransfer(t *testing.T) {
 	for name, side := range map[string]raftfsmtest.Side{"sender": raftfsmtest.Sender, "receiver": raftfsmtest.Receiver} {
 		for _, fraction := range []float64{0, 0.5, 1} {
 			t.Run(fmt.Sprint(name, " at ", fraction), func(t *testing.T) {
-				story(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 					leader, behind, other := c.Leader(), c.Followers()[0], c.Followers()[1]
 					c.Crash(behind)
 					writeEntries(t, c, leader, 300)
@@ -70,7 +70,7 @@ func TestClusterSurvivesAFreezeDuringASnapshotTransfer(t *testing.T) {
 // A follower that is short of disk space compacts the entries of an append whose response was lost. The leader then
 // repeats the append, which refers to entries that the follower no longer has.
 func TestFollowerThatCompactedPastTheLeadersPositionCatchesUp(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, short, other := c.Leader(), c.Followers()[0], c.Followers()[1]
 		c.Crash(short)
 		writeEntries(t, c, leader, 50)
@@ -95,7 +95,7 @@ func TestReturningMemberReplicatesWithinOneHeartbeat(t *testing.T) {
 	for _, missed := range []int{1, 300} {
 		for _, downtime := range []time.Duration{3 * time.Second, 22 * time.Second} {
 			t.Run(fmt.Sprintf("%d entries in %v", missed, downtime), func(t *testing.T) {
-				story(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 					leader, returning, other := c.Leader(), c.Followers()[0], c.Followers()[1]
 					c.Crash(returning)
 					writeEntries(t, c, leader, missed)
@@ -111,7 +111,7 @@ func TestReturningMemberReplicatesWithinOneHeartbeat(t *testing.T) {
 }
 
 func TestMemberThatDiedDuringASnapshotTransferReplicatesWithinOneHeartbeat(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, returning := c.Leader(), c.Followers()[0]
 		c.Crash(returning)
 		writeEntries(t, c, leader, 300)
@@ -126,7 +126,7 @@ func TestMemberThatDiedDuringASnapshotTransferReplicatesWithinOneHeartbeat(t *te
 }
 
 func TestFollowerWhoseDiskWasFullReplicatesWithinOneHeartbeat(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, full := c.Leader(), c.Followers()[0]
 		c.Disk(full).Break(raftfsmtest.ErrNoSpace)
 		writeEntries(t, c, leader, 3)
@@ -137,7 +137,7 @@ func TestFollowerWhoseDiskWasFullReplicatesWithinOneHeartbeat(t *testing.T) {
 }
 
 func TestFailedLeadershipTransfersDoNotBlockWrites(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, full := c.Leader(), c.Followers()[0]
 		c.Disk(full).Break(raftfsmtest.ErrNoSpace)
 		writeEntries(t, c, leader, 3)
@@ -157,7 +157,7 @@ func TestFailedLeadershipTransfersDoNotBlockWrites(t *testing.T) {
 // A former leader keeps pooled connections to the others. They are dead after those members restart, and must not
 // cost it an election each.
 func TestStaleConnectionsDoNotDelayAnElection(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, next, lagging := c.Leader(), c.Followers()[0], c.Followers()[1]
 		writeEntries(t, c, old, 10)
 		transfer := func(from, to int) error {
@@ -183,9 +183,9 @@ func TestStaleConnectionsDoNotDelayAnElection(t *testing.T) {
 func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 	tier.Slow(t)
 	// The entries add up to less than a quarter of SnapshotBytes.
-	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 4 << 20, JournalBytes: 1 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 4 << 20, JournalBytes: 1 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range raftfsm.MaxTrailingLogs + 100 {
-			must(t, c, 0, znode.PutOp(path("/colour"), "blue"))
+			mustPropose(t, c, 0, znode.PutOp(path("/colour"), "blue"))
 		}
 		c.Eventually("a snapshot", func() bool { return c.SnapshotIndex(0) > 0 })
 	})
@@ -194,7 +194,7 @@ func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 // A snapshot that becomes due early in the replay of a long log finishes only after the replay, and covers only the
 // start of the log. Another must follow even if nothing more is written.
 func TestSnapshotThatBecomesDueDuringAnotherIsTaken(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Disk(0).SlowSnapshots(10 * time.Second)
 		writeEntries(t, c, 0, 300)
 		c.Eventually("a snapshot of the whole log", func() bool { return c.SnapshotIndex(0) >= 300 })

@@ -17,17 +17,17 @@ import (
 	"holt/tests/tier"
 )
 
-// refused checks that err is a rejection with the given reason and that its message contains all the given words.
-func refused(t *testing.T, err error, reason command.ChangeReason, words ...string) {
+// wantRefusal checks that err is a rejection with the given reason and that its message contains all the given words.
+func wantRefusal(t *testing.T, err error, reason command.ChangeReason, words ...string) {
 	t.Helper()
 	var e *command.ChangeError
 	if !errors.As(err, &e) || e.Reason != reason {
-		t.Errorf("%v is not a refusal for reason %d", err, reason)
+		t.Errorf("the change returned %v, want a ChangeError with reason %d", err, reason)
 		return
 	}
 	for _, w := range words {
 		if !strings.Contains(e.Detail, w) {
-			t.Errorf("%q does not say %q", e.Detail, w)
+			t.Errorf("the error's detail is %q, want it to contain %q", e.Detail, w)
 		}
 	}
 }
@@ -38,23 +38,23 @@ func transfer(c *raftfsmtest.Cluster, via int, to string) error {
 	return c.Node(via).Transfer(ctx, to)
 }
 
-func TestAVoterThatIsNeededIsNotRemoved(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAVoterThatTheQuorumNeedsIsNotRemoved(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
 		c.Crash(f[0])
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		for _, via := range []int{leader, f[1]} {
-			refused(t, removeMember(t, c, via, f[1]), command.ChangeUnsafe, c.Name(f[0]), "2 of the 2", "1 responded")
-			refused(t, removeMember(t, c, via, leader), command.ChangeUnsafe, c.Name(f[0]))
+			wantRefusal(t, removeMember(t, c, via, f[1]), command.ChangeUnsafe, c.Name(f[0]), "2 of the 2", "1 responded")
+			wantRefusal(t, removeMember(t, c, via, leader), command.ChangeUnsafe, c.Name(f[0]))
 			observer := c.Spec(f[1], false)
-			refused(t, c.Node(via).AddMember(ctx, observer), command.ChangeUnsafe, c.Name(f[0]))
+			wantRefusal(t, c.Node(via).AddMember(ctx, observer), command.ChangeUnsafe, c.Name(f[0]))
 		}
-		must(t, c, f[1], sequential("x"))
-		if m, _ := listed(c, f[1]); !m.Voter || m.Observer || len(c.Node(leader).Status().Members) != 3 {
-			t.Errorf("%+v", c.Node(leader).Status())
+		mustPropose(t, c, f[1], sequential("x"))
+		if m, _ := listedMember(c, f[1]); !m.Voter || m.Observer || len(c.Node(leader).Status().Members) != 3 {
+			t.Errorf("after the refused changes, Status() = %+v, want three voters", c.Node(leader).Status())
 		}
-		// The one that is away is another matter, and then the leader must stay.
+		// The crashed member can be removed, and then the leader, but not the last voter.
 		if err := removeMember(t, c, f[1], f[0]); err != nil {
 			t.Fatal(err)
 		}
@@ -62,18 +62,18 @@ func TestAVoterThatIsNeededIsNotRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.WaitLeader(leader)
-		refused(t, removeMember(t, c, f[1], f[1]), command.ChangeUnsafe, "last voter")
-		must(t, c, f[1], sequential("x"))
-		refused(t, removeMember(t, c, f[1], leader), command.ChangeNoMember, c.Name(leader))
+		wantRefusal(t, removeMember(t, c, f[1], f[1]), command.ChangeUnsafe, "last voter")
+		mustPropose(t, c, f[1], sequential("x"))
+		wantRefusal(t, removeMember(t, c, f[1], leader), command.ChangeNoMember, c.Name(leader))
 	})
 }
 
 // Five members shrink to one by removing the leader each time. Writers on other members are unaffected.
 func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		const last = 4
-		w := writeEvery(c, 20*time.Millisecond, []int{last}, 5, 3*time.Second)
+		w := startWritersEvery(c, 20*time.Millisecond, []int{last}, 5, 3*time.Second)
 		var gone []int
 		for round := range 4 {
 			leader := c.WaitLeader(gone...)
@@ -94,33 +94,33 @@ func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 			c.WaitLeader(gone...)
 			time.Sleep(200 * time.Millisecond)
 		}
-		// Those that are out still run. They know, start no elections and disturb nobody.
+		// The removed members keep running. They learn of their removal and start no elections.
 		term := c.Node(last).Stats().Term
 		for _, i := range gone {
-			c.Eventually(c.Name(i)+" knows that it is out", func() bool { return !c.Node(i).IsMember() })
+			c.Eventually(c.Name(i)+" learns of its removal", func() bool { return !c.Node(i).IsMember() })
 		}
 		time.Sleep(20 * time.Second)
 		w.halt()
 		if s := c.Node(last).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("the last led in term %d\n%s", term, c.Describe())
+			t.Errorf("the leader or the term changed, want the last member to still lead in term %d\n%s", term, c.Describe())
 		}
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 || len(w.done) < 1000 {
-			t.Errorf("%d done, errors %v", len(w.done), w.errs)
+			t.Errorf("%d writes succeeded with errors %v, want at least 1000 and no errors", len(w.done), w.errs)
 		}
-		// Alone, it does not wait for anybody when it comes back.
+		// A sole member does not wait for an election timeout when it restarts.
 		c.Restart(last)
 		start := time.Now()
 		c.WaitReady()
 		if took := time.Since(start); took > 100*time.Millisecond {
-			t.Errorf("ready after %v", took)
+			t.Errorf("the sole member was ready after %v, want at most 100ms", took)
 		}
 	})
 }
 
 // A member that is removed while partitioned cannot learn of the removal from its log.
-func TestAMemberRemovedWhileItIsAwayDisturbsNobodyAndLearnsIt(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAMemberRemovedDuringAPartitionLearnsOfItAndCausesNoElection(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		away := c.Followers()[0]
 		c.Isolate(away)
 		time.Sleep(5 * time.Second)
@@ -130,32 +130,32 @@ func TestAMemberRemovedWhileItIsAwayDisturbsNobodyAndLearnsIt(t *testing.T) {
 		leader := c.Leader()
 		term := c.Node(leader).Stats().Term
 		if !c.Node(away).IsMember() {
-			t.Error("cut off, it cannot know")
+			t.Error("IsMember() = false during the partition, want true")
 		}
 		c.Heal()
-		c.Eventually("it knows", func() bool { return !c.Node(away).IsMember() })
+		c.Eventually("the member learns of its removal", func() bool { return !c.Node(away).IsMember() })
 		for range 2 {
 			time.Sleep(time.Minute)
-			must(t, c, leader, sequential("x"))
+			mustPropose(t, c, leader, sequential("x"))
 			if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-				t.Errorf("%s led in term %d\n%s", c.Name(leader), term, c.Describe())
+				t.Errorf("the leader or the term changed, want %s to still lead in term %d\n%s", c.Name(leader), term, c.Describe())
 			}
 			if c.Node(away).IsMember() {
-				t.Error("it has forgotten")
+				t.Error("IsMember() = true on the removed member, want false")
 			}
 			if _, err := propose(t, c, away, time.Second, sequential("x")); err == nil {
-				t.Error("it writes")
+				t.Error("a write through the removed member succeeded, want an error")
 			}
 			c.Restart(away)
 		}
 	})
 }
 
-// Concurrent membership changes are applied one at a time.
-func TestManyChangesAtOnceAreMadeOneByOne(t *testing.T) {
+// Each concurrent addition either takes effect as requested, or is refused because another change is in progress.
+func TestConcurrentMembershipChangesAreAppliedOneAtATime(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWritersEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
 		var adding []command.MemberSpec
 		for range 6 {
 			i := c.AddHost()
@@ -177,50 +177,50 @@ func TestManyChangesAtOnceAreMadeOneByOne(t *testing.T) {
 		for i, m := range adding {
 			at := slices.IndexFunc(all, func(s raftfsm.MemberStatus) bool { return s.Name == m.Name })
 			if (errs[i] == nil) != (at >= 0) {
-				t.Errorf("adding %s: %v, and it is at %d", m.Name, errs[i], at)
+				t.Errorf("AddMember(%s) = %v and its index in the list is %d, want it listed if and only if the call succeeded", m.Name, errs[i], at)
 			}
 			if errs[i] != nil {
-				refused(t, errs[i], command.ChangeInProgress)
+				wantRefusal(t, errs[i], command.ChangeInProgress)
 			} else if all[at].Observer == m.Voter {
-				t.Errorf("%+v became %+v", m, all[at])
+				t.Errorf("the member added as %+v is listed as %+v, want the requested role", m, all[at])
 			}
 		}
 		for i := 3; i < 9; i++ {
-			if m, there := listed(c, i); there && !m.Observer {
+			if m, exists := listedMember(c, i); exists && !m.Observer {
 				waitVoter(c, i)
 			}
 		}
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 {
-			t.Errorf("errors %v", w.errs)
+			t.Errorf("the writers got errors %v, want none", w.errs)
 		}
 	})
 }
 
 // A change is reported as applied, not applied or unknown. A definite result is never wrong.
-func TestAChangeWhoseLeaderDiesIsNotToldWrongly(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAMembershipChangeIsReportedCorrectlyIfTheLeaderFails(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		r := rand.New(rand.NewPCG(6, 1))
-		ghost := c.AddHost() // never started: who is in the configuration is all that counts
-		told := map[string]int{}
+		neverStarted := c.AddHost() // Only its presence in the configuration matters.
+		outcomes := map[string]int{}
 		for round := range 24 {
 			leader := c.WaitReady()
 			via := c.Followers()[r.IntN(2)]
 			n := c.Node(via)
-			_, was := listed(c, ghost)
-			patience := time.Minute
+			_, was := listedMember(c, neverStarted)
+			timeout := time.Minute
 			if round%3 == 0 {
-				patience = time.Duration(1+r.IntN(1500)) * time.Millisecond
+				timeout = time.Duration(1+r.IntN(1500)) * time.Millisecond
 			}
-			answer := make(chan error, 1)
+			result := make(chan error, 1)
 			go func() {
-				ctx, cancel := context.WithTimeout(context.Background(), patience)
+				ctx, cancel := context.WithTimeout(context.Background(), timeout)
 				defer cancel()
 				if was {
-					answer <- n.RemoveMember(ctx, c.Name(ghost))
+					result <- n.RemoveMember(ctx, c.Name(neverStarted))
 				} else {
-					answer <- n.AddMember(ctx, c.Spec(ghost, false))
+					result <- n.AddMember(ctx, c.Spec(neverStarted, false))
 				}
 			}()
 			c.Disk(leader).Slow(time.Duration(r.IntN(3)) * time.Millisecond)
@@ -230,37 +230,37 @@ func TestAChangeWhoseLeaderDiesIsNotToldWrongly(t *testing.T) {
 			} else {
 				c.Isolate(leader)
 			}
-			err := <-answer
+			err := <-result
 			c.Disk(leader).Slow(0)
 			c.Heal()
 			if c.Node(leader) == nil {
 				c.Start(leader)
 			}
 			c.Converge()
-			_, is := listed(c, ghost)
+			_, is := listedMember(c, neverStarted)
 			switch {
 			case err == nil && is == was:
-				t.Errorf("round %d: told done; it was there: %t, it is: %t", round, was, is)
+				t.Errorf("round %d: the change succeeded but had no effect; listed before: %t, after: %t", round, was, is)
 			case errors.Is(err, command.ErrNoLeader) && is != was:
-				t.Errorf("round %d: told not done; it was there: %t, it is: %t", round, was, is)
+				t.Errorf("round %d: the change returned ErrNoLeader but took effect; listed before: %t, after: %t", round, was, is)
 			case err == nil:
-				told["done"]++
+				outcomes["done"]++
 			case errors.Is(err, command.ErrUnknown), errors.Is(err, command.ErrNoLeader):
-				told[err.Error()]++
+				outcomes[err.Error()]++
 			default:
-				t.Errorf("round %d: %v", round, err)
+				t.Errorf("round %d: the change returned %v, want nil, ErrUnknown or ErrNoLeader", round, err)
 			}
 		}
-		if told["done"] < 12 {
-			t.Errorf("told %v", told)
+		if outcomes["done"] < 12 {
+			t.Errorf("the outcomes are %v, want at least 12 successes", outcomes)
 		}
 	})
 }
 
-func TestLeadershipGoesWhereItIsSent(t *testing.T) {
+func TestTransferMovesLeadershipToTheRequestedVoter(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := writeEvery(c, 5*time.Millisecond, []int{0, 1, 2, 3}, 3, 3*time.Second)
+	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWritersEvery(c, 5*time.Millisecond, []int{0, 1, 2, 3}, 3, 3*time.Second)
 		for round := range 9 {
 			time.Sleep(50 * time.Millisecond)
 			old := c.WaitLeader()
@@ -269,37 +269,37 @@ func TestLeadershipGoesWhereItIsSent(t *testing.T) {
 				to = c.Name((old + round%3) % 3)
 			}
 			if err := transfer(c, round%4, to); err != nil {
-				t.Fatalf("round %d, to %q: %v", round, to, err)
+				t.Fatalf("round %d: Transfer(%q) = %v, want nil", round, to, err)
 			}
 			now := c.Leader()
 			if now < 0 || now == old || to != "" && c.Name(now) != to {
-				t.Errorf("%s led, %q was asked for, and now %d leads", c.Name(old), to, now)
+				t.Errorf("after a transfer from %s to %q, member %d leads, want the requested successor", c.Name(old), to, now)
 			}
 			if got := c.Node(round % 4).Status().Leader; got != c.Name(now) {
-				t.Errorf("who asked believes that %s leads", got)
+				t.Errorf("the member that requested the transfer reports leader %s, want %s", got, c.Name(now))
 			}
 		}
 		leader := c.Leader()
 		term := c.Node(leader).Stats().Term
 		if err := transfer(c, 3, c.Name(leader)); err != nil {
-			t.Errorf("to who leads already: %v", err)
+			t.Errorf("Transfer() to the current leader = %v, want nil", err)
 		}
-		refused(t, transfer(c, 3, "m3"), command.ChangeInvalid, "is not a voter")
-		refused(t, transfer(c, 3, "nobody"), command.ChangeNoMember, "nobody")
-		away := c.Followers()[0] // the observer is the last of them
+		wantRefusal(t, transfer(c, 3, "m3"), command.ChangeInvalid, "is not a voter")
+		wantRefusal(t, transfer(c, 3, "nobody"), command.ChangeNoMember, "nobody")
+		away := c.Followers()[0] // This is a voter, because the observer comes last.
 		c.Isolate(away)
-		refused(t, transfer(c, leader, c.Name(away)), command.ChangeUnsafe, "is unreachable")
+		wantRefusal(t, transfer(c, leader, c.Name(away)), command.ChangeUnsafe, "is unreachable")
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("to refuse cost an election\n%s", c.Describe())
+			t.Errorf("a refused transfer caused an election\n%s", c.Describe())
 		}
 		time.Sleep(time.Second)
 		c.Heal()
 		w.halt()
 		w.check(t, c.Converge())
-		delete(w.errs, command.ErrUnknown) // of who was cut off
+		delete(w.errs, command.ErrUnknown) // The writers on the isolated member may get these errors.
 		delete(w.errs, command.ErrNoLeader)
 		if len(w.errs) > 0 {
-			t.Errorf("errors %v", w.errs)
+			t.Errorf("the writers got errors %v, want none", w.errs)
 		}
 	})
 }
@@ -307,25 +307,25 @@ func TestLeadershipGoesWhereItIsSent(t *testing.T) {
 // Leadership is not transferred to a lagging member, because all clients would have to wait for it to catch up.
 func TestLeadershipIsNotSentToAMemberThatLags(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, lags := c.Leader(), c.Followers()[0]
 		c.Disk(lags).Slow(time.Second)
-		w := writeEvery(c, time.Millisecond, []int{leader}, 2, 3*time.Second)
+		w := startWritersEvery(c, time.Millisecond, []int{leader}, 2, 3*time.Second)
 		time.Sleep(3 * time.Second)
-		refused(t, transfer(c, leader, c.Name(lags)), command.ChangeUnsafe, "behind")
+		wantRefusal(t, transfer(c, leader, c.Name(lags)), command.ChangeUnsafe, "behind")
 		c.Disk(lags).Slow(0)
 		w.halt()
 		c.Converge()
 		if err := transfer(c, leader, c.Name(lags)); err != nil {
-			t.Error(err)
+			t.Errorf("Transfer() after the member caught up = %v, want nil", err)
 		}
 	})
 }
 
 // A member restarts with a new network address and port, but with the same name and disk.
 func TestAMemberChangesItsAddress(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, time.Minute)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWritersEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, time.Minute)
 		for round, moves := range []int{c.Followers()[0], c.Leader(), 1} {
 			port := []string{"8", "9", "10"}[round]
 			c.Crash(moves)
@@ -337,28 +337,28 @@ func TestAMemberChangesItsAddress(t *testing.T) {
 				via = c.Leader()
 			}
 			addMember(t, c, via, c.Spec(moves, true))
-			if m, _ := listed(c, moves); m.Voter || m.RaftAddr != c.Name(moves)+":"+port {
+			if m, _ := listedMember(c, moves); m.Voter || m.RaftAddr != c.Name(moves)+":"+port {
 				t.Errorf("the member is %+v, want a non-voter at port %s", m, port)
 			}
 			waitVoter(c, moves)
 			c.Converge()
-			// It is as good as before: it can lead, and the others follow it and forward to it.
+			// The moved member can lead, and the others follow it and forward writes to it.
 			if err := transfer(c, via, c.Name(moves)); err != nil {
-				t.Errorf("%v\n%s", err, c.Describe())
+				t.Errorf("Transfer() to the moved member = %v, want nil\n%s", err, c.Describe())
 			}
-			must(t, c, via, sequential("moved "+port))
+			mustPropose(t, c, via, sequential("moved "+port))
 			w.mu.Lock()
 			w.done["moved "+port] = true
 			w.mu.Unlock()
 		}
-		// The old addresses are used by nobody, also after all have restarted.
+		// The new addresses survive a restart of all members.
 		for i := range 3 {
 			c.Crash(i)
 		}
 		for i := range 3 {
 			c.Start(i)
 		}
-		must(t, c, 0, znode.PutOp(path("/after"), "x"))
+		mustPropose(t, c, 0, znode.PutOp(path("/after"), "x"))
 		w.halt()
 		w.check(t, c.Converge())
 	})
@@ -366,31 +366,31 @@ func TestAMemberChangesItsAddress(t *testing.T) {
 
 // When one of two members moves, the other cannot reach it, but it can still reach the other.
 func TestOneOfTwoMembersChangesItsAddress(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, moves := c.Leader(), c.Followers()[0]
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		wrong := c.Spec(moves, true)
 		wrong.RaftAddr = "nowhere:7"
-		refused(t, c.Node(leader).AddMember(ctx, wrong), command.ChangeUnsafe, c.Name(moves))
+		wantRefusal(t, c.Node(leader).AddMember(ctx, wrong), command.ChangeUnsafe, c.Name(moves))
 		taken := c.Spec(moves, true)
 		taken.RaftAddr = c.Spec(leader, true).RaftAddr
-		refused(t, c.Node(leader).AddMember(ctx, taken), command.ChangeInvalid, c.Name(leader))
+		wantRefusal(t, c.Node(leader).AddMember(ctx, taken), command.ChangeInvalid, c.Name(leader))
 		c.Crash(moves)
 		c.Move(moves, "8")
 		c.Start(moves)
 		if l := c.WaitLeader(leader); l != moves {
-			t.Fatalf("%d leads", l)
+			t.Fatalf("member %d leads, want the moved member %d", l, moves)
 		}
 		addMember(t, c, moves, c.Spec(moves, true))
 		c.Restart(leader)
-		must(t, c, leader, sequential("x"))
+		mustPropose(t, c, leader, sequential("x"))
 		c.Converge()
 	})
 }
 
 func TestALeaderThatCannotStoreItsConfigurationStops(t *testing.T) {
-	story(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
 		c.Disk(leader).Break(raftfsmtest.ErrNoSpace)
 		// The request ends before an election, whose term would not fit on the disk either.
@@ -405,7 +405,7 @@ func TestALeaderThatCannotStoreItsConfigurationStops(t *testing.T) {
 }
 
 func TestAFollowerThatCannotStoreAConfigurationKeepsRunning(t *testing.T) {
-	story(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()
 		leader := c.Leader()
 		full := (leader + 1) % 3

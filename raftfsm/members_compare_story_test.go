@@ -20,15 +20,15 @@ import (
 // round is the interval between comparisons in these tests.
 const round = 10 * time.Second
 
-// forged restarts the given members with "wrong" on their disks where the others have "right".
-func forged(t *testing.T, c *raftfsmtest.Cluster, liars ...int) {
+// corruptMembers restarts the given members with "wrong" on their disks where the others have "right".
+func corruptMembers(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
-	must(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "right"))
+	mustPropose(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "right"))
 	c.Converge()
-	for _, i := range liars {
+	for _, i := range members {
 		c.Crash(i)
 		if n := c.Forge(i, "right", fmt.Sprintf("wrong%d", i)[:5]); n != 1 {
-			t.Fatalf("%d entries were forged", n)
+			t.Fatalf("Forge() changed %d entries, want 1", n)
 		}
 		c.Start(i)
 		c.WaitReady()
@@ -41,10 +41,10 @@ func wantFatal(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	begun := time.Now()
 	c.Eventually(c.Name(i)+" stops", func() bool { return c.Fatal(i) != nil && c.Node(i) == nil })
 	if err := c.Fatal(i); !errors.Is(err, raftfsm.ErrDiverged) {
-		t.Fatalf("%s stopped because %v", c.Name(i), err)
+		t.Fatalf("%s stopped with %v, want ErrDiverged", c.Name(i), err)
 	}
 	if took := time.Since(begun); took > 2*round+2*time.Second {
-		t.Errorf("it took %v to find out", took)
+		t.Errorf("the divergence was detected after %v, want about two comparison intervals at most", took)
 	}
 }
 
@@ -59,44 +59,44 @@ func wantUp(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 }
 
 // A follower with corrupt data is detected and stops, while the others continue. After a restart it detects the
-// divergence by itself. It can start again with an empty disk.
-func TestAFollowerThatHoldsSomethingElseStops(t *testing.T) {
-	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
+// divergence by itself.
+func TestAFollowerWithADivergedStateStops(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
-		liar, other := (leader+1)%3, (leader+2)%3
-		forged(t, c, liar)
-		s, err := c.Node(liar).State()
+		corrupt, other := (leader+1)%3, (leader+2)%3
+		corruptMembers(t, c, corrupt)
+		s, err := c.Node(corrupt).State()
 		if err != nil || !strings.HasPrefix(data(s, "/a"), "wrong") || s.Zxid != c.States()[leader].Zxid {
-			t.Fatalf("the story did not begin: %v, %v", s, err)
+			t.Fatalf("State() = %v, %v, want the forged data at the leader's zxid", s, err)
 		}
-		wantFatal(t, c, liar)
-		z := must(t, c, other, znode.PutOp(path("/b"), "x")).Zxid
+		wantFatal(t, c, corrupt)
+		z := mustPropose(t, c, other, znode.PutOp(path("/b"), "x")).Zxid
 		wantUp(t, c, leader, other)
 		c.Eventually("the others agree", func() bool {
 			return c.Node(leader).Stats().DigestZxid >= z && c.Node(other).Stats().DigestZxid >= z
 		})
 
-		c.Start(liar) // in vain: what is wrong is on its disk, and the verdict is there too
-		wantFatal(t, c, liar)
+		c.Start(corrupt) // It stops again, because both the corrupt entry and the verdict are on its disk.
+		wantFatal(t, c, corrupt)
 		wantUp(t, c, leader, other)
 	})
 }
 
 // A leader with corrupt data commits the verdict that stops it. Another member takes over, and no acknowledged write is
 // lost.
-func TestALeaderThatHoldsSomethingElseStops(t *testing.T) {
-	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestALeaderWithADivergedStateStops(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
-		liar, other := (leader+1)%3, (leader+2)%3
-		forged(t, c, liar)
-		c.Isolate(other) // so that the liar is who leads next
-		must(t, c, leader, znode.PutOp(path("/b"), "x"))
+		corrupt, other := (leader+1)%3, (leader+2)%3
+		corruptMembers(t, c, corrupt)
+		c.Isolate(other) // The corrupt member is now the only possible successor.
+		mustPropose(t, c, leader, znode.PutOp(path("/b"), "x"))
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := c.Node(leader).HandOver(ctx); err != nil {
 			t.Fatal(err)
 		}
-		c.Eventually("the liar leads", func() bool { return c.Leader() == liar })
+		c.Eventually("the corrupt member leads", func() bool { return c.Leader() == corrupt })
 		c.Heal()
 		var done []string // acknowledged
 		var writing sync.WaitGroup
@@ -114,8 +114,8 @@ func TestALeaderThatHoldsSomethingElseStops(t *testing.T) {
 				}
 			}
 		})
-		wantFatal(t, c, liar)
-		c.WaitLeader(liar)
+		wantFatal(t, c, corrupt)
+		c.WaitLeader(corrupt)
 		close(over)
 		writing.Wait()
 		wantUp(t, c, leader, other)
@@ -133,15 +133,15 @@ func TestALeaderThatHoldsSomethingElseStops(t *testing.T) {
 
 // Three members have three different states. The correct one is unknown, so no member stops, and the dispute is
 // reported for as long as it lasts.
-func TestWithoutAMajorityNobodyStops(t *testing.T) {
-	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestNoMemberStopsIfNoDigestHasAMajority(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
-		// One after the other within a round: with two of them there still is a majority.
+		// Both followers are corrupted within one interval, because two intact members would still be a majority.
 		c.Isolate(leader)
 		next := c.WaitLeader(leader)
 		c.Heal()
 		c.WaitReady()
-		must(t, c, next, znode.PutOp(path("/a"), "right"))
+		mustPropose(t, c, next, znode.PutOp(path("/a"), "right"))
 		c.Converge()
 		for _, i := range []int{(next + 1) % 3, (next + 2) % 3} {
 			c.Crash(i)
@@ -159,7 +159,7 @@ func TestWithoutAMajorityNobodyStops(t *testing.T) {
 		for i := range 3 {
 			s := c.Node(i).Stats()
 			if s.DigestDisputed != s.Leader || s.DigestIndex > before {
-				t.Errorf("%s: %+v", c.Name(i), s)
+				t.Errorf("Stats() of %s = %+v, want a dispute only on the leader, and no new agreement", c.Name(i), s)
 			}
 		}
 	})
@@ -167,8 +167,8 @@ func TestWithoutAMajorityNobodyStops(t *testing.T) {
 
 // An idle cluster writes nothing, because members that have agreed once have nothing new to compare.
 func TestAnIdleClusterComparesOnce(t *testing.T) {
-	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		z := must(t, c, 0, znode.PutOp(path("/a"), "x")).Zxid
+	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		z := mustPropose(t, c, 0, znode.PutOp(path("/a"), "x")).Zxid
 		c.Eventually("all agree", func() bool {
 			for i := range 3 {
 				if c.Node(i).Stats().DigestZxid != z {
@@ -180,18 +180,18 @@ func TestAnIdleClusterComparesOnce(t *testing.T) {
 		before := c.Node(0).Stats()
 		time.Sleep(10 * round)
 		if s := c.Node(0).Stats(); s.LastIndex != before.LastIndex || s.DigestIndex != before.DigestIndex {
-			t.Errorf("from %+v to %+v", before, s)
+			t.Errorf("the idle member's stats changed from %+v to %+v, want no new entry or comparison", before, s)
 		}
-		z = must(t, c, 0, znode.PutOp(path("/a"), "y")).Zxid
+		z = mustPropose(t, c, 0, znode.PutOp(path("/a"), "y")).Zxid
 		c.Eventually("they compare again", func() bool { return c.Node(1).Stats().DigestZxid == z })
 	})
 }
 
 // A single member also records digests in its log, and the next start is checked against them.
-func TestAMemberAloneIsHeldToWhatItWas(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1, DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		z := must(t, c, 0, znode.PutOp(path("/a"), "right")).Zxid
-		c.Eventually("it agrees with itself", func() bool { return c.Node(0).Stats().DigestZxid == z })
+func TestASingleMemberStopsIfItsReplayedStateDiffers(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 1, DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		z := mustPropose(t, c, 0, znode.PutOp(path("/a"), "right")).Zxid
+		c.Eventually("the member records its digest", func() bool { return c.Node(0).Stats().DigestZxid == z })
 		c.Restart(0)
 		c.WaitReady()
 		wantUp(t, c, 0)
@@ -207,11 +207,11 @@ func TestAMemberAloneIsHeldToWhatItWas(t *testing.T) {
 // In a cluster without corruption, members are killed, partitioned and sent snapshots, leaders change, and sessions and
 // subtrees are created and deleted. No member is ever reported as diverged, and comparisons continue. The test has also
 // been run with 120 turns of one minute each, which mostly simulates idle Raft time.
-func TestNobodyStopsInAnHonestCluster(t *testing.T) {
+func TestNoMemberDivergesInAClusterWithoutCorruption(t *testing.T) {
 	tier.Slow(t)
 	const turns, turn = 48, 10 * time.Second
 	cfg := raftfsmtest.Config{Members: 3, NonVoters: 1, DigestEvery: turn, SnapshotBytes: 48 << 10, Heartbeat: 2 * time.Second}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		rng := rand.New(rand.NewPCG(6, 7))
 		churn := newChurn(c, rng)
 		agreed, rounds, installs := znode.Zxid(0), 0, 0
@@ -230,7 +230,7 @@ func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 				reads := c.SnapshotReads(away)
 				c.Start(away)
 				c.WaitReady()
-				if c.SnapshotReads(away) > reads+1 { // beside the one at the start
+				if c.SnapshotReads(away) > reads+1 { // One read happens at every start.
 					installs++
 				}
 			}
@@ -238,7 +238,7 @@ func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 			time.Sleep(turn)
 			for m := range c.Len() {
 				if err := c.Fatal(m); err != nil {
-					t.Fatalf("turn %d, %s: %v", i, c.Name(m), err)
+					t.Fatalf("turn %d: %s stopped with %v, want it to keep running", i, c.Name(m), err)
 				}
 				if z := c.Node(m).Stats().DigestZxid; z > agreed {
 					agreed = z
@@ -249,7 +249,7 @@ func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 		c.Converge()
 		t.Logf("%d comparisons up to zxid %d, %d snapshots sent", rounds, agreed, installs)
 		if rounds < turns*3/4 || installs < 2 {
-			t.Error("that is too few to say much")
+			t.Errorf("too few comparisons or snapshots, want at least %d and 2", turns*3/4)
 		}
 	})
 }
@@ -258,7 +258,7 @@ func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 type churn struct {
 	c        *raftfsmtest.Cluster
 	rng      *rand.Rand
-	sessions []znode.SessionKey // opened, and maybe over
+	sessions []znode.SessionKey // all sessions opened, including those that have ended
 }
 
 func newChurn(c *raftfsmtest.Cluster, rng *rand.Rand) *churn { return &churn{c: c, rng: rng} }
@@ -273,7 +273,7 @@ func (ch *churn) run(t *testing.T, transactions int, not ...int) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		if _, err := ch.c.Node(i).Propose(ctx, ch.draw()); err != nil && !errors.Is(err, command.ErrUnknown) {
-			t.Errorf("through %s: %v", ch.c.Name(i), err)
+			t.Errorf("Propose() through %s = %v, want nil or ErrUnknown", ch.c.Name(i), err)
 		}
 		cancel()
 	}
@@ -321,7 +321,7 @@ func (ch *churn) draw() *znode.Txn {
 	case k <= 9 && key != nil:
 		txn.Session = key
 		return one(znode.CreateOp(leaf, text, znode.Ephemeral))
-	case k == 10: // the second is refused, and with it the first
+	case k == 10: // The second op fails, so the whole transaction is rejected.
 		one(znode.PutOp(p, text))
 		return one(znode.CreateOp(znode.Root, "", znode.Persistent))
 	case k == 11:

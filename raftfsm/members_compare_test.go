@@ -24,57 +24,57 @@ func verdictBody(n stateDigest) []byte {
 	return v.Append(nil)
 }
 
-// stoppable returns an FSM that records why it halted.
-func stoppable() (f *fsm, n *Node, why *error) {
+// newHaltableFSM returns an FSM that records why it halted.
+func newHaltableFSM() (f *fsm, n *Node, fatalErr *error) {
 	f, n = newTestFSM()
-	why = new(error)
-	f.fatal = func(err error) { *why = err }
-	return f, n, why
+	fatalErr = new(error)
+	f.fatal = func(err error) { *fatalErr = err }
+	return f, n, fatalErr
 }
 
 // A digest reflects the mark's exact position: it includes earlier commands of the same entry, but not later ones.
-func TestANoteIsOfThePlaceOfTheMark(t *testing.T) {
-	f, n, _ := stoppable()
+func TestADigestIsTakenAtThePositionOfTheMark(t *testing.T) {
+	f, n, _ := newHaltableFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"))})
 	want := n.progress.latest.Load().state
-	g, _, _ := stoppable()
+	g, _, _ := newHaltableFSM()
 	g.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"), markBody(znode.DigestVersion), putBody("b")), entryOf(2, 1, 1, 11, putBody("c"))})
 	if got, ok := g.digests.at(1); !ok || got.zxid != want.Zxid || got.digest != want.Digest() || got.version != znode.DigestVersion {
-		t.Errorf("%+v, %t", got, ok)
+		t.Errorf("digests.at(1) = %+v, %t, want the digest of the state after the first put", got, ok)
 	}
 }
 
-func TestWhatIsNotNoted(t *testing.T) {
-	f, _, why := stoppable()
+func TestStaleMarksAndUnknownDigestVersionsAreIgnored(t *testing.T) {
+	f, _, fatalErr := newHaltableFSM()
 	f.ApplyBatch([]*raft.Log{
 		entryOf(1, 2, 1, 10, markBody(znode.DigestVersion)), // stale
 		entryOf(2, 2, 2, 10, markBody(99)),                  // a digest of another version
 	})
 	for index := range uint64(3) {
 		if n, ok := f.digests.at(index); ok {
-			t.Errorf("%+v is noted", n)
+			t.Errorf("digest %+v was recorded, want none", n)
 		}
 	}
-	// Nor is anybody held to what was not noted.
+	// A verdict is ignored if the member recorded no digest for it.
 	f.ApplyBatch([]*raft.Log{
 		entryOf(3, 2, 2, 10, verdictBody(stateDigest{1, znode.DigestVersion, 7, 7})),
 		entryOf(4, 2, 2, 10, verdictBody(stateDigest{2, 99, 7, 7})),
 		entryOf(5, 2, 2, 10, verdictBody(stateDigest{99, znode.DigestVersion, 7, 7})),
 	})
-	if *why != nil || f.digests.lastAgreed() != (stateDigest{}) {
-		t.Errorf("%v, %+v", *why, f.digests.lastAgreed())
+	if *fatalErr != nil || f.digests.lastAgreed() != (stateDigest{}) {
+		t.Errorf("the fatal error is %v and the agreed digest is %+v, want neither", *fatalErr, f.digests.lastAgreed())
 	}
 }
 
-func TestNotesAreFewAndGoWithTheState(t *testing.T) {
-	f, n, why := stoppable()
+func TestRecordedDigestsAreBoundedAndClearedByARestore(t *testing.T) {
+	f, n, fatalErr := newHaltableFSM()
 	for i := uint64(1); i <= 3*MaxNotes; i++ {
 		f.ApplyBatch([]*raft.Log{entryOf(i, 1, 1, 10, markBody(znode.DigestVersion))})
 	}
 	_, first := f.digests.at(2*MaxNotes + 1)
 	_, before := f.digests.at(2 * MaxNotes)
 	if len(f.digests.recent) != MaxNotes || !first || before {
-		t.Errorf("%d notes, the first is there: %t, the one before: %t", len(f.digests.recent), first, before)
+		t.Errorf("%d digests are kept (oldest expected: %t, its predecessor: %t), want exactly the last MaxNotes", len(f.digests.recent), first, before)
 	}
 	var b bytes.Buffer
 	if err := writeSnapshot(&b, n.progress.latest.Load()); err != nil {
@@ -84,57 +84,57 @@ func TestNotesAreFewAndGoWithTheState(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.ApplyBatch([]*raft.Log{entryOf(100, 1, 1, 10, verdictBody(stateDigest{3 * MaxNotes, znode.DigestVersion, 7, 7}))})
-	if *why != nil {
-		t.Errorf("held to what it was before the snapshot: %v", *why)
+	if *fatalErr != nil {
+		t.Errorf("a verdict from before the restore stopped the member with %v, want it ignored", *fatalErr)
 	}
 }
 
 // A halted member applies nothing, completes no proposals and takes no snapshot of its wrong state.
 func TestAMemberThatDiffersStops(t *testing.T) {
-	f, n, why := stoppable()
+	f, n, fatalErr := newHaltableFSM()
 	p := startAll(t, n.proposals, 1)[0]
 	n.proposals.markSent([]*proposal{p}, attempt{term: 1})
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"), markBody(znode.DigestVersion))})
 	mine, _ := f.digests.at(1)
 	f.ApplyBatch([]*raft.Log{entryOf(2, 1, 1, 10, verdictBody(mine))})
-	if *why != nil || f.digests.lastAgreed() != mine || f.digests.logVersion.Load() != 2 {
-		t.Fatalf("the same: %v, %+v", *why, f.digests.lastAgreed())
+	if *fatalErr != nil || f.digests.lastAgreed() != mine || f.digests.logVersion.Load() != 2 {
+		t.Fatalf("after a matching verdict, the fatal error is %v and the agreed digest is %+v, want nil and the member's own, at log version 2", *fatalErr, f.digests.lastAgreed())
 	}
 	theirs := mine
 	theirs.digest++
 	f.ApplyBatch([]*raft.Log{entryOf(3, 1, 1, 10, p.body, verdictBody(theirs), putBody("b")), entryOf(4, 1, 1, 10, putBody("c"))})
-	if !errors.Is(*why, ErrDiverged) || !strings.Contains((*why).Error(), mine.digest.String()) || !strings.Contains((*why).Error(), theirs.digest.String()) {
-		t.Errorf("it stopped because %v", *why)
+	if !errors.Is(*fatalErr, ErrDiverged) || !strings.Contains((*fatalErr).Error(), mine.digest.String()) || !strings.Contains((*fatalErr).Error(), theirs.digest.String()) {
+		t.Errorf("the member stopped with %v, want ErrDiverged with both digests", *fatalErr)
 	}
 	if p.stage == ended || n.progress.latest.Load().index != 2 {
-		t.Errorf("what came after is answered: stage %d, index %d", p.stage, n.progress.latest.Load().index)
+		t.Errorf("after the halt, the proposal has stage %d and the index is %d, want a pending proposal and index 2", p.stage, n.progress.latest.Load().index)
 	}
-	*why = nil
+	*fatalErr = nil
 	f.ApplyBatch([]*raft.Log{entryOf(5, 1, 1, 10, verdictBody(theirs))})
-	if s, err := f.Snapshot(); err == nil || *why != nil {
-		t.Errorf("a snapshot: %v, %v; said again: %v", s, err, *why)
+	if s, err := f.Snapshot(); err == nil || *fatalErr != nil {
+		t.Errorf("after the halt, Snapshot() = %v, %v and the new fatal error is %v, want a failed snapshot and no second report", s, err, *fatalErr)
 	}
 	if err := f.Restore(readCloser{bytes.NewReader(nil)}); !errors.Is(err, errHalted) {
-		t.Errorf("a restore: %v", err)
+		t.Errorf("after the halt, Restore() = %v, want errHalted", err)
 	}
 }
 
-// A command from a later version is not corruption. The member reports that it is too old, even if the entry is stale.
+// A command from a later version is not corruption. The member reports that it is too old.
 func TestAMemberThatIsTooOldStops(t *testing.T) {
 	for _, version := range []uint8{1, command.LogVersion} {
 		for _, body := range [][]byte{{200, 1, 2, 3}, markBody(1)} {
-			f, _, why := stoppable()
+			f, _, fatalErr := newHaltableFSM()
 			f.version = version
 			f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"), body)})
 			old := body[0] == 200 || version == 1
-			if errors.Is(*why, ErrTooOld) != old || errors.Is(*why, command.ErrTooNew) != old || f.halted != old {
-				t.Errorf("version %d, kind %d: %v", version, body[0], *why)
+			if errors.Is(*fatalErr, ErrTooOld) != old || errors.Is(*fatalErr, command.ErrTooNew) != old || f.halted != old {
+				t.Errorf("version %d, command kind %d: the fatal error is %v, want a halt with ErrTooOld: %t", version, body[0], *fatalErr, old)
 			}
 		}
 	}
 	defer func() {
-		if said, _ := recover().(string); !strings.Contains(said, ErrTooOld.Error()) {
-			t.Errorf("where nobody can be told, it panics with %q", said)
+		if message, _ := recover().(string); !strings.Contains(message, ErrTooOld.Error()) {
+			t.Errorf("without a fatal callback, the panic is %q, want ErrTooOld", message)
 		}
 	}()
 	f, _ := newTestFSM()
@@ -147,23 +147,23 @@ func TestAMajorityOfAllVotersDecides(t *testing.T) {
 	voters := []string{"v1", "v2", "v3", "v4", "v5"}
 	for _, tt := range []struct {
 		name     string
-		notes    map[string]stateDigest
+		digests  map[string]stateDigest
 		want     stateDigest
 		disputed bool
 	}{
 		{"all", map[string]stateDigest{"v1": a, "v2": a, "v3": a, "v4": a, "v5": a}, a, false},
-		{"three of three that answer", map[string]stateDigest{"v1": a, "v2": a, "v3": a}, a, false},
-		{"two that answer", map[string]stateDigest{"v1": a, "v2": a}, stateDigest{}, false},
+		{"three respond and agree", map[string]stateDigest{"v1": a, "v2": a, "v3": a}, a, false},
+		{"only two respond", map[string]stateDigest{"v1": a, "v2": a}, stateDigest{}, false},
 		{"one that differs", map[string]stateDigest{"v1": a, "v2": a, "v3": a, "v4": b}, a, false},
 		{"two against two", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b}, stateDigest{}, true},
 		{"two against three", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b, "v5": b}, b, false},
-		{"three attempts", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b, "v5": c}, stateDigest{}, true},
+		{"three different digests", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b, "v5": c}, stateDigest{}, true},
 		{"observers", map[string]stateDigest{"v1": a, "v2": a, "o1": a, "o2": a, "o3": b}, stateDigest{}, false},
-		{"nobody", nil, stateDigest{}, false},
+		{"no responses", nil, stateDigest{}, false},
 	} {
-		got, ok, disputed := majorityOf(tt.notes, voters)
+		got, ok, disputed := majorityOf(tt.digests, voters)
 		if got != tt.want || ok != (tt.want != stateDigest{}) || disputed != tt.disputed {
-			t.Errorf("%s: %+v, %t, disputed: %t", tt.name, got, ok, disputed)
+			t.Errorf("%s: majorityOf() = %+v, %t, disputed: %t, want %+v, disputed: %t", tt.name, got, ok, disputed, tt.want, tt.disputed)
 		}
 	}
 }

@@ -42,8 +42,8 @@ func removeMember(t *testing.T, c *raftfsmtest.Cluster, via, i int) error {
 	return c.Node(via).RemoveMember(ctx, c.Name(i))
 }
 
-// listed returns member i as recorded in the leader's configuration.
-func listed(c *raftfsmtest.Cluster, i int) (m raftfsm.MemberStatus, there bool) {
+// listedMember returns member i as recorded in the leader's configuration.
+func listedMember(c *raftfsmtest.Cluster, i int) (m raftfsm.MemberStatus, exists bool) {
 	leader := c.Leader()
 	if leader < 0 {
 		return m, false
@@ -59,17 +59,17 @@ func listed(c *raftfsmtest.Cluster, i int) (m raftfsm.MemberStatus, there bool) 
 // waitVoter waits until the leader lists member i as a voter.
 func waitVoter(c *raftfsmtest.Cluster, i int) {
 	c.Eventually(c.Name(i)+" votes", func() bool {
-		m, there := listed(c, i)
-		return there && m.Voter
+		m, exists := listedMember(c, i)
+		return exists && m.Voter
 	})
 }
 
 func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
-	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		// No write takes longer than an election, whatever the members do: none of the three seconds is a luxury.
-		w := writeEvery(c, 5*time.Millisecond, []int{0}, 5, 3*time.Second)
+	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		// No write may take longer than an election, which can need all three seconds.
+		w := startWritersEvery(c, 5*time.Millisecond, []int{0}, 5, 3*time.Second)
 		time.Sleep(200 * time.Millisecond)
 		one := join(t, c, 0, true)
 		waitVoter(c, one)
@@ -79,12 +79,12 @@ func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 || len(w.done) < 500 {
-			t.Errorf("%d done, errors %v", len(w.done), w.errs)
+			t.Errorf("%d writes succeeded with errors %v, want at least 500 and no errors", len(w.done), w.errs)
 		}
 
-		// From now on the first is one of three.
+		// The cluster now survives the loss of its first member, and needs two members for a write.
 		c.Crash(0)
-		must(t, c, c.WaitLeader(0), znode.PutOp(path("/after"), "x"))
+		mustPropose(t, c, c.WaitLeader(0), znode.PutOp(path("/after"), "x"))
 		c.Start(0)
 		c.Converge()
 		for i := range c.Len() {
@@ -92,36 +92,36 @@ func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 		}
 		c.Start(1)
 		if _, err := propose(t, c, 1, 3*time.Second, znode.PutOp(path("/alone"), "x")); err == nil {
-			t.Error("one of three wrote alone")
+			t.Error("a write succeeded with only one of three members running")
 		}
 		c.Start(0)
 		c.Start(2)
-		must(t, c, 2, znode.PutOp(path("/again"), "x"))
+		mustPropose(t, c, 2, znode.PutOp(path("/again"), "x"))
 		c.Converge()
 	})
 }
 
 // After a single-member cluster has grown, its first member has the same leader lease as the others.
-func TestTheFirstOfAClusterThatGrewLeadsAsSteadilyAsAnyOther(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestTheFounderOfAGrownClusterHasTheNormalLeaderLease(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 2 {
 			waitVoter(c, join(t, c, 0, true))
 		}
 		term := c.Node(0).Stats().Term
 		for range 20 {
 			for i := range 3 {
-				c.Disk(i).Slow(60 * time.Millisecond) // longer than a lease of a tenth would last
+				c.Disk(i).Slow(60 * time.Millisecond) // longer than a tenth of the normal lease
 			}
-			must(t, c, 1, sequential("x"))
+			mustPropose(t, c, 1, sequential("x"))
 		}
 		if s := c.Node(0).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("it led in term %d\n%s", term, c.Describe())
+			t.Errorf("the leader or the term changed, want the founder to still lead in term %d\n%s", term, c.Describe())
 		}
 	})
 }
 
 func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
 		i := c.AddHost()
 		c.Start(i)
@@ -129,24 +129,24 @@ func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 		all := c.Node(f).Status().Members
 		m := all[len(all)-1]
 		if len(all) != 4 || m.Name != c.Name(i) || m.URL != "http://m3" || m.RaftAddr != "m3:7" || m.Voter || m.Observer {
-			t.Errorf("the follower shows %+v", all)
+			t.Errorf("the follower lists %+v, want m3 as the fourth member, awaiting promotion", all)
 		}
 		if all[0].URL != "http://m0" {
-			t.Errorf("a member of the first day is %+v", all[0])
+			t.Errorf("the founder is listed as %+v, want the URL http://m0", all[0])
 		}
 		waitVoter(c, i)
 		c.Converge()
 		if s := c.Node(i).Status(); len(s.Members) != 4 || s.Members[0].URL != "http://m0" || s.Members[3].URL != "http://m3" {
-			t.Errorf("the new member shows %+v", s)
+			t.Errorf("the new member's status is %+v, want four members with their URLs", s)
 		}
-		// To ask again is to be told that it is so.
+		// Repeating the request succeeds and changes nothing.
 		index := c.Node(c.Leader()).Stats().CommitIndex
 		addMember(t, c, i, c.Spec(i, true))
-		if m, _ := listed(c, i); !m.Voter {
-			t.Error("asked again, it lost its vote")
+		if m, _ := listedMember(c, i); !m.Voter {
+			t.Error("the repeated AddMember() demoted the voter")
 		}
 		if now := c.Node(c.Leader()).Stats().CommitIndex; now > index+2 {
-			t.Errorf("to ask again wrote %d entries", now-index)
+			t.Errorf("the repeated AddMember() wrote %d entries, want at most 2", now-index)
 		}
 	})
 }
@@ -155,17 +155,17 @@ func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 	tier.Slow(t)
 	stages := []struct {
-		name string
-		fail func(t *testing.T, c *raftfsmtest.Cluster, i int) // between being added and being mended
-		mend func(c *raftfsmtest.Cluster, i int)
+		name   string
+		fail   func(t *testing.T, c *raftfsmtest.Cluster, i int) // adds the member and injects the fault
+		repair func(c *raftfsmtest.Cluster, i int)
 	}{
-		{"it is not there when it is added",
+		{"it is down when it is added",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				c.Crash(i)
 				addMember(t, c, 1, c.Spec(i, true))
 			},
 			func(c *raftfsmtest.Cluster, i int) { c.Start(i) }},
-		{"it is cut off before it has heard of anybody",
+		{"it is cut off before any member contacts it",
 			func(t *testing.T, c *raftfsmtest.Cluster, i int) {
 				c.Isolate(i)
 				addMember(t, c, 1, c.Spec(i, true))
@@ -194,28 +194,28 @@ func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 	}
 	for _, stage := range stages {
 		t.Run(stage.name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
-				w := writeEvery(c, 100*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
+			withCluster(t, raftfsmtest.Config{SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				w := startWritersEvery(c, 100*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
 				i := c.AddHost()
 				c.Start(i)
 				time.Sleep(500 * time.Millisecond)
 				if c.Node(i).IsMember() || c.Node(i).Ready() {
-					t.Error("it takes itself for a member before it is one")
+					t.Error("the machine reports that it is a member or ready before it was added")
 				}
 				stage.fail(t, c, i)
 				time.Sleep(10 * time.Second)
-				if m, there := listed(c, i); !there || m.Voter {
-					t.Errorf("while it was away it was %t, %+v", there, m)
+				if m, exists := listedMember(c, i); !exists || m.Voter {
+					t.Errorf("the unreachable member is listed = %t as %+v, want a listed non-voter", exists, m)
 				}
-				stage.mend(c, i)
+				stage.repair(c, i)
 				waitVoter(c, i)
 				w.halt()
 				w.check(t, c.Converge())
 				if len(w.errs) > 0 {
-					t.Errorf("errors %v", w.errs)
+					t.Errorf("the writers got errors %v, want none", w.errs)
 				}
 				if !c.Node(i).IsMember() || !c.Node(i).Ready() {
-					t.Error("it does not know that it is a member")
+					t.Error("the promoted member does not report that it is a member and ready")
 				}
 			})
 		})
@@ -225,8 +225,8 @@ func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 // A member that cannot keep up is not promoted, because writes would have to wait for it.
 func TestPromotionWaitsUntilAMemberHasCaughtUp(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := writeEvery(c, 3*time.Millisecond, []int{0}, 2, 3*time.Second)
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWritersEvery(c, 3*time.Millisecond, []int{0}, 2, 3*time.Second)
 		time.Sleep(time.Second)
 		i := c.AddHost()
 		c.Start(i)
@@ -234,26 +234,26 @@ func TestPromotionWaitsUntilAMemberHasCaughtUp(t *testing.T) {
 		addMember(t, c, 0, c.Spec(i, true))
 		for range 15 {
 			time.Sleep(time.Second)
-			if m, _ := listed(c, i); m.Voter {
-				t.Fatalf("it votes\n%s", c.Describe())
+			if m, _ := listedMember(c, i); m.Voter {
+				t.Fatalf("the lagging member was promoted\n%s", c.Describe())
 			}
 		}
 		if s, l := c.Node(i).Stats(), c.Node(0).Stats(); s.AppliedIndex == 0 || s.AppliedIndex+64 > l.CommitIndex {
-			t.Errorf("it is at %d of %d: this is not the story it is meant to be", s.AppliedIndex, l.CommitIndex)
+			t.Errorf("the member has applied %d of %d entries, but the test needs it to have started and to lag by at least 64", s.AppliedIndex, l.CommitIndex)
 		}
 		c.Disk(i).Slow(0)
 		waitVoter(c, i)
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 {
-			t.Errorf("errors %v", w.errs)
+			t.Errorf("the writers got errors %v, want none", w.errs)
 		}
 	})
 }
 
 func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		dead := c.Followers()[0]
 		var alive []int
 		for i := range 3 {
@@ -261,7 +261,7 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 				alive = append(alive, i)
 			}
 		}
-		w := writeEvery(c, 20*time.Millisecond, alive, 3, 3*time.Second)
+		w := startWritersEvery(c, 20*time.Millisecond, alive, 3, 3*time.Second)
 		c.Crash(dead)
 		time.Sleep(time.Second)
 		if err := removeMember(t, c, alive[1], dead); err != nil {
@@ -269,8 +269,9 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 		}
 		i := join(t, c, alive[0], true)
 		waitVoter(c, i)
-		// Who has not heard of its vote would not vote for it, nor lead without the leader that crashes.
-		c.Eventually("all know that it votes", func() bool {
+		// A member that has not learned of the promotion would not vote for the new voter, and could not lead without the
+		// leader that is about to crash.
+		c.Eventually("all members list the new voter", func() bool {
 			for _, k := range append(alive, i) {
 				all := c.Node(k).Status().Members
 				at := slices.IndexFunc(all, func(m raftfsm.MemberStatus) bool { return m.Name == c.Name(i) })
@@ -280,27 +281,27 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 			}
 			return true
 		})
-		// The cluster can lose one again.
+		// The cluster tolerates one failure again.
 		leader := c.Leader()
 		c.Crash(leader)
 		c.WaitLeader(leader)
-		must(t, c, i, sequential("with the new one"))
+		mustPropose(t, c, i, sequential("with the new one"))
 		c.Start(leader)
 		w.halt()
 		w.unknown["with the new one"] = true
 		w.check(t, c.Converge())
-		delete(w.errs, command.ErrUnknown) // of the writers on the leader that crashed
+		delete(w.errs, command.ErrUnknown) // The writers on the crashed leader may get these errors.
 		delete(w.errs, command.ErrShuttingDown)
 		if len(w.errs) > 0 {
-			t.Errorf("errors %v", w.errs)
+			t.Errorf("the writers got errors %v, want none", w.errs)
 		}
-		// The old one comes back with its old disk, is none of them, and learns it.
+		// The replaced member returns with its old disk and learns of its removal.
 		term := c.Node(c.Leader()).Stats().Term
 		c.Start(dead)
-		c.Eventually("the old one knows", func() bool { return !c.Node(dead).IsMember() })
+		c.Eventually("the replaced member learns of its removal", func() bool { return !c.Node(dead).IsMember() })
 		time.Sleep(30 * time.Second)
 		if s := c.Node(c.Leader()).Stats(); s.Term != term {
-			t.Errorf("term %d became %d", term, s.Term)
+			t.Errorf("the term rose from %d to %d, want no election", term, s.Term)
 		}
 		// Under its old name, with an empty disk, it may join.
 		c.Crash(dead)
@@ -310,7 +311,7 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 		waitVoter(c, dead)
 		c.Converge()
 		if got := len(c.Node(dead).Status().Members); got != 4 {
-			t.Errorf("%d members", got)
+			t.Errorf("the rejoined member lists %d members, want 4", got)
 		}
 	})
 }
@@ -318,7 +319,7 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 // A member that is unaware of its removal and a member with an emptied disk form a quorum of the old configuration. The
 // emptied member has forgotten the removal, so it must not vote until it has caught up.
 func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
 		removed, emptied := f[0], f[1]
 		c.Isolate(removed)
@@ -328,17 +329,17 @@ func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
 		if err := removeMember(t, c, leader, emptied); err != nil {
 			t.Fatal(err)
 		}
-		must(t, c, leader, znode.PutOp(path("/x"), "kept"))
+		mustPropose(t, c, leader, znode.PutOp(path("/x"), "kept"))
 		c.Crash(emptied)
 		c.Wipe(emptied)
 		c.Start(emptied)
 		c.Partition([]int{removed, emptied}, []int{leader})
 		if _, err := propose(t, c, removed, 30*time.Second, znode.PutOp(path("/x"), "lost")); err == nil {
-			t.Error("the removed and the emptied have a life of their own")
+			t.Error("the removed member and the wiped member committed a write, want no quorum")
 		}
 		for _, i := range []int{removed, emptied} {
 			if s := c.Node(i).Stats(); s.Leader || s.HasLeader {
-				t.Errorf("%s has a leader\n%s", c.Name(i), c.Describe())
+				t.Errorf("%s has a leader, want none\n%s", c.Name(i), c.Describe())
 			}
 		}
 		term := c.Node(leader).Stats().Term
@@ -347,14 +348,14 @@ func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
 		waitVoter(c, emptied)
 		time.Sleep(30 * time.Second)
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("%s led in term %d\n%s", c.Name(leader), term, c.Describe())
+			t.Errorf("the leader or the term changed, want %s to still lead in term %d\n%s", c.Name(leader), term, c.Describe())
 		}
-		// Now it has one, and keeps it.
+		// The wiped member may now vote, even after a restart.
 		c.Crash(leader)
 		c.Restart(emptied)
 		c.Start(leader)
 		if s, err := linearizable(t, c, emptied, time.Minute); err != nil || data(s, "/x") != "kept" {
-			t.Errorf("%v", err)
+			t.Errorf("a read on the rejoined member (error: %v) did not return the acknowledged value of /x", err)
 		}
 		c.Converge()
 	})
@@ -362,15 +363,15 @@ func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
 
 // The first member is the only one in the initial configuration, which it receives again when it rejoins with an empty
 // disk.
-func TestTheFirstMemberComesBackWithAnEmptyDiskAndBeginsNothing(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		for range 300 { // several appends before the others come
-			must(t, c, 0, znode.PutOp(path("/x"), "x"))
+func TestAFounderThatRejoinsWithAnEmptyDiskDoesNotElectItself(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		for range 300 { // These entries take several appends, and precede the other members' additions.
+			mustPropose(t, c, 0, znode.PutOp(path("/x"), "x"))
 		}
 		for range 2 {
 			waitVoter(c, join(t, c, 0, true))
 		}
-		w := writeEvery(c, 20*time.Millisecond, []int{1, 2}, 2, 3*time.Second)
+		w := startWritersEvery(c, 20*time.Millisecond, []int{1, 2}, 2, 3*time.Second)
 		if err := removeMember(t, c, 1, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -379,29 +380,29 @@ func TestTheFirstMemberComesBackWithAnEmptyDiskAndBeginsNothing(t *testing.T) {
 		c.Crash(0)
 		c.Wipe(0)
 		c.Start(0)
-		c.Disk(0).Slow(300 * time.Millisecond) // it is at the log's beginning for a while
+		c.Disk(0).Slow(300 * time.Millisecond) // For a while, the member knows only the initial configuration.
 		addMember(t, c, 1, c.Spec(0, true))
 		for range 8 {
 			time.Sleep(time.Second)
 			if s := c.Node(0).Stats(); s.Leader {
-				t.Fatalf("it leads\n%s", c.Describe())
+				t.Fatalf("the rejoining founder became the leader\n%s", c.Describe())
 			}
 		}
 		w.halt()
 		c.Disk(0).Slow(0)
 		waitVoter(c, 0)
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("%s led in term %d\n%s", c.Name(leader), term, c.Describe())
+			t.Errorf("the leader or the term changed, want %s to still lead in term %d\n%s", c.Name(leader), term, c.Describe())
 		}
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 {
-			t.Errorf("errors %v", w.errs)
+			t.Errorf("the writers got errors %v, want none", w.errs)
 		}
 	})
 }
 
 func TestPendingPromotionIsAStandingFailure(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.AddHost()
 		addMember(t, c, 0, c.Spec(i, true))
 		time.Sleep(70 * time.Second)

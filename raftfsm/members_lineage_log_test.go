@@ -42,7 +42,7 @@ func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 	}
 }
 
-func TestEveryKindOfRequestFromAStrangerIsRefused(t *testing.T) {
+func TestEveryKindOfRequestFromAnotherLineageIsRefused(t *testing.T) {
 	member := func(l znode.Lineage) *Node {
 		n := &Node{progress: new(progress), opened: make(chan struct{})}
 		n.progress.latest.Store(&view{state: &znode.State{Lineage: l}})

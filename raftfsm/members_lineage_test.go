@@ -17,7 +17,7 @@ func loseCluster(t *testing.T, c *raftfsmtest.Cluster, members int) (oldVolume i
 	awaitClusterVersion(c, command.LogVersion)
 	for range 20 {
 		leader := c.WaitLeader()
-		must(t, c, leader, plainPut("/old"))
+		mustPropose(t, c, leader, plainPut("/old"))
 		if err := transfer(c, leader, c.Name((leader+1)%members)); err != nil {
 			t.Fatal(err)
 		}
@@ -43,14 +43,14 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				oldVolume := loseCluster(t, c, 3)
 				for i := range 3 {
 					c.Start(i)
 				}
 				c.WaitReady()
 				awaitClusterVersion(c, command.LogVersion)
-				must(t, c, 1, plainPut("/new"))
+				mustPropose(t, c, 1, plainPut("/new"))
 				time.Sleep(time.Second)
 				c.Stop(0)
 				c.CopyDisk(oldVolume, 0)
@@ -62,12 +62,12 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 				if err := errors.Join(c.Fatal(0), c.Fatal(1), c.Fatal(2)); err != nil {
 					t.Fatalf("a member stopped: %v", err)
 				}
-				must(t, c, 1, plainPut("/new/child"))
+				mustPropose(t, c, 1, plainPut("/new/child"))
 				if _, err := c.Node(0).State(); !errors.Is(err, command.ErrOtherCluster) || !c.Logged("move its data directory aside") {
-					t.Errorf("on the stranger, State() = %v, want ErrOtherCluster and advice in the log", err)
+					t.Errorf("on the member with the old volume, State() = %v, want ErrOtherCluster and advice in the log", err)
 				}
 				if got := len(c.Log(0)); got != entries {
-					t.Errorf("the stranger's log has %d entries, want its own %d", got, entries)
+					t.Errorf("the old volume's log has %d entries, want its own %d", got, entries)
 				}
 
 				c.Crash(0)
@@ -81,11 +81,11 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 }
 
 func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		observer := join(t, c, 0, false)
 		c.WaitReady()
 		awaitClusterVersion(c, command.LogVersion)
-		must(t, c, observer, plainPut("/old"))
+		mustPropose(t, c, observer, plainPut("/old"))
 		expect := func(situation string, want error, cause command.HealthCause) {
 			t.Helper()
 			time.Sleep(20 * time.Second)

@@ -16,18 +16,18 @@ import (
 
 // The size of one history with membership changes.
 const (
-	churnMachines = 6 // three of them begin the cluster
+	churnMachines = 6 // three of them bootstrap the cluster
 	churnSeeds    = 4
 	churnLength   = 50 * time.Second
 )
 
-// comeAndGo changes the membership repeatedly while machines fail. It returns the number of changes applied.
-func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (changes int) {
+// changeMembersRandomly changes the membership repeatedly while machines fail. It returns the number of changes applied.
+func changeMembersRandomly(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (changes int) {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(rng.IntN(400)) * time.Millisecond)
-		via, of := c.Node(rng.IntN(churnMachines)), rng.IntN(churnMachines)
+		via, target := c.Node(rng.IntN(churnMachines)), rng.IntN(churnMachines)
 		if l := c.Leader(); l >= 0 && rng.IntN(4) == 0 {
-			of = l
+			target = l
 		}
 		if via == nil {
 			c.Heal()
@@ -42,16 +42,16 @@ func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (cha
 		var err error
 		switch rng.IntN(16) {
 		case 0:
-			c.Restart(of)
+			c.Restart(target)
 			cancel()
 			continue
 		case 15:
-			c.LosePower(of)
-			c.Start(of)
+			c.LosePower(target)
+			c.Start(target)
 			cancel()
 			continue
 		case 1:
-			c.Isolate(of)
+			c.Isolate(target)
 			cancel()
 			continue
 		case 2, 3, 4, 14:
@@ -61,16 +61,16 @@ func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (cha
 		case 5:
 			err = via.Transfer(opCtx, "")
 		case 6, 7:
-			// Whoever is certainly out may come back with an empty disk.
-			if err = via.RemoveMember(opCtx, c.Name(of)); err == nil && rng.IntN(2) == 0 {
-				c.Crash(of)
-				c.Wipe(of)
-				c.Start(of)
+			// A member whose removal was confirmed may return with an empty disk.
+			if err = via.RemoveMember(opCtx, c.Name(target)); err == nil && rng.IntN(2) == 0 {
+				c.Crash(target)
+				c.Wipe(target)
+				c.Start(target)
 			}
 		case 8:
-			err = via.AddMember(opCtx, c.Spec(of, false))
+			err = via.AddMember(opCtx, c.Spec(target, false))
 		default:
-			err = via.AddMember(opCtx, c.Spec(of, true))
+			err = via.AddMember(opCtx, c.Spec(target, true))
 		}
 		cancel()
 		if err == nil {
@@ -96,9 +96,9 @@ func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 					c.Start(c.AddHost())
 				}
 				h.during(c, seed, churnLength, byReadIndex, func(ctx context.Context) {
-					changes = comeAndGo(ctx, c, rand.New(rand.NewPCG(seed, 7)))
+					changes = changeMembersRandomly(ctx, c, rand.New(rand.NewPCG(seed, 7)))
 				}, func() {
-					for i := range churnMachines { // each is to be one of them in the end
+					for i := range churnMachines { // Every machine ends as a voter.
 						c.Eventually(c.Name(i)+" is added", func() bool {
 							opCtx, cancel := context.WithTimeout(context.Background(), time.Second)
 							defer cancel()
@@ -114,11 +114,11 @@ func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 			t.Logf("%d ops, %d changes of members", len(h.ops), changes)
 			allOps, allChanges = allOps+len(h.ops), allChanges+changes
 			if got := porcupine.CheckOperationsTimeout(model(), h.ops, checkTimeout); got != porcupine.Ok {
-				t.Errorf("linearizable: %v (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(h.ops))
+				t.Errorf("the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(h.ops))
 			}
 		})
 	}
 	if allOps < 100*len(all) || allChanges < 5*len(all) {
-		t.Errorf("%d ops and %d changes of members for %d seeds: this is not the story it is meant to be", allOps, allChanges, len(all))
+		t.Errorf("%d ops and %d membership changes in %d seeds, want at least 100 and 5 per seed", allOps, allChanges, len(all))
 	}
 }

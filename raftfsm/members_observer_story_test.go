@@ -14,23 +14,23 @@ import (
 
 func TestObserversServeAndNeverVote(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		observers := []int{join(t, c, 0, false), join(t, c, 1, false)}
 		c.WaitReady()
-		w := writeEvery(c, 20*time.Millisecond, observers, 3, 3*time.Second)
+		w := startWritersEvery(c, 20*time.Millisecond, observers, 3, 3*time.Second)
 		for round := range 3 {
 			time.Sleep(5 * time.Second)
 			for _, o := range observers {
-				if m, there := listed(c, o); !there || m.Voter || !m.Observer {
-					t.Errorf("%s is %+v", c.Name(o), m)
+				if m, exists := listedMember(c, o); !exists || m.Voter || !m.Observer {
+					t.Errorf("%s is listed as %+v, want an observer", c.Name(o), m)
 				}
-				r := must(t, c, o, znode.PutOp(path("/x"), c.Name(o)))
+				r := mustPropose(t, c, o, znode.PutOp(path("/x"), c.Name(o)))
 				if s, err := c.Node(o).State(); err != nil || s.Zxid < r.Zxid || data(s, "/x") != c.Name(o) {
-					t.Errorf("a local read: %v, %v", s, err)
+					t.Errorf("State() = %v, %v, want it to include the observer's own write", s, err)
 				}
 				for _, from := range []int{0, 1, 2, observers[0], observers[1]} {
 					if s, err := linearizable(t, c, from, time.Second); err != nil || data(s, "/x") != c.Name(o) {
-						t.Errorf("%s wrote, %s reads: %v", c.Name(o), c.Name(from), err)
+						t.Errorf("after a write through %s, a read on %s did not return it (error: %v)", c.Name(o), c.Name(from), err)
 					}
 				}
 			}
@@ -41,7 +41,7 @@ func TestObserversServeAndNeverVote(t *testing.T) {
 				c.Crash(old)
 			}
 			if l := c.WaitLeader(old); slices.Contains(observers, l) {
-				t.Fatalf("%s leads", c.Name(l))
+				t.Fatalf("the observer %s became the leader", c.Name(l))
 			}
 			c.Start(old)
 			c.WaitReady()
@@ -49,14 +49,13 @@ func TestObserversServeAndNeverVote(t *testing.T) {
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 || len(w.done) < 1000 {
-			t.Errorf("%d done, errors %v", len(w.done), w.errs)
+			t.Errorf("%d writes succeeded with errors %v, want at least 1000 and no errors", len(w.done), w.errs)
 		}
 	})
 }
 
-// Observers never count towards a quorum.
 func TestObserversDoNotMakeAQuorum(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 4 {
 			i := join(t, c, 0, false)
 			c.Eventually(c.Name(i)+" is ready", func() bool { return c.Node(i).Ready() })
@@ -73,23 +72,23 @@ func TestObserversDoNotMakeAQuorum(t *testing.T) {
 				continue
 			}
 			if _, err := propose(t, c, i, time.Second, sequential("x")); !errors.Is(err, command.ErrNoLeader) && !errors.Is(err, command.ErrUnknown) {
-				t.Errorf("%s writes: %v", c.Name(i), err)
+				t.Errorf("a write through %s = %v, want ErrNoLeader or ErrUnknown", c.Name(i), err)
 			}
 			if _, err := linearizable(t, c, i, time.Second); !errors.Is(err, command.ErrNoLeader) {
-				t.Errorf("%s reads: %v", c.Name(i), err)
+				t.Errorf("a linearizable read on %s = %v, want ErrNoLeader", c.Name(i), err)
 			}
 			if _, err := c.Node(i).State(); err != nil {
-				t.Errorf("%s does not give what it has: %v", c.Name(i), err)
+				t.Errorf("a local read on %s = %v, want success", c.Name(i), err)
 			}
 			if c.Node(i).Stats().Leader {
-				t.Errorf("%s leads", c.Name(i))
+				t.Errorf("%s leads without a quorum", c.Name(i))
 			}
 		}
 		if err := removeMember(t, c, left, gone[0]); !errors.Is(err, command.ErrNoLeader) {
-			t.Errorf("a change without a quorum: %v", err)
+			t.Errorf("RemoveMember() without a quorum = %v, want ErrNoLeader", err)
 		}
 		c.Start(gone[0])
-		must(t, c, 3, sequential("x"))
+		mustPropose(t, c, 3, sequential("x"))
 		c.Start(gone[1])
 		c.Converge()
 	})
@@ -98,35 +97,35 @@ func TestObserversDoNotMakeAQuorum(t *testing.T) {
 // A voter, which may be the leader, is demoted and promoted again.
 func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWritersEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
 		for round, of := range []func() int{func() int { return c.Followers()[0] }, c.Leader} {
 			i := of()
 			addMember(t, c, i, c.Spec(i, false))
-			if m, _ := listed(c, i); m.Voter || !m.Observer || m.URL == "" {
-				t.Errorf("round %d: it is %+v", round, m)
+			if m, _ := listedMember(c, i); m.Voter || !m.Observer || m.URL == "" {
+				t.Errorf("round %d: the demoted member is %+v, want an observer with a URL", round, m)
 			}
 			c.WaitLeader(i)
 			time.Sleep(10 * time.Second)
-			if m, _ := listed(c, i); m.Voter || !m.Observer {
-				t.Errorf("round %d: it is %+v after a while", round, m)
+			if m, _ := listedMember(c, i); m.Voter || !m.Observer {
+				t.Errorf("round %d: after 10s, the demoted member is %+v, want an observer", round, m)
 			}
-			must(t, c, i, znode.PutOp(path("/by"), c.Name(i)))
+			mustPropose(t, c, i, znode.PutOp(path("/by"), c.Name(i)))
 			addMember(t, c, i, c.Spec(i, true))
 			waitVoter(c, i)
 		}
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 {
-			t.Errorf("errors %v", w.errs)
+			t.Errorf("the writers got errors %v, want none", w.errs)
 		}
 	})
 }
 
 // Demotion takes two steps. The member still reaches its intended role if the leader dies at any point.
-func TestALeaderDiesWhileAVoteIsTaken(t *testing.T) {
+func TestADemotionCompletesIfTheLeaderDies(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for round := range 8 {
 			leader := c.WaitReady()
 			i := c.Followers()[0]
@@ -141,7 +140,7 @@ func TestALeaderDiesWhileAVoteIsTaken(t *testing.T) {
 			time.Sleep(time.Duration(2+2*round) * time.Millisecond)
 			c.Crash(leader)
 			if err := <-answer; err != nil {
-				t.Errorf("round %d: %v", round, err)
+				t.Errorf("round %d: the demotion returned %v, want nil", round, err)
 			}
 			for f := range c.Len() {
 				c.Disk(f).Slow(0)
@@ -149,8 +148,8 @@ func TestALeaderDiesWhileAVoteIsTaken(t *testing.T) {
 			c.Start(leader)
 			c.WaitReady()
 			c.Eventually("it is an observer", func() bool {
-				m, there := listed(c, i)
-				return there && !m.Voter && m.Observer
+				m, exists := listedMember(c, i)
+				return exists && !m.Voter && m.Observer
 			})
 			addMember(t, c, i, c.Spec(i, true))
 			waitVoter(c, i)

@@ -19,17 +19,17 @@ import (
 // claimBound is the time within which a second cluster must give way once the first has a leader that reaches it.
 const claimBound = 5 * time.Second
 
-// grown is a cluster that began with fewer members than it has, and holds the znode /kept.
-type grown struct {
+// grownCluster is a cluster that began with fewer members than it has, and holds the znode /kept.
+type grownCluster struct {
 	*raftfsmtest.Cluster
 	t        *testing.T
-	settings [raftfsmtest.MaxMembers]raftfsmtest.Attachment // of each member's next start
+	settings [raftfsmtest.MaxMembers]raftfsmtest.Attachment // used at each member's next start
 }
 
-func grownStory(t *testing.T, founders, voters int, tell func(t *testing.T, g *grown)) {
+func withGrownCluster(t *testing.T, founders, voters int, test func(t *testing.T, g *grownCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		g := &grown{t: t}
+		g := &grownCluster{t: t}
 		for i := range g.settings {
 			g.settings[i].Listen = raftfsm.ListenTime
 		}
@@ -38,30 +38,30 @@ func grownStory(t *testing.T, founders, voters int, tell func(t *testing.T, g *g
 		for range voters - founders {
 			i := join(t, g.Cluster, 0, true)
 			g.Eventually("the new member votes", func() bool {
-				status, _ := listed(g.Cluster, i)
+				status, _ := listedMember(g.Cluster, i)
 				return status.Voter
 			})
 		}
-		must(t, g.Cluster, 0, plainPut("/kept"))
+		mustPropose(t, g.Cluster, 0, plainPut("/kept"))
 		g.Converge()
-		tell(t, g)
+		test(t, g)
 	})
 }
 
-func (g *grown) crash(members ...int) {
+func (g *grownCluster) crash(members ...int) {
 	for _, i := range members {
 		g.Crash(i)
 	}
 }
 
-func (g *grown) start(members ...int) {
+func (g *grownCluster) start(members ...int) {
 	for _, i := range members {
 		g.Start(i)
 	}
 }
 
 // restartEmpty restarts founders with empty disks and unchanged settings.
-func (g *grown) restartEmpty(founders ...int) {
+func (g *grownCluster) restartEmpty(founders ...int) {
 	g.crash(founders...)
 	for _, i := range founders {
 		g.Empty(i)
@@ -70,18 +70,18 @@ func (g *grown) restartEmpty(founders ...int) {
 }
 
 // checkKeepsData fails the test unless the members are running, and accept a write that needs /kept.
-func (g *grown) checkKeepsData(members ...int) {
+func (g *grownCluster) checkKeepsData(members ...int) {
 	g.t.Helper()
 	for _, i := range members {
 		if err := g.Fatal(i); err != nil {
 			g.t.Fatalf("%s, which has the data, stopped: %v", g.Name(i), err)
 		}
-		must(g.t, g.Cluster, i, plainPut("/kept/child"))
+		mustPropose(g.t, g.Cluster, i, plainPut("/kept/child"))
 	}
 }
 
 // checkYielded fails the test unless the members refuse all clients as a second cluster.
-func (g *grown) checkYielded(members ...int) {
+func (g *grownCluster) checkYielded(members ...int) {
 	g.t.Helper()
 	for _, i := range members {
 		n := g.Node(i)
@@ -100,7 +100,7 @@ func (g *grown) checkYielded(members ...int) {
 }
 
 // reports reports whether any member has a standing failure with the given text in its problem.
-func (g *grown) reports(problem string) bool {
+func (g *grownCluster) reports(problem string) bool {
 	return slices.ContainsFunc(g.Failures(), func(f background.Failure) bool { return strings.Contains(f.Problem, problem) })
 }
 
@@ -117,7 +117,7 @@ func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 		{"two of three founders", 3, []int{0, 1}, []int{2, 3, 4}, raftfsmtest.Attachment{Listen: raftfsm.ListenTime}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			grownStory(t, tt.founders, len(tt.empty)+len(tt.old), func(t *testing.T, g *grown) {
+			withGrownCluster(t, tt.founders, len(tt.empty)+len(tt.old), func(t *testing.T, g *grownCluster) {
 				g.crash(tt.old...)
 				g.settings[0] = tt.settings
 				g.restartEmpty(tt.empty...)
@@ -153,7 +153,7 @@ func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 
 // No claim reaches an observer that the first cluster does not know.
 func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
-	grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.crash(1, 2)
 		g.restartEmpty(0)
 		g.WaitReady()
@@ -169,8 +169,8 @@ func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 	})
 }
 
-func TestFoundersThatHearALaterMemberFoundNothing(t *testing.T) {
-	grownStory(t, 3, 5, func(t *testing.T, g *grown) {
+func TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem(t *testing.T) {
+	withGrownCluster(t, 3, 5, func(t *testing.T, g *grownCluster) {
 		g.crash(3, 4)
 		g.restartEmpty(0, 1, 2)
 		time.Sleep(raftfsm.ListenTime / 2)
@@ -187,7 +187,7 @@ func TestFoundersThatHearALaterMemberFoundNothing(t *testing.T) {
 
 		g.crash(0, 1, 2)
 		g.start(0, 1, 2)
-		must(t, g.Cluster, g.WaitReady(), plainPut("/new"))
+		mustPropose(t, g.Cluster, g.WaitReady(), plainPut("/new"))
 	})
 }
 
@@ -196,7 +196,7 @@ func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 	tier.Slow(t)
 	for _, delay := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond, 900 * time.Millisecond} {
 		t.Run(delay.String(), func(t *testing.T) {
-			grownStory(t, 3, 5, func(_ *testing.T, g *grown) {
+			withGrownCluster(t, 3, 5, func(_ *testing.T, g *grownCluster) {
 				g.Partition([]int{0, 1}, []int{2, 3, 4})
 				g.crash(2, 3, 4)
 				g.restartEmpty(0, 1)
@@ -215,38 +215,38 @@ func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
 		name     string
-		rebuild  func(t *testing.T, g *grown)
+		rebuild  func(t *testing.T, g *grownCluster)
 		returned []int
 		reported bool // the old members are a second cluster
 	}{
-		{"a wipe beside a stray member", func(*testing.T, *grown) {}, []int{1}, false},
-		{"a restore beside an old quorum", func(t *testing.T, g *grown) {
+		{"a wipe beside a stray member", func(*testing.T, *grownCluster) {}, []int{1}, false},
+		{"a restore beside an old quorum", func(t *testing.T, g *grownCluster) {
 			if _, err := g.Node(0).Restore(t.Context(), backup(t, 0), true); err != nil {
 				t.Fatal(err)
 			}
 		}, []int{1, 2}, true},
-		{"a longer history than that of an old quorum", func(t *testing.T, g *grown) {
+		{"a longer history than that of an old quorum", func(t *testing.T, g *grownCluster) {
 			for range 10 {
-				must(t, g.Cluster, 0, sequential("x"))
+				mustPropose(t, g.Cluster, 0, sequential("x"))
 			}
 		}, []int{1, 2}, true},
-		{"a voter that an old quorum does not know", func(t *testing.T, g *grown) {
+		{"a voter that an old quorum does not know", func(t *testing.T, g *grownCluster) {
 			i := join(t, g.Cluster, 0, true)
 			g.Eventually("the new member votes", func() bool {
-				status, _ := listed(g.Cluster, i)
+				status, _ := listedMember(g.Cluster, i)
 				return status.Voter
 			})
 		}, []int{1, 2}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+			withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 				g.crash(1, 2)
 				g.restartEmpty(0)
 				g.WaitReady()
 				tt.rebuild(t, g)
 				g.start(tt.returned...)
 				time.Sleep(3 * claimBound)
-				must(t, g.Cluster, 0, plainPut("/new"))
+				mustPropose(t, g.Cluster, 0, plainPut("/new"))
 				if got := g.reports("counts member m0 as its voter"); got != tt.reported {
 					t.Errorf("the claim is reported = %t, want %t; Failures() = %v", got, tt.reported, g.Failures())
 				}
@@ -260,8 +260,9 @@ func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	}
 }
 
+// An empty founder that awaits its seed does not yield when the old cluster claims it as a voter.
 func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
-	grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
 		g.restartEmpty(0)
 		g.Partition([]int{0}, []int{1, 2})
@@ -273,12 +274,13 @@ func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
 			t.Fatalf("the seed was not loaded; Health() = %v", g.Node(0).Health())
 		}
 		time.Sleep(claimBound)
-		must(t, g.Cluster, 0, plainPut("/new"))
+		mustPropose(t, g.Cluster, 0, plainPut("/new"))
 	})
 }
 
+// An empty founder does not yield to the old cluster's claim while another founder has a seed to load.
 func TestAClaimDoesNotPrecedeTheSeedOfAnotherMember(t *testing.T) {
-	grownStory(t, 3, 5, func(t *testing.T, g *grown) {
+	withGrownCluster(t, 3, 5, func(t *testing.T, g *grownCluster) {
 		g.crash(2, 3, 4)
 		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
 		g.restartEmpty(0, 1)
@@ -294,7 +296,7 @@ func TestAClaimDoesNotPrecedeTheSeedOfAnotherMember(t *testing.T) {
 
 // The cluster shrinks to m0. While m0 is down, the removed founders start empty, and their seed gives them the higher zxid.
 func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
-	grownStory(t, 3, 3, func(t *testing.T, g *grown) {
+	withGrownCluster(t, 3, 3, func(t *testing.T, g *grownCluster) {
 		for _, i := range []int{1, 2} {
 			if err := removeMember(t, g.Cluster, 0, i); err != nil {
 				t.Fatal(err)
@@ -330,7 +332,7 @@ func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 		c.WaitReady()
 		join(t, c, 0, false)
 		c.Start(2)
-		must(t, c, 2, plainPut("/new"))
+		mustPropose(t, c, 2, plainPut("/new"))
 		c.Converge()
 		if c.Logged(command.LostFounderProblem) {
 			t.Error("the late founder reported a lost data directory")
@@ -338,15 +340,16 @@ func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 	})
 }
 
+// An old member without a quorum contacts a rebuilt founder. The founder keeps serving, and warns until the calls stop.
 func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
-	grownStory(t, 1, 2, func(t *testing.T, g *grown) {
+	withGrownCluster(t, 1, 2, func(t *testing.T, g *grownCluster) {
 		const warning = "this may be a second cluster"
 		g.crash(1)
 		g.settings[0] = raftfsmtest.Attachment{Cluster: "another"}
 		g.restartEmpty(0)
 		g.start(1)
 		time.Sleep(claimBound)
-		must(t, g.Cluster, 0, plainPut("/new"))
+		mustPropose(t, g.Cluster, 0, plainPut("/new"))
 		if !g.reports(warning) {
 			t.Errorf("Failures() = %v, want a warning about the caller", g.Failures())
 		}
@@ -376,7 +379,7 @@ func TestAdviceAboutTwoClustersStartsWithAComparison(t *testing.T) {
 		{"belong to different clusters", raftfsmtest.Attachment{}, []int{1}},
 	} {
 		t.Run(tt.problem, func(t *testing.T) {
-			grownStory(t, 1, 3, func(t *testing.T, g *grown) {
+			withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 				g.crash(1, 2)
 				g.settings[0] = tt.settings
 				g.restartEmpty(0)

@@ -13,10 +13,12 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A machine that starts from a copy of a running member's disk cannot take that member's seat, which is its entry in the
+// configuration.
 func TestCopiesDoNotTakeLiveSeats(t *testing.T) {
 	for _, voters := range []int{1, 2, 3} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
-			story(t, raftfsmtest.Config{Members: voters, NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{Members: voters, NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				c.Converge()
 				leader, originals := c.Leader(), c.Len()
 				term := c.Node(leader).Stats().Term
@@ -26,15 +28,15 @@ func TestCopiesDoNotTakeLiveSeats(t *testing.T) {
 				time.Sleep(2 * raftfsm.SeatSilence)
 				for i := originals; i < c.Len(); i++ {
 					if err := c.Node(i).CheckSeat(); !errors.Is(err, raftfsm.ErrSeatTaken) || c.Node(i).Ready() {
-						t.Errorf("the copy of %s: CheckSeat() = %v, Ready() = %v", c.Name(i), err, c.Node(i).Ready())
+						t.Errorf("the copy of %s: CheckSeat() = %v, Ready() = %v, want ErrSeatTaken and false", c.Name(i), err, c.Node(i).Ready())
 					}
 					for _, voter := range []bool{true, false} {
-						refused(t, c.Node(leader).AddMember(t.Context(), c.Spec(i, voter)), command.ChangeUnsafe, "still running")
+						wantRefusal(t, c.Node(leader).AddMember(t.Context(), c.Spec(i, voter)), command.ChangeUnsafe, "still running")
 					}
 				}
 				requireWrite(t, c, leader, heartbeat)
 				if got := c.Node(leader).Stats().Term; got != term {
-					t.Errorf("the term rose from %d to %d", term, got)
+					t.Errorf("the term rose from %d to %d, want no election", term, got)
 				}
 			})
 		})
@@ -45,7 +47,7 @@ func TestCopiesDoNotTakeLiveSeats(t *testing.T) {
 func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 	for _, sameSettings := range []bool{false, true} {
 		t.Run(fmt.Sprint("same settings ", sameSettings), func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				c.Converge()
 				leader, original, lagging := c.Leader(), c.Followers()[0], c.Followers()[1]
 				c.Crash(lagging)
@@ -54,7 +56,7 @@ func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 				if sameSettings {
 					c.CopySettings(original, clone)
 				}
-				must(t, c, leader, znode.PutOp(path("/lock"), "held"))
+				mustPropose(t, c, leader, znode.PutOp(path("/lock"), "held"))
 				c.Partition([]int{leader, original}, []int{clone, lagging})
 				c.Start(lagging)
 				c.Start(clone)
@@ -71,8 +73,8 @@ func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 	}
 }
 
-func TestARefusedCopyDoesNotWaitForTheOriginalToStop(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestARefusedCopyStaysRefusedUntilItRestarts(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		original := c.Followers()[0]
 		clone := c.Copy(original)
 		c.Start(clone)
@@ -92,7 +94,7 @@ func TestARefusedCopyDoesNotWaitForTheOriginalToStop(t *testing.T) {
 }
 
 func TestASoleVoterRestartsAlthoughNoAddedMemberRuns(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		addMember(t, c, 0, c.Spec(c.AddHost(), true))
 		addMember(t, c, 0, c.Spec(c.AddHost(), true))
 		c.Restart(0)
@@ -101,7 +103,7 @@ func TestASoleVoterRestartsAlthoughNoAddedMemberRuns(t *testing.T) {
 }
 
 func TestAMoveNeedsAnAddressThatTheVotersReach(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()
 		leader, moved := c.Leader(), c.Followers()[0]
 		c.Crash(moved)

@@ -9,18 +9,18 @@ import (
 	"holt/raftfsm/command"
 )
 
-func TestAddressesAsRaftKeepsThem(t *testing.T) {
+func TestParseAndEncodeRaftAddresses(t *testing.T) {
 	for _, tt := range []struct {
 		in   raft.ServerAddress
 		want address
-		out  raft.ServerAddress // "" is in
+		out  raft.ServerAddress // "" means the same as in, and "-" means empty
 	}{
 		{in: "a:7071", want: address{Addr: "a:7071"}},
 		{in: "a:7071 http://a:7070", want: address{Addr: "a:7071", URL: "http://a:7070"}},
 		{in: "a:7071 http://a:7070 observer", want: address{"a:7071", "http://a:7070", true}},
 		{in: "[::1]:7071 http://[::1]:7070", want: address{Addr: "[::1]:7071", URL: "http://[::1]:7070"}},
 		{in: "a:7071  observer", want: address{"a:7071", "", true}},
-		// What this version does not write.
+		// This version never writes the following forms.
 		{in: "a:7071 http://a witness observer", want: address{"a:7071", "http://a", true}, out: "a:7071 http://a observer"},
 		{in: "a:7071 http://a witness", want: address{Addr: "a:7071", URL: "http://a"}, out: "a:7071 http://a"},
 		{in: "a:7071 observer", want: address{Addr: "a:7071", URL: "observer"}},
@@ -31,7 +31,7 @@ func TestAddressesAsRaftKeepsThem(t *testing.T) {
 	} {
 		got := parseAddress(tt.in)
 		if got != tt.want {
-			t.Errorf("%q is %+v, want %+v", tt.in, got, tt.want)
+			t.Errorf("parseAddress(%q) = %+v, want %+v", tt.in, got, tt.want)
 		}
 		switch out := got.encode(); {
 		case tt.out == "-":
@@ -39,10 +39,10 @@ func TestAddressesAsRaftKeepsThem(t *testing.T) {
 			fallthrough
 		case tt.out != "" || tt.in == " ":
 			if out != tt.out {
-				t.Errorf("%q becomes %q, want %q", tt.in, out, tt.out)
+				t.Errorf("%q is re-encoded as %q, want %q", tt.in, out, tt.out)
 			}
 		case out != tt.in:
-			t.Errorf("%q becomes %q", tt.in, out)
+			t.Errorf("%q is re-encoded as %q, want it unchanged", tt.in, out)
 		}
 	}
 }
@@ -59,22 +59,22 @@ func FuzzAddress(f *testing.F) {
 			t.Errorf("%q has a field with a space: %+v", s, a)
 		}
 		if again := parseAddress(a.encode()); again != a {
-			t.Errorf("%q is %+v, then %+v", s, a, again)
+			t.Errorf("%q parses as %+v, but as %+v after a round trip", s, a, again)
 		}
 		if d := string(raftAddress("m", raft.ServerAddress(s))); d != "m "+a.Addr {
-			t.Errorf("%q is dialed as %q", s, d)
+			t.Errorf("%q is dialed as %q, want the name and %q", s, d, a.Addr)
 		}
 	})
 }
 
-func TestASpecThatCannotBeKeptIsRefused(t *testing.T) {
+func TestAnInvalidMemberSpecIsRefused(t *testing.T) {
 	good := command.MemberSpec{Name: "m", RaftAddr: "m:7071", URL: "http://m:7070", Voter: true}
 	if err := checkSpec(good); err != nil {
-		t.Error(err)
+		t.Errorf("checkSpec() of a valid spec = %v, want nil", err)
 	}
 	for _, tt := range []struct {
-		spoil func(m *command.MemberSpec)
-		says  string
+		invalidate func(m *command.MemberSpec)
+		wantErr    string
 	}{
 		{func(m *command.MemberSpec) { m.Name = "" }, "needs a name"},
 		{func(m *command.MemberSpec) { m.Name = "a b" }, "must not contain spaces"},
@@ -89,15 +89,15 @@ func TestASpecThatCannotBeKeptIsRefused(t *testing.T) {
 		{func(m *command.MemberSpec) { m.URL = "http://" + strings.Repeat("u", MaxURLBytes) }, "at most 1024 bytes"},
 	} {
 		m := good
-		tt.spoil(&m)
+		tt.invalidate(&m)
 		err := checkSpec(m)
-		if e, ok := err.(*command.ChangeError); !ok || e.Reason != command.ChangeInvalid || !strings.Contains(e.Detail, tt.says) {
-			t.Errorf("%+v: %v, want it to say %q", m, err, tt.says)
+		if e, ok := err.(*command.ChangeError); !ok || e.Reason != command.ChangeInvalid || !strings.Contains(e.Detail, tt.wantErr) {
+			t.Errorf("checkSpec(%+v) = %v, want ChangeInvalid containing %q", m, err, tt.wantErr)
 		}
 	}
 }
 
-func TestRoomForMembers(t *testing.T) {
+func TestCheckLimitsRefusesExcessMembersAndDuplicateAddresses(t *testing.T) {
 	var e edit
 	for i := range MaxMembers - 1 {
 		s := server{Name: "m" + string(rune('a'+i%26)) + string(rune('a'+i/26)), Voter: i < 5}
@@ -107,31 +107,31 @@ func TestRoomForMembers(t *testing.T) {
 	}
 	spec := command.MemberSpec{Name: "new", RaftAddr: "new:7", URL: "http://new", Voter: true}
 	if err := e.checkLimits(spec); err != nil {
-		t.Errorf("the ninth voter: %v", err)
+		t.Errorf("adding the ninth voter: %v, want nil", err)
 	}
 	promoted := spec
 	promoted.Name = e.all[20].Name
 	if err := e.checkLimits(promoted); err != nil {
-		t.Errorf("an observer becomes the ninth voter: %v", err)
+		t.Errorf("promoting an observer to be the ninth voter: %v, want nil", err)
 	}
 	e.all[20].Observer = false
 	if err := e.checkLimits(spec); err == nil || !strings.Contains(err.Error(), "at most 9") {
-		t.Errorf("the tenth voter: %v", err)
+		t.Errorf("adding the tenth voter: %v, want an error about the limit of 9", err)
 	}
 	if err := e.checkLimits(promoted); err != nil {
-		t.Errorf("one of nine again: %v", err)
+		t.Errorf("adding one of the nine voters again: %v, want nil", err)
 	}
 	spec.Voter = false
 	if err := e.checkLimits(spec); err != nil {
-		t.Errorf("the last observer: %v", err)
+		t.Errorf("adding an observer as the 63rd member: %v, want nil", err)
 	}
 	spec.RaftAddr = e.all[3].Addr
 	if err := e.checkLimits(spec); err == nil || !strings.Contains(err.Error(), e.all[3].Name) {
-		t.Errorf("an address that is taken: %v", err)
+		t.Errorf("adding an address that is taken: %v, want an error that names its owner", err)
 	}
 	spec.RaftAddr = "new:7"
 	e.all = append(e.all, server{Name: "one more", address: address{Addr: "more:7", Observer: true}})
 	if err := e.checkLimits(spec); err == nil || !strings.Contains(err.Error(), "at most 63") {
-		t.Errorf("one too many: %v", err)
+		t.Errorf("adding a 64th member: %v, want an error about the limit of 63", err)
 	}
 }

@@ -93,7 +93,7 @@ func TestReadsAndWritesTakeFewRoundTrips(t *testing.T) {
 				Members: tt.voters, NonVoters: tt.observers, JournalBytes: realJournalBytes,
 				Network: raftfsmtest.Network{RoundTrip: zoneRoundTrip},
 			}
-			story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 				followers := c.Followers()
 				if tt.down {
 					c.Crash(followers[0])

@@ -21,10 +21,10 @@ func TestAFirstStartThatDiedHalfwayIsFinishedByTheNext(t *testing.T) {
 				c.Start(i)
 			}
 			c.WaitReady()
-			must(t, c, 0, znode.PutOp(path("/a"), "b"))
+			mustPropose(t, c, 0, znode.PutOp(path("/a"), "b"))
 			c.Restart(0)
 			if s := c.Converge(); data(s, "/a") != "b" {
-				t.Errorf("the write is gone")
+				t.Errorf("the write to /a was lost after a restart")
 			}
 		})
 	}

@@ -11,16 +11,16 @@ import (
 
 // The library gives a member minutes to install a large snapshot. A leader that is stopped must not wait that long.
 func TestALeaderThatStopsDoesNotWaitForAMemberThatHangs(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, hangs := c.Leader(), c.Followers()[0]
 		c.Crash(hangs)
 		data := make([]byte, 600<<10)
 		for _, p := range []string{"/a", "/b", "/c", "/d", "/e"} {
 			rand.Read(data) // never fails, and cannot be compressed
-			must(t, c, leader, znode.PutOp(path(p), string(data)))
+			mustPropose(t, c, leader, znode.PutOp(path(p), string(data)))
 		}
-		for range 300 { // entries, more than are kept behind a snapshot
-			must(t, c, leader, znode.PutOp(path("/f"), string(data[:16<<10])))
+		for range 300 { // more entries than the log keeps after a snapshot
+			mustPropose(t, c, leader, znode.PutOp(path("/f"), string(data[:16<<10])))
 		}
 		frozen := c.FreezeInSnapshot(raftfsmtest.Receiver, 0.5)
 		c.Start(hangs)
@@ -28,7 +28,7 @@ func TestALeaderThatStopsDoesNotWaitForAMemberThatHangs(t *testing.T) {
 		begun := time.Now()
 		c.Stop(leader)
 		if took := time.Since(begun); took > 5*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("stopping the leader took %v, want at most 5s", took)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 
 // A member that restarts in a busy cluster can receive entries before it has a state machine.
 func TestAnAppendMayArriveBeforeRaftStarts(t *testing.T) {
-	members := three()
+	members := threeMembers()
 	self := members[0]
 	folder, err := open(t, FolderConfig{Dir: t.TempDir(), Name: self.Name, Members: members})
 	if err != nil {
@@ -34,6 +34,6 @@ func TestAnAppendMayArriveBeforeRaftStarts(t *testing.T) {
 	}
 	rpc := <-n.trans.Consumer()
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok || req.Term != 2 {
-		t.Errorf("Raft receives %+v", rpc.Command)
+		t.Errorf("Raft received %+v, want the append of term 2", rpc.Command)
 	}
 }

@@ -77,7 +77,7 @@ func TestMissingDataFilesAreReported(t *testing.T) {
 			if got := tasks.Failures(); len(got) != 1 || !strings.Contains(got[0].Error, name) {
 				t.Errorf("Failures() = %v, want one that names %s", got, name)
 			}
-			must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+			noError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 		}
 		time.Sleep(time.Minute)
 		if got := tasks.Failures(); len(got) != 0 {

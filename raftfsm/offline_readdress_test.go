@@ -12,8 +12,8 @@ import (
 	"holt/tests/tier"
 )
 
-// whole returns the contents of a directory except the log file, in which bbolt counts its transactions.
-func whole(t *testing.T, dir string) string {
+// dirContents returns the contents of a directory except the log file, in which bbolt counts its transactions.
+func dirContents(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
 	for _, pattern := range []string{"*.json", "snapshots/*/*"} {
@@ -33,74 +33,74 @@ func whole(t *testing.T, dir string) string {
 }
 
 // Readdress updates every stored configuration and changes nothing else.
-func TestAFolderIsToldWhereTheMembersAreNow(t *testing.T) {
-	is := three()
-	is[0].RaftAddr, is[1].RaftAddr = is[1].RaftAddr, is[0].RaftAddr // they have changed places
-	is[0].URL = "http://elsewhere"
-	for name, p := range map[string]past{
-		"its log is all it has":         {entries: 30},
-		"a snapshot, and all of a log":  {entries: 30, snapshot: 20},
-		"a snapshot and a log after it": {entries: 30, snapshot: 20, second: 25, dropped: 15},
-		"a snapshot alone":              {entries: 30, snapshot: 31, dropped: 31},
+func TestReaddressUpdatesEveryStoredConfiguration(t *testing.T) {
+	moved := threeMembers()
+	moved[0].RaftAddr, moved[1].RaftAddr = moved[1].RaftAddr, moved[0].RaftAddr // The two members swap addresses.
+	moved[0].URL = "http://elsewhere"
+	for name, p := range map[string]dirHistory{
+		"only a log":                      {entries: 30},
+		"a snapshot and the complete log": {entries: 30, snapshot: 20},
+		"a snapshot and a log after it":   {entries: 30, snapshot: 20, second: 25, dropped: 15},
+		"a snapshot alone":                {entries: 30, snapshot: 31, dropped: 31},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, state := left(t, p)
-			for range 2 { // to say it again changes nothing
-				all, err := Readdress(dir, is[:2])
-				if err != nil || len(all) != 3 || all[0].Is != is[0] || all[2] != (Readdressed{is[2], is[2]}) {
-					t.Fatalf("%+v, %v", all, err)
+			dir, state := survivorDir(t, p)
+			for range 2 { // Readdress is idempotent.
+				all, err := Readdress(dir, moved[:2])
+				if err != nil || len(all) != 3 || all[0].Is != moved[0] || all[2] != (Readdressed{moved[2], moved[2]}) {
+					t.Fatalf("Readdress() = %+v, %v, want three members, with the first moved and the third unchanged", all, err)
 				}
 			}
 			f, err := open(t, FolderConfig{Dir: dir})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !slices.Equal(f.Members, is) || f.Cluster != ClusterID(three()) {
-				t.Errorf("the list is %+v, of cluster %s", f.Members, f.Cluster)
+			if !slices.Equal(f.Members, moved) || f.Cluster != ClusterID(threeMembers()) {
+				t.Errorf("the directory lists %+v in cluster %s, want the new addresses and the old cluster ID", f.Members, f.Cluster)
 			}
 			snaps, err := f.Snaps.List()
 			if err != nil || (len(snaps) > 0) != (p.snapshot > 0) {
-				t.Errorf("%d snapshots, %v", len(snaps), err)
+				t.Errorf("List() = %d snapshots, %v, want the snapshots that were written", len(snaps), err)
 			}
 			for _, s := range snaps {
-				if all := serversOf(s.Configuration); all[0].Addr != is[0].RaftAddr || all[1].Addr != is[1].RaftAddr || all[2].Addr != is[2].RaftAddr {
-					t.Errorf("snapshot %s has %+v", s.ID, all)
+				if all := serversOf(s.Configuration); all[0].Addr != moved[0].RaftAddr || all[1].Addr != moved[1].RaftAddr || all[2].Addr != moved[2].RaftAddr {
+					t.Errorf("snapshot %s has %+v, want the new addresses", s.ID, all)
 				}
 			}
 			if err := f.Close(); err != nil {
 				t.Fatal(err)
 			}
-			r, err := recoveryOf(dir)
+			r, err := openTestRecovery(dir)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer r.Close()
-			if plan := r.Plan(); !slices.Equal(plan.Members, is) || !plan.Voter || plan.Zxid != state.Zxid || plan.LastIndex != uint64(p.entries+1) {
-				t.Errorf("it holds %+v", plan)
+			if plan := r.Plan(); !slices.Equal(plan.Members, moved) || !plan.Voter || plan.Zxid != state.Zxid || plan.LastIndex != uint64(p.entries+1) {
+				t.Errorf("the recovery plan is %+v, want the new addresses, and the zxid and last index unchanged", plan)
 			}
 		})
 	}
 }
 
-func TestWhatCannotBeAnAddressChangesNothing(t *testing.T) {
+func TestARefusedReaddressChangesNothing(t *testing.T) {
 	tier.Slow(t)
-	dir, _ := left(t, past{entries: 30, snapshot: 20})
-	before := whole(t, dir)
+	dir, _ := survivorDir(t, dirHistory{entries: 30, snapshot: 20})
+	before := dirContents(t, dir)
 	for _, tt := range []struct {
-		m    Member
-		says string
+		m       Member
+		wantErr string
 	}{
 		{Member{"d", "d:7", "http://d"}, `no member "d"`},
 		{Member{"a", "b:7", "http://a"}, "listed twice"},
 		{Member{"a", "a", "http://a"}, "host:port"},
 		{Member{"a", "a:8", ""}, "needs a URL"},
 	} {
-		if _, err := Readdress(dir, []Member{tt.m}); err == nil || !strings.Contains(err.Error(), tt.says) {
-			t.Errorf("%+v: %v", tt.m, err)
+		if _, err := Readdress(dir, []Member{tt.m}); err == nil || !strings.Contains(err.Error(), tt.wantErr) {
+			t.Errorf("Readdress(%+v) = %v, want an error containing %q", tt.m, err, tt.wantErr)
 		}
 	}
-	if whole(t, dir) != before {
-		t.Error("the folder is another")
+	if dirContents(t, dir) != before {
+		t.Error("a refused Readdress() changed the directory")
 	}
 	f, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {
@@ -108,7 +108,7 @@ func TestWhatCannotBeAnAddressChangesNothing(t *testing.T) {
 	}
 	defer f.Close()
 	var refused *guard.StoreError
-	if _, err := Readdress(dir, three()); !errors.As(err, &refused) || refused.Reason != guard.ReasonLocked {
-		t.Errorf("while the member runs: %v", err)
+	if _, err := Readdress(dir, threeMembers()); !errors.As(err, &refused) || refused.Reason != guard.ReasonLocked {
+		t.Errorf("Readdress() of a directory in use = %v, want ReasonLocked", err)
 	}
 }

@@ -26,34 +26,34 @@ const (
 	begunAt = int64(1_700_000_000_000)
 )
 
-// past describes the history of a data directory before the other members were lost.
-type past struct {
-	entries  int    // of one transaction each, behind the configuration
+// dirHistory describes the history of a data directory before the other members were lost.
+type dirHistory struct {
+	entries  int    // number of entries after the configuration, with one transaction each
 	snapshot uint64 // index of the snapshot; 0: none
-	second   uint64 // of a later one
-	dropped  uint64 // up to where the log was dropped
+	second   uint64 // index of a later snapshot
+	dropped  uint64 // last index that was compacted
 	stale    int    // entries of an earlier term at the log's end
-	voteless bool   // the folder was new a while before
+	voteless bool   // the directory is still marked as new, so the member may not vote
 }
 
-// puts returns entry i, which creates a znode named after i.
-func puts(t *testing.T, i, term uint64) *raft.Log {
+// putEntry returns entry i, which creates a znode named after i.
+func putEntry(t *testing.T, i, term uint64) *raft.Log {
 	t.Helper()
 	c := command.Command{Origin: 3, Seq: i, Txns: []znode.Txn{{Ops: []znode.Op{znode.PutOp(znode.MustPath(fmt.Sprintf("/n%d", i)), "x")}}}}
 	return entryOf(i, term, term, begunAt+int64(i), c.Append(nil))
 }
 
-// left returns the data directory and the state of the only survivor of three members.
-func left(t *testing.T, p past) (string, *znode.State) {
+// survivorDir returns the data directory and the state of the only survivor of three members.
+func survivorDir(t *testing.T, p dirHistory) (string, *znode.State) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	folder, err := open(t, FolderConfig{Dir: dir, Name: "c", Members: three()})
+	folder, err := open(t, FolderConfig{Dir: dir, Name: "c", Members: threeMembers()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer folder.Close()
 	var conf raft.Configuration
-	for _, m := range three() {
+	for _, m := range threeMembers() {
 		conf.Servers = append(conf.Servers, raft.Server{ID: raft.ServerID(m.Name), Address: raft.ServerAddress(m.RaftAddr)})
 	}
 	twin, n := newTestFSM()
@@ -70,12 +70,12 @@ func left(t *testing.T, p past) (string, *znode.State) {
 	logs := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}}
 	views := make(map[uint64]*view)
 	for i := uint64(2); i < uint64(p.entries+2); i++ {
-		logs = append(logs, puts(t, i, oldTerm))
+		logs = append(logs, putEntry(t, i, oldTerm))
 		twin.ApplyBatch(logs[i-1:])
 		views[i] = n.progress.latest.Load()
 	}
 	for i := range uint64(p.stale) {
-		logs = append(logs, puts(t, uint64(p.entries)+2+i, oldTerm-2))
+		logs = append(logs, putEntry(t, uint64(p.entries)+2+i, oldTerm-2))
 	}
 	do(folder.Logs.StoreLogs(logs))
 	for _, i := range []uint64{p.snapshot, p.second} {
@@ -93,15 +93,15 @@ func left(t *testing.T, p past) (string, *znode.State) {
 	return dir, n.progress.latest.Load().state
 }
 
-// recoveryOf opens a recovery ten seconds after the directory's last transaction.
-func recoveryOf(dir string) (*Recovery, error) {
+// openTestRecovery opens a recovery ten seconds after the directory's last transaction.
+func openTestRecovery(dir string) (*Recovery, error) {
 	return OpenRecovery(RecoverConfig{Dir: dir, Logger: quiet, Now: func() time.Time { return time.UnixMilli(begunAt).Add(10 * time.Second) }})
 }
 
-// recovered recovers a directory and returns the plan.
-func recovered(t *testing.T, dir string) RecoveryPlan {
+// mustRecover recovers a directory and returns the plan.
+func mustRecover(t *testing.T, dir string) RecoveryPlan {
 	t.Helper()
-	r, err := recoveryOf(dir)
+	r, err := openTestRecovery(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,33 +111,33 @@ func recovered(t *testing.T, dir string) RecoveryPlan {
 	return r.Plan()
 }
 
-func TestTheMemberThatIsLeftBecomesTheCluster(t *testing.T) {
+func TestRecoveryTurnsTheSurvivorIntoASingleMemberCluster(t *testing.T) {
 	tier.Slow(t)
-	for name, p := range map[string]past{
-		"its log is all it has":                   {entries: 300},
-		"a snapshot, and the log behind it":       {entries: 300, snapshot: 200, dropped: 150},
-		"a snapshot in which the log ends":        {entries: 300, snapshot: 301, dropped: 200},
-		"a snapshot alone":                        {entries: 300, snapshot: 301, dropped: 301},
-		"entries behind it that others wrote off": {entries: 300, snapshot: 301, dropped: 301, stale: 7},
-		"two snapshots":                           {entries: 300, snapshot: 100, second: 200, dropped: 150},
-		"it had no vote yet":                      {entries: 300, voteless: true},
+	for name, p := range map[string]dirHistory{
+		"only a log":                       {entries: 300},
+		"a snapshot and later entries":     {entries: 300, snapshot: 200, dropped: 150},
+		"a snapshot in which the log ends": {entries: 300, snapshot: 301, dropped: 200},
+		"a snapshot alone":                 {entries: 300, snapshot: 301, dropped: 301},
+		"stale entries after the snapshot": {entries: 300, snapshot: 301, dropped: 301, stale: 7},
+		"two snapshots":                    {entries: 300, snapshot: 100, second: 200, dropped: 150},
+		"a member that may not vote yet":   {entries: 300, voteless: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, want := left(t, p)
-			plan := recovered(t, dir)
+			dir, want := survivorDir(t, p)
+			plan := mustRecover(t, dir)
 			last := uint64(p.entries + 1)
-			if plan.Cluster != ClusterID(three()) || plan.Renamed == plan.Cluster || plan.LastIndex != last || plan.LastTerm != oldTerm ||
+			if plan.Cluster != ClusterID(threeMembers()) || plan.Renamed == plan.Cluster || plan.LastIndex != last || plan.LastTerm != oldTerm ||
 				plan.Stale != uint64(p.stale) || plan.Zxid != want.Zxid || plan.Znodes != want.Tree.Len() || plan.Resumed || !plan.Voter ||
-				plan.Self != three()[2] || !slices.Equal(plan.Members, three()) {
-				t.Errorf("plan: %+v", plan)
+				plan.Self != threeMembers()[2] || !slices.Equal(plan.Members, threeMembers()) {
+				t.Errorf("the plan is %+v, want a fresh recovery of voter c under a new cluster ID, at index %d and zxid %d", plan, last, want.Zxid)
 			}
-			lives(t, dir, plan, want)
+			checkRecoveredMember(t, dir, plan, want)
 		})
 	}
 }
 
-// lives starts a member from a recovered directory and checks that it has the expected state and keeps working.
-func lives(t *testing.T, dir string, plan RecoveryPlan, want *znode.State) {
+// checkRecoveredMember starts a member from a recovered directory and checks that it has the expected state and keeps working.
+func checkRecoveredMember(t *testing.T, dir string, plan RecoveryPlan, want *znode.State) {
 	t.Helper()
 	folder, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {
@@ -145,7 +145,7 @@ func lives(t *testing.T, dir string, plan RecoveryPlan, want *znode.State) {
 	}
 	defer folder.Close()
 	if folder.Cluster != plan.Renamed || folder.Name != "c" || !slices.Equal(folder.Members, []Member{plan.Self}) {
-		t.Errorf("folder of %s in cluster %s with %v, want %s", folder.Name, folder.Cluster, folder.Members, plan.Renamed)
+		t.Errorf("the directory belongs to %s in cluster %s with members %v, want only c in cluster %s", folder.Name, folder.Cluster, folder.Members, plan.Renamed)
 	}
 	mux, err := peer.Listen(peer.Config{Name: folder.Name, Cluster: folder.Cluster, LoopbackOnly: true, BindAddr: "127.0.0.1:0", Logger: quiet})
 	if err != nil {
@@ -164,11 +164,11 @@ func lives(t *testing.T, dir string, plan RecoveryPlan, want *znode.State) {
 		t.Errorf("zxid %d, time %d, history from %d; want zxid %d, time %d", s.Zxid, s.Time, s.History.Floor(), plan.Lifted, want.Time)
 	}
 	if got, want := treeOf(s), treeOf(want); got != want {
-		t.Errorf("the tree is another: %.200s, want %.200s", got, want)
+		t.Errorf("the recovered tree is %.200s, want %.200s", got, want)
 	}
 	r, err := n.Propose(t.Context(), putTxn("after"))
 	if err != nil || r.Zxid != plan.Lifted+1 {
-		t.Errorf("the first write: %+v, %v", r, err)
+		t.Errorf("the first write returned %+v, %v, want zxid %d", r, err, plan.Lifted+1)
 	}
 }
 
@@ -185,110 +185,110 @@ func treeOf(s *znode.State) string {
 func TestARecoveryThatIsCutShortIsFinishedByTheNext(t *testing.T) {
 	tier.Slow(t)
 	steps := len((&Recovery{}).steps())
-	for _, p := range []past{{entries: 50}, {entries: 300, snapshot: 100, second: 200, dropped: 150}, {entries: 60, snapshot: 61, dropped: 61}} {
+	for _, p := range []dirHistory{{entries: 50}, {entries: 300, snapshot: 100, second: 200, dropped: 150}, {entries: 60, snapshot: 61, dropped: 61}} {
 		for done := range steps {
-			dir, want := left(t, p)
-			r, err := recoveryOf(dir)
+			dir, want := survivorDir(t, p)
+			r, err := openTestRecovery(dir)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, s := range r.steps()[:done] {
 				if err := s.do(); err != nil {
-					t.Fatalf("%s: %v", s.what, err)
+					t.Fatalf("recovery step %q failed: %v", s.what, err)
 				}
 			}
-			must(t, r.Close())
-			must(t, os.MkdirAll(filepath.Join(dir, guard.SnapshotDir, "9-9-9.tmp"), 0o700)) // one that was being written
+			noError(t, r.Close())
+			noError(t, os.MkdirAll(filepath.Join(dir, guard.SnapshotDir, "9-9-9.tmp"), 0o700)) // an incomplete snapshot
 			folder, err := open(t, FolderConfig{Dir: dir})
 			var refused *guard.StoreError
 			switch {
 			case done == 0:
-				if err != nil || folder.Cluster != ClusterID(three()) {
-					t.Fatalf("before the first step: %v", err)
+				if err != nil || folder.Cluster != ClusterID(threeMembers()) {
+					t.Fatalf("opening the directory before the first step: %v, want success and the old cluster ID", err)
 				}
-				must(t, folder.Close())
+				noError(t, folder.Close())
 			case !errors.As(err, &refused) || refused.Reason != guard.ReasonRecovery || !strings.Contains(err.Error(), "run holt recover again"):
-				t.Fatalf("after %d steps: %v", done, err)
+				t.Fatalf("opening the directory after %d steps: %v, want ReasonRecovery with advice to run holt recover again", done, err)
 			}
-			plan := recovered(t, dir)
+			plan := mustRecover(t, dir)
 			if written := done > 2; plan.Resumed != written || done > 0 && plan.Renamed != r.plan.Renamed || plan.Lifted != r.plan.Lifted {
-				t.Errorf("after %d steps: %+v", done, plan)
+				t.Errorf("after %d steps, the second plan is %+v, want it to match the first, with Resumed = %t", done, plan, written)
 			}
-			lives(t, dir, plan, want)
+			checkRecoveredMember(t, dir, plan, want)
 		}
 	}
 }
 
-func TestAPlanChangesNothing(t *testing.T) {
-	dir, want := left(t, past{entries: 300, snapshot: 200, dropped: 150})
+func TestPlanningARecoveryChangesNothing(t *testing.T) {
+	dir, want := survivorDir(t, dirHistory{entries: 300, snapshot: 200, dropped: 150})
 	for range 2 {
-		r, err := recoveryOf(dir)
+		r, err := openTestRecovery(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		must(t, r.Close())
+		noError(t, r.Close())
 	}
 	folder, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer folder.Close()
-	if folder.Cluster != ClusterID(three()) || !slices.Equal(folder.Members, three()) {
-		t.Errorf("%s, %v", folder.Cluster, folder.Members)
+	if folder.Cluster != ClusterID(threeMembers()) || !slices.Equal(folder.Members, threeMembers()) {
+		t.Errorf("after planning, the cluster is %s with members %v, want both unchanged", folder.Cluster, folder.Members)
 	}
 	term, err := folder.Stable.GetUint64([]byte(keyCurrentTerm))
 	if err != nil || term != oldTerm {
-		t.Errorf("term %d, %v", term, err)
+		t.Errorf("after planning, the term is %d, %v, want %d", term, err, oldTerm)
 	}
 	h, err := replay(folder.store, folder.Snaps, dir)
 	if err != nil || h.snapshot.Index != 200 || h.index != 301 || !bytes.Equal(encoded(t, h.view.state), encoded(t, want)) {
-		t.Errorf("%+v, %v", h, err)
+		t.Errorf("replay() = %+v, %v, want the original state, from snapshot 200 to index 301", h, err)
 	}
 }
 
-func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
+func TestRecoveryRefusesADamagedDirectory(t *testing.T) {
 	snapshots := func(dir string) []string {
 		all, err := filepath.Glob(filepath.Join(dir, guard.SnapshotDir, "*"))
-		must(t, err)
+		noError(t, err)
 		slices.Sort(all)
 		return all
 	}
 	flip := func(path string) {
 		b, err := os.ReadFile(path)
-		must(t, err)
+		noError(t, err)
 		b[len(b)/2] ^= 1
-		must(t, os.WriteFile(path, b, 0o600))
+		noError(t, os.WriteFile(path, b, 0o600))
 	}
 	inLog := func(dir string, do func(*guard.Logs) error) {
 		s, err := guard.OpenStore(dir, guard.Identity{})
-		must(t, err)
+		noError(t, err)
 		logs, err := offlineLog(s)
-		must(t, err)
-		must(t, do(logs))
-		must(t, s.Close())
+		noError(t, err)
+		noError(t, do(logs))
+		noError(t, s.Close())
 	}
 	for name, c := range map[string]struct {
-		past  past
-		spoil func(dir string)
-		says  string
+		dirHistory dirHistory
+		damage     func(dir string)
+		wantErr    string
 	}{
-		"a folder of nobody":  {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.IdentityFile))) }, "is not a member's data directory"},
-		"the log is gone":     {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.BoltFile))) }, "missing or empty"},
-		"an entry is damaged": {past{entries: 5}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.StoreLog(damagedEntry(t, 4)) }) }, "entry 4"},
-		"a later version's entry": {past{entries: 5}, func(dir string) {
+		"the identity file is missing": {dirHistory{entries: 5}, func(dir string) { noError(t, os.Remove(filepath.Join(dir, guard.IdentityFile))) }, "is not a member's data directory"},
+		"the log is gone":              {dirHistory{entries: 5}, func(dir string) { noError(t, os.Remove(filepath.Join(dir, guard.BoltFile))) }, "missing or empty"},
+		"an entry is damaged":          {dirHistory{entries: 5}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.StoreLog(damagedEntry(t, 4)) }) }, "entry 4"},
+		"a later version's entry": {dirHistory{entries: 5}, func(dir string) {
 			inLog(dir, func(s *guard.Logs) error { return s.StoreLog(entryOf(7, oldTerm, oldTerm, begunAt, []byte{200})) })
 		}, ErrTooOld.Error()},
-		"entries are missing":        {past{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.DeleteRange(4, 5) }) }, "entry 4"},
-		"the log's beginning":        {past{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.DeleteRange(1, 5) }) }, "begins at 6"},
-		"the snapshot is damaged":    {past{entries: 99, snapshot: 50, dropped: 20}, func(dir string) { flip(filepath.Join(snapshots(dir)[0], "state.bin")) }, "cannot be read"},
-		"the snapshot has no head":   {past{entries: 99, snapshot: 50, dropped: 20}, func(dir string) { must(t, os.Remove(filepath.Join(snapshots(dir)[0], "meta.json"))) }, "cannot be read"},
-		"the older one goes too far": {past{entries: 99, snapshot: 50, second: 80, dropped: 60}, func(dir string) { flip(filepath.Join(snapshots(dir)[1], "state.bin")) }, "cannot be read"},
+		"entries are missing":                                {dirHistory{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.DeleteRange(4, 5) }) }, "entry 4"},
+		"the start of the log is missing":                    {dirHistory{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.DeleteRange(1, 5) }) }, "begins at 6"},
+		"the snapshot is damaged":                            {dirHistory{entries: 99, snapshot: 50, dropped: 20}, func(dir string) { flip(filepath.Join(snapshots(dir)[0], "state.bin")) }, "cannot be read"},
+		"the snapshot has no metadata":                       {dirHistory{entries: 99, snapshot: 50, dropped: 20}, func(dir string) { noError(t, os.Remove(filepath.Join(snapshots(dir)[0], "meta.json"))) }, "cannot be read"},
+		"the log does not reach back to the intact snapshot": {dirHistory{entries: 99, snapshot: 50, second: 80, dropped: 60}, func(dir string) { flip(filepath.Join(snapshots(dir)[1], "state.bin")) }, "cannot be read"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, _ := left(t, c.past)
-			c.spoil(dir)
-			if r, err := recoveryOf(dir); err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%+v, %v; want an error that says %q", r, err, c.says)
+			dir, _ := survivorDir(t, c.dirHistory)
+			c.damage(dir)
+			if r, err := openTestRecovery(dir); err == nil || !strings.Contains(err.Error(), c.wantErr) {
+				t.Errorf("OpenRecovery() = %+v, %v, want an error containing %q", r, err, c.wantErr)
 			}
 		})
 	}
@@ -296,60 +296,60 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 
 // damagedEntry returns an entry with a wrong checksum.
 func damagedEntry(t *testing.T, i uint64) *raft.Log {
-	l := puts(t, i, oldTerm)
+	l := putEntry(t, i, oldTerm)
 	l.Data[len(l.Data)-1] ^= 1
 	return l
 }
 
 // A restore that was incomplete when the other members were lost has no effect.
-func TestHalfARestoreIsLeftOut(t *testing.T) {
-	dir, want := left(t, past{entries: 50})
+func TestRecoveryIgnoresAnIncompleteRestore(t *testing.T) {
+	dir, want := survivorDir(t, dirHistory{entries: 50})
 	s, err := guard.OpenStore(dir, guard.Identity{})
-	must(t, err)
+	noError(t, err)
 	logs, err := offlineLog(s)
-	must(t, err)
+	noError(t, err)
 	id := command.RestoreID{1}
 	for i, step := range []command.RestoreStep{{Kind: command.RestoreBegin, ID: id}, {Kind: command.RestorePiece, ID: id, Data: "the beginning of a state"}} {
 		c := command.Command{Origin: 3, Seq: uint64(100 + i), Restore: &step}
-		must(t, logs.StoreLog(entryOf(uint64(52+i), oldTerm, oldTerm, begunAt+60, c.Append(nil))))
+		noError(t, logs.StoreLog(entryOf(uint64(52+i), oldTerm, oldTerm, begunAt+60, c.Append(nil))))
 	}
-	must(t, s.Close())
-	plan := recovered(t, dir)
+	noError(t, s.Close())
+	plan := mustRecover(t, dir)
 	if plan.LastIndex != 53 || plan.Zxid != want.Zxid {
-		t.Errorf("%+v", plan)
+		t.Errorf("the plan is %+v, want last index 53 and zxid %d", plan, want.Zxid)
 	}
-	lives(t, dir, plan, want)
+	checkRecoveredMember(t, dir, plan, want)
 }
 
-func TestAnOlderSnapshotWillDoWhileTheLogGoesOnFromIt(t *testing.T) {
-	dir, want := left(t, past{entries: 300, snapshot: 100, second: 200, dropped: 50})
+func TestRecoveryFallsBackToAnOlderSnapshotThatTheLogReaches(t *testing.T) {
+	dir, want := survivorDir(t, dirHistory{entries: 300, snapshot: 100, second: 200, dropped: 50})
 	newest, err := filepath.Glob(filepath.Join(dir, guard.SnapshotDir, "*-200-*", "state.bin"))
 	if err != nil || len(newest) != 1 {
-		t.Fatal(newest, err)
+		t.Fatalf("Glob() = %v, %v, want one snapshot at index 200", newest, err)
 	}
-	must(t, os.Truncate(newest[0], 10))
-	plan := recovered(t, dir)
+	noError(t, os.Truncate(newest[0], 10))
+	plan := mustRecover(t, dir)
 	if plan.Zxid != want.Zxid {
-		t.Errorf("%+v", plan)
+		t.Errorf("the plan is %+v, want zxid %d", plan, want.Zxid)
 	}
-	lives(t, dir, plan, want)
+	checkRecoveredMember(t, dir, plan, want)
 }
 
-func TestNobodyRecoversARunningMember(t *testing.T) {
+func TestRecoveryRefusesADirectoryInUse(t *testing.T) {
 	tier.Slow(t)
-	dir, _ := left(t, past{entries: 5})
+	dir, _ := survivorDir(t, dirHistory{entries: 5})
 	folder, err := open(t, FolderConfig{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer folder.Close()
 	var refused *guard.StoreError
-	if _, err := recoveryOf(dir); !errors.As(err, &refused) || refused.Reason != guard.ReasonLocked {
-		t.Errorf("%v", err)
+	if _, err := openTestRecovery(dir); !errors.As(err, &refused) || refused.Reason != guard.ReasonLocked {
+		t.Errorf("OpenRecovery() = %v, want ReasonLocked", err)
 	}
 }
 
-func TestHowFarTheZxidIsLifted(t *testing.T) {
+func TestRecoveryRaisesTheZxidByTheTimeSinceTheLastWrite(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {
 		last int64 // ms before now; negative: after it
@@ -376,7 +376,7 @@ func TestHowFarTheZxidIsLifted(t *testing.T) {
 	}
 }
 
-func must(t *testing.T, err error) {
+func noError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

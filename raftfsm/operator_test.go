@@ -75,7 +75,7 @@ func (o *operator) attach(i int) raftfsmtest.Attachment {
 func (o *operator) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		if len(o.agenda) == 0 {
-			o.agenda = []func(int){o.rehearse, o.startCopy, o.move, o.replace, o.raiseVersion, o.setClock, o.suspend, o.returnOldVolume}
+			o.agenda = []func(int){o.startCopiesOfAll, o.startCopy, o.move, o.replace, o.raiseVersion, o.setClock, o.suspend, o.returnOldVolume}
 			o.rng.Shuffle(len(o.agenda), func(i, j int) { o.agenda[i], o.agenda[j] = o.agenda[j], o.agenda[i] })
 		}
 		o.injectFault()
@@ -135,7 +135,7 @@ func (o *operator) register(machine int, voter bool) bool {
 	return o.ask(func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, o.Spec(machine, voter)) })
 }
 
-func (o *operator) rehearse(int) {
+func (o *operator) startCopiesOfAll(int) {
 	o.split()
 	for seat := range o.holders {
 		o.Start(o.prepareSpare(seat))
@@ -229,7 +229,7 @@ func (o *operator) settle() {
 	time.Sleep(3 * time.Second)
 	requireWrite(o.t, o.Cluster, o.WaitLeader(), recoveryLimit)
 	for seat, holder := range o.holders {
-		if m, _ := listed(o.Cluster, holder); m.RaftAddr == o.Spec(o.spares[seat], true).RaftAddr {
+		if m, _ := listedMember(o.Cluster, holder); m.RaftAddr == o.Spec(o.spares[seat], true).RaftAddr {
 			o.holders[seat], o.spares[seat] = o.spares[seat], holder
 			o.moves++
 		}
@@ -314,7 +314,7 @@ func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 			})
 			for _, ops := range histories {
 				if got := porcupine.CheckOperationsTimeout(model(), ops, checkTimeout); got != porcupine.Ok {
-					t.Errorf("linearizable: %v (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
+					t.Errorf("the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(ops))
 				}
 			}
 		})

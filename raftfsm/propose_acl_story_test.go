@@ -14,24 +14,24 @@ import (
 
 // While ann revokes and restores access to a znode, bob writes through members that may be stale. Each write is checked
 // against the ACL at its position in the log, not against the state of the receiving member.
-func TestAnACLCannotBeSlippedThrough(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAWriteIsCheckedAgainstTheACLAtItsLogPosition(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)
 		ann, err := acl.NewWho(acl.DigestOf("ann", "a"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		shut, err := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "a"), Perms: acl.All}})
+		onlyAnn, err := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "a"), Perms: acl.All}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		must(t, c, 0, znode.CreateOp(path("/safe"), "", znode.Persistent))
+		mustPropose(t, c, 0, znode.CreateOp(path("/safe"), "", znode.Persistent))
 		ask := func(i int, who acl.Who, op znode.Op) *znode.Result {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			r, err := c.Node(i).Propose(ctx, &znode.Txn{Who: who, Ops: []znode.Op{op}})
 			if err != nil {
-				t.Errorf("through %s: %v", c.Name(i), err)
+				t.Errorf("Propose() through %s = %v, want nil", c.Name(i), err)
 				return &znode.Result{}
 			}
 			return r
@@ -43,7 +43,7 @@ func TestAnACLCannotBeSlippedThrough(t *testing.T) {
 		for i := range c.Len() {
 			bobs.Go(func() {
 				for range 200 {
-					time.Sleep(2 * time.Millisecond) // or no time would pass in the bubble
+					time.Sleep(2 * time.Millisecond) // Virtual time would not advance without this.
 					r := ask(i, "", znode.SetOp(path("/safe"), "bob was here"))
 					mu.Lock()
 					if r.Code == znode.OK {
@@ -55,9 +55,9 @@ func TestAnACLCannotBeSlippedThrough(t *testing.T) {
 				}
 			})
 		}
-		var changes []znode.Zxid // shut, open, shut and so on
+		var changes []znode.Zxid // zxids that alternately revoke and restore access
 		for n := range 100 {
-			list := shut
+			list := onlyAnn
 			if n%2 == 1 {
 				list = acl.List{}
 			}
@@ -67,11 +67,11 @@ func TestAnACLCannotBeSlippedThrough(t *testing.T) {
 		bobs.Wait()
 		for _, z := range written {
 			if before, _ := slices.BinarySearch(changes, z); before%2 == 1 {
-				t.Errorf("bob wrote at %d, though it was shut at %d", z, changes[before-1])
+				t.Errorf("bob wrote at zxid %d, although access was revoked at %d", z, changes[before-1])
 			}
 		}
 		if len(written) < 50 || refused < 50 {
-			t.Errorf("%d writes and %d refusals show little", len(written), refused)
+			t.Errorf("%d writes succeeded and %d were denied, want at least 50 of each", len(written), refused)
 		}
 	})
 }

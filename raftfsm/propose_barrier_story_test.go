@@ -14,12 +14,12 @@ import (
 
 // A partition outlasts the connection and drops the forwarded commands, while the leader stays the same. Only a barrier
 // can prove that they will not be applied.
-func TestWhatALostConnectionSwallowedIsSentAgain(t *testing.T) {
+func TestCommandsLostWithAConnectionAreResent(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]
 		term := c.Node(leader).Stats().Term
-		must(t, c, f, znode.PutOp(path("/a"), "before"))
+		mustPropose(t, c, f, znode.PutOp(path("/a"), "before"))
 		c.Cut(leader, f)
 		done := make(chan error, 1)
 		start := time.Now()
@@ -27,16 +27,16 @@ func TestWhatALostConnectionSwallowedIsSentAgain(t *testing.T) {
 			_, err := propose(t, c, f, time.Minute, sequential("once"))
 			done <- err
 		}()
-		time.Sleep(6 * time.Second) // the connections die after five
+		time.Sleep(6 * time.Second) // The connections time out after five seconds.
 		c.Mend(leader, f)
 		if err := <-done; err != nil {
-			t.Fatalf("after %v: %v\n%s", time.Since(start), err, c.Describe())
+			t.Fatalf("the write failed after %v: %v\n%s", time.Since(start), err, c.Describe())
 		}
 		if took := time.Since(start); took > 15*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the write took %v, want at most 15s", took)
 		}
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("the leader changed: the test shows nothing\n%s", c.Describe())
+			t.Errorf("the leader or the term changed, but the test needs a stable leader\n%s", c.Describe())
 		}
 		times := 0
 		for n := range c.Converge().Tree.Children(znode.Root, "") {
@@ -45,7 +45,7 @@ func TestWhatALostConnectionSwallowedIsSentAgain(t *testing.T) {
 			}
 		}
 		if times != 1 {
-			t.Errorf("it was carried out %d times", times)
+			t.Errorf("the write was applied %d times, want once", times)
 		}
 	})
 }
@@ -54,11 +54,11 @@ func TestWhatALostConnectionSwallowedIsSentAgain(t *testing.T) {
 // applied exactly once, without waiting for a new term.
 func TestConnectionsThatBreakUnderLoadCostNoWrite(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
 		term := c.Node(leader).Stats().Term
 		c.Disk(leader).Slow(7 * time.Millisecond) // so that frames pile up on the leader
-		w := write(c, c.Followers(), 200, time.Minute)
+		w := startWriters(c, c.Followers(), 200, time.Minute)
 		for range 40 {
 			time.Sleep(23 * time.Millisecond)
 			for _, f := range c.Followers() {
@@ -68,23 +68,23 @@ func TestConnectionsThatBreakUnderLoadCostNoWrite(t *testing.T) {
 		w.halt()
 		c.Disk(leader).Slow(0)
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("the leader changed: the test shows nothing\n%s", c.Describe())
+			t.Errorf("the leader or the term changed, but the test needs a stable leader\n%s", c.Describe())
 		}
 		w.check(t, c.Converge())
-		// How many are done varies with how the frames fall; fewer than this and the writers did not go on.
+		// The number of writes depends on the batching, but fewer than 300 means that the writers were blocked.
 		if len(w.errs) > 0 || len(w.done) < 300 {
-			t.Errorf("%d done, errors %v", len(w.done), w.errs)
+			t.Errorf("%d writes succeeded with errors %v, want at least 300 and no errors", len(w.done), w.errs)
 		}
 	})
 }
 
 // The leader has queued frames when their connection breaks. Frames after the barrier must never be proposed, because
 // their commands are sent again.
-func TestWhatTheLeaderHadNotProposedYetIsBarred(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestQueuedFramesOfABrokenConnectionAreNotAppliedTwice(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]
-		must(t, c, f, znode.PutOp(path("/a"), "connects"))
-		big := strings.Repeat("x", 300<<10) // a frame and an entry each
+		mustPropose(t, c, f, znode.PutOp(path("/a"), "connects"))
+		big := strings.Repeat("x", 300<<10) // Each write fills its own frame and entry.
 		for round := range 5 {
 			c.Disk(leader).Slow(100 * time.Millisecond)
 			var wg sync.WaitGroup
@@ -107,11 +107,11 @@ func TestWhatTheLeaderHadNotProposedYetIsBarred(t *testing.T) {
 		}
 		for id, k := range times {
 			if k != 1 {
-				t.Errorf("%s was carried out %d times", id, k)
+				t.Errorf("write %s was applied %d times, want once", id, k)
 			}
 		}
 		if len(times) != 60 {
-			t.Errorf("%d of 60 writes are there", len(times))
+			t.Errorf("%d writes were applied, want 60", len(times))
 		}
 	})
 }

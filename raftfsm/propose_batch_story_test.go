@@ -16,27 +16,27 @@ import (
 	"holt/tests/tier"
 )
 
-// lines is one client's workload: creates of numbered znodes that contain their line number, each to be applied once.
+// batchClient is one client's workload: creates of numbered znodes that contain their line number, each to be applied once.
 // The client sends one batch at a time, and resends a batch without a response to any available member.
-type lines struct {
-	name     string
-	answered int // lines that were
-	replayed int // of them, those that had been carried out before
-	unknown  int // batches whose outcome was not known
-	names    []string
+type batchClient struct {
+	name         string
+	acknowledged int // number of acknowledged lines
+	replayed     int // acknowledged lines that an earlier attempt had applied
+	unknown      int // batches whose outcome was not known
+	names        []string
 }
 
 // parent returns the parent path of the client's znodes.
-func (l *lines) parent() string { return "/" + l.name }
+func (l *batchClient) parent() string { return "/" + l.name }
 
 // batch returns the next n lines.
-func (l *lines) batch(n int) (txns []znode.Txn) {
+func (l *batchClient) batch(n int) (txns []znode.Txn) {
 	prefix, err := znode.ParsePrefix(l.parent() + "/n-")
 	if err != nil {
 		panic(err)
 	}
 	for i := range n {
-		line := l.answered + i
+		line := l.acknowledged + i
 		txn := znode.Txn{Ops: []znode.Op{znode.CreateSequentialOp(prefix, fmt.Sprint(line), znode.PersistentSequential)}}
 		txn.Once = znode.NewOnce(fmt.Sprintf("%s-%d", l.name, line), &txn)
 		txns = append(txns, txn)
@@ -45,11 +45,11 @@ func (l *lines) batch(n int) (txns []znode.Txn) {
 }
 
 // send submits n lines through one member, and retries through others until it gets a response.
-func (l *lines) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int) {
+func (l *batchClient) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int) {
 	txns := l.batch(n)
 	for tries := 0; ; tries++ {
 		if tries == 1000 {
-			t.Errorf("%s: no answer in %d tries", l.name, tries)
+			t.Errorf("client %s got no response in %d attempts", l.name, tries)
 			return
 		}
 		node := c.Node(rng.IntN(3))
@@ -57,7 +57,7 @@ func (l *lines) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int
 			time.Sleep(20 * time.Millisecond)
 			continue
 		}
-		// Some give up early, so that batches are sent again while the first is still under way.
+		// Some timeouts are short, so that a batch is resent while its first attempt is still in flight.
 		timeout := time.Duration(1+rng.IntN(60)) * (time.Millisecond + c.LongestRoundTrip()/10)
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		results, err := node.ProposeAll(ctx, txns)
@@ -71,47 +71,47 @@ func (l *lines) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int
 		}
 		for _, r := range results {
 			if r.Code != znode.OK {
-				t.Errorf("%s: refused: %s", l.name, r.Code)
+				t.Errorf("client %s: a create returned %s, want OK", l.name, r.Code)
 			}
 			if r.Replayed {
 				l.replayed++
 			}
 			l.names = append(l.names, r.Ops[0].Where().Name())
 		}
-		l.answered += n
+		l.acknowledged += n
 		return
 	}
 }
 
 // check verifies that each line was applied once, in order, and with the name that was returned.
-func (l *lines) check(t *testing.T, s *znode.State) {
+func (l *batchClient) check(t *testing.T, s *znode.State) {
 	t.Helper()
 	i := 0
 	for n := range s.Tree.Children(znode.MustPath(l.parent()), "") {
-		if i < l.answered && (n.Data() != fmt.Sprint(i) || n.Name() != l.names[i]) {
-			t.Fatalf("%s: znode %s holds line %s, where line %d belongs and %s was answered", l.name, n.Name(), n.Data(), i, l.names[i])
+		if i < l.acknowledged && (n.Data() != fmt.Sprint(i) || n.Name() != l.names[i]) {
+			t.Fatalf("client %s: znode %s holds line %s, want line %d in znode %s", l.name, n.Name(), n.Data(), i, l.names[i])
 		}
 		i++
 	}
-	if i != l.answered {
-		t.Errorf("%s: %d lines were answered, there are %d znodes", l.name, l.answered, i)
+	if i != l.acknowledged {
+		t.Errorf("client %s: %d lines were acknowledged, but %d znodes exist", l.name, l.acknowledged, i)
 	}
 }
 
 // Leaders crash, are partitioned and transfer leadership while batches are abandoned and resent. Each line is applied
 // once and in order, and every member returns the result of its first application.
-func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
+func TestResentBatchesAreAppliedOnceAndInOrder(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	for _, seed := range tier.Seeds(t, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			story(t, raftfsmtest.Config{Network: raftfsmtest.RandomNetwork(seed)}, func(t *testing.T, c *raftfsmtest.Cluster) {
-				clients := []*lines{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}}
+			withCluster(t, raftfsmtest.Config{Network: raftfsmtest.RandomNetwork(seed)}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				clients := []*batchClient{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}}
 				for _, l := range clients {
-					must(t, c, 0, znode.CreateOp(path(l.parent()), "", znode.Persistent))
+					mustPropose(t, c, 0, znode.CreateOp(path(l.parent()), "", znode.Persistent))
 				}
 				for i := range c.Len() {
-					c.Disk(i).Slow(5 * time.Millisecond) // or nothing would ever be under way
+					c.Disk(i).Slow(5 * time.Millisecond) // Otherwise no write would be in flight during a fault.
 				}
 				stop := make(chan struct{})
 				var wg sync.WaitGroup
@@ -144,21 +144,21 @@ func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
 						c.Heal()
 					default:
 						ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-						_ = c.Node(old).HandOver(ctx) // another may have begun to lead
+						_ = c.Node(old).HandOver(ctx) // Another member may already lead.
 						cancel()
 					}
 				}
 				close(stop)
 				wg.Wait()
 				s := c.Converge()
-				var answered, replayed, unknown []int
+				var acknowledged, replayed, unknown []int
 				for _, l := range clients {
 					l.check(t, s)
-					answered, replayed, unknown = append(answered, l.answered), append(replayed, l.replayed), append(unknown, l.unknown)
+					acknowledged, replayed, unknown = append(acknowledged, l.acknowledged), append(replayed, l.replayed), append(unknown, l.unknown)
 				}
-				t.Logf("answered %v, replayed %v, unknown batches %v", answered, replayed, unknown)
-				if slices.Max(replayed) == 0 || slices.Min(answered) < 20 {
-					t.Error("nothing was put to the test")
+				t.Logf("acknowledged %v, replayed %v, unknown batches %v", acknowledged, replayed, unknown)
+				if slices.Max(replayed) == 0 || slices.Min(acknowledged) < 20 {
+					t.Error("the workload was too light, want at least one replay, and 20 lines per client")
 				}
 			})
 		})

@@ -16,10 +16,10 @@ import (
 // connection.
 func TestAFullConnectionToALostLeaderDoesNotHoldUpTheNext(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, followers := c.Leader(), c.Followers()
 		for _, f := range followers {
-			must(t, c, f, znode.PutOp(path("/a"), "connects"))
+			mustPropose(t, c, f, znode.PutOp(path("/a"), "connects"))
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
@@ -34,10 +34,10 @@ func TestAFullConnectionToALostLeaderDoesNotHoldUpTheNext(t *testing.T) {
 		next := c.WaitLeader(old)
 		led := time.Since(start)
 		if _, err := linearizable(t, c, next, time.Minute); err != nil {
-			t.Error(err)
+			t.Errorf("a read on the new leader = %v, want nil", err)
 		}
 		if took := time.Since(start) - led; took > time.Second {
-			t.Errorf("elected after %v, but led only %v later", led, took)
+			t.Errorf("the leader was elected after %v and served a read %v later, want at most 1s later", led, took)
 		}
 		cancel()
 		wg.Wait()

@@ -11,8 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// lane returns a node without Raft that forwards to a stub leader.
-func lane(t *testing.T) (n *Node, frames chan []byte) {
+// newForwardingNode returns a node without Raft that forwards to a stub leader.
+func newForwardingNode(t *testing.T) (n *Node, frames chan []byte) {
 	t.Helper()
 	network := peertest.New()
 	mux := func(name string) *peer.Mux {
@@ -35,7 +35,7 @@ func lane(t *testing.T) (n *Node, frames chan []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, n = newBox()
+	_, n = newTestOutbox()
 	n.ctx = t.Context()
 	n.writes = peer.NewPool(mux("follower"), peer.PoolConfig{})
 	t.Cleanup(func() { n.writes.Close() })
@@ -44,9 +44,9 @@ func lane(t *testing.T) (n *Node, frames chan []byte) {
 
 // An entry of a later term is applied after the role is read but before the proposal is marked as sent. Without a
 // further check, the proposal would never be retried.
-func TestACallIsNotSentInATermThatIsOver(t *testing.T) {
+func TestAProposalIsNotForwardedInAnOutdatedTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, frames := lane(t)
+		n, frames := newForwardingNode(t)
 		n.progress.publish(&view{state: &znode.State{}, term: 6})
 		p := startAll(t, n.proposals, 1)[0]
 		n.outbox.add(p)
@@ -57,19 +57,19 @@ func TestACallIsNotSentInATermThatIsOver(t *testing.T) {
 		n.forward(r)
 		synctest.Wait()
 		if len(frames) != 0 || p.stage != waiting || len(n.outbox.queue) != 1 {
-			t.Fatalf("in a term that is over: %d frames, stage %d, %d in the outbox", len(frames), p.stage, len(n.outbox.queue))
+			t.Fatalf("forward() in an outdated term: %d frames, stage %d, %d in the outbox, want no frame and a waiting proposal", len(frames), p.stage, len(n.outbox.queue))
 		}
 		r.term = 6
 		n.forward(r)
 		synctest.Wait()
 		if len(frames) != 1 || p.stage != sent || p.attempt != (attempt{6, 1}) {
-			t.Fatalf("in the current term: %d frames, stage %d, attempt %v", len(frames), p.stage, p.attempt)
+			t.Fatalf("forward() in the current term: %d frames, stage %d, attempt %v, want one frame, sent as attempt {6 1}", len(frames), p.stage, p.attempt)
 		}
 	})
 }
 
-// Malformed frames and rejections must be harmless, even though they come from other members.
-func TestDamagedFramesAreRefusedWhole(t *testing.T) {
+// A truncated frame yields no partial command, even though it comes from another member.
+func TestATruncatedFrameYieldsOnlyCompleteCommands(t *testing.T) {
 	n, _ := withProposals(t)
 	good := binary.AppendUvarint(nil, 5)
 	good = binary.AppendUvarint(good, 1)
@@ -81,20 +81,20 @@ func TestDamagedFramesAreRefusedWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b := <-n.outbox.bundles; len(b.commands) != 2 || b.attempt != (attempt{5, 1}) || b.origin != n.proposals.origin || !b.grows[0] {
-		t.Errorf("%+v", b)
+		t.Errorf("the intact frame was decoded as %+v, want this member's two puts in attempt {5 1}", b)
 	}
 	for k := range len(good) - 1 {
 		n.onForward(t.Context(), peer.Peer{}, kindForward, good[:k])
 		for len(n.outbox.bundles) > 0 {
-			// A frame cut between two commands is a shorter frame; it is the connection that keeps frames whole.
+			// A frame that is cut between two commands is a valid shorter frame. The connection prevents such a cut.
 			if b := <-n.outbox.bundles; len(b.commands) > 1 {
-				t.Errorf("cut to %d bytes: %d commands", k, len(b.commands))
+				t.Errorf("a frame cut to %d bytes yielded %d commands, want at most 1", k, len(b.commands))
 			}
 		}
 	}
 }
 
-func TestARefusalTakesBackOnlyWhatItRefuses(t *testing.T) {
+func TestARefusalAffectsOnlyTheProposalsAndAttemptThatItNames(t *testing.T) {
 	n, all := withProposals(t)
 	refusal := func(reason byte, a attempt, seqs ...uint64) []byte {
 		b := binary.AppendUvarint([]byte{reason}, a.term)
@@ -105,22 +105,22 @@ func TestARefusalTakesBackOnlyWhatItRefuses(t *testing.T) {
 		return b
 	}
 	n.proposals.markSent(copyOf(all), attempt{5, 2})
-	n.onRefused(peer.Target{}, kindRefused, refusal(reasonNotLeader, attempt{5, 1}, all[0].seq)) // late: it went again meanwhile
+	n.onRefused(peer.Target{}, kindRefused, refusal(reasonNotLeader, attempt{5, 1}, all[0].seq)) // The proposal has been resent since.
 	n.onRefused(peer.Target{}, kindRefused, refusal(reasonNotLeader, attempt{4, 2}, all[0].seq))
 	n.onRefused(peer.Target{}, kindRefused, []byte{reasonNotLeader, 0x80})
 	if stages(all) != "sss" {
-		t.Fatalf("stages %s", stages(all))
+		t.Fatalf("after outdated and malformed refusals, the stages are %s, want sss", stages(all))
 	}
 	n.onRefused(peer.Target{}, kindRefused, refusal(reasonNotLeader, attempt{5, 2}, all[0].seq, 4711))
 	n.onRefused(peer.Target{}, kindRefused, refusal(reasonDiskFull, attempt{5, 2}, all[1].seq))
 	if stages(all) != "wes" || len(n.outbox.queue) != 1 {
-		t.Errorf("stages %s, %d in the outbox", stages(all), len(n.outbox.queue))
+		t.Errorf("after two refusals, the stages are %s with %d in the outbox, want wes and 1", stages(all), len(n.outbox.queue))
 	}
 }
 
 // withProposals returns a node with three proposals and without Raft or a network.
 func withProposals(t *testing.T) (*Node, []*proposal) {
 	t.Helper()
-	_, n := newBox()
+	_, n := newTestOutbox()
 	return n, startAll(t, n.proposals, 3)
 }

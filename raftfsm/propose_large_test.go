@@ -9,16 +9,16 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The largest valid transaction succeeds through a follower as it does through the leader, and blocks no other write.
+// A transaction at the legacy limits on ops, path length and data can be forwarded, even with the most tags on each op.
 func TestTheLargestTransactionGoesThroughAFollower(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
 		name := "/" + strings.Repeat("x", znode.LegacyPathBytes-6)
 		ops := make([]znode.Op, znode.LegacyTxnOps)
 		for i := range ops {
 			ops[i] = znode.CreateOp(path(fmt.Sprintf("%s%05d", name, i)), strings.Repeat("d", znode.LegacyTxnBytes/znode.LegacyTxnOps), znode.Persistent)
 		}
-		must(t, c, f, ops...)
+		mustPropose(t, c, f, ops...)
 		tags := make([]znode.Tag, znode.MaxTags)
 		for i := range tags {
 			tags[i] = znode.Tag{Version: 1<<63 - 1, Czxid: 1<<63 - 1}
@@ -27,6 +27,6 @@ func TestTheLargestTransactionGoesThroughAFollower(t *testing.T) {
 		for i := range ops {
 			ops[i] = znode.SetOp(ops[i].Path, ops[i].Data, tags...)
 		}
-		must(t, c, f, ops...)
+		mustPropose(t, c, f, ops...)
 	})
 }

@@ -13,11 +13,11 @@ import (
 	"holt/tests/tier"
 )
 
-// onDisks runs a story on quick disks and on slow ones. The network takes no time, so an entry takes one sync.
+// onDisks runs a test on quick disks and on slow ones. The network takes no time, so an entry takes one sync.
 func onDisks(t *testing.T, run func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration)) {
 	for _, entry := range []time.Duration{800 * time.Microsecond, 5 * time.Millisecond} {
 		t.Run(fmt.Sprint(entry), func(t *testing.T) {
-			story(t, raftfsmtest.Config{JournalBytes: 8 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{JournalBytes: 8 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				for i := range c.Len() {
 					c.Disk(i).Slow(entry)
 				}
@@ -35,8 +35,8 @@ func handoverTime(t *testing.T, c *raftfsmtest.Cluster, delay time.Duration) tim
 	defer queuing.Wait()
 	start := time.Now()
 	for i := range handovers {
-		must(t, c, i%c.Len(), znode.PutOp(path("/lock"), "released"))
-		queuing.Go(func() { must(t, c, i%c.Len(), znode.PutOp(path("/lock"), "queued")) })
+		mustPropose(t, c, i%c.Len(), znode.PutOp(path("/lock"), "released"))
+		queuing.Go(func() { mustPropose(t, c, i%c.Len(), znode.PutOp(path("/lock"), "queued")) })
 		time.Sleep(delay)
 	}
 	return time.Since(start) / handovers
@@ -50,6 +50,8 @@ func TestALockHandoverTakesOneEntry(t *testing.T) {
 	})
 }
 
+// The leader lingers, that is, it delays an entry to wait for another write. If that write comes too late, a handover
+// still takes only about two entries.
 func TestLingeringInVainDoesNotSlowALockDown(t *testing.T) {
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {
 		if got, want := handoverTime(t, c, entry*9/10), entry*22/10; got > want {
@@ -70,7 +72,7 @@ func TestUnrelatedWritersHardlyWaitForEachOther(t *testing.T) {
 			time.Sleep(time.Duration(random.ExpFloat64() * float64(entry)))
 			writers.Go(func() {
 				start := time.Now()
-				must(t, c, i%c.Len(), znode.PutOp(path("/a"), "x"))
+				mustPropose(t, c, i%c.Len(), znode.PutOp(path("/a"), "x"))
 				total.Add(int64(time.Since(start)))
 			})
 		}

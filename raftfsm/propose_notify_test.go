@@ -33,7 +33,7 @@ func noticeDelay(t *testing.T, c *raftfsmtest.Cluster, follower, writes int) tim
 	time.Sleep(2 * time.Second)
 	var last znode.Zxid
 	for range writes {
-		last = must(t, c, c.Leader(), znode.PutOp(path("/a"), "x")).Zxid
+		last = mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "x")).Zxid
 		synctest.Wait()
 	}
 	start := time.Now()
@@ -47,12 +47,12 @@ func noticeDelay(t *testing.T, c *raftfsmtest.Cluster, follower, writes int) tim
 	return time.Since(start)
 }
 
-func TestCommitNoticesAreDeferredOnlyInABurstThatNobodyWatches(t *testing.T) {
+func TestCommitNoticesAreDeferredOnlyInABurstToAFollowerWithoutStreams(t *testing.T) {
 	var streams [3]atomic.Int64
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Watchers: noWatchers{}, Streams: func() int { return int(streams[i].Load()) }}
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		follower := onlyFollower(c)
 		if d := noticeDelay(t, c, follower, 1); d != 0 {
 			t.Errorf("a single write reached the follower after %v, want no delay", d)
@@ -73,11 +73,11 @@ func TestCommitNoticesAreDeferredOnlyInABurstThatNobodyWatches(t *testing.T) {
 }
 
 func TestWritesThroughFollowersNeverWaitForADeferredNotice(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(2 * time.Second)
 		start := time.Now()
 		for i := range 30 {
-			must(t, c, i/5%3, znode.PutOp(path("/a"), "x"))
+			mustPropose(t, c, i/5%3, znode.PutOp(path("/a"), "x"))
 		}
 		if d := time.Since(start); d != 0 {
 			t.Errorf("30 writes waited for %v, want no delay", d)
@@ -86,12 +86,12 @@ func TestWritesThroughFollowersNeverWaitForADeferredNotice(t *testing.T) {
 }
 
 func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(2 * time.Second)
 		start := time.Now()
 		for range 30 {
-			must(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
-			z := must(t, c, c.Leader(), znode.PutOp(path("/a"), "y")).Zxid
+			mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
+			z := mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "y")).Zxid
 			if _, err := c.Node(c.Followers()[0]).StateAt(context.Background(), z); err != nil {
 				t.Fatal(err)
 			}
@@ -111,7 +111,7 @@ func TestAnOlderFollowerGetsEveryNoticeUntilItIsUpgraded(t *testing.T) {
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{LogVersion: uint8(versions[i].Load())}
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		follower := onlyFollower(c)
 		if d := noticeDelay(t, c, follower, 5); d != 0 {
 			t.Errorf("the end of a burst reached an older follower after %v, want no delay", d)

@@ -14,8 +14,8 @@ import (
 // it delivers the transaction's result.
 type failpoint struct {
 	at       znode.Path
-	reached  chan struct{} // closed when the member stands there
-	released chan struct{} // closed when it may go on
+	reached  chan struct{} // closed when the member reaches the failpoint
+	released chan struct{} // closed to let the member continue
 }
 
 func (f *failpoint) Publish(s *znode.State) {
@@ -31,11 +31,11 @@ func (f *failpoint) Publish(s *znode.State) {
 }
 
 // withFailpoints runs a test with a cluster whose members each block at a failpoint after creating the given path.
-func withFailpoints(t *testing.T, at string, tell func(t *testing.T, c *raftfsmtest.Cluster, points []*failpoint)) {
+func withFailpoints(t *testing.T, at string, test func(t *testing.T, c *raftfsmtest.Cluster, points []*failpoint)) {
 	points := make([]*failpoint, 3)
 	cfg := raftfsmtest.Config{Attach: func(member int) raftfsmtest.Attachment {
 		p := points[member]
-		if p == nil { // made in the bubble: its time would stand still for whoever waits on a channel from without
+		if p == nil { // Create the channels in the bubble: waiting on one from outside would stop virtual time.
 			p = &failpoint{path(at), make(chan struct{}), make(chan struct{})}
 			points[member] = p
 		}
@@ -47,7 +47,7 @@ func withFailpoints(t *testing.T, at string, tell func(t *testing.T, c *raftfsmt
 			}
 		}}
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) { tell(t, c, points) })
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) { test(t, c, points) })
 }
 
 // keyedCreate returns a create transaction with an idempotency key.
@@ -59,36 +59,36 @@ func keyedCreate(p, key string) *znode.Txn {
 
 // A leader, or a forwarding follower, applies a write and dies before responding. A retry through another member
 // returns the original outcome and does not apply the write again.
-func TestAMemberThatDiesBetweenCommitAndAnswerLeavesTheAnswerBehind(t *testing.T) {
-	for _, who := range []string{"leader", "follower"} {
-		t.Run(who, func(t *testing.T) {
+func TestARetryGetsTheStoredOutcomeIfAMemberDiesBeforeResponding(t *testing.T) {
+	for _, role := range []string{"leader", "follower"} {
+		t.Run(role, func(t *testing.T) {
 			withFailpoints(t, "/job", func(t *testing.T, c *raftfsmtest.Cluster, points []*failpoint) {
-				asked := c.WaitLeader()
-				if who == "follower" {
-					asked = c.Followers()[0]
+				proposer := c.WaitLeader()
+				if role == "follower" {
+					proposer = c.Followers()[0]
 				}
 				for i, p := range points {
-					if i != asked {
+					if i != proposer {
 						close(p.released)
 					}
 				}
-				go func() { // whose client hears nothing any more
+				go func() { // This client never gets a response.
 					ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 					defer cancel()
-					_, _ = c.Node(asked).Propose(ctx, keyedCreate("/job", "job-7"))
+					_, _ = c.Node(proposer).Propose(ctx, keyedCreate("/job", "job-7"))
 				}()
-				<-points[asked].reached
-				c.Crash(asked)
-				c.WaitLeader(asked)
+				<-points[proposer].reached
+				c.Crash(proposer)
+				c.WaitLeader(proposer)
 				for i := range c.Len() {
-					if i == asked {
+					if i == proposer {
 						continue
 					}
 					ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 					r, err := c.Node(i).Propose(ctx, keyedCreate("/job", "job-7"))
 					cancel()
 					if err != nil || r.Code != znode.OK || !r.Replayed {
-						t.Fatalf("%s answers %+v, %v; want the outcome that was kept", c.Name(i), r, err)
+						t.Fatalf("the retry through %s = %+v, %v, want the stored outcome", c.Name(i), r, err)
 					}
 					s, err := linearizable(t, c, i, time.Minute)
 					if err != nil {
@@ -96,10 +96,10 @@ func TestAMemberThatDiesBetweenCommitAndAnswerLeavesTheAnswerBehind(t *testing.T
 					}
 					n := s.Tree.Get(path("/job"))
 					if n == nil || r.Zxid != n.Czxid() || r.Ops[0].Stat() != n.Stat() || n.Stat().Version != 0 {
-						t.Errorf("%s answers zxid %d and %+v; the znode is %+v", c.Name(i), r.Zxid, r.Ops[0].Stat(), n.Stat())
+						t.Errorf("the retry through %s returned zxid %d and %+v, want those of the znode: %+v", c.Name(i), r.Zxid, r.Ops[0].Stat(), n.Stat())
 					}
 				}
-				c.Start(asked)
+				c.Start(proposer)
 				c.Converge()
 			})
 		})
@@ -108,8 +108,8 @@ func TestAMemberThatDiesBetweenCommitAndAnswerLeavesTheAnswerBehind(t *testing.T
 
 // A partitioned leader holds an uncommitted write. The next leader applies a retry with the same key once, and the
 // original entry is not applied when the old leader returns.
-func TestAWriteThatACutOffLeaderHoldsIsDoneOnceByTheNext(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAKeyedWriteOnAPartitionedLeaderIsAppliedOnce(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.WaitLeader()
 		c.Isolate(old)
 		first := make(chan error, 1)
@@ -124,23 +124,23 @@ func TestAWriteThatACutOffLeaderHoldsIsDoneOnceByTheNext(t *testing.T) {
 		defer cancel()
 		r, err := c.Node(next).Propose(ctx, keyedCreate("/job", "job-7"))
 		if err != nil || r.Code != znode.OK || r.Replayed {
-			t.Fatalf("the next leader answers %+v, %v", r, err)
+			t.Fatalf("the retry through the new leader = %+v, %v, want it applied for the first time", r, err)
 		}
 		c.Heal()
-		// The first call is known not to be done and is proposed again; what it is told then is the outcome.
+		// The first proposal is known not to be applied, so it is proposed again and gets the stored outcome.
 		if err := <-first; err != nil {
-			t.Errorf("the first call ends with %v", err)
+			t.Errorf("the first Propose() = %v, want nil", err)
 		}
 		s := c.Converge()
 		if n := s.Tree.Get(path("/job")); n == nil || n.Czxid() != r.Zxid || s.Tree.Get(znode.Root).NumChildren() != 1 {
-			t.Errorf("the znode is %+v, the write was of zxid %d", n, r.Zxid)
+			t.Errorf("/job is %+v, want it to be the only znode, created at zxid %d", n, r.Zxid)
 		}
 	})
 }
 
 // A member that catches up from a snapshot receives the stored outcomes with it.
 func TestOutcomesComeWithASnapshot(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.WaitLeader()
 		away := c.Followers()[0]
 		c.Crash(away)
@@ -152,10 +152,10 @@ func TestOutcomesComeWithASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		big := string(make([]byte, 4<<10))
-		must(t, c, l, znode.CreateOp(path("/big"), "", znode.Persistent))
+		mustPropose(t, c, l, znode.CreateOp(path("/big"), "", znode.Persistent))
 		c.Eventually("a snapshot", func() bool {
 			for range 20 {
-				must(t, c, l, znode.SetOp(path("/big"), big))
+				mustPropose(t, c, l, znode.SetOp(path("/big"), big))
 			}
 			return c.SnapshotIndex(l) > 60
 		})
@@ -163,7 +163,7 @@ func TestOutcomesComeWithASnapshot(t *testing.T) {
 		c.Eventually("the member has caught up", func() bool { return c.Node(away).Ready() })
 		r, err := c.Node(away).Propose(ctx, keyedCreate("/job", "job-7"))
 		if err != nil || !r.Replayed || r.Zxid != first.Zxid || r.Ops[0].Stat() != first.Ops[0].Stat() {
-			t.Errorf("it answers %+v, %v; the first answer was %+v", r, err, first)
+			t.Errorf("the retry = %+v, %v, want a replay of %+v", r, err, first)
 		}
 		c.Converge()
 	})

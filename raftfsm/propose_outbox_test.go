@@ -34,7 +34,7 @@ func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
 		n.outbox.bundles <- &bundle{}
 	}
 	p, err := newProposals(1).start(&command.Command{Txns: []znode.Txn{{Ops: []znode.Op{znode.PutOp(znode.MustPath("/a"), "")}}}})
-	must(t, err)
+	noError(t, err)
 	termAndConnection := []byte{2, 1}
 	frame := append(binary.AppendUvarint(termAndConnection, uint64(len(p.body))), p.body...)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -47,12 +47,12 @@ func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
 	}
 }
 
-func TestHowLongAnEntryWaitsForCompany(t *testing.T) {
+func TestHowLongTheLeaderDelaysAnEntryForReturningWriters(t *testing.T) {
 	const took = 8 * time.Millisecond
 	for _, c := range []struct {
 		name             string
 		took             time.Duration
-		commands, waited int // in the last entry, and when that was applied
+		commands, waited int // commands in the last entry, and commands that were waiting when it was applied
 		since            time.Duration
 		waiting          int
 		want             time.Duration
@@ -73,7 +73,7 @@ func TestHowLongAnEntryWaitsForCompany(t *testing.T) {
 				p.ended(time.Now().Add(-c.took), c.commands)
 				time.Sleep(c.since)
 				if got := p.linger(c.waiting); got != c.want {
-					t.Errorf("%v, want %v", got, c.want)
+					t.Errorf("linger() = %v, want %v", got, c.want)
 				}
 			})
 		})

@@ -15,31 +15,31 @@ import (
 // this test, stop virtual time.
 func TestALeaderThatIsRefusedWaitsBeforeItTriesAgain(t *testing.T) {
 	tier.Slow(t)
-	const most = 100 // looks at a clock in one moment: each entry takes one
+	const most = 100 // clock reads at one instant; each attempted entry reads the clock once
 	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex // guards what follows
+		var mu sync.Mutex // guards the variables below
 		var at time.Time
-		looks, worst := 0, 0
+		clockReads, worst := 0, 0
 		clock := func() time.Time {
 			mu.Lock()
 			defer mu.Unlock()
 			now := time.Now()
 			if !now.Equal(at) {
-				at, looks = now, 0
+				at, clockReads = now, 0
 			}
-			looks++
-			worst = max(worst, looks)
+			clockReads++
+			worst = max(worst, clockReads)
 			return now
 		}
 		c := raftfsmtest.New(t, raftfsmtest.Config{Attach: func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Now: clock} }})
 		c.WaitReady()
-		w := writeEvery(c, 5*time.Millisecond, []int{0, 1, 2}, 10, 30*time.Second)
+		w := startWritersEvery(c, 5*time.Millisecond, []int{0, 1, 2}, 10, 30*time.Second)
 		for round := range 30 {
 			l := c.WaitLeader()
 			c.Disk((l + 1) % 3).Slow(20 * time.Millisecond)
 			_ = transfer(c, l, "")
 			var all sync.WaitGroup
-			for k := range 3 { // at once and everywhere, so that who has just begun is to go
+			for k := range 3 { // Concurrent transfers ask a newly elected leader to transfer again.
 				all.Go(func() { _ = transfer(c, k, c.Name((round+k)%3)) })
 			}
 			all.Wait()
@@ -50,7 +50,7 @@ func TestALeaderThatIsRefusedWaitsBeforeItTriesAgain(t *testing.T) {
 		w.halt()
 		w.check(t, c.Converge())
 		if worst > most {
-			t.Errorf("%d entries were tried in one moment", worst)
+			t.Errorf("%d entries were attempted at one instant, want at most %d", worst, most)
 		}
 	})
 }

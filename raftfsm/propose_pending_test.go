@@ -52,7 +52,7 @@ func startLarge(t *testing.T, ps *proposals, body []byte) *proposal {
 // copyOf copies a batch that a method of proposals will overwrite.
 func copyOf(batch []*proposal) []*proposal { return append([]*proposal(nil), batch...) }
 
-// stages returns the stage of each proposal as a word.
+// stages returns one letter for each proposal: w if it is waiting, s if it is sent, and e if it has ended.
 func stages(batch []*proposal) string {
 	s := ""
 	for _, p := range batch {
@@ -61,7 +61,7 @@ func stages(batch []*proposal) string {
 	return s
 }
 
-func TestWhereACallStandsWhenItIsGivenUp(t *testing.T) {
+func TestTheOutcomeOfAnAbandonedProposalDependsOnItsStage(t *testing.T) {
 	idle := errors.New("idle")
 	tests := []struct {
 		name string
@@ -79,11 +79,11 @@ func TestWhereACallStandsWhenItIsGivenUp(t *testing.T) {
 			ps.takeBack([]*proposal{p}, attempt{3, 1})
 			ps.takeBack([]*proposal{p}, attempt{2, 2})
 		}, command.ErrUnknown},
-		{"sent in a term that is over", func(ps *proposals, p *proposal) {
+		{"sent in an earlier term", func(ps *proposals, p *proposal) {
 			ps.markSent([]*proposal{p}, attempt{term: 3})
 			ps.takeBackBefore(4)
 		}, idle},
-		{"sent in the term that begins", func(ps *proposals, p *proposal) {
+		{"sent in the current term", func(ps *proposals, p *proposal) {
 			ps.markSent([]*proposal{p}, attempt{term: 3})
 			ps.takeBackBefore(3)
 		}, command.ErrUnknown},
@@ -103,16 +103,16 @@ func TestWhereACallStandsWhenItIsGivenUp(t *testing.T) {
 			p := startAll(t, ps, 1)[0]
 			tt.do(ps, p)
 			if o := ps.abandon(p, idle); !errors.Is(o.err, tt.want) || (o.err == nil) != (o.results != nil) {
-				t.Errorf("given up: %v, want %v", o, tt.want)
+				t.Errorf("abandon() = %v, want the error %v", o, tt.want)
 			}
 			if ps.len() != 0 || ps.bytes != 0 {
-				t.Errorf("%d proposals and %d bytes are left", ps.len(), ps.bytes)
+				t.Errorf("%d proposals and %d bytes are left, want none", ps.len(), ps.bytes)
 			}
 		})
 	}
 }
 
-func TestAFenceSendsBackWhatIsCertainOnceItsIndexIsAnswered(t *testing.T) {
+func TestABarrierRequeuesItsProposalsOnceItsIndexIsApplied(t *testing.T) {
 	ps := newProposals(7)
 	all := startAll(t, ps, 6)
 	attempts := []attempt{{3, 1}, {3, 2}, {3, 3}, {2, 1}, {3, 0}} // the last proposal waits
@@ -120,51 +120,51 @@ func TestAFenceSendsBackWhatIsCertainOnceItsIndexIsAnswered(t *testing.T) {
 		ps.markSent([]*proposal{all[i]}, a)
 	}
 	if got := ps.addBarrier(barrier{attempt{3, 2}, 10}); len(got) != 0 {
-		t.Fatalf("before its index: %d proposals", len(got))
+		t.Fatalf("addBarrier() requeued %d proposals before its index was applied, want 0", len(got))
 	}
 	if !ps.anySent(attempt{3, 2}) || ps.anySent(attempt{4, 2}) {
-		t.Error("sentOver")
+		t.Error("anySent() is wrong, want true for attempt {3 2} and false for {4 2}")
 	}
 	if got := ps.answerAll([]answer{{all[0].seq, []*znode.Result{{}}}}, 9); len(got) != 0 {
-		t.Fatalf("one short of its index: %d proposals", len(got))
+		t.Fatalf("%d proposals were requeued one entry before the barrier, want 0", len(got))
 	}
 	got := ps.answerAll(nil, 10)
 	if len(got) != 1 || got[0] != all[1] || stages(all) != "ewsssw" {
-		t.Errorf("at its index: %d proposals, stages %s", len(got), stages(all))
+		t.Errorf("at the barrier, %d proposals were requeued and the stages are %s, want 1 and ewsssw", len(got), stages(all))
 	}
 	if got := ps.answerAll(nil, 11); len(got) != 0 {
-		t.Errorf("once more: %d proposals", len(got))
+		t.Errorf("%d proposals were requeued after the barrier, want 0", len(got))
 	}
 	if got := ps.addBarrier(barrier{attempt{3, 3}, 11}); len(got) != 1 || got[0] != all[2] {
-		t.Errorf("an index already answered: %d proposals", len(got))
+		t.Errorf("a barrier at an applied index requeued %d proposals, want only the third", len(got))
 	}
-	// A barrier that waits and a later one: both at the later index.
+	// Two pending barriers both take effect at the later index.
 	ps.markSent([]*proposal{all[1]}, attempt{3, 4})
 	ps.markSent([]*proposal{all[2]}, attempt{3, 5})
 	ps.addBarrier(barrier{attempt{3, 5}, 20})
 	ps.addBarrier(barrier{attempt{3, 4}, 15})
 	if got := ps.answerAll(nil, 19); len(got) != 0 {
-		t.Errorf("before the later: %d proposals", len(got))
+		t.Errorf("%d proposals were requeued before the later barrier, want 0", len(got))
 	}
 	if got := ps.answerAll(nil, 20); len(got) != 2 {
-		t.Errorf("at the later: %d proposals", len(got))
+		t.Errorf("%d proposals were requeued at the later barrier, want 2", len(got))
 	}
 }
 
-func TestCallsAreLimited(t *testing.T) {
+func TestPendingProposalsAreLimited(t *testing.T) {
 	t.Run("in number", func(t *testing.T) {
 		ps := newProposals(7)
 		all := startAll(t, ps, MaxProposals)
 		if _, err := ps.start(&command.Command{Txns: []znode.Txn{*deleteTxn()}}); !errors.Is(err, command.ErrThrottled) {
-			t.Errorf("one too many: %v", err)
+			t.Errorf("start() beyond MaxProposals = %v, want ErrThrottled", err)
 		}
 		ps.abandon(all[0], io.EOF)
 		if _, err := ps.start(&command.Command{Txns: []znode.Txn{*deleteTxn()}}); err != nil {
-			t.Errorf("after one has ended: %v", err)
+			t.Errorf("start() after a proposal has ended = %v, want nil", err)
 		}
 		ps.endAll(io.EOF)
 		if ps.len() != 0 || ps.bytes != 0 {
-			t.Errorf("%d proposals and %d bytes are left", ps.len(), ps.bytes)
+			t.Errorf("%d proposals and %d bytes are left, want none", ps.len(), ps.bytes)
 		}
 	})
 	t.Run("in bytes", func(t *testing.T) {
@@ -183,25 +183,25 @@ func TestCallsAreLimited(t *testing.T) {
 				break
 			}
 		}
-		if n != MaxProposalBytes>>20-1 { // each has a little more than its data
-			t.Errorf("%d proposals of 1 MiB", n)
+		if n != MaxProposalBytes>>20-1 { // Each proposal is slightly larger than its data.
+			t.Errorf("%d proposals of 1 MiB were accepted, want %d", n, MaxProposalBytes>>20-1)
 		}
 	})
 }
 
-func TestCallsComeBackInOrder(t *testing.T) {
+func TestProposalsAreRequeuedInOrder(t *testing.T) {
 	ps := newProposals(7)
 	all := startAll(t, ps, 100)
 	ps.markSent(copyOf(all), attempt{term: 1})
 	for i, p := range ps.takeBackBefore(2) {
 		if p != all[i] {
-			t.Fatalf("proposal %d is number %d", i, p.seq)
+			t.Fatalf("proposal %d has the sequence number %d, want the original order", i, p.seq)
 		}
 	}
 }
 
-// newBox returns the outbox of a node without Raft or a network.
-func newBox() (*outbox, *Node) {
+// newTestOutbox returns the outbox of a node without Raft or a network.
+func newTestOutbox() (*outbox, *Node) {
 	n := &Node{log: quiet, proposals: newProposals(7), progress: &progress{}, outbox: newOutbox()}
 	n.outbox.node = n
 	return n.outbox, n
@@ -226,19 +226,19 @@ func bundleOf(term uint64, count, size int, refused *[]string) *bundle {
 func TestTakeKeepsToItsLimits(t *testing.T) {
 	tests := []struct {
 		name               string
-		sizes              []int // of the data
+		sizes              []int // the size of each proposal's data
 		room, bytes, taken int
 	}{
-		{"nothing there", nil, 10, 1000, 0},
+		{"an empty queue", nil, 10, 1000, 0},
 		{"all", []int{10, 10, 10}, 10, 1000, 3},
-		{"as many as there is room", []int{10, 10, 10}, 2, 1000, 2},
-		{"as many bytes as there is room", []int{400, 400, 400}, 10, 1000, 2},
-		{"one that is too large goes alone", []int{4000, 10}, 10, 1000, 1},
-		{"one that is too large waits for the next", []int{10, 4000, 10}, 10, 1000, 1},
-		{"no room", []int{10}, 0, 1000, 0},
+		{"limited by count", []int{10, 10, 10}, 2, 1000, 2},
+		{"limited by bytes", []int{400, 400, 400}, 10, 1000, 2},
+		{"an oversized proposal is taken alone", []int{4000, 10}, 10, 1000, 1},
+		{"an oversized proposal waits for the next batch", []int{10, 4000, 10}, 10, 1000, 1},
+		{"a count limit of zero", []int{10}, 0, 1000, 0},
 	}
 	for _, tt := range tests {
-		o, n := newBox()
+		o, n := newTestOutbox()
 		for _, size := range tt.sizes {
 			p, err := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn(string(make([]byte, size)))}})
 			if err != nil {
@@ -249,22 +249,22 @@ func TestTakeKeepsToItsLimits(t *testing.T) {
 		batch := copyOf(o.take(tt.room, tt.bytes))
 		for i, p := range batch {
 			if p.seq != uint64(i+1) {
-				t.Errorf("%s: proposal %d is number %d", tt.name, i, p.seq)
+				t.Errorf("%s: proposal %d has the sequence number %d, want the original order", tt.name, i, p.seq)
 			}
 		}
 		if len(batch) != tt.taken || len(o.queue) != len(tt.sizes)-tt.taken || o.bytes != sizeOf(o.queue) {
-			t.Errorf("%s: took %d, left %d of %d bytes", tt.name, len(batch), len(o.queue), o.bytes)
+			t.Errorf("%s: take() returned %d proposals and left %d with %d bytes, want %d taken and the rest counted", tt.name, len(batch), len(o.queue), o.bytes, tt.taken)
 		}
 		o.requeue(batch)
 		if len(o.queue) != len(tt.sizes) || len(batch) > 0 && o.queue[0] != batch[0] || o.bytes != sizeOf(o.queue) {
-			t.Errorf("%s: put back, %d are there", tt.name, len(o.queue))
+			t.Errorf("%s: after requeue(), the queue has %d proposals, want the original queue", tt.name, len(o.queue))
 		}
 	}
 }
 
 // Abandoned proposals stay in the queue, but are removed before it exceeds its limits.
 func TestTheQueueIsBounded(t *testing.T) {
-	o, n := newBox()
+	o, n := newTestOutbox()
 	big := make([]byte, 1<<20)
 	keep := startLarge(t, n.proposals, big)
 	o.add(keep)
@@ -277,42 +277,42 @@ func TestTheQueueIsBounded(t *testing.T) {
 		}
 	}
 	if o.queue[0] != keep {
-		t.Error("the proposal that waits was swept out, too")
+		t.Error("the waiting proposal was removed with the abandoned ones")
 	}
 }
 
-func TestAnEntryGathersOwnCallsAndBundles(t *testing.T) {
-	o, n := newBox()
+func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
+	o, n := newTestOutbox()
 	var refused []string
 	for range 200 {
 		p, _ := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("x")}})
 		o.add(p)
 	}
-	o.bundles <- bundleOf(4, 3, 10, &refused)   // of another term
+	o.bundles <- bundleOf(4, 3, 10, &refused)   // refused, because it is from another term
 	o.bundles <- bundleOf(5, 100, 10, &refused) // fits
-	o.bundles <- bundleOf(5, 100, 10, &refused) // would leave too little for the member's own
+	o.bundles <- bundleOf(5, 100, 10, &refused) // held back, to leave space for local proposals
 	o.barriers.add(&barrierRequest{attempt: attempt{5, 0}, origin: 99})
 	e := o.gather(5)
 	if len(e.own) != 156 || len(e.bundles) != 1 || len(e.commands) != 256 || o.held == nil {
-		t.Errorf("%d own, %d bundles, %d commands", len(e.own), len(e.bundles), len(e.commands))
+		t.Errorf("the first entry has %d local proposals, %d bundles and %d commands, want 156, 1 and 256, with a bundle held back", len(e.own), len(e.bundles), len(e.commands))
 	}
 	e = o.gather(5)
 	if len(e.own) != 44 || len(e.commands) != 144 || o.held != nil {
-		t.Errorf("then %d own, %d commands", len(e.own), len(e.commands))
+		t.Errorf("the second entry has %d local proposals and %d commands, want 44 and 144", len(e.own), len(e.commands))
 	}
 	o.barriers.add(&barrierRequest{attempt: attempt{5, 1}, origin: 99})
-	o.bundles <- bundleOf(5, 2, 10, &refused) // barred
+	o.bundles <- bundleOf(5, 2, 10, &refused) // refused, because it follows its connection's barrier
 	if e := o.gather(5); len(e.commands) != 0 {
-		t.Errorf("%d barred commands", len(e.commands))
+		t.Errorf("gather() took %d commands after their barrier, want 0", len(e.commands))
 	}
 	if got := fmt.Sprint(refused); got != "[1 [0 1 2] 1 [0 1]]" {
-		t.Errorf("refused: %s", got)
+		t.Errorf("the refusals are %s, want [1 [0 1 2] 1 [0 1]]", got)
 	}
 }
 
 // When bundles keep filling entries, every second entry goes to local proposals.
-func TestOwnCallsAreNotStarvedByBundles(t *testing.T) {
-	o, n := newBox()
+func TestLocalProposalsAreNotStarvedByBundles(t *testing.T) {
+	o, n := newTestOutbox()
 	p, err := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("mine")}})
 	if err != nil {
 		t.Fatal(err)
@@ -326,11 +326,11 @@ func TestOwnCallsAreNotStarvedByBundles(t *testing.T) {
 			return
 		}
 	}
-	t.Error("three entries without the proposal that waits")
+	t.Error("none of three entries included the waiting local proposal")
 }
 
 func TestAFullDiskRefusesGrowthOnly(t *testing.T) {
-	o, n := newBox()
+	o, n := newTestOutbox()
 	n.disk.full.Store(true)
 	var refused []string
 	grows, _ := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("x")}})
@@ -340,12 +340,12 @@ func TestAFullDiskRefusesGrowthOnly(t *testing.T) {
 	o.bundles <- bundleOf(5, 4, 10, &refused)
 	e := o.gather(5)
 	if len(e.own) != 1 || e.own[0] != shrinks || len(e.commands) != 3 {
-		t.Errorf("%d own, %d commands", len(e.own), len(e.commands))
+		t.Errorf("the entry has %d local proposals and %d commands, want only the local delete, and 3", len(e.own), len(e.commands))
 	}
 	if got := fmt.Sprint(refused); got != "[2 [0 2]]" {
-		t.Errorf("refused: %s", got)
+		t.Errorf("the refusals are %s, want [2 [0 2]]", got)
 	}
 	if got := <-grows.done; !errors.Is(got.err, command.ErrDiskFull) {
-		t.Errorf("own growth: %v", got.err)
+		t.Errorf("the local put returned %v, want ErrDiskFull", got.err)
 	}
 }

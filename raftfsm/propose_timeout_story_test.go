@@ -12,7 +12,7 @@ import (
 
 // A write whose time is up fails only if it was never sent. Otherwise its outcome is unknown.
 func TestAProposalEndsWhenItsTimeIsUp(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
 		c.Isolate(leader)
 		for _, want := range []error{command.ErrUnknown, command.ErrNoLeader} { // The leader steps down during the first wait.
@@ -21,7 +21,7 @@ func TestAProposalEndsWhenItsTimeIsUp(t *testing.T) {
 			time.AfterFunc(wait, func() { close(timeUp) })
 			_, err := c.Node(leader).ProposeAllUntil(t.Context(), []znode.Txn{{Ops: []znode.Op{sequential("x")}}}, timeUp)
 			if took := time.Since(start); !errors.Is(err, want) || took != wait {
-				t.Errorf("got %v after %v, want %v after %v", err, took, want, wait)
+				t.Errorf("ProposeAllUntil() = %v after %v, want %v after %v", err, took, want, wait)
 			}
 		}
 		c.Heal()

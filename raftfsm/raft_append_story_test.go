@@ -40,7 +40,7 @@ func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
 	tier.Slow(t)
 	for name, observers := range map[string]int{"voter": 0, "observer": 1} {
 		t.Run(name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{NonVoters: observers, JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{NonVoters: observers, JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				leader, followers := c.Leader(), c.Followers()
 				distant := followers[len(followers)-1]
 				c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Distant: distant, DistantRoundTrip: distantRoundTrip})
@@ -72,11 +72,11 @@ func TestAMemberCatchesUpAsFastAsItsLinkAllows(t *testing.T) {
 		{"20 KB/s", raftfsmtest.Network{DistantBytesPerSecond: 20_000}, 40 * time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				leader, lagging := c.Leader(), c.Followers()[0]
 				c.Crash(lagging)
 				for i := range entries {
-					must(t, c, leader, znode.PutOp(path("/a"), fmt.Sprintf("%100d", i)))
+					mustPropose(t, c, leader, znode.PutOp(path("/a"), fmt.Sprintf("%100d", i)))
 				}
 				tt.network.Distant = lagging
 				c.SetNetwork(tt.network)
@@ -94,11 +94,11 @@ func TestAMemberCatchesUpAsFastAsItsLinkAllows(t *testing.T) {
 
 // The append that is in flight when the bandwidth drops is too large to arrive in time, so the later ones must be smaller.
 func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
-	story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, lagging := c.Leader(), c.Followers()[0]
 		c.Crash(lagging)
 		for i := range 4000 {
-			must(t, c, leader, znode.PutOp(path("/a"), fmt.Sprintf("%100d", i)))
+			mustPropose(t, c, leader, znode.PutOp(path("/a"), fmt.Sprintf("%100d", i)))
 		}
 		c.SetNetwork(raftfsmtest.Network{Distant: lagging, DistantRoundTrip: zoneRoundTrip})
 		c.Start(lagging)
@@ -111,7 +111,7 @@ func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
 }
 
 func TestADistantMemberIsPromotedAndAcceptsANamedTransferUnderWrites(t *testing.T) {
-	story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, distant := c.Leader(), c.AddHost()
 		c.SetNetwork(raftfsmtest.Network{RoundTrip: time.Millisecond, Distant: distant, DistantRoundTrip: 80 * time.Millisecond})
 		defer writeAtRate(t, c, leader, 400, 100)()

@@ -32,7 +32,7 @@ func TestAppendsSurviveEncoding(t *testing.T) {
 	}
 	for n := range len(b) {
 		if got, err := decodeAppend(b[:n]); err == nil {
-			t.Errorf("the first %d of %d bytes were decoded as %+v", n, len(b), got)
+			t.Errorf("the first %d of %d bytes were decoded as %+v, want an error", n, len(b), got)
 		}
 	}
 	for flags := range 8 {
@@ -67,7 +67,7 @@ func FuzzDecodeAppend(f *testing.F) {
 			return
 		}
 		if again, err := decodeAppend(encodeAppend(req)); err != nil || !reflect.DeepEqual(again, req) {
-			t.Errorf("%+v became %+v, %v", req, again, err)
+			t.Errorf("a round trip of %+v returned %+v, %v, want it unchanged", req, again, err)
 		}
 	})
 }

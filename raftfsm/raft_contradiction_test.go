@@ -10,6 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
+// Two members are rolled back to older copies of their disks. The third, the witness, has applied writes that their log
+// lacks, so it must stop and refuse to restart.
 func TestAContradictedMemberStops(t *testing.T) {
 	tier.Slow(t)
 	for name, tt := range map[string]struct {
@@ -29,7 +31,7 @@ func TestAContradictedMemberStops(t *testing.T) {
 		"restart and reused term":       {restart: true, reusedTerm: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{SnapshotBytes: tt.snapshotBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{SnapshotBytes: tt.snapshotBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				c.Converge()
 				a, b, witness := c.Leader(), c.Followers()[0], c.Followers()[1]
 				images := map[int]int{a: c.Copy(a), b: c.Copy(b)}

@@ -16,12 +16,12 @@ import (
 )
 
 // Harmless conditions that Raft logs as errors are downgraded, and real errors are not.
-func TestHowLoudRaftIs(t *testing.T) {
+func TestHarmlessRaftErrorsAreNotLoggedAsErrors(t *testing.T) {
 	reset := &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 	for _, c := range []struct {
 		msg  string
 		err  error
-		want string // level, "" if nothing is told
+		want string // the level, or "" if nothing is logged
 	}{
 		{"failed to decode incoming command", reset, ""},
 		{"failed to decode incoming command", fmt.Errorf("in the middle: %w", io.ErrUnexpectedEOF), ""},
@@ -36,7 +36,7 @@ func TestHowLoudRaftIs(t *testing.T) {
 		var out bytes.Buffer
 		raftLogger(slog.New(slog.NewTextHandler(&out, nil))).Error(c.msg, "error", c.err)
 		if got := out.String(); c.want == "" && got != "" || !strings.Contains(got, c.want) {
-			t.Errorf("%s: %v: %q, want level %q", c.msg, c.err, got, c.want)
+			t.Errorf("message %q with error %v was logged as %q, want level %q", c.msg, c.err, got, c.want)
 		}
 	}
 }

@@ -17,13 +17,13 @@ import (
 
 // A read on any member sees every earlier write, including on non-voters and in an otherwise idle cluster.
 func TestALinearizableReadSeesEveryWriteBeforeIt(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 3, NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 3, NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for i := range 60 {
-			must(t, c, i%c.Len(), znode.PutOp(path("/a"), fmt.Sprint(i)))
+			mustPropose(t, c, i%c.Len(), znode.PutOp(path("/a"), fmt.Sprint(i)))
 			j := (i / c.Len()) % c.Len()
 			s, err := linearizable(t, c, j, 5*time.Second)
 			if err != nil || data(s, "/a") != fmt.Sprint(i) {
-				t.Fatalf("%s wrote %d, %s reads %q, %v", c.Name(i%c.Len()), i, c.Name(j), data(s, "/a"), err)
+				t.Fatalf("after %s wrote %d, a read on %s = %q, %v, want that value", c.Name(i%c.Len()), i, c.Name(j), data(s, "/a"), err)
 			}
 		}
 	})
@@ -31,7 +31,7 @@ func TestALinearizableReadSeesEveryWriteBeforeIt(t *testing.T) {
 
 // Many readers share read index rounds while writers are active. Each sees all writes acknowledged before it began.
 func TestManyReadersBesideWriters(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		var mu sync.Mutex // guards acked
 		var acked znode.Zxid
 		var wg sync.WaitGroup
@@ -47,7 +47,7 @@ func TestManyReadersBesideWriters(t *testing.T) {
 					if i%3 == 0 {
 						r, err := propose(t, c, i%c.Len(), time.Minute, znode.PutOp(path(fmt.Sprintf("/w%d", i)), fmt.Sprint(k)))
 						if err != nil {
-							t.Error(err)
+							t.Errorf("Propose() = %v, want nil", err)
 							return
 						}
 						mu.Lock()
@@ -61,7 +61,7 @@ func TestManyReadersBesideWriters(t *testing.T) {
 					mu.Unlock()
 					s, err := linearizable(t, c, i/3%c.Len(), time.Minute)
 					if err != nil || s.Zxid < want {
-						t.Errorf("%v of a read, acknowledged before it: %d", err, want)
+						t.Errorf("a read (error: %v) did not reach the acknowledged zxid %d", err, want)
 						return
 					}
 					time.Sleep(time.Millisecond)
@@ -72,17 +72,17 @@ func TestManyReadersBesideWriters(t *testing.T) {
 		close(stop)
 		wg.Wait()
 		if acked < 100 {
-			t.Errorf("only %d writes", acked)
+			t.Errorf("only %d writes were acknowledged, want at least 100", acked)
 		}
 	})
 }
 
 // A partitioned leader does not yet know that it was deposed. It must not serve reads, even if non-voters are on its
 // side of the partition.
-func TestACutOffLeaderDoesNotAnswerReads(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 3, NonVoters: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAPartitionedLeaderServesNoLinearizableReads(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 3, NonVoters: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.Leader()
-		must(t, c, old, znode.PutOp(path("/a"), "old"))
+		mustPropose(t, c, old, znode.PutOp(path("/a"), "old"))
 		with, others := []int{old, 3, 4}, []int{(old + 1) % 3, (old + 2) % 3}
 		c.Partition(with, others)
 		start := time.Now()
@@ -91,20 +91,20 @@ func TestACutOffLeaderDoesNotAnswerReads(t *testing.T) {
 			for _, within := range []time.Duration{50 * time.Millisecond, 300 * time.Millisecond, 5 * time.Second} {
 				wg.Go(func() {
 					if s, err := linearizable(t, c, i, within); !errors.Is(err, command.ErrNoLeader) {
-						t.Errorf("%s after %v: %v, %v", c.Name(i), time.Since(start), s, err)
+						t.Errorf("a read on %s returned after %v with %v, %v, want ErrNoLeader", c.Name(i), time.Since(start), s, err)
 					}
 				})
 			}
 		}
 		wg.Wait()
 		l := c.WaitLeader(with...)
-		must(t, c, l, znode.PutOp(path("/a"), "new"))
+		mustPropose(t, c, l, znode.PutOp(path("/a"), "new"))
 		reads := make(chan string, len(with))
-		for _, i := range with { // asked while it is cut off, answered once it is not
+		for _, i := range with { // These reads start during the partition and complete after it.
 			go func() {
 				s, err := linearizable(t, c, i, time.Minute)
 				if err != nil {
-					t.Error(err)
+					t.Errorf("a read that outlasted the partition = %v, want nil", err)
 					reads <- ""
 					return
 				}
@@ -115,7 +115,7 @@ func TestACutOffLeaderDoesNotAnswerReads(t *testing.T) {
 		c.Heal()
 		for range with {
 			if got := <-reads; got != "new" {
-				t.Errorf("a read after the partition gives %q", got)
+				t.Errorf("a read after the partition returned %q, want new", got)
 			}
 		}
 		c.Converge()
@@ -134,9 +134,9 @@ func (c *waitCountingContext) Done() <-chan struct{} {
 }
 
 func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, follower := c.WaitReady(), c.Followers()[0]
-		must(t, c, leader, znode.PutOp(path("/a"), "1"))
+		mustPropose(t, c, leader, znode.PutOp(path("/a"), "1"))
 		c.Isolate(follower)
 		c.Eventually("the follower has no leader", func() bool { return c.Node(follower).Status().Leader == "" })
 		time.AfterFunc(500*time.Millisecond, c.Heal)
@@ -146,14 +146,14 @@ func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
 			t.Fatalf("the read failed or missed the write: %v", err)
 		}
 		if waits := ctx.waits.Load(); waits > 5 {
-			t.Errorf("the reader woke up %d times", waits)
+			t.Errorf("the reader woke up %d times, want at most 5", waits)
 		}
 	})
 }
 
 // A deposed leader can ask the voters before it learns of their new term. Their responses must not confirm it.
 func TestOnlyVotersInTheSameTermConfirmALeader(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 3}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 3}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if _, err := linearizable(t, c, c.Leader(), time.Minute); err != nil {
 			t.Fatal(err)
 		}
@@ -170,14 +170,14 @@ func TestOnlyVotersInTheSameTermConfirmALeader(t *testing.T) {
 // The leader fails before the others learn that its last write is committed. Their disks are slow, so the commit index
 // of its successor stays behind that write for a while.
 func TestANewLeaderServesNoReadBeforeItsFirstCommit(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 3}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 3}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()
 		leader, survivors := c.Leader(), c.Followers()
 		for _, i := range survivors {
 			c.Disk(i).SlowAppends(150 * time.Millisecond)
 			c.SlowLink(leader, i, 25*time.Millisecond)
 		}
-		must(t, c, leader, znode.PutOp(path("/a"), "acknowledged"))
+		mustPropose(t, c, leader, znode.PutOp(path("/a"), "acknowledged"))
 		c.Isolate(leader)
 		c.Crash(leader)
 		var readers sync.WaitGroup
@@ -217,7 +217,7 @@ func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) 
 		{name: "a copy of the leader", change: func(r *request, ofLeader request) { *r = ofLeader }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			story(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 				time.Sleep(time.Second) // All connections open in this time.
 				leader, followers := c.Node(c.Leader()), c.Followers()
 				r := raftfsm.ReadIndexRequestOf(c.Node(followers[len(followers)-1]))
@@ -239,7 +239,7 @@ func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) 
 // A follower pauses just after it has read its term for a request, and meanwhile applies the entries of a new leader. The old
 // leader knows nothing of that and responds with its own index, which the follower must not take for a rolled-back log.
 func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(time.Second) // All connections open in this time.
 		c.Converge()
 		old, reader, successor := c.Leader(), c.Followers()[0], c.Followers()[1]
@@ -260,7 +260,7 @@ func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.WaitLeader(old)
-		must(t, c, reader, znode.PutOp(path("/a"), "new"))
+		mustPropose(t, c, reader, znode.PutOp(path("/a"), "new"))
 		close(resume)
 		time.Sleep(time.Millisecond)
 		if !c.Node(old).Stats().Leader {

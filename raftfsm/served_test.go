@@ -20,78 +20,78 @@ import (
 	"holt/tests/properties"
 )
 
-// served is a cluster whose members serve streams and track leases like real servers, with a witness that records all
+// servedCluster is a cluster whose members serve streams and track leases like real servers, with a witness that records all
 // changes.
-type served struct {
+type servedCluster struct {
 	*raftfsmtest.Cluster
 	t       *testing.T
 	witness properties.Witness
-	hubs    [raftfsmtest.MaxMembers]atomic.Pointer[watch.Hub] // nil of a member that is down
+	hubs    [raftfsmtest.MaxMembers]atomic.Pointer[watch.Hub] // nil while the member is down
 	leases  [raftfsmtest.MaxMembers]atomic.Pointer[sessions.Leases]
-	opened  atomic.Uint64 // sessions, to give each a key of its own
+	opened  atomic.Uint64 // counts sessions, so that each gets a unique key
 
-	mu   sync.Mutex // guards what follows
-	last znode.Zxid // up to where ends has looked
+	mu   sync.Mutex // guards the fields below
+	last znode.Zxid // the last zxid that recordEnds has examined
 	ends map[znode.Owner]time.Time
 }
 
-// shown passes each state to the witness first, so that the witness has seen every event before a stream receives it.
-type shown struct {
-	c   *served
+// witnessedHub passes each state to the witness first, so that the witness has seen every event before a stream receives it.
+type witnessedHub struct {
+	c   *servedCluster
 	hub *watch.Hub
 }
 
-func (b shown) Publish(s *znode.State) {
+func (b witnessedHub) Publish(s *znode.State) {
 	b.c.witness.Publish(s)
-	b.c.note(s)
+	b.c.recordEnds(s)
 	b.hub.Publish(s)
 }
 
-// note records the time at which the first member applies the end of each session.
-func (c *served) note(s *znode.State) {
+// recordEnds records the time at which the first member applies the end of each session.
+func (c *servedCluster) recordEnds(s *znode.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.Zxid <= c.last {
 		return
 	}
-	records, whole := s.History.After(c.last)
+	records, complete := s.History.After(c.last)
 	c.last = s.Zxid
-	if !whole {
-		return // the witness says so
+	if !complete {
+		return // The witness reports the gap.
 	}
 	for r := range records {
-		for _, told := range r.Told {
-			if r.Events[told.Event].Type == znode.SessionEnded {
-				c.ends[told.Owner] = time.Now()
+		for _, notice := range r.Told {
+			if r.Events[notice.Event].Type == znode.SessionEnded {
+				c.ends[notice.Owner] = time.Now()
 			}
 		}
 	}
 }
 
 // ended returns when a session ended, or the zero time if it is alive.
-func (c *served) ended(o znode.Owner) time.Time {
+func (c *servedCluster) ended(o znode.Owner) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ends[o]
 }
 
-// servedStory runs a test in a synctest bubble with a ready served cluster.
-func servedStory(t *testing.T, cfg raftfsmtest.Config, tell func(t *testing.T, c *served)) {
+// withServedCluster runs a test in a synctest bubble with a ready servedCluster.
+func withServedCluster(t *testing.T, cfg raftfsmtest.Config, test func(t *testing.T, c *servedCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &served{t: t, ends: map[znode.Owner]time.Time{}}
+		c := &servedCluster{t: t, ends: map[znode.Owner]time.Time{}}
 		cfg.Attach = c.attach
 		c.Cluster = raftfsmtest.New(t, cfg)
 		c.WaitReady()
-		tell(t, c)
+		test(t, c)
 	})
 }
 
-func (c *served) attach(i int) raftfsmtest.Attachment {
+func (c *servedCluster) attach(i int) raftfsmtest.Attachment {
 	hub := watch.NewHub(watch.Config{})
 	leases := sessions.New(sessions.Config{Logger: slog.New(slog.DiscardHandler)})
 	return raftfsmtest.Attachment{
-		Watchers: shown{c, hub},
+		Watchers: witnessedHub{c, hub},
 		Sessions: leases,
 		Opened: func(n *raftfsm.Node) {
 			leases.Start(n)
@@ -108,7 +108,7 @@ func (c *served) attach(i int) raftfsmtest.Attachment {
 }
 
 // truth returns the effects of all transactions so far.
-func (c *served) truth() *properties.Truth {
+func (c *servedCluster) truth() *properties.Truth {
 	c.t.Helper()
 	truth, err := c.witness.Truth()
 	if err != nil {
@@ -125,7 +125,7 @@ type holder struct {
 }
 
 // repair removes all faults, waits until every member has caught up, and returns the leader.
-func (c *served) repair() int {
+func (c *servedCluster) repair() int {
 	c.Heal()
 	for i := range c.Len() {
 		c.Disk(i).Slow(0)
@@ -137,21 +137,21 @@ func (c *served) repair() int {
 }
 
 // newKey returns an unused session key.
-func (c *served) newKey() (k znode.SessionKey) {
+func (c *servedCluster) newKey() (k znode.SessionKey) {
 	binary.BigEndian.PutUint64(k[:], c.opened.Add(1))
 	return k
 }
 
 // open opens a session through member i and fails the test on error.
-func (c *served) open(i int, timeout time.Duration) holder {
+func (c *servedCluster) open(i int, timeout time.Duration) holder {
 	c.t.Helper()
 	k := c.newKey()
-	r := must(c.t, c.Cluster, i, znode.OpenSessionOp(k, timeout.Milliseconds()))
+	r := mustPropose(c.t, c.Cluster, i, znode.OpenSessionOp(k, timeout.Milliseconds()))
 	return holder{k, r.Ops[0].Session.Owner, timeout}
 }
 
 // do proposes a transaction through member i with the given timeout.
-func (c *served) do(i int, within time.Duration, txn *znode.Txn) (*znode.Result, error) {
+func (c *servedCluster) do(i int, within time.Duration, txn *znode.Txn) (*znode.Result, error) {
 	n := c.Node(i)
 	if n == nil {
 		return nil, command.ErrShuttingDown
@@ -161,28 +161,28 @@ func (c *served) do(i int, within time.Duration, txn *znode.Txn) (*znode.Result,
 	return n.Propose(ctx, txn)
 }
 
-// as is like do, for one op of a session.
-func (c *served) as(h holder, i int, within time.Duration, op znode.Op) (*znode.Result, error) {
+// proposeAs is like do, for one op of a session.
+func (c *servedCluster) proposeAs(h holder, i int, within time.Duration, op znode.Op) (*znode.Result, error) {
 	return c.do(i, within, &znode.Txn{Ops: []znode.Op{op}, Session: &h.key})
 }
 
-// anyhow is like do, for one op without a session.
-func (c *served) anyhow(i int, within time.Duration, op znode.Op) (*znode.Result, error) {
+// proposeOp is like do, for one op without a session.
+func (c *servedCluster) proposeOp(i int, within time.Duration, op znode.Op) (*znode.Result, error) {
 	return c.do(i, within, &znode.Txn{Ops: []znode.Op{op}})
 }
 
-// mustAs is like as, but fails the test unless the op succeeds.
-func (c *served) mustAs(h holder, i int, op znode.Op) *znode.Result {
+// mustProposeAs is like proposeAs, but fails the test unless the op succeeds.
+func (c *servedCluster) mustProposeAs(h holder, i int, op znode.Op) *znode.Result {
 	c.t.Helper()
-	r, err := c.as(h, i, time.Minute, op)
+	r, err := c.proposeAs(h, i, time.Minute, op)
 	if err != nil || r.Code != znode.OK {
-		c.t.Fatalf("session %s through %s: %+v, %v\n%s", h.owner, c.Name(i), r, err, c.Describe())
+		c.t.Fatalf("an op of session %s through %s = %+v, %v, want success\n%s", h.owner, c.Name(i), r, err, c.Describe())
 	}
 	return r
 }
 
 // keepalive renews a session through member i.
-func (c *served) keepalive(h holder, i int, within time.Duration) (command.Lease, error) {
+func (c *servedCluster) keepalive(h holder, i int, within time.Duration) (command.Lease, error) {
 	l := c.leases[i].Load()
 	if l == nil {
 		return command.Lease{}, command.ErrShuttingDown
@@ -196,20 +196,20 @@ func (c *served) keepalive(h holder, i int, within time.Duration) (command.Lease
 	return leases[0], nil
 }
 
-// alive renews a session through member i and fails the test on error.
-func (c *served) alive(h holder, i int) {
+// mustRenew renews a session through member i and fails the test on error.
+func (c *servedCluster) mustRenew(h holder, i int) {
 	c.t.Helper()
 	l, err := c.keepalive(h, i, 10*time.Second)
 	if err != nil || !l.Alive || l.Owner != h.owner || l.Timeout != h.timeout.Milliseconds() {
-		c.t.Fatalf("keepalive of %s through %s: %+v, %v\n%s", h.owner, c.Name(i), l, err, c.Describe())
+		c.t.Fatalf("keepalive of %s through %s: %+v, %v, want a live lease with the session's owner and timeout\n%s", h.owner, c.Name(i), l, err, c.Describe())
 	}
 	if left := time.Duration(l.ExpiresIn) * time.Millisecond; left > h.timeout || left < h.timeout-100*time.Millisecond {
-		c.t.Errorf("renewed just now, %s has %v of %v", h.owner, left, h.timeout)
+		c.t.Errorf("just after a renewal, session %s has %v left, want about %v", h.owner, left, h.timeout)
 	}
 }
 
-// lives reports whether the session is alive in member i's state. It returns true if the member is down.
-func (c *served) lives(h holder, i int) bool {
+// isAlive reports whether the session is alive in member i's state. It returns true if the member is down.
+func (c *servedCluster) isAlive(h holder, i int) bool {
 	if n := c.Node(i); n != nil {
 		if s, err := n.State(); err == nil {
 			return s.Sessions.Get(h.owner) != nil
@@ -218,16 +218,16 @@ func (c *served) lives(h holder, i int) bool {
 	return true
 }
 
-// endsWithin waits until the first member has applied the end of a session, and checks that this happened between from
+// wantEndBetween waits until the first member has applied the end of a session, and checks that this happened between from
 // and to. Other members may still have the session.
-func (c *served) endsWithin(h holder, from, to time.Time) {
+func (c *servedCluster) wantEndBetween(h holder, from, to time.Time) {
 	c.t.Helper()
 	c.Eventually(fmt.Sprintf("the end of %s", h.owner), func() bool { return !c.ended(h.owner).IsZero() })
 	switch at := c.ended(h.owner); {
 	case at.Before(from):
-		c.t.Errorf("%s, timeout %v, ended %v too early", h.owner, h.timeout, from.Sub(at))
+		c.t.Errorf("session %s with timeout %v ended %v too early", h.owner, h.timeout, from.Sub(at))
 	case at.After(to):
-		c.t.Errorf("%s, timeout %v, ended %v too late", h.owner, h.timeout, at.Sub(to))
+		c.t.Errorf("session %s with timeout %v ended %v too late", h.owner, h.timeout, at.Sub(to))
 	}
 }
 
@@ -248,25 +248,25 @@ func orphans(s *znode.State) (out []string) {
 		}
 	}
 	if n != s.Sessions.NumEphemerals() {
-		out = append(out, fmt.Sprintf("there are %d, the table knows %d", n, s.Sessions.NumEphemerals()))
+		out = append(out, fmt.Sprintf("the tree has %d ephemerals and the session table %d", n, s.Sessions.NumEphemerals()))
 	}
 	return out
 }
 
-// goneTogether checks that the given paths, which are all of a session's ephemerals, were deleted by the transaction
+// wantEndedWithEphemerals checks that the given paths, which are all of a session's ephemerals, were deleted by the transaction
 // that ended the session, and for that reason.
-func goneTogether(t *testing.T, truth *properties.Truth, o znode.Owner, reason znode.Reason, paths ...string) {
+func wantEndedWithEphemerals(t *testing.T, truth *properties.Truth, o znode.Owner, reason znode.Reason, paths ...string) {
 	t.Helper()
 	end, over := truth.Ends()[o]
 	if !over || end.Reason != reason {
-		t.Errorf("%s ended: %t, %q, not %q", o, over, end.Reason, reason)
+		t.Errorf("session %s: ended = %t with reason %q, want an end with reason %q", o, over, end.Reason, reason)
 	}
 	for _, p := range paths {
 		if !end.Deleted[p] {
-			t.Errorf("%s ended at zxid %d and did not take %s with it", o, end.Zxid, p)
+			t.Errorf("session %s ended at zxid %d without deleting its ephemeral %s", o, end.Zxid, p)
 		}
 	}
 	if len(end.Deleted) != len(paths) {
-		t.Errorf("%s took %v with it, it had %v", o, end.Deleted, paths)
+		t.Errorf("the end of session %s deleted %v, want %v", o, end.Deleted, paths)
 	}
 }

@@ -13,12 +13,12 @@ import (
 // A keepalive that starts after a session is closed fails. One that races with the close may succeed or fail, but never
 // revives the session.
 func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
-	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		alive, over := 0, 0
 		for round := range 40 {
 			h := c.open(round%c.Len(), 10*time.Second)
 			name := fmt.Sprintf("/round%d", round)
-			c.mustAs(h, 0, ephemeral(name))
+			c.mustProposeAs(h, 0, ephemeral(name))
 			var mu sync.Mutex // guards closed, alive, over
 			closed := false
 			var wg sync.WaitGroup
@@ -32,13 +32,13 @@ func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 						mu.Lock()
 						switch {
 						case err != nil:
-							t.Error(err)
+							t.Errorf("round %d: keepalive() = %v, want nil", round, err)
 						case l.Alive && after:
-							t.Errorf("round %d: alive after it was closed", round)
+							t.Errorf("round %d: a keepalive reported a live session after its close", round)
 						case l.Alive:
 							alive++
 						case l.Reason != znode.Closed:
-							t.Errorf("round %d: %+v", round, l)
+							t.Errorf("round %d: the lease is %+v, want it alive or closed", round, l)
 						default:
 							over++
 						}
@@ -48,19 +48,19 @@ func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 			}
 			wg.Go(func() {
 				time.Sleep(time.Duration(round) * 2 * time.Millisecond)
-				must(t, c.Cluster, (round+1)%c.Len(), znode.CloseSessionOp(h.key))
+				mustPropose(t, c.Cluster, (round+1)%c.Len(), znode.CloseSessionOp(h.key))
 				mu.Lock()
 				closed = true
 				mu.Unlock()
 			})
 			wg.Wait()
-			goneTogether(t, c.truth(), h.owner, znode.Closed, name)
+			wantEndedWithEphemerals(t, c.truth(), h.owner, znode.Closed, name)
 		}
 		if alive < 20 || over < 20 {
-			t.Errorf("%d keepalives found it alive and %d closed: the test shows little", alive, over)
+			t.Errorf("%d keepalives found the session alive and %d closed, want at least 20 of each", alive, over)
 		}
 		if s := c.Converge(); s.Sessions.Len() != 0 || s.Tree.Len() != 1 || orphans(s) != nil {
-			t.Error(raftfsmtest.List(s))
+			t.Errorf("sessions or ephemerals remain, want none:\n%s", raftfsmtest.List(s))
 		}
 	})
 }
@@ -69,10 +69,10 @@ func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 // deleted with it later, or it is rejected.
 func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 	const timeout = time.Second
-	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
-		must(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))
-		var mu sync.Mutex // guards made, refused
-		made, refused := map[znode.Owner][]string{}, 0
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
+		mustPropose(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))
+		var mu sync.Mutex // guards created, refused
+		created, refused := map[znode.Owner][]string{}, 0
 		var wg sync.WaitGroup
 		for k := range 300 {
 			time.Sleep(time.Millisecond)
@@ -83,33 +83,33 @@ func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 				time.Sleep(time.Until(opened.Add(timeout + time.Duration(k%110)*time.Millisecond)))
 				for i := range 2 {
 					p := fmt.Sprintf("/e/%s.%d", h.owner, i)
-					r, err := c.as(h, (k+i)%c.Len(), time.Minute, ephemeral(p))
+					r, err := c.proposeAs(h, (k+i)%c.Len(), time.Minute, ephemeral(p))
 					mu.Lock()
 					switch {
 					case err != nil:
-						t.Error(err)
+						t.Errorf("creating %s failed: %v", p, err)
 					case r.Code == znode.OK:
-						made[h.owner] = append(made[h.owner], p)
+						created[h.owner] = append(created[h.owner], p)
 					case r.Code == znode.SessionExpired:
 						refused++
 					default:
-						t.Errorf("%s", r.Code)
+						t.Errorf("the create returned %s, want OK or SessionExpired", r.Code)
 					}
 					mu.Unlock()
 				}
 			})
 		}
 		wg.Wait()
-		if len(made) < 30 || refused < 30 {
-			t.Errorf("%d sessions made some and %d were refused: the test shows little", len(made), refused)
+		if len(created) < 30 || refused < 30 {
+			t.Errorf("%d sessions created ephemerals and %d creates were rejected, want at least 30 of each", len(created), refused)
 		}
 		c.Eventually("the end of all sessions", func() bool { return c.Node(0).Stats().Sessions == 0 })
 		truth := c.truth()
-		for o, paths := range made {
-			goneTogether(t, truth, o, znode.Expired, paths...)
+		for o, paths := range created {
+			wantEndedWithEphemerals(t, truth, o, znode.Expired, paths...)
 		}
 		if s := c.Converge(); s.Tree.Len() != 2 || orphans(s) != nil {
-			t.Error(raftfsmtest.List(s))
+			t.Errorf("ephemerals remain after all sessions ended:\n%s", raftfsmtest.List(s))
 		}
 	})
 }
@@ -117,7 +117,7 @@ func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 // A session ends only once, even if its client, an operator and the leader end it concurrently.
 func TestASessionEndsOnce(t *testing.T) {
 	const timeout = 500 * time.Millisecond
-	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		reasons := map[znode.Reason]int{}
 		var wg sync.WaitGroup
 		for k := range 300 {
@@ -129,7 +129,7 @@ func TestASessionEndsOnce(t *testing.T) {
 					wg.Go(func() {
 						time.Sleep(time.Duration(k*(7*i+3)%110) * time.Millisecond)
 						if r, err := propose(t, c.Cluster, (k+i)%c.Len(), time.Minute, op); err != nil || r.Code != znode.OK && r.Code != znode.SessionExpired {
-							t.Errorf("%+v, %v", r, err)
+							t.Errorf("closing or killing the session = %+v, %v, want OK or SessionExpired", r, err)
 						}
 					})
 				}
@@ -139,18 +139,18 @@ func TestASessionEndsOnce(t *testing.T) {
 		c.Eventually("the end of all sessions", func() bool { return c.Node(0).Stats().Sessions == 0 })
 		ends := map[znode.Owner]int{}
 		for _, r := range c.truth().Records {
-			for _, told := range r.Told {
-				ends[told.Owner]++
-				reasons[r.Events[told.Event].Cause]++
+			for _, notice := range r.Told {
+				ends[notice.Owner]++
+				reasons[r.Events[notice.Event].Cause]++
 			}
 		}
 		for o, n := range ends {
 			if n != 1 {
-				t.Errorf("%s ended %d times", o, n)
+				t.Errorf("session %s ended %d times, want once", o, n)
 			}
 		}
 		if len(ends) != 300 || reasons[znode.Expired] < 10 || reasons[znode.Closed] < 10 || reasons[znode.Killed] < 10 {
-			t.Errorf("%d ends, for %v: the test shows little", len(ends), reasons)
+			t.Errorf("%d sessions ended with reasons %v, want 300, and at least 10 for each reason", len(ends), reasons)
 		}
 	})
 }

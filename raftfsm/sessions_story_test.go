@@ -16,67 +16,67 @@ import (
 func ephemeral(p string) znode.Op { return znode.CreateOp(path(p), "", znode.Ephemeral) }
 
 func TestASilentSessionEndsWithinASecondOfItsTimeout(t *testing.T) {
-	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
-		must(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
+		mustPropose(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))
 		for i := range c.Len() {
 			for _, timeout := range []time.Duration{300 * time.Millisecond, 2 * time.Second, 7300 * time.Millisecond} {
 				h := c.open(i, timeout)
 				var paths []string
 				for k := range 3 {
 					paths = append(paths, fmt.Sprintf("/e/%s.%d", h.owner, k))
-					c.mustAs(h, (i+k)%c.Len(), ephemeral(paths[k]))
+					c.mustProposeAs(h, (i+k)%c.Len(), ephemeral(paths[k]))
 				}
-				c.alive(h, i)
+				c.mustRenew(h, i)
 				silent := time.Now()
-				c.endsWithin(h, silent.Add(timeout), silent.Add(timeout+grace))
+				c.wantEndBetween(h, silent.Add(timeout), silent.Add(timeout+grace))
 				if end := c.Converge().Sessions.Ended(h.owner); end == nil || end.Reason != znode.Expired {
 					t.Errorf("the end of %s is recorded as %+v, want an expiry", h.owner, end)
 				}
-				goneTogether(t, c.truth(), h.owner, znode.Expired, paths...)
+				wantEndedWithEphemerals(t, c.truth(), h.owner, znode.Expired, paths...)
 				if l, err := c.keepalive(h, i, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
-					t.Errorf("a keepalive after the end: %+v, %v", l, err)
+					t.Errorf("a keepalive after the end: %+v, %v, want an expired lease", l, err)
 				}
-				if r, err := c.as(h, i, time.Second, ephemeral("/e/late")); err != nil || r.Code != znode.SessionExpired {
-					t.Errorf("an ephemeral after the end: %+v, %v", r, err)
+				if r, err := c.proposeAs(h, i, time.Second, ephemeral("/e/late")); err != nil || r.Code != znode.SessionExpired {
+					t.Errorf("creating an ephemeral after the end: %+v, %v, want SessionExpired", r, err)
 				}
 			}
 		}
 		if left := orphans(c.Converge()); left != nil {
-			t.Error(left)
+			t.Errorf("orphaned ephemerals = %v, want none", left)
 		}
 	})
 }
 
 // Any activity renews a session: a keepalive through any member, a transaction or a touch.
-func TestASessionThatIsHeardOfLives(t *testing.T) {
+func TestAnyActivityRenewsASession(t *testing.T) {
 	const timeout = time.Second
-	signs := map[string]func(c *served, h holder, i int){
-		"keepalives":   func(c *served, h holder, i int) { c.alive(h, i) },
-		"transactions": func(c *served, h holder, i int) { c.mustAs(h, i, znode.PutOp(path("/a"), "x")) },
-		"refusals": func(c *served, h holder, i int) {
-			if r, err := c.as(h, i, time.Second, znode.DeleteOp(path("/nothing"))); err != nil || r.Code != znode.NoNode {
-				c.t.Errorf("%+v, %v", r, err)
+	activities := map[string]func(c *servedCluster, h holder, i int){
+		"keepalives":   func(c *servedCluster, h holder, i int) { c.mustRenew(h, i) },
+		"transactions": func(c *servedCluster, h holder, i int) { c.mustProposeAs(h, i, znode.PutOp(path("/a"), "x")) },
+		"refusals": func(c *servedCluster, h holder, i int) {
+			if r, err := c.proposeAs(h, i, time.Second, znode.DeleteOp(path("/nothing"))); err != nil || r.Code != znode.NoNode {
+				c.t.Errorf("deleting a missing znode = %+v, %v, want NoNode", r, err)
 			}
 		},
-		"touches": func(c *served, h holder, i int) { c.leases[i].Load().Touch(h.key) },
+		"touches": func(c *servedCluster, h holder, i int) { c.leases[i].Load().Touch(h.key) },
 	}
-	for name, sign := range signs {
+	for name, activity := range activities {
 		t.Run(name, func(t *testing.T) {
-			servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
+			withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 				h, other := c.open(0, timeout), c.open(0, timeout)
 				opened := time.Now()
 				for k := range 30 {
 					time.Sleep(timeout * 9 / 10)
-					sign(c, h, k%c.Len())
+					activity(c, h, k%c.Len())
 				}
 				heard := time.Now()
-				if !c.lives(h, 0) {
-					t.Fatal("it has ended")
+				if !c.isAlive(h, 0) {
+					t.Fatal("the active session has ended")
 				}
-				if c.lives(other, 0) {
-					t.Errorf("the silent one is there after %v", time.Since(opened))
+				if c.isAlive(other, 0) {
+					t.Errorf("the silent session is still alive after %v", time.Since(opened))
 				}
-				c.endsWithin(h, heard.Add(timeout), heard.Add(timeout+grace))
+				c.wantEndBetween(h, heard.Add(timeout), heard.Add(timeout+grace))
 			})
 		})
 	}
@@ -85,20 +85,20 @@ func TestASessionThatIsHeardOfLives(t *testing.T) {
 // A leader change never ends a session that is being renewed, and it restarts the timeout of a silent one.
 func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 	const timeout = 2 * time.Second
-	changes := map[string]func(c *served, leader int){
-		"crash":     func(c *served, leader int) { c.Crash(leader) },
-		"partition": func(c *served, leader int) { c.Isolate(leader) },
-		"hand over": func(c *served, leader int) {
+	changes := map[string]func(c *servedCluster, leader int){
+		"crash":     func(c *servedCluster, leader int) { c.Crash(leader) },
+		"partition": func(c *servedCluster, leader int) { c.Isolate(leader) },
+		"hand over": func(c *servedCluster, leader int) {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
 			if err := c.Node(leader).HandOver(ctx); err != nil {
-				c.t.Error(err)
+				c.t.Errorf("HandOver() = %v, want nil", err)
 			}
 		},
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
+			withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 				leader, f := c.Leader(), c.Followers()
 				silent, busy := c.open(f[0], timeout), c.open(f[1], timeout)
 				stop, stopped := make(chan struct{}), make(chan struct{})
@@ -109,7 +109,7 @@ func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 						case <-stop:
 							return
 						case <-time.After(timeout / 3):
-							c.alive(busy, f[k%2])
+							c.mustRenew(busy, f[k%2])
 						}
 					}
 				}()
@@ -118,10 +118,10 @@ func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 				change(c, leader)
 				next := c.WaitLeader(leader)
 				after := time.Now()
-				c.endsWithin(silent, before.Add(timeout), after.Add(timeout+grace))
+				c.wantEndBetween(silent, before.Add(timeout), after.Add(timeout+grace))
 				time.Sleep(5 * timeout)
-				if !c.lives(busy, next) {
-					t.Error("the session that kept alive has ended")
+				if !c.isAlive(busy, next) {
+					t.Error("the session that was being renewed has ended")
 				}
 				close(stop)
 				<-stopped
@@ -132,24 +132,24 @@ func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 
 // A partitioned leader keeps receiving one client's renewals, while another client is on the majority side. Only the
 // majority's decisions count.
-func TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody(t *testing.T) {
+func TestAPartitionedLeaderNeitherRenewsNorExpiresSessions(t *testing.T) {
 	const timeout = 2 * time.Second
-	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		old, f := c.Leader(), c.Followers()
 		term := c.Node(old).Stats().Term
-		few, many := c.open(old, timeout), c.open(f[0], timeout)
-		must(t, c.Cluster, old, znode.CreateOp(path("/e"), "", znode.Persistent))
-		c.mustAs(few, old, ephemeral("/e/few"))
-		c.mustAs(many, old, ephemeral("/e/many"))
+		minority, majority := c.open(old, timeout), c.open(f[0], timeout)
+		mustPropose(t, c.Cluster, old, znode.CreateOp(path("/e"), "", znode.Persistent))
+		c.mustProposeAs(minority, old, ephemeral("/e/few"))
+		c.mustProposeAs(majority, old, ephemeral("/e/many"))
 		c.Isolate(old)
 		cut := time.Now()
 
-		// What it judges now, in its old term, it may not carry out later.
+		// An expiry that the leader decides in its old term must not be applied later.
 		late := make(chan *znode.Result, 1)
 		go func() {
-			r, err := propose(t, c.Cluster, old, time.Minute, znode.ExpireSessionOp(many.owner, znode.Zxid(many.owner), term))
+			r, err := propose(t, c.Cluster, old, time.Minute, znode.ExpireSessionOp(majority.owner, znode.Zxid(majority.owner), term))
 			if err != nil {
-				t.Error(err)
+				t.Errorf("proposing the outdated expiry = %v, want nil", err)
 			}
 			late <- r
 		}()
@@ -157,11 +157,11 @@ func TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody(t *testing.T) {
 		acknowledged := 0
 		wg.Go(func() {
 			for time.Since(cut) < 3*timeout {
-				if l, err := c.keepalive(few, old, timeout/4); err == nil {
+				if l, err := c.keepalive(minority, old, timeout/4); err == nil {
 					acknowledged++
 					t.Logf("%v after the cut: %+v", time.Since(cut), l)
 				} else if !errors.Is(err, command.ErrNoLeader) {
-					t.Error(err)
+					t.Errorf("a keepalive on the partitioned leader = %v, want ErrNoLeader", err)
 				}
 				time.Sleep(50 * time.Millisecond)
 			}
@@ -170,33 +170,33 @@ func TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody(t *testing.T) {
 		elected := time.Now()
 		wg.Go(func() {
 			for time.Since(cut) < 3*timeout {
-				c.alive(many, f[0])
+				c.mustRenew(majority, f[0])
 				time.Sleep(timeout / 3)
 			}
 		})
-		c.endsWithin(few, cut.Add(timeout), elected.Add(timeout+grace))
+		c.wantEndBetween(minority, cut.Add(timeout), elected.Add(timeout+grace))
 		wg.Wait()
 		if acknowledged > 0 {
 			t.Errorf("%d renewals were acknowledged without a quorum", acknowledged)
 		}
-		if !c.lives(few, old) {
-			t.Error("the one that is cut off knows of the end: the test shows nothing")
+		if !c.isAlive(minority, old) {
+			t.Error("the partitioned leader has applied the expiry, so it was not isolated")
 		}
 		c.Heal()
 		if r := <-late; r != nil && r.Code != znode.StaleTerm {
-			t.Errorf("an end of the old term: %+v", r)
+			t.Errorf("the expiry from the old term returned %+v, want StaleTerm", r)
 		}
 		for range 10 {
-			c.alive(many, old)
+			c.mustRenew(majority, old)
 			time.Sleep(timeout / 2)
 		}
-		if l, err := c.keepalive(few, old, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
-			t.Errorf("the one that was cut off: %+v, %v", l, err)
+		if l, err := c.keepalive(minority, old, time.Second); err != nil || l.Alive || l.Reason != znode.Expired {
+			t.Errorf("a keepalive of the minority's session = %+v, %v, want an expired lease", l, err)
 		}
-		goneTogether(t, c.truth(), few.owner, znode.Expired, "/e/few")
+		wantEndedWithEphemerals(t, c.truth(), minority.owner, znode.Expired, "/e/few")
 		s := c.Converge()
-		if s.Sessions.Get(many.owner) == nil || s.Tree.Get(path("/e/many")) == nil || orphans(s) != nil {
-			t.Errorf("at the end: %s%v", raftfsmtest.List(s), orphans(s))
+		if s.Sessions.Get(majority.owner) == nil || s.Tree.Get(path("/e/many")) == nil || orphans(s) != nil {
+			t.Errorf("the final tree is %s with orphans %v, want the majority's session and ephemeral, and no orphans", raftfsmtest.List(s), orphans(s))
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody(t *testing.T) {
 // responds before an expiry, and restarts every session's timeout instead.
 func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) {
 	const timeout, away = time.Second, 1200 * time.Millisecond
-	servedStory(t, raftfsmtest.Config{Heartbeat: 4 * time.Second}, func(t *testing.T, c *served) {
+	withServedCluster(t, raftfsmtest.Config{Heartbeat: 4 * time.Second}, func(t *testing.T, c *servedCluster) {
 		leader, f := c.Leader(), c.Followers()
 		term := c.Node(leader).Stats().Term
 		for round := range 5 {
@@ -217,7 +217,7 @@ func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) 
 				defer close(done)
 				for began := time.Now(); time.Since(began) < away+timeout; {
 					if l, err := c.keepalive(busy, f[0], timeout/4); err == nil && !l.Alive {
-						t.Errorf("round %d: ended, %s, %v after the cut", round, l.Reason, time.Since(began))
+						t.Errorf("round %d: the renewed session ended (%s) %v after the partition began", round, l.Reason, time.Since(began))
 						return
 					}
 				}
@@ -226,12 +226,12 @@ func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) 
 			c.Heal()
 			healed := time.Now()
 			<-done
-			c.endsWithin(silent, healed.Add(timeout), healed.Add(timeout+grace))
-			c.alive(busy, f[0])
-			must(t, c.Cluster, leader, znode.CloseSessionOp(busy.key))
+			c.wantEndBetween(silent, healed.Add(timeout), healed.Add(timeout+grace))
+			c.mustRenew(busy, f[0])
+			mustPropose(t, c.Cluster, leader, znode.CloseSessionOp(busy.key))
 		}
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("the leader changed: the test shows nothing\n%s", c.Describe())
+			t.Errorf("the leader or the term changed, but the test needs a stable leader\n%s", c.Describe())
 		}
 	})
 }
@@ -239,13 +239,13 @@ func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) 
 // Sessions survive a restart of all members, however long it takes, if their clients return in time.
 func TestSessionsOutliveARestartOfAllMembers(t *testing.T) {
 	const timeout = 2 * time.Second
-	servedStory(t, raftfsmtest.Config{SnapshotBytes: 2048}, func(t *testing.T, c *served) {
-		must(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))
+	withServedCluster(t, raftfsmtest.Config{SnapshotBytes: 2048}, func(t *testing.T, c *servedCluster) {
+		mustPropose(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))
 		for round := range 4 {
 			silent, busy := c.open(0, timeout), c.open(1, timeout)
 			mine, other := fmt.Sprintf("/e/busy%d", round), fmt.Sprintf("/e/silent%d", round)
-			c.mustAs(busy, 1, ephemeral(mine))
-			c.mustAs(silent, 2, ephemeral(other))
+			c.mustProposeAs(busy, 1, ephemeral(mine))
+			c.mustProposeAs(silent, 2, ephemeral(other))
 			time.Sleep(timeout * 9 / 10)
 			for i := range c.Len() {
 				c.Crash(i)
@@ -258,15 +258,15 @@ func TestSessionsOutliveARestartOfAllMembers(t *testing.T) {
 			c.WaitReady()
 			ready := time.Now()
 			time.Sleep(timeout - 100*time.Millisecond)
-			c.alive(busy, round%c.Len())
-			c.endsWithin(silent, up.Add(timeout), ready.Add(timeout+grace))
-			goneTogether(t, c.truth(), silent.owner, znode.Expired, other)
-			c.alive(busy, 0)
-			must(t, c.Cluster, 0, znode.CloseSessionOp(busy.key))
-			goneTogether(t, c.truth(), busy.owner, znode.Closed, mine)
+			c.mustRenew(busy, round%c.Len())
+			c.wantEndBetween(silent, up.Add(timeout), ready.Add(timeout+grace))
+			wantEndedWithEphemerals(t, c.truth(), silent.owner, znode.Expired, other)
+			c.mustRenew(busy, 0)
+			mustPropose(t, c.Cluster, 0, znode.CloseSessionOp(busy.key))
+			wantEndedWithEphemerals(t, c.truth(), busy.owner, znode.Closed, mine)
 		}
 		if s := c.Converge(); s.Sessions.Len() != 0 || orphans(s) != nil {
-			t.Errorf("%d sessions are left, %v", s.Sessions.Len(), orphans(s))
+			t.Errorf("%d sessions and orphans %v remain, want none", s.Sessions.Len(), orphans(s))
 		}
 	})
 }

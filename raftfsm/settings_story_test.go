@@ -29,7 +29,7 @@ func TestTheSmallestMemberDeterminesTheSettings(t *testing.T) {
 	cfg := raftfsmtest.Config{NonVoters: 1, DigestEvery: time.Second, Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Capacity: capacities[i]}
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)
 		for i, s := range c.States() {
 			if want := (znode.Settings{QuotaBytes: 8 * mib, HistoryBytes: mib, SurplusBytes: mib / 8}); s.Settings != want || s.Zxid != 0 {
@@ -54,7 +54,7 @@ func TestTheSmallestMemberDeterminesTheSettings(t *testing.T) {
 		awaitSettings(c, znode.Settings{QuotaBytes: 400 * mib, HistoryBytes: 50 * mib, SurplusBytes: 50 * mib / 8})
 		c.WaitReady()
 		if s := c.Converge(); s.Zxid != 0 {
-			t.Errorf("the changes of settings used %d zxids", s.Zxid)
+			t.Errorf("the changes of settings used %d zxids, want 0", s.Zxid)
 		}
 	})
 }
@@ -63,7 +63,7 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 	cfg := raftfsmtest.Config{SnapshotBytes: 4 << 10, DigestEvery: time.Second, Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Capacity: raftfsm.Capacity{QuotaBytes: int64(i+1) << 20}}
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)
 		wantUsed := func(want znode.Usage) {
 			t.Helper()
@@ -74,12 +74,12 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 				}
 			}
 		}
-		must(t, c, 0, znode.SetQuotaOp(path("/q"), znode.QuotaLimits{Count: 201, Bytes: znode.Unlimited, Hard: true}))
-		must(t, c, 0, znode.CreateOp(path("/q"), "", znode.Persistent))
+		mustPropose(t, c, 0, znode.SetQuotaOp(path("/q"), znode.QuotaLimits{Count: 201, Bytes: znode.Unlimited, Hard: true}))
+		mustPropose(t, c, 0, znode.CreateOp(path("/q"), "", znode.Persistent))
 		backup := c.Converge()
 		c.Crash(2)
 		for i := range 200 {
-			must(t, c, i%2, znode.CreateOp(path(fmt.Sprint("/q/", i)), strings.Repeat("x", 100), znode.Persistent))
+			mustPropose(t, c, i%2, znode.CreateOp(path(fmt.Sprint("/q/", i)), strings.Repeat("x", 100), znode.Persistent))
 		}
 		c.Crash(0)
 		c.Start(0)
@@ -87,7 +87,7 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 		c.WaitReady()
 		wantUsed(znode.Usage{Count: 201, Bytes: 20_000})
 		if r, err := propose(t, c, 2, time.Minute, znode.CreateOp(path("/q/more"), "", znode.Persistent)); err != nil || r.Code != znode.QuotaExceeded {
-			t.Errorf("a write beyond the quota returned %+v, %v", r, err)
+			t.Errorf("a write beyond the quota returned %+v, %v, want QuotaExceeded", r, err)
 		}
 
 		huge := znode.NewMachine()
@@ -95,7 +95,7 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 			huge.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(path(fmt.Sprint("/", i)), strings.Repeat("x", znode.DefaultDataBytes))}})
 		}
 		if _, err := c.Node(1).Restore(context.Background(), huge.State(), true); !errors.Is(err, znode.ErrStateTooLarge) {
-			t.Errorf("restoring an oversized backup returned %v", err)
+			t.Errorf("restoring an oversized backup returned %v, want ErrStateTooLarge", err)
 		}
 		wantUsed(znode.Usage{Count: 201, Bytes: 20_000})
 		if _, err := c.Node(1).Restore(context.Background(), backup, true); err != nil {
@@ -132,7 +132,7 @@ func wantAwaitsData(t *testing.T, c *raftfsmtest.Cluster, want bool) {
 func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	tier.Slow(t)
 	for _, awaits := range [][]bool{{true}, {true, false, false}, {false, false, true}} {
-		story(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {
 			restartAll := func(await bool) {
 				for i := range awaits {
 					awaits[i] = await
@@ -172,9 +172,9 @@ func TestAnIncompleteClusterAwaitsData(t *testing.T) {
 
 func TestAwaitDataDoesNotAffectAClusterWithData(t *testing.T) {
 	awaits := make([]bool, 3)
-	story(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, awaitDataConfig(awaits), func(t *testing.T, c *raftfsmtest.Cluster) {
 		wantAwaitsData(t, c, false)
-		must(t, c, 0, znode.CreateOp(path("/a"), "", znode.Persistent))
+		mustPropose(t, c, 0, znode.CreateOp(path("/a"), "", znode.Persistent))
 		awaits[1] = true
 		c.Crash(1)
 		c.Empty(1)

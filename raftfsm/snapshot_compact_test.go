@@ -17,7 +17,7 @@ import (
 func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newTestFSM()
-		n := &Node{cfg: Config{Name: "a", Heartbeat: time.Hour}.withDefaults(), log: quiet} // which makes for few heartbeats in two days
+		n := &Node{cfg: Config{Name: "a", Heartbeat: time.Hour}.withDefaults(), log: quiet} // A long heartbeat keeps the simulated days cheap.
 		store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		addr, trans := raft.NewInmemTransport("a")
 		conf := n.raftConfig()
@@ -35,7 +35,7 @@ func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 		}
 		time.Sleep(3 * conf.SnapshotInterval)
 		if r.State() != raft.Leader || r.AppliedIndex() < raft.DefaultConfig().SnapshotThreshold {
-			t.Fatalf("%v, applied up to %d: nothing is tested", r.State(), r.AppliedIndex())
+			t.Fatalf("Raft is a %v at index %d, but the test needs a leader beyond the snapshot threshold", r.State(), r.AppliedIndex())
 		}
 		if list, err := snaps.List(); err != nil || len(list) > 0 {
 			t.Errorf("snapshots %v, %v; want none before they are due by bytes", list, err)
@@ -79,9 +79,9 @@ func TestSnapshotDuringARestoreIsPostponedWithoutAWarning(t *testing.T) {
 		addr, trans := raft.NewInmemTransport("a")
 		var err error
 		n.raft, err = raft.NewRaft(n.raftConfig(), f, store, store, raft.NewInmemSnapshotStore(), trans)
-		must(t, err)
-		defer func() { must(t, n.raft.Shutdown().Error()) }()
-		must(t, n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: addr}}}).Error())
+		noError(t, err)
+		defer func() { noError(t, n.raft.Shutdown().Error()) }()
+		noError(t, n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: addr}}}).Error())
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		logged.Reset()

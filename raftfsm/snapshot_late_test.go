@@ -12,7 +12,7 @@ import (
 )
 
 // A duplicate of the latest snapshot may arrive at any time; see guard.Snaps.
-func TestASnapshotThatComesLateDoesNotTakeTheStateBack(t *testing.T) {
+func TestALateSnapshotDoesNotRollTheStateBack(t *testing.T) {
 	f, n := newTestFSM()
 	write := func(index uint64, p string) {
 		f.ApplyBatch([]*raft.Log{entryOf(index, 3, 3, 42, (&command.Command{Txns: []znode.Txn{*putTxn(p)}}).Append(nil))})
@@ -24,13 +24,13 @@ func TestASnapshotThatComesLateDoesNotTakeTheStateBack(t *testing.T) {
 	}
 	restore := func() error { return f.Restore(readCloser{bytes.NewReader(b.Bytes())}) }
 	if err := restore(); err != nil {
-		t.Errorf("the state it stands for is the present one: %v", err)
+		t.Errorf("Restore() of a snapshot of the current state = %v, want nil", err)
 	}
 	write(8, "y")
 	if err := restore(); err == nil || !strings.Contains(err.Error(), "already applied") {
-		t.Errorf("the state has gone on: %v", err)
+		t.Errorf("Restore() of an outdated snapshot = %v, want an error that it is already applied", err)
 	}
 	if v := n.progress.latest.Load(); v.index != 8 || v.state.Zxid != 2 {
-		t.Errorf("the state went back to zxid %d at %d", v.state.Zxid, v.index)
+		t.Errorf("the state is at zxid %d and index %d, want 2 and 8", v.state.Zxid, v.index)
 	}
 }

@@ -29,7 +29,7 @@ func backup(t *testing.T, znodes int) *znode.State {
 	apply := func(ops ...znode.Op) {
 		t.Helper()
 		if r := m.Apply(&znode.Txn{Ops: ops}); r.Code != znode.OK {
-			t.Fatalf("%v: %v", ops, r.Code)
+			t.Fatalf("applying %v returned %v, want OK", ops, r.Code)
 		}
 	}
 	apply(znode.PutOp(path("/which"), newTree))
@@ -43,7 +43,7 @@ func backup(t *testing.T, znodes int) *znode.State {
 	key := znode.SessionKey{1}
 	apply(znode.OpenSessionOp(key, 10_000))
 	if r := m.Apply(&znode.Txn{Session: &key, Ops: []znode.Op{ephemeral("/large/here")}}); r.Code != znode.OK {
-		t.Fatal(r.Code)
+		t.Fatalf("creating the backup's ephemeral returned %v, want OK", r.Code)
 	}
 	return reread(t, m.State())
 }
@@ -67,18 +67,18 @@ func restored(t *testing.T, s *znode.State, b *znode.State) bool {
 	t.Helper()
 	if data(s, "/which") == oldTree {
 		if s.Tree.Get(path("/large")) != nil || s.History.Restored() != 0 {
-			t.Errorf("the old tree has something of the new one:\n%s", raftfsmtest.List(s))
+			t.Errorf("the old tree contains a part of the backup:\n%s", raftfsmtest.List(s))
 		}
 		return false
 	}
 	if s.Zxid <= b.Zxid || s.History.Restored() == 0 || s.Sessions.Len() > 0 || s.Outcomes.Len() > 0 {
-		t.Errorf("zxid %d after a restore of %d, restored at %d, %d sessions, %d outcomes", s.Zxid, b.Zxid, s.History.Restored(), s.Sessions.Len(), s.Outcomes.Len())
+		t.Errorf("zxid %d after a restore of %d, restored at %d, %d sessions, %d outcomes; want a higher zxid, a recorded restore, and no sessions or outcomes", s.Zxid, b.Zxid, s.History.Restored(), s.Sessions.Len(), s.Outcomes.Len())
 	}
 	for n := range b.Tree.All() {
 		got := s.Tree.Get(n.Path())
 		if n.Owner() != 0 {
 			if got != nil {
-				t.Errorf("%s is there, and was of a session", n.Path())
+				t.Errorf("the backup's ephemeral %s was restored, want it dropped", n.Path())
 			}
 			continue
 		}
@@ -87,7 +87,7 @@ func restored(t *testing.T, s *znode.State, b *znode.State) bool {
 		}
 	}
 	if s.Tree.Get(path("/of-before")) != nil {
-		t.Error("a znode from before is there")
+		t.Error("/of-before survived the restore")
 	}
 	return true
 }
@@ -102,37 +102,37 @@ func restore(c *raftfsmtest.Cluster, i int, within time.Duration, b *znode.State
 // fill creates the tree that a restore will replace.
 func fill(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	t.Helper()
-	must(t, c, i, znode.PutOp(path("/which"), oldTree))
-	must(t, c, i, znode.PutOp(path("/of-before"), ""))
+	mustPropose(t, c, i, znode.PutOp(path("/which"), oldTree))
+	mustPropose(t, c, i, znode.PutOp(path("/of-before"), ""))
 }
 
 func TestARestoreReplacesTheTreeOnAllMembers(t *testing.T) {
 	for through := range 3 {
-		story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 			b := backup(t, 8)
 			fill(t, c, 0)
 			before := c.Converge()
 			z, err := restore(c, through, time.Minute, b)
 			if err != nil || z <= before.Zxid || z <= b.Zxid {
-				t.Fatalf("zxid %d after %d and %d, %v", z, before.Zxid, b.Zxid, err)
+				t.Fatalf("Restore() returned zxid %d, want more than the cluster's %d and the backup's %d (error: %v)", z, before.Zxid, b.Zxid, err)
 			}
-			// Whoever was answered reads the new tree at once, on the member that answered.
+			// The new tree is immediately visible on the member that acknowledged the restore.
 			if s, err := c.Node(through).State(); err != nil || s.Zxid < z || !restored(t, s, b) {
-				t.Fatalf("the member that answered: %v, %v", s, err)
+				t.Fatalf("State() after Restore() = %v, %v, want the restored tree", s, err)
 			}
 			s := c.Converge()
 			if !restored(t, s, b) || s.History.Floor() != z || s.History.Restored() != z {
-				t.Errorf("history from %d, restored at %d, zxid %d", s.History.Floor(), s.History.Restored(), z)
+				t.Errorf("the event buffer starts at %d and records a restore at %d, want the restored tree and %d for both", s.History.Floor(), s.History.Restored(), z)
 			}
-			if r := must(t, c, 0, znode.PutOp(path("/after"), "")); r.Zxid != z+1 {
-				t.Errorf("the first write after the restore at %d has zxid %d", z, r.Zxid)
+			if r := mustPropose(t, c, 0, znode.PutOp(path("/after"), "")); r.Zxid != z+1 {
+				t.Errorf("the first write after the restore at %d has zxid %d, want the next zxid", z, r.Zxid)
 			}
 			for i := range c.Len() {
 				c.Restart(i)
 				c.WaitReady()
 			}
 			if s := c.Converge(); !restored(t, s, b) || s.Tree.Get(path("/after")) == nil {
-				t.Error("after restarts the tree is another")
+				t.Error("the restored tree or the later write was lost in the restarts")
 			}
 		})
 	}
@@ -140,8 +140,8 @@ func TestARestoreReplacesTheTreeOnAllMembers(t *testing.T) {
 
 // Log order decides: writes acknowledged with a lower zxid than the restore are replaced, and those with a higher zxid
 // remain.
-func TestWritersGoOnThroughARestore(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestWritesContinueDuringARestore(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 8)
 		fill(t, c, 0)
 		for i := range c.Len() {
@@ -161,7 +161,7 @@ func TestWritersGoOnThroughARestore(t *testing.T) {
 					p := fmt.Sprintf("/w%d.%d", w, i)
 					r, err := propose(t, c, w%3, time.Minute, znode.CreateOp(path(p), "", znode.Persistent))
 					if err != nil || r.Code != znode.OK {
-						t.Errorf("%s: %+v, %v", p, r, err)
+						t.Errorf("creating %s = %+v, %v, want success", p, r, err)
 					}
 					done[r.Zxid] = p
 				}
@@ -183,31 +183,31 @@ func TestWritersGoOnThroughARestore(t *testing.T) {
 		}
 		s := c.Converge()
 		for zxid, p := range all {
-			is := s.Tree.Get(path(p)) != nil
+			present := s.Tree.Get(path(p)) != nil
 			if zxid < z {
 				before++
 			} else {
 				after++
 			}
-			if is != (zxid > z) {
-				t.Errorf("%s was written at %d, the restore was at %d, and it is there: %t", p, zxid, z, is)
+			if present != (zxid > z) {
+				t.Errorf("%s was written at zxid %d and the restore at %d; exists = %t, want only later writes kept", p, zxid, z, present)
 			}
 		}
 		if before < 50 || after < 20 {
-			t.Errorf("%d writes before the restore, %d after: the story is about neither", before, after)
+			t.Errorf("%d writes preceded the restore and %d followed it, want at least 50 and 20", before, after)
 		}
 	})
 }
 
 // After any interruption of a restore, all members have the old tree or all have the new one, consistent with the
 // result that the caller received.
-func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
+func TestAnInterruptedRestoreIsAtomic(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	faults := map[string]func(c *raftfsmtest.Cluster, leader, through int){
-		"the leader crashes":            func(c *raftfsmtest.Cluster, l, _ int) { c.Restart(l) },
-		"the member it is sent crashes": func(c *raftfsmtest.Cluster, _, i int) { c.Restart(i) },
-		"a follower crashes":            func(c *raftfsmtest.Cluster, l, i int) { c.Restart(3 - l - i) },
+		"the leader crashes":           func(c *raftfsmtest.Cluster, l, _ int) { c.Restart(l) },
+		"the receiving member crashes": func(c *raftfsmtest.Cluster, _, i int) { c.Restart(i) },
+		"a follower crashes":           func(c *raftfsmtest.Cluster, l, i int) { c.Restart(3 - l - i) },
 		"all crash": func(c *raftfsmtest.Cluster, _, _ int) {
 			for i := range c.Len() {
 				c.Crash(i)
@@ -219,9 +219,9 @@ func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
 		"the leader hands over": func(c *raftfsmtest.Cluster, l, _ int) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_ = c.Node(l).HandOver(ctx) // refused where another is under way; then nothing happens
+			_ = c.Node(l).HandOver(ctx) // This is refused, without effect, if another transfer is in progress.
 		},
-		"the caller goes away": func(*raftfsmtest.Cluster, int, int) {},
+		"the caller times out": func(*raftfsmtest.Cluster, int, int) {},
 	}
 	for what, fault := range faults {
 		t.Run(what, func(t *testing.T) {
@@ -229,27 +229,27 @@ func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
 			moments := tier.Seeds(t, interruptions)
 			for _, round := range moments {
 				cfg := raftfsmtest.Config{SnapshotBytes: 256 << 10, Network: raftfsmtest.RandomNetwork(round)}
-				story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
-					outcomes[interrupted(t, c, fault, round, what)]++
+				withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+					outcomes[interruptRestore(t, c, fault, round, what)]++
 				})
 			}
 			t.Log(outcomes)
 			if outcomes["done before the fault"] > len(moments)/2 {
-				t.Error("few restores were interrupted: the story is about nothing")
+				t.Error("most restores finished before the fault, want at least half interrupted")
 			}
 		})
 	}
 }
 
 const (
-	// interruptions is how many there are of each kind.
+	// interruptions is the number of runs for each kind of fault.
 	interruptions = 4
-	// interruptible is when the last of them comes: for so long a restore is certainly under way.
+	// interruptible is the latest time of a fault. A restore is certainly in progress for this long.
 	interruptible = 68 * time.Millisecond
 )
 
-// interrupted runs one restore of about 100 ms through a follower and injects a fault during it.
-func interrupted(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest.Cluster, leader, through int), round uint64, what string) string {
+// interruptRestore runs one restore of about 100 ms through a follower and injects a fault during it.
+func interruptRestore(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest.Cluster, leader, through int), round uint64, what string) string {
 	b := backup(t, 8)
 	fill(t, c, 0)
 	for i := range c.Len() {
@@ -258,8 +258,8 @@ func interrupted(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest
 	leader := c.WaitLeader()
 	through := c.Followers()[0]
 	within := time.Minute
-	at := time.Duration(round) * 13 * time.Millisecond % interruptible // each round has a moment of its own
-	if what == "the caller goes away" {
+	at := time.Duration(round) * 13 * time.Millisecond % interruptible // Each round injects its fault at a different time.
+	if what == "the caller times out" {
 		within = at + time.Millisecond
 	}
 	ended := make(chan error, 1)
@@ -275,17 +275,17 @@ func interrupted(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest
 	fault(c, leader, through)
 	err := <-ended
 	s := c.Converge()
-	is := restored(t, s, b)
+	present := restored(t, s, b)
 	switch {
-	case err == nil && !is:
-		t.Errorf("round %d: the restore was acknowledged and is not there", round)
-	case err != nil && !errors.Is(err, command.ErrUnknown) && is:
-		t.Errorf("round %d: the restore is there and was refused: %v", round, err)
+	case err == nil && !present:
+		t.Errorf("round %d: the restore was acknowledged but not applied", round)
+	case err != nil && !errors.Is(err, command.ErrUnknown) && present:
+		t.Errorf("round %d: the restore was applied although it failed with %v", round, err)
 	}
-	// Nothing of an attempt is left that stands in the way of the next.
+	// The interrupted restore leaves nothing behind that blocks the next one.
 	time.Sleep(time.Minute)
 	if z, err := restore(c, c.WaitLeader(), time.Minute, b); err != nil || !restored(t, c.Converge(), b) {
-		t.Errorf("round %d: the next restore: %d, %v", round, z, err)
+		t.Errorf("round %d: the next Restore() = %d, %v, want it applied", round, z, err)
 	}
 	switch {
 	case finished:
@@ -300,9 +300,9 @@ func interrupted(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest
 
 // A member that was down during a restore reaches the same state, from the log if possible and otherwise from a
 // snapshot.
-func TestAMemberThatWasAwayDuringARestore(t *testing.T) {
+func TestAMemberThatMissedARestoreCatchesUp(t *testing.T) {
 	for _, snapshotBytes := range []int64{1 << 30, 64 << 10} {
-		story(t, raftfsmtest.Config{SnapshotBytes: snapshotBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, raftfsmtest.Config{SnapshotBytes: snapshotBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 			b := backup(t, 8)
 			fill(t, c, 0)
 			away := c.Followers()[0]
@@ -312,11 +312,11 @@ func TestAMemberThatWasAwayDuringARestore(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i := range 300 {
-				must(t, c, leader, znode.PutOp(path(fmt.Sprintf("/after%d", i)), strings.Repeat("x", 1000)))
+				mustPropose(t, c, leader, znode.PutOp(path(fmt.Sprintf("/after%d", i)), strings.Repeat("x", 1000)))
 			}
 			c.Start(away)
 			if s := c.Converge(); !restored(t, s, b) {
-				t.Error("the old tree is there")
+				t.Error("the cluster has the old tree, want the restored one")
 			}
 			t.Logf("snapshots read by the member that was away: %d", c.SnapshotReads(away))
 		})
@@ -325,7 +325,7 @@ func TestAMemberThatWasAwayDuringARestore(t *testing.T) {
 
 // A snapshot cannot contain a partial restore, so it is postponed until just after the restore.
 func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 200 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 200 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 20)
 		fill(t, c, 0)
 		var before [3]uint64
@@ -336,13 +336,13 @@ func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		applied := c.Node(0).Stats().AppliedIndex
-		must(t, c, 0, znode.PutOp(path("/after"), ""))
+		mustPropose(t, c, 0, znode.PutOp(path("/after"), ""))
 		c.Eventually("a snapshot on every member", func() bool {
 			for i := range c.Len() {
 				if index := c.SnapshotIndex(i); index == before[i] {
 					return false
 				} else if index < applied {
-					t.Fatalf("a snapshot at %d, the restore ended at %d", index, applied)
+					t.Fatalf("a snapshot was taken at index %d, before the restore ended at %d", index, applied)
 				}
 			}
 			return true
@@ -350,24 +350,24 @@ func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 	})
 }
 
-func TestATreeIsReplacedOnlyWhenAsked(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestARestoreReplacesANonEmptyTreeOnlyOnRequest(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 1)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		must(t, c, 0, znode.PutOp(path("/which"), oldTree))
+		mustPropose(t, c, 0, znode.PutOp(path("/which"), oldTree))
 		if _, err := c.Node(1).Restore(ctx, b, false); !errors.Is(err, command.ErrNotEmpty) || restored(t, c.Converge(), b) {
-			t.Fatalf("a tree that is not empty: %v", err)
+			t.Fatalf("Restore() into a non-empty tree = %v, want ErrNotEmpty and no change", err)
 		}
-		must(t, c, 0, znode.DeleteOp(path("/which")))
+		mustPropose(t, c, 0, znode.DeleteOp(path("/which")))
 		if _, err := c.Node(1).Restore(ctx, b, false); err != nil || !restored(t, c.Converge(), b) {
-			t.Errorf("an empty tree: %v", err)
+			t.Errorf("Restore() into an empty tree = %v, want it applied", err)
 		}
 	})
 }
 
 func TestOneRestoreAtATime(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 30)
 		fill(t, c, 0)
 		for i := range c.Len() {
@@ -381,18 +381,18 @@ func TestOneRestoreAtATime(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		for i := range c.Len() {
 			if _, err := restore(c, i, time.Minute, b); !errors.Is(err, command.ErrRestoring) || !errors.Is(err, command.ErrThrottled) {
-				t.Errorf("the second, through %s: %v", c.Name(i), err)
+				t.Errorf("a concurrent Restore() through %s = %v, want ErrRestoring and ErrThrottled", c.Name(i), err)
 			}
 		}
 		if err := <-first; err != nil || !restored(t, c.Converge(), b) {
-			t.Errorf("the first: %v", err)
+			t.Errorf("the first Restore() = %v, want it applied", err)
 		}
 	})
 }
 
 // If there is no disk space for the pieces, the restore has no effect and the members discard those received.
 func TestAFullDiskEndsARestore(t *testing.T) {
-	story(t, raftfsmtest.Config{DiskReserve: 1000}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{DiskReserve: 1000}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 8)
 		fill(t, c, 0)
 		for i := range c.Len() {
@@ -408,40 +408,40 @@ func TestAFullDiskEndsARestore(t *testing.T) {
 			c.Disk(i).SetFree(999)
 		}
 		if err := <-ended; !errors.Is(err, command.ErrDiskFull) || restored(t, c.Converge(), b) {
-			t.Fatalf("with a full disk: %v", err)
+			t.Fatalf("Restore() on full disks = %v, want ErrDiskFull and no change", err)
 		}
 		for i := range c.Len() {
 			c.Disk(i).SetFree(1 << 30)
 		}
 		time.Sleep(2 * time.Second)
 		if _, err := restore(c, 0, time.Minute, b); err != nil || !restored(t, c.Converge(), b) {
-			t.Errorf("with room again: %v", err)
+			t.Errorf("Restore() after space was freed = %v, want it applied", err)
 		}
 	})
 }
 
 // A state that cannot accept further writes is rejected before anything is proposed.
-func TestAStateWithoutRoomForMoreIsNotRestored(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestABackupWithTooHighAZxidIsNotRestored(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		last := c.Node(0).Stats().LastIndex
 		s := *backup(t, 1)
 		s.Zxid = znode.MaxRestoredZxid + 1
 		if _, err := restore(c, 0, time.Minute, &s); !errors.Is(err, command.ErrUnreadable) || c.Node(0).Stats().LastIndex != last {
-			t.Errorf("%v", err)
+			t.Errorf("Restore() = %v, want ErrUnreadable and no new log entry", err)
 		}
 	})
 }
 
 // A restore ends all sessions. Every member drops their leases, updates its session table and notifies their streams.
 func TestSessionsEndWithARestore(t *testing.T) {
-	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
+	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		b := backup(t, 1)
-		must(t, c.Cluster, 0, znode.PutOp(path("/which"), oldTree))
+		mustPropose(t, c.Cluster, 0, znode.PutOp(path("/which"), oldTree))
 		var all []holder
 		for i := range c.Len() {
 			h := c.open(i, time.Hour)
-			c.mustAs(h, i, ephemeral(fmt.Sprintf("/e%d", i)))
-			c.alive(h, i)
+			c.mustProposeAs(h, i, ephemeral(fmt.Sprintf("/e%d", i)))
+			c.mustRenew(h, i)
 			all = append(all, h)
 		}
 		z, err := restore(c.Cluster, 1, time.Minute, b)
@@ -451,19 +451,19 @@ func TestSessionsEndWithARestore(t *testing.T) {
 		s := c.Converge()
 		for i, h := range all {
 			if l, err := c.keepalive(h, (i+1)%3, time.Second); err != nil || l.Alive || l.Reason != znode.Killed {
-				t.Errorf("a keepalive after the restore: %+v, %v", l, err)
+				t.Errorf("a keepalive after the restore: %+v, %v, want a killed session", l, err)
 			}
 			if end := s.Sessions.Ended(h.owner); end == nil || end.Zxid != z || end.Reason != znode.Killed {
-				t.Errorf("what is left of %s: %+v", h.owner, end)
+				t.Errorf("the end of session %s is recorded as %+v, want a kill at zxid %d", h.owner, end, z)
 			}
-			if r, err := c.as(h, i, time.Second, ephemeral("/late")); err != nil || r.Code != znode.SessionExpired {
-				t.Errorf("an ephemeral after the restore: %+v, %v", r, err)
+			if r, err := c.proposeAs(h, i, time.Second, ephemeral("/late")); err != nil || r.Code != znode.SessionExpired {
+				t.Errorf("creating an ephemeral after the restore: %+v, %v, want SessionExpired", r, err)
 			}
 		}
 		h := c.open(0, time.Second)
-		c.mustAs(h, 1, ephemeral("/again"))
+		c.mustProposeAs(h, 1, ephemeral("/again"))
 		if left := orphans(c.Converge()); left != nil {
-			t.Error(left)
+			t.Errorf("orphaned ephemerals = %v, want none", left)
 		}
 	})
 }
@@ -475,17 +475,17 @@ func TestAMemberThatIsTooOldStopsARestore(t *testing.T) {
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{LogVersion: uint8(version[i].Load())} // 0 is the newest
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 1)
 		fill(t, c, 0)
-		c.Converge() // else the last of that may reach a member's log only below
+		c.Converge() // Otherwise the last write could reach a member's log during the checks below.
 		for i := range c.Len() {
 			last := c.Node(i).Stats().LastIndex
 			if _, err := restore(c, i, time.Minute, b); !errors.Is(err, command.ErrOldMember) || !strings.Contains(err.Error(), "m1") {
-				t.Errorf("through %s: %v", c.Name(i), err)
+				t.Errorf("Restore() through %s = %v, want ErrOldMember naming m1", c.Name(i), err)
 			}
 			if got := c.Node(i).Stats().LastIndex; got != last {
-				t.Errorf("%d entries are in the log", got-last)
+				t.Errorf("the refused restore added %d log entries, want 0", got-last)
 			}
 		}
 		version[1].Store(0)
@@ -493,11 +493,11 @@ func TestAMemberThatIsTooOldStopsARestore(t *testing.T) {
 		c.WaitReady()
 		c.Crash(2)
 		if _, err := restore(c, c.WaitLeader(2), time.Minute, b); err != nil {
-			t.Error(err)
+			t.Errorf("Restore() after the upgrade, with one member down = %v, want nil", err)
 		}
 		c.Start(2)
 		if !restored(t, c.Converge(), b) {
-			t.Error("the old tree is there")
+			t.Error("the cluster has the old tree, want the restored one")
 		}
 	})
 }

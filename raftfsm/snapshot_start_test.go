@@ -39,7 +39,7 @@ func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	}
 	var damaged *guard.StoreError
 	if _, err := restoreNewest(f, raft.NewInmemStore(), snaps, ""); !errors.Is(err, ErrTooOld) || errors.As(err, &damaged) {
-		t.Errorf("it says %v", err)
+		t.Errorf("restoreNewest() = %v, want ErrTooOld and no StoreError", err)
 	}
 }
 
@@ -48,23 +48,23 @@ func TestASnapshotIsNotInstalledBeforeItsChecksumIsVerified(t *testing.T) {
 	f, n := newTestFSM()
 	dir, empty := t.TempDir(), n.progress.latest.Load()
 	snaps, err := guard.NewSnapFiles(dir, 1, hclog.NewNullLogger())
-	must(t, err)
+	noError(t, err)
 	_, trans := raft.NewInmemTransport("a")
 	sink, err := snaps.Create(1, 10, 2, raft.Configuration{}, 1, trans)
-	must(t, err)
-	must(t, errors.Join(writeSnapshot(sink, &view{state: empty.state, index: 10, term: 2}), sink.Close()))
+	noError(t, err)
+	noError(t, errors.Join(writeSnapshot(sink, &view{state: empty.state, index: 10, term: 2}), sink.Close()))
 	path := guard.SnapshotFile(dir, sink.ID())
 	intact, err := os.ReadFile(path)
-	must(t, err)
+	noError(t, err)
 
 	damaged := bytes.Clone(intact)
 	damaged[snapshotHeaderSize-1]++
-	must(t, os.WriteFile(path, damaged, 0o600))
+	noError(t, os.WriteFile(path, damaged, 0o600))
 	if err := restoreOne(f, snaps, dir, sink.ID()); err == nil || n.progress.latest.Load() != empty {
-		t.Errorf("a damaged snapshot led to index %d and the error %v", n.progress.latest.Load().index, err)
+		t.Errorf("a damaged snapshot led to index %d and the error %v, want an error and no change", n.progress.latest.Load().index, err)
 	}
-	must(t, os.WriteFile(path, intact, 0o600))
+	noError(t, os.WriteFile(path, intact, 0o600))
 	if err := restoreOne(f, snaps, dir, sink.ID()); err != nil || n.progress.latest.Load().index != 10 {
-		t.Errorf("an intact snapshot led to index %d and the error %v", n.progress.latest.Load().index, err)
+		t.Errorf("an intact snapshot led to index %d and the error %v, want 10 and nil", n.progress.latest.Load().index, err)
 	}
 }

@@ -78,7 +78,7 @@ func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 			return len(p), nil
 		})
 		if err := compress(disk, random[:2*sample]); !errors.Is(err, errFull) {
-			t.Errorf("got %v, want %v", err, errFull)
+			t.Errorf("compress() to a full disk = %v, want %v", err, errFull)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func TestASnapshotPausesOnlyWhileEntriesAreApplied(t *testing.T) {
 			start := time.Now()
 			work = tt.work
 			if _, err := p.Write([]byte("x")); err != nil || time.Since(start)-work != tt.pause {
-				t.Errorf("%+v: paused for %s: %v", tt, time.Since(start)-work, err)
+				t.Errorf("case %+v: Write() paused for %s and returned %v, want %s and nil", tt, time.Since(start)-work, err, tt.pause)
 			}
 		}
 	})

@@ -14,31 +14,31 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// reported returns the reports that member i collects and the time that this took.
-func reported(c *raftfsmtest.Cluster, i int) (map[string]raftfsm.Report, []string, time.Duration) {
+// collectReports returns the reports that member i collects and the time that this took.
+func collectReports(c *raftfsmtest.Cluster, i int) (map[string]raftfsm.Report, []string, time.Duration) {
 	begun := time.Now()
-	of := c.Node(i).Reports(context.Background())
-	return of, slices.Sorted(maps.Keys(of)), time.Since(begun)
+	reports := c.Node(i).Reports(context.Background())
+	return reports, slices.Sorted(maps.Keys(reports)), time.Since(begun)
 }
 
 // Any member can collect status reports while another is partitioned, reconnected or down.
-func TestMembersTellEachOtherHowTheyAre(t *testing.T) {
+func TestReportsCoverAllReachableMembers(t *testing.T) {
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Streams: func() int { return 10 * (i + 1) }}
 	}}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
-		z := must(t, c, 0, znode.PutOp(path("/a"), "four")).Zxid
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+		z := mustPropose(t, c, 0, znode.PutOp(path("/a"), "four")).Zxid
 		c.Converge()
 		for i := range 3 {
-			of, names, took := reported(c, i)
+			reports, names, took := collectReports(c, i)
 			if !slices.Equal(names, []string{"m0", "m1", "m2"}) || took > time.Second/2 {
-				t.Fatalf("m%d heard of %v in %v", i, names, took)
+				t.Fatalf("m%d got reports from %v in %v, want all three within 500ms", i, names, took)
 			}
 			for j, name := range names {
-				r := of[name]
+				r := reports[name]
 				if r.Zxid != z || !r.Ready || r.AppliedIndex == 0 || r.Znodes != 2 || r.DataBytes != 4 || r.Version != "of "+name ||
 					r.Streams != uint64(10*(j+1)) || r.UptimeMs == 0 {
-					t.Errorf("m%d heard of %s: %+v", i, name, r)
+					t.Errorf("m%d got from %s the report %+v, want a ready member at zxid %d with 2 znodes, 4 bytes and its own version and streams", i, name, r, z)
 				}
 			}
 		}
@@ -46,79 +46,79 @@ func TestMembersTellEachOtherHowTheyAre(t *testing.T) {
 		leader := c.WaitLeader()
 		away := (leader + 1) % 3
 		c.Isolate(away)
-		z = must(t, c, leader, znode.PutOp(path("/a"), "newer")).Zxid
-		of, names, took := reported(c, leader)
+		z = mustPropose(t, c, leader, znode.PutOp(path("/a"), "newer")).Zxid
+		reports, names, took := collectReports(c, leader)
 		if slices.Contains(names, c.Name(away)) || len(names) != 2 || took < time.Second || took > 2*time.Second {
-			t.Errorf("with %s cut off, %v told how they are, after %v", c.Name(away), names, took)
+			t.Errorf("with %s cut off, %v reported after %v, want the other two after 1s to 2s", c.Name(away), names, took)
 		}
-		if of[c.Name(leader)].Zxid != z {
-			t.Errorf("the leader says it is at %d, not at %d", of[c.Name(leader)].Zxid, z)
+		if reports[c.Name(leader)].Zxid != z {
+			t.Errorf("the leader reports zxid %d, want %d", reports[c.Name(leader)].Zxid, z)
 		}
-		if of, names, _ := reported(c, away); len(names) != 1 || of[c.Name(away)].Zxid >= z {
-			t.Errorf("the one cut off heard of %v", of)
+		if reports, names, _ := collectReports(c, away); len(names) != 1 || reports[c.Name(away)].Zxid >= z {
+			t.Errorf("the isolated member got the reports %v, want only its own, with a stale zxid", reports)
 		}
 
 		c.Heal()
 		c.Converge()
-		if of, names, _ := reported(c, leader); len(names) != 3 || of[c.Name(away)].Zxid != z {
-			t.Errorf("with all back, the leader heard of %v", of)
+		if reports, names, _ := collectReports(c, leader); len(names) != 3 || reports[c.Name(away)].Zxid != z {
+			t.Errorf("after the partition, the leader got the reports %v, want three current ones", reports)
 		}
 		c.Crash(away)
-		if _, names, took := reported(c, leader); len(names) != 2 || took > 2*time.Second {
-			t.Errorf("with %s down, %v told how they are, after %v", c.Name(away), names, took)
+		if _, names, took := collectReports(c, leader); len(names) != 2 || took > 2*time.Second {
+			t.Errorf("with %s down, %v reported after %v, want the other two within 2s", c.Name(away), names, took)
 		}
 	})
 }
 
 // Concurrent callers wait no longer than a single one, and a caller that gives up still gets the local report.
-func TestManyWhoAskShareARound(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestConcurrentCallersShareARoundOfReports(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
 		c.Isolate((leader + 1) % 3)
 		begun := time.Now()
 		var all sync.WaitGroup
 		for range 500 {
 			all.Go(func() {
-				if of := c.Node(leader).Reports(context.Background()); len(of) != 2 {
-					t.Errorf("%d members told", len(of))
+				if reports := c.Node(leader).Reports(context.Background()); len(reports) != 2 {
+					t.Errorf("Reports() returned %d reports, want 2", len(reports))
 				}
 			})
 		}
 		hurried, cancel := context.WithTimeout(context.Background(), time.Second/10)
 		defer cancel()
-		of := c.Node(leader).Reports(hurried)
-		if _, ok := of[c.Name(leader)]; !ok || len(of) != 1 || time.Since(begun) > time.Second/2 {
-			t.Errorf("who gave up heard of %v after %v", of, time.Since(begun))
+		reports := c.Node(leader).Reports(hurried)
+		if _, ok := reports[c.Name(leader)]; !ok || len(reports) != 1 || time.Since(begun) > time.Second/2 {
+			t.Errorf("the caller that timed out got %v after %v, want only the local report, within 500ms", reports, time.Since(begun))
 		}
 		all.Wait()
 		if took := time.Since(begun); took > 2*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("500 concurrent calls took %v, want at most 2s", took)
 		}
 	})
 }
 
 // The report identifies the latest snapshot, including after a restart.
-func TestAMemberTellsOfItsSnapshot(t *testing.T) {
+func TestAMemberReportsItsLatestSnapshot(t *testing.T) {
 	cfg := raftfsmtest.Config{Members: 1, SnapshotBytes: 64 << 10}
-	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if mark := c.Node(0).Reports(context.Background())["m0"].Snapshot; mark != (raftfsm.SnapshotMark{}) {
-			t.Errorf("before the first snapshot: %+v", mark)
+			t.Errorf("before the first snapshot, the report has %+v, want a zero mark", mark)
 		}
 		for c.SnapshotIndex(0) == 0 {
-			must(t, c, 0, znode.PutOp(path("/a"), strings.Repeat("x", 8<<10)))
-			time.Sleep(time.Millisecond) // or more would come behind the snapshot, which makes another due after the restart
+			mustPropose(t, c, 0, znode.PutOp(path("/a"), strings.Repeat("x", 8<<10)))
+			time.Sleep(time.Millisecond) // Otherwise more entries would follow the snapshot, and cause another after the restart.
 		}
-		time.Sleep(time.Millisecond) // the mark comes a moment after the file
-		of, _, _ := reported(c, 0)
-		r, now := of["m0"], time.Now().UnixMilli()
+		time.Sleep(time.Millisecond) // The mark is set shortly after the file is written.
+		reports, _, _ := collectReports(c, 0)
+		r, now := reports["m0"], time.Now().UnixMilli()
 		if r.Snapshot.Zxid == 0 || r.Snapshot.Zxid > r.Zxid || r.Snapshot.Time == 0 || r.Snapshot.Time > now {
-			t.Errorf("%+v at %d", r, now)
+			t.Errorf("the report is %+v at time %d, want a snapshot with a past zxid and time", r, now)
 		}
 		c.Restart(0)
 		c.WaitReady()
-		again, _, _ := reported(c, 0)
+		again, _, _ := collectReports(c, 0)
 		if got := again["m0"].Snapshot; got.Zxid != r.Snapshot.Zxid || got.Time == 0 || got.Time > r.Snapshot.Time {
-			t.Errorf("after a restart %+v, before %+v", got, r.Snapshot)
+			t.Errorf("the snapshot is %+v after a restart, want the zxid of %+v and no later time", got, r.Snapshot)
 		}
 	})
 }

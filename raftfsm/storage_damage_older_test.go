@@ -67,7 +67,7 @@ func TestDamageInTheDirectoryOfAnOlderProgramIsRefused(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, _ := unpacked(t, folder83e1a06)
+			dir, _ := unpackFixture(t, folder83e1a06)
 			if err := changeOlderLog(dir, c.entryType, c.change); err != nil {
 				t.Fatal(err)
 			}
@@ -82,7 +82,7 @@ func TestDamageInTheDirectoryOfAnOlderProgramIsRefused(t *testing.T) {
 // Once a member has started in an older directory, the files that the older program wrote are covered too.
 func TestOlderFilesGetChecksums(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
-		dir, _ := unpacked(t, folder)
+		dir, _ := unpackFixture(t, folder)
 		if err := errors.Join(raftfsm.CheckFolder(dir), openFixture(t, dir).Close(), raftfsm.CheckFolder(dir)); err != nil {
 			t.Fatal(err)
 		}

@@ -31,24 +31,24 @@ func runAlone(t *testing.T, dir string, version uint8, use func(*Node)) {
 	t.Helper()
 	self := Member{Name: "a", RaftAddr: "127.0.0.1:7", URL: "http://127.0.0.1:8"}
 	f, err := open(t, FolderConfig{Dir: dir, Name: self.Name, Members: []Member{self}})
-	must(t, err)
+	noError(t, err)
 	mux, err := peer.Listen(peer.Config{Name: f.Name, Cluster: f.Cluster, LoopbackOnly: true, BindAddr: "127.0.0.1:0", Logger: quiet})
-	must(t, err)
+	noError(t, err)
 	n, err := Open(Config{
 		Name: f.Name, Members: f.Members, RaftAdvertise: self.RaftAddr, Storage: &f.Storage, Mux: mux, Logger: quiet, LogVersion: version,
 	})
-	must(t, err)
+	noError(t, err)
 	_, err = n.Linearizable(t.Context())
-	must(t, err)
+	noError(t, err)
 	use(n)
-	must(t, errors.Join(n.Close(), f.Close()))
+	noError(t, errors.Join(n.Close(), f.Close()))
 }
 
 // refusesOlderPrograms reports whether the identity file of dir has the field that stops programs before cluster version 9.
 func refusesOlderPrograms(t *testing.T, dir string) bool {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(dir, guard.IdentityFile))
-	must(t, err)
+	noError(t, err)
 	return bytes.Contains(b, []byte("cluster version 9"))
 }
 
@@ -61,20 +61,20 @@ func usedDirectory(t *testing.T, version uint8) string {
 		for range count {
 			written++
 			_, err := n.Propose(t.Context(), &znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath(fmt.Sprintf("/n%d", written)), "value")}})
-			must(t, err)
+			noError(t, err)
 		}
 	}
 	runAlone(t, dir, version, func(n *Node) {
 		for range 2 {
 			write(n, 20)
-			must(t, n.raft.Snapshot().Error())
+			noError(t, n.raft.Snapshot().Error())
 		}
 		self := n.raft.GetConfiguration().Configuration().Servers[0]
-		must(t, n.raft.AddVoter(self.ID, self.Address, 0, 0).Error())
+		noError(t, n.raft.AddVoter(self.ID, self.Address, 0, 0).Error())
 		write(n, 20)
 		s := n.cfg.Storage
-		must(t, errors.Join(s.Logs.DeleteRange(1, 10), s.Stable.Set(keyNewFolder, []byte{1}), s.Stable.Set(keyCaughtUp, []byte{1})))
-		must(t, s.Stable.SetUint64(keyVoted, 1))
+		noError(t, errors.Join(s.Logs.DeleteRange(1, 10), s.Stable.Set(keyNewFolder, []byte{1}), s.Stable.Set(keyCaughtUp, []byte{1})))
+		noError(t, s.Stable.SetUint64(keyVoted, 1))
 		for deadline := time.Now().Add(time.Minute); version >= command.VersionOf(znode.EighthRules) && !refusesOlderPrograms(t, dir); {
 			if !n.sleep(time.Millisecond) || time.Now().After(deadline) {
 				t.Fatal("a new cluster did not upgrade its data directory")
@@ -82,12 +82,12 @@ func usedDirectory(t *testing.T, version uint8) string {
 		}
 	})
 	store, err := guard.OpenStore(dir, guard.Identity{}) // This moves the journal to raft.db.
-	must(t, err)
+	noError(t, err)
 	id, err := hex.DecodeString(store.Identity.Store)
-	must(t, errors.Join(err, store.Close()))
+	noError(t, errors.Join(err, store.Close()))
 	file, err := os.Create(filepath.Join(dir, guard.JournalFile))
-	must(t, err)
-	must(t, errors.Join(journal.Make(file, [journal.IDBytes]byte(id), smallJournalBytes), file.Close()))
+	noError(t, err)
+	noError(t, errors.Join(journal.Make(file, [journal.IDBytes]byte(id), smallJournalBytes), file.Close()))
 	runAlone(t, dir, version, func(n *Node) { write(n, 3) })
 	return dir
 }
@@ -102,7 +102,7 @@ type fileImage struct {
 
 func readImage(t *testing.T, dir string) directoryImage {
 	image := make(directoryImage)
-	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+	noError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -115,10 +115,10 @@ func readImage(t *testing.T, dir string) directoryImage {
 }
 
 func (image directoryImage) writeTo(t *testing.T, dir string) {
-	must(t, os.RemoveAll(dir))
+	noError(t, os.RemoveAll(dir))
 	for name, file := range image {
 		path := filepath.Join(dir, name)
-		must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, file.data, 0o600), os.Truncate(path, file.size)))
+		noError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, file.data, 0o600), os.Truncate(path, file.size)))
 	}
 }
 
@@ -208,14 +208,14 @@ func TestAFlippedBitIsRefusedOrHarmless(t *testing.T) {
 				t.Fatalf("the directory refuses older programs: %t, want %t", got, want)
 			}
 			if version == 8 {
-				must(t, errors.Join(guard.WriteJSON(filepath.Join(dir, JoinFile), there()), os.Remove(filepath.Join(dir, MembersFile))))
+				noError(t, errors.Join(guard.WriteJSON(filepath.Join(dir, JoinFile), sampleJoin()), os.Remove(filepath.Join(dir, MembersFile))))
 				f, err := open(t, FolderConfig{Dir: dir})
-				must(t, err)
-				must(t, errors.Join(f.DropOlder(), f.Close()))
+				noError(t, err)
+				noError(t, errors.Join(f.DropOlder(), f.Close()))
 			}
 			image := readImage(t, dir)
 			want, err := describeDirectory(t, dir)
-			must(t, err)
+			noError(t, err)
 			for name, file := range image {
 				bits, refused := bitsToFlip(file.data, rand.New(rand.NewPCG(seed, 0))), 0
 				for _, bit := range bits {
@@ -236,14 +236,14 @@ func TestAFlippedBitInTheNameOfASnapshotIsRefused(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	snapshots := filepath.Join(dir, guard.SnapshotDir)
 	names, err := snapshotNames(snapshots)
-	must(t, err)
+	noError(t, err)
 	for _, n := range names {
 		for at := range n.name {
 			damaged := []byte(n.name)
 			damaged[at] ^= []byte{1, 4, 0x40}[at%3] // None of these bits turns a digit or a hyphen into a slash.
-			must(t, os.Rename(filepath.Join(snapshots, n.name), filepath.Join(snapshots, string(damaged))))
+			noError(t, os.Rename(filepath.Join(snapshots, n.name), filepath.Join(snapshots, string(damaged))))
 			expectRefusedOrIntact(t, dir, string(damaged), string(damaged), "a refusal")
-			must(t, os.Rename(filepath.Join(snapshots, string(damaged)), filepath.Join(snapshots, n.name)))
+			noError(t, os.Rename(filepath.Join(snapshots, string(damaged)), filepath.Join(snapshots, n.name)))
 		}
 	}
 }
@@ -251,20 +251,20 @@ func TestAFlippedBitInTheNameOfASnapshotIsRefused(t *testing.T) {
 // Without a log, nothing else shows that the member ever had a state.
 func TestALostSnapshotThatReplacedTheLogIsRefused(t *testing.T) {
 	for name, replaceLog := range map[string]func(dir string){
-		"recovered": func(dir string) { recovered(t, dir) },
+		"recovered": func(dir string) { mustRecover(t, dir) },
 		"received": func(dir string) {
 			f, err := open(t, FolderConfig{Dir: dir})
-			must(t, err)
+			noError(t, err)
 			_, trans := raft.NewInmemTransport("c:7")
 			sink, err := f.Snaps.Create(1, 100, oldTerm, raft.Configuration{}, 1, trans)
-			must(t, err)
-			must(t, errors.Join(sink.Close(), f.Close()))
+			noError(t, err)
+			noError(t, errors.Join(sink.Close(), f.Close()))
 		},
 	} {
-		dir, _ := left(t, past{entries: 5})
+		dir, _ := survivorDir(t, dirHistory{entries: 5})
 		replaceLog(dir)
 		snapshots := filepath.Join(dir, guard.SnapshotDir)
-		must(t, os.Rename(snapshots, filepath.Join(dir, "snapshotr")))
+		noError(t, os.Rename(snapshots, filepath.Join(dir, "snapshotr")))
 		if _, err := open(t, FolderConfig{Dir: dir}); err == nil || !strings.Contains(err.Error(), snapshots) {
 			t.Errorf("%s: OpenFolder() = %v, want an error that names %s", name, err, snapshots)
 		}
@@ -281,7 +281,7 @@ func TestAJSONFileWithoutItsChecksumIsRefused(t *testing.T) {
 		}
 		image.writeTo(t, dir)
 		path := filepath.Join(dir, name)
-		must(t, os.WriteFile(path, append(bytes.Clone(bytes.TrimSpace(file.data)), '\n'), 0o600))
+		noError(t, os.WriteFile(path, append(bytes.Clone(bytes.TrimSpace(file.data)), '\n'), 0o600))
 		if err := CheckFolder(dir); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("CheckFolder() = %v, want an error that names %s", err, path)
 		}
@@ -291,9 +291,9 @@ func TestAJSONFileWithoutItsChecksumIsRefused(t *testing.T) {
 func TestOfflineCommandsKeepChecksumsRight(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	_, err := Readdress(dir, []Member{{Name: "a", RaftAddr: "127.0.0.1:9", URL: "http://127.0.0.1:10"}})
-	must(t, errors.Join(err, CheckFolder(dir)))
-	recovered(t, dir)
-	must(t, CheckFolder(dir))
+	noError(t, errors.Join(err, CheckFolder(dir)))
+	mustRecover(t, dir)
+	noError(t, CheckFolder(dir))
 	if !refusesOlderPrograms(t, dir) {
 		t.Error("older programs may open the directory again")
 	}
@@ -310,7 +310,7 @@ func TestOfflineCommandsRefuseADamagedAddress(t *testing.T) {
 		image.writeTo(t, dir)
 		path := filepath.Join(dir, name)
 		damaged := bytes.ReplaceAll(file.data, []byte("127.0.0.1:7"), []byte("127.0.0.1:6"))
-		must(t, errors.Join(os.WriteFile(path, damaged, 0o600), os.Truncate(path, file.size)))
+		noError(t, errors.Join(os.WriteFile(path, damaged, 0o600), os.Truncate(path, file.size)))
 		_, err := Readdress(dir, []Member{{Name: "a", RaftAddr: "127.0.0.1:9", URL: "http://127.0.0.1:10"}})
 		if err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("Readdress() = %v, want an error that names %s", err, path)
@@ -318,7 +318,7 @@ func TestOfflineCommandsRefuseADamagedAddress(t *testing.T) {
 		if strings.HasPrefix(name, guard.SnapshotDir) {
 			continue // The other snapshot replaces this one.
 		}
-		if _, err := recoveryOf(dir); err == nil || !strings.Contains(err.Error(), path) {
+		if _, err := openTestRecovery(dir); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("OpenRecovery() = %v, want an error that names %s", err, path)
 		}
 	}

@@ -18,12 +18,12 @@ var full = &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
 
 // A partitioned leader has entries that no other member has. When it returns, a full disk keeps it from truncating them
 // for a long time. Meanwhile, the new leader must not backtrack through its log and make it commit those entries.
-func TestADeposedLeaderWithAFullDiskDoesNotCommitWhatWasReplaced(t *testing.T) {
+func TestADeposedLeaderWithAFullDiskDoesNotCommitReplacedEntries(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.Leader()
 		for i := range 100 {
-			must(t, c, old, znode.PutOp(path("/a"), fmt.Sprint(i)))
+			mustPropose(t, c, old, znode.PutOp(path("/a"), fmt.Sprint(i)))
 		}
 		c.Converge()
 		c.Isolate(old)
@@ -35,21 +35,21 @@ func TestADeposedLeaderWithAFullDiskDoesNotCommitWhatWasReplaced(t *testing.T) {
 		}()
 		c.WaitLeader(old)
 		for i := range 200 {
-			must(t, c, c.Leader(), znode.PutOp(path("/a"), fmt.Sprint("new ", i)))
+			mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), fmt.Sprint("new ", i)))
 		}
 		c.Disk(old).Break(full)
 		c.Heal()
 		for range 20 {
 			time.Sleep(time.Minute)
 			if s, err := c.Node(old).State(); err == nil && data(s, "/lost") != "" {
-				t.Fatalf("it holds a write that the cluster does not, after its proposal ended so: %v\n%s", <-outcome, c.Describe())
+				t.Fatalf("the deposed leader applied its uncommitted write; Propose() returned %v\n%s", <-outcome, c.Describe())
 			}
 		}
 		c.Disk(old).Break(nil)
 		cancel()
 		<-outcome
 		if s := c.Converge(); data(s, "/lost") != "" {
-			t.Errorf("the write came back")
+			t.Errorf("the deposed leader's uncommitted write is in the final state")
 		}
 	})
 }

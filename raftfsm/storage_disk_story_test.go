@@ -17,9 +17,9 @@ import (
 // A member that has fallen behind the start of the log receives a snapshot. The snapshot covers its own proposals, so
 // their results are unavailable.
 func TestAMemberAwayTooLongCatchesUpBySnapshot(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]
-		must(t, c, f, znode.PutOp(path("/big"), strings.Repeat("x", 1000)))
+		mustPropose(t, c, f, znode.PutOp(path("/big"), strings.Repeat("x", 1000)))
 		c.Isolate(f)
 		type end struct {
 			err error
@@ -32,35 +32,35 @@ func TestAMemberAwayTooLongCatchesUpBySnapshot(t *testing.T) {
 				pending <- end{err, time.Now()}
 			}()
 		}
-		for i := range 600 { // entries, far more than are kept behind a snapshot
-			must(t, c, leader, znode.PutOp(path("/big"), fmt.Sprint(i, strings.Repeat("y", 1000))))
+		for i := range 600 { // far more entries than the log keeps after a snapshot
+			mustPropose(t, c, leader, znode.PutOp(path("/big"), fmt.Sprint(i, strings.Repeat("y", 1000))))
 		}
 		before := c.SnapshotIndex(f)
 		healed := time.Now()
 		c.Heal()
 		for range cap(pending) {
 			if e := <-pending; !errors.Is(e.err, command.ErrUnknown) || e.at.Sub(healed) > 30*time.Second {
-				t.Errorf("a proposal from before ended with %v, %v after the network was whole", e.err, e.at.Sub(healed))
+				t.Errorf("a pending proposal returned %v, %v after the partition healed, want ErrUnknown within 30s", e.err, e.at.Sub(healed))
 			}
 		}
 		s := c.Converge()
 		if after := c.SnapshotIndex(f); after <= before {
-			t.Errorf("no snapshot was sent: the test shows nothing (%d, %d)", before, after)
+			t.Errorf("the follower's snapshot index went from %d to %d, want a newer snapshot", before, after)
 		}
 		if !strings.HasPrefix(data(s, "/big"), "599y") {
-			t.Errorf("/big is %.10q", data(s, "/big"))
+			t.Errorf("/big is %.10q, want the last value written", data(s, "/big"))
 		}
-		must(t, c, f, znode.PutOp(path("/after"), "x"))
+		mustPropose(t, c, f, znode.PutOp(path("/after"), "x"))
 	})
 }
 
 // Snapshots are triggered by size while writes continue, and a member restarts from a snapshot and the rest of the log.
 func TestMembersStartFromSnapshots(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := write(c, []int{0, 1, 2}, 10, time.Minute)
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWriters(c, []int{0, 1, 2}, 10, time.Minute)
 		for i := range 6 {
 			for k := range 30 {
-				must(t, c, (i+1)%3, znode.PutOp(path("/big"), fmt.Sprint(k, strings.Repeat("x", 1000))))
+				mustPropose(t, c, (i+1)%3, znode.PutOp(path("/big"), fmt.Sprint(k, strings.Repeat("x", 1000))))
 				time.Sleep(5 * time.Millisecond)
 			}
 			c.Restart(i % 3)
@@ -76,21 +76,21 @@ func TestMembersStartFromSnapshots(t *testing.T) {
 }
 
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
-	story(t, raftfsmtest.Config{MaxStall: time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{MaxStall: time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()[0]
 		c.Disk(old).Slow(20 * time.Second)
 		start := time.Now()
 		if _, err := propose(t, c, f, time.Minute, sequential("x")); err != nil {
-			t.Errorf("a write through a follower: %v", err)
+			t.Errorf("a write through a follower: %v, want nil", err)
 		}
 		if took := time.Since(start); took > 10*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the write took %v, want at most 10s", took)
 		}
 		if l := c.WaitLeader(); l == old {
 			t.Error("the leader whose disk hangs still leads")
 		}
 		c.Disk(old).Slow(0)
-		time.Sleep(25 * time.Second) // what hangs still takes its time
+		time.Sleep(25 * time.Second) // A sync that has already begun still takes its full time.
 		times := 0
 		for n := range c.Converge().Tree.Children(znode.Root, "n") {
 			if n.Data() == "x" {
@@ -98,22 +98,22 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 			}
 		}
 		if times != 1 {
-			t.Errorf("it was carried out %d times", times)
+			t.Errorf("the write was applied %d times, want once", times)
 		}
 	})
 }
 
-func TestOneSlowFollowerSlowsNobodyElse(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestOneSlowFollowerDoesNotDelayWritesThroughOtherMembers(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l, slow, quick := c.Leader(), c.Followers()[0], c.Followers()[1]
 		c.Disk(slow).Slow(200 * time.Millisecond)
 		start := time.Now()
 		for range 20 {
-			must(t, c, l, sequential("x"))
-			must(t, c, quick, sequential("x"))
+			mustPropose(t, c, l, sequential("x"))
+			mustPropose(t, c, quick, sequential("x"))
 		}
 		if took := time.Since(start); took > 200*time.Millisecond {
-			t.Errorf("40 writes took %v", took)
+			t.Errorf("40 writes took %v, want at most 200ms", took)
 		}
 		c.Disk(slow).Slow(0)
 		c.Converge()
@@ -122,16 +122,16 @@ func TestOneSlowFollowerSlowsNobodyElse(t *testing.T) {
 
 // A leader with low disk space accepts only writes that do not grow the state, and accepts all writes again once space
 // is free.
-func TestAFullDisk(t *testing.T) {
+func TestALeaderLowOnSpaceRefusesWritesThatGrowTheState(t *testing.T) {
 	const reserve = 1000
-	story(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l, f := c.Leader(), c.Followers()[0]
 		for _, p := range []string{"/a", "/b"} {
-			must(t, c, l, znode.PutOp(path(p), "x"))
+			mustPropose(t, c, l, znode.PutOp(path(p), "x"))
 		}
 		c.Disk(f).SetFree(reserve - 1)
 		time.Sleep(3 * time.Second)
-		must(t, c, f, znode.PutOp(path("/c"), "x")) // it is the leader's disk that counts
+		mustPropose(t, c, f, znode.PutOp(path("/c"), "x")) // Only the leader's free space matters.
 		c.Disk(l).SetFree(reserve - 1)
 		time.Sleep(3 * time.Second)
 		for _, i := range []int{l, f} {
@@ -139,20 +139,20 @@ func TestAFullDisk(t *testing.T) {
 				znode.CreateOp(path("/d"), "", znode.Persistent), znode.PutOp(path("/a"), "more"), znode.SetOp(path("/a"), "more"),
 			} {
 				if r, err := propose(t, c, i, 10*time.Second, op); !errors.Is(err, command.ErrDiskFull) {
-					t.Errorf("%s through %s: %v, %v", op.Kind, c.Name(i), r, err)
+					t.Errorf("%s through %s: %v, %v, want ErrDiskFull", op.Kind, c.Name(i), r, err)
 				}
 			}
 		}
-		must(t, c, f, znode.CheckOp(path("/a")))
-		must(t, c, f, znode.DeleteOp(path("/a")))
-		must(t, c, l, znode.DeleteOp(path("/b")))
+		mustPropose(t, c, f, znode.CheckOp(path("/a")))
+		mustPropose(t, c, f, znode.DeleteOp(path("/a")))
+		mustPropose(t, c, l, znode.DeleteOp(path("/b")))
 		if s, err := linearizable(t, c, f, time.Second); err != nil || s.Tree.Len() != 2 {
-			t.Errorf("a read: %v, %v", s, err)
+			t.Errorf("Linearizable() = %v, %v, want a tree of 2 znodes", s, err)
 		}
 		c.Disk(l).SetFree(reserve)
 		time.Sleep(3 * time.Second)
-		must(t, c, l, znode.PutOp(path("/d"), "room"))
-		must(t, c, f, znode.PutOp(path("/e"), "room"))
+		mustPropose(t, c, l, znode.PutOp(path("/d"), "room"))
+		mustPropose(t, c, f, znode.PutOp(path("/e"), "room"))
 		c.Converge()
 	})
 }
@@ -160,10 +160,10 @@ func TestAFullDisk(t *testing.T) {
 // Under a mixed load on a full disk, permitted writes succeed even when they are batched with rejected ones.
 func TestAFullDiskUnderLoad(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{DiskReserve: 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{DiskReserve: 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l, f := c.Leader(), c.Followers()[0]
 		for i := range 50 {
-			must(t, c, l, znode.PutOp(path(fmt.Sprintf("/d%d", i)), "x"))
+			mustPropose(t, c, l, znode.PutOp(path(fmt.Sprintf("/d%d", i)), "x"))
 		}
 		c.Disk(l).SetFree(0)
 		time.Sleep(3 * time.Second)
@@ -186,38 +186,38 @@ func TestAFullDiskUnderLoad(t *testing.T) {
 		}
 		for range cap(ends) {
 			if e := <-ends; e.grows && !errors.Is(e.err, command.ErrDiskFull) || !e.grows && e.err != nil {
-				t.Errorf("grows %t: %v", e.grows, e.err)
+				t.Errorf("a write (grows the state: %t) returned %v, want ErrDiskFull for a create and nil for a delete", e.grows, e.err)
 			}
 		}
 		if s := c.Converge(); s.Tree.Len() != 1 {
-			t.Errorf("%d znodes are left", s.Tree.Len())
+			t.Errorf("%d znodes are left, want only the root", s.Tree.Len())
 		}
 	})
 }
 
-func TestTheFirstStorageErrorEndsTheMember(t *testing.T) {
+func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 	for _, which := range []string{"leader", "follower"} {
 		t.Run(which, func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				victim := c.Leader()
 				if which == "follower" {
 					victim = c.Followers()[0]
 				}
 				other := (victim + 1) % 3
-				must(t, c, other, znode.PutOp(path("/a"), "before"))
+				mustPropose(t, c, other, znode.PutOp(path("/a"), "before"))
 				broken := errors.New("input/output error")
 				c.Disk(victim).Break(broken)
-				must(t, c, other, znode.PutOp(path("/a"), "during"))
-				c.Eventually("the member is gone", func() bool { return c.Node(victim) == nil })
+				mustPropose(t, c, other, znode.PutOp(path("/a"), "during"))
+				c.Eventually("the member stops", func() bool { return c.Node(victim) == nil })
 				if err := c.Fatal(victim); !errors.Is(err, broken) {
-					t.Errorf("fatal: %v", err)
+					t.Errorf("the member stopped with %v, want %v", err, broken)
 				}
-				must(t, c, other, znode.PutOp(path("/a"), "after"))
+				mustPropose(t, c, other, znode.PutOp(path("/a"), "after"))
 				c.Disk(victim).Break(nil)
-				time.Sleep(5 * time.Second) // what was left of the member has ended
+				time.Sleep(5 * time.Second) // Let the stopped member's goroutines finish.
 				c.Start(victim)
 				if s := c.Converge(); data(s, "/a") != "after" {
-					t.Errorf("/a is %q", data(s, "/a"))
+					t.Errorf("/a is %q, want \"after\"", data(s, "/a"))
 				}
 			})
 		})
@@ -226,36 +226,36 @@ func TestTheFirstStorageErrorEndsTheMember(t *testing.T) {
 
 // StateAt waits for the requested zxid, but not beyond the caller's deadline.
 func TestStateAtWaitsForItsZxid(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
-		z := must(t, c, f, znode.PutOp(path("/a"), "1")).Zxid
+		z := mustPropose(t, c, f, znode.PutOp(path("/a"), "1")).Zxid
 		got := make(chan znode.Zxid)
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			if s, err := c.Node(f).StateAt(ctx, z+2); err != nil {
-				t.Error(err)
+				t.Errorf("StateAt(%d) = %v, want nil", z+2, err)
 				got <- 0
 			} else {
 				got <- s.Zxid
 			}
 		}()
 		time.Sleep(time.Second)
-		must(t, c, c.Leader(), znode.PutOp(path("/a"), "2"))
+		mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "2"))
 		time.Sleep(time.Second)
 		select {
 		case at := <-got:
-			t.Fatalf("it did not wait: %d", at)
+			t.Fatalf("StateAt() returned zxid %d before the requested one was written", at)
 		default:
 		}
-		must(t, c, c.Leader(), znode.PutOp(path("/a"), "3"))
+		mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "3"))
 		if at := <-got; at < z+2 {
 			t.Errorf("state at %d, want %d", at, z+2)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		if s, err := c.Node(f).StateAt(ctx, z+100); !errors.Is(err, command.ErrBehind) {
-			t.Errorf("%v, %v", s, err)
+			t.Errorf("StateAt() of a future zxid = %v, %v, want ErrBehind", s, err)
 		}
 	})
 }

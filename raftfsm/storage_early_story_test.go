@@ -16,25 +16,25 @@ import (
 
 // The leader and the followers sync concurrently, so a write waits for only one sync.
 func TestAWriteWaitsForOneSync(t *testing.T) {
-	story(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for i := range c.Len() {
 			c.Disk(i).Slow(time.Second)
 		}
 		start := time.Now()
-		must(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
+		mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
 		if took := time.Since(start); took < time.Second || took > 1500*time.Millisecond {
-			t.Errorf("it took %v, and each sync takes 1 s", took)
+			t.Errorf("the write took %v, want about one sync of 1s", took)
 		}
 	})
 }
 
 // A follower has an entry that is not yet on the leader's disk. The follower could fail next, so both must have the
 // entry before it is acknowledged.
-func TestALeaderTellsNobodyWhatItsOwnDiskLacks(t *testing.T) {
+func TestAWriteIsNotAcknowledgedBeforeTheLeadersSync(t *testing.T) {
 	for _, throughLeader := range []bool{true, false} {
-		story(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 			l, through := c.Leader(), c.Followers()[0]
-			must(t, c, l, znode.PutOp(path("/a"), "before"))
+			mustPropose(t, c, l, znode.PutOp(path("/a"), "before"))
 			c.Converge()
 			c.Crash(c.Followers()[1])
 			c.Disk(l).Slow(time.Second)
@@ -42,9 +42,9 @@ func TestALeaderTellsNobodyWhatItsOwnDiskLacks(t *testing.T) {
 				through = l
 			}
 			start := time.Now()
-			must(t, c, through, znode.PutOp(path("/a"), "after"))
+			mustPropose(t, c, through, znode.PutOp(path("/a"), "after"))
 			if took := time.Since(start); took < time.Second {
-				t.Errorf("through the leader: %t: it took %v, and the leader's disk takes a second", throughLeader, took)
+				t.Errorf("the write (through the leader: %t) took %v, want at least the leader's sync of 1s", throughLeader, took)
 			}
 		})
 	}
@@ -52,9 +52,9 @@ func TestALeaderTellsNobodyWhatItsOwnDiskLacks(t *testing.T) {
 
 // A sole voter waits for its own disk before it acknowledges a write, both from its first entry and after the other
 // members have left.
-func TestWhatAMemberAloneAcknowledgesIsOnItsDisk(t *testing.T) {
+func TestASoleVotersAcknowledgedWritesSurviveAPowerLoss(t *testing.T) {
 	for _, members := range []int{1, 2} {
-		story(t, raftfsmtest.Config{Members: members, Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, raftfsmtest.Config{Members: members, Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 			l := c.Leader()
 			for _, other := range c.Followers() {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -65,14 +65,14 @@ func TestWhatAMemberAloneAcknowledgesIsOnItsDisk(t *testing.T) {
 				c.Crash(other)
 			}
 			c.Disk(l).Slow(time.Second)
-			for range 5 { // of what is not on the disk, chance may leave one
-				must(t, c, l, znode.PutOp(path("/a"), "acknowledged"))
+			for range 5 { // A single unsynced write could survive by chance.
+				mustPropose(t, c, l, znode.PutOp(path("/a"), "acknowledged"))
 			}
 			c.LosePower(l)
 			c.Disk(l).Slow(0)
 			c.Start(l)
 			if s, err := linearizable(t, c, l, time.Minute); err != nil || data(s, "/a") != "acknowledged" || s.Tree.Get(path("/a")).Version() != 4 {
-				t.Errorf("%d members: /a is %q, %v", members, data(s, "/a"), err)
+				t.Errorf("%d members: /a is %q, %v, want the acknowledged value at version 4", members, data(s, "/a"), err)
 			}
 		})
 	}
@@ -83,7 +83,7 @@ const earlySeeds = 4
 
 // Disks have random latencies. Repeatedly, the leader loses power and another member dies, so every acknowledged write
 // must be on the third member or on the leader's disk.
-func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
+func TestAcknowledgedWritesSurvivePowerLossesOfLeaders(t *testing.T) {
 	tier.Slow(t)
 	all := tier.Seeds(t, earlySeeds)
 	for _, seed := range all {
@@ -92,7 +92,7 @@ func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 13))
 				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)})
 				c.WaitReady()
-				w := write(c, []int{0, 1, 2}, 3, time.Second)
+				w := startWriters(c, []int{0, 1, 2}, 3, time.Second)
 				for range 12 {
 					losePowerOfLeader(c, rng)
 				}
@@ -102,7 +102,7 @@ func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 				w.halt()
 				w.check(t, c.Converge())
 				if len(w.done) < 100 {
-					t.Errorf("only %d writes were done", len(w.done))
+					t.Errorf("only %d writes succeeded, want at least 100", len(w.done))
 				}
 			})
 		})
@@ -125,7 +125,7 @@ func losePowerOfLeader(c *raftfsmtest.Cluster, rng *rand.Rand) {
 
 // Clients that write again immediately after each response share one entry, and none waits for another client's entry.
 func TestWritersOfAllMembersShareASync(t *testing.T) {
-	story(t, raftfsmtest.Config{JournalBytes: 8 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{JournalBytes: 8 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		const each, writers, times = 5 * time.Millisecond, 48, 10
 		for i := range c.Len() {
 			c.Disk(i).Slow(each)
@@ -135,13 +135,13 @@ func TestWritersOfAllMembersShareASync(t *testing.T) {
 		for k := range writers {
 			wg.Go(func() {
 				for range times {
-					must(t, c, k%c.Len(), znode.PutOp(path("/a"), "x"))
+					mustPropose(t, c, k%c.Len(), znode.PutOp(path("/a"), "x"))
 				}
 			})
 		}
 		wg.Wait()
-		if syncs := time.Since(start) / each; syncs > times*3/2 { // it is twice as many where they wait for each other
-			t.Errorf("%d writes one after another took as long as %d syncs", times, syncs)
+		if syncs := time.Since(start) / each; syncs > times*3/2 { // Writers that waited for each other would need two syncs per write.
+			t.Errorf("%d writes one after another took as long as %d syncs, want at most %d", times, syncs, times*3/2)
 		}
 	})
 }

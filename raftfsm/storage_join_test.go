@@ -11,100 +11,100 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// there returns the cluster description that a joining member receives.
-func there() *Join {
+// sampleJoin returns the cluster description that a joining member receives.
+func sampleJoin() *Join {
 	j := &Join{Cluster: "c0ffee"}
-	for _, m := range three() {
+	for _, m := range threeMembers() {
 		j.Members = append(j.Members, MemberStatus{Member: m, Voter: true})
 	}
 	return j
 }
 
-func TestAFolderThatJoinedNeverBeginsACluster(t *testing.T) {
+func TestADirectoryRemembersTheClusterThatItJoined(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	f, err := open(t, FolderConfig{Dir: dir, Name: "d", Join: there()})
+	f, err := open(t, FolderConfig{Dir: dir, Name: "d", Join: sampleJoin()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !f.Joined || f.Cluster != "c0ffee" || !slices.Equal(f.Members, three()) {
-		t.Errorf("first start: %+v", f)
+	if !f.Joined || f.Cluster != "c0ffee" || !slices.Equal(f.Members, threeMembers()) {
+		t.Errorf("the first OpenFolder() = %+v, want a joined directory of cluster c0ffee with three members", f)
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// Later nothing has to be said, and another list changes nothing.
-	for _, members := range [][]Member{nil, three()[:1]} {
+	// Later starts need no settings, and ignore a different member list.
+	for _, members := range [][]Member{nil, threeMembers()[:1]} {
 		if f, err = open(t, FolderConfig{Dir: dir, Members: members}); err != nil {
 			t.Fatal(err)
 		}
-		if !f.Joined || f.Name != "d" || f.Cluster != "c0ffee" || !slices.Equal(f.Members, three()) {
-			t.Errorf("a later start: %+v", f)
+		if !f.Joined || f.Name != "d" || f.Cluster != "c0ffee" || !slices.Equal(f.Members, threeMembers()) {
+			t.Errorf("a later OpenFolder() = %+v, want the name, cluster and members of the first", f)
 		}
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, MembersFile)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("%s: %v", MembersFile, err)
+		t.Errorf("Stat(%s) = %v, want ErrNotExist", MembersFile, err)
 	}
-	other := there()
+	other := sampleJoin()
 	other.Cluster = "decaf"
 	var refused *guard.StoreError
 	if _, err := open(t, FolderConfig{Dir: dir, Join: other}); !errors.As(err, &refused) || refused.Reason != guard.ReasonCluster {
-		t.Errorf("another cluster: %v", err)
+		t.Errorf("joining another cluster: %v, want ReasonCluster", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, JoinFile), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := open(t, FolderConfig{Dir: dir}); err == nil || !strings.Contains(err.Error(), JoinFile) {
-		t.Errorf("a damaged file: %v", err)
+		t.Errorf("OpenFolder() with a damaged join file = %v, want an error that names it", err)
 	}
 }
 
 // A voter that lost its disk has forgotten its votes and acknowledgments.
-func TestAnEmptyFolderIsNoVoterThatIsThere(t *testing.T) {
+func TestAnEmptyDirectoryCannotJoinAsAnExistingVoter(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	_, err := open(t, FolderConfig{Dir: dir, Name: "a", Join: there()})
+	_, err := open(t, FolderConfig{Dir: dir, Name: "a", Join: sampleJoin()})
 	if err == nil || !strings.Contains(err.Error(), "holt cluster remove a") {
-		t.Errorf("as a voter that is there: %v", err)
+		t.Errorf("joining as an existing voter: %v, want an error that suggests holt cluster remove", err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it left a folder: %v", err)
+		t.Errorf("Stat() after the refused join = %v, want no directory", err)
 	}
-	// One that was added and has never voted may begin now.
-	j := there()
+	// A member that was added but is not yet a voter may start with an empty directory.
+	j := sampleJoin()
 	j.Members[0].Voter = false
 	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Join: j})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Close(); err != nil {
-		t.Error(err)
+		t.Errorf("Close() = %v, want nil", err)
 	}
-	for _, j := range []*Join{{Members: there().Members}, {Cluster: "c0ffee"}} {
+	for _, j := range []*Join{{Members: sampleJoin().Members}, {Cluster: "c0ffee"}} {
 		if _, err := open(t, FolderConfig{Dir: filepath.Join(t.TempDir(), "data"), Name: "d", Join: j}); err == nil {
-			t.Errorf("joined %+v", j)
+			t.Errorf("OpenFolder() accepted the incomplete join %+v, want an error", j)
 		}
 	}
 }
 
 // Files left by a start that crashed before writing the directory's identity do not affect the next start.
-func TestAStartThatCameToNothing(t *testing.T) {
+func TestFilesOfAnInterruptedFirstStartAreIgnored(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := guard.WriteJSON(filepath.Join(dir, JoinFile), there()); err != nil {
+	if err := guard.WriteJSON(filepath.Join(dir, JoinFile), sampleJoin()); err != nil {
 		t.Fatal(err)
 	}
-	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Members: three()})
+	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Members: threeMembers()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Joined || f.Cluster != ClusterID(three()) {
-		t.Errorf("%+v", f)
+	if f.Joined || f.Cluster != ClusterID(threeMembers()) {
+		t.Errorf("OpenFolder() = %+v, want a founder's directory that ignores the leftover join file", f)
 	}
 	if err := f.Close(); err != nil {
-		t.Error(err)
+		t.Errorf("Close() = %v, want nil", err)
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 // A member is killed before an entry is synced. After a restart, it finds the entry in the page cache and reports it to
 // the leader, which acknowledges the write. The entry must be durable by then, because the power fails next.
-func TestAPowerLossTakesNothingThatAStartCountedOn(t *testing.T) {
-	// The leader goes on leading meanwhile: the first entry of another would sync the log.
-	story(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAnUnsyncedEntryFoundAtStartupSurvivesAPowerLoss(t *testing.T) {
+	// The long heartbeat prevents an election, because a new leader's first entry would sync the log.
+	withCluster(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l, f, away := c.Leader(), c.Followers()[0], c.Followers()[1]
-		must(t, c, l, znode.PutOp(path("/a"), "before"))
+		mustPropose(t, c, l, znode.PutOp(path("/a"), "before"))
 		c.Converge()
 		c.Crash(away)
 		c.Disk(f).Slow(time.Second)
@@ -29,12 +29,12 @@ func TestAPowerLossTakesNothingThatAStartCountedOn(t *testing.T) {
 		c.Disk(f).Slow(0)
 		select {
 		case err := <-written:
-			t.Fatalf("it was acknowledged without a quorum: %v", err)
+			t.Fatalf("the write returned %v without a quorum, want it to wait", err)
 		default:
 		}
 		c.Start(f)
 		if err := <-written; err != nil {
-			t.Fatalf("the write: %v", err)
+			t.Fatalf("after the follower's restart, the write returned %v, want nil", err)
 		}
 
 		c.LosePower(f)
@@ -43,16 +43,16 @@ func TestAPowerLossTakesNothingThatAStartCountedOn(t *testing.T) {
 		c.Start(away)
 		s, err := linearizable(t, c, away, time.Minute)
 		if err != nil || data(s, "/a") != "acknowledged" {
-			t.Errorf("/a is %q, %v", data(s, "/a"), err)
+			t.Errorf("after the power loss, /a is %q, %v, want the acknowledged value", data(s, "/a"), err)
 		}
 	})
 }
 
 // All members repeatedly lose power at once under a write load, while their journals are reused many times.
-func TestAPowerCutOfAllMembersTakesNothingThatWasAcknowledged(t *testing.T) {
+func TestAcknowledgedWritesSurviveAPowerLossOfAllMembers(t *testing.T) {
 	tier.Slow(t)
-	story(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := write(c, []int{0, 1, 2}, 5, time.Second)
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWriters(c, []int{0, 1, 2}, 5, time.Second)
 		for range 8 {
 			time.Sleep(300 * time.Millisecond)
 			for i := range c.Len() {
@@ -66,7 +66,7 @@ func TestAPowerCutOfAllMembersTakesNothingThatWasAcknowledged(t *testing.T) {
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.done) < 200 {
-			t.Errorf("only %d writes were done", len(w.done))
+			t.Errorf("only %d writes succeeded, want at least 200", len(w.done))
 		}
 	})
 }

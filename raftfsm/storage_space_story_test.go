@@ -31,10 +31,10 @@ func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 		{"compressible values", func() string { return strings.Repeat("x", valueBytes) }, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				l := c.Leader()
 				for i := range values {
-					must(t, c, l, znode.PutOp(path(fmt.Sprintf("/v%d", i)), tt.value()))
+					mustPropose(t, c, l, znode.PutOp(path(fmt.Sprintf("/v%d", i)), tt.value()))
 				}
 				c.Disk(l).SetFree(values * valueBytes / 2)
 				time.Sleep(3 * time.Second)
@@ -43,7 +43,7 @@ func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 				}
 				c.Disk(l).SetFree(3 * values * valueBytes)
 				time.Sleep(3 * time.Second)
-				must(t, c, l, znode.PutOp(path("/a"), "x"))
+				mustPropose(t, c, l, znode.PutOp(path("/a"), "x"))
 			})
 		})
 	}
@@ -52,7 +52,7 @@ func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 // A fast disk can fill the reserve between two periodic checks.
 func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 	const reserve, value = 1 << 20, 100 << 10
-	story(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l := c.Leader()
 		c.Disk(l).SetFree(reserve - 1)
 		for range 3 {
@@ -66,7 +66,7 @@ func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 	})
 }
 
-func TestTheHistoryGivesWayOnlyIfThatKeepsWritesGoing(t *testing.T) {
+func TestTheHistoryBudgetIsCutOnlyIfThatKeepsWritesPossible(t *testing.T) {
 	tier.Slow(t)
 	const reserve, budget, valueBytes = 2 << 20, 8 << 20, 50_000
 	for name, tt := range map[string]struct {
@@ -87,12 +87,12 @@ func TestTheHistoryGivesWayOnlyIfThatKeepsWritesGoing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg := newUpgradePlan(3, command.LogVersion).config()
 			cfg.DiskReserve = reserve
-			story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 				awaitClusterVersion(c, command.LogVersion)
 				noise, value := rand.NewChaCha8([32]byte{}), make([]byte, valueBytes)
 				for i := range tt.values {
 					noise.Read(value)
-					must(t, c, c.Leader(), znode.PutOp(path(fmt.Sprint("/a", i/10)), string(value)))
+					mustPropose(t, c, c.Leader(), znode.PutOp(path(fmt.Sprint("/a", i/10)), string(value)))
 				}
 				full := append([]int{c.Leader()}, c.Followers()...)[:tt.fullDisks]
 				for second := range uint64(80) {
@@ -115,7 +115,7 @@ func TestTheHistoryGivesWayOnlyIfThatKeepsWritesGoing(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				want := znode.Settings{QuotaBytes: 8 * budget, HistoryBytes: budget, SurplusBytes: budget / 8}
 				c.Eventually("the default budget returns", func() bool { return c.States()[0].Settings == want })
-				must(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "x"))
+				mustPropose(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "x"))
 				c.Converge()
 			})
 		})

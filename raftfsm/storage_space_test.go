@@ -7,10 +7,11 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A member that starts on a full disk has no earlier sample of its share of the disk, so it uses the disk's capacity.
 func TestAMemberThatStartsOnAFullDiskComparesItWithAnEmptyOne(t *testing.T) {
 	n := &Node{cfg: Config{Storage: &Storage{Dir: t.TempDir()}}}
 	free, err := guard.FreeBytes(n.cfg.Storage.Dir)
-	must(t, err)
+	noError(t, err)
 	n.disk.full.Store(true)
 	n.sampleDiskShare()
 	if got := n.disk.shares.first.bytes; got < int64(free) || got >= znode.MaxSettingBytes {

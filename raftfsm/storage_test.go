@@ -12,11 +12,11 @@ import (
 	"holt/raftfsm/guard"
 )
 
-func three() []Member {
+func threeMembers() []Member {
 	return []Member{{"a", "a:7", "http://a"}, {"b", "b:7", "http://b"}, {"c", "c:7", "http://c"}}
 }
 
-func TestWhichListsOfMembersAreTaken(t *testing.T) {
+func TestValidateMembers(t *testing.T) {
 	many := make([]Member, MaxMembers+1)
 	for i := range many {
 		many[i] = Member{Name: string(rune('a' + i)), RaftAddr: string(rune('a'+i)) + ":7"}
@@ -27,9 +27,9 @@ func TestWhichListsOfMembersAreTaken(t *testing.T) {
 		ok   bool
 	}{
 		{"none", nil, false},
-		{"one", three()[:1], true},
-		{"three", three(), true},
-		{"as many as there may be", many[:MaxMembers], true},
+		{"one", threeMembers()[:1], true},
+		{"three", threeMembers(), true},
+		{"the maximum number", many[:MaxMembers], true},
 		{"one too many", many, false},
 		{"no name", []Member{{"", "a:7", ""}}, false},
 		{"no address", []Member{{"a", "", ""}}, false},
@@ -39,26 +39,26 @@ func TestWhichListsOfMembersAreTaken(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if err := ValidateMembers(tt.ms); (err == nil) != tt.ok {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: ValidateMembers() = %v, want success: %t", tt.name, err, tt.ok)
 		}
 	}
 }
 
 func TestClusterID(t *testing.T) {
-	ms := three()
+	ms := threeMembers()
 	id := ClusterID(ms)
 	if id != "aa3e48c36032570e7f554a6cdccfbea3" {
-		t.Errorf("%s: members of another version would find themselves in another cluster", id)
+		t.Errorf("ClusterID() = %s, want the ID that earlier versions compute for these members", id)
 	}
-	turned := slices.Clone(ms)
-	slices.Reverse(turned)
-	turned[0].URL = "http://elsewhere"
-	if ClusterID(turned) != id {
-		t.Error("order or URL changes it")
+	reversed := slices.Clone(ms)
+	slices.Reverse(reversed)
+	reversed[0].URL = "http://elsewhere"
+	if ClusterID(reversed) != id {
+		t.Error("ClusterID() changed with the order or a URL, want it unchanged")
 	}
 	ms[1].RaftAddr = "b:8"
 	if ClusterID(ms) == id {
-		t.Error("an address does not change it")
+		t.Error("ClusterID() did not change with a Raft address")
 	}
 }
 
@@ -66,27 +66,27 @@ func TestClusterID(t *testing.T) {
 func open(t *testing.T, cfg FolderConfig) (*Folder, error) {
 	t.Helper()
 	cfg.Logger = quiet
-	cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
+	cfg.Fatal = func(err error) { t.Errorf("unexpected fatal storage error: %v", err) }
 	return OpenFolder(cfg)
 }
 
-func TestAFolderIsItsMembersForEver(t *testing.T) {
+func TestADirectoryKeepsTheIdentityOfItsFirstStart(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if lived, err := Lived(dir); lived || err != nil {
-		t.Fatalf("before: %t, %v", lived, err)
+		t.Fatalf("Lived() before the first start = %t, %v, want false", lived, err)
 	}
 	if _, err := open(t, FolderConfig{Dir: dir, Name: "a"}); err == nil {
-		t.Fatal("a first start without a list of members")
+		t.Fatal("the first OpenFolder() succeeded without a member list, want an error")
 	}
-	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Members: three()})
+	f, err := open(t, FolderConfig{Dir: dir, Name: "a", Members: threeMembers()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Name != "a" || f.Cluster != ClusterID(three()) || !slices.Equal(f.Members, three()) {
-		t.Errorf("first start: %+v", f)
+	if f.Name != "a" || f.Cluster != ClusterID(threeMembers()) || !slices.Equal(f.Members, threeMembers()) {
+		t.Errorf("the first OpenFolder() = %+v, want the configured name, cluster and members", f)
 	}
 	if free, err := f.FreeBytes(); err != nil || free == 0 {
-		t.Errorf("room: %d, %v", free, err)
+		t.Errorf("FreeBytes() = %d, %v, want a positive number", free, err)
 	}
 	if err := f.Logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogNoop}); err != nil {
 		t.Fatal(err)
@@ -95,32 +95,32 @@ func TestAFolderIsItsMembersForEver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if lived, err := Lived(dir); !lived || err != nil {
-		t.Errorf("after: %t, %v", lived, err)
+		t.Errorf("Lived() after the first start = %t, %v, want true", lived, err)
 	}
 
-	// Later the folder knows who lives there, and another list of members changes nothing.
-	f, err = open(t, FolderConfig{Dir: dir, Members: three()[:1]})
+	// Later starts read the name from the directory, and ignore a different member list.
+	f, err = open(t, FolderConfig{Dir: dir, Members: threeMembers()[:1]})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Name != "a" || f.Cluster != ClusterID(three()) || !slices.Equal(f.Members, three()) {
-		t.Errorf("second start: %+v", f)
+	if f.Name != "a" || f.Cluster != ClusterID(threeMembers()) || !slices.Equal(f.Members, threeMembers()) {
+		t.Errorf("the second OpenFolder() = %+v, want the name, cluster and members of the first", f)
 	}
 	if last, err := f.Logs.LastIndex(); last != 1 || err != nil {
-		t.Errorf("the log ends at %d, %v", last, err)
+		t.Errorf("LastIndex() = %d, %v, want 1", last, err)
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
 
 	var refused *guard.StoreError
-	if _, err := open(t, FolderConfig{Dir: dir, Name: "b", Members: three()}); !errors.As(err, &refused) || refused.Reason != guard.ReasonName {
-		t.Errorf("another member's name: %v", err)
+	if _, err := open(t, FolderConfig{Dir: dir, Name: "b", Members: threeMembers()}); !errors.As(err, &refused) || refused.Reason != guard.ReasonName {
+		t.Errorf("OpenFolder() with another member's name: %v, want ReasonName", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, MembersFile), []byte("[{]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := open(t, FolderConfig{Dir: dir, Name: "a"}); err == nil {
-		t.Error("a damaged list of members")
+		t.Error("OpenFolder() accepted a damaged list of members")
 	}
 }

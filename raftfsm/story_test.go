@@ -17,13 +17,13 @@ import (
 	"holt/tests/tier"
 )
 
-// story runs a test in a synctest bubble with a ready cluster.
-func story(t *testing.T, cfg raftfsmtest.Config, tell func(t *testing.T, c *raftfsmtest.Cluster)) {
+// withCluster runs a test in a synctest bubble with a ready cluster.
+func withCluster(t *testing.T, cfg raftfsmtest.Config, test func(t *testing.T, c *raftfsmtest.Cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.New(t, cfg)
 		c.WaitReady()
-		tell(t, c)
+		test(t, c)
 	})
 }
 
@@ -39,12 +39,12 @@ func propose(t *testing.T, c *raftfsmtest.Cluster, i int, within time.Duration, 
 	return n.Propose(ctx, &znode.Txn{Ops: ops})
 }
 
-// must is like propose, but fails the test unless the transaction succeeds.
-func must(t *testing.T, c *raftfsmtest.Cluster, i int, ops ...znode.Op) *znode.Result {
+// mustPropose is like propose, but fails the test unless the transaction succeeds.
+func mustPropose(t *testing.T, c *raftfsmtest.Cluster, i int, ops ...znode.Op) *znode.Result {
 	t.Helper()
 	r, err := propose(t, c, i, time.Minute, ops...)
 	if err != nil || r.Code != znode.OK {
-		t.Fatalf("through %s: %+v, %v\n%s", c.Name(i), r, err, c.Describe())
+		t.Fatalf("Propose() through %s = %+v, %v, want success\n%s", c.Name(i), r, err, c.Describe())
 	}
 	return r
 }
@@ -81,7 +81,7 @@ func linearizable(t *testing.T, c *raftfsmtest.Cluster, i int, within time.Durat
 type writers struct {
 	wg    sync.WaitGroup
 	stop  chan struct{}
-	pause time.Duration // of each writer between two writes
+	pause time.Duration // between two writes of one writer
 
 	mu      sync.Mutex // guards the fields below
 	done    map[string]bool
@@ -89,14 +89,14 @@ type writers struct {
 	errs    map[error]int
 }
 
-// write starts per writers on each member, with the timeout within for each write. Their pause is long enough that most
+// startWriters starts per writers on each member, with the timeout within for each write. Their pause is long enough that most
 // writes start at the same instant and that the writes do not dominate the test's run time.
-func write(c *raftfsmtest.Cluster, members []int, per int, within time.Duration) *writers {
-	return writeEvery(c, 10*time.Millisecond, members, per, within)
+func startWriters(c *raftfsmtest.Cluster, members []int, per int, within time.Duration) *writers {
+	return startWritersEvery(c, 10*time.Millisecond, members, per, within)
 }
 
-// writeEvery is like write, with the given pause between writes.
-func writeEvery(c *raftfsmtest.Cluster, pause time.Duration, members []int, per int, within time.Duration) *writers {
+// startWritersEvery is like startWriters, with the given pause between writes.
+func startWritersEvery(c *raftfsmtest.Cluster, pause time.Duration, members []int, per int, within time.Duration) *writers {
 	w := &writers{stop: make(chan struct{}), pause: pause, done: map[string]bool{}, unknown: map[string]bool{}, errs: map[error]int{}}
 	for _, m := range members {
 		for k := range per {
@@ -155,12 +155,12 @@ func (w *writers) check(t *testing.T, s *znode.State) {
 	}
 	for id := range w.done {
 		if seen[id] != 1 {
-			t.Errorf("%s was acknowledged and is there %d times", id, seen[id])
+			t.Errorf("the acknowledged write %s was applied %d times, want once", id, seen[id])
 		}
 	}
 	for id, times := range seen {
 		if times > 1 || !w.done[id] && !w.unknown[id] {
-			t.Errorf("%s is there %d times; acknowledged: %t, unknown: %t", id, times, w.done[id], w.unknown[id])
+			t.Errorf("write %s was applied %d times (acknowledged: %t, unknown: %t), want at most once, and never if it failed", id, times, w.done[id], w.unknown[id])
 		}
 	}
 }
@@ -168,39 +168,39 @@ func (w *writers) check(t *testing.T, s *znode.State) {
 func TestAClusterElectsALeaderAndTakesWritesOnEveryMember(t *testing.T) {
 	for _, members := range []int{1, 2, 3, 5} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
-			story(t, raftfsmtest.Config{Members: members}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{Members: members}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				for i := range c.Len() {
 					p := fmt.Sprintf("/from%d", i)
-					r := must(t, c, i, znode.CreateOp(path(p), "x", znode.Persistent))
-					// Whoever was answered reads its own write on its own member, at once.
+					r := mustPropose(t, c, i, znode.CreateOp(path(p), "x", znode.Persistent))
+					// An acknowledged write is immediately visible in the local state of the member that accepted it.
 					s, err := c.Node(i).State()
 					if err != nil || s.Zxid < r.Zxid || data(s, p) != "x" {
-						t.Fatalf("after its own write: %v, %v", s, err)
+						t.Fatalf("State() = %v, %v, want it to include the member's own write", s, err)
 					}
 					for j := range c.Len() {
 						s, err := linearizable(t, c, j, time.Second)
 						if err != nil || data(s, p) != "x" {
-							t.Fatalf("%s wrote, %s reads: %v, %v", c.Name(i), c.Name(j), s, err)
+							t.Fatalf("after a write through %s, a read on %s = %v, %v, want it to see the write", c.Name(i), c.Name(j), s, err)
 						}
 					}
 				}
 				if s := c.Converge(); s.Tree.Len() != 1+members {
-					t.Errorf("%d znodes", s.Tree.Len())
+					t.Errorf("the tree has %d znodes, want %d", s.Tree.Len(), 1+members)
 				}
 			})
 		})
 	}
 }
 
-func TestWritesUnderLoadAreAllThereOnce(t *testing.T) {
+func TestWritesUnderLoadAreAppliedExactlyOnce(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := write(c, []int{0, 1, 2}, 20, time.Minute)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWriters(c, []int{0, 1, 2}, 20, time.Minute)
 		time.Sleep(200 * time.Millisecond)
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 || len(w.done) < 60 {
-			t.Errorf("%d done, errors %v", len(w.done), w.errs)
+			t.Errorf("%d writes succeeded with errors %v, want at least 60 and no errors", len(w.done), w.errs)
 		}
 	})
 }
@@ -218,6 +218,6 @@ func clearAll(t *testing.T, c *raftfsmtest.Cluster) {
 		all = append(all, znode.DeleteOp(n.Path()))
 	}
 	for ops := range slices.Chunk(all, znode.LegacyTxnOps) {
-		must(t, c, l, ops...)
+		mustPropose(t, c, l, ops...)
 	}
 }

@@ -17,59 +17,59 @@ import (
 
 // The size of one run with streams.
 const (
-	streamSeeds   = 3
-	streamTrouble = 3 * time.Second // twice
-	streamReaders = 8
-	streamHolders = 4
-	streamWriters = 5
+	streamSeeds         = 3
+	streamFaultDuration = 3 * time.Second // for each of two rounds
+	streamReaders       = 8
+	streamHolders       = 4
+	streamWriters       = 5
 )
 
 // Streams of every kind and session watches keep their guarantees while members crash, restart, are partitioned and
 // receive snapshots.
-func TestStreamsUnderFaultsKeepEveryPromise(t *testing.T) {
+func TestStreamsKeepTheirGuaranteesUnderFaults(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	for _, seed := range tier.Seeds(t, streamSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cfg := raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)}
-			servedStory(t, cfg, func(t *testing.T, c *served) { readAll(t, c, seed) })
+			withServedCluster(t, cfg, func(t *testing.T, c *servedCluster) { readAll(t, c, seed) })
 		})
 	}
 }
 
-func readAll(t *testing.T, c *served, seed uint64) {
-	r := &reading{c: c}
+func readAll(t *testing.T, c *servedCluster, seed uint64) {
+	r := &streamWorkload{c: c}
 	rng := func(k int) *rand.Rand { return rand.New(rand.NewPCG(seed, uint64(k))) }
 	for k := range streamWriters {
-		r.doers.Go(func() { r.write(rng(10 + k)) })
+		r.mutators.Go(func() { r.write(rng(10 + k)) })
 	}
 	for k := range streamReaders {
 		r.readers.Go(func() { r.readMany(rng(30+k), k%4 == 0) })
 	}
 	for k := range streamHolders {
-		r.doers.Go(func() { r.hold(rng(50+k), seed) })
+		r.mutators.Go(func() { r.hold(rng(50+k), seed) })
 	}
 	faults := rng(1)
 	for round := range 2 {
-		ctx, cancel := context.WithTimeout(context.Background(), streamTrouble)
-		trouble(ctx, c.Cluster, faults)
+		ctx, cancel := context.WithTimeout(context.Background(), streamFaultDuration)
+		injectRandomFaults(ctx, c.Cluster, faults)
 		cancel()
 		leader := c.repair()
 		if round == 0 {
-			keepAway(c, leader)
+			forceSnapshotTransfer(c, leader)
 		}
 	}
 	time.Sleep(time.Second)
 	r.finish(t)
 }
 
-// keepAway partitions a follower until the leader has compacted its log past the follower's position and past any
+// forceSnapshotTransfer partitions a follower until the leader has compacted its log past the follower's position and past any
 // entries in flight.
-func keepAway(c *served, leader int) {
+func forceSnapshotTransfer(c *servedCluster, leader int) {
 	f := c.Followers()[0]
 	c.Isolate(f)
 	last := c.Node(f).Stats().LastIndex
-	c.Eventually("the leader cutting its log", func() bool {
+	c.Eventually("the leader compacts its log", func() bool {
 		l := c.Leader()
 		first, err := c.Disk(max(l, 0)).FirstIndex()
 		return err == nil && l >= 0 && l != f && first > last+inFlight
@@ -84,23 +84,23 @@ func keepAway(c *served, leader int) {
 const inFlight = 3 * 64
 
 // flood writes until all earlier records are evicted from the history.
-func flood(t *testing.T, c *served, through int) {
+func flood(t *testing.T, c *servedCluster, through int) {
 	t.Helper()
 	long := path("/" + strings.Repeat("x", 4000))
-	must(t, c.Cluster, through, znode.PutOp(long, ""))
+	mustPropose(t, c.Cluster, through, znode.PutOp(long, ""))
 	ops := make([]znode.Op, znode.LegacyTxnOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(long, "")
 	}
 	for range znode.MaxHistoryBytes/(len(ops)*len(long.String())) + 2 {
-		must(t, c.Cluster, through, ops...)
-		time.Sleep(100 * time.Millisecond) // who reads keeps up
+		mustPropose(t, c.Cluster, through, ops...)
+		time.Sleep(100 * time.Millisecond) // Let the active readers keep up.
 	}
 }
 
 // expectedResets tracks streams that must be reset a known number of times.
 type expectedResets struct {
-	*reading
+	*streamWorkload
 	t      *testing.T
 	resets map[*properties.Recording]int
 }
@@ -117,7 +117,7 @@ func (s *expectedResets) begin(i int, f properties.Filter, from znode.Zxid, rese
 	rec.Resume(from, s.c.Name(i))
 	never := time.Now().Add(time.Hour)
 	return func() {
-		s.readers.Go(func() { s.carry(rec, rand.New(rand.NewPCG(1, 1)), sub, false, never, never) })
+		s.readers.Go(func() { s.follow(rec, rand.New(rand.NewPCG(1, 1)), sub, false, never, never) })
 	}
 }
 
@@ -133,7 +133,7 @@ func (s *expectedResets) check() {
 			}
 		}
 		if n != want {
-			s.t.Errorf("%s was reset %d times, not %d: %v", rec.Name, n, want, rec.Steps[:min(len(rec.Steps), 5)])
+			s.t.Errorf("%s was reset %d times, want %d; first steps: %v", rec.Name, n, want, rec.Steps[:min(len(rec.Steps), 5)])
 		}
 	}
 }
@@ -142,18 +142,18 @@ func (s *expectedResets) check() {
 // Streams that keep up receive none. The same holds on a member that received a snapshot.
 func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
 	tier.Slow(t)
-	servedStory(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *served) {
+	withServedCluster(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *servedCluster) {
 		leader, f := c.Leader(), c.Followers()
-		s := &expectedResets{&reading{c: c}, t, map[*properties.Recording]int{}}
+		s := &expectedResets{&streamWorkload{c: c}, t, map[*properties.Recording]int{}}
 		few := func() (last znode.Zxid) {
 			for i := range 20 {
-				last = must(t, c.Cluster, leader, znode.PutOp(path("/a"), fmt.Sprint(i))).Zxid
+				last = mustPropose(t, c.Cluster, leader, znode.PutOp(path("/a"), fmt.Sprint(i))).Zxid
 			}
 			return last
 		}
 		few()
 		old := few()
-		c.Converge() // or streams begin in the queue and not in the history
+		c.Converge() // Otherwise the streams would start from the queue instead of the event buffer.
 		filters := []properties.Filter{
 			{Paths: []znode.Path{znode.Root}, Recursive: true, Data: true},
 			{Paths: []znode.Path{path("/a")}, Data: true, Children: true},
@@ -165,12 +165,12 @@ func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
 			}
 			s.begin(leader, filter, old-10, 0)()
 			s.begin(f[0], filter, old-10, 0)()
-			s.begin(f[1], filter, old+1, 1)() // it is cut off before it gets there
+			s.begin(f[1], filter, old+1, 1)() // The member is partitioned before it reaches this zxid.
 		}
 		time.Sleep(time.Second)
 		c.Isolate(f[1])
 		flood(t, c, leader)
-		afterSnapshot(t, c, leader, f[1])
+		catchUpFromSnapshot(t, c, leader, f[1])
 		floors := c.truth().Floors
 		floor := floors[len(floors)-1].Zxid
 		for _, filter := range filters {
@@ -190,22 +190,22 @@ func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
 	})
 }
 
-// afterSnapshot writes until the log is compacted past a partitioned follower, and then lets it catch up from a
+// catchUpFromSnapshot writes until the log is compacted past a partitioned follower, and then lets it catch up from a
 // snapshot.
-func afterSnapshot(t *testing.T, c *served, leader, f int) {
+func catchUpFromSnapshot(t *testing.T, c *servedCluster, leader, f int) {
 	t.Helper()
 	for last, first := c.Node(f).Stats().LastIndex, uint64(0); first <= last+1; {
-		must(t, c.Cluster, leader, znode.PutOp(path("/a"), strings.Repeat("x", 1000)))
+		mustPropose(t, c.Cluster, leader, znode.PutOp(path("/a"), strings.Repeat("x", 1000)))
 		var err error
 		if first, err = c.Disk(leader).FirstIndex(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	time.Sleep(20 * time.Second) // what was on its way is given up
+	time.Sleep(20 * time.Second) // Let the appends in flight time out.
 	before := c.SnapshotReads(f)
 	c.Heal()
 	c.Converge()
 	if c.SnapshotReads(f) == before {
-		t.Error("no snapshot was sent: the test shows less")
+		t.Error("the follower caught up without a snapshot, but the test needs one")
 	}
 }

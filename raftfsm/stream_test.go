@@ -15,22 +15,22 @@ import (
 	"holt/tests/properties"
 )
 
-// reading tracks all streams that are read from a cluster and the events that they received.
-type reading struct {
-	c       *served
-	doers   sync.WaitGroup
-	stop    atomic.Bool // doers are to stop
-	readers sync.WaitGroup
-	end     atomic.Uint64 // a zxid, once nothing happens after it: readers read as far as that, without delay, and stop
+// streamWorkload tracks all streams that are read from a cluster and the events that they received.
+type streamWorkload struct {
+	c        *servedCluster
+	mutators sync.WaitGroup
+	stop     atomic.Bool // set to stop the mutators
+	readers  sync.WaitGroup
+	end      atomic.Uint64 // the final zxid, once it is known; readers then read up to it without delay, and stop
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	recordings []*properties.Recording
 	holders    []*watcher
 }
 
-// filters returns a random stream filter.
-func filters(rng *rand.Rand) properties.Filter {
-	some := universe[rng.IntN(len(universe)):]
+// randomFilter returns a random stream filter.
+func randomFilter(rng *rand.Rand) properties.Filter {
+	some := watchedPaths[rng.IntN(len(watchedPaths)):]
 	some = some[:1+rng.IntN(len(some))]
 	switch f := (properties.Filter{Paths: some}); rng.IntN(6) {
 	case 0:
@@ -54,10 +54,10 @@ func filters(rng *rand.Rand) properties.Filter {
 	}
 }
 
-var universe = []znode.Path{path("/a"), path("/a/b"), path("/a/b/c"), path("/a/bb"), path("/a/bb/c"), path("/d"), path("/d/e")}
+var watchedPaths = []znode.Path{path("/a"), path("/a/b"), path("/a/b/c"), path("/a/bb"), path("/a/bb/c"), path("/d"), path("/d/e")}
 
 // begin returns a start position near the cluster's current zxid.
-func (r *reading) begin(rng *rand.Rand) znode.Zxid {
+func (r *streamWorkload) begin(rng *rand.Rand) znode.Zxid {
 	now := int64(0)
 	for _, s := range r.c.States() {
 		if s != nil {
@@ -68,7 +68,7 @@ func (r *reading) begin(rng *rand.Rand) znode.Zxid {
 }
 
 // add creates a recording.
-func (r *reading) add(f properties.Filter) *properties.Recording {
+func (r *streamWorkload) add(f properties.Filter) *properties.Recording {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec := &properties.Recording{Name: fmt.Sprintf("%d of %v", len(r.recordings), f), Filter: f}
@@ -77,22 +77,22 @@ func (r *reading) add(f properties.Filter) *properties.Recording {
 }
 
 // readMany reads one stream after another, each for a while.
-func (r *reading) readMany(rng *rand.Rand, slow bool) {
+func (r *streamWorkload) readMany(rng *rand.Rand, slow bool) {
 	for r.end.Load() == 0 {
-		rec := r.add(filters(rng))
+		rec := r.add(randomFilter(rng))
 		r.read(rec, rng, r.begin(rng), slow, time.Duration(200+rng.IntN(6000))*time.Millisecond)
 	}
 }
 
 // read follows a stream for the given duration or to its end, moving between the members that are up.
-func (r *reading) read(rec *properties.Recording, rng *rand.Rand, from znode.Zxid, slow bool, long time.Duration) {
+func (r *streamWorkload) read(rec *properties.Recording, rng *rand.Rand, from znode.Zxid, slow bool, long time.Duration) {
 	for over := time.Now().Add(long); time.Now().Before(over); time.Sleep(5 * time.Millisecond) {
 		i := rng.IntN(r.c.Len())
 		if hub := r.c.hubs[i].Load(); hub != nil {
 			if sub, err := hub.Subscribe(watch.Filter(rec.Filter), from); err == nil {
 				rec.Resume(from, r.c.Name(i))
 				cut := time.Now().Add(time.Duration(20+rng.IntN(3000)) * time.Millisecond)
-				if r.carry(rec, rng, sub, slow, cut, over) {
+				if r.follow(rec, rng, sub, slow, cut, over) {
 					return
 				}
 				from = rec.Position()
@@ -101,11 +101,11 @@ func (r *reading) read(rec *properties.Recording, rng *rand.Rand, from znode.Zxi
 	}
 }
 
-// carry follows a subscription until it is disconnected, and reports whether the stream is complete.
+// follow follows a subscription until it is disconnected, and reports whether the stream is complete.
 //
 // Deadlines are passed as times, not as channels. Under the race detector, Go 1.26 can crash when goroutines in one
 // bubble simultaneously find expired timers that had no waiter.
-func (r *reading) carry(rec *properties.Recording, rng *rand.Rand, sub *watch.Subscription, slow bool, cut, over time.Time) bool {
+func (r *streamWorkload) follow(rec *properties.Recording, rng *rand.Rand, sub *watch.Subscription, slow bool, cut, over time.Time) bool {
 	defer sub.Close()
 	reason := properties.ReasonHistory
 	buf := make([]*watch.Message, 16)
@@ -146,22 +146,22 @@ func (r *reading) carry(rec *properties.Recording, rng *rand.Rand, sub *watch.Su
 
 // finish waits until all sessions have ended and all readers have reached the final state, and then checks the received
 // events against every guarantee.
-func (r *reading) finish(t *testing.T) {
+func (r *streamWorkload) finish(t *testing.T) {
 	t.Helper()
 	r.stop.Store(true)
-	r.doers.Wait()
+	r.mutators.Wait()
 	r.c.Eventually("the end of all sessions", func() bool { return r.c.Node(0).Stats().Sessions == 0 })
 	last := r.c.Converge().Zxid
 	r.end.Store(uint64(last))
 	r.readers.Wait()
 	truth := r.c.truth()
 	if truth.Last != last {
-		t.Fatalf("the witness has come to %d, the members to %d", truth.Last, last)
+		t.Fatalf("the witness is at zxid %d, want the members' %d", truth.Last, last)
 	}
 	messages, bookmarks, reconnects, resets := 0, 0, 0, 0
 	for _, rec := range r.recordings {
 		if err := properties.All(truth, rec); err != nil {
-			t.Error(err)
+			t.Errorf("a stream violated a guarantee: %v", err)
 		}
 		for i, s := range rec.Steps {
 			switch {
@@ -178,33 +178,33 @@ func (r *reading) finish(t *testing.T) {
 	}
 	fired := 0
 	for _, h := range r.holders {
-		if h.sure {
+		if h.outcomesKnown {
 			fired++
 			if err := properties.Fired(truth, h.owner, h.watches); err != nil {
-				t.Error(err)
+				t.Errorf("a session's watches fired incorrectly: %v", err)
 			}
 		}
 	}
 	t.Logf("%d transactions; %d recordings with %d messages, %d bookmarks, %d reconnects, %d resets; %d of %d sessions know all their watches",
 		truth.Last, len(r.recordings), messages, bookmarks, reconnects, resets, fired, len(r.holders))
 	if messages < 1000 || len(r.holders) > 0 && fired == 0 {
-		t.Error("the test shows little")
+		t.Error("the workload was too light, want at least 1000 messages and, if there are sessions, one whose watches could be checked")
 	}
 }
 
 // watcher is a session that sets watches and whose stream is read.
 type watcher struct {
 	holder
-	watches []properties.Watch
-	sure    bool // it knows what became of every watch it asked for
+	watches       []properties.Watch
+	outcomesKnown bool // the outcome of every watch request is known
 }
 
 // hold opens sessions one after another, each with its own watches and stream.
-func (r *reading) hold(rng *rand.Rand, seed uint64) {
+func (r *streamWorkload) hold(rng *rand.Rand, seed uint64) {
 	for !r.stop.Load() {
-		h := &watcher{sure: true}
+		h := &watcher{outcomesKnown: true}
 		h.key, h.timeout = r.c.newKey(), time.Duration(800+rng.IntN(2000))*time.Millisecond
-		res, err := r.c.anyhow(rng.IntN(r.c.Len()), time.Second, znode.OpenSessionOp(h.key, h.timeout.Milliseconds()))
+		res, err := r.c.proposeOp(rng.IntN(r.c.Len()), time.Second, znode.OpenSessionOp(h.key, h.timeout.Milliseconds()))
 		if err != nil || res.Code != znode.OK {
 			time.Sleep(10 * time.Millisecond)
 			continue
@@ -220,13 +220,13 @@ func (r *reading) hold(rng *rand.Rand, seed uint64) {
 		})
 		r.watch(h, rng)
 		if rng.IntN(2) == 0 {
-			_, _ = r.c.anyhow(rng.IntN(r.c.Len()), time.Second, znode.CloseSessionOp(h.key))
+			_, _ = r.c.proposeOp(rng.IntN(r.c.Len()), time.Second, znode.CloseSessionOp(h.key))
 		}
 	}
 }
 
 // watch adds and removes watches for a while, until the session ends or stops renewing.
-func (r *reading) watch(h *watcher, rng *rand.Rand) {
+func (r *streamWorkload) watch(h *watcher, rng *rand.Rand) {
 	for range 10 + rng.IntN(60) {
 		if r.stop.Load() {
 			return
@@ -239,7 +239,7 @@ func (r *reading) watch(h *watcher, rng *rand.Rand) {
 			}
 			continue
 		}
-		p, mode := universe[rng.IntN(len(universe))], znode.WatchMode(1+rng.IntN(5))
+		p, mode := watchedPaths[rng.IntN(len(watchedPaths))], znode.WatchMode(1+rng.IntN(5))
 		if rng.IntN(5) == 0 {
 			p = znode.Root
 		}
@@ -247,10 +247,10 @@ func (r *reading) watch(h *watcher, rng *rand.Rand) {
 		if remove {
 			op = znode.RemoveWatchOp(p, mode)
 		}
-		res, err := r.c.as(h.holder, i, time.Minute, op)
+		res, err := r.c.proposeAs(h.holder, i, time.Minute, op)
 		switch {
 		case err != nil:
-			h.sure = h.sure && err != command.ErrUnknown
+			h.outcomesKnown = h.outcomesKnown && err != command.ErrUnknown
 		case res.Code == znode.SessionExpired:
 			return
 		case res.Code == znode.OK && !remove:
@@ -267,36 +267,36 @@ func (r *reading) watch(h *watcher, rng *rand.Rand) {
 }
 
 // write makes random changes with single-op and multi-op transactions, including ephemerals.
-func (r *reading) write(rng *rand.Rand) {
+func (r *streamWorkload) write(rng *rand.Rand) {
 	var h holder
 	for !r.stop.Load() {
 		time.Sleep(time.Duration(rng.IntN(25)) * time.Millisecond)
 		i := rng.IntN(r.c.Len())
 		if h.owner == 0 {
 			h.key = r.c.newKey()
-			if res, err := r.c.anyhow(i, time.Second, znode.OpenSessionOp(h.key, 1000)); err == nil && res.Code == znode.OK {
+			if res, err := r.c.proposeOp(i, time.Second, znode.OpenSessionOp(h.key, 1000)); err == nil && res.Code == znode.OK {
 				h.owner = res.Ops[0].Session.Owner
 			}
 			continue
 		}
 		txn := &znode.Txn{}
 		for range 1 + rng.IntN(3)*rng.IntN(3) {
-			txn.Ops = append(txn.Ops, change(rng))
+			txn.Ops = append(txn.Ops, randomOp(rng))
 		}
 		if rng.IntN(4) == 0 {
 			txn.Session = &h.key
-			p := universe[rng.IntN(len(universe))].Parent()
+			p := watchedPaths[rng.IntN(len(watchedPaths))].Parent()
 			txn.Ops = append(txn.Ops, znode.CreateOp(p.Child(fmt.Sprintf("e%d", rng.IntN(5))), "", znode.Ephemeral))
 		}
 		res, err := r.c.do(i, time.Duration(50+rng.IntN(1000))*time.Millisecond, txn)
 		if err == nil && res.Code == znode.SessionExpired || rng.IntN(200) == 0 {
-			h.owner = 0 // another one; the old one falls silent
+			h.owner = 0 // Open a new session, and let the old one expire.
 		}
 	}
 }
 
-func change(rng *rand.Rand) znode.Op {
-	p := universe[rng.IntN(len(universe))]
+func randomOp(rng *rand.Rand) znode.Op {
+	p := watchedPaths[rng.IntN(len(watchedPaths))]
 	switch rng.IntN(6) {
 	case 0:
 		return znode.DeleteOp(p)

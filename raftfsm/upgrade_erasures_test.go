@@ -36,7 +36,7 @@ func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 					}
 				}
 				f := newOfflineFSM()
-				f.fatal = func(err error) { t.Errorf("%s, %s: %v", erased, name, err) }
+				f.fatal = func(err error) { t.Errorf("after an erasure of %s and %s, the replay halted: %v", erased, name, err) }
 				if err := f.install(&view{state: m.State(), index: 1, term: 1}); err != nil {
 					t.Fatal(err)
 				}

@@ -133,7 +133,7 @@ func TestALateInitialMemberMustSupportTheClustersVersion(t *testing.T) {
 }
 
 func TestAMemberIsReadyAfterALinearizableRead(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, wiped := c.WaitLeader(), c.Followers()[0]
 		c.Crash(wiped)
 		c.Empty(wiped)
@@ -148,7 +148,7 @@ func TestAMemberIsReadyAfterALinearizableRead(t *testing.T) {
 func TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember(t *testing.T) {
 	plan := newUpgradePlan(3, command.LogVersion)
 	plan.versions[1] = previousVersion
-	story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
 		if got := command.VersionOf(c.Converge().Rules); got != previousVersion {
 			t.Errorf("the cluster is at version %d, want %d", got, previousVersion)
 		}
@@ -157,8 +157,8 @@ func TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember(t *testing.T) 
 
 func TestAnOldClusterIsNotTakenForANewOne(t *testing.T) {
 	plan := newUpgradePlan(3, 2)
-	story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
-		must(t, c, 0, znode.PutOp(path("/a"), "x"))
+	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+		mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
 		for i := range c.Len() {
 			c.Crash(i)
 		}

@@ -52,10 +52,10 @@ const (
 	folder847ac40e = "testdata/folder-847ac40e.tar.gz"
 )
 
-// unpacked returns a data directory written by an older program, and its last state. The directory has a snapshot
+// unpackFixture returns a data directory written by an older program, and its last state. The directory has a snapshot
 // followed by log entries, and uses every feature of its time: live and ended sessions, watches, stored outcomes,
 // containers, rejected transactions and batches.
-func unpacked(t *testing.T, folder string) (dir string, state []byte) {
+func unpackFixture(t *testing.T, folder string) (dir string, state []byte) {
 	t.Helper()
 	f, err := os.Open(folder)
 	if err != nil {
@@ -90,7 +90,7 @@ func unpacked(t *testing.T, folder string) (dir string, state []byte) {
 
 func openFixture(t *testing.T, dir string) *raftfsm.Folder {
 	t.Helper()
-	f, err := raftfsm.OpenFolder(raftfsm.FolderConfig{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
+	f, err := raftfsm.OpenFolder(raftfsm.FolderConfig{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal error: %v", err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func startFixture(t *testing.T, dir string, cfg raftfsm.Config) (*raftfsm.Node, 
 		t.Fatal(err)
 	}
 	cfg.Name, cfg.Members, cfg.RaftAdvertise, cfg.Storage, cfg.Mux = f.Name, f.Members, f.Members[0].RaftAddr, &f.Storage, mux
-	cfg.DigestEvery, cfg.Fatal = 20*time.Millisecond, func(err error) { t.Error(err) }
+	cfg.DigestEvery, cfg.Fatal = 20*time.Millisecond, func(err error) { t.Errorf("fatal error: %v", err) }
 	ahead := max(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)), 0) // No fixture may be from the future.
 	cfg.Now = func() time.Time { return time.Now().Add(ahead) }
 	n, err := raftfsm.Open(cfg)
@@ -119,19 +119,19 @@ func startFixture(t *testing.T, dir string, cfg raftfsm.Config) (*raftfsm.Node, 
 
 // After an upgrade, an older data directory opens with its contents intact. The member accepts writes, compares
 // digests, and keeps its state across another restart.
-func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
+func TestADirectoryOfAnOlderProgramOpensIntact(t *testing.T) {
 	tier.Slow(t)
 	for folder, zxid := range map[string]znode.Zxid{
 		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
 		folder4e91114: 53, folderCf2d33a: 61, folderAc98da44: 42, folder59831657: 1798514659708023, folderC4638f5e: 13,
 		folder847ac40e: 16,
 	} {
-		t.Run(filepath.Base(folder), func(t *testing.T) { takeOver(t, folder, zxid) })
+		t.Run(filepath.Base(folder), func(t *testing.T) { checkUpgradedFixture(t, folder, zxid) })
 	}
 }
 
-func takeOver(t *testing.T, folder string, zxid znode.Zxid) {
-	dir, want := unpacked(t, folder)
+func checkUpgradedFixture(t *testing.T, folder string, zxid znode.Zxid) {
+	dir, want := unpackFixture(t, folder)
 	old, err := znode.DecodeState(bytes.NewReader(want))
 	if err != nil {
 		t.Fatal(err)
@@ -145,21 +145,21 @@ func takeOver(t *testing.T, folder string, zxid znode.Zxid) {
 		}
 		old.Rules, old.Lineage = s.Rules, s.Lineage // A single member raises its version at once.
 		if start == 0 && (!bytes.Equal(encodedState(t, s), encodedState(t, old)) || s.Digest() != old.Digest() || s.Zxid != zxid) {
-			t.Errorf("it reads as\n%.400s\nwant\n%.400s", encodedState(t, s), encodedState(t, old))
+			t.Errorf("the state is\n%.400s\nwant\n%.400s", encodedState(t, s), encodedState(t, old))
 		}
 		if start == 1 && data(s, "/new") != "x" {
-			t.Error("what was written after the upgrade is not there")
+			t.Error("the write after the upgrade was lost in the restart")
 		}
 		r, err := n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/new"), "x")}})
 		if err != nil || r.Zxid != old.Zxid+znode.Zxid(start)+1 {
-			t.Errorf("after the upgrade: %+v, %v", r, err)
+			t.Errorf("a write after the upgrade: %+v, %v, want the next zxid", r, err)
 		}
 		tick := time.NewTicker(time.Millisecond)
 		for n.Stats().DigestZxid < r.Zxid && ctx.Err() == nil {
 			<-tick.C
 		}
 		if n.Stats().DigestZxid < r.Zxid {
-			t.Error("it does not compare")
+			t.Error("the member recorded no digest after the write")
 		}
 		tick.Stop()
 		cancel()
@@ -171,7 +171,7 @@ func takeOver(t *testing.T, folder string, zxid znode.Zxid) {
 
 func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
-		dir, _ := unpacked(t, folder)
+		dir, _ := unpackFixture(t, folder)
 		f := openFixture(t, dir)
 		term, err1 := f.Stable.GetUint64([]byte("LastVoteTerm"))
 		candidate, err2 := f.Stable.Get([]byte("LastVoteCand"))
@@ -182,8 +182,8 @@ func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
 }
 
 // The encoding of version 1 is unchanged, byte for byte, so that members that are not yet upgraded can read it.
-func TestWhatVersionOneWroteIsWrittenAlike(t *testing.T) {
-	dir, state := unpacked(t, folderV1)
+func TestVersionOneDataIsReencodedIdentically(t *testing.T) {
+	dir, state := unpackFixture(t, folderV1)
 	f := openFixture(t, dir)
 	defer f.Close()
 	first, err := f.Logs.FirstIndex()
@@ -205,7 +205,7 @@ func TestWhatVersionOneWroteIsWrittenAlike(t *testing.T) {
 		}
 		var e command.Entry
 		if err := e.Decode(l.Data); err != nil {
-			t.Fatalf("entry %d: %v", i, err)
+			t.Fatalf("decoding entry %d: %v", i, err)
 		}
 		if !bytes.Equal(e.Append(nil), l.Data) {
 			t.Errorf("entry %d is written as\n%x\nand was\n%x", i, e.Append(nil), l.Data)
@@ -213,7 +213,7 @@ func TestWhatVersionOneWroteIsWrittenAlike(t *testing.T) {
 		for _, b := range e.Commands {
 			var c command.Command
 			if err := c.Decode(b); err != nil {
-				t.Fatalf("entry %d: %v", i, err)
+				t.Fatalf("decoding a command of entry %d: %v", i, err)
 			}
 			if !bytes.Equal(c.Append(nil), b) {
 				t.Errorf("in entry %d %+v is written as\n%x\nand was\n%x", i, c, c.Append(nil), b)
@@ -222,11 +222,11 @@ func TestWhatVersionOneWroteIsWrittenAlike(t *testing.T) {
 		}
 	}
 	if commands < 150 {
-		t.Errorf("%d commands are too few to say much", commands)
+		t.Errorf("the fixture has %d commands, want at least 150", commands)
 	}
 	s, err := znode.DecodeState(bytes.NewReader(state))
 	if err != nil || !bytes.Equal(encodedState(t, s), state) {
-		t.Errorf("a state is written another way than it was: %v", err)
+		t.Errorf("the re-encoded state differs from the fixture (decoding error: %v)", err)
 	}
 }
 

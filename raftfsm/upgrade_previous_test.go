@@ -21,10 +21,10 @@ import (
 const folder4e91114Hung = "testdata/folder-4e91114-hung.tar.gz"
 
 func TestADirectoryThatHungThePreviousReleaseWorks(t *testing.T) {
-	dir, written := unpacked(t, folder4e91114Hung)
+	dir, written := unpackFixture(t, folder4e91114Hung)
 	var want map[string]string
 	if err := json.Unmarshal(written, &want); err != nil || len(want) != 20 {
-		t.Fatalf("the fixture has %d values: %v", len(want), err)
+		t.Fatalf("the fixture has %d values: %v, want 20", len(want), err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -54,7 +54,7 @@ func TestADirectoryThatHungThePreviousReleaseWorks(t *testing.T) {
 
 // This test needs no old binary. TestAClusterGoesBackToThePreviousRelease in package tests shows the same with one.
 func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
-	dir, _ := unpacked(t, folder4e91114)
+	dir, _ := unpackFixture(t, folder4e91114)
 	describe := func() (names []string, identity []byte) {
 		names, err := filepath.Glob(filepath.Join(dir, "*"))
 		identity, readErr := os.ReadFile(filepath.Join(dir, "identity.json"))
@@ -86,7 +86,7 @@ func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
 }
 
 func TestStrayDirectoriesAmongTheSnapshotsAreNoDamage(t *testing.T) {
-	dir, _ := unpacked(t, folder4e91114)
+	dir, _ := unpackFixture(t, folder4e91114)
 	snapshots, err := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
 	if err == nil {
 		err = errors.Join(os.CopyFS(snapshots[0]+".bak", os.DirFS(snapshots[0])), os.Mkdir(filepath.Join(dir, "snapshots", "lost+found"), 0o700))

@@ -15,7 +15,7 @@ import (
 
 // awaitRules waits until a new cluster uses the newest rules. After that, it writes no entries on its own.
 func awaitRules(c *raftfsmtest.Cluster) {
-	c.Eventually("all members go by the newest rules", func() bool {
+	c.Eventually("all members use the newest rules", func() bool {
 		return !slices.ContainsFunc(c.States(), func(s *znode.State) bool { return s == nil || s.Rules < znode.NewestRules })
 	})
 }
@@ -23,16 +23,16 @@ func awaitRules(c *raftfsmtest.Cluster) {
 // A cluster is upgraded member by member, under a write load and with any leader. It keeps the old rules until the last
 // member is upgraded. Soon afterwards, all members switch to the new rules at the same log position, including on
 // replay.
-func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
+func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 	tier.Slow(t)
-	versions := programs{2, 2, 2}
-	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
+	versions := memberVersions{2, 2, 2}
+	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
 		key := znode.SessionKey(sha256.Sum256([]byte("ann")))
-		must(t, c, 0, znode.OpenSessionOp(key, 3_600_000))
-		must(t, c, 0, znode.CreateOp(path("/lasting"), "", znode.Persistent))
-		// wantRules holds all members to rules, by what they are and by what they do.
+		mustPropose(t, c, 0, znode.OpenSessionOp(key, 3_600_000))
+		mustPropose(t, c, 0, znode.CreateOp(path("/lasting"), "", znode.Persistent))
+		// wantRules checks that every member both reports and applies the given rules.
 		wantRules := func(want znode.Rules) {
 			t.Helper()
 			op := znode.PutOp(path("/lasting"), "x")
@@ -40,10 +40,10 @@ func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 			for i := range c.Len() {
 				r, err := c.Node(i).Propose(ctx, &znode.Txn{Session: &key, Ops: []znode.Op{op}})
 				if err != nil || (r.Code == znode.NodeExists) != (want >= znode.SecondRules) {
-					t.Errorf("through %s: %+v, %v", c.Name(i), r, err)
+					t.Errorf("an ephemeral put on a persistent znode through %s: %+v, %v, want NodeExists only from SecondRules on", c.Name(i), r, err)
 				}
 				if s, err := c.Node(i).State(); err != nil || s.Rules != want {
-					t.Errorf("%s goes by rules %d, %v; want %d", c.Name(i), s.Rules, err, want)
+					t.Errorf("%s uses rules %d, %v; want %d", c.Name(i), s.Rules, err, want)
 				}
 			}
 		}
@@ -51,13 +51,13 @@ func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 			t.Helper()
 			wantRules(command.RulesOf(from))
 			wantLogVersion(t, c, from)
-			w := write(c, []int{(i + 1) % 3}, 1, time.Minute)
+			w := startWriters(c, []int{(i + 1) % 3}, 1, time.Minute)
 			c.Stop(i)
 			versions[i] = to
 			c.Start(i)
 			c.WaitReady()
 			if err := c.Node(i).Transfer(ctx, c.Name(i)); err != nil || c.WaitLeader() != i {
-				t.Fatalf("%s does not come to lead: %v", c.Name(i), err)
+				t.Fatalf("%s did not become the leader; Transfer() = %v", c.Name(i), err)
 			}
 			writing := time.Second
 			if i == c.Len()-1 { // The version is raised now, which must happen during the writes.
@@ -67,7 +67,7 @@ func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 			w.halt()
 			time.Sleep(10*time.Second - writing)
 			for id := range w.unknown {
-				t.Errorf("what became of %s is not known", id)
+				t.Errorf("write %s has an unknown outcome, want a definite one during a rolling restart", id)
 			}
 		}
 		for to := uint8(3); to <= command.LogVersion; to++ {
@@ -88,9 +88,9 @@ func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 
 // A single member needs no compatibility check, so its first request already uses the newest rules.
 func TestAMemberAloneBeginsWithTheNewestRules(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if s, err := c.Node(0).State(); err != nil || s.Rules != znode.NewestRules || s.Zxid != 0 {
-			t.Errorf("%+v, %v", s, err)
+			t.Errorf("State() = %+v, %v, want the newest rules at zxid 0", s, err)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestProposeRejectsWhatTheClusterVersionLacks(t *testing.T) {
+func TestProposeRejectsFeaturesOfLaterClusterVersions(t *testing.T) {
 	user, err := acl.NewWho(acl.ID{Scheme: acl.User, Name: "ann"})
 	if err != nil {
 		t.Fatal(err)
@@ -42,12 +42,12 @@ func TestProposeRejectsWhatTheClusterVersionLacks(t *testing.T) {
 		{"a long path", 9, znode.Txn{Ops: only(znode.PutOp(path("/"+strings.Repeat("p", znode.LegacyPathBytes)), ""))}},
 	}
 	for version := uint8(2); version <= command.LogVersion; version++ {
-		story(t, newUpgradePlan(1, version).config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, newUpgradePlan(1, version).config(), func(t *testing.T, c *raftfsmtest.Cluster) {
 			for _, f := range features {
 				_, err := c.Node(0).Propose(t.Context(), &f.txn)
 				gated := errors.As(err, new(*command.VersionError)) && command.NotDone(err)
 				if gated != (version < f.since) || !gated && err != nil {
-					t.Errorf("proposing %s, which needs version %d, at version %d: error = %v", f.name, f.since, version, err)
+					t.Errorf("proposing %s, which needs version %d, at version %d: error = %v, want a VersionError below that version and nil otherwise", f.name, f.since, version, err)
 				}
 			}
 		})

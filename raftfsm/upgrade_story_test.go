@@ -15,10 +15,10 @@ import (
 	"holt/tests/tier"
 )
 
-// programs holds the log version that each member will support at its next start.
-type programs []uint8
+// memberVersions holds the log version that each member will support at its next start.
+type memberVersions []uint8
 
-func (p programs) cluster(every time.Duration) raftfsmtest.Config {
+func (p memberVersions) cluster(every time.Duration) raftfsmtest.Config {
 	return raftfsmtest.Config{DigestEvery: every, Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{LogVersion: p[i]}
 	}}
@@ -29,7 +29,7 @@ func wantLogVersion(t *testing.T, c *raftfsmtest.Cluster, want uint8) {
 	t.Helper()
 	for i := range c.Len() {
 		if got := c.LogVersion(i); got > want {
-			t.Fatalf("something of version %d is in the log of %s\n%s", got, c.Name(i), c.Describe())
+			t.Fatalf("an entry of version %d is in the log of %s, want at most %d\n%s", got, c.Name(i), want, c.Describe())
 		}
 	}
 }
@@ -37,7 +37,7 @@ func wantLogVersion(t *testing.T, c *raftfsmtest.Cluster, want uint8) {
 // wantCompared waits until the members have agreed on the current state or a later one.
 func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
-	z := must(t, c, members[0], znode.PutOp(path("/a"), "x")).Zxid
+	z := mustPropose(t, c, members[0], znode.PutOp(path("/a"), "x")).Zxid
 	c.Eventually("the members compare", func() bool {
 		for _, i := range members {
 			if c.Node(i).Stats().DigestZxid < z {
@@ -51,23 +51,23 @@ func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 // Three members are upgraded one by one under load. While any member reads only version 1, no leader writes anything
 // newer, and an upgraded member can be downgraded safely. Digest comparisons begin once all are upgraded.
 func TestARollingUpgrade(t *testing.T) {
-	versions := programs{1, 1, 1}
-	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
+	versions := memberVersions{1, 1, 1}
+	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		steady := func(load bool) {
 			t.Helper()
 			if load {
-				w := write(c, []int{0, 1, 2}, 1, time.Minute)
+				w := startWriters(c, []int{0, 1, 2}, 1, time.Minute)
 				time.Sleep(200 * time.Millisecond)
 				w.halt()
 			}
-			must(t, c, 0, znode.PutOp(path("/a"), "x"))
+			mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
 			time.Sleep(3 * round)
 			wantLogVersion(t, c, 1)
 			wantUp(t, c, 0, 1, 2)
 		}
 		start := func(i int, version uint8) {
 			t.Helper()
-			w := write(c, []int{(i + 1) % 3}, 1, time.Minute)
+			w := startWriters(c, []int{(i + 1) % 3}, 1, time.Minute)
 			c.Stop(i)
 			versions[i] = version
 			time.Sleep(100 * time.Millisecond)
@@ -75,16 +75,16 @@ func TestARollingUpgrade(t *testing.T) {
 			c.WaitReady()
 			w.halt()
 			for id := range w.unknown {
-				t.Errorf("what became of %s is not known", id)
+				t.Errorf("write %s has an unknown outcome, want a definite one during a rolling restart", id)
 			}
 		}
-		// lead has a member lead, so that both programs come to write.
+		// lead transfers leadership to a member, so that both versions get to write entries.
 		lead := func(i int) {
 			t.Helper()
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			if err := c.Node(i).Transfer(ctx, c.Name(i)); err != nil || c.WaitLeader() != i {
-				t.Fatalf("%s does not come to lead: %v", c.Name(i), err)
+				t.Fatalf("%s did not become the leader; Transfer() = %v", c.Name(i), err)
 			}
 		}
 		steady(true)
@@ -96,7 +96,7 @@ func TestARollingUpgrade(t *testing.T) {
 		start(1, 2)
 		lead(1)
 		steady(false)
-		start(1, 1) // a change of mind: nothing new was written, so there is a way back
+		start(1, 1) // A downgrade is still possible, because nothing of version 2 has been written.
 		start(1, 2)
 		steady(false)
 		start(2, 2)
@@ -107,10 +107,10 @@ func TestARollingUpgrade(t *testing.T) {
 
 // While the last member that may be old is down, its version is unknown, so nothing newer is written. Once the log uses
 // the new version, a downgrade is impossible and a member that is down no longer blocks anything.
-func TestAMemberThatIsAwayHoldsTheUpgradeUp(t *testing.T) {
+func TestAMemberThatIsDownBlocksTheUpgrade(t *testing.T) {
 	tier.Slow(t)
-	versions := programs{2, 2, 1}
-	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
+	versions := memberVersions{2, 2, 1}
+	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
 		s, err := c.Node(1).State()
@@ -119,15 +119,15 @@ func TestAMemberThatIsAwayHoldsTheUpgradeUp(t *testing.T) {
 		}
 		restoring := func() error { _, err := c.Node(1).Restore(ctx, s, true); return err }
 		if err := restoring(); !errors.Is(err, command.ErrOldMember) {
-			t.Errorf("a restore: %v", err)
+			t.Errorf("Restore() with an old member = %v, want ErrOldMember", err)
 		}
 		c.Crash(2)
 		for range 5 {
-			must(t, c, 0, znode.PutOp(path("/a"), "x"))
+			mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
 			time.Sleep(time.Minute)
 		}
 		if err := restoring(); !errors.Is(err, command.ErrOldMember) {
-			t.Errorf("a restore while it is away: %v", err)
+			t.Errorf("Restore() while the old member is down = %v, want ErrOldMember", err)
 		}
 		wantLogVersion(t, c, 1)
 		versions[2] = 2
@@ -138,23 +138,23 @@ func TestAMemberThatIsAwayHoldsTheUpgradeUp(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		wantCompared(t, c, 0, 1)
 		if err := restoring(); err != nil {
-			t.Errorf("a restore at last: %v", err)
+			t.Errorf("Restore() after the upgrade = %v, want nil", err)
 		}
 	})
 }
 
 // An older program cannot read a newer log. It reports this and stops, while the other members continue.
 func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
-	versions := programs{2, 2, 2}
-	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
+	versions := memberVersions{2, 2, 2}
+	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		wantCompared(t, c, 0, 1, 2)
 		old := c.Followers()[0]
 		c.Crash(old)
 		versions[old] = 1
 		c.Start(old)
-		c.Eventually("it stops", func() bool { return c.Fatal(old) != nil && c.Node(old) == nil })
+		c.Eventually("the downgraded member stops", func() bool { return c.Fatal(old) != nil && c.Node(old) == nil })
 		if err := c.Fatal(old); !errors.Is(err, raftfsm.ErrTooOld) || !errors.Is(err, command.ErrTooNew) {
-			t.Errorf("it stopped because %v", err)
+			t.Errorf("the downgraded member stopped with %v, want ErrTooOld and ErrTooNew", err)
 		}
 		others := []int{(old + 1) % 3, (old + 2) % 3}
 		wantCompared(t, c, others...)
@@ -167,15 +167,15 @@ func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
 	})
 }
 
-// The reports and log entries of a version 1 member are unchanged.
-func TestVersionOneSaysNothingNew(t *testing.T) {
-	story(t, programs{1, 1, 1}.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
-		must(t, c, 0, znode.PutOp(path("/a"), "x"))
+// A member that emulates version 1 reports no log version, and writes only the commands of version 1.
+func TestAVersionOneMemberUsesNoNewerFormats(t *testing.T) {
+	withCluster(t, memberVersions{1, 1, 1}.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
+		mustPropose(t, c, 0, znode.PutOp(path("/a"), "x"))
 		time.Sleep(3 * round)
 		c.Converge()
 		for i := range 3 {
 			if r := c.Node(i).Reports(t.Context())[c.Name(i)]; r.LogVersion != 0 {
-				t.Errorf("%s says that it reads version %d", c.Name(i), r.LogVersion)
+				t.Errorf("%s reports log version %d, want none", c.Name(i), r.LogVersion)
 			}
 			for _, l := range c.Log(i) {
 				var e command.Entry
@@ -187,7 +187,7 @@ func TestVersionOneSaysNothingNew(t *testing.T) {
 				}
 				for _, b := range e.Commands {
 					if b[0] > 3 {
-						t.Errorf("%s has a command of kind %d in its log", c.Name(i), b[0])
+						t.Errorf("%s has a command of kind %d in its log, want at most kind 3", c.Name(i), b[0])
 					}
 				}
 			}

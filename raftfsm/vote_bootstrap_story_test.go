@@ -15,13 +15,13 @@ import (
 	"holt/tests/tier"
 )
 
-// nobodyLeads fails the test if any running member has or becomes a leader during the given period.
-func nobodyLeads(t *testing.T, c *raftfsmtest.Cluster, during time.Duration) {
+// wantNoLeader fails the test if any running member has or becomes a leader during the given period.
+func wantNoLeader(t *testing.T, c *raftfsmtest.Cluster, during time.Duration) {
 	t.Helper()
 	for end := time.Now().Add(during); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		for i := range c.Len() {
 			if n := c.Node(i); n != nil && (n.Stats().Leader || n.Stats().HasLeader) {
-				t.Fatalf("%s has a leader\n%s", c.Name(i), c.Describe())
+				t.Fatalf("%s has a leader, want none\n%s", c.Name(i), c.Describe())
 			}
 		}
 	}
@@ -29,32 +29,32 @@ func nobodyLeads(t *testing.T, c *raftfsmtest.Cluster, during time.Duration) {
 
 // One of three members acknowledges a write, loses its data directory and restarts with its original configuration. The
 // only other running member never received the write. The two are a quorum, but must not form a cluster.
-func TestAnInitialMemberWhoseFolderIsLostHasNoVoteForOneThatLags(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAFounderThatLostItsDirectoryDoesNotVoteForALaggingMember(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
 		lags, lost := f[0], f[1]
-		must(t, c, leader, znode.PutOp(path("/x"), "old"))
+		mustPropose(t, c, leader, znode.PutOp(path("/x"), "old"))
 		c.Isolate(lags)
-		must(t, c, leader, znode.PutOp(path("/x"), "acknowledged"))
+		mustPropose(t, c, leader, znode.PutOp(path("/x"), "acknowledged"))
 		c.Crash(leader)
 		c.Crash(lost)
 		c.Empty(lost)
 		c.Start(lost)
 		c.Heal()
-		c.Eventually("the one that lags knows that the leader is gone", func() bool { return !c.Node(lags).Stats().HasLeader })
-		nobodyLeads(t, c, 5*time.Minute)
-		c.Crash(lost) // nor does it have one the next time it starts
+		c.Eventually("the lagging member has no leader", func() bool { return !c.Node(lags).Stats().HasLeader })
+		wantNoLeader(t, c, 5*time.Minute)
+		c.Crash(lost) // A restart does not give it the right to vote either.
 		c.Start(lost)
-		nobodyLeads(t, c, time.Minute)
+		wantNoLeader(t, c, time.Minute)
 		c.Start(leader)
 		if s := c.Converge(); data(s, "/x") != "acknowledged" {
-			t.Errorf("/x is %q", data(s, "/x"))
+			t.Errorf("/x is %q, want the acknowledged value", data(s, "/x"))
 		}
-		// It has caught up, and from now on it counts.
+		// The member has caught up, so it may now vote.
 		c.Crash(leader)
 		c.Restart(lost)
 		if s, err := linearizable(t, c, lost, time.Minute); err != nil || data(s, "/x") != "acknowledged" {
-			t.Errorf("%v", err)
+			t.Errorf("a read on the recovered member (error: %v) did not return the acknowledged value", err)
 		}
 		c.Start(leader)
 		c.Converge()
@@ -62,59 +62,59 @@ func TestAnInitialMemberWhoseFolderIsLostHasNoVoteForOneThatLags(t *testing.T) {
 }
 
 // An initial member that is down delays the bootstrap but does not prevent it.
-func TestAClusterBeginsWithoutTheOneThatIsLate(t *testing.T) {
+func TestAClusterBootstrapsWithoutALateMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{})
 		c.Start(0)
-		nobodyLeads(t, c, time.Minute) // one is no majority, however long it waits
+		wantNoLeader(t, c, time.Minute) // One member is not a quorum, however long it waits.
 		c.Start(1)
-		nobodyLeads(t, c, 9*time.Second)
+		wantNoLeader(t, c, 9*time.Second)
 		c.WaitLeader()
-		must(t, c, 0, znode.PutOp(path("/x"), "x"))
+		mustPropose(t, c, 0, znode.PutOp(path("/x"), "x"))
 		c.Start(2)
 		if s := c.Converge(); data(s, "/x") != "x" {
-			t.Errorf("/x is %q", data(s, "/x"))
+			t.Errorf("/x is %q, want x", data(s, "/x"))
 		}
 		leader := c.Leader()
 		c.Crash(leader)
-		c.WaitLeader(leader) // the late one counts
+		c.WaitLeader(leader) // This election needs the late member's vote.
 	})
 }
 
-func TestAClusterWhoseMembersAreAllThereBeginsAtOnce(t *testing.T) {
+func TestAClusterBootstrapsAtOnceIfAllMembersAreUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		c := raftfsmtest.New(t, raftfsmtest.Config{Members: 5})
 		c.WaitReady()
 		if took := time.Since(began); took > 3*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the bootstrap took %v, want at most 3s", took)
 		}
 	})
 }
 
 // An initial member that crashes while catching up has log entries, but still may not vote.
 func TestAnInitialMemberThatDiesWhileItCatchesUpHasNoVoteYet(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
 		lost, other := f[0], f[1]
 		for range 300 {
-			must(t, c, leader, znode.PutOp(path("/x"), "x"))
+			mustPropose(t, c, leader, znode.PutOp(path("/x"), "x"))
 		}
 		c.Crash(lost)
 		c.Empty(lost)
 		c.Disk(lost).Slow(500 * time.Millisecond)
 		c.Start(lost)
-		c.Eventually("it has a part of the log", func() bool { return c.Node(lost).Stats().LastIndex > 10 })
+		c.Eventually("the member has a part of the log", func() bool { return c.Node(lost).Stats().LastIndex > 10 })
 		if s := c.Node(lost).Stats(); s.Ready || s.LastIndex > 300 {
-			t.Fatalf("it has all of it: %+v", s)
+			t.Fatalf("the member has already caught up, but the test needs a partial log: %+v", s)
 		}
 		c.Crash(leader)
 		c.Restart(lost)
 		c.Disk(lost).Slow(0)
-		c.Eventually("it knows that the leader is gone", func() bool {
+		c.Eventually("both survivors have no leader", func() bool {
 			return !c.Node(lost).Stats().HasLeader && !c.Node(other).Stats().HasLeader
 		})
-		nobodyLeads(t, c, time.Minute)
+		wantNoLeader(t, c, time.Minute)
 		c.Start(leader)
 		c.Converge()
 	})
@@ -122,9 +122,9 @@ func TestAnInitialMemberThatDiesWhileItCatchesUpHasNoVoteYet(t *testing.T) {
 
 // When most data directories are lost, the acknowledged writes are unknown. An operator must explicitly accept the
 // remaining data.
-func TestWhenMostFoldersAreLostNobodyLeads(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		must(t, c, 0, znode.PutOp(path("/x"), "x"))
+func TestNoLeaderIsElectedIfMostDirectoriesAreLost(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		mustPropose(t, c, 0, znode.PutOp(path("/x"), "x"))
 		c.Converge()
 		for i := range 3 {
 			c.Crash(i)
@@ -134,9 +134,9 @@ func TestWhenMostFoldersAreLostNobodyLeads(t *testing.T) {
 		for i := range 3 {
 			c.Start(i)
 		}
-		nobodyLeads(t, c, time.Minute)
+		wantNoLeader(t, c, time.Minute)
 		if !c.Logged("run holt recover") {
-			t.Errorf("nobody says what to do\n%s", c.Describe())
+			t.Errorf("no member logged the advice to run holt recover\n%s", c.Describe())
 		}
 	})
 }
@@ -144,8 +144,8 @@ func TestWhenMostFoldersAreLostNobodyLeads(t *testing.T) {
 // A recovery begins by stopping the survivor. That must not make the members with new directories form a cluster.
 func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 	for _, size := range []int{3, 5} {
-		story(t, raftfsmtest.Config{Members: size}, func(t *testing.T, c *raftfsmtest.Cluster) {
-			must(t, c, 0, znode.PutOp(path("/x"), "x"))
+		withCluster(t, raftfsmtest.Config{Members: size}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			mustPropose(t, c, 0, znode.PutOp(path("/x"), "x"))
 			for i := range size {
 				c.Crash(i)
 			}
@@ -156,7 +156,7 @@ func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 			}
 			time.Sleep(3 * time.Second)
 			c.Crash(0)
-			nobodyLeads(t, c, time.Minute)
+			wantNoLeader(t, c, time.Minute)
 			if !c.Logged("m0 had data since this member started") {
 				t.Error("the log does not name the survivor")
 			}
@@ -171,7 +171,7 @@ func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 }
 
 func TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		survivor := c.AddHost()
 		c.Start(survivor)
 		if err := c.Node(0).AddMember(t.Context(), c.Spec(survivor, true)); err != nil {
@@ -186,7 +186,7 @@ func TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater(t *testing.T) 
 			c.Empty(i)
 			c.Start(i)
 		}
-		nobodyLeads(t, c, time.Minute)
+		wantNoLeader(t, c, time.Minute)
 	})
 }
 
@@ -196,7 +196,7 @@ func TestACorrectedMemberNoLongerBlocksAFirstStart(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Cluster: ids[i]} }})
 		c.Start(0)
 		c.Start(1)
-		nobodyLeads(t, c, 15*time.Second)
+		wantNoLeader(t, c, 15*time.Second)
 		if !c.Logged("mistyped HOLT_CLUSTER") {
 			t.Error("the log does not suggest that HOLT_CLUSTER is mistyped")
 		}
@@ -212,12 +212,12 @@ func TestEmptyMembersDoNotBootstrapBesideAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids := []string{"", "", "another"}
 		c := raftfsmtest.New(t, raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Cluster: ids[i]} }})
-		nobodyLeads(t, c, 30*time.Second)
+		wantNoLeader(t, c, 30*time.Second)
 		if !c.Logged("m2 responded with another cluster ID") {
 			t.Error("the log does not name the member of the other cluster")
 		}
 		c.Crash(2)
-		nobodyLeads(t, c, 30*time.Second)
+		wantNoLeader(t, c, 30*time.Second)
 
 		c.Restart(0)
 		c.Restart(1)
@@ -228,9 +228,9 @@ func TestEmptyMembersDoNotBootstrapBesideAnotherCluster(t *testing.T) {
 // lostSeeds is the number of histories with lost data directories.
 const lostSeeds = 4
 
-// loseFolders crashes, partitions and restarts machines, and wipes their data directories. Each wipe waits until the
+// loseDirectories crashes, partitions and restarts machines, and wipes their data directories. Each wipe waits until the
 // previously wiped member has caught up.
-func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (lost int) {
+func loseDirectories(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (lost int) {
 	last := -1
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(rng.IntN(600)) * time.Millisecond)
@@ -264,7 +264,7 @@ func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (l
 
 // Histories stay linearizable while members lose their data directories one after another and restart with unchanged
 // configurations.
-func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
+func TestHistoriesWithLostDirectoriesAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	all := tier.Seeds(t, lostSeeds)
 	for _, seed := range all {
@@ -274,15 +274,15 @@ func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := raftfsmtest.New(t, raftfsmtest.Config{SnapshotBytes: historySnapshot, Network: raftfsmtest.RandomNetwork(seed)})
 				h.during(c, seed, churnLength, byReadIndex, func(ctx context.Context) {
-					lost = loseFolders(ctx, c, rand.New(rand.NewPCG(seed, 11)))
+					lost = loseDirectories(ctx, c, rand.New(rand.NewPCG(seed, 11)))
 				}, nil)
 			})
-			t.Logf("%d ops, %d folders lost", len(h.ops), lost)
+			t.Logf("%d ops, %d directories lost", len(h.ops), lost)
 			if len(h.ops) < 100 || lost < 3 {
-				t.Errorf("%d ops and %d folders lost: this is not the story it is meant to be", len(h.ops), lost)
+				t.Errorf("the history has %d ops and %d lost directories, want at least 100 and 3", len(h.ops), lost)
 			}
 			if got := porcupine.CheckOperationsTimeout(model(), h.ops, checkTimeout); got != porcupine.Ok {
-				t.Errorf("linearizable: %v (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(h.ops))
+				t.Errorf("the linearizability check returned %v, want Ok (HOLT_TEST_SEED=%d repeats the faults)\n%s", got, seed, explain(h.ops))
 			}
 		})
 	}

@@ -14,10 +14,10 @@ import (
 )
 
 func TestALeaderThatCrashesCostsItsFollowersNoWrite(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 3 {
 			old := c.Leader()
-			w := write(c, c.Followers(), 20, time.Minute)
+			w := startWriters(c, c.Followers(), 20, time.Minute)
 			time.Sleep(100 * time.Millisecond)
 			c.Crash(old)
 			c.WaitLeader(old)
@@ -26,17 +26,17 @@ func TestALeaderThatCrashesCostsItsFollowersNoWrite(t *testing.T) {
 			c.Start(old)
 			w.check(t, c.Converge())
 			if len(w.errs) > 0 || len(w.done) < 100 {
-				t.Errorf("%d done; on members that stayed up nobody may hear of an error: %v", len(w.done), w.errs)
+				t.Errorf("%d writes through the survivors succeeded with errors %v, want at least 100 and no errors", len(w.done), w.errs)
 			}
 			clearAll(t, c)
 		}
 	})
 }
 
-func TestAMemberThatStopsHandsOverUnderLoad(t *testing.T) {
+func TestHandOverUnderLoadFailsNoWrite(t *testing.T) {
 	tier.Race(t)
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := write(c, []int{0, 1, 2}, 20, time.Minute)
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWriters(c, []int{0, 1, 2}, 20, time.Minute)
 		for range 4 {
 			time.Sleep(150 * time.Millisecond)
 			old := c.WaitLeader()
@@ -54,20 +54,20 @@ func TestAMemberThatStopsHandsOverUnderLoad(t *testing.T) {
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.errs) > 0 || len(w.done) < 100 {
-			t.Errorf("%d done, errors %v", len(w.done), w.errs)
+			t.Errorf("%d writes succeeded with errors %v, want at least 100 and no errors", len(w.done), w.errs)
 		}
 	})
 }
 
 func TestADeadLeaderIsReplacedBeforeItsHeartbeatIsMissed(t *testing.T) {
 	const heartbeat = 2 * time.Second
-	story(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		must(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x"))
+	withCluster(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		mustPropose(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x"))
 		start := time.Now()
 		c.Crash(c.Leader())
-		must(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "y"))
+		mustPropose(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "y"))
 		if took := time.Since(start); took > heartbeat/2 {
-			t.Errorf("the next write was done after %v", took)
+			t.Errorf("the next write completed %v after the crash, want at most half a heartbeat", took)
 		}
 	})
 }
@@ -78,8 +78,8 @@ func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
 	const heartbeat = 20 * time.Second
 	for _, sync := range []time.Duration{20 * time.Millisecond, 40 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
-			story(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
-				must(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x"))
+			withCluster(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				mustPropose(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x"))
 				old := c.Leader()
 				for _, f := range c.Followers() {
 					c.Disk(f).Slow(sync)
@@ -87,9 +87,9 @@ func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
 				crashed := time.Now()
 				c.Crash(old)
 				l := c.WaitLeader(old)
-				must(t, c, l, znode.PutOp(path("/a"), "y"))
+				mustPropose(t, c, l, znode.PutOp(path("/a"), "y"))
 				if took := time.Since(crashed); took > heartbeat/2 {
-					t.Errorf("the next write was done after %v", took)
+					t.Errorf("the next write completed %v after the crash, want at most half a heartbeat", took)
 				}
 			})
 		})
@@ -99,7 +99,7 @@ func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
 // Followers detect the leader's death even if they have just started and have forwarded nothing.
 func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 	const heartbeat = 2 * time.Second
-	story(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 4 {
 			leader, followers := c.Leader(), c.Followers()
 			for _, f := range followers {
@@ -115,7 +115,7 @@ func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 			crashed := time.Now()
 			c.WaitLeader(leader)
 			if took := time.Since(crashed); took > heartbeat/2 {
-				t.Errorf("a new leader after %v", took)
+				t.Errorf("a new leader was elected after %v, want at most half a heartbeat", took)
 			}
 			c.Restart(leader)
 			c.WaitReady()
@@ -124,7 +124,7 @@ func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 }
 
 func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
 		term := c.Node(leader).Stats().Term
 		for range 20 {
@@ -132,11 +132,11 @@ func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
 				c.HangUp(leader, f)
 			}
 			time.Sleep(50 * time.Millisecond)
-			must(t, c, c.Followers()[0], sequential("x"))
+			mustPropose(t, c, c.Followers()[0], sequential("x"))
 		}
 		time.Sleep(3 * time.Second)
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
-			t.Errorf("term %d became %d\n%s", term, s.Term, c.Describe())
+			t.Errorf("the term went from %d to %d, want the same leader and term\n%s", term, s.Term, c.Describe())
 		}
 	})
 }
@@ -144,28 +144,28 @@ func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
 // Both sides of a partition have clients. The minority side must not report any write as applied, or a sent write as
 // not applied. It may report that an unsent write was not applied.
 func TestOnlyTheMajorityOfAPartitionWrites(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
-		few, many := []int{leader, f[0]}, []int{f[1], f[2], f[3]}
-		c.Partition(few, many)
-		right := writeEvery(c, 20*time.Millisecond, many, 5, time.Minute)
-		left := writeEvery(c, 20*time.Millisecond, few, 5, 300*time.Millisecond)
+		minority, majority := []int{leader, f[0]}, []int{f[1], f[2], f[3]}
+		c.Partition(minority, majority)
+		right := startWritersEvery(c, 20*time.Millisecond, majority, 5, time.Minute)
+		left := startWritersEvery(c, 20*time.Millisecond, minority, 5, 300*time.Millisecond)
 		time.Sleep(3 * time.Second)
 		left.halt()
-		if l := c.WaitLeader(few...); l == leader {
-			t.Fatal("no new leader")
+		if l := c.WaitLeader(minority...); l == leader {
+			t.Fatal("the majority elected no new leader")
 		}
 		if len(left.done) > 0 {
 			t.Errorf("%d writes were acknowledged without a quorum", len(left.done))
 		}
 		if left.errs[command.ErrNoLeader] == 0 || left.errs[command.ErrUnknown] == 0 || len(left.errs) != 2 {
-			t.Errorf("the few were told %v", left.errs)
+			t.Errorf("the minority's writers got %v, want both ErrNoLeader and ErrUnknown, and no other error", left.errs)
 		}
 		c.Heal()
 		time.Sleep(time.Second)
 		right.halt()
 		if len(right.errs) > 0 || len(right.done) < 1000 {
-			t.Errorf("the many: %d done, errors %v", len(right.done), right.errs)
+			t.Errorf("%d writes on the majority side succeeded with errors %v, want at least 1000 and no errors", len(right.done), right.errs)
 		}
 		for id := range left.unknown {
 			right.unknown[id] = true
@@ -174,9 +174,9 @@ func TestOnlyTheMajorityOfAPartitionWrites(t *testing.T) {
 	})
 }
 
-func TestAllMembersRestart(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 4096}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		w := write(c, []int{0, 1, 2}, 5, time.Minute)
+func TestAcknowledgedWritesSurviveACrashOfAllMembers(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 4096}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		w := startWriters(c, []int{0, 1, 2}, 5, time.Minute)
 		for range 5 {
 			time.Sleep(200 * time.Millisecond)
 			for i := range c.Len() {
@@ -184,28 +184,27 @@ func TestAllMembersRestart(t *testing.T) {
 			}
 			for i := range c.Len() {
 				if n := c.Node(i); n != nil {
-					t.Fatal("still up")
+					t.Fatal("a member is still running after Crash()")
 				}
 				c.Start(i)
 			}
 			if s, err := c.Node(0).State(); !errors.Is(err, command.ErrBehind) {
-				t.Errorf("a member that has just started gives out %v, %v", s, err)
+				t.Errorf("State() just after a start = %v, %v, want ErrBehind", s, err)
 			}
 			c.WaitReady()
 		}
 		w.halt()
 		w.check(t, c.Converge())
 		if len(w.done) < 100 {
-			t.Errorf("%d done", len(w.done))
+			t.Errorf("%d writes succeeded, want at least 100", len(w.done))
 		}
 	})
 }
 
-// A single member keeps all acknowledged writes across a restart.
-func TestAClusterOfOneKeepsWhatItAcknowledged(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 2048}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestASingleMemberRestartsQuicklyAndKeepsAcknowledgedWrites(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 2048}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for round := range 4 {
-			w := write(c, []int{0}, 3, time.Minute)
+			w := startWriters(c, []int{0}, 3, time.Minute)
 			time.Sleep(100 * time.Millisecond)
 			c.Crash(0)
 			w.halt()
@@ -213,7 +212,7 @@ func TestAClusterOfOneKeepsWhatItAcknowledged(t *testing.T) {
 			start := time.Now()
 			c.WaitReady()
 			if took := time.Since(start); took > 300*time.Millisecond {
-				t.Errorf("round %d: ready after %v: it waited for somebody", round, took)
+				t.Errorf("round %d: the member was ready after %v, want at most 300ms", round, took)
 			}
 			w.check(t, c.Converge())
 			clearAll(t, c)
@@ -223,28 +222,28 @@ func TestAClusterOfOneKeepsWhatItAcknowledged(t *testing.T) {
 
 // A two-member cluster cannot write while one member is down.
 func TestNothingIsWrittenWithoutAQuorum(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
 		c.Crash(c.Leader())
 		time.Sleep(3 * time.Second)
 		if r, err := propose(t, c, f, time.Second, sequential("x")); !errors.Is(err, command.ErrNoLeader) {
-			t.Errorf("a write: %v, %v", r, err)
+			t.Errorf("Propose() = %v, %v, want ErrNoLeader", r, err)
 		}
 		if s, err := linearizable(t, c, f, time.Second); !errors.Is(err, command.ErrNoLeader) {
-			t.Errorf("a read: %v, %v", s, err)
+			t.Errorf("Linearizable() = %v, %v, want ErrNoLeader", s, err)
 		}
 		if _, err := c.Node(f).State(); err != nil {
-			t.Errorf("a read of what is here: %v", err)
+			t.Errorf("State() = %v, want a local read to succeed", err)
 		}
 	})
 }
 
-// This test covers every way in which a caller can stop waiting.
-func TestACallGivenUpSaysWhatIsKnown(t *testing.T) {
+// A proposal that times out returns ErrNoLeader if it was never sent, and ErrUnknown otherwise.
+func TestATimedOutProposalReportsWhetherItMayBeApplied(t *testing.T) {
 	tests := []struct {
 		name string
 		want error
-		// prepare gives the member to call, and how long the caller waits.
+		// prepare injects the fault, and returns the member to call and the caller's timeout.
 		prepare func(c *raftfsmtest.Cluster) (member int, within time.Duration)
 	}{
 		{"before there is a leader", command.ErrNoLeader, func(c *raftfsmtest.Cluster) (int, time.Duration) {
@@ -276,16 +275,16 @@ func TestACallGivenUpSaysWhatIsKnown(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
-				must(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x")) // the connections are there
+			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				mustPropose(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x")) // This opens the connections.
 				m, within := tt.prepare(c)
 				start := time.Now()
 				r, err := propose(t, c, m, within, sequential("given up"))
 				if !errors.Is(err, tt.want) || r != nil {
-					t.Errorf("%v, %v; want %v", r, err, tt.want)
+					t.Errorf("Propose() = %v, %v; want %v", r, err, tt.want)
 				}
 				if took := time.Since(start); took != within {
-					t.Errorf("it took %v of %v", took, within)
+					t.Errorf("Propose() returned after %v, want %v", took, within)
 				}
 				c.Disk(m).Slow(0)
 				c.Heal()
@@ -296,10 +295,10 @@ func TestACallGivenUpSaysWhatIsKnown(t *testing.T) {
 					}
 				}
 				if times > 1 || times > 0 && tt.want != command.ErrUnknown {
-					t.Errorf("it was carried out %d times after %v", times, tt.want)
+					t.Errorf("the write was applied %d times after %v, want at most once, and only after ErrUnknown", times, tt.want)
 				}
 				if left := c.Node(m).Stats().Proposals; left != 0 {
-					t.Errorf("%d proposals are left", left)
+					t.Errorf("%d proposals are still pending, want 0", left)
 				}
 			})
 		})
@@ -307,10 +306,10 @@ func TestACallGivenUpSaysWhatIsKnown(t *testing.T) {
 }
 
 // Closing a member fails all waiting callers. The synctest bubble detects any leaked goroutine.
-func TestCloseEndsEverybodyWhoWaits(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestCloseFailsAllWaitingCalls(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.Leader()
-		n, zxid := c.Node(i), must(t, c, i, znode.PutOp(path("/a"), "x")).Zxid
+		n, zxid := c.Node(i), mustPropose(t, c, i, znode.PutOp(path("/a"), "x")).Zxid
 		c.Isolate(i)
 		time.Sleep(time.Second)
 		type end struct {
@@ -339,34 +338,34 @@ func TestCloseEndsEverybodyWhoWaits(t *testing.T) {
 		}()
 		for range 3 {
 			if e := <-ends; !errors.Is(e.err, e.want) {
-				t.Errorf("%s: %v, want %v", e.what, e.err, e.want)
+				t.Errorf("the waiting call %q returned %v, want %v", e.what, e.err, e.want)
 			}
 		}
 		<-crashed
 		if _, err := n.Propose(context.Background(), &znode.Txn{Ops: []znode.Op{sequential("x")}}); !errors.Is(err, command.ErrShuttingDown) {
-			t.Errorf("after Close: %v", err)
+			t.Errorf("Propose() after Close() = %v, want ErrShuttingDown", err)
 		}
 		if _, err := n.Linearizable(context.Background()); !errors.Is(err, command.ErrShuttingDown) {
-			t.Errorf("after Close: %v", err)
+			t.Errorf("Linearizable() after Close() = %v, want ErrShuttingDown", err)
 		}
 	})
 }
 
-func TestAWriteThroughAFollowerIsToldOfItsCommitAtOnce(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAFollowerLearnsOfItsWritesCommitAtOnce(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
-		must(t, c, f, znode.PutOp(path("/a"), "x"))
+		mustPropose(t, c, f, znode.PutOp(path("/a"), "x"))
 		var sum time.Duration
 		const writes = 20
 		for i := range writes {
-			time.Sleep(200 * time.Millisecond) // so that no other entry brings the news
+			time.Sleep(200 * time.Millisecond) // No other append may carry the commit index.
 			start := time.Now()
-			must(t, c, f, znode.PutOp(path("/a"), fmt.Sprint(i)))
+			mustPropose(t, c, f, znode.PutOp(path("/a"), fmt.Sprint(i)))
 			sum += time.Since(start)
 		}
 		// Raft by itself would take at least its CommitTimeout.
 		if mean := sum / writes; mean > 5*time.Millisecond {
-			t.Errorf("a write takes %v", mean)
+			t.Errorf("a write took %v on average, want at most 5ms", mean)
 		}
 	})
 }
@@ -390,10 +389,10 @@ func TestNoFollowerWaitsForTheCommitTimeout(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				time.Sleep(5 * time.Second)
 				follower := c.Followers()[0]
-				must(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
+				mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
 				if err := disturb(c, follower); err != nil {
 					t.Fatal(err)
 				}
@@ -402,9 +401,9 @@ func TestNoFollowerWaitsForTheCommitTimeout(t *testing.T) {
 				if err != nil || data(s, "/a") != "x" {
 					t.Fatalf("the read lacks the write: %v", err)
 				}
-				must(t, c, follower, znode.PutOp(path("/a"), "y"))
+				mustPropose(t, c, follower, znode.PutOp(path("/a"), "y"))
 				if took := time.Since(start); took > 230*time.Millisecond {
-					t.Errorf("a read and a write took %v of virtual time", took)
+					t.Errorf("a read and a write took %v of virtual time, want at most 230ms", took)
 				}
 			})
 		})

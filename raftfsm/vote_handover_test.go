@@ -37,18 +37,18 @@ func requireEachToLead(t *testing.T, c *raftfsmtest.Cluster) {
 }
 
 // handoverFaults keep a handover from succeeding after a write of 30 kB.
-var handoverFaults = map[string]func(w *ward, leader, target int){
-	"the target's disk hangs": func(w *ward, _, target int) { w.Disk(target).Slow(hungSync) },
-	"large packets are lost":  func(w *ward, leader, target int) { w.loseLargePackets(leader, target) },
+var handoverFaults = map[string]func(w *faultCluster, leader, target int){
+	"the target's disk hangs": func(w *faultCluster, _, target int) { w.Disk(target).Slow(hungSync) },
+	"large packets are lost":  func(w *faultCluster, leader, target int) { w.loseLargePackets(leader, target) },
 }
 
 func TestAMemberLeadsAgainAfterFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				leader, target := w.Leader(), w.Followers()[0]
 				inject(w, leader, target)
-				must(t, w.Cluster, leader, largeWrite(30_000))
+				mustPropose(t, w.Cluster, leader, largeWrite(30_000))
 				for range 2 {
 					if w.Node(leader).Transfer(t.Context(), w.Name(target)) == nil {
 						t.Fatal("Transfer() to a member that lacks an entry succeeded")
@@ -56,7 +56,7 @@ func TestAMemberLeadsAgainAfterFailedHandovers(t *testing.T) {
 				}
 				w.Isolate(leader)
 				time.Sleep(4 * heartbeat)
-				w.cure()
+				w.removeFaults()
 				time.Sleep(2 * hungSync)
 				requireEachToLead(t, w.Cluster)
 			})
@@ -67,10 +67,10 @@ func TestAMemberLeadsAgainAfterFailedHandovers(t *testing.T) {
 func TestWritesContinueBetweenFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 				leader, followers := w.Leader(), w.Followers()
 				inject(w, leader, followers[0])
-				must(t, w.Cluster, leader, largeWrite(30_000))
+				mustPropose(t, w.Cluster, leader, largeWrite(30_000))
 				w.background.Go(func() {
 					for range 6 {
 						_ = w.Node(leader).Transfer(t.Context(), w.Name(followers[0]))
@@ -86,10 +86,10 @@ func TestWritesContinueBetweenFailedHandovers(t *testing.T) {
 }
 
 func TestAHandoverUnderLoadTakesOneElectionAndFailsNoWrite(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		for i := range w.Len() {
 			w.repeat(time.Millisecond, func() {
-				if _, err := w.anyhow(i, heartbeat, sequential("load")); err != nil {
+				if _, err := w.proposeOp(i, heartbeat, sequential("load")); err != nil {
 					t.Errorf("a write through %s failed: %v", w.Name(i), err)
 				}
 			})
@@ -113,11 +113,11 @@ func TestAHandoverUnderLoadTakesOneElectionAndFailsNoWrite(t *testing.T) {
 }
 
 func TestAHandoverRightAfterASnapshotWaitsForNoAppend(t *testing.T) {
-	story(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, target := c.Leader(), c.Followers()[0]
 		c.Crash(target)
 		writeEntries(t, c, leader, 300)
-		must(t, c, leader, largeWrite(200_000))
+		mustPropose(t, c, leader, largeWrite(200_000))
 		last := c.Node(leader).Stats().LastIndex
 		c.Eventually("a snapshot of the whole log", func() bool { return c.SnapshotIndex(leader) == last })
 		c.Start(target)
@@ -133,7 +133,7 @@ func TestAHandoverRightAfterASnapshotWaitsForNoAppend(t *testing.T) {
 // distantVoterScenario runs a test on three voters. The first is the given round trip away from the others, and the second leads.
 func distantVoterScenario(t *testing.T, roundTrip time.Duration, test func(t *testing.T, c *raftfsmtest.Cluster)) {
 	t.Helper()
-	story(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{JournalBytes: realJournalBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if err := makeLeader(c, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +149,7 @@ func TestARollingRestartKeepsTheLeadershipAwayFromADistantVoter(t *testing.T) {
 		for writers := range 2 {
 			t.Run(fmt.Sprintf("%v away, %d writers", roundTrip, writers), func(t *testing.T) {
 				distantVoterScenario(t, roundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
-					defer writeEvery(c, 50*time.Millisecond, []int{1, 2}, writers, time.Minute).halt()
+					defer startWritersEvery(c, 50*time.Millisecond, []int{1, 2}, writers, time.Minute).halt()
 					for _, member := range []int{0, 1, 2, 2, 1, 0, 1, 2, 1, 2, 1} {
 						c.Stop(member)
 						time.Sleep(2 * time.Second)
@@ -179,7 +179,7 @@ func TestADistantVoterTakesOverIfTheNearOneCannot(t *testing.T) {
 		"it lacks many entries": func(t *testing.T, c *raftfsmtest.Cluster) {
 			c.LoseLargePackets(leader, near, 1500)
 			for range 70 {
-				must(t, c, leader, largeWrite(2000))
+				mustPropose(t, c, leader, largeWrite(2000))
 			}
 		},
 	} {

@@ -10,15 +10,15 @@ import (
 
 // One of three members is dead, and each sync on another takes longer than the leader lease. That member keeps
 // responding to heartbeats meanwhile.
-func TestALeaderGoesOnLeadingWhileItsQuorumWaitsForTheDisk(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestALeaderKeepsItsLeaseWhileItsQuorumWaitsForTheDisk(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, others := c.Leader(), c.Followers()
-		must(t, c, leader, znode.PutOp(path("/before"), "x"))
+		mustPropose(t, c, leader, znode.PutOp(path("/before"), "x"))
 		term := c.Node(leader).Stats().Term
 		c.Crash(others[0])
 		c.Disk(others[1]).Slow(450 * time.Millisecond)
 		for range 5 {
-			must(t, c, leader, sequential("x"))
+			mustPropose(t, c, leader, sequential("x"))
 		}
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
 			t.Errorf("the leader of term %d lost leadership: term %d, leads: %v", term, s.Term, s.Leader)

@@ -12,7 +12,7 @@ import (
 func TestVoteDoesNotFollowAnAddress(t *testing.T) {
 	// The scenario needs the member that missed the election to campaign first, which happens in half of the runs.
 	for range 12 {
-		story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 			const absent = 2
 			c.Converge()
 			crashAll(c)
@@ -29,12 +29,12 @@ func TestVoteDoesNotFollowAnAddress(t *testing.T) {
 			c.Start(absent)
 			second := c.WaitLeader()
 			if got := c.Node(second).Stats().Term; got <= term {
-				t.Fatalf("%s led in term %d, and now %s leads in term %d", c.Name(first), term, c.Name(second), got)
+				t.Fatalf("%s led in term %d, and now %s leads in term %d, want a later term", c.Name(first), term, c.Name(second), got)
 			}
-			must(t, c, second, znode.PutOp(path("/acknowledged"), "yes"))
+			mustPropose(t, c, second, znode.PutOp(path("/acknowledged"), "yes"))
 			c.Start(first)
 			if got := data(c.Converge(), "/acknowledged"); got != "yes" {
-				t.Errorf("the acknowledged write reads as %q", got)
+				t.Errorf("the acknowledged write reads as %q, want yes", got)
 			}
 		})
 	}

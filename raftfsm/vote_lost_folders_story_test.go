@@ -11,9 +11,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// begun waits until all members are allowed to vote, which happens before the first election.
-func begun(c *raftfsmtest.Cluster) {
-	c.Eventually("all have begun", func() bool {
+// awaitVotingRights waits until all members are allowed to vote, which happens before the first election.
+func awaitVotingRights(c *raftfsmtest.Cluster) {
+	c.Eventually("all members may vote", func() bool {
 		for i := range c.Len() {
 			if c.Node(i).Stats().NoVote {
 				return false
@@ -26,15 +26,15 @@ func begun(c *raftfsmtest.Cluster) {
 // One of three members takes part in the bootstrap but is partitioned before it receives the first entry, so it reports
 // an empty log. It must not bootstrap again with a member that lost its data directory, however long the third is
 // unreachable.
-func TestOneThatBeganWithTheOthersDoesNotBeginOnceMore(t *testing.T) {
+func TestAFounderWithAnEmptyLogDoesNotBootstrapASecondTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.New(t, raftfsmtest.Config{})
-		begun(c)
+		awaitVotingRights(c)
 		const lags = 2
 		c.Isolate(lags)
 		leader := c.WaitLeader(lags)
 		lost := 1 - leader
-		must(t, c, leader, znode.PutOp(path("/x"), "acknowledged"))
+		mustPropose(t, c, leader, znode.PutOp(path("/x"), "acknowledged"))
 		c.Crash(leader)
 		c.Crash(lost)
 		c.Empty(lost)
@@ -44,51 +44,51 @@ func TestOneThatBeganWithTheOthersDoesNotBeginOnceMore(t *testing.T) {
 			if at := c.Leader(); at >= 0 {
 				s, err := linearizable(t, c, at, time.Minute)
 				if err != nil {
-					t.Fatalf("%v", err)
+					t.Fatalf("a read on the leader = %v, want nil", err)
 				}
 				if got := data(s, "/x"); got != "acknowledged" {
-					t.Fatalf("%s leads and has %q for what was acknowledged\n%s", c.Name(at), got, c.Describe())
+					t.Fatalf("%s leads with /x = %q, want the acknowledged value\n%s", c.Name(at), got, c.Describe())
 				}
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 		c.Start(leader)
 		if s := c.Converge(); data(s, "/x") != "acknowledged" {
-			t.Errorf("/x is %q", data(s, "/x"))
+			t.Errorf("/x is %q, want the acknowledged value", data(s, "/x"))
 		}
 	})
 }
 
 // A member votes for the first leader and loses its data directory before receiving an entry. All members truthfully
 // report empty logs, so it may vote again, but not in the same term.
-func TestAnInitialMemberWhoseFolderIsLostDoesNotVoteTwiceInATerm(t *testing.T) {
-	told := false
-	for range 100 { // until chance has the first elected: one in three
-		if told {
+func TestAFounderThatLostItsDirectoryDoesNotVoteTwiceInATerm(t *testing.T) {
+	exercised := false
+	for range 100 { // Repeat until m0 wins the first election, which happens in one run of three.
+		if exercised {
 			return
 		}
 		synctest.Test(t, func(t *testing.T) {
 			c := raftfsmtest.New(t, raftfsmtest.Config{})
-			begun(c)
+			awaitVotingRights(c)
 			const other, lost = 1, 2
 			c.Cut(0, other)
-			c.Disk(0).SlowAppends(100 * time.Millisecond) // between its election and its first entry
+			c.Disk(0).SlowAppends(100 * time.Millisecond) // This delays m0's first entry after its election.
 			c.Eventually("a leader", func() bool { return c.Leader() >= 0 })
 			first := c.Leader()
 			if first != 0 || c.Node(lost).Stats().LastIndex != 1 {
-				return // chance had another elected
+				return // The election did not produce the scenario.
 			}
-			told = true
+			exercised = true
 			term := c.Node(first).Stats().Term
 			c.Crash(lost)
 			c.Empty(lost)
 			c.Start(lost)
-			c.Eventually("it votes", func() bool { return !c.Node(lost).Stats().NoVote })
+			c.Eventually("the emptied member may vote", func() bool { return !c.Node(lost).Stats().NoVote })
 			c.Isolate(first)
 			c.Disk(first).SlowAppends(0)
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			large := strings.Repeat("x", 400<<10) // so that it does not wait for the entry before it
+			large := strings.Repeat("x", 400<<10) // A large write is proposed without waiting for the previous entry.
 			go c.Node(first).Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/y"), large)}})
 			c.Eventually("another leader", func() bool { return c.Node(other).Stats().Leader || c.Node(lost).Stats().Leader })
 			for _, i := range []int{other, lost} {
@@ -96,7 +96,7 @@ func TestAnInitialMemberWhoseFolderIsLostDoesNotVoteTwiceInATerm(t *testing.T) {
 					t.Errorf("%s and %s both won term %d\n%s", c.Name(first), c.Name(i), term, c.Describe())
 				}
 			}
-			must(t, c, other, znode.PutOp(path("/x"), "acknowledged"))
+			mustPropose(t, c, other, znode.PutOp(path("/x"), "acknowledged"))
 			time.Sleep(5 * time.Second)
 			c.Heal()
 			for range 100 {
@@ -104,19 +104,19 @@ func TestAnInitialMemberWhoseFolderIsLostDoesNotVoteTwiceInATerm(t *testing.T) {
 			}
 			for i := range c.Len() {
 				if s, err := c.Node(i).State(); err == nil && data(s, "/x") != "acknowledged" {
-					t.Errorf("%s has %q for what was acknowledged, and applied %d", c.Name(i), data(s, "/x"), c.Node(i).Stats().AppliedIndex)
+					t.Errorf("%s has /x = %q at index %d, want the acknowledged value", c.Name(i), data(s, "/x"), c.Node(i).Stats().AppliedIndex)
 				}
 			}
 			c.Converge()
 		})
 	}
-	t.Error("the first was never elected")
+	t.Error("m0 never won the first election, so the scenario did not run")
 }
 
 // One initial member has been replaced and no longer responds. Another loses its data directory, restarts with the
 // initial member list, and catches up with the current leader.
-func TestAnInitialMemberWhoseFolderIsLostCatchesUpAfterAnotherWasReplaced(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAFounderThatLostItsDirectoryCatchesUpAfterAnotherWasReplaced(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
 		lost, replaced := f[0], f[1]
 		waitVoter(c, join(t, c, leader, true))
@@ -124,71 +124,71 @@ func TestAnInitialMemberWhoseFolderIsLostCatchesUpAfterAnotherWasReplaced(t *tes
 			t.Fatal(err)
 		}
 		c.Crash(replaced)
-		must(t, c, leader, znode.PutOp(path("/x"), "x"))
+		mustPropose(t, c, leader, znode.PutOp(path("/x"), "x"))
 		c.Crash(lost)
 		c.Empty(lost)
 		c.Start(lost)
-		c.Eventually("it has caught up", func() bool { return c.Node(lost).Ready() })
+		c.Eventually("the emptied member has caught up", func() bool { return c.Node(lost).Ready() })
 	})
 }
 
 // The leader reaches all members, but two followers cannot reach each other. One of them has lost its data directory.
-func TestAnInitialMemberWhoseFolderIsLostCatchesUpWithALeaderAlone(t *testing.T) {
-	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestAFounderThatLostItsDirectoryCatchesUpIfItReachesOnlyTheLeader(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()
 		lost, other := f[0], f[1]
-		must(t, c, c.Leader(), znode.PutOp(path("/x"), "x"))
+		mustPropose(t, c, c.Leader(), znode.PutOp(path("/x"), "x"))
 		c.Crash(lost)
 		c.Empty(lost)
 		c.Cut(lost, other)
 		c.Start(lost)
-		c.Eventually("it has caught up", func() bool { return c.Node(lost).Ready() })
+		c.Eventually("the emptied member has caught up", func() bool { return c.Node(lost).Ready() })
 	})
 }
 
 // The leader reports its last index and dies before those entries are committed. A member that lost its data directory
 // must not wait forever for them.
-func TestAnInitialMemberWhoseFolderIsLostDoesNotWaitForEntriesThatWereSweptAway(t *testing.T) {
+func TestAFounderThatLostItsDirectoryDoesNotWaitForDiscardedEntries(t *testing.T) {
 	// With a long heartbeat timeout, the leader keeps its lease without a quorum until the slow member has caught up.
-	story(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	withCluster(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)
 		leader, f := c.Leader(), c.Followers()
 		lost := f[0]
 		for range 300 {
-			must(t, c, leader, znode.PutOp(path("/x"), "x"))
+			mustPropose(t, c, leader, znode.PutOp(path("/x"), "x"))
 		}
-		had := c.Node(leader).Stats().LastIndex
+		committed := c.Node(leader).Stats().LastIndex
 		c.Crash(lost)
 		c.Empty(lost)
 		c.Disk(lost).Slow(40 * time.Millisecond)
 		c.Start(lost)
-		c.Eventually("it has a part of the log", func() bool { return c.Node(lost).Stats().LastIndex > 100 })
+		c.Eventually("the emptied member has a part of the log", func() bool { return c.Node(lost).Stats().LastIndex > 100 })
 		for _, i := range f[1:] {
 			c.Cut(leader, i)
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		for range 3 { // large, so that none waits for the one before it
+		for range 3 { // Large writes are proposed without waiting for the previous entry.
 			go c.Node(leader).Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/y"), strings.Repeat("x", 400<<10))}})
 			time.Sleep(time.Millisecond)
 		}
-		c.Eventually("it holds all that is committed", func() bool { return c.Node(lost).Stats().AppliedIndex >= had })
+		c.Eventually("the emptied member has applied all committed entries", func() bool { return c.Node(lost).Stats().AppliedIndex >= committed })
 		time.Sleep(2 * time.Millisecond)
 		cancel()
-		if s := c.Node(leader).Stats(); !s.Leader || s.LastIndex != had+3 || s.CommitIndex != had {
-			t.Fatalf("want a leader with three uncommitted entries after index %d\n%s", had, c.Describe())
+		if s := c.Node(leader).Stats(); !s.Leader || s.LastIndex != committed+3 || s.CommitIndex != committed {
+			t.Fatalf("want a leader with three uncommitted entries after index %d\n%s", committed, c.Describe())
 		}
 		c.Crash(leader)
 		c.Heal()
 		c.Disk(lost).Slow(0)
 		c.WaitLeader(leader)
 		c.Start(leader)
-		c.Eventually("it has caught up", func() bool { return c.Node(lost).Ready() })
+		c.Eventually("the emptied member has caught up", func() bool { return c.Node(lost).Ready() })
 	})
 }
 
-// deposed makes newer the leader in a term unknown to the old leader and its companion, which are partitioned during
+// deposeUnnoticed makes newer the leader in a term unknown to the old leader and its companion, which are partitioned during
 // the election. Only newer and the remaining members hold the writes that it then acknowledges.
-func deposed(t *testing.T, c *raftfsmtest.Cluster, old, with, newer int, others ...int) {
+func deposeUnnoticed(t *testing.T, c *raftfsmtest.Cluster, old, companion, newer int, others ...int) {
 	t.Helper()
 	c.Converge()
 	c.Disk(newer).Slow(50 * time.Millisecond)
@@ -196,75 +196,76 @@ func deposed(t *testing.T, c *raftfsmtest.Cluster, old, with, newer int, others 
 	t.Cleanup(cancel)
 	go c.Node(old).Transfer(ctx, c.Name(newer))
 	time.Sleep(5 * time.Millisecond)
-	c.Partition([]int{old, with}, append(others, newer))
+	c.Partition([]int{old, companion}, append(others, newer))
 	c.Disk(newer).Slow(0)
 	c.Eventually("another leader", func() bool { return c.Node(newer).Stats().Leader })
-	must(t, c, newer, znode.PutOp(path("/new"), "acknowledged"))
+	mustPropose(t, c, newer, znode.PutOp(path("/new"), "acknowledged"))
 	if !c.Node(old).Stats().Leader {
-		t.Fatalf("the old leader knows already\n%s", c.Describe())
+		t.Fatalf("the old leader has already stepped down, but the test needs it to be unaware of its successor\n%s", c.Describe())
 	}
 }
 
-// stillOne checks that a write through the old leader has no effect, and then heals the partition.
-func stillOne(t *testing.T, c *raftfsmtest.Cluster, old int) {
+// wantNoSplitBrain checks that a write through the old leader has no effect, and then heals the partition.
+func wantNoSplitBrain(t *testing.T, c *raftfsmtest.Cluster, old int) {
 	t.Helper()
 	if _, err := propose(t, c, old, 10*time.Second, znode.PutOp(path("/old"), "acknowledged")); err == nil {
-		t.Fatalf("two lead at a time, with a following each\n%s", c.Describe())
+		t.Fatalf("the deposed leader committed a write, so two leaders have a quorum\n%s", c.Describe())
 	}
 	c.Heal()
 	if s := c.Converge(); data(s, "/new") != "acknowledged" {
-		t.Errorf("what was acknowledged is lost")
+		t.Errorf("the new leader's acknowledged write was lost")
 	}
 }
 
 // Three initial members have grown to five. One initial member loses its data directory and reaches the other two,
-// which are all that it knows of, but only the added members know the latest term.
-func TestAnInitialMemberWhoseFolderIsLostHearsAQuorumOfThePresentMembers(t *testing.T) {
-	story(t, raftfsmtest.Config{Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+// which are all that it knows of, but only the added members know the latest term. It must not give the deposed leader a
+// quorum.
+func TestAFounderThatLostItsDirectoryConsultsAQuorumOfTheCurrentMembers(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()
-		with, lost := f[0], f[1]
+		companion, lost := f[0], f[1]
 		newer, also := join(t, c, old, true), join(t, c, old, true)
 		waitVoter(c, newer)
 		waitVoter(c, also)
-		deposed(t, c, old, with, newer, also, lost)
+		deposeUnnoticed(t, c, old, companion, newer, also, lost)
 		c.Crash(lost)
 		c.Empty(lost)
-		c.Partition([]int{old, with, lost}, []int{newer, also})
+		c.Partition([]int{old, companion, lost}, []int{newer, also})
 		c.Start(lost)
-		stillOne(t, c, old)
+		wantNoSplitBrain(t, c, old)
 	})
 }
 
 // Two of five initial members lose their data directories. Neither may rely on the other's reported term.
-func TestInitialMembersWhoseFoldersAreLostDoNotHearOfOneAnother(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+func TestFoundersThatLostTheirDirectoriesDoNotConfirmALeaderForEachOther(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()
-		with, newer, lost := f[0], f[1], f[2:]
-		deposed(t, c, old, with, newer, lost...)
+		companion, newer, lost := f[0], f[1], f[2:]
+		deposeUnnoticed(t, c, old, companion, newer, lost...)
 		for _, i := range lost {
 			c.Crash(i)
 			c.Empty(i)
 		}
-		c.Partition([]int{old, with, lost[0], lost[1]}, []int{newer})
+		c.Partition([]int{old, companion, lost[0], lost[1]}, []int{newer})
 		for _, i := range lost {
 			c.Start(i)
 		}
-		stillOne(t, c, old)
+		wantNoSplitBrain(t, c, old)
 	})
 }
 
-// One of three members loses its data directory and rejoins under its old name. A deposed leader contacts it first.
-func TestAMemberThatJoinsWithItsOldNameFollowsNoLeaderOfATermThatIsOver(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 4, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
+// One of five members loses its data directory and rejoins under its old name. A deposed leader contacts it first.
+func TestAMemberThatRejoinsUnderItsOldNameDoesNotFollowADeposedLeader(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Members: 4, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()
-		with, newer, lost := f[0], f[1], f[2]
+		companion, newer, lost := f[0], f[1], f[2]
 		i := join(t, c, old, true)
 		waitVoter(c, i)
-		deposed(t, c, old, with, newer, i, lost)
+		deposeUnnoticed(t, c, old, companion, newer, i, lost)
 		c.Crash(lost)
 		c.Wipe(lost)
-		c.Partition([]int{old, with, lost}, []int{newer, i})
+		c.Partition([]int{old, companion, lost}, []int{newer, i})
 		c.Start(lost)
-		stillOne(t, c, old)
+		wantNoSplitBrain(t, c, old)
 	})
 }

@@ -53,7 +53,7 @@ func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
 		for _, voters := range []int{3, 5} {
 			for _, sync := range []time.Duration{60 * time.Millisecond, 250 * time.Millisecond, time.Second} {
 				t.Run(fmt.Sprintf("%s, %d voters, %v", fault.name, voters, sync), func(t *testing.T) {
-					story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
+					withCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						old, survivors := c.Leader(), c.Followers()
 						awaitRequests(t, c, survivors)
 						synctest.Wait() // The voters outside the last quorum finish their appends too. The next test has load.
@@ -82,13 +82,13 @@ func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 		for _, voters := range []int{3, 5} {
 			for _, seed := range tier.Seeds(t, 1) {
 				t.Run(fmt.Sprintf("%s, %d voters, seed %d", fault.name, voters, seed), func(t *testing.T) {
-					story(t, raftfsmtest.Config{Members: voters, Network: raftfsmtest.RandomNetwork(seed)}, func(t *testing.T, c *raftfsmtest.Cluster) {
+					withCluster(t, raftfsmtest.Config{Members: voters, Network: raftfsmtest.RandomNetwork(seed)}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						random := rand.New(rand.NewPCG(seed, 0))
 						old, survivors := c.Leader(), c.Followers()
 						for i := range c.Len() {
 							c.Disk(i).Slow(sync - time.Duration(random.Int64N(int64(sync/5))))
 						}
-						w := write(c, survivors, 2, time.Minute)
+						w := startWriters(c, survivors, 2, time.Minute)
 						time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
 						term := c.Node(old).Stats().Term
 						fault.inject(c, old)
@@ -127,7 +127,7 @@ func TestFailoverWithOneSlowVoter(t *testing.T) {
 		for _, tt := range tests {
 			for turn := range 2 {
 				t.Run(fmt.Sprintf("%s, %d voters, %v, turn %d", fault.name, tt.voters, tt.sync, turn), func(t *testing.T) {
-					story(t, raftfsmtest.Config{Members: tt.voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
+					withCluster(t, raftfsmtest.Config{Members: tt.voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						old, survivors := c.Leader(), c.Followers()
 						awaitRequests(t, c, survivors)
 						term, slow := c.Node(old).Stats().Term, survivors[turn]
@@ -149,7 +149,7 @@ func TestFailoverWithOneSlowVoter(t *testing.T) {
 	}
 }
 
-func TestFirstStartOnSlowDisks(t *testing.T) {
+func TestANewClusterElectsAStableLeaderOnSlowDisks(t *testing.T) {
 	tier.Slow(t)
 	for _, voters := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
@@ -166,10 +166,11 @@ func TestFirstStartOnSlowDisks(t *testing.T) {
 	}
 }
 
+// Each voter stores its term and its vote in one transaction, which takes two syncs.
 func TestAnElectionTakesOneTransactionOnEachVoter(t *testing.T) {
 	for _, fault := range leaderFaults {
 		t.Run(fault.name, func(t *testing.T) {
-			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				time.Sleep(2 * time.Second) // The journals seal their last appends.
 				old, survivors := c.Leader(), c.Followers()
 				before := make(map[int]int)
@@ -216,7 +217,7 @@ func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 	const sync = 100 * time.Millisecond
 	sawVote, sawLeader := false, false
 	for after := sync / 2; after < 7*sync; after += sync / 2 {
-		story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 			old, survivors := c.Leader(), c.Followers()
 			awaitRequests(t, c, survivors)
 			oldTerm := c.Node(old).Stats().Term
@@ -269,7 +270,7 @@ func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 		for _, voters := range []int{3, 5} {
 			for _, sync := range []time.Duration{3 * time.Second, 7 * time.Second} {
 				t.Run(fmt.Sprintf("%s, %d voters, %v", fault.name, voters, sync), func(t *testing.T) {
-					wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+					withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
 						old, survivor, term := w.Leader(), w.Followers()[0], w.highestTerm()
 						slowDown(w.Cluster, sync)
 						fault.inject(w.Cluster, old)
@@ -288,7 +289,7 @@ func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 
 // The candidate waits for a voter whose disk hangs, and refuses pre-votes meanwhile. The third voter then returns.
 func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		old, fast, hung := w.Leader(), w.Followers()[0], w.Followers()[1]
 		w.Disk(hung).Stall(hungSync)
 		w.Crash(old)
@@ -303,7 +304,7 @@ func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
 // The first voter to lose the leader gets a pre-vote from a voter whose disk then hangs. The last voter hears the leader for a
 // little longer, and so denies the first request.
 func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
-	wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 		old, followers := w.Leader(), w.Followers()
 		candidate, hung, late := followers[0], followers[2], followers[3]
 		w.Disk(hung).Stall(hungSync)
@@ -323,7 +324,7 @@ func TestACandidateThatWaitsForAHungVoterDoesNotBlockASoundMajority(t *testing.T
 	tier.Slow(t)
 	for _, fault := range leaderFaults {
 		t.Run(fault.name, func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 				old, followers := w.Leader(), w.Followers()
 				first, middle, far, hung := followers[0], followers[1], followers[2], followers[3]
 				w.Cut(first, far)
@@ -343,7 +344,7 @@ func TestAFastCandidateWaitsForTheSlowVotersThatItNeeds(t *testing.T) {
 	const sync = 4 * time.Second
 	for _, voters := range []int{3, 5} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
-			wardStory(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *ward) {
+			withFaultCluster(t, raftfsmtest.Config{Members: voters}, nil, func(t *testing.T, w *faultCluster) {
 				old, followers, term := w.Leader(), w.Followers(), w.highestTerm()
 				for _, i := range followers[voters/2:] {
 					w.Disk(i).Slow(sync)

@@ -71,7 +71,7 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 			var terms uint64
 			for _, seed := range tier.Seeds(t, failoverSeeds) {
 				tt.cfg.Network = raftfsmtest.RandomNetwork(seed)
-				story(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+				withCluster(t, tt.cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 					random := rand.New(rand.NewPCG(seed, 0))
 					old, followers := c.Leader(), c.Followers()
 					survivors, term := followers[tt.silent+tt.wiped:], c.Node(old).Stats().Term
@@ -80,7 +80,7 @@ func TestASilentLeaderIsReplacedInOneElectionAfterTheHeartbeatTimeout(t *testing
 					}
 					// Under load, the followers time out together and their logs differ. When idle, they time out
 					// at different moments and their logs are equal.
-					w := writeEvery(c, 20*time.Millisecond, survivors, int(seed%2), time.Minute)
+					w := startWritersEvery(c, 20*time.Millisecond, survivors, int(seed%2), time.Minute)
 					time.Sleep(100*time.Millisecond + time.Duration(random.Int64N(int64(200*time.Millisecond))))
 					for _, i := range append([]int{old}, followers[:tt.silent]...) {
 						if seed%4 < 2 {
@@ -148,7 +148,7 @@ func TestFollowersThatMissHeartbeatsDoNotDeposeAHealthyLeader(t *testing.T) {
 	for _, fault := range faults {
 		for _, voters := range []int{3, 5} {
 			t.Run(fmt.Sprintf("%s, %d voters", fault.name, voters), func(t *testing.T) {
-				story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				withCluster(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 					leader, followers := c.Leader(), c.Followers()
 					term, preVotes := c.Node(leader).Stats().Term, countElections(c)
 					for _, seed := range tier.Seeds(t, failoverSeeds) {
@@ -157,7 +157,7 @@ func TestFollowersThatMissHeartbeatsDoNotDeposeAHealthyLeader(t *testing.T) {
 						random.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
 						d := raftfsm.DefaultHeartbeat + time.Duration(random.Int64N(int64(2*raftfsm.DefaultHeartbeat)))
 						fault.inject(c, followers[:voters/2], d)
-						must(t, c, leader, sequential("x"))
+						mustPropose(t, c, leader, sequential("x"))
 						time.Sleep(d)
 						c.Heal()
 						for _, f := range followers {
@@ -187,14 +187,14 @@ func countElections(c *raftfsmtest.Cluster) (n uint64) {
 func TestTheAgreedVoterReplacesALeaderWhoseDiskHangs(t *testing.T) {
 	tier.Slow(t)
 	for range 20 { // The order in which the voters time out is random.
-		wardStory(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *ward) {
+		withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 			old, first := w.Leader(), w.Followers()[0]
 			for _, late := range w.Followers()[2:] {
 				w.SlowLink(old, late, heartbeat/5)
 			}
 			time.Sleep(time.Second)
 			w.Disk(old).Stall(hungSync)
-			_, _ = w.anyhow(old, time.Millisecond, sequential("x"))
+			_, _ = w.proposeOp(old, time.Millisecond, sequential("x"))
 			if got := w.WaitLeader(old); got != first {
 				t.Errorf("%s leads, want %s, which has the lowest name among equal logs", w.Name(got), w.Name(first))
 			}

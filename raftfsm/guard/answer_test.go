@@ -12,41 +12,42 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// forgetful loses the first answer to a snapshot that was installed.
-type forgetful struct {
+// responseDropper drops the response to the first snapshot that is installed.
+type responseDropper struct {
 	Underlying
 	installs *atomic.Int32
 }
 
-func (f forgetful) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (f responseDropper) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := f.Underlying.InstallSnapshot(id, at, req, resp, data)
 	if err == nil && f.installs.Add(1) == 1 {
-		return errors.New("the connection ended before the answer came")
+		return errors.New("the connection closed before the response arrived")
 	}
 	return err
 }
 
-// The leader sends a snapshot until it is answered, and nothing else: a member that refused the one it has would stay behind for ever.
-func TestAMemberWhoseAnswerToASnapshotIsLostCatchesUp(t *testing.T) {
+// The leader resends a snapshot, and sends nothing else, until it gets a response. A member that refused a snapshot that
+// it already has would never catch up.
+func TestAMemberCatchesUpIfItsSnapshotResponseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var installs atomic.Int32
-		all := cluster(t, 3, func(int) parts {
-			return parts{guarded: true, trailing: 5, carrier: func(u Underlying) Underlying { return forgetful{u, &installs} }}
+		all := newCluster(t, 3, func(int) memberOptions {
+			return memberOptions{guarded: true, trailing: 5, carrier: func(u Underlying) Underlying { return responseDropper{u, &installs} }}
 		})
-		lead := leader(10*time.Second, all...)
+		lead := awaitLeader(10*time.Second, all...)
 		write(t, lead, "common", 5)
 		away := without(all, lead)[0]
-		part(away, all)
+		disconnect(away, all)
 		write(t, lead, "kept", 50)
-		must(t, lead.raft.Snapshot().Error())
+		noError(t, lead.raft.Snapshot().Error())
 		write(t, lead, "after", 2)
-		join(away, all)
+		connect(away, all)
 		want, _ := lead.fsm.seen()
 		if !eventually(time.Minute, func() bool { have, _ := away.fsm.seen(); return slices.Equal(have, want) }) {
-			t.Error("the member does not catch up")
+			t.Error("the member did not catch up within a minute")
 		}
 		if n := installs.Load(); n < 1 {
-			t.Error("no answer was lost: nothing is tested")
+			t.Error("no snapshot was installed, so no response was dropped")
 		}
 		for _, m := range all {
 			m.stop(t)

@@ -25,8 +25,8 @@ func randomEntry(random *rand.ChaCha8, index uint64, size int) *raft.Log {
 func openChunkedBolt(t *testing.T, path string) *Bolt {
 	t.Helper()
 	db, err := OpenBolt(path)
-	must(t, err)
-	t.Cleanup(func() { must(t, db.Close()) })
+	noError(t, err)
+	t.Cleanup(func() { noError(t, db.Close()) })
 	db.mayChunk.Store(true)
 	return db
 }
@@ -34,7 +34,7 @@ func openChunkedBolt(t *testing.T, path string) *Bolt {
 // chunkedIndexes returns the indexes that have chunks, in order.
 func chunkedIndexes(t *testing.T, db *Bolt) (indexes []uint64) {
 	t.Helper()
-	must(t, databaseOf(db.store).View(func(tx *bbolt.Tx) error {
+	noError(t, databaseOf(db.store).View(func(tx *bbolt.Tx) error {
 		chunks := tx.Bucket([]byte(bucketChunks))
 		for index := uint64(1); chunks != nil && index < 1000; index++ {
 			for range withIndexes(chunks, index, index) {
@@ -56,13 +56,13 @@ func TestEntriesOfAnySizeMatchTheInMemoryStore(t *testing.T) {
 	for step := range 80 {
 		switch middle := first + random.Uint64N(next-first+1); random.IntN(8) {
 		case 0:
-			must(t, errors.Join(db.DeleteRange(first, middle-1), model.DeleteRange(first, middle-1)))
+			noError(t, errors.Join(db.DeleteRange(first, middle-1), model.DeleteRange(first, middle-1)))
 			first = middle
 		case 1:
-			must(t, errors.Join(db.DeleteRange(middle, next), model.DeleteRange(middle, next)))
+			noError(t, errors.Join(db.DeleteRange(middle, next), model.DeleteRange(middle, next)))
 			next = middle
 		case 2:
-			must(t, errors.Join(db.Shrink(), db.Close()))
+			noError(t, errors.Join(db.Shrink(), db.Close()))
 			db = openChunkedBolt(t, path)
 		default: // Half of these appends also replace the last entry.
 			next = max(first, next-random.Uint64N(2))
@@ -70,7 +70,7 @@ func TestEntriesOfAnySizeMatchTheInMemoryStore(t *testing.T) {
 			for range 1 + random.IntN(3) {
 				batch, next = append(batch, randomEntry(source, next, sizes[random.IntN(len(sizes))])), next+1
 			}
-			must(t, errors.Join(db.StoreLogs(batch), model.StoreLogs(batch)))
+			noError(t, errors.Join(db.StoreLogs(batch), model.StoreLogs(batch)))
 		}
 		for index := first - 1; index <= next; index++ {
 			var got, want raft.Log
@@ -89,26 +89,26 @@ func TestALargeEntryIsWrittenOnce(t *testing.T) {
 	const count, size = 6, 2 << 20
 	db, random := openChunkedBolt(t, filepath.Join(t.TempDir(), BoltFile)), rand.NewChaCha8([32]byte{})
 	for index := range uint64(count) {
-		must(t, db.StoreLog(randomEntry(random, 1+index, size)))
+		noError(t, db.StoreLog(randomEntry(random, 1+index, size)))
 	}
 	stats := db.store.Stats()
 	if written := stats.TxStats.GetPageAlloc(); written > count*size*5/4 {
-		t.Errorf("bbolt wrote %d bytes for %d bytes of entries", written, count*size)
+		t.Errorf("bbolt wrote %d bytes for %d bytes of entries, want at most 25%% more", written, count*size)
 	}
 }
 
 func TestChunksAreWrittenOnlyOnceOlderProgramsAreRefused(t *testing.T) {
 	const tooLargeForTheJournal = 5 << 20
 	dir, random := checksummedDirectory(t), rand.NewChaCha8([32]byte{})
-	store, err := OpenStore(dir, here)
-	must(t, err)
-	must(t, store.StoreLog(randomEntry(random, 201, tooLargeForTheJournal)))
-	must(t, store.RefuseOlderPrograms())
-	must(t, errors.Join(store.StoreLog(randomEntry(random, 202, tooLargeForTheJournal)), store.Close()))
-	store, err = OpenStore(dir, here)
-	must(t, err)
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
+	noError(t, store.StoreLog(randomEntry(random, 201, tooLargeForTheJournal)))
+	noError(t, store.RefuseOlderPrograms())
+	noError(t, errors.Join(store.StoreLog(randomEntry(random, 202, tooLargeForTheJournal)), store.Close()))
+	store, err = OpenStore(dir, testIdentity)
+	noError(t, err)
 	defer store.Close()
-	must(t, store.StoreLog(randomEntry(random, 203, tooLargeForTheJournal)))
+	noError(t, store.StoreLog(randomEntry(random, 203, tooLargeForTheJournal)))
 	if got, want := chunkedIndexes(t, store.db), []uint64{202, 203}; !slices.Equal(got, want) {
 		t.Errorf("the entries %v have chunks, want %v", got, want)
 	}
@@ -128,11 +128,11 @@ func TestDamagedChunksAreDetected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			db := openChunkedBolt(t, filepath.Join(t.TempDir(), BoltFile))
 			e := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: bytes.Repeat([]byte("data"), chunkBytes)}
-			must(t, db.StoreLogs(withChecksums([]*raft.Log{e})))
-			must(t, databaseOf(db.store).Update(func(tx *bbolt.Tx) error { return change(tx, tx.Bucket([]byte(bucketChunks))) }))
+			noError(t, db.StoreLogs(withChecksums([]*raft.Log{e})))
+			noError(t, databaseOf(db.store).Update(func(tx *bbolt.Tx) error { return change(tx, tx.Bucket([]byte(bucketChunks))) }))
 			var got raft.Log
 			if err := db.GetLog(1, &got); err == nil && verifyChecksums(&got) == nil {
-				t.Errorf("the entry was read with %d bytes and valid checksums", len(got.Data))
+				t.Errorf("the damaged entry was read with %d bytes and valid checksums, want an error", len(got.Data))
 			}
 		})
 	}

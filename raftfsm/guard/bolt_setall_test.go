@@ -10,18 +10,18 @@ import (
 func TestSetAllUsesOneTransaction(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
 	db, err := OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	before, err := readCurrentMeta(path)
-	must(t, err)
-	must(t, db.SetAll(map[string][]byte{keyCurrentTerm: binary.BigEndian.AppendUint64(nil, 7), "flag": {1}}))
+	noError(t, err)
+	noError(t, db.SetAll(map[string][]byte{keyCurrentTerm: binary.BigEndian.AppendUint64(nil, 7), "flag": {1}}))
 	after, err := readCurrentMeta(path)
-	must(t, errors.Join(err, db.Close()))
+	noError(t, errors.Join(err, db.Close()))
 	if got := after.txid - before.txid; got != 1 {
 		t.Errorf("SetAll used %d transactions, want 1", got)
 	}
 
 	db, err = OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	defer db.Close()
 	term, err1 := db.GetUint64([]byte(keyCurrentTerm))
 	flag, err2 := db.Get([]byte("flag"))

@@ -7,27 +7,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sender is a transport that takes appends and answers them all alike.
+// sender is a transport that records the last append and returns a fixed response.
 type sender struct {
 	Underlying
-	got    raft.AppendEntriesRequest
-	answer raft.AppendEntriesResponse
+	got      raft.AppendEntriesRequest
+	response raft.AppendEntriesResponse
 }
 
 func (s *sender) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	s.got, *resp = *req, s.answer
+	s.got, *resp = *req, s.response
 	return nil
 }
 
 func (s *sender) Consumer() <-chan raft.RPC { return nil }
 func (s *sender) Close() error              { return nil }
 
-// send has the guard send an append after entry 10 of a leader of term 3 that has committed up to 200.
-func send(t *testing.T, answer raft.AppendEntriesResponse, entries ...*raft.Log) (*raft.AppendEntriesRequest, raft.AppendEntriesRequest, error) {
+// send sends an append through the guard. It follows entry 10, and has term 3 and commit index 200.
+func send(t *testing.T, response raft.AppendEntriesResponse, entries ...*raft.Log) (*raft.AppendEntriesRequest, raft.AppendEntriesRequest, error) {
 	t.Helper()
-	s := &sender{answer: answer}
+	s := &sender{response: response}
 	tr, err := NewTransport(TransportConfig{Inner: s, Stall: &Stall{}})
-	must(t, err)
+	noError(t, err)
 	defer tr.Close()
 	req := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 10, PrevLogTerm: 2, Entries: entries, LeaderCommitIndex: 200}
 	err = tr.AppendEntries("b", "b", req, &raft.AppendEntriesResponse{})
@@ -41,8 +41,8 @@ func sized(first uint64, sizes ...int) (out []*raft.Log) {
 	return out
 }
 
-// What an append says is committed lies within what it has matched of the follower's log, and it is not larger than can
-// be sent in time. Raft reads from the request how far it got, so that must say the same as what was sent.
+// An append is limited to MaxAppendBytes so that it arrives in time, and its commit index to the last entry that it
+// matches in the follower's log. Raft reads its progress from the request, so the request itself must be shortened too.
 func TestAppendIsBounded(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -54,32 +54,33 @@ func TestAppendIsBounded(t *testing.T) {
 		{"entries", sized(11, 1, 1, 1), 3, 13},
 		{"as much as fits", sized(11, MaxAppendBytes/2, MaxAppendBytes/2, 1), 2, 12},
 		{"the first alone is too large", sized(11, MaxAppendBytes+1, 1), 1, 11},
-		{"beyond what is committed", sized(200, 1, 1), 2, 200},
+		{"entries beyond the commit index", sized(200, 1, 1), 2, 200},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			req, got, err := send(t, raft.AppendEntriesResponse{Term: 3, Success: true}, c.entries...)
 			if err != nil || len(got.Entries) != c.sent || got.LeaderCommitIndex != c.commit || len(req.Entries) != c.sent {
-				t.Errorf("%d entries of %d sent with commit index %d, %v", len(got.Entries), len(req.Entries), got.LeaderCommitIndex, err)
+				t.Errorf("sent %d entries and left %d in the request, with commit index %d and error %v; want %d entries in both, and index %d", len(got.Entries), len(req.Entries), got.LeaderCommitIndex, err, c.sent, c.commit)
 			}
 		})
 	}
 }
 
-// Only a follower that could not store is an error; what raft must learn from a no stays one.
+// Only a failure to store the entries becomes an error. Raft must still see the rejections for a log mismatch or a later
+// term.
 func TestFollowerThatCannotStoreIsAnError(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		answer raft.AppendEntriesResponse
-		want   error
+		name     string
+		response raft.AppendEntriesResponse
+		want     error
 	}{
 		{"stored", raft.AppendEntriesResponse{Term: 3, Success: true}, nil},
 		{"not stored", raft.AppendEntriesResponse{Term: 3}, ErrNotStored},
-		{"does not fit", raft.AppendEntriesResponse{Term: 3, NoRetryBackoff: true}, nil},
+		{"a log mismatch", raft.AppendEntriesResponse{Term: 3, NoRetryBackoff: true}, nil},
 		{"a later term", raft.AppendEntriesResponse{Term: 4}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if _, _, err := send(t, c.answer, sized(11, 1)...); !errors.Is(err, c.want) {
-				t.Errorf("%v, want %v", err, c.want)
+			if _, _, err := send(t, c.response, sized(11, 1)...); !errors.Is(err, c.want) {
+				t.Errorf("AppendEntries() = %v, want %v", err, c.want)
 			}
 		})
 	}
@@ -104,10 +105,10 @@ func TestFillAddsOnlyCommittedEntriesWithinItsLimits(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			logs := newLogs(t, raft.NewInmemStore())
-			must(t, logs.StoreLogs(tt.log))
+			noError(t, logs.StoreLogs(tt.log))
 			trans, _ := transportOver(t, logs)
 			req := &raft.AppendEntriesRequest{Term: 3, LeaderCommitIndex: tt.commit, Entries: []*raft.Log{new(raft.Log)}}
-			must(t, logs.GetLog(1, req.Entries[0]))
+			noError(t, logs.GetLog(1, req.Entries[0]))
 			trans.Fill(req, tt.maxBytes)
 			if n := len(req.Entries); n != tt.want || req.Entries[n-1].Index != uint64(n) {
 				t.Errorf("the append has %d entries and ends at %d, want entries 1 to %d", n, req.Entries[n-1].Index, tt.want)
@@ -118,7 +119,7 @@ func TestFillAddsOnlyCommittedEntriesWithinItsLimits(t *testing.T) {
 
 func TestAFilledAppendWithADamagedEntryIsNotSent(t *testing.T) {
 	g := guardStores(t, Config{Raw: raft.NewInmemStore()})
-	must(t, g.StoreLogs(entries(1, 3, 1)))
+	noError(t, g.StoreLogs(entries(1, 3, 1)))
 	g.store.(*cache).at(2).Data[0] ^= 1
 	trans, inner := transportOver(t, g.Logs)
 	req := &raft.AppendEntriesRequest{Term: 1, LeaderCommitIndex: 3, Entries: entries(1, 1, 1)}

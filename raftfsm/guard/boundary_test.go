@@ -11,43 +11,42 @@ import (
 	"holt/tests/tier"
 )
 
-// outcome is how a diverged follower fared after it came back.
+// outcome describes a diverged follower after it has reconnected.
 type outcome struct {
 	installs int
 	caughtUp bool
-	stale    int // entries of its lost tail that its log still holds at or below the snapshot
+	stale    int // uncommitted entries that remain in its log at or below the snapshot's index
 }
 
-// divergedFollower is #697 in steps: the leader is cut off with a long tail nobody else has; the others go on, and one takes a
-// snapshot that ends within that tail; then the old leader returns.
-//
-// With exact it ends at the very index where the tail does.
+// divergedFollower reproduces hashicorp/raft#697. The leader is partitioned with a long tail of uncommitted entries. The
+// others continue, and the new leader takes a snapshot that ends within that tail, or at its last index if exact is set.
+// The old leader then reconnects.
 func divergedFollower(t *testing.T, guarded, exact bool) (got outcome) {
 	synctest.Test(t, func(t *testing.T) {
-		all := cluster(t, 3, func(int) parts { return parts{guarded: guarded, trailing: 20} })
-		old := leader(10*time.Second, all...)
+		all := newCluster(t, 3, func(int) memberOptions { return memberOptions{guarded: guarded, trailing: 20} })
+		old := awaitLeader(10*time.Second, all...)
 		write(t, old, "common", 5)
 
-		part(old, all)
+		disconnect(old, all)
 		for range 60 {
 			old.raft.Apply([]byte("lost"), 0)
 		}
 		rest := without(all, old)
-		next := leader(10*time.Second, rest...)
+		next := awaitLeader(10*time.Second, rest...)
 		write(t, next, "kept", 50)
 		tail, err := old.raw.LastIndex()
-		must(t, err)
+		noError(t, err)
 		for exact && next.raft.LastIndex() < tail {
 			write(t, next, "kept", 1)
 		}
-		must(t, next.raft.Snapshot().Error())
+		noError(t, next.raft.Snapshot().Error())
 		boundary := next.raft.LastIndex()
-		write(t, next, "after", 30) // more than the leader keeps behind the snapshot
+		write(t, next, "after", 30) // more entries than the leader keeps after a snapshot
 		if tail < boundary || exact != (tail == boundary) {
-			t.Fatalf("the lost tail ends at %d, before the snapshot at %d: nothing is tested", tail, boundary)
+			t.Fatalf("the uncommitted tail ends at %d and the snapshot at %d, which is not the intended scenario", tail, boundary)
 		}
 
-		join(old, all)
+		connect(old, all)
 		want, _ := next.fsm.seen()
 		got.caughtUp = eventually(time.Second, func() bool {
 			have, _ := old.fsm.seen()
@@ -55,7 +54,7 @@ func divergedFollower(t *testing.T, guarded, exact bool) (got outcome) {
 		})
 		_, got.installs = old.fsm.seen()
 		first, err := old.raw.FirstIndex()
-		must(t, err)
+		noError(t, err)
 		for i := first; i <= boundary && first > 0; i++ {
 			var e raft.Log
 			if old.raw.GetLog(i, &e) == nil && string(e.Data) == "lost" {
@@ -63,7 +62,7 @@ func divergedFollower(t *testing.T, guarded, exact bool) (got outcome) {
 			}
 		}
 		if got.caughtUp {
-			write(t, next, "more", 3) // and it takes part again
+			write(t, next, "more", 3) // The cluster still accepts writes.
 		}
 		for _, m := range all {
 			m.stop(t)
@@ -86,7 +85,7 @@ func TestDivergedFollowerCatchesUpWithOneSnapshot(t *testing.T) {
 	}
 }
 
-// entries is a run of entries of one term.
+// entries returns the entries from first to last, all with the given term.
 func entries(first, last, term uint64) []*raft.Log {
 	var run []*raft.Log
 	for i := first; i <= last; i++ {
@@ -97,11 +96,13 @@ func entries(first, last, term uint64) []*raft.Log {
 
 func newLogs(t *testing.T, raw Raw) *Logs {
 	t.Helper()
-	logs, _, err := NewStores(Config{Raw: raw, Stall: &Stall{}, Fatal: func(err error) { t.Errorf("fatal: %v", err) }})
-	must(t, err)
+	logs, _, err := NewStores(Config{Raw: raw, Stall: &Stall{}, Fatal: func(err error) { t.Errorf("unexpected fatal error: %v", err) }})
+	noError(t, err)
 	return logs
 }
 
+// Boundary tells the log where a snapshot ends. Unless the log has a matching entry there, the entries up to that index
+// are dropped, and GetLog returns a placeholder with the snapshot's term.
 func TestBoundary(t *testing.T) {
 	const term, index = 2, 10
 	for _, c := range []struct {
@@ -110,7 +111,7 @@ func TestBoundary(t *testing.T) {
 		index     uint64
 		wantFirst uint64
 		wantLast  uint64
-		wantTerm  uint64 // of entry index, 0: not found
+		wantTerm  uint64 // the term of the entry at index, or 0 if it is not found
 	}{
 		{"log agrees", entries(1, 20, 2), 10, 1, 20, 2},
 		{"log of another term, longer", entries(1, 20, 1), 10, 11, 20, 2},
@@ -119,12 +120,12 @@ func TestBoundary(t *testing.T) {
 		{"log of one entry", entries(5, 5, 1), 10, 0, 0, 2},
 		{"log begins after", entries(11, 20, 2), 10, 11, 20, 2},
 		{"no log", nil, 10, 0, 0, 2},
-		{"the first entry gets no stand-in", nil, 1, 0, 0, 0},
+		{"the first entry gets no placeholder", nil, 1, 0, 0, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			logs := newLogs(t, raft.NewInmemStore())
-			must(t, logs.StoreLogs(c.log))
-			must(t, logs.Boundary(c.index, term))
+			noError(t, logs.StoreLogs(c.log))
+			noError(t, logs.Boundary(c.index, term))
 			first, _ := logs.FirstIndex()
 			last, _ := logs.LastIndex()
 			if first != c.wantFirst || last != c.wantLast {
@@ -143,8 +144,8 @@ func TestBoundary(t *testing.T) {
 
 func TestOlderBoundaryDoesNotReplaceNewer(t *testing.T) {
 	logs := newLogs(t, raft.NewInmemStore())
-	must(t, logs.Boundary(10, 3))
-	must(t, logs.Boundary(8, 2))
+	noError(t, logs.Boundary(10, 3))
+	noError(t, logs.Boundary(8, 2))
 	var e raft.Log
 	if err := logs.GetLog(10, &e); err != nil || e.Term != 3 {
 		t.Errorf("entry 10: term %d, %v, want term 3", e.Term, err)
@@ -154,11 +155,11 @@ func TestOlderBoundaryDoesNotReplaceNewer(t *testing.T) {
 	}
 }
 
-func TestCrashWhileDroppingTheStaleLog(t *testing.T) {
+func TestDroppingAStaleLogResumesAfterACrash(t *testing.T) {
 	const tail, index, term = 12000, 13000, 2
 	for survived := range 4 {
 		disk := raft.NewInmemStore()
-		must(t, disk.StoreLogs(entries(1, tail, 1)))
+		noError(t, disk.StoreLogs(entries(1, tail, 1)))
 		raw := &faultyStore{InmemStore: disk}
 		raw.onDelete = func() {
 			if len(raw.deleted) > survived {
@@ -166,16 +167,16 @@ func TestCrashWhileDroppingTheStaleLog(t *testing.T) {
 			}
 		}
 		if err := guardStores(t, Config{Raw: raw}).Boundary(index, term); err == nil {
-			t.Fatalf("no crash after %d deletions: nothing is tested", survived)
+			t.Fatalf("Boundary() succeeded, want the injected crash after %d deletions", survived)
 		}
 
 		again := newLogs(t, disk)
-		must(t, again.Boundary(index, term))
+		noError(t, again.Boundary(index, term))
 		first, err := again.FirstIndex()
-		must(t, err)
+		noError(t, err)
 		var e raft.Log
 		if err := again.GetLog(index, &e); first != 0 || err != nil || e.Term != term {
-			t.Errorf("crash after %d deletions: log begins at %d, entry %d has term %d, %v", survived, first, index, e.Term, err)
+			t.Errorf("crash after %d deletions: log begins at %d, entry %d has term %d, %v; want an empty log and term %d", survived, first, index, e.Term, err, term)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// flakyStore is an in-memory store whose next append fails when told so, and that counts reads.
+// flakyStore is an in-memory store that counts reads, and fails appends while fail is set.
 type flakyStore struct {
 	*raft.InmemStore
 	fail  bool
@@ -27,8 +27,9 @@ func (s *flakyStore) GetLog(index uint64, out *raft.Log) error {
 	return s.InmemStore.GetLog(index, out)
 }
 
-// Whatever is appended, overwritten, refused and deleted: the cache answers as the store below would, within its bounds.
-func TestCacheAnswersAsTheStore(t *testing.T) {
+// After any sequence of appends, overwrites, failures and deletions, the cache returns the same entries as its store, and
+// stays within its limits.
+func TestCacheMatchesItsStore(t *testing.T) {
 	const maxEntries, maxBytes = 8, 100
 	rapid.Check(t, func(t *rapid.T) {
 		store := &flakyStore{InmemStore: raft.NewInmemStore()}
@@ -56,17 +57,17 @@ func TestCacheAnswersAsTheStore(t *testing.T) {
 			"gap":       func(t *rapid.T) { appendRun(t, next+5) },
 			"suffix": func(t *rapid.T) {
 				from := rapid.Uint64Range(lowest, next).Draw(t, "from")
-				must2(t, c.DeleteRange(from, next))
+				rapidNoError(t, c.DeleteRange(from, next))
 				next = from
 			},
 			"prefix": func(t *rapid.T) {
 				to := rapid.Uint64Range(lowest, next).Draw(t, "to")
-				must2(t, c.DeleteRange(lowest, to))
+				rapidNoError(t, c.DeleteRange(lowest, to))
 				next = max(next, to+1)
 			},
 			"": func(t *rapid.T) {
 				if c.count > maxEntries || c.bytes > maxBytes || c.bytes < 0 {
-					t.Fatalf("%d entries, %d bytes held", c.count, c.bytes)
+					t.Fatalf("the cache holds %d entries and %d bytes, want at most %d and %d", c.count, c.bytes, maxEntries, maxBytes)
 				}
 				for i := lowest - 1; i <= next+1; i++ {
 					var got, want raft.Log
@@ -80,7 +81,7 @@ func TestCacheAnswersAsTheStore(t *testing.T) {
 	})
 }
 
-func must2(t *rapid.T, err error) {
+func rapidNoError(t *rapid.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,17 +102,17 @@ func TestCacheHoldsTheNewest(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			store := &flakyStore{InmemStore: raft.NewInmemStore()}
 			cached := newCache(store, 4, 100)
-			must(t, cached.StoreLogs(c.appended))
+			noError(t, cached.StoreLogs(c.appended))
 			var held []uint64
 			for _, e := range c.appended {
 				before := store.reads
-				must(t, cached.GetLog(e.Index, &raft.Log{}))
+				noError(t, cached.GetLog(e.Index, &raft.Log{}))
 				if store.reads == before {
 					held = append(held, e.Index)
 				}
 			}
 			if len(held) != len(c.wantHeld) || held[0] != c.wantHeld[0] {
-				t.Errorf("held %v, want %v", held, c.wantHeld)
+				t.Errorf("the cache holds the entries %v, want %v", held, c.wantHeld)
 			}
 		})
 	}

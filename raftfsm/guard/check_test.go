@@ -39,38 +39,38 @@ func checkInChild(path string) error {
 	return CheckInChild(cmd, path)
 }
 
-func TestSoundFilePasses(t *testing.T) {
-	dir := livedIn(t)
-	must(t, CheckFile(filepath.Join(dir, BoltFile)))
-	must(t, checkInChild(filepath.Join(dir, BoltFile)))
-	must(t, CheckFile(filepath.Join(dir, "no such file")))
+func TestCheckFileAcceptsAnIntactOrMissingFile(t *testing.T) {
+	dir := usedDirectory(t)
+	noError(t, CheckFile(filepath.Join(dir, BoltFile)))
+	noError(t, checkInChild(filepath.Join(dir, BoltFile)))
+	noError(t, CheckFile(filepath.Join(dir, "no such file")))
 }
 
-// Every page in turn is lost to zeros. Either the check in a child refuses the file, or the page mattered to nobody and every entry can
-// still be read.
-func TestZeroedPage(t *testing.T) {
+// Each of the first data pages is zeroed in turn. Either the check in a child process refuses the file, or the page was
+// unused and every entry is still readable.
+func TestAZeroedPageIsDetectedOrHarmless(t *testing.T) {
 	tier.Slow(t)
 	const pages, last = 16, 400
 	dir := t.TempDir()
 	sound := filepath.Join(dir, "sound.db")
 	db, err := OpenBolt(sound)
-	must(t, err)
+	noError(t, err)
 	want := entries(1, last, 1)
 	for run := range slices.Chunk(want, 100) {
-		must(t, db.StoreLogs(run))
+		noError(t, db.StoreLogs(run))
 	}
-	must(t, db.DeleteRange(1, last/2)) // leaves pages nobody needs
+	noError(t, db.DeleteRange(1, last/2)) // This leaves unused pages.
 	want = want[last/2:]
-	must(t, db.Close())
+	noError(t, db.Close())
 
 	page := os.Getpagesize()
 	refused := 0
 	for n := 2; n < 2+pages; n++ {
 		path := filepath.Join(dir, fmt.Sprintf("zeroed%d.db", n))
 		b, err := os.ReadFile(sound)
-		must(t, err)
+		noError(t, err)
 		clear(b[n*page : (n+1)*page])
-		must(t, os.WriteFile(path, b, 0o600))
+		noError(t, os.WriteFile(path, b, 0o600))
 
 		err = checkInChild(path)
 		if err == nil {
@@ -84,7 +84,7 @@ func TestZeroedPage(t *testing.T) {
 		refused++
 	}
 	if refused == 0 || refused == pages {
-		t.Errorf("%d of %d files were refused: one side is not tested", refused, pages)
+		t.Errorf("%d of %d files were refused, want some refused and some accepted", refused, pages)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestZeroedPage(t *testing.T) {
 func readAll(t *testing.T, path string, want []*raft.Log) {
 	t.Helper()
 	db, err := OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	defer db.Close()
 	for _, w := range want {
 		var got raft.Log
@@ -102,31 +102,31 @@ func readAll(t *testing.T, path string, want []*raft.Log) {
 	}
 }
 
-func TestChildThatCannotStart(t *testing.T) {
+func TestACheckerThatCannotStartIsNotReportedAsDamage(t *testing.T) {
 	err := CheckInChild(exec.Command(filepath.Join(t.TempDir(), "no such program")), "raft.db")
 	var bad *StoreError
 	if err == nil || errors.As(err, &bad) {
-		t.Errorf("got %v; that says nothing about the file", err)
+		t.Errorf("CheckInChild() = %v, want an error that is not a StoreError", err)
 	}
 }
 
-func TestHeadKeepsTheBeginning(t *testing.T) {
+func TestPrefixWriterKeepsOnlyTheFirstBytes(t *testing.T) {
 	h := &prefixWriter{limit: 5}
 	for _, s := range []string{"abc", "def", "ghi"} {
 		if n, err := h.Write([]byte(s)); n != 3 || err != nil {
-			t.Errorf("write: %d, %v", n, err)
+			t.Errorf("Write() = %d, %v, want 3, nil", n, err)
 		}
 	}
 	if string(h.kept) != "abcde" {
-		t.Errorf("kept %q", h.kept)
+		t.Errorf("the writer kept %q, want abcde", h.kept)
 	}
 }
 
-// On some damage the child dies of a fault, and says nothing of the file.
-func TestAChildThatDiesIsToldAsDamage(t *testing.T) {
+// Some damage crashes the child process with a memory fault before it can report anything.
+func TestACheckerThatFaultsIsReportedAsDamage(t *testing.T) {
 	err := CheckInChild(exec.Command("sh", "-c", "echo fatal error: fault; exit 2"), "raft.db")
 	if err == nil || !strings.Contains(err.Error(), "seems damaged") || !strings.Contains(err.Error(), "fatal error: fault") {
-		t.Errorf("it is told as: %v", err)
+		t.Errorf("CheckInChild() = %v, want a report of damage that includes the child's output", err)
 	}
 }
 

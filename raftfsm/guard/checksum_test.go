@@ -25,9 +25,9 @@ import (
 func asOlderProgram(t *testing.T, dir string, change func(Raw)) {
 	t.Helper()
 	const slots, slotBytes, olderMarksBytes = 16, 4096, 68
-	store, err := OpenStore(dir, here) // This moves the journal to raft.db.
-	must(t, err)
-	must(t, store.Close())
+	store, err := OpenStore(dir, testIdentity) // This moves the journal to raft.db.
+	noError(t, err)
+	noError(t, store.Close())
 	damage(t, filepath.Join(dir, JournalFile), func(b []byte) []byte {
 		for slot := range slots {
 			clear(b[slot*slotBytes+olderMarksBytes : (slot+1)*slotBytes])
@@ -35,18 +35,18 @@ func asOlderProgram(t *testing.T, dir string, change func(Raw)) {
 		return b
 	})
 	db, err := openBoltStore(filepath.Join(dir, BoltFile))
-	must(t, err)
+	noError(t, err)
 	change(db)
-	must(t, db.Close())
+	noError(t, db.Close())
 }
 
 // checksummedDirectory returns a directory with the entries 1 to 200 and term 3, all with checksums.
 func checksummedDirectory(t *testing.T) string {
 	t.Helper()
-	dir := livedIn(t)
-	store, err := OpenStore(dir, here)
-	must(t, err)
-	must(t, errors.Join(store.AddChecksums(nil), store.Close()))
+	dir := usedDirectory(t)
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
+	noError(t, errors.Join(store.AddChecksums(nil), store.Close()))
 	return dir
 }
 
@@ -80,15 +80,15 @@ func TestWritesOfAnOlderProgramAreNotMistakenForDamage(t *testing.T) {
 				if term, err := db.GetUint64([]byte(keyCurrentTerm)); err != nil || term != 3 {
 					t.Errorf("the older program reads term %d (%v), want 3", term, err)
 				}
-				must(t, change(db))
+				noError(t, change(db))
 			})
 			for _, want := range []bool{false, true} {
-				store, err := OpenStore(dir, here)
-				must(t, err)
+				store, err := OpenStore(dir, testIdentity)
+				noError(t, err)
 				if store.HasChecksums() != want {
 					t.Errorf("HasChecksums() = %t, want %t", !want, want)
 				}
-				must(t, errors.Join(store.AddChecksums(nil), store.VerifyLog(nil), store.Close()))
+				noError(t, errors.Join(store.AddChecksums(nil), store.VerifyLog(nil), store.Close()))
 			}
 		})
 	}
@@ -98,9 +98,9 @@ func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
 	const last = 3 * rewriteEntries
 	dir := checksummedDirectory(t)
 	asOlderProgram(t, dir, func(db Raw) {
-		must(t, errors.Join(db.StoreLogs(entries(201, last, 1)), db.SetUint64([]byte(keyCurrentTerm), 4)))
+		noError(t, errors.Join(db.StoreLogs(entries(201, last, 1)), db.SetUint64([]byte(keyCurrentTerm), 4)))
 	})
-	must(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
+	noError(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
 	reads := 0
 	killedInTheLog := func(*raft.Log) error {
 		if reads++; reads > last+2*rewriteEntries { // The whole log is read once before it is rewritten.
@@ -109,33 +109,33 @@ func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
 		return nil
 	}
 	for _, c := range []struct {
-		disk  *fadingNames
+		disk  *volatileFiles
 		check func(*raft.Log) error
-	}{{&fadingNames{}, killedInTheLog}, {&fadingNames{early: true}, nil}, {&fadingNames{dies: true, spared: 1}, nil}} {
-		store, err := openStore(c.disk, dir, here)
-		must(t, err)
+	}{{&volatileFiles{}, killedInTheLog}, {&volatileFiles{early: true}, nil}, {&volatileFiles{killAtSync: true, syncsBeforeKill: 1}, nil}} {
+		store, err := openStore(c.disk, dir, testIdentity)
+		noError(t, err)
 		if err := store.AddChecksums(c.check, "list.json"); !errors.Is(err, errKilled) || store.RefuseOlderPrograms() == nil {
 			t.Fatalf("AddChecksums() = %v, want it to be killed and the directory to stay open to older programs", err)
 		}
-		must(t, store.Close())
+		noError(t, store.Close())
 		c.disk.losePower(t)
 	}
-	store, err := OpenStore(dir, here)
-	must(t, err)
-	must(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.Close()))
-	must(t, CheckFolder(dir, func(s *Store) error {
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
+	noError(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.Close()))
+	noError(t, CheckFolder(dir, func(s *Store) error {
 		_, err := s.ReadJSON(filepath.Join(dir, "list.json"))
 		return errors.Join(err, s.VerifyLog(nil))
 	}))
 }
 
-// fullNames is a disk that has no space for a new name while full is set.
-type fullNames struct {
+// fullFiles is a disk that has no space for a new name while full is set.
+type fullFiles struct {
 	osFiles
 	full bool
 }
 
-func (f *fullNames) Rename(from, to string) error {
+func (f *fullFiles) Rename(from, to string) error {
 	if f.full {
 		return &os.PathError{Op: "write", Path: from, Err: syscall.ENOSPC}
 	}
@@ -143,17 +143,17 @@ func (f *fullNames) Rename(from, to string) error {
 }
 
 func TestAFullDiskOnlyDelaysTheChecksums(t *testing.T) {
-	dir, disk := livedIn(t), &fullNames{full: true}
-	must(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
-	store, err := openStore(disk, dir, here)
-	must(t, err)
+	dir, disk := usedDirectory(t), &fullFiles{full: true}
+	noError(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
+	store, err := openStore(disk, dir, testIdentity)
+	noError(t, err)
 	defer store.Close()
 	if err := store.AddChecksums(nil, "list.json"); !errors.Is(err, ErrNoSpace) || store.HasChecksums() {
 		t.Fatalf("AddChecksums() = %v, want %v", err, ErrNoSpace)
 	}
-	must(t, guardStores(t, Config{Raw: store}).StoreLogs(entries(201, 210, 1)))
+	noError(t, guardStores(t, Config{Raw: store}).StoreLogs(entries(201, 210, 1)))
 	disk.full = false
-	must(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.VerifyLog(nil)))
+	noError(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.VerifyLog(nil)))
 }
 
 // After the upgrade, nothing is taken for the work of an older program, even if the journal's marks suggest it.
@@ -163,10 +163,10 @@ func TestAnUpgradedDirectoryRequiresChecksums(t *testing.T) {
 		"the term": func(db Raw) error { return db.SetUint64([]byte(keyCurrentTerm), 3) },
 	} {
 		dir := checksummedDirectory(t)
-		store, err := OpenStore(dir, here)
-		must(t, err)
-		must(t, errors.Join(store.RefuseOlderPrograms(), store.Close()))
-		asOlderProgram(t, dir, func(db Raw) { must(t, change(db)) })
+		store, err := OpenStore(dir, testIdentity)
+		noError(t, err)
+		noError(t, errors.Join(store.RefuseOlderPrograms(), store.Close()))
+		asOlderProgram(t, dir, func(db Raw) { noError(t, change(db)) })
 		if err := CheckFolder(dir, func(s *Store) error { return s.VerifyLog(nil) }); !errors.Is(err, errNoChecksum) {
 			t.Errorf("%s without a checksum: CheckFolder() = %v, want %v", name, err, errNoChecksum)
 		}
@@ -176,9 +176,9 @@ func TestAnUpgradedDirectoryRequiresChecksums(t *testing.T) {
 func TestLostEndOfTheLogIsRefused(t *testing.T) {
 	dir := checksummedDirectory(t)
 	db, err := OpenBolt(filepath.Join(dir, BoltFile))
-	must(t, err)
-	must(t, errors.Join(db.DeleteRange(200, 200), db.Close()))
-	_, err = OpenStore(dir, here)
+	noError(t, err)
+	noError(t, errors.Join(db.DeleteRange(200, 200), db.Close()))
+	_, err = OpenStore(dir, testIdentity)
 	if refused, ok := errors.AsType[*StoreError](err); !ok || filepath.Base(refused.Path) != BoltFile {
 		t.Errorf("OpenStore() = %v, want a StoreError for %s", err, BoltFile)
 	}
@@ -187,17 +187,17 @@ func TestLostEndOfTheLogIsRefused(t *testing.T) {
 // Raft reads the vote from the store for every request, so damage while the member runs matters too.
 func TestAVoteThatDisappearsWhileTheMemberRunsIsFatal(t *testing.T) {
 	dir := checksummedDirectory(t)
-	store, err := OpenStore(dir, here)
-	must(t, err)
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
 	defer store.Close()
-	must(t, store.Set([]byte(keyVote), encodeVote(3, []byte("b"))))
+	noError(t, store.Set([]byte(keyVote), encodeVote(3, []byte("b"))))
 	path := filepath.Join(dir, BoltFile)
 	b, err := os.ReadFile(path)
-	must(t, err)
+	noError(t, err)
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
-	must(t, err)
+	noError(t, err)
 	_, err = file.WriteAt([]byte("HoltVotd"), int64(bytes.Index(b, []byte(keyVote))))
-	must(t, errors.Join(err, file.Close()))
+	noError(t, errors.Join(err, file.Close()))
 
 	g := guardStores(t, Config{Raw: store})
 	if _, err := g.disk.Get([]byte(keyVote)); errors.Is(err, errKeyNotFound) || len(g.fatal) != 1 {
@@ -213,34 +213,34 @@ func TestInspectionAcceptsEveryFileThatBoltWrites(t *testing.T) {
 	dir := t.TempDir()
 	path, copied := filepath.Join(dir, BoltFile), filepath.Join(dir, "copy")
 	db, err := OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	defer db.Close()
 	first, next := uint64(1), uint64(1)
 	for step := range 100 {
 		cut := first + random.Uint64N(next-first+1)
 		switch random.IntN(8) {
 		case 0:
-			must(t, db.DeleteRange(0, cut-1))
+			noError(t, db.DeleteRange(0, cut-1))
 			first = cut
 		case 1:
-			must(t, db.DeleteRange(cut, next))
+			noError(t, db.DeleteRange(cut, next))
 			next = cut
 		case 2:
-			must(t, db.Shrink())
+			noError(t, db.Shrink())
 		default:
 			batch := entries(next, next+random.Uint64N(400), 1)
 			for _, e := range batch {
 				e.Data = make([]byte, random.IntN(1<<random.IntN(14)))
 			}
-			must(t, db.StoreLogs(batch))
+			noError(t, db.StoreLogs(batch))
 			next += uint64(len(batch))
 		}
 		size, err := highWaterBytes(path)
-		must(t, err)
+		noError(t, err)
 		b, err := os.ReadFile(path) // The original is locked.
-		must(t, errors.Join(err, os.WriteFile(copied, b[:size], 0o600)))
+		noError(t, errors.Join(err, os.WriteFile(copied, b[:size], 0o600)))
 		if contents, err := inspectBolt(copied); err != nil || contents.gap != (logGap{}) {
-			t.Fatalf("seed %d, step %d: inspectBolt() found the gap %v and returned %v", seed, step, contents.gap, err)
+			t.Fatalf("seed %d, step %d: inspectBolt() found the gap %v and returned %v, want no gap and no error", seed, step, contents.gap, err)
 		}
 	}
 }
@@ -261,8 +261,8 @@ func transportOver(t *testing.T, logs *Logs) (*Transport, *countingTransport) {
 	_, inmem := raft.NewInmemTransport("a")
 	inner := &countingTransport{InmemTransport: inmem}
 	trans, err := NewTransport(TransportConfig{Inner: inner, Stall: &Stall{}, Logs: logs})
-	must(t, err)
-	t.Cleanup(func() { must(t, trans.Close()) })
+	noError(t, err)
+	t.Cleanup(func() { noError(t, trans.Close()) })
 	return trans, inner
 }
 
@@ -286,14 +286,14 @@ func TestAnEntryDamagedInMemoryIsNotSent(t *testing.T) {
 		"the type in a repeated append":    {after: func(_ *guarded, e *raft.Log) { e.Type = raft.LogNoop }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store, err := OpenStore(t.TempDir(), here)
-			must(t, err)
+			store, err := OpenStore(t.TempDir(), testIdentity)
+			noError(t, err)
 			defer store.Close()
-			must(t, store.AddChecksums(nil))
+			noError(t, store.AddChecksums(nil))
 			g := guardStores(t, Config{Raw: store, CheckEntry: checkValue, CacheBytes: c.cacheBytes})
 			trans, inner := transportOver(t, g.Logs)
 			stored, read := &raft.Log{Index: 1, Term: 1, Data: []byte("an intact value")}, new(raft.Log)
-			must(t, g.StoreLog(stored))
+			noError(t, g.StoreLog(stored))
 			if c.before != nil {
 				c.before(g, stored)
 			}
@@ -310,7 +310,7 @@ func TestAnEntryDamagedInMemoryIsNotSent(t *testing.T) {
 	}
 }
 
-// An older leader does not verify what it sends. Its damage must neither be stored nor stop the receiver.
+// An older leader does not verify the entries that it sends. Its damage must neither be stored nor stop the receiver.
 func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
 	g := guardStores(t, Config{Raw: raft.NewInmemStore(), CheckEntry: checkValue})
 	trans, _ := transportOver(t, g.Logs)
@@ -322,7 +322,7 @@ func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
 		go func() { _ = trans.Submit(raft.RPC{Command: req, RespChan: responses}) }()
 		select {
 		case <-trans.Consumer():
-			t.Errorf("Raft received %+v", e)
+			t.Errorf("Raft received the damaged entry %+v, want it refused", e)
 		case r := <-responses:
 			if r.Error == nil || !strings.Contains(r.Error.Error(), `member "b"`) || len(g.fatal) > 0 {
 				t.Errorf("got the response %v and the fatal errors %v, want only an error that names the leader", r.Error, g.fatal)
@@ -334,24 +334,24 @@ func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
 // storeSnapshot stores a snapshot with the given data in an open directory, and returns its ID.
 func storeSnapshot(t *testing.T, store *Store, data []byte) (*SnapFiles, string) {
 	snaps, err := store.Snapshots(2, hclog.NewNullLogger())
-	must(t, err)
+	noError(t, err)
 	_, trans := raft.NewInmemTransport("a")
 	sink, err := snaps.Create(1, 100, 1, raft.Configuration{}, 1, trans)
-	must(t, err)
+	noError(t, err)
 	_, err = sink.Write(data)
-	must(t, errors.Join(err, sink.Close()))
+	noError(t, errors.Join(err, sink.Close()))
 	return snaps, sink.ID()
 }
 
 func TestASnapshotDamagedWhileItIsSentStaysIncomplete(t *testing.T) {
 	dir := checksummedDirectory(t)
-	store, err := OpenStore(dir, here)
-	must(t, err)
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
 	defer store.Close()
 	data := bytes.Repeat([]byte("snapshot"), 10_000)
 	snaps, id := storeSnapshot(t, store, data)
 	_, r, err := snaps.Open(id)
-	must(t, err)
+	noError(t, err)
 	defer r.Close()
 	damage(t, SnapshotFile(dir, id), func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
 	if sent, err := io.Copy(io.Discard, r); !errors.Is(err, errFileChecksum) || sent >= int64(len(data)) {
@@ -361,20 +361,20 @@ func TestASnapshotDamagedWhileItIsSentStaysIncomplete(t *testing.T) {
 
 func TestASnapshotGetsItsChecksumAfterACrash(t *testing.T) {
 	dir := checksummedDirectory(t)
-	store, err := OpenStore(dir, here)
-	must(t, err)
+	store, err := OpenStore(dir, testIdentity)
+	noError(t, err)
 	defer store.Close()
 	snaps, _ := storeSnapshot(t, store, nil)
 	_, trans := raft.NewInmemTransport("a")
 	sink, err := snaps.Create(1, 150, 1, raft.Configuration{}, 1, trans)
-	must(t, err)
+	noError(t, err)
 	interrupted := sink.(*fileSink)
-	must(t, errors.Join(interrupted.SnapshotSink.Close(), interrupted.state.Close())) // The process dies after the library's part.
+	noError(t, errors.Join(interrupted.SnapshotSink.Close(), interrupted.state.Close())) // The process dies after the library's part.
 
 	snaps, err = store.Snapshots(2, hclog.NewNullLogger())
-	must(t, err)
+	noError(t, err)
 	list, err := snaps.List()
-	must(t, err)
+	noError(t, err)
 	if !slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.Index == 150 }) || checksumPending(interrupted.path) {
 		t.Errorf("List() = %v, want it to include the interrupted snapshot, with its checksum", list)
 	}

@@ -17,37 +17,36 @@ import (
 	"holt/tests/testutil"
 )
 
-// The timers of every raft in these tests, as the product sets them by default.
+// The Raft timeouts in these tests, which are holt's defaults.
 const (
 	testHeartbeat = 500 * time.Millisecond
 	testLease     = 400 * time.Millisecond
 )
 
-// tally is an FSM that remembers the data of every command and how often it was restored.
-type tally struct {
-	takes    time.Duration // to restore a snapshot
-	mu       sync.Mutex    // guards applied and restores
-	applied  []string
-	restores int
+// recordingFSM is an FSM that remembers the data of every command and how often it was restored.
+type recordingFSM struct {
+	restoreTime time.Duration
+	mu          sync.Mutex // guards applied and restores
+	applied     []string
+	restores    int
 }
 
-func (f *tally) Apply(l *raft.Log) any {
+func (f *recordingFSM) Apply(l *raft.Log) any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.applied = append(f.applied, string(l.Data))
 	return nil
 }
 
-func (f *tally) Snapshot() (raft.FSMSnapshot, error) {
+func (f *recordingFSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return tallySnapshot(append([]string(nil), f.applied...)), nil
+	return recordedSnapshot(append([]string(nil), f.applied...)), nil
 }
 
-// Restore takes a millisecond at least, as a disk would: in a bubble, a snapshot that is installed again and again in no time at all would
-// keep the clock from ever moving.
-func (f *tally) Restore(r io.ReadCloser) error {
-	<-time.After(max(f.takes, time.Millisecond))
+// Restore takes at least a millisecond. Otherwise a loop of snapshot installations would stop virtual time.
+func (f *recordingFSM) Restore(r io.ReadCloser) error {
+	<-time.After(max(f.restoreTime, time.Millisecond))
 	b, err := io.ReadAll(r)
 	if err != nil {
 		return err
@@ -64,15 +63,15 @@ func (f *tally) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-func (f *tally) seen() (applied []string, restores int) {
+func (f *recordingFSM) seen() (applied []string, restores int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]string(nil), f.applied...), f.restores
 }
 
-type tallySnapshot []string
+type recordedSnapshot []string
 
-func (s tallySnapshot) Persist(sink raft.SnapshotSink) error {
+func (s recordedSnapshot) Persist(sink raft.SnapshotSink) error {
 	var b bytes.Buffer
 	for _, v := range s {
 		b.Write(binary.BigEndian.AppendUint32(nil, uint32(len(v))))
@@ -82,36 +81,36 @@ func (s tallySnapshot) Persist(sink raft.SnapshotSink) error {
 	return err
 }
 
-func (tallySnapshot) Release() {}
+func (recordedSnapshot) Release() {}
 
-// member is one raft of a test, on an in-memory transport, guarded or as the library comes.
+// member is one Raft instance on an in-memory transport, with or without the guards.
 type member struct {
 	id    raft.ServerID
 	inmem *raft.InmemTransport
 	guard *Transport // nil when not guarded
 	raw   Raw
-	fsm   *tally
+	fsm   *recordingFSM
 	raft  *raft.Raft
 }
 
-// parts is what a test may choose about a member. Zero values: defaults.
-type parts struct {
+// memberOptions configures a member. Zero values select the defaults.
+type memberOptions struct {
 	guarded  bool
 	raw      Raw                         // default: an empty raft.InmemStore
-	carrier  func(Underlying) Underlying // put around the in-memory transport, below the guard
-	hide     bool                        // hide all but raft.Transport from raft
+	carrier  func(Underlying) Underlying // wraps the in-memory transport, below the guard
+	hide     bool                        // hides the transport's optional interfaces from Raft
 	trailing uint64
-	restore  time.Duration // how long the FSM takes for that
+	restore  time.Duration // how long the FSM takes to restore a snapshot
 	patience time.Duration // see TransportConfig
 }
 
-func newMember(t *testing.T, id string, servers []raft.Server, p parts) *member {
+func newMember(t *testing.T, id string, servers []raft.Server, p memberOptions) *member {
 	t.Helper()
 	if p.raw == nil {
 		p.raw = raft.NewInmemStore()
 	}
 	_, inmem := raft.NewInmemTransport(raft.ServerAddress(id))
-	m := &member{id: raft.ServerID(id), inmem: inmem, raw: p.raw, fsm: &tally{takes: p.restore}}
+	m := &member{id: raft.ServerID(id), inmem: inmem, raw: p.raw, fsm: &recordingFSM{restoreTime: p.restore}}
 	var (
 		carrier Underlying         = inmem
 		logs    raft.LogStore      = p.raw
@@ -132,11 +131,11 @@ func newMember(t *testing.T, id string, servers []raft.Server, p parts) *member 
 	if p.guarded {
 		stall := &Stall{}
 		l, s, err := NewStores(Config{Raw: p.raw, Stall: stall, Fatal: func(err error) { t.Errorf("%s: fatal: %v", id, err) }})
-		must(t, err)
+		noError(t, err)
 		guardedSnaps, err := NewSnaps(snaps, l)
-		must(t, err)
+		noError(t, err)
 		m.guard, err = NewTransport(TransportConfig{Inner: carrier, Stall: stall, MaxStall: time.Second, Term: term, Patience: p.patience, Logs: l})
-		must(t, err)
+		noError(t, err)
 		logs, stable, snaps, trans = l, s, guardedSnaps, m.guard
 	}
 	if p.hide {
@@ -150,26 +149,26 @@ func newMember(t *testing.T, id string, servers []raft.Server, p parts) *member 
 	conf.SnapshotInterval, conf.SnapshotThreshold = time.Hour, 1<<40
 	conf.Logger = hclog.NewNullLogger()
 	if len(servers) > 0 {
-		must(t, raft.BootstrapCluster(conf, logs, stable, snaps, trans, raft.Configuration{Servers: servers}))
+		noError(t, raft.BootstrapCluster(conf, logs, stable, snaps, trans, raft.Configuration{Servers: servers}))
 	}
 	r, err := raft.NewRaft(conf, m.fsm, logs, stable, snaps, trans)
-	must(t, err)
+	noError(t, err)
 	opened.Store(r)
 	m.raft = r
 	return m
 }
 
-// stop shuts the member down and waits until all of it is gone.
+// stop shuts the member down and waits until it has stopped.
 func (m *member) stop(t *testing.T) {
 	t.Helper()
-	must(t, m.raft.Shutdown().Error())
+	noError(t, m.raft.Shutdown().Error())
 	if m.guard != nil {
-		must(t, m.guard.Close())
+		noError(t, m.guard.Close())
 	}
 }
 
-// cluster is n members named a, b, c …, connected with each other.
-func cluster(t *testing.T, n int, choose func(i int) parts) []*member {
+// newCluster starts n connected members, named a, b, c and so on.
+func newCluster(t *testing.T, n int, choose func(i int) memberOptions) []*member {
 	t.Helper()
 	var servers []raft.Server
 	for i := range n {
@@ -181,13 +180,13 @@ func cluster(t *testing.T, n int, choose func(i int) parts) []*member {
 		all = append(all, newMember(t, string(servers[i].ID), servers, choose(i)))
 	}
 	for _, m := range all {
-		join(m, all)
+		connect(m, all)
 	}
 	return all
 }
 
-// join connects m with all others, both ways.
-func join(m *member, all []*member) {
+// connect connects m with all others, both ways.
+func connect(m *member, all []*member) {
 	for _, o := range all {
 		if o != m {
 			m.inmem.Connect(o.inmem.LocalAddr(), o.inmem)
@@ -196,16 +195,16 @@ func join(m *member, all []*member) {
 	}
 }
 
-// part cuts m off from all others, both ways.
-func part(m *member, all []*member) {
+// disconnect cuts m off from all others, both ways.
+func disconnect(m *member, all []*member) {
 	m.inmem.DisconnectAll()
 	for _, o := range all {
 		o.inmem.Disconnect(m.inmem.LocalAddr())
 	}
 }
 
-// leader waits up to limit for one of the members to lead, and returns nil if none does.
-func leader(limit time.Duration, among ...*member) *member {
+// awaitLeader waits up to limit for one of the members to lead, and returns nil if none does.
+func awaitLeader(limit time.Duration, among ...*member) *member {
 	var found *member
 	eventually(limit, func() bool {
 		for _, m := range among {
@@ -232,16 +231,16 @@ func without(all []*member, m *member) []*member {
 func write(t *testing.T, m *member, prefix string, n int) {
 	t.Helper()
 	for i := range n {
-		must(t, m.raft.Apply(fmt.Appendf(nil, "%s%d", prefix, i), time.Second).Error())
+		noError(t, m.raft.Apply(fmt.Appendf(nil, "%s%d", prefix, i), time.Second).Error())
 	}
 }
 
-// eventually asks until the answer is yes or limit has passed, and returns the last answer.
-func eventually(limit time.Duration, ask func() bool) bool {
-	return testutil.Poller{Timeout: limit, Interval: 5 * time.Millisecond}.Until(ask)
+// eventually polls condition until it is true or limit has passed, and returns its last result.
+func eventually(limit time.Duration, condition func() bool) bool {
+	return testutil.Poller{Timeout: limit, Interval: 5 * time.Millisecond}.Until(condition)
 }
 
-func must(t *testing.T, err error) {
+func noError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -13,14 +13,14 @@ import (
 func followerAt(t *testing.T, snapshot, applied uint64) (follower *Transport, leader *raft.InmemTransport) {
 	t.Helper()
 	logs := guardStores(t, Config{Raw: raft.NewInmemStore()}).Logs
-	must(t, logs.StoreLogs(entries(1, 30, 1)))
-	must(t, logs.Boundary(snapshot, 1))
+	noError(t, logs.StoreLogs(entries(1, 30, 1)))
+	noError(t, logs.Boundary(snapshot, 1))
 	_, inner := raft.NewInmemTransport("follower")
 	follower, err := NewTransport(TransportConfig{
 		Inner: inner, Stall: &Stall{}, Logs: logs, Term: func() uint64 { return 3 }, Applied: func() uint64 { return applied },
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, follower.Close()) })
+	noError(t, err)
+	t.Cleanup(func() { noError(t, follower.Close()) })
 	_, leader = raft.NewInmemTransport("leader")
 	leader.Connect("follower", inner)
 	return follower, leader

@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft deletes entries that were replaced and stores the new ones in two steps. If the second finds no room, raft goes on
-// with a wrong idea of where its log ends, so that is fatal; a full disk at any other moment is not.
-func TestFullDiskAfterTheLogWasCutIsFatal(t *testing.T) {
+// Raft replaces entries in two steps: it deletes the old ones and stores the new ones. If the disk is full in the second
+// step, Raft keeps a wrong last index, so that error is fatal. A full disk during other appends is not.
+func TestFullDiskAfterALogTruncationIsFatal(t *testing.T) {
 	full := &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.ENOSPC}
 	for _, c := range []struct {
 		name   string
@@ -30,21 +30,21 @@ func TestFullDiskAfterTheLogWasCutIsFatal(t *testing.T) {
 			if err := g.Boundary(100, 2); err != nil {
 				return err
 			}
-			return g.DeleteRange(0, 5) // as raft does next, of the log it remembers
+			return g.DeleteRange(0, 5) // Raft next compacts the log that it remembers.
 		}, false},
 		{"nothing was deleted", func(*guarded) error { return nil }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			raw := &faultyStore{InmemStore: raft.NewInmemStore()}
 			g := guardStores(t, Config{Raw: raw})
-			must(t, g.StoreLogs(entries(1, 10, 1)))
-			must(t, c.before(g))
+			noError(t, g.StoreLogs(entries(1, 10, 1)))
+			noError(t, c.before(g))
 			raw.err = full
 			if err := g.StoreLogs(entries(11, 11, 2)); err == nil {
-				t.Fatal("stored on a full disk")
+				t.Fatal("StoreLogs() succeeded on a full disk, want an error")
 			}
 			if got := len(g.fatal) == 1; got != c.fatal {
-				t.Errorf("fatal %v, want fatal: %v", g.fatal, c.fatal)
+				t.Errorf("the fatal errors are %v, want one: %t", g.fatal, c.fatal)
 			}
 		})
 	}

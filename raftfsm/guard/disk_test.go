@@ -16,12 +16,12 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// faultyStore is an in-memory store that fails or panics on demand and notes its deletions.
+// faultyStore is an in-memory store that fails or panics on demand and records its deletions.
 type faultyStore struct {
 	*raft.InmemStore
-	err      error  // answer of every write, nil: do it
-	panics   string // panic of every call, "": none
-	calls    int    // writes that came this far
+	err      error  // returned by every write
+	panics   string // if not empty, calls panic with this value
+	calls    int    // number of writes that reached the store
 	deleted  [][2]uint64
 	onDelete func() // called within each deletion, may be nil
 }
@@ -61,7 +61,7 @@ func (s *faultyStore) GetLog(index uint64, out *raft.Log) error {
 	return s.InmemStore.GetLog(index, out)
 }
 
-// guarded is the stores over raw and what they reported as fatal.
+// guarded holds the guarded stores and the fatal errors that they reported.
 type guarded struct {
 	*Logs
 	stable *Stable
@@ -75,11 +75,11 @@ func guardStores(t *testing.T, c Config) *guarded {
 	c.Fatal = func(err error) { g.fatal = append(g.fatal, err) }
 	var err error
 	g.Logs, g.stable, err = NewStores(c)
-	must(t, err)
+	noError(t, err)
 	return g
 }
 
-func TestFirstWriteErrorIsTheLast(t *testing.T) {
+func TestAllCallsFailAfterTheFirstWriteError(t *testing.T) {
 	syncFailed := errors.New("fdatasync: input/output error")
 	writes := map[string]func(*guarded) error{
 		"append":    func(g *guarded) error { return g.StoreLogs(entries(4, 4, 1)) },
@@ -95,13 +95,13 @@ func TestFirstWriteErrorIsTheLast(t *testing.T) {
 	for _, first := range []string{"append", "append 1", "delete", "set", "set int"} {
 		t.Run(first, func(t *testing.T) {
 			raw := &faultyStore{InmemStore: raft.NewInmemStore()}
-			must(t, raw.InmemStore.StoreLogs(entries(1, 3, 1)))
+			noError(t, raw.InmemStore.StoreLogs(entries(1, 3, 1)))
 			g := guardStores(t, Config{Raw: raw})
 			raw.err = syncFailed
 			if err := writes[first](g); !errors.Is(err, syncFailed) {
-				t.Fatalf("got %v, want the disk's error", err)
+				t.Fatalf("the first write returned %v, want the disk's error", err)
 			}
-			raw.err = nil // the disk claims to be well again, as it does after a failed fsync
+			raw.err = nil // The disk reports success again, as it does after a failed fsync.
 			raw.calls = 0
 			for name, write := range writes {
 				if err := write(g); !errors.Is(err, syncFailed) {
@@ -109,10 +109,10 @@ func TestFirstWriteErrorIsTheLast(t *testing.T) {
 				}
 			}
 			if raw.calls != 0 {
-				t.Errorf("the disk was tried %d times more", raw.calls)
+				t.Errorf("%d writes reached the disk after the error, want 0", raw.calls)
 			}
 			if len(g.fatal) != 1 || !errors.Is(g.fatal[0], syncFailed) {
-				t.Errorf("fatal was told %v, want the first error once", g.fatal)
+				t.Errorf("the fatal errors are %v, want the first error once", g.fatal)
 			}
 		})
 	}
@@ -126,11 +126,11 @@ func TestWhichWriteErrorsAreFatal(t *testing.T) {
 	}{
 		{"disk full", &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.ENOSPC}, false},
 		{"quota used up", &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.EDQUOT}, false},
-		{"quota used up, told by a sync", &fs.PathError{Op: "sync", Path: BoltFile, Err: syscall.EDQUOT}, true},
-		{"quota used up, told by fdatasync", syscall.EDQUOT, true},
+		{"quota used up, reported by a sync", &fs.PathError{Op: "sync", Path: BoltFile, Err: syscall.EDQUOT}, true},
+		{"quota used up, reported by fdatasync", syscall.EDQUOT, true},
 		{"disk full, wrapped", fmt.Errorf("commit: %w", &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.ENOSPC}), false},
-		{"disk full, told by a sync", &fs.PathError{Op: "sync", Path: BoltFile, Err: syscall.ENOSPC}, true},
-		{"disk full, told by fdatasync", syscall.ENOSPC, true},
+		{"disk full, reported by a sync", &fs.PathError{Op: "sync", Path: BoltFile, Err: syscall.ENOSPC}, true},
+		{"disk full, reported by fdatasync", syscall.ENOSPC, true},
 		{"input/output error", &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.EIO}, true},
 		{"closed by its owner", bolterrors.ErrDatabaseNotOpen, false},
 		{"unknown", errors.New("unknown"), true},
@@ -139,12 +139,12 @@ func TestWhichWriteErrorsAreFatal(t *testing.T) {
 			raw := &faultyStore{InmemStore: raft.NewInmemStore(), err: c.err}
 			g := guardStores(t, Config{Raw: raw})
 			if err := g.StoreLogs(entries(1, 1, 1)); !errors.Is(err, c.err) {
-				t.Errorf("got %v", err)
+				t.Errorf("StoreLogs() = %v, want %v", err, c.err)
 			}
 			raw.err = nil
 			again := g.StoreLogs(entries(1, 1, 1))
 			if got := len(g.fatal) == 1; got != c.fatal || (again != nil) != c.fatal {
-				t.Errorf("fatal %v, next append %v; want fatal: %v", g.fatal, again, c.fatal)
+				t.Errorf("the fatal errors are %v and the next append returned %v, want both to be errors: %t", g.fatal, again, c.fatal)
 			}
 		})
 	}
@@ -170,12 +170,12 @@ func TestPanicOfTheRawStoreIsFatalNotAPanic(t *testing.T) {
 		raw := &faultyStore{InmemStore: raft.NewInmemStore(), panics: "page 7 is no leaf"}
 		g := guardStores(t, Config{Raw: raw})
 		if err := call(g); err == nil || len(g.fatal) != 1 {
-			t.Errorf("%s: %v, fatal %v", name, err, g.fatal)
+			t.Errorf("the %s returned %v with the fatal errors %v, want an error and one fatal error", name, err, g.fatal)
 		}
 	}
 }
 
-func TestDeleteRangeInChunks(t *testing.T) {
+func TestDeleteRangeSplitsOnlyAPrefixIntoChunks(t *testing.T) {
 	const last = 12500
 	for _, c := range []struct {
 		name   string
@@ -191,9 +191,9 @@ func TestDeleteRangeInChunks(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			raw := &faultyStore{InmemStore: raft.NewInmemStore()}
-			must(t, raw.InmemStore.StoreLogs(entries(1, last, 1)))
+			noError(t, raw.InmemStore.StoreLogs(entries(1, last, 1)))
 			g := guardStores(t, Config{Raw: raw})
-			must(t, g.DeleteRange(c.lo, c.hi))
+			noError(t, g.DeleteRange(c.lo, c.hi))
 			if !slices.Equal(raw.deleted, c.want) {
 				t.Errorf("deleted %v, want %v", raw.deleted, c.want)
 			}
@@ -208,35 +208,35 @@ func TestLargeEntriesAreDeletedInShorterChunks(t *testing.T) {
 	for _, e := range large {
 		e.Data = data
 	}
-	must(t, g.StoreLogs(large))
-	must(t, g.DeleteRange(1, 24))
-	must(t, g.StoreLogs(entries(26, 100, 1)))
-	must(t, g.DeleteRange(25, 99))
+	noError(t, g.StoreLogs(large))
+	noError(t, g.DeleteRange(1, 24))
+	noError(t, g.StoreLogs(entries(26, 100, 1)))
+	noError(t, g.DeleteRange(25, 99))
 	if want := [][2]uint64{{1, 8}, {9, 16}, {17, 24}, {25, 99}}; !slices.Equal(raw.deleted, want) {
 		t.Errorf("deleted %v, want %v", raw.deleted, want)
 	}
 }
 
-func TestAppendGetsBetweenTheChunks(t *testing.T) {
+func TestAppendsProceedDuringAChunkedDeletion(t *testing.T) {
 	raw := &faultyStore{InmemStore: raft.NewInmemStore()}
-	must(t, raw.InmemStore.StoreLogs(entries(1, 12500, 1)))
+	noError(t, raw.InmemStore.StoreLogs(entries(1, 12500, 1)))
 	g := guardStores(t, Config{Raw: raw})
 	next := uint64(12501)
 	raw.onDelete = func() { // no guard holds a lock while the raw store works
-		must(t, g.StoreLogs(entries(next, next, 1)))
+		noError(t, g.StoreLogs(entries(next, next, 1)))
 		next++
 	}
-	must(t, g.DeleteRange(1, 12000))
+	noError(t, g.DeleteRange(1, 12000))
 	if last, err := g.LastIndex(); err != nil || last != 12503 {
 		t.Errorf("last index %d, %v; want 12503", last, err)
 	}
 }
 
-func TestWholeLogBehindASnapshotGoesInChunksToo(t *testing.T) {
+func TestALogThatASnapshotReplacesIsDeletedInChunks(t *testing.T) {
 	raw := &faultyStore{InmemStore: raft.NewInmemStore()}
-	must(t, raw.InmemStore.StoreLogs(entries(1, 7000, 1)))
+	noError(t, raw.InmemStore.StoreLogs(entries(1, 7000, 1)))
 	g := guardStores(t, Config{Raw: raw})
-	must(t, g.Boundary(9000, 2))
+	noError(t, g.Boundary(9000, 2))
 	if want := [][2]uint64{{1, 5000}, {5001, 6999}, {7000, 9000}}; !slices.Equal(raw.deleted, want) {
 		t.Errorf("deleted %v, want %v", raw.deleted, want)
 	}
@@ -251,10 +251,10 @@ func TestObserveAndStallSeeAnAppend(t *testing.T) {
 		var count, bytes int
 		stall := &Stall{}
 		logs, _, err := NewStores(Config{
-			Raw: raw, Stall: stall, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
+			Raw: raw, Stall: stall, Fatal: func(err error) { t.Errorf("unexpected fatal error: %v", err) },
 			Observe: func(d time.Duration, n, b int) { took, count, bytes = d, n, b },
 		})
-		must(t, err)
+		noError(t, err)
 		done := make(chan error)
 		go func() {
 			done <- logs.StoreLogs([]*raft.Log{{Index: 1, Data: make([]byte, 100)}, {Index: 2, Data: make([]byte, 20), Extensions: make([]byte, 3)}})
@@ -264,24 +264,24 @@ func TestObserveAndStallSeeAnAppend(t *testing.T) {
 			t.Errorf("stalled for %v, want 3s", got)
 		}
 		close(gate)
-		must(t, <-done)
+		noError(t, <-done)
 		if took != 3*time.Second || count != 2 || bytes != 120 {
-			t.Errorf("observed %v, %d entries, %d bytes", took, count, bytes)
+			t.Errorf("observed %v, %d entries, %d bytes, want 3s, 2 and 120", took, count, bytes)
 		}
 		if stall.Longest() != 0 {
-			t.Error("still stalled")
+			t.Error("Longest() is not zero after the append finished")
 		}
 	})
 }
 
-// A flipped bit in an entry on disk: bolt has no checksum over it and returns it as if nothing were.
+// bbolt has no checksum over its values, so it returns a damaged entry without an error.
 func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
 	db, err := OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	data := []byte("the value a client was promised")
-	must(t, db.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: data}, {Index: 2, Term: 1, Data: []byte("fine")}}))
-	must(t, db.Close())
+	noError(t, db.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: data}, {Index: 2, Term: 1, Data: []byte("fine")}}))
+	noError(t, db.Close())
 	damage(t, path, func(b []byte) []byte {
 		i := slices.Index(b, data[0])
 		for i >= 0 && !slices.Equal(b[i:i+len(data)], data) {
@@ -292,12 +292,12 @@ func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 	})
 
 	db, err = OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	defer db.Close()
 	var e raft.Log
-	must(t, db.GetLog(1, &e))
+	noError(t, db.GetLog(1, &e))
 	if slices.Equal(e.Data, data) {
-		t.Fatal("the entry is not damaged: nothing is tested")
+		t.Fatal("the setup failed to damage the entry")
 	}
 	g := guardStores(t, Config{Raw: db, CheckEntry: func(l *raft.Log) error {
 		if s := string(l.Data); s != string(data) && s != "fine" {
@@ -305,32 +305,32 @@ func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 		}
 		return nil
 	}})
-	must(t, g.GetLog(2, &e))
+	noError(t, g.GetLog(2, &e))
 	if err := g.GetLog(1, &e); err == nil || e.Data != nil || len(g.fatal) != 1 {
 		t.Errorf("got %q, error %v, fatal %v; want no entry and one fatal error", e.Data, err, g.fatal)
 	}
 }
 
 func TestConfigIsChecked(t *testing.T) {
-	whole := Config{Raw: raft.NewInmemStore(), Stall: &Stall{}, Fatal: func(error) {}}
-	for name, spoil := range map[string]func(*Config){
+	valid := Config{Raw: raft.NewInmemStore(), Stall: &Stall{}, Fatal: func(error) {}}
+	for name, invalidate := range map[string]func(*Config){
 		"no raw":         func(c *Config) { c.Raw = nil },
 		"no stall":       func(c *Config) { c.Stall = nil },
 		"no fatal":       func(c *Config) { c.Fatal = nil },
 		"negative cache": func(c *Config) { c.CacheBytes = -1 },
 		"monotonic raw":  func(c *Config) { c.Raw = monotonicStore{raft.NewInmemStore()} },
 	} {
-		c := whole
-		spoil(&c)
+		c := valid
+		invalidate(&c)
 		if _, _, err := NewStores(c); err == nil {
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: NewStores() succeeded, want an error", name)
 		}
 	}
-	if _, _, err := NewStores(whole); err != nil {
-		t.Errorf("whole: %v", err)
+	if _, _, err := NewStores(valid); err != nil {
+		t.Errorf("NewStores() with a valid config = %v, want nil", err)
 	}
 	if _, err := NewTransport(TransportConfig{Stall: &Stall{}}); err == nil {
-		t.Error("transport without an inner one: accepted")
+		t.Error("NewTransport() without an inner transport succeeded, want an error")
 	}
 }
 
@@ -338,15 +338,15 @@ type monotonicStore struct{ *raft.InmemStore }
 
 func (monotonicStore) IsMonotonic() bool { return true }
 
-// A read of a page that the file no longer has would fault and end the process without a word.
-func TestFileCutUnderARunningMember(t *testing.T) {
+// Without the guard, reading a mapped page beyond the end of the file would crash the process with a memory fault.
+func TestTruncatingAnOpenFileIsReportedAsFatal(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)
 	db, err := OpenBolt(path)
-	must(t, err)
+	noError(t, err)
 	defer db.Close()
-	must(t, db.StoreLogs(entries(1, 5000, 1)))
+	noError(t, db.StoreLogs(entries(1, 5000, 1)))
 	g := guardStores(t, Config{Raw: db})
-	must(t, os.Truncate(path, int64(4*os.Getpagesize())))
+	noError(t, os.Truncate(path, int64(4*os.Getpagesize())))
 	failed := false
 	for i := uint64(1); i <= 5000 && !failed; i++ {
 		failed = g.GetLog(i, &raft.Log{}) != nil

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// testPatience is that of the transports in these tests, as the product sets it for testHeartbeat.
+// testPatience is the TransportConfig.Patience that holt uses with testHeartbeat.
 const testPatience = testHeartbeat / 20
 
 func overPipes(wires *pipeNet, addr string) *raft.NetworkTransport {
@@ -18,23 +18,23 @@ func overPipes(wires *pipeNet, addr string) *raft.NetworkTransport {
 	})
 }
 
-// whileInstalling lets the third of three members, of which one is dead, restore a snapshot for four seconds, and reports whether the leader stays
-// in office all the while and then commits with it.
-func whileInstalling(t *testing.T, patience time.Duration) (stays bool) {
+// leaderSurvivesInstall stops one of three members while another takes four seconds to restore a snapshot. It reports whether
+// the leader keeps its leadership, and if so, checks that it can commit afterwards.
+func leaderSurvivesInstall(t *testing.T, patience time.Duration) (stays bool) {
 	synctest.Test(t, func(t *testing.T) {
 		wires := &pipeNet{layers: map[raft.ServerAddress]*pipeLayer{}}
 		servers := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "c", Address: "c"}}
 		var carriers []*raft.NetworkTransport
 		start := func(id string, restore time.Duration) *member {
-			return newMember(t, id, servers, parts{guarded: true, trailing: 5, restore: restore, patience: patience, carrier: func(Underlying) Underlying {
+			return newMember(t, id, servers, memberOptions{guarded: true, trailing: 5, restore: restore, patience: patience, carrier: func(Underlying) Underlying {
 				carriers = append(carriers, overPipes(wires, id))
 				return carriers[len(carriers)-1]
 			}})
 		}
 		a, b := start("a", 0), start("b", 0)
-		lead := leader(10*time.Second, a, b)
+		lead := awaitLeader(10*time.Second, a, b)
 		write(t, lead, "kept", 50)
-		must(t, lead.raft.Snapshot().Error())
+		noError(t, lead.raft.Snapshot().Error())
 		write(t, lead, "after", 2)
 		term := lead.raft.CurrentTerm()
 
@@ -42,7 +42,7 @@ func whileInstalling(t *testing.T, patience time.Duration) (stays bool) {
 		<-time.After(time.Second)
 		without([]*member{a, b}, lead)[0].stop(t)
 		if _, restores := late.fsm.seen(); restores > 0 {
-			t.Fatal("the snapshot was installed before a member was stopped: nothing is tested")
+			t.Fatal("the snapshot was installed before the other follower stopped, but the test needs them to overlap")
 		}
 		stays = !eventually(4*time.Second, func() bool { return lead.raft.State() != raft.Leader }) && lead.raft.CurrentTerm() == term
 		if stays {
@@ -58,23 +58,24 @@ func whileInstalling(t *testing.T, patience time.Duration) (stays bool) {
 	return stays
 }
 
-func TestALeaderStaysInOfficeWhileItsQuorumInstallsASnapshot(t *testing.T) {
-	if whileInstalling(t, 0) {
-		t.Error("heartbeats that wait for the restore keep the leader in office: nothing is tested")
+func TestALeaderKeepsItsLeaseWhileItsQuorumInstallsASnapshot(t *testing.T) {
+	if leaderSurvivesInstall(t, 0) {
+		t.Error("the leader kept its lease even with Patience 0; is the guard still needed?")
 	}
-	if !whileInstalling(t, testPatience) {
-		t.Error("the leader lost its office while a member restored a snapshot")
+	if !leaderSurvivesInstall(t, testPatience) {
+		t.Error("the leader stepped down while a member restored a snapshot")
 	}
 }
 
-// asked sends req to a member whose raft is in term 7 and too busy to take anything, and reports whether it is answered all the same.
-func asked(t *testing.T, req raft.AppendEntriesRequest, hangs bool) (answered bool) {
+// respondsWhileRaftIsBusy sends req to a member whose Raft is in term 7 and consumes no requests. It reports whether the
+// transport responds by itself.
+func respondsWhileRaftIsBusy(t *testing.T, req raft.AppendEntriesRequest, hangs bool) (responded bool) {
 	synctest.Test(t, func(t *testing.T) {
 		wires := &pipeNet{layers: map[raft.ServerAddress]*pipeLayer{}}
 		sender, receiver := overPipes(wires, "a"), overPipes(wires, "b")
 		stall := &Stall{}
 		g, err := NewTransport(TransportConfig{Inner: receiver, Stall: stall, MaxStall: time.Second, Term: func() uint64 { return 7 }, Patience: testPatience})
-		must(t, err)
+		noError(t, err)
 		if hangs {
 			defer stall.begin()()
 			<-time.After(2 * time.Second)
@@ -82,17 +83,17 @@ func asked(t *testing.T, req raft.AppendEntriesRequest, hangs bool) (answered bo
 		req.Addr = []byte("a")
 		var resp raft.AppendEntriesResponse
 		err = sender.AppendEntries("b", "b", &req, &resp)
-		if answered = err == nil; answered && (!resp.Success || resp.Term != req.Term) {
-			t.Errorf("the answer is %+v", resp)
+		if responded = err == nil; responded && (!resp.Success || resp.Term != req.Term) {
+			t.Errorf("the response is %+v, want a success in term %d", resp, req.Term)
 		}
-		must(t, g.Close())
-		must(t, sender.Close())
+		noError(t, g.Close())
+		noError(t, sender.Close())
 		sender.CloseStreams()
 	})
-	return answered
+	return responded
 }
 
-func TestOnlyWhatAsksForTheTermIsAnsweredBesideRaft(t *testing.T) {
+func TestTheTransportAcknowledgesOnlyCurrentHeartbeatsWhileRaftIsBusy(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		req   raft.AppendEntriesRequest
@@ -100,16 +101,16 @@ func TestOnlyWhatAsksForTheTermIsAnsweredBesideRaft(t *testing.T) {
 		want  bool
 	}{
 		{"a heartbeat of raft's term", raft.AppendEntriesRequest{Term: 7}, false, true},
-		{"of a newer term, which raft has to take first", raft.AppendEntriesRequest{Term: 8}, false, false},
-		{"of an older term, which raft has to refuse", raft.AppendEntriesRequest{Term: 6}, false, false},
+		{"a newer term, which Raft must adopt first", raft.AppendEntriesRequest{Term: 8}, false, false},
+		{"an older term, which Raft must reject", raft.AppendEntriesRequest{Term: 6}, false, false},
 		{"with an entry", raft.AppendEntriesRequest{Term: 7, Entries: []*raft.Log{{Index: 1, Term: 7}}}, false, false},
-		{"behind an entry", raft.AppendEntriesRequest{Term: 7, PrevLogEntry: 3, PrevLogTerm: 7}, false, false},
+		{"with a previous entry", raft.AppendEntriesRequest{Term: 7, PrevLogEntry: 3, PrevLogTerm: 7}, false, false},
 		{"with a commit index", raft.AppendEntriesRequest{Term: 7, LeaderCommitIndex: 3}, false, false},
 		{"while the disk hangs", raft.AppendEntriesRequest{Term: 7}, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := asked(t, c.req, c.hangs); got != c.want {
-				t.Errorf("answered: %v, want %v", got, c.want)
+			if got := respondsWhileRaftIsBusy(t, c.req, c.hangs); got != c.want {
+				t.Errorf("the transport responded = %t, want %t", got, c.want)
 			}
 		})
 	}

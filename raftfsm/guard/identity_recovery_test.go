@@ -7,67 +7,67 @@ import (
 	"testing"
 )
 
-func TestAFolderInRecoveryIsForItsRecoveryAlone(t *testing.T) {
-	dir := livedIn(t)
+func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
+	dir := usedDirectory(t)
 	store, err := OpenToRecover(dir)
-	must(t, err)
+	noError(t, err)
 	old := store.Identity
 	if err := store.EndRecovery(); err == nil {
-		t.Error("a recovery ended that was not begun")
+		t.Error("EndRecovery() succeeded without BeginRecovery(), want an error")
 	}
-	for _, half := range []Recovery{{}, {Index: 1, Term: 1}, {Cluster: "c2", Index: 1}, {Cluster: "c2", Term: 1}} {
-		if err := store.BeginRecovery(half); err == nil {
-			t.Errorf("%+v was begun", half)
+	for _, incomplete := range []Recovery{{}, {Index: 1, Term: 1}, {Cluster: "c2", Index: 1}, {Cluster: "c2", Term: 1}} {
+		if err := store.BeginRecovery(incomplete); err == nil {
+			t.Errorf("BeginRecovery(%+v) succeeded, want an error for the missing fields", incomplete)
 		}
 	}
-	must(t, store.BeginRecovery(Recovery{Cluster: "c2", Index: 201, Term: 4}))
-	must(t, store.BeginRecovery(Recovery{Cluster: "c3", Index: 202, Term: 5}))
-	must(t, store.Close())
+	noError(t, store.BeginRecovery(Recovery{Cluster: "c2", Index: 201, Term: 4}))
+	noError(t, store.BeginRecovery(Recovery{Cluster: "c3", Index: 202, Term: 5}))
+	noError(t, store.Close())
 
-	for _, want := range []Identity{{}, here, {Cluster: "c3"}} {
+	for _, want := range []Identity{{}, testIdentity, {Cluster: "c3"}} {
 		store, err := OpenStore(dir, want)
 		reason := reasonOf(t, store, err)
 		if reason != ReasonRecovery && !(want.Cluster == "c3" && reason == ReasonCluster) {
-			t.Errorf("opened as %+v: %q", want, reason)
+			t.Errorf("OpenStore(%+v) during a recovery gave the reason %q, want ReasonRecovery", want, reason)
 		}
 	}
 
 	store, err = OpenToRecover(dir)
-	must(t, err)
+	noError(t, err)
 	if r := store.Identity.Recovery; r == nil || *r != (Recovery{"c3", 202, 5}) || store.Identity.Cluster != "c1" {
-		t.Errorf("%+v, %+v", store.Identity, r)
+		t.Errorf("the identity is %+v with the recovery %+v, want cluster c1 and the second recovery", store.Identity, r)
 	}
-	must(t, store.EndRecovery())
-	must(t, store.Close())
+	noError(t, store.EndRecovery())
+	noError(t, store.Close())
 	store, err = OpenStore(dir, Identity{Name: "a", Cluster: "c3"})
-	must(t, err)
+	noError(t, err)
 	if store.Identity.Store != old.Store || store.Identity.Recovery != nil {
-		t.Errorf("%+v, was %+v", store.Identity, old)
+		t.Errorf("after the recovery, the identity is %+v, want no recovery and the store ID of %+v", store.Identity, old)
 	}
-	must(t, store.Close())
-	other, err := OpenStore(dir, here)
+	noError(t, store.Close())
+	other, err := OpenStore(dir, testIdentity)
 	if reason := reasonOf(t, other, err); reason != ReasonCluster {
-		t.Errorf("as a member of the old cluster: %q", reason)
+		t.Errorf("OpenStore() with the old cluster ID gave the reason %q, want ReasonCluster", reason)
 	}
 }
 
-func TestHalfARecoveryIsDamage(t *testing.T) {
-	dir := livedIn(t)
+func TestAnIncompleteRecoveryRecordIsDamage(t *testing.T) {
+	dir := usedDirectory(t)
 	damage(t, filepath.Join(dir, IdentityFile), func(b []byte) []byte {
 		return []byte(strings.Replace(string(b), `"version": 1`, `"recovery": {"cluster": "c2"}, "version": 1`, 1))
 	})
 	store, err := OpenToRecover(dir)
 	if reason := reasonOf(t, store, err); reason != ReasonDamaged {
-		t.Errorf("%q", reason)
+		t.Errorf("OpenToRecover() gave the reason %q, want ReasonDamaged", reason)
 	}
 }
 
-func TestNothingIsRecoveredWhereNobodyLived(t *testing.T) {
+func TestOpenToRecoverRefusesAnEmptyDirectory(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := OpenToRecover(dir); err == nil {
-		t.Error("opened")
+		t.Error("OpenToRecover() succeeded, want an error")
 	}
-	if made, _ := os.ReadDir(dir); len(made) > 0 {
-		t.Errorf("%v was made", made)
+	if created, _ := os.ReadDir(dir); len(created) > 0 {
+		t.Errorf("OpenToRecover() created %v, want no files", created)
 	}
 }

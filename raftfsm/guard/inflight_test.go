@@ -95,38 +95,38 @@ func (f *freeable) free() {
 	}
 }
 
-// stumblingStore is an in-memory store that can be slow, and whose next append fails when told so; after that it is well again.
-type stumblingStore struct {
+// failOnceStore is an in-memory store that can be slow, and that fails one append each time failNext is set.
+type failOnceStore struct {
 	*raft.InmemStore
-	slow    atomic.Bool
-	stumble atomic.Bool
+	slow     atomic.Bool
+	failNext atomic.Bool
 }
 
-func (s *stumblingStore) StoreLogs(entries []*raft.Log) error {
+func (s *failOnceStore) StoreLogs(entries []*raft.Log) error {
 	if s.slow.Load() {
 		<-time.After(5 * time.Millisecond)
 	}
-	if s.stumble.CompareAndSwap(true, false) {
+	if s.failNext.CompareAndSwap(true, false) {
 		return errors.New("one append refused")
 	}
 	return s.InmemStore.StoreLogs(entries)
 }
 
-// stumbles is #612 in steps: while a leader writes steadily, a follower refuses a single append now and then. It reports after how many
-// of these replication to the follower stood still for good, or rounds if it never did.
-func stumbles(t *testing.T, inFlight, rounds int) (survived int) {
+// countSurvivedFailures reproduces hashicorp/raft#612: a follower occasionally fails one append while the leader writes steadily. It
+// returns the number of failures, up to rounds, that replication survived before it stalled.
+func countSurvivedFailures(t *testing.T, inFlight, rounds int) (survived int) {
 	synctest.Test(t, func(t *testing.T) {
 		wires := &pipeNet{layers: map[raft.ServerAddress]*pipeLayer{}}
 		var carriers []*freeable
-		all := cluster(t, 3, func(i int) parts {
+		all := newCluster(t, 3, func(i int) memberOptions {
 			f := &freeable{NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 				Stream: wires.layer(raft.ServerAddress(rune('a' + i))), MaxPool: 3, Timeout: 5 * time.Second,
 				MaxRPCsInFlight: inFlight, Logger: hclog.NewNullLogger(),
 			})}
 			carriers = append(carriers, f)
-			return parts{raw: &stumblingStore{InmemStore: raft.NewInmemStore()}, carrier: func(Underlying) Underlying { return f }}
+			return memberOptions{raw: &failOnceStore{InmemStore: raft.NewInmemStore()}, carrier: func(Underlying) Underlying { return f }}
 		})
-		lead := leader(10*time.Second, all...)
+		lead := awaitLeader(10*time.Second, all...)
 		follower := without(all, lead)[0]
 		stop, done := make(chan struct{}), make(chan struct{})
 		go func() {
@@ -140,12 +140,12 @@ func stumbles(t *testing.T, inFlight, rounds int) (survived int) {
 				}
 			}
 		}()
-		store := follower.raw.(*stumblingStore)
-		store.slow.Store(true) // so that another request is under way when one is refused
+		store := follower.raw.(*failOnceStore)
+		store.slow.Store(true) // so that another request is in flight when one is refused
 		for survived < rounds {
-			store.stumble.Store(true)
+			store.failNext.Store(true)
 			goal := lead.raft.LastIndex() + 5
-			if !eventually(time.Second, func() bool { return !store.stumble.Load() && follower.raft.LastIndex() >= goal }) {
+			if !eventually(time.Second, func() bool { return !store.failNext.Load() && follower.raft.LastIndex() >= goal }) {
 				break
 			}
 			survived++
@@ -168,10 +168,10 @@ func stumbles(t *testing.T, inFlight, rounds int) (survived int) {
 
 func TestReplicationSurvivesRefusedAppends(t *testing.T) {
 	const rounds = 15
-	if n := stumbles(t, 2, rounds); n == rounds {
-		t.Errorf("with two requests under way, replication survived %d refused appends; is MaxRPCsInFlight = 1 still needed?", n)
+	if n := countSurvivedFailures(t, 2, rounds); n == rounds {
+		t.Errorf("with two requests in flight, replication survived %d refused appends; is MaxRPCsInFlight = 1 still needed?", n)
 	}
-	if n := stumbles(t, MaxRPCsInFlight, rounds); n < rounds {
-		t.Errorf("with %d request under way, replication stood still after %d refused appends", MaxRPCsInFlight, n)
+	if n := countSurvivedFailures(t, MaxRPCsInFlight, rounds); n < rounds {
+		t.Errorf("with %d request in flight, replication stalled after %d refused appends", MaxRPCsInFlight, n)
 	}
 }

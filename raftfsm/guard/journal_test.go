@@ -12,73 +12,74 @@ import (
 	"holt/tests/tier"
 )
 
-// releasedFolder is one as it was made before there was a journal.
-func releasedFolder(t *testing.T) string {
+// directoryWithoutJournal returns a data directory in the format that preceded the journal.
+func directoryWithoutJournal(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	db, err := OpenBolt(filepath.Join(dir, BoltFile))
-	must(t, err)
-	must(t, db.Set([]byte(keyStore), []byte("1234")))
-	must(t, db.StoreLogs(entries(1, 100, 1)))
-	must(t, db.Close())
-	must(t, os.WriteFile(filepath.Join(dir, IdentityFile), []byte(`{"version":1,"cluster":"c1","name":"a","store":"1234"}`), 0o600))
+	noError(t, err)
+	noError(t, db.Set([]byte(keyStore), []byte("1234")))
+	noError(t, db.StoreLogs(entries(1, 100, 1)))
+	noError(t, db.Close())
+	noError(t, os.WriteFile(filepath.Join(dir, IdentityFile), []byte(`{"version":1,"cluster":"c1","name":"a","store":"1234"}`), 0o600))
 	return dir
 }
 
-// holdsTo says that the log in a folder has the entries up to last, and adds one.
-func holdsTo(t *testing.T, names files, dir string, last uint64) {
+// checkLastIndexAndAppend opens dir, checks that its log ends at last, and appends one entry.
+func checkLastIndexAndAppend(t *testing.T, names files, dir string, last uint64) {
 	t.Helper()
-	store, err := openStore(names, dir, here)
-	must(t, err)
+	store, err := openStore(names, dir, testIdentity)
+	noError(t, err)
 	if got, err := store.LastIndex(); err != nil || got != last {
 		t.Errorf("the log ends at %d, %v; want %d", got, err, last)
 	}
-	must(t, store.StoreLogs(entries(last+1, last+1, 1)))
-	must(t, store.Close())
+	noError(t, store.StoreLogs(entries(last+1, last+1, 1)))
+	noError(t, store.Close())
 }
 
-func TestAFolderWithoutAJournalIsGivenOne(t *testing.T) {
-	dir := releasedFolder(t)
+func TestADirectoryWithoutAJournalOpensAndAcceptsAppends(t *testing.T) {
+	dir := directoryWithoutJournal(t)
 	for last := uint64(100); last < 103; last++ {
-		holdsTo(t, osFiles{}, dir, last)
+		checkLastIndexAndAppend(t, osFiles{}, dir, last)
 	}
 }
 
-// Whatever is cut short, the next start finds a folder as it was before there was a journal, or one that has it.
-func TestGivingAFolderAJournalMayEndAnywhere(t *testing.T) {
+// After an interruption at any step, the next start finds either the old format or a complete journal.
+func TestAddingAJournalSurvivesACrashAtAnyStep(t *testing.T) {
 	tier.Slow(t)
 	for name, c := range map[string]struct {
-		disk *fadingNames
-		left []byte // of a journal that was being made
+		disk *volatileFiles
+		left []byte // the contents of a partly created journal
 	}{
-		"while the journal is made":            {disk: &fadingNames{}, left: []byte("half")},
-		"before the journal's name is durable": {disk: &fadingNames{dies: true, spared: 1}},
-		"before the identity is replaced":      {disk: &fadingNames{early: true}},
-		"before that is durable":               {disk: &fadingNames{dies: true, spared: 2}},
+		"while the journal is created":         {disk: &volatileFiles{}, left: []byte("half")},
+		"before the journal's name is durable": {disk: &volatileFiles{killAtSync: true, syncsBeforeKill: 1}},
+		"before the identity is replaced":      {disk: &volatileFiles{early: true}},
+		"before the new identity is durable":   {disk: &volatileFiles{killAtSync: true, syncsBeforeKill: 2}},
 	} {
 		for _, power := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
-				dir, disk := releasedFolder(t), *c.disk
+				dir, disk := directoryWithoutJournal(t), *c.disk
 				if c.left != nil {
-					must(t, os.WriteFile(filepath.Join(dir, JournalFile), c.left, 0o600))
-				} else if _, err := openStore(&disk, dir, here); !errors.Is(err, errKilled) {
-					t.Fatalf("it was not killed: %v", err)
+					noError(t, os.WriteFile(filepath.Join(dir, JournalFile), c.left, 0o600))
+				} else if _, err := openStore(&disk, dir, testIdentity); !errors.Is(err, errKilled) {
+					t.Fatalf("openStore() = %v, want errKilled", err)
 				}
-				disk.dies, disk.early = false, false
+				disk.killAtSync, disk.early = false, false
 				if power {
 					disk.losePower(t)
 				}
-				holdsTo(t, &disk, dir, 100)
-				holdsTo(t, &disk, dir, 101)
+				checkLastIndexAndAppend(t, &disk, dir, 100)
+				checkLastIndexAndAppend(t, &disk, dir, 101)
 			})
 		}
 	}
 }
 
-// A program of before the journal reads the identity like this, and shows the error, followed by the advice to delete the folder.
-func TestAnOlderProgramRefusesAFolderWithAJournal(t *testing.T) {
-	b, err := os.ReadFile(filepath.Join(livedIn(t), IdentityFile))
-	must(t, err)
+// A program that predates the journal decodes the identity file in this way. It prints the error and advises deleting the
+// directory, so the error itself must warn against that.
+func TestAnOlderProgramRefusesADirectoryWithAJournal(t *testing.T) {
+	b, err := os.ReadFile(filepath.Join(usedDirectory(t), IdentityFile))
+	noError(t, err)
 	var f struct {
 		Version              int
 		Cluster, Name, Store string
@@ -87,34 +88,34 @@ func TestAnOlderProgramRefusesAFolderWithAJournal(t *testing.T) {
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&f); err == nil || !strings.Contains(err.Error(), "DO NOT DELETE: written by a newer holt, start that one") {
-		t.Errorf("it says: %v", err)
+		t.Errorf("Decode() = %v, want an error with the warning DO NOT DELETE", err)
 	}
 }
 
 func TestARecoveryKeepsTheJournal(t *testing.T) {
-	dir := livedIn(t)
+	dir := usedDirectory(t)
 	store, err := OpenToRecover(dir)
-	must(t, err)
-	must(t, store.BeginRecovery(Recovery{Cluster: here.Cluster, Index: 300, Term: 9}))
-	must(t, store.EndRecovery())
-	must(t, store.Close())
-	holdsTo(t, osFiles{}, dir, 200)
-	holdsTo(t, osFiles{}, dir, 201)
+	noError(t, err)
+	noError(t, store.BeginRecovery(Recovery{Cluster: testIdentity.Cluster, Index: 300, Term: 9}))
+	noError(t, store.EndRecovery())
+	noError(t, store.Close())
+	checkLastIndexAndAppend(t, osFiles{}, dir, 200)
+	checkLastIndexAndAppend(t, osFiles{}, dir, 201)
 }
 
-func TestACheckLeavesAFolderToTheVersionThatWroteIt(t *testing.T) {
-	dir := releasedFolder(t)
+func TestCheckFolderDoesNotUpgradeAnOlderDirectory(t *testing.T) {
+	dir := directoryWithoutJournal(t)
 	before, err := os.ReadFile(filepath.Join(dir, IdentityFile))
-	must(t, err)
-	must(t, CheckFolder(dir))
+	noError(t, err)
+	noError(t, CheckFolder(dir))
 	after, err := os.ReadFile(filepath.Join(dir, IdentityFile))
-	must(t, err)
+	noError(t, err)
 	if !bytes.Equal(before, after) {
-		t.Errorf("the identity was %s and is %s", before, after)
+		t.Errorf("CheckFolder() changed the identity from %s to %s", before, after)
 	}
-	must(t, CheckFolder(livedIn(t)))
-	must(t, os.WriteFile(filepath.Join(dir, BoltFile), nil, 0o600))
+	noError(t, CheckFolder(usedDirectory(t)))
+	noError(t, os.WriteFile(filepath.Join(dir, BoltFile), nil, 0o600))
 	if err := CheckFolder(dir); reasonOf(t, nil, err) != ReasonAmnesia {
-		t.Errorf("an empty log: %v", err)
+		t.Errorf("CheckFolder() with an empty raft.db = %v, want ReasonAmnesia", err)
 	}
 }

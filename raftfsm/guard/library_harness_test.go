@@ -74,7 +74,7 @@ type bareVoter struct {
 	*raft.Raft
 	t     *testing.T
 	store *spyStore
-	fsm   *tally
+	fsm   *recordingFSM
 	b     *raft.InmemTransport
 }
 
@@ -92,17 +92,17 @@ func bareConfig() *raft.Config {
 func withBareVoter(t *testing.T, test func(t *testing.T, v *bareVoter)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		v := &bareVoter{t: t, store: &spyStore{InmemStore: raft.NewInmemStore()}, fsm: &tally{}}
+		v := &bareVoter{t: t, store: &spyStore{InmemStore: raft.NewInmemStore()}, fsm: &recordingFSM{}}
 		_, a := raft.NewInmemTransportWithTimeout("a", time.Minute)
 		_, v.b = raft.NewInmemTransportWithTimeout("b", time.Minute)
 		a.Connect("b", v.b)
 		v.b.Connect("a", a)
 		snaps := &guardtest.Snapshots{}
-		must(t, raft.BootstrapCluster(bareConfig(), v.store, v.store, snaps, a, bareServers))
+		noError(t, raft.BootstrapCluster(bareConfig(), v.store, v.store, snaps, a, bareServers))
 		var err error
 		v.Raft, err = raft.NewRaft(bareConfig(), v.fsm, v.store, v.store, snaps, unpipelined{a})
-		must(t, err)
-		defer func() { must(t, v.Shutdown().Error()) }()
+		noError(t, err)
+		defer func() { noError(t, v.Shutdown().Error()) }()
 		synctest.Wait()
 		v.store.takeWrites()
 		test(t, v)
@@ -124,7 +124,7 @@ func bareHeader(id, addr string) raft.RPCHeader {
 func (v *bareVoter) requestVote(from raft.RPCHeader, term, lastIndex uint64) bool {
 	v.t.Helper()
 	var resp raft.RequestVoteResponse
-	must(v.t, v.b.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: from, Term: term, LastLogTerm: 1, LastLogIndex: lastIndex}, &resp))
+	noError(v.t, v.b.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: from, Term: term, LastLogTerm: 1, LastLogIndex: lastIndex}, &resp))
 	return resp.Granted
 }
 
@@ -132,7 +132,7 @@ func (v *bareVoter) requestVote(from raft.RPCHeader, term, lastIndex uint64) boo
 func (v *bareVoter) appendEntries(req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse) {
 	v.t.Helper()
 	req.RPCHeader = bareHeader("b", "b")
-	must(v.t, v.b.AppendEntries("a", "a", &req, &resp))
+	noError(v.t, v.b.AppendEntries("a", "a", &req, &resp))
 	return resp
 }
 
@@ -140,7 +140,7 @@ func (v *bareVoter) appendEntries(req raft.AppendEntriesRequest) (resp raft.Appe
 func (v *bareVoter) timeoutNow() {
 	v.t.Helper()
 	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	must(v.t, v.b.TimeoutNow("a", "a", req, &raft.TimeoutNowResponse{}))
+	noError(v.t, v.b.TimeoutNow("a", "a", req, &raft.TimeoutNowResponse{}))
 }
 
 // receive returns the voter's next request to "b", which must have the type R.
@@ -182,7 +182,7 @@ func (v *bareVoter) reload(electionTimeout time.Duration) {
 	conf := v.ReloadableConfig()
 	conf.HeartbeatTimeout--
 	conf.ElectionTimeout = electionTimeout
-	must(v.t, v.ReloadConfig(conf))
+	noError(v.t, v.ReloadConfig(conf))
 }
 
 func (v *bareVoter) wantState(want raft.RaftState) {

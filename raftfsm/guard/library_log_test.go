@@ -29,7 +29,7 @@ func TestLibrarySkipsTheConsistencyCheckWithoutAPreviousEntry(t *testing.T) {
 			t.Errorf("without a previous entry, the log ends at %d and is committed up to %d, want 5 and 4", v.LastIndex(), v.CommitIndex())
 		}
 		var kept raft.Log
-		must(t, v.store.GetLog(2, &kept))
+		noError(t, v.store.GetLog(2, &kept))
 	})
 }
 
@@ -70,7 +70,7 @@ func TestLibraryKeepsItsLastIndexAfterAFailedReplacement(t *testing.T) {
 		v.store.intercept(func(string) error { return errors.New("disk full") })
 		v.appendEntries(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 2, 3)})
 		stored, err := v.store.LastIndex()
-		must(t, err)
+		noError(t, err)
 		if stored != 1 || v.LastIndex() != 4 {
 			t.Errorf("the store ends at %d and the library's log at %d, want 1 and 4", stored, v.LastIndex())
 		}
@@ -189,7 +189,7 @@ func TestLibraryInstallsASnapshotThatIsOlderThanItsState(t *testing.T) {
 			RPCHeader: bareHeader("b", "b"), SnapshotVersion: 1, Term: 1, LastLogIndex: 2, LastLogTerm: 1,
 			Configuration: raft.EncodeConfiguration(bareServers), ConfigurationIndex: 1,
 		}
-		must(t, v.b.InstallSnapshot("a", "a", req, &raft.InstallSnapshotResponse{}, &bytes.Buffer{}))
+		noError(t, v.b.InstallSnapshot("a", "a", req, &raft.InstallSnapshotResponse{}, &bytes.Buffer{}))
 		if _, restores := v.fsm.seen(); restores != 1 || v.AppliedIndex() != 2 {
 			t.Errorf("%d restores and AppliedIndex() = %d, want 1 and 2", restores, v.AppliedIndex())
 		}
@@ -203,13 +203,13 @@ func TestLibraryStartsFromTheFirstListedSnapshotWithoutReadingIt(t *testing.T) {
 		_, a := raft.NewInmemTransport("a")
 		for _, index := range []uint64{5, 9} {
 			sink, err := snaps.Create(1, index, 1, bareServers, 1, a)
-			must(t, err)
-			must(t, sink.Close())
+			noError(t, err)
+			noError(t, sink.Close())
 		}
 		conf.NoSnapshotRestoreOnStart = true
-		r, err := raft.NewRaft(conf, &tally{}, store, store, snaps, a)
-		must(t, err)
-		defer func() { must(t, r.Shutdown().Error()) }()
+		r, err := raft.NewRaft(conf, &recordingFSM{}, store, store, snaps, a)
+		noError(t, err)
+		defer func() { noError(t, r.Shutdown().Error()) }()
 		if r.AppliedIndex() != 9 || snaps.Reads() != 0 {
 			t.Errorf("AppliedIndex() = %d after %d reads, want 9 and no read", r.AppliedIndex(), snaps.Reads())
 		}
@@ -220,21 +220,21 @@ func TestLibraryStartsFromTheFirstListedSnapshotWithoutReadingIt(t *testing.T) {
 func TestLibraryLaysOutSnapshotFilesAsExpected(t *testing.T) {
 	dir := t.TempDir()
 	files, err := raft.NewFileSnapshotStore(dir, 1, io.Discard)
-	must(t, err)
+	noError(t, err)
 	_, a := raft.NewInmemTransport("a")
 	sink, err := files.Create(1, 9, 3, bareServers, 1, a)
-	must(t, err)
+	noError(t, err)
 	if !strings.HasPrefix(sink.ID(), "3-9-") {
 		t.Errorf("ID() = %q, want it to start with the term and the index", sink.ID())
 	}
 	_, err = os.Stat(filepath.Join(dir, SnapshotDir, sink.ID()+tmpSuffix, stateFile))
-	must(t, err)
+	noError(t, err)
 	_, err = io.WriteString(sink, "state")
-	must(t, errors.Join(err, sink.Close()))
+	noError(t, errors.Join(err, sink.Close()))
 	state, err := os.ReadFile(SnapshotFile(dir, sink.ID()))
-	must(t, err)
+	noError(t, err)
 	meta, err := os.ReadFile(filepath.Join(dir, SnapshotDir, sink.ID(), "meta.json"))
-	must(t, err)
+	noError(t, err)
 	if string(state) != "state" || !bytes.Contains(meta, []byte(`"Configuration":{"Servers":[`)) {
 		t.Errorf("the snapshot has the data %q and the metadata %s, want the data as written and the configuration as JSON", state, meta)
 	}

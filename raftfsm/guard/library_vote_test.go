@@ -52,14 +52,14 @@ func TestLibraryRecognizesAMissingKeyByItsErrorText(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			store := raft.NewInmemStore()
 			_, a := raft.NewInmemTransport("a")
-			r, err := raft.NewRaft(bareConfig(), &tally{}, store, missingKeys{store, missing}, raft.NewInmemSnapshotStore(), a)
+			r, err := raft.NewRaft(bareConfig(), &recordingFSM{}, store, missingKeys{store, missing}, raft.NewInmemSnapshotStore(), a)
 			if started := err == nil; started != want {
 				t.Errorf("NewRaft() = %v with the error %q for missing keys, want success = %t", err, missing, want)
 			}
 			if err != nil {
 				return
 			}
-			defer func() { must(t, r.Shutdown().Error()) }()
+			defer func() { noError(t, r.Shutdown().Error()) }()
 			v := &bareVoter{t: t}
 			_, v.b = raft.NewInmemTransport("b")
 			v.b.Connect("a", a)
@@ -74,8 +74,8 @@ func TestLibraryRecognizesAMissingKeyByItsErrorText(t *testing.T) {
 // being read from the store for each request, and has to allow for the logs not being compared again.
 func TestLibraryGrantsAStoredVoteAgainByAddressAlone(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
-		must(t, v.store.SetUint64([]byte(keyVoteTerm), 2))
-		must(t, v.store.Set([]byte(keyVoteCandidate), []byte("host b")))
+		noError(t, v.store.SetUint64([]byte(keyVoteTerm), 2))
+		noError(t, v.store.Set([]byte(keyVoteCandidate), []byte("host b")))
 		if v.requestVote(bareHeader("b", "host c"), 2, 1) {
 			t.Error("a candidate with another address was granted the stored vote")
 		}
@@ -153,7 +153,7 @@ func TestLibraryObservesAVoteRequestOnItsMainLoopBeforeActing(t *testing.T) {
 			if _, ok := o.Data.(raft.RequestVoteRequest); ok {
 				time.Sleep(time.Millisecond)
 				v.wantWrites()
-				must(t, v.GetConfiguration().Error())
+				noError(t, v.GetConfiguration().Error())
 				v.reload(testHeartbeat)
 				stats = v.Stats()
 			}
@@ -171,7 +171,7 @@ func TestLibraryObservesAVoteRequestOnItsMainLoopBeforeActing(t *testing.T) {
 // Stable makes a full disk fatal when it stores a term, and skips the write of an unchanged term.
 func TestLibraryStoresAnUnchangedTermAndPanicsIfThatFails(t *testing.T) {
 	store := &spyStore{InmemStore: raft.NewInmemStore()}
-	must(t, store.SetUint64([]byte(keyCurrentTerm), 3))
+	noError(t, store.SetUint64([]byte(keyCurrentTerm), 3))
 	store.intercept(func(string) error { return errors.New("disk full") })
 	_, a := raft.NewInmemTransport("a")
 	defer func() {
@@ -179,15 +179,15 @@ func TestLibraryStoresAnUnchangedTermAndPanicsIfThatFails(t *testing.T) {
 			t.Error("NewRaft did not panic")
 		}
 	}()
-	if r, err := raft.NewRaft(bareConfig(), &tally{}, store, store, raft.NewInmemSnapshotStore(), a); err == nil {
-		must(t, r.Shutdown().Error())
+	if r, err := raft.NewRaft(bareConfig(), &recordingFSM{}, store, store, raft.NewInmemSnapshotStore(), a); err == nil {
+		noError(t, r.Shutdown().Error())
 	}
 }
 
 // raftfsm's halfBootstrapped recognizes a crash between these writes.
 func TestLibraryBootstrapsWithTermOneAndThenEntryOne(t *testing.T) {
 	v := &bareVoter{t: t, store: &spyStore{InmemStore: raft.NewInmemStore()}}
-	must(t, raft.BootstrapCluster(bareConfig(), v.store, v.store, raft.NewInmemSnapshotStore(), nil, bareServers))
+	noError(t, raft.BootstrapCluster(bareConfig(), v.store, v.store, raft.NewInmemSnapshotStore(), nil, bareServers))
 	v.wantWrites(keyCurrentTerm+"=1", "append 1")
 }
 

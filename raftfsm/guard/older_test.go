@@ -6,35 +6,35 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A snapshot that was held up on its way, or took long to write, must not take the member back behind the newest one.
-func TestSnapshotsNeverGoBack(t *testing.T) {
+// A snapshot that was delayed in transit, or took long to write, must not replace a newer one.
+func TestASnapshotOlderThanTheNewestIsRefused(t *testing.T) {
 	logs := newLogs(t, raft.NewInmemStore())
 	store, err := raft.NewFileSnapshotStore(t.TempDir(), 2, nil)
-	must(t, err)
+	noError(t, err)
 	snaps, err := NewSnaps(store, logs)
-	must(t, err)
+	noError(t, err)
 	_, trans := raft.NewInmemTransport("a")
 	create := func(s *Snaps, index uint64) (raft.SnapshotSink, error) {
 		return s.Create(1, index, 2, raft.Configuration{}, 1, trans)
 	}
 	slow, err := create(snaps, 8)
-	must(t, err)
+	noError(t, err)
 	ten, err := create(snaps, 10)
-	must(t, err)
-	must(t, ten.Close())
+	noError(t, err)
+	noError(t, ten.Close())
 	if err := slow.Close(); err == nil {
-		t.Error("a snapshot that was overtaken passes for the newest")
+		t.Error("Close() of the snapshot at 8 succeeded after one at 10, want an error")
 	}
 	restarted, err := NewSnaps(store, logs)
-	must(t, err)
+	noError(t, err)
 	for _, s := range []*Snaps{snaps, restarted} {
 		if _, err := create(s, 9); err == nil {
-			t.Error("a snapshot up to 9 is taken although there is one up to 10")
+			t.Error("Create() at index 9 succeeded after a snapshot at 10, want an error")
 		}
-		for _, index := range []uint64{10, 11} { // the newest again: its answer may have been lost
+		for _, index := range []uint64{10, 11} { // The newest may be resent if its response was lost.
 			next, err := create(s, index)
-			must(t, err)
-			must(t, next.Cancel())
+			noError(t, err)
+			noError(t, next.Cancel())
 		}
 	}
 }

@@ -9,19 +9,20 @@ import (
 	"testing"
 )
 
-// An administrator may let a service enter a folder and not list it. Root may list all, so a thread of root's is somebody else to its files.
-func TestAFolderBelowOneThatMayNotBeListed(t *testing.T) {
+// An administrator may allow a service to enter a directory but not to list it. Root can list any directory, so as root
+// the test changes its thread's file system user.
+func TestOpenStoreWorksBelowAnUnlistableDirectory(t *testing.T) {
 	const nobody = 65534
 	root := os.Geteuid() == 0
 	parent := filepath.Join(t.TempDir(), "parent")
 	dir := filepath.Join(parent, "holt")
-	must(t, os.MkdirAll(dir, 0o700))
-	must(t, os.Chmod(parent, 0o311))
+	noError(t, os.MkdirAll(dir, 0o700))
+	noError(t, os.Chmod(parent, 0o311))
 	t.Cleanup(func() { os.Chmod(parent, 0o700) })
 	if root {
-		must(t, os.Chown(dir, nobody, nobody))
-		must(t, os.Chmod(filepath.Dir(parent), 0o711))
-		must(t, os.Chmod(filepath.Dir(filepath.Dir(parent)), 0o711))
+		noError(t, os.Chown(dir, nobody, nobody))
+		noError(t, os.Chmod(filepath.Dir(parent), 0o711))
+		noError(t, os.Chmod(filepath.Dir(filepath.Dir(parent)), 0o711))
 	}
 	starts := make(chan error)
 	go func() {
@@ -34,11 +35,11 @@ func TestAFolderBelowOneThatMayNotBeListed(t *testing.T) {
 			}
 		}
 		if _, err := os.ReadDir(parent); !errors.Is(err, os.ErrPermission) {
-			starts <- errors.New("the parent can be listed: nothing is tested")
+			starts <- errors.New("the parent can be listed, but the test needs that to be denied")
 			return
 		}
 		for range 2 {
-			store, err := OpenStore(dir, here)
+			store, err := OpenStore(dir, testIdentity)
 			if err == nil {
 				err = store.Close()
 			}
@@ -47,7 +48,7 @@ func TestAFolderBelowOneThatMayNotBeListed(t *testing.T) {
 	}()
 	for err := range starts {
 		if err != nil {
-			t.Error(err)
+			t.Errorf("opening a store below an unlistable directory = %v, want nil", err)
 		}
 	}
 }

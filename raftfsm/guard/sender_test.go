@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// asksForVote reports whether m grants its vote in term 6 to the named candidate at the given address.
-func asksForVote(t *testing.T, m *member, name, addr string) bool {
+// grantsVote reports whether m grants its vote in term 6 to the named candidate at the given address.
+func grantsVote(t *testing.T, m *member, name, addr string) bool {
 	t.Helper()
 	_, candidate := raft.NewInmemTransport(raft.ServerAddress(addr))
 	candidate.Connect("a", m.inmem)
@@ -17,7 +17,7 @@ func asksForVote(t *testing.T, m *member, name, addr string) bool {
 		Term:      6,
 	}
 	var resp raft.RequestVoteResponse
-	must(t, candidate.RequestVote("a", "a", req, &resp))
+	noError(t, candidate.RequestVote("a", "a", req, &resp))
 	return resp.Granted
 }
 
@@ -25,19 +25,19 @@ func TestVoteBelongsToTheMemberAndNotToItsAddress(t *testing.T) {
 	for _, guarded := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := raft.NewInmemStore()
-			m := newMember(t, "a", nil, parts{guarded: guarded, raw: disk})
-			if !asksForVote(t, m, "b", "host:7") {
+			m := newMember(t, "a", nil, memberOptions{guarded: guarded, raw: disk})
+			if !grantsVote(t, m, "b", "host:7") {
 				t.Error("the first candidate was refused")
 			}
 			m.stop(t)
-			m = newMember(t, "a", nil, parts{guarded: guarded, raw: disk})
+			m = newMember(t, "a", nil, memberOptions{guarded: guarded, raw: disk})
 			defer m.stop(t)
-			if !asksForVote(t, m, "b", "host:7") {
+			if !grantsVote(t, m, "b", "host:7") {
 				t.Error("a repeated request of the same candidate was refused")
 			}
 			// Without the guard the library votes twice. If it stops doing so, the guard can be removed.
-			if twice := asksForVote(t, m, "c", "host:7"); twice == guarded {
-				t.Errorf("guarded=%t: granted a second candidate at the same address: %t", guarded, twice)
+			if twice := grantsVote(t, m, "c", "host:7"); twice == guarded {
+				t.Errorf("guarded=%t: granted a second candidate at the same address: %t, want %t", guarded, twice, !guarded)
 			}
 		})
 	}
@@ -46,11 +46,11 @@ func TestVoteBelongsToTheMemberAndNotToItsAddress(t *testing.T) {
 func TestVoteStoredUnderABareAddressIsNotGrantedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := raft.NewInmemStore()
-		must(t, disk.SetUint64([]byte(keyCurrentTerm), 6))
-		must(t, disk.Set([]byte(keyVote), encodeVote(6, []byte("host:7"))))
-		m := newMember(t, "a", nil, parts{guarded: true, raw: disk})
+		noError(t, disk.SetUint64([]byte(keyCurrentTerm), 6))
+		noError(t, disk.Set([]byte(keyVote), encodeVote(6, []byte("host:7"))))
+		m := newMember(t, "a", nil, memberOptions{guarded: true, raw: disk})
 		defer m.stop(t)
-		if asksForVote(t, m, "c", "host:7") {
+		if grantsVote(t, m, "c", "host:7") {
 			t.Error("a vote stored by an earlier version was granted to the current owner of the address")
 		}
 	})

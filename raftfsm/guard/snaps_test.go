@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sinkStore is a snapshot store whose sinks answer Close with err the first time and with success later, as the file store's do.
+// sinkStore is a snapshot store whose sinks return err from the first Close and nil from later ones, like those of the
+// file store.
 type sinkStore struct {
 	*raft.InmemSnapshotStore
 	err error
@@ -45,24 +46,24 @@ func TestOnlyADurableSnapshotMovesTheBoundary(t *testing.T) {
 		{"closed", nil, func(s raft.SnapshotSink) error { return s.Close() }, false, true},
 		{"closed twice", nil, func(s raft.SnapshotSink) error { return errors.Join(s.Close(), s.Close()) }, false, true},
 		{"cancelled", nil, func(s raft.SnapshotSink) error { return s.Cancel() }, false, false},
-		{"cancelled, then closed", nil, func(s raft.SnapshotSink) error { must(t, s.Cancel()); return s.Close() }, true, false},
+		{"cancelled, then closed", nil, func(s raft.SnapshotSink) error { noError(t, s.Cancel()); return s.Close() }, true, false},
 		{"close fails", full, func(s raft.SnapshotSink) error { return s.Close() }, true, false},
 		{"close fails, then does not", full, func(s raft.SnapshotSink) error { _ = s.Close(); return s.Close() }, true, false},
 		{"still open", nil, func(raft.SnapshotSink) error { return nil }, false, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			logs := newLogs(t, raft.NewInmemStore())
-			must(t, logs.StoreLogs(entries(1, 20, 1))) // of a term that lost
+			noError(t, logs.StoreLogs(entries(1, 20, 1))) // These entries conflict with the snapshot's term.
 			snaps, err := NewSnaps(&sinkStore{raft.NewInmemSnapshotStore(), c.closeErr}, logs)
-			must(t, err)
+			noError(t, err)
 			_, trans := raft.NewInmemTransport("a")
 			sink, err := snaps.Create(1, 10, 2, raft.Configuration{}, 1, trans)
-			must(t, err)
+			noError(t, err)
 			if err := c.end(sink); (err != nil) != c.wantErr {
-				t.Errorf("error %v, want one: %v", err, c.wantErr)
+				t.Errorf("ending the sink returned %v, want an error: %t", err, c.wantErr)
 			}
 			first, err := logs.FirstIndex()
-			must(t, err)
+			noError(t, err)
 			if moved := first == 11; moved != c.moved {
 				t.Errorf("log begins at %d, want it moved: %v", first, c.moved)
 			}
@@ -74,12 +75,12 @@ func TestBoundaryIsFoundAgainAtStart(t *testing.T) {
 	store := raft.NewInmemSnapshotStore()
 	_, trans := raft.NewInmemTransport("a")
 	_, err := store.Create(1, 10, 2, raft.Configuration{}, 1, trans)
-	must(t, err)
+	noError(t, err)
 	raw := raft.NewInmemStore()
-	must(t, raw.StoreLogs(entries(1, 20, 1))) // the process died before it could drop them
+	noError(t, raw.StoreLogs(entries(1, 20, 1))) // the process died before it could drop them
 	logs := newLogs(t, raw)
 	_, err = NewSnaps(store, logs)
-	must(t, err)
+	noError(t, err)
 	var e raft.Log
 	if err := logs.GetLog(10, &e); err != nil || e.Term != 2 {
 		t.Errorf("entry 10: term %d, %v; want term 2", e.Term, err)
@@ -89,34 +90,34 @@ func TestBoundaryIsFoundAgainAtStart(t *testing.T) {
 	}
 }
 
-func TestReapTmp(t *testing.T) {
+func TestReapTmpRemovesOnlyIncompleteSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclog.NewNullLogger())
-	must(t, err)
+	noError(t, err)
 	_, trans := raft.NewInmemTransport("a")
-	whole, err := snaps.Create(1, 10, 2, raft.Configuration{}, 1, trans)
-	must(t, err)
-	must(t, whole.Close())
-	half, err := snaps.Create(1, 20, 2, raft.Configuration{}, 1, trans)
-	must(t, err)
-	_, err = half.Write([]byte("half"))
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, SnapshotDir, "note.tmp"), nil, 0o600)) // a file is not ours to remove
+	complete, err := snaps.Create(1, 10, 2, raft.Configuration{}, 1, trans)
+	noError(t, err)
+	noError(t, complete.Close())
+	partial, err := snaps.Create(1, 20, 2, raft.Configuration{}, 1, trans)
+	noError(t, err)
+	_, err = partial.Write([]byte("half"))
+	noError(t, err)
+	noError(t, os.WriteFile(filepath.Join(dir, SnapshotDir, "note.tmp"), nil, 0o600)) // Only directories may be removed.
 
 	reaped, err := ReapTmp(filepath.Join(dir, SnapshotDir))
-	must(t, err)
-	if want := []string{half.ID() + tmpSuffix}; !slices.Equal(reaped, want) {
+	noError(t, err)
+	if want := []string{partial.ID() + tmpSuffix}; !slices.Equal(reaped, want) {
 		t.Errorf("reaped %v, want %v", reaped, want)
 	}
 	list, err := snaps.List()
-	must(t, err)
-	if len(list) != 1 || list[0].ID != whole.ID() {
-		t.Errorf("left %v, want %s", list, whole.ID())
+	noError(t, err)
+	if len(list) != 1 || list[0].ID != complete.ID() {
+		t.Errorf("the remaining snapshots are %v, want %s", list, complete.ID())
 	}
 	if reaped, err = ReapTmp(filepath.Join(dir, SnapshotDir)); err != nil || len(reaped) != 0 {
-		t.Errorf("second time: %v, %v", reaped, err)
+		t.Errorf("the second ReapTmp() = %v, %v, want nothing removed", reaped, err)
 	}
 	if reaped, err = ReapTmp(filepath.Join(dir, "no such folder")); err != nil || len(reaped) != 0 {
-		t.Errorf("no folder: %v, %v", reaped, err)
+		t.Errorf("ReapTmp() of a missing directory = %v, %v, want nothing removed and no error", reaped, err)
 	}
 }

@@ -53,14 +53,14 @@ type electionState struct {
 func readElectionState(t *testing.T, s *Stable) electionState {
 	t.Helper()
 	term, err := s.GetUint64([]byte(keyCurrentTerm))
-	must(t, err)
+	noError(t, err)
 	voteTerm, err := s.GetUint64([]byte(keyVoteTerm))
 	if err != nil && err.Error() == "not found" {
 		return electionState{term: term}
 	}
-	must(t, err)
+	noError(t, err)
 	candidate, err := s.Get([]byte(keyVoteCandidate))
-	must(t, err)
+	noError(t, err)
 	return electionState{term, voteTerm, string(candidate)}
 }
 
@@ -69,10 +69,12 @@ func castVote(s *Stable, term uint64, candidate string) error {
 	return errors.Join(s.SetUint64([]byte(keyVoteTerm), term), s.Set([]byte(keyVoteCandidate), []byte(candidate)))
 }
 
+// SetTermAndVote stores an expected vote in the same transaction as a new term. Raft sees that vote only once it casts it,
+// which then needs no write, or after a restart.
 func TestVoteStoredWithItsTerm(t *testing.T) {
 	raw := &batchStore{InmemStore: raft.NewInmemStore()}
 	s, _ := newStable(t, raw)
-	must(t, s.SetUint64([]byte(keyCurrentTerm), 1))
+	noError(t, s.SetUint64([]byte(keyCurrentTerm), 1))
 	steps := []struct {
 		name               string
 		do                 func() error
@@ -88,7 +90,7 @@ func TestVoteStoredWithItsTerm(t *testing.T) {
 	}
 	for _, step := range steps {
 		raw.transactions = 0
-		must(t, step.do())
+		noError(t, step.do())
 		if raw.transactions != step.transactions {
 			t.Errorf("%s: %d transactions, want %d", step.name, raw.transactions, step.transactions)
 		}
@@ -105,7 +107,7 @@ func TestVoteStoredWithItsTerm(t *testing.T) {
 func TestFullDiskWhileStoringATermAndAVoteIsFatal(t *testing.T) {
 	raw := &batchStore{InmemStore: raft.NewInmemStore()}
 	s, fatal := newStable(t, raw)
-	must(t, s.SetUint64([]byte(keyCurrentTerm), 1))
+	noError(t, s.SetUint64([]byte(keyCurrentTerm), 1))
 	raw.err = &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.ENOSPC}
 	if err := s.SetTermAndVote(2, []byte("a")); !errors.Is(err, syscall.ENOSPC) || *fatal == nil {
 		t.Errorf("SetTermAndVote() = %v with the fatal error %v, want both to report the full disk", err, *fatal)
@@ -116,14 +118,14 @@ func TestFullDiskWhileStoringATermAndAVoteIsFatal(t *testing.T) {
 func TestDataDirectoryStoresATermAndAVoteTogether(t *testing.T) {
 	dir, id := t.TempDir(), Identity{Name: "a", Cluster: "c"}
 	store, err := OpenStore(dir, id)
-	must(t, err)
+	noError(t, err)
 	s, _ := newStable(t, store)
-	must(t, s.SetUint64([]byte(keyCurrentTerm), 1))
-	must(t, s.SetTermAndVote(2, []byte("b")))
-	must(t, store.Close())
+	noError(t, s.SetUint64([]byte(keyCurrentTerm), 1))
+	noError(t, s.SetTermAndVote(2, []byte("b")))
+	noError(t, store.Close())
 
 	store, err = OpenStore(dir, id)
-	must(t, err)
+	noError(t, err)
 	defer store.Close()
 	s, _ = newStable(t, store)
 	if got, want := readElectionState(t, s), (electionState{2, 2, "b"}); got != want {

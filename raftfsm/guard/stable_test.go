@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// dyingStore is an in-memory store whose process dies after so many more writes of its stable half: the rest never reach it.
+// dyingStore is an in-memory store that imitates a crash: it accepts the given number of Set and SetUint64 calls, and
+// fails the rest.
 type dyingStore struct {
 	*raft.InmemStore
 	writes int
@@ -31,19 +32,20 @@ func (s *dyingStore) SetUint64(key []byte, val uint64) error {
 	return s.InmemStore.SetUint64(key, val)
 }
 
-// staleVote is #661 in steps: a member voted for b in term 5, is about to vote for c in term 6 and dies after so many writes of that vote.
-// After a restart b, whose log is empty, asks for its vote in term 6. It reports whether b got it.
+// staleVote reproduces hashicorp/raft#661. A member has voted for b in term 5, and crashes after the given number of
+// writes of its vote for c in term 6. After a restart, b requests a vote in term 6 with an empty log. staleVote reports
+// whether it is granted.
 func staleVote(t *testing.T, guarded bool, writes int) (granted bool) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := raft.NewInmemStore()
-		must(t, disk.StoreLogs(entries(1, 6, 5)))
-		must(t, disk.SetUint64([]byte(keyCurrentTerm), 6))
+		noError(t, disk.StoreLogs(entries(1, 6, 5)))
+		noError(t, disk.SetUint64([]byte(keyCurrentTerm), 6))
 		vote := func(writes int, term uint64, candidate string) {
 			var stable raft.StableStore = &dyingStore{disk, writes}
 			if guarded {
 				var err error
 				_, stable, err = NewStores(Config{Raw: &dyingStore{disk, writes}, Stall: &Stall{}, Fatal: func(error) {}})
-				must(t, err)
+				noError(t, err)
 			}
 			if stable.SetUint64([]byte(keyVoteTerm), term) == nil { // as raft's persistVote does it
 				_ = stable.Set([]byte(keyVoteCandidate), []byte(candidate))
@@ -52,7 +54,7 @@ func staleVote(t *testing.T, guarded bool, writes int) (granted bool) {
 		vote(2, 5, "b")
 		vote(writes, 6, "c")
 
-		m := newMember(t, "a", nil, parts{guarded: guarded, raw: disk})
+		m := newMember(t, "a", nil, memberOptions{guarded: guarded, raw: disk})
 		defer m.stop(t)
 		_, b := raft.NewInmemTransport("b")
 		b.Connect("a", m.inmem)
@@ -61,7 +63,7 @@ func staleVote(t *testing.T, guarded bool, writes int) (granted bool) {
 			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte("b")},
 			Term:      6,
 		}
-		must(t, b.RequestVote("a", "a", req, &resp))
+		noError(t, b.RequestVote("a", "a", req, &resp))
 		granted = resp.Granted
 	})
 	return granted
@@ -72,7 +74,7 @@ func TestCrashWithinAVoteNeverHelpsAnOlderCandidate(t *testing.T) {
 	for writes := range 3 {
 		bug = bug || staleVote(t, false, writes)
 		if staleVote(t, true, writes) {
-			t.Errorf("guarded, death after %d writes: a candidate with an empty log was granted the vote", writes)
+			t.Errorf("guarded, crash after %d writes: a candidate with an empty log was granted the vote", writes)
 		}
 	}
 	if !bug {
@@ -84,7 +86,7 @@ func newStable(t *testing.T, raw Raw) (stable *Stable, fatal *error) {
 	t.Helper()
 	fatal = new(error)
 	_, stable, err := NewStores(Config{Raw: raw, Stall: &Stall{}, Fatal: func(err error) { *fatal = err }})
-	must(t, err)
+	noError(t, err)
 	return stable, fatal
 }
 
@@ -92,22 +94,22 @@ func TestVoteSurvivesRestart(t *testing.T) {
 	raw := raft.NewInmemStore()
 	stable, _ := newStable(t, raw)
 	if _, err := stable.GetUint64([]byte(keyVoteTerm)); err == nil || err.Error() != "not found" {
-		t.Errorf("vote term of a new store: %v, want the text raft looks for", err)
+		t.Errorf("vote term of a new store: %v, want the error \"not found\", which Raft expects", err)
 	}
 	if _, err := stable.Get([]byte(keyVoteCandidate)); err == nil || err.Error() != "not found" {
-		t.Errorf("candidate of a new store: %v, want the text raft looks for", err)
+		t.Errorf("candidate of a new store: %v, want the error \"not found\", which Raft expects", err)
 	}
-	must(t, stable.SetUint64([]byte(keyVoteTerm), 7))
-	must(t, stable.Set([]byte(keyVoteCandidate), []byte("b")))
-	must(t, stable.SetUint64([]byte(keyCurrentTerm), 8))
+	noError(t, stable.SetUint64([]byte(keyVoteTerm), 7))
+	noError(t, stable.Set([]byte(keyVoteCandidate), []byte("b")))
+	noError(t, stable.SetUint64([]byte(keyCurrentTerm), 8))
 
 	again, _ := newStable(t, raw)
 	term, err := again.GetUint64([]byte(keyVoteTerm))
-	must(t, err)
+	noError(t, err)
 	candidate, err := again.Get([]byte(keyVoteCandidate))
-	must(t, err)
+	noError(t, err)
 	current, err := again.GetUint64([]byte(keyCurrentTerm))
-	must(t, err)
+	noError(t, err)
 	if term != 7 || string(candidate) != "b" || current != 8 {
 		t.Errorf("vote %d for %q, term %d; want 7 for b, term 8", term, candidate, current)
 	}
@@ -121,7 +123,7 @@ func TestDamagedVoteIsFatal(t *testing.T) {
 		raw := raft.NewInmemStore()
 		record := encodeVote(7, []byte("b"))
 		record[i] ^= 1
-		must(t, raw.Set([]byte(keyVote), record))
+		noError(t, raw.Set([]byte(keyVote), record))
 		stable, fatal := newStable(t, raw)
 		if term, err := stable.GetUint64([]byte(keyVoteTerm)); err == nil || *fatal == nil {
 			t.Errorf("byte %d flipped: term %d, error %v, fatal %v; want both errors", i, term, err, *fatal)
@@ -129,7 +131,7 @@ func TestDamagedVoteIsFatal(t *testing.T) {
 	}
 }
 
-func TestStall(t *testing.T) {
+func TestStallReportsTheLongestRunningCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Stall
 		if s.Stalled(time.Nanosecond) || s.Longest() != 0 {
@@ -140,14 +142,14 @@ func TestStall(t *testing.T) {
 		endSecond := s.begin()
 		<-time.After(time.Second)
 		if got := s.Longest(); got != 2*time.Second {
-			t.Errorf("longest %v, want 2s", got)
+			t.Errorf("Longest() = %v, want 2s", got)
 		}
 		if s.Stalled(2*time.Second) || !s.Stalled(1999*time.Millisecond) || s.Stalled(0) {
-			t.Error("a limit of 2 s is not passed, one just under it is, and no limit never is")
+			t.Error("Stalled() is wrong after 2s, want true for a limit of 1999ms, and false for 2s and 0")
 		}
 		endFirst()
 		if got := s.Longest(); got != time.Second {
-			t.Errorf("longest %v after the first ended, want 1s", got)
+			t.Errorf("Longest() = %v after the first ended, want 1s", got)
 		}
 		endSecond()
 		if s.Longest() != 0 {

@@ -24,8 +24,8 @@ func TestVotesAndEntriesWaitForTheSyncOfTheRealFiles(t *testing.T) {
 		"entry in raft.db":     func(s *Store) error { return s.db.StoreLogs(entries()) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			store, err := OpenStore(t.TempDir(), here)
-			must(t, err)
+			store, err := OpenStore(t.TempDir(), testIdentity)
+			noError(t, err)
 			defer store.Close()
 			failSyncsOfThisGoroutine(t)
 			if err := write(store); !errors.Is(err, unix.EIO) {
@@ -45,7 +45,7 @@ func failSyncsOfThisGoroutine(t *testing.T) {
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	must(t, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+	noError(t, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
 	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(&program))); errno != 0 {
 		needs.Missing(t, "seccomp filters in the kernel ("+errno.Error()+")")
 	}

@@ -17,9 +17,9 @@ func (noSpaceStore) SetUint64([]byte, uint64) error {
 }
 
 // The library panics on any error from storing its term.
-func TestStoringTheTermOnAFullDisk(t *testing.T) {
+func TestOnAFullDiskOnlyStoringANewTermIsFatal(t *testing.T) {
 	raw := raft.NewInmemStore()
-	must(t, raw.SetUint64([]byte(keyCurrentTerm), 7))
+	noError(t, raw.SetUint64([]byte(keyCurrentTerm), 7))
 	stable, fatal := newStable(t, noSpaceStore{raw})
 	if err := stable.SetUint64([]byte(keyCurrentTerm), 7); err != nil || *fatal != nil {
 		t.Errorf("storing the same term again: error %v, fatal %v; want neither", err, *fatal)

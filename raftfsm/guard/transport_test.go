@@ -16,7 +16,7 @@ func heartbeatGoesTo(t *testing.T, wrap func(*raft.NetworkTransport) raft.Transp
 	t.Helper()
 	network := func() *raft.NetworkTransport {
 		n, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, 10*time.Second, io.Discard)
-		must(t, err)
+		noError(t, err)
 		return n
 	}
 	sender, receiver := network(), network()
@@ -25,27 +25,27 @@ func heartbeatGoesTo(t *testing.T, wrap func(*raft.NetworkTransport) raft.Transp
 	defer trans.(raft.WithClose).Close()
 
 	went := make(chan string, 1)
-	answer := func(where string, rpc raft.RPC) {
+	respond := func(where string, rpc raft.RPC) {
 		went <- where
 		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 	}
-	trans.SetHeartbeatHandler(func(rpc raft.RPC) { answer("handler", rpc) })
+	trans.SetHeartbeatHandler(func(rpc raft.RPC) { respond("handler", rpc) })
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		select {
 		case rpc := <-trans.Consumer():
-			answer("consumer", rpc)
+			respond("consumer", rpc)
 		case <-stop:
 		}
 	}()
 	var resp raft.AppendEntriesResponse
 	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{Addr: []byte("a")}, Term: 9, Leader: []byte("a")}
-	must(t, sender.AppendEntries("b", receiver.LocalAddr(), heartbeat, &resp))
+	noError(t, sender.AppendEntries("b", receiver.LocalAddr(), heartbeat, &resp))
 	close(stop)
 	<-done
 	if !resp.Success {
-		t.Error("the answer was lost")
+		t.Error("the heartbeat's response has Success = false, want true")
 	}
 	return <-went
 }
@@ -53,12 +53,12 @@ func heartbeatGoesTo(t *testing.T, wrap func(*raft.NetworkTransport) raft.Transp
 func guardTransport(t *testing.T, inner Underlying) *Transport {
 	t.Helper()
 	g, err := NewTransport(TransportConfig{Inner: inner, Stall: &Stall{}, MaxStall: time.Second})
-	must(t, err)
+	noError(t, err)
 	return g
 }
 
-// #695: what goes to the handler is dealt with on the connection's goroutine, beside the main loop.
-func TestHeartbeatWaitsItsTurn(t *testing.T) {
+// The library's heartbeat handler runs on the connection's goroutine and races with the main loop (hashicorp/raft#695).
+func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	stock := heartbeatGoesTo(t, func(n *raft.NetworkTransport) raft.Transport { return n })
 	if stock != "handler" {
 		t.Errorf("stock heartbeat went to the %s; is the guard for #695 still needed?", stock)
@@ -83,22 +83,22 @@ func (s *hangingStore) StoreLogs(entries []*raft.Log) error {
 
 func (s *hangingStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// hangingLeader is #503 in steps: the disk of the leader hangs within an append. It reports whether the others find a new leader
-// within eight seconds and accept a write.
+// hangingLeader reproduces hashicorp/raft#503, in which the leader's disk hangs during an append. It reports whether the
+// others elect a new leader within eight seconds and accept a write.
 func hangingLeader(t *testing.T, guarded bool) (replaced bool) {
 	synctest.Test(t, func(t *testing.T) {
 		disks := make([]*hangingStore, 3)
-		all := cluster(t, 3, func(i int) parts {
+		all := newCluster(t, 3, func(i int) memberOptions {
 			disks[i] = &hangingStore{InmemStore: raft.NewInmemStore()}
-			return parts{guarded: guarded, raw: disks[i]}
+			return memberOptions{guarded: guarded, raw: disks[i]}
 		})
-		old := leader(10*time.Second, all...)
+		old := awaitLeader(10*time.Second, all...)
 		write(t, old, "before", 3)
 		gate := make(chan struct{})
 		old.raw.(*hangingStore).gate.Store(&gate)
 		old.raft.Apply([]byte("hangs"), 0)
 
-		if next := leader(8*time.Second, without(all, old)...); next != nil {
+		if next := awaitLeader(8*time.Second, without(all, old)...); next != nil {
 			replaced = true
 			write(t, next, "after", 3)
 		}
@@ -116,18 +116,18 @@ func TestLeaderWithHangingDiskIsReplaced(t *testing.T) {
 		t.Error("stock raft replaced a leader whose disk hangs; is the guard for #503 still needed?")
 	}
 	if !hangingLeader(t, true) {
-		t.Error("guarded: a leader whose disk hangs kept the cluster for eight seconds")
+		t.Error("with the guard, a leader whose disk hangs was not replaced within eight seconds")
 	}
 }
 
-func TestEverythingThatQuietsFollowersIsWithheld(t *testing.T) {
+func TestAStalledMemberSendsNoAppendsOrSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a := raft.NewInmemTransport("a")
 		_, b := raft.NewInmemTransport("b")
 		a.Connect("b", b)
 		stall := &Stall{}
 		g, err := NewTransport(TransportConfig{Inner: a, Stall: stall, MaxStall: time.Second})
-		must(t, err)
+		noError(t, err)
 		defer g.Close()
 
 		end := stall.begin()
@@ -142,7 +142,7 @@ func TestEverythingThatQuietsFollowersIsWithheld(t *testing.T) {
 			}
 		}
 		if n := len(b.Consumer()); n != 0 {
-			t.Errorf("%d RPCs reached the peer", n)
+			t.Errorf("%d RPCs reached the peer, want 0", n)
 		}
 		end()
 	})
@@ -159,17 +159,17 @@ func (p preVotes) RequestPreVote(id raft.ServerID, target raft.ServerAddress, re
 	return p.InmemTransport.RequestPreVote(id, target, req, resp)
 }
 
-func TestPreVoteIsNotLostOnTheWay(t *testing.T) {
+func TestRaftUsesPreVoteThroughTheGuard(t *testing.T) {
 	elect := func(hide bool) (sent int64) {
 		synctest.Test(t, func(t *testing.T) {
 			var count atomic.Int64
-			all := cluster(t, 3, func(int) parts {
-				return parts{guarded: true, hide: hide, carrier: func(u Underlying) Underlying {
+			all := newCluster(t, 3, func(int) memberOptions {
+				return memberOptions{guarded: true, hide: hide, carrier: func(u Underlying) Underlying {
 					return preVotes{u.(*raft.InmemTransport), &count}
 				}}
 			})
-			if leader(10*time.Second, all...) == nil {
-				t.Error("no leader")
+			if awaitLeader(10*time.Second, all...) == nil {
+				t.Error("no leader was elected within 10s")
 			}
 			for _, m := range all {
 				m.stop(t)
@@ -179,7 +179,7 @@ func TestPreVoteIsNotLostOnTheWay(t *testing.T) {
 		return sent
 	}
 	if sent := elect(true); sent != 0 {
-		t.Errorf("%d PreVotes although raft cannot see that the transport has them", sent)
+		t.Errorf("Raft sent %d pre-votes although the interface was hidden, want 0", sent)
 	}
 	if sent := elect(false); sent == 0 {
 		t.Error("raft sent no PreVote through the guard")
@@ -190,18 +190,18 @@ func TestElectNowDoesNotWaitForTheTimeout(t *testing.T) {
 	const soon = testHeartbeat / 5
 	elect := func(now bool) (led bool) {
 		synctest.Test(t, func(t *testing.T) {
-			all := cluster(t, 3, func(int) parts { return parts{guarded: true} })
-			old := leader(10*time.Second, all...)
+			all := newCluster(t, 3, func(int) memberOptions { return memberOptions{guarded: true} })
+			old := awaitLeader(10*time.Second, all...)
 			write(t, old, "before", 3)
 			rest := without(all, old)
 			for rest[0].raft.LastIndex() < old.raft.LastIndex() {
 				time.Sleep(time.Millisecond) // a voter without the last entry would not be voted for
 			}
-			part(old, all)
+			disconnect(old, all)
 			if now {
-				must(t, rest[0].guard.ElectNow())
+				noError(t, rest[0].guard.ElectNow())
 			}
-			led = leader(soon, rest...) != nil
+			led = awaitLeader(soon, rest...) != nil
 			for _, m := range all {
 				m.stop(t)
 			}
@@ -209,10 +209,10 @@ func TestElectNowDoesNotWaitForTheTimeout(t *testing.T) {
 		return led
 	}
 	if elect(false) {
-		t.Errorf("a new leader within %v without being told: nothing is tested", soon)
+		t.Errorf("a leader was elected within %v even without ElectNow(), so the test cannot show its effect", soon)
 	}
 	if !elect(true) {
-		t.Errorf("no new leader within %v", soon)
+		t.Errorf("no leader was elected within %v of ElectNow()", soon)
 	}
 }
 
@@ -220,27 +220,27 @@ func TestInjectIsBoundedAndEndsWithClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, inner := raft.NewInmemTransport("a")
 		g := guardTransport(t, inner)
-		must(t, g.Inject("first"))
-		synctest.Wait() // the pump holds it
-		must(t, g.Inject("second"))
+		noError(t, g.Inject("first"))
+		synctest.Wait() // The transport's goroutine has taken the first request.
+		noError(t, g.Inject("second"))
 		if err := g.Inject("third"); !errors.Is(err, ErrInjectBusy) {
-			t.Errorf("third: %v, want ErrInjectBusy", err)
+			t.Errorf("the third Inject() = %v, want ErrInjectBusy", err)
 		}
 		for _, want := range []string{"first", "second"} {
 			rpc := <-g.Consumer()
 			if rpc.Command != want {
-				t.Errorf("got %v, want %s", rpc.Command, want)
+				t.Errorf("Raft received %v, want %s", rpc.Command, want)
 			}
-			rpc.Respond(nil, nil) // nobody listens, and it must not block
+			rpc.Respond(nil, nil) // This must not block, although the response is never read.
 		}
-		must(t, g.Inject("never taken"))
+		noError(t, g.Inject("never taken"))
 		synctest.Wait()
-		must(t, g.Close())
-		must(t, g.Close())
+		noError(t, g.Close())
+		noError(t, g.Close())
 		if err := g.Inject("late"); !errors.Is(err, raft.ErrTransportShutdown) {
-			t.Errorf("after close: %v", err)
+			t.Errorf("Inject() after Close() = %v, want ErrTransportShutdown", err)
 		}
-	}) // a goroutine left behind would fail the bubble
+	}) // synctest fails the test if a goroutine leaks.
 }
 
 func TestTransportConnectsThroughTheGuard(t *testing.T) {
@@ -257,11 +257,11 @@ func TestTransportConnectsThroughTheGuard(t *testing.T) {
 		}()
 		var resp raft.AppendEntriesResponse
 		if err := ga.AppendEntries("b", "b", &raft.AppendEntriesRequest{}, &resp); err != nil || resp.Term != 4 {
-			t.Errorf("append: term %d, %v", resp.Term, err)
+			t.Errorf("AppendEntries() = term %d, %v, want term 4", resp.Term, err)
 		}
 		ga.Disconnect("b")
 		if err := ga.AppendEntries("b", "b", &raft.AppendEntriesRequest{}, &resp); err == nil {
-			t.Error("append to a disconnected peer went through")
+			t.Error("AppendEntries() to a disconnected peer succeeded, want an error")
 		}
 	})
 }

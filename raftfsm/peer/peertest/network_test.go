@@ -43,7 +43,7 @@ func read(t *testing.T, c net.Conn, want string) {
 	}
 }
 
-func TestWhatIsWrittenIsReadThenTheEnd(t *testing.T) {
+func TestAConnectionDeliversItsDataAndThenEOF(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		a, b := connect(t, n)
@@ -54,17 +54,17 @@ func TestWhatIsWrittenIsReadThenTheEnd(t *testing.T) {
 		b.Close()
 		read(t, a, "yes?")
 		if _, err := a.Read(make([]byte, 1)); err != io.EOF {
-			t.Errorf("after the end: %v", err)
+			t.Errorf("Read() after the peer closed = %v, want EOF", err)
 		}
 		if _, err := a.Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
-			t.Errorf("writing to a closed end: %v", err)
+			t.Errorf("Write() to a closed peer = %v, want EPIPE", err)
 		}
 		if _, err := b.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("reading a closed conn: %v", err)
+			t.Errorf("Read() after Close() = %v, want ErrClosed", err)
 		}
 		a.Close()
 		if n.Conns() != 0 {
-			t.Errorf("%d connections left", n.Conns())
+			t.Errorf("Conns() = %d after both ends closed, want 0", n.Conns())
 		}
 	})
 }
@@ -81,40 +81,40 @@ func TestAFullBufferMakesTheWriterWait(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-written:
-			t.Fatal("the writer did not wait")
+			t.Fatal("a write larger than the buffer returned before any read")
 		default:
 		}
 		read(t, b, big)
 		if n := <-written; n != len(big) {
-			t.Errorf("wrote %d", n)
+			t.Errorf("Write() = %d bytes, want %d", n, len(big))
 		}
 	})
 }
 
-func TestDeadlines(t *testing.T) {
+func TestReadsAndWritesTimeOutAtTheirDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := connect(t, New())
 		start := time.Now()
 		a.SetReadDeadline(start.Add(3 * time.Second))
 		_, err := a.Read(make([]byte, 1))
 		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != 3*time.Second {
-			t.Errorf("%v after %v", err, time.Since(start))
+			t.Errorf("Read() = %v after %v, want ErrDeadlineExceeded after 3s", err, time.Since(start))
 		}
 		var ne net.Error
 		if !errors.As(err, &ne) || !ne.Timeout() {
-			t.Errorf("%v is no timeout", err)
+			t.Errorf("Read() = %v, want a net.Error that is a timeout", err)
 		}
 		a.SetReadDeadline(time.Time{})
 		io.WriteString(b, "x")
 		read(t, a, "x")
 		a.SetWriteDeadline(time.Now().Add(time.Second))
 		if n, err := a.Write(make([]byte, Buffer+1)); n != Buffer || !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("wrote %d, %v", n, err)
+			t.Errorf("Write() = %d, %v, want %d and ErrDeadlineExceeded", n, err, Buffer)
 		}
 	})
 }
 
-func TestACutSwallowsAndAHealDelivers(t *testing.T) {
+func TestACutHoldsDataUntilItIsHealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		a, b := connect(t, n)
@@ -123,23 +123,23 @@ func TestACutSwallowsAndAHealDelivers(t *testing.T) {
 		a.Close()
 		b.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := b.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("read across a cut: %v", err)
+			t.Fatalf("read across a cut = %v, want a timeout", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := n.Dialer("b")(ctx, "tcp", "a:9"); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("dial across a cut: %v", err)
+			t.Errorf("dial across a cut = %v, want a timeout", err)
 		}
 		n.Heal("b", "a")
 		b.SetReadDeadline(time.Time{})
 		read(t, b, "late")
 		if _, err := b.Read(make([]byte, 1)); err != io.EOF {
-			t.Errorf("after the end: %v", err)
+			t.Errorf("Read() after the peer closed = %v, want EOF", err)
 		}
 	})
 }
 
-func TestACutOneWay(t *testing.T) {
+func TestAOneWayCutBlocksOnlyOneDirection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		a, b := connect(t, n)
@@ -149,7 +149,7 @@ func TestACutOneWay(t *testing.T) {
 		read(t, a, "heard")
 		b.SetReadDeadline(time.Now().Add(time.Second))
 		if _, err := b.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("read across a cut: %v", err)
+			t.Errorf("read across a cut = %v, want a timeout", err)
 		}
 		n.HealAll()
 		b.SetReadDeadline(time.Time{})
@@ -163,7 +163,7 @@ func TestALongCutBreaksConnections(t *testing.T) {
 		n.DeadAfter = 5 * time.Second
 		a, b := connect(t, n)
 		n.Cut("a", "b")
-		time.Sleep(4 * time.Second) // virtual
+		time.Sleep(4 * time.Second) // shorter than DeadAfter
 		n.HealAll()
 		io.WriteString(a, "alive")
 		read(t, b, "alive")
@@ -171,27 +171,27 @@ func TestALongCutBreaksConnections(t *testing.T) {
 		n.Isolate("a", "a", "b")
 		_, err := b.Read(make([]byte, 1))
 		if !errors.Is(err, syscall.ETIMEDOUT) || time.Since(start) != n.DeadAfter {
-			t.Errorf("%v after %v", err, time.Since(start))
+			t.Errorf("Read() = %v after %v, want ETIMEDOUT after %v", err, time.Since(start), n.DeadAfter)
 		}
 		if _, err := a.Write([]byte("x")); !errors.Is(err, syscall.ETIMEDOUT) {
-			t.Errorf("other end: %v", err)
+			t.Errorf("Write() at the other end = %v, want ETIMEDOUT", err)
 		}
 	})
 }
 
-func TestAKilledHostResetsAndRefuses(t *testing.T) {
+func TestAKilledHostResetsConnectionsAndRefusesDials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		a, b := connect(t, n)
 		n.Kill("b")
 		if _, err := a.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("the survivor reads %v", err)
+			t.Errorf("Read() on the surviving host = %v, want ECONNRESET", err)
 		}
 		if _, err := b.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("the killed writes: %v", err)
+			t.Errorf("Write() on the killed host = %v, want ECONNRESET", err)
 		}
 		if _, err := n.Dialer("a")(t.Context(), "tcp", "b:1"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("dial: %v", err)
+			t.Errorf("dialing the killed host = %v, want ECONNREFUSED", err)
 		}
 		ln, err := n.Listen("b:1")
 		if err != nil {
@@ -206,7 +206,7 @@ func TestAKilledHostResetsAndRefuses(t *testing.T) {
 	})
 }
 
-func TestAKillBehindACutIsNotSeen(t *testing.T) {
+func TestAKillBehindACutIsNoticedOnlyAfterTheHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		a, _ := connect(t, n)
@@ -214,30 +214,30 @@ func TestAKillBehindACutIsNotSeen(t *testing.T) {
 		n.Kill("b")
 		a.SetDeadline(time.Now().Add(time.Second))
 		if _, err := a.Write([]byte("x")); err != nil {
-			t.Errorf("write: %v", err)
+			t.Errorf("Write() during the cut = %v, want nil", err)
 		}
 		if _, err := a.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("read: %v", err)
+			t.Errorf("Read() during the cut = %v, want a timeout", err)
 		}
 		n.HealAll()
 		a.SetDeadline(time.Time{})
 		if _, err := a.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("read after heal: %v", err)
+			t.Errorf("Read() after the heal = %v, want ECONNRESET", err)
 		}
 	})
 }
 
-func TestOneListenerAPort(t *testing.T) {
+func TestAPortHasOnlyOneListener(t *testing.T) {
 	n := New()
 	ln, err := n.Listen("b:1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.Listen("b:1"); !errors.Is(err, syscall.EADDRINUSE) {
-		t.Errorf("second listener: %v", err)
+		t.Errorf("the second Listen() = %v, want EADDRINUSE", err)
 	}
 	ln.Close()
 	if _, err := ln.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("accept after close: %v", err)
+		t.Errorf("Accept() after Close() = %v, want ErrClosed", err)
 	}
 }
