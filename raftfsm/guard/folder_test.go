@@ -23,6 +23,12 @@ func damage(t *testing.T, path string, how func([]byte) []byte) {
 	noError(t, os.WriteFile(path, how(b), 0o600))
 }
 
+// editJSON replaces text in the contents of a JSON file, and updates the checksum so that only the new text can be refused.
+func editJSON(b []byte, from, to string) []byte {
+	text := string(b[:len(b)-checksumLineBytes])
+	return appendChecksumLine([]byte(strings.Replace(text, from, to, 1)))
+}
+
 // usedDirectory returns a data directory of member a in cluster c1, with 200 entries and a term.
 func usedDirectory(t *testing.T) string {
 	t.Helper()
@@ -123,7 +129,7 @@ func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 		{"identity empty", change(IdentityFile, func([]byte) []byte { return nil }), testIdentity, ReasonDamaged},
 		{"identity cut", change(IdentityFile, func(b []byte) []byte { return b[:len(b)/2] }), testIdentity, ReasonDamaged},
 		{"identity of a later version", change(IdentityFile, func(b []byte) []byte {
-			return []byte(strings.Replace(string(b), `"version": 1`, `"version": 2`, 1))
+			return editJSON(b, `"version": 1`, `"version": 2`)
 		}), testIdentity, ReasonDamaged},
 		{"raft.db of another directory", func(t *testing.T, dir string) {
 			b, err := os.ReadFile(filepath.Join(usedDirectory(t), BoltFile))

@@ -3,7 +3,6 @@ package guard
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -54,7 +53,7 @@ func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
 func TestAnIncompleteRecoveryRecordIsDamage(t *testing.T) {
 	dir := usedDirectory(t)
 	damage(t, filepath.Join(dir, IdentityFile), func(b []byte) []byte {
-		return []byte(strings.Replace(string(b), `"version": 1`, `"recovery": {"cluster": "c2"}, "version": 1`, 1))
+		return editJSON(b, `"version": 1`, `"recovery": {"cluster": "c2"}, "version": 1`)
 	})
 	store, err := OpenToRecover(dir)
 	if reason := reasonOf(t, store, err); reason != ReasonDamaged {
