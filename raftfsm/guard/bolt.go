@@ -36,7 +36,7 @@ func boltOptions() *bbolt.Options {
 // An earlier process may have been killed before it synced its last transaction, or its sync may have failed, in which
 // case a later sync succeeds without writing anything. Only the last meta page can be in doubt, because bbolt writes it
 // after it has synced the pages that it refers to. raft-boltdb starts with an empty transaction, which copies the
-// contents of that page to the other meta page and syncs it. TestOpeningWritesTheLastTransactionAnew verifies this.
+// contents of that page to the other meta page and syncs it. TestOpenBoltRewritesOnlyTheLastMetaPage verifies this.
 //
 // A damaged page can crash the process during the freelist scan, which bbolt runs in its own goroutine. OpenBolt
 // therefore inspects the pages first, and returns a *StoreError for damage.

@@ -179,13 +179,13 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "seen.outsiders = n.outsiders()",
 		new:  "_ = seen",
-		test: "TestFoundersThatHearALaterMemberFoundNothing",
+		test: "TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem",
 	}, {
 		name: "founders do not wait for callers",
 		pkg:  "raftfsm",
 		old:  "time.Since(n.started) >= n.cfg.Listen && ",
 		new:  "",
-		test: "TestFoundersThatHearALaterMemberFoundNothing",
+		test: "TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem",
 	}, {
 		name:    "a sole founder ignores its callers",
 		pkg:     "cmd/holt/member",
@@ -330,19 +330,19 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "(applyStuck || j.stuckAsLeader())",
 		new:  "applyStuck",
-		test: "TestALeaderThatAddsNoEntriesGivesWay",
+		test: "TestALeaderThatAddsNoEntriesResigns",
 	}, {
 		name: "a former leader that cannot forward keeps its clients",
 		pkg:  "raftfsm",
 		old:  "j.stuckStep = o.outboxStep",
 		new:  "j.stuckStep = 0",
-		test: "TestAFormerLeaderThatCannotForwardStepsAside",
+		test: "TestAFormerLeaderThatCannotForwardBecomesSick",
 	}, {
 		name: "a stuck leader waits for the doubling pause",
 		pkg:  "raftfsm",
 		old:  "pause = min(pause, j.beats(stallBeats))",
 		new:  "_ = pause",
-		test: "TestAStuckLeaderGivesWayQuicklyEachTime",
+		test: "TestAStuckLeaderResignsQuicklyEachTime",
 	}, {
 		name: "a leader that waits counts as stuck",
 		pkg:  "raftfsm",
@@ -360,13 +360,13 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "if !n.voting.granted.Load() || m.work",
 		new:  "if !n.Ready() || m.work",
-		test: "TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow",
+		test: "TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace",
 	}, {
 		name: "a leader that commits nothing waits for a ready successor",
 		pkg:  "raftfsm",
 		old:  "lastResort := r.leads &&",
 		new:  "lastResort := false &&",
-		test: "TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow",
+		test: "TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace",
 	}, {
 		name: "a leader runs on with a configuration that it has not stored",
 		pkg:  "raftfsm",
@@ -435,7 +435,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/certs",
 		old:  "min(warnBefore, first.NotAfter.Sub(first.NotBefore)/4)",
 		new:  "warnBefore",
-		test: "TestTheLogTellsOfTheDates",
+		test: "TestValidityWarningsAreLogged",
 	}, {
 		name: "a distant voter is chosen as the successor",
 		pkg:  "raftfsm",
@@ -489,7 +489,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "result.OnlyFollows = !n.Ready() || ",
 		new:  "result.OnlyFollows = ",
-		test: "TestALateLeaderGivesWayBesideVotersThatShouldOnlyFollow",
+		test: "TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace",
 	}, {
 		name: "a closed store is fatal for a configuration",
 		pkg:  "raftfsm/guard",
@@ -501,7 +501,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "m.reportLeading()",
 		new:  "",
-		test: "TestALeaderThatAddsNoEntriesGivesWay",
+		test: "TestALeaderThatAddsNoEntriesResigns",
 	}, {
 		name:    "the metrics omit a certificate's lifetime",
 		pkg:     "cmd/holt/member",
@@ -567,7 +567,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/journal",
 		old:  "l.durable.at >= at, l.failed",
 		new:  "true, l.failed",
-		test: "TestWhatWasAcknowledgedSurvivesKillsAndPowerLosses",
+		test: "TestAcknowledgedDataSurvivesKillsAndPowerLosses",
 	}, {
 		name: "the sync of the journal does nothing",
 		pkg:  "raftfsm/guard",
@@ -622,13 +622,13 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/znode",
 		old:  "m.lookupOutcome(txn.Once.Key); ok",
 		new:  "m.lookupOutcome(txn.Once.Key); ok && false",
-		test: "TestOnceIsOnce",
+		test: "TestRetryWithAnIdempotencyKeyReplaysTheFirstResult",
 	}, {
 		name: "a key is accepted for a different request",
 		pkg:  "raftfsm/znode",
 		old:  "o.fingerprint != txn.Once.Print",
 		new:  "false",
-		test: "TestKeyOfAnotherTransaction",
+		test: "TestReusingAKeyForAnotherTransactionIsRejected",
 	}},
 	"Pipelines": {{
 		name:    "the lines of a pipeline lose their keys",
@@ -694,7 +694,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "!hasQuorum(term) || n.raft",
 		new:  "n.raft",
-		test: "TestACutOffLeaderDoesNotAnswerReads",
+		test: "TestAPartitionedLeaderServesNoLinearizableReads",
 	}, {
 		name: "a new leader reads before its first commit",
 		pkg:  "raftfsm",
@@ -787,13 +787,13 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "(*command.Unapplied, error) {\n\tindex, err := n.leaderRounds.index(ctx)",
 		new:  "(*command.Unapplied, error) {\n\tindex, err := n.raft.CommitIndex(), error(nil)",
-		test: "TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody",
+		test: "TestAPartitionedLeaderNeitherRenewsNorExpiresSessions",
 	}, {
 		name: "a session expires early",
 		pkg:  "sessions",
 		old:  "max(at+l.timeout(),",
 		new:  "max(at+l.timeout()*95/100,",
-		test: "TestSilentSessionEnds",
+		test: "TestSessionExpiresOneTimeoutAfterItsLastActivity",
 	}, {
 		name: "a deposed leader expires a session",
 		pkg:  "raftfsm/znode",
@@ -1160,7 +1160,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "(!first || s != syscall.SIGTERM)",
 		new:     "(!first || s != nil)",
-		test:    "TestQueueWorkStopsInOrder",
+		test:    "TestQueueWorkStopsGracefully",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "the status does not say how many children it omits",
@@ -1213,7 +1213,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/watch",
 		old:  "records, whole := now.History.After(from)",
 		new:  "records, whole := now.History.After(from + 1)",
-		test: "TestTwin",
+		test: "TestHubMatchesNaiveModel",
 	}, {
 		name: "a gap in a stream is not reported",
 		pkg:  "raftfsm/watch",
@@ -1477,7 +1477,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/znode",
 		old:  "due, ok := n.Due(); !ok || due > m.now",
 		new:  "_, ok := n.Due(); !ok",
-		test: "TestReapHoldsToWhatWasSeen",
+		test: "TestStaleOrEarlyReapIsRejected",
 	}, {
 		name: "the reaper scans past the writes in flight",
 		pkg:  "raftfsm/reaper",
@@ -1730,13 +1730,13 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/document",
 		old:  "p.warnOfSpelling(wanted, data)",
 		new:  "",
-		test: "TestWarningsNameWhatAReadWillContradict",
+		test: "TestAPlanWarnsIfADocumentMayNotReadBackAsIntended",
 	}, {
 		name: "text is written back as strings in silence",
 		pkg:  "sessions/document",
 		old:  "case wanted.isString &&",
 		new:  "case false &&",
-		test: "TestWarningsNameWhatAReadWillContradict",
+		test: "TestAPlanWarnsIfADocumentMayNotReadBackAsIntended",
 	}, {
 		name: "a patch skips a change that its plan showed",
 		pkg:  "sessions/document",
@@ -1760,7 +1760,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/znode",
 		old:  "TypeRules.when(op.Type != NoType),",
 		new:  "",
-		test: "TestATypeWaitsForItsRules",
+		test: "TestTypeIsRejectedBeforeTypeRules",
 	}, {
 		name:    "an undo keeps the newer type",
 		pkg:     "sessions/service",
@@ -1798,13 +1798,13 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/document",
 		old:  "p.warnOfType(live, wanted, data, recorded)",
 		new:  "",
-		test: "TestWarningsNameWhatAReadWillContradict",
+		test: "TestAPlanWarnsIfADocumentMayNotReadBackAsIntended",
 	}, {
 		name: "a value lands on a mapping in silence",
 		pkg:  "sessions/document",
 		old:  "p.warnOfShape(live, wanted, data)",
 		new:  "",
-		test: "TestWarningsNameWhatAReadWillContradict",
+		test: "TestAPlanWarnsIfADocumentMayNotReadBackAsIntended",
 	}, {
 		name:    "a rename drops an ACL in silence",
 		pkg:     "sessions/document",
@@ -1973,7 +1973,7 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/document",
 		old:  " && live.Children == 0",
 		new:  "",
-		test: "TestPlan",
+		test: "TestApplyingAPlanGivesTheExpectedDocument",
 	}, {
 		name:    "a plan shows values despite --no-values",
 		pkg:     "cmd/holt/internal/treecmd",
@@ -2014,7 +2014,7 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/document",
 		old:  "wanted.HasData || wasValue",
 		new:  "wanted.HasData || wasValue && false",
-		test: "TestPlan",
+		test: "TestApplyingAPlanGivesTheExpectedDocument",
 	}, {
 		name:    "the counter of an applied queue stays behind its items",
 		pkg:     "sessions/document",
@@ -2127,7 +2127,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "case *raft.InstallSnapshotRequest:\n\t\treturn &r.RPCHeader\n",
 		new:  "",
-		test: "TestEveryKindOfRequestFromAStrangerIsRefused",
+		test: "TestEveryKindOfRequestFromAnotherLineageIsRefused",
 	}, {
 		name: "a restarted follower waits for the commit timeout",
 		pkg:  "raftfsm",
@@ -2344,7 +2344,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/treecmd",
 		old:     "totals.Skipped += from.SkippedRoots",
 		new:     "",
-		test:    "TestWhatAZooKeeperTreeLeavesBehindIsTold",
+		test:    "TestAnImportFromZooKeeperReportsSkippedZnodes",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "an import advises applying an export of Consul",
