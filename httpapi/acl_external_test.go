@@ -21,7 +21,7 @@ func TestExternalIdentitiesNeedClusterVersion9(t *testing.T) {
 			"PUT /v1/tree/d" + basic("root") + "\nContent-Type: application/x-ndjson\n\n" + `{"path":"/d","mode":"persistent","data":"",` + list + "}",
 		}
 		old := *s.state()
-		old.Rules = znode.SeventhRules
+		old.Rules = znode.Version8Rules
 		s.Fail(apitest.Faults{Old: &old})
 		for _, request := range requests {
 			s.do(request).fails(503, wire.Behind)

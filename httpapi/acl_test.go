@@ -53,7 +53,7 @@ func TestInvalidACLsAndCredentialsAreRejected(t *testing.T) {
 		}
 	}
 	old := *s.state()
-	old.Rules = znode.ThirdRules
+	old.Rules = znode.Version4Rules
 	s.Fail(apitest.Faults{Old: &old})
 	s.do("PUT /v1/znodes/b?acl=world:anyone:r\n\nx").fails(503, wire.Behind)
 	if s.Proposed() != 1 {
@@ -120,7 +120,7 @@ func TestTreeExportAndImportPreserveACLs(t *testing.T) {
 	}
 
 	old := *s.state()
-	old.Rules = znode.FourthRules
+	old.Rules = znode.Version5Rules
 	s.Fail(apitest.Faults{Old: &old})
 	load("", exported, basic("root")).fails(503, wire.Behind)
 }

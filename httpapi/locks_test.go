@@ -214,7 +214,7 @@ func TestLocksRequireANewEnoughClusterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := *old
-	before.Rules = znode.SecondRules
+	before.Rules = znode.Version3Rules
 	s.Fail(apitest.Faults{Old: &before})
 	s.do("POST /v1/locks/a"+as(o)).fails(503, wire.Behind)
 }

@@ -72,7 +72,7 @@ func TestSessionNameAndAddressRequireANewEnoughClusterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := *now
-	old.Rules = znode.FifthRules
+	old.Rules = znode.Version6Rules
 	s.Fail(apitest.Faults{Old: &old})
 	s.do("POST /v1/sessions?name=a").fails(503, wire.Behind)
 	s.open()

@@ -326,7 +326,7 @@ func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	})
 	s.do("PUT /v1/znodes/guarded?acl=world:anyone:r").is(201)
 	old := *s.state()
-	old.Rules = znode.SixthRules
+	old.Rules = znode.Version7Rules
 	s.Fail(apitest.Faults{Old: &old})
 	log.take()
 	s.do("PUT /v1/znodes/a?acl=user:fay:r"+basic("fay")).fails(503, wire.Behind)

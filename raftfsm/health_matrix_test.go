@@ -52,7 +52,7 @@ func withFaultCluster(t *testing.T, cfg raftfsmtest.Config, older []int, test fu
 			a.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockSkew[i].Load())) }
 			for _, old := range older {
 				if old == i {
-					a.LogVersion = command.VersionOf(znode.SeventhRules)
+					a.LogVersion = command.VersionOf(znode.Version8Rules)
 				}
 			}
 			return a

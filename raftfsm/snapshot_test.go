@@ -144,7 +144,7 @@ func TestValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
 		{"an unknown disk", large, 64 * limit, 0, limit, limit + large},
 	} {
 		m := znode.NewMachine()
-		m.SetRules(znode.EighthRules)
+		m.SetRules(znode.Version9Rules)
 		m.SetSettings(znode.Settings{HistoryBytes: tt.history})
 		path, data, due := znode.MustPath("/a"), strings.Repeat("x", tt.value), false
 		m.Apply(&znode.Txn{Ops: []znode.Op{znode.CreateOp(path, data, znode.Persistent)}})

@@ -75,7 +75,7 @@ func usedDirectory(t *testing.T, version uint8) string {
 		s := n.cfg.Storage
 		noError(t, errors.Join(s.Logs.DeleteRange(1, 10), s.Stable.Set(keyNewFolder, []byte{1}), s.Stable.Set(keyCaughtUp, []byte{1})))
 		noError(t, s.Stable.SetUint64(keyVoted, 1))
-		for deadline := time.Now().Add(time.Minute); version >= command.VersionOf(znode.EighthRules) && !refusesOlderPrograms(t, dir); {
+		for deadline := time.Now().Add(time.Minute); version >= command.VersionOf(znode.Version9Rules) && !refusesOlderPrograms(t, dir); {
 			if !n.sleep(time.Millisecond) || time.Now().After(deadline) {
 				t.Fatal("a new cluster did not upgrade its data directory")
 			}

@@ -18,7 +18,7 @@ func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 	for _, erased := range []string{"/has-values", "/has-none"} {
 		for _, usedZxid := range []znode.Zxid{0, 1} {
 			m := znode.NewMachine()
-			m.SetRules(znode.SeventhRules)
+			m.SetRules(znode.Version8Rules)
 			m.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
 			for _, p := range []string{"/has-values", "/has-values", "/has-none"} {
 				m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath(p), "secret")}})

@@ -39,8 +39,8 @@ func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 			op.Mode = znode.Ephemeral
 			for i := range c.Len() {
 				r, err := c.Node(i).Propose(ctx, &znode.Txn{Session: &key, Ops: []znode.Op{op}})
-				if err != nil || (r.Code == znode.NodeExists) != (want >= znode.SecondRules) {
-					t.Errorf("an ephemeral put on a persistent znode through %s: %+v, %v, want NodeExists only from SecondRules on", c.Name(i), r, err)
+				if err != nil || (r.Code == znode.NodeExists) != (want >= znode.Version3Rules) {
+					t.Errorf("an ephemeral put on a persistent znode through %s: %+v, %v, want NodeExists only from Version3Rules on", c.Name(i), r, err)
 				}
 				if s, err := c.Node(i).State(); err != nil || s.Rules != want {
 					t.Errorf("%s uses rules %d, %v; want %d", c.Name(i), s.Rules, err, want)

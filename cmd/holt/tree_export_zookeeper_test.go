@@ -30,7 +30,7 @@ func backupWithAccess(t *testing.T, aclText, policyText string) string {
 		ops = append(ops, znode.SetPolicyOp(app, list(policyText)))
 	}
 	m := znode.NewMachine()
-	m.SetRules(znode.EighthRules)
+	m.SetRules(znode.Version9Rules)
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for _, op := range ops {
 		if r := m.Apply(&znode.Txn{Ops: []znode.Op{op}, Who: super}); r.Code != znode.OK {

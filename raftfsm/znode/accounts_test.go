@@ -214,7 +214,7 @@ func TestABackupThatNamesUsersKeepsItsRules(t *testing.T) {
 	r := accountRig(t)
 	op := create("/a")
 	op.ACL = singleEntryACL(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
-	if r.do(op); r.State().Plain().Rules < SeventhRules {
+	if r.do(op); r.State().Plain().Rules < Version8Rules {
 		t.Error("the backup would be sent to older members")
 	}
 }
@@ -285,13 +285,13 @@ func TestTheLastUseOfATokenOnlyAdvances(t *testing.T) {
 	if dropped := before.AccessDroppedBy(after); dropped != nil {
 		t.Errorf("AccessDroppedBy() = %v for a backup that differs only in the last uses, want nil", dropped)
 	}
-	if plain := after.Plain(); plain.Rules != EighthRules {
+	if plain := after.Plain(); plain.Rules != Version9Rules {
 		t.Errorf("Plain() has the rules %d, which cannot store a use", plain.Rules)
 	}
 }
 
 func TestUsesOfTokensNeedEighthRules(t *testing.T) {
-	r := rigWithTokens(t, SeventhRules)
+	r := rigWithTokens(t, Version8Rules)
 	if code := r.recordUses(TokenUse{TokenHash{1}, 3000}); code != BadArguments || r.accounts.hasUsedTokens() {
 		t.Errorf("code = %s, want %s and no change", code, BadArguments)
 	}

@@ -154,7 +154,7 @@ func TestLoadSetsACLs(t *testing.T) {
 		}
 	}
 	old := newRig(t)
-	old.SetRules(FourthRules)
+	old.SetRules(Version5Rules)
 	old.wantRejected(BadArguments, "/a", LoadACLOp(path("/a"), "", Persistent, 0, acl.List{}, false))
 }
 

@@ -97,7 +97,7 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 
 func TestZooKeeperFeaturesNeedTheSeventhRules(t *testing.T) {
 	r := newRig(t)
-	r.SetRules(SixthRules)
+	r.SetRules(Version7Rules)
 	r.open("ann")
 	if !inGeneration("ann", 1, create("/a")).NeedsSeventhRules() {
 		t.Error("a generation may reach an older member")

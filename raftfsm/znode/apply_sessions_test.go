@@ -13,7 +13,7 @@ import (
 func TestUnlinkingEphemeralsEqualsUnlinkingEach(t *testing.T) {
 	parents := []string{"", "/a", "/a/b", "/a/b-", "/a/b/c", "/d"} // The children of /a are not adjacent in path order.
 	for _, seed := range tier.SeedRange(t, 100) {
-		random, r := rand.New(rand.NewPCG(seed, 0)), newRigWith(t, EighthRules)
+		random, r := rand.New(rand.NewPCG(seed, 0)), newRigWith(t, Version9Rules)
 		r.SetSettings(Settings{HistoryBytes: 1 << 20})
 		owner := r.open("ann")
 		withSomeACL := func(op Op) Op {

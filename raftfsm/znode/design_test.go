@@ -10,7 +10,7 @@ import (
 
 func TestStateMatchesTheDocumentedExample(t *testing.T) {
 	m := NewMachine()
-	m.SetRules(SecondRules)
+	m.SetRules(Version3Rules)
 	m.Advance(1700000000000, 2)
 	m.Apply(&Txn{Ops: []Op{PutOp(MustPath("/colour"), "blue")}})
 	if got, want := encode(t, m.State()), tour.Hex(t, "../../docs/design/format-snapshot.md", "state"); !bytes.Equal(got, want) {

@@ -83,17 +83,17 @@ func TestABackupBeyondTheLegacyLimitsNeedsEighthRules(t *testing.T) {
 		"quota":  transaction([]Op{SetQuotaOp(path(long(4097)), QuotaLimits{Count: 1, Bytes: 1})}),
 		"watch":  sessionTxn("ann", watch(long(4097), ExistsWatch)),
 	} {
-		r := newRigWith(t, EighthRules)
+		r := newRigWith(t, Version9Rules)
 		r.open("ann")
-		if rules := r.State().Plain().Rules; rules != FirstRules {
-			t.Fatalf("a small backup needs rules %d, want FirstRules", rules)
+		if rules := r.State().Plain().Rules; rules != Version2Rules {
+			t.Fatalf("a small backup needs rules %d, want Version2Rules", rules)
 		}
 		if res := r.Apply(r.validated(txn)); res.Code != OK {
 			t.Fatalf("%s: Apply() = %v, want ok", name, res.Code)
 		}
 		plain := r.State().Plain()
-		if plain.Rules != EighthRules {
-			t.Errorf("%s: the backup needs rules %d, want EighthRules", name, plain.Rules)
+		if plain.Rules != Version9Rules {
+			t.Errorf("%s: the backup needs rules %d, want Version9Rules", name, plain.Rules)
 		}
 		if decode(t, encode(t, plain)).Digest() != plain.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
 			t.Errorf("%s: the state changed in a snapshot", name)
@@ -102,7 +102,7 @@ func TestABackupBeyondTheLegacyLimitsNeedsEighthRules(t *testing.T) {
 }
 
 func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
-	for rules, limit := range map[Rules]int{SeventhRules: 10_000, EighthRules: MaxSessionEphemerals} {
+	for rules, limit := range map[Rules]int{Version8Rules: 10_000, Version9Rules: MaxSessionEphemerals} {
 		r := newRigWith(t, rules)
 		r.usageOf(r.open("ann")).ephemerals = limit - 1
 		r.doInSession("ann", createEphemeral("/last"))
@@ -114,7 +114,7 @@ func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
 
 func TestAHugeRecordEvictsNoEventsFromEighthRulesOn(t *testing.T) {
 	tier.Slow(t)
-	for rules, kept := range map[Rules]bool{SeventhRules: false, EighthRules: true} {
+	for rules, kept := range map[Rules]bool{Version8Rules: false, Version9Rules: true} {
 		r := newRigWith(t, rules)
 		r.open("ann")
 		for i := range MaxHistoryBytes/4000 + 1 {
@@ -156,7 +156,7 @@ func TestLargeRecordsHaveABudget(t *testing.T) {
 }
 
 func TestATransactionCanReadTheLargestValue(t *testing.T) {
-	r := newRigWith(t, EighthRules)
+	r := newRigWith(t, Version9Rules)
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)), createWith("/small", strings.Repeat("x", DefaultDataBytes)))
 	large, small := GetOp(path("/large")), GetOp(path("/small"))
 	r.do(small, small, large, small, small)
@@ -165,7 +165,7 @@ func TestATransactionCanReadTheLargestValue(t *testing.T) {
 }
 
 func TestChangesOfACLsCountByTheDataOfTheirZnodes(t *testing.T) {
-	r := newRigWith(t, EighthRules)
+	r := newRigWith(t, Version9Rules)
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)))
 	ops := slices.Repeat([]Op{SetACLOp(path("/large"), acl.List{})}, MaxACLChangeBytes/MaxDataBytes+1)
 	r.wantRejected(TooLarge, "/large", ops...)
@@ -173,7 +173,7 @@ func TestChangesOfACLsCountByTheDataOfTheirZnodes(t *testing.T) {
 }
 
 func TestMissingParentsCountByTheirLength(t *testing.T) {
-	r := newRigWith(t, EighthRules)
+	r := newRigWith(t, Version9Rules)
 	ops := func(prefix string) (ops []Op) {
 		for i := range 10 {
 			op := create(fmt.Sprint(prefix, i, strings.Repeat("/p", 100)))
@@ -189,7 +189,7 @@ func TestMissingParentsCountByTheirLength(t *testing.T) {
 }
 
 func TestCachedChecksAndHashesChangeNoResult(t *testing.T) {
-	r := newRigWith(t, EighthRules)
+	r := newRigWith(t, Version9Rules)
 	parent := createWithACL("/dir", addressList(t, 500))
 	parent.Data = strings.Repeat("x", 5000)
 	r.do(parent, create("/dir/a"), create("/dir/b"), createWith("/other", parent.Data), set("/other", strings.Repeat("y", 5000)))
@@ -212,7 +212,7 @@ func BenchmarkLongTransaction(b *testing.B) {
 		"plain": create("/dir"), "data": createWith("/dir", strings.Repeat("x", MaxDataBytes)),
 	} {
 		b.Run(name, func(b *testing.B) {
-			r := newRigWith(b, EighthRules)
+			r := newRigWith(b, Version9Rules)
 			r.do(parent)
 			var creates, deletes []Op
 			for i := range n {
@@ -233,7 +233,7 @@ func BenchmarkCloseLargeSession(b *testing.B) {
 	const n = 200_000
 	for name, format := range map[string]string{"flat": "/hive/default/sales/day=%07d-LOCK", "nested": "/hive/default/sales/day=%07d/LOCK-SHARED-0000000000"} {
 		b.Run(name, func(b *testing.B) {
-			r := newRigWith(b, EighthRules)
+			r := newRigWith(b, Version9Rules)
 			r.SetSettings(Settings{HistoryBytes: 64 << 20})
 			r.open("ann")
 			for i := range n {

@@ -95,7 +95,7 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 
 func TestOutcomesSurviveTheUpgradeToClientQueues(t *testing.T) {
 	r := newRig(t)
-	r.SetRules(SeventhRules)
+	r.SetRules(Version8Rules)
 	r.retention.outcomes = 20
 	pay, search := verifiedAuthor("pay"), verifiedAuthor("search")
 	flood := func(prefix string) {
@@ -106,14 +106,14 @@ func TestOutcomesSurviveTheUpgradeToClientQueues(t *testing.T) {
 	r.onceAs(pay, "evicted", createSequential("/order-"))
 	flood("before ")
 	if r.onceAs(pay, "evicted", createSequential("/order-")).Replayed {
-		t.Error("an outcome survived a flood under SeventhRules, which members of cluster version 8 would have evicted")
+		t.Error("an outcome survived a flood under Version8Rules, which members of cluster version 8 would have evicted")
 	}
 	if sum := r.State().Outcomes.sum; sum != 0 {
-		t.Errorf("outcomes add %d to the digest under SeventhRules, want 0", sum)
+		t.Errorf("outcomes add %d to the digest under Version8Rules, want 0", sum)
 	}
 	r.onceAs(pay, "old", createSequential("/order-"))
 
-	r.SetRules(EighthRules)
+	r.SetRules(Version9Rules)
 	r.onceAs(pay, "new", createSequential("/order-"))
 	flood("after ")
 	r.Machine = FromState(decode(t, r.encoded()))

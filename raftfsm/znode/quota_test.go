@@ -75,26 +75,26 @@ func TestQuotasChargeLongPathsAndACLs(t *testing.T) {
 
 func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	r := newRig(t)
-	r.SetRules(SeventhRules)
+	r.SetRules(Version8Rules)
 	r.setHardQuota("/q", 3, 100)
 	r.setHardQuota("/", 1000, 1<<30)
 	long := "/q/" + strings.Repeat("n", 3253)
 	r.do(create("/q"), create(long), create(long+"2"))
 	r.wantRejected(QuotaExceeded, "/q", claimOp(long+"/taken"))
 	if got := r.quotaUsage("/q"); got != (Usage{3, 0}) {
-		t.Fatalf("usage under SeventhRules = %+v, want no bytes", got)
+		t.Fatalf("usage under Version8Rules = %+v, want no bytes", got)
 	}
 	backup := decode(t, r.encoded())
 	restarted, restored := &rig{t, FromState(backup)}, limitedRig(t, 1<<30)
 	restored.Restore(backup)
-	r.SetRules(EighthRules)
-	restarted.SetRules(EighthRules)
+	r.SetRules(Version9Rules)
+	restarted.SetRules(Version9Rules)
 	if r.Digest() != restarted.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
 		t.Error("the digest after the change of rules depends on a restart")
 	}
 	for _, r := range []*rig{r, restored} {
 		if got, root := r.quotaUsage("/q"), r.quotaUsage("/"); got != (Usage{3, 6001}) || root != (Usage{4, 6001}) {
-			t.Fatalf("usage under EighthRules = %+v and %+v at the root, want 6001 bytes", got, root)
+			t.Fatalf("usage under Version9Rules = %+v and %+v at the root, want 6001 bytes", got, root)
 		}
 		r.wantRejected(QuotaExceeded, "/q", set("/q", "x"))
 		r.do(claimOp(long + "/taken"))
@@ -193,7 +193,7 @@ func TestAQueueFarAboveItsQuotaCanBeDrained(t *testing.T) {
 }
 
 func TestAQueueThatFillsTheStateCanBeDrained(t *testing.T) {
-	for rules, want := range map[Rules]Code{SeventhRules: QuotaExceeded, EighthRules: OK} {
+	for rules, want := range map[Rules]Code{Version8Rules: QuotaExceeded, Version9Rules: OK} {
 		r := newRig(t)
 		r.SetRules(rules)
 		r.SetSettings(Settings{QuotaBytes: 10_000})

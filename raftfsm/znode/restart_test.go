@@ -236,7 +236,7 @@ func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 		eventBytes: pick(rng, 3000, 2*chunkBytes), eventRecords: pick(rng, 40, MaxHistoryRecords, MaxHistoryRecords),
 		outcomes: pick(rng, 3, 50), outcomeBytes: pick(rng, 1000, MaxOutcomeBytes), tombstones: pick(rng, 2, MaxTombstones),
 	}
-	rules := pick(rng, SeventhRules, Version10Rules, NewestRules, NewestRules)
+	rules := pick(rng, Version8Rules, Version10Rules, NewestRules, NewestRules)
 	r.both(func(m *Machine) {
 		m.retention = limits
 		m.SetRules(rules)

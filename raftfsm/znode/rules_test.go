@@ -15,10 +15,10 @@ func newRigWithNewestRules(t testing.TB) *rig {
 	return r
 }
 
-// From SecondRules on, an ephemeral put fails on a znode that its session does not own, because that znode would not be
-// deleted with the session. Under FirstRules it still succeeds, so that old logs replay unchanged.
+// From Version3Rules on, an ephemeral put fails on a znode that its session does not own, because that znode would not be
+// deleted with the session. Under Version2Rules it still succeeds, so that old logs replay unchanged.
 func TestEphemeralPutOverwritesOnlyItsSessionsZnode(t *testing.T) {
-	for _, rules := range []Rules{FirstRules, SecondRules} {
+	for _, rules := range []Rules{Version2Rules, Version3Rules} {
 		r := newRig(t)
 		r.SetRules(rules)
 		r.open("ann", "bob")
@@ -27,7 +27,7 @@ func TestEphemeralPutOverwritesOnlyItsSessionsZnode(t *testing.T) {
 		r.doInSession("bob", createEphemeral("/bobs"))
 		ephemeralPut := func(p string) Op { op := put(p, "new"); op.Mode = Ephemeral; return op }
 		for p, refused := range map[string]bool{"/lasting": true, "/box": true, "/bobs": true, "/": true, "/anns": false, "/new": false} {
-			if !refused || rules == FirstRules {
+			if !refused || rules == Version2Rules {
 				r.doInSession("ann", ephemeralPut(p))
 				continue
 			}
@@ -60,25 +60,25 @@ func TestTagWithOnlyACzxid(t *testing.T) {
 	r.do(check("/", Tag{Version: AnyVersion})) // The root's czxid is 0.
 }
 
-// The rules never decrease, and survive a snapshot, a restore and a recovery. A state with FirstRules uses format 3,
+// The rules never decrease, and survive a snapshot, a restore and a recovery. A state with Version2Rules uses format 3,
 // which older releases can read.
 func TestTheRulesAreInTheState(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	old := r.State()
 	before := r.encoded()
-	r.SetRules(SecondRules)
-	r.SetRules(FirstRules)
+	r.SetRules(Version3Rules)
+	r.SetRules(Version2Rules)
 	s := r.State()
-	if old.Rules != FirstRules || old.Format() != 3 || s.Rules != SecondRules || s.Format() != 5 || s.Zxid != old.Zxid || s.Digest() != old.Digest() {
-		t.Errorf("rules %d in format %d, then %d in %d, want FirstRules in 3 and then SecondRules in 5, with the same zxid and digest", old.Rules, old.Format(), s.Rules, s.Format())
+	if old.Rules != Version2Rules || old.Format() != 3 || s.Rules != Version3Rules || s.Format() != 5 || s.Zxid != old.Zxid || s.Digest() != old.Digest() {
+		t.Errorf("rules %d in format %d, then %d in %d, want Version2Rules in 3 and then Version3Rules in 5, with the same zxid and digest", old.Rules, old.Format(), s.Rules, s.Format())
 	}
 	again := decode(t, r.encoded())
-	if again.Rules != SecondRules || !bytes.Equal(encode(t, again), r.encoded()) || bytes.Equal(before, r.encoded()) {
-		t.Errorf("decoded rules = %d, want SecondRules and an exact round trip", again.Rules)
+	if again.Rules != Version3Rules || !bytes.Equal(encode(t, again), r.encoded()) || bytes.Equal(before, r.encoded()) {
+		t.Errorf("decoded rules = %d, want Version3Rules and an exact round trip", again.Rules)
 	}
-	if lifted := s.Lift(100); lifted.Rules != SecondRules {
-		t.Errorf("rules after Lift() = %d, want SecondRules", lifted.Rules)
+	if lifted := s.Lift(100); lifted.Rules != Version3Rules {
+		t.Errorf("rules after Lift() = %d, want Version3Rules", lifted.Rules)
 	}
 	plain, one, other := s.Plain(), FromState(s), FromState(s)
 	one.Restore(s)
@@ -87,16 +87,16 @@ func TestTheRulesAreInTheState(t *testing.T) {
 		t.Errorf("Plain() has format %d, want 3 and the same restored state as the original", plain.Format())
 	}
 	r.Restore(old)
-	if got := decode(t, r.encoded()); got.Rules != SecondRules || got.History.Restored() != r.Zxid() {
-		t.Errorf("rules after restoring an old backup = %d, want SecondRules and a recorded restore", got.Rules)
+	if got := decode(t, r.encoded()); got.Rules != Version3Rules || got.History.Restored() != r.Zxid() {
+		t.Errorf("rules after restoring an old backup = %d, want Version3Rules and a recorded restore", got.Rules)
 	}
 	checkDamageIsDetected(t, r.encoded())
 }
 
 func TestEveryKindOfOpHasANameAndRequiredRules(t *testing.T) {
 	// The kinds are numbered in the order of their introduction. These are the first ones of their rules.
-	introduced := map[Kind]Rules{Heard: SecondRules, SetACL: FourthRules, SetQuota: SeventhRules, RecordTokenUse: EighthRules, CheckDocument: Version12Rules}
-	want := FirstRules
+	introduced := map[Kind]Rules{Heard: Version3Rules, SetACL: Version5Rules, SetQuota: Version8Rules, RecordTokenUse: Version9Rules, CheckDocument: Version12Rules}
+	want := Version2Rules
 	for kind := Create; kind < kinds; kind++ {
 		want = max(want, introduced[kind])
 		txn := Txn{Ops: []Op{{Kind: kind}}}
@@ -128,8 +128,8 @@ func TestABackupThatNamesExternalIdentitiesNeedsTheEighthRules(t *testing.T) {
 			r := accountRig(t)
 			r.Apply(&Txn{Who: super, Ops: []Op{op}})
 			backup := decode(t, encode(t, r.State().Plain()))
-			if backup.Rules != EighthRules || !backup.namesExternal() {
-				t.Errorf("%s with %s: the backup has rules %d, want %d and the ACL", op.Kind, id, backup.Rules, EighthRules)
+			if backup.Rules != Version9Rules || !backup.namesExternal() {
+				t.Errorf("%s with %s: the backup has rules %d, want %d and the ACL", op.Kind, id, backup.Rules, Version9Rules)
 			}
 		}
 	}

@@ -39,12 +39,12 @@ func TestALabelIsPartOfTheState(t *testing.T) {
 
 func TestOlderRulesIgnoreLabels(t *testing.T) {
 	with, without := newRig(t), newRig(t)
-	with.SetRules(FifthRules)
-	without.SetRules(FifthRules)
+	with.SetRules(Version6Rules)
+	without.SetRules(Version6Rules)
 	with.do(openWith(Label{"ann", "10.0.0.7"}))
 	without.do(openWith(Label{}))
 	if with.Digest() != without.Digest() || !bytes.Equal(with.encoded(), without.encoded()) || with.State().Format() != 6 {
-		t.Error("the label changed the digest, the encoding or the format under FifthRules")
+		t.Error("the label changed the digest, the encoding or the format under Version6Rules")
 	}
 }
 

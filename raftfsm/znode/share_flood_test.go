@@ -67,7 +67,7 @@ func TestEvictedLargeOutcomesAreFreed(t *testing.T) {
 func TestNestedWatchesOfOneSessionCountTowardsTheLimitOnNotifications(t *testing.T) {
 	tier.Slow(t)
 	const depth, sessions = 100, 20
-	r := newRigWith(t, EighthRules)
+	r := newRigWith(t, Version9Rules)
 	leaf := PutOp(path(strings.Repeat("/a", depth)), "")
 	leaf.Parents = true
 	r.do(leaf)
@@ -107,7 +107,7 @@ func TestTwoSubtreesThatFloodTheFormerPoliciesCloseOnlyTheirOwnHistory(t *testin
 func BenchmarkWatchesThatDoNotFire(b *testing.B) {
 	for _, watches := range []int{1, 10_000} {
 		b.Run(fmt.Sprint(watches), func(b *testing.B) {
-			r := newRigWith(b, EighthRules)
+			r := newRigWith(b, Version9Rules)
 			r.do(create("/a"))
 			for i := range watches {
 				r.Apply(openAs("search", fmt.Sprint(i)))

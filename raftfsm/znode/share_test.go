@@ -61,7 +61,7 @@ func TestATeamCannotFillTheStateWithPolicies(t *testing.T) {
 }
 
 func TestTheLastPoliciesAreKeptForTheSuperuser(t *testing.T) {
-	for rules, want := range map[Rules]Code{SeventhRules: OK, EighthRules: QuotaExceeded} {
+	for rules, want := range map[Rules]Code{Version8Rules: OK, Version9Rules: QuotaExceeded} {
 		r := newRig(t)
 		r.SetRules(rules)
 		byPath := map[string]acl.List{}

@@ -28,7 +28,7 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 	if typed.Digest() == other.Digest() || transaction([]Op{op}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
 		t.Error("the digest or the fingerprint does not cover the type")
 	}
-	if typed.State().WithoutTypes().Plain().Rules != FirstRules {
+	if typed.State().WithoutTypes().Plain().Rules != Version2Rules {
 		t.Error("a seed without its types still needs newer rules")
 	}
 	typed.do(set("/a", "a plain write"))
@@ -40,8 +40,8 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 	checkDamageIsDetected(t, typed.encoded())
 
 	typed.do(withType(set("/a", ""), InferredType))
-	if rules := typed.State().Plain().Rules; rules != FirstRules {
-		t.Errorf("a backup without types needs the rules %d, want FirstRules", rules)
+	if rules := typed.State().Plain().Rules; rules != Version2Rules {
+		t.Errorf("a backup without types needs the rules %d, want Version2Rules", rules)
 	}
 }
 

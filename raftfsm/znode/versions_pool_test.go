@@ -11,7 +11,7 @@ func TestOneTeamCannotEvictTheVersionsOfAnother(t *testing.T) {
 		r.setHardQuota("/pay", 1000, 1<<20)
 		r.setHardQuota("/search", 1000, 1<<20)
 	}
-	upgrade := func(r *rig) { r.SetRules(EighthRules) }
+	upgrade := func(r *rig) { r.SetRules(Version9Rules) }
 	restart := func(r *rig) { r.Machine = FromState(decode(r, r.encoded())) }
 	removeQuotas := func(r *rig) {
 		r.do(RemoveQuotaOp(path("/pay")))
@@ -28,7 +28,7 @@ func TestOneTeamCannotEvictTheVersionsOfAnother(t *testing.T) {
 		"no more hard quotas":      {[]func(*rig){upgrade, setQuotas, removeQuotas}, false},
 	} {
 		r := newRig(t)
-		r.SetRules(SeventhRules)
+		r.SetRules(Version8Rules)
 		r.SetSettings(Settings{HistoryBytes: 50_000})
 		r.do(create("/pay"), create("/search"), createWith("/pay/config", "old"), createWith("/pay/key", "secret"))
 		r.do(set("/pay/config", "new"), remove("/pay/key"))

@@ -380,7 +380,7 @@ func TestSpentWatchEventsOutliveTheHistory(t *testing.T) {
 	coverage := tally{}
 	property := func(t *rapid.T) {
 		m := NewMachine()
-		m.SetRules(SecondRules)
+		m.SetRules(Version3Rules)
 		m.Apply(transaction([]Op{create("/a"), create("/b")}))
 		naive := oneShotModel{set: map[Watch]bool{}}
 		names := map[string]Owner{}

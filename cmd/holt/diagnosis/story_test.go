@@ -194,7 +194,7 @@ func TestFindingsTrackEachStageOfAnUpgrade(t *testing.T) {
 	var upgraded [3]atomic.Bool
 	configure := func(member int, a *raftfsmtest.Attachment) {
 		if a.HoldUpgrade = upgraded[member].Load(); !a.HoldUpgrade {
-			a.Version, a.LogVersion, a.Inspect = "v1", command.VersionOf(znode.SeventhRules), nil
+			a.Version, a.LogVersion, a.Inspect = "v1", command.VersionOf(znode.Version8Rules), nil
 		}
 	}
 	runScenario(t, raftfsmtest.Config{}, configure, func(c *diagnosedCluster) {

@@ -23,7 +23,7 @@ var exportTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 func exportOf(t *testing.T, passwords Passwords, ops ...znode.Op) *Export {
 	t.Helper()
 	m := znode.NewMachine()
-	m.SetRules(znode.EighthRules)
+	m.SetRules(znode.Version9Rules)
 	m.Advance(exportTime.UnixMilli(), 1)
 	super, err := guard.NewWho(guard.ID{Scheme: guard.Super})
 	if err != nil {

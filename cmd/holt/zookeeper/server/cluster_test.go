@@ -84,7 +84,7 @@ func withCluster(t *testing.T, s setup, scenario func(*testing.T, *testCluster))
 		c.Cluster = raftfsmtest.New(t, s.raft)
 		c.WaitReady()
 		for i := range c.Len() {
-			c.Eventually("the rules are in force", func() bool { return c.members[i].service.RequireRules("", znode.SeventhRules) == nil })
+			c.Eventually("the rules are in force", func() bool { return c.members[i].service.RequireRules("", znode.Version8Rules) == nil })
 		}
 		scenario(t, c)
 		if strings.Contains(c.log.String(), "level=ERROR") && !s.logsErrors {

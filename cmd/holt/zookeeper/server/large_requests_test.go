@@ -19,7 +19,7 @@ import (
 func withNewestVersion(t *testing.T, s setup, scenario func(*testing.T, *testCluster)) {
 	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
 		for i := range cluster.Len() {
-			cluster.Eventually("the version is raised", func() bool { return cluster.members[i].service.RequireRules("", znode.EighthRules) == nil })
+			cluster.Eventually("the version is raised", func() bool { return cluster.members[i].service.RequireRules("", znode.Version9Rules) == nil })
 		}
 		scenario(t, cluster)
 	})
@@ -149,7 +149,7 @@ func TestRequestsGrowWithTheDataLimit(t *testing.T) {
 
 // A member of cluster version 8 stops at an entry with such a write.
 func TestLargeWritesWaitForClusterVersion9(t *testing.T) {
-	withCluster(t, withLargestValues(setup{logVersion: command.VersionOf(znode.SeventhRules)}), func(t *testing.T, cluster *testCluster) {
+	withCluster(t, withLargestValues(setup{logVersion: command.VersionOf(znode.Version8Rules)}), func(t *testing.T, cluster *testCluster) {
 		c, member, long := cluster.connect(0), cluster.members[0], "/"+strings.Repeat("x", 4096)
 		mib := strings.Repeat("x", 1<<20)
 		c.ok(multi(opMulti, slices.Repeat([]encoded{set("/", "")}, 1024)...))
