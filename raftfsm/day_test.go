@@ -242,7 +242,7 @@ type longLivedClient struct {
 // renewal.
 func (g *longLivedClient) keepRenewing(d *day, rng *rand.Rand) {
 	for {
-		for k := range rng.Perm(d.Len()) {
+		for _, k := range rng.Perm(d.Len()) {
 			l, err := d.keepalive(g.holder, k, g.timeout/20)
 			if err == nil && !l.Alive {
 				d.t.Errorf("session %s ended (%s) although it was renewed continuously", g.owner, l.Reason)
