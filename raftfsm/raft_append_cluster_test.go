@@ -107,6 +107,10 @@ func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
 		if _, err := linearizable(t, c, lagging, 45*time.Second); err != nil {
 			t.Errorf("a read on the lagging member failed, although its link carries the log in 35s: %v\n%s", err, c.Describe())
 		}
+		c.Crash(c.Followers()[1])
+		if _, err := propose(t, c, leader, time.Second, znode.PutOp(path("/a"), "x")); err != nil {
+			t.Errorf("a write that needs the acknowledgment of that member failed: %v", err)
+		}
 	})
 }
 
