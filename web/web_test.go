@@ -165,7 +165,7 @@ func TestConfigJSONContainsTheServersSettings(t *testing.T) {
 	}
 }
 
-func TestParseBanner(t *testing.T) {
+func TestParseBannerReturnsTextAndColourOrAnError(t *testing.T) {
 	for _, c := range []struct {
 		given   string
 		want    Banner

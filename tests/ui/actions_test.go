@@ -282,7 +282,7 @@ func TestReadOnly(t *testing.T) {
 	p.AxeInBoth("read-only")
 }
 
-func TestMissingParentsAreOffered(t *testing.T) {
+func TestTheCreateDialogOffersToCreateMissingParents(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	p := chromium.Open(t, serve(t, nil).URL+"/ui/#/tree/", Options{})

@@ -61,7 +61,7 @@ func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	findings.See("The cluster has two voters")
 }
 
-func TestTheHeaderFollowsTheWorstFinding(t *testing.T) {
+func TestTheHeaderShowsTheMostSevereFinding(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

@@ -34,8 +34,7 @@ func TestTheClusterViewShowsMembersAndFailures(t *testing.T) {
 	p.See("is the leader in term")
 }
 
-// The Cluster view links to the other members.
-func TestAnotherMemberIsALink(t *testing.T) {
+func TestTheClusterViewLinksToOtherMembers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -46,7 +45,7 @@ func TestAnotherMemberIsALink(t *testing.T) {
 }
 
 // Without a leader, the UI still reads and says that it is read-only.
-func TestWithoutALeaderThePageReads(t *testing.T) {
+func TestTheUIIsReadOnlyWithoutALeader(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{}).Start()

@@ -18,6 +18,7 @@ func deleteZnode(t *testing.T, m *harness.Member, path string) {
 	}
 }
 
+// A bookmarked znode is offered by the search, and "Notify me" reports a change even to a tab without the focus.
 func TestBookmarksAndNotifications(t *testing.T) {
 	tier.Long(t)
 	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {

@@ -227,7 +227,7 @@ func TestEditingYAMLLeavesHostileZnodesUnchanged(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
-func TestYAMLConflictsWithAnEphemeralAndADeletion(t *testing.T) {
+func TestSavingYAMLReportsEphemeralChildrenAndADeletedSubtree(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}

@@ -232,7 +232,7 @@ func TestTheNewestChangeIsExpandedOnlyIfItsSummaryIsAbridged(t *testing.T) {
 	p.See("Compared with version 1")
 }
 
-func TestReturnToAStateInWhichOnlyDescendantsDiffer(t *testing.T) {
+func TestARevertOffersToIncludeDescendantsIfOnlyTheyDiffer(t *testing.T) {
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
 	s.put("/app/pool", "60")

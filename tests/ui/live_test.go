@@ -15,7 +15,7 @@ import (
 )
 
 // Changes by other clients appear immediately and are highlighted.
-func TestChangesOfOthersAreSeen(t *testing.T) {
+func TestChangesByOtherClientsAreShown(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app/one", "old")

@@ -36,7 +36,7 @@ func awaitTable(p *Page, want ...string) {
 }
 
 // The UI shows the holder and the waiters of a lock, and their sessions.
-func TestLocksAndSessionsAreRead(t *testing.T) {
+func TestLockHoldersAndTheirSessionsAreShown(t *testing.T) {
 	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7-lock-"
 		m := serve(t, nil)

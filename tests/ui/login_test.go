@@ -90,7 +90,7 @@ func TestTheUIUsesALoginThatAProxyPassesOn(t *testing.T) {
 	p.See("This login comes from a proxy or from the browser.")
 }
 
-func TestFailoverWithARequiredLogin(t *testing.T) {
+func TestAnEditSurvivesAFailoverWhenALoginIsRequired(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest(), "HOLT_REQUIRE_LOGIN": "true"}).Start()
@@ -165,7 +165,7 @@ func TestAMadeUpLoginIsShownAsUnverified(t *testing.T) {
 	p.Within("dialog", "You are signed in").See("User ad min:", "(unverified)", "curl -u 'ad min' ")
 }
 
-func TestAnExpiredLoginAtAProxy(t *testing.T) {
+func TestTheUIReportsAnExpiredProxyLoginAndRecovers(t *testing.T) {
 	t.Parallel()
 	for _, status := range []int{http.StatusFound, http.StatusUnauthorized} {
 		t.Run(http.StatusText(status), func(t *testing.T) {

@@ -26,7 +26,7 @@ func retainedMemory(p *Page) (nodes, listeners, heap float64) {
 }
 
 // The memory of a long-lived page does not grow with navigation, dialogs or other clients' changes.
-func TestThePageDoesNotGrow(t *testing.T) {
+func TestPageMemoryStaysBounded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serveSample(t, nil)

@@ -69,7 +69,7 @@ func TestAValueIsEditedInTheOutline(t *testing.T) {
 	})
 }
 
-func TestALikelyMistakeTakesASecondEnter(t *testing.T) {
+func TestALikelyTypoIsSavedOnlyAfterASecondEnter(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)
@@ -91,6 +91,7 @@ func TestALikelyMistakeTakesASecondEnter(t *testing.T) {
 	}
 }
 
+// A save after a conflict does not restore a removed final newline, and only the latest save of a value can be undone.
 func TestRepeatedEditsOfOneValue(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -239,7 +240,7 @@ func TestAGrowingOutlineStaysLive(t *testing.T) {
 	p.See("Showing the first 50 of 1,001 children")
 }
 
-func TestTheStartPageIsFolded(t *testing.T) {
+func TestTheStartPageShowsSubtreesCollapsedUntilTheyAreExpanded(t *testing.T) {
 	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/app/db/password", "hunter2")
@@ -263,7 +264,7 @@ func TestTheStartPageIsFolded(t *testing.T) {
 	})
 }
 
-func TestAWriteCostsTheSameInALargeOutline(t *testing.T) {
+func TestTheDownloadAfterAWriteDoesNotGrowWithTheOutline(t *testing.T) {
 	t.Parallel()
 	download := func(children int) int {
 		m := serve(t, nil)

@@ -53,7 +53,7 @@ func TestAQueueShowsItsItemsAndDepth(t *testing.T) {
 	})
 }
 
-func TestTheOutlineStaysStillBesideAnApplication(t *testing.T) {
+func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	s := securedSite(t)

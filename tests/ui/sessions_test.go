@@ -27,7 +27,7 @@ func holdEphemerals(t *testing.T, m *harness.Member, paths ...string) *client.Se
 }
 
 // The user goes from the list to a session and its ephemeral znodes, and kills it.
-func TestSessionsAreSeenAndKilled(t *testing.T) {
+func TestSessionsCanBeInspectedAndKilled(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	first := holdEphemerals(t, m, "/up/one", "/up/two")

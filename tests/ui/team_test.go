@@ -104,7 +104,7 @@ func TestATeamMemberSearchesAndCreatesFromTheRoot(t *testing.T) {
 	p.Within("dialog", "Create a znode").See("The policy of /app decides who can read")
 }
 
-func TestThePageFollowsATeamsPolicies(t *testing.T) {
+func TestViewsUpdateWhenATeamsPoliciesChange(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	s := teamSite(t)

@@ -144,7 +144,7 @@ func TestBadgesDescribeTheModeOfAZnode(t *testing.T) {
 	p.Find("treeitem", "candidate-0000000000")
 }
 
-func TestTheTreeIsSorted(t *testing.T) {
+func TestTheTreeCanBeSortedAndKeepsItsOrderAfterAReload(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, nil)

@@ -11,7 +11,7 @@ import (
 // typedDocument has only values that would be read differently without their recorded types.
 const typedDocument = `{"admins":{},"none":null,"pin":"1234","ratio":3.0}`
 
-func TestCopiesKeepTypes(t *testing.T) {
+func TestDuplicateMoveAndImportKeepValueTypes(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
 	s.send("PUT", "/v1/documents/app/a?values=typed", typedDocument)
@@ -55,7 +55,7 @@ func TestAChangeOfTheZnodeLeavesItsMenuOpen(t *testing.T) {
 	p.NotSee("Edit as YAML")
 }
 
-func TestRecreatedZnodesKeepTypes(t *testing.T) {
+func TestRecreatedZnodesKeepTheirValueTypes(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)
 	s.send("PUT", "/v1/documents/app/a?values=typed", typedDocument)
@@ -139,7 +139,7 @@ func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	p.Within("dialog", "Save changes?").See("this changes the type from boolean to string.", "Save anyway")
 }
 
-func TestThePageReadsTypesAsTheServerDoes(t *testing.T) {
+func TestTheUIInfersTheSameValueTypesAsTheServer(t *testing.T) {
 	t.Parallel()
 	texts := []string{
 		"", "x", "true", "True", "tRUE", "off", "null", "0", "-0", "-0.5", "5", "5 ", "5\n", "010", "3.0", "1.10", "0.0001", "0.00001", "1e3", "1e999",

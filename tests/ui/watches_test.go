@@ -10,7 +10,7 @@ import (
 )
 
 // The Watches view lists all watches, or those on one path.
-func TestWatchesAreSeen(t *testing.T) {
+func TestTheWatchesViewListsWatches(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	s := holdEphemerals(t, m, "/app/one")

@@ -101,7 +101,7 @@ test("a change, a create and a delete cost the same in a small and a large outli
   assert.ok(costs[1] < 1.1 * costs[0], `the downloads have ${costs} bytes`)
 })
 
-test("a growing queue is paged, and leaves the rest unfolded", async (t) => {
+test("the outline shows one page of a growing queue, and keeps the other directories unfolded", async (t) => {
   const s = serve(t, "/d", { "/d/db/port": "1", "/d/jobs/item-0000000000/taken": "" })
   s.d.choices.set("/d/jobs", true)
   assert.deepEqual(await s.update(), ["/d/db=", "/d/db/port=1", "/d/jobs=", "/d/jobs/item-0000000000="])
@@ -142,7 +142,7 @@ test("the download of a large subtree is abandoned at the first line that reveal
     const body = new ReadableStream({ start: (c) => c.enqueue(Buffer.from(JSON.stringify({ path: "/d", stat }) + "\n")), cancel() { cancelled = true } })
     const { app } = page(t, () => new Response(body, { headers: { "Holt-Zxid": "5" } }))
     assert.equal(await readSmallSubtree(app.api, "/d"), null)
-    assert.ok(cancelled)
+    assert.ok(cancelled, "the download of the large subtree was not cancelled")
   }
 })
 
@@ -160,7 +160,7 @@ test("a nested queue stays folded while its items come and go", async (t) => {
   assert.deepEqual(await s.update(), rows.toSpliced(1, 0, "/d/jobs/item-0000000001=second"))
 })
 
-test("only a majority of long names widens their column", () => {
+test("the name column widens beyond 32 characters only if most names are that long", () => {
   assert.equal(nameColumnLength([]), 0)
   assert.equal(nameColumnLength([4, 20, 6]), 20)
   assert.equal(nameColumnLength([4, 62, 6]), 32)

@@ -70,7 +70,7 @@ test("curl does not run if the file with the body is missing", () => {
   assert.equal(String(stdout), "")
 })
 
-test("a remark about a command is not among the commands", (t) => {
+test("the note that a curl command is too long appears outside the command blocks", (t) => {
   page(t, () => {})
   const { element } = curlBox("curl short", "curl " + "long".repeat(2000))
   assert.deepEqual(element.all().filter((e) => e.tag === "pre").map((e) => e.textContent), ["curl short"])

@@ -157,7 +157,7 @@ test("sorting by size reads all rows in one request, and keeps them sorted as th
   assert.deepEqual(names(0, 2), [name(0), name(1)])
 })
 
-test("sequence sorts by the number at the end", async (t) => {
+test("the sequence order sorts names by their trailing number", async (t) => {
   const { tree, store, names, pass } = setUp(t, 0)
   for (const n of ["b-0000000002", "a-0000000010", "c-0000000001", "none"]) tree.create(`/d/${n}`)
   store.open("/d")

@@ -10,7 +10,7 @@ test("a control that patch keeps has only its latest attributes and listeners", 
   const link = body.all().at(-1)
   patch(body, h("p", null, h("a", null, "First"), "new", h("a", { href: "2", onclick: () => calls.push("new") }, "Next")))
   assert.equal(body.textContent, "FirstnewNext")
-  assert.ok(link.isConnected)
+  assert.ok(link.isConnected, "patch replaced the link instead of keeping it")
   assert.deepEqual(link.attributes, { href: "2" })
   link.fire("click")
   link.fire("keydown")
@@ -24,7 +24,7 @@ test("patch does not reuse a control for another action or another row", (t) => 
     patch(body, row("a", "Copy"))
     const button = body.all().at(-1)
     patch(body, next)
-    assert.ok(!button.isConnected)
+    assert.ok(!button.isConnected, "patch reused the button for another action or row")
   }
 })
 

@@ -11,7 +11,7 @@ const narrowest = (names) => names.map((name) => {
 
 const provider = (host, version) => encodeURIComponent(`dubbo://${host}:20880/org.shop.Orders?side=provider&version=${version}&timestamp=1700000000000`)
 
-test("a name keeps the words that tell it from its siblings", () => {
+test("a shortened name keeps the words that distinguish it from its siblings", () => {
   for (const [names, want] of [
     [[provider("10.0.0.11", "1.0"), provider("10.0.0.12", "1.0"), provider("10.0.0.12", "2.0")], ["…10.0.0.11…", "…10.0.0.12…1.0…", "…10.0.0.12…2.0…"]],
     [["solrcloud-1.headless.search:8983_solr", "solrcloud-10.headless.search:8983_solr"], ["…1.headless…", "…10…"]],

@@ -49,7 +49,7 @@ test("a full log drops its oldest lines and counts them", () => {
   const log = new EventLog(live)
   log.follow("/")
   for (let i = 0; i < 2 * LOG_MAX; i++) live.emit({ kind: "events", zxid: i, events: [event("/" + i)] })
-  assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2)
+  assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2, "a full log must keep more than half of LOG_MAX lines, and at most LOG_MAX")
   assert.equal(log.dropped + log.lines.length, 2 * LOG_MAX)
   assert.equal(log.lines.at(-1)?.n, 2 * LOG_MAX)
   log.clear()
@@ -62,7 +62,7 @@ test("an export has one JSON object on each line", () => {
     { seen: "1970-01-01T00:00:00.000Z", zxid: 2, type: "NodeDeleted", path: "/a\nb", cause: "session_expired" }, { seen: "1970-01-01T00:00:00.001Z", zxid: 3, note: "lost" }])
 })
 
-test("the readable subtrees below a closed path are followed, and change with the login", async () => {
+test("the log follows the readable subtrees below an unreadable path, and updates them when the login changes", async () => {
   const policies = { "/": "", "/shop": "r", "/teams/pay": "r", "/other": "" }
   const live = stream(withPolicies(policies))
   const log = new EventLog(live)
@@ -125,7 +125,7 @@ test("the history is read again while the server does not respond", async (t) =>
       const showsError = () => log.past.some((line) => line.note?.includes("could not be read"))
       log.follow("/app")
       await settle()
-      assert.ok(showsError())
+      assert.ok(showsError(), "the failed read of the history is not reported")
       api.get = async () => ({ changes: paths.map((path) => ({ zxid: 7, time: 1, path, op: "delete" })) })
       clock.pass(60000)
       await settle()

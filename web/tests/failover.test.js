@@ -70,7 +70,7 @@ async function openTabs(t, names, { hidden = false } = {}) {
   }
 }
 
-test("the stream and hidden tabs leave each stopped member", async (t) => {
+test("the stream and hidden tabs fail over each time their member stops", async (t) => {
   const { time, faults, probes, fail, summary } = await openTabs(t, ["a", "a"], { hidden: true })
   fail("a", "stopped")
   await time.advance(2000)
@@ -128,7 +128,7 @@ test("a tab waits for an election at its member", async (t) => {
 })
 
 for (const status of [401, 403]) {
-  test(`nothing moves after the status ${status}`, async (t) => {
+  test(`neither the tab nor the stream fails over after the status ${status}`, async (t) => {
     const { time, fail, summary } = await openTabs(t, ["a"])
     fail("a", status)
     await time.advance(12000)

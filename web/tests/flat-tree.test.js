@@ -102,10 +102,10 @@ test("finding one row among a million children reads only that row", () => {
 test("at most OPEN_MAX directories are expanded, and collapsing one allows another", () => {
   const store = fakeStore({})
   const flat = new FlatTree(store)
-  for (let i = 1; i < OPEN_MAX; i++) assert.ok(flat.open("/" + i))
-  assert.ok(!flat.open("/more"))
+  for (let i = 1; i < OPEN_MAX; i++) assert.ok(flat.open("/" + i), "a directory within OPEN_MAX could not be expanded")
+  assert.ok(!flat.open("/more"), "a directory beyond OPEN_MAX was expanded")
   flat.collapse("/1")
-  assert.ok(flat.open("/more"))
+  assert.ok(flat.open("/more"), "collapsing a directory did not allow expanding another")
   flat.close()
   assert.equal(store.dirs.size, 0)
 })
@@ -119,7 +119,7 @@ test("the selection excludes the root, has at most SELECT_MAX paths, and does no
   for (let i = 0; i < SELECT_MAX + 5; i++) marks.toggle("/" + i)
   assert.equal(marks.list().length, SELECT_MAX)
   marks.toggle("/0")
-  assert.ok(!marks.has("/0") && marks.has("/1"))
+  assert.ok(!marks.has("/0") && marks.has("/1"), "toggling /0 must deselect it and keep /1 selected")
   stop()
   const before = notifications
   marks.clear()

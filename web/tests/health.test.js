@@ -33,7 +33,7 @@ test("a degraded cluster names the affected members", () => {
   ]) assert.equal(degradation(members(letters), hasLeader), want, letters)
 })
 
-test("the header follows the worst finding, and repeats nothing", () => {
+test("the header has the severity of the worst finding, and mentions each problem once", () => {
   const finding = (severity, check, summary) => ({ severity, check, summary })
   const note = finding("info", "backups", "no member takes scheduled backups"), dead = finding("warning", "member_unreachable", "m3 does not respond")
   const full = finding("critical", "size_limit", "the state is full"), slow = finding("warning", "slow_disk", "m1 has a slow disk")

@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { versionReader } from "../static/tree/znode/history-diff.js"
 import { page, errorResponse, serverResponse } from "./fake-app.js"
 
-test("only a version before the stretch takes a request of its own", async (t) => {
+test("versionReader serves versions from one page of history, and sends another request only for an older version", async (t) => {
   const stretch = [{ zxid: 9, path: "/a/x", data: "new" }, { zxid: 9, path: "/a/y", data_length: 20000 }, { zxid: 5, path: "/a/x", data: "old" }]
   const { app } = page(t, (_, url) => serverResponse(9, { changes: url.pathname.endsWith("/a") ? stretch : [{ data: "oldest" }] }))
   const read = versionReader(app, "/a", () => ({ recursive: true }))

@@ -32,10 +32,10 @@ test("jsonErrors rejects the same texts as JSON.parse, and formatting keeps the 
       }
     }
   }
-  assert.ok(bad > 500)
+  assert.ok(bad > 500, "too few random texts were invalid, want more than 500")
 })
 
-test("errors have their line and column", () => {
+test("JSON errors report their line and column", () => {
   for (const [text, line, column, wantMessage] of /** @type {[string, number, number, RegExp][]} */ ([
     ['{\n  "a": 1,\n  b: 2\n}', 3, 3, /key/], ['["a\nb"]', 1, 2, /Unclosed/], ['{"a": "b', 1, 7, /Unclosed/], ["[1,]", 1, 4, /a value/],
     ["[1", 1, 3, /text ends/], ['{"a" 1}', 1, 6, /colon/], ["1 2", 1, 3, /the end of the text/], ['["\\x"]', 1, 2, /escape/], ["", 1, 1, /a value/], ["[01]", 1, 2, /value/], ["[\u00a01]", 1, 2, /value/]])) {
@@ -92,7 +92,7 @@ test("the button that shows more members stays, and so keeps the focus", (t) => 
   body.append(jsonView().show(JSON.stringify(Array(1001).fill(0))))
   const more = body.all().at(-1)
   more.fire("click")
-  assert.ok(more.isConnected)
+  assert.ok(more.isConnected, "the button was removed after a click")
   more.fire("click")
   assert.match(body.textContent, /1000: 0$/)
 })

@@ -23,13 +23,13 @@ for (const [section, view, from, to, body] of [
     t.after(() => v.close())
     p.body.append(v.element)
     await settle()
-    assert.ok(p.has("s1"))
+    assert.ok(p.has("s1"), "the first page does not list s1")
     assert.doesNotMatch(p.text(), /internal error/)
     busy = true
     v.update(addressOf(section, to))
     assert.ok(!p.has("s1"), "the previous page is still shown while the next one loads")
     await settle()
-    assert.ok(!p.has("s1"))
+    assert.ok(!p.has("s1"), "s1 is still listed for a page that could not be read")
     assert.match(p.text(), /The server is busy/)
     busy = false
     clock.pass(5000)

@@ -391,7 +391,7 @@ test("a tab starts its own hub if the shared one stops responding", async (t) =>
   await server.advance(11_000)
   assert.equal(live.state.name, "resuming")
   await server.advance(10_000)
-  assert.ok(server.urls.length > n)
+  assert.ok(server.urls.length > n, "the stream was not requested again")
   assert.match(server.urls[n], /path=\/a&since=3$/)
   server.last.open(3)
   await settle()
@@ -494,7 +494,7 @@ test("after a failover, the stream resumes at the same zxid, and URLs of the old
   assert.equal(requested.at(-1), "http://b/v1/znodes/a")
 })
 
-test("the views read again when the policies hide something else, and an idle cluster is not asked", async (t) => {
+test("a policy change that hides more paths resets the views, and policies are not read again while the zxid is unchanged", async (t) => {
   const { server, delivered } = setUp(t)
   let zxid = 1, policies = { policies: [], left_out: 0 }, lookups = 0
   server.respond = (url) => {

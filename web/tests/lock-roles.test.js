@@ -5,7 +5,7 @@ import { page, errorResponse, serverResponse } from "./fake-app.js"
 
 const entry = (lock, n) => `${lock}/s1-lock-${String(n).padStart(10, "0")}`
 
-test("an entry is reported as held only if its queue says so", async (t) => {
+test("a lock entry is reported as held only if the lock's queue says so", async (t) => {
   const queue = (lock, holders, waiting, places) => serverResponse(5, { holders: holders.map((n) => ({ path: entry(lock, n) })), waiting: waiting.map((n) => ({ path: entry(lock, n) })), places })
   const { app } = page(t, (_, { pathname }) => ({
     "/v1/locks/short": queue("/short", [1], [2], 2), "/v1/locks/long": queue("/long", [1], [2], 900), "/v1/locks/shared": queue("/shared", [1, 2], [], 900),
@@ -19,7 +19,7 @@ test("an entry is reported as held only if its queue says so", async (t) => {
   for (const [path, role] of Object.entries(want)) assert.equal(roleOf(path), role, path)
 })
 
-test("the number of requests is limited", async (t) => {
+test("lockRoles sends at most MAX_LOCKS requests", async (t) => {
   let requests = 0
   const { app } = page(t, () => (requests++, errorResponse(5, 404, "no_node")))
   await lockRoles(app.api, Array.from({ length: 3 * MAX_LOCKS }, (_, i) => entry(`/lock${i}`, 1)))

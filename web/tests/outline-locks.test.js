@@ -29,13 +29,13 @@ async function follow(t, rows, paths) {
 
 const nested = (n) => Array.from({ length: n }, (_, i) => `/apps/shard-${i}`)
 
-test("the locks below a folded row do not crowd out one that is shown", async (t) => {
+test("a visible lock gets its summary even if a folded row contains 500 other locks", async (t) => {
   const { locks } = await follow(t, [folded("/apps"), folded("/master")], [...nested(500), "/master"])
   assert.deepEqual([...locks.summaries.keys()], ["/master"])
   assert.equal(locks.known, true)
 })
 
-test("an incomplete list does not rule out a lock", async (t) => {
+test("a znode that is missing from an incomplete list of locks may still be a lock", async (t) => {
   const { locks } = await follow(t, [folded("/apps")], nested(1001))
   assert.equal(locks.known, false)
 })
@@ -47,7 +47,7 @@ test("locks that no row shows are not polled", async (t) => {
   assert.equal(s.requests, 1)
 })
 
-test("an outage keeps the holders until their rows change", async (t) => {
+test("while the server is unreachable, a lock's last known holders are kept until its row changes", async (t) => {
   const s = await follow(t, [folded("/master")], ["/master"])
   s.fail = () => Promise.reject(new TypeError("failed to fetch"))
   await s.poll()
@@ -58,7 +58,7 @@ test("an outage keeps the holders until their rows change", async (t) => {
   assert.equal(s.locks.summaries.size, 0)
 })
 
-test("after any other failure, the locks are unknown until a read succeeds", async (t) => {
+test("after a 500 response, the locks are unknown until a read succeeds", async (t) => {
   const s = await follow(t, [folded("/master")], ["/master"])
   s.fail = () => errorResponse(1, 500, "internal")
   await s.poll()

@@ -7,7 +7,7 @@ import { actionFor } from "../static/cluster/members.js"
 // One letter per member: v is a voter, x an unreachable voter, o an observer, and u an unreachable observer. The first one leads.
 const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: "vx".includes(c), reachable: "vo".includes(c), ready: "vo".includes(c), leader: i === 0 }))
 
-test("the commands of an action are found, and apostrophes are left alone", () => {
+test("splitCommands extracts quoted holt commands from advice, and ignores apostrophes", () => {
   assert.deepEqual(splitCommands("check the clients' machines and the member's log; 'holt session ls -l' shows who is back, or run 'holt top'"),
     ["check the clients' machines and the member's log; ", "holt session ls -l", " shows who is back, or run ", "holt top", ""])
   assert.deepEqual(splitCommands("wait"), ["wait"])

@@ -3,7 +3,7 @@ import assert from "node:assert/strict"
 import { readableRoots } from "../static/connection/readable.js"
 import { withPolicies } from "./fake-app.js"
 
-test("the roots reach every readable subtree exactly once", async () => {
+test("readableRoots returns paths that cover every readable subtree exactly once", async () => {
   for (const [policies, path, want] of [
     [{}, "/", ["/"]],
     [{ "/": "r", "/a": "r" }, "/", ["/"]],

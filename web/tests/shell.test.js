@@ -17,5 +17,5 @@ test("a toast stays while it has the focus, and expires afterwards", (t) => {
   assert.ok(toast.isConnected, "the toast disappeared while it had the focus")
   toast.fire("focusout")
   clock.pass(60000)
-  assert.ok(!toast.isConnected)
+  assert.ok(!toast.isConnected, "the toast did not expire after it lost the focus")
 })

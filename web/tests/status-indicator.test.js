@@ -11,7 +11,7 @@ test("the status text still reports a problem while updates are paused", () => {
   assert.equal(statusText({ ...state("live"), partial: true }, false, 0), "Live (partial)")
 })
 
-test("the severity is stated in words", () => {
+test("the status indicator states the severity in words", () => {
   assert.equal(statusText({ ...state("live"), degraded: "x", severity: "risk" }, false, 0), "Live")
   assert.equal(statusText({ ...state("live"), degraded: "x", severity: "warning" }, false, 0), "Degraded · Live")
   assert.equal(statusText({ ...state("live"), degraded: "x", severity: "critical" }, false, 0), "Critical · Live")

@@ -78,7 +78,7 @@ test("a change of one row reads only that row, updates it in place and highlight
   assert.deepEqual(notifications, ["rows /d 1"])
   assert.equal(d.rowAt(1), one)
   assert.deepEqual([one.stat.version, one.stat.data_length, one.zxid], [1, 9, 7])
-  assert.ok(one.flash > 0)
+  assert.ok(one.flash > 0, "the changed row is not highlighted")
   assert.equal(two.flash, 0)
   live.emit({ zxid: 7, events: [{ type: "NodeDataChanged", path: "/d/n00001" }] })
   await pass()
@@ -122,7 +122,7 @@ test("a create or a delete shifts the other rows, and reads only the visible pag
   assert.deepEqual(names(0, 3), ["n00000", "n00000x", "n00001"])
   assert.equal(d.rowAt(2), one)
   assert.equal(one.flash, 0)
-  assert.ok(d.rowAt(1).flash > 0)
+  assert.ok(d.rowAt(1).flash > 0, "row 1 is not highlighted after the change")
   assert.equal(d.count, 451)
   assert.equal(d.rowAt(450), undefined, "the page that is not visible must be discarded")
   live.emit(tree.remove("/d/n00000"))
@@ -276,7 +276,7 @@ test("a row that becomes visible is watched from the zxid of its read, or read a
   assert.equal(store.directory("/d").rowAt(110).stat.version, 1)
 })
 
-test("an invalidated row of a young cluster is followed from the current zxid", async (t) => {
+test("an invalidated row is watched from the current zxid, even in a cluster with few writes", async (t) => {
   const { tree, live, store, pass } = setUp(t, 5)
   store.open("/d")
   await pass()
@@ -357,7 +357,7 @@ test("an exception in a listener does not stop the updates of a directory", asyn
   store.open("/d")
   await pass()
   stop()
-  assert.ok(errors.length)
+  assert.ok(errors.length, "the listener's exception was not reported")
   live.emit(tree.create("/d/new"))
   await pass(3000)
   assert.deepEqual([store.directory("/d").status, store.directory("/d").count], ["ready", 6])

@@ -82,12 +82,12 @@ test("the delay before reconnecting grows with each failure, up to about five se
     while (server.urls.length === n) {
       await server.advance(50)
       ms += 50
-      assert.ok(ms < 7000)
+      assert.ok(ms < 7000, "the stream did not reconnect within 7 s")
     }
     waits.push(ms)
   }
   assert.ok(waits[0] <= 350 && waits[3] >= 1400 && waits[8] >= 3700 && waits[8] <= 6300, String(waits))
-  assert.ok(linkStates.every((l) => l === "retry"))
+  assert.ok(linkStates.every((l) => l === "retry"), "a failing stream reported a state other than retry")
 })
 
 test("a successful connection resets the delay, and the failure of a replaced connection causes no retry", async (t) => {

@@ -141,9 +141,9 @@ test("isExport distinguishes exports from documents", () => {
   const line = '{"path":"/a","data":""}'
   for (const text of [line, `\n${line}\r\nbroken`, `[\n${line}]`, `[${line},]`, '{"path":"/a","stat":{}}']) assert.ok(isExport("tree.json", text), text)
   for (const text of ["path: /a", '{"path":"/a"}', '{"path":"/a","data":"","port":1}', '{\n"a": 1}', "[1]", "null"]) assert.ok(!isExport("app.json", text), text)
-  assert.ok(isExport("tree.ndjson", "broken"))
+  assert.ok(isExport("tree.ndjson", "broken"), "a file named .ndjson was not treated as an export")
 })
 
-test("the last line of a failed export is reported as such", () => {
+test("parseLines advises repeating an export that contains the line 'the export is incomplete'", () => {
   assert.match(parseLines("the export is incomplete\n").errors[0].text, /Repeat the export/)
 })

@@ -40,7 +40,7 @@ test("diff returns a minimal list of changes that turns one text into the other"
   for (let n = 0; n < 3000; n++) {
     const [a, b] = [text(rand, 14), text(rand, 14)]
     const changes = diff(a, b)
-    assert.ok(changes)
+    assert.ok(changes, "diff returned null for texts within its limits")
     assert.deepEqual(apply(a, b, changes), b)
     const edits = changes.reduce((sum, c) => sum + c.aEnd - c.a + c.bEnd - c.b, 0)
     assert.equal(edits, a.length + b.length - 2 * lcsLength(a, b), `${a} to ${b}`)
@@ -74,7 +74,7 @@ test("edits of lines that are not adjacent merge without conflicts", () => {
       side[i] = both[i] = line
     }
     const hunks = merge3(base, mine, theirs)
-    assert.ok(hunks?.every((c) => c.kind !== "conflict"))
+    assert.ok(hunks?.every((c) => c.kind !== "conflict"), "merge3 did not merge separate edits without a conflict")
     assert.deepEqual(merged(hunks, []), both)
   }
 })
@@ -85,19 +85,19 @@ test("the hunks of a merge add up to all three texts, and their kinds match thei
   for (let n = 0; n < 3000; n++) {
     const [base, mine, theirs] = [text(rand, 10), text(rand, 10), text(rand, 10)]
     const hunks = merge3(base, mine, theirs)
-    assert.ok(hunks)
+    assert.ok(hunks, "merge3 returned null for texts within its limits")
     for (const [of, whole] of /** @type {["base" | "mine" | "theirs", string[]][]} */ ([["base", base], ["mine", mine], ["theirs", theirs]])) {
       assert.deepEqual(hunks.flatMap((c) => c[of]), whole)
     }
     for (const c of hunks) {
-      if (c.kind === "same") assert.ok(String(c.base) === String(c.mine) && String(c.base) === String(c.theirs))
+      if (c.kind === "same") assert.ok(String(c.base) === String(c.mine) && String(c.base) === String(c.theirs), "a hunk that is marked as unchanged has different lines")
       if (c.kind === "mine") assert.deepEqual(c.base, c.theirs)
       if (c.kind === "theirs") assert.deepEqual(c.base, c.mine)
       if (c.kind === "both") assert.deepEqual(c.mine, c.theirs)
       if (c.kind === "conflict") conflicts++
     }
   }
-  assert.ok(conflicts > 100)
+  assert.ok(conflicts > 100, "the random merges had too few conflicts, want more than 100")
 })
 
 test("a merge has no conflict if only one side changed, or both made the same changes", () => {
@@ -107,7 +107,7 @@ test("a merge has no conflict if only one side changed, or both made the same ch
     assert.deepEqual(merged(merge3(base, base, other) || [], []), other)
     assert.deepEqual(merged(merge3(base, other, base) || [], []), other)
     const same = merge3(base, other, other)
-    assert.ok(same?.every((c) => c.kind !== "conflict"))
+    assert.ok(same?.every((c) => c.kind !== "conflict"), "merge3 did not merge identical changes without a conflict")
     assert.deepEqual(merged(same, []), other)
   }
 })

@@ -31,7 +31,7 @@ test("the checkers do not take quadratic time on 8 MiB of pathological input", (
   /** Returns the CPU time in ms that it takes to check a text and detect its kind. */
   const cpuTime = (text) => {
     const began = process.cpuUsage()
-    for (const kind of ["json", "xml", "yaml"]) assert.ok(Array.isArray(check(kind, text).found))
+    for (const kind of ["json", "xml", "yaml"]) assert.ok(Array.isArray(check(kind, text).found), "the checker returned no list of errors")
     detect(bytes(text))
     const { user, system } = process.cpuUsage(began)
     return (user + system) / 1000

@@ -10,7 +10,7 @@ test("well-formed XML has no errors", () => {
     "<ns:é.1-2 xmlns:ns='u'></ns:é.1-2 >", "\ufeff<a>\n</a>", "<a><?pi x?></a><!-- after b='1' b='1' -->", "<a b=' c=\"1\" c=\"1\"'/>"]) assert.deepEqual(problems(text), [], text)
 })
 
-test("errors are found, with line and column", () => {
+test("XML errors report their line and column", () => {
   for (const [text, line, column, wantMessage] of /** @type {[string, number, number, RegExp][]} */ ([
     ["<a>\n<b></a>", 2, 4, /<\/a> does not match <b> on line 2/], ["<a>", 1, 1, /not closed/], ["</a>", 1, 1, /has no matching start tag/], ["<a/><b/>", 1, 5, /one root/],
     ["<a b=1/>", 1, 1, /Invalid/], ["<a b='1' b='2'/>", 1, 1, /twice/], ["<a b='<'/>", 1, 1, /&lt;/], ["<a>&x;</a>", 1, 4, /&x;/], ["<a>x & y</a>", 1, 6, /&amp;/],
@@ -34,5 +34,5 @@ test("formatting indents elements and leaves text as it is", () => {
 test("XML with 70,000 elements is checked and formatted", () => {
   const text = "<r>" + "<i a='1'>x</i>".repeat(70000) + "</r>"
   assert.equal(problems(text).length, 0)
-  assert.ok(xmlFormat(text).length > text.length)
+  assert.ok(xmlFormat(text).length > text.length, "formatting added no indentation")
 })

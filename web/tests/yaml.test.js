@@ -55,7 +55,7 @@ test("valid YAML has no errors", () => {
   assert.deepEqual(yamlErrors("plain text\nof two lines"), [])
 })
 
-test("ordinary mistakes are reported on their line", () => {
+test("common YAML mistakes are reported on their line", () => {
   for (const line of ["port:8080", "port=8080", "password: @home", "cron: */5 * * * *", "hosts: *.example.test", "name: 'it's'", "note: a: b",
     'dir: "C:\\users"', "share: %temp%", "run: `date`", "host: b", "- item", "a: {b: 1]", "a: [1,, 2]", 'a: "x" y', "a: > text", "a: - b"]) {
     assert.equal(yamlErrors(`server:\n  host: a\n  ${line}\n  tls: true\n`)[0]?.line, 3, line)
