@@ -33,7 +33,7 @@ func TestACLsOverHTTP(t *testing.T) {
 	}
 	s.do("PUT /v1/acl/a"+basic("ann")+"\nIf-Match: \"0.1\""+body(`{"scheme":"auth","id":"","perms":"a"}`)).fails(412, wire.BadVersion) // the ETag of the data
 	s.do("PUT /v1/acl/a"+basic("ann")+"\nIf-Match: \"a0.1\""+body(`{"scheme":"auth","id":"","perms":"a"}`)).is(200).has("ETag", `"a1.1"`)
-	s.got(held).fails(403, wire.NoAuth)
+	s.awaitPoll(held).fails(403, wire.NoAuth)
 	s.do("GET /v1/acl/a" + basic("ann")).is(200)
 	s.do("GET /v1/znodes/a"+basic("ann")).fails(403, wire.NoAuth)
 }
@@ -98,16 +98,16 @@ func TestTreeExportAndImportPreserveACLs(t *testing.T) {
 		return s.do("PUT /v1/tree/copy" + query + who + "\nContent-Type: application/x-ndjson\n\n" + lines)
 	}
 	exported := s.do("GET /v1/tree/a?include=data,acl" + basic("ann")).is(200).body
-	load("", exported, basic("root")).loads("3 0 0 0 0 3")
+	load("", exported, basic("root")).wantImportCounts("3 0 0 0 0 3")
 	for _, below := range []string{"", "/b", "/c"} {
 		if was, is := s.state().Tree.Get(znode.MustPath("/a"+below)), s.state().Tree.Get(znode.MustPath("/copy"+below)); was.ACL() != is.ACL() {
 			t.Errorf("the ACL of %s differs from that of the original", is.Path())
 		}
 	}
-	load("", exported, basic("root")).loads("0 0 3 0 0 3")
+	load("", exported, basic("root")).wantImportCounts("0 0 3 0 0 3")
 	s.do("PUT /v1/acl/copy/b" + basic("ann") + "\nContent-Type: application/json\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}]}`).is(200)
-	load("", exported, basic("root")).loads("0 0 2 1 0 3")
-	load("?replace=true", exported, basic("root")).loads("0 1 2 0 0 3")
+	load("", exported, basic("root")).wantImportCounts("0 0 2 1 0 3")
+	load("?replace=true", exported, basic("root")).wantImportCounts("0 1 2 0 0 3")
 
 	masked := s.do("GET /v1/tree/a?include=data,acl").is(200)
 	if strings.Count(masked.body, "\n") != 2 || !strings.Contains(masked.body, `"ann:x"`) || strings.Contains(masked.body, acl.DigestOf("ann", "ann").Name) {

@@ -322,6 +322,8 @@ func TestPagesOfAllSizesAreTheSameOnEveryPath(t *testing.T) {
 	}
 }
 
+// A long poll that shares its listing with other polls still ends with the right status, such as 304 at its timeout or
+// 403 after a denial.
 func TestPollsOfASharedPageEndWithoutANewPage(t *testing.T) {
 	parent := znode.MustPath("/web")
 	for want, end := range map[int]func(*registry){

@@ -74,9 +74,9 @@ func TestPollOfInstancesEndsOnlyWhenItsPageChanges(t *testing.T) {
 			case <-time.After(10 * time.Millisecond):
 			}
 			zxid := s.do(c.change).header.Get("Holt-Zxid")
-			polled := s.got(held).is(200).has("Holt-Zxid", zxid)
+			polled := s.awaitPoll(held).is(200).has("Holt-Zxid", zxid)
 			plain := s.do(list + condition).is(200)
-			polled.says(plain.body).has("ETag", plain.header.Get("ETag"))
+			polled.wantBody(plain.body).has("ETag", plain.header.Get("ETag"))
 		})
 	}
 }
@@ -89,7 +89,7 @@ func TestETagOfInstancesTellsSiblingsOfOneTransactionApart(t *testing.T) {
 	s.do(listInstances + condition).is(200)
 }
 
-func TestConditionsOnAListingWithData(t *testing.T) {
+func TestAListingWithDataSupportsConditionalRequestsAndPolls(t *testing.T) {
 	s := startService(t)
 	tag := s.do(listInstances).header.Get("ETag")
 	names := s.do("GET /v1/children/web").header.Get("ETag")
@@ -119,14 +119,14 @@ func TestConditionsOnAListingWithData(t *testing.T) {
 
 	held := s.poll(listInstances + "&wait=1m\nIf-None-Match: " + tag)
 	s.do("PUT /v1/acl/web" + aclBody(modelGrants{"": "cda"})).is(200)
-	s.got(held).fails(403, wire.NoAuth)
+	s.awaitPoll(held).fails(403, wire.NoAuth)
 
 	held = s.poll("GET /v1/children/new?include=data&wait=1m")
 	s.do("PUT /v1/znodes/new").is(201)
-	empty := s.got(held).is(200).header.Get("ETag")
+	empty := s.awaitPoll(held).is(200).header.Get("ETag")
 	held = s.poll("GET /v1/children/new?include=data&wait=1m\nIf-None-Match: " + empty)
 	s.do("DELETE /v1/znodes/new").is(204)
-	s.got(held).fails(404, wire.NoNode)
+	s.awaitPoll(held).fails(404, wire.NoNode)
 }
 
 func TestPollOfInstancesOnALaggingMemberReportsNoOlderList(t *testing.T) {
@@ -146,7 +146,7 @@ func pollLaggingMember(t *testing.T, login string) {
 	defer func() {
 		s.Fail(apitest.Faults{})
 		s.do("DELETE /v1/znodes/web?recursive" + basic("ann"))
-		s.got(other).fails(404, wire.NoNode)
+		s.awaitPoll(other).fails(404, wire.NoNode)
 	}()
 
 	s.Fail(apitest.Faults{Old: old, Linearizable: command.ErrNoLeader})
@@ -186,9 +186,9 @@ func TestAListingWithDataCanPreferToWaitForOtherNames(t *testing.T) {
 	s.do(listInstances + "\nPrefer: wait=0\nIf-None-Match: " + names).is(200)
 	held := s.poll(listInstances + prefer + names)
 	s.do("PUT /v1/znodes/web/new\n\n10.0.0.9:80").is(201)
-	page := s.got(held).is(200)
+	page := s.awaitPoll(held).is(200)
 
 	held = s.poll(listInstances + prefer + page.header.Get("ETag"))
 	s.do("PUT /v1/znodes/web/new\n\n10.0.0.9:81").is(200)
-	s.got(held).is(200)
+	s.awaitPoll(held).is(200)
 }

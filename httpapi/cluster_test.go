@@ -72,7 +72,7 @@ func TestAddAndRemoveMembersAndTransferLeadership(t *testing.T) {
 			t.Errorf("after %q, the cluster is %+v, want leader n2", withoutTarget, c)
 		}
 	}
-	s.do("DELETE /v1/cluster/members/n2").is(204).says("")
+	s.do("DELETE /v1/cluster/members/n2").is(204).wantBody("")
 	if p := s.do("DELETE /v1/cluster/members/n2").fails(404, wire.NoMember); !strings.Contains(p.Detail, "n2") {
 		t.Errorf("removing n2 again returned %+v, want a detail that names n2", p)
 	}

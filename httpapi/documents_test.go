@@ -41,13 +41,13 @@ func TestDocumentIsReadWhole(t *testing.T) {
 	tag := s.documentTag()
 	s.do("PUT /v1/znodes/app/l/worker?mode=ephemeral\nHolt-Session: " + s.open().ID).is(201)
 	s.do(getApp + "\nIf-None-Match: W/" + tag).is(304)
-	s.do(getApp + "?format=yaml").says("db:\n  port: 1\nl: [\"a\"]\n")
-	s.do(getApp + "/db/port?values=text").says(`{".":"1"}` + "\n")
+	s.do(getApp + "?format=yaml").wantBody("db:\n  port: 1\nl: [\"a\"]\n")
+	s.do(getApp + "/db/port?values=text").wantBody(`{".":"1"}` + "\n")
 	s.do("PUT /v1/znodes/app/db\n\n\xff").is(200)
 	if p := s.do(getApp).fails(400, wire.BadArguments); p.Path != "/app/db" || !strings.Contains(p.Detail, "YAML") {
-		t.Errorf("got %+v, want the znode and the advice to use YAML", p)
+		t.Errorf("reading the document returned %+v, want the znode and the advice to use YAML", p)
 	}
-	s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).has("ETag", tag).says(`{"db":{"port":1},"l":["a"]}` + "\n")
+	s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).has("ETag", tag).wantBody(`{"db":{"port":1},"l":["a"]}` + "\n")
 }
 
 func TestDocumentRefusalsChangeNothing(t *testing.T) {
@@ -174,7 +174,7 @@ func TestDocumentCompareAndSwapCoversEveryKey(t *testing.T) {
 		s.do(checkApp(tag)).fails(412, wire.BadVersion)
 	}
 	s.do(putApp+"?prune=true\nIf-Match: "+s.documentTag()+"\n\na: 1").is(200).has("ETag", s.documentTag())
-	s.do(getApp).says(`{"a":1}` + "\n")
+	s.do(getApp).wantBody(`{"a":1}` + "\n")
 }
 
 func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
@@ -186,7 +186,7 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 		}
 		s.do(putApp + "?prune=true\n\n{a: later, x: 1, y: 1}").is(200)
 		before := s.bytes()
-		s.do(request).is(200).has("Idempotent-Replayed", "true").says(`{"zxid":` + zxid + "}\n")
+		s.do(request).is(200).has("Idempotent-Replayed", "true").wantBody(`{"zxid":` + zxid + "}\n")
 		s.do(request+"\nmore: 1").fails(422, wire.IdempotencyMismatch)
 		if s.bytes() != before {
 			t.Errorf("repeating %q has changed the state", request)
@@ -202,7 +202,7 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 	rivals <- znode.PutOp(znode.MustPath("/app/d"), "")
 	replanned := putApp + "?prune=true\nIdempotency-Key: replanned\n\na: 3"
 	zxid := s.do(replanned).is(200).header.Get("Holt-Zxid")
-	s.do(getApp).says(`{"a":3}` + "\n")
+	s.do(getApp).wantBody(`{"a":3}` + "\n")
 	wantReplay(replanned, zxid, true)
 
 	s.do(putApp + "\n\na: 4").is(200)

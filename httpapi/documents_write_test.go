@@ -23,15 +23,15 @@ func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 	first := read[wire.DocumentWritten](s.do(putApp + "?values=typed\n\n" + document))
 	export := "\nContent-Type: application/x-ndjson\n\n" + s.do("GET /v1/tree/app?include=data").body
 	s.do("PUT /v1/tree/copy" + export).is(200)
-	s.do("GET /v1/documents/copy").says(document)
-	s.do("GET /v1/znodes/app/pin").says("1234")
+	s.do("GET /v1/documents/copy").wantBody(document)
+	s.do("GET /v1/znodes/app/pin").wantBody("1234")
 	for _, undo := range []string{"POST /v1/revert/app?recursive=true&transaction=LAST", fmt.Sprint("POST /v1/revert/app?recursive=true&to=", first.Zxid),
 		"PUT /v1/tree/app?replace=true" + export} {
 		last := read[wire.DocumentWritten](s.do(putApp + "?prune=true\n\n{none: {}, pin: 1234, flags: {beta: !!str true}}"))
-		s.do(getApp).says(`{"flags":{"beta":"true"},"none":{},"pin":1234}` + "\n")
-		s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).says(document)
+		s.do(getApp).wantBody(`{"flags":{"beta":"true"},"none":{},"pin":1234}` + "\n")
+		s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).wantBody(document)
 		s.do(strings.Replace(undo, "LAST", fmt.Sprint(last.Transaction), 1)).is(200)
-		s.do(getApp).says(document)
+		s.do(getApp).wantBody(document)
 	}
 	if again := read[wire.DocumentWritten](s.do(putApp + "\n\n" + document)); again.Transaction != 0 {
 		t.Errorf("a write without changes offers to undo the transaction %d", again.Transaction)
@@ -40,7 +40,7 @@ func TestValueTypesSurviveExportsRevertsAndTransactions(t *testing.T) {
 	const txn = "POST /v1/txn\nContent-Type: application/json\n\n"
 	s.do(txn + `{"ops":[{"op":"set","path":"/app/pin","data":"5"},{"op":"set","path":"/app/ratio","data":"3.0","type":"inferred"},` +
 		`{"op":"put","path":"/app/none","data":"True","type":"boolean"},{"op":"delete","path":"/app/flags/beta"}]}`).is(200)
-	s.do(getApp).says(`{"empty":{},"flags":{},"none":true,"pin":"5","ratio":"3.0"}` + "\n")
+	s.do(getApp).wantBody(`{"empty":{},"flags":{},"none":true,"pin":"5","ratio":"3.0"}` + "\n")
 	s.do(txn+`{"ops":[{"op":"set","path":"/app/pin","data":"5","type":"int"}]}`).fails(400, wire.BadArguments)
 	s.do(txn+`{"ops":[{"op":"delete","path":"/app/pin","type":"null"}]}`).fails(400, wire.BadArguments)
 }
@@ -88,7 +88,7 @@ func TestPatchDoesNotMixAValueAndAMapping(t *testing.T) {
 		s.do("PUT /v1/znodes/app/tls/worker?mode=ephemeral\nHolt-Session: " + s.open().ID).is(201) // An ephemeral is not a key.
 		s.do(patchApp("", base, edits[0])).is(200)
 		s.do(patchApp("", base, edits[1])).fails(412, wire.BadVersion)
-		s.do(getApp).says(edits[0] + "\n")
+		s.do(getApp).wantBody(edits[0] + "\n")
 	}
 }
 
@@ -145,7 +145,7 @@ func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	patch := patchApp("\nIdempotency-Key: lost", `{"a":1,"b":1}`, `"a: 2\nb: 1\nC: null"`)
 	s.do(patch).is(200)
 	s.do(patch).is(200).has("Idempotent-Replayed", "true")
-	s.do(getApp).says(`{"C":null,"a":2,"b":9}` + "\n")
+	s.do(getApp).wantBody(`{"C":null,"a":2,"b":9}` + "\n")
 
 	rivals <- znode.PutOp(znode.MustPath("/app/a"), "3")
 	for _, key := range []string{"", "\nIdempotency-Key: k", "\nIdempotency-Key: k"} {
@@ -163,7 +163,7 @@ func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	for _, document := range []string{`""`, "null", "[1]", "1", `{},"prune":true`, "{a:1}", s.do(getApp + "/missing").body} {
 		s.do(patchApp("", `{"a":3}`, document)).fails(400, wire.BadArguments)
 	}
-	s.do(getApp).says(`{"a":3,"b":9}` + "\n")
+	s.do(getApp).wantBody(`{"a":3,"b":9}` + "\n")
 }
 
 func TestPatchAndPlanRevealNoUnreadableValue(t *testing.T) {
@@ -175,7 +175,7 @@ func TestPatchAndPlanRevealNoUnreadableValue(t *testing.T) {
 	}
 	const plan = putApp + "?dry_run=true&include=data\n\n"
 	s.do(plan+"secret: z").fails(403, wire.NoAuth)
-	s.do(plan + "a: 'Order' #1").says(`{"zxid":2,"changes":[{"action":"change","path":"/app/a","old":"1","old_type":"number",` +
+	s.do(plan + "a: 'Order' #1").wantBody(`{"zxid":2,"changes":[{"action":"change","path":"/app/a","old":"1","old_type":"number",` +
 		`"new":"Order","new_type":"string"}],"base":{"a":1}}` + "\n")
 	s.do(patchApp("", `{"a":1,"secret":"y"}`, `{"a":2,"secret":"y"}`)).is(200)
 }

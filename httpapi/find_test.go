@@ -58,7 +58,7 @@ func TestFindMatchesNamesAndData(t *testing.T) {
 			t.Errorf("GET %s found %q with the end line %+v, want %q", query, got, end, want)
 		}
 	}
-	s.do("HEAD /v1/find?text=x").is(200).says("")
+	s.do("HEAD /v1/find?text=x").is(200).wantBody("")
 }
 
 func TestFindPagesAddUpToTheFullResult(t *testing.T) {

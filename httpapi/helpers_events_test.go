@@ -90,7 +90,7 @@ func (e *eventReader) next() (sseEvent, error) {
 	}
 }
 
-func TestEventReader(t *testing.T) {
+func TestTheTestEventReaderParsesSSEFields(t *testing.T) {
 	e := &eventReader{r: bufio.NewReader(strings.NewReader("\uFEFF: hello\nretry: 12\nretry: 1x\n\nid: 7\n\n" +
 		"data: a\r\ndata:b\r\rid: 8\nevent: x\ndata\nunknown: y\n\nid: 9\ndata: cut"))}
 	want := []sseEvent{{"message", "a\nb", "7", false}, {"x", "", "8", true}}

@@ -140,8 +140,8 @@ func (a testResponse) has(name, value string) testResponse {
 	return a
 }
 
-// says checks the whole body.
-func (a testResponse) says(body string) testResponse {
+// wantBody checks the whole body.
+func (a testResponse) wantBody(body string) testResponse {
 	a.t.Helper()
 	if a.body != body {
 		a.t.Errorf("%s: body %.300q, want %.300q", a.request, a.body, body)

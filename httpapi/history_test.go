@@ -131,7 +131,7 @@ func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
 	}
 }
 
-func TestReadsInThePast(t *testing.T) {
+func TestReadsWithAtReturnThePastStateUntilItExpires(t *testing.T) {
 	s := startWithHistory(t)
 	s.SetTime(1000)
 	s.do("PUT /v1/znodes/app/db?parents=true\n\none").is(201)
@@ -141,8 +141,8 @@ func TestReadsInThePast(t *testing.T) {
 	s.do("DELETE /v1/znodes/app?recursive=true").is(204)
 	s.do("PUT /v1/znodes/lock?mode=ephemeral\nHolt-Session: " + s.open().ID).is(201)
 
-	s.do("GET /v1/znodes/app/db?at=1").is(200).says("one").has("Holt-Zxid", "5")
-	s.do("GET /v1/znodes/app/db?at=1970-01-01T01:00:02.5+01:00").is(200).says("two")
+	s.do("GET /v1/znodes/app/db?at=1").is(200).wantBody("one").has("Holt-Zxid", "5")
+	s.do("GET /v1/znodes/app/db?at=1970-01-01T01:00:02.5+01:00").is(200).wantBody("two")
 	s.do("GET /v1/znodes/app?at=2").is(200).has("Znode-Num-Children", "1")
 	s.do("GET /v1/acl/app?at=2").is(200)
 	if got := read[wire.Children](s.do("GET /v1/children/app?at=2").is(200)).Children; !slices.Equal(got, []string{"db"}) {
@@ -191,7 +191,7 @@ func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
 	s.do("PUT /v1/znodes/end").is(201)
 
 	for _, path := range []string{"/opened", "/closed", "/team/x", "/reused"} {
-		s.do("GET /v1/znodes" + path + "?at=5" + ann).is(200).says(secretMarker)
+		s.do("GET /v1/znodes" + path + "?at=5" + ann).is(200).wantBody(secretMarker)
 		s.do("GET /v1/znodes"+path+"?at=5"+bob).fails(403, wire.NoAuth)
 		s.do("POST /v1/revert"+path+"?to=5&dry_run=true"+bob).fails(403, wire.NoAuth)
 	}
@@ -371,7 +371,7 @@ func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 			t.Errorf("the problem is %+v, want %d applied ops", p, znode.LegacyTxnOps)
 		}
 		if second.code == wire.BadVersion {
-			s.do("GET /v1/znodes/2000").says("concurrent")
+			s.do("GET /v1/znodes/2000").wantBody("concurrent")
 		}
 	}
 	if done := read[wire.Reverted](s.do("POST /v1/revert?to=3&recursive=true").is(200)); done.Updated != 3000-2*znode.LegacyTxnOps || s.contents() != want {
@@ -425,8 +425,8 @@ func TestUndoKeepsOtherWrites(t *testing.T) {
 	s.wantRevert("/a?transaction=2&recursive=true",
 		"[{delete /a/jobs/max} {delete /a/new/x} {delete /a/new} {set /a/pool} {create /a/old} {create /a/old/x}] [{/a/jobs has_children}]")
 	s.wantRevert("/a?transaction=2&recursive=true", "[] [{/a/jobs has_children}]")
-	s.do("GET /v1/znodes/a/pool").says("10")
-	s.do("GET /v1/znodes/a/old/x").says("2")
+	s.do("GET /v1/znodes/a/pool").wantBody("10")
+	s.do("GET /v1/znodes/a/old/x").wantBody("2")
 }
 
 func TestUndoWritesNothingAfterAConflict(t *testing.T) {
@@ -512,5 +512,5 @@ func TestRevertsWithGapsInTheHistory(t *testing.T) {
 	s.wantRevert("/q/reused?to=1&recursive=true&partial=true", "[] ["+reused)
 	s.wantRevert("?to=1&recursive=true&partial=true", "[{delete /added} {create /dir} {create /dir/leaf} {set /key} {create /q/kept}] "+
 		"[{/busy unknown_version} {/dir unknown_version} {/erased unknown_version} {/q unknown_children} "+reused)
-	s.do("GET /v1/znodes/dir").is(200).says("")
+	s.do("GET /v1/znodes/dir").is(200).wantBody("")
 }

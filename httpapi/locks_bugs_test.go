@@ -34,7 +34,7 @@ func TestExpiryOfAnEarlierWaiterDoesNotGrantTheLock(t *testing.T) {
 		t.Errorf("after bob's session expired, eve got %+v, want to wait at position 1", turn)
 	}
 	s.do("DELETE /v1/locks/a" + as(ann)).is(204)
-	if turn := read[wire.LockTurn](s.got(held).is(200)); !turn.Held {
+	if turn := read[wire.LockTurn](s.awaitPoll(held).is(200)); !turn.Held {
 		t.Errorf("after the release, eve got %+v, want a grant", turn)
 	}
 }

@@ -81,7 +81,7 @@ func TestKeyedAcquisitionIsNotRepeatedAfterRelease(t *testing.T) {
 	s.do("POST /v1/locks/a" + key).is(202)
 	waiting := s.poll("POST /v1/locks/a?wait=1m" + key)
 	s.do("DELETE /v1/locks/a" + as(ann)).is(204)
-	s.requireHolder(read[wire.LockTurn](s.got(waiting).is(200).has("Idempotent-Replayed", "true")))
+	s.requireHolder(read[wire.LockTurn](s.awaitPoll(waiting).is(200).has("Idempotent-Replayed", "true")))
 	s.do("DELETE /v1/locks/a" + as(bob)).is(204)
 	s.do("POST /v1/locks/a"+key).fails(404, wire.NoNode)
 	s.do("POST /v1/locks/b"+key).fails(422, wire.IdempotencyMismatch)

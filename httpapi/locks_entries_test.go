@@ -30,7 +30,7 @@ func TestOnlyEphemeralChildrenAreLockEntries(t *testing.T) {
 		t.Errorf("the lock is %+v, want 2 entries with ann as the holder", l)
 	}
 	s.do("DELETE /v1/locks/a" + as(ann)).is(204)
-	s.got(waiting).is(200)
+	s.awaitPoll(waiting).is(200)
 }
 
 func TestALockIsCreatedWithAnACL(t *testing.T) {
@@ -59,7 +59,7 @@ func TestLockLeaseExcludesTheWaitForEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.AfterFunc(3*time.Second, stuck.Close)
-		res := w.ask(t.Context(), "POST /v1/locks/a", "Holt-Session: "+session)
+		res := w.sendRequest(t.Context(), "POST /v1/locks/a", "Holt-Session: "+session)
 		defer res.Body.Close()
 		var turn wire.LockTurn
 		if err := json.NewDecoder(res.Body).Decode(&turn); err != nil || turn.ExpiresInMs != 7000 {

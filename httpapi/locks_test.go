@@ -171,7 +171,7 @@ func TestLockWaitFailsWhenItsSessionOrEntryIsGone(t *testing.T) {
 			s.do("POST /v1/locks/a" + as(ann)).is(200)
 			held := s.poll("POST /v1/locks/a?wait=1m" + as(bob))
 			c.end(s, bob)
-			s.got(held).fails(c.status, c.code)
+			s.awaitPoll(held).fails(c.status, c.code)
 		})
 	}
 }
@@ -230,7 +230,7 @@ func TestLockStatusCanBeReadPolledAndLimited(t *testing.T) {
 	}
 	held := s.poll("GET /v1/locks/a?wait=1m\nIf-None-Match: " + l.header.Get("ETag"))
 	s.lock(bob, "a")
-	if now := read[wire.Lock](s.got(held).is(200)); len(now.Waiting) != 1 || now.Waiting[0].Owner != "s2" || now.Places != 2 {
+	if now := read[wire.Lock](s.awaitPoll(held).is(200)); len(now.Waiting) != 1 || now.Waiting[0].Owner != "s2" || now.Places != 2 {
 		t.Errorf("the poll returned %+v, want 2 entries with s2 waiting", now)
 	}
 	if one := read[wire.Lock](s.do("GET /v1/locks/a?limit=1").is(200)); len(one.Holders) != 1 || len(one.Waiting) != 0 || one.Places != 2 {

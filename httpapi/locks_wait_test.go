@@ -53,7 +53,7 @@ func TestReleaseWakesOneOfAThousandWaiters(t *testing.T) {
 			if got := <-responses; len(responses) > 0 || !strings.Contains(got, fmt.Sprintf(`"path":"/a/%d@s1-lock-`, i)) || !strings.Contains(got, `"held":true`) {
 				t.Fatalf("want only a grant to holder %d, got %d other responses and %s", i, len(responses), got)
 			}
-			res := w.ask(t.Context(), fmt.Sprintf("DELETE /v1/locks/a?holder=%d", i), "Holt-Session: "+session)
+			res := w.sendRequest(t.Context(), fmt.Sprintf("DELETE /v1/locks/a?holder=%d", i), "Holt-Session: "+session)
 			_ = res.Body.Close()
 			if res.StatusCode != http.StatusNoContent {
 				t.Fatalf("the release returned %s, want 204", res.Status)
@@ -85,12 +85,12 @@ func TestGrantAfterALongWaitReportsTheRemainingSessionTime(t *testing.T) {
 				for range 10 {
 					time.Sleep(3 * time.Second)
 					if c.renewedLocally {
-						_ = w.ask(t.Context(), "POST /v1/sessions/"+session+"/keepalive").Body.Close()
+						_ = w.sendRequest(t.Context(), "POST /v1/sessions/"+session+"/keepalive").Body.Close()
 					}
 				}
 				time.Sleep(time.Second)
 				before := w.Renewed()
-				_ = w.ask(t.Context(), "DELETE /v1/locks/a?holder=0", "Holt-Session: "+session).Body.Close()
+				_ = w.sendRequest(t.Context(), "DELETE /v1/locks/a?holder=0", "Holt-Session: "+session).Body.Close()
 				want := `"expires_in_ms":10000,`
 				if c.renewedLocally {
 					want = `"expires_in_ms":9000,`
@@ -141,7 +141,7 @@ func TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript(t *testing.T) {
 			waiter, _, _ := w.openSession(2)
 			<-w.queueUp(1, holder)
 			time.AfterFunc(8*time.Second, func() { w.Expire(owner) })
-			res := w.ask(t.Context(), "POST /v1/locks/a?wait=1m"+c.query, append(c.header, "Holt-Session: "+waiter)...)
+			res := w.sendRequest(t.Context(), "POST /v1/locks/a?wait=1m"+c.query, append(c.header, "Holt-Session: "+waiter)...)
 			defer res.Body.Close()
 			if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), `"expires_in_ms":3000,`) || w.Renewed() != c.renewals {
 				t.Errorf("%+v: got %s after %d renewals, want the 3000 ms that the leader reports", c, body, w.Renewed())

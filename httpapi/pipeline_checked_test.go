@@ -56,7 +56,7 @@ func TestCheckedPipelineDetectsMissingBytes(t *testing.T) {
 				lines := p.all()
 				for i, l := range lines[:tt.done] {
 					if l.Code != "ok" || l.Line != uint64(i+1) {
-						t.Errorf("got %s, want ok for line %d", l.raw, i+1)
+						t.Errorf("the pipeline returned %s, want ok for line %d", l.raw, i+1)
 					}
 				}
 				if tt.done < 3 {

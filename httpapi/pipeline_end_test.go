@@ -45,7 +45,7 @@ func TestPipelineEndsAtAnUnknownOutcome(t *testing.T) {
 			s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 			p.send(`{"id":2,"idempotency_key":"k","op":"create","path":"/b"}` + "\n")
 			if l := p.next(); l.Code != wire.OutcomeUnknown || l.Status != 504 || string(l.ID) != "2" || l.Retryable {
-				t.Errorf("got %s, want a 504 outcome_unknown for ID 2 that is not retryable", l.raw)
+				t.Errorf("the pipeline returned %s, want a 504 outcome_unknown for ID 2 that is not retryable", l.raw)
 			}
 			s.Fail(apitest.Faults{})
 			go func() { _, _ = io.WriteString(p.in, set(3)) }() // The pipeline has already ended.
@@ -95,7 +95,7 @@ func TestPipelineEndsWhenProposalsFail(t *testing.T) {
 			}
 			for _, l := range lines[1:last] {
 				if l.Code != tt.code || l.Status < 400 || l.Retryable != (tt.transient || tt.code == wire.ShuttingDown) {
-					t.Errorf("got %s, want the error %s, retryable only if it is transient or a shutdown", l.raw, tt.code)
+					t.Errorf("the pipeline returned %s, want the error %s, retryable only if it is transient or a shutdown", l.raw, tt.code)
 				}
 			}
 			lines[last].isEnd(t, uint64(last), tt.code)
@@ -130,7 +130,7 @@ func TestPipelineOutlastsAnElection(t *testing.T) {
 	}
 	for i, l := range lines {
 		if l.Code != "ok" || l.Line != uint64(i+1) {
-			t.Errorf("got %s, want ok for line %d", l.raw, i+1)
+			t.Errorf("the pipeline returned %s, want ok for line %d", l.raw, i+1)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func TestPipelineEndsWithTheServer(t *testing.T) {
 			lines := p.all()
 			answered := len(lines) - 1
 			if answered < 1 || answered > 2 || lines[0].Code != "ok" || lines[answered-1].Code != "ok" {
-				t.Fatalf("got %+v, want one or two results and the end", lines)
+				t.Fatalf("the pipeline returned %+v, want one or two results and the end", lines)
 			}
 			lines[answered].isEnd(t, uint64(answered), wire.ShuttingDown)
 			if a := s.do("GET /v1/znodes/a"); a.body != strconv.Itoa(answered) {
@@ -251,7 +251,7 @@ func TestPipelineThatWaitsForTheServerIsNotIdle(t *testing.T) {
 			close(resume)
 			for i := range lines + 1 {
 				if l := p.next(); l.Code != "ok" || l.Line != uint64(i+1) {
-					t.Fatalf("got %s, want ok for line %d", l.raw, i+1)
+					t.Fatalf("the pipeline returned %s, want ok for line %d", l.raw, i+1)
 				}
 			}
 		})
@@ -357,7 +357,7 @@ func TestNoLineOvertakesTheEventsOfItsSession(t *testing.T) {
 		p.next()
 		answered <- testResponse{}
 	}()
-	for done := s.overtakes(answered, "a line"); !done; {
+	for done := s.failIfRespondedEarly(answered, "a line"); !done; {
 		_, upTo, _ := sub.Take(batch[:])
 		sub.Sent(upTo)
 		select {
@@ -408,7 +408,7 @@ func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 			for i := range 2 {
 				p.send(set(i))
 				if l := p.next(); l.Code != "ok" {
-					t.Errorf("got %s, want ok", l.raw)
+					t.Errorf("the pipeline returned %s, want ok", l.raw)
 				}
 				<-time.After(1500 * time.Millisecond)
 			}

@@ -146,7 +146,7 @@ func TestOpenPipelineReportsAnIncompleteJSONValue(t *testing.T) {
 				t.Errorf("the first line returned %s, want ok", l.raw)
 			}
 			if l := p.next(); l.Code != wire.BadArguments || l.Line != 2 {
-				t.Errorf("got %s, want bad_arguments for line 2", l.raw)
+				t.Errorf("the pipeline returned %s, want bad_arguments for line 2", l.raw)
 			}
 			end := p.next()
 			end.isCut(t, 2)
@@ -187,10 +187,10 @@ func TestPipelineLinesThatAreTooLong(t *testing.T) {
 				t.Errorf("the first line returned %s, want ok", l.raw)
 			}
 			if l := p.next(); l.Code != wire.TooLarge || l.Line != 2 || *l.Limit != httpapi.MaxPipelineLineBytes {
-				t.Errorf("got %s, want too_large for line 2, with MaxPipelineLineBytes as the limit", l.raw)
+				t.Errorf("the pipeline returned %s, want too_large for line 2, with MaxPipelineLineBytes as the limit", l.raw)
 			}
 			if l := p.next(); l.Code != "ok" || l.Line != 3 || !*l.Result.Exists {
-				t.Errorf("got %s, want line 3 to report that /a exists", l.raw)
+				t.Errorf("the pipeline returned %s, want line 3 to report that /a exists", l.raw)
 			}
 			go func() { _, _ = io.Copy(p.in, endlessReader{}) }()
 			p.next().isEnd(t, 3, wire.TooLarge)

@@ -188,11 +188,11 @@ func TestPipelineLinesBelongToTheRequestsSession(t *testing.T) {
 	p.send(`{"id":1,"op":"set","path":"/e","data":"x"}` + "\n" + `{"id":2,"txn":[{"op":"check_session"},{"op":"create","path":"/a"}]}` + "\n{}\n")
 	lines := p.all()
 	if len(lines) != 3 || lines[2].Code != wire.BadArguments {
-		t.Fatalf("got the lines %+v, want 3, the last with bad_arguments", lines)
+		t.Fatalf("after the session was closed, the pipeline returned the lines %+v, want 3, the last with bad_arguments", lines)
 	}
 	for _, l := range lines[:2] {
 		if l.Code != wire.SessionExpired || l.Status != 410 || l.Reason != "closed" {
-			t.Errorf("got %s, want 410 session_expired with the reason closed", l.raw)
+			t.Errorf("after the session was closed, the pipeline returned %s, want 410 session_expired with the reason closed", l.raw)
 		}
 	}
 	if st, _ := s.State(); st.Tree.Get(znode.MustPath("/a")) != nil {

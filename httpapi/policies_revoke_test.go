@@ -36,7 +36,7 @@ func TestAWaiterDoesNotGetALockThatAPolicyHasSinceDenied(t *testing.T) {
 	waiting := s.poll("POST /v1/locks/l?wait=1m\nHolt-Session: " + s.open().ID)
 	s.setPolicy("/l", modelGrants{"ann": "cdrwa"})
 	s.do("DELETE /v1/locks/l" + holder).is(204)
-	s.got(waiting).fails(403, wire.NoAuth)
+	s.awaitPoll(waiting).fails(403, wire.NoAuth)
 }
 
 func TestASearchThatRunsOutOfTimeDoesNotNameAHiddenZnode(t *testing.T) {
@@ -124,7 +124,7 @@ func TestAStreamIsResetAfterHiddenEventsWithoutTheHistory(t *testing.T) {
 						}
 					}
 					if !strings.Contains(lines.Text(), want) {
-						t.Fatalf("got %q, want %s", lines.Text(), want)
+						t.Fatalf("the stream sent %q, want %s", lines.Text(), want)
 					}
 				}
 

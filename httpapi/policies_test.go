@@ -151,15 +151,15 @@ func TestKeyedWriteIsReplayedWhetherOrNotTheParentIsReadable(t *testing.T) {
 			s := startWithTeams(t)
 			first := s.do(request)
 			s.setPolicy("/", modelGrants{"ann": "r"})
-			s.do(request).is(first.status).has("Idempotent-Replayed", "true").says(first.body)
+			s.do(request).is(first.status).has("Idempotent-Replayed", "true").wantBody(first.body)
 		})
 	}
 }
 
 func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
 	s := startWithTeams(t)
-	s.do(importAs("ann", "/teams/pay", leaf("/a", ""), leaf("/a/b", ""))).loads("1 0 1 0 0 2")
-	s.do(importAs("ann", "/teams/pay/x/y?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+	s.do(importAs("ann", "/teams/pay", leaf("/a", ""), leaf("/a/b", ""))).wantImportCounts("1 0 1 0 0 2")
+	s.do(importAs("ann", "/teams/pay/x/y?parents=true", leaf("/a", ""))).wantImportCounts("1 0 0 0 0 1")
 
 	if p := s.do(importAs("ann", "/absent/pay", leaf("/a", ""))).fails(404, wire.NoNode); p.Path != "/absent" {
 		t.Errorf("the missing parent is %s, want /absent", p.Path)
@@ -172,11 +172,11 @@ func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
 	before := s.state()
 	s.do("PUT /v1/znodes/teams/pay/recent" + basic("ann")).is(201)
 	s.setPolicy("/teams/pay", modelGrants{"ann": "c"})
-	s.do(importAs("ann", "/teams/pay/x/y/z/new?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+	s.do(importAs("ann", "/teams/pay/x/y/z/new?parents=true", leaf("/a", ""))).wantImportCounts("1 0 0 0 0 1")
 	s.do(importAs("ann", "/teams/pay/x/y", leaf("/a", ""))).fails(403, wire.NoAuth)
 
 	s.Fail(apitest.Faults{Old: before}) // This member has seen neither the parent nor the loss of r.
-	s.do(importAs("ann", "/teams/pay/recent/new?parents=true", leaf("/a", ""))).loads("1 0 0 0 0 1")
+	s.do(importAs("ann", "/teams/pay/recent/new?parents=true", leaf("/a", ""))).wantImportCounts("1 0 0 0 0 1")
 }
 
 // Beyond the lines that an import remembers, it checks each parent, which this caller may not read.
@@ -202,7 +202,7 @@ func TestImportNeedsCreatePermissionOnlyForACounterThatItRaises(t *testing.T) {
 	}
 	s.do(importAs("ann", "/teams/pay", line("", "5"))).is(200)
 	s.setPolicy("/teams/pay", modelGrants{"ann": "rw"})
-	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "5"))).loads("0 1 0 0 0 1")
+	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "5"))).wantImportCounts("0 1 0 0 0 1")
 	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "6"))).fails(403, wire.NoAuth)
 }
 
@@ -231,7 +231,7 @@ func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 		importAs("bob", "/teams/pay/NAME/x?parents=true", `{"path":"/a","mode":"ephemeral","data":""}`),
 	} {
 		existing := s.do(strings.ReplaceAll(request, "NAME", secretMarker)).is(403)
-		s.do(strings.ReplaceAll(request, "NAME", "none")).is(403).says(strings.ReplaceAll(existing.body, secretMarker, "none"))
+		s.do(strings.ReplaceAll(request, "NAME", "none")).is(403).wantBody(strings.ReplaceAll(existing.body, secretMarker, "none"))
 	}
 }
 

@@ -66,7 +66,7 @@ func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	if q := s.jobs(); q.Delayed != 1 || q.Items[0].Reason != strings.Repeat("€", 85) || q.Items[0].Attempt != 1 {
 		t.Errorf("after the return, the queue is %+v, want a delay with a shortened reason", q)
 	}
-	s.do("GET /v1/queues/jobs?wait=1ms").says(`{"path":"/jobs","ready":0}` + "\n")
+	s.do("GET /v1/queues/jobs?wait=1ms").wantBody(`{"path":"/jobs","ready":0}` + "\n")
 	s.Advance(11 * time.Second)
 	second := s.claim("")
 	if second.Attempt != 2 {
@@ -167,7 +167,7 @@ func TestAClaimContinuesAfterLostRaces(t *testing.T) {
 	}
 }
 
-func TestAnEmptyQueueIsConfirmedByAQuorum(t *testing.T) {
+func TestAClaimWithoutALeaderFailsInsteadOfReportingAnEmptyQueue(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 	s.do(claimJob).fails(503, wire.NoLeader)
@@ -187,7 +187,7 @@ func TestAClaimWithoutTTLEndsWithItsSession(t *testing.T) {
 	s.claim("")
 }
 
-func TestAFullQueueDrainsWithoutLabels(t *testing.T) {
+func TestItemsOfAQueueAtItsQuotaCanBeClaimedReturnedAndFinished(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)
 	s.do("PUT /v1/quotas/jobs\nContent-Type: application/json\n\n" + `{"count":2,"bytes":1,"hard":true}`)

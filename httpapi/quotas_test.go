@@ -15,14 +15,14 @@ func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/app/a?parents=true\n\nfour").is(201)
 	s.do("GET /v1/quotas/app").fails(404, wire.NoQuota)
-	s.do("GET /v1/quotas?all=true").is(200).says(`{"quotas":[]}` + "\n")
+	s.do("GET /v1/quotas?all=true").is(200).wantBody(`{"quotas":[]}` + "\n")
 	hard := `{"path":"/app","count":2,"hard":true,"used_count":2,"used_bytes":4,"exceeded":false}`
 	soft := `{"path":"/","bytes":0,"hard":false,"used_count":3,"used_bytes":4,"exceeded":true}`
-	s.do("PUT /v1/quotas/app" + withJSONBody + `{"count":2,"hard":true}`).is(200).says(hard + "\n")
-	s.do("PUT /v1/quotas" + withJSONBody + `{"bytes":0}`).is(200).says(soft + "\n")
-	s.do("GET /v1/quotas/app").is(200).says(hard + "\n")
-	s.do("GET /v1/quotas?all=true").is(200).says(`{"quotas":[` + soft + "," + hard + "]}\n")
-	s.do("GET /v1/quotas/app?all=true").is(200).says(`{"quotas":[` + hard + "]}\n")
+	s.do("PUT /v1/quotas/app" + withJSONBody + `{"count":2,"hard":true}`).is(200).wantBody(hard + "\n")
+	s.do("PUT /v1/quotas" + withJSONBody + `{"bytes":0}`).is(200).wantBody(soft + "\n")
+	s.do("GET /v1/quotas/app").is(200).wantBody(hard + "\n")
+	s.do("GET /v1/quotas?all=true").is(200).wantBody(`{"quotas":[` + soft + "," + hard + "]}\n")
+	s.do("GET /v1/quotas/app?all=true").is(200).wantBody(`{"quotas":[` + hard + "]}\n")
 
 	if p := s.do("PUT /v1/znodes/app/b\n\nx").fails(507, wire.QuotaExceeded); p.Path != "/app" || !strings.Contains(p.Detail, "hard quota of /app") {
 		t.Errorf("the rejection is %+v, want it to name the hard quota of /app", p)
@@ -110,5 +110,5 @@ func TestSessionsAreKilledByAddressAndName(t *testing.T) {
 			t.Errorf("%s killed %d sessions, want %d", c.query, killed, c.killed)
 		}
 	}
-	s.do("GET /v1/sessions").says(`{"sessions":[],"next":""}` + "\n")
+	s.do("GET /v1/sessions").wantBody(`{"sessions":[],"next":""}` + "\n")
 }

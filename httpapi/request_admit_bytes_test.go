@@ -62,7 +62,7 @@ func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
 				}
 				c.do(modest, "PUT /v1/znodes/modest\n\n"+data).is(201)
 				c.do(hog, "PUT /v1/znodes/small\n\nx").is(201)
-				c.blamesHog(limits.Bytes)
+				c.wantHogListedFirst(limits.Bytes)
 			})
 		})
 	}
@@ -153,7 +153,7 @@ func TestTheBacklogOfWritesIsBoundedByWork(t *testing.T) {
 			t.Errorf("only %d writes were proposed, although 100 of them delete a single znode", proposed)
 		}
 		time.Sleep(limits.MaxQueueWait + time.Millisecond)
-		c.blamesHog(limits.LargeWrites)
+		c.wantHogListedFirst(limits.LargeWrites)
 		c.Fail(apitest.Faults{})
 		if large, small := statuses(large), statuses(small); large[429] != 499 || small[429] != 0 {
 			t.Errorf("the statuses are %v for the large deletes and %v for the small ones, want 499 and 0 throttled", large, small)
@@ -214,7 +214,8 @@ func (p *slowProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn, ti
 	return nil, command.ErrUnknown
 }
 
-// The capacity is so low that a backlog of HOLT_MAX_REQUESTS writes would take longer than HOLT_WRITE_WAIT.
+// Under four times as many writes as it can apply, a member keeps its full throughput and promptly rejects the rest
+// with 429. The capacity is so low that a backlog of HOLT_MAX_REQUESTS writes would take longer than HOLT_WRITE_WAIT.
 func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 	tier.Slow(t)
 	const capacity, seconds = 300, 10

@@ -42,7 +42,7 @@ func withConnections(t *testing.T, test func(c *testClients, dial func() *wireCo
 	})
 }
 
-func (c *wireConn) ask(method, target string) testResponse {
+func (c *wireConn) sendRequest(method, target string) testResponse {
 	c.sendLines(method+" "+target+" HTTP/1.1", "Host: localhost", "")
 	return c.readResponse(method)
 }
@@ -64,10 +64,10 @@ func TestALateHeaderIsNotReportedAsMalformed(t *testing.T) {
 func TestIdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		oldest := dial()
-		oldest.ask("GET", "/v1/znodes/").is(200)
+		oldest.sendRequest("GET", "/v1/znodes/").is(200)
 		for range 200 {
 			time.Sleep(time.Second / 10)
-			dial().ask("GET", "/v1/znodes/").is(200)
+			dial().sendRequest("GET", "/v1/znodes/").is(200)
 		}
 		if u := c.usage(limits.Connections); u.InUse != u.Limit {
 			t.Errorf("the pool of connections is at %+v, want it exactly full", u)
@@ -93,7 +93,7 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 			{"GET", "/v1/znodes/", 429}, {"GET", "/readyz", 200}, {"GET", "/v1/clients", 200}, {"POST", "/v1/sessions/" + live.ID + "/keepalive", 200},
 		} {
 			conn := dial()
-			if got := conn.ask(row.method, row.target).is(row.status); row.status == 429 {
+			if got := conn.sendRequest(row.method, row.target).is(row.status); row.status == 429 {
 				got.fails(429, wire.Throttled)
 			}
 			conn.isClosed()

@@ -153,8 +153,8 @@ func (c *testClients) session(from string) wire.SessionOpened {
 
 func (c *testClients) usage(p limits.Pool) limits.PoolUsage { return httpapi.LimitsOf(c.api).Usage(p) }
 
-// blamesHog checks that the first client in the report is the hog, because of the given pool.
-func (c *testClients) blamesHog(p limits.Pool) {
+// wantHogListedFirst checks that the first client in the report is the hog, because of the given pool.
+func (c *testClients) wantHogListedFirst(p limits.Pool) {
 	c.t.Helper()
 	top := read[wire.Clients](c.do(operator, "GET /v1/clients").is(http.StatusOK)).Clients[0]
 	if top.Client != hog || top.Pool != p.String() || top.Rejections == 0 {

@@ -57,7 +57,7 @@ func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 				if call := begin(modest); call.finished() {
 					t.Errorf("the newcomer was not admitted: %+v", call.wait())
 				}
-				c.blamesHog(row.pool)
+				c.wantHogListedFirst(row.pool)
 			})
 		})
 	}
@@ -145,7 +145,7 @@ func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
 		}
 		c.do(hog, "POST /v1/sessions").fails(429, wire.Throttled)
 		c.session(modest)
-		c.blamesHog(limits.Sessions)
+		c.wantHogListedFirst(limits.Sessions)
 	})
 	withClients(t, func(c *apitest.Config) { c.Limits.MaxWatches = 64 }, func(c *testClients) {
 		watch := func(from string, o wire.SessionOpened, i int) testResponse {
@@ -157,7 +157,7 @@ func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
 		}
 		watch(hog, c.session(hog), 60).fails(429, wire.Throttled)
 		watch(modest, c.session(modest), 0).is(201)
-		c.blamesHog(limits.Watches)
+		c.wantHogListedFirst(limits.Watches)
 	})
 }
 

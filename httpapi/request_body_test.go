@@ -246,7 +246,7 @@ func TestRequestsAboveTheLimitAreThrottled(t *testing.T) {
 	s.do("GET /v1/cluster").is(200)
 }
 
-func TestUnencryptedHTTP2(t *testing.T) {
+func TestRequestsWorkOverUnencryptedHTTP2(t *testing.T) {
 	s := start(t)
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
@@ -254,7 +254,7 @@ func TestUnencryptedHTTP2(t *testing.T) {
 	defer transport.CloseIdleConnections()
 	s.client = &http.Client{Transport: newSpecValidator(t, transport)}
 	s.do("PUT /v1/znodes/a\n\nx").is(201).has("ETag", `"0.1"`)
-	s.do("GET /v1/znodes/a").is(200).says("x")
+	s.do("GET /v1/znodes/a").is(200).wantBody("x")
 	s.do("PUT /v1/znodes/a\n\n"+strings.Repeat("x", znode.DefaultDataBytes+1)).fails(413, wire.TooLarge)
 	s.do("PUT /v1/znodes/a\nIf-Match: 7").fails(412, wire.BadVersion)
 	s.do("GET /v1/znodes/a").is(200)

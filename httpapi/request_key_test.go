@@ -181,7 +181,7 @@ func TestConcurrentWritesWithOneKeyAreAppliedOnce(t *testing.T) {
 	s.Fail(apitest.Faults{})
 	fresh := 0
 	for _, answered := range held {
-		a := s.got(answered)
+		a := s.awaitPoll(answered)
 		a.is(201).has("Location", "/v1/znodes/n-0000000000").has("Holt-Zxid", "1")
 		if a.header.Get("Idempotent-Replayed") == "" {
 			fresh++

@@ -134,9 +134,9 @@ func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 		})
 		w.do("create /a")
 		good, stuck := w.watch("/v1/watch/a"), w.rawWatch("/v1/watch/a")
-		good.says(mark("open", 1))
+		good.wantEvents(mark("open", 1))
 		readUntil(t, stuck, "event: open")
-		good.says(message(w.do("set /a x"), "NodeDataChanged /a"))
+		good.wantEvents(message(w.do("set /a x"), "NodeDataChanged /a"))
 		time.Sleep(httpapi.DefaultStreamWriteTimeout + time.Second)
 		synctest.Wait()
 		if n, _ := w.Hub.Streams(); n != 1 {

@@ -84,7 +84,7 @@ func TestTheWildcardOriginAllowsOnlyAnonymousReads(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{httpapi.AnyOrigin} })
 	const page = "\nSec-Fetch-Site: cross-site\nOrigin: https://any.example"
 	s.do("PUT /v1/znodes/a\n\nopen").is(201)
-	s.do("GET /v1/znodes/a"+page).says("open").has("Access-Control-Allow-Origin", "*").has("Access-Control-Allow-Credentials", "")
+	s.do("GET /v1/znodes/a"+page).wantBody("open").has("Access-Control-Allow-Origin", "*").has("Access-Control-Allow-Credentials", "")
 	s.do("GET /v1/snapshot"+page).fails(403, wire.CrossOrigin)
 	s.do("PUT /v1/znodes/a"+page).fails(403, wire.CrossOrigin)
 	s.do("PUT /v1/znodes/a\nSec-Fetch-Site: cross-site\nOrigin: *").fails(403, wire.CrossOrigin)

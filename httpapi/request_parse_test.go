@@ -37,6 +37,7 @@ func TestAcceptHeaderSelectsJSONOrBytes(t *testing.T) {
 	}
 }
 
+// A name sorts after justBefore(prefix) exactly if it does not sort before the prefix.
 func TestNoNameSortsBetweenJustBeforeAndItsPrefix(t *testing.T) {
 	names := []string{"", "\x01", "a", "a\x01", "a\U0010FFFF", "ab", "aÿ", "az\U0010FFFF\U0010FFFF", "b", "b\x00", "é", "\U0010FFFF"}
 	slices.Sort(names)

@@ -28,8 +28,8 @@ func (s *server) poll(request string) <-chan testResponse {
 	return answered
 }
 
-// got waits for the response of a poll.
-func (s *server) got(held <-chan testResponse) testResponse {
+// awaitPoll waits for the response of a poll.
+func (s *server) awaitPoll(held <-chan testResponse) testResponse {
 	s.t.Helper()
 	a, ok := <-held
 	if !ok {
@@ -77,7 +77,7 @@ func TestPollWaitsForARelevantChange(t *testing.T) {
 				}
 			}
 			zxid := s.do(c.event).header.Get("Holt-Zxid")
-			a := s.got(held).is(c.status).has("Holt-Zxid", zxid)
+			a := s.awaitPoll(held).is(c.status).has("Holt-Zxid", zxid)
 			if !strings.Contains(a.body, c.body) {
 				t.Errorf("the body is %s, want it to contain %q", a.body, c.body)
 			}
@@ -145,11 +145,11 @@ func TestPollsCountAsStreamsNotAsRequests(t *testing.T) {
 	}
 	s.do("GET /v1/watch/n").fails(429, wire.Throttled)
 	s.do("PUT /v1/znodes/n").is(201)
-	s.got(first).is(200)
-	s.got(second).is(200)
+	s.awaitPoll(first).is(200)
+	s.awaitPoll(second).is(200)
 	third := s.poll("GET /v1/znodes/m?wait=1m")
 	s.do("PUT /v1/znodes/m").is(201)
-	s.got(third).is(200)
+	s.awaitPoll(third).is(200)
 }
 
 func TestPollEndsWhenItsClientDisconnects(t *testing.T) {
@@ -187,7 +187,7 @@ func TestPollEndsAtShutdown(t *testing.T) {
 	held := s.poll("GET /v1/znodes/n?wait=5m")
 	s.api.EndStreams()
 	s.api.EndStreams()
-	if p := s.got(held).fails(503, wire.ShuttingDown); !p.Retryable {
+	if p := s.awaitPoll(held).fails(503, wire.ShuttingDown); !p.Retryable {
 		t.Errorf("the poll returned %+v, want a retryable problem", p)
 	}
 	s.do("GET /v1/znodes/n?wait=5m").fails(503, wire.ShuttingDown)
@@ -196,7 +196,7 @@ func TestPollEndsAtShutdown(t *testing.T) {
 	s = start(t)
 	held = s.poll("GET /v1/children/n?wait=5m")
 	s.Hub.Close()
-	s.got(held).fails(503, wire.ShuttingDown)
+	s.awaitPoll(held).fails(503, wire.ShuttingDown)
 	s.do("GET /v1/children/n?wait=5m").fails(503, wire.ShuttingDown)
 }
 
@@ -207,7 +207,7 @@ func TestPollFailsIfItsSessionExpiredDuringTheWait(t *testing.T) {
 	held := s.poll("GET /v1/znodes/n?wait=5m" + as(o))
 	s.Expire(ownerOf(t, o))
 	s.do("PUT /v1/znodes/n").is(201)
-	if p := s.got(held).fails(410, wire.SessionExpired); p.Reason != "expired" {
+	if p := s.awaitPoll(held).fails(410, wire.SessionExpired); p.Reason != "expired" {
 		t.Errorf("the poll returned %+v, want the reason expired", p)
 	}
 }
@@ -218,7 +218,7 @@ func TestLocalPollNeedsNoLeader(t *testing.T) {
 	held := s.poll("GET /v1/znodes/n?wait=5m")
 	s.Fail(apitest.Faults{Sessions: command.ErrNoLeader, NoLeader: true, Linearizable: command.ErrNoLeader})
 	propose(t, s.Node, &znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/n"), "x")}})
-	s.got(held).is(200).says("x")
+	s.awaitPoll(held).is(200).wantBody("x")
 }
 
 func TestPollOutlastsTheResponseTimeoutOverHTTP1AndHTTP2(t *testing.T) {
@@ -235,7 +235,7 @@ func TestPollOutlastsTheResponseTimeoutOverHTTP1AndHTTP2(t *testing.T) {
 		later := time.NewTimer(2 * time.Second) // longer than AnswerTimeout
 		<-later.C
 		s.do("PUT /v1/znodes/n\n\nx").is(201)
-		s.got(held).is(200).says("x")
+		s.awaitPoll(held).is(200).wantBody("x")
 		s.do("DELETE /v1/znodes/n").is(204)
 	}
 }
@@ -292,7 +292,7 @@ func TestPollBlocksOrFailsInsteadOfSpinning(t *testing.T) {
 		s.do("PUT /v1/znodes/a").is(201)
 		held := s.poll("GET /v1/" + c.poll)
 		zxid := s.do("PUT /v1/znodes" + c.change).header.Get("Holt-Zxid")
-		s.got(held).is(200).has("Holt-Zxid", zxid)
+		s.awaitPoll(held).is(200).has("Holt-Zxid", zxid)
 	}
 	s := start(t)
 	for _, c := range []struct{ route, tag string }{
@@ -326,7 +326,7 @@ func TestOnlyTheStartOfAWaitRenewsTheSession(t *testing.T) {
 				duringWait <- w.Renewed()
 				w.do(c.change)
 			})
-			res := w.ask(t.Context(), c.request, "Holt-Session: "+session)
+			res := w.sendRequest(t.Context(), c.request, "Holt-Session: "+session)
 			defer res.Body.Close()
 			if early := <-duringWait; res.StatusCode != c.status || early == 0 || w.Renewed() != early {
 				t.Errorf("%+v: got status %d, with %d renewals before the wait and %d after it; want renewals only before it",

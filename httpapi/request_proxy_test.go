@@ -40,7 +40,7 @@ func TestETagMismatchExplainsAlteredETags(t *testing.T) {
 
 // HTTP/1.0 has no chunks or trailers, so a truncated export would look complete. Exports are rejected, other requests work,
 // and 100 Continue is never sent.
-func TestHTTP10(t *testing.T) {
+func TestHTTP10WorksExceptForExports(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
 	for request, status := range map[string]int{

@@ -47,6 +47,7 @@ func TestAnEmptyBooleanIsTrue(t *testing.T) {
 	}
 }
 
+// The server accepts the noncanonical forms that HTTP libraries produce, such as parents=True.
 func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient() // The specification has only the canonical spellings.
@@ -55,7 +56,7 @@ func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 	if body := s.do("GET /v1/znodes/a/b?format=json&wait=PT1S").is(200).body; !strings.Contains(body, `"ttl_ms":172800000`) {
 		t.Errorf("the znode is %s, want a TTL of two days", body)
 	}
-	s.do("GET /v1/children/a?include=stat&include=data").says(s.do("GET /v1/children/a?include=stat,data").is(200).body)
+	s.do("GET /v1/children/a?include=stat&include=data").wantBody(s.do("GET /v1/children/a?include=stat,data").is(200).body)
 	s.do("DELETE /v1/znodes/a?recursive=1").is(204)
 	s.do("GET /v1/znodes?_=1").fails(400, wire.BadArguments)
 
@@ -68,7 +69,7 @@ func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 	}
 }
 
-func TestNoContentIsAcceptedInAnyFraming(t *testing.T) {
+func TestAnEmptyRequestBodyIsAcceptedInAnyFraming(t *testing.T) {
 	s := start(t, withSuperuser)
 	s.do("PUT " + withContentType("/v1/users/ann\n\n{}", basic("root"))).is(201)
 	conn, err := net.Dial("tcp", s.addr)
@@ -117,7 +118,7 @@ func TestOnlyABlindResumptionOfADownloadIsRejected(t *testing.T) {
 		}
 	}
 	for _, ranges := range []string{"bytes=0-", "bytes=0-99", "bytes=00-", "bytes=-100", "items=10-19", "bytes=x-", "bytes=4", "bytes=4-\nIf-Range: \"0.1\""} {
-		s.do("GET /v1/znodes/a\nRange: " + ranges).is(200).says("the whole value")
+		s.do("GET /v1/znodes/a\nRange: " + ranges).is(200).wantBody("the whole value")
 	}
 	s.do("HEAD /v1/znodes/a\nRange: bytes=4-").is(200)
 }

@@ -70,7 +70,7 @@ func TestChildrenAreListedPageByPage(t *testing.T) {
 	}
 	s.do("GET /v1/children/dir/a").is(200)
 	s.do("GET /v1/children/none").fails(404, wire.NoNode)
-	s.do("HEAD /v1/children/dir").is(200).says("").has("ETag", `"c5.1"`)
+	s.do("HEAD /v1/children/dir").is(200).wantBody("").has("ETag", `"c5.1"`)
 }
 
 func TestManyChildrenAreStreamed(t *testing.T) {
@@ -89,7 +89,7 @@ func TestManyChildrenAreStreamed(t *testing.T) {
 	if got := read[wire.Children](a); len(got.Children) != children || got.Stat.NumChildren != children {
 		t.Errorf("the listing has %d children, want %d", len(got.Children), children)
 	}
-	s.do("HEAD /v1/children/dir").is(200).says("")
+	s.do("HEAD /v1/children/dir").is(200).wantBody("")
 }
 
 func propose(t *testing.T, n *apitest.Node, txn *znode.Txn) {
@@ -130,7 +130,7 @@ func TestReadWaitsUntilTheMemberReachesHoltZxid(t *testing.T) {
 	early := make(chan testResponse)
 	go func() { early <- s.do("GET /v1/znodes/a\nHolt-Zxid: 2") }()
 	s.do("PUT /v1/znodes/a\n\nnew").is(200)
-	(<-early).is(200).says("new").has("Holt-Zxid", "2")
+	(<-early).is(200).wantBody("new").has("Holt-Zxid", "2")
 }
 
 func TestRefusalArrivesBeforeTheClientsTimeout(t *testing.T) {
@@ -211,10 +211,10 @@ func TestSnapshotDecodesToTheCurrentState(t *testing.T) {
 	if state.Encode(&got) != nil || want.Encode(&wanted) != nil || !bytes.Equal(got.Bytes(), wanted.Bytes()) {
 		t.Error("the snapshot differs from the server's state")
 	}
-	s.do("HEAD /v1/snapshot").is(200).says("")
+	s.do("HEAD /v1/snapshot").is(200).wantBody("")
 }
 
-func TestAMemberOfAnotherClusterGivesThatCause(t *testing.T) {
+func TestAMemberOfAnotherClusterSaysSoInIts503(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{State: command.ErrOtherCluster})
 	for _, request := range []string{"GET /v1/znodes/a\nHolt-Zxid: 9", "GET /v1/watch/a"} {

@@ -103,7 +103,7 @@ func TestUnknownRoutesMethodsAndParametersAreRejected(t *testing.T) {
 	}
 	s.do("PUT /v1/cluster").is(405).has("Allow", "GET, HEAD")
 	s.do("PUT /v1/znodes/a\nContent-Encoding: identity\n\ny").is(200)
-	s.do("GET /v1/znodes/a?&").is(200).says("y")
+	s.do("GET /v1/znodes/a?&").is(200).wantBody("y")
 	if s.Proposed() != 2 {
 		t.Errorf("%d proposals, want 2", s.Proposed())
 	}
@@ -175,8 +175,8 @@ func TestRetryAfterIsJittered(t *testing.T) {
 // /livez covers only the liveness checks, and /readyz all of them. The status, limits and spec need no leader.
 func TestHealthAndStatusRoutes(t *testing.T) {
 	s := start(t)
-	s.do("GET /livez").is(200).says("{\"ok\":true,\"checks\":[]}\n")
-	s.do("GET /readyz?verbose=false").is(200).says("{\"ok\":true,\"checks\":[]}\n")
+	s.do("GET /livez").is(200).wantBody("{\"ok\":true,\"checks\":[]}\n")
+	s.do("GET /readyz?verbose=false").is(200).wantBody("{\"ok\":true,\"checks\":[]}\n")
 	for _, query := range []string{"?verbose", "?verbose=", "?verbose=true"} {
 		if got := read[wire.Health](s.do("GET /readyz" + query).is(200)); len(got.Checks) != 2 || got.Checks[0].Name != "log" {
 			t.Errorf("/readyz has the checks %v, want 2, starting with log", got.Checks)

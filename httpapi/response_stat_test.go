@@ -24,13 +24,13 @@ func TestZnodeHeadersAreTheSameOnEveryProtocol(t *testing.T) {
 	for _, size := range []int{0, 256, 100_000} {
 		data := strings.Repeat("x", size)
 		s.do("PUT /v1/znodes/a\n\n" + data)
-		want := s.do("GET /v1/znodes/a").is(200).says(data).has("Znode-Data-Length", fmt.Sprint(size)).header
+		want := s.do("GET /v1/znodes/a").is(200).wantBody(data).has("Znode-Data-Length", fmt.Sprint(size)).header
 		want.Del("Date")
 		if len(want) != 19 {
 			t.Errorf("the response has %d headers, want 19: %v", len(want), want)
 		}
 		for _, version := range versions {
-			res, body := s.ask(s.as(version, nil), "GET", "/v1/znodes/a", "")
+			res, body := s.sendRequest(s.as(version, nil), "GET", "/v1/znodes/a", "")
 			res.Header.Del("Date")
 			if body != data || !maps.EqualFunc(res.Header, want, slices.Equal) {
 				t.Errorf("%s, %d bytes: got %d bytes and the headers %v, want %v", version, size, len(body), res.Header, want)
@@ -94,7 +94,7 @@ func TestMinimalResponseOmitsOnlyTheStatHeaders(t *testing.T) {
 	} {
 		s.do(request) // Both of the following writes are replays of this one.
 		full, minimal := s.do(request), s.do(request+"\nPrefer: respond-async, Return = \"minimal\"")
-		minimal.is(full.status).says(full.body)
+		minimal.is(full.status).wantBody(full.body)
 		if vary := minimal.header["Vary"]; !slices.Contains(vary, "Origin") || !slices.Contains(vary, "Prefer") {
 			t.Errorf("%s: Vary is %q, want Origin and Prefer", request, vary)
 		}

@@ -105,7 +105,7 @@ func (s *secured) as(version string, cert *certs.Set) *http.Client {
 	return &http.Client{Transport: tr, Timeout: hangTimeout}
 }
 
-func (s *secured) ask(c *http.Client, method, target, body string) (*http.Response, string) {
+func (s *secured) sendRequest(c *http.Client, method, target, body string) (*http.Response, string) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, "https://"+s.at+target, strings.NewReader(body))
 	if err != nil {
@@ -129,15 +129,15 @@ func TestACertificateIsAnIdentity(t *testing.T) {
 	for i, version := range versions {
 		bob := s.as(version, issue(t, s.ca.IssueClient, certs.For{Name: "bob"}, s.ca))
 		ann := s.as(version, issue(t, s.ca.IssueClient, certs.For{Name: "ann"}, s.ca))
-		if res, text := s.ask(bob, "GET", "/v1/whoami", ""); res.Proto != version || !strings.Contains(text, `{"scheme":"x509","id":"CN=bob"}`) {
+		if res, text := s.sendRequest(bob, "GET", "/v1/whoami", ""); res.Proto != version || !strings.Contains(text, `{"scheme":"x509","id":"CN=bob"}`) {
 			t.Errorf("whoami over %s returned %s, want x509:CN=bob over %s", res.Proto, text, version)
 		}
 		path := fmt.Sprintf("/v1/znodes/bobs%d", i)
-		if res, text := s.ask(bob, "PUT", path+"?acl=auth::cdrwa", "x"); res.StatusCode != http.StatusCreated {
+		if res, text := s.sendRequest(bob, "PUT", path+"?acl=auth::cdrwa", "x"); res.StatusCode != http.StatusCreated {
 			t.Fatalf("the PUT returned %s, want 201: %s", res.Status, text)
 		}
 		for c, want := range map[*http.Client]int{bob: http.StatusOK, ann: http.StatusForbidden, s.as(version, nil): http.StatusForbidden} {
-			if res, text := s.ask(c, "GET", path, ""); res.StatusCode != want {
+			if res, text := s.sendRequest(c, "GET", path, ""); res.StatusCode != want {
 				t.Errorf("the GET returned %s, want %d: %s", res.Status, want, text)
 			}
 		}
@@ -175,7 +175,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 	s := startSecured(t, false)
 	for i, version := range versions {
 		c, path := s.as(version, nil), fmt.Sprintf("/v1/znodes/lasting%d", i)
-		s.ask(c, "PUT", path, "one")
+		s.sendRequest(c, "PUT", path, "one")
 		res, err := c.Get("https://" + s.at + strings.Replace(path, "znodes", "watch", 1))
 		if err != nil {
 			t.Fatal(err)
@@ -211,9 +211,9 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 			until("NodeDataChanged")
 		}
 
-		_, stat := s.ask(c, "GET", path, "")
+		_, stat := s.sendRequest(c, "GET", path, "")
 		held := make(chan string, 1)
-		ready, _ := s.ask(c, "HEAD", path, "")
+		ready, _ := s.sendRequest(c, "HEAD", path, "")
 		go func() {
 			r, _ := http.NewRequest("GET", "https://"+s.at+path+"?wait=60s", nil)
 			r.Header.Set("If-None-Match", ready.Header.Get("Etag"))
@@ -226,7 +226,7 @@ func TestStreamsPipelinesAndPollsWorkOverTLS(t *testing.T) {
 			b, _ := io.ReadAll(res.Body)
 			held <- string(b)
 		}()
-		s.ask(c, "PUT", path, "new")
+		s.sendRequest(c, "PUT", path, "new")
 		if got := <-held; got != "new" || stat != "2" {
 			t.Errorf("%s: the poll returned %q and the earlier read %q, want new and 2", version, got, stat)
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // The service enforces these rules even for a protocol that does not ask for them first.
-func TestEveryKindOfWriteIsPrepared(t *testing.T) {
+func TestEveryWriteMethodValidatesBeforeProposing(t *testing.T) {
 	writers := map[string]func(*service.Service, znode.Op) error{
 		"Write": func(s *service.Service, op znode.Op) error {
 			_, err := s.Write(t.Context(), &service.Caller{}, "", op)

@@ -50,11 +50,11 @@ func TestKeepaliveDelayDependsOnPauseAndTimeout(t *testing.T) {
 			{2 * time.Second, time.Second, 25 * time.Millisecond},
 			{time.Minute, 20 * time.Second, 200 * time.Millisecond},
 		} {
-			id := read[wire.SessionOpened](conn.ask("POST", "/v1/sessions?timeout="+tt.timeout.String()).is(201)).ID
+			id := read[wire.SessionOpened](conn.sendRequest("POST", "/v1/sessions?timeout="+tt.timeout.String()).is(201)).ID
 			keepalive = "/v1/sessions/" + id + "/keepalive"
 			time.Sleep(tt.pause)
 			start := time.Now()
-			if conn.ask("POST", keepalive).is(200); time.Since(start) != tt.want {
+			if conn.sendRequest("POST", keepalive).is(200); time.Since(start) != tt.want {
 				c.t.Errorf("timeout %v, pause %v: the keepalive waited %v, want %v", tt.timeout, tt.pause, time.Since(start), tt.want)
 			}
 		}
@@ -62,7 +62,7 @@ func TestKeepaliveDelayDependsOnPauseAndTimeout(t *testing.T) {
 		leases.leaderless = true
 		for range 2 {
 			start := time.Now()
-			conn.ask("POST", keepalive).fails(503, wire.NoLeader)
+			conn.sendRequest("POST", keepalive).fails(503, wire.NoLeader)
 			if took := time.Since(start); took < 4900*time.Millisecond || took > 5*time.Second {
 				c.t.Errorf("without a leader, the keepalive failed after %v, want about 5s", took)
 			}

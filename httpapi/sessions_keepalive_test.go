@@ -47,8 +47,8 @@ func TestManySessionsAreRenewedAtOnce(t *testing.T) {
 	if s.Renewed() != 4 {
 		t.Errorf("got %d renewals, want 4", s.Renewed())
 	}
-	s.do("POST /v1/keepalive\nContent-Type: application/json\n\n[]").is(200).says("[]\n")
-	s.do("POST /v1/keepalive\nContent-Type: application/x-ndjson\n\n\n").is(200).says("")
+	s.do("POST /v1/keepalive\nContent-Type: application/json\n\n[]").is(200).wantBody("[]\n")
+	s.do("POST /v1/keepalive\nContent-Type: application/x-ndjson\n\n\n").is(200).wantBody("")
 }
 
 func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {

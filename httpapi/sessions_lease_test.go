@@ -60,7 +60,7 @@ func TestSessionRoutesDoNotOverstateALease(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.AfterFunc(3*time.Second, stuck.Close)
-			res := w.ask(t.Context(), strings.Replace(request, "ID", session, 1), "Holt-Session: "+session)
+			res := w.sendRequest(t.Context(), strings.Replace(request, "ID", session, 1), "Holt-Session: "+session)
 			defer res.Body.Close()
 			if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), want) {
 				t.Errorf("%s: got %s, want %s in it", request, body, want)

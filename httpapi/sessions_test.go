@@ -80,7 +80,7 @@ func TestSessionLifecycle(t *testing.T) {
 			fmt.Sprint(got.Ephemerals) != "[/a/e]" || fmt.Sprint(got.Watches) != "[{/a children}]" {
 			t.Errorf("GET of session %q returned %+v, want s1 with 10s remaining, the ephemeral /a/e and a children watch on /a", name, got)
 		}
-		s.do("HEAD /v1/sessions/" + name).is(200).says("")
+		s.do("HEAD /v1/sessions/" + name).is(200).wantBody("")
 	}
 	if s.Renewed() != renewed {
 		t.Error("inspecting the session renewed it")
@@ -155,7 +155,7 @@ func TestEveryRequestOfAnEndedSessionReturns410(t *testing.T) {
 		}
 	}
 	s.do("GET /v1/sessions/" + bystander.ID).is(200)
-	s.do("GET /v1/znodes/a").is(200).says("x").has("ETag", `"0.2"`)
+	s.do("GET /v1/znodes/a").is(200).wantBody("x").has("ETag", `"0.2"`)
 	s.do("GET /v1/znodes/b").is(404)
 }
 
@@ -245,7 +245,7 @@ func TestSessionsAreListedPageByPage(t *testing.T) {
 	for _, query := range []string{"after=x", "after=", "after=s0", "limit=0", "limit=10001", "limit=x", "consistency=x", "path=/a"} {
 		s.do("GET /v1/sessions?"+query).fails(400, wire.BadArguments)
 	}
-	s.do("HEAD /v1/sessions").is(200).says("")
+	s.do("HEAD /v1/sessions").is(200).wantBody("")
 }
 
 // Known sessions can still be read, but without expires_in_ms. Other requests report the error of the renewal or proposal.

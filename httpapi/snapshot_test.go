@@ -38,7 +38,7 @@ func TestRestoreReplacesTheTree(t *testing.T) {
 		t.Errorf("a restore without replace returned %+v, want the count 3 and the advice ?replace=true at zxid 4", p)
 	}
 	s.put("?replace=false", backup).fails(409, wire.NotEmpty)
-	s.do("GET /v1/znodes/a").is(200).says("new")
+	s.do("GET /v1/znodes/a").is(200).wantBody("new")
 
 	tag := s.do("GET /v1/znodes/a").header.Get("ETag")
 	got := read[wire.Restored](s.put("?replace=true", backup).is(200).has("Holt-Zxid", "5001")) // The fake's clock is at 5 ms.
@@ -48,11 +48,11 @@ func TestRestoreReplacesTheTree(t *testing.T) {
 	s.do("GET /v1/znodes/b").is(404)
 	s.do("GET /v1/znodes/kept").is(200).has("ETag", `"0.2"`) // unchanged by the restore
 	// An old ETag must not match a restored znode, even when the znode reaches that version again.
-	if a := s.do("GET /v1/znodes/a").is(200).says("old"); a.header.Get("ETag") != `"0.5001"` {
+	if a := s.do("GET /v1/znodes/a").is(200).wantBody("old"); a.header.Get("ETag") != `"0.5001"` {
 		t.Errorf("the ETag is %s, want \"0.5001\"", a.header.Get("ETag"))
 	}
 	s.do("PUT /v1/znodes/a\n\nother").is(200)
-	s.do("GET /v1/znodes/a\nIf-None-Match: " + tag).is(200).says("other")
+	s.do("GET /v1/znodes/a\nIf-None-Match: " + tag).is(200).wantBody("other")
 	s.do("PUT /v1/znodes/a\nIf-Match: "+tag+"\n\nlost").fails(412, wire.BadVersion)
 }
 
@@ -62,7 +62,7 @@ func TestRestoreIntoAnEmptyTreeNeedsNoReplace(t *testing.T) {
 	backup := s.do("GET /v1/snapshot").is(200).body
 	s.do("DELETE /v1/znodes/a").is(204)
 	s.put("", backup).is(200)
-	s.do("GET /v1/znodes/a").is(200).says("old")
+	s.do("GET /v1/znodes/a").is(200).wantBody("old")
 }
 
 // The backup is validated before anything is proposed.
@@ -128,7 +128,7 @@ func TestRestoreErrorsMapToHTTPStatuses(t *testing.T) {
 	}
 }
 
-func TestOneRestoreAtATimeThroughAMember(t *testing.T) {
+func TestAMemberRejectsASecondConcurrentRestore(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
 	s := start(t, func(c *apitest.Config) {
 		c.Restore = func(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
@@ -156,24 +156,24 @@ func TestRestoreResetsWatchStreams(t *testing.T) {
 	w.do("set /a 2", "delete /b", "delete /c/child")
 	all := "/v1/watch?path=/a&path=/b&path=/c"
 	open := w.watch(all)
-	open.says(mark("open", at+3))
+	open.wantEvents(mark("open", at+3))
 	initial := w.watch("/v1/watch/a?initial=true")
 	initial.next()
-	initial.says(mark("open", at+3))
+	initial.wantEvents(mark("open", at+3))
 	z, err := w.Restore(t.Context(), backup, true)
 	if err != nil || z <= at+3 {
 		t.Fatalf("Restore() = %d, %v, want a zxid above %d", z, err, at+3)
 	}
-	open.says(reset(z, true, "restored", "NodeCreated /a", "NodeChildrenChanged /a", "NodeCreated /b", "NodeChildrenChanged /b",
+	open.wantEvents(reset(z, true, "restored", "NodeCreated /a", "NodeChildrenChanged /a", "NodeCreated /b", "NodeChildrenChanged /b",
 		"NodeCreated /c", "NodeChildrenChanged /c"), mark("open", z))
-	initial.says(reset(z, false, "restored", "NodeCreated /a", "NodeChildrenChanged /a"))
+	initial.wantEvents(reset(z, false, "restored", "NodeCreated /a", "NodeChildrenChanged /a"))
 	initial.next()
-	initial.says(mark("open", z))
+	initial.wantEvents(mark("open", z))
 	// A position from before the restore still causes a reset after further writes.
 	w.do("set /a 3")
 	back := w.watch("/v1/watch?path=/a&events=data", fmt.Sprintf("Last-Event-ID: %d", at+2))
-	back.says(reset(z+1, true, "restored", "NodeCreated /a"), mark("open", z+1))
-	w.watch("/v1/watch/a?events=data", fmt.Sprintf("Last-Event-ID: %d", z)).says(mark("open", z), message(z+1, "NodeDataChanged /a"))
+	back.wantEvents(reset(z+1, true, "restored", "NodeCreated /a"), mark("open", z+1))
+	w.watch("/v1/watch/a?events=data", fmt.Sprintf("Last-Event-ID: %d", z)).wantEvents(mark("open", z), message(z+1, "NodeDataChanged /a"))
 }
 
 func TestRestoreWakesPollsAndKillsSessions(t *testing.T) {
@@ -192,7 +192,7 @@ func TestRestoreWakesPollsAndKillsSessions(t *testing.T) {
 	if _, err := s.Restore(t.Context(), backup, true); err != nil {
 		t.Fatal(err)
 	}
-	s.got(held).is(200).says("old")
+	s.awaitPoll(held).is(200).wantBody("old")
 	if a := (<-events).is(200); !strings.Contains(a.body, `"state":"killed"`) {
 		t.Errorf("the session's stream is %s, want the state killed", a.body)
 	}

@@ -38,14 +38,14 @@ func TestResumedStreamMissesNoEvents(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /t")
 	steady := w.watch("/v1/watch/t?recursive=true")
-	steady.says(mark("open", 1))
+	steady.wantEvents(mark("open", 1))
 	wrote := make(chan struct{})
 	go func() { defer close(wrote); w.changeRandomly(2000, 7) }()
 	var got []string
 	id := "1"
 	for n := 0; ; n++ {
 		c := w.watch("/v1/watch/t?recursive=true&since=0", "Last-Event-ID: "+id)
-		c.says(mark("open", parseID(t, id)))
+		c.wantEvents(mark("open", parseID(t, id)))
 		for range n%7 + 1 {
 			if e := c.next(); e.name == "message" {
 				got, id = append(got, e.String()), e.id
@@ -142,7 +142,7 @@ func TestInitialStatePlusEventsEqualsTheTree(t *testing.T) {
 				z := v.take(t, e)
 				switch {
 				case e.name == "state" && (opened || e.own):
-					t.Errorf("got %s, want state events only before open and without an ID", e)
+					t.Errorf("the stream sent %s, want state events only before open and without an ID", e)
 				case e.name == "open":
 					opened = true
 				case e.name == "message" && z <= at:
@@ -168,15 +168,15 @@ func TestInitialSendsTheStateOfTheWatchedZnodes(t *testing.T) {
 	}
 	a, b := `state - {"path":"/a",`+stat(0, 2, 1, 4, 2), `state - {"path":"/a/b",`+stat(0, 1, 2, 3, 1)
 	c, d := `state - {"path":"/a/b/c",`+stat(0, 0, 3, 3, 0), `state - {"path":"/a/d",`+stat(0, 0, 4, 4, 0)
-	w.watch("/v1/watch/a?initial=true").says(a, mark("open", 5))
-	w.watch("/v1/watch/a?initial=true&recursive=true").says(a, b, c, d, mark("open", 5))
-	w.watch("/v1/watch?path=/a/d&path=/none&path=/a/b&initial=true&events=children").says(d, b, mark("open", 5))
-	w.watch("/v1/watch?path=/a/b&path=/a&path=/a/b/c&initial=true&recursive=true").says(a, b, c, d, mark("open", 5))
-	w.watch("/v1/watch/x?initial=true&include=data").says(
+	w.watch("/v1/watch/a?initial=true").wantEvents(a, mark("open", 5))
+	w.watch("/v1/watch/a?initial=true&recursive=true").wantEvents(a, b, c, d, mark("open", 5))
+	w.watch("/v1/watch?path=/a/d&path=/none&path=/a/b&initial=true&events=children").wantEvents(d, b, mark("open", 5))
+	w.watch("/v1/watch?path=/a/b&path=/a&path=/a/b/c&initial=true&recursive=true").wantEvents(a, b, c, d, mark("open", 5))
+	w.watch("/v1/watch/x?initial=true&include=data").wantEvents(
 		`state - {"path":"/x","data":"5","encoding":"utf8",`+stat(0, 0, 5, 5, 0), mark("open", 5))
 	// A resumed stream gets no initial state.
-	w.watch("/v1/watch/a?initial=true&since=4").says(mark("open", 4))
-	w.watch("/v1/watch/x?initial=true&since=4").says(mark("open", 4), message(5, "NodeCreated /x"))
+	w.watch("/v1/watch/a?initial=true&since=4").wantEvents(mark("open", 4))
+	w.watch("/v1/watch/x?initial=true&since=4").wantEvents(mark("open", 4), message(5, "NodeCreated /x"))
 }
 
 // evictHistory writes until all earlier events have been evicted from the history.
@@ -216,34 +216,34 @@ func TestResumeBeyondTheHistorySendsAReset(t *testing.T) {
 	z := now.Zxid
 	from := fmt.Sprintf("Last-Event-ID: %d", since)
 	all := "/v1/watch?path=/same&path=/set&path=/gone&path=/parent&path=/parent/child&path=/again&path=/new&path=/same/none"
-	w.watch(all, from).says(reset(z, true, "history", "NodeDataChanged /set", "NodeDeleted /gone",
+	w.watch(all, from).wantEvents(reset(z, true, "history", "NodeDataChanged /set", "NodeDeleted /gone",
 		"NodeChildrenChanged /parent", "NodeDeleted /parent/child", "NodeCreated /again", "NodeChildrenChanged /again",
 		"NodeCreated /new", "NodeChildrenChanged /new"), mark("open", z))
-	w.watch(all+"&events=data", from).says(reset(z, true, "history", "NodeDataChanged /set", "NodeDeleted /gone",
+	w.watch(all+"&events=data", from).wantEvents(reset(z, true, "history", "NodeDataChanged /set", "NodeDeleted /gone",
 		"NodeDeleted /parent/child", "NodeCreated /again", "NodeCreated /new"), mark("open", z))
-	w.watch("/v1/watch/parent?events=children", from).says(reset(z, true, "history", "NodeChildrenChanged /parent"), mark("open", z))
-	w.watch("/v1/watch/parent?recursive=true&include=data", from).says(reset(z, true, "history"), mark("open", z))
+	w.watch("/v1/watch/parent?events=children", from).wantEvents(reset(z, true, "history", "NodeChildrenChanged /parent"), mark("open", z))
+	w.watch("/v1/watch/parent?recursive=true&include=data", from).wantEvents(reset(z, true, "history"), mark("open", z))
 	// If the initial state follows, only the open event after it has an ID.
 	c := w.watch("/v1/watch/set?initial=true&since=0", from)
-	c.says(reset(z, false, "history", "NodeDataChanged /set"))
+	c.wantEvents(reset(z, false, "history", "NodeDataChanged /set"))
 	if e := c.next(); e.name != "state" || e.own {
-		t.Errorf("got %s, want a state event without an ID", e)
+		t.Errorf("the stream sent %s, want a state event without an ID", e)
 	}
-	c.says(mark("open", z))
+	c.wantEvents(mark("open", z))
 	// A malformed position also causes a reset.
-	w.watch("/v1/watch/set?since=1", "Last-Event-ID: 1.5").says(reset(z, true, "history"), mark("open", z))
+	w.watch("/v1/watch/set?since=1", "Last-Event-ID: 1.5").wantEvents(reset(z, true, "history"), mark("open", z))
 	// With once=true, a reset ends the stream.
 	once := w.watch("/v1/watch/set?once=true", from)
-	once.says(reset(z, true, "history", "NodeDataChanged /set"), mark("open", z))
-	once.ends()
+	once.wantEvents(reset(z, true, "history", "NodeDataChanged /set"), mark("open", z))
+	once.wantStreamEnd()
 	// So does an empty reset, because the awaited change may have been lost.
 	unsure := w.watch("/v1/watch/same?once=true", from)
-	unsure.says(reset(z, true, "history"), mark("open", z))
-	unsure.ends()
+	unsure.wantEvents(reset(z, true, "history"), mark("open", z))
+	unsure.wantStreamEnd()
 }
 
 // A stream waits for a position that the member has not reached yet, and ends if the cluster has not reached it either.
-func TestSinceAhead(t *testing.T) {
+func TestAStreamWaitsForAFutureZxidOrEnds(t *testing.T) {
 	w := newStreamServer(t, nil, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	w.do("create /a")
 	old, _ := w.State()
@@ -253,29 +253,30 @@ func TestSinceAhead(t *testing.T) {
 	dead := w.watch("/v1/watch/a?since=98")
 	w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 	w.do("set /a 2", "set /a 3")
-	waiting.says(mark("open", 2), message(3, "NodeDataChanged /a"))
+	waiting.wantEvents(mark("open", 2), message(3, "NodeDataChanged /a"))
 	w.Fail(apitest.Faults{})
-	dead.ends()
+	dead.wantStreamEnd()
 	w.do("set /a 4")
 
 	// A lagging member catches up with the client's position.
 	w.Fail(apitest.Faults{Old: old})
-	w.watch("/v1/watch/a?since=3").says(mark("open", 3), message(4, "NodeDataChanged /a"))
+	w.watch("/v1/watch/a?since=3").wantEvents(mark("open", 3), message(4, "NodeDataChanged /a"))
 	// A member that has no state yet lets the client wait.
 	w.Fail(apitest.Faults{State: command.ErrBehind, Linearizable: command.ErrNoLeader})
 	starting := w.watch("/v1/watch/a")
 	w.Fail(apitest.Faults{})
-	starting.says(mark("open", 4))
+	starting.wantEvents(mark("open", 4))
 }
 
+// The lastEventId parameter overrides since unless it is empty, and the Last-Event-ID header overrides lastEventId.
 func TestLastEventIDInTheQuery(t *testing.T) {
 	w := newStreamServer(t, nil)
 	id, _, _ := w.openSession(1)
 	w.do("create /a", "set /a x", "set /a y")
 	for _, stream := range []string{"/v1/watch/a", "/v1/sessions/" + id + "/events"} {
-		w.watch(stream + "?since=1&lastEventId=2").says(mark("open", 2))
-		w.watch(stream+"?lastEventId=2", "Last-Event-ID: 3").says(mark("open", 3))
-		w.watch(stream + "?since=1&lastEventId=").says(mark("open", 1))
+		w.watch(stream + "?since=1&lastEventId=2").wantEvents(mark("open", 2))
+		w.watch(stream+"?lastEventId=2", "Last-Event-ID: 3").wantEvents(mark("open", 3))
+		w.watch(stream + "?since=1&lastEventId=").wantEvents(mark("open", 1))
 	}
 }
 
@@ -288,7 +289,7 @@ func TestEveryBlockOfAStreamHasData(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a")
 	w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
-	res := w.ask(t.Context(), "/v1/watch/a?since=2")
+	res := w.sendRequest(t.Context(), "/v1/watch/a?since=2")
 	defer res.Body.Close()
 	w.do("set /a seen")
 	eventually(t, "the stream is open", func() bool { n, _ := w.Hub.Streams(); return n == 1 })

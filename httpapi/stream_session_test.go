@@ -36,30 +36,30 @@ func TestSessionStream(t *testing.T) {
 	z := w.do("set /a 2", "set /a 3") - 1 // before there is a stream
 
 	c, plain := w.watch(events(id)+"?include=data"), w.watch(events(id))
-	c.says(begins, fmt.Sprintf(`message %d {"zxid":%d,"events":[{"type":"NodeDataChanged","path":"/a","superseded":true}]}`, z, z))
-	plain.says(begins, message(z, "NodeDataChanged /a"))
+	c.wantEvents(begins, fmt.Sprintf(`message %d {"zxid":%d,"events":[{"type":"NodeDataChanged","path":"/a","superseded":true}]}`, z, z))
+	plain.wantEvents(begins, message(z, "NodeDataChanged /a"))
 	if n := w.Renewed(); n != 2 {
 		t.Errorf("two streams renewed the session %d times, want 2", n)
 	}
 	w.run(&key, znode.AddWatchOp(znode.MustPath("/"), znode.PersistentRecursive))
 	z = w.do("create /a/b x")
-	c.says(fmt.Sprintf(`message %d {"zxid":%d,"events":[{"type":"NodeCreated","path":"/a/b","data":"x","encoding":"utf8","version":0}]}`, z, z))
-	plain.says(message(z, "NodeCreated /a/b"))
+	c.wantEvents(fmt.Sprintf(`message %d {"zxid":%d,"events":[{"type":"NodeCreated","path":"/a/b","data":"x","encoding":"utf8","version":0}]}`, z, z))
+	plain.wantEvents(message(z, "NodeCreated /a/b"))
 	z = w.do("set /a/b y", "delete /a/b")
-	plain.says(message(z-1, "NodeDataChanged /a/b"), message(z, "NodeDeleted /a/b"))
+	plain.wantEvents(message(z-1, "NodeDataChanged /a/b"), message(z, "NodeDeleted /a/b"))
 
 	resumed := w.watch(events(id), fmt.Sprintf("Last-Event-ID: %d", z-1))
-	resumed.says(mark("open", z-1), message(z, "NodeDeleted /a/b"))
+	resumed.wantEvents(mark("open", z-1), message(z, "NodeDeleted /a/b"))
 	since := w.watch(fmt.Sprintf("%s?since=%d", events(id), z))
-	since.says(mark("open", z))
+	since.wantEvents(mark("open", z))
 
 	w.Expire(owner)
 	now, _ := w.State()
 	for _, s := range []*watcher{plain, resumed, since} {
-		s.says(ended(now.Zxid, owner, "expired"))
-		s.ends()
+		s.wantEvents(ended(now.Zxid, owner, "expired"))
+		s.wantStreamEnd()
 	}
-	res := w.ask(t.Context(), events(id))
+	res := w.sendRequest(t.Context(), events(id))
 	body, _ := io.ReadAll(res.Body)
 	res.Body.Close()
 	if res.StatusCode != http.StatusGone {
@@ -69,7 +69,7 @@ func TestSessionStream(t *testing.T) {
 	w.run(nil, znode.CloseSessionOp(otherKey))
 	for e := kept.next(); e.name != "session"; e = kept.next() {
 	}
-	kept.ends()
+	kept.wantStreamEnd()
 }
 
 // If the member does not know the session, it asks the leader whether the session exists.
@@ -82,7 +82,7 @@ func TestSessionStreamOnALaggingMember(t *testing.T) {
 	w.do("create /a")
 	w.Fail(apitest.Faults{Old: old})
 	c := w.watch(events(id))
-	c.says(mark("open", znode.Zxid(owner)), message(znode.Zxid(owner)+2, "NodeCreated /a"))
+	c.wantEvents(mark("open", znode.Zxid(owner)), message(znode.Zxid(owner)+2, "NodeCreated /a"))
 	if n := w.Renewed(); n != 1 {
 		t.Errorf("the stream renewed the session %d times, want 1", n)
 	}
@@ -98,7 +98,7 @@ func TestSessionStreamOnALaggingMember(t *testing.T) {
 		{apitest.Faults{State: command.ErrBehind, Sessions: command.ErrNoLeader}, id, 503},
 	} {
 		w.Fail(tt.faults)
-		res := w.ask(t.Context(), events(tt.id))
+		res := w.sendRequest(t.Context(), events(tt.id))
 		res.Body.Close()
 		if res.StatusCode != tt.status {
 			t.Errorf("with the faults %+v, the stream returned %d, want %d", tt.faults, res.StatusCode, tt.status)
@@ -111,8 +111,8 @@ func TestSessionStreamOnALaggingMember(t *testing.T) {
 	w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 	w.run(nil, znode.KillSessionOp(owner))
 	w.do("set /a 1", "set /a 2")
-	ahead.says(ended(now.Zxid+2, owner, "killed"))
-	ahead.ends()
+	ahead.wantEvents(ended(now.Zxid+2, owner, "killed"))
+	ahead.wantStreamEnd()
 }
 
 func TestSessionStreamResetsAfterLostHistoryAndStillReportsTheEnd(t *testing.T) {
@@ -123,7 +123,7 @@ func TestSessionStreamResetsAfterLostHistoryAndStillReportsTheEnd(t *testing.T) 
 		id, key, owner := w.openSession(1)
 		w.evictHistory()
 		now, _ := w.State()
-		w.watch(events(id)).says(reset(now.Zxid, true, "history"), mark("open", now.Zxid))
+		w.watch(events(id)).wantEvents(reset(now.Zxid, true, "history"), mark("open", now.Zxid))
 		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
 		stuck := w.rawWatch(events(id) + fmt.Sprintf("?since=%d", now.Zxid))
 		synctest.Wait()
@@ -148,7 +148,7 @@ func TestFlushedWaitsForAStuckStreamOnlyUntilItIsDisconnected(t *testing.T) {
 		id, key, owner := w.openSession(1)
 		w.run(&key, znode.AddWatchOp(znode.MustPath("/a"), znode.PersistentWatch))
 		good := w.watch(events(id))
-		good.says(mark("open", znode.Zxid(owner)))
+		good.wantEvents(mark("open", znode.Zxid(owner)))
 		flushed := func(z znode.Zxid) time.Duration {
 			begun := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -178,12 +178,12 @@ func TestFlushedWaitsForAStuckStreamOnlyUntilItIsDisconnected(t *testing.T) {
 func TestSessionHeader(t *testing.T) {
 	w := newStreamServer(t, nil)
 	id, key, _ := w.openSession(1)
-	w.watch("/v1/watch/a", "Holt-Session: "+id).says(mark("open", 1))
+	w.watch("/v1/watch/a", "Holt-Session: "+id).wantEvents(mark("open", 1))
 	if n := w.Renewed(); n != 1 {
 		t.Errorf("the stream renewed the session %d times, want 1", n)
 	}
 	w.run(nil, znode.CloseSessionOp(key))
-	res := w.ask(t.Context(), "/v1/watch/a", "Holt-Session: "+id)
+	res := w.sendRequest(t.Context(), "/v1/watch/a", "Holt-Session: "+id)
 	res.Body.Close()
 	if res.StatusCode != http.StatusGone {
 		t.Errorf("a watch of a closed session returned %d, want 410", res.StatusCode)

@@ -41,12 +41,12 @@ func TestAStreamThatASickMemberEndsResumesPromptly(t *testing.T) {
 		return ms
 	}
 
-	open := w.ask(t.Context(), "/v1/watch/a")
+	open := w.sendRequest(t.Context(), "/v1/watch/a")
 	close(sick)
 	if ms := lastRetry(open.Body); ms >= 1000 {
 		t.Errorf("the open stream's retry = %d ms, want less than a second", ms)
 	}
-	if ms := lastRetry(w.ask(t.Context(), "/v1/watch/a").Body); ms < 1000 {
+	if ms := lastRetry(w.sendRequest(t.Context(), "/v1/watch/a").Body); ms < 1000 {
 		t.Errorf("a later stream's retry = %d ms, want at least a second", ms)
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // After a lagging stream has been sent the state again, it gets the next change immediately, not with the next bookmark.
-func TestLiveAfterLagWithStates(t *testing.T) {
+func TestALaggingStreamIsLiveAgainRightAfterItsStateIsResent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		w.do("create /a")

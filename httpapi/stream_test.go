@@ -57,16 +57,16 @@ func TestWatchParameters(t *testing.T) {
 		t.Run(tt.target, func(t *testing.T) {
 			w := newStreamServer(t, nil)
 			live := w.watch(tt.target)
-			live.says(mark("open", 0))
+			live.wantEvents(mark("open", 0))
 			w.do(changes...)
-			live.says(tt.want...)
+			live.wantEvents(tt.want...)
 			// A later stream with since=0 gets the same events.
 			after := w.watch(tt.target + querySign(tt.target) + "since=0")
-			after.says(mark("open", 0))
-			after.says(tt.want...)
+			after.wantEvents(mark("open", 0))
+			after.wantEvents(tt.want...)
 			if strings.Contains(tt.target, "once") {
-				live.ends()
-				after.ends()
+				live.wantStreamEnd()
+				after.wantStreamEnd()
 			}
 		})
 	}
@@ -79,7 +79,7 @@ func querySign(target string) string {
 	return "?"
 }
 
-func TestWatchHeaders(t *testing.T) {
+func TestWatchResponsesHaveSSEHeadersAndARetryInterval(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil)
 	w.do("create /a 1", "set /a 2")
@@ -94,10 +94,10 @@ func TestWatchHeaders(t *testing.T) {
 			}
 		}
 		if method == "HEAD" {
-			c.ends()
+			c.wantStreamEnd()
 			continue
 		}
-		c.says(mark("open", 2))
+		c.wantEvents(mark("open", 2))
 		c.leave()
 		if r := c.reader.retries; len(r) != 1 || r[0] < 1000 || r[0] >= 5000 {
 			t.Errorf("the retry fields are %d, want one in [1000, 5000)", r)
@@ -150,25 +150,25 @@ func TestWatchRefusals(t *testing.T) {
 	}
 }
 
-func TestTooManyStreams(t *testing.T) {
+func TestStreamsBeyondTheLimitAreRejectedUntilOneCloses(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil, func(c *apitest.Config) { c.Limits.MaxStreams = 2 })
 	one, two := w.watch("/v1/watch/a"), w.watch("/v1/watch/b")
-	one.says(mark("open", 0))
-	two.says(mark("open", 0))
-	res := w.ask(t.Context(), "/v1/watch/c")
+	one.wantEvents(mark("open", 0))
+	two.wantEvents(mark("open", 0))
+	res := w.sendRequest(t.Context(), "/v1/watch/c")
 	res.Body.Close()
 	if res.StatusCode != http.StatusTooManyRequests || res.Header.Get("Retry-After") == "" {
 		t.Errorf("a third stream returned %d with Retry-After %q, want 429 with that header", res.StatusCode, res.Header.Get("Retry-After"))
 	}
 	one.leave()
 	eventually(t, "a new stream is admitted", func() bool {
-		res := w.ask(t.Context(), "/v1/watch/c?once=true&since=0", "Last-Event-ID: x")
+		res := w.sendRequest(t.Context(), "/v1/watch/c?once=true&since=0", "Last-Event-ID: x")
 		res.Body.Close()
 		return res.StatusCode == http.StatusOK
 	})
 	w.do("create /b")
-	two.says(message(1, "NodeCreated /b"))
+	two.wantEvents(message(1, "NodeCreated /b"))
 }
 
 // With include=data, events carry the znode's data, unless a later transaction has replaced it.
@@ -176,25 +176,25 @@ func TestWatchData(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil)
 	c := w.watch("/v1/watch?path=/a&path=/b&include=data")
-	c.says(mark("open", 0))
+	c.wantEvents(mark("open", 0))
 	w.do("create /a <&>\"\n\u2028")
-	c.says(`message 1 {"zxid":1,"events":[{"type":"NodeCreated","path":"/a","data":"<&>\"\n\u2028","encoding":"utf8","version":0}]}`)
+	c.wantEvents(`message 1 {"zxid":1,"events":[{"type":"NodeCreated","path":"/a","data":"<&>\"\n\u2028","encoding":"utf8","version":0}]}`)
 	w.do("set /a \xff\x00")
-	c.says(`message 2 {"zxid":2,"events":[{"type":"NodeDataChanged","path":"/a","data":"/wA=","encoding":"base64","version":1}]}`)
+	c.wantEvents(`message 2 {"zxid":2,"events":[{"type":"NodeDataChanged","path":"/a","data":"/wA=","encoding":"base64","version":1}]}`)
 	a, b := znode.MustPath("/a"), znode.MustPath("/b")
 	w.run(nil, znode.DeleteOp(a), znode.CreateOp(b, "", znode.Persistent), znode.SetOp(b, "2"))
-	c.says(`message 3 {"zxid":3,"events":[{"type":"NodeDeleted","path":"/a"},` +
+	c.wantEvents(`message 3 {"zxid":3,"events":[{"type":"NodeDeleted","path":"/a"},` +
 		`{"type":"NodeCreated","path":"/b","data":"2","encoding":"utf8","version":1},` +
 		`{"type":"NodeDataChanged","path":"/b","data":"2","encoding":"utf8","version":1}]}`)
 	// A replay marks replaced data as superseded.
 	late := w.watch("/v1/watch/a?include=data&since=0")
-	late.says(mark("open", 0),
+	late.wantEvents(mark("open", 0),
 		`message 1 {"zxid":1,"events":[{"type":"NodeCreated","path":"/a","superseded":true}]}`,
 		`message 2 {"zxid":2,"events":[{"type":"NodeDataChanged","path":"/a","superseded":true}]}`,
 		message(3, "NodeDeleted /a"))
 	w.do("create /a new")
 	again := w.watch("/v1/watch/a?include=data&since=1")
-	again.says(mark("open", 1),
+	again.wantEvents(mark("open", 1),
 		`message 2 {"zxid":2,"events":[{"type":"NodeDataChanged","path":"/a","superseded":true}]}`,
 		message(3, "NodeDeleted /a"),
 		`message 4 {"zxid":4,"events":[{"type":"NodeCreated","path":"/a","data":"new","encoding":"utf8","version":0}]}`)
@@ -208,15 +208,15 @@ func TestLargeDataReachesEveryWatcherIntact(t *testing.T) {
 	var all []*watcher
 	for range 20 {
 		c := w.watch("/v1/watch/big?include=data")
-		c.says(mark("open", 0))
+		c.wantEvents(mark("open", 0))
 		all = append(all, c)
 	}
 	w.do("create /big " + data)
 	all = append(all, w.watch("/v1/watch/big?include=data&since=0"))
-	all[20].says(mark("open", 0))
+	all[20].wantEvents(mark("open", 0))
 	want := `message 1 {"zxid":1,"events":[{"type":"NodeCreated","path":"/big","data":"` + strings.Repeat(`\u0001\"x`, 100_000) + `","encoding":"utf8","version":0}]}`
 	for _, c := range all {
-		c.says(want)
+		c.wantEvents(want)
 	}
 	state := w.watch("/v1/watch/big?include=data&initial=true").next()
 	if !strings.HasPrefix(state.String(), `state - {"path":"/big","data":"\u0001\"x`) || len(state.data) < 900_000 {
@@ -250,7 +250,7 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 		"GET /v1/streams?limit=2" + basic("ann"): "3 [/plain /vault/hush] true@127.0.0.1 [/vault/hush] false@127.0.0.1",
 	} {
 		if got := describe(request); got != want {
-			t.Errorf("%s: got %s, want %s", request, got, want)
+			t.Errorf("%s: the response describes %s, want %s", request, got, want)
 		}
 	}
 	for _, body := range bodies {

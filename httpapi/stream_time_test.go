@@ -20,15 +20,15 @@ import (
 )
 
 // An idle stream regularly reports its position and the leader, and can be resumed from that position.
-func TestBookmarks(t *testing.T) {
+func TestAnIdleStreamSendsBookmarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
 		c := w.watch("/v1/watch/a")
-		c.says(mark("open", 0))
+		c.wantEvents(mark("open", 0))
 		last := time.Now()
 		for i := range 20 {
 			z := w.do(fmt.Sprintf("create /other%d", i))
-			c.says(mark("bookmark", z))
+			c.wantEvents(mark("bookmark", z))
 			if silence := time.Since(last); silence < 13*time.Second || silence > 17*time.Second {
 				t.Errorf("a bookmark arrived after %s, want 13s to 17s", silence)
 			}
@@ -36,10 +36,10 @@ func TestBookmarks(t *testing.T) {
 		}
 		w.evictHistory()
 		now, _ := w.State()
-		c.says(mark("bookmark", now.Zxid))
-		w.watch("/v1/watch/a", fmt.Sprintf("Last-Event-ID: %d", now.Zxid)).says(mark("open", now.Zxid))
+		c.wantEvents(mark("bookmark", now.Zxid))
+		w.watch("/v1/watch/a", fmt.Sprintf("Last-Event-ID: %d", now.Zxid)).wantEvents(mark("open", now.Zxid))
 		w.Fail(apitest.Faults{NoLeader: true})
-		c.says(fmt.Sprintf(`bookmark %d {"zxid":%d,"leader":""}`, now.Zxid, now.Zxid))
+		c.wantEvents(fmt.Sprintf(`bookmark %d {"zxid":%d,"leader":""}`, now.Zxid, now.Zxid))
 	})
 }
 
@@ -79,13 +79,13 @@ func TestStreamLifetimeIsLimitedAndJittered(t *testing.T) {
 }
 
 // At shutdown, an open stream ends with a bookmark from which to resume elsewhere. Waiting and new streams end immediately.
-func TestEndStreams(t *testing.T) {
+func TestShutdownEndsStreamsWithABookmark(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
 		w.do("create /a")
 		c, future := w.watch("/v1/watch/a"), make(chan *watcher)
-		c.says(mark("open", 1))
+		c.wantEvents(mark("open", 1))
 		w.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
 		go func() { future <- w.watch("/v1/watch/a?since=9") }()
 		ahead := <-future
@@ -93,14 +93,14 @@ func TestEndStreams(t *testing.T) {
 		synctest.Wait()
 		begun := time.Now()
 		w.api.EndStreams()
-		c.says(message(2, "NodeDataChanged /a"), mark("bookmark", 2))
-		c.ends()
-		ahead.ends()
+		c.wantEvents(message(2, "NodeDataChanged /a"), mark("bookmark", 2))
+		c.wantStreamEnd()
+		ahead.wantStreamEnd()
 		if r := c.reader.retries; len(r) != 2 || r[1] < 1000 || r[1] >= 5000 {
 			t.Errorf("the retry fields are %d, want two, the last in [1000, 5000)", r)
 		}
 		late := w.watch("/v1/watch/a")
-		late.ends()
+		late.wantStreamEnd()
 		if len(late.reader.retries) == 0 || time.Since(begun) > time.Second {
 			t.Errorf("a new stream ended with the retries %v after %s, want a retry field within 1s", late.reader.retries, time.Since(begun))
 		}
@@ -110,20 +110,20 @@ func TestEndStreams(t *testing.T) {
 func TestStreamsEndCleanlyWhenTheHubCloses(t *testing.T) {
 	w := newStreamServer(t, nil)
 	c := w.watch("/v1/watch/a")
-	c.says(mark("open", 0))
+	c.wantEvents(mark("open", 0))
 	w.Hub.Close()
-	c.says(mark("bookmark", 0))
-	c.ends()
-	w.watch("/v1/watch/a").ends()
+	c.wantEvents(mark("bookmark", 0))
+	c.wantStreamEnd()
+	w.watch("/v1/watch/a").wantStreamEnd()
 }
 
 // A client that reads nothing, or one byte a second, is disconnected and does not delay other clients.
-func TestStuckClients(t *testing.T) {
+func TestStuckStreamClientsAreDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
 		w.do("create /a")
 		good := w.watch("/v1/watch/a")
-		good.says(mark("open", 1))
+		good.wantEvents(mark("open", 1))
 		silent, trickling, late := w.rawWatch("/v1/watch/a"), w.rawWatch("/v1/watch/a"), w.rawWatch("/v1/watch/a")
 		if got := readUntil(t, late, "event: open"); !strings.HasPrefix(got, "HTTP/1.1 200") {
 			t.Fatalf("the response is %q, want 200", got)
@@ -142,7 +142,7 @@ func TestStuckClients(t *testing.T) {
 		for range 100 {
 			begun := time.Now()
 			z := w.do("set /a x")
-			good.says(message(z, "NodeDataChanged /a"))
+			good.wantEvents(message(z, "NodeDataChanged /a"))
 			if late := time.Since(begun); late != 0 {
 				t.Fatalf("a healthy client was delayed by %s, want 0", late)
 			}
@@ -210,11 +210,11 @@ func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 			}
 			now, _ := w.State()
 			if want := reset(now.Zxid, tt.withID, "lagged", "NodeDataChanged /a"); got[len(got)-1].String() != want {
-				t.Errorf("got %s, want %s", got[len(got)-1], want)
+				t.Errorf("the stream sent %s, want %s", got[len(got)-1], want)
 			}
 			for i, z := len(got)-2, first+62; got[i].name == "message"; i, z = i-1, z-1 {
 				if want := message(z+1, "NodeDataChanged /a"); got[i].String() != want {
-					t.Fatalf("got %s, want %s", got[i], want)
+					t.Fatalf("the stream sent %s, want %s", got[i], want)
 				}
 			}
 			if tt.query != "" {
@@ -223,7 +223,7 @@ func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 				}
 			}
 			if next, err := e.next(); err != nil || next.String() != mark("open", now.Zxid) {
-				t.Errorf("got %s, %v, want an open event at zxid %d", next, err, now.Zxid)
+				t.Errorf("the stream sent %s, %v, want an open event at zxid %d", next, err, now.Zxid)
 			}
 			_ = conn.Close()
 		}
@@ -269,14 +269,14 @@ func TestConcurrentInitialStatesAreLimited(t *testing.T) {
 		c := w.watch("/v1/watch/a?initial=true")
 		w.do("set /a y")
 		if e := c.next(); e.name != "state" || !strings.Contains(e.data, `"data_length":1,`) {
-			t.Errorf("got %s, want a state event with the new data length 1", e)
+			t.Errorf("the stream sent %s, want a state event with the new data length 1", e)
 		}
 		if waited := time.Since(begun); waited < 10*time.Second || waited > 11*time.Second {
 			t.Errorf("the turn came after %s, want 10s to 11s", waited)
 		}
-		c.says(mark("open", 2))
+		c.wantEvents(mark("open", 2))
 		w.do("set /a z")
-		c.says(message(3, "NodeDataChanged /a")) // The change that the state included is not repeated.
+		c.wantEvents(message(3, "NodeDataChanged /a")) // The change that the state included is not repeated.
 		c.leave()
 		if len(c.reader.comments) == 0 || !strings.Contains(c.reader.comments[0], "turn") {
 			t.Errorf("the comments are %q, want one about waiting for a turn", c.reader.comments)
@@ -291,7 +291,7 @@ func TestManyIdleStreams(t *testing.T) {
 	w := newStreamServer(t, newPipes(), func(c *apitest.Config) { c.Heartbeat = time.Hour })
 	w.waits = hangTimeout // This test runs in real time.
 	good := w.watch("/v1/watch/a")
-	good.says(mark("open", 0))
+	good.wantEvents(mark("open", 0))
 	before, buf := memory(), make([]byte, 4096)
 	conns := make([]net.Conn, many)
 	for i := range conns {
@@ -312,7 +312,7 @@ func TestManyIdleStreams(t *testing.T) {
 	for range 10 {
 		begun := time.Now()
 		z := w.do("create /a", "delete /a")
-		good.says(message(z-1, "NodeCreated /a"), message(z, "NodeDeleted /a"))
+		good.wantEvents(message(z-1, "NodeCreated /a"), message(z, "NodeDeleted /a"))
 		if late := time.Since(begun); late > 5*time.Second {
 			t.Errorf("a change arrived after %s, want at most 5s", late)
 		}
@@ -338,7 +338,7 @@ func TestStuckHTTP2StreamDoesNotBlockItsConnection(t *testing.T) {
 	transport := &http.Transport{Protocols: protocols, DialContext: func(context.Context, string, string) (net.Conn, error) { return w.dial() }}
 	defer transport.CloseIdleConnections()
 	w.clients = &http.Client{Transport: transport}
-	stuck := w.ask(t.Context(), "/v1/watch/a?include=data")
+	stuck := w.sendRequest(t.Context(), "/v1/watch/a?include=data")
 	defer stuck.Body.Close()
 	var all []*watcher
 	for range 100 {
@@ -346,7 +346,7 @@ func TestStuckHTTP2StreamDoesNotBlockItsConnection(t *testing.T) {
 		if c.res.ProtoMajor != 2 {
 			t.Fatalf("the protocol is %s, want HTTP/2", c.res.Proto)
 		}
-		c.says(mark("open", 1))
+		c.wantEvents(mark("open", 1))
 		all = append(all, c)
 	}
 	for i := range 20 {

@@ -73,7 +73,7 @@ func overfillStream(t *testing.T, w *streamServer, rawWatch func(target string) 
 	healthy.next()
 	for range 200 {
 		want := message(w.do("set "+path+" x"), "NodeDataChanged "+path)
-		healthy.says(want)
+		healthy.wantEvents(want)
 		sent = append(sent, want)
 	}
 	return stalled, sent
@@ -173,7 +173,7 @@ func TestSmallAndLargeMessagesStayInOrder(t *testing.T) {
 		}
 		sent = append(sent, message(w.run(nil, ops...).Zxid, events...))
 	}
-	c.says(sent...)
+	c.wantEvents(sent...)
 }
 
 func TestAnHTTP10StreamReceivesNoChunks(t *testing.T) {
@@ -230,14 +230,14 @@ func TestAChangedPasswordStopsPushesWithoutDelayingOtherStreams(t *testing.T) {
 	revoked.next()
 	other.next()
 	before := w.do("set /a x")
-	revoked.says(message(before, "NodeDataChanged /a"))
-	other.says(message(before, "NodeDataChanged /a"))
+	revoked.wantEvents(message(before, "NodeDataChanged /a"))
+	other.wantEvents(message(before, "NodeDataChanged /a"))
 
 	file.hashes.Store("fay", "slow:changed")
-	other.says(message(w.do("set /a y"), "NodeDataChanged /a"))
+	other.wantEvents(message(w.do("set /a y"), "NodeDataChanged /a"))
 	<-file.comparing
-	other.says(message(w.do("set /a z"), "NodeDataChanged /a"))
+	other.wantEvents(message(w.do("set /a z"), "NodeDataChanged /a"))
 	release()
-	revoked.says(mark("bookmark", before))
-	revoked.ends()
+	revoked.wantEvents(mark("bookmark", before))
+	revoked.wantStreamEnd()
 }

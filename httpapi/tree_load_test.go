@@ -27,8 +27,8 @@ func put(target string, lines ...string) string {
 	return "PUT /v1/tree" + target + "\nContent-Type: application/x-ndjson\n\n" + strings.Join(lines, "\n")
 }
 
-// loads checks the counts in an import's response: made, changed, same, kept, skipped and lines.
-func (a testResponse) loads(want string) wire.TreeLoaded {
+// wantImportCounts checks the counts in an import's response: made, changed, same, kept, skipped and lines.
+func (a testResponse) wantImportCounts(want string) wire.TreeLoaded {
 	a.t.Helper()
 	l := read[wire.TreeLoaded](a.is(200))
 	a.has("Holt-Zxid", strconv.FormatUint(l.Zxid, 10))
@@ -57,7 +57,7 @@ func TestImportReproducesAnExportedTree(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)
 	exported := s.do("GET /v1/tree/app?include=data").is(200).body
-	l := s.do(put("/copy", exported)).loads("8 0 0 0 1 9")
+	l := s.do(put("/copy", exported)).wantImportCounts("8 0 0 0 1 9")
 	if fmt.Sprint(l.SkippedPaths) != "[/copy/q/mine]" {
 		t.Errorf("the import skipped %v, want [/copy/q/mine]", l.SkippedPaths)
 	}
@@ -69,7 +69,7 @@ func TestImportReproducesAnExportedTree(t *testing.T) {
 	s.do("POST /v1/znodes/app/q/n-?mode=persistent_sequential").is(201).has("Location", "/v1/znodes/app/q/n-0000000004")
 
 	other := start(t)
-	other.do(put("", s.do("GET /v1/tree?include=data").body)).loads("19 0 1 0 1 21")
+	other.do(put("", s.do("GET /v1/tree?include=data").body)).wantImportCounts("19 0 1 0 1 21")
 	if got, want := shape(other.state(), "/"), shape(s.state(), "/"); got != want {
 		t.Errorf("loaded:\n%swant:\n%s", got, want)
 	}
@@ -78,22 +78,22 @@ func TestImportReproducesAnExportedTree(t *testing.T) {
 func TestRepeatedImportOverwritesOnlyWithReplace(t *testing.T) {
 	s := start(t)
 	tree := []string{leaf("/a", "one"), leaf("/a/b", "two"), leaf("/a/b/c", ""), leaf("/a/d", "four")}
-	s.do(put("/x", tree...)).loads("4 0 0 0 0 4")
+	s.do(put("/x", tree...)).wantImportCounts("4 0 0 0 0 4")
 	zxid := s.state().Zxid
-	s.do(put("/x", tree...)).loads("0 0 4 0 0 4")
+	s.do(put("/x", tree...)).wantImportCounts("0 0 4 0 0 4")
 	if now := s.state().Zxid; now != zxid {
 		t.Errorf("an identical import moved the zxid from %d to %d", zxid, now)
 	}
 	s.do("PUT /v1/znodes/x/b\n\nother").is(200)
 	s.do("DELETE /v1/znodes/x/b/c").is(204)
-	s.do(put("/x", tree...)).loads("1 0 2 1 0 4")
-	s.do("GET /v1/znodes/x/b").says("other")
-	s.do(put("/x?replace=true", tree...)).loads("0 1 3 0 0 4")
-	s.do("GET /v1/znodes/x/b").says("two").has("Znode-Version", "2")
+	s.do(put("/x", tree...)).wantImportCounts("1 0 2 1 0 4")
+	s.do("GET /v1/znodes/x/b").wantBody("other")
+	s.do(put("/x?replace=true", tree...)).wantImportCounts("0 1 3 0 0 4")
+	s.do("GET /v1/znodes/x/b").wantBody("two").has("Znode-Version", "2")
 
 	// A znode of another mode is left as it is.
 	s.do("POST /v1/znodes/x/box?mode=container").is(201)
-	s.do(put("/x?replace=true", leaf("/a", "one"), leaf("/a/box", "data"))).loads("0 0 1 1 0 2")
+	s.do(put("/x?replace=true", leaf("/a", "one"), leaf("/a/box", "data"))).wantImportCounts("0 0 1 1 0 2")
 }
 
 // An import is tried below a missing parent, with parents=true, at the root, and at and below an ephemeral znode.
@@ -103,23 +103,23 @@ func TestImportTargets(t *testing.T) {
 	if p.Path != "/no" || p.Loaded == nil || counts(p.Loaded) != "0 0 0 0 0 0" || *p.Line != 1 {
 		t.Errorf("got the problem %+v, want one for /no at line 1 with nothing imported", p)
 	}
-	s.do(put("/made/for/it?parents=true", leaf("/a", ""), leaf("/a/b", ""))).loads("2 0 0 0 0 2")
+	s.do(put("/made/for/it?parents=true", leaf("/a", ""), leaf("/a/b", ""))).wantImportCounts("2 0 0 0 0 2")
 	s.do("HEAD /v1/znodes/made/for/it/b").is(200)
-	s.do(put("/made?parents=true", leaf("/", ""), leaf("/b", ""))).loads("1 0 1 0 0 2")
-	s.do(put("", leaf("/deep/down", "root's"), leaf("/deep/down/b", ""))).loads("1 0 0 1 0 2") // the root has its own data
-	s.do(put("?replace=true", leaf("/deep/down", "root's"))).loads("0 1 0 0 0 1")
-	s.do("GET /v1/znodes").says("root's")
+	s.do(put("/made?parents=true", leaf("/", ""), leaf("/b", ""))).wantImportCounts("1 0 1 0 0 2")
+	s.do(put("", leaf("/deep/down", "root's"), leaf("/deep/down/b", ""))).wantImportCounts("1 0 0 1 0 2") // the root has its own data
+	s.do(put("?replace=true", leaf("/deep/down", "root's"))).wantImportCounts("0 1 0 0 0 1")
+	s.do("GET /v1/znodes").wantBody("root's")
 
 	s.apply(znode.OpenSessionOp(znode.SessionKey{1}, 10_000))
 	s.applyFor(&znode.SessionKey{1}, znode.CreateOp(znode.MustPath("/eph"), "", znode.Ephemeral))
 	s.do(put("/eph/x", leaf("/a", ""), leaf("/a/b", ""))).fails(409, wire.NoChildrenEphemerals)
-	s.do(put("/eph", leaf("/a", ""), leaf("/a/b", ""), leaf("/a/b/c", ""))).loads("0 0 0 1 2 3")
+	s.do(put("/eph", leaf("/a", ""), leaf("/a/b", ""), leaf("/a/b/c", ""))).wantImportCounts("0 0 0 1 2 3")
 }
 
 func TestImportSkipsEphemeralsAndTheirDescendants(t *testing.T) {
 	s := start(t)
 	eph := `{"path":"/a/e","mode":"ephemeral","data":""}`
-	l := s.do(put("/x", leaf("/a", ""), eph, leaf("/a/e/under", ""), leaf("/a/f", ""))).loads("2 0 0 0 2 4")
+	l := s.do(put("/x", leaf("/a", ""), eph, leaf("/a/e/under", ""), leaf("/a/f", ""))).wantImportCounts("2 0 0 0 2 4")
 	if fmt.Sprint(l.SkippedPaths) != "[/x/e /x/e/under]" {
 		t.Errorf("the import skipped %v, want [/x/e /x/e/under]", l.SkippedPaths)
 	}
@@ -128,7 +128,7 @@ func TestImportSkipsEphemeralsAndTheirDescendants(t *testing.T) {
 		all = append(all, leaf(fmt.Sprintf("/a/%03d", i), ""))
 	}
 	zxid := s.state().Zxid
-	if l = s.do(put("/y", all...)).loads("0 0 0 0 251 251"); len(l.SkippedPaths) != 100 || s.state().Zxid != zxid {
+	if l = s.do(put("/y", all...)).wantImportCounts("0 0 0 0 251 251"); len(l.SkippedPaths) != 100 || s.state().Zxid != zxid {
 		t.Errorf("the import listed %d skipped paths, want 100 and an unchanged zxid", len(l.SkippedPaths))
 	}
 }
@@ -257,7 +257,7 @@ func TestInterruptedImportCanBeRepeated(t *testing.T) {
 		}
 		return loaded >= 768
 	})
-	s.do(put("/copy", exported)).loads(fmt.Sprintf("%d 0 %d 0 0 2001", 2001-loaded, loaded))
+	s.do(put("/copy", exported)).wantImportCounts(fmt.Sprintf("%d 0 %d 0 0 2001", 2001-loaded, loaded))
 	if shape(s.state(), "/copy") != shape(s.state(), "/app") {
 		t.Error("the copy differs from the original")
 	}
@@ -269,13 +269,13 @@ func TestKeyedImportIsAppliedOnce(t *testing.T) {
 	exported := s.do("GET /v1/tree/app?include=data").is(200).body
 	request := "PUT /v1/tree/copy?replace=true\nIdempotency-Key: move-1\nContent-Type: application/x-ndjson\n\n"
 	first := s.do(request+exported).has("Idempotent-Replayed", "")
-	first.loads("1001 0 0 0 0 1001")
+	first.wantImportCounts("1001 0 0 0 0 1001")
 	s.do("PUT /v1/znodes/copy/0000007\n\nchanged since").is(200)
 	again := s.do(request+exported).has("Idempotent-Replayed", "true")
-	if again.loads("1001 0 0 0 0 1001"); again.body != first.body {
+	if again.wantImportCounts("1001 0 0 0 0 1001"); again.body != first.body {
 		t.Errorf("the replay returned %s, want %s", again.body, first.body)
 	}
-	s.do("GET /v1/znodes/copy/0000007").says("changed since")
+	s.do("GET /v1/znodes/copy/0000007").wantBody("changed since")
 	p := s.do(request+leaf("/app", "other")).fails(422, wire.IdempotencyMismatch)
 	if *p.Line != 1 {
 		t.Errorf("the mismatch is reported at line %d, want 1", *p.Line)
@@ -294,7 +294,7 @@ func TestImportRetriesTransientErrors(t *testing.T) {
 		}()
 		eventually(t, "the proposal is retried", func() bool { return s.Asked() >= before+3 })
 		s.Fail(apitest.Faults{})
-		(<-done).loads("2 0 0 0 0 2")
+		(<-done).wantImportCounts("2 0 0 0 0 2")
 	}
 	s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	p := s.do(put("/y", leaf("/a", ""), leaf("/a/b", ""))).fails(504, wire.OutcomeUnknown)
@@ -302,7 +302,7 @@ func TestImportRetriesTransientErrors(t *testing.T) {
 		t.Errorf("the problem has the counts %+v, want all 0, at line 1", p.Loaded)
 	}
 	s.Fail(apitest.Faults{})
-	s.do(put("/y", leaf("/a", ""), leaf("/a/b", ""))).loads("0 0 2 0 0 2")
+	s.do(put("/y", leaf("/a", ""), leaf("/a/b", ""))).wantImportCounts("0 0 2 0 0 2")
 	s.Fail(apitest.Faults{Propose: command.ErrDiskFull})
 	s.do(put("/y", leaf("/a", ""))).fails(507, wire.DiskFull)
 }
@@ -315,7 +315,7 @@ func TestOnlyTheSuperuserPreservesVersionsAndTimes(t *testing.T) {
 		return read[wire.Znode](s.do("GET /v1/znodes" + path + "\nAccept: application/json").is(200)).Stat
 	}
 
-	s.do(put("/plain", line)).loads("1 0 0 0 0 1")
+	s.do(put("/plain", line)).wantImportCounts("1 0 0 0 0 1")
 	if got := stat("/plain"); got.Version != 0 || got.Aversion != 0 || got.Ctime == 100 || got.Czxid != 1 {
 		t.Errorf("an ordinary import produced %+v, want new versions, times and zxids", got)
 	}
@@ -333,13 +333,13 @@ func TestOnlyTheSuperuserPreservesVersionsAndTimes(t *testing.T) {
 		t.Error("a rejected import changed the state")
 	}
 
-	s.do(put("/a?preserve=true"+basic("root"), line)).loads("1 0 0 0 0 1")
+	s.do(put("/a?preserve=true"+basic("root"), line)).wantImportCounts("1 0 0 0 0 1")
 	want := wire.Stat{Version: 7, Aversion: 2, Ctime: 100, Mtime: 200, Czxid: 9002, Mzxid: 9002, Pzxid: 9002}
 	if got := stat("/a"); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("after the import, the stat of /a is %+v, want %+v", got, want)
 	}
-	s.do("GET /v1/znodes/a").is(200).says("")
-	s.do(put("/a?preserve=true"+basic("root"), line)).loads("0 0 1 0 0 1")
+	s.do("GET /v1/znodes/a").is(200).wantBody("")
+	s.do(put("/a?preserve=true"+basic("root"), line)).wantImportCounts("0 0 1 0 0 1")
 	s.do("PUT /v1/znodes/a\nIf-Match: \"7.9002\"\n\nx").is(200).has("ETag", `"8.9002"`)
 }
 
@@ -352,14 +352,14 @@ func TestImportAcceptsAnyOrderWithParentsFirst(t *testing.T) {
 	for target, order := range map[string]func(a, b string) int{
 		"/sorted": strings.Compare, "/levels": func(a, b string) int { return depth(a) - depth(b) },
 	} {
-		s.do(put(target, slices.SortedFunc(slices.Values(lines), order)...)).loads("9 0 0 0 1 10")
+		s.do(put(target, slices.SortedFunc(slices.Values(lines), order)...)).wantImportCounts("9 0 0 0 1 10")
 		if got, want := shape(s.state(), target), shape(s.state(), "/app"); got != want {
 			t.Errorf("%s is\n%swant:\n%s", target, got, want)
 		}
 	}
 	lines = append(lines, `{"path":"/app/q/new","data":"x","stat":{"version":1,"later":[1]}}`, leaf("/app/q/mine/below", ""))
-	s.do(put("/appended", lines...)).loads("10 0 0 0 2 12")
-	s.do("GET /v1/znodes/appended/q/new").says("x")
+	s.do(put("/appended", lines...)).wantImportCounts("10 0 0 0 2 12")
+	s.do("GET /v1/znodes/appended/q/new").wantBody("x")
 }
 
 func TestImportFindsParentsBeyondTheRememberedLines(t *testing.T) {
@@ -369,7 +369,7 @@ func TestImportFindsParentsBeyondTheRememberedLines(t *testing.T) {
 	for i := range 200_010 {
 		lines = append(lines, fmt.Sprintf(`{"path":"/%d","data":"","created":3}`, i))
 	}
-	s.do(put("/x", append(lines, leaf("/200005/late", ""))...)).loads("200012 0 0 0 0 200012")
+	s.do(put("/x", append(lines, leaf("/200005/late", ""))...)).wantImportCounts("200012 0 0 0 0 200012")
 	for n := range s.state().Tree.Children(znode.MustPath("/x"), "") {
 		if n.Created() != 3 {
 			t.Fatalf("the counter of %s is %d, want 3", n.Path(), n.Created())

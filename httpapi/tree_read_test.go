@@ -106,7 +106,7 @@ func TestExportListsParentsFirstUpToTheDepth(t *testing.T) {
 			t.Errorf("%s: %d lines, want %d", request, len(tree), lines)
 		}
 	}
-	s.do("HEAD /v1/tree/app").is(200).has("Holt-Zxid", zxid).says("")
+	s.do("HEAD /v1/tree/app").is(200).has("Holt-Zxid", zxid).wantBody("")
 }
 
 func TestTreeCountReportsDescendantsAndBytes(t *testing.T) {
@@ -125,7 +125,7 @@ func TestTreeCountReportsDescendantsAndBytes(t *testing.T) {
 			want = fmt.Sprintf(want, s.state().Tree.Bytes())
 		}
 		if a := s.do(request).is(200); want != "" {
-			a.says(want + "\n")
+			a.wantBody(want + "\n")
 		}
 	}
 }

@@ -84,7 +84,7 @@ func (s *server) load(n, bytes int) *heapSampler {
 	}
 	defer res.Body.Close()
 	b, _ := io.ReadAll(res.Body)
-	testResponse{s.t, "PUT /v1/tree/l", res.StatusCode, res.Header, string(b)}.loads(fmt.Sprintf("%d 0 0 0 0 %d", n, n))
+	testResponse{s.t, "PUT /v1/tree/l", res.StatusCode, res.Header, string(b)}.wantImportCounts(fmt.Sprintf("%d 0 0 0 0 %d", n, n))
 	return m
 }
 

@@ -89,7 +89,7 @@ func TestShutdownEndsImports(t *testing.T) {
 }
 
 // Exports and imports rely on trailers, deadlines and early rejections, which HTTP/2 implements differently.
-func TestTreesOverHTTP2(t *testing.T) {
+func TestExportAndImportWorkOverHTTP2(t *testing.T) {
 	tier.Slow(t)
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 3 * time.Second })
 	createChildren(s, 3000, 100)
@@ -118,7 +118,7 @@ func TestTreesOverHTTP2(t *testing.T) {
 		return testResponse{t, method + " " + target, res.StatusCode, res.Header, string(b)}
 	}
 	exported := do("GET", "/v1/tree/app?include=data", nil).is(200).body
-	do("PUT", "/v1/tree/copy", io.MultiReader(strings.NewReader(exported))).loads("3001 0 0 0 0 3001")
+	do("PUT", "/v1/tree/copy", io.MultiReader(strings.NewReader(exported))).wantImportCounts("3001 0 0 0 0 3001")
 	bad := exported + "no JSON\n" + strings.Repeat(leaf("/app/z", strings.Repeat("x", 1000))+"\n", 1000)
 	p := do("PUT", "/v1/tree/copy", io.MultiReader(strings.NewReader(bad))).fails(400, wire.BadArguments)
 	if *p.Line != 3002 || counts(p.Loaded) != "0 0 3001 0 0 3001" {

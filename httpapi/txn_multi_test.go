@@ -153,7 +153,7 @@ func TestATransactionFiresAllAtOnce(t *testing.T) {
 		}
 	}
 	c := w.watch(events(id))
-	c.says(mark("open", znode.Zxid(owner)))
+	c.wantEvents(mark("open", znode.Zxid(owner)))
 	post("set /a, create /c, delete /b, delete /none", 404)
 	post("set /a, create /c, delete /b 7", 412)
 	if s, _ := w.State(); s.Sessions.NumWatches() != 4 {
@@ -161,7 +161,7 @@ func TestATransactionFiresAllAtOnce(t *testing.T) {
 	}
 	post("set /a, create /c, delete /b, set /a", 200)
 	now, _ := w.State()
-	c.says(message(now.Zxid, "NodeDataChanged /a", "NodeCreated /c", "NodeDeleted /b", "NodeChildrenChanged /"))
+	c.wantEvents(message(now.Zxid, "NodeDataChanged /a", "NodeCreated /c", "NodeDeleted /b", "NodeChildrenChanged /"))
 	if n := now.Sessions.NumWatches(); n != 0 {
 		t.Errorf("%d watches remain after firing, want 0", n)
 	}
@@ -198,5 +198,5 @@ func TestPipelinedReadsFailIndependently(t *testing.T) {
 	if *p.Failed != 2 || p.Path != "/none" {
 		t.Errorf("the transaction returned %+v, want op 2 to fail for /none", p)
 	}
-	s.do("GET /v1/znodes/a").says("x")
+	s.do("GET /v1/znodes/a").wantBody("x")
 }

@@ -43,7 +43,7 @@ func TestReadsInATransactionSeeOnlyEarlierOps(t *testing.T) {
 		"children /a []", "check /a/b",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
-		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("the transaction returned\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	if results[4].Stat.EphemeralOwner != "s1" || results[2].Stat.Version != 1 || results[0].Stat.Version != 0 {
 		t.Errorf("the stats are %+v, %+v and %+v, want owner s1, version 1 and version 0", results[4].Stat, results[2].Stat, results[0].Stat)

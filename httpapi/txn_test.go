@@ -32,14 +32,14 @@ func TestATransactionIsAllOrNothing(t *testing.T) {
 	if strings.Join(got, ", ") != want || done.Zxid != 2 || done.Results[2].Stat.Mzxid != 2 {
 		t.Errorf("the results are %v at zxid %d, want %s at 2", got, done.Zxid, want)
 	}
-	s.do("GET /v1/znodes/a").is(200).says("\xff\x00")
+	s.do("GET /v1/znodes/a").is(200).wantBody("\xff\x00")
 
 	p := s.do(txn(`{"op":"set","path":"/a","data":"lost"}`, `{"op":"delete","path":"/none"}`, `{"op":"create","path":"/d"}`)).
 		fails(404, wire.NoNode)
 	if *p.Failed != 1 || p.Path != "/none" || p.Zxid != 2 || fmt.Sprint(p.Results) != "[{ok} {no_node} {rolled_back}]" {
 		t.Errorf("op %d failed for %s at zxid %d with %v, want op 1 for /none at 2 with ok, no_node and rolled_back", *p.Failed, p.Path, p.Zxid, p.Results)
 	}
-	s.do("GET /v1/znodes/a").is(200).says("\xff\x00").has("Holt-Zxid", "2")
+	s.do("GET /v1/znodes/a").is(200).wantBody("\xff\x00").has("Holt-Zxid", "2")
 }
 
 func TestTheStatusOfATransactionIsThatOfTheOpThatWasRefused(t *testing.T) {
@@ -207,7 +207,7 @@ func TestPutOpCreatesOrReplaces(t *testing.T) {
 	for _, fields := range []string{``, `,"data":"","version":1`, `,"data":"","mode":"persistent_sequential"`} {
 		s.do(txn(`{"op":"put","path":"/a/b"`+fields+`}`)).fails(400, wire.BadArguments)
 	}
-	s.do("GET /v1/znodes/a/b").says("two")
+	s.do("GET /v1/znodes/a/b").wantBody("two")
 
 	s = start(t, func(c *apitest.Config) { c.RequirePreconditionInTxns = true })
 	s.do(txn(first)).fails(428, wire.PreconditionRequired)
@@ -215,8 +215,8 @@ func TestPutOpCreatesOrReplaces(t *testing.T) {
 	p.send(first + "\n" + `{"txn":[{"op":"check","path":"/a/b","absent":true},` + first + "]}\n")
 	for _, want := range []int{428, 0} {
 		if got := p.next(); got.Status != want {
-			t.Errorf("got %s, want the status %d", got.raw, want)
+			t.Errorf("the pipeline returned %s, want the status %d", got.raw, want)
 		}
 	}
-	s.do("GET /v1/znodes/a/b").says("one")
+	s.do("GET /v1/znodes/a/b").wantBody("one")
 }

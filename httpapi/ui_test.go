@@ -24,12 +24,12 @@ func withWebUI(t *testing.T) func(*apitest.Config) {
 func TestWebUIIsServedAndBrowsersAreRedirectedToIt(t *testing.T) {
 	s := start(t, withWebUI(t))
 	const browser = "\nAccept: text/html,application/xhtml+xml,*/*;q=0.8"
-	s.do("GET /"+browser).is(303).has("Location", "ui/").says("")
+	s.do("GET /"+browser).is(303).has("Location", "ui/").wantBody("")
 	s.do("HEAD /"+browser).is(303).has("Location", "ui/")
 	s.do("GET /ui"+browser).is(308).has("Location", "ui/")
 	page := s.do("GET /ui/"+browser).is(200).has("Content-Type", "text/html; charset=utf-8").has("Cache-Control", "no-cache")
-	s.do("GET /ui/\nIf-None-Match: " + page.header.Get("Etag")).is(304).says("")
-	s.do("HEAD /ui/").is(200).has("Content-Length", fmt.Sprint(len(page.body))).says("")
+	s.do("GET /ui/\nIf-None-Match: " + page.header.Get("Etag")).is(304).wantBody("")
+	s.do("HEAD /ui/").is(200).has("Content-Length", fmt.Sprint(len(page.body))).wantBody("")
 	config := read[struct{ Member, Banner string }](s.do("GET /ui/config.json").is(200))
 	if config.Member != "n1" || config.Banner != "test" {
 		t.Errorf("config.json is %+v, want member n1 and banner test", config)

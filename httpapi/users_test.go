@@ -63,7 +63,7 @@ func (s *server) schemesOf(login string) string {
 func TestAccessSurvivesAPasswordChange(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann", "pay", "ops", "pay")
-	s.do("GET /v1/users/ann" + basic("ann")).says(`{"name":"ann","groups":["ops","pay"],"has_password":true,"tokens":0}` + "\n")
+	s.do("GET /v1/users/ann" + basic("ann")).wantBody(`{"name":"ann","groups":["ops","pay"],"has_password":true,"tokens":0}` + "\n")
 	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + basic("ann") + "\n\nx").is(201)
 	s.do("PUT /v1/znodes/team?acl=group:pay:r" + basic("root") + "\n\nx").is(201)
 	if got := read[wire.ACL](s.do("GET /v1/acl/own" + basic("ann"))).ACL; !slices.Equal(got, []wire.ACLEntry{{Scheme: "user", ID: "ann", Perms: "cdrwa"}}) {
@@ -105,7 +105,7 @@ func TestWhichNamesCanLogIn(t *testing.T) {
 				if want == rejected {
 					s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
 				} else if got := s.schemesOf(login); got != want {
-					t.Errorf("%s: got %q, want %q", login, got, want)
+					t.Errorf("%s: the login has the schemes %q, want %q", login, got, want)
 				}
 			}
 			s.addUser("gone")

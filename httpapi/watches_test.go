@@ -62,10 +62,10 @@ func TestSettingAWatchReturnsTheWatchedState(t *testing.T) {
 			t.Errorf("the watches are %v, want %s", got.Watches, want)
 		}
 	}
-	s.do("HEAD /v1/sessions/" + o.ID + "/watches").is(200).says("")
+	s.do("HEAD /v1/sessions/" + o.ID + "/watches").is(200).wantBody("")
 }
 
-func TestWatchRemovalAndInvalidWatchRequests(t *testing.T) {
+func TestWatchesCanBeRemovedAndInvalidWatchRequestsAreRejected(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
 	o, other := s.open(), s.open()
@@ -210,7 +210,7 @@ func TestEphemerals(t *testing.T) {
 	}
 	s.do("POST /v1/znodes/e?mode=ephemeral"+as(o)+"\n\nx").is(201).has("Znode-Ephemeral-Owner", "s1").has("Location", "/v1/znodes/e")
 	s.do("POST /v1/znodes/q-?mode=ephemeral_sequential"+as(o)).is(201).has("Znode-Ephemeral-Owner", "s1").has("Location", "/v1/znodes/q-0000000001")
-	s.do("GET /v1/znodes/e").is(200).says("x").has("Znode-Ephemeral-Owner", "s1")
+	s.do("GET /v1/znodes/e").is(200).wantBody("x").has("Znode-Ephemeral-Owner", "s1")
 	if z := read[wire.Znode](s.do("GET /v1/znodes/e?format=json")); z.Stat.EphemeralOwner != "s1" {
 		t.Errorf("the stat is %+v, want the owner s1", z.Stat)
 	}
@@ -267,7 +267,7 @@ func TestResponsesWaitForTheEarlierEventsOfTheirSession(t *testing.T) {
 		eventually(t, "the stream has the event", func() bool { n, _, _ := sub.Take(batch[:]); return n > 0 })
 		answered := make(chan testResponse, 1)
 		go func() { answered <- s.do(request) }()
-		for done := s.overtakes(answered, request); !done; {
+		for done := s.failIfRespondedEarly(answered, request); !done; {
 			_, upTo, _ := sub.Take(batch[:])
 			sub.Sent(upTo)
 			select {
@@ -285,8 +285,8 @@ func TestResponsesWaitForTheEarlierEventsOfTheirSession(t *testing.T) {
 	s.do("GET /v1/znodes/a" + as(o)).is(200)
 }
 
-// overtakes fails the test and returns true if a response arrives without waiting.
-func (s *server) overtakes(answered <-chan testResponse, request string) bool {
+// failIfRespondedEarly fails the test and returns true if a response arrives without waiting.
+func (s *server) failIfRespondedEarly(answered <-chan testResponse, request string) bool {
 	s.t.Helper()
 	select {
 	case a := <-answered:

@@ -117,7 +117,7 @@ func TestRecursiveDeleteRemovesTheSubtree(t *testing.T) {
 	s.do("DELETE /v1/znodes/none?recursive=true\nIf-Match: *").fails(412, wire.NoNode)
 	s.do("DELETE /v1/znodes/a?recursive=false\nIf-Match: *").fails(409, wire.NotEmpty)
 	s.do("DELETE /v1/znodes?recursive=true\nIf-Match: *").fails(400, wire.BadArguments)
-	s.do("DELETE /v1/znodes/a?recursive\nIf-Match: \"0.1\"").is(204).has("Holt-Zxid", "6").says("")
+	s.do("DELETE /v1/znodes/a?recursive\nIf-Match: \"0.1\"").is(204).has("Holt-Zxid", "6").wantBody("")
 	if got := fmt.Sprint(read[wire.Children](s.do("GET /v1/children").is(200)).Children); got != "[ab b]" {
 		t.Errorf("the remaining children are %s, want [ab b]", got)
 	}

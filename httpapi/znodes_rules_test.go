@@ -173,12 +173,12 @@ func TestSessionResetListsTheOneShotWatchesThatFired(t *testing.T) {
 	reset := func(z znode.Zxid, events ...string) string {
 		return fmt.Sprintf(`reset %d {"zxid":%d,"reason":"history","events":[%s]}`, z, z, strings.Join(events, ","))
 	}
-	first.says(reset(late, a, b, c), mark("open", late))
-	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", firstFired)).says(reset(late, b, c), mark("open", late)) // This acknowledges the event for /a.
+	first.wantEvents(reset(late, a, b, c), mark("open", late))
+	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", firstFired)).wantEvents(reset(late, b, c), mark("open", late)) // This acknowledges the event for /a.
 	for _, header := range []string{"Accept: */*", "Last-Event-ID: none"} {
-		w.watch(events(id), header).says(reset(late+1, b, c), mark("open", late+1))
+		w.watch(events(id), header).wantEvents(reset(late+1, b, c), mark("open", late+1))
 	}
-	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", late)).says(mark("open", late))
+	w.watch(events(id), fmt.Sprint("Last-Event-ID: ", late)).wantEvents(mark("open", late))
 	if now, _ := w.State(); len(slices.Collect(now.Sessions.Spent(owner))) != 0 {
 		t.Error("the state still keeps fired watches that the session has acknowledged")
 	}

@@ -12,11 +12,11 @@ func TestAZnodeIsWrittenReadAndDeleted(t *testing.T) {
 	s := start(t)
 	s.do("HEAD /v1/znodes/app").is(404).has("Holt-Zxid", "0")
 	s.do("PUT /v1/znodes/app\n\nhello").is(201).has("Location", "/v1/znodes/app").has("ETag", `"0.1"`).has("Holt-Zxid", "1")
-	s.do("GET /v1/znodes/app").is(200).says("hello").has("ETag", `"0.1"`).has("Content-Type", "application/octet-stream; charset=utf-8").
+	s.do("GET /v1/znodes/app").is(200).wantBody("hello").has("ETag", `"0.1"`).has("Content-Type", "application/octet-stream; charset=utf-8").
 		has("Content-Security-Policy", "sandbox").has("Znode-Data-Length", "5").has("Content-Length", "5")
 	s.do("PUT /v1/znodes/app\n\nagain").is(200).has("ETag", `"1.1"`).has("Location", "").has("Znode-Mzxid", "2")
 	s.do("PUT /v1/znodes/app/leaf").is(201).has("Znode-Data-Length", "0")
-	s.do("HEAD /v1/znodes/app").is(200).says("").has("Content-Length", "5").has("Znode-Num-Children", "1").has("Znode-Version", "1")
+	s.do("HEAD /v1/znodes/app").is(200).wantBody("").has("Content-Length", "5").has("Znode-Num-Children", "1").has("Znode-Version", "1")
 	s.do("DELETE /v1/znodes/app").fails(409, wire.NotEmpty)
 	s.do("DELETE /v1/znodes/app/leaf").is(204).has("Holt-Zxid", "4")
 	s.do("DELETE /v1/znodes/app").is(204)
@@ -30,7 +30,7 @@ func TestAZnodeIsWrittenReadAndDeleted(t *testing.T) {
 func TestTheRootIsAZnode(t *testing.T) {
 	s := start(t)
 	for _, root := range []string{"/v1/znodes", "/v1/znodes/"} {
-		s.do("GET "+root).is(200).says("").has("ETag", `"0.0"`)
+		s.do("GET "+root).is(200).wantBody("").has("ETag", `"0.0"`)
 	}
 	s.do("PUT /v1/znodes\nIf-Match: \"0.0\"\n\nx").is(200).has("ETag", `"1.0"`)
 	s.do("POST /v1/znodes").fails(409, wire.NodeExists)
@@ -42,7 +42,7 @@ func TestPathsAreParsedAndNeverCleaned(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	s.do("PUT /v1/znodes/a%2Fb\n\nboth").is(201).has("Location", "/v1/znodes/a/b")
-	s.do("GET /v1/znodes/a/b").is(200).says("both")
+	s.do("GET /v1/znodes/a/b").is(200).wantBody("both")
 	s.do("PUT /v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6").is(201).has("Location", "/v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6")
 	if path := read[wire.Znode](s.do("GET /v1/znodes/%C3%A4%20%3F%23%25%F0%9F%90%A6?format=json").is(200)).Path; path != "/ä ?#%🐦" {
 		t.Errorf("the path is %q, want the unescaped name", path)
@@ -64,7 +64,7 @@ func TestPathsAreParsedAndNeverCleaned(t *testing.T) {
 	}
 }
 
-func TestPreconditions(t *testing.T) {
+func TestWritesApplyOnlyIfTheirPreconditionsHold(t *testing.T) {
 	for _, c := range []struct {
 		name, request string
 		status        int
@@ -123,7 +123,7 @@ func TestPreconditions(t *testing.T) {
 			if c.status == 404 && p.Path != "/none" {
 				t.Errorf("the problem's path is %s, want /none", p.Path)
 			}
-			s.do("GET /v1/znodes/a").is(200).says("two").has("Holt-Zxid", "2")
+			s.do("GET /v1/znodes/a").is(200).wantBody("two").has("Holt-Zxid", "2")
 		})
 	}
 }
@@ -148,7 +148,7 @@ func TestRequirePreconditionRejectsUnconditionalWrites(t *testing.T) {
 	s.do("POST /v1/znodes/a").is(201)
 }
 
-func TestNotModified(t *testing.T) {
+func TestAReadWithAMatchingETagReturns304(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
 	s.do("PUT /v1/znodes/a/b").is(201)
@@ -158,7 +158,7 @@ func TestNotModified(t *testing.T) {
 	} {
 		a := s.do("GET /v1/znodes/a\nIf-None-Match: " + header).is(status)
 		if status == 304 {
-			a.says("").has("ETag", `"0.1"`).has("Znode-Num-Children", "1")
+			a.wantBody("").has("ETag", `"0.1"`).has("Znode-Num-Children", "1")
 		}
 		s.do("HEAD /v1/znodes/a\nIf-None-Match: " + header).is(status)
 	}
@@ -169,7 +169,7 @@ func TestNotModified(t *testing.T) {
 }
 
 // A znode can be read raw or as JSON, in which binary data is encoded as base64.
-func TestRepresentations(t *testing.T) {
+func TestAZnodeIsReadableRawOrAsJSON(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/text\n\nzwölf <&> \"\\\n\t\x01").is(201)
 	s.do("PUT /v1/znodes/bytes\n\n\xff\x00").is(201)
@@ -181,8 +181,8 @@ func TestRepresentations(t *testing.T) {
 	if bytes.Encoding != wire.Base64 || bytes.Data != "/wA=" {
 		t.Errorf("GET /bytes returned %+v, want /wA= in base64", bytes)
 	}
-	s.do("GET /v1/znodes/bytes?format=raw\nAccept: application/json").is(200).says("\xff\x00")
-	s.do("HEAD /v1/znodes/text?format=json").is(200).says("").has("Content-Type", "application/json")
+	s.do("GET /v1/znodes/bytes?format=raw\nAccept: application/json").is(200).wantBody("\xff\x00")
+	s.do("HEAD /v1/znodes/text?format=json").is(200).wantBody("").has("Content-Type", "application/json")
 }
 
 func TestPostCreatesPlainAndSequentialZnodes(t *testing.T) {

@@ -300,7 +300,7 @@ func TestProgressWakesOnlyWaitersWhoseTargetIsReached(t *testing.T) {
 	})
 }
 
-func TestWaitersAreAHeap(t *testing.T) {
+func TestTheWaiterHeapTracksSlotsAndWakesOnlyDueWaiters(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	var q waiters
 	var all []*waiter

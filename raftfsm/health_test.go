@@ -73,7 +73,9 @@ func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 	}
 }
 
-// The leader's limit for its own disk depends on this pace, so a gap in it would depose a leader that is no slower.
+// A member's pace is its longest recent wait for the disk. It stays steady between slow syncs, and drops to zero when
+// the member is idle. The leader's limit for its own disk depends on it, so a gap would depose a leader that is no
+// slower.
 func TestThePaceIsTheLongestRecentWait(t *testing.T) {
 	const sync, busyFor = time.Second, time.Minute
 	j := newJudge(DefaultHeartbeat)
@@ -104,6 +106,7 @@ func TestAnAppendThatWaitsForTheJournalIsNoStallOnEquallySlowDisks(t *testing.T)
 	}
 }
 
+// A leader counts as stuck only if it should add an entry and no wait explains why it does not.
 func TestALeaderIsStuckOnlyIfItWaitsForNothing(t *testing.T) {
 	for _, tt := range []struct {
 		name  string

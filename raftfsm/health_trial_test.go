@@ -200,7 +200,7 @@ func (w *faultCluster) checkStableUnderLargeWrites() {
 	}
 }
 
-func TestAPartlyCutOffLeaderGivesWayToASoundMajority(t *testing.T) {
+func TestAPartlyCutOffLeaderYieldsToAHealthyMajority(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
 		name   string

@@ -341,7 +341,7 @@ func explain(ops []porcupine.Operation) string {
 }
 
 // The checker must detect violations: reads without a read index are eventually stale.
-func TestStaleReadsAreFound(t *testing.T) {
+func TestTheLinearizabilityCheckerDetectsStaleReads(t *testing.T) {
 	tier.Slow(t)
 	const most = 50
 	for seed := uint64(1); seed <= most; seed++ {

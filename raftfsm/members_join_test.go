@@ -318,7 +318,7 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 
 // A member that is unaware of its removal and a member with an emptied disk form a quorum of the old configuration. The
 // emptied member has forgotten the removal, so it must not vote until it has caught up.
-func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
+func TestAWipedMemberDoesNotVoteForARemovedMember(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
 		removed, emptied := f[0], f[1]
@@ -401,7 +401,7 @@ func TestAFounderThatRejoinsWithAnEmptyDiskDoesNotElectItself(t *testing.T) {
 	})
 }
 
-func TestPendingPromotionIsAStandingFailure(t *testing.T) {
+func TestAPendingPromotionIsListedAsAFailureUntilItCompletes(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.AddHost()
 		addMember(t, c, 0, c.Spec(i, true))

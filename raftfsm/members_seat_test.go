@@ -15,7 +15,7 @@ import (
 
 // A machine that starts from a copy of a running member's disk cannot take that member's seat, which is its entry in the
 // configuration.
-func TestCopiesDoNotTakeLiveSeats(t *testing.T) {
+func TestADiskCopyCannotReplaceARunningMember(t *testing.T) {
 	for _, voters := range []int{1, 2, 3} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
 			withCluster(t, raftfsmtest.Config{Members: voters, NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {

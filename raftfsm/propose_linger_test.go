@@ -42,7 +42,7 @@ func handoverTime(t *testing.T, c *raftfsmtest.Cluster, delay time.Duration) tim
 	return time.Since(start) / handovers
 }
 
-func TestALockHandoverTakesOneEntry(t *testing.T) {
+func TestPassingALockToTheNextWaiterTakesAboutOneLogEntry(t *testing.T) {
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {
 		if got, want := handoverTime(t, c, entry/4), entry*3/2; got > want {
 			t.Errorf("a handover took %v, want at most %v", got, want)
@@ -52,7 +52,7 @@ func TestALockHandoverTakesOneEntry(t *testing.T) {
 
 // The leader lingers, that is, it delays an entry to wait for another write. If that write comes too late, a handover
 // still takes only about two entries.
-func TestLingeringInVainDoesNotSlowALockDown(t *testing.T) {
+func TestDelayingAnEntryForALateWriteDoesNotSlowALockDown(t *testing.T) {
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {
 		if got, want := handoverTime(t, c, entry*9/10), entry*22/10; got > want {
 			t.Errorf("a handover took %v, want at most %v", got, want)

@@ -139,7 +139,7 @@ func TestAKeyedWriteOnAPartitionedLeaderIsAppliedOnce(t *testing.T) {
 }
 
 // A member that catches up from a snapshot receives the stored outcomes with it.
-func TestOutcomesComeWithASnapshot(t *testing.T) {
+func TestASnapshotTransfersStoredOutcomes(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.WaitLeader()
 		away := c.Followers()[0]

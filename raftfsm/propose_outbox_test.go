@@ -47,6 +47,8 @@ func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
 	}
 }
 
+// lingerPolicy.linger derives the delay of the next entry from the duration of the last one and the number of writers
+// that have yet to write again.
 func TestHowLongTheLeaderDelaysAnEntryForReturningWriters(t *testing.T) {
 	const took = 8 * time.Millisecond
 	for _, c := range []struct {

@@ -223,7 +223,7 @@ func bundleOf(term uint64, count, size int, refused *[]string) *bundle {
 	return b
 }
 
-func TestTakeKeepsToItsLimits(t *testing.T) {
+func TestTakeLimitsABatchOfProposalsByCountAndSize(t *testing.T) {
 	tests := []struct {
 		name               string
 		sizes              []int // the size of each proposal's data

@@ -11,7 +11,7 @@ import (
 )
 
 // A write whose time is up fails only if it was never sent. Otherwise its outcome is unknown.
-func TestAProposalEndsWhenItsTimeIsUp(t *testing.T) {
+func TestATimedOutProposalIsUnknownUnlessItWasNeverSent(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
 		c.Isolate(leader)

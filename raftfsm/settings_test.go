@@ -22,7 +22,7 @@ func awaitSettings(c *raftfsmtest.Cluster, want znode.Settings) {
 	})
 }
 
-func TestTheSmallestMemberDeterminesTheSettings(t *testing.T) {
+func TestTheMemberWithTheLeastCapacityDeterminesTheSizeLimits(t *testing.T) {
 	const mib = 1 << 20
 	capacities := []raftfsm.Capacity{{QuotaBytes: 800 * mib}, {QuotaBytes: 400 * mib}, {QuotaBytes: 900 * mib}, {QuotaBytes: 8 * mib}}
 	const observer = 3
@@ -129,6 +129,8 @@ func wantAwaitsData(t *testing.T, c *raftfsmtest.Cluster, want bool) {
 	}
 }
 
+// If any member is configured to await data, the whole cluster does so until a restore. A restart does not bring the
+// wait back.
 func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	tier.Slow(t)
 	for _, awaits := range [][]bool{{true}, {true, false, false}, {false, false, true}} {

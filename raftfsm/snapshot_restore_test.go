@@ -366,7 +366,7 @@ func TestARestoreReplacesANonEmptyTreeOnlyOnRequest(t *testing.T) {
 	})
 }
 
-func TestOneRestoreAtATime(t *testing.T) {
+func TestAConcurrentRestoreIsRejected(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 30)
 		fill(t, c, 0)

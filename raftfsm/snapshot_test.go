@@ -162,6 +162,7 @@ func TestValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
 	}
 }
 
+// maxBulk lets the log grow with the size of the history, but by less if the snapshot threshold is below its default.
 func TestALargeHistoryLengthensTheLogLessIfItsLimitWasLowered(t *testing.T) {
 	const mib = 1 << 20
 	for _, tt := range []struct{ limit, history, want int64 }{

@@ -19,7 +19,7 @@ func TestAMemberThatStartsOnAFullDiskComparesItWithAnEmptyOne(t *testing.T) {
 	}
 }
 
-func TestMembersOnOneDiskAreNotTakenForAnotherProgram(t *testing.T) {
+func TestDiskUsageOfOtherMembersIsNotAttributedToOtherPrograms(t *testing.T) {
 	const disk, used = 1000, 50
 	for name, tt := range map[string]struct {
 		otherMembers int

@@ -16,7 +16,7 @@ func threeMembers() []Member {
 	return []Member{{"a", "a:7", "http://a"}, {"b", "b:7", "http://b"}, {"c", "c:7", "http://c"}}
 }
 
-func TestValidateMembers(t *testing.T) {
+func TestValidateMembersRejectsInvalidMemberLists(t *testing.T) {
 	many := make([]Member, MaxMembers+1)
 	for i := range many {
 		many[i] = Member{Name: string(rune('a' + i)), RaftAddr: string(rune('a'+i)) + ":7"}
@@ -44,7 +44,7 @@ func TestValidateMembers(t *testing.T) {
 	}
 }
 
-func TestClusterID(t *testing.T) {
+func TestClusterIDDependsOnRaftAddressesButNotOnOrderOrURLs(t *testing.T) {
 	ms := threeMembers()
 	id := ClusterID(ms)
 	if id != "aa3e48c36032570e7f554a6cdccfbea3" {

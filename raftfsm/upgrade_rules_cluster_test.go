@@ -87,7 +87,7 @@ func TestTheRulesAreUpgradedOnceAllMembersSupportThem(t *testing.T) {
 }
 
 // A single member needs no compatibility check, so its first request already uses the newest rules.
-func TestAMemberAloneBeginsWithTheNewestRules(t *testing.T) {
+func TestASingleMemberStartsWithTheNewestRules(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if s, err := c.Node(0).State(); err != nil || s.Rules != znode.NewestRules || s.Zxid != 0 {
 			t.Errorf("State() = %+v, %v, want the newest rules at zxid 0", s, err)

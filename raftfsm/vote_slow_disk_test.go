@@ -320,7 +320,7 @@ func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
 }
 
 // The first candidate needs either the voter whose disk hangs or the one that it cannot reach. Another voter reaches both ends.
-func TestACandidateThatWaitsForAHungVoterDoesNotBlockASoundMajority(t *testing.T) {
+func TestACandidateThatWaitsForAHungVoterDoesNotBlockAHealthyMajority(t *testing.T) {
 	tier.Slow(t)
 	for _, fault := range leaderFaults {
 		t.Run(fault.name, func(t *testing.T) {

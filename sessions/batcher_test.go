@@ -197,7 +197,7 @@ func TestRequestIsRetriedForCallersThatStillWait(t *testing.T) {
 }
 
 // Calls beyond MaxWaiting sessions are throttled. A canceled call frees its capacity.
-func TestTooManyWaiting(t *testing.T) {
+func TestCallsBeyondMaxWaitingAreThrottled(t *testing.T) {
 	o := &fakeLeader{err: command.ErrNoLeader, latency: 2 * time.Second}
 	runBatcherTest(t, o, func(t *testing.T, a *batcher[znode.Owner]) {
 		ctx, cancel := context.WithCancel(t.Context())

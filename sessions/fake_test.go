@@ -323,8 +323,8 @@ func (f *fake) open(i int, timeout time.Duration) *znode.Session {
 	return r.Ops[0].Session
 }
 
-// lives reports whether a session is alive in the state.
-func (f *fake) lives(i int) bool { return f.state.Load().Sessions.ByKey(key(i)) != nil }
+// isAlive reports whether a session is alive in the state.
+func (f *fake) isAlive(i int) bool { return f.state.Load().Sessions.ByKey(key(i)) != nil }
 
 // endOf returns when a session ended, or the zero time if it has not.
 func (f *fake) endOf(i int) time.Time {

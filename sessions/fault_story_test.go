@@ -52,7 +52,7 @@ func TestStalledLeaderDoesNotExpireActiveSessions(t *testing.T) {
 				resumed := time.Now()
 				time.Sleep(4 * timeout)
 				for i := range 20 {
-					if !f.lives(i) {
+					if !f.isAlive(i) {
 						t.Errorf("session %d ended, %v after the stall, want it to stay alive", i, f.endOf(i).Sub(resumed))
 					}
 				}
@@ -88,7 +88,7 @@ func TestLeaderWithoutAQuorumNeitherRenewsNorExpires(t *testing.T) {
 						t.Fatalf("Keepalive() without a quorum = %+v, %v, want ErrNoLeader", l, err)
 					}
 				}
-				if !f.lives(1) || !f.lives(2) {
+				if !f.isAlive(1) || !f.isAlive(2) {
 					t.Fatal("a session expired while there was no quorum")
 				}
 				f.members[0].set(func(m *member) { m.confirm = nil })
@@ -169,7 +169,7 @@ func TestDeposedLeaderDoesNotOverstateTheRemainingTime(t *testing.T) {
 }
 
 // A partitioned leader that does not know of its successor acknowledges no renewal and proposes no expiry.
-func TestCutOffLeader(t *testing.T) {
+func TestAPartitionedLeaderNeitherRenewsNorExpires(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const timeout = 2 * time.Second
 		f := clusterWithLeader(t, 3)

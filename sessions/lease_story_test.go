@@ -229,7 +229,7 @@ func TestChangesWhileTheLeaderTakesOver(t *testing.T) {
 }
 
 // Without a leader, no renewal is acknowledged and no session expires. A keepalive waits for a leader until its context ends.
-func TestNoLeader(t *testing.T) {
+func TestNothingIsRenewedOrExpiredWithoutALeader(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 3)
 		defer f.close()

@@ -28,7 +28,7 @@ func TestRemainingTimeExcludesTransit(t *testing.T) {
 				t.Fatalf("%s returned %+v, %v, want a positive remaining time", call, leases, err)
 			}
 			time.Sleep(time.Duration(leases[0].ExpiresIn) * time.Millisecond)
-			if !f.lives(1) {
+			if !f.isAlive(1) {
 				t.Errorf("%s reported %d ms, but the session expired sooner", call, leases[0].ExpiresIn)
 			}
 		})

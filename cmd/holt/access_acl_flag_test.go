@@ -80,7 +80,7 @@ func TestSetWithACLProtectsAnExistingZnode(t *testing.T) {
 	}
 }
 
-func TestACLSetRecursive(t *testing.T) {
+func TestRecursiveACLSetUpdatesAWholeSubtree(t *testing.T) {
 	s := serve(t)
 	for i := range 256 { // more than fit in one transaction
 		s.Apply(znode.CreateOp(znode.MustPath(fmt.Sprint("/app/x/", i)), "", znode.Persistent))

@@ -32,7 +32,7 @@ func runBench(t *testing.T, args string, idle *regexp.Regexp) (out string) {
 }
 
 // bench prints a row for each workload and number of clients, with a reference measurement, and deletes its znodes.
-func TestBench(t *testing.T) {
+func TestBenchPrintsResultsAndCleansUp(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)
 	idle := regexp.MustCompile(`(?m)^[a-z]+ +\d+ +0 |(bare http|fdatasync) +0 `)
@@ -63,7 +63,7 @@ func TestBench(t *testing.T) {
 	}
 }
 
-func TestBenchUsage(t *testing.T) {
+func TestBenchRejectsInvalidFlags(t *testing.T) {
 	for _, args := range []string{"--clients 0", "--clients x", "--size -1", "--keys 0", "--mix 101", "--duration 0s", "--work nothing",
 		"--endpoints ftp://127.0.0.1:1", "--clients 1,5000", "--duration 1h"} {
 		if exit, _, err := holt(t.Context(), "", append([]string{"bench"}, strings.Fields(args)...)...); exit != cli.ExitUsage {

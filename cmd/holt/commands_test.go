@@ -89,7 +89,7 @@ func runCommandCases(t *testing.T, cases []commandCase) {
 	}
 }
 
-func TestGet(t *testing.T) {
+func TestGetPrintsDataOrReportsAnError(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "get /app", out: "one"},
 		{args: "get /app/y", out: "\xff"},
@@ -107,7 +107,7 @@ func TestGet(t *testing.T) {
 	})
 }
 
-func TestSet(t *testing.T) {
+func TestSetWritesDataOrLeavesTheZnodeUnchanged(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "data")
 	if err := os.WriteFile(file, []byte("from\x00a file"), 0o600); err != nil {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func TestSet(t *testing.T) {
 	})
 }
 
-func TestCreate(t *testing.T) {
+func TestCreatePrintsTheNewPathOrCreatesNothing(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "create /new", out: "/new\n", at: "/new="},
 		{args: "create /new two", out: "/new\n", at: "/new=two"},
@@ -167,7 +167,7 @@ func TestCreate(t *testing.T) {
 	})
 }
 
-func TestRm(t *testing.T) {
+func TestRmDeletesOnlyIfItsFlagsAndPreconditionsAreValid(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "rm /app/x", at: "/app/x=(none)"},
 		{args: "rm /app/x --json", out: `{"zxid":4}\n`, at: "/app/x=(none)"},
@@ -191,7 +191,7 @@ func TestRm(t *testing.T) {
 	})
 }
 
-func TestLs(t *testing.T) {
+func TestLsListsChildrenInEachFormat(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "ls", out: "app\n"},
 		{args: "ls /app", out: "x\ny\n"},
@@ -206,7 +206,7 @@ func TestLs(t *testing.T) {
 	})
 }
 
-func TestFind(t *testing.T) {
+func TestFindPrintsMatchingPaths(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "find X", out: "/app/x\n"},
 		{args: "find ap --in name", out: "/app\n"},
@@ -223,7 +223,7 @@ func TestFind(t *testing.T) {
 	})
 }
 
-func TestStatClusterAndVersionSubcommands(t *testing.T) {
+func TestStatClusterAndVersionPrintTheirFields(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "stat /app", out: "path +/app\nmode +persistent\nttl +none\ntag +\"0.1\"\nversion +0\n(.*\n)*mtime +" + earlyTimestamp + "\n(.*\n)*num_children +2\n"},
 		{args: "stat /app --json", out: `{"path":"/app","stat":{.*},"mode":"persistent","ttl_ms":0}\n`},
@@ -276,7 +276,7 @@ func TestFailuresAndTheirExitCodes(t *testing.T) {
 	}
 }
 
-func TestUsageErrorsAsJSON(t *testing.T) {
+func TestUsageErrorsArePrintedAsJSONOnRequest(t *testing.T) {
 	exit, _, err := holt(t.Context(), "", "get", "--json")
 	var p wire.Problem
 	if jerr := json.Unmarshal([]byte(err), &p); jerr != nil || p.Code != "usage" || exit != cli.ExitUsage {
@@ -285,7 +285,7 @@ func TestUsageErrorsAsJSON(t *testing.T) {
 }
 
 // A subcommand skips an endpoint that is down, and exits with status 6 if all are down. An empty list selects the default.
-func TestEndpoints(t *testing.T) {
+func TestSubcommandsSkipEndpointsThatAreDown(t *testing.T) {
 	s := serve(t)
 	stopped := clienttest.New()
 	stopped.Close()
@@ -306,7 +306,7 @@ func TestEndpoints(t *testing.T) {
 }
 
 // An interrupted read exits with status 1. An interrupted write that was already sent has an unknown outcome.
-func TestInterrupt(t *testing.T) {
+func TestInterruptsFailReadsAndLeaveSentWritesUnknown(t *testing.T) {
 	for args, want := range map[string]int{"get /app --consistency=linearizable": cli.ExitFailed, "set /app two": cli.ExitUnknown} {
 		s := serve(t)
 		s.Node.Fail(apitest.Faults{Hold: true})
@@ -321,7 +321,7 @@ func TestInterrupt(t *testing.T) {
 }
 
 // ls reads all pages of a listing, and ls -R tolerates a znode that is deleted during the walk.
-func TestLongListings(t *testing.T) {
+func TestLsReadsAllPages(t *testing.T) {
 	s := serve(t)
 	var want strings.Builder
 	for i := range client.DefaultPage*2 + 5 {

@@ -108,6 +108,8 @@ func TestCommandsWithoutAQuorum(t *testing.T) {
 	}
 }
 
+// A program that holt runs gets HOLT_ENDPOINTS with the working member first. Under lock, elect, once and the queue
+// subcommands, it also gets HOLT_SYNC=required.
 func TestProgramsInheritTheMemberAndTheNeedForASync(t *testing.T) {
 	const report = `echo "<$HOLT_SYNC $HOLT_ENDPOINTS>"`
 	s := serve(t)

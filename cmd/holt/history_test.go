@@ -14,7 +14,7 @@ import (
 	"holt/tests/tier"
 )
 
-func TestHistoryCommands(t *testing.T) {
+func TestHistorySubcommandsPrintTheExpectedOutputAndStatus(t *testing.T) {
 	s := serve(t) // It has written zxids 1 to 3.
 	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
 	const row = ` +\S+Z +`

@@ -30,6 +30,7 @@ func (e *scriptEnv) runScript(script string) string {
 	return p.Output()
 }
 
+// A program prints the same output under each subcommand that wraps it as when it runs directly.
 func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -127,6 +128,7 @@ func TestSignalsReachTheStepOfAWaitingParent(t *testing.T) {
 	}
 }
 
+// A background process that outlives its program is either left running, or named in a warning.
 func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

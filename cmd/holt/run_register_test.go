@@ -149,7 +149,7 @@ func TestRegisterWithoutReadReplacesTheZnodeOfItsLostSession(t *testing.T) {
 	})
 }
 
-func TestOldInstanceLeavesItsSuccessorAlone(t *testing.T) {
+func TestAStoppingRegisterKeepsTheZnodeOfItsSuccessor(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
 	e.write("healthy", "")
@@ -189,7 +189,7 @@ func TestHealthCheckDoesNotOutliveHolt(t *testing.T) {
 	awaitDeath(t, pid)
 }
 
-func TestOnlyKeepRunningSurvivesAnOutage(t *testing.T) {
+func TestARegisteredServerSurvivesAnOutageOnlyWithKeepRunning(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)

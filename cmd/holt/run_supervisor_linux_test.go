@@ -36,7 +36,7 @@ func buildWithPortableSupervisor(t *testing.T) string {
 	return dir
 }
 
-func TestPortableSupervisorAtATerminal(t *testing.T) {
+func TestThePortableSupervisorPassesTheTerminalScenarios(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	dir := buildWithPortableSupervisor(t)

@@ -210,7 +210,7 @@ func TestGuardianSkipsUnusedPackages(t *testing.T) {
 }
 
 // Every subcommand that runs a program supervises it in the same way.
-func TestSupervisor(t *testing.T) {
+func TestAllSubcommandsSuperviseProgramsAlike(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	scenarios := terminalScenarios()

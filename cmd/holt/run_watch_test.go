@@ -135,7 +135,7 @@ func TestWatchSinceAndOnce(t *testing.T) {
 	}
 }
 
-func TestWatchAsJSON(t *testing.T) {
+func TestWatchJSONPrintsTheOpenEventAndEachChange(t *testing.T) {
 	s := serve(t)
 	put(s, "/app", "two")
 	exit, out, err := holt(t.Context(), "", "watch", "/app", "--json", "--data", "--once", "--since", "3")
@@ -196,7 +196,7 @@ func TestWatchExec(t *testing.T) {
 	}
 }
 
-func TestWatchDebounce(t *testing.T) {
+func TestWatchDebounceRunsTheCommandOnceForABurst(t *testing.T) {
 	s := serve(t)
 	for n := range 20 {
 		put(s, "/app", fmt.Sprint(n))

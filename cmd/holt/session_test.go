@@ -87,12 +87,12 @@ func TestSessionSubcommandsRejectInvalidArguments(t *testing.T) {
 }
 
 // create --ephemeral prints the path at once and holds the znode until it is interrupted, which closes the session.
-func TestCreateEphemeralHolds(t *testing.T) {
+func TestCreateEphemeralHoldsItsZnodeUntilInterrupted(t *testing.T) {
 	s := serve(t)
 	c := start(t, "create", "--ephemeral", "--sequential", "/app/e-", "me")
 	c.awaitOutput("/app/e-0000000002\n")
 	if dataAt(s, "/app/e-0000000002") != "me" || len(listSessions(t)) != 1 {
-		t.Error("the znode or its session is missing while the command runs")
+		t.Errorf("while create --ephemeral runs, the znode has the data %q; want \"me\" and exactly one session", dataAt(s, "/app/e-0000000002"))
 	}
 	if exit := c.interrupt(); exit != cli.ExitDone || dataAt(s, "/app/e-0000000002") != "(none)" || len(listSessions(t)) != 0 {
 		t.Errorf("after an interrupt: exit status %d, stderr %q, data %q; want 0, no znode and no session", exit, c.err.String(), dataAt(s, "/app/e-0000000002"))

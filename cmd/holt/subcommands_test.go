@@ -437,7 +437,7 @@ func TestSIGTERMEndsASubcommandWhoseOutputIsNotRead(t *testing.T) {
 	}
 	_ = cmd.Process.Signal(syscall.SIGTERM)
 	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != cli.ExitFailed {
-		t.Errorf("got %v, want status 1", err)
+		t.Errorf("the subcommand ended with %v, want status 1", err)
 	}
 }
 
@@ -531,7 +531,7 @@ func visibleState(t *testing.T) (state string) {
 	return state
 }
 
-func TestOtherSpellingsOfSubcommands(t *testing.T) {
+func TestSubcommandAliasesBehaveLikeTheirSubcommands(t *testing.T) {
 	ids := prepareSubcommand(t)
 	for spelling, name := range map[string]string{
 		"list": "ls", "--json user list": "user ls --json", "history ls /app": "history list /app", "cluster ls": "cluster status",
@@ -589,7 +589,7 @@ func TestWaitingTakeLeavesTheItemOnceTheInheritedSessionHasEnded(t *testing.T) {
 	}
 }
 
-func TestEntriesInOneArgumentAreSplit(t *testing.T) {
+func TestCommaSeparatedACLEntriesAreSplit(t *testing.T) {
 	prepareSubcommand(t)
 	for _, subcommand := range []string{"acl set", "policy set"} {
 		if out := succeed(t, subcommand+" /app group:pay:cdrwa,user:search:r --json"); !strings.Contains(out, `"id":"search"`) {

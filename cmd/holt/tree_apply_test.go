@@ -29,7 +29,7 @@ import (
 	"holt/tests/tier"
 )
 
-func TestApply(t *testing.T) {
+func TestApplyWritesADocumentOrReportsAnError(t *testing.T) {
 	const applied = `applied \d changes? at zxid 4\n`
 	large := "a: &a " + strings.Repeat("x", 1<<20)
 	runCommandCases(t, []commandCase{
@@ -149,7 +149,7 @@ func TestTreeCommandsKeepTypes(t *testing.T) {
 	dryRun, _ := mustExit(t, 0, export, "import", "/d", "--replace", "--dry-run")
 	for _, got := range []string{plan, diff, dryRun} {
 		if !strings.HasPrefix(got, "~ /d/pin (type") {
-			t.Errorf("got %q, want a change of type", got)
+			t.Errorf("the command printed %q, want a change of type", got)
 		}
 	}
 	succeed(t, "acl set /d/pin world:anyone:rw")
@@ -214,7 +214,7 @@ func TestApplyReplacesListsAndFormerValues(t *testing.T) {
 	}
 }
 
-func TestADirectoryClearsNoData(t *testing.T) {
+func TestApplyingAnEmptyDirectoryKeepsTheZnodesData(t *testing.T) {
 	s, dir := serve(t), t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "x"), 0o700); err != nil {
 		t.Fatal(err)
@@ -225,7 +225,7 @@ func TestADirectoryClearsNoData(t *testing.T) {
 	}
 }
 
-func TestAnAppliedQueueTakesItems(t *testing.T) {
+func TestQueuePutContinuesTheNumberingOfItemsFromApply(t *testing.T) {
 	s := serve(t)
 	succeed(t, "create /box --mode container --acl world:anyone:cdrw")
 	for _, queue := range []string{"/new", "/app/x", "/box"} {
@@ -236,7 +236,7 @@ func TestAnAppliedQueueTakesItems(t *testing.T) {
 	}
 }
 
-func TestApplyBelowAnACL(t *testing.T) {
+func TestApplyWarnsAboutZnodesThatStayUnprotected(t *testing.T) {
 	serve(t)
 	const entries = "world:anyone:crw"
 	succeed(t, "acl set /app/x "+entries)
@@ -257,7 +257,7 @@ func TestApplyBelowAnACL(t *testing.T) {
 	}
 }
 
-func TestApplyWithAnUnreadableZnode(t *testing.T) {
+func TestApplyIsDeniedOnlyIfItDependsOnAnUnreadableZnode(t *testing.T) {
 	serve(t)
 	succeed(t, "acl set /app/y world:anyone:w")
 	mustExit(t, cli.ExitRefused, "x: 1", "apply", "/app", "-", "--prune")
@@ -306,7 +306,7 @@ func TestApplyPrintsARevertToAZxidForAnOlderCluster(t *testing.T) {
 	defer older.Close()
 	const want = "holt revert /app --recursive --to 3 --unchanged-since 4 --endpoints "
 	if out, _ := mustExit(t, 0, "x: 1", "apply", "/app", "-", "--endpoints", older.URL); !strings.Contains(out, want) {
-		t.Errorf("got %q, want %q", out, want)
+		t.Errorf("the command printed %q, want %q", out, want)
 	}
 }
 

@@ -54,7 +54,7 @@ func beforeTxn(s *clienttest.Server, n int32, f func()) {
 	})
 }
 
-func TestCopyAndMove(t *testing.T) {
+func TestCpAndMvTransferASubtreeOrChangeNothing(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "cp /app /apple", at: "/apple/y=\xff"},
 		{args: "cp -r /app /b", at: "/app/x=é"},

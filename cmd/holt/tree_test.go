@@ -89,7 +89,7 @@ func TestExportImportDiff(t *testing.T) {
 }
 
 // One cluster's export can be piped into another's import. A dry run predicts the result, and a repeat changes nothing.
-func TestExportToImport(t *testing.T) {
+func TestExportCanBePipedIntoImport(t *testing.T) {
 	from, to := serveAllModes(t), serve(t)
 	to.Apply(znode.SetOp(znode.MustPath("/app"), "here before"))
 	lines, stderr := mustExit(t, cli.ExitDone, "", "export", "--endpoints", from.URL)

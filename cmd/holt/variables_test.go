@@ -62,7 +62,7 @@ func TestAdviceNamesOnlyVariablesThatTheSubcommandReads(t *testing.T) {
 				t.Setenv(name, value)
 			}
 			if _, _, got := holt(t.Context(), "", "get", "/", "--timeout=0s"); !strings.HasPrefix(got, want) {
-				t.Errorf("got %q, want %q", got, want)
+				t.Errorf("holt get --timeout=0s printed %q, want %q", got, want)
 			}
 		})
 	}

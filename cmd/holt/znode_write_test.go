@@ -160,7 +160,7 @@ func TestAnUnknownOutcomeOffersNoKeyIfARepeatIsUnsafe(t *testing.T) {
 	}
 }
 
-func TestTxn(t *testing.T) {
+func TestTxnAppliesOpsOrRejectsInvalidInput(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ops.json")
 	if err := os.WriteFile(file, []byte(`{"ops":[{"op":"set","path":"/app","data":"two"}]}`), 0o600); err != nil {
 		t.Fatal(err)

@@ -40,7 +40,7 @@ var sampleCalls = map[string]func(context.Context, *client.Client) error{
 	"transfer": func(ctx context.Context, c *client.Client) error { return errorOf(c.Transfer(ctx, "")) },
 }
 
-func TestBusyCallersLeaveOnlyABadMember(t *testing.T) {
+func TestConcurrentCallsFailOverOnlyFromAFaultyMember(t *testing.T) {
 	const callers, moved = 20, 2500 * time.Millisecond
 	for _, c := range []struct {
 		call, endpoints string

@@ -155,7 +155,7 @@ func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 			{"it has been settled", first.Key, step{status: 403, code: wire.NoAuth}, client.NoAuth},
 		} {
 			if err := remove(cl.Keyed(c.key), c.response); client.CodeOf(err) != c.want {
-				t.Errorf("%s: got %v, want %s", c.name, err, c.want)
+				t.Errorf("%s: the repeated write returned %v, want %s", c.name, err, c.want)
 			}
 		}
 	})
@@ -454,7 +454,7 @@ func TestARefusalOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := writer.Put(t.Context(), "/a", nil, client.Any()); client.CodeOf(err) != c.want {
-				t.Errorf("got %v, want %s", err, c.want)
+				t.Errorf("Put() = %v, want %s", err, c.want)
 			}
 		})
 	}

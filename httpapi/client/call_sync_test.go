@@ -156,7 +156,7 @@ var firstReads = map[string]func(context.Context, *client.Client) (int, error){
 	},
 }
 
-func TestFirstSyncChoosesAMember(t *testing.T) {
+func TestFirstSyncChoosesAnUpToDateMemberOrWarns(t *testing.T) {
 	const stagger = 250 * time.Millisecond
 	for _, c := range []struct {
 		endpoints       string

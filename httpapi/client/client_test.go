@@ -38,7 +38,7 @@ func connect(t *testing.T, cfg client.Config) *client.Client {
 	return c
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestNewRejectsAnInvalidConfig(t *testing.T) {
 	for name, cfg := range map[string]client.Config{
 		"no endpoint":       {},
 		"too many":          {Endpoints: slices.Repeat([]string{"a"}, client.MaxEndpoints+1)},
@@ -104,7 +104,7 @@ func TestZnodeLifecycle(t *testing.T) {
 	}
 }
 
-func TestSequentialNames(t *testing.T) {
+func TestSequentialCreatesReturnConsecutiveNames(t *testing.T) {
 	_, c := serve(t)
 	for _, want := range []string{"/job-0000000000", "/job-0000000001"} {
 		if w, err := c.Create(t.Context(), "/job-", nil, client.PersistentSequential); err != nil || w.Path != want {
@@ -135,7 +135,7 @@ func TestPathsArriveAsWritten(t *testing.T) {
 	}
 }
 
-func TestChildrenPageByPage(t *testing.T) {
+func TestChildrenAreListedAcrossPages(t *testing.T) {
 	s, c := serve(t)
 	var want []string
 	s.Apply(znode.CreateOp(znode.MustPath("/d"), "", znode.Persistent))
@@ -189,6 +189,7 @@ func TestChildrenPageByPage(t *testing.T) {
 	}
 }
 
+// Txn, Sync, Cluster, Limits and Snapshot each succeed against a real server and return its result.
 func TestTxnSyncClusterLimitsAndSnapshotCalls(t *testing.T) {
 	s, c := serve(t)
 	ctx, data := t.Context(), "AAE="
@@ -217,7 +218,8 @@ func TestTxnSyncClusterLimitsAndSnapshotCalls(t *testing.T) {
 	}
 }
 
-// Cluster is an exception, because it asks for the member's own view.
+// Requests carry the highest zxid that the client has seen in Holt-Zxid. Client.Cluster omits it, because it asks for
+// the member's own view.
 func TestSendsTheHighestZxidSeen(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()

@@ -233,7 +233,7 @@ func TestClientStaysWithTheMemberThatResponded(t *testing.T) {
 
 // Over real sockets, the client skips a stopped member, does not resend an aborted keyless write, and detects a truncated
 // snapshot.
-func TestRealConnections(t *testing.T) {
+func TestFailoverWorksOverRealSockets(t *testing.T) {
 	gone, up := clienttest.New(), clienttest.New()
 	gone.Close()
 	defer up.Close()

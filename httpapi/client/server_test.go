@@ -150,7 +150,7 @@ func TestWatchWithAServer(t *testing.T) {
 }
 
 // Await and AwaitChildren return when the znode differs from the given ETag, or when the wait or the context ends.
-func TestAwait(t *testing.T) {
+func TestAwaitReturnsOnAChangeOrATimeout(t *testing.T) {
 	s, c := serve(t)
 	ctx, long, short := t.Context(), 10*time.Second, 30*time.Millisecond
 	s.Apply(znode.CreateOp(znode.MustPath("/a"), "one", znode.Persistent))

@@ -298,7 +298,7 @@ func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 }
 
 // A program that is exiting gives Close less time than one attempt may take.
-func TestClosePassesAFrozenMember(t *testing.T) {
+func TestCloseSucceedsOnAnotherMemberIfOneIsFrozen(t *testing.T) {
 	for name, respond := range map[string]func(*http.Request) (*http.Response, error){
 		"before the request": func(r *http.Request) (*http.Response, error) { return jsonOf(r, 204, "") },
 		"after applying it":  func(r *http.Request) (*http.Response, error) { return problemOf(r, 410, wire.SessionExpired, "closed") },
@@ -337,7 +337,7 @@ func TestCloseIsUnknownAfterAnUnansweredCopy(t *testing.T) {
 			return problemOf(r, 503, wire.NoLeader, "")
 		}
 		if err := s.Close(t.Context()); !errors.Is(err, client.ErrUnknown) {
-			t.Errorf("got %v, want an unknown outcome", err)
+			t.Errorf("Close() = %v, want an unknown outcome", err)
 		}
 	})
 }
@@ -375,7 +375,7 @@ func TestSessionIDIsSentButNeverPrinted(t *testing.T) {
 }
 
 // Keepalive renews several sessions in one request, and returns a result for each.
-func TestKeepaliveOfMany(t *testing.T) {
+func TestKeepaliveRenewsSeveralSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeSessionCluster()
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {

@@ -92,7 +92,7 @@ func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
 		next := uint64(3)
 		for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}}) {
 			if err != nil || m.Zxid != next {
-				t.Fatalf("got %s, %v; want zxid %d", summarize(m), err, next)
+				t.Fatalf("the watch yielded %s, %v; want zxid %d", summarize(m), err, next)
 			}
 			if next++; next > last {
 				break
@@ -102,7 +102,7 @@ func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
 }
 
 // Wherever the connection breaks, no event is lost or delivered twice.
-func TestWatchCutAnywhere(t *testing.T) {
+func TestWatchResumesExactlyWhereverItsConnectionBreaks(t *testing.T) {
 	whole := open(3) + change(4) + ": a comment\n\n" + bookmark(5, "a") + change(6) + change(7)
 	want := []string{"@4", "@6", "@7"}
 	for cut := range len(whole) {
@@ -258,7 +258,7 @@ func TestWatchLeavesAMemberThatIsCutOff(t *testing.T) {
 }
 
 // Before it reconnects, the client waits for the server's retry interval plus jitter.
-func TestWatchHeedsRetry(t *testing.T) {
+func TestWatchWaitsForTheServersRetryInterval(t *testing.T) {
 	took := map[time.Duration]bool{}
 	for range 5 {
 		synctest.Test(t, func(t *testing.T) {
@@ -351,7 +351,7 @@ func TestShuffleSpreadsClientsOverTheMembers(t *testing.T) {
 	}
 }
 
-func TestStateFollowsAnInterruptedReset(t *testing.T) {
+func TestWatchDeliversTheStateAfterAnInterruptedReset(t *testing.T) {
 	reset := func(zxid int) string {
 		return fmt.Sprintf("event: reset\ndata: {\"zxid\":%d,\"reason\":\"access\"}\n\n", zxid)
 	}

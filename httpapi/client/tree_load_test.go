@@ -76,7 +76,7 @@ func TestPartialLoadIsReportedAfterTheMemberHasGone(t *testing.T) {
 	})
 }
 
-func TestLoadPassesAProxyThatDoesNotForwardHealthChecks(t *testing.T) {
+func TestLoadTreeWorksThroughAProxyThatDoesNotForwardHealthChecks(t *testing.T) {
 	const hangUp = 0
 	for _, status := range []int{http.StatusNotFound, http.StatusServiceUnavailable, hangUp} {
 		synctest.Test(t, func(t *testing.T) {

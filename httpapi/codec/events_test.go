@@ -86,7 +86,7 @@ func TestEncodingOfControlEventsAndComments(t *testing.T) {
 		{string(AppendComment(nil, "x")), ": x\n"},
 	} {
 		if tt.got != tt.want {
-			t.Errorf("got %q, want %q", tt.got, tt.want)
+			t.Errorf("the encoded block is %q, want %q", tt.got, tt.want)
 		}
 	}
 }

@@ -58,6 +58,7 @@ func agrees(t *testing.T, text string) {
 	}
 }
 
+// ScanPipelineLine agrees with wire.Decode on every line that it accepts.
 func FuzzScanLine(f *testing.F) {
 	for _, text := range append(quick, slow...) {
 		f.Add(text)

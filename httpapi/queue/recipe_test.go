@@ -2,7 +2,7 @@ package queue
 
 import "testing"
 
-func TestRoleOf(t *testing.T) {
+func TestRoleOfClassifiesLockEntriesByName(t *testing.T) {
 	const number, hex = "0000000042", "3f2b8c1d9e7a4b6c8d0e1f2a3b4c5d6e"
 	for name, want := range map[string]Role{
 		"s17-lock-" + number:             Contender,

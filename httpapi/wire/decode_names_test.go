@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNamesAreToldApartFromValues(t *testing.T) {
+func TestDecodeChecksFieldNamesButNotStringsThatResembleThem(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"a":"null","b":"B","c":["C","C",{"a":true}],"d":{},"e":[{},"E"],"f":-1E5}`: "<nil>",
 		`{"a":"\\","b":"\",\"b\":null"}`:                                             "<nil>",
@@ -16,7 +16,7 @@ func TestNamesAreToldApartFromValues(t *testing.T) {
 		`{"a":[1,null]}`:                                                             "null means nothing",
 	} {
 		if err := Decode(text, new(any)); !strings.HasPrefix(fmt.Sprint(err), want) {
-			t.Errorf("%s: got %v, want %s", text, err, want)
+			t.Errorf("%s: Decode() = %v, want %s", text, err, want)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func TestPermissionsAddUp(t *testing.T) {
 	}
 }
 
-func TestParse(t *testing.T) {
+func TestParseNormalizesValidACLsAndRejectsInvalidOnes(t *testing.T) {
 	bob := DigestOf("bob", "b").String()
 	for in, want := range map[string]string{
 		"world:anyone:cdrwa":                       "world:anyone:cdrwa",

@@ -40,7 +40,7 @@ func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 	}
 }
 
-func TestInvalidExternalIdentities(t *testing.T) {
+func TestNewListRejectsInvalidExternalIdentities(t *testing.T) {
 	for _, id := range []ID{
 		{SASL, ""}, {User, ":ann"}, {User, "sso:"}, {Group, ":"}, {Group, "sso:a\nb"}, {User, "sso:\xff"},
 		{Group, "sso:" + strings.Repeat("g", MaxPrefixedNameBytes)},

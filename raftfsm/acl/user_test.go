@@ -73,7 +73,7 @@ func TestWhoUserIsAVerifiedName(t *testing.T) {
 		"eve":  {{Scheme: Super}, {User, "eve"}, {Group, Superusers}, DigestOf("ann", "secret")},
 	} {
 		if got := callerOf(t, ids...).User(); got != want {
-			t.Errorf("%v: got %q, want %q", ids, got, want)
+			t.Errorf("%v: User() = %q, want %q", ids, got, want)
 		}
 	}
 }

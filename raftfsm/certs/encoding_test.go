@@ -34,7 +34,7 @@ var savedAs = map[string]func(string) string{
 	"UTF-16BE":         func(s string) string { return toUTF16(binary.BigEndian, "\uFEFF"+s) },
 }
 
-func TestPasswordEncodings(t *testing.T) {
+func TestReadPasswordDecodesCommonFileEncodings(t *testing.T) {
 	const password = " pä\u010a\u0a0d🔑 " // In UTF-16, some of its bytes are those of line endings.
 	for name, save := range savedAs {
 		if got, err := certs.ReadPassword(strings.NewReader(save(password+"\n")), "f"); got != password || err != nil {
@@ -71,7 +71,7 @@ func newCAText(t *testing.T) (cert, key string) {
 	return string(c), string(k)
 }
 
-func TestPEMEncodings(t *testing.T) {
+func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 	cert, key := newCAText(t)
 	other, _ := newCAText(t)
 	for name, save := range savedAs {

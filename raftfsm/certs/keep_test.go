@@ -178,7 +178,7 @@ func TestReadErrorNamesTheInvalidFile(t *testing.T) {
 }
 
 // A certificate belongs to a member if it contains the member's name, with or without a domain, ignoring case.
-func TestNamesMember(t *testing.T) {
+func TestACertificateMatchesAMemberByName(t *testing.T) {
 	cert, key, err := authority(t).IssueMember(For{Name: "m1.example", Hosts: []string{"holt-0.holt.svc", "M2"}, Life: time.Hour})
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 )
 
 // NotDone and MayRetry classify errors by whether the write was certainly not applied, and whether a retry can help.
-func TestNotDone(t *testing.T) {
+func TestNotDoneAndMayRetryClassifyErrors(t *testing.T) {
 	for _, tt := range []struct {
 		err     error
 		notDone bool

@@ -87,7 +87,7 @@ func rapidNoError(t *rapid.T, err error) {
 	}
 }
 
-func TestCacheHoldsTheNewest(t *testing.T) {
+func TestTheLogCacheKeepsTheNewestEntries(t *testing.T) {
 	sized := func(index uint64, size int) *raft.Log { return &raft.Log{Index: index, Data: make([]byte, size)} }
 	for _, c := range []struct {
 		name     string

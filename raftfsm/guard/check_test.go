@@ -137,7 +137,7 @@ func TestAFailureWithoutEvidenceIsNotDamage(t *testing.T) {
 	}
 	for _, err := range errs {
 		if text := fmt.Sprint(err); strings.Contains(text, "damaged") || !strings.Contains(text, "keep the data directory") {
-			t.Errorf("got %q, want the advice to keep the directory", text)
+			t.Errorf("the check failed with %q, want the advice to keep the directory", text)
 		}
 	}
 }

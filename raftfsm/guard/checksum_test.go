@@ -376,6 +376,6 @@ func TestASnapshotGetsItsChecksumAfterACrash(t *testing.T) {
 	list, err := snaps.List()
 	noError(t, err)
 	if !slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.Index == 150 }) || checksumPending(interrupted.path) {
-		t.Errorf("List() = %v, want it to include the interrupted snapshot, with its checksum", list)
+		t.Errorf("after the crash, List() has %d snapshots and checksumPending() = %t; want the snapshot at index 150 and false", len(list), checksumPending(interrupted.path))
 	}
 }

@@ -118,7 +118,8 @@ func TestAllCallsFailAfterTheFirstWriteError(t *testing.T) {
 	}
 }
 
-func TestWhichWriteErrorsAreFatal(t *testing.T) {
+// A write that runs out of space or finds the store closed is not fatal. A failed sync and any other error are.
+func TestStorageErrorsAreClassifiedAsFatalOrRecoverable(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		err   error
@@ -242,7 +243,7 @@ func TestALogThatASnapshotReplacesIsDeletedInChunks(t *testing.T) {
 	}
 }
 
-func TestObserveAndStallSeeAnAppend(t *testing.T) {
+func TestASlowAppendIsReportedToObserveAndCountedAsAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raw := &hangingStore{InmemStore: raft.NewInmemStore()}
 		gate := make(chan struct{})
@@ -307,11 +308,11 @@ func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 	}})
 	noError(t, g.GetLog(2, &e))
 	if err := g.GetLog(1, &e); err == nil || e.Data != nil || len(g.fatal) != 1 {
-		t.Errorf("got %q, error %v, fatal %v; want no entry and one fatal error", e.Data, err, g.fatal)
+		t.Errorf("GetLog(1) returned %q, error %v, fatal %v; want no entry and one fatal error", e.Data, err, g.fatal)
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestConstructorsRejectAnInvalidConfig(t *testing.T) {
 	valid := Config{Raw: raft.NewInmemStore(), Stall: &Stall{}, Fatal: func(error) {}}
 	for name, invalidate := range map[string]func(*Config){
 		"no raw":         func(c *Config) { c.Raw = nil },

@@ -71,7 +71,7 @@ func TestOnlyADurableSnapshotMovesTheBoundary(t *testing.T) {
 	}
 }
 
-func TestBoundaryIsFoundAgainAtStart(t *testing.T) {
+func TestTheSnapshotBoundaryOfTheLogIsRestoredAtStartup(t *testing.T) {
 	store := raft.NewInmemSnapshotStore()
 	_, trans := raft.NewInmemTransport("a")
 	_, err := store.Create(1, 10, 2, raft.Configuration{}, 1, trans)

@@ -243,7 +243,7 @@ func TestInjectIsBoundedAndEndsWithClose(t *testing.T) {
 	}) // synctest fails the test if a goroutine leaks.
 }
 
-func TestTransportConnectsThroughTheGuard(t *testing.T) {
+func TestGuardedTransportsCanConnectAndDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a := raft.NewInmemTransport("a")
 		_, b := raft.NewInmemTransport("b")

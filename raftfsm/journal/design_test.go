@@ -11,7 +11,7 @@ import (
 )
 
 // The example in docs/design/format-journal.md matches the record that the journal writes.
-func TestTheRecordInTheDesign(t *testing.T) {
+func TestRecordMatchesTheDocumentedExample(t *testing.T) {
 	entry := &raft.Log{Index: 7, Term: 2, Data: []byte("blue"), AppendedAt: time.Unix(1700000000, 5)}
 	b, _ := makeRecord(nil, position{at: 4096, sum: 0x01020304}, []*raft.Log{entry})
 	got := b[:recordHead+entryHead+len(entry.Data)]

@@ -297,7 +297,7 @@ func TestACallEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestSizesAreLimited(t *testing.T) {
+func TestOversizedRequestsAndResponsesFailWithTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		member(t, n, "ash", map[byte]Route{

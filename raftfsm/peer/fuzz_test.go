@@ -39,6 +39,7 @@ func FuzzReadFrame(f *testing.F) {
 	})
 }
 
+// parseError either fails with ErrFrame, or returns an error that encodes to the same bytes, up to MaxErrorText.
 func FuzzParseError(f *testing.F) {
 	f.Add(errorPayload(&RemoteError{"code", "text"}))
 	f.Add([]byte{})

@@ -220,7 +220,7 @@ func TestAJoiningMemberNeedsNoClusterID(t *testing.T) {
 	})
 }
 
-func TestConfigValidate(t *testing.T) {
+func TestValidateExplainsAnInvalidConfig(t *testing.T) {
 	good := Config{Name: "ash", Secret: []byte(secret), BindAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	tests := map[string]struct {
 		change   func(*Config)

@@ -68,7 +68,7 @@ func TestAStartingMemberCausesNoWarningAtFirst(t *testing.T) {
 		}
 		time.Sleep(startGrace)
 		if got := logged.String(); !strings.Contains(got, "ash cannot be reached") {
-			t.Errorf("got %q, want a warning once the member is overdue", got)
+			t.Errorf("the pool logged %q, want a warning once the member is overdue", got)
 		}
 	})
 }
@@ -179,7 +179,7 @@ func TestDropClosesTheConnectionWithoutCallingOnDown(t *testing.T) {
 	})
 }
 
-func TestAPoolIsLimitedAndCloses(t *testing.T) {
+func TestAPoolLimitsItsTargetsAndFailsAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		p := pool(t, member(t, n, "birch", nil), PoolConfig{})
@@ -199,7 +199,7 @@ func TestAPoolIsLimitedAndCloses(t *testing.T) {
 	})
 }
 
-func TestPushesNameTheirTarget(t *testing.T) {
+func TestOnPushIdentifiesTheMemberThatSentTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		member(t, n, "ash", map[byte]Route{kindOrdered: {Ordered: true, Handler: func(ctx context.Context, from Peer, kind byte, p []byte) ([]byte, error) {
@@ -221,7 +221,7 @@ func TestPushesNameTheirTarget(t *testing.T) {
 }
 
 // Refused is true for a closed port, but not for a listening port, a silent link or a canceled context.
-func TestRefused(t *testing.T) {
+func TestRefusedIsTrueOnlyForAClosedPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		member(t, n, "ash", nil)

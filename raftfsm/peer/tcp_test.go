@@ -31,7 +31,7 @@ func overTCP(t testing.TB, name string, table map[byte]Route) *Mux {
 	return m
 }
 
-func TestCallsOverTCP(t *testing.T) {
+func TestConcurrentCallsOverTCPReturnIntactPayloads(t *testing.T) {
 	ash := overTCP(t, "ash", echoRoutes())
 	birch := overTCP(t, "birch", echoRoutes())
 	to := Target{Name: "ash", Addr: ash.Addr().String()}

@@ -95,6 +95,8 @@ func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testin
 	}
 }
 
+// A znode whose TTL has passed by the time its create is applied is deleted promptly, ahead of a large backlog of
+// expired znodes.
 func TestAZnodeThatExpiresBeforeItsWriteIsAppliedOvertakesAFlood(t *testing.T) {
 	const perStep, step = 200, 100 * time.Millisecond
 	runReaperTest(t, func(f *fake) {

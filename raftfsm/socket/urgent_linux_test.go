@@ -29,6 +29,7 @@ func connect(t testing.TB, l net.Listener, wrap func(net.Conn) net.Conn) (c, pee
 	return c, peer
 }
 
+// A connection from WrapUrgent retries its blocked read while other connections are busy reading.
 func TestReadsOfOtherConnectionsMakeAnUrgentOneTryAgain(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -111,7 +111,7 @@ func (r *rig) want(s *Subscription, lines ...string) {
 		}
 	}
 	if !slices.Equal(got, lines) {
-		r.Errorf("got\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
+		r.Errorf("the subscription returned\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
 	}
 	if upTo < r.Zxid() {
 		r.Errorf("the drained subscription is at zxid %d, want %d", upTo, r.Zxid())

@@ -19,7 +19,7 @@ func lines(first, last znode.Zxid) (want []string) {
 }
 
 // A subscriber whose queue overflows catches up from the history, misses no event, and becomes live again.
-func TestQueueFull(t *testing.T) {
+func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 	r := newRig(t)
 	r.doAndPublish(create("/a"))
 	s := r.subscribe(filterOnA(), 1)
@@ -112,7 +112,7 @@ func TestTakeIsBounded(t *testing.T) {
 }
 
 // Subscribers stop reading while the history is truncated. They report a loss only if they needed the dropped records.
-func TestHistoryTooShort(t *testing.T) {
+func TestATruncatedHistoryIsALossOnlyIfRecordsWereNeeded(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	r.do(create("/b"))
@@ -171,7 +171,7 @@ func TestHistoryTooShort(t *testing.T) {
 
 // While Take reads the history of one state, the hub may dispatch a later state and skip the lagging subscription. The
 // subscription must remain behind until it has read that state too.
-func TestHubAheadOfTake(t *testing.T) {
+func TestASubscriptionStaysBehindIfTheHubAdvancesDuringTake(t *testing.T) {
 	for name, later := range map[string]func(*Subscription){
 		"a message":  func(s *Subscription) { s.offer(3, &Message{Zxid: 3, Events: make([]znode.Event, 1)}) },
 		"a snapshot": func(s *Subscription) { s.skip(2, 3) },
@@ -200,7 +200,7 @@ func TestHubAheadOfTake(t *testing.T) {
 }
 
 // A new state whose history does not reach the previous state causes a loss for subscriptions that are before its floor.
-func TestSnapshotInstalled(t *testing.T) {
+func TestAnInstalledSnapshotIsALossForOlderSubscriptions(t *testing.T) {
 	r := newRig(t)
 	k, o := r.open(1)
 	r.do(create("/a"))
@@ -236,7 +236,7 @@ func TestSnapshotInstalled(t *testing.T) {
 }
 
 // Skipping states loses no events as long as the history covers them.
-func TestJumpWithinHistory(t *testing.T) {
+func TestSkippedStatesLoseNoEventsWithinTheHistory(t *testing.T) {
 	r := newRig(t)
 	s := r.subscribe(filterOnA(), 0) // before there is any state
 	r.do(create("/a"))
@@ -253,7 +253,7 @@ func TestJumpWithinHistory(t *testing.T) {
 }
 
 // A subscription that starts at a future zxid returns no earlier message or position.
-func TestAheadOfTheState(t *testing.T) {
+func TestAFutureSubscriptionReturnsNothingEarlier(t *testing.T) {
 	r := newRig(t)
 	r.doAndPublish(create("/a"))
 	s := r.subscribe(filterOnA(), 4)
@@ -268,7 +268,7 @@ func TestAheadOfTheState(t *testing.T) {
 }
 
 // A subscription's position follows the state, but never passes a message that has not been taken.
-func TestBookmark(t *testing.T) {
+func TestABookmarkNeverPassesAnUntakenMessage(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	r.doAndPublish(create("/b"))
@@ -338,7 +338,7 @@ func TestSharedMessages(t *testing.T) {
 }
 
 // Each subscription receives its own events when a transaction is split into more subsets than the hub retains.
-func TestManySets(t *testing.T) {
+func TestSubscriptionsWithManyDifferentFiltersGetTheirOwnEvents(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	var ops []znode.Op

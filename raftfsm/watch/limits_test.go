@@ -61,7 +61,7 @@ func TestCatchingUpIsCheap(t *testing.T) {
 
 // When many subscriptions match different large parts of a transaction, the hub does not build all the messages at
 // once. Each subscription still receives its own.
-func TestManyLargeMessages(t *testing.T) {
+func TestLargeMessagesAreNotAllBuiltAtOnce(t *testing.T) {
 	for name, tt := range map[string]struct{ subs, events int }{
 		"bytes": {40, znode.LegacyTxnOps - 40}, // 4 MB each
 		"sets":  {200, znode.LegacyTxnOps - 200},

@@ -11,7 +11,7 @@ import (
 )
 
 // A shared message is encoded once for each format. The encoding of an unshared message is not cached.
-func TestEncodedOnce(t *testing.T) {
+func TestASharedMessageIsEncodedOncePerFormat(t *testing.T) {
 	r := newRig(t)
 	one, two := r.subscribe(filterOnA(), 0), r.subscribe(filterOnA(), 0)
 	alone := r.subscribe(Filter{Paths: paths("/b"), Data: true}, 0)
@@ -47,7 +47,7 @@ func (r *rig) first(s *Subscription) *Message {
 }
 
 // The cache evicts its oldest encoding first and skips oversized ones. Both are encoded again on demand.
-func TestEncodedIsBounded(t *testing.T) {
+func TestTheEncodingCacheIsBounded(t *testing.T) {
 	var cache encodingCache
 	size := MaxEncodedBytes/10 - encodedBytes
 	calls := 0
@@ -87,7 +87,7 @@ func TestEncodedIsBounded(t *testing.T) {
 }
 
 // Several goroutines encode, read and evict the same messages. This is mainly for the race detector.
-func TestEncodedByMany(t *testing.T) {
+func TestConcurrentEncodingOfSharedMessagesIsSafe(t *testing.T) {
 	var cache encodingCache
 	all := make([]Message, 8)
 	for i := range all {

@@ -290,7 +290,7 @@ func TestTheLastUseOfATokenOnlyAdvances(t *testing.T) {
 	}
 }
 
-func TestUsesOfTokensNeedEighthRules(t *testing.T) {
+func TestRecordingTokenUsesRequiresVersion9(t *testing.T) {
 	r := rigWithTokens(t, Version8Rules)
 	if code := r.recordUses(TokenUse{TokenHash{1}, 3000}); code != BadArguments || r.accounts.hasUsedTokens() {
 		t.Errorf("code = %s, want %s and no change", code, BadArguments)

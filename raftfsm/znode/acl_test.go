@@ -255,7 +255,7 @@ func (r raw) guarded(number uint64, list ...string) raw {
 }
 
 // The decoder accepts valid ACL encodings, and rejects invalid ones even if the checksum is correct.
-func TestCraftedACLs(t *testing.T) {
+func TestTheDecoderValidatesACLs(t *testing.T) {
 	one, other := singleEntryACL(acl.DigestOf("bob", "b"), acl.All).Encoded(), singleEntryACL(acl.ID{Scheme: acl.IP, Name: "10.0.0.0/8"}, acl.Read).Encoded()
 	open := "\x01\x1f\x00\x06anyone"
 	nodes := func(all ...raw) parts { return parts{nodes: all} }

@@ -95,7 +95,7 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 	}
 }
 
-func TestZooKeeperFeaturesNeedTheSeventhRules(t *testing.T) {
+func TestZooKeeperFeaturesRequireVersion8(t *testing.T) {
 	r := newRig(t)
 	r.SetRules(Version7Rules)
 	r.open("ann")
@@ -110,7 +110,7 @@ func TestZooKeeperFeaturesNeedTheSeventhRules(t *testing.T) {
 	}
 }
 
-func TestInvalidNullAndPreservedOps(t *testing.T) {
+func TestValidateRejectsInvalidNullPreservedAndLiftZxidOps(t *testing.T) {
 	notLoad := create("/a")
 	notLoad.Preserved = &Preserved{}
 	for i, ops := range [][]Op{

@@ -126,7 +126,7 @@ func TestDeleteReturnsTheDeletedZnode(t *testing.T) {
 	}
 }
 
-func TestDeleteOnceChildrenAreGone(t *testing.T) {
+func TestAParentCanBeDeletedOnlyAfterItsChildren(t *testing.T) {
 	r := newSampleRig(t)
 	r.wantRejected(NotEmpty, "/p", remove("/p"))
 	r.do(remove("/p/c"))

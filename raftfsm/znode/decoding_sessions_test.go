@@ -22,7 +22,7 @@ func (p parts) bytes() []byte { return p.in(3) }
 func (p parts) in(version byte) []byte {
 	root := leaf("=", "", "", 0)
 	if n := uint64(len(p.nodes)); n > 0 {
-		root = root.more(9, n, n)
+		root = root.withExtraFields(9, n, n)
 	}
 	b := append([]byte(stateMagic), version, sectionMeta)
 	b = append(appendNums(b, 9, 100, uint64(1+len(p.nodes))), sectionZnodes)
@@ -93,9 +93,9 @@ func record(step, n uint64, events []byte, notified ...uint64) []byte {
 }
 
 // The decoder accepts valid sessions, watches and history records, and rejects invalid ones even if the checksum is correct.
-func TestCraftedSessions(t *testing.T) {
+func TestTheDecoderValidatesSessions(t *testing.T) {
 	ann, bob := live("ann", 2, 100, 7), live("bob", 3, 100, 7)
-	a := func() raw { return leaf("=", "a", "", 4).more(4, 0, 0) }
+	a := func() raw { return leaf("=", "a", "", 4).withExtraFields(4, 0, 0) }
 	set := rawEvent(3, "/a")
 	one := func(b []byte) parts { return parts{chunks: [][]byte{part(0, 5, 1, b)}} }
 	for _, tt := range []struct {
@@ -141,7 +141,7 @@ func TestCraftedSessions(t *testing.T) {
 		{"an ephemeral of one that ended", false, parts{nodes: []raw{a().owned(2)}, ended: [][]byte{dead("ann", 2, 1, 6, 7)}}},
 		{"an ephemeral of an unknown session", false, parts{nodes: []raw{a().owned(3)}, live: [][]byte{ann}}},
 		{"an ephemeral older than its session", false, parts{nodes: []raw{a().owned(5)}, live: [][]byte{live("ann", 5, 100, 7)}}},
-		{"an ephemeral that had children", false, parts{nodes: []raw{leaf("=", "a", "", 4).more(5, 1, 0).owned(2)}, live: [][]byte{ann}}},
+		{"an ephemeral that had children", false, parts{nodes: []raw{leaf("=", "a", "", 4).withExtraFields(5, 1, 0).owned(2)}, live: [][]byte{ann}}},
 
 		{"watches", true, parts{live: [][]byte{ann, bob}, watches: [][]byte{
 			watching(2, 1, "/"), watching(2, 5, "/"), watching(2, 1, "/no/way"), watching(3, 2, "/")}}},
@@ -205,7 +205,7 @@ func TestCraftedSessions(t *testing.T) {
 }
 
 // The decoder rejects counts that exceed their limit or the remaining input.
-func TestCraftedCounts(t *testing.T) {
+func TestTheDecoderRejectsExcessiveCounts(t *testing.T) {
 	good := parts{}.bytes()
 	at := bytes.Index(good, []byte{sectionSessions, 0, 0, 0, sectionHistory, 0, 0})
 	for i, most := range map[int]uint64{1: MaxSessions, 2: MaxTombstones, 3: MaxWatches, 6: MaxHistoryRecords, 10: MaxHistoryBytes, 12: MaxOutcomes} {

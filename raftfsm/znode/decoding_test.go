@@ -33,7 +33,7 @@ func (r raw) set(mzxid, version uint64) raw {
 	return appendNums(r, mzxid, 1, version)
 }
 
-func (r raw) more(pzxid, created, children uint64) raw {
+func (r raw) withExtraFields(pzxid, created, children uint64) raw {
 	r[0] |= flagExtra
 	return appendNums(r, pzxid, created, children, 0)
 }
@@ -61,8 +61,8 @@ func crafted(zxid, count uint64, nodes ...raw) []byte {
 
 // The decoder accepts valid trees, and rejects invalid ones even if the checksum is correct. Each group starts with a
 // valid case to compare with. Every case runs in formats 1 to 3, which differ in the sections after the znodes.
-func TestCraftedStates(t *testing.T) {
-	root := func(children uint64) raw { return leaf("=", "", "", 0).more(9, children, children) }
+func TestTheDecoderValidatesTrees(t *testing.T) {
+	root := func(children uint64) raw { return leaf("=", "", "", 0).withExtraFields(9, children, children) }
 	a := func() raw { return leaf("=", "a", "", 1) }
 	for _, tt := range []struct {
 		name  string
@@ -76,30 +76,30 @@ func TestCraftedStates(t *testing.T) {
 		{"fewer znodes than declared", false, crafted(9, 2, root(0))},
 		{"more znodes than declared", false, crafted(9, 1, root(1), a())},
 
-		{"parent and child", true, crafted(9, 3, root(1), a().more(2, 1, 1), leaf("/a", "b", "", 2))},
+		{"parent and child", true, crafted(9, 3, root(1), a().withExtraFields(2, 1, 1), leaf("/a", "b", "", 2))},
 		{"no parent", false, crafted(9, 3, root(1), a(), leaf("/b", "b", "", 2))},
-		{"no parent, but the right number of children", false, crafted(9, 3, root(1), a().more(2, 1, 1), leaf("/b", "b", "", 2))},
-		{"a child too few", false, crafted(9, 3, root(1), a().more(2, 2, 2), leaf("/a", "b", "", 2))},
+		{"no parent, but the right number of children", false, crafted(9, 3, root(1), a().withExtraFields(2, 1, 1), leaf("/b", "b", "", 2))},
+		{"a child too few", false, crafted(9, 3, root(1), a().withExtraFields(2, 2, 2), leaf("/a", "b", "", 2))},
 		{"a child too many", false, crafted(9, 3, root(1), a(), leaf("/a", "b", "", 2))},
-		{"a child with another's parent", false, crafted(9, 4, root(2), a().more(2, 1, 1), leaf("=", "b", "", 1), leaf("/b", "x", "", 2))},
-		{"a parent whose children are missing", false, crafted(9, 2, root(1), a().more(2, 1, 1))},
-		{"more children than ever created", false, crafted(9, 3, root(1), a().more(2, 0, 1), leaf("/a", "b", "", 2))},
+		{"a child with another's parent", false, crafted(9, 4, root(2), a().withExtraFields(2, 1, 1), leaf("=", "b", "", 1), leaf("/b", "x", "", 2))},
+		{"a parent whose children are missing", false, crafted(9, 2, root(1), a().withExtraFields(2, 1, 1))},
+		{"more children than ever created", false, crafted(9, 3, root(1), a().withExtraFields(2, 0, 1), leaf("/a", "b", "", 2))},
 		{"children that add up by overflow", false, crafted(9, 3, root(2),
-			a().more(2, math.MaxUint64, math.MaxUint64), leaf("=", "b", "", 1).more(2, 1, 1))},
+			a().withExtraFields(2, math.MaxUint64, math.MaxUint64), leaf("=", "b", "", 1).withExtraFields(2, 1, 1))},
 
 		{"in order", true, crafted(9, 3, root(2), a(), leaf("=", "b", "", 1))},
 		{"out of order", false, crafted(9, 3, root(2), leaf("=", "b", "", 1), a())},
 		{"the same twice", false, crafted(9, 3, root(2), a(), a())},
-		{"a directory out of order", false, crafted(9, 5, root(2), a().more(2, 1, 1), leaf("=", "b", "", 1).more(2, 1, 1),
+		{"a directory out of order", false, crafted(9, 5, root(2), a().withExtraFields(2, 1, 1), leaf("=", "b", "", 1).withExtraFields(2, 1, 1),
 			leaf("/b", "x", "", 2), leaf("/a", "x", "", 2))},
-		{"a directory in two parts", false, crafted(9, 6, root(2), a().more(2, 2, 2), leaf("=", "b", "", 1).more(2, 1, 1),
+		{"a directory in two parts", false, crafted(9, 6, root(2), a().withExtraFields(2, 2, 2), leaf("=", "b", "", 1).withExtraFields(2, 1, 1),
 			leaf("/a", "x", "", 2), leaf("/b", "x", "", 2), leaf("/a", "y", "", 2))},
 
 		{"a bad path", false, crafted(9, 2, root(1), leaf("=", "..", "", 1))},
-		{"an empty name", false, crafted(9, 3, root(1), a().more(2, 1, 1), leaf("/a", "", "", 2))},
+		{"an empty name", false, crafted(9, 3, root(1), a().withExtraFields(2, 1, 1), leaf("/a", "", "", 2))},
 		{"a name that is not UTF-8", false, crafted(9, 2, root(1), leaf("=", "\xff", "", 1))},
 		{"a reserved name", false, crafted(9, 2, root(1), leaf("=", "holt", "", 1))},
-		{"a name of two levels", false, crafted(9, 3, root(1), a().more(2, 1, 1), leaf("/a", "b/c", "", 2))},
+		{"a name of two levels", false, crafted(9, 3, root(1), a().withExtraFields(2, 1, 1), leaf("/a", "b/c", "", 2))},
 		{"the longest path", true, crafted(9, 2, root(1), leaf("=", long(4096)[1:], "", 1))},
 		{"a longer path", false, crafted(9, 2, root(1), leaf("=", long(4097)[1:], "", 1))},
 		{"a name longer than a path", false, crafted(9, 2, root(1), leaf("=", long(4098)[1:], "", 1))},
@@ -115,10 +115,10 @@ func TestCraftedStates(t *testing.T) {
 		{"set in the future", false, crafted(9, 2, root(1), a().set(10, 1))},
 		{"created now", true, crafted(9, 2, root(1), leaf("=", "a", "", 9))},
 		{"created in the future", false, crafted(9, 2, root(1), leaf("=", "a", "", 10))},
-		{"children from before it was created", false, crafted(9, 2, root(1), leaf("=", "a", "", 3).more(2, 1, 0))},
-		{"children from the future", false, crafted(9, 2, root(1), a().more(10, 1, 0))},
+		{"children from before it was created", false, crafted(9, 2, root(1), leaf("=", "a", "", 3).withExtraFields(2, 1, 0))},
+		{"children from the future", false, crafted(9, 2, root(1), a().withExtraFields(10, 1, 0))},
 
-		{"an ACL was set", true, crafted(9, 2, root(1), a().more(1, 0, 0).acl(3))},
+		{"an ACL was set", true, crafted(9, 2, root(1), a().withExtraFields(1, 0, 0).acl(3))},
 
 		{"an unknown flag", false, crafted(9, 1, append(raw{flagMore | flagSameDir}, leaf("=", "", "", 0)[1:]...))},
 		{"a zxid out of range", false, crafted(1<<63, 1, leaf("=", "", "", 0))},
@@ -252,12 +252,12 @@ func nums(n ...uint64) []byte { return appendNums(nil, n...) }
 func text(s string) []byte    { return appendString(nil, s) }
 
 // The decoder accepts valid outcomes, containers and TTL znodes, and rejects invalid ones even if the checksum is correct.
-func TestCraftedOutcomes(t *testing.T) {
+func TestTheDecoderValidatesOutcomes(t *testing.T) {
 	const due = OutcomeTime + 50
 	nothing, stat := rawOpResult(0, 0), nums(1, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 1)
 	one := func(body []byte) parts { return parts{outcomes: [][]byte{rawOutcome(5, due, 0, body)}} }
 	znode := func(n raw) parts { return parts{nodes: []raw{n}} }
-	a := func() raw { return leaf("=", "a", "", 4).more(4, 0, 0) }
+	a := func() raw { return leaf("=", "a", "", 4).withExtraFields(4, 0, 0) }
 	ann := live("ann", 2, 100, 7)
 	for _, tt := range []struct {
 		name string
@@ -347,10 +347,10 @@ func TestCraftedOutcomes(t *testing.T) {
 		}
 	}
 	root := func(n raw) []byte { return inVersionThree(inVersionTwo(crafted(9, 1, n), 9)) }
-	if _, err := DecodeState(bytes.NewReader(root(leaf("=", "", "", 0).more(1, 0, 0)))); err != nil {
+	if _, err := DecodeState(bytes.NewReader(root(leaf("=", "", "", 0).withExtraFields(1, 0, 0)))); err != nil {
 		t.Errorf("DecodeState() of an ordinary root failed: %v", err)
 	}
-	wantCorrupt(t, root(leaf("=", "", "", 0).more(1, 0, 0).expiring(0, 0)), "a root that is a container")
+	wantCorrupt(t, root(leaf("=", "", "", 0).withExtraFields(1, 0, 0).expiring(0, 0)), "a root that is a container")
 	wantCorrupt(t, parts{nodes: []raw{a().expiring(0, 0)}}.in(2), "a container in version 2")
 }
 

@@ -254,7 +254,7 @@ func (w *limitedWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestEncodeGivesTheWritersError(t *testing.T) {
+func TestEncodeReturnsWriteErrors(t *testing.T) {
 	r := newRig(t)
 	for _, p := range []string{"/a", "/b", "/c", "/d", "/e"} {
 		r.do(createWith(p, strings.Repeat("x", DefaultDataBytes)))

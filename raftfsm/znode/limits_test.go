@@ -73,7 +73,7 @@ func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
 }
 
 // A restore sends the backup in the oldest format that can hold it.
-func TestABackupBeyondTheLegacyLimitsNeedsEighthRules(t *testing.T) {
+func TestABackupBeyondTheLegacyLimitsRequiresVersion9(t *testing.T) {
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for name, txn := range map[string]*Txn{
 		"value":  transaction([]Op{createWith("/a", strings.Repeat("x", MaxDataBytes))}),
@@ -112,7 +112,7 @@ func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
 	}
 }
 
-func TestAHugeRecordEvictsNoEventsFromEighthRulesOn(t *testing.T) {
+func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 	tier.Slow(t)
 	for rules, kept := range map[Rules]bool{Version8Rules: false, Version9Rules: true} {
 		r := newRigWith(t, rules)
@@ -143,7 +143,7 @@ func TestAHugeRecordEvictsNoEventsFromEighthRulesOn(t *testing.T) {
 	}
 }
 
-func TestLargeRecordsHaveABudget(t *testing.T) {
+func TestTheHistoryEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
 	limits := defaultRetention
 	limits.largeEventBytes = 20 << 20
 	var h History
@@ -164,7 +164,7 @@ func TestATransactionCanReadTheLargestValue(t *testing.T) {
 	r.wantRejected(TooLarge, "/small", small, small, small, small, small)
 }
 
-func TestChangesOfACLsCountByTheDataOfTheirZnodes(t *testing.T) {
+func TestACLChangesInATransactionAreLimitedByTheZnodesDataSize(t *testing.T) {
 	r := newRigWith(t, Version9Rules)
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)))
 	ops := slices.Repeat([]Op{SetACLOp(path("/large"), acl.List{})}, MaxACLChangeBytes/MaxDataBytes+1)
@@ -172,7 +172,7 @@ func TestChangesOfACLsCountByTheDataOfTheirZnodes(t *testing.T) {
 	r.do(ops[1:]...)
 }
 
-func TestMissingParentsCountByTheirLength(t *testing.T) {
+func TestImplicitParentsAreLimitedByTheirTotalPathLength(t *testing.T) {
 	r := newRigWith(t, Version9Rules)
 	ops := func(prefix string) (ops []Op) {
 		for i := range 10 {

@@ -159,7 +159,7 @@ func TestImplicitParentsPerTransactionAreBounded(t *testing.T) {
 	}
 }
 
-func TestReadsAreBounded(t *testing.T) {
+func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	r := newRig(t)
 	full := strings.Repeat("x", DefaultDataBytes)
 	r.do(createWith("/full", full), createWith("/small", "x"), createWith("/kept", full[:MaxKeptReadBytes]), create("/dir"))
@@ -211,7 +211,7 @@ func TestReadsAreBounded(t *testing.T) {
 }
 
 // Outcomes with many large numbers or a long path stay within the size that the decoder accepts.
-func TestLongestOutcome(t *testing.T) {
+func TestTheLargestOutcomesCanBeDecoded(t *testing.T) {
 	r := newRig(t)
 	r.at(1 << 60)
 	zxid := Zxid(1 << 62)

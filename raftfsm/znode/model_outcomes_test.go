@@ -37,11 +37,11 @@ func requestText(txn *Txn) string {
 	return b.String()
 }
 
-// kept returns the latest outcome for a key, unless it has expired.
-func (t *naiveModel) kept(key [16]byte) *modelOutcome {
+// storedOutcome returns the latest outcome for a key, unless it has expired.
+func (t *naiveModel) storedOutcome(key [16]byte) *modelOutcome {
 	for i := len(t.outcomes) - 1; i >= 0; i-- {
 		if o := &t.outcomes[i]; o.key == key {
-			if o.due < t.now && !t.lives(o.owner) {
+			if o.due < t.now && !t.isSessionAlive(o.owner) {
 				return nil
 			}
 			return o
@@ -50,7 +50,7 @@ func (t *naiveModel) kept(key [16]byte) *modelOutcome {
 	return nil
 }
 
-func (t *naiveModel) lives(owner int64) bool {
+func (t *naiveModel) isSessionAlive(owner int64) bool {
 	for _, s := range t.sessions {
 		if s.owner == owner {
 			return true
@@ -59,8 +59,8 @@ func (t *naiveModel) lives(owner int64) bool {
 	return false
 }
 
-// again returns the response to a transaction that reuses the outcome's key.
-func (o *modelOutcome) again(t *naiveModel, txn *Txn) modelResponse {
+// replayResponse returns the response to a transaction that reuses the outcome's key.
+func (o *modelOutcome) replayResponse(t *naiveModel, txn *Txn) modelResponse {
 	if o.requestText != requestText(txn) {
 		a := modelResponse{code: "idempotency_mismatch", zxid: t.zxid, ops: []modelResult{{code: "idempotency_mismatch", at: txn.Ops[0].Path.String()}}}
 		for len(a.ops) < len(txn.Ops) {
@@ -82,13 +82,13 @@ func (o *modelOutcome) again(t *naiveModel, txn *Txn) modelResponse {
 		}
 	}
 	a := o.response
-	a.replayed, a.gone = true, o.gone(t, txn)
+	a.replayed, a.gone = true, o.endedWithSession(t, txn)
 	return a
 }
 
-// gone reports whether all effects of the transaction ended with its session.
-func (o *modelOutcome) gone(t *naiveModel, txn *Txn) bool {
-	if o.response.code != "ok" || o.owner == 0 || t.lives(o.owner) {
+// endedWithSession reports whether all effects of the transaction ended with its session.
+func (o *modelOutcome) endedWithSession(t *naiveModel, txn *Txn) bool {
+	if o.response.code != "ok" || o.owner == 0 || t.isSessionAlive(o.owner) {
 		return false
 	}
 	ephemeral, lasting := 0, 0
@@ -132,7 +132,7 @@ func (t *naiveModel) keep(txn *Txn, a modelResponse) {
 		}
 		t.outcomes = t.outcomes[1:]
 		again := slices.ContainsFunc(t.outcomes, func(o modelOutcome) bool { return o.key == head.key })
-		if t.lives(head.owner) && !again {
+		if t.isSessionAlive(head.owner) && !again {
 			head.due = t.now + tenMinutes
 			t.outcomes = append(t.outcomes, head)
 		}

@@ -135,8 +135,8 @@ func (t *naiveModel) stat(p string) Stat {
 func (t *naiveModel) apply(txn *Txn) modelResponse {
 	t.who = modelCaller(txn)
 	if txn.Once != nil {
-		if kept := t.kept(txn.Once.Key); kept != nil {
-			return kept.again(t, txn)
+		if kept := t.storedOutcome(txn.Once.Key); kept != nil {
+			return kept.replayResponse(t, txn)
 		}
 	}
 	tried := t.next()

@@ -6,7 +6,7 @@ import (
 )
 
 // Validate checks the ops and options that were introduced with format 3.
-func TestValidateOfKinds(t *testing.T) {
+func TestValidateChecksTheOpsOfFormat3(t *testing.T) {
 	a, over := path("/a"), strings.Repeat("x", MaxDataBytes+1)
 	seen := []Tag{exactly(1, 2)}
 	for _, tt := range []struct {
@@ -81,7 +81,7 @@ func TestValidateOfKinds(t *testing.T) {
 }
 
 // Validate checks a transaction's size, its need for a session, and which ops may have an idempotency key.
-func TestValidateOfTransactions(t *testing.T) {
+func TestValidateChecksWholeTransactions(t *testing.T) {
 	a := path("/a")
 	many := func(n int, op Op) (ops []Op) {
 		for range n {

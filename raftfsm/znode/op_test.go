@@ -60,7 +60,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 	}
 }
 
-func TestValidateOfBasicOps(t *testing.T) {
+func TestValidateChecksBasicOps(t *testing.T) {
 	a := path("/a")
 	full, over := strings.Repeat("x", MaxDataBytes), strings.Repeat("x", MaxDataBytes+1)
 	tags := make([]Tag, MaxTags+1)
@@ -103,7 +103,7 @@ func TestValidateOfBasicOps(t *testing.T) {
 }
 
 // Validate checks session ops, watches and ephemerals. Apply relies on these checks.
-func TestValidateOfSessions(t *testing.T) {
+func TestValidateChecksSessionOps(t *testing.T) {
 	a := path("/a")
 	withoutSession := func(ops ...Op) *Txn { return &Txn{Ops: ops} }
 	inSession := func(ops ...Op) *Txn { return sessionTxn("ann", ops...) }

@@ -70,7 +70,7 @@ func TestPathErrorIsShort(t *testing.T) {
 	}
 }
 
-func TestPathParts(t *testing.T) {
+func TestAPathReportsItsParentNameAndDepth(t *testing.T) {
 	for _, tt := range []struct {
 		path, parent, name string
 		depth              int
@@ -139,7 +139,7 @@ func TestParsePrefix(t *testing.T) {
 	}
 }
 
-func TestMustPathPanics(t *testing.T) {
+func TestMustPathPanicsOnAnInvalidPath(t *testing.T) {
 	defer func() {
 		if recover() == nil {
 			t.Error("MustPath() of an invalid path did not panic")

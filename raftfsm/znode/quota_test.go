@@ -135,6 +135,8 @@ func TestOnlyLocksAndClaimsUseTheReserveOfAQuota(t *testing.T) {
 	}
 }
 
+// The reserve beyond a full quota is bounded. Plain ephemerals may use half of its znodes, which leaves a quarter each
+// for claims and locks.
 func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
 	r := fullQueue(t)
 	r.open("leaky")

@@ -266,6 +266,7 @@ func runRestarts(t *testing.T, seed uint64, seen map[string]int) {
 	r.restart()
 }
 
+// Under random transactions, a machine that is reloaded from snapshots behaves like one that keeps running.
 // HOLT_TEST_SEEDS raises the number of seeds, and HOLT_TEST_SEED selects one.
 func TestARestartChangesNothing(t *testing.T) {
 	tier.Slow(t)

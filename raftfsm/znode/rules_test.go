@@ -120,7 +120,7 @@ func TestManyIdentitiesRequireVersion10(t *testing.T) {
 	}
 }
 
-func TestABackupThatNamesExternalIdentitiesNeedsTheEighthRules(t *testing.T) {
+func TestABackupThatNamesExternalIdentitiesRequiresVersion9(t *testing.T) {
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	for _, id := range []acl.ID{{Scheme: acl.SASL, Name: "kafka"}, {Scheme: acl.Group, Name: "sso:pay"}} {
 		l := singleEntryACL(id, acl.All)

@@ -27,7 +27,7 @@ func TestSequenceNumbersIncrease(t *testing.T) {
 	}
 }
 
-func TestSequenceNumbersBelowTheRoot(t *testing.T) {
+func TestSequentialChildrenOfTheRootAreNumbered(t *testing.T) {
 	r := newRig(t)
 	r.wantNext("/", "/0000000000")
 	r.wantNext("/n", "/n0000000001")
@@ -97,7 +97,7 @@ func TestRejectedTransactionUsesNoSequenceNumber(t *testing.T) {
 	r.wantNext("/n", "/n0000000001")
 }
 
-func TestSequenceNumbersWithinATransaction(t *testing.T) {
+func TestEachCreateInATransactionAdvancesTheSequenceNumber(t *testing.T) {
 	r := newRig(t)
 	res := r.do(create("/p"), createSequential("/p/"), create("/p/x"), createSequential("/p/"), remove("/p/0000000000"), createSequential("/p/"))
 	for i, want := range map[int]string{1: "/p/0000000000", 3: "/p/0000000002", 5: "/p/0000000003"} {

@@ -125,7 +125,7 @@ func TestGenerationsArePartOfTheState(t *testing.T) {
 	}
 }
 
-func TestInvalidGenerations(t *testing.T) {
+func TestValidateRejectsInvalidGenerationsAndTakeovers(t *testing.T) {
 	keyed := inGeneration("ann", 1, create("/a"))
 	keyed.Once = NewOnce("key", keyed)
 	for name, txn := range map[string]*Txn{

@@ -266,7 +266,7 @@ func TestSessionsAreListed(t *testing.T) {
 	}
 }
 
-func TestOwnersAreReadAsWritten(t *testing.T) {
+func TestOwnerNamesRoundTripAndInvalidOnesAreRejected(t *testing.T) {
 	for _, o := range []Owner{1, 17, 1<<63 - 1} {
 		if got, ok := ParseOwner(o.String()); !ok || got != o {
 			t.Errorf("ParseOwner(%s) = %d, %t, want the same owner", o, got, ok)

@@ -52,7 +52,7 @@ func TestStat(t *testing.T) {
 	r.wantStat("/", root)
 }
 
-func TestStatOfManyChildren(t *testing.T) {
+func TestAParentsStatCountsEachChildCreateAndDelete(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/p", "x"))
 	for i := range int64(10) {
@@ -63,7 +63,7 @@ func TestStatOfManyChildren(t *testing.T) {
 	r.wantStat("/p", Stat{Czxid: 1, Mzxid: 1, Pzxid: 12, Cversion: 11, NumChildren: 9, DataLength: 1})
 }
 
-func TestStatOfTheRoot(t *testing.T) {
+func TestWritesToTheRootUpdateItsStat(t *testing.T) {
 	r := newRig(t)
 	r.at(50).do(set("/", "motto"))
 	r.wantStat("/", Stat{Mzxid: 1, Mtime: 50, Version: 1, DataLength: 5})

@@ -156,6 +156,7 @@ func TestAReadByTimeIsRightOrUncertain(t *testing.T) {
 	}
 }
 
+// A change in the history keeps its original time after the clock is set back and then corrected again.
 func TestChangesGetTheirTimesBackWhenTheClocksReturn(t *testing.T) {
 	r := rigWithTokens(t, NewestRules)
 	r.SetSettings(Settings{HistoryBytes: 1 << 20})

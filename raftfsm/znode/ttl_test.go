@@ -162,7 +162,7 @@ func TestPutSetsTheModeOnlyWhenItCreates(t *testing.T) {
 }
 
 // A rejected transaction leaves the index of expiring znodes unchanged. The index also survives a reload.
-func TestDueIsRolledBack(t *testing.T) {
+func TestARejectedTransactionLeavesTheExpiryIndexUnchanged(t *testing.T) {
 	r := newRig(t)
 	r.at(10).do(container("/c"), createWithTTL("/t", 100), container("/u"), create("/u/x"), createWithTTL("/v", 50), create("/v/x"))
 	r.at(20).do(set("/t", "x"))

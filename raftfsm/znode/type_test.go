@@ -50,6 +50,6 @@ func TestTypeIsRejectedBeforeTypeRules(t *testing.T) {
 	m.SetRules(TypeRules - 1)
 	txn := transaction([]Op{withType(create("/a"), NullType)})
 	if code := m.Apply(txn).Code; code != BadArguments || txn.RequiredRules() != TypeRules || m.State().Format() != formatDigest {
-		t.Errorf("got %v, the required rules %d and the format %d, want BadArguments, TypeRules and formatDigest", code, txn.RequiredRules(), m.State().Format())
+		t.Errorf("Apply() returned %v, the required rules %d and the format %d, want BadArguments, TypeRules and formatDigest", code, txn.RequiredRules(), m.State().Format())
 	}
 }

@@ -27,6 +27,8 @@ var sharedTrailSetups = map[string]func(*rig){
 	},
 }
 
+// Znodes may share their history record in memory. Later operations must give the same history as on a restarted
+// machine.
 func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
 	value := strings.Repeat("x", 1000)
 	followUps := map[string]func(*rig){

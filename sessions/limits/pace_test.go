@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestAPacedLoopTakesLargerStepsOnABusyMember(t *testing.T) {
+func TestAPacedLoopYieldsLessOftenOnABusyMember(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients, workPerTurn = 6400, 5 * time.Millisecond
 	var others sync.WaitGroup

@@ -165,7 +165,7 @@ func TestALightClientIsAdmittedAfterTheLimitOfWritesHasFallen(t *testing.T) {
 	})
 }
 
-func TestTheEndOfAReplicatedPoolIsKeptForLightClients(t *testing.T) {
+func TestTheLastSessionSlotsAreReservedForLightClients(t *testing.T) {
 	table := newTable(t, Config{MaxSessions: 1600})
 	if table.Scarce(Sessions, 1499) || !table.Scarce(Sessions, 1500) || table.Scarce(Sessions, 1600) || table.Scarce(Watches, 1<<30) {
 		t.Error("the pool is not scarce exactly in its last sixteenth")

@@ -165,6 +165,7 @@ func TestAnIdleConnectionIsTreatedAsDirect(t *testing.T) {
 	})
 }
 
+// readHeader never panics, and consumes nothing from an input without a PROXY header.
 func FuzzReadHeader(f *testing.F) {
 	for header := range headers {
 		f.Add(header)

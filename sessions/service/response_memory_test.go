@@ -7,7 +7,7 @@ import (
 	"holt/sessions/service"
 )
 
-func TestResponseMemoryTakesOnlyWhatIsMissing(t *testing.T) {
+func TestResponseMemoryReservesOnlyTheBytesThatItDoesNotYetHold(t *testing.T) {
 	const size = 1 << 20
 	var m service.ResponseMemory
 	taken := 0

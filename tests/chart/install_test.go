@@ -105,7 +105,7 @@ func (n *namespace) helm(args ...string) string {
 func (n *namespace) wantRefusal(want string, args ...string) {
 	n.t.Helper()
 	if _, err := n.tryHelm(args...); err == nil || !strings.Contains(err.Error(), want) {
-		n.t.Errorf("got %v, want an error with %q", err, want)
+		n.t.Errorf("helm returned %v, want an error with %q", err, want)
 	}
 }
 

@@ -215,7 +215,7 @@ func TestAMemberRunsWithTheDefaultValues(t *testing.T) {
 	r.run(r.member.Env, "status") // This is the first command in the notes.
 }
 
-func TestAMemberRunsWithEveryValue(t *testing.T) {
+func TestAMemberRunsWithAllChartValuesSet(t *testing.T) {
 	t.Parallel()
 	key, apiCertificate := jwttest.NewKey("k"), issueCertificate(t, kubetest.Host)
 	pair, err := tls.X509KeyPair([]byte(apiCertificate["tls.crt"]), []byte(apiCertificate["tls.key"]))

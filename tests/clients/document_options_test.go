@@ -187,7 +187,7 @@ var documentOptionCases = []struct {
 	{name: "typed ops", write: documentCall{Method: "ops", Body: "2", Type: "string"}, want: `{"a":"2","created":"2","put":"2"}`},
 }
 
-func TestEveryOptionOfADocument(t *testing.T) {
+func TestEveryDocumentOptionWorksInEveryClientLibrary(t *testing.T) {
 	t.Parallel()
 	forEachLanguage(t, func(t *testing.T, language string) {
 		m := bin.NewMember(t, "a").Start().Ready()
@@ -215,7 +215,7 @@ func TestEveryOptionOfADocument(t *testing.T) {
 			value, err := json.Marshal(read.Value)
 			check(t, err)
 			if got := cmp.Or(written.Code, read.Code, string(value)); got != c.want {
-				t.Errorf("%s: got %s, want %s %s", c.name, got, c.want, written.Message+read.Message)
+				t.Errorf("%s: writing and reading the document returned %s, want %s %s", c.name, got, c.want, written.Message+read.Message)
 			}
 		}
 	})

@@ -70,7 +70,7 @@ func TestLiveDocumentShowsOnlyWholeGoodReleases(t *testing.T) {
 	})
 }
 
-func TestExamplesOfTheDocumentsPage(t *testing.T) {
+func TestTheDocumentsPageExamplesRun(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	page := readPage(t, "documents.md")

@@ -59,7 +59,7 @@ func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
 }
 
 // This test downloads pytest.
-func TestFixtureUnderPytest(t *testing.T) {
+func TestThePythonServerFixtureWorksUnderPytest(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	requirePackages(t)
@@ -77,7 +77,7 @@ func TestFixtureUnderPytest(t *testing.T) {
 }
 
 // This test downloads Vitest.
-func TestFixtureUnderVitest(t *testing.T) {
+func TestTheTypeScriptServerFixtureWorksUnderVitest(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	requirePackages(t)

@@ -224,7 +224,9 @@ func TestLiveDocumentReportsAnUnreadableKey(t *testing.T) {
 	})
 }
 
-func TestLiveDocumentRecoversWhenTooManyEphemeralsHaveLeft(t *testing.T) {
+// Ephemerals push the subtree above MaxDocumentZnodes, which makes the document stale. Closing a session removes enough
+// of them.
+func TestALiveDocumentRecoversOnceItsSubtreeIsWithinTheZnodeLimit(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()

@@ -78,7 +78,7 @@ deleted /app/counter
 	check(t, err)
 }
 
-func TestExamplesOfThePythonPage(t *testing.T) {
+func TestTheManualsPythonExamplesRun(t *testing.T) {
 	t.Parallel()
 	writeExamples(t, "clients.md", "python", "examples.py", `
 def print_page(fencing_token): print("printing", str(fencing_token > 0).lower())
@@ -89,7 +89,7 @@ def serve(): print("registered", client.members("/services/api").value["host-1"]
 }
 
 // The examples are compiled against the package's declarations, without Node's.
-func TestExamplesOfTheTypeScriptPage(t *testing.T) {
+func TestTheManualsTypeScriptExamplesRun(t *testing.T) {
 	t.Parallel()
 	writeExamples(t, "clients.md", "ts", "examples.ts", `
 async function printPage(job: { fencingToken: number; signal: AbortSignal }) { console.log("printing", job.fencingToken > 0); }
@@ -227,7 +227,7 @@ func TestEventSourceExampleOutlastsAnInterruptedReset(t *testing.T) {
 	browser.Open(t, site.URL, ui.Options{}).See("blue")
 }
 
-func TestExamplesOfTheReadmes(t *testing.T) {
+func TestTheClientReadmeExamplesRun(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	example := func(directory, language string) string {

@@ -68,12 +68,12 @@ func runTypeScriptSuite(t *testing.T, server *harness.Binary) {
 	runSuite(t, server, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "client.test.js")
 }
 
-func TestPythonPackage(t *testing.T) {
+func TestThePythonPackagePassesItsTestSuite(t *testing.T) {
 	t.Parallel()
 	runPythonSuite(t, bin)
 }
 
-func TestTypeScriptPackage(t *testing.T) {
+func TestTheTypeScriptPackagePassesItsTestSuite(t *testing.T) {
 	t.Parallel()
 	runTypeScriptSuite(t, bin)
 }

@@ -31,18 +31,18 @@ import (
 	"holt/tests/tier"
 )
 
-func TestPythonQueues(t *testing.T) {
+func TestThePythonQueueSuitePasses(t *testing.T) {
 	t.Parallel()
 	runSuite(t, bin, python(), "-X", "dev", "test_queues.py")
 }
 
-func TestTypeScriptQueues(t *testing.T) {
+func TestTheTypeScriptQueueSuitePasses(t *testing.T) {
 	t.Parallel()
 	runSuite(t, bin, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "queues.test.js")
 }
 
 // The suites of Python and TypeScript read the same vectors.
-func TestItemUIDs(t *testing.T) {
+func TestItemUIDMatchesTheSharedVectors(t *testing.T) {
 	text, err := os.ReadFile("testdata/item_uids.json")
 	check(t, err)
 	var vectors []wire.Enqueued
@@ -61,7 +61,7 @@ func shellRecipes(t *testing.T) string {
 	return readPage(t, "recipes.sh") + "H=${HOLT_ENDPOINTS%%,*}/v1\n"
 }
 
-func TestExamplesOfTheQueuesPage(t *testing.T) {
+func TestTheQueuesPageExamplesRun(t *testing.T) {
 	t.Parallel()
 	env := []string{pathWithHolt(), "HOLT_ENDPOINTS=" + bin.NewMember(t, "a").Start().Ready().URL}
 	examples := func(language string) string { return strings.Join(codeBlocks(readPage(t, "queues.md"), language), "") }
@@ -191,7 +191,8 @@ func (w *queueWorker) signal(t *testing.T, s syscall.Signal) {
 	check(t, syscall.Kill(-w.cmd.Process.Pid, s))
 }
 
-// HOLT_TEST_SEED selects the faults, although the timing still varies.
+// Queue workers keep processing jobs while they are frozen and killed at random. HOLT_TEST_SEED selects the faults,
+// although the timing still varies.
 func TestWorkersUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()

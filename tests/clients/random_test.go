@@ -30,6 +30,7 @@ func TestClientsUnderRandomFaults(t *testing.T) {
 	}
 }
 
+// This is TestClientsUnderRandomFaults for clients that reach the cluster through a TCP balancer or one DNS name.
 func TestClientsWithOneAddressUnderRandomFaults(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -76,8 +77,8 @@ type trueEvent struct {
 	kind, path, data string
 }
 
-// A trouble is a fault that lasts until the returned function is called.
-type trouble struct {
+// A temporaryFault lasts until the returned function is called.
+type temporaryFault struct {
 	name  string
 	begin func() (end func())
 }
@@ -92,15 +93,15 @@ func runTrial(t *testing.T, way access, seed uint64) {
 	r.surviveSingleFailures()
 	r.repeatUnknownWrites()
 	r.fallBehind()
-	outages := shuffled(r.random, []trouble{
+	outages := shuffled(r.random, []temporaryFault{
 		r.proxyOutage("responds with 502", badGateway), r.proxyOutage("responds with 404", unrouted),
 		r.proxyOutage("is silent", silent), r.proxyOutage("drops all responses", dropping), {"two members are frozen", r.freezeQuorum},
 	})
-	troubles := []trouble{
+	temporaryFaults := []temporaryFault{
 		outages[0], {"a backup is restored", r.restoreUnnoticed},
 		outages[1], outages[2], {"policies deny reads", r.deny}, {"all members restart", r.restartAll},
 	}
-	for _, next := range shuffled(r.random, troubles[:harness.Size(2, len(troubles))]) {
+	for _, next := range shuffled(r.random, temporaryFaults[:harness.Size(2, len(temporaryFaults))]) {
 		r.electDespite(next)
 	}
 
@@ -271,8 +272,8 @@ func (r *trial) fallBehind() {
 	r.converge()
 }
 
-// electDespite queues a standby of each application, and checks that each gets its turn after the trouble.
-func (r *trial) electDespite(next trouble) {
+// electDespite queues a standby of each application, and checks that each gets its turn after the fault.
+func (r *trial) electDespite(next temporaryFault) {
 	r.awaitChildren(electionPath, 0)
 	leader := r.campaign()
 	for _, d := range r.drivers {
@@ -302,8 +303,8 @@ func (r *trial) setProxies(f fault) {
 
 func (r *trial) heal() { r.setProxies(healthy) }
 
-func (r *trial) proxyOutage(name string, f fault) trouble {
-	return trouble{"the proxy " + name, func() func() {
+func (r *trial) proxyOutage(name string, f fault) temporaryFault {
+	return temporaryFault{"the proxy " + name, func() func() {
 		last := r.awaitValue()
 		r.setProxies(f)
 		time.Sleep(longOutage)

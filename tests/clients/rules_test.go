@@ -58,7 +58,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Leave no entry behind":                                 {"TestAbandonedLockRequestLeavesTheQueue", "test_delayed_request", "a delayed request"},
 
 		"Resume with `Last-Event-ID`":     {random[0], "TestWatchesDoNotResumeInAWipedCluster"},
-		"Report each `reset`":             {random[0], "TestStateFollowsAnInterruptedReset", "test_interrupted_reset", "an interrupted reset"},
+		"Report each `reset`":             {random[0], "TestWatchDeliversTheStateAfterAnInterruptedReset", "test_interrupted_reset", "an interrupted reset"},
 		"Check a silent member":           {"TestWaitersLeaveAMemberThatIsCutOff"},
 		"Do not rely on that check alone": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
 		"Outlast a proxy's own errors":    random,

@@ -142,6 +142,7 @@ func (o *outcome) grewTree() bool {
 
 func allRows() []row { return slices.Concat(httpRows(), zookeeperRows(), budgetRows()) }
 
+// Each request in the conformance table is checked against every rule that applies to it, unless its row is exempt.
 func TestEveryRuleHoldsForEveryRequest(t *testing.T) {
 	for _, r := range allRows() {
 		t.Run(strings.ReplaceAll(r.request.String(), "/", "|"), func(t *testing.T) { // A slash would separate subtests.

@@ -49,7 +49,7 @@ func TestTheClusterOfTheComposeFile(t *testing.T) {
 	})
 }
 
-func TestComposeProfilesAndLossOfQuorum(t *testing.T) {
+func TestComposeProfilesWorkAndALostQuorumIsRegained(t *testing.T) {
 	tier.Long(t)
 	runScenarios(t, []scenario{
 		{"an observer joins by profile", anObserverJoins},

@@ -107,7 +107,7 @@ func copyAll(t *testing.T, from, to string) {
 
 // docker run with only a port and a volume starts a healthy, unprivileged member that stops cleanly. A second, confined
 // container finds the data in the volume.
-func TestAClusterOfOneIsOneCommand(t *testing.T) {
+func TestOneDockerRunStartsASingleMemberCluster(t *testing.T) {
 	t.Parallel()
 	build(t)
 	id := must(t, "run", "--detach", "--publish=127.0.0.1:7090:7070", "--volume=one:/data", "holt")

@@ -68,7 +68,8 @@ func (p userProject) followReadme() {
 	takeTour("the cluster")
 }
 
-// Each section starts in the state that the previous ones have left.
+// The commands in the README and the development guide work in a fresh clone. Each section starts in the state that the
+// previous ones have left.
 func TestTheReadmeAndTheDevelopmentGuideInOrder(t *testing.T) {
 	p, first := newClone(t), cluster(t).Members[0]
 	p.followReadme()

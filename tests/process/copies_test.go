@@ -36,7 +36,7 @@ func awaitRefusal(t *testing.T, m, holder *harness.Member) {
 	}
 }
 
-func wantSeats(t *testing.T, c *harness.Cluster) {
+func wantVotersAtOwnAddresses(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for _, m := range c.Members {
 		awaitWrite(t, m, "/after")
@@ -59,7 +59,7 @@ func TestCopiesOfAllMembersLeaveTheClusterAlone(t *testing.T) {
 	for i, clone := range clones {
 		awaitRefusal(t, clone.Start(), c.Members[i])
 	}
-	wantSeats(t, c)
+	wantVotersAtOwnAddresses(t, c)
 
 	separate := clones[0]
 	separate.Kill()
@@ -67,7 +67,7 @@ func TestCopiesOfAllMembersLeaveTheClusterAlone(t *testing.T) {
 		t.Fatalf("holt recover exited with status %d: %s", status, out)
 	}
 	awaitWrite(t, separate.Start().Ready(), "/rehearsal")
-	wantSeats(t, c)
+	wantVotersAtOwnAddresses(t, c)
 	if status := c.Members[0].Status("/v1/znodes/rehearsal"); status != 404 {
 		t.Errorf("the original cluster responds with %d for a znode of the copy, want 404", status)
 	}
@@ -83,7 +83,7 @@ func TestAReplacedMachineAtANewAddressDoesNotEvictItsReplacement(t *testing.T) {
 	now.Votes(harness.SettleTime, m)
 	old.Move()
 	awaitRefusal(t, old.Start(), m)
-	wantSeats(t, now)
+	wantVotersAtOwnAddresses(t, now)
 }
 
 // Each new address is another spelling of the old one, so no member has moved.
@@ -99,7 +99,7 @@ func TestAllMembersChangeToOtherNamesOfTheirAddresses(t *testing.T) {
 	for _, m := range c.Members {
 		harness.Eventually(t, harness.ReadyTime, "the new address is recorded", func() bool { return c.Known(m.Name).RaftAddr == m.RaftAddr })
 	}
-	wantSeats(t, c)
+	wantVotersAtOwnAddresses(t, c)
 }
 
 func TestAMemberStopsWhenTheOthersAreRolledBack(t *testing.T) {

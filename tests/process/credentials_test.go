@@ -125,7 +125,7 @@ func (s *credentialSender) sendEverywhere(token string) {
 	})
 }
 
-func TestCredentialsAppearNowhere(t *testing.T) {
+func TestCredentialsDoNotLeakIntoAnyOutput(t *testing.T) {
 	t.Parallel()
 	key := jwttest.NewKey("k")
 	t.Run("unknown names are accepted", func(t *testing.T) {

@@ -25,7 +25,7 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 	runManual(t, runExamples)
 }
 
-func TestTheManualInZsh(t *testing.T) {
+func TestTheManualsExamplesWorkInZsh(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	runManual(t, runExamplesInZsh)

@@ -64,7 +64,7 @@ func clusterOf(t *testing.T, m *harness.Member) (cluster wire.Cluster) {
 
 // A new cluster supports all requests as soon as it has served one: none of them needs a retry. Its quorum starts in a
 // random order, and some members restart.
-func TestANewClusterIsWholeFromItsFirstResponse(t *testing.T) {
+func TestANewClusterSupportsAllRequestsFromItsFirstResponse(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.SeedRange(t, harness.Size[uint64](2, 8)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -15,7 +15,7 @@ var (
 
 // Every flag that the manual mentions for a subcommand must exist. The test checks the example invocations on all pages
 // and the subcommand's row in docs/cli.md.
-func TestTheFlagsInTheManualAreThePrograms(t *testing.T) {
+func TestEveryFlagInTheManualExists(t *testing.T) {
 	checked := 0
 	helps := map[string]string{}
 	check := func(page string, subcommands []string, text string) {

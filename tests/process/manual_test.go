@@ -67,7 +67,7 @@ func TestTheManualsConfigurationMatchesTheHelpOfServe(t *testing.T) {
 	}
 }
 
-func TestTheExitStatusesInTheManualAreThePrograms(t *testing.T) {
+func TestTheManualsExitStatusesMatchTheBinary(t *testing.T) {
 	_, help, ok := strings.Cut(helpOf(t), "\nExit status:\n")
 	if !ok {
 		t.Fatal("holt help lists no exit statuses")
@@ -146,7 +146,7 @@ func subcommandRows(t *testing.T) [][]string {
 	return tour.Rows(t, readFile(t, "docs/cli.md"), "| subcommand | description |")
 }
 
-func TestTheSubcommandsInTheManualAreThePrograms(t *testing.T) {
+func TestTheManualsSubcommandsMatchTheBinary(t *testing.T) {
 	help := helpOf(t)
 	inHelp := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z-]+)?)  `).FindAllStringSubmatch(help, -1) {

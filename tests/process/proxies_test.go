@@ -75,7 +75,7 @@ func TestProxiesAsTheManualSetsThemUp(t *testing.T) {
 }
 
 // Clients work through nginx with the manual's settings for members that serve TLS.
-func TestNginxBeforeTLSMembers(t *testing.T) {
+func TestClientsReachTLSMembersThroughNginx(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()

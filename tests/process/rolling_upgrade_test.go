@@ -178,7 +178,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 	}
 }
 
-func TestPoliciesOnTheCommandLine(t *testing.T) {
+func TestPolicySubcommandsControlAccessToASubtree(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")
 	m.Env["HOLT_SUPER"] = rootDigest

@@ -66,13 +66,13 @@ func failOverOnSlowDisks(t *testing.T, members int, delay time.Duration, signal 
 	old.Kill()
 }
 
-func TestFailoverWithSyncsOf250Milliseconds(t *testing.T) {
+func TestFailoverSucceedsWithDiskSyncsOf250Milliseconds(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	failOverOnSlowDisks(t, 3, 250*time.Millisecond, syscall.SIGKILL)
 }
 
-func TestFailoverWithSyncsOfOneSecond(t *testing.T) {
+func TestFailoverSucceedsWithDiskSyncsOfOneSecond(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, members := range []int{3, 5} {

@@ -35,7 +35,7 @@ func TestTheTourOfTheReadme(t *testing.T) {
 	runExamples(t, "README.md", checkout, start[1]+" || exit\n"+startMember(t, start[2]), steps, tourTime)
 }
 
-func TestTheTourOfTheReadmeInZsh(t *testing.T) {
+func TestTheReadmeTourWorksInZsh(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	setUp := fmt.Sprintf("ln -s %q holt\n", bin.Path) + startMember(t, "./holt serve")

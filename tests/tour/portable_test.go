@@ -31,7 +31,7 @@ func TestPrintedCommandsArePortable(t *testing.T) {
 	}
 }
 
-func TestPortabilityFaults(t *testing.T) {
+func TestPortabilityFaultsFindsUnportableShellCommands(t *testing.T) {
 	for page, want := range map[string]string{
 		"```sh\n$ curl -sI $H | grep ^ETag\n```":          "pattern",
 		"```sh\n$ curl -sI $H | grep '^ETag'\n[a]?\n```":  "",

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAStepIsComparedWhole(t *testing.T) {
+func TestAStepMatchesOnlyItsWholeOutput(t *testing.T) {
 	for _, c := range []struct {
 		says, prints string
 		want         bool
@@ -28,7 +28,7 @@ func TestAStepIsComparedWhole(t *testing.T) {
 			s.Output = nil
 		}
 		if got := s.Matches(c.prints); got != c.want {
-			t.Errorf("%q against %q: %v, want %v", c.prints, c.says, got, c.want)
+			t.Errorf("Matches(%q) with the documented output %q = %v, want %v", c.prints, c.says, got, c.want)
 		}
 	}
 }
@@ -36,13 +36,13 @@ func TestAStepIsComparedWhole(t *testing.T) {
 const document = "Text\n\n```sh\n$ one\n1\n$ two\n```\n\n    $ none\n\n```json\n$ none\n```\n\n```sh\n$ three\n3\n…\n```\n" +
 	"```sh\nno prompt\n$ none\n<!-- test: none -->\n```\n"
 
-func TestTheStepsOfADocument(t *testing.T) {
+func TestStepsAreExtractedFromADocumentAndComparedWithOutput(t *testing.T) {
 	steps := Steps(document)
 	want := []Step{{4, "one", []string{"1"}}, {6, "two", nil}, {16, "three", []string{"3", "…"}}}
 	if !slices.EqualFunc(steps, want, func(a, b Step) bool {
 		return a.Line == b.Line && a.Command == b.Command && slices.Equal(a.Output, b.Output)
 	}) {
-		t.Errorf("%+v, want %+v", steps, want)
+		t.Errorf("Steps() = %+v, want %+v", steps, want)
 	}
 	for printed, faults := range map[string]int{
 		"\x1e1\n\x1e\x1e3\r\nmore\n":   0,
@@ -54,7 +54,7 @@ func TestTheStepsOfADocument(t *testing.T) {
 		"\x1e1\n\x1e\x1e3\nmore\nmore": 0,
 	} {
 		if got := Compare(steps, printed); len(got) != faults {
-			t.Errorf("%q: %q, want %d faults", printed, got, faults)
+			t.Errorf("Compare() of the output %q = %q, want %d faults", printed, got, faults)
 		}
 	}
 }
@@ -62,10 +62,10 @@ func TestTheStepsOfADocument(t *testing.T) {
 func TestASetUpStepRunsInOrderAndMayPrintAnything(t *testing.T) {
 	steps := Steps("<!-- test: prepare -->\n```sh\n$ one\n1\n```\n")
 	if len(steps) != 2 || steps[0].Command != "prepare" {
-		t.Fatalf("steps: %+v", steps)
+		t.Fatalf("Steps() = %+v, want two steps, starting with prepare", steps)
 	}
 	if faults := Compare(steps, "\x1enoise\n\x1e1\n"); len(faults) > 0 {
-		t.Errorf("faults: %q", faults)
+		t.Errorf("Compare() = %q, want no faults", faults)
 	}
 }
 

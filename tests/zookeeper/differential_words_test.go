@@ -114,7 +114,7 @@ func compareWords(t *testing.T, zooKeeper, member string) {
 	}
 	for _, word := range []string{"ruok", "isro", "wchs", "gtmk", "stmk\x00\x00\x00\x00\x00\x00\x00\x07", "hash", "kill", "srst", "crst"} {
 		if want, got := zktest.Word(zooKeeper, word), zktest.Word(member, word); got != want {
-			t.Errorf("%q: got %q, want %q", word, got, want)
+			t.Errorf("%q: holt responded with %q, want %q", word, got, want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestPrograms runs each program against its own cluster of three members.
+// Real ZooKeeper clients and applications work with holt. Each runs against its own cluster of three members.
 func TestPrograms(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -26,9 +26,10 @@ func TestExportContinuesOnZooKeeper(t *testing.T) {
 	t.Parallel()
 	c, cli := startWithSuperuser(t, 3, nil)
 	runRandomSequences(t, c.Addrs(), 0)
-	requireWayBack(t, c, cli, "3.8", "")
+	requireExportMatches(t, c, cli, "3.8", "")
 }
 
+// This is TestExportContinuesOnZooKeeper for ZooKeeper 3.9, with and without its digest check.
 func TestExportContinuesOnZooKeeper39(t *testing.T) {
 	tier.Long(t)
 	classPath := zooKeeper39(t)
@@ -36,7 +37,7 @@ func TestExportContinuesOnZooKeeper39(t *testing.T) {
 		t.Run(digest, func(t *testing.T) {
 			c, cli := startWithSuperuser(t, 1, nil)
 			runRandomSequences(t, c.Addrs(), 0)
-			requireWayBack(t, c, cli, "3.9", classPath, digest)
+			requireExportMatches(t, c, cli, "3.9", classPath, digest)
 		})
 	}
 }
@@ -48,8 +49,8 @@ func runRandomSequences(t *testing.T, addrs []string, round uint64) {
 	}
 }
 
-// requireWayBack exports a cluster to a new ensemble and compares the two. An empty classPath selects Debian's ZooKeeper.
-func requireWayBack(t *testing.T, c *zktest.Cluster, cli *superuserCLI, version, classPath string, properties ...string) {
+// requireExportMatches exports a cluster to a new ensemble and compares the two. An empty classPath selects Debian's ZooKeeper.
+func requireExportMatches(t *testing.T, c *zktest.Cluster, cli *superuserCLI, version, classPath string, properties ...string) {
 	holt := zktest.Connect(t, roomyTimeout, c.Addrs()...)
 	_, err := holt.Set("/", []byte("the root has data too"), anyVersion)
 	check(t, err)

@@ -128,7 +128,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestEntriesInOneStringAreSplit(t *testing.T) {
+func TestAPolicyStringWithSeveralACLEntriesIsSplit(t *testing.T) {
 	for _, policy := range []string{"[group:pay:cdrwa user:search:r]", "group:pay:cdrwa, user:search:r", "\n    - group:pay:cdrwa\n      user:search:r"} {
 		if entries := mustParse(t, "policies:\n  /pay: "+policy).Policies["/pay"].Entries; len(entries) != 2 {
 			t.Errorf("the policy %q has the entries %v, want two", policy, entries)

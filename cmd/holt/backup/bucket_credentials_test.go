@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestAProfileGivesCredentialsOrItsRealError(t *testing.T) {
+func TestAnAWSProfileSuppliesCredentialsOrReportsWhyItCannot(t *testing.T) {
 	const process = `credential_process = "PROGRAM"`
 	for _, tt := range []struct{ profile, script, want string }{
 		{process, `echo '{"Version":1,"AccessKeyId":"printed","SecretAccessKey":"hunter2"}'`, "Credential=printed/"},

@@ -255,7 +255,7 @@ func saveBytes(t *testing.T, store Store, size int) error {
 	})
 }
 
-func TestUploadToGoogleCloudStorage(t *testing.T) {
+func TestUploadsToGoogleCloudStorageSucceedAroundThePartSize(t *testing.T) {
 	for _, size := range []int{1, partBytes, partBytes + 1} {
 		if err := saveBytes(t, openProviderBucket(t, "storage.googleapis.com", oneObjectServer(t)), size); err != nil {
 			t.Errorf("Save() of %d bytes = %v", size, err)

@@ -419,7 +419,7 @@ func TestNewRecipientsGetABackupOfAnUnchangedState(t *testing.T) {
 	})
 }
 
-func TestASilentMemberDoesNotKeepTheOthersFromTakingTurns(t *testing.T) {
+func TestBackupsContinueWhileQueriesToOtherMembersAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
 		for range 4 {

@@ -160,7 +160,7 @@ func TestRunHandlesFailuresDuringSetupAndCleanup(t *testing.T) {
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestRunRejectsAnInvalidConfigWithoutSendingRequests(t *testing.T) {
 	s := start(t)
 	for name, invalidate := range map[string]func(*Config){
 		"no endpoints":      func(c *Config) { c.Endpoints = nil },

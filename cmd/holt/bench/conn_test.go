@@ -45,7 +45,7 @@ func TestReadResponseParsesOneResponseOrFails(t *testing.T) {
 }
 
 // The histogram's percentiles are never below the exact ones, and exceed them by at most 1/32.
-func TestHistogramAgainstSorting(t *testing.T) {
+func TestHistogramPercentilesAreCloseToExactOnes(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{1, 2, 10, 1000} {
 		var h, half histogram

@@ -43,7 +43,7 @@ func describe(e *Examination, detailed bool) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestChecksOfOneMember(t *testing.T) {
+func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	const day = 24 * time.Hour
 	sweep := background.Failure{Task: background.Task{Name: "sweep", Problem: "cannot sweep"}, Error: "no broom"}
 	certificate := func(life, left time.Duration) func(*Member) {
@@ -115,7 +115,7 @@ func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	}
 }
 
-func TestDetailsNeedAPermission(t *testing.T) {
+func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	machine := znode.NewMachine()
 	machine.SetRules(znode.NewestRules)
 	for i := range maxQuotaFindings + 2 {
@@ -318,7 +318,7 @@ func TestAnonymousWritesAreANoteUntilAPolicyForbidsThem(t *testing.T) {
 	}
 }
 
-func TestAnotherLineageIsTheOnlyFinding(t *testing.T) {
+func TestALineageMismatchSuppressesOtherFindings(t *testing.T) {
 	for cause, want := range map[command.HealthCause]string{command.CauseOtherCluster: "another cluster", command.CauseLineageMismatch: "different clusters"} {
 		e := healthy(znode.NewMachine())
 		e.Members[0].Report.Health = &command.HealthReport{Health: command.Health{Level: command.Detached, Cause: cause}}

@@ -34,7 +34,7 @@ func transfer(t *testing.T, from, to *Memory, after cursor) (r records) {
 	return r
 }
 
-func TestExpiriesAreFoldedIntoBursts(t *testing.T) {
+func TestABurstOfSessionExpiriesIsOneTimelineEvent(t *testing.T) {
 	var tombstones []*znode.Tombstone // newest first
 	end := func(second int64, reason znode.Reason, n int) {
 		for range n {
@@ -61,7 +61,7 @@ func TestExpiriesAreFoldedIntoBursts(t *testing.T) {
 	wantSummaries(t, restarted, false, "505 sessions expired", "1 session expired")
 }
 
-func TestBackupsAreFoldedAndTheirDetailsArePrivate(t *testing.T) {
+func TestConsecutiveBackupsShareATimelineEventWhosePathsArePrivate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := NewMemory("a", time.Now), NewMemory("b", time.Now)
 		var after cursor

@@ -32,7 +32,7 @@ func TestDaemonsAreNotBackgroundWork(t *testing.T) {
 }
 
 // "su -c" runs a script in a new session, so the script's background work resembles a daemon that has forked twice.
-func TestBackgroundWorkInAnotherSession(t *testing.T) {
+func TestBackgroundWorkInAnotherSessionIsDistinguishedFromADaemon(t *testing.T) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func TestAnyEarlierRequestToStopExplainsTheExitOfAService(t *testing.T) {
 	}
 }
 
-func TestSettingsAreCompatibleWithOtherReleases(t *testing.T) {
+func TestGuardianSettingsAreCompatibleWithOtherReleases(t *testing.T) {
 	const older = "30s 10s ID true false true"
 	want := settings{length: 30 * time.Second, grace: 10 * time.Second, id: "ID", sharedGroup: true, jobControl: true}
 	if got, err := parseSettings(older); got != want || err != nil {

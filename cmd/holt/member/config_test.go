@@ -135,7 +135,7 @@ func TestVariablesAreParsedLikeFlags(t *testing.T) {
 						t.Errorf("%q: got error %v, want %s %v", text, err, name, wantErr)
 					}
 				} else if err != nil || !reflect.DeepEqual(got, want) {
-					t.Errorf("%q: got %+v, %v, want %+v", text, got, err, want)
+					t.Errorf("%q: parsing the variable returned %+v, %v, want %+v", text, got, err, want)
 				}
 			}
 		})

@@ -70,7 +70,7 @@ func TestTheMetricsOfQuotasAreBounded(t *testing.T) {
 	}
 	for _, m := range usage {
 		if path := m.GetLabel()[1].GetValue(); len(path) > maxPathLabelBytes || m.GetGauge().GetValue() < 100 {
-			t.Fatalf("got %v, want a short path and none of the 100 emptiest quotas", m)
+			t.Fatalf("the exported quota metric is %v, want a short path and none of the 100 emptiest quotas", m)
 		}
 	}
 }

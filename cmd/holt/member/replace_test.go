@@ -61,6 +61,7 @@ func TestReplacementChangesOnlyADeadMember(t *testing.T) {
 	}
 }
 
+// When two processes try to replace the same member, one gives up instead of evicting the other.
 func TestAReplacementYieldsToAnotherOne(t *testing.T) {
 	for name, tt := range map[string]struct {
 		// The other process registers its address at registersAt, and serves from servesAt.

@@ -62,7 +62,7 @@ func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 	}
 }
 
-func TestReadSeed(t *testing.T) {
+func TestReadSeedBuildsATreeOrReportsAnError(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("seed.yaml", []byte("a: 1\nb/c: four\n"), 0o600); err != nil {
 		t.Fatal(err)

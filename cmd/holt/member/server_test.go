@@ -2,7 +2,7 @@ package member
 
 import "testing"
 
-func TestPoolsAreSizedByTheMachine(t *testing.T) {
+func TestAdmissionLimitsFollowMemoryAndTheFileLimit(t *testing.T) {
 	for _, row := range []struct {
 		files, memory     uint64
 		configured, bytes int64

@@ -7,7 +7,7 @@ import (
 
 const day = 24 * time.Hour
 
-func TestParseDuration(t *testing.T) {
+func TestParseDurationAcceptsCommonSpellingsAndRejectsAmbiguousOnes(t *testing.T) {
 	for want, spellings := range map[time.Duration][]string{
 		0:                {"0", "0d"},
 		90 * time.Minute: {"1h30m", "1.5h", "1h 30min", "1 hour, 30 minutes", "PT1H30M", "090 min"},
@@ -28,7 +28,7 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-func TestParseSize(t *testing.T) {
+func TestParseSizeAcceptsSizesWithUnits(t *testing.T) {
 	for want, spellings := range map[int64][]string{
 		27:        {"27", "027", "0x1B", "27 B", "27 bytes"},
 		64 << 20:  {"64MiB", "64 MiB", "64Mi", "64M", "64m", "0x40MiB", "67_108_864", "6.7108864e+07"},
@@ -48,7 +48,7 @@ func TestParseSize(t *testing.T) {
 	}
 }
 
-func TestParseTime(t *testing.T) {
+func TestParseTimeAcceptsCommonFormatsAndRejectsAmbiguousOnes(t *testing.T) {
 	want := time.Date(2026, 1, 5, 23, 0, 0, 0, time.UTC)
 	now := want.Add(48 * time.Hour).In(time.FixedZone("CET", 3600))
 	for _, text := range []string{

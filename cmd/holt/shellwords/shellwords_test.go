@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestSplit(t *testing.T) {
+func TestSplitFollowsShellQuotingAndRejectsInvalidLines(t *testing.T) {
 	for line, want := range map[string][]string{
 		"":                         nil,
 		"  # only a comment '":     nil,

@@ -19,7 +19,7 @@ func member(name string) wire.Member {
 	return wire.Member{ID: name, RaftAddr: name + ".holt:7071", URL: "https://" + name + ".holt:7070"}
 }
 
-func TestReadFile(t *testing.T) {
+func TestReadFileParsesReplicaCountsOrReportsAnError(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"holt=3\nholt-observer=0\n", "holt=3 holt-observer=0"},
 		{"\uFEFFholt=3\r\n\r\n  o=2", "holt=3 o=2"},
@@ -47,7 +47,7 @@ func TestReadFile(t *testing.T) {
 	}
 }
 
-func TestCheckPod(t *testing.T) {
+func TestCheckPodAcceptsOnlyNamesAndAddressesOfPods(t *testing.T) {
 	for m, valid := range map[wire.Member]bool{
 		member("holt-0"): true, member("holt-12"): true, member("holt-observer-3"): true,
 		member("holt"): false, member("holt-01"): false, member("holt--1"): false, member("7"): false, member("holt-x-1"): false,

@@ -57,7 +57,7 @@ func (c *model) resize(t *testing.T, r Replicas, afterStep func()) (steps []stri
 	return nil, nil
 }
 
-func TestResizeSteps(t *testing.T) {
+func TestResizeTakesTheExpectedMembershipSteps(t *testing.T) {
 	down := func(ordinals ...int) func(*model) {
 		return func(c *model) {
 			for _, i := range ordinals {
@@ -113,7 +113,7 @@ func TestResizeSteps(t *testing.T) {
 				steps = append(steps, err.Error())
 			}
 			if got := strings.Join(steps, ", "); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+				t.Errorf("the resize took the steps %s\nwant %s", got, tt.want)
 			}
 		})
 	}

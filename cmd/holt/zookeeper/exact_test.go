@@ -191,7 +191,7 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 }
 
 // A blocker that appears only after ZooKeeper has been stopped costs every session, so a complete copy must not cause one.
-func TestTheDigestBlocksOnlyIncompleteFiles(t *testing.T) {
+func TestADigestMismatchBlocksAnImportOnlyIfFilesAreIncomplete(t *testing.T) {
 	const zxid = 2*firstEpoch + 1
 	withDigest := func(body string, sum uint64) string { return body + num(int32(digestVersion)) + num(int64(sum)) }
 	create := func(digest uint64) string {
@@ -222,7 +222,7 @@ func TestTheDigestBlocksOnlyIncompleteFiles(t *testing.T) {
 	}
 }
 
-func TestSnappySnapshots(t *testing.T) {
+func TestSnappySnapshotsAreReadUnlessDamaged(t *testing.T) {
 	// ZooKeeper 3.8.0 wrote this file.
 	if tree, err := readSnapshotFile(t.Context(), filepath.Join("testdata", "snapshot.0.snappy")); err != nil || tree.find(quotaPath) == nil {
 		t.Errorf("reading a snapshot of ZooKeeper failed with %v, or lost its znodes", err)

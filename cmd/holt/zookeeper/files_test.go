@@ -46,7 +46,7 @@ func (m *readResult) outline() (out []string) {
 }
 
 // Replaying a log over a snapshot must give the tree that ZooKeeper would have after a restart with those files.
-func TestReplay(t *testing.T) {
+func TestLogReplayMatchesZooKeeper(t *testing.T) {
 	const s1, s2 = 0x1001, 0x1002
 	rootOnly := snapshotOf(nil, root(0))
 	tests := map[string]struct {

@@ -41,7 +41,7 @@ func TestAdvanceExpiresTTLsAndSessions(t *testing.T) {
 	advance(time.Minute, 1, 0)
 }
 
-func TestLoseSwallowsTheWriteAndNotTheSync(t *testing.T) {
+func TestLoseDropsTheResponseToAWriteButNotToTheFirstSync(t *testing.T) {
 	server := clienttest.New()
 	defer server.Close()
 	c, err := client.New(client.Config{Endpoints: []string{server.URL}, FirstSync: client.TrySync})

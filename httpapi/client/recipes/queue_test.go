@@ -77,7 +77,7 @@ func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 	}
 }
 
-func TestChildrenDoNotStrandAnItem(t *testing.T) {
+func TestAQueueItemWithChildrenCanStillBeRemoved(t *testing.T) {
 	for _, children := range []int{1, itemPageSize + 1} {
 		s, _, q := queueWith(t, 3)
 		ctx := testContext(t)
@@ -101,7 +101,7 @@ func TestChildrenDoNotStrandAnItem(t *testing.T) {
 	}
 }
 
-func TestAnItemCostsTwoRequestsBehindDelayedOnes(t *testing.T) {
+func TestTakingAndFinishingAnItemCostsTwoRequestsDespiteDelayedItems(t *testing.T) {
 	s, _, q := queueWith(t, itemPageSize+1)
 	ctx := testContext(t)
 	for range itemPageSize {
@@ -177,7 +177,7 @@ func TestTakeSkipsItemsThatItCannotFinish(t *testing.T) {
 		}
 		item, err := takeBy(t, way, s, q)
 		if err != nil || item.UID != last.UID || item.UID == first.UID || first.UID == "" {
-			t.Fatalf("%s: got %+v, %v, want %+v", way, item, err, last)
+			t.Fatalf("%s: taking an item returned %+v, %v, want %+v", way, item, err, last)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	}
 }
 
-func TestCopyFollowsTheTree(t *testing.T) {
+func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
 	f, err := Follow(ctx, c, "/app")

@@ -15,7 +15,7 @@ const exampleFile = `# The company's provider
 const exampleJSON = "[\n\t{\n\t\t\"issuer\": \"https:\\/\\/sso.example\",\n\t\t\"audiences\": [\"holt\"],\n\t\t\"ca\": \"/etc/holt/ca.pem\",\n" +
 	"\t\t\"keys\": null,\n\t\t\"prefix\": \"sso:\"\n\t}\n]\n"
 
-func TestFormsOfTheIssuersFile(t *testing.T) {
+func TestEquivalentIssuersFilesParseToTheSameConfig(t *testing.T) {
 	want := issuerConfig{source: keySource{issuer: "https://sso.example", ca: "/etc/holt/ca.pem"}, audiences: []string{"holt"}, userClaim: "sub", prefix: "sso:"}
 	utf16 := "\xff\xfe" + strings.Join(strings.Split(exampleFile, ""), "\x00") + "\x00"
 	for _, text := range []string{
@@ -88,6 +88,7 @@ func TestTheCertificatesOfAKeyAreIgnored(t *testing.T) {
 	}
 }
 
+// Every accepted entry has an issuer, an audience and a prefix that ends in a colon.
 func FuzzParseIssuers(f *testing.F) {
 	for _, seed := range []string{exampleFile, exampleJSON, "- &a {issuer: a, keys: b, audiences: c, prefix: 'd:'}\n- {<<: *a, issuer: e}"} {
 		f.Add([]byte(seed))
@@ -102,6 +103,7 @@ func FuzzParseIssuers(f *testing.F) {
 	})
 }
 
+// Every parsed key equals itself, so that a refresh does not withdraw it.
 func FuzzParseKeys(f *testing.F) {
 	f.Add([]byte(`{"keys":[` + exampleKey + `},{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256"}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {

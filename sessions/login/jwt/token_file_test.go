@@ -53,7 +53,7 @@ func TestKeysAreFetchedWithTheCurrentTokenFile(t *testing.T) {
 	}
 }
 
-func TestErrorsOfTheTokenFile(t *testing.T) {
+func TestTokenFileErrorsAreExplainedWithoutRevealingTheToken(t *testing.T) {
 	const keys = `keys: "https://sso.example/keys"`
 	for _, c := range []struct{ fields, token, want string }{
 		{`issuer: "https://sso.example", token_file: token`, "hunter2", "requires a URL in keys"},

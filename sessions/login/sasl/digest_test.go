@@ -100,6 +100,7 @@ func TestBadDigestExchangesAreRejected(t *testing.T) {
 	}
 }
 
+// An accepted digest response is parsed identically after it has been formatted again.
 func FuzzDigestResponse(f *testing.F) {
 	f.Add([]byte(` charset=utf-8, Username = "a\"b",,nc=00000001 ,nonce=""`))
 	f.Add(digestAnswer([]byte("nonce=n"), "kafka", "hunter2", nil))

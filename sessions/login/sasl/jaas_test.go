@@ -150,6 +150,7 @@ func TestThePrincipalSelectsKeysFromTheKeytab(t *testing.T) {
 	}
 }
 
+// Syntax errors in a JAAS file name their line, and a quoted value is read unchanged.
 func FuzzJAAS(f *testing.F) {
 	for _, text := range equivalentJAAS {
 		f.Add([]byte(text))

@@ -246,7 +246,7 @@ func TestBadTicketsAreRejected(t *testing.T) {
 	}
 }
 
-func TestBadLastTokensAreRejected(t *testing.T) {
+func TestABadFinalTokenFailsTheKerberosExchange(t *testing.T) {
 	s := newRealm(t).server
 	for _, tt := range []struct {
 		name string
@@ -309,6 +309,7 @@ func TestReplayedKerberosExchangesAreRejected(t *testing.T) {
 	wantRejection(t, "replayed at another member", e, last, "not signed")
 }
 
+// No token causes a panic, and no authenticator changes the name that the ticket proves.
 func FuzzKerberosTokens(f *testing.F) {
 	s, c := newRealm(f).server, newKafkaClient()
 	f.Add(c.firstToken())
@@ -335,6 +336,7 @@ func FuzzKerberosTokens(f *testing.F) {
 	})
 }
 
+// Every key that is read from a keytab is an AES key that does not decrypt arbitrary bytes.
 func FuzzKeytab(f *testing.F) {
 	f.Add([]byte(newKeytab(serviceName, 1, etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.RC4_HMAC)))
 	f.Fuzz(func(t *testing.T, file []byte) {

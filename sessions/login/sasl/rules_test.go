@@ -77,6 +77,7 @@ func TestInvalidRulesAreRejected(t *testing.T) {
 	}
 }
 
+// Accepted rules map a principal only to a simple name or to itself.
 func FuzzRules(f *testing.F) {
 	for _, tt := range shortNames {
 		f.Add(tt[0], tt[1])

@@ -303,7 +303,7 @@ test("an unknown error code is passed on", async ({ path, connect, relay }) => {
   await assert.rejects(connect({ endpoints }).put(path, "x"), { name: "HoltError", code: "novel" });
 });
 
-test("closing the client ends everything", async ({ client, path, connect }) => {
+test("closing the client ends its sessions, locks and watches, and rejects later calls", async ({ client, path, connect }) => {
   const other = connect();
   const [session, lock, watch] = [await other.session(), await other.lock(path), await other.watch("/nothing")];
   await session.create(`${path}/mine`, "", { ephemeral: true });
@@ -320,7 +320,7 @@ test("a program exits without closing an idle client", async ({ path }) => {
   assert.equal(await run(process.execPath, "--input-type=module", "--eval", script), "done\n");
 });
 
-test("either clock ends the lease", async ({ t, client, path }) => {
+test("a lock is lost when either the wall clock or the monotonic clock passes its lease", async ({ t, client, path }) => {
   for (const [name, clock] of Object.entries({ Date, performance })) {
     const [lock, real] = [await client.lock(`${path}/${name}`), clock.now.bind(clock)];
     const jump = t.mock.method(clock, "now", () => real() + 30_000);
@@ -342,7 +342,7 @@ test("the lease counts from sending", async ({ t, connect, relay }) => {
   assert.equal(session.alive, false);
 });
 
-test("lock modes", async ({ client, path }) => {
+test("an exclusive lock admits one holder, and a semaphore admits up to its limit", async ({ client, path }) => {
   const first = await client.withLock(path, async (lock) => {
     await assert.rejects(client.lock(path, { timeout: 0 }), holt.LockTimeout);
     await assert.rejects(client.lock(path, { timeout: 100, shared: true }), holt.LockTimeout);
@@ -460,7 +460,7 @@ test("a newer registration takes over until it leaves", async ({ client, path })
   await assert.rejects(client.register(path), holt.NodeExists);
 });
 
-test("password and certificate", async ({ path, connect }) => {
+test("a client logs in with a password or a certificate", async ({ path, connect }) => {
   const endpoints = SECURE_ENDPOINT;
   await assert.rejects(connect({ endpoints, timeout: 3_600_000 }).put(path, "x"), holt.Unavailable);
   await assert.rejects(connect({ endpoints, tls: { ca } }).get("/"), holt.AuthFailed);
@@ -613,7 +613,7 @@ test("a token function that hangs obeys the timeout and the signal", async ({ pa
   await assert.rejects(connect({ token: () => Promise.reject(new RangeError()) }).get("/"), RangeError);
 });
 
-test("shared streams keep values apart", async ({ client, path }) => {
+test("live groups that share a stream each receive only their own members", async ({ client, path }) => {
   const groups = await Promise.all(["", "/a", "/ab", "/a"].map((suffix) => client.members(path + suffix)));
   groups[3].close();
   for (const text of ["1", "2"]) {
@@ -623,7 +623,7 @@ test("shared streams keep values apart", async ({ client, path }) => {
   }
 });
 
-test("values advance while others are added", async ({ client, path }) => {
+test("live values keep updating in order while more are added", async ({ client, path }) => {
   await client.put(path, "0");
   const histories = [];
   await eventually(async () => {
@@ -843,7 +843,7 @@ test("a burst is published in few whole snapshots", async (tools) => {
   }
 });
 
-test("a reset replaces a group", async (tools) => {
+test("a stream reset replaces the member list of a group", async (tools) => {
   const state = (zxid, ...names) => {
     const znodes = names.map((name) => message("state", { path: `/g/${name}`, data: "", encoding: "utf8", stat: {} }));
     return message("reset", { zxid }) + znodes.join("") + message("open", { zxid, leader: "a" });

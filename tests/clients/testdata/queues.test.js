@@ -99,7 +99,7 @@ test("many waits block no other call", async () => {
   await Promise.all([...waits, ...names.map((name) => client.enqueue("/many", name))]);
 });
 
-test("waits end", async () => {
+test("waitFor and take end at their timeout or signal, and take rejects invalid options", async () => {
   await assert.rejects(client.waitFor("/awaited", { timeout: 50 }), holt.WaitTimeout);
   await client.create("/awaited");
   await assert.rejects(client.waitFor("/awaited", { absent: true, timeout: 50 }), holt.WaitTimeout);

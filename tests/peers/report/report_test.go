@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestMedian(t *testing.T) {
+func TestMedianReturnsTheMiddleValue(t *testing.T) {
 	for _, test := range []struct {
 		samples []float64
 		want    float64
@@ -20,7 +20,7 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-func TestPercentile(t *testing.T) {
+func TestPercentileReturnsTheNearestRank(t *testing.T) {
 	var sorted []float64
 	for i := range 200 {
 		sorted = append(sorted, float64(i+1))
@@ -32,7 +32,7 @@ func TestPercentile(t *testing.T) {
 	}
 }
 
-func TestFormatValue(t *testing.T) {
+func TestFormatValueRoundsAndGroupsDigits(t *testing.T) {
 	for value, want := range map[float64]string{0.194: "0.19", 46.25001: "46.3", 999.6: "1,000", 1002003: "1,002,003", -1200: "-1,200"} {
 		if got := formatValue(value); got != want {
 			t.Errorf("formatValue(%v) = %q, want %q", value, got, want)
@@ -62,7 +62,7 @@ func sampleReport() *Report {
 	return r
 }
 
-func TestMarkdown(t *testing.T) {
+func TestMarkdownRendersTheCommandAndTheResultTables(t *testing.T) {
 	const want = `Writes
 
 | workload | metric | holt | baseline | etcd |

@@ -10,7 +10,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestClusterProblems(t *testing.T) {
+func TestClusterProblemsDescribesUnhealthyMembers(t *testing.T) {
 	member := func(id string, change func(*wire.MemberReport)) wire.MemberReport {
 		m := wire.MemberReport{Member: wire.Member{ID: id, Voter: true}, Reachable: true, Ready: true}
 		change(&m)

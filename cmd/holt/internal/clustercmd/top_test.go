@@ -29,7 +29,7 @@ busy pool on member a: streams, 90 of 100 in use, 0 waiting
 no report from c: the members are down, or are not in --endpoints (--discover asks all)
 `
 	if out.String() != want {
-		t.Errorf("got\n%swant\n%s", &out, want)
+		t.Errorf("top printed\n%swant\n%s", &out, want)
 	}
 	if first := mergeClients(names, reports, "connections").Clients[0]; first.Client != "10.0.0.2" {
 		t.Errorf("the client with the most connections is %+v, want 10.0.0.2", first)

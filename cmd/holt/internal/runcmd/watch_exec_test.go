@@ -94,7 +94,7 @@ func TestWatchExecCoalescesChanges(t *testing.T) {
 	}
 }
 
-func TestLaterChangesHideNoPathOfAReset(t *testing.T) {
+func TestWatchExecRunsForEachResetPathDespiteLaterChanges(t *testing.T) {
 	for restart, want := range map[bool]string{false: "/c HOLT_ZXID=0;/b HOLT_ZXID=1;/a HOLT_ZXID=3;/c/child HOLT_ZXID=4;", true: "/c/child HOLT_ZXID=4;"} {
 		cmd := &Watch{Paths: []string{"/a", "/b", "/c"}, Restart: restart}
 		changes := newPendingChange(0)
@@ -158,7 +158,7 @@ func TestHandlerRunsForEachNamedPath(t *testing.T) {
 	}
 }
 
-func TestPathsThatKeepChangingTakeTurns(t *testing.T) {
+func TestWatchExecRotatesAmongPathsThatKeepChanging(t *testing.T) {
 	cmd, changes := &Watch{Paths: []string{"/a", "/b", "/c"}}, newPendingChange(0)
 	got := ""
 	for zxid := range uint64(6) {

@@ -41,7 +41,7 @@ func encodings(text string) map[string]string {
 	return map[string]string{"plain": text, "BOM": "\ufeff" + text, "CRLF": crlf, "UTF-16LE": string(little), "UTF-16BE": string(big)}
 }
 
-func TestParse(t *testing.T) {
+func TestParseConvertsDocumentsToZnodesInEveryEncoding(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{"empty", "# nothing\n---\n", ""},
 		{"typed values", "a: no\nb: 010\nc: 1.10\nd: 2024-01-02\ne: 123456789012345678901234\n010: 0x1F\nnull: <<",
@@ -123,7 +123,7 @@ func TestParseReportsMistakes(t *testing.T) {
 	}
 }
 
-func TestParseProperties(t *testing.T) {
+func TestParseReadsJavaPropertiesFiles(t *testing.T) {
 	const text = `# a comment does not continue \
 db.url = jdbc:h2:${db.url}#x
 ! comment
@@ -140,7 +140,7 @@ end=1\`
 	files["Latin-1"] = strings.ReplaceAll(text, "é", "\xe9")
 	for encoding, text := range files {
 		if got := describe(Parse(strings.NewReader(text), "f.properties", znode.Root, document.Options{})); got != want {
-			t.Errorf("%s: got %q, want %q", encoding, got, want)
+			t.Errorf("%s: Parse() = %q, want %q", encoding, got, want)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (plainUsers) Fits(hash, password string) bool { return hash != "" && hash =
 
 func onlyFor(id acl.ID) acl.List { return must(acl.NewList([]acl.Entry{{ID: id, Perms: acl.All}})) }
 
-func TestDigestLoginsAndACLs(t *testing.T) {
+func TestDigestLoginsGrantAccessThroughACLs(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		owner, stranger := cluster.connect(0), cluster.connect(0)
 		stranger.ok(opAddWatch, "/", 1)
@@ -189,7 +189,7 @@ func TestWritesDenialsAndFailedLoginsAreAudited(t *testing.T) {
 	})
 }
 
-func TestTLSAndClientCertificates(t *testing.T) {
+func TestThePortServesTLSAndAuthenticatesClientCertificates(t *testing.T) {
 	var server *tls.Config
 	secure := setup{server: func(c *Config) { c.TLS = func() *tls.Config { return server } }}
 	withCluster(t, secure, func(t *testing.T, cluster *testCluster) {

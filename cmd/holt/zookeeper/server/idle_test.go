@@ -21,7 +21,7 @@ func (r waitCounter) StateAt(ctx context.Context, z znode.Zxid) (*znode.State, e
 	return r.Reader.StateAt(ctx, z)
 }
 
-func TestAPortFollowsTheStateOnlyWhileItHasClients(t *testing.T) {
+func TestTheZooKeeperPortWaitsForChangesOnlyWhileItHasClients(t *testing.T) {
 	var waits atomic.Int64
 	counted := setup{service: func(cfg *service.Config) { cfg.Reader = waitCounter{cfg.Reader, &waits} }}
 	withCluster(t, counted, func(t *testing.T, cluster *testCluster) {

@@ -98,6 +98,7 @@ func TestReadsWithWatchesKeepABatchTogether(t *testing.T) {
 	}
 }
 
+// Reads that are batched with writes draw on one limit for the whole server, and release their share afterwards.
 func TestBatchedReadsShareALimit(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c, member := cluster.connect(0), cluster.members[0]

@@ -8,7 +8,7 @@ import (
 	"holt/sessions/limits"
 )
 
-func TestWatchTriggers(t *testing.T) {
+func TestEachKindOfWatchFiresForItsOwnEvents(t *testing.T) {
 	const (
 		created, changed, deleted = "NodeCreated /a", "NodeDataChanged /a", "NodeDeleted /a"
 		children                  = "NodeChildrenChanged /a"
@@ -75,7 +75,7 @@ func TestAnIdleClientReceivesEventsFromOtherMembers(t *testing.T) {
 	})
 }
 
-func TestCheckAndRemoveWatches(t *testing.T) {
+func TestCheckAndRemoveWatchesAffectOnlyTheCallersWatches(t *testing.T) {
 	const childType, dataType, anyType, persistentType, recursiveType = 1, 2, 3, 4, 5
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c, other := cluster.connect(0), cluster.connect(0)

@@ -20,7 +20,7 @@ func (c *testCluster) word(member int, word string) string {
 	return string(response)
 }
 
-func TestFourLetterWords(t *testing.T) {
+func TestFourLetterWordsReturnTheExpectedText(t *testing.T) {
 	withCluster(t, setup{server: func(c *Config) { c.Words = []string{"*"} }}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
 		c.ok(auth("bob:pw"))
@@ -57,7 +57,7 @@ func TestFourLetterWords(t *testing.T) {
 			"kill": ``,
 		} {
 			if got := cluster.word(0, word); !regexp.MustCompile("^" + pattern + "$").MatchString(got) {
-				t.Errorf("%s: got %q, want %s", word, got, pattern)
+				t.Errorf("%s: the server responded with %q, want %s", word, got, pattern)
 			}
 		}
 	})
