@@ -80,7 +80,10 @@ func BenchmarkACLOverhead(b *testing.B) {
 				for i := range took {
 					before := cpu(b)
 					for range batchSize {
-						if _, err := io.WriteString(open[i], raw[i]); err != nil || open[i].Flush() != nil {
+						if _, err := io.WriteString(open[i], raw[i]); err != nil {
+							b.Fatal(err)
+						}
+						if err := open[i].Flush(); err != nil {
 							b.Fatal(err)
 						}
 						skipResponse(b, open[i].Reader)

@@ -305,7 +305,10 @@ func TestSpecValidatorRejectsInvalidResponses(t *testing.T) {
 			t.Fatal(err)
 		}
 		b, err := io.ReadAll(res.Body)
-		if err != nil || res.Body.Close() != nil {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := res.Body.Close(); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.check(r, res, []byte(corrupt(res.Header, string(b)))); (err == nil) != (name == "") {

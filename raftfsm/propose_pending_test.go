@@ -178,7 +178,7 @@ func TestPendingProposalsAreLimited(t *testing.T) {
 		for ; ; n++ {
 			if _, err := ps.start(&command.Command{Txns: []znode.Txn{*putTxn(big)}}); err != nil {
 				if !errors.Is(err, command.ErrThrottled) {
-					t.Fatal(err)
+					t.Fatalf("start() beyond the limit = %v, want ErrThrottled", err)
 				}
 				break
 			}

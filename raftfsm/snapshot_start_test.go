@@ -25,7 +25,10 @@ func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := z.Write(state); err != nil || z.Close() != nil {
+	if _, err := z.Write(state); err != nil {
+		t.Fatal(err)
+	}
+	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
 	snaps := raft.NewInmemSnapshotStore()
@@ -34,7 +37,10 @@ func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sink.Write(b.Bytes()); err != nil || sink.Close() != nil {
+	if _, err := sink.Write(b.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.Close(); err != nil {
 		t.Fatal(err)
 	}
 	var damaged *guard.StoreError

@@ -80,7 +80,7 @@ func TestRemovalOfAQueueEntryIsRetriedUntilTheSessionCloses(t *testing.T) {
 			}
 			s := opened(t, h)
 			if _, err := s.Mutex("/a").TryLock(t.Context()); !errors.Is(err, client.Locked) {
-				t.Fatal(err)
+				t.Fatalf("TryLock() = %v, want Locked", err)
 			}
 			time.Sleep(3 * time.Second)
 			if err := s.Close(t.Context()); err != nil {

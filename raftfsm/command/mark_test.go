@@ -104,7 +104,7 @@ func FuzzDecodeMarkAndVerdict(f *testing.F) {
 				t.Fatalf("round trip of %+v = %+v, %v, want the same value", m, m2, err)
 			}
 		} else if !errors.Is(err, ErrMalformed) {
-			t.Fatal(err)
+			t.Fatalf("Decode() = %v, want nil or ErrMalformed", err)
 		}
 		var v, v2 Verdict
 		if err := v.Decode(b); err == nil {
@@ -112,7 +112,7 @@ func FuzzDecodeMarkAndVerdict(f *testing.F) {
 				t.Fatalf("round trip of %+v = %+v, %v, want the same value", v, v2, err)
 			}
 		} else if !errors.Is(err, ErrMalformed) {
-			t.Fatal(err)
+			t.Fatalf("Decode() = %v, want nil or ErrMalformed", err)
 		}
 	})
 }
