@@ -250,7 +250,7 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 		"GET /v1/streams?limit=2" + basic("ann"): "3 [/plain /vault/hush] true@127.0.0.1 [/vault/hush] false@127.0.0.1",
 	} {
 		if got := describe(request); got != want {
-			t.Errorf("%s: the response describes %s, want %s", request, got, want)
+			t.Errorf("%s: the listed streams are %s, want %s", request, got, want)
 		}
 	}
 	for _, body := range bodies {

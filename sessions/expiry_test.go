@@ -48,9 +48,9 @@ func TestExpiryProposedByADeposedLeaderIsRejected(t *testing.T) {
 func TestKeepaliveWaitsForAProposedExpiry(t *testing.T) {
 	const timeout, proposalDelay = 2 * time.Second, 3 * time.Second
 	for _, tt := range []struct {
-		name    string
-		outcome func(f *fake, txn *znode.Txn) (*znode.Result, error)
-		lives   bool
+		name      string
+		outcome   func(f *fake, txn *znode.Txn) (*znode.Result, error)
+		wantAlive bool
 	}{
 		{"applied", (*fake).apply, false},
 		{"not applied", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, command.ErrNoLeader }, true},
@@ -99,13 +99,13 @@ func TestKeepaliveWaitsForAProposedExpiry(t *testing.T) {
 				}
 				begin := time.Now()
 				l, err := f.keepalive(1, 1, 10*time.Second)
-				if err != nil || l.Alive != tt.lives || !tt.lives && l.Reason == 0 {
-					t.Errorf("Keepalive() = %+v, %v, want alive = %v", l, err, tt.lives)
+				if err != nil || l.Alive != tt.wantAlive || !tt.wantAlive && l.Reason == 0 {
+					t.Errorf("Keepalive() = %+v, %v, want alive = %v", l, err, tt.wantAlive)
 				}
 				if took := time.Since(begin); took > time.Second+retryPause+tick {
 					t.Errorf("Keepalive() took %v, want at most %v", took, time.Second+retryPause+tick)
 				}
-				if tt.lives {
+				if tt.wantAlive {
 					begin = time.Now()
 					time.Sleep(4 * time.Second)
 					within(t, "the expiry after the last keepalive", f.endOf(1), begin, timeout, timeout+time.Second)

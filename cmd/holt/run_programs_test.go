@@ -128,7 +128,8 @@ func TestSignalsReachTheStepOfAWaitingParent(t *testing.T) {
 	}
 }
 
-// A background process that outlives its program is either left running, or named in a warning.
+// A background process survives a successful program under --keep-background. Otherwise, holt stops it and names it in
+// a warning.
 func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

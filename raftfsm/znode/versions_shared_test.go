@@ -27,8 +27,8 @@ var sharedTrailSetups = map[string]func(*rig){
 	},
 }
 
-// Znodes may share their history record in memory. Later operations must give the same history as on a restarted
-// machine.
+// After a snapshot is loaded, znodes may share one history record (a trail). Later evictions and erasures must give the
+// same history as on a machine that was not restarted.
 func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
 	value := strings.Repeat("x", 1000)
 	followUps := map[string]func(*rig){

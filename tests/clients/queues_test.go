@@ -191,8 +191,8 @@ func (w *queueWorker) signal(t *testing.T, s syscall.Signal) {
 	check(t, syscall.Kill(-w.cmd.Process.Pid, s))
 }
 
-// Queue workers keep processing jobs while they are frozen and killed at random. HOLT_TEST_SEED selects the faults,
-// although the timing still varies.
+// Queue workers are frozen and killed at random. Every job is still finished, and only by the worker that last claimed
+// it. HOLT_TEST_SEED selects the faults, although the timing still varies.
 func TestWorkersUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
