@@ -35,6 +35,15 @@ func writeAtRate(t *testing.T, c *raftfsmtest.Cluster, member, perSecond, size i
 	}
 }
 
+// requireWriteWithout crashes one follower, and fails the test unless the other acknowledges a write within a second.
+func requireWriteWithout(t *testing.T, c *raftfsmtest.Cluster, follower int) {
+	t.Helper()
+	c.Crash(follower)
+	if _, err := propose(t, c, c.Leader(), time.Second, znode.PutOp(path("/a"), "x")); err != nil {
+		t.Errorf("a write within a second of the crash of %s failed: %v", c.Name(follower), err)
+	}
+}
+
 // At 800 writes a second, the leader commits 120 entries in each round trip to the distant member.
 func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
 	tier.Slow(t)
@@ -52,10 +61,7 @@ func TestADistantMemberKeepsUpWithManySmallEntries(t *testing.T) {
 						t.Fatalf("the distant member is not ready, or lacks entry %d half a second after its commit\n%s", committed, c.Describe())
 					}
 				}
-				c.Crash(followers[0])
-				if _, err := propose(t, c, leader, time.Second, sequential("x")); err != nil {
-					t.Errorf("a write within a second of the near follower's crash failed: %v", err)
-				}
+				requireWriteWithout(t, c, followers[0])
 			})
 		})
 	}
@@ -87,6 +93,7 @@ func TestAMemberCatchesUpAsFastAsItsLinkAllows(t *testing.T) {
 				if took := time.Since(start); took > tt.limit {
 					t.Errorf("catching up with %d entries took %v, want at most %v", entries, took, tt.limit)
 				}
+				requireWriteWithout(t, c, c.Followers()[1])
 			})
 		})
 	}
@@ -107,10 +114,7 @@ func TestAMemberCatchesUpAfterItsLinkHasSlowedDown(t *testing.T) {
 		if _, err := linearizable(t, c, lagging, 45*time.Second); err != nil {
 			t.Errorf("a read on the lagging member failed, although its link carries the log in 35s: %v\n%s", err, c.Describe())
 		}
-		c.Crash(c.Followers()[1])
-		if _, err := propose(t, c, leader, time.Second, znode.PutOp(path("/a"), "x")); err != nil {
-			t.Errorf("a write that needs the acknowledgment of that member failed: %v", err)
-		}
+		requireWriteWithout(t, c, c.Followers()[1])
 	})
 }
 

@@ -465,7 +465,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "return f.capacity",
 		new:  "return guard.MaxAppendBytes",
-		test: "TestAMemberCatchesUpAfterItsLinkHasSlowedDown",
+		test: "TestAMemberCatchesUpAsFastAsItsLinkAllows",
 	}, {
 		name: "an append is filled with uncommitted entries",
 		pkg:  "raftfsm/guard",
