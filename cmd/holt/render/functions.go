@@ -46,6 +46,10 @@ func (e Entry) String() string { return e.Name }
 // maxGuesses limits the values that one execution guesses, because a wrong guess may keep a loop from ending.
 const maxGuesses = MaxPaths
 
+// maxPathsAhead limits the paths that an execution adds after it has skipped a statement. That statement may list their parent,
+// so they must not exhaust MaxPaths.
+const maxPathsAhead = MaxPaths / 2
+
 // execution is one run of a template against the data that a reader has so far.
 type execution struct {
 	*reader
@@ -53,16 +57,40 @@ type execution struct {
 
 	// These fields describe the run up to its first guess, after which it may be in the wrong branch.
 	used           dependencies
-	announced      dependencies      // the constant subtrees of the blocks that were entered
-	assumedMissing map[string]uint64 // the absent znodes that may be unreadable, with the zxids of their snapshots
+	announced      orderedSet[read]    // the constant reads of the blocks that were entered
+	lacking        orderedSet[read]    // the reads whose data has not arrived
+	assumedMissing orderedSet[absence] // the absent znodes that may be unreadable
 	usedPreview    bool
-	lacksSubtree   bool
+	exactPaths     int // the size of used at the first lacking read
 
 	guessed []string // the znodes that had not been read, in the order of the calls
 }
 
+// read is a call of get, exists, ls, tree or document.
+type read struct {
+	documentKey
+	depth      depth
+	isDocument bool
+}
+
+// orderedSet holds distinct items in the order in which they were first added.
+type orderedSet[T comparable] struct {
+	items []T
+	has   map[T]bool
+}
+
+func (s *orderedSet[T]) add(item T) {
+	if s.has == nil {
+		s.has = map[T]bool{}
+	}
+	if !s.has[item] {
+		s.has[item] = true
+		s.items = append(s.items, item)
+	}
+}
+
 func newExecution(ctx context.Context, r *reader) *execution {
-	return &execution{reader: r, ctx: ctx, used: dependencies{}, announced: dependencies{}, assumedMissing: map[string]uint64{}}
+	return &execution{reader: r, ctx: ctx, used: dependencies{}}
 }
 
 // isGuessing reports whether the execution continues only to find further paths for a preview.
@@ -90,17 +118,67 @@ func (e *execution) functions() template.FuncMap {
 		"document": e.document,
 
 		announceFunction: e.announce,
+		readyFunction:    e.ready,
 	}
 }
 
-// announce records subtrees that the template is about to read. It prints nothing.
-func (e *execution) announce(paths ...string) string {
-	for _, p := range paths {
-		if !e.isGuessing() && isPath(p) {
-			e.announced.add(p, withChildren)
-		}
+// parseRead describes a call. It reports false for an invalid path, for which the call itself returns the error.
+func parseRead(function string, target any, options []any) (r read, ok bool) {
+	r.path, _ = target.(string)
+	r.depth = withChildren
+	if function == "get" || function == "exists" {
+		r.depth = znodeOnly
+	}
+	r.isDocument = function == "document"
+	if len(options) > 0 {
+		r.slashes = client.EscapeSlashes
+	}
+	return r, isPath(r.path)
+}
+
+// announce records a read that the template is about to make. It prints nothing.
+func (e *execution) announce(function string, target any, options ...any) string {
+	if r, ok := parseRead(function, target, options); ok && !e.sequential && !e.isGuessing() {
+		e.announced.add(r)
 	}
 	return ""
+}
+
+// ready reports whether the data for a read has arrived, and asks for it otherwise.
+func (e *execution) ready(function string, target any, options ...any) (bool, error) {
+	r, ok := parseRead(function, target, options)
+	if !ok || e.sequential || e.source(r.path, r.depth) != nil && !e.shouldPrefetch(r) {
+		return true, nil
+	}
+	if e.isGuessing() && r.depth == znodeOnly {
+		return false, e.guess(r.path)
+	}
+	return false, e.record(r, true)
+}
+
+// record adds a dependency, unless the execution is guessing.
+func (e *execution) record(r read, isLacking bool) error {
+	switch {
+	case e.isGuessing():
+		return nil
+	case len(e.lacking.items) == 0:
+		e.exactPaths = len(e.used)
+	case len(e.used)-e.exactPaths >= maxPathsAhead:
+		return errNotInSnapshot
+	}
+	e.used.add(r.path, r.depth)
+	if isLacking {
+		e.lacking.add(r)
+	}
+	return nil
+}
+
+func (e *execution) guess(p string) error {
+	if len(e.guessed) == maxGuesses {
+		return errNotInSnapshot
+	}
+	e.guessed = append(e.guessed, p)
+	return nil
 }
 
 // readableSubtrees returns the outermost listed paths, except for those that have an unreadable descendant.
@@ -117,25 +195,23 @@ func (e *execution) lookUp(p string, at depth) (exists bool, err error) {
 		return false, fmt.Errorf("invalid path %q: %w", p, err)
 	}
 	source := e.source(p, at)
-	if !e.isGuessing() {
-		e.used.add(p, at)
-		e.usedPreview = e.usedPreview || source != nil && source != e.snap
-		e.lacksSubtree = source == nil && at != znodeOnly
+	if err := e.record(read{documentKey: documentKey{path: p}, depth: at}, source == nil); err != nil {
+		return false, err
 	}
 	if source == nil {
-		if at != znodeOnly || len(e.guessed) == maxGuesses {
+		if at != znodeOnly {
 			return false, errNotInSnapshot
 		}
-		e.guessed = append(e.guessed, p)
-		return false, nil
+		return false, e.guess(p)
 	}
+	e.usedPreview = e.usedPreview || source != e.snap
 	if _, exists = source.znodes[p]; exists || source.hasAllChildren(path.Dir(p)) || e.isGuessing() {
 		return exists, nil
 	}
-	if check, ok := e.checks[p]; ok && check.zxid == source.zxid {
-		return false, check.denial
+	if denial, ok := e.checks[absence{p, source.zxid}]; ok {
+		return false, denial
 	}
-	e.assumedMissing[p] = source.zxid
+	e.assumedMissing.add(absence{p, source.zxid})
 	return false, nil
 }
 
@@ -166,13 +242,14 @@ func (e *execution) list(root string, at depth) ([]Entry, error) {
 		return nil, missing(root)
 	}
 	entries, prefix := []Entry{}, strings.TrimSuffix(root, "/")+"/"
+	source := e.source(root, at)
 	var visit func(parent string) error
 	visit = func(parent string) error {
-		if !e.snap.hasAllChildren(parent) {
+		if !source.hasAllChildren(parent) {
 			return denied(parent, "some children of "+parent)
 		}
-		for _, p := range e.snap.children[parent] {
-			entries = append(entries, Entry{Name: p[len(prefix):], Path: p, Data: e.snap.znodes[p].data})
+		for _, p := range source.children[parent] {
+			entries = append(entries, Entry{Name: p[len(prefix):], Path: p, Data: source.znodes[p].data})
 			if at == withDescendants {
 				if err := visit(p); err != nil {
 					return err
@@ -199,39 +276,42 @@ func (e *execution) document(p string, options ...string) (any, error) {
 	} else if !exists {
 		return nil, missing(p)
 	}
+	source := e.source(p, withDescendants)
 	cached, ok := e.documents[key]
-	if ok && cached.zxid == e.snap.zxid {
+	if ok && cached.zxid == source.zxid {
 		return cached.value, nil
 	}
-	var tag znode.DocumentTag
-	e.snap.addToTag(&tag, p)
-	unchanged := ok && cached.tag == tag && e.snap.hasSubtree(p) // The tag does not reflect unreadable keys.
+	unchanged := ok && cached.tag == source.tag(p) && source.hasSubtree(p) // The tag does not reflect unreadable keys.
 	if !unchanged {
 		if e.isGuessing() {
 			return nil, errNotInSnapshot
 		}
-		body, err := e.readDocument(e.client.WithSlashes(key.slashes), p, tag)
-		if err != nil {
-			return nil, err
-		}
-		if cached.value, err = parseJSON(string(body)); err != nil {
+		var err error
+		if cached, err = e.readDocument(e.ctx, key); err != nil {
 			return nil, err
 		}
 	}
-	e.documents[key] = cachedDocument{value: cached.value, tag: tag, zxid: e.snap.zxid}
+	cached.zxid = source.zxid
+	e.documents[key] = cached
 	return cached.value, nil
 }
 
-// readDocument returns a document as it was in the snapshot, which itself lacks the types. It needs the history only if
+// readDocument returns a document as it was in its snapshot, which itself lacks the types. It needs the history only if
 // the document has changed since.
-func (e *execution) readDocument(c *client.Client, p string, tag znode.DocumentTag) ([]byte, error) {
-	body, read, err := c.DocumentJSON(e.ctx, p, client.Local)
-	if err != nil || read.Tag == tag.String() {
-		return body, err
+func (r *reader) readDocument(ctx context.Context, key documentKey) (cachedDocument, error) {
+	c := r.client.WithSlashes(key.slashes)
+	source := r.source(key.path, withDescendants)
+	tag := source.tag(key.path)
+	body, read, err := c.DocumentJSON(ctx, key.path, client.Local)
+	if err != nil {
+		return cachedDocument{}, err
 	}
-	body, read, err = c.At(client.AtZxid(e.snap.zxid)).DocumentJSON(e.ctx, p, client.Local)
-	if err != nil || read.Tag != tag.String() {
-		return nil, errOutdatedSnapshot
+	if unchanged := read.Tag == tag.String(); !unchanged {
+		body, read, err = c.At(client.AtZxid(source.zxid)).DocumentJSON(ctx, key.path, client.Local)
+		if err != nil || read.Tag != tag.String() {
+			return cachedDocument{}, errOutdatedSnapshot
+		}
 	}
-	return body, nil
+	value, err := parseJSON(string(body))
+	return cachedDocument{value: value, tag: tag, zxid: source.zxid}, err
 }

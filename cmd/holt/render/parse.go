@@ -40,8 +40,7 @@ func Parse(name string, r io.Reader) (*Template, error) {
 		if err := rewriteTree(defined.Tree, defined.Root); err != nil {
 			return nil, err
 		}
-		announceSubtrees(defined.Tree)
-		t.constants = append(t.constants, constantZnodes(defined.Tree)...)
+		addLookahead(defined.Tree, defined.Root)
 	}
 	return t, nil
 }

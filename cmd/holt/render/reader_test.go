@@ -53,13 +53,18 @@ func TestRenderLimitsItsRequests(t *testing.T) {
 		{"piped constants", `{{"/n#" | get | parseInt}}`, "#", 2, 0},
 		{"defaults", `{{get "/unset#" "x"}}`, "x", 2, n},
 		{"one repeated default", `{{get "/unset" "x"}}`, "x", 1, 1},
-		{"constants in branches", `{{if exists "/d#"}}{{get "/n#"}}{{else}}{{get "/unset#"}}{{end}}`, "#", 2, 0},
+		{"constants in branches", `{{if exists "/d#"}}{{get "/n#"}}{{else}}{{get "/unset#"}}{{end}}`, "#", 3, 0},
 		{"defaults and listings", `{{get "/unset#" "x"}}{{range ls "/d#"}}{{.}}{{end}}`, "xk", 3, n},
 		{"documents", `{{(document "/d#").k}}`, "#", 1, n},
 		{"computed defaults", `{{get (print "/unset" #) "x"}}`, "x", 2, n},
 		{"paths from the data", `{{get (print "/d" (get "/n#") "/k")}}`, "#", 3, 0},
-		{"computed values that cannot be guessed", `{{get (print "/n" #) | parseInt}}{{get (print "/unset" #) "x"}}`, "#x", n + 2, n},
-		{"computed documents", `{{(document (print "/d" #)).k}}{{get "/unset#" "x"}}`, "#x", n + 2, 2 * n},
+		{"computed values that cannot be guessed", `{{get (print "/n" #) | parseInt}}{{get (print "/unset" #) "x"}}`, "#x", 2, n},
+		{"computed documents", `{{(document (print "/d" #)).k}}{{get "/unset#" "x"}}`, "#x", 2, 2 * n},
+		{"optional listings", `{{if exists "/d#"}}{{ls "/d#"}}{{end}}`, "[k]", 2, 0},
+		{"computed listings", `{{range print "/d" # | ls}}{{.}}{{end}}`, "k", 1, 0},
+		{"variables", `{{$v := get "/n#" | parseInt}}{{$v}}`, "#", 2, 0},
+		{"computed variables in blocks", `{{with print "/d" #}}{{$v := ls .}}{{$v}}{{end}}`, "[k]", 1, 0},
+		{"assignments", `{{$v := ""}}{{$v = get (print "/n" #)}}{{$v}}`, "#", 2, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, caller := newServer(t, strings.Fields(numbered("/n#=# /d#= /d#/k=# ", n))...)
@@ -75,26 +80,82 @@ func TestRenderLimitsItsRequests(t *testing.T) {
 	}
 }
 
-func TestChecksOfMissingZnodesOverlap(t *testing.T) {
-	const n = 8
-	s, c := newServer(t)
-	allArrived := make(chan struct{})
-	var arrived atomic.Int64
-	var paths sync.Map // A retry does not count.
-	s.Before(func(_ http.ResponseWriter, r *http.Request) {
-		if !strings.HasPrefix(r.URL.Path, "/v1/znodes") {
-			return
+func TestDirectReadsOverlap(t *testing.T) {
+	const early, n = 1 + 2 + 4, 8 // the sizes of the first batches
+	for _, action := range []string{`{{exists "/unset#"}}`, `{{(document "/d#").k}}`, `{{$d := document "/d#"}}`} {
+		s, c := newServer(t, strings.Fields(numbered("/d#= /d#/k=# ", early+n))...)
+		allArrived := make(chan struct{})
+		var arrived atomic.Int64
+		var paths sync.Map // A retry does not count.
+		s.Before(func(_ http.ResponseWriter, r *http.Request) {
+			if !strings.HasPrefix(r.URL.Path, "/v1/znodes") && !strings.HasPrefix(r.URL.Path, "/v1/documents") {
+				return
+			}
+			if _, seen := paths.LoadOrStore(r.URL.Path, true); !seen && arrived.Add(1) == early+n {
+				close(allArrived)
+			}
+			if arrived.Load() > early {
+				select {
+				case <-allArrived:
+				case <-r.Context().Done():
+				}
+			}
+		})
+		if _, err := mustParse(t, numbered(action, early+n)).Render(t.Context(), c, client.Local); err != nil {
+			t.Errorf("Render(%s) = %v, want success from a server that responds once the last %d reads have arrived", action, err, n)
 		}
-		if _, seen := paths.LoadOrStore(r.URL.Path, true); !seen && arrived.Add(1) == n {
-			close(allArrived)
-		}
-		select {
-		case <-allArrived:
-		case <-r.Context().Done():
-		}
-	})
-	if _, err := mustParse(t, numbered(`{{exists "/unset#"}}`, n)).Render(t.Context(), c, client.Local); err != nil {
-		t.Errorf("Render() = %v, want success from a server that responds once all %d checks have arrived", err, n)
+	}
+}
+
+// countDownloads returns the number of snapshots and previews that have named a path.
+func countDownloads(s *clienttest.Server, path string) int {
+	return len(slices.DeleteFunc(slices.Clone(s.Requests()), func(r *http.Request) bool { return !slices.Contains(r.URL.Query()["path"], path) }))
+}
+
+func TestSequentialListingsDoNotRepeatEarlierDownloads(t *testing.T) {
+	const n = 20
+	s, c := newServer(t, strings.Fields(numbered("/d#= /d#/k=# ", n))...)
+	got := textOf(t, c, mustParse(t, `{{$v := ""}}`+numbered(`{{$v = document (print "/d" #)}}{{$v.k}}{{ls (print "/d" #)}}`, n)))
+	if want := numbered("#[k]", n); got != want {
+		t.Errorf("Render() = %q, want %q", got, want)
+	}
+	if got := countDownloads(s, "/d0"); got > 4 {
+		t.Errorf("Render() downloaded the first subtree %d times, want at most 4", got)
+	}
+}
+
+func TestValuesInABranchThatIsNotTakenAreNotDownloaded(t *testing.T) {
+	s, c := newServer(t, "/env=dev", "/big=")
+	got := textOf(t, c, mustParse(t, `{{if ne (get "/env") "dev"}}{{get "/big"}}{{end}}ok`))
+	if downloads := countDownloads(s, "/big"); got != "ok" || downloads > 0 {
+		t.Errorf("Render() = %q after %d downloads of /big, want ok after none", got, downloads)
+	}
+}
+
+func TestALaterDenialDoesNotReplaceTheFirstError(t *testing.T) {
+	s, c := newServer(t, "/secret=", "/secret/open=")
+	restrictToBob(t, s, "/secret")
+	tmpl := mustParse(t, `{{ls "/secret/open"}}{{ls "/unset"}}{{ls "/secret"}}`)
+	if _, err := tmpl.Render(t.Context(), c, client.Local); !errors.Is(err, client.NoNode) {
+		t.Errorf("Render() = %v, want no_node for /unset", err)
+	}
+}
+
+func TestRenderStopsAtTheFirstDenial(t *testing.T) {
+	const n = 20
+	s, c := newServer(t, strings.Fields("/a= /dir= "+numbered("/secret#= ", n))...)
+	for _, p := range strings.Fields(numbered("/secret# ", n)) {
+		restrictToBob(t, s, p)
+	}
+	tmpl := mustParse(t, `{{get "/a"}}{{ls "/dir"}}`+numbered(`{{get "/secret#" ""}}`, n)+`{{exists "/"}}`)
+	if _, err := tmpl.Render(t.Context(), c, client.Local); !errors.Is(err, client.NoAuth) || !strings.Contains(err.Error(), "/secret0") {
+		t.Errorf("Render() = %v, want no_auth for /secret0", err)
+	}
+	if later := countRequests(s, "/v1/znodes/secret") - countRequests(s, "/v1/znodes/secret0"); later > 0 {
+		t.Errorf("Render() checked later paths %d times, want no check after the denial", later)
+	}
+	if downloadedSubtree(s, "/") {
+		t.Error("Render() downloaded the subtree of a path that follows the denial")
 	}
 }
 
@@ -105,6 +166,8 @@ func TestABranchThatIsNotTakenHasNoEffect(t *testing.T) {
 		"the default of a path":    `{{$_ := ls (get "/link" "/big")}}`,
 		"a skipped argument":       `{{$_ := or (get "/a") (ls "/big")}}{{$_ := and false (ls "/big")}}`,
 		"the rest of a loop":       `{{range 1}}{{$_ := ls "/a"}}{{if true}}{{break}}{{end}}{{ls "/big"}}{{end}}`,
+		"an assigned condition":    `{{$v := true}}{{if not (ls "/dir")}}{{$v = false}}{{end}}{{if $v}}{{ls "/big"}}{{end}}`,
+		"a computed break":         `{{range 1}}{{if not (ls "/dir")}}{{break}}{{end}}{{ls "/big"}}{{end}}`,
 		"an unused definition":     `{{define "unused"}}{{ls "/big"}}{{get "/big"}}{{end}}`,
 		"an unreadable znode":      `{{if false}}{{get "/secret"}}{{end}}`,
 		"invalid paths":            `{{if false}}{{get "big"}}{{get "/holt/x"}}{{ls "//"}}{{end}}`,

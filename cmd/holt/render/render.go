@@ -3,9 +3,10 @@
 // Every result reflects a single zxid. The paths that a template reads can depend on the data, so Render discovers them:
 // it runs the template, reads the paths that were lacking and starts over, until one snapshot answers all of its reads.
 //
-// To avoid a round trip for each path, Render previews the znodes that the template is likely to read: its constant paths,
-// and those that it reaches when unknown values are guessed. A preview only shows which paths the next snapshot needs. It
-// never contributes to a result, so a wrong guess causes no error, dependency or download of a subtree.
+// To avoid a round trip for each path, an execution skips the statements that lack data, and Render then reads for all of them
+// together. Where a statement cannot be skipped, the value of a znode is guessed. Most of these reads are previews, which only
+// show which paths the next snapshot needs. A preview never contributes to a result, and a wrong guess causes no error,
+// dependency or download of a subtree.
 //
 // Writing the result and reloading services is left to the caller.
 package render
@@ -32,8 +33,7 @@ const maxOutdatedSnapshots = 8
 
 // Template is a parsed template. It remembers the znodes that the last Render used. It is not safe for concurrent use.
 type Template struct {
-	parsed    *template.Template
-	constants []string // the constant paths of get and exists, in all branches
+	parsed *template.Template
 
 	used dependencies // of the last execution, even if that failed
 	zxid uint64       // of the snapshot for that execution
@@ -64,8 +64,9 @@ func (t *Template) Render(ctx context.Context, c *client.Client, consistency cli
 	if err != nil {
 		return nil, err
 	}
-	r := newReader(c, t.constants, snap)
-	// Each round finds a denial, or adds to outdated, to the previews or to the snapshot's paths, which all have limits.
+	r := newReader(c, snap)
+	// Each round finds a denial, or adds to outdated, to the previews, to the prefetched documents or to the snapshot's paths,
+	// which all have limits.
 	outdated := 0
 	for {
 		e := newExecution(ctx, r)

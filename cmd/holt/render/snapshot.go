@@ -146,6 +146,16 @@ func (s *snapshot) indexChildren() {
 	}
 }
 
+// mayHideReadableZnodes reports whether a path may be absent only because the watch included an unreadable ancestor of it.
+func (s *snapshot) mayHideReadableZnodes() bool {
+	for p := range s.scope {
+		if _, ok := s.znodes[p]; !ok && s.skipUnreadable && s.scope.hasAncestor(p, znodeOnly) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasAllChildren reports whether the snapshot holds the znode at p and every one of its children.
 func (s *snapshot) hasAllChildren(p string) bool {
 	n, ok := s.znodes[p]
@@ -155,6 +165,12 @@ func (s *snapshot) hasAllChildren(p string) bool {
 // hasSubtree reports whether the snapshot holds the znode at p and every one of its descendants.
 func (s *snapshot) hasSubtree(p string) bool {
 	return s.hasAllChildren(p) && !slices.ContainsFunc(s.children[p], func(child string) bool { return !s.hasSubtree(child) })
+}
+
+// tag returns the ETag of the document at p.
+func (s *snapshot) tag(p string) (tag znode.DocumentTag) {
+	s.addToTag(&tag, p)
+	return tag
 }
 
 // addToTag adds the znodes of the document at p to its ETag.
