@@ -128,8 +128,7 @@ func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 }
 
 func TestAnExportStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
-	s := serve(t)
-	s.Apply(znode.CreateOp(znode.MustPath("/app/container"), "", znode.Container)) // A YAML export warns about its mode.
+	serve(t)
 	for _, command := range []string{"export /app", "export /app -o OUT", "export /app --json -o OUT", "export /app --format yaml -o OUT"} {
 		_, want, messages := holt(t.Context(), "", strings.Fields(strings.ReplaceAll(command, "OUT", "-"))...)
 		if messages == "" {
@@ -141,8 +140,14 @@ func TestAnExportStaysIntactIfBothStreamsGoToItsFile(t *testing.T) {
 	}
 }
 
-func TestTheWarningAboutAStaleReadStaysOutOfAnExport(t *testing.T) {
+func TestAnExportPrintsItsWarningsToMergedStreams(t *testing.T) {
 	s := serve(t)
+	s.Apply(znode.CreateOp(znode.MustPath("/app/container"), "", znode.Container))
+	for _, command := range []string{"export /app --format yaml", "export /app --format yaml --json"} {
+		if exit, got := runWithMergedStreams(t, command); exit != cli.ExitDone || !strings.Contains(got, "the YAML leaves out") {
+			t.Errorf("holt %s exited with %d and wrote %q, want 0 and a warning about the mode", command, exit, got)
+		}
+	}
 	s.Before(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/sync" {
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -150,12 +155,8 @@ func TestTheWarningAboutAStaleReadStaysOutOfAnExport(t *testing.T) {
 			fmt.Fprint(w, `{"status":503,"code":"no_leader"}`)
 		}
 	})
-	_, want, messages := holt(t.Context(), "", "export", "/app")
-	if !strings.Contains(messages, "warning") {
-		t.Fatalf("without a leader, the export printed %q to a separate standard error, want a warning", messages)
-	}
-	if exit, got := runWithMergedStreams(t, "export /app -o OUT"); exit != cli.ExitDone || got != want {
-		t.Errorf("without a leader, the export exited with %d and wrote %q, want 0 and %q", exit, got, want)
+	if exit, got := runWithMergedStreams(t, "export /app -o OUT"); exit != cli.ExitDone || !strings.Contains(got, "warning") {
+		t.Errorf("without a leader, the export exited with %d and wrote %q, want 0 and a warning", exit, got)
 	}
 }
 

@@ -69,31 +69,22 @@ func (con *Console) IsStdout(file string) bool {
 		return true
 	}
 	named, err := os.Stat(file)
-	return err == nil && writesTo(con.under, named)
+	return err == nil && con.writesTo(named)
 }
 
-// FileWriter is a subcommand whose result is a file that other programs read.
-type FileWriter interface {
-	// OutputName returns the name of that file, Stdio for standard output, or "" if there is none.
-	OutputName() string
-}
-
-// keepMessagesOutOf discards summaries and warnings if standard error leads into the named output, as after 2>&1, because
-// they would damage it. The error with which a subcommand fails is still printed.
-func (con *Console) keepMessagesOutOf(file string) {
-	output, err := os.Stat(file)
-	if stdout, ok := con.under.(*os.File); ok && file == Stdio {
-		output, err = stdout.Stat()
+// MergesStreams reports whether standard error goes to the same pipe, socket or file as standard output, as after 2>&1.
+func (con *Console) MergesStreams() bool {
+	stderr, ok := con.Err.(*os.File)
+	if !ok {
+		return false
 	}
-	if err == nil && writesTo(con.Err, output) {
-		con.mutedErr = con.Err
-		con.Err = io.Discard
-	}
+	info, err := stderr.Stat()
+	return err == nil && con.writesTo(info)
 }
 
-// writesTo reports whether a stream is the given pipe, socket or file.
-func writesTo(stream io.Writer, info os.FileInfo) bool {
-	out, ok := stream.(*os.File)
+// writesTo reports whether standard output is the given pipe, socket or file.
+func (con *Console) writesTo(info os.FileInfo) bool {
+	out, ok := con.under.(*os.File)
 	if !ok || info.Mode()&os.ModeDevice != 0 {
 		return false
 	}
@@ -139,9 +130,8 @@ type Console struct {
 	Colours  bool // out is a terminal that shows colours
 	InShell  bool // the input holds the commands of holt shell
 
-	under    io.Writer       // the unbuffered writer underneath out
-	mutedErr io.Writer       // standard error, if keepMessagesOutOf has replaced Err
-	done     <-chan struct{} // closed when the subcommand is interrupted
+	under io.Writer       // the unbuffered writer underneath out
+	done  <-chan struct{} // closed when the subcommand is interrupted
 }
 
 // OSConsole returns the standard streams of the process.
@@ -166,9 +156,6 @@ func (con *Console) Execute(ctx context.Context, args []string, subcommand func(
 	own.done = ctx.Done()
 	defer own.awaitMessages()
 	name, err := subcommand(&own)
-	if own.mutedErr != nil {
-		own.Err = own.mutedErr
-	}
 	if ferr := out.Flush(); err == nil && ferr != nil {
 		err = fmt.Errorf("writing the result: %w", ferr)
 	}

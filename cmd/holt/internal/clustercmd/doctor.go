@@ -84,15 +84,15 @@ func (cmd *Doctor) explainLogin(con *cli.Console, err error) {
 	}
 }
 
-// OutputName implements cli.FileWriter.
-func (cmd *Doctor) OutputName() string { return cmd.Bundle }
-
 // show prints the findings, and saves the bundle of the member that has reported them.
 func (cmd *Doctor) show(ctx context.Context, con *cli.Console, c *client.Client, diagnosis *wire.Diagnosis) (err error) {
 	problems := withoutNotes(diagnosis.Findings)
 	report := con
 	if con.IsStdout(cmd.Bundle) {
 		report = &cli.Console{Out: con.Err, Err: con.Err}
+		if con.MergesStreams() {
+			report.Out = io.Discard // The findings would damage the bundle, which has those of the member.
+		}
 	}
 	if cmd.JSON {
 		err = cli.WriteJSON(report.Out, diagnosis)

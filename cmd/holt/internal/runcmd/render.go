@@ -158,9 +158,6 @@ func (cmd *Render) rereadTemplate(ctx context.Context, con *cli.Console, current
 	return current
 }
 
-// OutputName implements cli.FileWriter.
-func (cmd *Render) OutputName() string { return cmd.Output }
-
 // writesToStream reports whether the output is standard output, a pipe or a terminal, none of which can be replaced.
 func (cmd *Render) writesToStream(con *cli.Console) bool {
 	if cmd.Output == "" || con.IsStdout(cmd.Output) {

@@ -51,14 +51,6 @@ Java properties that the servers need and everything that ZooKeeper cannot repre
 ACL would lose all its entries, nothing is written without --force. After other losses, the exit status is 10.`
 }
 
-// OutputName implements cli.FileWriter.
-func (cmd *Export) OutputName() string {
-	if cmd.ToZookeeper != "" {
-		return ""
-	}
-	return cmp.Or(cmd.Output, cli.Stdio)
-}
-
 // exportReport is the summary that export prints with --json.
 type exportReport struct {
 	Path   string `json:"path"`
@@ -121,7 +113,8 @@ func (cmd *Export) Run(ctx context.Context, con *cli.Console) error {
 
 // printSummary reports on a finished export, and returns an error if the export is incomplete.
 func (cmd *Export) printSummary(con *cli.Console, done *exportReport) (err error) {
-	if o := done.Omitted; o != (yamlOmissions{}) && !cmd.JSON {
+	omitSummary := con.IsStdout(cmp.Or(cmd.Output, cli.Stdio)) && con.MergesStreams() // It would damage the export.
+	if o := done.Omitted; o != (yamlOmissions{}) && (!cmd.JSON || omitSummary) {
 		fmt.Fprintf(con.Err, "warning: the YAML leaves out %s, %s and %s other than persistent\n",
 			plural.Count(o.Ephemerals, "ephemeral"), plural.Count(o.ACLs, "ACL"), plural.Count(o.Modes, "mode"))
 	}
@@ -133,6 +126,7 @@ func (cmd *Export) printSummary(con *cli.Console, done *exportReport) (err error
 		fmt.Fprintln(con.Err, "warning: the file has YAML for 'holt apply', despite its name; omit --format to get JSON lines for 'holt import'")
 	}
 	switch at := done.At; {
+	case omitSummary:
 	case cmd.JSON:
 		err = cli.WriteJSON(con.Err, done)
 	case at != "":
@@ -190,7 +184,7 @@ func (cmd *Export) exportBackup(ctx context.Context, con *cli.Console, query cli
 // save calls write to produce the output, and marks the output if write fails. A pipe does not carry the exit status, so its
 // reader would otherwise take the lines for a whole export. An empty output needs no mark, because imports reject it.
 func (cmd *Export) save(con *cli.Console, done *exportReport, write func(io.Writer) error) error {
-	return con.Save("export", cmd.OutputName(), func(w io.Writer) error {
+	return con.Save("export", cmp.Or(cmd.Output, cli.Stdio), func(w io.Writer) error {
 		err := write(w)
 		if err != nil && done.Bytes > 0 {
 			_, _ = fmt.Fprintln(w, codec.IncompleteExportLine) // If this fails too, the reader is gone.

@@ -74,15 +74,14 @@ func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *cli.Console, c *client
 	switch {
 	case err != nil:
 		return err
+	case con.IsStdout(cmd.File) && con.MergesStreams():
+		return nil // The summary would damage the backup.
 	case cmd.JSON:
 		return cli.WriteJSON(con.Err, done)
 	}
 	_, err = fmt.Fprintf(con.Err, "%d bytes, the tree at zxid %d\n", done.Bytes, done.Zxid)
 	return err
 }
-
-// OutputName implements cli.FileWriter.
-func (cmd *snapshotSaveCmd) OutputName() string { return cmd.File }
 
 // requireData fails if the cluster is known to await data, so that a periodic job does not replace the lost cluster's backup
 // with an empty one. Standard output is exempt, because restoring from it is how an operator ends the wait.
