@@ -12,8 +12,9 @@ import (
 const (
 	// maxPageRequests limits the requests that a listing has in flight.
 	maxPageRequests = 12
-	// maxPastPageRequests replaces maxPageRequests with --at. It is half of the reads of the past that a member admits.
-	maxPastPageRequests = 8
+	// maxPastPageRequests replaces maxPageRequests with --at. A member admits only 16 reads of the past at once, which
+	// several listings must be able to share.
+	maxPastPageRequests = 3
 	// maxPagesAhead and maxChildrenAhead limit the known pages, and the children in them, that lie between the output and a
 	// page that is requested. Memory use therefore grows only with the depth of the tree.
 	maxPagesAhead    = 128
@@ -27,7 +28,6 @@ const (
 type pageReader struct {
 	client    *client.Client
 	recursive bool
-	past      bool // whether client reads a past state
 
 	queue    list.List          // the *pageRequest of each known page that has not been returned, in order
 	finished chan *list.Element // has capacity for all the requests that may be in flight
@@ -40,21 +40,21 @@ type pageRequest struct {
 	dir   string
 	query client.ChildrenQuery
 
-	started  bool
-	done     bool
-	deferred bool // the page is too large to be read ahead
-	page     *client.Page
-	err      error
+	started bool
+	done    bool
+	page    *client.Page
+	err     error
 }
 
 func (cmd *Ls) newPageReader(c *client.Client) *pageReader {
-	r := &pageReader{client: c, recursive: cmd.Recursive, past: cmd.At != ""}
+	r := &pageReader{client: c, recursive: cmd.Recursive}
+	query := client.ChildrenQuery{Consistency: cmd.Consistency, Prefix: cmd.Prefix, WithStat: cmd.Long || cmd.Recursive || cmd.JSON}
 	limit := maxPageRequests
-	if r.past {
+	if cmd.At != "" {
 		limit = maxPastPageRequests
+		query.Limit = pastPageSize
 	}
 	r.finished = make(chan *list.Element, limit)
-	query := client.ChildrenQuery{Consistency: cmd.Consistency, Prefix: cmd.Prefix, WithStat: cmd.Long || cmd.Recursive || cmd.JSON}
 	r.queue.PushBack(&pageRequest{dir: cmd.Path, query: query})
 	return r
 }
@@ -80,7 +80,7 @@ func (r *pageReader) startRequests(ctx context.Context) {
 			return
 		case request.done && request.err == nil:
 			children += len(request.page.Children)
-		case !request.started && (!request.deferred || e == r.queue.Front()):
+		case !request.started:
 			r.start(ctx, e)
 		}
 		e = e.Next()
@@ -90,10 +90,6 @@ func (r *pageReader) startRequests(ctx context.Context) {
 func (r *pageReader) start(ctx context.Context, e *list.Element) {
 	request := requestIn(e)
 	request.started = true
-	request.query.Limit = 0
-	if r.past && e == r.queue.Front() {
-		request.query.Limit = pastPageSize
-	}
 	r.inFlight++
 	r.requests.Go(func() {
 		request.page, request.err = r.client.Children(ctx, request.dir, request.query)
@@ -111,12 +107,8 @@ func (r *pageReader) receive(e *list.Element) {
 	}
 	query := request.query
 	if request.page.Next != "" {
-		if r.past && query.Limit != pastPageSize {
-			*request = pageRequest{dir: request.dir, query: query, deferred: true}
-			return
-		}
 		query.After = request.page.Next
-		r.queue.InsertAfter(&pageRequest{dir: request.dir, query: query, deferred: r.past}, e)
+		r.queue.InsertAfter(&pageRequest{dir: request.dir, query: query}, e)
 	}
 	query.Prefix = ""
 	query.After = ""

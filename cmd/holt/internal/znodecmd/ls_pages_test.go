@@ -122,7 +122,7 @@ func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
 		"long chains":      {40, 1, 1, 1, 1, 1, 1, 1, 1},
 		"pages of parents": {2, client.DefaultPage + 1, 1},
 	} {
-		for _, at := range []string{"", "1"} {
+		for at, overlap := range map[string]int{"": 6, "1": 2} {
 			t.Run(name+" at="+at, func(t *testing.T) {
 				tree := &distantTree{fanOut: fanOut}
 				var out strings.Builder
@@ -130,7 +130,7 @@ func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
 				if want := tree.listing("/t"); err != nil || out.String() != want {
 					t.Fatalf("Run() = %v with the output %.200q, want %.200q", err, &out, want)
 				}
-				if want := tree.requests / 6; roundTrips > want {
+				if want := tree.requests / overlap; roundTrips > want {
 					t.Errorf("%d requests took %d round trips, want at most %d", tree.requests, roundTrips, want)
 				}
 				if tree.maxInFlight >= limits.MaxTreeReads {
@@ -138,6 +138,17 @@ func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestListingThePastLeavesCapacityForOtherListings(t *testing.T) {
+	const listings = 5
+	tree := &distantTree{fanOut: []int{10, client.DefaultPage + 1}}
+	if _, err := tree.list(t, "1", io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	if want := limits.MaxTreeReads / listings; tree.requests != 11 || tree.maxInFlight > want {
+		t.Errorf("11 parents took %d requests, %d at once; want 11, and at most %d at once", tree.requests, tree.maxInFlight, want)
 	}
 }
 
