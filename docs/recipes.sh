@@ -468,8 +468,13 @@ holt_attempt_route() {
 	holt_limit=$(($(holt_wait_seconds "$1") + 5))
 	holt_choose_zxid "$@"
 	shift
-	holt_exchange holt_private_curl --connect-timeout 5 --max-time "$holt_limit" "$@" \
-		-H "Prefer: timeout-ms=${holt_limit}000" -H "Holt-Zxid: $holt_required_zxid" || return 1
+	# After a failed lookup, try the same member with the other options for the resolver.
+	for _ in 1 2; do
+		holt_exchange holt_private_curl --connect-timeout 5 --max-time "$holt_limit" "$@" \
+			-H "Prefer: timeout-ms=${holt_limit}000" -H "Holt-Zxid: $holt_required_zxid" || return 1
+		holt_lookup_failed || break
+		holt_short_lookups=$((1 - ${holt_short_lookups:-0}))
+	done
 	if [ "${holt_zxid:-0}" -gt "$holt_highest_zxid" ]; then
 		holt_highest_zxid=$holt_zxid
 	fi
@@ -624,18 +629,15 @@ holt_exchange() {
 	code=${reply##*'|'}
 	reply=${reply%'|'*}
 	holt_bytes=${reply##*'|'}
-	body=${reply%'|'*}
+	body=${reply%'|'*'|'*}
 }
 
-# holt_print_response CURL CURL_ARGUMENT... prints BODY|SIZE|STATUS|ETAG|ZXID.
+# holt_print_response CURL CURL_ARGUMENT... prints BODY|LOOKUP_TIME|SIZE|STATUS|ETAG|ZXID.
 holt_print_response() (
 	holt_curl=$1
 	shift
 	set -- -sS --path-as-is -H "Idempotency-Key: ${key:?}" "$@"
-	holt_format='|%{size_download}|%{http_code}'
-	# shellcheck disable=SC2030 # Only curl should get these options.
-	RES_OPTIONS=$(holt_resolver_options)
-	export RES_OPTIONS
+	holt_format='|%{time_namelookup}|%{size_download}|%{http_code}'
 
 	case $holt_curl_version in
 	'curl 7.'[0-7]* | 'curl 7.8'[0-3]*)
@@ -651,12 +653,20 @@ holt_print_response() (
 	esac
 )
 
+# holt_lookup_failed reports whether the last exchange ended before curl had resolved a name.
+holt_lookup_failed() {
+	case $holt_curl_status:$reply in
+	[56]:* | '28:|0'[.,]'000000|'*) return 0 ;; # 28 is any timeout.
+	*) return 1 ;;
+	esac
+}
+
 # holt_resolver_options prints RES_OPTIONS for curl. By default, glibc asks its next name server
-# after 5 s, when the attempt has already ended. The retries leave a slow name server as much time
-# as an attempt has. The user's own options come last, so they win.
-# shellcheck disable=SC2031 # This reads the user's value.
+# after 5 s, when the attempt has already ended. A short timeout is only the fallback, because it
+# skips a slow server that may be the only one to know the name. The user's options come last to win.
 holt_resolver_options() {
-	printf %s "timeout:1 attempts:5${RES_OPTIONS:+ $RES_OPTIONS}"
+	[ "${holt_short_lookups:-0}" = 0 ] || printf 'timeout:1 attempts:5 '
+	printf %s "${RES_OPTIONS-}"
 }
 
 # holt_private_curl CURL_ARGUMENT... runs curl on holt_url. A session's ID is a secret, and other
@@ -677,7 +687,7 @@ holt_private_curl() (
 		holt_previous=$holt_argument
 	done
 	printf 'url = %s\nheader = "Holt-Session: %s"\n' "$holt_url" "$holt_secret" |
-		curl --config - --globoff "$@"
+		RES_OPTIONS=$(holt_resolver_options) curl --config - --globoff "$@"
 )
 
 # repeatable CURL_ARGUMENT... fails unless curl can read each of its input files on every attempt.

@@ -171,11 +171,12 @@ func TestScriptsRunIfReadLeavesVariablesUnset(t *testing.T) {
 }
 
 // nameServers is a Python program with a silent name server at 127.0.0.2, a healthy one at 127.0.0.3, and one at 127.0.0.4
-// that takes 2.2 s. Every name resolves to 127.0.0.1. The program continues in the background once it is listening.
+// that takes 2.2 s. They resolve every name to 127.0.0.1, whereas the one at 127.0.0.5 knows no name.
+// The program continues in the background once it is listening.
 const nameServers = `
 import os, select, socket, threading
 delays = {}
-for address, delay in ("127.0.0.2", None), ("127.0.0.3", 0), ("127.0.0.4", 2.2):
+for address, delay in ("127.0.0.2", None), ("127.0.0.3", 0), ("127.0.0.4", 2.2), ("127.0.0.5", 0):
     server = socket.socket(type=socket.SOCK_DGRAM)
     server.bind((address, 53))
     delays[server] = delay
@@ -185,8 +186,9 @@ for _ in range(1000):
     server = select.select(list(delays), [], [])[0][0]
     query, sender = server.recvfrom(512)
     question = query[12:query.index(0, 12) + 5]
-    count = int(question[-3] == 1)  # Only a query of type A has an answer.
-    header = query[:2] + bytes.fromhex(f"8180 0001 000{count} 0000 0000")
+    code = 3 if server.getsockname()[0] == "127.0.0.5" else 0
+    count = int(question[-3] == 1 and code == 0)  # Only a query of type A has an answer.
+    header = query[:2] + bytes.fromhex(f"818{code} 0001 000{count} 0000 0000")
     answer = bytes.fromhex("c00c 0001 0001 00000000 0004 7f000001") * count
     if delays[server] is not None:
         threading.Timer(delays[server], server.sendto, (header + question + answer, sender)).start()
@@ -196,7 +198,11 @@ func TestScriptsReachAMemberDespiteAFaultyNameServer(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	needs.Program(t, "python3")
-	for name, servers := range map[string]string{"the first is silent": "127.0.0.2 127.0.0.3", "the only one is slow": "127.0.0.4"} {
+	for name, servers := range map[string]string{
+		"the first is silent":              "127.0.0.2 127.0.0.3",
+		"the only one is slow":             "127.0.0.4",
+		"only the slow one knows the name": "127.0.0.4 127.0.0.5",
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := scriptTools{curl: "curl", shell: "bash"}.install(t)
@@ -216,20 +222,26 @@ func TestScriptsReachAMemberDespiteAFaultyNameServer(t *testing.T) {
 	}
 }
 
-// The resolver uses the last value of an option. A function wraps curl, and records its options.
+// The resolver uses the last value of an option. A function wraps curl, records its options and fails the first lookup.
 func TestScriptsPutTheUsersResolverOptionsLast(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	inEveryShell(t, func(t *testing.T, s *recipeShell, m *harness.Member) {
 		s.run(m.URL, `set -eu
 			export RES_OPTIONS=timeout:4
-			curl() { [ "$1" = --version ] || echo "$RES_OPTIONS" >>options; command curl "$@"; }
+			curl() {
+				if [ "$1" != --version ]; then
+					echo "$RES_OPTIONS" >>options
+					[ "$(wc -l <options)" -gt 1 ] || return 6
+				fi
+				command curl "$@"
+			}
 			request /znodes/
 			request "$H/znodes/"
 			holt_open_stream /watch
 			echo "$RES_OPTIONS" >>options`)
-		if got, want := s.read("options"), strings.Repeat("timeout:1 attempts:5 timeout:4\n", 3)+"timeout:4\n"; got != want {
-			t.Errorf("three calls of curl and then the script had the options %q, want %q", got, want)
+		if got, want := s.read("options"), strings.Repeat("timeout:4\ntimeout:1 attempts:5 timeout:4\n", 2)+"timeout:4\n"; got != want {
+			t.Errorf("two lookups for a route, a full URL, a stream and then the script had the options %q, want %q", got, want)
 		}
 	})
 }
