@@ -122,13 +122,18 @@ func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 		return strings.Contains(report, `"awaiting_data":true`)
 	}
 	harness.Eventually(t, harness.SettleTime, "the new cluster awaits data", awaitsData)
-	steps := manualText(t, "backups.md", `(?s)(holt export / --from-snapshot FILE .*?)\n\n`)
+	steps := manualText(t, "backups.md", `(?s)enough memory for the whole tree:\s+(.*?)\n\n`)
 	o.wantFailure(steps, "no such file")
 	if !awaitsData() {
 		t.Fatal("the cluster serves an empty tree after the export has failed, want it to await data")
 	}
 
-	o.must("mv backup FILE && " + steps)
+	o.wantFailure("mv backup FILE && mv access.yaml rules && "+steps, "access.yaml")
+	if !awaitsData() {
+		t.Fatal("the cluster serves the tree without its rules, want it to await data")
+	}
+
+	o.must("mv rules access.yaml && " + steps)
 	if got := o.must("holt get /app && holt policy get /app"); !strings.HasPrefix(got, "kept") || !strings.Contains(got, "group:pay") {
 		t.Errorf("after the steps, the data and the policy of /app are %q, want those of the lost cluster", got)
 	}
