@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -51,8 +52,16 @@ func guessedWord(name string) string { return wordSeparators.Replace(strings.ToL
 // maxGuessedSegments is the number of segments of an unknown route that are examined. Later ones probably name a znode.
 const maxGuessedSegments = 4
 
+// clusterGuess matches a path that consists only of words about the cluster. Next to any other word, a word such as leader
+// probably refers to an application's election or znode.
+var clusterGuess = regexp.MustCompile(`(?i)^(/(api|v\d|cluster|agent|operator|commands))*` +
+	`(/(members?|membership|leader|peers|servers|quorum|ensemble|raft))+(/list|/configuration)?/?$`)
+
 // adviseOnRoute returns the hint for a path that has no route. The first word that it recognizes decides.
 func adviseOnRoute(path string) string {
+	if clusterGuess.MatchString(path) {
+		return clusterAdvice
+	}
 	segments := strings.SplitN(strings.TrimPrefix(path, "/"), "/", maxGuessedSegments+1)
 	sessionHint := "" // After a word for a session, a general word such as status refers to that session.
 	for _, segment := range segments[:min(len(segments), maxGuessedSegments)] {
@@ -70,8 +79,6 @@ func adviseOnRoute(path string) string {
 			return cmp.Or(sessionHint, healthAdvice)
 		case "status", "stats", "info", "srvr", "mntr":
 			return cmp.Or(sessionHint, statusAdvice)
-		case "member", "members", "membership", "leader", "peers", "servers", "quorum", "ensemble", "raft":
-			return cmp.Or(sessionHint, clusterAdvice)
 		case "stat", "exists", "exist", "meta", "metadata":
 			if path == "/commands/stat" { // In ZooKeeper's AdminServer, this describes the server.
 				return statusAdvice

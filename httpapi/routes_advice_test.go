@@ -70,6 +70,16 @@ func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 	}
 }
 
+func TestAnApplicationsLeaderIsNotTakenForTheClusters(t *testing.T) {
+	s := start(t)
+	s.client = s.unvalidatedClient()
+	for _, path := range []string{"/v1/election/leader", "/v1/leader/myjob", "/v1/get/servers"} {
+		if p := read[wire.Problem](s.do("GET " + path)); !strings.Contains(p.Detail, "the basic routes") {
+			t.Errorf("GET %s = %q, want the list of the basic routes", path, p.Detail)
+		}
+	}
+}
+
 func TestZooKeepersAnyVersionGetsAHint(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient()

@@ -526,6 +526,7 @@ func TestApplyWarnsWhenItDropsATag(t *testing.T) {
 		"key with a local tag":    {"!Key a: 1", ignored},
 		"long form":               {"a: !<tag:yaml.org,2002:com.example.Pool> {size: 5}", ignored},
 		"set":                     {"a: !!set\n  ? x", ignored},
+		"Python name":             {"a: !!python/name:os.path", ignored},
 		"unquoted password":       {"a: !!secret", "the value is empty"},
 		"standard tags":           {"!!map\na: !!str 1\nb: !!seq [!!int 1, !!float 1.5, !!bool true, !!null null]\nc: !!binary YQ==\n!!merge <<: {d: ! x}", ""},
 	} {

@@ -192,8 +192,9 @@ func losesTag(n *yaml.Node) bool {
 }
 
 // isBareTag reports whether n is a tag without a value, which is more likely to be an unquoted text that starts with !.
+// PyYAML's tags, such as !!python/name:os.path, need no value.
 func isBareTag(n *yaml.Node) bool {
-	return n.Kind == yaml.ScalarNode && n.Style == yaml.TaggedStyle && n.Value == ""
+	return n.Kind == yaml.ScalarNode && n.Style == yaml.TaggedStyle && n.Value == "" && !strings.HasPrefix(n.Tag, "!!python/")
 }
 
 // eachNode visits the descendants of n without following aliases. Both parsers limit the depth.
