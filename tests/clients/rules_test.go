@@ -42,10 +42,10 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Try the next member":                            {"writeMovesOnWithItsKey"},
 
 		"Count the lease":                    {"TestRenewedLeaseCountsFromTheRequest", "test_lease_counts", "the lease counts"},
-		"Use both clocks":                    {"TestSessionExpiresWhileItsKeepaliveIsFrozen", "test_either_clock", "either clock"},
+		"Use both clocks":                    {"TestSessionExpiresWhileItsKeepaliveIsFrozen", "test_either_clock", "a lock is lost when either"},
 		"Renew after a third of the timeout": {"TestARenewalTriesEveryAddress"},
 		"End the lease on time":              {"TestHolderLearnsOfALoss", "lostLockSaysWhy"},
-		"A lost session stays lost":          {"TestSessionIsLostWithoutAcknowledgement", "test_either_clock", "either clock"},
+		"A lost session stays lost":          {"TestSessionIsLostWithoutAcknowledgement", "test_either_clock", "a lock is lost when either"},
 		"Leave keepalive URLs out of errors": {"lostLockSaysWhy"},
 
 		"Retry a requested close in the background": closing,
