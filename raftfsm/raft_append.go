@@ -50,6 +50,8 @@ type follower struct {
 	wake   chan struct{} // wakes notifyCommits; capacity 1
 	repeat chan struct{} // wakes repeatNotices; capacity 1
 
+	termCalls chan struct{} // holds a token for each call of askForRound that awaits its response
+
 	calling sync.Mutex // held during a call on the line, and never waited for; guards encoder
 	encoder appendEncoder
 
@@ -105,6 +107,7 @@ func (n *Node) follower(id raft.ServerID, at raft.ServerAddress) *follower {
 		}
 	}
 	f := &follower{node: n, id: id, at: at, wake: make(chan struct{}, 1), repeat: make(chan struct{}, 1)}
+	f.termCalls = make(chan struct{}, maxTermCalls)
 	f.ctx, f.cancel = context.WithCancel(n.ctx)
 	all := []*follower{f}
 	for _, old := range fs.all {

@@ -272,3 +272,25 @@ func TestADeposedLeadersReadIndexDoesNotStopAFollower(t *testing.T) {
 		}
 	})
 }
+
+// Rounds end as soon as the near voter responds, so they can be more frequent than the other voter's link can carry. Their
+// requests must not pile up on that link, because the reads depend on it once the near voter has crashed.
+func TestManyReadsLeaveNoBacklogOnTheSlowLinkOfAVoter(t *testing.T) {
+	withCluster(t, raftfsmtest.Config{Network: raftfsmtest.Network{RoundTrip: 5 * time.Millisecond}}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, near, slow := c.Leader(), c.Followers()[0], c.Followers()[1]
+		c.SetNetwork(raftfsmtest.Network{RoundTrip: 5 * time.Millisecond, Distant: slow, DistantBytesPerSecond: 8000})
+		read := func() {
+			if _, err := linearizable(t, c, leader, 500*time.Millisecond); err != nil {
+				t.Errorf("a read on the leader failed or took more than 500ms: %v", err)
+			}
+		}
+		var readers sync.WaitGroup
+		for range 3000 {
+			time.Sleep(time.Millisecond)
+			readers.Go(read)
+		}
+		readers.Wait()
+		c.Crash(near)
+		read()
+	})
+}

@@ -225,3 +225,13 @@ func TestNamedTransfersToAndFromADistantVoterSucceed(t *testing.T) {
 		}
 	})
 }
+
+// The two remaining voters are 150 ms apart, so their first elections often split the vote.
+func TestWritesResumeWithADistantVoterAfterTheLeaderCrashes(t *testing.T) {
+	distantVoterScenario(t, distantRoundTrip, func(t *testing.T, c *raftfsmtest.Cluster) {
+		c.Crash(1)
+		start := time.Now()
+		mustPropose(t, c, 2, largeWrite(1))
+		t.Logf("writes resumed after %v", time.Since(start))
+	})
+}
