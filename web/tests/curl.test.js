@@ -1,7 +1,10 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { execFileSync, spawnSync } from "node:child_process"
-import { curl, quote } from "../static/connection/curl.js"
+import { execFile, execFileSync, spawnSync } from "node:child_process"
+import { once } from "node:events"
+import { createServer } from "node:http"
+import { promisify } from "node:util"
+import { curl, curlInSession, quote } from "../static/connection/curl.js"
 import { Api } from "../static/connection/api.js"
 import { curlBox } from "../static/widgets/helpers.js"
 import { page } from "./fake-app.js"
@@ -75,4 +78,14 @@ test("the note that a curl command is too long appears outside the command block
   const { element } = curlBox("curl short", "curl " + "long".repeat(2000))
   assert.deepEqual(element.all().filter((e) => e.tag === "pre").map((e) => e.textContent), ["curl short"])
   assert.match(element.textContent, /too long to show/)
+})
+
+test("a command in a session stops with the error if the session cannot be opened", async (t) => {
+  const server = createServer((_, response) => response.writeHead(401).end("{}")).listen(0, "127.0.0.1")
+  t.after(() => server.close())
+  await once(server, "listening")
+  globalThis.location = new URL(`http://127.0.0.1:${server.address().port}/ui/`)
+  const env = { PATH: process.env.PATH }
+  const run = promisify(execFile)("sh", ["-c", curlInSession(new Api(), "echo sent")], { env })
+  await assert.rejects(run, { stdout: "", stderr: /error: 401/ })
 })

@@ -50,9 +50,10 @@ export function curl(method, url, options = {}) {
 /** Makes a curl command run in a new session. The ID of the page's own session is a secret, and is never printed.
  * @param {App["api"]} api @param {string} command */
 export function curlInSession(api, command) {
-  const open = curl("POST", api.url("/v1/sessions", undefined, { timeout: `${SESSION_MINUTES}m` }), { flags: ["-sS"] })
+  const url = api.url("/v1/sessions", undefined, { timeout: `${SESSION_MINUTES}m` })
+  const open = curl("POST", url, { flags: ["-fsS"] }) // A pipe would discard its exit status.
   // With &&, the shell reads both pasted lines before curl can ask for a password.
-  return `S=$(${open} | sed 's/.*"id":"\\([^"]*\\).*/\\1/') &&\n${command} -H "Holt-Session: $S"`
+  return `S=$(${open}) && S=$(echo "$S" | sed 's/.*"id":"\\([^"]*\\).*/\\1/') &&\n${command} -H "Holt-Session: $S"`
 }
 
 /** Builds a holt command for the member that the page uses. By default, holt might connect to another cluster.
