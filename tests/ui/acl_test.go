@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -191,4 +192,89 @@ func TestTheACLTabPollsOnlyWhileItIsVisible(t *testing.T) {
 	poll()
 	p.See("You have no permission to read this znode.")
 	wantReads("after a denial", 0)
+}
+
+func (s site) grantEveryone(path, permissions string) {
+	s.t.Helper()
+	s.send("PUT", "/v1/acl"+path, `{"acl":[{"scheme":"world","id":"anyone","perms":"`+permissions+`"}]}`)
+}
+
+func TestTheACLOfAnUnreadableZnodeCanBeEditedWithTheAdminPermission(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/db", "value")
+	p := s.open("/db?tab=access", Options{})
+	toggleRead := func() {
+		p.Click("button", "Edit ACL")
+		p.Find("dialog", "ACL")
+		Eval[bool](p, `document.querySelector("dialog[open] [type=checkbox]").click(), true`)
+		p.Click("button", "Save")
+		p.Gone("dialog", "ACL")
+	}
+	toggleRead()
+	p.See("You have no permission to read this znode.")
+	checkAppearance(p, "an unreadable znode with an editable ACL")
+	toggleRead()
+	p.See("Your permissions")
+
+	s.grantEveryone("/db", "w")
+	p.Reload()
+	p.See("You have no permission to read this znode.")
+	p.Gone("button", "Edit ACL")
+}
+
+func TestADeniedReadIsNotRepeatedUntilItIsPermitted(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/db", "the secret")
+	s.put("/other", "public")
+	s.grantEveryone("/db", "a")
+	p := s.open("/other", Options{})
+	p.See("public", "Live")
+	Eval[bool](p, `{
+		const realSetTimeout = setTimeout, realFetch = fetch
+		window.retries = window.reads = 0
+		window.setTimeout = (f, ms, ...args) => (new Error().stack.includes("/znode.js") && ms === 15000
+			? realSetTimeout(() => (retries++, f()), 200) : realSetTimeout(f, ms, ...args))
+		window.fetch = (url, options) => (reads += url.includes("/v1/znodes/db"), realFetch(url, options))
+		location.hash = "#/tree/db"
+	} true`)
+	const retries = 8
+	p.Until("the page has retried", fmt.Sprint("retries > ", retries))
+	if reads := Eval[int](p, "reads"); reads >= retries {
+		t.Errorf("the page sent %d denied reads, want none for its %d retries", reads, retries)
+	}
+	s.grantEveryone("/db", "r")
+	p.See("the secret")
+
+	s.grantEveryone("/other", "a")
+	Eval[bool](p, `location.hash = "#/tree/other", true`)
+	p.See("You have no permission to read this znode.")
+	s.send("DELETE", "/v1/znodes/other", "")
+	p.See("There is no znode at this path.")
+}
+
+func TestTheStatTabDoesNotDownloadALargeValueAgain(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/large", strings.Repeat("x", 300<<10))
+	p := s.open("/large?tab=stat", Options{})
+	p.See("Its ACL was never modified.")
+	Eval[bool](p, `{
+		const realFetch = fetch
+		window.downloads = 0
+		window.fetch = async (url, options) => {
+			const response = await realFetch(url, options)
+			downloads += url.includes("/v1/znodes/large") && response.status === 200
+			return response
+		}
+	} true`)
+	s.grantEveryone("/large", "r")
+	p.See("Its ACL was modified once.")
+	if n := Eval[int](p, "downloads"); n != 0 {
+		t.Errorf("the value was downloaded %d more times, want 0", n)
+	}
 }

@@ -86,6 +86,13 @@ const accessTable = ({ may, policy, acl }) => permissionTable("Your permissions"
   ...(policy ? [{ name: ["The policy of ", pathText(policy.path)], perms: policy.may }, { name: "The ACL", perms: acl?.may ?? "cdrwa" }] : []),
   { name: policy ? "Both (effective)" : "The ACL", perms: may }])
 
+/** Reads the ACL of a znode, and opens the dialog for editing it.
+ * @param {App} app @param {string} path @param {() => void} refresh */
+export async function editCurrentAcl(app, path, refresh) {
+  const response = await app.api.request("GET", app.api.url("/v1/acl", path))
+  edit(app, path, (await response.json()).acl, response.etag, refresh)
+}
+
 /** Opens the dialog for editing an ACL.
  * @param {App} app @param {string} path @param {Acl} acl @param {string} etag @param {() => void} refresh */
 function edit(app, path, acl, etag, refresh) {

@@ -5,6 +5,7 @@ import { fill, h, patch, tabs } from "../../widgets/dom.js"
 import { ancestors, base, decodedName, isLockEntry, join, parent, visiblePath } from "../../connection/path.js"
 import { bytesOf } from "../../connection/api.js"
 import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "../../connection/problems.js"
+import { accessTo } from "../../connection/readable.js"
 import { withType } from "../../connection/types.js"
 import { DataPanel } from "./data-panel.js"
 import { denialNotice } from "./denial.js"
@@ -30,7 +31,7 @@ const READ_INTERVAL = 200
 
 // The delay in ms before a failed read is retried.
 const RETRY_MS = 3000
-// The same for a denied read, which is retried less often because each denial is written to the audit log.
+// The interval in ms at which the permissions on an unreadable znode are checked.
 const DENIED_RETRY_MS = 15000
 
 // How long a change is highlighted, in ms.
@@ -73,6 +74,8 @@ class Pane {
     // The caller's permissions, and the ACL version and login that they apply to.
     this.permissions = "cdrwa"
     this.permissionsKey = ""
+    // The result of the last check of the permissions on an unreadable znode.
+    this.permissionsWhileDenied = /** @type {string | null} */ (null)
     /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
     this.acl = undefined
     this.children = /** @type {Outline | null} */ (null)
@@ -205,9 +208,23 @@ class Pane {
     refreshPolled(this.tabs.panel)
   }
 
-  /** Retries a failed read. */
-  retry() {
-    if (this.problem && this.path && !this.reading) this.read()
+  scheduleRetry() {
+    this.failedAt = Date.now()
+    clearTimeout(this.timer)
+    this.timer = window.setTimeout(() => this.retry(), this.denial() ? DENIED_RETRY_MS : RETRY_MS)
+  }
+
+  /** Retries a failed read. A denied read waits for the permission, because each denial is written to the audit log. */
+  async retry() {
+    const { path, problem } = this
+    if (!problem || !path || this.reading) return
+    if (!this.denial()) return this.read()
+    this.scheduleRetry()
+    const access = await accessTo(this.app.api, path).catch(() => null)
+    if (!access || this.path !== path || this.problem !== problem) return
+    if (access.may.includes("r")) return this.read()
+    if (access.may !== this.permissionsWhileDenied) this.renderNote()
+    this.permissionsWhileDenied = access.may
   }
 
   /** Reads the znode. If a read is in flight, reads it again afterwards. */
@@ -227,9 +244,8 @@ class Pane {
       if (p.code === "no_node") return at < this.eventZxid && this.readAgain ? undefined : this.onMissing()
       const known = /** @type {any} */ (this.problem)?.code === p.code
       this.problem = p
-      this.failedAt = Date.now()
-      clearTimeout(this.timer)
-      this.timer = window.setTimeout(() => this.retry(), this.denial() ? DENIED_RETRY_MS : RETRY_MS)
+      this.permissionsWhileDenied = null
+      this.scheduleRetry()
       if (!this.snapshot) this.status = "failed"
       // Do not render the same error again, because that would repeat the requests for its hints.
       if (!known) this.render()
@@ -246,15 +262,22 @@ class Pane {
     const { epoch } = api
     const snapshot = this.snapshot?.epoch === epoch ? this.snapshot : null
     const body = new AbortController()
+    const isComplete = snapshot && (snapshot.bytes || !this.loadLarge)
     const response = await api.request("GET", api.url("/v1/znodes", this.path, { format: "json" }), {
-      signal: AbortSignal.any([signal, body.signal]), headers: snapshot?.bytes ? { "If-None-Match": snapshot.etag } : {} })
+      signal: AbortSignal.any([signal, body.signal]),
+      headers: isComplete ? { "If-None-Match": snapshot.etag } : {},
+    })
     const { etag, zxid, headers } = response
-    if (snapshot && response.status === 304) return { ...snapshot, znode: { ...snapshot.znode, stat: statOf(headers) }, zxid }
+    if (snapshot && response.status === 304) {
+      return { ...snapshot, znode: { ...snapshot.znode, stat: statOf(headers) }, zxid }
+    }
     if (Number(headers.get("Znode-Data-Length")) > MAX_AUTO_LOAD && !this.loadLarge) {
       // The headers contain everything except the mode.
       body.abort()
-      const { children } = await api.get("/v1/children", parent(this.path), { signal, query: { prefix: base(this.path), limit: 1, include: "stat" } })
-      return { znode: { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }, bytes: null, etag, zxid, epoch }
+      const query = { prefix: base(this.path), limit: 1, include: "stat" }
+      const { children } = await api.get("/v1/children", parent(this.path), { signal, query })
+      const znode = { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }
+      return { znode, bytes: null, etag, zxid, epoch }
     }
     const znode = await withType(api, await response.json())
     return { znode, bytes: bytesOf(znode), etag, zxid, epoch }
@@ -454,7 +477,9 @@ class Pane {
       content.then((children) => patch(element, children), () => {})
     }
     if (this.status === "missing") hint("substitute", substituteLink(app, path))
-    else if (denial) hint("denial", denialNotice(app, path, denial), h("p", { class: "quiet" }, "Loading…"))
+    else if (denial) {
+      hint("denial", denialNotice(app, path, denial, () => this.refresh()), h("p", { class: "quiet" }, "Loading…"))
+    }
     if (this.status === "missing" || (this.status === "deleted" && !this.editing)) {
       hint("deletion", import("./history.js").then((m) => m.deletionNotice(app, path, () => this.read())))
     }
