@@ -284,3 +284,73 @@ func TestTheHistoryShowsWhereValuesDiffer(t *testing.T) {
 	p.See(`"tags": [] "options": {}`)
 	checkAppearance(p, "empty JSON containers")
 }
+
+// misplacedCharacters lists the values in the history that have a character outside its row, or at another position
+// than in the same string rendered as plain text.
+const misplacedCharacters = `[...document.querySelectorAll(".read-values :is(del, ins) > bdi")].filter((value) => {
+	function boxes(element) {
+		const all = [], range = new Range(), walker = document.createTreeWalker(element, NodeFilter.SHOW_TEXT)
+		while (walker.nextNode()) {
+			for (let i = 0; i < walker.currentNode.length; i++) {
+				range.setStart(walker.currentNode, i)
+				range.setEnd(walker.currentNode, i + 1)
+				all.push(range.getBoundingClientRect())
+			}
+		}
+		return all
+	}
+	const plain = value.cloneNode()
+	plain.textContent = value.textContent
+	plain.style.cssText = "position: fixed; left: 0; white-space: pre"
+	value.after(plain)
+	const want = boxes(plain)
+	plain.remove()
+	const frames = [value.parentElement, value.closest(".read-values")].map((e) => e.getBoundingClientRect())
+	return boxes(value).some((box, i) => Math.abs(box.left - value.getBoundingClientRect().left - want[i].left) > 1.5 ||
+		frames.some((frame) => box.left < frame.left || box.right > frame.right))
+}).map((value) => value.textContent).join(" | ")`
+
+func TestHistoryRowsShowEveryCharacterInItsPlace(t *testing.T) {
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	const url = "jdbc:postgresql://db-primary.internal.example.com:5432/orders"
+	formats := []string{
+		"0 %d * * *", "replicas:  %d", "(-1.%d)", url + "?pool=10000%d", `{"url":"` + url + `","retries":%d}`,
+		"שלום עולם %d סוף", url + " שלום, %d!", strings.Repeat("مرحبا ", 20) + "%d end", "cafe\u0301 %d " + url,
+	}
+	for _, digit := range []int{7, 8} {
+		for i, format := range formats {
+			s.put(fmt.Sprint("/app/", i), fmt.Sprintf(format, digit))
+		}
+	}
+	p := s.open("/app?tab=history", Options{})
+	p.See("→")
+	p.NotSee("Loading…")
+	for _, width := range []int64{320, 390, 601, 800, 1023, 1280, 2400} {
+		p.Resize(Size{width, 900})
+		p.until(fmt.Sprint("every character is in its place at width ", width), func() (bool, string) {
+			misplaced := Eval[string](p, misplacedCharacters)
+			return misplaced == "", misplaced
+		})
+		p.Until("each row shows both digits", `[...document.querySelectorAll(".read-values mark")]
+			.map((e) => e.textContent.at(-1)).join("") === `+quote(strings.Repeat("78", len(formats))))
+		if width == 390 || width == 1280 {
+			checkAppearance(p, fmt.Sprint("characters at width ", width))
+		}
+	}
+	p.See("/orders?pool=100008") // A wider row shows the omitted text again.
+}
+
+func TestARevertDoesNotOfferDescendantsThatTheUserMayNotChange(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := site{Member: serve(t, nil), t: t}
+	s.put("/app/pool", "60")
+	action := "Return to this state, zxid " + s.mzxid("/app/pool")
+	s.put("/app/pool", "80")
+	s.grantEveryone("/app/pool", "r")
+	p := s.open("/app?tab=history", Options{})
+	p.Click("button", action)
+	p.See("Its descendants could not be compared.", "permission")
+	p.Gone("button", "Include descendants")
+}

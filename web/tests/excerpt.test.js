@@ -57,3 +57,17 @@ test("a diff of binary data shows a difference after the first 64 KiB", async (t
   const [, view] = await dataDiff([value("A"), value("B")], "+")
   assert.match(view.textContent, /- 00011170  41.*\+ 00011170  42/)
 })
+
+test("an excerpt keeps a grapheme together, unless it is excessively long", () => {
+  assert.equal(bracketed("cafe\u0301", "cafe"), "caf[e\u0301]")
+  assert.equal(bracketed("cafe", "cafe\u0301"), "caf[e]")
+  assert.equal(bracketed("- a\u0301 -", "- e\u0301 -"), "- [a\u0301] -")
+  assert.equal(bracketed("in 🇩🇪", "in 🇩🇰"), "in [🇩🇪]")
+  assert.equal(bracketed("e" + "\u0301".repeat(999), "x").length, 25)
+})
+
+test("an excerpt of any length includes the first difference", () => {
+  for (let length = 1; length <= 20; length++) {
+    assert.match(excerpt("id=1000007 on", "id=1000008 on", length, visibleName).changed, /7/)
+  }
+})

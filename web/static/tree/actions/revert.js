@@ -8,7 +8,7 @@ import { fill, h } from "../../widgets/dom.js"
 import { count, plural } from "../../widgets/format.js"
 import { button, checkbox, checkWritable, curlBox, pathList, pathText, progress, toastSuccess } from "../../widgets/helpers.js"
 import { changeSummary, versionAt, versionDiff, versionInFull, versionReader } from "../znode/history-diff.js"
-import { asProblem, problemBox } from "../../connection/problems.js"
+import { asProblem, errorMessage, Problem, problemBox } from "../../connection/problems.js"
 import { localError } from "../../connection/subtree.js"
 import { LISTED_CHANGES, planList, planRow, READ_CHANGES, valueChange, valueReader } from "./value-change.js"
 
@@ -51,14 +51,14 @@ function describePlan(app, plan, to, recursive = true) {
 /** @param {App} app @param {string} url that of a dry run @returns {Promise<RevertPlan>} */
 const readPlan = async (app, url) => (await app.api.request("POST", url, { timeout: REVERT_TIMEOUT })).json()
 
-/** Explains that a znode already has the state, and offers to include its descendants unless they have it too.
- * @param {RevertPlan | null} subtree the plan with descendants, or null if it failed @param {() => void} include */
+/** Explains that a znode already has the state, and offers to include its descendants if that would change them.
+ * @param {RevertPlan | Problem} subtree the result of the dry run with descendants @param {() => void} include */
 function unchangedNotice(subtree, include) {
-  if (subtree?.changes.length === 0) return h("p", { class: "notice" }, NOTHING_TO_CHANGE)
-  return h("p", { class: "notice" },
-    "There is nothing to change in this znode itself. ",
-    subtree ? "Only its descendants differ from that state. " : "Its descendants could not be compared. ",
-    button("Include descendants", include))
+  const failed = subtree instanceof Problem
+  if (!failed && !subtree.changes.length) return h("p", { class: "notice" }, NOTHING_TO_CHANGE)
+  return h("p", { class: "notice" }, "There is nothing to change in this znode itself. ", failed
+    ? ["Its descendants could not be compared. ", errorMessage(subtree)]
+    : ["Only its descendants differ from that state. ", button("Include descendants", include)])
 }
 
 /** Opens the dialog that restores a deleted znode with its descendants.
@@ -96,7 +96,7 @@ export function revertDialog(app, { path, to, recursive, restores }, onDone) {
       const plan = await readPlan(app, url({ dry_run: true }))
       if (!plan.changes.length) {
         const subtreeUrl = url({ dry_run: true, recursive: true })
-        const subtree = isRecursive ? plan : await readPlan(app, subtreeUrl).catch(() => null)
+        const subtree = isRecursive ? plan : await readPlan(app, subtreeUrl).catch(asProblem)
         if (id === latest) fill(preview, unchangedNotice(subtree, includeDescendants))
         return
       }

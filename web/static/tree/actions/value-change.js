@@ -15,13 +15,42 @@ export const LISTED_CHANGES = 200 // rows of a plan
 export const READ_CHANGES = 50 // rows of a plan whose values are read without a click
 const SHOWN_LENGTH = 120 // characters of a value that are shown without a click
 
+/** The function that renders each excerpt at a given length. @type {WeakMap<Element, (length: number) => void>} */
+const excerptRenderers = new WeakMap()
+
 /** Shows a text on one line, around its first difference from another. @param {string} text @param {string} other */
 export function excerptView(text, other) {
-  const { before, changed, after } = excerpt(text, other, SHOWN_LENGTH, (s) => visibleName(s.replaceAll("\n", "↵")))
-  // In a narrow row, the style sheet shortens the common beginning to make space for the rest.
-  const common = before ? h("span", { class: "common" }, h("bdi", null, before)) : null
-  common?.style?.setProperty("--rest-length", String([...changed, ...after].length))
-  return h("bdi", { class: "mono" }, common, changed && h("mark", null, changed), after)
+  const element = h("bdi", { class: "mono excerpt" })
+  /** @param {number} length */
+  function render(length) {
+    const { before, changed, after } = excerpt(text, other, length, (s) => visibleName(s.replaceAll("\n", "↵")))
+    fill(element, before, changed && h("mark", null, changed), after)
+  }
+  excerptRenderers.set(element, render)
+  render(SHOWN_LENGTH)
+  return element
+}
+
+/** Shortens the excerpts in each line until the line fits. Clipping could hide the difference, and separate boxes for
+ * the parts of a value would reorder right-to-left text. The lines are bisected together, so that they share layouts.
+ * @param {Element[]} lines */
+function fitExcerpts(lines) {
+  const width = (/** @type {Element | null} */ element) => element?.getBoundingClientRect().width ?? 0
+  /** @param {{line: Element, length: number}} search */
+  function render({ line, length }) {
+    for (const element of line.querySelectorAll(".excerpt")) excerptRenderers.get(element)?.(length)
+  }
+  let searches = lines.filter(width).map((line) => ({ line, length: SHOWN_LENGTH, min: 1, max: SHOWN_LENGTH }))
+  searches.forEach(render)
+  while (searches.length) {
+    for (const search of searches) {
+      if (width(search.line.firstElementChild) <= width(search.line)) search.min = search.length
+      else search.max = search.length - 1
+      search.length = Math.ceil((search.min + search.max) / 2)
+    }
+    searches.forEach(render)
+    searches = searches.filter(({ min, max }) => min < max)
+  }
 }
 
 /** Shows a stored value, and the type with which it is read.
@@ -82,6 +111,7 @@ export function valueChange(old, next, isParent, readInFull) {
  * elements that have left the document, so that a long list causes no flood of requests. */
 export function valueReader() {
   const limit = readLimiter()
+  const resizes = new ResizeObserver((entries) => fitExcerpts(entries.map((entry) => entry.target)))
   /** @param {() => Promise<any>} read @param {number} [row] the position in a plan */
   return (read, row = 0) => {
     const element = h("div", { class: "read-values" })
@@ -89,7 +119,9 @@ export function valueReader() {
       fill(element, h("small", null, "Loading…"))
       // The caller has yet to insert the element.
       queueMicrotask(() => limit(async () => {
-        if (element.isConnected) fill(element, await read().catch((err) => h("small", null, errorMessage(err))))
+        if (!element.isConnected) return
+        fill(element, await read().catch((err) => h("small", null, errorMessage(err))))
+        resizes.observe(element) // In a plan, the element has no box, and its values wrap instead.
       }))
     }
     if (row < READ_CHANGES) enqueue()
