@@ -41,6 +41,8 @@ func setAllClocks(c *raftfsmtest.Cluster, offset time.Duration, restart bool) {
 	c.WaitReady()
 }
 
+// The leader's clock jumps by a month. The cluster's time stays correct across a restart and changes of leader, and
+// neither a session nor a TTL expires early or late.
 func TestOneWrongClockDoesNotMoveTheTime(t *testing.T) {
 	tier.Slow(t)
 	const ttl, timeout = 20 * time.Second, 4 * time.Second
@@ -77,6 +79,8 @@ func TestOneWrongClockDoesNotMoveTheTime(t *testing.T) {
 	}
 }
 
+// All members restart, one with a clock that is a month behind and one with a clock that is a month ahead. The first
+// write still gets the correct modification time.
 func TestTheFirstLeaderChecksItsClockBeforeItsFirstWrite(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 5 {
@@ -96,6 +100,8 @@ func TestTheFirstLeaderChecksItsClockBeforeItsFirstWrite(t *testing.T) {
 	})
 }
 
+// The cluster's time follows when all clocks jump by a month, and again when they are corrected. TTLs do not expire
+// early, except after the initial forward jump, which looks like a system suspend.
 func TestTimeRecoversAfterAllClocksWereWrong(t *testing.T) {
 	tier.Slow(t)
 	const ttl, settle = 15 * time.Second, 3 * time.Second
@@ -134,6 +140,8 @@ func TestTimeRecoversAfterAllClocksWereWrong(t *testing.T) {
 	}
 }
 
+// The cluster's time is a month ahead of the corrected clock. It stands still while the cluster version is held at 9,
+// and returns to the clock's time after Upgrade.
 func TestTheTimeIsCorrectedOnlyAfterTheUpgrade(t *testing.T) {
 	plan := newUpgradePlan(1, 9)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -155,6 +163,7 @@ func TestTheTimeIsCorrectedOnlyAfterTheUpgrade(t *testing.T) {
 	})
 }
 
+// A member restarts with its clock reset from 2027 to 2000. The cluster's time stays in 2027.
 func TestAClockThatWasResetDoesNotSetTheTimeBack(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		today := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -179,6 +188,8 @@ func TestATTLExpiresOnTimeAfterTheClockWasSetBack(t *testing.T) {
 	})
 }
 
+// All clocks jump ahead by 25 hours. A TTL of an hour expires and one of a month does not. A retry with the same
+// idempotency key still returns the stored outcome.
 func TestASystemSuspendExpiresTTLsButNotStoredOutcomes(t *testing.T) {
 	const slept = 25 * time.Hour
 	for _, voters := range []int{1, 3} {

@@ -165,6 +165,7 @@ func (w *writers) check(t *testing.T, s *znode.State) {
 	}
 }
 
+// Each acknowledged write is visible at once in the accepting member's state, and in linearizable reads on all members.
 func TestAClusterElectsALeaderAndTakesWritesOnEveryMember(t *testing.T) {
 	for _, members := range []int{1, 2, 3, 5} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {

@@ -43,7 +43,8 @@ func encoded(t *testing.T, s *znode.State) []byte {
 	return b.Bytes()
 }
 
-func TestOnlyNewEventsAreLogged(t *testing.T) {
+// The message is logged only if the entry is dated after the member's start, or if the member is already ready.
+func TestARaisedClusterVersionIsNotLoggedAgainDuringReplay(t *testing.T) {
 	const startedAt = 100
 	for name, tt := range map[string]struct {
 		entryTime     int64
@@ -64,6 +65,7 @@ func TestOnlyNewEventsAreLogged(t *testing.T) {
 	}
 }
 
+// An entry is stale if Raft stored it in a later term than the one it was built for. The resent proposal is applied.
 func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 	f, n := newTestFSM()
 	p := startAll(t, n.proposals, 1)[0]
@@ -86,7 +88,8 @@ func TestAStaleEntryIsIgnoredAndItsProposalIsRequeued(t *testing.T) {
 	}
 }
 
-// Entries that never become durable on this member are not applied, and neither are later ones.
+// Entries that never become durable on this member are not applied, and neither are later ones. Snapshot also fails
+// after the failed sync.
 func TestNothingIsAppliedBeforeTheDiskHasIt(t *testing.T) {
 	f, n := newTestFSM()
 	var asked []uint64
@@ -123,7 +126,8 @@ func TestAProposalInAStaleEntryOfAKnownTermIsRequeued(t *testing.T) {
 	}
 }
 
-// The state published after an entry is byte-identical however the entries are batched.
+// The state published after an entry is byte-identical however the entries are batched. An entry without commands does
+// not advance the state's time.
 func TestBatchingDoesNotAffectTheState(t *testing.T) {
 	var logs []*raft.Log
 	body := func(i int) []byte {
@@ -169,7 +173,7 @@ func TestBatchingDoesNotAffectTheState(t *testing.T) {
 	}
 }
 
-func TestADamagedEntryStopsTheMember(t *testing.T) {
+func TestApplyPanicsIfAnyByteOfAnEntryIsDamaged(t *testing.T) {
 	whole := entryOf(1, 1, 1, 1, (&command.Command{Txns: []znode.Txn{*putTxn("x")}}).Append(nil))
 	for i := range whole.Data {
 		func() {
@@ -187,6 +191,7 @@ func TestADamagedEntryStopsTheMember(t *testing.T) {
 	}
 }
 
+// The header has a fixed encoding. A truncated snapshot and an unknown format version are rejected.
 func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(0x0102030405060708, 0x1112131415161718, 0x1112131415161718, 42, (&command.Command{Txns: []znode.Txn{*putTxn("x")}}).Append(nil))})
@@ -333,7 +338,8 @@ func TestTheWaiterHeapTracksSlotsAndWakesOnlyDueWaiters(t *testing.T) {
 	}
 }
 
-func TestALogIsCompactedBySize(t *testing.T) {
+// No second snapshot is requested while one is running, but the entries applied meanwhile count towards the next.
+func TestASnapshotIsRequestedWhenTheLogOutgrowsTheLimitAndTheState(t *testing.T) {
 	due, state := 0, int64(0)
 	s := &logSize{limit: 1000, due: func() { due++ }, state: func() int64 { return state }}
 	entry := func(size int) []*raft.Log { return []*raft.Log{{Data: make([]byte, size)}} }

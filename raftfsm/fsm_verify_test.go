@@ -10,6 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A bit flips in a follower's znode data. Only that member stops, with ErrDamagedState, and a restart restores the
+// data.
 func TestAMemberWithDamagedMemoryStops(t *testing.T) {
 	for name, cfg := range map[string]raftfsmtest.Config{
 		"found by the scan":     {DigestEvery: round},

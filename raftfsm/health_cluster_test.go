@@ -76,6 +76,8 @@ func TestAnElectionMakesNoSurvivorUnhealthy(t *testing.T) {
 	}
 }
 
+// An isolated follower reports the health level Detached, but does not send its clients away. It becomes healthy when
+// the partition heals, although it has missed enough writes to need a snapshot.
 func TestAMemberWithoutAQuorumIsDetachedAndReturnsAfterASnapshot(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
@@ -97,6 +99,9 @@ func TestAMemberWithoutAQuorumIsDetachedAndReturnsAfterASnapshot(t *testing.T) {
 	})
 }
 
+// A follower whose Apply is stuck becomes sick and logs its stack. Its write in flight gets ErrUnknown, and new writes,
+// linearizable reads and renewals get ErrSick at once. Leadership cannot be transferred to it, and a session that is
+// renewed only through it expires.
 func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		leader := w.WaitLeader()
@@ -120,7 +125,7 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 			}
 		}
 		if _, err := w.Node(sick).State(); err != nil {
-			t.Errorf("State() = %v", err)
+			t.Errorf("State() on the sick member = %v, want nil", err)
 		}
 		w.Eventually("the log has the stack", func() bool { return w.Logged("delayedApply.Publish") })
 		if err := w.Node(leader).Transfer(t.Context(), w.Name(sick)); err == nil {
@@ -130,7 +135,8 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 	})
 }
 
-func TestASingleMemberReportsAStallButKeepsItsClients(t *testing.T) {
+// The member asks for a restart only after the stall has lasted for some time. Its level is then Stalled, not Sick.
+func TestASingleMemberWithAStuckApplyReportsAStallUntilItRecovers(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *faultCluster) {
 		w.applyDelay[0].Store(int64(time.Hour))
 		w.keepWriting(0)
@@ -175,7 +181,7 @@ func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for range 100 {
 			if time.Sleep(100 * time.Millisecond); !c.Node(0).Reachable() {
-				t.Fatal("the leader postpones the expiry of sessions")
+				t.Fatal("Reachable() = false on the leader, want true so that it keeps expiring sessions")
 			}
 		}
 	})
@@ -271,6 +277,8 @@ func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
 	})
 }
 
+// Two of three members run an older version. The cluster stays healthy and expires an abandoned session. When Apply
+// gets stuck on the newer member, that member becomes sick and an older one leads.
 func TestHealthWorksBesideOlderMembers(t *testing.T) {
 	for name, leads := range map[string]bool{"as the leader": true, "as a follower": false} {
 		t.Run(name, func(t *testing.T) {
@@ -308,8 +316,9 @@ func (w *faultCluster) highestTerm() (term uint64) {
 	return term
 }
 
-// The leader loses its lease while an append to its last follower waits for the leader's own disk.
-func TestAFormerLeaderWithAHungDiskStopsItsHeartbeats(t *testing.T) {
+// The leader loses its lease while an append to its last follower waits for the leader's own disk. It must stop its
+// heartbeats, so that this follower can help to elect a successor.
+func TestWritesResumeAfterALeaderWithAHungDiskLosesItsQuorum(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
 		w.Disk(leader).Stall(time.Minute)
@@ -317,12 +326,13 @@ func TestAFormerLeaderWithAHungDiskStopsItsHeartbeats(t *testing.T) {
 		w.Cut(leader, followers[1])
 		w.Cut(leader, followers[2])
 		if !w.succeeds(followers[0], healthBound, sequential("x")) {
-			t.Errorf("no write succeeded\n%s", w.Describe())
+			t.Errorf("no write through the connected follower succeeded within %v\n%s", healthBound, w.Describe())
 		}
 	})
 }
 
-// Renewals and linearizable reads need no disk, and no other leader could exist.
+// Only a quorum of voters is running, and some or all of their disks stall. Renewals keep succeeding, and no election
+// starts. Renewals and linearizable reads need no disk, and no other leader could exist.
 func TestABareQuorumKeepsItsLeaderDuringAStall(t *testing.T) {
 	tier.Slow(t)
 	const stall = 25 * time.Second

@@ -18,6 +18,7 @@ func (w *faultCluster) reportsStuckLeader() bool {
 	return slices.ContainsFunc(w.Failures(), func(f background.Failure) bool { return f.Name == "leading" })
 }
 
+// Writes resume, the stuck leader is reported as a failure, and the log contains the reason and the goroutine stacks.
 func TestALeaderThatAddsNoEntriesResigns(t *testing.T) {
 	// Each function leaves a stuck leader, which is either the first or the second member that it is given.
 	for name, inject := range map[string]func(w *faultCluster, leader, second, third int){
@@ -67,6 +68,8 @@ func TestAStuckLeaderResignsQuicklyEachTime(t *testing.T) {
 	})
 }
 
+// HandOver does not choose a member that resigned as a stuck leader. An explicit transfer still makes it the leader,
+// which clears its reported failure.
 func TestAMemberThatWasStuckIsNoSuccessorUntilItHasLedAgain(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		const stuck = 0 // The first member would win a tie.
@@ -142,6 +145,7 @@ func TestAStuckLeaderWithoutASuccessorAsksForARestart(t *testing.T) {
 	})
 }
 
+// Slow or full disks, a clock jump, a long replay and a long restore never make a leader log CauseLeaderStuck.
 func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
 	tier.Slow(t)
 	for name, inject := range map[string]func(w *faultCluster, i int){
@@ -181,6 +185,7 @@ func TestALeaderThatWaitsIsNotStuck(t *testing.T) {
 	}
 }
 
+// With AwaitData, a new cluster waits for its initial data. Its leader does not log CauseLeaderStuck meanwhile.
 func TestALeaderThatAwaitsDataIsNotStuck(t *testing.T) {
 	attach := func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{AwaitData: true} }
 	withCluster(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {

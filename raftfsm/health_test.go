@@ -25,7 +25,7 @@ func runJudge(length time.Duration, step func(now time.Duration, commit uint64, 
 	return levels, times
 }
 
-func TestASnapshotThatAdvancesIsProgress(t *testing.T) {
+func TestAMemberStaysHealthyWhileItReceivesOrRestoresASnapshot(t *testing.T) {
 	for name, advance := range map[string]func(o *observation){
 		"receiving": func(o *observation) { o.storeSteps++ },
 		"restoring": func(o *observation) { o.applySteps++ },

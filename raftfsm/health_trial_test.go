@@ -108,6 +108,8 @@ func TestASlowLeaderStaysIfTheOthersAreNoFaster(t *testing.T) {
 	}
 }
 
+// While the network drops a follower's large packets, its task "forwarding" reports a failure. The failure clears after
+// the network heals.
 func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {
 		leader, followers := w.Leader(), w.Followers()
@@ -124,6 +126,8 @@ func TestAFollowerReportsThatItsWritesHang(t *testing.T) {
 	})
 }
 
+// The leader's large packets are lost, so it cannot commit. A delete must still succeed in time. If only one follower
+// is healthy, the leader tries to hand over to that one.
 func TestASlowLeaderYieldsEvenIfVotersHaveRestartedOrAreLowOnSpace(t *testing.T) {
 	restart := func(w *faultCluster, i int) { w.Restart(i) }
 	lowSpace := func(w *faultCluster, i int) { w.Disk(i).SetFree(1) }
@@ -230,7 +234,7 @@ func TestAPartlyCutOffLeaderYieldsToAHealthyMajority(t *testing.T) {
 				}
 				w.checkStableUnderLargeWrites()
 				if !w.ended(h.owner).IsZero() {
-					t.Error("the session expired")
+					t.Error("the renewed session expired, want it to survive the change of leader")
 				}
 			})
 		})
@@ -280,7 +284,8 @@ func TestAPartlyCutOffLeaderStaysIfNoOtherCouldCommit(t *testing.T) {
 	}
 }
 
-// An older member cannot relay a trial, so the leader stops its heartbeats as a last resort.
+// A write succeeds although the leader's disk hangs and it reaches only one follower. An older member cannot relay the
+// leader's test of a possible successor, so the leader stops its heartbeats as a last resort.
 func TestAPartlyCutOffLeaderWithAHungDiskGivesWayBesideOlderMembers(t *testing.T) {
 	tier.Slow(t)
 	withFaultCluster(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *faultCluster) {
@@ -292,12 +297,13 @@ func TestAPartlyCutOffLeaderWithAHungDiskGivesWayBesideOlderMembers(t *testing.T
 		w.Disk(leader).Stall(2 * hungSync)
 		w.keepWriting(leader)
 		if !w.succeeds(connected[0], hungSync, sequential("x")) {
-			t.Errorf("no write succeeded\n%s", w.Describe())
+			t.Errorf("no write through the connected follower succeeded within %v\n%s", hungSync, w.Describe())
 		}
 	})
 }
 
-// The leader never learns of the writes, because all large ones are lost on their way to it.
+// The leader reaches only a bare quorum. A large write through a follower must eventually succeed, and leadership must
+// then be stable. The leader never learns of the writes, because all large ones are lost on their way to it.
 func TestAFollowerTakesOverFromAPartlyCutOffLeader(t *testing.T) {
 	tier.Slow(t)
 	for _, voters := range []int{3, 5} {
@@ -340,7 +346,8 @@ func TestABadLinkDoesNotCauseRepeatedElections(t *testing.T) {
 	}
 }
 
-// The follower receives the whole log, so the leader could hand over to it. That would only move the bad link under the new leader.
+// Large packets from one follower to the leader are lost, and leadership must remain stable. The follower receives the
+// whole log, so the leader could hand over to it. That would only move the bad link under the new leader.
 func TestAFollowerDoesNotReplaceALeaderThatHasAQuorum(t *testing.T) {
 	tier.Slow(t)
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(_ *testing.T, w *faultCluster) {

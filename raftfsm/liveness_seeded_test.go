@@ -179,8 +179,9 @@ func (m maintenance) awaitAllVoters() {
 	})
 }
 
-// A bare majority keeps sound links among its members, and disks that are no worse than all others. Everything else may fail, and
-// is never repaired. In seeds 43 and 51, the leader is cut off from some voters and cannot commit with the rest.
+// Writes through the majority must succeed, and a session that is renewed there must survive. A bare majority keeps
+// sound links among its members, and disks that are no worse than all others. Everything else may fail, and is never
+// repaired. In seeds 43 and 51, the leader is cut off from some voters and cannot commit with the rest.
 func TestAHealthyMajorityWritesDespiteAllOtherFaults(t *testing.T) {
 	tier.Slow(t)
 	seeds := tier.Seeds(t, 4)

@@ -38,6 +38,8 @@ func transfer(c *raftfsmtest.Cluster, via int, to string) error {
 	return c.Node(via).Transfer(ctx, to)
 }
 
+// With one of three voters down, removing or demoting a running voter is refused. The crashed voter can be removed, and
+// then the leader, but not the last voter or a member that is already removed.
 func TestAVoterThatTheQuorumNeedsIsNotRemoved(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -68,7 +70,8 @@ func TestAVoterThatTheQuorumNeedsIsNotRemoved(t *testing.T) {
 	})
 }
 
-// Five members shrink to one by removing the leader each time. Writers on other members are unaffected.
+// Five members shrink to one by removing the leader each time. Writers on other members are unaffected. The removed
+// members learn of their removal and cause no election, and the last member is ready at once after a restart.
 func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -257,6 +260,8 @@ func TestAMembershipChangeIsReportedCorrectlyIfTheLeaderFails(t *testing.T) {
 	})
 }
 
+// Any member can request a transfer, with or without naming a successor, and no write is lost. A transfer to an
+// observer, an unknown member or an unreachable voter is refused without an election.
 func TestTransferMovesLeadershipToTheRequestedVoter(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -322,7 +327,8 @@ func TestLeadershipIsNotSentToAMemberThatLags(t *testing.T) {
 	})
 }
 
-// A member restarts with a new network address and port, but with the same name and disk.
+// A member restarts with a new network address and port, but with the same name and disk. After AddMember records the
+// address, the member regains its vote and can lead. The addresses survive a restart of all members.
 func TestAMemberChangesItsAddress(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := startWritersEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, time.Minute)
@@ -364,7 +370,9 @@ func TestAMemberChangesItsAddress(t *testing.T) {
 	})
 }
 
-// When one of two members moves, the other cannot reach it, but it can still reach the other.
+// When one of two members moves, the other cannot reach it, but it can still reach the other. The moved member
+// therefore becomes the leader and records its new address. Before the move, AddMember refuses an unreachable address
+// and the address of the other member.
 func TestOneOfTwoMembersChangesItsAddress(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, moves := c.Leader(), c.Followers()[0]

@@ -126,7 +126,7 @@ func TestALeaderWithADivergedStateStops(t *testing.T) {
 			}
 		}
 		if len(done) == 0 {
-			t.Error("nothing was acknowledged")
+			t.Error("no write was acknowledged during the change of leader, want at least one")
 		}
 	})
 }
@@ -165,7 +165,7 @@ func TestNoMemberStopsIfNoDigestHasAMajority(t *testing.T) {
 	})
 }
 
-// An idle cluster writes nothing, because members that have agreed once have nothing new to compare.
+// Once the members have agreed on a state digest, they add no log entry and compare no digests until the next write.
 func TestAnIdleClusterComparesOnce(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		z := mustPropose(t, c, 0, znode.PutOp(path("/a"), "x")).Zxid
@@ -197,7 +197,7 @@ func TestASingleMemberStopsIfItsReplayedStateDiffers(t *testing.T) {
 		wantUp(t, c, 0)
 		c.Crash(0)
 		if c.Forge(0, "right", "wrong") != 1 {
-			t.Fatal("nothing was forged")
+			t.Fatal("Forge() did not alter exactly one log entry")
 		}
 		c.Start(0)
 		wantFatal(t, c, 0)
@@ -249,7 +249,7 @@ func TestNoMemberDivergesInAClusterWithoutCorruption(t *testing.T) {
 		c.Converge()
 		t.Logf("%d comparisons up to zxid %d, %d snapshots sent", rounds, agreed, installs)
 		if rounds < turns*3/4 || installs < 2 {
-			t.Errorf("too few comparisons or snapshots, want at least %d and 2", turns*3/4)
+			t.Errorf("got %d comparisons and %d snapshots, want at least %d and 2", rounds, installs, turns*3/4)
 		}
 	})
 }

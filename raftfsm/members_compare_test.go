@@ -32,7 +32,8 @@ func newHaltableFSM() (f *fsm, n *Node, fatalErr *error) {
 	return f, n, fatalErr
 }
 
-// A digest reflects the mark's exact position: it includes earlier commands of the same entry, but not later ones.
+// A mark is the command that makes each member record a digest of its state. A digest reflects the mark's exact
+// position: it includes earlier commands of the same entry, but not later ones.
 func TestADigestIsTakenAtThePositionOfTheMark(t *testing.T) {
 	f, n, _ := newHaltableFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"))})
@@ -44,6 +45,8 @@ func TestADigestIsTakenAtThePositionOfTheMark(t *testing.T) {
 	}
 }
 
+// No state digest is recorded for a mark command that is in a stale entry or names an unknown digest version. A verdict
+// for which the member has no digest neither stops it nor counts as an agreement.
 func TestStaleMarksAndUnknownDigestVersionsAreIgnored(t *testing.T) {
 	f, _, fatalErr := newHaltableFSM()
 	f.ApplyBatch([]*raft.Log{
@@ -89,7 +92,8 @@ func TestRecordedDigestsAreBoundedAndClearedByARestore(t *testing.T) {
 	}
 }
 
-// A halted member applies nothing, completes no proposals and takes no snapshot of its wrong state.
+// A verdict that matches the member's state digest is recorded. One that differs halts the member with ErrDiverged. A
+// halted member applies nothing, completes no proposals and takes no snapshot of its wrong state.
 func TestAMemberThatDiffersStops(t *testing.T) {
 	f, n, fatalErr := newHaltableFSM()
 	p := startAll(t, n.proposals, 1)[0]
@@ -141,8 +145,9 @@ func TestAMemberThatIsTooOldStops(t *testing.T) {
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, []byte{200})})
 }
 
-// Three of five voters must agree. Observers are queried but do not count.
-func TestAMajorityOfAllVotersDecides(t *testing.T) {
+// Three of five voters must agree. Observers are queried but do not count. Without a majority, differing digests among
+// the voters are reported as a dispute.
+func TestADigestNeedsAMajorityOfAllVoters(t *testing.T) {
 	a, b, c := stateDigest{1, 1, 5, 10}, stateDigest{1, 1, 5, 11}, stateDigest{1, 1, 5, 12}
 	voters := []string{"v1", "v2", "v3", "v4", "v5"}
 	for _, tt := range []struct {

@@ -64,6 +64,8 @@ func waitVoter(c *raftfsmtest.Cluster, i int) {
 	})
 }
 
+// No write fails or is lost while the cluster grows. Afterwards, it survives the loss of its first member, and one
+// member alone cannot commit a write.
 func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -101,7 +103,8 @@ func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 	})
 }
 
-// After a single-member cluster has grown, its first member has the same leader lease as the others.
+// After a single-member cluster has grown, its first member has the same leader lease as the others. It therefore keeps
+// leading, in the same term, while every sync takes 60 ms.
 func TestTheFounderOfAGrownClusterHasTheNormalLeaderLease(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 2 {
@@ -120,6 +123,8 @@ func TestTheFounderOfAGrownClusterHasTheNormalLeaderLease(t *testing.T) {
 	})
 }
 
+// The follower lists the new member as soon as AddMember returns. The member is then promoted and learns the members'
+// URLs. Repeating the request does not demote it.
 func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
@@ -251,6 +256,8 @@ func TestPromotionWaitsUntilAMemberHasCaughtUp(t *testing.T) {
 	})
 }
 
+// No acknowledged write is lost, and the cluster tolerates a failure again. The replaced member causes no election when
+// it returns with its old disk, and can rejoin with an empty one.
 func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {

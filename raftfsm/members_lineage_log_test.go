@@ -9,6 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A lineage identifies one history of a cluster. The first lineage in the log counts as committed if it was applied
+// before a clean shutdown, or is followed by a write or by more entries of one term than can be in flight.
 func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 	for name, tt := range map[string]struct {
 		terms             []uint64 // of the entry with the lineage and of the later ones
@@ -42,6 +44,8 @@ func TestALoggedLineageCountsAsCommittedOnlyWithProof(t *testing.T) {
 	}
 }
 
+// A lineage identifies one history of a cluster. Each of the five Raft RPCs is refused only if the sender's lineage
+// differs from the receiver's.
 func TestEveryKindOfRequestFromAnotherLineageIsRefused(t *testing.T) {
 	member := func(l znode.Lineage) *Node {
 		n := &Node{progress: new(progress), opened: make(chan struct{})}

@@ -31,6 +31,8 @@ func loseCluster(t *testing.T, c *raftfsmtest.Cluster, members int) (oldVolume i
 	return oldVolume
 }
 
+// A member starts with a disk from before the cluster was rebuilt. The others keep accepting writes. That member keeps
+// its log, refuses reads with ErrOtherCluster, and rejoins once its disk is emptied.
 func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 	for name, disturb := range map[string]func(*raftfsmtest.Cluster){
 		"beside a leader":    func(*raftfsmtest.Cluster) {},
@@ -80,6 +82,8 @@ func TestAnOldVolumeDoesNotDisturbARebuiltCluster(t *testing.T) {
 	}
 }
 
+// After all voters restart with empty disks, an observer with the old data refuses local reads with ErrOtherCluster,
+// until the old voters return. A mere outage or a single new voter changes only its health.
 func TestAnObserverThatOutlivesAWipeRefusesClients(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		observer := join(t, c, 0, false)

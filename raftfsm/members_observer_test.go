@@ -12,7 +12,7 @@ import (
 	"holt/tests/tier"
 )
 
-func TestObserversServeAndNeverVote(t *testing.T) {
+func TestObserversServeReadsAndWritesButAreNeverPromotedOrElected(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		observers := []int{join(t, c, 0, false), join(t, c, 1, false)}

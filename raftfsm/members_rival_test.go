@@ -104,6 +104,9 @@ func (g *grownCluster) reports(problem string) bool {
 	return slices.ContainsFunc(g.Failures(), func(f background.Failure) bool { return strings.Contains(f.Problem, problem) })
 }
 
+// Founders restart with empty disks and form a second cluster while the members with the data are down. When those
+// return, the founders stop serving, and both sides report the conflict. The founders get the original data after they
+// are wiped.
 func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -151,7 +154,8 @@ func TestASecondClusterGivesWayWhenTheFirstReturns(t *testing.T) {
 	}
 }
 
-// No claim reaches an observer that the first cluster does not know.
+// An emptied founder forms a second cluster, adds an observer, and stops serving when the first cluster returns. The
+// first cluster does not know that observer, but its linearizable reads and writes must fail too.
 func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.crash(1, 2)
@@ -169,6 +173,8 @@ func TestAnObserverOfASecondClusterLosesItsLeader(t *testing.T) {
 	})
 }
 
+// The founders elect no leader, and report the members that contacted them, even after those have stopped. They
+// bootstrap after another restart.
 func TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem(t *testing.T) {
 	withGrownCluster(t, 3, 5, func(t *testing.T, g *grownCluster) {
 		g.crash(3, 4)
@@ -191,7 +197,9 @@ func TestEmptyFoundersDoNotBootstrapIfALaterMemberContactsThem(t *testing.T) {
 	})
 }
 
-// The first leader of a new cluster has no lineage until it has waited for the reports of the silent members.
+// Two emptied founders elect a leader just before the three members with the data return. Those three must keep running
+// with their data. The first leader of a new cluster has no lineage until it has waited for the reports of the silent
+// members.
 func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 	tier.Slow(t)
 	for _, delay := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond, 900 * time.Millisecond} {
@@ -211,6 +219,8 @@ func TestAnEmptyClusterStopsNoMemberThatHasTheData(t *testing.T) {
 	}
 }
 
+// An emptied founder keeps accepting writes if the old members return without a quorum, or if it already has restored
+// data, a longer history or a new voter. It reports an old quorum that counts it as a voter, until that quorum stops.
 func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct {
@@ -260,8 +270,9 @@ func TestOldMembersDoNotStopADeliberateRebuild(t *testing.T) {
 	}
 }
 
-// An empty founder that awaits its seed does not yield when the old cluster claims it as a voter.
-func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
+// The old cluster still counts the emptied founder as a voter. The founder stays healthy, loads its seed (its initial
+// data), and accepts a write.
+func TestAFounderThatAwaitsItsSeedDoesNotYieldToTheOldCluster(t *testing.T) {
 	withGrownCluster(t, 1, 3, func(t *testing.T, g *grownCluster) {
 		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
 		g.restartEmpty(0)
@@ -278,8 +289,9 @@ func TestAClaimDoesNotPrecedeASeed(t *testing.T) {
 	})
 }
 
-// An empty founder does not yield to the old cluster's claim while another founder has a seed to load.
-func TestAClaimDoesNotPrecedeTheSeedOfAnotherMember(t *testing.T) {
+// The old cluster still counts two emptied founders as voters. One has initial data to load, so the other stays
+// healthy.
+func TestAFounderDoesNotYieldToTheOldClusterWhileAnotherHasASeed(t *testing.T) {
 	withGrownCluster(t, 3, 5, func(t *testing.T, g *grownCluster) {
 		g.crash(2, 3, 4)
 		g.settings[0] = raftfsmtest.Attachment{HasSeed: true}
@@ -294,7 +306,8 @@ func TestAClaimDoesNotPrecedeTheSeedOfAnotherMember(t *testing.T) {
 	})
 }
 
-// The cluster shrinks to m0. While m0 is down, the removed founders start empty, and their seed gives them the higher zxid.
+// The cluster shrinks to m0. While m0 is down, the removed founders start empty, and their seed gives them the higher
+// zxid. When m0 returns, it keeps its data, and the conflict is reported.
 func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
 	withGrownCluster(t, 3, 3, func(t *testing.T, g *grownCluster) {
 		for _, i := range []int{1, 2} {
@@ -321,7 +334,8 @@ func TestAYoungerSeededClusterDoesNotStopASeededMember(t *testing.T) {
 	})
 }
 
-// The founder that comes last is dialed by a member that has joined in the meantime.
+// The founder that comes last is dialed by a member that has joined in the meantime. It still catches up and accepts a
+// write, and does not report a lost data directory.
 func TestAFounderMayArriveAfterTheClusterHasGrown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listen := func(int) raftfsmtest.Attachment { return raftfsmtest.Attachment{Listen: raftfsm.ListenTime} }
@@ -361,6 +375,8 @@ func TestAMemberWithoutAQuorumCausesOnlyAWarning(t *testing.T) {
 	})
 }
 
+// Any advice to move a data directory aside must first tell the operator to find out which cluster has the current
+// data.
 func TestAdviceAboutTwoClustersStartsWithAComparison(t *testing.T) {
 	check := func(t *testing.T, advice string) {
 		t.Helper()

@@ -43,7 +43,8 @@ func TestADiskCopyCannotReplaceARunningMember(t *testing.T) {
 	}
 }
 
-// A copy and a lagging member would be a quorum by name, although neither has the last write.
+// A machine with a copy of a member's disk and a lagging member would be a quorum by name, although neither has the
+// last write. They must not commit anything.
 func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 	for _, sameSettings := range []bool{false, true} {
 		t.Run(fmt.Sprint("same settings ", sameSettings), func(t *testing.T) {
@@ -73,6 +74,8 @@ func TestACopyDoesNotFormAQuorumWithALaggingMember(t *testing.T) {
 	}
 }
 
+// A machine that starts from a copy of a running member's disk gets ErrSeatTaken, even after the original has crashed.
+// Once it restarts and has waited for SeatSilence, CheckSeat succeeds.
 func TestARefusedCopyStaysRefusedUntilItRestarts(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		original := c.Followers()[0]
@@ -102,7 +105,7 @@ func TestASoleVoterRestartsAlthoughNoAddedMemberRuns(t *testing.T) {
 	})
 }
 
-func TestAMoveNeedsAnAddressThatTheVotersReach(t *testing.T) {
+func TestCheckAddressFailsUnlessTheVotersReachTheMemberThere(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()
 		leader, moved := c.Leader(), c.Followers()[0]

@@ -107,7 +107,7 @@ func TestCheckLimitsRefusesExcessMembersAndDuplicateAddresses(t *testing.T) {
 	}
 	spec := command.MemberSpec{Name: "new", RaftAddr: "new:7", URL: "http://new", Voter: true}
 	if err := e.checkLimits(spec); err != nil {
-		t.Errorf("adding the ninth voter: %v, want nil", err)
+		t.Errorf("checkLimits() for a ninth voter = %v, want nil", err)
 	}
 	promoted := spec
 	promoted.Name = e.all[20].Name

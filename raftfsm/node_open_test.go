@@ -8,7 +8,8 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// A member that restarts in a busy cluster can receive entries before it has a state machine.
+// A member that restarts in a busy cluster can receive entries before it has a state machine. The transport keeps such
+// an append until Raft reads it.
 func TestAnAppendMayArriveBeforeRaftStarts(t *testing.T) {
 	members := threeMembers()
 	self := members[0]

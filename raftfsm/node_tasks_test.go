@@ -16,7 +16,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// These are the tasks that a test cannot easily make fail in a real process.
+// The background tasks disk_check, disk_cleanup and storage_upgrade each report an I/O error as a failure, which clears
+// after the repair. A test cannot easily make them fail in a real process.
 func TestStorageTasksReportTheirFailures(t *testing.T) {
 	for task, run := range map[string]func(n *Node, attempt func() error){
 		"disk_check": func(n *Node, attempt func() error) {

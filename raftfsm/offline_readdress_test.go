@@ -32,7 +32,8 @@ func dirContents(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// Readdress updates every stored configuration and changes nothing else.
+// Readdress changes the given members' addresses in the directory's member list, snapshots and log. The cluster ID, the
+// zxid and the last index stay the same.
 func TestReaddressUpdatesEveryStoredConfiguration(t *testing.T) {
 	moved := threeMembers()
 	moved[0].RaftAddr, moved[1].RaftAddr = moved[1].RaftAddr, moved[0].RaftAddr // The two members swap addresses.
@@ -82,6 +83,8 @@ func TestReaddressUpdatesEveryStoredConfiguration(t *testing.T) {
 	}
 }
 
+// Readdress rejects an unknown member, a duplicate or malformed address and a missing URL without changing a file. It
+// also refuses a directory that is in use.
 func TestARefusedReaddressChangesNothing(t *testing.T) {
 	tier.Slow(t)
 	dir, _ := survivorDir(t, dirHistory{entries: 30, snapshot: 20})

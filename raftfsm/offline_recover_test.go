@@ -349,6 +349,8 @@ func TestRecoveryRefusesADirectoryInUse(t *testing.T) {
 	}
 }
 
+// The new zxid is at least the one derived from the clock. It also exceeds the old one by RecoveryLift plus an amount
+// for each second since the last write, up to maxRecoveryLift.
 func TestRecoveryRaisesTheZxidByTheTimeSinceTheLastWrite(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {

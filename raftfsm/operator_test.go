@@ -292,6 +292,8 @@ func (o *operator) shift(seed uint64, grants *atomic.Int64) []porcupine.Operatio
 	return h.ops
 }
 
+// Clients read, write and take a lock while a simulated operator performs random maintenance. The histories before and
+// after a restore must each be linearizable.
 func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.Seeds(t, operatorSeeds) {
@@ -304,7 +306,7 @@ func TestHistoriesWithAnOperatorAreLinearizable(t *testing.T) {
 				// The backup has none of the clients' znodes, so the next history starts from the model's initial state.
 				before := o.Converge().Zxid
 				if zxid, err := restore(o.Cluster, o.Leader(), time.Minute, backup(t, 0)); err != nil || zxid <= before {
-					t.Fatalf("a restore at zxid %d returned %d, %v", before, zxid, err)
+					t.Fatalf("a restore at zxid %d returned %d, %v, want a higher zxid and no error", before, zxid, err)
 				}
 				histories = append(histories, o.shift(seed, &grants))
 				t.Logf("%d ops, %d grants of the lock, %d changes of a seat", len(histories[0])+len(histories[1]), grants.Load(), o.moves)

@@ -13,7 +13,7 @@ import (
 )
 
 // A partition outlasts the connection and drops the forwarded commands, while the leader stays the same. Only a barrier
-// can prove that they will not be applied.
+// can prove that they will not be applied. The write is then sent again and applied exactly once.
 func TestCommandsLostWithAConnectionAreResent(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -94,6 +94,8 @@ func TestATruncatedFrameYieldsOnlyCompleteCommands(t *testing.T) {
 	}
 }
 
+// When the leader refuses forwarded proposals, "not leader" requeues them and "disk full" ends them. A malformed
+// refusal, or one for an earlier term or connection, is ignored.
 func TestARefusalAffectsOnlyTheProposalsAndAttemptThatItNames(t *testing.T) {
 	n, all := withProposals(t)
 	refusal := func(reason byte, a attempt, seqs ...uint64) []byte {

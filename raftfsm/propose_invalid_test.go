@@ -9,8 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// An undecodable command must not reach the log, where it would crash every member permanently. The leader has no other
-// check before that point.
+// Propose returns an error for a transaction that is malformed or exceeds a limit, and a valid one still succeeds
+// afterwards. An undecodable command must not reach the log, where it would crash every member permanently. The leader
+// has no other check before that point.
 func TestAnInvalidTransactionIsNotProposed(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		mega := strings.Repeat("x", znode.DefaultDataBytes)

@@ -60,7 +60,8 @@ func TestDelayingAnEntryForALateWriteDoesNotSlowALockDown(t *testing.T) {
 	})
 }
 
-// Without lingering, a write that arrives at a random time waits for the entry in flight, which adds at most half an entry.
+// Writes that arrive at random times take on average at most 1.5 times as long as one log entry. That is the cost of
+// waiting for the entry in flight, so the leader must not add a delay of its own.
 func TestUnrelatedWritersHardlyWaitForEachOther(t *testing.T) {
 	tier.Slow(t)
 	onDisks(t, func(t *testing.T, c *raftfsmtest.Cluster, entry time.Duration) {

@@ -47,6 +47,8 @@ func noticeDelay(t *testing.T, c *raftfsmtest.Cluster, follower, writes int) tim
 	return time.Since(start)
 }
 
+// A commit notice tells a follower that entries are committed. After a burst of writes, it is delayed by up to
+// maxNoticeDelay, unless the follower has client streams. After a single write, it is not delayed.
 func TestCommitNoticesAreDeferredOnlyInABurstToAFollowerWithoutStreams(t *testing.T) {
 	var streams [3]atomic.Int64
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
@@ -72,6 +74,7 @@ func TestCommitNoticesAreDeferredOnlyInABurstToAFollowerWithoutStreams(t *testin
 	})
 }
 
+// The leader may delay telling an idle follower of a commit. Writes through any member must still take no virtual time.
 func TestWritesThroughFollowersNeverWaitForADeferredNotice(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(2 * time.Second)
@@ -85,6 +88,8 @@ func TestWritesThroughFollowersNeverWaitForADeferredNotice(t *testing.T) {
 	})
 }
 
+// The leader may delay telling an idle follower of a commit. Thirty calls of StateAt on a follower, each for a new
+// zxid, wait for at most one such delay in total.
 func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		time.Sleep(2 * time.Second)
@@ -102,8 +107,8 @@ func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
 	})
 }
 
-// An older member knows neither appends on a line nor one-way notices, and cannot say whether its clients are waiting.
-func TestAnOlderFollowerGetsEveryNoticeUntilItIsUpgraded(t *testing.T) {
+// An older member cannot say whether its clients are waiting, so the leader tells it of each commit at once.
+func TestCommitNoticesToAnOlderFollowerAreNotDeferredUntilItIsUpgraded(t *testing.T) {
 	var versions [3]atomic.Uint32
 	for i := range versions {
 		versions[i].Store(7)

@@ -27,7 +27,8 @@ func BlockOutbox(n *Node) (unblock func()) {
 // RefuseEntries imitates a library that refuses all entries and handovers.
 func RefuseEntries(n *Node) { n.gate.closed.Store(true) }
 
-// Commands that stayed in the count would make an idle leader look stuck.
+// A frame of forwarded commands is canceled while the leader's outbox is full. Commands that stayed in the count would
+// make an idle leader look stuck.
 func TestAFrameThatIsNeverQueuedDoesNotCountAsWaiting(t *testing.T) {
 	n := &Node{outbox: newOutbox()}
 	for range MaxBundles {

@@ -61,6 +61,8 @@ func stages(batch []*proposal) string {
 	return s
 }
 
+// Abandoning a proposal returns its result if it was applied, ErrUnknown if it may be in the log, and otherwise the
+// caller's own error. The proposal is released in every case.
 func TestTheOutcomeOfAnAbandonedProposalDependsOnItsStage(t *testing.T) {
 	idle := errors.New("idle")
 	tests := []struct {
@@ -112,6 +114,8 @@ func TestTheOutcomeOfAnAbandonedProposalDependsOnItsStage(t *testing.T) {
 	}
 }
 
+// A barrier names a log index after which commands from a broken connection can no longer appear. Only the unanswered
+// proposals of its term, up to that connection, are requeued.
 func TestABarrierRequeuesItsProposalsOnceItsIndexIsApplied(t *testing.T) {
 	ps := newProposals(7)
 	all := startAll(t, ps, 6)
@@ -151,7 +155,7 @@ func TestABarrierRequeuesItsProposalsOnceItsIndexIsApplied(t *testing.T) {
 	}
 }
 
-func TestPendingProposalsAreLimited(t *testing.T) {
+func TestProposalsBeyondTheCountOrByteLimitAreThrottled(t *testing.T) {
 	t.Run("in number", func(t *testing.T) {
 		ps := newProposals(7)
 		all := startAll(t, ps, MaxProposals)
@@ -223,6 +227,7 @@ func bundleOf(term uint64, count, size int, refused *[]string) *bundle {
 	return b
 }
 
+// The batch keeps its order, an oversized proposal is taken alone, and requeue puts the batch back at the front.
 func TestTakeLimitsABatchOfProposalsByCountAndSize(t *testing.T) {
 	tests := []struct {
 		name               string
@@ -262,8 +267,8 @@ func TestTakeLimitsABatchOfProposalsByCountAndSize(t *testing.T) {
 	}
 }
 
-// Abandoned proposals stay in the queue, but are removed before it exceeds its limits.
-func TestTheQueueIsBounded(t *testing.T) {
+// A proposal that is still waiting stays at the front of the queue.
+func TestTheOutboxDropsAbandonedProposalsToStayWithinItsByteLimit(t *testing.T) {
 	o, n := newTestOutbox()
 	big := make([]byte, 1<<20)
 	keep := startLarge(t, n.proposals, big)
@@ -281,6 +286,8 @@ func TestTheQueueIsBounded(t *testing.T) {
 	}
 }
 
+// A bundle is a group of commands that a follower forwarded. One that does not fit waits for the next entry. One from
+// another term, or that follows the barrier of its connection, is refused.
 func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 	o, n := newTestOutbox()
 	var refused []string
@@ -310,7 +317,7 @@ func TestAnEntryCombinesLocalProposalsAndForwardedBundles(t *testing.T) {
 	}
 }
 
-// When bundles keep filling entries, every second entry goes to local proposals.
+// Although forwarded commands could fill every entry, one of the next three entries includes the leader's own proposal.
 func TestLocalProposalsAreNotStarvedByBundles(t *testing.T) {
 	o, n := newTestOutbox()
 	p, err := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("mine")}})
@@ -329,7 +336,7 @@ func TestLocalProposalsAreNotStarvedByBundles(t *testing.T) {
 	t.Error("none of three entries included the waiting local proposal")
 }
 
-func TestAFullDiskRefusesGrowthOnly(t *testing.T) {
+func TestALeaderWithAFullDiskRefusesOnlyCommandsThatAddData(t *testing.T) {
 	o, n := newTestOutbox()
 	n.disk.full.Store(true)
 	var refused []string

@@ -10,7 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A write whose time is up fails only if it was never sent. Otherwise its outcome is unknown.
+// On an isolated leader, a write that was sent ends with ErrUnknown, and a later one that was never sent ends with
+// ErrNoLeader. Both return exactly at their timeout.
 func TestATimedOutProposalIsUnknownUnlessItWasNeverSent(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()

@@ -24,6 +24,7 @@ func encodeAppend(req *raft.AppendEntriesRequest) []byte {
 	return bytes.Join(new(appendEncoder).encode(req), nil)
 }
 
+// AppendEntries requests and responses are unchanged by a round trip, and a truncated request is rejected.
 func TestAppendsSurviveEncoding(t *testing.T) {
 	want := sampleAppend()
 	b := encodeAppend(want)
@@ -45,7 +46,8 @@ func TestAppendsSurviveEncoding(t *testing.T) {
 	}
 }
 
-// A later version of the library may add a field that the encoding would silently drop.
+// The Raft types that an append contains must have as many fields as when the encoding was written. A later version of
+// the library may add a field that the encoding would silently drop.
 func TestTheEncodingOfAppendsKnowsEveryField(t *testing.T) {
 	for typ, want := range map[reflect.Type]int{
 		reflect.TypeFor[raft.AppendEntriesRequest]():  7,
@@ -59,6 +61,7 @@ func TestTheEncodingOfAppendsKnowsEveryField(t *testing.T) {
 	}
 }
 
+// FuzzDecodeAppend checks that decoding never panics, and that a decoded request is unchanged by a round trip.
 func FuzzDecodeAppend(f *testing.F) {
 	f.Add(encodeAppend(sampleAppend()))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -41,7 +41,8 @@ func TestHarmlessRaftErrorsAreNotLoggedAsErrors(t *testing.T) {
 	}
 }
 
-func TestRaftWarnsOfAnUnreachableMemberOnlyAfterTheStart(t *testing.T) {
+// Failed appends cause no warning for unreachableEvery after the logger is created, and then one in each such interval.
+func TestWarningsOfAnUnreachableMemberAreDelayedAndRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		logger := raftLogger(slog.New(slog.NewTextHandler(&out, nil)))

@@ -17,6 +17,8 @@ func newTestRounds(t *testing.T) *rounds {
 	return &rounds{ctx: t.Context(), spawn: func(f func()) { go f() }}
 }
 
+// A round is one request for a read index. Readers share rounds, but never one that began before they arrived. After
+// close, a reader gets ErrShuttingDown.
 func TestAReaderJoinsOnlyARoundThatHasNotBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Uint64
@@ -48,6 +50,8 @@ func TestAReaderJoinsOnlyARoundThatHasNotBegun(t *testing.T) {
 	})
 }
 
+// A round is one request for a read index. Several may be in flight, up to a limit, if all recent rounds were slow and
+// the last one did not time out. Otherwise only one is.
 func TestRoundsOverlapOnlyIfEvenTheShortestRecentOneWasSlow(t *testing.T) {
 	const quick, slow, limit = minOverlappingRound / 2, 10 * time.Millisecond, immediateRounds + spacedRounds
 	for _, tt := range []struct {

@@ -114,7 +114,8 @@ const linger = znode.ContainerLinger * time.Millisecond
 // reapSlack is how long after its deadline a znode may still exist.
 const reapSlack = reaper.CheckEvery + 100*time.Millisecond
 
-// A znode is deleted on all members when it expires and not earlier, whichever member created, updated or used it.
+// A TTL znode, emptied containers and an unused container are each deleted when they expire and not earlier. Only the
+// leader proposes the deletions.
 func TestExpiredZnodesAreDeletedOnEveryMember(t *testing.T) {
 	tier.Slow(t)
 	const ttl = 10 * time.Second

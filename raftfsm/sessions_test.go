@@ -15,6 +15,8 @@ import (
 
 func ephemeral(p string) znode.Op { return znode.CreateOp(path(p), "", znode.Ephemeral) }
 
+// The expiry is recorded and deletes the session's ephemerals. Later keepalives and writes report that the session has
+// expired.
 func TestASilentSessionEndsWithinASecondOfItsTimeout(t *testing.T) {
 	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		mustPropose(t, c.Cluster, 0, znode.CreateOp(path("/e"), "", znode.Persistent))

@@ -22,6 +22,8 @@ func awaitSettings(c *raftfsmtest.Cluster, want znode.Settings) {
 	})
 }
 
+// The cluster's quota and history size follow the smallest member, even an observer. While that member is down, limits
+// can fall but not rise. These changes use no zxid.
 func TestTheMemberWithTheLeastCapacityDeterminesTheSizeLimits(t *testing.T) {
 	const mib = 1 << 20
 	capacities := []raftfsm.Capacity{{QuotaBytes: 800 * mib}, {QuotaBytes: 400 * mib}, {QuotaBytes: 900 * mib}, {QuotaBytes: 8 * mib}}
@@ -59,6 +61,8 @@ func TestTheMemberWithTheLeastCapacityDeterminesTheSizeLimits(t *testing.T) {
 	})
 }
 
+// The subtree quota is still enforced after the crashes. A backup that exceeds the cluster's quota is refused with
+// ErrStateTooLarge.
 func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 	cfg := raftfsmtest.Config{SnapshotBytes: 4 << 10, DigestEvery: time.Second, Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Capacity: raftfsm.Capacity{QuotaBytes: int64(i+1) << 20}}
@@ -161,7 +165,8 @@ func TestAwaitingDataIsAStateOfTheCluster(t *testing.T) {
 	}
 }
 
-// Without one of its initial members, a cluster stays at a version that cannot record the wait.
+// Three of five initial members run, and one of them is configured to await data. All three must do so. Without one of
+// its initial members, a cluster stays at a version that cannot record the wait.
 func TestAnIncompleteClusterAwaitsData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, awaitDataConfig([]bool{true, false, false, false, false}))

@@ -13,7 +13,8 @@ import (
 	"holt/raftfsm/command"
 )
 
-// Raft checks its own snapshot threshold, which counts entries, once a day.
+// Raft checks its own snapshot threshold, which counts entries, once a day. No snapshot appears in three days, although
+// the log is twice as long as the library's default threshold.
 func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newTestFSM()
@@ -46,7 +47,8 @@ func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 	})
 }
 
-func TestASnapshotThatWasOverdueDoesNotMakeAnotherOneDue(t *testing.T) {
+// Fewer bytes that are applied during a snapshot still count towards the next one.
+func TestASnapshotFollowsAtOnceOnlyIfTheLogOutgrewItsLimitMeanwhile(t *testing.T) {
 	const limit = 1000
 	s := &logSize{limit: limit, due: func() {}, state: func() int64 { return 0 }}
 	apply := func(bytes int) { s.applied([]*raft.Log{{Data: make([]byte, bytes)}}) }

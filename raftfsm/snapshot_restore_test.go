@@ -106,6 +106,8 @@ func fill(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	mustPropose(t, c, i, znode.PutOp(path("/of-before"), ""))
 }
 
+// The restore gets a zxid above those of the cluster and the backup, and the event buffer starts there. The restored
+// tree and a later write survive restarts.
 func TestARestoreReplacesTheTreeOnAllMembers(t *testing.T) {
 	for through := range 3 {
 		withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -350,7 +352,7 @@ func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 	})
 }
 
-func TestARestoreReplacesANonEmptyTreeOnlyOnRequest(t *testing.T) {
+func TestARestoreWithoutReplaceSucceedsOnlyOnAnEmptyTree(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 1)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -390,7 +392,8 @@ func TestAConcurrentRestoreIsRejected(t *testing.T) {
 	})
 }
 
-// If there is no disk space for the pieces, the restore has no effect and the members discard those received.
+// If the disks fill up during a restore, it fails with ErrDiskFull and the old tree stays. Another restore succeeds
+// once space is free.
 func TestAFullDiskEndsARestore(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{DiskReserve: 1000}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 8)
@@ -432,7 +435,8 @@ func TestABackupWithTooHighAZxidIsNotRestored(t *testing.T) {
 	})
 }
 
-// A restore ends all sessions. Every member drops their leases, updates its session table and notifies their streams.
+// Each session is recorded as killed at the restore's zxid. Its keepalives report that, its writes are rejected, and
+// none of its ephemerals remains. A new session works.
 func TestSessionsEndWithARestore(t *testing.T) {
 	withServedCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *servedCluster) {
 		b := backup(t, 1)

@@ -36,6 +36,7 @@ func compress(w io.Writer, data []byte) error {
 	return c.Close()
 }
 
+// The output decodes to the input as ordinary zstd, and an error of the destination is returned.
 func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 	const sample = compressionSample
 	random, zeros := make([]byte, 3*sample), make([]byte, 3*sample)
@@ -83,6 +84,8 @@ func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
 	}
 }
 
+// The snapshot writer pauses in proportion to its last write, up to maxSnapshotPause, if the applied index has
+// advanced. It does not pause if the snapshot is overdue.
 func TestASnapshotPausesOnlyWhileEntriesAreApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var work time.Duration
@@ -113,7 +116,7 @@ func TestASnapshotPausesOnlyWhileEntriesAreApplied(t *testing.T) {
 	})
 }
 
-func TestAGrowingStateIsSavedMoreOften(t *testing.T) {
+func TestASnapshotIsDueAfterFewerEntriesIfTheStateGrows(t *testing.T) {
 	for _, tt := range []struct{ growth, wantEntries int64 }{{0, 51}, {100, 35}} {
 		state, entries, due := int64(10_000), int64(0), false
 		s := &logSize{limit: 1000, due: func() { due = true }, state: func() int64 { return state }}
@@ -127,6 +130,8 @@ func TestAGrowingStateIsSavedMoreOften(t *testing.T) {
 	}
 }
 
+// Overwritten values that the version history keeps let the log grow beyond its limit before a snapshot is due, up to
+// three times the limit. A small history or little free disk space reduces that allowance.
 func TestValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
 	const limit, large = 1 << 20, 64 << 10
 	for _, tt := range []struct {

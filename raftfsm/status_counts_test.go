@@ -85,8 +85,9 @@ func TestARestartCountsNothingAgain(t *testing.T) {
 	})
 }
 
-// A partitioned follower has no leader, and its proposals are counted as unknown or not applied.
-func TestTheTimeWithoutALeaderIsCounted(t *testing.T) {
+// An isolated follower counts its time without a leader and a write that fails with ErrNoLeader. After the partition,
+// its stats show the lost connections, the leader and both peers. The election after a leader's crash is counted too.
+func TestStatsTrackAPartitionAndAnElection(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
 		away := (leader + 1) % 3

@@ -34,7 +34,8 @@ func changeOlderLog(dir string, entryType raft.LogType, change func(*raftboltdb.
 	return err
 }
 
-// Damage that happened before the first checksums were added must not receive a valid one, if anything contradicts it.
+// A log from before checksums existed is changed so that it is inconsistent. OpenFolder must return a StoreError that
+// names the file, so that the damage does not receive a valid checksum.
 func TestDamageInTheDirectoryOfAnOlderProgramIsRefused(t *testing.T) {
 	tier.Slow(t)
 	entry := func(change func(*raft.Log)) func(*raftboltdb.BoltStore, *raft.Log) error {
@@ -79,7 +80,8 @@ func TestDamageInTheDirectoryOfAnOlderProgramIsRefused(t *testing.T) {
 	}
 }
 
-// Once a member has started in an older directory, the files that the older program wrote are covered too.
+// Once a directory of an older version has been opened, CheckFolder detects changes to its snapshot metadata, its
+// members file and its log.
 func TestOlderFilesGetChecksums(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
 		dir, _ := unpackFixture(t, folder)

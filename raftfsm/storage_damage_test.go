@@ -196,7 +196,8 @@ func expectRefusedOrIntact(t *testing.T, dir, damage, name, want string) (refuse
 	return true
 }
 
-// The protection must not depend on the cluster version. The directory at version 8 also differs in that its member has
+// After a bit flips in any file of a data directory, the directory is either refused or yields the same contents. The
+// protection must not depend on the cluster version. The directory at version 8 also differs in that its member has
 // joined, its journal is empty, and no older snapshot can replace the newest.
 func TestAFlippedBitIsRefusedOrHarmless(t *testing.T) {
 	tier.Slow(t)
@@ -249,7 +250,7 @@ func TestAFlippedBitInTheNameOfASnapshotIsRefused(t *testing.T) {
 }
 
 // Without a log, nothing else shows that the member ever had a state.
-func TestALostSnapshotThatReplacedTheLogIsRefused(t *testing.T) {
+func TestADirectoryThatLostTheSnapshotThatReplacedItsLogIsRefused(t *testing.T) {
 	for name, replaceLog := range map[string]func(dir string){
 		"recovered": func(dir string) { mustRecover(t, dir) },
 		"received": func(dir string) {
@@ -288,6 +289,7 @@ func TestAJSONFileWithoutItsChecksumIsRefused(t *testing.T) {
 	}
 }
 
+// CheckFolder passes after Readdress and after a recovery, and older versions still cannot open the directory.
 func TestOfflineCommandsKeepChecksumsRight(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	_, err := Readdress(dir, []Member{{Name: "a", RaftAddr: "127.0.0.1:9", URL: "http://127.0.0.1:10"}})
@@ -299,7 +301,8 @@ func TestOfflineCommandsKeepChecksumsRight(t *testing.T) {
 	}
 }
 
-// Rewriting a damaged record would give it a valid checksum.
+// Readdress and OpenRecovery fail and name the file in which a stored address was altered. Recovery is not tried for a
+// damaged snapshot, because it can use the other one. Rewriting a damaged record would give it a valid checksum.
 func TestOfflineCommandsRefuseADamagedAddress(t *testing.T) {
 	dir := usedDirectory(t, command.LogVersion)
 	image := readImage(t, dir)

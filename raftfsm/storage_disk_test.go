@@ -14,8 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A member that has fallen behind the start of the log receives a snapshot. The snapshot covers its own proposals, so
-// their results are unavailable.
+// A member that has fallen behind the start of the log receives a snapshot. Its pending proposals end with ErrUnknown,
+// because the snapshot does not show whether they were applied.
 func TestAMemberAwayTooLongCatchesUpBySnapshot(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]
@@ -75,6 +75,7 @@ func TestMembersStartFromSnapshots(t *testing.T) {
 	})
 }
 
+// A write through a follower completes within ten seconds and is applied exactly once.
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{MaxStall: time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()[0]
@@ -158,7 +159,7 @@ func TestALeaderLowOnSpaceRefusesWritesThatGrowTheState(t *testing.T) {
 }
 
 // Under a mixed load on a full disk, permitted writes succeed even when they are batched with rejected ones.
-func TestAFullDiskUnderLoad(t *testing.T) {
+func TestAFullDiskAcceptsDeletesAmongConcurrentRejectedCreates(t *testing.T) {
 	tier.Race(t)
 	withCluster(t, raftfsmtest.Config{DiskReserve: 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l, f := c.Leader(), c.Followers()[0]
@@ -195,6 +196,8 @@ func TestAFullDiskUnderLoad(t *testing.T) {
 	})
 }
 
+// After an I/O error on the leader or a follower, the other members keep accepting writes. The stopped member catches
+// up when it restarts with a working disk.
 func TestTheFirstStorageErrorStopsTheMember(t *testing.T) {
 	for _, which := range []string{"leader", "follower"} {
 		t.Run(which, func(t *testing.T) {
@@ -250,7 +253,7 @@ func TestStateAtWaitsForItsZxid(t *testing.T) {
 		}
 		mustPropose(t, c, c.Leader(), znode.PutOp(path("/a"), "3"))
 		if at := <-got; at < z+2 {
-			t.Errorf("state at %d, want %d", at, z+2)
+			t.Errorf("StateAt() returned zxid %d, want at least %d", at, z+2)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()

@@ -20,6 +20,8 @@ func sampleJoin() *Join {
 	return j
 }
 
+// Later starts use the stored name, cluster ID and members. Joining another cluster fails, and so does a start with a
+// damaged join file.
 func TestADirectoryRemembersTheClusterThatItJoined(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	f, err := open(t, FolderConfig{Dir: dir, Name: "d", Join: sampleJoin()})
@@ -61,7 +63,8 @@ func TestADirectoryRemembersTheClusterThatItJoined(t *testing.T) {
 	}
 }
 
-// A voter that lost its disk has forgotten its votes and acknowledgments.
+// A voter that lost its disk has forgotten its votes and acknowledgments. It is refused, and no directory is created. A
+// listed non-voter may join, but a join without a cluster ID or without members is rejected.
 func TestAnEmptyDirectoryCannotJoinAsAnExistingVoter(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	_, err := open(t, FolderConfig{Dir: dir, Name: "a", Join: sampleJoin()})
@@ -88,7 +91,8 @@ func TestAnEmptyDirectoryCannotJoinAsAnExistingVoter(t *testing.T) {
 	}
 }
 
-// Files left by a start that crashed before writing the directory's identity do not affect the next start.
+// A start that crashed before writing the directory's identity has left a join file. The next start, as a founder,
+// ignores it.
 func TestFilesOfAnInterruptedFirstStartAreIgnored(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -14,7 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A member that cannot write a snapshot cannot delete its log, so the log must not take the space of the next snapshot.
+// With free space for only half of the state, a write gets ErrDiskFull unless the state compresses well. A member that
+// cannot write a snapshot cannot delete its log, so the log must not take the space of the next snapshot.
 func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 	const reserve, valueBytes, values = 10_000, 10_000, 20
 	noise := rand.NewChaCha8([32]byte{})
@@ -49,7 +50,8 @@ func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
 	}
 }
 
-// A fast disk can fill the reserve between two periodic checks.
+// A fast disk can fill the reserve between two periodic checks. One of three large writes must therefore get
+// ErrDiskFull before the next periodic check.
 func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 	const reserve, value = 1 << 20, 100 << 10
 	withCluster(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -66,6 +68,8 @@ func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
 	})
 }
 
+// The leader lowers the size limit of the version history if a majority of the disks is nearly full and a smaller
+// history would free enough space. The default limit returns once the disks have space again.
 func TestTheHistoryBudgetIsCutOnlyIfThatKeepsWritesPossible(t *testing.T) {
 	tier.Slow(t)
 	const reserve, budget, valueBytes = 2 << 20, 8 << 20, 50_000

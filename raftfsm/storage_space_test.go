@@ -7,8 +7,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A member that starts on a full disk has no earlier sample of its share of the disk, so it uses the disk's capacity.
-func TestAMemberThatStartsOnAFullDiskComparesItWithAnEmptyOne(t *testing.T) {
+// A member's share is the disk space that is available to it. Without an earlier sample, it starts from the capacity,
+// which must be plausible: at least the free space and below MaxSettingBytes.
+func TestTheFirstDiskShareOfAMemberThatStartsOnAFullDiskIsTheDisksCapacity(t *testing.T) {
 	n := &Node{cfg: Config{Storage: &Storage{Dir: t.TempDir()}}}
 	free, err := guard.FreeBytes(n.cfg.Storage.Dir)
 	noError(t, err)
@@ -19,6 +20,8 @@ func TestAMemberThatStartsOnAFullDiskComparesItWithAnEmptyOne(t *testing.T) {
 	}
 }
 
+// Members may share a disk. When lostSince computes the space that other programs took, it assumes that each other
+// member may use as much as this one.
 func TestDiskUsageOfOtherMembersIsNotAttributedToOtherPrograms(t *testing.T) {
 	const disk, used = 1000, 50
 	for name, tt := range map[string]struct {

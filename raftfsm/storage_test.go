@@ -70,6 +70,8 @@ func open(t *testing.T, cfg FolderConfig) (*Folder, error) {
 	return OpenFolder(cfg)
 }
 
+// The first start needs a member list. Later starts use the stored name, cluster ID, members and log, and fail for
+// another name or a damaged members file.
 func TestADirectoryKeepsTheIdentityOfItsFirstStart(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if lived, err := Lived(dir); lived || err != nil {

@@ -9,7 +9,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The previous release may have found no value where this one finds one, or the reverse. The rest of the log shows which.
+// In the previous release, erasing a znode's history used a zxid only if it found old values, and a replay may find
+// different ones. A later conditional write or digest verdict in the log shows whether a zxid was used, and the replay
+// must do the same.
 func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
 	balance := znode.MustPath("/balance")
 	write := func(op znode.Op) []byte {

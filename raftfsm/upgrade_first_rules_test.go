@@ -86,6 +86,8 @@ func withQuorumOfNewCluster(t *testing.T, plan *upgradePlan, test func(t *testin
 	})
 }
 
+// Only a quorum of the initial members runs, and one holds upgrades. The first linearizable read still sees the newest
+// rules, even if the first leader crashes or an observer is added.
 func TestANewClusterServesOnlyUnderTheNewestRules(t *testing.T) {
 	for name, disturb := range map[string]func(*testing.T, *raftfsmtest.Cluster, int){
 		"undisturbed": func(*testing.T, *raftfsmtest.Cluster, int) {},
@@ -118,6 +120,7 @@ func TestANewClusterServesOnlyUnderTheNewestRules(t *testing.T) {
 	}
 }
 
+// An initial member that starts late with an older version stops with ErrTooOld. It catches up after it is upgraded.
 func TestALateInitialMemberMustSupportTheClustersVersion(t *testing.T) {
 	plan := newUpgradePlan(3, command.LogVersion)
 	plan.versions[2] = command.LogVersion - 1 // A much older member would also stop at an unknown kind of command.
@@ -132,6 +135,7 @@ func TestALateInitialMemberMustSupportTheClustersVersion(t *testing.T) {
 	})
 }
 
+// A follower restarts with an empty directory. Ready must be true as soon as its first linearizable read returns.
 func TestAMemberIsReadyAfterALinearizableRead(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, wiped := c.WaitLeader(), c.Followers()[0]
@@ -155,6 +159,8 @@ func TestANewClusterStartsAtTheVersionOfItsOldestRespondingMember(t *testing.T) 
 	})
 }
 
+// A cluster with data stays at version 2 when two members restart with the newest version and the third is down. A new
+// cluster would start at the newest version with only a quorum.
 func TestAnOldClusterIsNotTakenForANewOne(t *testing.T) {
 	plan := newUpgradePlan(3, 2)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -169,6 +169,7 @@ func checkUpgradedFixture(t *testing.T, folder string, zxid znode.Zxid) {
 	}
 }
 
+// The term and the candidate of the last vote are still readable in data directories that earlier releases wrote.
 func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
 	for _, folder := range []string{folder83e1a06, folderE026988} {
 		dir, _ := unpackFixture(t, folder)

@@ -62,6 +62,8 @@ func wantUpgradeRefused(t *testing.T, n *raftfsm.Node, reason string) {
 	}
 }
 
+// One member with HoldUpgrade keeps the cluster at the previous version. Upgrade is refused while a member is too old
+// or down. Otherwise it raises the version, and repeating it is harmless.
 func TestOneMemberHoldsTheUpgradeUntilItIsRequested(t *testing.T) {
 	tier.Slow(t)
 	plan := newUpgradePlan(3, previousVersion)
@@ -93,6 +95,8 @@ func TestOneMemberHoldsTheUpgradeUntilItIsRequested(t *testing.T) {
 	})
 }
 
+// With HoldUpgrade, the cluster version stays the same across restarts. Upgrade then installs the newest rules and a
+// quota.
 func TestASingleMemberHoldsTheUpgrade(t *testing.T) {
 	for _, version := range []uint8{2, 7, previousVersion} {
 		plan := newUpgradePlan(1, version)
@@ -120,6 +124,7 @@ func TestANewClusterStartsAtTheNewestVersionDespiteAHold(t *testing.T) {
 	}
 }
 
+// If one member has a different past value of a znode, the upgrade discards the past values but keeps the current one.
 func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 	tier.Slow(t)
 	for _, diverged := range []bool{false, true} {
@@ -150,7 +155,8 @@ func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
 	}
 }
 
-// An erasure uses a zxid only if it finds old values, so it could turn different histories into different trees.
+// At the previous cluster version, members may hold different past values. Erasing a znode's history must use a zxid
+// even if it finds nothing, or their zxids would diverge.
 func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
 	plan := newUpgradePlan(3, previousVersion)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -165,6 +171,8 @@ func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
 	})
 }
 
+// At the previous cluster version, members may hold different past values. A recursive erasure that a deleted
+// descendant's ACL forbids returns NoAuth without adding a log entry.
 func TestADeniedErasureIsNotProposedWhileHistoriesMayDiffer(t *testing.T) {
 	plan := newUpgradePlan(3, previousVersion)
 	withCluster(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {

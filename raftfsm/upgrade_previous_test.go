@@ -20,6 +20,7 @@ import (
 // times, and a log of writes to the imported znodes. In place of a state, it comes with the last value of each of those.
 const folder4e91114Hung = "testdata/folder-4e91114-hung.tar.gz"
 
+// Across three starts, with and without HoldUpgrade, the member keeps all values and their history and accepts writes.
 func TestADirectoryThatHungThePreviousReleaseWorks(t *testing.T) {
 	dir, written := unpackFixture(t, folder4e91114Hung)
 	var want map[string]string
@@ -52,7 +53,9 @@ func TestADirectoryThatHungThePreviousReleaseWorks(t *testing.T) {
 	}
 }
 
-// This test needs no old binary. TestAClusterGoesBackToThePreviousRelease in package tests shows the same with one.
+// With HoldUpgrade, writes and a snapshot leave the cluster version, the state format, the top-level file names and the
+// identity unchanged. This test needs no old binary. TestAClusterGoesBackToThePreviousRelease in package tests shows
+// the same with one.
 func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
 	dir, _ := unpackFixture(t, folder4e91114)
 	describe := func() (names []string, identity []byte) {
@@ -85,6 +88,7 @@ func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
 	}
 }
 
+// The member starts, and CheckFolder passes, with a .bak copy of a snapshot and lost+found in the snapshot directory.
 func TestStrayDirectoriesAmongTheSnapshotsAreNoDamage(t *testing.T) {
 	dir, _ := unpackFixture(t, folder4e91114)
 	snapshots, err := filepath.Glob(filepath.Join(dir, "snapshots", "*"))

@@ -50,7 +50,7 @@ func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 
 // Three members are upgraded one by one under load. While any member reads only version 1, no leader writes anything
 // newer, and an upgraded member can be downgraded safely. Digest comparisons begin once all are upgraded.
-func TestARollingUpgrade(t *testing.T) {
+func TestARollingUpgradeKeepsTheOldLogVersionUntilTheLastMemberIsUpgraded(t *testing.T) {
 	versions := memberVersions{1, 1, 1}
 	withCluster(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		steady := func(load bool) {
@@ -105,8 +105,8 @@ func TestARollingUpgrade(t *testing.T) {
 	})
 }
 
-// While the last member that may be old is down, its version is unknown, so nothing newer is written. Once the log uses
-// the new version, a downgrade is impossible and a member that is down no longer blocks anything.
+// While the last member that may be old is down, nothing newer is written and Restore returns ErrOldMember. Once the
+// log uses the new version, a member that is down blocks neither digest comparisons nor a restore.
 func TestAMemberThatIsDownBlocksTheUpgrade(t *testing.T) {
 	tier.Slow(t)
 	versions := memberVersions{2, 2, 1}

@@ -141,7 +141,8 @@ func TestNoLeaderIsElectedIfMostDirectoriesAreLost(t *testing.T) {
 	})
 }
 
-// A recovery begins by stopping the survivor. That must not make the members with new directories form a cluster.
+// A recovery begins by stopping the survivor. That must not make the members with new directories form a cluster. They
+// bootstrap only after the survivor has been emptied too.
 func TestEmptyMembersDoNotBootstrapAfterTheSurvivorStops(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		withCluster(t, raftfsmtest.Config{Members: size}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -190,6 +191,8 @@ func TestEmptyMembersDoNotBootstrapBesideASurvivorThatJoinedLater(t *testing.T) 
 	})
 }
 
+// Two of three members elect no leader while one has a mistyped cluster ID, and the log suggests that cause. They
+// bootstrap after it restarts empty with the right ID.
 func TestACorrectedMemberNoLongerBlocksAFirstStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids := []string{"", "mistyped", ""}
@@ -208,6 +211,8 @@ func TestACorrectedMemberNoLongerBlocksAFirstStart(t *testing.T) {
 	})
 }
 
+// Two members elect no leader once the third has responded with another cluster ID, even after it stops. They bootstrap
+// after they restart.
 func TestEmptyMembersDoNotBootstrapBesideAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids := []string{"", "", "another"}

@@ -141,8 +141,8 @@ func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
 	})
 }
 
-// Both sides of a partition have clients. The minority side must not report any write as applied, or a sent write as
-// not applied. It may report that an unsent write was not applied.
+// Every write on the majority side succeeds. Writes on the minority side fail with ErrNoLeader or ErrUnknown, and only
+// those with ErrUnknown may be applied.
 func TestOnlyTheMajorityOfAPartitionWrites(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -220,7 +220,7 @@ func TestASingleMemberRestartsQuicklyAndKeepsAcknowledgedWrites(t *testing.T) {
 	})
 }
 
-// A two-member cluster cannot write while one member is down.
+// With one of two members down, writes and linearizable reads return ErrNoLeader, and local reads still succeed.
 func TestNothingIsWrittenWithoutAQuorum(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
@@ -370,7 +370,8 @@ func TestAFollowerLearnsOfItsWritesCommitAtOnce(t *testing.T) {
 	})
 }
 
-// Raft's own timer would take at least 250 ms after the last append.
+// After a reconnection, a restart, an election or a membership change, a read and a write on a follower together take
+// at most 230 ms. Raft's own timer would take at least 250 ms after the last append.
 func TestNoFollowerWaitsForTheCommitTimeout(t *testing.T) {
 	for name, disturb := range map[string]func(c *raftfsmtest.Cluster, follower int) error{
 		"a reconnection": func(c *raftfsmtest.Cluster, follower int) error {

@@ -74,7 +74,8 @@ func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
 	}
 }
 
-// Under load, the voters are syncing different appends when the leader is lost, and their logs differ.
+// Under load, the voters are syncing different appends when the leader is lost, and their logs differ. The election
+// must take at most two terms, and no acknowledged write may be lost.
 func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 	tier.Race(t)
 	const sync = 250 * time.Millisecond
@@ -111,8 +112,9 @@ func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
 	}
 }
 
-// Three voters need the slow one for a quorum, and so wait for its disk. Five voters do not, even if it is the first to
-// run for election or its disk has hung.
+// The failover takes at most two terms and a bounded time, and the new leader stays. Three voters need the slow one for
+// a quorum, and so wait for its disk. Five voters do not, even if it is the first to run for election or its disk has
+// hung.
 func TestFailoverWithOneSlowVoter(t *testing.T) {
 	tier.Slow(t)
 	tests := []struct {
@@ -263,7 +265,8 @@ func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
 	}
 }
 
-// A vote takes two syncs, which is longer than Config.RPCTimeout here.
+// A vote takes two syncs, which is longer than Config.RPCTimeout here. A write must still succeed within the time of 12
+// syncs, and within two terms.
 func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 	tier.Slow(t)
 	for _, fault := range leaderFaults {
@@ -287,7 +290,8 @@ func TestAnElectionOutlastsTheTimeoutOfItsRequests(t *testing.T) {
 	}
 }
 
-// The candidate waits for a voter whose disk hangs, and refuses pre-votes meanwhile. The third voter then returns.
+// The candidate waits for a voter whose disk hangs, and refuses pre-votes meanwhile. The third voter then returns. A
+// write must succeed within a second, which needs that voter's vote.
 func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
 		old, fast, hung := w.Leader(), w.Followers()[0], w.Followers()[1]
@@ -296,13 +300,14 @@ func TestACandidateAsksAVoterThatHasReturned(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		w.Start(old)
 		if !w.succeeds(fast, time.Second, sequential("x")) {
-			t.Errorf("no write succeeded\n%s", w.Describe())
+			t.Errorf("no write succeeded within 1s of the third voter's return\n%s", w.Describe())
 		}
 	})
 }
 
-// The first voter to lose the leader gets a pre-vote from a voter whose disk then hangs. The last voter hears the leader for a
-// little longer, and so denies the first request.
+// The first voter to lose the leader gets a pre-vote from a voter whose disk then hangs. The last voter hears the
+// leader for a little longer, and so denies the first request. The candidate must ask it again, so that a write
+// succeeds.
 func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
 	withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {
 		old, followers := w.Leader(), w.Followers()
@@ -314,7 +319,7 @@ func TestACandidateAsksAVoterThatStillHeardTheLeader(t *testing.T) {
 		time.Sleep(heartbeat * 3 / 4)
 		w.Cut(old, late)
 		if !w.succeeds(candidate, healthBound, sequential("x")) {
-			t.Errorf("no write succeeded\n%s", w.Describe())
+			t.Errorf("no write through the candidate succeeded within %v\n%s", healthBound, w.Describe())
 		}
 	})
 }
@@ -331,14 +336,15 @@ func TestACandidateThatWaitsForAHungVoterDoesNotBlockAHealthyMajority(t *testing
 				w.Disk(hung).Stall(2 * time.Minute)
 				fault.inject(w.Cluster, old)
 				if !w.succeeds(middle, 4*healthBound, sequential("x")) {
-					t.Errorf("no write succeeded\n%s", w.Describe())
+					t.Errorf("no write succeeded within %v of the leader's failure\n%s", 4*healthBound, w.Describe())
 				}
 			})
 		})
 	}
 }
 
-// The candidate's own disk says nothing about how long the voters need.
+// A write succeeds within two terms of the leader's crash, although the quorum needs a voter whose syncs take four
+// seconds. The candidate's own disk says nothing about how long the voters need.
 func TestAFastCandidateWaitsForTheSlowVotersThatItNeeds(t *testing.T) {
 	tier.Slow(t)
 	const sync = 4 * time.Second

@@ -184,7 +184,7 @@ func countElections(c *raftfsmtest.Cluster) (n uint64) {
 }
 
 // The leader falls silent, and is then the first voter without a leader. It grants no pre-vote, so the others must not count it.
-func TestTheAgreedVoterReplacesALeaderWhoseDiskHangs(t *testing.T) {
+func TestTheFollowerWithTheLowestNameReplacesALeaderWhoseDiskHangs(t *testing.T) {
 	tier.Slow(t)
 	for range 20 { // The order in which the voters time out is random.
 		withFaultCluster(t, raftfsmtest.Config{Members: 5}, nil, func(t *testing.T, w *faultCluster) {

@@ -135,7 +135,7 @@ func TestParseNormalizesValidACLsAndRejectsInvalidOnes(t *testing.T) {
 }
 
 // The auth scheme expands to the caller's authenticated identities, which exclude its address. It fails if there are none.
-func TestExpand(t *testing.T) {
+func TestExpandReplacesAuthWithTheCallersIdentities(t *testing.T) {
 	entries, err := Parse("auth::rw,world:anyone:r")
 	if err != nil {
 		t.Fatal(err)
@@ -153,6 +153,8 @@ func TestExpand(t *testing.T) {
 	}
 }
 
+// Lists with the same entries compare equal with ==, and world:anyone:cdrwa becomes the open list, whose encoding is
+// empty.
 func TestListsAreInterned(t *testing.T) {
 	a, b := list(t, "world:anyone:r"), list(t, "world:anyone:r")
 	if a != b || a.IsOpen() || a == list(t, "world:anyone:w") {

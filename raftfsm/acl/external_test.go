@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// External identities are SASL principals, and users and groups with a provider's prefix. Their entries survive
+// encoding and match no local name. Legacy and WithoutExternal remove them from a caller.
 func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
 	ids := []ID{
 		{User, "k8s:system:serviceaccount:pay:billing"},

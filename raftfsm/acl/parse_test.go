@@ -2,6 +2,8 @@ package acl
 
 import "testing"
 
+// Parse accepts commas, white space and other common separators between ACL entries. It rejects an empty list, a
+// trailing comma and a list with a malformed entry.
 func TestParseSplitsAListOrRejectsIt(t *testing.T) {
 	for _, separator := range []string{",", ", ", " , ", ",,", " ", "\t", "\r\n", ";", "|", "\u00a0", "，"} {
 		list := "group:pay:cdrwa" + separator + "user:search:r"

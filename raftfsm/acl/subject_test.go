@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The expected names come from OpenJDK's X500Principal.getName, which ZooKeeper uses in its ACLs.
+// SubjectID formats a certificate's DER subject as an x509 identity, and rejects an empty or malformed one. The
+// expected names come from OpenJDK's X500Principal.getName, which ZooKeeper uses in its ACLs.
 func TestASubjectIsWrittenAsZooKeeperWritesIt(t *testing.T) {
 	for der, want := range map[string]string{
 		"302d310b30090603550406130244453110300e060355040a13074578616d706c65310c300a06035504031303626f62":                                                                                                   `CN=bob,O=Example,C=DE`,

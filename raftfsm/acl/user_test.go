@@ -65,6 +65,7 @@ func TestControlCharactersInStoredDigestsStayReadable(t *testing.T) {
 	}
 }
 
+// Who.User returns the name of a user identity or of the superuser. A digest or a certificate alone gives no name.
 func TestWhoUserIsAVerifiedName(t *testing.T) {
 	for want, ids := range map[string][]ID{
 		"":     {DigestOf("ann", "secret"), {X509, "CN=ann"}},
@@ -79,19 +80,19 @@ func TestWhoUserIsAVerifiedName(t *testing.T) {
 }
 
 // Legacy drops the user, group and x509 identities. WithoutDigests drops the digests of the selected users.
-func TestReducedIdentities(t *testing.T) {
+func TestLegacyAndWithoutDigestsRemoveIdentities(t *testing.T) {
 	ann, oldAnn, bob, ip := DigestOf("ann", "a"), OldDigestOf("ann", "a"), DigestOf("bob", "b"), ID{IP, "10.0.0.1"}
 	w := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, ann, oldAnn, bob, ip, ID{X509, "CN=ann"})
 	if got, want := w.Legacy(), callerOf(t, ann, oldAnn, bob, ip); got != want {
-		t.Errorf("Legacy: got %q, want %q", got, want)
+		t.Errorf("Legacy() = %q, want %q", got, want)
 	}
 	got := w.WithoutDigests(func(user string) bool { return user == "ann" })
 	if want := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, bob, ip, ID{X509, "CN=ann"}); got != want {
-		t.Errorf("WithoutDigests: got %q, want %q", got, want)
+		t.Errorf("WithoutDigests(ann) = %q, want %q", got, want)
 	}
 }
 
-func TestWhoIsLimitedInCountAndSize(t *testing.T) {
+func TestACallersIdentitiesAreLimitedInCountAndSize(t *testing.T) {
 	small, large := ID{Group, "g"}, ID{X509, strings.Repeat("x", MaxIDBytes)}
 	for _, ids := range [][]ID{slices.Repeat([]ID{small}, MaxIDs), slices.Repeat([]ID{large}, MaxWhoBytes/(headBytes+MaxIDBytes))} {
 		full := callerOf(t, ids...)

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// The list shows the latest error and the time of the first. A failure is logged again only if its text has changed and
+// logPause has passed, and the recovery is logged once.
 func TestFailureIsListedUntilTheTaskSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
@@ -38,6 +40,7 @@ func TestFailureIsListedUntilTheTaskSucceeds(t *testing.T) {
 	})
 }
 
+// A task is listed as failing only after it has failed for the whole of Task.Grace without a success.
 func TestSuccessRestartsTheGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		list := NewList()
@@ -57,6 +60,7 @@ func TestSuccessRestartsTheGracePeriod(t *testing.T) {
 	})
 }
 
+// An attempt that runs for longer than StuckAfter is listed as a failure until it succeeds.
 func TestBlockedAttemptIsAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		list := NewList()

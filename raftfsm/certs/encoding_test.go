@@ -34,6 +34,8 @@ var savedAs = map[string]func(string) string{
 	"UTF-16BE":         func(s string) string { return toUTF16(binary.BigEndian, "\uFEFF"+s) },
 }
 
+// ReadPassword consumes only the first line. It rejects an empty or overlong password, and UTF-16 without a byte order
+// mark.
 func TestReadPasswordDecodesCommonFileEncodings(t *testing.T) {
 	const password = " pä\u010a\u0a0d🔑 " // In UTF-16, some of its bytes are those of line endings.
 	for name, save := range savedAs {
@@ -71,6 +73,8 @@ func newCAText(t *testing.T) (cert, key string) {
 	return string(c), string(k)
 }
 
+// Encodings may be mixed within a CA bundle. A truncated certificate in a bundle is an error, and one that is commented
+// out is ignored.
 func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 	cert, key := newCAText(t)
 	other, _ := newCAText(t)
@@ -89,7 +93,7 @@ func TestPEMFilesAreParsedInCommonEncodings(t *testing.T) {
 		t.Errorf("a bundle with a truncated certificate: %v, want an error about 1 of its 2 certificates", err)
 	}
 	if set, err := certs.Parse(nil, nil, []byte("# "+strings.ReplaceAll(cert, "\n", "\n# ")+"\n"+other)); err != nil || len(set.CAs) != 1 {
-		t.Errorf("a bundle with a certificate that is commented out: %v, or that certificate is trusted", err)
+		t.Errorf("Parse() of two certificates, one of them commented out: error = %v, want nil and exactly one CA", err)
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-func TestACertificateExpiresWithTheFirstOfItsChain(t *testing.T) {
+// Certificates that the chain does not need, such as unrelated or superseded ones, do not count.
+func TestExpiresReturnsTheEarliestExpiryInTheCertificateChain(t *testing.T) {
 	keys := make(map[string]ed25519.PrivateKey)
 	issue := func(name, issuer string, days int) *x509.Certificate {
 		if keys[name] == nil {

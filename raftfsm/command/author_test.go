@@ -7,6 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// Each transaction keeps its author, and needs the rules of version 7 only if it has one. A malformed author is
+// rejected.
 func TestAuthorsSurviveEncoding(t *testing.T) {
 	ann, bob := znode.NewAuthor("ann", true, netip.IPv6Loopback()), znode.NewAuthor("bob", false, netip.Addr{})
 	var decoded Command // It is reused, as in the state machine.

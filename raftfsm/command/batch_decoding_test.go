@@ -22,7 +22,8 @@ func rawTxn(flags byte, head []byte, ops ...op) []byte {
 	return slices.Concat([]byte{flags}, head, rawCommand(1, uint64(len(ops)), ops...)[10:])
 }
 
-// The table pairs valid and invalid encodings of the features that only batches have.
+// Decode accepts batches up to the limits on transactions, ops and data. It rejects larger or malformed batches, and
+// ops with invalid combinations of flags and fields.
 func TestDecodeValidatesBatches(t *testing.T) {
 	create := op{kind: 1, path: "/a"}
 	check := op{kind: 5, path: "/"}

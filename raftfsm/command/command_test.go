@@ -134,7 +134,7 @@ func TestCommandWithMissingOrExtraBytesIsRejected(t *testing.T) {
 		checkMalformed(t, b[:n], "cut to %d bytes", n)
 	}
 	checkMalformed(t, append(bytes.Clone(b), 0), "one extra byte")
-	checkMalformed(t, append(bytes.Clone(b), b...), "twice")
+	checkMalformed(t, append(bytes.Clone(b), b...), "two copies of a command")
 }
 
 // op holds the raw fields of an encoded op.
@@ -225,7 +225,7 @@ func TestDecodeValidatesCommands(t *testing.T) {
 }
 
 func TestOversizedCommandIsRejected(t *testing.T) {
-	checkMalformed(t, make([]byte, MaxCommandBytes+1), "zeros")
+	checkMalformed(t, make([]byte, MaxCommandBytes+1), "more than MaxCommandBytes of zeros")
 	b := rawCommand(1, 1, op{kind: 1, path: "/a"})
 	checkMalformed(t, append(b, make([]byte, MaxCommandBytes)...), "a command and zeros")
 }

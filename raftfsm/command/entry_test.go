@@ -107,6 +107,8 @@ func sealed(content []byte) []byte {
 	return b
 }
 
+// Decode rejects a log entry with too many commands, a wrong count or length, or an unknown format version, even if its
+// checksum is correct.
 func TestDecodeValidatesEntries(t *testing.T) {
 	commands := func(n uint64, present int) []byte {
 		return sealed(append(binary.AppendUvarint([]byte{1, 1}, n), make([]byte, present)...))

@@ -8,6 +8,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A session's label has a fixed encoding. A label that is truncated, empty or on an op without a session is rejected.
 // Logs of version 7 contain these bytes, so every later release must read them.
 func TestSessionLabelFormatIsFixed(t *testing.T) {
 	op := znode.OpenSessionOp(znode.SessionKey{}, 1000)

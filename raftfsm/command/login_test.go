@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestTheLoginOfASessionSurvivesTheLog(t *testing.T) {
+func TestASessionLoginRoundTripsAndIsRejectedIfTruncated(t *testing.T) {
 	for _, login := range []znode.Login{{}, {User: znode.NewSessionUser("k8s:billing", znode.ExternalUser)}, {Await: true}, {Await: true, Deadline: 1 << 41}} {
 		c := Command{Txns: []znode.Txn{{Ops: []znode.Op{znode.SetLoginOp(login)}, Session: &znode.SessionKey{1}}}}
 		b := c.Append(nil)

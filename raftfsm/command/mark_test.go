@@ -32,6 +32,8 @@ func TestVerdictFormatIsFixed(t *testing.T) {
 	}
 }
 
+// A mark asks the members for a state digest, and a verdict carries the agreed one. Valid verdicts survive a round
+// trip. Missing bytes, extra bytes and the wrong command kind cause ErrMalformed.
 func TestMalformedMarksAndVerdictsAreRejected(t *testing.T) {
 	largest := &Verdict{Version: math.MaxUint8, Index: math.MaxUint64, Zxid: math.MaxUint64, Digest: math.MaxUint64}
 	for _, v := range []*Verdict{someVerdict(), largest, {}} {

@@ -21,6 +21,8 @@ func steps() []RestoreStep {
 	}
 }
 
+// Each step of a restore is unchanged by a round trip, is rejected if truncated, and is cleared by Release. Only a
+// piece of data counts as growing the state.
 func TestRestoreStepRoundTrip(t *testing.T) {
 	for _, s := range steps() {
 		c := &Command{Origin: 7, Seq: 300, Restore: &s}

@@ -7,7 +7,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestAffectedSessionsFindsEveryChangeOfALease(t *testing.T) {
+// For an empty, unknown or restore command, AffectedSessions returns false, because any session may be affected.
+func TestAffectedSessionsListsExpiriesAndTakeoversButNotWrites(t *testing.T) {
 	key, set := znode.SessionKey{1}, znode.SetOp(znode.Root, "")
 	for name, c := range map[string]struct {
 		txns []znode.Txn

@@ -46,6 +46,8 @@ func chunkedIndexes(t *testing.T, db *Bolt) (indexes []uint64) {
 	return slices.Compact(indexes)
 }
 
+// After random appends, deletions and reopenings, the Bolt store returns the same entries as Raft's in-memory store,
+// and keeps no chunks of deleted entries.
 func TestEntriesOfAnySizeMatchTheInMemoryStore(t *testing.T) {
 	tier.Slow(t)
 	sizes := []int{1, minChunkedBytes - 1, minChunkedBytes, chunkBytes, chunkBytes + 1, 2 * chunkBytes, 300_000}
@@ -85,6 +87,7 @@ func TestEntriesOfAnySizeMatchTheInMemoryStore(t *testing.T) {
 	}
 }
 
+// Storing entries of 2 MiB makes bbolt allocate at most 25% more than their size.
 func TestALargeEntryIsWrittenOnce(t *testing.T) {
 	const count, size = 6, 2 << 20
 	db, random := openChunkedBolt(t, filepath.Join(t.TempDir(), BoltFile)), rand.NewChaCha8([32]byte{})
@@ -97,6 +100,8 @@ func TestALargeEntryIsWrittenOnce(t *testing.T) {
 	}
 }
 
+// Large log entries are split into chunks only after RefuseOlderPrograms, which stays in effect when the store is
+// reopened.
 func TestChunksAreWrittenOnlyOnceOlderProgramsAreRefused(t *testing.T) {
 	const tooLargeForTheJournal = 5 << 20
 	dir, random := checksummedDirectory(t), rand.NewChaCha8([32]byte{})

@@ -71,6 +71,8 @@ func divergedFollower(t *testing.T, guarded, exact bool) (got outcome) {
 	return got
 }
 
+// With the guard, a follower whose log has diverged catches up after exactly one snapshot. The test also checks that
+// the unguarded library still installs snapshots repeatedly without catching up.
 func TestDivergedFollowerCatchesUpWithOneSnapshot(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -103,7 +105,7 @@ func newLogs(t *testing.T, raw Raw) *Logs {
 
 // Boundary tells the log where a snapshot ends. Unless the log has a matching entry there, the entries up to that index
 // are dropped, and GetLog returns a placeholder with the snapshot's term.
-func TestBoundary(t *testing.T) {
+func TestBoundaryDropsEntriesThatDoNotMatchTheSnapshot(t *testing.T) {
 	const term, index = 2, 10
 	for _, c := range []struct {
 		name      string
@@ -142,6 +144,8 @@ func TestBoundary(t *testing.T) {
 	}
 }
 
+// Boundary records where a snapshot ends. After a second call with a lower index, GetLog still returns the placeholder
+// for the higher index, and none for the lower.
 func TestOlderBoundaryDoesNotReplaceNewer(t *testing.T) {
 	logs := newLogs(t, raft.NewInmemStore())
 	noError(t, logs.Boundary(10, 3))
