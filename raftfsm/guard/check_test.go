@@ -130,6 +130,8 @@ func TestACheckerThatFaultsIsReportedAsDamage(t *testing.T) {
 	}
 }
 
+// A permission error, or a checker that is killed or runs out of memory, is not reported as damage. The error advises
+// keeping the data directory.
 func TestAFailureWithoutEvidenceIsNotDamage(t *testing.T) {
 	errs := []error{Damaged("snapshots", &os.PathError{Op: "open", Path: "state.bin", Err: syscall.EACCES}, "the snapshot is damaged")}
 	for _, script := range []string{"echo permission denied; exit 1", "kill -9 $$", "echo fatal error: out of memory; exit 2"} {

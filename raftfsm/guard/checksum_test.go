@@ -58,6 +58,8 @@ func TestHeaderChecksumIsCRC32C(t *testing.T) {
 	}
 }
 
+// After a version without checksums has changed the log or the vote, the store opens and reports that it has no checksums.
+// AddChecksums restores them, and the log passes verification.
 func TestWritesOfAnOlderProgramAreNotMistakenForDamage(t *testing.T) {
 	for name, change := range map[string]func(Raw) error{
 		"append":   func(db Raw) error { return db.StoreLogs(entries(201, 3000, 2)) },
@@ -142,6 +144,7 @@ func (f *fullFiles) Rename(from, to string) error {
 	return os.Rename(from, to)
 }
 
+// On a full disk, AddChecksums fails with ErrNoSpace and leaves the store usable. It succeeds once there is space.
 func TestAFullDiskOnlyDelaysTheChecksums(t *testing.T) {
 	dir, disk := usedDirectory(t), &fullFiles{full: true}
 	noError(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
@@ -156,7 +159,8 @@ func TestAFullDiskOnlyDelaysTheChecksums(t *testing.T) {
 	noError(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.VerifyLog(nil)))
 }
 
-// After the upgrade, nothing is taken for the work of an older program, even if the journal's marks suggest it.
+// After RefuseOlderPrograms, an entry or a term without a checksum fails verification, even if the journal suggests that
+// an older version wrote it.
 func TestAnUpgradedDirectoryRequiresChecksums(t *testing.T) {
 	for name, change := range map[string]func(Raw) error{
 		"an entry": func(db Raw) error { return db.StoreLogs(entries(100, 100, 1)) },
@@ -173,7 +177,7 @@ func TestAnUpgradedDirectoryRequiresChecksums(t *testing.T) {
 	}
 }
 
-func TestLostEndOfTheLogIsRefused(t *testing.T) {
+func TestOpenStoreRefusesABoltFileThatLostItsLastEntry(t *testing.T) {
 	dir := checksummedDirectory(t)
 	db, err := OpenBolt(filepath.Join(dir, BoltFile))
 	noError(t, err)
@@ -274,7 +278,7 @@ func checkValue(e *raft.Log) error {
 	return nil
 }
 
-func TestAnEntryDamagedInMemoryIsNotSent(t *testing.T) {
+func TestAnEntryDamagedInMemoryIsFatalAndIsNotSent(t *testing.T) {
 	for name, c := range map[string]struct {
 		cacheBytes    int
 		before, after func(*guarded, *raft.Log) // before and after Raft has read the entry

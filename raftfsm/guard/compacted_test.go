@@ -56,6 +56,8 @@ func TestAppendSkipsEntriesThatTheSnapshotCovers(t *testing.T) {
 	}
 }
 
+// The transport itself acknowledges a snapshot of the current term that ends at or before the applied index. It does not
+// acknowledge one with a later index or from another term.
 func TestSnapshotOfAppliedEntriesIsAcknowledgedWithoutInstalling(t *testing.T) {
 	for name, tt := range map[string]struct {
 		term, index  uint64

@@ -151,7 +151,7 @@ func TestStorageErrorsAreClassifiedAsFatalOrRecoverable(t *testing.T) {
 	}
 }
 
-func TestALeadersLostConfigurationIsFatalUnlessTheStoreIsClosed(t *testing.T) {
+func TestALeadersFailureToStoreAConfigurationIsFatalUnlessTheStoreIsClosed(t *testing.T) {
 	full := &fs.PathError{Op: "write", Path: BoltFile, Err: syscall.ENOSPC}
 	for cause, want := range map[error]bool{full: true, bolterrors.ErrDatabaseNotOpen: false} {
 		g := guardStores(t, Config{Raw: &faultyStore{InmemStore: raft.NewInmemStore(), err: cause}})
@@ -163,7 +163,7 @@ func TestALeadersLostConfigurationIsFatalUnlessTheStoreIsClosed(t *testing.T) {
 	}
 }
 
-func TestPanicOfTheRawStoreIsFatalNotAPanic(t *testing.T) {
+func TestAPanicInTheRawStoreIsRecoveredAndReportedAsFatal(t *testing.T) {
 	for name, call := range map[string]func(*guarded) error{
 		"read":  func(g *guarded) error { return g.GetLog(1, &raft.Log{}) },
 		"write": func(g *guarded) error { return g.StoreLogs(entries(1, 1, 1)) },
@@ -275,6 +275,7 @@ func TestASlowAppendIsReportedToObserveAndCountedAsAStall(t *testing.T) {
 	})
 }
 
+// If CheckEntry rejects a stored entry, GetLog returns no data and reports a fatal error. The check is needed because
 // bbolt has no checksum over its values, so it returns a damaged entry without an error.
 func TestFlippedBitInAnEntryIsNeverReturned(t *testing.T) {
 	path := filepath.Join(t.TempDir(), BoltFile)

@@ -61,7 +61,8 @@ func TestAnEarlyAppendIsReadAtOnceAndDurableLater(t *testing.T) {
 	})
 }
 
-// No call of the store is running while that sync hangs, but the leader must still stop its heartbeats.
+// An early append returns before its sync has finished. No call of the store is running while that sync hangs, but it
+// counts as a disk stall, so that the leader stops its heartbeats.
 func TestAnEarlyAppendCountsAsAStallUntilItIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raw := &manualSyncStore{&faultyStore{InmemStore: raft.NewInmemStore()}, make(chan error)}
@@ -82,6 +83,8 @@ func TestAnEarlyAppendCountsAsAStallUntilItIsDurable(t *testing.T) {
 	})
 }
 
+// If the sync fails after StoreLogs has returned, the error is reported as fatal, and both Durable and the next append
+// return it.
 func TestAnEarlyAppendThatCannotBeSyncedIsFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, raw := newEarlyStores(t)
@@ -139,6 +142,7 @@ func TestAppendsThatMayNotBeEarlyAreDurableOnReturn(t *testing.T) {
 	}
 }
 
+// Up to MaxEarly appends may return before their sync has finished. The next append is stored synchronously.
 func TestAtMostMaxEarlyAppendsAwaitTheirSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, raw := newEarlyStores(t)

@@ -159,7 +159,8 @@ func TestADamagedOrForeignDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-// Without the guard, the emptied file opens as a new store: no vote, no log.
+// bbolt opens a file that was truncated to zero bytes as a store with an empty log. This is why OpenStore has its own
+// check.
 func TestBoltTakesAnEmptyFileForANewStore(t *testing.T) {
 	path := filepath.Join(usedDirectory(t), BoltFile)
 	damage(t, path, func([]byte) []byte { return nil })
@@ -167,7 +168,7 @@ func TestBoltTakesAnEmptyFileForANewStore(t *testing.T) {
 	noError(t, err)
 	defer db.Close()
 	if last, err := db.LastIndex(); err != nil || last != 0 {
-		t.Errorf("log ends at %d, %v; is the guard still needed?", last, err)
+		t.Errorf("LastIndex() of the emptied file = %d, %v, want 0, nil; is the guard still needed?", last, err)
 	}
 }
 
@@ -228,7 +229,7 @@ func TestAUsedStoreWithoutAnIdentityFileIsRefused(t *testing.T) {
 	}
 }
 
-func TestSecondProcessIsRefused(t *testing.T) {
+func TestOpenStoreRefusesADirectoryThatIsAlreadyOpen(t *testing.T) {
 	dir := usedDirectory(t)
 	store, err := OpenStore(dir, testIdentity)
 	noError(t, err)

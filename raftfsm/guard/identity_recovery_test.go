@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// Between BeginRecovery and EndRecovery, OpenStore fails and OpenToRecover succeeds. Afterwards, the directory has the
+// cluster ID of the latest BeginRecovery and its old store ID. An incomplete Recovery and an EndRecovery without
+// BeginRecovery are rejected.
 func TestADirectoryInRecoveryOpensOnlyForRecovery(t *testing.T) {
 	dir := usedDirectory(t)
 	store, err := OpenToRecover(dir)

@@ -166,6 +166,8 @@ func countSurvivedFailures(t *testing.T, inFlight, rounds int) (survived int) {
 	return survived
 }
 
+// With MaxRPCsInFlight, replication resumes after each append that a follower refuses. The test also confirms the reason
+// for that setting: with two requests in flight, the Raft library stalls.
 func TestReplicationSurvivesRefusedAppends(t *testing.T) {
 	const rounds = 15
 	if n := countSurvivedFailures(t, 2, rounds); n == rounds {

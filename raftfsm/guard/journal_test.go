@@ -92,7 +92,7 @@ func TestAnOlderProgramRefusesADirectoryWithAJournal(t *testing.T) {
 	}
 }
 
-func TestARecoveryKeepsTheJournal(t *testing.T) {
+func TestTheLogKeepsItsLastIndexAndAcceptsAppendsAfterARecovery(t *testing.T) {
 	dir := usedDirectory(t)
 	store, err := OpenToRecover(dir)
 	noError(t, err)
@@ -103,6 +103,8 @@ func TestARecoveryKeepsTheJournal(t *testing.T) {
 	checkLastIndexAndAppend(t, osFiles{}, dir, 201)
 }
 
+// CheckFolder accepts a directory without a journal and leaves its identity file unchanged. It also accepts a current
+// directory, and refuses an older one whose raft.db is empty.
 func TestCheckFolderDoesNotUpgradeAnOlderDirectory(t *testing.T) {
 	dir := directoryWithoutJournal(t)
 	before, err := os.ReadFile(filepath.Join(dir, IdentityFile))

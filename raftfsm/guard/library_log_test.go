@@ -33,7 +33,9 @@ func TestLibrarySkipsTheConsistencyCheckWithoutAPreviousEntry(t *testing.T) {
 	})
 }
 
-// limitAppend caps the commit index because of this. Commit notices rely on an append without entries committing.
+// A follower adopts the commit index of an empty append, even for its entries after the append's previous entry, which may
+// differ from the leader's. limitAppend therefore caps the commit index. Commit notices rely on an empty append
+// committing.
 func TestLibraryCommitsEntriesThatAnAppendHasNotMatched(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 3, 2)})
@@ -63,7 +65,8 @@ func TestLibrarySetsNoRetryBackoffOnlyForAMismatch(t *testing.T) {
 	})
 }
 
-// disk.StoreLogs makes even a full disk fatal after the end of the log was deleted.
+// If the Raft library deletes conflicting entries and then fails to store the new ones, it still reports the old last
+// index. disk.StoreLogs therefore makes even a full disk fatal after the end of the log was deleted.
 func TestLibraryKeepsItsLastIndexAfterAFailedReplacement(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		v.appendEntries(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 4, 2)})
@@ -154,6 +157,7 @@ func TestLibraryRenewsItsLeaseWithEmptyHeartbeats(t *testing.T) {
 	})
 }
 
+// An Apply that fails with ErrNotLeader, ErrEnqueueTimeout or ErrLeadershipTransferInProgress adds no entry to the log.
 // raftfsm's notInLog proposes a write again after these errors.
 func TestLibraryStoresNoEntryThatItRefusedToEnqueue(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
@@ -196,7 +200,8 @@ func TestLibraryInstallsASnapshotThatIsOlderThanItsState(t *testing.T) {
 	})
 }
 
-// raftfsm restores a snapshot itself, and hides newer ones that it could not read.
+// With NoSnapshotRestoreOnStart, the Raft library takes its applied index from the first listed snapshot and reads none.
+// raftfsm relies on this: it restores a snapshot itself, and hides newer ones that it could not read.
 func TestLibraryStartsFromTheFirstListedSnapshotWithoutReadingIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, snaps, conf := raft.NewInmemStore(), &guardtest.Snapshots{}, bareConfig()
@@ -216,7 +221,9 @@ func TestLibraryStartsFromTheFirstListedSnapshotWithoutReadingIt(t *testing.T) {
 	})
 }
 
-// SnapFiles, ReapTmp and the offline subcommands work on the files of the library's snapshot store.
+// A snapshot's directory is named after its term and index, has a temporary suffix until it is closed, and holds the
+// unmodified data and meta.json. SnapFiles, ReapTmp and the offline subcommands work on the files of the library's
+// snapshot store.
 func TestLibraryLaysOutSnapshotFilesAsExpected(t *testing.T) {
 	dir := t.TempDir()
 	files, err := raft.NewFileSnapshotStore(dir, 1, io.Discard)

@@ -16,14 +16,15 @@ import (
 func TestLibraryStoresTermThenVoteTermThenCandidate(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		if !v.requestVote(bareHeader("b", "b"), 2, 1) {
-			t.Error("the vote was denied")
+			t.Error("the vote for b in term 2 was denied, want it granted")
 		}
 		v.wantWrites(keyCurrentTerm+"=2", keyVoteTerm+"=2", keyVoteCandidate+"=b")
 	})
 }
 
-// Read indexes take an unchanged term as proof that a voter has not voted in a later one, and members report the term
-// as durable.
+// CurrentTerm returns the old term while the new one is being stored, and the new term while the vote is being stored.
+// Read indexes take an unchanged term as proof that a voter has not voted in a later one, and members report the term as
+// durable.
 func TestLibraryRevealsATermAfterStoringItAndBeforeVoting(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		var seen []uint64
@@ -44,7 +45,8 @@ type missingKeys struct {
 func (s missingKeys) Get([]byte) ([]byte, error)       { return nil, s.err }
 func (s missingKeys) GetUint64([]byte) (uint64, error) { return 0, s.err }
 
-// Stable must return this text unwrapped for a key that was never stored.
+// The Raft library starts and votes if a missing key yields the exact error text "not found", and fails to start if the
+// error is wrapped. Stable must return this text unwrapped for a key that was never stored.
 func TestLibraryRecognizesAMissingKeyByItsErrorText(t *testing.T) {
 	for missing, want := range map[error]bool{
 		errKeyNotFound: true, errors.New("not found"): true, fmt.Errorf("read: %w", errKeyNotFound): false,
@@ -87,7 +89,7 @@ func TestLibraryGrantsAStoredVoteAgainByAddressAlone(t *testing.T) {
 
 // raftfsm's voteStore tells a candidacy from an adopted term by the state, and predicts the address in the member's vote
 // for itself. No request may leave before the term is stored, because the candidate decides only then whether to withdraw.
-func TestLibraryIsACandidateOnlyWhileStoringItsOwnTerm(t *testing.T) {
+func TestLibraryStoresItsOwnTermAsACandidateAndAnAdoptedTermAsAFollower(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		var states []raft.RaftState
 		v.store.intercept(func(write string) error {
@@ -145,7 +147,9 @@ func TestLibraryDoesNotCountAVoteThatItCouldNotStore(t *testing.T) {
 	})
 }
 
-// raftfsm predicts a vote in an observer's filter, and calls these methods there and while storing a term.
+// An observer's filter sees a vote request before anything is stored, and can call GetConfiguration, ReloadConfig and
+// Stats, which reports the last log entry and snapshot. raftfsm calls these methods there to predict a vote, and while
+// storing a term.
 func TestLibraryObservesAVoteRequestOnItsMainLoopBeforeActing(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		var stats map[string]string
@@ -168,7 +172,8 @@ func TestLibraryObservesAVoteRequestOnItsMainLoopBeforeActing(t *testing.T) {
 	})
 }
 
-// Stable makes a full disk fatal when it stores a term, and skips the write of an unchanged term.
+// NewRaft writes the stored term again, and panics if the write fails. Stable therefore skips the write of an unchanged
+// term, and makes a full disk fatal when it stores a term.
 func TestLibraryStoresAnUnchangedTermAndPanicsIfThatFails(t *testing.T) {
 	store := &spyStore{InmemStore: raft.NewInmemStore()}
 	noError(t, store.SetUint64([]byte(keyCurrentTerm), 3))
@@ -176,7 +181,7 @@ func TestLibraryStoresAnUnchangedTermAndPanicsIfThatFails(t *testing.T) {
 	_, a := raft.NewInmemTransport("a")
 	defer func() {
 		if recover() == nil {
-			t.Error("NewRaft did not panic")
+			t.Error("NewRaft() returned although the term could not be stored, want a panic")
 		}
 	}()
 	if r, err := raft.NewRaft(bareConfig(), &recordingFSM{}, store, store, raft.NewInmemSnapshotStore(), a); err == nil {
@@ -243,7 +248,7 @@ func TestLibraryRestartsACandidatesTimerWhenTheTimeoutsChange(t *testing.T) {
 }
 
 // raftfsm withholds a request by leaving its response empty, and denies one with a response that has no term.
-func TestLibraryTakesAnEmptyResponseAsADenial(t *testing.T) {
+func TestLibraryTreatsAnEmptyVoteOrPreVoteResponseAsADenial(t *testing.T) {
 	withBareVoter(t, func(t *testing.T, v *bareVoter) {
 		_, rpc := receive[raft.RequestPreVoteRequest](v)
 		rpc.Respond(&raft.RequestPreVoteResponse{}, nil)

@@ -21,6 +21,8 @@ func grantsVote(t *testing.T, m *member, name, addr string) bool {
 	return resp.Granted
 }
 
+// After a restart, a voter repeats its vote for the same candidate, but denies another candidate at the same address.
+// Without the guard, the Raft library grants both.
 func TestVoteBelongsToTheMemberAndNotToItsAddress(t *testing.T) {
 	for _, guarded := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -43,6 +45,8 @@ func TestVoteBelongsToTheMemberAndNotToItsAddress(t *testing.T) {
 	}
 }
 
+// Earlier versions stored a vote with the candidate's address but not its ID. A candidate at that address is denied in the
+// same term, because it may be a different member.
 func TestVoteStoredUnderABareAddressIsNotGrantedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := raft.NewInmemStore()

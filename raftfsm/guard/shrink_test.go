@@ -59,6 +59,8 @@ func sizeOf(t *testing.T, dir string) int64 {
 	return size
 }
 
+// Shrink reduces a compacted raft.db to at most 5% of its size. The store keeps its contents and its lock, accepts
+// appends, and can be reopened.
 func TestShrinkReleasesTheSpaceOfDeletedEntries(t *testing.T) {
 	tier.Slow(t)
 	store, dir := compactedStore(t, osFiles{})
@@ -74,7 +76,7 @@ func TestShrinkReleasesTheSpaceOfDeletedEntries(t *testing.T) {
 	wantCompactedContents(t, store)
 	noError(t, g.StoreLogs(entries(3001, 3001, 1)))
 	if other, err := OpenStore(dir, testIdentity); reasonOf(t, other, err) != ReasonLocked {
-		t.Error("the new file is not locked")
+		t.Errorf("a second OpenStore() after Shrink() = %v, want ReasonLocked", err)
 	}
 	noError(t, store.Close())
 	store, err = OpenStore(dir, testIdentity)

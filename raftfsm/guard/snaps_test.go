@@ -34,6 +34,8 @@ func (s *failingSink) Close() error {
 	return err
 }
 
+// Log entries that a snapshot supersedes are dropped only when its sink closes successfully, and not if the sink is still
+// open, is canceled or fails to close.
 func TestOnlyADurableSnapshotMovesTheBoundary(t *testing.T) {
 	full := errors.New("no space")
 	for _, c := range []struct {
@@ -71,6 +73,8 @@ func TestOnlyADurableSnapshotMovesTheBoundary(t *testing.T) {
 	}
 }
 
+// If the log still conflicts with the newest snapshot after a crash, NewSnaps makes it start after the snapshot, and
+// GetLog reports the snapshot's term at the snapshot's index.
 func TestTheSnapshotBoundaryOfTheLogIsRestoredAtStartup(t *testing.T) {
 	store := raft.NewInmemSnapshotStore()
 	_, trans := raft.NewInmemTransport("a")

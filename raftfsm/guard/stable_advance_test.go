@@ -114,7 +114,8 @@ func TestFullDiskWhileStoringATermAndAVoteIsFatal(t *testing.T) {
 	}
 }
 
-// The simulated disk has SetAll too, so no other test would notice if a data directory stored only the term.
+// Both values of SetTermAndVote can be read after a real data directory is reopened. The simulated disk has SetAll too, so
+// no other test would notice if a data directory stored only the term.
 func TestDataDirectoryStoresATermAndAVoteTogether(t *testing.T) {
 	dir, id := t.TempDir(), Identity{Name: "a", Cluster: "c"}
 	store, err := OpenStore(dir, id)

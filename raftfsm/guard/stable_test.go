@@ -69,7 +69,8 @@ func staleVote(t *testing.T, guarded bool, writes int) (granted bool) {
 	return granted
 }
 
-func TestCrashWithinAVoteNeverHelpsAnOlderCandidate(t *testing.T) {
+// The test also confirms that the Raft library does grant such a vote without the guard (hashicorp/raft#661).
+func TestACrashWhileStoringAVoteNeverGrantsItToACandidateWithAStaleLog(t *testing.T) {
 	bug := false
 	for writes := range 3 {
 		bug = bug || staleVote(t, false, writes)
@@ -90,6 +91,8 @@ func newStable(t *testing.T, raw Raw) (stable *Stable, fatal *error) {
 	return stable, fatal
 }
 
+// A stored vote and term can be read after a restart. A new store returns the error "not found" for the vote, and a
+// candidate cannot be stored without first setting the vote's term.
 func TestVoteSurvivesRestart(t *testing.T) {
 	raw := raft.NewInmemStore()
 	stable, _ := newStable(t, raw)
@@ -135,7 +138,7 @@ func TestStallReportsTheLongestRunningCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Stall
 		if s.Stalled(time.Nanosecond) || s.Longest() != 0 {
-			t.Error("stalled before any call")
+			t.Errorf("a stall of %v is reported before any call, want none", s.Longest())
 		}
 		endFirst := s.begin()
 		<-time.After(time.Second)
@@ -153,7 +156,7 @@ func TestStallReportsTheLongestRunningCall(t *testing.T) {
 		}
 		endSecond()
 		if s.Longest() != 0 {
-			t.Error("stalled after the last call ended")
+			t.Errorf("Longest() = %v after the last call ended, want 0", s.Longest())
 		}
 	})
 }

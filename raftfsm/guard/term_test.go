@@ -17,7 +17,7 @@ func (noSpaceStore) SetUint64([]byte, uint64) error {
 }
 
 // The library panics on any error from storing its term.
-func TestOnAFullDiskOnlyStoringANewTermIsFatal(t *testing.T) {
+func TestOnAFullDiskANewTermIsFatalButAnUnchangedTermIsAccepted(t *testing.T) {
 	raw := raft.NewInmemStore()
 	noError(t, raw.SetUint64([]byte(keyCurrentTerm), 7))
 	stable, fatal := newStable(t, noSpaceStore{raw})

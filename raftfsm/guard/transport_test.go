@@ -120,7 +120,7 @@ func TestLeaderWithHangingDiskIsReplaced(t *testing.T) {
 	}
 }
 
-func TestAStalledMemberSendsNoAppendsOrSnapshots(t *testing.T) {
+func TestAMemberWithAStalledDiskSendsNoAppendsOrSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a := raft.NewInmemTransport("a")
 		_, b := raft.NewInmemTransport("b")
@@ -216,7 +216,7 @@ func TestElectNowDoesNotWaitForTheTimeout(t *testing.T) {
 	}
 }
 
-func TestInjectIsBoundedAndEndsWithClose(t *testing.T) {
+func TestInjectDeliversInOrderAndFailsWhenFullOrClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, inner := raft.NewInmemTransport("a")
 		g := guardTransport(t, inner)

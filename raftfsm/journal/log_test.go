@@ -107,7 +107,7 @@ func checkEntries(l raft.LogStore, from, to uint64) error {
 	return nil
 }
 
-func TestAnEntryKeepsAllItsFields(t *testing.T) {
+func TestAnEntryKeepsAllItsFieldsAcrossACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFixture(t)
 		want := []*raft.Log{
@@ -167,7 +167,8 @@ func TestAFlippedByteNeverShortensTheLog(t *testing.T) {
 	})
 }
 
-// An acknowledged append is sealed within 2*SealEvery, whether or not more follow. An idle log then stops writing marks.
+// Within 2*SealEvery of an append, the marks in the journal's header record it as durable (sealed), whether or not more
+// appends follow. An idle log then rewrites the marks at most once.
 func TestAcknowledgedAppendsAreSealedSoon(t *testing.T) {
 	for name, more := range map[string]bool{"while more come": true, "when no more come": false} {
 		t.Run(name, func(t *testing.T) {
@@ -261,7 +262,7 @@ func TestRestartOnAFullDiskKeepsAcknowledgedEntries(t *testing.T) {
 	})
 }
 
-func TestEntriesAreFlushedInBatches(t *testing.T) {
+func TestEntriesAreFlushedToTheBackingStoreInBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFixture(t)
 		l := d.open(t)
@@ -279,7 +280,7 @@ func TestEntriesAreFlushedInBatches(t *testing.T) {
 	})
 }
 
-func TestBackgroundFailureIsReportedAndStopsAppends(t *testing.T) {
+func TestAFailedFlushToTheBackingStoreIsReportedAndFailsTheNextAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFixture(t)
 		l := d.open(t)

@@ -43,6 +43,8 @@ func TestConcurrentCallsReceiveTheirOwnResponses(t *testing.T) {
 	})
 }
 
+// A handler's RemoteError reaches the caller unchanged. Any other error arrives as CodeInternal, truncated to
+// MaxErrorText, and a call without a handler gets CodeUnknownKind.
 func TestCallReturnsRemoteErrors(t *testing.T) {
 	failing := func(err error) map[byte]Route {
 		return map[byte]Route{kindFail: {Handler: func(context.Context, Peer, byte, []byte) ([]byte, error) { return nil, err }}}
@@ -217,6 +219,8 @@ func TestUnorderedCallsRunTogetherUpToTheLimit(t *testing.T) {
 	})
 }
 
+// When a connection is lost, pending calls return ErrConnLost and the contexts of their handlers are canceled. Only later
+// calls and messages also return ErrNotSent.
 func TestLostConnectionFailsPendingCalls(t *testing.T) {
 	tests := map[string]func(*peertest.Network, *Mux){
 		"the member is killed":            func(n *peertest.Network, _ *Mux) { n.Kill("ash") },
@@ -267,6 +271,8 @@ func TestLostConnectionFailsPendingCalls(t *testing.T) {
 	}
 }
 
+// A call returns when its context expires, and reports ErrNotSent only if the context had expired beforehand. The late
+// response is discarded, and the connection stays usable.
 func TestACallEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -347,6 +353,8 @@ func TestBadFramesEndTheConnection(t *testing.T) {
 	}
 }
 
+// Connections for calls are refused with NotServing before Serve, and Raft connections before RaftLayer. Serve fails for a
+// route without a handler and when it is already serving.
 func TestConnectionsAreRefusedUntilTheirKindIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -373,6 +381,7 @@ func TestConnectionsAreRefusedUntilTheirKindIsServed(t *testing.T) {
 	})
 }
 
+// A dial beyond MaxConns is refused as Busy, and succeeds once a connection is closed. Close releases all connections.
 func TestAuthenticatedConnectionsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()

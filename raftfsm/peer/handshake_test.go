@@ -173,6 +173,8 @@ func TestDialToASilentListenerTimesOut(t *testing.T) {
 	})
 }
 
+// While MaxHandshakes handshakes are pending, a new connection is closed immediately, but an authenticated one keeps
+// working. Dialing succeeds again after the handshakes time out.
 func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -197,6 +199,8 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	})
 }
 
+// A member without a cluster ID can connect to and accept members of any cluster. After SetCluster, it refuses members of
+// other clusters.
 func TestAJoiningMemberNeedsNoClusterID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()

@@ -24,6 +24,8 @@ func dialLine(t *testing.T, n *peertest.Network, handler Handler) *Line {
 	return l
 }
 
+// The handler receives the calls and one-way messages of a Line in the order they were sent. A call gets its own response,
+// or CodeUnknownKind if it has no handler.
 func TestALineDeliversCallsAndMessagesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := make(chan string, 3)
@@ -65,6 +67,8 @@ func TestALineJoinsThePartsOfARequest(t *testing.T) {
 	})
 }
 
+// If the remote member is paused, both waiting for a response and writing a large request time out. After the partial
+// write, Send fails too.
 func TestALineTimesOutWhenTheMemberIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -81,7 +85,7 @@ func TestALineTimesOutWhenTheMemberIsFrozen(t *testing.T) {
 			t.Errorf("a large Request returned %v, want a timeout", err)
 		}
 		if err := l.Send(kindOrdered, nil); err == nil {
-			t.Error("a frame was written after a partial one")
+			t.Error("Send() succeeded after a partly written frame, want an error")
 		}
 	})
 }

@@ -45,7 +45,7 @@ func TestWaitingMessageIsNotOvertaken(t *testing.T) {
 				}
 			}
 			if id, _, _, err := readFrame(frames); id != want || err != nil {
-				t.Errorf("message %d came, %v; want %d", id, err, want)
+				t.Errorf("readFrame() = message %d, %v; want message %d", id, err, want)
 			}
 		}
 		o.fail(ErrClosed)

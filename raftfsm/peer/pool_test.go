@@ -25,7 +25,7 @@ func pool(t *testing.T, m *Mux, cfg PoolConfig) *Pool {
 	return p
 }
 
-func TestAPoolKeepsOneConnection(t *testing.T) {
+func TestAPoolReusesOneConnectionForAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		p := pool(t, member(t, n, "birch", nil), PoolConfig{})
@@ -52,7 +52,7 @@ func TestAPoolKeepsOneConnection(t *testing.T) {
 	})
 }
 
-func TestAStartingMemberCausesNoWarningAtFirst(t *testing.T) {
+func TestAPoolWarnsAboutAMemberThatIsNotServingOnlyAfterAGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, logged := peertest.New(), new(testutil.Buffer)
 		start := func(name string) *Mux {
@@ -95,7 +95,7 @@ func TestPoolReportsALostConnectionAndRedials(t *testing.T) {
 			t.Errorf("%v went down, want ash", to)
 		}
 		if !<-dead {
-			t.Error("a dead process was not recognised")
+			t.Error("Refused() = false for the killed member, want true")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -121,7 +121,7 @@ func TestPoolReportsALostConnectionAndRedials(t *testing.T) {
 	})
 }
 
-func TestAPoolDialsLessAndLessOften(t *testing.T) {
+func TestAPoolRedialsWithExponentialBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
 		cfg := configOf(t, n, "birch")
@@ -149,6 +149,7 @@ func TestAPoolDialsLessAndLessOften(t *testing.T) {
 	})
 }
 
+// In addition, the pool does not reconnect, and a Get that is waiting for a dropped target returns ErrClosed.
 func TestDropClosesTheConnectionWithoutCallingOnDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -245,7 +246,7 @@ func TestRefusedIsTrueOnlyForAClosedPort(t *testing.T) {
 	})
 }
 
-func TestPoolGivesOtherMembersTimeToStart(t *testing.T) {
+func TestAPoolRecordsAnUnreachableMemberAsAFailureOnlyAfterAGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tasks := background.NewList()
 		cfg := configOf(t, peertest.New(), "birch")

@@ -178,7 +178,8 @@ func TestRaftRunsOverTheLayer(t *testing.T) {
 	})
 }
 
-// A raft layer that is closed frees its connections, and another can follow.
+// A second call of RaftLayer closes the first layer and its connections. The new layer closes connections beyond
+// RaftBacklog. After Close, no connection remains and Dial fails.
 func TestARaftLayerCanBeReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
@@ -205,7 +206,7 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 
 		second := ash.RaftLayer("ash:7")
 		if _, err := first.Accept(); err == nil {
-			t.Error("the first layer still accepts")
+			t.Error("Accept() succeeded on the replaced layer, want an error")
 		}
 		if _, err := c.Read(got); err != io.EOF {
 			t.Errorf("the first layer's connection: %v, want EOF", err)
@@ -235,6 +236,8 @@ func TestARaftLayerCanBeReplaced(t *testing.T) {
 	})
 }
 
+// A target survives conversion to a Raft address and back, with or without a name. Dialing an address that names the wrong
+// member is refused.
 func TestRaftAddressCarriesAnOptionalMemberName(t *testing.T) {
 	for _, want := range []Target{{"ash", "ash:7"}, {"", "ash:7"}, {"an odd name", "[::1]:7"}} {
 		if got := raftTarget(RaftAddress(want)); got != want {

@@ -115,7 +115,7 @@ func TestMembersTalkInTLS(t *testing.T) {
 				c.Close()
 				for _, output := range []*bytes.Buffer{&seen.read, &seen.written} {
 					if output.Len() < 2*len(word) || bytes.Contains(output.Bytes(), word) || bytes.Contains(output.Bytes(), []byte(magic)) {
-						t.Errorf("the %d recorded bytes are too few or contain plaintext", output.Len())
+						t.Errorf("recorded %q, want at least %d bytes and no plaintext", output.Bytes(), 2*len(word))
 					}
 				}
 			})
@@ -169,7 +169,7 @@ func TestDialerWithInvalidCredentialsIsRefused(t *testing.T) {
 					}
 				}
 				if ash.Counts().Plain != 0 {
-					t.Error("a connection without TLS is open")
+					t.Errorf("%d connections without TLS are open, want 0", ash.Counts().Plain)
 				}
 			})
 		})
@@ -406,7 +406,9 @@ func TestRotatedCertificateAppliesToNewConnections(t *testing.T) {
 	})
 }
 
-func TestOnlyARefusalIsReportedAsFailedAuthentication(t *testing.T) {
+// The error for a frozen or killed listener does not mention authentication. In contrast, a plaintext dial to a member
+// that requires TLS gets an ErrAuth that says so.
+func TestAnInterruptedHandshakeIsNotDescribedAsFailedAuthentication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, clusterCA := peertest.New(), ca(t, "oak")
 		secure, _ := tlsMember(t, n, "secure", staticTLS(cert(t, clusterCA.IssueMember, certs.For{Name: "secure"}, clusterCA)))

@@ -12,6 +12,8 @@ import (
 	"holt/raftfsm/peer/peertest"
 )
 
+// An incoming Raft connection may be idle between requests, and a request may arrive slowly. A pause of
+// RequestStallTimeout within a request closes the connection.
 func TestRaftRequestMayBeSlowButMustNotStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()

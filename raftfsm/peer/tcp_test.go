@@ -135,7 +135,7 @@ type remoteConn struct{ net.Conn }
 
 func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 7} }
 
-func TestTheUserTimeoutCanBeSet(t *testing.T) {
+func TestSetUserTimeoutSucceedsOnAnOpenConnectionAndFailsOnAClosedOne(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has TCP_USER_TIMEOUT")
 	}

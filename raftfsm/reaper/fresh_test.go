@@ -37,9 +37,9 @@ func (f *fake) remaining(pathOf func(int) string, count int) (left int) {
 func keyPath(i int) string   { return fmt.Sprintf("/app/seen/k%06d", i) }
 func claimPath(i int) string { return fmt.Sprintf("/app/jobs/item-%d/taken", i) }
 
-// A claim is a znode with a short TTL. It is deleted on time although 100,000 expired znodes wait in another subtree,
-// also after a change of leader.
-func TestAClaimEndsOnTimeBehindABacklog(t *testing.T) {
+// A znode (the claim) is deleted within 3 seconds of its deadline although 100,000 expired znodes wait in another subtree,
+// also after a change of leader. The backlog is still deleted at the rate MaxPerSecond.
+func TestAShortTTLExpiresPromptlyDespiteABacklogInAnotherSubtree(t *testing.T) {
 	tier.Slow(t)
 	const keys = 100_000
 	runReaperTest(t, func(f *fake) {
@@ -64,6 +64,8 @@ func TestAClaimEndsOnTimeBehindABacklog(t *testing.T) {
 	})
 }
 
+// A flood of znodes expires twice as fast as the reaper can delete them. Znodes in another subtree are still deleted
+// within 3 seconds of their deadline, and the flood's oldest znodes get about half of the deletions or more.
 func TestAContinuingFloodStarvesNeitherOtherSubtreesNorItsOldestZnodes(t *testing.T) {
 	const claims, perStep, step = 200, 200, 100 * time.Millisecond // The flood expires twice as fast as it is deleted.
 	for name, pathOf := range map[string]func(int) string{
@@ -150,6 +152,8 @@ func TestASparedZnodeNeitherOvertakesNorCountsAsBacklog(t *testing.T) {
 	})
 }
 
+// Backlog counts the expired znodes that still exist. A count above maxBacklog is recorded as a failure that names one of
+// them. Both are cleared when the member loses leadership.
 func TestTheLeaderReportsItsBacklog(t *testing.T) {
 	const keys = maxBacklog + 3*MaxPerSecond
 	runReaperTest(t, func(f *fake) {

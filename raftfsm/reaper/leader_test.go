@@ -51,6 +51,8 @@ func TestNewLeaderWaitsBeforeReaping(t *testing.T) {
 	})
 }
 
+// A proposal that fails or times out is retried until the znode is deleted. If the deletion was applied and only its
+// response was lost, it is not proposed again.
 func TestFailedDeletionIsRetriedUnlessItWasApplied(t *testing.T) {
 	for name, err := range map[string]error{"no leader": command.ErrNoLeader, "unknown, not done": command.ErrUnknown, "throttled": command.ErrThrottled} {
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +93,7 @@ func TestFailedDeletionIsRetriedUnlessItWasApplied(t *testing.T) {
 	})
 }
 
-func TestIdleReaperScansOnceASecondAndProposesNothing(t *testing.T) {
+func TestIdleReaperScansAtMostOnceASecondAndProposesNothing(t *testing.T) {
 	runReaperTest(t, func(f *fake) {
 		f.do(withTTL("/t", 2*time.Hour))
 		f.do(persistent("/p"))

@@ -69,7 +69,7 @@ func TestDataArrivesIntactAndEndsWithEOF(t *testing.T) {
 			c.(interface{ CloseWrite() error }).CloseWrite()
 		}()
 		if got, err := io.ReadAll(c); err != nil || !bytes.Equal(got, sent) {
-			t.Fatalf("got %d of %d bytes back, or other bytes; error %v", len(got), len(sent), err)
+			t.Fatalf("ReadAll() = %d bytes, %v, want an identical echo of the %d bytes sent", len(got), err, len(sent))
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestShortenedDeadlineApplies(t *testing.T) {
 	})
 }
 
-func TestReplacedDeadlineDoesNotApply(t *testing.T) {
+func TestADeadlineThatWasClearedOrExtendedDoesNotFire(t *testing.T) {
 	compare(t, func(t *testing.T, c net.Conn, peer *net.TCPConn) {
 		for _, later := range []time.Time{{}, time.Now().Add(time.Hour)} {
 			c.SetDeadline(time.Now().Add(brief))
@@ -128,7 +128,7 @@ func TestReplacedDeadlineDoesNotApply(t *testing.T) {
 	})
 }
 
-func TestBlockedWriteReportsItsProgress(t *testing.T) {
+func TestAWriteThatTimesOutReturnsTheNumberOfBytesSent(t *testing.T) {
 	compare(t, func(t *testing.T, c net.Conn, peer *net.TCPConn) {
 		data := make([]byte, 32<<20)
 		c.SetWriteDeadline(time.Now().Add(3 * brief))
@@ -148,7 +148,7 @@ func TestCloseEndsRead(t *testing.T) {
 	})
 }
 
-func TestResetIsReported(t *testing.T) {
+func TestAResetByThePeerFailsReadsAndWrites(t *testing.T) {
 	compare(t, func(t *testing.T, c net.Conn, peer *net.TCPConn) {
 		peer.SetLinger(0)
 		peer.Close()

@@ -72,7 +72,7 @@ func TestResetOnCloseDiscardsTheSendBuffer(t *testing.T) {
 	}
 }
 
-func TestPeerClosedLooksPastUnreadInput(t *testing.T) {
+func TestPeerClosedDetectsACloseOrResetDespiteUnreadInput(t *testing.T) {
 	for _, reset := range []bool{false, true} {
 		c, peer := connectedPair(t)
 		control := socket.ControlOf(c)

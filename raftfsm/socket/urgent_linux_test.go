@@ -109,7 +109,7 @@ func BenchmarkUrgentConnection(b *testing.B) {
 	b.ReportMetric(100*float64(servedBefore[others+1])/float64(others*b.N), "%before/urgent")
 }
 
-func TestAClosedConnectionIsNoLongerUrgent(t *testing.T) {
+func TestCloseUnregistersAConnectionFromWrapUrgent(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

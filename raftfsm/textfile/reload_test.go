@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// Poll loads changed contents once two polls agree on them, so it skips a half-written file. It waits longer for a file
+// that was emptied in place than for one replaced by an empty file. An oversized file is reported as an error and is not
+// loaded.
 func TestReloaderAppliesOnlySettledContents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "file")

@@ -86,6 +86,8 @@ func TestCloseAtAnyTime(t *testing.T) {
 	}
 }
 
+// Subscribe returns ErrTooMany beyond MaxSubscriptions, and for a filter with more than MaxPaths paths. Closing a
+// subscription frees its slot.
 func TestSubscriptionsAndTheirPathsAreLimited(t *testing.T) {
 	h := NewHub(Config{MaxSubscriptions: 2})
 	defer h.Close()
@@ -105,7 +107,7 @@ func TestSubscriptionsAndTheirPathsAreLimited(t *testing.T) {
 	}
 }
 
-func TestIdleSubscriptionIsSmall(t *testing.T) {
+func TestAnIdleSubscriptionUsesAtMost400Bytes(t *testing.T) {
 	r := newRig(t)
 	const many = 10_000
 	var filters []Filter

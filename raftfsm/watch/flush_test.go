@@ -57,6 +57,8 @@ func (r *rig) wantFlushed(what string, ended func() bool, want bool) {
 	}
 }
 
+// Flushed blocks until the hub has reached the given zxid and the session's stream has called Sent for its events up to
+// that zxid. Taking the events is not enough. For a session without a stream, it returns immediately.
 func TestFlushedWaitsUntilTheSessionsEventsAreSent(t *testing.T) {
 	runFlushTest(t, func(t *testing.T, r *rig, o znode.Owner) {
 		z := r.Zxid()

@@ -56,7 +56,8 @@ func TestASubscriberCatchesUpAfterItsQueueOverflows(t *testing.T) {
 	}
 }
 
-// Messages beyond the shared limit are read from the history.
+// All queues share the limit MaxPendingBytes, and a message in two queues counts once. Messages beyond the limit are not
+// queued, and subscribers read them from the history instead.
 func TestTotalSizeOfQueuesIsBounded(t *testing.T) {
 	r := newRig(t)
 	name := "/" + strings.Repeat("x", 2000)

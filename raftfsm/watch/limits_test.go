@@ -110,7 +110,8 @@ func TestLargeMessagesAreNotAllBuiltAtOnce(t *testing.T) {
 	}
 }
 
-// Subscriptions with at most FewPaths paths are exempt, because the limit on subscriptions already bounds them.
+// Subscribe returns ErrTooMany if all subscriptions together would exceed MaxAllPaths. Subscriptions with at most FewPaths
+// paths are exempt, because the limit on subscriptions already bounds them.
 func TestTotalNumberOfPathsIsLimited(t *testing.T) {
 	r := newRig(t)
 	names := make([]string, MaxPaths)

@@ -8,6 +8,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// If a subscription's SetPush callback succeeds, the callback takes every message and the Ready channel is not signaled.
 func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
 	const subscriptions, writes = 5 * pushBatch, 20
 	r := newRig(t)
@@ -38,6 +39,8 @@ func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
 	}
 }
 
+// The Ready channel is signaled if the SetPush callback fails, or if the callback is skipped because the message has more
+// than maxPushedEvents events.
 func TestTheSubscriberIsWokenIfAMessageIsNotPushed(t *testing.T) {
 	tests := []struct {
 		name       string

@@ -101,7 +101,7 @@ func TestAccountsMatchANaiveModel(t *testing.T) {
 		if step%100 == 0 {
 			reloaded := decode(t, r.encoded())
 			if reloaded.Digest() != r.Digest() || reloaded.LiveBytes() != r.liveBytes() {
-				t.Fatalf("step %d: the digest or the size changes in a snapshot", step)
+				t.Fatalf("step %d: the snapshot has the digest %v and %d live bytes, want %v and %d", step, reloaded.Digest(), reloaded.LiveBytes(), r.Digest(), r.liveBytes())
 			}
 			r.Machine = FromState(reloaded)
 		}
@@ -120,7 +120,9 @@ func TestAccountsMatchANaiveModel(t *testing.T) {
 	}
 }
 
-func TestTheDigestCoversEveryFieldOfAnAccount(t *testing.T) {
+// The digest depends on an account's existence, password hash and groups, and on each token's hash, name, creation time
+// and expiry.
+func TestTheStateDigestCoversAccountsAndTheirTokens(t *testing.T) {
 	seen := map[Digest]bool{}
 	for _, c := range []AccountChange{
 		{Action: SetUser}, {Action: SetUser, PasswordHash: "h"}, {Action: SetUser, SetGroups: true, Groups: []string{"g"}}, {Action: RemoveUser},
@@ -130,7 +132,7 @@ func TestTheDigestCoversEveryFieldOfAnAccount(t *testing.T) {
 		r := accountRig(t)
 		c.User = "ann"
 		if r.changeAs("root", AccountChange{Action: SetUser, User: "ann"}) != OK || r.changeAs("root", c) != OK || seen[r.State().Digest()] {
-			t.Errorf("%+v failed or does not affect the digest", c)
+			t.Errorf("after %+v, the account is %+v and the digest is a duplicate: %t; want the change applied and a new digest", c, r.accounts.Get("ann"), seen[r.State().Digest()])
 		}
 		seen[r.State().Digest()] = true
 	}
@@ -192,6 +194,8 @@ func TestMalformedAccountOpsAndSnapshotsAreRejected(t *testing.T) {
 	checkDamageIsDetected(t, r.encoded())
 }
 
+// Restore does not bring back an account that was removed after the backup, but RestoreWithAccess does. A cluster that
+// never had accounts gets those of the backup from Restore too.
 func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
 	r := accountRig(t)
 	r.changeAs("root", AccountChange{Action: SetUser, User: "ann"})
@@ -209,16 +213,18 @@ func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
 	}
 }
 
-// Older members cannot decode the schemes user and group, so such a backup must not claim the first rules.
-func TestABackupThatNamesUsersKeepsItsRules(t *testing.T) {
+// Older members cannot decode the ACL scheme user, so Plain must not label such a backup with older rules.
+func TestABackupWithAUserACLRequiresVersion8Rules(t *testing.T) {
 	r := accountRig(t)
 	op := create("/a")
 	op.ACL = singleEntryACL(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
 	if r.do(op); r.State().Plain().Rules < Version8Rules {
-		t.Error("the backup would be sent to older members")
+		t.Errorf("Plain().Rules = %d, want at least %d", r.State().Plain().Rules, Version8Rules)
 	}
 }
 
+// After random transactions, rollbacks and snapshots, HasDigestEntry reports a user exactly if some znode's ACL has a
+// digest entry for that user.
 func TestTheIndexOfDigestEntriesFollowsTheTree(t *testing.T) {
 	rng, r := rand.New(rand.NewPCG(3, 4)), accountRig(t)
 	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
@@ -267,6 +273,8 @@ func (r *rig) recordUses(uses ...TokenUse) Code {
 	return r.Apply(txn).Code
 }
 
+// A token's LastUsed never decreases, is capped at the machine's time, and survives a snapshot. Uses that change nothing
+// consume no zxid. A backup with recorded uses needs Version9Rules, and AccessDroppedBy ignores them.
 func TestTheLastUseOfATokenOnlyAdvances(t *testing.T) {
 	r := rigWithTokens(t, NewestRules)
 	before := r.State()
@@ -276,7 +284,7 @@ func TestTheLastUseOfATokenOnlyAdvances(t *testing.T) {
 		t.Errorf("tokens = %+v, want the last uses 3000 and 5000, which is the machine's time", tokens)
 	}
 	if before.Accounts.hasUsedTokens() || after.Digest() != r.Digest() {
-		t.Error("the earlier state has changed, or the digest changes in a snapshot")
+		t.Errorf("the earlier state has used tokens: %t, want false; the snapshot's digest is %v, want %v", before.Accounts.hasUsedTokens(), after.Digest(), r.Digest())
 	}
 	r.recordUses(TokenUse{TokenHash{1}, 2500}, TokenUse{TokenHash{3}, 4000})
 	if r.Zxid() != after.Zxid {
@@ -297,7 +305,7 @@ func TestRecordingTokenUsesRequiresVersion9(t *testing.T) {
 	}
 }
 
-func TestMalformedUsesOfTokensAreRejected(t *testing.T) {
+func TestATruncatedOrOversizedRecordTokenUseOpIsInvalid(t *testing.T) {
 	valid := RecordTokenUseOp([]TokenUse{{TokenHash{1}, 3000}})
 	invalid := []Op{RecordTokenUseOp(make([]TokenUse, MaxTokenUses+1))}
 	for n := range len(valid.Data) {

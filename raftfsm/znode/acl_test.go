@@ -108,6 +108,7 @@ func TestSessionsAndACLs(t *testing.T) {
 }
 
 // Each op is checked against the ACL at the moment it is applied, including changes earlier in the same transaction.
+// SetACL also checks and increments the aversion, and leaves the version, mzxid and pzxid unchanged.
 func TestACLIsCheckedWhenEachOpIsApplied(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	bob := acl.DigestOf("bob", "b")
@@ -128,7 +129,8 @@ func TestACLIsCheckedWhenEachOpIsApplied(t *testing.T) {
 	}
 }
 
-// A load sets an ACL only if it carries one, and changes an existing znode's ACL only with replace.
+// A Load op sets an ACL only if it carries one, and changes an existing znode's ACL only with replace and a matching mode.
+// Version5Rules rejects a Load with an ACL.
 func TestLoadSetsACLs(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	l, other := singleEntryACL(acl.DigestOf("bob", "b"), acl.All), singleEntryACL(acl.ID{Scheme: acl.World, Name: acl.Anyone}, acl.All&^acl.Write)
@@ -228,7 +230,7 @@ func TestACLsSurviveSnapshotAndRestore(t *testing.T) {
 	}
 	again := decode(t, r.encoded())
 	if again.Format() != stateVersion || again.Tree.Get(path("/c")).ACL() != long || again.Digest() != r.Digest() || !bytes.Equal(encode(t, again), r.encoded()) {
-		t.Errorf("the state changed in a round trip, or its format %d is not the newest", again.Format())
+		t.Errorf("the decoded state has the format %d and the digest %v, want %d and %v with the same ACLs and encoding", again.Format(), again.Digest(), stateVersion, r.Digest())
 	}
 	records, _ := again.History.After(3)
 	for rec := range records {

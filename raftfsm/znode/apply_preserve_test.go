@@ -13,12 +13,14 @@ func preserving(p string, mode Mode, replace bool, preserved Preserved) Op {
 	return op
 }
 
+// Null and empty data have different digests and fingerprints. The difference survives a rollback, a snapshot and a
+// restore, and a set can change either into the other.
 func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	null, empty := newRigWithNewestRules(t), newRigWithNewestRules(t)
 	null.do(withNull(create("/a")))
 	empty.do(create("/a"))
 	if null.Digest() == empty.Digest() || transaction([]Op{withNull(create("/a"))}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
-		t.Error("the digest or the fingerprint does not cover null data")
+		t.Errorf("null and empty data have the digests %v and %v, want both the digests and the fingerprints to differ", null.Digest(), empty.Digest())
 	}
 	null.do(create("/a/child"))
 	null.wantRejected(NoNode, "/missing", set("/a", "x"), check("/missing"))
@@ -38,6 +40,8 @@ func TestNullDataDiffersFromEmptyData(t *testing.T) {
 	}
 }
 
+// A Load op with Preserved values gives the znode those versions and times. Replacing a znode with a lower version gives
+// it a new czxid, and a loaded container still gets a full grace period.
 func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 	r := newRigWithNewestRules(t).at(5000)
 	source := Preserved{Version: 7, Aversion: 2, Ctime: 100, Mtime: 200}
@@ -71,6 +75,8 @@ func TestLoadPreservesVersionsAndTimes(t *testing.T) {
 	}
 }
 
+// LiftZxid moves the zxid just above the given one, and does nothing if it is already higher. The event history stays
+// complete across the jump.
 func TestLiftZxidNeverGoesBack(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	r.do(create("/before"))
@@ -84,7 +90,7 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 	history := decode(t, r.encoded()).History
 	records, whole := history.After(0)
 	if !whole {
-		t.Fatal("the history was lost")
+		t.Fatal("History.After(0) is incomplete after lifting the zxid, want it complete")
 	}
 	var last Zxid
 	for record := range records {
@@ -95,16 +101,18 @@ func TestLiftZxidNeverGoesBack(t *testing.T) {
 	}
 }
 
+// Version7Rules rejects null data, preserved versions, LiftZxid and TakeOver. NeedsSeventhRules, which keeps a transaction
+// from members before cluster version 8, is true for these and for a session generation.
 func TestZooKeeperFeaturesRequireVersion8(t *testing.T) {
 	r := newRig(t)
 	r.SetRules(Version7Rules)
 	r.open("ann")
 	if !inGeneration("ann", 1, create("/a")).NeedsSeventhRules() {
-		t.Error("a generation may reach an older member")
+		t.Error("NeedsSeventhRules() = false for a transaction with a generation, want true")
 	}
 	for _, op := range []Op{withNull(create("/a")), preserving("/a", Persistent, false, Preserved{}), LiftZxidOp(99), TakeOverOp(700)} {
 		if !sessionTxn("ann", op).NeedsSeventhRules() {
-			t.Errorf("%s may reach an older member", op.Kind)
+			t.Errorf("NeedsSeventhRules() = false for %s, want true", op.Kind)
 		}
 		r.wantTxnRejected(BadArguments, 0, sessionTxn("ann", op))
 	}

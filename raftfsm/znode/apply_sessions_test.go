@@ -10,7 +10,7 @@ import (
 )
 
 // Members of cluster version 8 delete the znodes one by one, and must reach the same state and the same events.
-func TestUnlinkingEphemeralsEqualsUnlinkingEach(t *testing.T) {
+func TestDeletingEphemeralsInBulkEqualsDeletingThemOneByOne(t *testing.T) {
 	parents := []string{"", "/a", "/a/b", "/a/b-", "/a/b/c", "/d"} // The children of /a are not adjacent in path order.
 	for _, seed := range tier.SeedRange(t, 100) {
 		random, r := rand.New(rand.NewPCG(seed, 0)), newRigWith(t, Version9Rules)
@@ -44,7 +44,7 @@ func TestUnlinkingEphemeralsEqualsUnlinkingEach(t *testing.T) {
 			}
 		})
 		if !bytes.Equal(together, each) {
-			t.Fatalf("seed %d: the states differ", seed)
+			t.Fatalf("seed %d: deleting the ephemerals in bulk and one by one produced different states", seed)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func TestOpsSucceedWhenPreconditionsHold(t *testing.T) {
 	}
 }
 
-func TestResultReportsCreation(t *testing.T) {
+func TestCreatedIsTrueOnlyIfTheOpCreatedAZnode(t *testing.T) {
 	r := newRig(t)
 	for _, tt := range []struct {
 		op   Op
@@ -137,7 +137,7 @@ func TestAParentCanBeDeletedOnlyAfterItsChildren(t *testing.T) {
 }
 
 // A znode must not keep the request that created it in memory.
-func TestDataIsCopied(t *testing.T) {
+func TestACreateCopiesThePathAndDataOfItsOp(t *testing.T) {
 	r := newRig(t)
 	large, empty := createWith("/a", strings.Repeat("x", DefaultDataBytes)), createWith("/b", "")
 	r.do(large, empty)
@@ -161,7 +161,8 @@ func queueAt(p, data string) Op {
 	return QueueOp(to, data)
 }
 
-// Repeating a queue op returns the session's existing entry. Another session or another prefix gets its own entry.
+// Repeating a queue op returns the session's existing entry, and updates its data if that differs. Another session or
+// prefix gets its own entry, as does an op after the entry was deleted. The oldest rules reject the op.
 func TestQueueOpCreatesOneEntryPerSessionAndPrefix(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	r.open("ann", "bob")
@@ -215,13 +216,13 @@ func TestARunOfSiblingsChangesNoResult(t *testing.T) {
 		apart.Advance(apart.Now()+1, 1)
 		got, want := together.Apply(&Txn{Ops: ops, Author: testAuthor}), apart.Apply(&Txn{Ops: separated, Author: testAuthor})
 		if got.Code != want.Code || together.Digest() != apart.Digest() {
-			t.Fatalf("round %d: the codes %v and %v or the digests differ after %v", round, got.Code, want.Code, ops)
+			t.Fatalf("round %d: %v gave the code %v and the digest %v, want %v and %v", round, ops, got.Code, together.Digest(), want.Code, apart.Digest())
 		}
 		if got.Code == OK {
 			applied++
 		}
 	}
 	if applied < 500 || !bytes.Equal(encode(t, together.State()), encode(t, apart.State())) {
-		t.Errorf("the states differ, or too few transactions were applied (%d)", applied)
+		t.Errorf("%d transactions were applied, want at least 500 and identical encoded states", applied)
 	}
 }

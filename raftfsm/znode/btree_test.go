@@ -133,7 +133,9 @@ func packedRig(t *testing.T, znodes int) *rig {
 
 func packedPath(i int) Path { return path(fmt.Sprintf("/p/%d/%05d", i/1000, i)) }
 
-// A machine that was loaded from a snapshot has packed other znodes than the one that wrote the snapshot.
+// The B-tree packs some znodes into a compact form, and a machine loaded from a snapshot packs different ones than the
+// original. Both must produce the same codes, digests and snapshots for random transactions, without changing an earlier
+// state.
 func TestPackingChangesNoResult(t *testing.T) {
 	const znodes = minPackedZnodes + 2000
 	r, rng := packedRig(t, znodes), rand.New(rand.NewPCG(2, 42))
@@ -168,6 +170,8 @@ func TestPackingChangesNoResult(t *testing.T) {
 	}
 }
 
+// A large tree uses at most one heap object for every two znodes. Its heap usage stays within State.Size, also after half
+// of the znodes are deleted.
 func TestPackedLeavesUseFewObjectsAndReleaseObsoleteRecords(t *testing.T) {
 	const znodes = 30_000
 	heap := func() (stats runtime.MemStats) {

@@ -40,7 +40,7 @@ func newDigestRig(t testing.TB) *rig {
 }
 
 // Members of different releases compare their digests, so any change to the computation needs a new DigestVersion.
-func TestTheDigestIsFixed(t *testing.T) {
+func TestDigestsMatchTheirGoldenValues(t *testing.T) {
 	if got := NewMachine().Digest().String(); got != "7112096972380b28" || DigestVersion != 1 {
 		t.Errorf("the empty state has the digest %s in version %d, want 7112096972380b28 in version 1", got, DigestVersion)
 	}
@@ -49,6 +49,8 @@ func TestTheDigestIsFixed(t *testing.T) {
 	}
 }
 
+// A machine, its State, a decoded copy and a full recomputation have the same digest. A later write changes the machine's
+// digest but not the State's.
 func TestAStateHasTheDigestOfItsMachine(t *testing.T) {
 	r := newDigestRig(t)
 	s := r.State()
@@ -64,7 +66,7 @@ func TestAStateHasTheDigestOfItsMachine(t *testing.T) {
 }
 
 // A session that creates an ephemeral and ends does change the digest, through its tombstone and the parent's stat.
-func TestRejectedTransactionDoesNotChangeTheDigest(t *testing.T) {
+func TestTheDigestIsChangedByAnEndedSessionButNotByARejectedTransaction(t *testing.T) {
 	r := newDigestRig(t)
 	before := r.Digest()
 	r.try(create("/x"), create("/x/y"), set("/a", "z"), DeleteTreeOp(path("/c")), remove("/no"))

@@ -18,7 +18,8 @@ func (r *rig) document(p string) (tag DocumentTag, contents string) {
 	return tag, contents
 }
 
-func TestCheckDocumentPassesOnlyForEqualContents(t *testing.T) {
+// During random writes, the same tag also never identifies two different contents.
+func TestCheckDocumentPassesOnlyForTheCurrentTagOfTheSubtree(t *testing.T) {
 	r, rng := newRigWithNewestRules(t), rand.New(rand.NewPCG(1, 2))
 	r.open("ann")
 	seen := map[DocumentTag]string{}
@@ -39,7 +40,7 @@ func TestCheckDocumentPassesOnlyForEqualContents(t *testing.T) {
 	}
 }
 
-func TestChecksOfOneTransactionShareTheirLimit(t *testing.T) {
+func TestCheckDocumentOpsInOneTransactionShareMaxDocumentZnodes(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	ops := []Op{create("/a")}
 	for i := range MaxDocumentZnodes/2 - 1 {

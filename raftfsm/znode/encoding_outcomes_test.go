@@ -55,6 +55,8 @@ func (r *rig) applyOnce(key string, txn *Txn) *Result {
 	return r.Apply(r.validated(txn))
 }
 
+// A sample state encodes to the golden file of format 3. Decoding that file restores the znode modes, the TTLs and the
+// stored outcomes, which are replayed unless they have expired.
 func TestStateFormatThreeIsFixed(t *testing.T) {
 	want := golden(t, "testdata/state-v3.hex")
 	r := goldenOutcomes(t)

@@ -136,7 +136,7 @@ func TestStateFormatTwoIsRead(t *testing.T) {
 	}
 }
 
-func TestNewMachineRoundTrip(t *testing.T) {
+func TestTheInitialStateSurvivesEncodingAndDecoding(t *testing.T) {
 	s := decode(t, newRig(t).encoded())
 	if s.Zxid != 0 || s.Time != 0 || s.Tree.Len() != 1 || s.Tree.Get(Root) == nil {
 		t.Errorf("the initial state is decoded as %+v, want only the root at zxid and time 0", s)
@@ -148,7 +148,8 @@ func znodesOf(b []byte) []byte {
 	return b[:bytes.LastIndex(b, []byte{sectionSessions, 0, 0, 0, sectionHistory})]
 }
 
-// The encoding of a tree does not depend on the order in which it was built, but the history records that order.
+// The encoding of a tree does not depend on the order in which it was built, but the history records that order. A
+// reloaded machine and its original encode identically after the same writes.
 func TestEqualStatesAreEqualBytes(t *testing.T) {
 	forward, backward := newRig(t), newRig(t)
 	forward.do(create("/a"), create("/b"), create("/c"))
@@ -228,6 +229,8 @@ func checkDamageIsDetected(t *testing.T, b []byte) {
 	}
 }
 
+// DecodeState returns the reader's error at any offset without calling it ErrCorruptState. It also accepts short reads,
+// and an EOF that accompanies the last bytes.
 func TestReadErrorIsNotCorruption(t *testing.T) {
 	b := golden(t, "testdata/state-v3.hex")
 	broken := errors.New("the disk is gone")

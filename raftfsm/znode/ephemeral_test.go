@@ -19,7 +19,7 @@ func TestEphemeralsAreDeletedWithTheirSession(t *testing.T) {
 		t.Errorf("/p/b belongs to %q, want %s", got, ann)
 	}
 	if r.stat("/p/stays").EphemeralOwner != "" || r.stat("/p/b").Pzxid != r.stat("/p/b").Czxid {
-		t.Error("the persistent znode has an owner, or the ephemeral's pzxid differs from its czxid")
+		t.Errorf("/p/stays has the stat %+v, want no owner; /p/b has %+v, want equal pzxid and czxid", r.stat("/p/stays"), r.stat("/p/b"))
 	}
 	if got, want := pathsOf(r.State().Sessions, ann), []string{"/p/a", "/p/b", "/p/n-0000000003", "/q/z"}; !slices.Equal(got, want) {
 		t.Errorf("the ephemerals are %q, want %q", got, want)
@@ -110,6 +110,8 @@ func TestNoChildrenForEphemerals(t *testing.T) {
 	r.wantTxnRejected(NoChildrenForEphemerals, 1, sessionTxn("ann", createEphemeral("/f"), create("/f/c"), create("/g")))
 }
 
+// At a session's limit, creating an ephemeral fails with QuotaExceeded, unless another error applies. Persistent znodes
+// and other sessions are unaffected, and a delete frees a slot unless it is rolled back.
 func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
@@ -147,6 +149,8 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	}
 }
 
+// A session with LegacySessionEphemerals ephemerals cannot create another, even after a reload. Closing it deletes them
+// all at one zxid, with an event for each.
 func TestSessionAtTheEphemeralLimitClosesInOneTransaction(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")

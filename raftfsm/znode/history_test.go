@@ -57,7 +57,8 @@ func TestHistoryAfterEveryZxid(t *testing.T) {
 	}
 }
 
-func TestBytesAfterCountsALargeRecordOnlyWhileItIsDecoded(t *testing.T) {
+// BytesAfter is 0 at the end of the history. Elsewhere it includes a large record, even one just before the given zxid.
+func TestBytesAfterIncludesRecordsThatAReaderMustDecodeToSkip(t *testing.T) {
 	r := newRig(t)
 	before := r.do(set("/", "x")).Zxid
 	large := r.do(slices.Repeat([]Op{set("/", "x")}, 1000)...).Zxid
@@ -348,7 +349,8 @@ func TestMachinesFromOneStateHaveIndependentHistories(t *testing.T) {
 	}
 }
 
-func TestRecordsAreReadAsWritten(t *testing.T) {
+// The notifications also survive a snapshot.
+func TestTheHistoryReturnsTheEventsAndNotificationsOfATransaction(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	r.doInSession("ann", watch("/", PersistentRecursive))

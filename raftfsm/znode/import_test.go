@@ -42,6 +42,8 @@ func sourceState(t *testing.T, ids ...uint64) *State {
 	return s
 }
 
+// Import ends the existing sessions, and adopts the source's stats, sequence counters, quotas and sessions with their
+// ZooKeeper IDs and ephemerals. Existing quotas stay, and the zxid continues at least 16 epochs after the source's.
 func TestImportKeepsStatsAndSessions(t *testing.T) {
 	r := newRigWithNewestRules(t).at(1000)
 	early := r.open("early")
@@ -90,7 +92,7 @@ func TestASecondImportEndsTheSessionsOfTheFirst(t *testing.T) {
 	_, second := r.Import(sourceState(t))
 	r.wantReloadable()
 	if r.sessions.EndedByKey(first[0].Key) == nil || r.sessions.ByKey(second[0].Key) == nil {
-		t.Error("the sessions of the two imports share a key")
+		t.Errorf("the first import's session has the tombstone %v and the second's session is %v, want both to exist", r.sessions.EndedByKey(first[0].Key), r.sessions.ByKey(second[0].Key))
 	}
 }
 

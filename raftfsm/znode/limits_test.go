@@ -101,7 +101,7 @@ func TestABackupBeyondTheLegacyLimitsRequiresVersion9(t *testing.T) {
 	}
 }
 
-func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
+func TestVersion9RulesRaiseTheLimitOnEphemeralsPerSession(t *testing.T) {
 	for rules, limit := range map[Rules]int{Version8Rules: 10_000, Version9Rules: MaxSessionEphemerals} {
 		r := newRigWith(t, rules)
 		r.usageOf(r.open("ann")).ephemerals = limit - 1
@@ -112,6 +112,8 @@ func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
 	}
 }
 
+// A record larger than MaxHistoryBytes evicts the earlier events under Version8Rules, but not under Version9Rules. Later
+// writes evict that record at the same point with and without a restart.
 func TestAHugeRecordEvictsNoEventsFromVersion9On(t *testing.T) {
 	tier.Slow(t)
 	for rules, kept := range map[Rules]bool{Version8Rules: false, Version9Rules: true} {
@@ -155,6 +157,8 @@ func TestTheHistoryEvictsLargeRecordsBeyondTheirByteLimit(t *testing.T) {
 	}
 }
 
+// A transaction can read one value of MaxDataBytes plus four of DefaultDataBytes. Reading two of the former or five of the
+// latter fails with TooLarge.
 func TestATransactionCanReadTheLargestValue(t *testing.T) {
 	r := newRigWith(t, Version9Rules)
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)), createWith("/small", strings.Repeat("x", DefaultDataBytes)))
@@ -164,6 +168,8 @@ func TestATransactionCanReadTheLargestValue(t *testing.T) {
 	r.wantRejected(TooLarge, "/small", small, small, small, small, small)
 }
 
+// Each SetACL op counts its znode's data size toward MaxACLChangeBytes. A transaction beyond that total fails with
+// TooLarge.
 func TestACLChangesInATransactionAreLimitedByTheZnodesDataSize(t *testing.T) {
 	r := newRigWith(t, Version9Rules)
 	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)))
@@ -188,6 +194,8 @@ func TestImplicitParentsAreLimitedByTheirTotalPathLength(t *testing.T) {
 	}
 }
 
+// The cached check of a long ACL is not reused for another permission or another caller. The cached hashes of large values
+// leave a state that passes Verify.
 func TestCachedChecksAndHashesChangeNoResult(t *testing.T) {
 	r := newRigWith(t, Version9Rules)
 	parent := createWithACL("/dir", addressList(t, 500))

@@ -83,7 +83,9 @@ func TestSkippedLoadsDoNotFailTheTransaction(t *testing.T) {
 	r.wantNext("/b/n-", "/b/n-0000000009")
 }
 
-func TestRaiseOnlyIncreasesTheSequenceCounter(t *testing.T) {
+// A Raise that takes effect also updates the cversion and pzxid and emits NodeChildrenChanged. It ignores missing and
+// ephemeral znodes.
+func TestRaiseIncreasesTheSequenceCounterButNeverLowersIt(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/q"), create("/q/a"), create("/q/b"), remove("/q/a"))
 	r.do(RaiseOp(path("/q"), 10))
@@ -94,7 +96,7 @@ func TestRaiseOnlyIncreasesTheSequenceCounter(t *testing.T) {
 	zxid := r.Zxid()
 	for _, created := range []uint64{0, 9, 10} {
 		if res := r.do(RaiseOp(path("/q"), created)); !res.Ops[0].Found() || r.Zxid() != zxid {
-			t.Errorf("raising to %d changed the state or returned no znode", created)
+			t.Errorf("raising to %d: found = %t at zxid %d, want true and the unchanged zxid %d", created, res.Ops[0].Found(), r.Zxid(), zxid)
 		}
 	}
 	r.wantNext("/q/n-", "/q/n-0000000010")
@@ -117,6 +119,7 @@ func TestRaiseOnlyIncreasesTheSequenceCounter(t *testing.T) {
 
 // The following limits depend on the state, so only Apply can enforce them.
 
+// The recursive deletes of one transaction may remove MaxTreeDelete znodes in total. More fail with TooLarge.
 func TestTreeDeleteIsBounded(t *testing.T) {
 	r := newRig(t)
 	for i, most := range []int{MaxTreeDelete - 1, MaxTreeDelete, 6000} {
@@ -159,6 +162,8 @@ func TestImplicitParentsPerTransactionAreBounded(t *testing.T) {
 	}
 }
 
+// A transaction that reads too many bytes of data and child names fails with TooLarge. With an idempotency key, the lower
+// limit MaxKeptReadBytes applies, and a retry replays the result or the rejection.
 func TestReadsInATransactionBeyondTheSizeLimitFail(t *testing.T) {
 	r := newRig(t)
 	full := strings.Repeat("x", DefaultDataBytes)

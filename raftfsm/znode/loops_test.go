@@ -63,6 +63,8 @@ func isCounter(loop *ast.ForStmt) bool {
 	return counts && compares
 }
 
+// Each function in this package with a for loop other than a range or a simple counter must be listed in
+// terminationArguments, which explains why the loop ends. The list must have no obsolete entries.
 func TestEveryLoopHasATerminationArgument(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {

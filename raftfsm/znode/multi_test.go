@@ -69,7 +69,8 @@ func TestSequentialNodesInPipelinedTransactions(t *testing.T) {
 	}
 }
 
-// A read in a transaction sees the effects of earlier ops, but not those of later ones.
+// A read in a transaction sees the effects of earlier ops, but not those of later ones. Get and Children fail the
+// transaction if the znode is missing, but Exists does not. Reads alone do not advance the zxid.
 func TestReadsSeeTheOpsBefore(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/a", "old"), create("/a/x"))
@@ -95,7 +96,7 @@ func TestReadsSeeTheOpsBefore(t *testing.T) {
 	before, zxid := r.encoded(), r.Zxid()
 	r.do(ExistsOp(path("/b")), GetOp(path("/a")), ChildrenOp(Root), CheckSessionOp(r.open("ann")))
 	if r.Zxid() != zxid+1 || bytes.Equal(before, r.encoded()) {
-		t.Error("the session was not opened")
+		t.Errorf("zxid = %d after opening a session and reading, want %d and a changed state", r.Zxid(), zxid+1)
 	}
 	zxid = r.Zxid()
 	if res := r.do(GetOp(path("/a"))); r.Zxid() != zxid || res.Zxid != zxid {
@@ -103,7 +104,8 @@ func TestReadsSeeTheOpsBefore(t *testing.T) {
 	}
 }
 
-// Later changes to the tree do not affect the children that an op returned.
+// Later changes to the tree do not affect the children that an op returned. Iteration over them can stop early, also in a
+// replayed result.
 func TestReadChildrenDoNotChange(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/1"), create("/a/2"))
@@ -148,6 +150,8 @@ func parents(op Op) Op {
 	return op
 }
 
+// With the Parents option, a create or put also creates the missing ancestors as persistent znodes at the same zxid. A
+// rejected transaction leaves none behind, and an ephemeral cannot be an ancestor.
 func TestParentsAreCreatedInTheSameTransaction(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))

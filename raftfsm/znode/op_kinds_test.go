@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Validate checks the ops and options that were introduced with format 3.
+// Validate accepts only valid uses of containers, TTLs, the Parents and Recursive options, reads, CheckSession, Load,
+// Raise and Reap, all of which were introduced with snapshot format 3.
 func TestValidateChecksTheOpsOfFormat3(t *testing.T) {
 	a, over := path("/a"), strings.Repeat("x", MaxDataBytes+1)
 	seen := []Tag{exactly(1, 2)}

@@ -38,7 +38,7 @@ func TestModeNamesAndProperties(t *testing.T) {
 }
 
 // The numbers are in logs and snapshots, the names on the wire: neither may change.
-func TestNumbersAndNamesAreFixed(t *testing.T) {
+func TestResultCodesAndOpKindsKeepTheirNumbersAndNames(t *testing.T) {
 	for i, want := range []string{
 		"ok", "rolled_back", "bad_arguments", "no_node", "node_exists", "bad_version", "not_empty",
 		"no_children_for_ephemerals", "session_expired", "no_watch", "quota_exceeded", "stale_term", "session_used", "too_large",
@@ -60,6 +60,8 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 	}
 }
 
+// Validate accepts well-formed create, put, set, delete and check ops. It rejects unknown kinds and modes, oversized data,
+// too many tags, and options that do not apply to the kind.
 func TestValidateChecksBasicOps(t *testing.T) {
 	a := path("/a")
 	full, over := strings.Repeat("x", MaxDataBytes), strings.Repeat("x", MaxDataBytes+1)

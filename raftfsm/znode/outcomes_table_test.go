@@ -46,6 +46,8 @@ func verifiedAuthor(user string) Author {
 	return NewAuthor(user, true, netip.MustParseAddr("10.0.0.1"))
 }
 
+// An outcome is the stored result of a write with an idempotency key. When one client exceeds the limit on their number or
+// size, it loses its own oldest outcomes, and another client's retries are still replayed.
 func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 	here, elsewhere := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	pairs := map[string]struct {
@@ -93,6 +95,8 @@ func TestAFloodEvictsOnlyTheOutcomesOfItsOwnClient(t *testing.T) {
 	}
 }
 
+// Under Version8Rules, one client's flood of writes evicts another's stored outcomes, and outcomes are not in the digest.
+// After the upgrade to Version9Rules, outcomes from before and after it survive such a flood, and still expire.
 func TestOutcomesSurviveTheUpgradeToClientQueues(t *testing.T) {
 	r := newRig(t)
 	r.SetRules(Version8Rules)

@@ -194,7 +194,7 @@ func TestExpiredOutcomesAreEvictedGradually(t *testing.T) {
 	}
 }
 
-func TestNumberOfOutcomesIsLimited(t *testing.T) {
+func TestTheOldestOutcomeIsEvictedBeyondMaxOutcomes(t *testing.T) {
 	tier.Slow(t)
 	r := newRig(t)
 	open := OpenSessionOp(key("ann"), 10_000)
@@ -232,7 +232,7 @@ func TestNumberOfOutcomesIsLimited(t *testing.T) {
 	}
 }
 
-func TestTotalSizeOfOutcomesIsLimited(t *testing.T) {
+func TestTheOldestOutcomesAreEvictedBeyondMaxOutcomeBytes(t *testing.T) {
 	r := newRig(t)
 	r.do(createWith("/a", strings.Repeat("x", MaxKeptReadBytes-1000)))
 	read := func(i int) *Result { return r.once(fmt.Sprint(i), GetOp(path("/a"))) }

@@ -12,7 +12,7 @@ func levels(n int) string { return strings.Repeat("/x", n) }
 // long is a path of one name, n bytes in all.
 func long(n int) string { return "/" + strings.Repeat("x", n-1) }
 
-// Each invalid path is paired with a similar valid one.
+// ParsePath rejects an invalid path with a PathError that has the path and a reason. Each is paired with a similar valid one.
 func TestParsePath(t *testing.T) {
 	for _, tt := range []struct{ name, refused, accepted string }{
 		{"nothing", "", "/"},
@@ -63,7 +63,7 @@ func TestParsePath(t *testing.T) {
 	}
 }
 
-func TestPathErrorIsShort(t *testing.T) {
+func TestTheErrorForAVeryLongPathIsShort(t *testing.T) {
 	_, err := ParsePath(long(100_000))
 	if err == nil || len(err.Error()) > 400 {
 		t.Errorf("an error about a long path is itself long: %.500v", err)

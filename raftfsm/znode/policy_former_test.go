@@ -42,7 +42,8 @@ func (r policyRig) grant(p, user string) {
 	r.Apply(&Txn{Ops: []Op{op}, Who: r.root})
 }
 
-// CouldRead for a past zxid gives the same result as the policies that were in effect at that zxid.
+// CouldRead for a past zxid gives the same result as the policies that were in effect at that zxid. The state's digest
+// covers these former policies.
 func TestFormerPoliciesAgreeWithTheStatesThatHadThem(t *testing.T) {
 	r, rng := newPolicyRig(t), rand.New(rand.NewPCG(1, 2))
 	paths := []string{"/", "/a", "/a-b", "/a/b", "/a/b/c", "/b"}

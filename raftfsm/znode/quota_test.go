@@ -45,6 +45,7 @@ func fullQueue(t testing.TB) *rig {
 	return r
 }
 
+// The bytes of a path or an ACL beyond FreeMetadataBytes count toward a byte quota, and can cause QuotaExceeded.
 func TestQuotasChargeLongPathsAndACLs(t *testing.T) {
 	r := limitedRig(t, 1<<30)
 	r.setHardQuota("/t", 100, 2000)
@@ -73,6 +74,9 @@ func TestQuotasChargeLongPathsAndACLs(t *testing.T) {
 	r.wantRejected(QuotaExceeded, "/t", create(ordinary+strings.Repeat("x", 1000)))
 }
 
+// Version9Rules charges long paths to byte quotas. An upgrade from Version8Rules, or a restore of an older backup,
+// recomputes the usage. A subtree that is then over its quota rejects more data, but still allows queue claims and
+// deletes.
 func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	r := newRig(t)
 	r.SetRules(Version8Rules)
@@ -105,7 +109,9 @@ func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
 	}
 }
 
-func TestOnlyLocksAndClaimsUseTheReserveOfAQuota(t *testing.T) {
+// A claim is an empty znode with a TTL that marks a queue item as taken. A transaction that also adds other data to the
+// subtree is rejected.
+func TestAFullQuotaAcceptsOnlyLocksClaimsSmallEphemeralsAndEmptyContainers(t *testing.T) {
 	ephemeral := func(size int) Op { return CreateOp(path("/q/lock"), strings.Repeat("x", size), Ephemeral) }
 	claimWithData := claimOp("/q/item-0/taken")
 	claimWithData.Data = "x"
@@ -163,6 +169,8 @@ func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
 	}
 }
 
+// Every item of a queue with 200 items and a quota of 10 can be claimed and deleted. The reserve for claims keeps the same
+// size as the queue shrinks, after the quota is set again, and after a reload.
 func TestAQueueFarAboveItsQuotaCanBeDrained(t *testing.T) {
 	r := limitedRig(t, 1<<30)
 	r.do(create("/q"))
@@ -194,7 +202,7 @@ func TestAQueueFarAboveItsQuotaCanBeDrained(t *testing.T) {
 	}
 }
 
-func TestAQueueThatFillsTheStateCanBeDrained(t *testing.T) {
+func TestAQueueItemCanBeClaimedInAFullStateOnlyFromVersion9On(t *testing.T) {
 	for rules, want := range map[Rules]Code{Version8Rules: QuotaExceeded, Version9Rules: OK} {
 		r := newRig(t)
 		r.SetRules(rules)

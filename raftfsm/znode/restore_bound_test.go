@@ -45,7 +45,7 @@ func TestZxidBoundKeepsTheLeadOfAnImport(t *testing.T) {
 	}
 }
 
-func TestAccessDroppedByListsTheRulesThatARestoreWouldSkip(t *testing.T) {
+func TestAccessDroppedByListsThePoliciesAccountsAndQuotasThatARestoreWouldSkip(t *testing.T) {
 	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
 	state := func(ops ...Op) *State {
 		r := accountRig(t)

@@ -41,6 +41,9 @@ func newRigWithSessions(t testing.TB) *rig {
 	return r
 }
 
+// A restore into an unrelated, younger machine replaces its tree with the backup's persistent znodes. Their stats are
+// kept, except that a parent reflects the deletion of its ephemerals. Sessions, watches, outcomes and history are not
+// restored.
 func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 	old := newRigWithSessions(t)
 	backup := decode(t, old.encoded())
@@ -69,7 +72,7 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 		t.Errorf("history = %+v, want it empty and restored at %d, in format 4 and without outcomes", s.History, z)
 	}
 	if s.Sessions.Len()+s.Sessions.NumEphemerals()+s.Sessions.NumWatches()+len(s.Sessions.tombstones) != 0 {
-		t.Error("the restore kept sessions, ephemerals, watches or tombstones of the backup")
+		t.Errorf("the restore kept %d sessions, %d ephemerals, %d watches and %d tombstones, want none", s.Sessions.Len(), s.Sessions.NumEphemerals(), s.Sessions.NumWatches(), len(s.Sessions.tombstones))
 	}
 	r.wantConsistent()
 	r.at(2000).do(create("/b/after"))
@@ -364,6 +367,8 @@ func TestSeedKeepsTheACLOfTheRoot(t *testing.T) {
 	}
 }
 
+// Seed loads initial data into a tree that was never written, ends the open sessions, and stamps each znode with the
+// current zxid and time. It does nothing after a write, after an earlier seed, or with AwaitData.
 func TestSeedAppliesOnlyToANewState(t *testing.T) {
 	p := MustPath("/a")
 	seed := newestMachine(1, PutOp(Root, "top"), PutOp(p, "first")).State()
@@ -385,7 +390,7 @@ func TestSeedAppliesOnlyToANewState(t *testing.T) {
 	} {
 		before := m.Zxid()
 		if _, ok := m.Seed(seed); ok || m.Zxid() != before {
-			t.Errorf("Seed() changed the state after this: %s", name)
+			t.Errorf("%s: Seed() = %t at zxid %d, want false and the unchanged zxid %d", name, ok, m.Zxid(), before)
 		}
 	}
 }

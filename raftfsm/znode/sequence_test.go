@@ -15,7 +15,7 @@ func (r *rig) wantNext(p, want string) {
 	}
 }
 
-func TestSequenceNumbersIncrease(t *testing.T) {
+func TestSequenceNumbersCountUpFromZeroWithTenDigits(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"))
 	p := prefix("/p/n-")

@@ -11,6 +11,8 @@ func withLogin(op Op, l Login) Op {
 	return op
 }
 
+// A session's user from a certificate is replaced by a login as a local user, but not by another certificate. After that
+// login, neither another user's login nor an anonymous one changes it.
 func TestASessionKeepsItsFirstNamedUser(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	owner := r.open("s")
@@ -63,6 +65,9 @@ func TestOnlySetLoginSetsLoginFailed(t *testing.T) {
 	}
 }
 
+// A provisional session is one that still awaits its login. One address may open half of MaxProvisionalSessions, and
+// further addresses then get modestProvisionalSessions each. A login or a close frees a slot, and ordinary sessions are
+// unaffected.
 func TestProvisionalSessionsHaveABudget(t *testing.T) {
 	r, opened := newRigWithNewestRules(t), 0
 	openAll := func(from string) (n int) {
@@ -93,7 +98,7 @@ func TestProvisionalSessionsHaveABudget(t *testing.T) {
 	}
 }
 
-func TestLoginsArePartOfTheState(t *testing.T) {
+func TestASessionsLoginSurvivesASnapshot(t *testing.T) {
 	r := newRigWithNewestRules(t).at(1000)
 	owner := r.open("s")
 	r.doInSession("s", SetLoginOp(Login{User: SessionUser{"ann", LocalUser}}))
@@ -104,7 +109,7 @@ func TestLoginsArePartOfTheState(t *testing.T) {
 	}
 }
 
-func TestAnyNameGivesAValidSessionUser(t *testing.T) {
+func TestNewSessionUserTurnsAnInvalidNameIntoAValidExternalUser(t *testing.T) {
 	for _, name := range []string{"a\x1b[2J", "\xff", "x" + strings.Repeat("é", MaxSessionUserBytes)} {
 		if u := NewSessionUser(name, LocalUser); u.validate() != nil || u.Name == name || u.Source != ExternalUser {
 			t.Errorf("NewSessionUser(%q) = %+v, want a valid external user with another name", name, u)

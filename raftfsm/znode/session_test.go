@@ -44,7 +44,7 @@ func TestOlderRulesIgnoreLabels(t *testing.T) {
 	with.do(openWith(Label{"ann", "10.0.0.7"}))
 	without.do(openWith(Label{}))
 	if with.Digest() != without.Digest() || !bytes.Equal(with.encoded(), without.encoded()) || with.State().Format() != 6 {
-		t.Error("the label changed the digest, the encoding or the format under Version6Rules")
+		t.Errorf("with a label, the digest is %v and the format %d, want %v, 6 and the same encoding as without it", with.Digest(), with.State().Format(), without.Digest())
 	}
 }
 
@@ -66,6 +66,8 @@ func inGeneration(name string, g Generation, ops ...Op) *Txn {
 	return txn
 }
 
+// TakeOver increments a session's generation and sets its timeout. Transactions with any other generation then fail with
+// SessionMoved, while those with the current generation or none succeed.
 func TestTakeOverRejectsOlderGenerations(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	owner := r.open("ann")
@@ -106,6 +108,7 @@ func TestTakeOverCancelsAProposedExpiry(t *testing.T) {
 	r.wantTxnRejected(SessionUsed, 0, transaction([]Op{expiry}))
 }
 
+// A session's generation and its current and longest timeouts survive a snapshot. The digest covers the generation.
 func TestGenerationsArePartOfTheState(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	r.open("bob")

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// Opening a session adds it to the table, named after its zxid. A write in the session updates its Used zxid. Closing it
+// emits SessionEnded and replaces it with a tombstone.
 func TestSessionLifecycle(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
@@ -105,8 +107,8 @@ func TestExpiryIsBoundToItsTerm(t *testing.T) {
 	r.wantTxnRejected(SessionExpired, 0, transaction([]Op{ExpireSessionOp(o, 99, 3)}))
 }
 
-// A write that is applied before a proposed expiry renews the session, so the expiry fails, also after a reload.
-// Transactions that change nothing do not count, because a snapshot would not record them.
+// A write that is applied before a proposed expiry renews the session, so the expiry fails with SessionUsed, also after a
+// reload. An expiry that was proposed after the write ends the session.
 func TestExpiryOfASessionThatWasUsed(t *testing.T) {
 	r := newRig(t)
 	o := r.open("ann")
@@ -123,11 +125,11 @@ func TestExpiryOfASessionThatWasUsed(t *testing.T) {
 	r.Advance(0, 1)
 	r.wantTxnRejected(SessionUsed, 0, transaction([]Op{expiry}))
 	if !r.Lives(o) || !r.has("/e") {
-		t.Error("a rejected expiry removed the session or its ephemeral")
+		t.Errorf("after a rejected expiry, the session is alive: %t, and /e exists: %t; want both", r.Lives(o), r.has("/e"))
 	}
 	r.do(ExpireSessionOp(o, r.Zxid(), 1))
 	if r.Lives(o) || r.has("/e") {
-		t.Error("the session or its ephemeral survived an up-to-date expiry")
+		t.Errorf("after an up-to-date expiry, the session is alive: %t, and /e exists: %t; want neither", r.Lives(o), r.has("/e"))
 	}
 }
 
@@ -169,6 +171,8 @@ func TestKeyOfALiveOrEndedSessionCannotBeReused(t *testing.T) {
 	}
 }
 
+// The record of an ended session is kept for TombstoneTime. After that, it is evicted when a session is next opened or
+// ended, and its key can be reused.
 func TestTombstonesAreKeptForAnHour(t *testing.T) {
 	const hour = TombstoneTime
 	r := newRig(t)
@@ -203,7 +207,7 @@ func TestTombstonesAreKeptForAnHour(t *testing.T) {
 	}
 }
 
-func TestTombstonesAreBounded(t *testing.T) {
+func TestTheOldestTombstoneIsEvictedBeyondMaxTombstones(t *testing.T) {
 	r := newRig(t)
 	s := r.mutableSessions()
 	var k SessionKey
@@ -225,7 +229,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 	}
 }
 
-func TestSessionsAreBounded(t *testing.T) {
+func TestOpeningASessionBeyondMaxSessionsFailsUntilOneIsClosed(t *testing.T) {
 	r := newRig(t)
 	s := r.mutableSessions()
 	var k SessionKey
@@ -248,7 +252,7 @@ func TestSessionsAreBounded(t *testing.T) {
 	r.open("bob")
 }
 
-func TestSessionsAreListed(t *testing.T) {
+func TestAllListsLiveSessionsInOrderAfterAGivenOwner(t *testing.T) {
 	r := newRig(t)
 	r.open("ann", "bob", "cid", "dan")
 	r.do(CloseSessionOp(key("bob")))

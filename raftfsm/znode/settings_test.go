@@ -2,6 +2,8 @@ package znode
 
 import "testing"
 
+// The AwaitData setting survives snapshots, quotas and other settings. The first write to the tree or a restore clears it,
+// and it cannot be set again.
 func TestAwaitDataLastsUntilTheStateHasData(t *testing.T) {
 	for name, addData := range map[string]func(*rig){
 		"a znode":         func(r *rig) { r.do(create("/a")) },

@@ -99,7 +99,7 @@ func TestTwoSubtreesThatFloodTheFormerPoliciesCloseOnlyTheirOwnHistory(t *testin
 		r.grant(fmt.Sprint("/teams/mail/", n, name), "search")
 	}
 	if s := decode(t, r.encoded()); !s.CouldRead(callerNamed(t, "pay"), path("/teams/pay/key"), early) {
-		t.Error("the policies of other subtrees have closed the history of /teams/pay")
+		t.Error("CouldRead(pay, /teams/pay/key) = false after policy changes in other subtrees, want true")
 	}
 }
 

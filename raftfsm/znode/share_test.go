@@ -38,6 +38,8 @@ func policyChange(t testing.TB, caller, p, user string) *Txn {
 	return &Txn{Who: callerNamed(t, caller), Ops: []Op{SetPolicyOp(path(p), policy)}}
 }
 
+// One team's policies may use about 1/32 of the state's size limit, and a second team can still add half as many. At the
+// limit, the superuser can add a policy, and the team can remove one or replace it with one of the same size.
 func TestATeamCannotFillTheStateWithPolicies(t *testing.T) {
 	const sizeLimit = 16 << 20
 	r := teamRig(t, sizeLimit)
@@ -60,6 +62,8 @@ func TestATeamCannotFillTheStateWithPolicies(t *testing.T) {
 	}
 }
 
+// From Version9Rules on, the last 1/superuserDivisor of MaxPolicies is reserved: only the superuser can add those
+// policies.
 func TestTheLastPoliciesAreKeptForTheSuperuser(t *testing.T) {
 	for rules, want := range map[Rules]Code{Version8Rules: OK, Version9Rules: QuotaExceeded} {
 		r := newRig(t)
@@ -80,6 +84,7 @@ func TestTheLastPoliciesAreKeptForTheSuperuser(t *testing.T) {
 	}
 }
 
+// Once tokenPool tokens exist, users can create a token only if their account has fewer than two. The superuser is exempt.
 func TestTheLastTokensAreKeptForAccountsWithFew(t *testing.T) {
 	r := limitedRig(t, 1<<30)
 	serial := 0
@@ -120,6 +125,8 @@ func longWatch(session string, i int) *Txn {
 	return sessionTxn(session, AddWatchOp(path(fmt.Sprint("/search/", i, strings.Repeat("n", 4000))), ExistsWatch))
 }
 
+// One user's sessions and watches are limited to about 3/16 of the size limit, even after a reload or if the sessions log
+// in later. Other users can still open sessions.
 func TestOneClientCannotFillTheStateWithSessionsOrWatches(t *testing.T) {
 	const sizeLimit = 2 << 20
 	floods := map[string]func(r *rig, i int) *Txn{
@@ -158,6 +165,8 @@ func TestOneClientCannotFillTheStateWithSessionsOrWatches(t *testing.T) {
 	}
 }
 
+// One-shot watches that have fired are retained after their events leave the history. They stay within their client's
+// share of the size limit.
 func TestFiredWatchesCountTowardsTheShareOfTheirClient(t *testing.T) {
 	const sizeLimit = 1 << 20
 	r := teamRig(t, sizeLimit)
@@ -175,7 +184,8 @@ func TestFiredWatchesCountTowardsTheShareOfTheirClient(t *testing.T) {
 	}
 }
 
-func TestClientSharesOfSessionsApplyOnlyWithAHardQuota(t *testing.T) {
+// One client can open sessions until it is rejected with ReserveLimit, rather than ShareLimit.
+func TestASoftQuotaDoesNotEnableThePerClientLimitOnSessions(t *testing.T) {
 	r := limitedRig(t, 1<<20)
 	r.do(SetQuotaOp(path("/search"), QuotaLimits{Count: 1, Bytes: 1}))
 	r.applyUntilRejected(ReserveLimit, func(i int) *Txn { return openAs("search", fmt.Sprint(i)) })
@@ -200,8 +210,9 @@ func (r *rig) asSearch(txn *Txn) *Txn {
 	return txn
 }
 
-// A login moves a session from the share of its certificate to that of its user, which frees the first for another round.
-func TestLoginsCannotMoveSessionsBeyondTheShareOfTheirUser(t *testing.T) {
+// A login moves a session from its certificate's share of the size limit to its user's, which frees the first for another
+// session. Repeating this ends with ShareLimit before the sessions exceed the pool that all clients share.
+func TestLoginsOfSessionsWithLocksCannotOverfillTheSessionPool(t *testing.T) {
 	const sizeLimit = 2 << 20
 	r := teamRig(t, sizeLimit)
 	r.applyUntilRejected(ShareLimit, func(i int) *Txn {

@@ -56,6 +56,8 @@ func TestAFullStateRejectsOnlyNetGrowth(t *testing.T) {
 	r.do(createWith("/c", big))
 }
 
+// A full state has a reserve for sessions, watches and small ephemerals. Clients that keep creating these are rejected
+// while another session can still take a lock and add a watch. Large or persistent data cannot use the reserve.
 func TestLeakingClientsCannotTakeTheWholeReserve(t *testing.T) {
 	r := limitedRig(t, 100_000)
 	r.open("modest", "leaker")
@@ -78,6 +80,8 @@ func TestLeakingClientsCannotTakeTheWholeReserve(t *testing.T) {
 	}
 }
 
+// After the size limit is set far below the state's size, plain creates fail, but a session can be opened and take a lock.
+// Its ephemerals may use at most half of the reserve. Creates succeed again once enough data is deleted.
 func TestSessionsAndLocksWorkInAStateThatWasAlreadyTooLarge(t *testing.T) {
 	r := limitedRig(t, 0)
 	for i := range 5 {
@@ -101,7 +105,8 @@ func TestSessionsAndLocksWorkInAStateThatWasAlreadyTooLarge(t *testing.T) {
 	r.do(create("/more"))
 }
 
-// Firing a watch frees its space, but the watch is stored again when its event leaves the history.
+// A one-shot watch that has fired is stored again when its event leaves the history. Some of these spent watches are
+// dropped to keep the state within its size limit plus the reserve.
 func TestSpentWatchesRespectTheSizeLimit(t *testing.T) {
 	r := limitedRig(t, 100_000)
 	r.open("ann")
@@ -165,7 +170,8 @@ func TestMalformedQuotaOpsAreInvalid(t *testing.T) {
 	}
 }
 
-// The default limit is derived from the memory, which is only safe if the size does not underestimate the heap.
+// For znodes, watches and sessions, the heap in use is between 1/3 and 5/4 of the accounted size. The default limit is
+// derived from the memory, which is only safe if the size does not underestimate the heap.
 func TestTheSizeIsCloseToTheHeapThatAStateUses(t *testing.T) {
 	const n = 9000
 	heap := func() int64 {
@@ -197,6 +203,8 @@ func TestTheSizeIsCloseToTheHeapThatAStateUses(t *testing.T) {
 	}
 }
 
+// A restore keeps the machine's size limit. It adopts the backup's quotas only if the machine has none or with
+// RestoreWithAccess, and recomputes their usage.
 func TestARestoreKeepsTheSettingsAndChoosesTheQuotas(t *testing.T) {
 	old := limitedRig(t, 1<<30)
 	old.do(create("/a"), createWith("/a/b", "data"))

@@ -83,7 +83,7 @@ func TestRecreatedZnodeHasAFreshStat(t *testing.T) {
 	r.wantStat("/a", Stat{Czxid: 4, Mzxid: 4, Pzxid: 4, Ctime: 9, Mtime: 9})
 }
 
-func TestTimeNeverGoesBack(t *testing.T) {
+func TestNeitherAnEarlierTimestampNorARejectedTransactionMovesTheStatesTime(t *testing.T) {
 	r := newRig(t)
 	r.at(100).do(create("/a"))
 	r.at(40).do(create("/b"))

@@ -20,6 +20,8 @@ func newFrozenRig(t *testing.T) *rig {
 	return r
 }
 
+// When CorrectTime or a restore moves the state's time back, TTLs and container linger times restart at the new time, and
+// a token's last use is capped at it. The zxid still increases, and a persistent znode keeps its stat.
 func TestLifetimesStartAgainWhenTheTimeIsSetBack(t *testing.T) {
 	for name, correct := range map[string]func(*rig){
 		"a correction": func(r *rig) { r.CorrectTime(rightTime) },
@@ -49,6 +51,8 @@ func TestLifetimesStartAgainWhenTheTimeIsSetBack(t *testing.T) {
 	}
 }
 
+// After CorrectTime moves the time backward or forward, a write with an idempotency key is still replayed for exactly
+// OutcomeTime.
 func TestAnOutcomeKeepsItsLifetimeThroughCorrections(t *testing.T) {
 	r := newFrozenRig(t)
 	txn := transaction([]Op{put("/a", "once")})
@@ -71,6 +75,8 @@ func TestAnOutcomeKeepsItsLifetimeThroughCorrections(t *testing.T) {
 	wantReplayed(wrongTime+OutcomeTime+1, false)
 }
 
+// After CorrectTime moves the time back, a read by time distinguishes writes before and after the correction. Even after
+// many corrections, the times of a znode's changes never decrease or exceed the state's time.
 func TestTheHistoryStaysOrderedWhenTheTimeIsSetBack(t *testing.T) {
 	r := newFrozenRig(t)
 	r.CorrectTime(rightTime)
@@ -168,7 +174,8 @@ func TestChangesGetTheirTimesBackWhenTheClocksReturn(t *testing.T) {
 	}
 }
 
-// A forward clock jump counts towards a TTL if it looks like a sleep, but not if the clock returns from a setback.
+// A forward clock jump counts towards a TTL if it looks like a suspended machine waking up, but not if it undoes an
+// earlier backward jump. Under Version10Rules, not even the former counts.
 func TestWhichLeapsCountForATTL(t *testing.T) {
 	const hour = QuietPause
 	for name, tt := range map[string]struct {

@@ -145,7 +145,7 @@ func TestOnlyChangedNamesAreEncodedAgainUntilAGarbageCollection(t *testing.T) {
 	}
 }
 
-func TestNamesAreListedWhileTheTreeChanges(t *testing.T) {
+func TestCopiesOfATreeListTheirChildrenCorrectlyWhileTheOriginalChanges(t *testing.T) {
 	tree, formats := treeWithChildren(3000), []*NameFormat{formatWithSuffix(','), formatWithSuffix(';')}
 	var readers sync.WaitGroup
 	for i := range 20 {

@@ -43,6 +43,8 @@ func read(t *testing.T, c net.Conn, want string) {
 	}
 }
 
+// Data that was written before Close is still delivered, followed by EOF. Writing to the closed peer fails with EPIPE, and
+// reading from the closed end with ErrClosed.
 func TestAConnectionDeliversItsDataAndThenEOF(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
@@ -114,6 +116,7 @@ func TestReadsAndWritesTimeOutAtTheirDeadlines(t *testing.T) {
 	})
 }
 
+// While a link is cut, reads and dials across it time out. Once it is healed, the pending data and the close arrive.
 func TestACutHoldsDataUntilItIsHealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
@@ -157,6 +160,7 @@ func TestAOneWayCutBlocksOnlyOneDirection(t *testing.T) {
 	})
 }
 
+// A connection survives a partition that is shorter than DeadAfter. A longer one fails both ends with ETIMEDOUT.
 func TestALongCutBreaksConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
