@@ -197,7 +197,11 @@ func TestProposalsAreRequeuedInOrder(t *testing.T) {
 	ps := newProposals(7)
 	all := startAll(t, ps, 100)
 	ps.markSent(copyOf(all), attempt{term: 1})
-	for i, p := range ps.takeBackBefore(2) {
+	requeued := ps.takeBackBefore(2)
+	if len(requeued) != len(all) {
+		t.Fatalf("takeBackBefore(2) returned %d proposals, want all %d", len(requeued), len(all))
+	}
+	for i, p := range requeued {
 		if p != all[i] {
 			t.Fatalf("proposal %d has the sequence number %d, want the original order", i, p.seq)
 		}

@@ -320,7 +320,9 @@ func TestAMemberThatMissedARestoreCatchesUp(t *testing.T) {
 			if s := c.Converge(); !restored(t, s, b) {
 				t.Error("the cluster has the old tree, want the restored one")
 			}
-			t.Logf("snapshots read by the member that was away: %d", c.SnapshotReads(away))
+			if got, want := c.SnapshotReads(away) > 0, snapshotBytes < 1<<30; got != want {
+				t.Errorf("with a snapshot every %d bytes, the member read a snapshot: %t, want %t", snapshotBytes, got, want)
+			}
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"reflect"
@@ -192,7 +193,6 @@ func TestDecodeValidatesCommands(t *testing.T) {
 		{"an unknown mode", false, rawCommand(1, 1, op{kind: 1, mode: 7, path: "/a"})},
 		{"a sequential mode without its ttl", false, rawCommand(1, 1, op{kind: 1, mode: 6, path: "/a"})},
 		{"a mode with its ttl", true, rawCommand(1, 1, op{kind: 1, flags: opNumber, mode: 5, path: "/a", rest: []byte{9}})},
-		{"an unknown mode", false, rawCommand(1, 1, op{kind: 1, mode: 7, path: "/a"})},
 		{"a sequential create", true, rawCommand(1, 1, op{kind: 1, mode: 2, path: "/a/"})},
 		{"a sequential set", false, rawCommand(1, 1, op{kind: 3, mode: 2, path: "/a"})},
 		{"a prefix as a path", false, rawCommand(1, 1, op{kind: 1, path: "/a/"})},
@@ -227,7 +227,11 @@ func TestDecodeValidatesCommands(t *testing.T) {
 func TestOversizedCommandIsRejected(t *testing.T) {
 	checkMalformed(t, make([]byte, MaxCommandBytes+1), "more than MaxCommandBytes of zeros")
 	b := rawCommand(1, 1, op{kind: 1, path: "/a"})
-	checkMalformed(t, append(b, make([]byte, MaxCommandBytes)...), "a command and zeros")
+	b = append(b, make([]byte, MaxCommandBytes)...)
+	checkMalformed(t, b, "a command and zeros")
+	if err := new(Command).Decode(b); !strings.Contains(fmt.Sprint(err), fmt.Sprint("the limit is ", MaxCommandBytes)) {
+		t.Errorf("Decode() of %d bytes = %v, want an error that names the size limit", len(b), err)
+	}
 }
 
 // A transaction that reaches all the legacy limits fits in MaxCommandBytes and survives a round trip.
