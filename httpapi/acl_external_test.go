@@ -9,6 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A write whose ACL names a SASL, Kubernetes or single sign-on identity gets 503 at cluster version 8 and is not
+// proposed. It succeeds at the current version.
 func TestExternalIdentitiesNeedClusterVersion9(t *testing.T) {
 	for _, id := range [][2]string{{"sasl", "kafka"}, {"user", "k8s:system:serviceaccount:pay:billing"}, {"group", "sso:pay"}} {
 		log := &logRecorder{}

@@ -168,7 +168,8 @@ func (r *registry) changeRandomly(random *rand.Rand) (wakesPolls bool) {
 	return true
 }
 
-// A request without a wait never shares its page, so it is the reference.
+// During random changes, long polls that share a page of children return the same response as an ordinary listing by
+// the same caller. A request without a wait never shares its page, so it is the reference.
 func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
 	type follower struct {
 		user, query, tag string
@@ -216,7 +217,8 @@ func TestSharedPagesEqualUnsharedOnes(t *testing.T) {
 	}
 }
 
-// The parameters come from openapi.yaml, so a new one fails this test until it has an example.
+// For each query parameter that selects children, a long poll that shares its page returns the same response as an
+// ordinary listing. The parameters come from openapi.yaml, so a new one fails this test until it has an example.
 func TestSharedPagesRespectEveryParameter(t *testing.T) {
 	examples := map[string]string{"limit": "1", "offset": "1", "after": "b", "prefix": "b"}
 	selectsNoChildren := []string{"include", "wait", "consistency", "at"}
@@ -251,6 +253,8 @@ func TestSharedPagesRespectEveryParameter(t *testing.T) {
 	}
 }
 
+// Long polls of the same children share one encoded response, even while unrelated writes advance the state. A slow
+// reader does not block the others, and the buffer is released afterwards.
 func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 	tier.Race(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // A collection may discard a page between two polls.
@@ -287,14 +291,14 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 			waiting := r.list("bob", query, polls[0].tag())
 			runtime.GC()
 			if waiting.isDone() || slow.buffer.Value() != nil {
-				t.Error("the next poll does not wait, or keeps the body in memory")
+				t.Errorf("the next poll has returned: %t, the old body is still in memory: %t, want neither", waiting.isDone(), slow.buffer.Value() != nil)
 			}
 		})
 	}
 }
 
 // The sizes lie around the limits of the buffers and of a shared page.
-func TestPagesOfAllSizesAreTheSameOnEveryPath(t *testing.T) {
+func TestListingsAndPollsReturnTheSamePageAtEverySize(t *testing.T) {
 	for _, data := range []string{"", strings.Repeat("x", 1000), strings.Repeat("x", 6000), strings.Repeat("\x01", 2000), strings.Repeat("x", 17_000)} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRegistry(t)
@@ -365,8 +369,9 @@ func TestARestoreWakesThePollsOfASharedPage(t *testing.T) {
 	})
 }
 
-// The change follows each read of the state in turn, and the subscription of another poll delivers it at once.
-func TestAPollNoticesAChangeJustBeforeItJoinsTheOthers(t *testing.T) {
+// A child is created after each of the poll's reads of the state in turn, while another poll is already subscribed to
+// the same parent. The new poll must return in every case.
+func TestAChildrenPollNoticesAChangeWhileItStarts(t *testing.T) {
 	for changeAfter, reads := 1, 1; changeAfter <= reads; changeAfter++ {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRegistry(t)
@@ -407,6 +412,8 @@ func TestETagsOfPagesAreStable(t *testing.T) {
 	})
 }
 
+// While all compute slots are taken, a poll that must encode a large page waits. Another poll of the same page still
+// gets its 304.
 func TestAPollThatWaitsForACPUDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRegistry(t)
@@ -452,7 +459,7 @@ func (l *slowLink) Write(b []byte) (int, error) {
 	return l.ResponseRecorder.Write(b)
 }
 
-func TestALargePageOutlastsASlowLink(t *testing.T) {
+func TestALargePageOfChildrenIsDeliveredOverASlowLink(t *testing.T) {
 	for _, query := range []string{"", "&limit=200", "&limit=200&wait=5m"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRegistry(t)
@@ -463,12 +470,14 @@ func TestALargePageOutlastsASlowLink(t *testing.T) {
 			link := &slowLink{ResponseRecorder: httptest.NewRecorder(), t: t}
 			r.api.Handler().ServeHTTP(link, httptest.NewRequest("GET", "http://localhost/v1/children/web?include=data"+query, nil))
 			if link.Body.Len() < 200_000 {
-				t.Errorf("the response to %q has only %d bytes", query, link.Body.Len())
+				t.Errorf("the response to %q has %d bytes, want at least 200000", query, link.Body.Len())
 			}
 		})
 	}
 }
 
+// When a client has used up its memory budget, its poll for a large page of children gets 429. A poll for a small page
+// and a HEAD request still succeed.
 func TestOnlyAPollWithALargeBodyNeedsMemory(t *testing.T) {
 	withClients(t, smallBudget, func(c *testClients) {
 		for i := range 5 {

@@ -35,7 +35,7 @@ func (s *server) ifChanged(request string) string {
 	return "\nIf-None-Match: " + tag
 }
 
-func TestPollOfInstancesEndsOnlyWhenItsPageChanges(t *testing.T) {
+func TestPollOfChildrenWithDataEndsOnlyWhenItsPageChanges(t *testing.T) {
 	tier.Race(t)
 	unrelated := []string{"PUT /v1/znodes/web\n\nx", "PUT /v1/znodes/web/a/below", "PUT /v1/znodes/other", "PUT /v1/znodes/web/hidden\n\nsecret"}
 	for _, c := range []struct {
@@ -81,7 +81,8 @@ func TestPollOfInstancesEndsOnlyWhenItsPageChanges(t *testing.T) {
 	}
 }
 
-func TestETagOfInstancesTellsSiblingsOfOneTransactionApart(t *testing.T) {
+// The two children were created by the same transaction, so their zxids alone cannot distinguish the listings.
+func TestListingETagChangesWhenOneChildIsHiddenAndAnotherRevealed(t *testing.T) {
 	s := startService(t)
 	condition := s.ifChanged(listInstances)
 	s.do("PUT /v1/acl/web/hidden" + aclBody(modelGrants{"": "r"})).is(200)
@@ -129,7 +130,7 @@ func TestAListingWithDataSupportsConditionalRequestsAndPolls(t *testing.T) {
 	s.awaitPoll(held).fails(404, wire.NoNode)
 }
 
-func TestPollOfInstancesOnALaggingMemberReportsNoOlderList(t *testing.T) {
+func TestPollOfChildrenWithDataOnALaggingMemberReportsNoOlderList(t *testing.T) {
 	t.Run("with a page of its own", func(t *testing.T) { pollLaggingMember(t, "") })
 	t.Run("with a shared page", func(t *testing.T) { pollLaggingMember(t, basic("ann")) })
 }
@@ -179,7 +180,9 @@ func TestALongListingWithDataIsStreamedWithItsETag(t *testing.T) {
 	s.do(listInstances+condition).is(200).has("Content-Length", "")
 }
 
-func TestAListingWithDataCanPreferToWaitForOtherNames(t *testing.T) {
+// With the ETag of a listing of names, the request waits for a new child. With the ETag of a listing with data, it
+// waits for a change to the data.
+func TestAListingWithDataAcceptsPreferWaitWithEitherKindOfETag(t *testing.T) {
 	s := startService(t)
 	const prefer = "\nPrefer: wait=60\nIf-None-Match: "
 	names := s.do("GET /v1/children/web").header.Get("ETag")

@@ -50,7 +50,7 @@ func TestDocumentIsReadWhole(t *testing.T) {
 	s.do(fmt.Sprint(getApp, "?at=", first.Zxid)).has("ETag", tag).wantBody(`{"db":{"port":1},"l":["a"]}` + "\n")
 }
 
-func TestDocumentRefusalsChangeNothing(t *testing.T) {
+func TestRejectedDocumentWritesExplainTheErrorAndChangeNothing(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\na: 1").is(200)
 	s.do("PUT /v1/znodes/app/worker?mode=ephemeral\nHolt-Session: " + s.open().ID).is(201)
@@ -96,6 +96,8 @@ func TestDocumentRefusalsChangeNothing(t *testing.T) {
 	}
 }
 
+// If no compute slot becomes free in time, a document write gets 429 and is not applied. A retry with the same
+// idempotency key succeeds.
 func TestDocumentWaitsOnlyBrieflyToBeParsed(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
 		table := httpapi.LimitsOf(c.api)
@@ -177,6 +179,8 @@ func TestDocumentCompareAndSwapCoversEveryKey(t *testing.T) {
 	s.do(getApp).wantBody(`{"a":1}` + "\n")
 }
 
+// A document write that is repeated with its idempotency key returns the first outcome, even a rejection, and changes
+// nothing. The same key with another body or other options gets 422.
 func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 	s, rivals := startWithRivals(t)
 	wantReplay := func(request, zxid string, wrote bool) {
@@ -306,7 +310,9 @@ func (r countingReader) State() (*znode.State, error) {
 	return r.Reader.State()
 }
 
-func TestWaitingDocumentPollsCostNothing(t *testing.T) {
+// After writes outside the document, waiting polls neither read the state nor keep the old tree in memory. A write
+// within the document ends them all.
+func TestWaitingDocumentPollsIgnoreUnrelatedWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := apitest.NewNode()
 		defer node.Close()
@@ -340,7 +346,7 @@ func TestWaitingDocumentPollsCostNothing(t *testing.T) {
 		write("/other")
 		runtime.GC()
 		if oldTree.Value() != nil || reads.Load() != before {
-			t.Errorf("the polls keep the old tree (%t), or have read the state %d times", oldTree.Value() != nil, reads.Load()-before)
+			t.Errorf("the polls keep the old tree: %t, and have read the state %d times, want false and 0", oldTree.Value() != nil, reads.Load()-before)
 		}
 		write("/app/key")
 		polls.Wait()
@@ -384,7 +390,7 @@ func BenchmarkDocument(b *testing.B) {
 	}
 }
 
-func TestADocumentReportsAnACLThatItIgnores(t *testing.T) {
+func TestADocumentWriteWarnsThatExistingKeysKeepTheirOpenACL(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\nold: x").is(200)
 	for key, want := range map[string]bool{"old": true, "new": false} {

@@ -80,6 +80,8 @@ func TestChildrenAndHistoryIncludeTypesOnlyOnRequest(t *testing.T) {
 	}
 }
 
+// Two patches start from the same base: one replaces a mapping with a scalar, and the other adds a key to that mapping.
+// In either order, the second gets 412 and changes nothing.
 func TestPatchDoesNotMixAValueAndAMapping(t *testing.T) {
 	const base, value, extended = `{"tls":{"cert":"a"}}`, `{"tls":false}`, `{"tls":{"cert":"a","key":"b"}}`
 	for _, edits := range [][2]string{{value, extended}, {extended, value}} {
@@ -100,7 +102,8 @@ func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
 	s.do(fmt.Sprint("POST /v1/revert/app?recursive=true&transaction=", pruned.Transaction)).is(200)
 }
 
-// A bare pruning PUT to /v1/documents/ may result from an empty shell variable, so it is rejected.
+// A bare pruning PUT to /v1/documents/ may result from an empty shell variable, so it is rejected if it would delete a
+// key. It is accepted without the trailing slash, or with an idempotency key or a YAML content type.
 func TestAnEmptyNameDoesNotPruneTheTree(t *testing.T) {
 	s := start(t)
 	const slash = "PUT /v1/documents/?prune=true"
@@ -113,6 +116,8 @@ func TestAnEmptyNameDoesNotPruneTheTree(t *testing.T) {
 	}
 }
 
+// A dry run of a pruning document write warns if it deletes a key that an ACL or a policy protects and creates an
+// unprotected one.
 func TestARenameWarnsOfLostProtection(t *testing.T) {
 	s := start(t)
 	const protected = "&acl=world:anyone:cdrw"
@@ -139,6 +144,8 @@ func TestARenameWarnsOfLostProtection(t *testing.T) {
 	}
 }
 
+// A patch gets 412 only if another write changed a key that the patch changes. A retry with an idempotency key is
+// replayed, and an invalid document gets 400.
 func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	s, rivals := startWithRivals(t)
 	rivals <- znode.PutOp(znode.MustPath("/app/b"), "9")
@@ -166,7 +173,7 @@ func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	s.do(getApp).wantBody(`{"a":3,"b":9}` + "\n")
 }
 
-func TestPatchAndPlanRevealNoUnreadableValue(t *testing.T) {
+func TestPatchAndDryRunRevealNoUnreadableValue(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do(patchApp("", "{}", `{"a":1,"b":1}`)).is(200)
 	s.do(patchApp("?acl=auth::cdrwa"+basic("ann"), "{}", `{"secret":"x"}`)).is(200)
@@ -187,10 +194,12 @@ func TestTheAuditRecordOfADocumentNamesOnlyItsChanges(t *testing.T) {
 	s.next()
 	s.do(putApp + "\n\n" + strings.Replace(document, "value-0", "new", 1)).is(200)
 	if r := s.next(); !slices.Equal(r.Paths, []string{"/app/key-0"}) || !slices.Equal(r.Ops, []string{"set"}) {
-		t.Errorf("the record has the ops %q on %q, want one", r.Ops, r.Paths)
+		t.Errorf("the record has the ops %q on %q, want one set of /app/key-0", r.Ops, r.Paths)
 	}
 }
 
+// After a policy is deleted, undoing a write that was made under it is still denied to an anonymous caller and allowed
+// for the user that the policy named.
 func TestAnOutsiderCannotUndoAWriteUnderAFormerPolicy(t *testing.T) {
 	s := startWithHistory(t, withSuperuser)
 	s.setPolicy("/app", modelGrants{"ann": "cdrwa"})

@@ -60,6 +60,8 @@ const (
 	everyone   = `{"scheme":"world","id":"anyone","perms":"cdrwa"}`
 )
 
+// The history lists the length in place of data that exceeds max_data, and no length for erased data. An invalid
+// max_data gets 400.
 func TestHistoryListsTheLengthOfLargeData(t *testing.T) {
 	s := startWithHistory(t)
 	s.do("PUT /v1/znodes/a\n\nfour").is(201)
@@ -81,6 +83,8 @@ func TestHistoryListsTheLengthOfLargeData(t *testing.T) {
 	}
 }
 
+// After a restart, the history lists each change with its user and address. An unknown path gets 404, an invalid
+// parameter 400, and a server without a history responds with 410.
 func TestHistoryListsChangesWithTheirAuthors(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/app/db?parents=true" + basic("root") + "\n\none").is(201)
@@ -127,7 +131,7 @@ func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
 		}
 	}
 	if len(all) != 3001 || fmt.Sprint(paged) != fmt.Sprint(all) {
-		t.Errorf("one page has %d changes; the small pages have %d, or other ones", len(all), len(paged))
+		t.Errorf("one page has %d changes and the small pages have %d, want the same 3001 changes", len(all), len(paged))
 	}
 }
 
@@ -232,7 +236,7 @@ func TestErasingOldValues(t *testing.T) {
 	}
 }
 
-func TestAResumedWatchDeliversTheRealValues(t *testing.T) {
+func TestAResumedWatchDeliversTheDataOfEachPastVersion(t *testing.T) {
 	tier.Race(t)
 	s := startWithHistory(t)
 	s.do("PUT /v1/znodes/a?acl=auth::cdrwa" + basic("ann") + "\n\none").is(201)
@@ -282,7 +286,7 @@ func TestRevertRestoresASubtreeInOneTransaction(t *testing.T) {
 	plan := read[wire.Reverted](s.do("POST /v1/revert/app?to=6&recursive=true&dry_run=true" + ann).is(200))
 	const changes = "[{delete /app/new/leaf} {delete /app/new} {create /app/queue} {create /app/queue/n-0000000002} {create /app/queue/null} {set_acl /app/secret} {set /app/secret}]"
 	if fmt.Sprint(plan.Changes) != changes || plan.Zxid != 12 || s.bytes() != before {
-		t.Errorf("the dry run changed the state, or its result is wrong: %+v", plan)
+		t.Errorf("the dry run returned %+v (state changed: %t), want %s at zxid 12 and no change", plan, s.bytes() != before, changes)
 	}
 	done := read[wire.Reverted](s.do("POST /v1/revert/app?to=6&recursive=true&unchanged_since=12" + ann).is(200))
 	if done.Zxid != 13 || done.Transactions != 1 || done.Created != 3 || done.Updated != 1 || done.Deleted != 2 || s.contents() != want {
@@ -445,6 +449,8 @@ func TestUndoWritesNothingAfterAConflict(t *testing.T) {
 	}
 }
 
+// An undo gets 400 for an invalid or future transaction, 404 for one that did not change the path, and 410 for one that
+// is no longer in the history.
 func TestUndoRejectsAWrongTransaction(t *testing.T) {
 	s := startWithHistory(t)
 	s.commitWrites("/a=")
@@ -472,7 +478,7 @@ func TestALargeUndoIsAtomic(t *testing.T) {
 	}
 }
 
-func TestUndoNeedsPermissionsOnlyForItsOwnZnodes(t *testing.T) {
+func TestUndoNeedsPermissionsOnlyWhereTheTransactionWrote(t *testing.T) {
 	s, ann := startWithHistory(t), basic("ann")
 	s.commitWrites("/open=1 /closed=1 /closed/" + secretMarker + "=1")
 	s.commitWrites("/open=2")

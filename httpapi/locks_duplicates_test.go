@@ -17,6 +17,8 @@ func (s *server) requireHolder(want wire.LockTurn) {
 	}
 }
 
+// A release with an old fencing token gets 412 after the session has acquired the lock again, even on a lagging member.
+// The current token releases the lock, and a malformed token gets 400.
 func TestReleaseByFencingTokenSparesALaterHold(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -41,6 +43,8 @@ func TestReleaseByFencingTokenSparesALaterHold(t *testing.T) {
 	}
 }
 
+// A release that is repeated with its idempotency key returns its first outcome and does not release a later
+// acquisition. The same key on another request gets 422.
 func TestKeyedReleaseSparesALaterHold(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -59,7 +63,7 @@ func TestKeyedReleaseSparesALaterHold(t *testing.T) {
 	s.requireHolder(second)
 }
 
-func TestKeyedReleaseDeletesAllEntriesOfTheHolder(t *testing.T) {
+func TestReleaseWithAnIdempotencyKeyDeletesAllEntriesOfTheHolder(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.lock(o, "a")
@@ -67,12 +71,13 @@ func TestKeyedReleaseDeletesAllEntriesOfTheHolder(t *testing.T) {
 	for range 2 {
 		s.do("DELETE /v1/locks/a" + as(o) + "\nIdempotency-Key: k").is(204)
 		if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 0 {
-			t.Errorf("entries remain: %+v", l)
+			t.Errorf("after the release, the lock is %+v, want no entries", l)
 		}
 	}
 }
 
-// A keyed acquisition can be repeated to keep waiting, but a duplicate that arrives after the release acquires nothing.
+// An acquisition with an idempotency key can be repeated to keep waiting, but a duplicate that arrives after the
+// release acquires nothing. An acquisition that is rejected for a conflicting limit leaves no entry.
 func TestKeyedAcquisitionIsNotRepeatedAfterRelease(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()

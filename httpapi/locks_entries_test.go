@@ -48,7 +48,8 @@ func TestALockIsCreatedWithAnACL(t *testing.T) {
 	s.do("DELETE /v1/locks/a" + as(ann) + basic("ann") + "\nIdempotency-Key: k").is(204)
 }
 
-// A response waits until the session's event streams have caught up. That wait is not part of expires_in_ms.
+// A response waits until the session's event streams have caught up. The time of that wait is subtracted from
+// expires_in_ms.
 func TestLockLeaseExcludesTheWaitForEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())

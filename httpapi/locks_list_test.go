@@ -53,6 +53,8 @@ func (s *server) lockPages(query, login string) (paths []string, bodies string) 
 	return paths, bodies
 }
 
+// GET /v1/locks recognizes the locks, semaphores and elections of holt, Curator and kazoo by the names of their znodes,
+// and reports the holders and waiters of each.
 func TestTheLockListFollowsTheRulesOfEachRecipe(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -119,7 +121,7 @@ func TestTheLockListIsPagedAndFiltered(t *testing.T) {
 	}
 }
 
-func TestALockListIsBoundedHoweverLongTheQueuesAre(t *testing.T) {
+func TestALockListLimitsTheEntriesOfALockButCountsThemAll(t *testing.T) {
 	f := newLockFixture(t, 300, ".shared120")
 	var page wire.Locks
 	if err := json.Unmarshal(f.request("GET /v1/locks?all=true&entries=7").Body.Bytes(), &page); err != nil || len(page.Locks) != 1 {

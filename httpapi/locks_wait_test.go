@@ -121,7 +121,7 @@ func TestLaggingMemberReleasesALock(t *testing.T) {
 
 // A request with both a holder and an idempotency key is taken to come from a client library, which sends its own
 // keepalives.
-func TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript(t *testing.T) {
+func TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries(t *testing.T) {
 	const key = "Idempotency-Key: acquisition-0123456789"
 	for _, c := range []struct {
 		query    string

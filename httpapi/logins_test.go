@@ -27,7 +27,8 @@ func basicAuth(user, password string) string {
 	return "\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 }
 
-// A correct password is hashed only once, and a changed password takes effect immediately.
+// Listed users and the superuser can log in, other credentials get 401, and anonymous requests still succeed. A correct
+// password is hashed only once, and a changed password takes effect immediately.
 func TestOnlyListedUsersCanLogIn(t *testing.T) {
 	all := &fakeUsers{of: map[string]string{"ann": "ann", "bob": "b"}}
 	s := start(t, func(c *apitest.Config) { c.Login.Users, c.Login.Super = all, acl.DigestOf("root", "root").Name })

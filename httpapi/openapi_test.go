@@ -142,8 +142,9 @@ func walkSpec(path string, value any, visit func(path string, mapping map[string
 	}
 }
 
-// Generators for Java, C# and Rust give 32 bits to an integer without a format. In TypeScript, a body is the union of its
-// media types, so one without a schema hides the types of the others.
+// Every integer in openapi.yaml has the format int64 or a 32-bit maximum and is not an alternative of a oneOf. Every
+// YAML body has a schema. Generators for Java, C# and Rust give 32 bits to an integer without a format. In TypeScript,
+// a body is the union of its media types, so one without a schema hides the types of the others.
 func TestSpecGivesGeneratorsUsableTypes(t *testing.T) {
 	var spec any
 	if err := yaml.Unmarshal(openAPI, &spec); err != nil {
@@ -166,7 +167,7 @@ func TestSpecGivesGeneratorsUsableTypes(t *testing.T) {
 	})
 }
 
-func TestRoutesAndSpecListTheSameOperations(t *testing.T) {
+func TestRoutesAndSpecListTheSameOperationsAndParameters(t *testing.T) {
 	a, err := New(testConfig())
 	if err != nil {
 		t.Fatal(err)

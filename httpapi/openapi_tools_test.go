@@ -32,6 +32,7 @@ func TestResponseSchemasAllowNewFields(t *testing.T) {
 	}
 }
 
+// In openapi.yaml, no HEAD response has a body, every raw body is declared as binary, and no parameter is a union.
 func TestTheSpecAvoidsShapesThatMisleadGenerators(t *testing.T) {
 	for route, item := range newSpecValidator(t, nil).doc.Paths.Map() {
 		for method, op := range item.Operations() {
@@ -53,7 +54,7 @@ func TestTheSpecAvoidsShapesThatMisleadGenerators(t *testing.T) {
 			}
 			for _, ref := range slices.Concat(item.Parameters, op.Parameters) {
 				if schema := ref.Value.Schema.Value; len(schema.AnyOf)+len(schema.OneOf) > 0 {
-					t.Errorf("the parameter %s of %s %s is a union", ref.Value.Name, method, route)
+					t.Errorf("the parameter %s of %s %s is a union, want a single type", ref.Value.Name, method, route)
 				}
 			}
 		}
@@ -93,7 +94,7 @@ func viewerRequest(t *testing.T, doc *openapi3.T, method, route string) string {
 	return method + " " + route + "?" + query.Encode() + rest
 }
 
-func TestBasicOperationsWorkAsAViewerFillsThemIn(t *testing.T) {
+func TestBasicOperationsSucceedWithTheValuesThatAnOpenAPIViewerPrefills(t *testing.T) {
 	doc := newSpecValidator(t, nil).doc
 	s := start(t)
 	for _, operation := range []string{

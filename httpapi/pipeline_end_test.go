@@ -381,7 +381,7 @@ func TestNumberOfPipelinesIsLimited(t *testing.T) {
 	s.do("POST /v1/pipeline\nContent-Type: application/x-ndjson\n\n{}").fails(429, wire.Throttled)
 }
 
-func TestPipelineIsRejectedWithoutWaitingForItsBody(t *testing.T) {
+func TestPipelineWithABadHeaderIsRejectedWithoutWaitingForItsBody(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	s := start(t)

@@ -10,6 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A member that cannot read its local state yet still proposes a pipeline's write with the caller's identity, so an ip
+// ACL permits it. Without a leader, the pipeline reports no_leader and proposes nothing.
 func TestPipelineKeepsItsIdentitiesOnAMemberThatHasJustStarted(t *testing.T) {
 	tier.Race(t)
 	s := start(t)

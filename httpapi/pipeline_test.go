@@ -172,7 +172,8 @@ func TestPipelineReplaysLinesWithIdempotencyKeys(t *testing.T) {
 	}
 }
 
-// After the session is closed, each line is rejected, but the pipeline continues.
+// An ephemeral that a line creates is owned by the session in Holt-Session. After the session is closed, each line is
+// rejected, but the pipeline continues.
 func TestPipelineLinesBelongToTheRequestsSession(t *testing.T) {
 	tier.Race(t)
 	s := start(t)

@@ -63,6 +63,8 @@ func TestASearchThatRunsOutOfTimeDoesNotNameAHiddenZnode(t *testing.T) {
 	}
 }
 
+// A watch stream gets a reset with the reason "access" when a policy or ACL makes a part of its subtree readable again,
+// also if it resumes from before that change. Hidden names never appear, and other permission changes cause no reset.
 func TestAStreamIsResetWhenADenialEnds(t *testing.T) {
 	const watch = "/v1/watch/app?recursive=true"
 	for _, rule := range []string{"policies/app", "policies/app/list", "acl/app", "acl/app/list"} {
@@ -95,6 +97,8 @@ func TestAStreamIsResetWhenADenialEnds(t *testing.T) {
 	}
 }
 
+// On a server that keeps no previous versions, a stream that has omitted unreadable events gets a reset with the reason
+// "access" once the caller regains the permission.
 func TestAStreamIsResetAfterHiddenEventsWithoutTheHistory(t *testing.T) {
 	for _, rule := range []string{"policies", "acl"} {
 		for _, target := range []string{"/v1/watch/app?recursive", "/v1/sessions/ID/events"} {

@@ -81,6 +81,7 @@ func TestAPolicyHidesWhichZnodesExist(t *testing.T) {
 	}
 }
 
+// The source is a policy or an ACL. GET /v1/whoami?path= reports the permissions from each, and their intersection.
 func TestADenialNamesTheCallerThePermissionAndItsSource(t *testing.T) {
 	s, _ := policyVault(t)
 	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + basic("ann")).is(201)
@@ -137,7 +138,8 @@ func TestConditionalPutNeedsNoPermissionOnTheParent(t *testing.T) {
 	}
 }
 
-// A member that finds the parent readable proposes the ops of a release that always checks the parent.
+// A conditional PUT or an import is replayed for its idempotency key even if the parent has become readable since the
+// first attempt. The retry then consists of different ops, because it also checks the parent.
 func TestKeyedWriteIsReplayedWhetherOrNotTheParentIsReadable(t *testing.T) {
 	const key = "\nIdempotency-Key: k"
 	for name, request := range map[string]string{
@@ -179,7 +181,8 @@ func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
 	s.do(importAs("ann", "/teams/pay/recent/new?parents=true", leaf("/a", ""))).wantImportCounts("1 0 0 0 0 1")
 }
 
-// Beyond the lines that an import remembers, it checks each parent, which this caller may not read.
+// An import remembers a limited number of the paths that it has created. Beyond that limit, a caller with only the
+// create permission can still add a child to an imported parent, and gets 404 for a missing parent.
 func TestImportWithoutReadReportsAMissingParentBeyondTheRememberedLines(t *testing.T) {
 	tier.Long(t)
 	s := startWithTeams(t)
@@ -195,7 +198,7 @@ func TestImportWithoutReadReportsAMissingParentBeyondTheRememberedLines(t *testi
 	}
 }
 
-func TestImportNeedsCreatePermissionOnlyForACounterThatItRaises(t *testing.T) {
+func TestImportOverAZnodeNeedsCreatePermissionOnlyToRaiseItsSequenceCounter(t *testing.T) {
 	s := startWithTeams(t)
 	line := func(data, created string) string {
 		return `{"path":"/q","data":"` + data + `","created":` + created + `}`
@@ -206,7 +209,7 @@ func TestImportNeedsCreatePermissionOnlyForACounterThatItRaises(t *testing.T) {
 	s.do(importAs("ann", "/teams/pay?replace=true", line("new", "6"))).fails(403, wire.NoAuth)
 }
 
-func TestDenialOfAnImportNamesWhatTheTargetNeeds(t *testing.T) {
+func TestDenialOfAnImportNamesThePermissionsMissingOnItsTarget(t *testing.T) {
 	s := startWithTeams(t)
 	s.do("PUT /v1/acl/teams/pay" + basic("root") + aclBody(modelGrants{"ann": "w"})).is(200)
 	for user, want := range map[string]wire.Denial{
@@ -219,7 +222,7 @@ func TestDenialOfAnImportNamesWhatTheTargetNeeds(t *testing.T) {
 	}
 }
 
-func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
+func TestDenialOfAConditionalPutOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 	s := startWithTeams(t)
 	s.do("PUT /v1/znodes/teams/pay/" + secretMarker + "/x?parents=true" + basic("ann")).is(201)
 	s.do("PUT /v1/znodes/" + secretMarker + basic("root")).is(201)
@@ -235,7 +238,7 @@ func TestDenialOfASwapOrAnImportHidesWhichAncestorsExist(t *testing.T) {
 	}
 }
 
-func TestDenialOfARoleNamesTheGroupSuperusers(t *testing.T) {
+func TestDenialOfASuperuserOperationNamesTheSettingAndTheGroup(t *testing.T) {
 	s := start(t, withSuperuser)
 	for _, request := range []string{
 		"GET /v1/snapshot", "GET /v1/clients", "GET /v1/users", "DELETE /v1/quotas/a", "PUT /v1/policies/a" + aclBody(modelGrants{"": "r"}),
@@ -258,6 +261,8 @@ func TestPolicyAppliesToSequentialNamesAndImports(t *testing.T) {
 	}
 }
 
+// A member without HOLT_SUPER refuses to set a policy or to restore a backup that has one. If its cluster already has a
+// policy, it also denies GET /v1/snapshot.
 func TestTheFirstPolicyRequiresASuperuser(t *testing.T) {
 	if p := start(t).do("PUT /v1/policies/a"+aclBody(modelGrants{"": "r"})).fails(403, wire.NoAuth); !strings.Contains(p.Detail, "set HOLT_SUPER") {
 		t.Errorf("the detail is %q, want the advice to set HOLT_SUPER", p.Detail)
@@ -270,6 +275,8 @@ func TestTheFirstPolicyRequiresASuperuser(t *testing.T) {
 	open.do("GET /v1/snapshot").fails(403, wire.NoAuth)
 }
 
+// A cluster without policies adopts those of the backup. A cluster with policies keeps its own unless with_access=true
+// is given.
 func TestARestoreKeepsThePoliciesUnlessAskedToReplaceThem(t *testing.T) {
 	source, _ := policyVault(t)
 	backup := basic("root") + "\n\n" + source.do("GET /v1/snapshot"+basic("root")).is(200).body
@@ -288,7 +295,9 @@ func TestARestoreKeepsThePoliciesUnlessAskedToReplaceThem(t *testing.T) {
 	s.do("GET /v1/znodes/vault" + basic("ann")).is(200)
 }
 
-func TestARestoreOfAnotherClustersBackupMustNotDropItsPolicies(t *testing.T) {
+// Restoring another cluster's backup gets 409 if the backup has policies that this cluster lacks. It succeeds with
+// either keep_access or with_access, but not with both.
+func TestARestoreThatWouldDropAnotherClustersPoliciesNeedsAnExplicitChoice(t *testing.T) {
 	source, _ := policyVault(t)
 	foreign := *source.state()
 	foreign.Lineage++

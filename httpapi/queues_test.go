@@ -76,7 +76,8 @@ func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	s.do("GET /v1/znodes" + added.Path).is(404)
 }
 
-func TestALostClaimChangesNothing(t *testing.T) {
+// The requests get 404 while the item is unclaimed, and 412 after another worker has claimed it.
+func TestAnExpiredClaimCannotBeRenewedReturnedOrFinished(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)
 	lost := claimTarget(s.claim(""))
@@ -109,6 +110,8 @@ func TestInvalidQueueRequestsChangeNothing(t *testing.T) {
 	}
 }
 
+// A claim that is repeated with its idempotency key gets the same item, or the same empty response, although the queue
+// has changed. It gets 404 after the item was returned, and 422 with another label.
 func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	s := start(t)
 	s.do(claimJob + "\nIdempotency-Key: early").is(204)
@@ -131,6 +134,8 @@ func TestARepeatedClaimGetsTheSameOutcome(t *testing.T) {
 	s.claim("")
 }
 
+// The audit record of a replayed claim has the original zxid and names the originally claimed item. After that item was
+// returned, the record names no path.
 func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
 	s := startAudited(t)
 	s.addJobs(2)
@@ -152,7 +157,9 @@ func TestARepeatedClaimIsAuditedWithItsOwnItem(t *testing.T) {
 	}
 }
 
-func TestAClaimContinuesAfterLostRaces(t *testing.T) {
+// A lagging member keeps choosing an item that is already claimed, and responds with 429. After it has caught up, the
+// same idempotency key claims the next item.
+func TestAClaimThatLosesARaceCanBeRetriedWithItsKey(t *testing.T) {
 	s := start(t)
 	s.addJobs(1)
 	s.lag()
@@ -311,6 +318,8 @@ func TestAClaimGetsTheFirstReadyItem(t *testing.T) {
 	}
 }
 
+// The status stops counting at 20,000 items and marks its counts as lower bounds. Later items can still be listed in
+// pages.
 func TestTheStatusOfALongQueueHasLowerBoundsAndPages(t *testing.T) {
 	s := start(t)
 	for batch := range 41 {
@@ -350,6 +359,8 @@ func (w *streamServer) waitForItems(ctx context.Context, n int, method, target s
 	return &answered
 }
 
+// Each ready item wakes one waiting worker, and four more if it is still unclaimed a second later. A claimed item wakes
+// none, and idle workers propose no writes.
 func TestAnItemWakesFewOfAThousandWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
@@ -394,6 +405,8 @@ func TestWaitingClaimsGetOneItemEach(t *testing.T) {
 	})
 }
 
+// The creation of a read-only item ends a wait that is already in progress. A wait that starts later ends only when the
+// item's ACL is opened.
 func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
@@ -454,6 +467,8 @@ func TestAnItemThatBecomesReadableEndsAWait(t *testing.T) {
 	})
 }
 
+// A new read-only item ends the long polls of a queue's status, although an earlier claim request cannot take the item
+// and keeps waiting.
 func TestAWaitingClaimDoesNotHideAnItemFromLaterWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())

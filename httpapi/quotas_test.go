@@ -50,6 +50,8 @@ func TestAnInvalidQuotaChangesNothing(t *testing.T) {
 	}
 }
 
+// Once an ACL exists, an ordinary user can neither change quotas nor end other sessions, and sees only the quotas of
+// paths that it may read.
 func TestQuotasRespectPermissions(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/quotas/vault/" + secretMarker + withJSONBody + `{"count":5}`).is(200)
@@ -66,7 +68,7 @@ func TestQuotasRespectPermissions(t *testing.T) {
 	}
 }
 
-func TestImportsAndRestoresRespectTheSizeLimit(t *testing.T) {
+func TestImportsAndRestoresRespectTheStateSizeQuota(t *testing.T) {
 	large := start(t)
 	for i := range 3 {
 		large.do(fmt.Sprintf("PUT /v1/znodes/%d\n\n%s", i, strings.Repeat("x", 1<<20))).is(201)

@@ -25,6 +25,8 @@ const testBudget = 4 << 20
 
 func smallBudget(c *apitest.Config) { c.Limits.MaxBytes = testBudget }
 
+// When one client sends many large requests or leaves large responses unread, the requests beyond the memory budget get
+// 429. Small writes and other clients are still served.
 func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
 	data := strings.Repeat("x", 200<<10)
 	for name, request := range map[string]string{
@@ -68,7 +70,7 @@ func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
 	}
 }
 
-func TestABodyIsNotReadOrAppliedWithoutAReservation(t *testing.T) {
+func TestALargeWriteIsRejectedWhileStalledUploadsUseTheMemoryBudget(t *testing.T) {
 	withClients(t, smallBudget, func(c *testClients) {
 		for range 8 { // Each of these bodies of unknown length stalls in a buffer of 512 KiB.
 			c.begin(hog, "PUT /v1/znodes/a", c.silentBody(strings.Repeat("x", 200<<10)))
@@ -97,7 +99,7 @@ func TestOnlyAFewRejectedBodiesAreDiscardedAtATime(t *testing.T) {
 	})
 }
 
-func TestARequestWaitsBrieflyForMemory(t *testing.T) {
+func TestWritesBeyondTheMemoryBudgetWaitAndThenSucceed(t *testing.T) {
 	withClients(t, smallBudget, func(c *testClients) {
 		c.Fail(apitest.Faults{Hold: true})
 		calls := c.flood(hog, 6, "PUT /v1/znodes/a\n\n"+strings.Repeat("x", 1<<20))
@@ -111,7 +113,9 @@ func TestARequestWaitsBrieflyForMemory(t *testing.T) {
 	})
 }
 
-func TestPipelinesStopReadingWhenTheBudgetIsSpent(t *testing.T) {
+// While a stalled pipeline holds the memory, another one ends with throttled at its first long line. Concurrent
+// pipelines that make progress all complete.
+func TestPipelinesWaitOrAreThrottledWhenTheMemoryBudgetIsSpent(t *testing.T) {
 	tier.Race(t)
 	const budget = 20 << 20
 	line := `{"op":"set","path":"/","data":"` + strings.Repeat("x", 300<<10) + `"}` + "\n"
@@ -137,8 +141,8 @@ func TestPipelinesStopReadingWhenTheBudgetIsSpent(t *testing.T) {
 	})
 }
 
-// Large recursive deletes are proposed one at a time, without holding up small ones.
-func TestTheBacklogOfWritesIsBoundedByWork(t *testing.T) {
+// The other large deletes get 429 after MaxQueueWait. Small deletes are neither delayed nor rejected.
+func TestLargeRecursiveDeletesAreProposedOneAtATime(t *testing.T) {
 	const failingDelete = `{"ops":[{"op":"delete","path":"%s","recursive":true},{"op":"check","path":"/absent"}]}`
 	withClients(t, nil, func(c *testClients) {
 		createChildren(c.server, 2000, 0)
@@ -161,6 +165,8 @@ func TestTheBacklogOfWritesIsBoundedByWork(t *testing.T) {
 	})
 }
 
+// Long listings and counts wait for a compute slot, while a short page needs none. A response that its client does not
+// read holds no slot.
 func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
 		createChildren(c.server, 8000, 0)
@@ -262,7 +268,8 @@ func processCPU(t testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// All allocations are counted, so the peak is lower. The CPU time is only logged, because it depends on the machine;
+// Oversized input is rejected without a proposal, and allocates at most 256 MiB in a million objects. All allocations
+// are counted, so the peak is lower. The CPU time is only logged, because it depends on the machine;
 // BenchmarkOversizedInput reports it.
 func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
 	tier.Slow(t)

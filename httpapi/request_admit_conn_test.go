@@ -47,7 +47,7 @@ func (c *wireConn) sendRequest(method, target string) testResponse {
 	return c.readResponse(method)
 }
 
-func TestALateHeaderIsNotReportedAsMalformed(t *testing.T) {
+func TestAHeaderTimeoutClosesTheConnectionWithoutAResponse(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		for _, start := range []string{"PUT /v1/znodes", "PUT /v1/znodes/a HTTP/1.1\r\nHo"} {
 			conn := dial()
@@ -76,6 +76,8 @@ func TestIdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 	})
 }
 
+// While long polls occupy every connection, an ordinary read gets 429, but a health check, GET /v1/clients and a
+// keepalive succeed. Each extra connection is then closed, and the polls keep theirs.
 func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		live := c.session(modest)
@@ -99,7 +101,7 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 			conn.isClosed()
 		}
 		if waiting, _ := c.Hub.Streams(); int64(waiting) != c.usage(limits.Connections).Limit {
-			t.Errorf("only %d long polls have kept their connections", waiting)
+			t.Errorf("only %d long polls have kept their connections, want all of them", waiting)
 		}
 	})
 }
@@ -129,7 +131,7 @@ func TestShutdownClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T) {
 		defer cancel()
 		httpapi.LimitsOf(c.api).CloseStalled(ctx, 2*time.Second)
 		if data, err := io.ReadAll(response.Body); err == nil {
-			c.t.Errorf("the connection stayed open and delivered %d bytes", len(data))
+			c.t.Errorf("the connection stayed open and delivered %d bytes, want CloseStalled to close it", len(data))
 		}
 	})
 }

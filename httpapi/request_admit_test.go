@@ -19,6 +19,8 @@ import (
 
 func smallPools(c *apitest.Config) { c.Limits.MaxRequests, c.Limits.MaxStreams = 32, 200 }
 
+// When one client has reached a limit, such as that of requests, streams or pipelines, its next request gets 429. A
+// request of another client is still admitted.
 func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 	for _, row := range []struct {
 		name    string
@@ -63,6 +65,8 @@ func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
 	}
 }
 
+// Request limits and GET /v1/clients identify a client by its verified user, or else by its address. X-Forwarded-For
+// counts only if a trusted proxy sends it.
 func TestAClientIsAVerifiedUserOrTheAddressThatATrustedProxyReports(t *testing.T) {
 	const proxy = "10.9.9.9"
 	withClients(t, func(c *apitest.Config) {
@@ -89,6 +93,8 @@ func TestAClientIsAVerifiedUserOrTheAddressThatATrustedProxyReports(t *testing.T
 	})
 }
 
+// A client that has used all request slots can still renew live sessions, check health, read diagnostics and kill a
+// session. One session occupies at most four of the slots that are reserved for renewals.
 func TestReservedLanesServeEvenTheAddressThatHasFilledThePool(t *testing.T) {
 	withClients(t, smallPools, func(c *testClients) {
 		live, looping, leaked := c.session(hog), c.session(hog), c.session(hog)
@@ -161,7 +167,7 @@ func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
 	})
 }
 
-func TestASessionCountsForTheUserThatOpenedIt(t *testing.T) {
+func TestASessionCountsAgainstTheLimitOfItsUserNotItsAddress(t *testing.T) {
 	withClients(t, func(c *apitest.Config) { c.Limits.MaxSessions, c.Login.Super = 64, acl.DigestOf("root", "secret").Name }, func(c *testClients) {
 		const open = "POST /v1/sessions\nAuthorization: Basic cm9vdDpzZWNyZXQ="
 		for range 60 {

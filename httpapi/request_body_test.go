@@ -117,7 +117,7 @@ func TestHugeBodyIsRejectedWithoutBeingDrained(t *testing.T) {
 }
 
 // A valid request gets 100 Continue, and an invalid one gets its error instead.
-func TestExpectContinueIsRejectedBeforeTheBodyIsSent(t *testing.T) {
+func TestExpectContinueGetsAResponseBeforeTheBodyIsSent(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	c := s.dial()
 	c.sendLines(putRequestLine, "Host: localhost", "Content-Length: 1000", "Expect: 100-continue", "")
@@ -227,7 +227,7 @@ func TestStatusOfMalformedAndUnusualHTTPRequests(t *testing.T) {
 	c.readResponse("GET").fails(404, wire.NoNode) // The longest path fits even when fully escaped.
 }
 
-// Health checks are exempt.
+// While MaxRequests requests are in flight, another one gets 429. Health checks are exempt.
 func TestRequestsAboveTheLimitAreThrottled(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.Limits.MaxRequests = 2 })
 	s.Fail(apitest.Faults{Hold: true})
@@ -285,7 +285,7 @@ func TestRejectionOverHTTP2DrainsTheBody(t *testing.T) {
 // broken is a Reader whose methods panic as long as it has no Reader to delegate to.
 type broken struct{ service.Reader }
 
-func TestAPanicIsLoggedAndNotShown(t *testing.T) {
+func TestPanicsAndInternalErrorsAreLoggedButNotShownToTheClient(t *testing.T) {
 	var working service.Reader
 	reader := &broken{}
 	s := start(t, func(c *apitest.Config) { working, c.Reader = c.Reader, reader })

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// The Content-Type of raw data has charset=utf-8 only if the data is valid UTF-8 without a byte order mark. A YAML
+// document has the charset too.
 func TestOnlyValidUTF8HasACharset(t *testing.T) {
 	const binary, text = "application/octet-stream", "application/octet-stream; charset=utf-8"
 	s := start(t)

@@ -193,7 +193,8 @@ func TestConcurrentWritesWithOneKeyAreAppliedOnce(t *testing.T) {
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "1")
 }
 
-// Errors that prevent the proposal are not stored as the key's outcome.
+// If a write was applied but returned 504, a retry with its idempotency key replays the success. Errors that prevent
+// the proposal are not stored as the key's outcome.
 func TestRetryWithTheKeyResolvesAnUnknownOutcome(t *testing.T) {
 	s := start(t)
 	for i, request := range []string{"POST /v1/znodes/n-?mode=persistent_sequential", "POST /v1/sessions", txn(`{"op":"create","path":"/t"}`)} {
@@ -327,6 +328,8 @@ func TestReplayReportsItsOriginalZxid(t *testing.T) {
 	}
 }
 
+// Just after the member's process has resumed from a pause, writes with an idempotency key get a retryable 503 and
+// change nothing. Writes without a key, reads and keepalives succeed.
 func TestKeyedWritesAreRefusedJustAfterAPause(t *testing.T) {
 	var resumed atomic.Bool
 	s := start(t, func(c *apitest.Config) { c.JustResumed = resumed.Load })

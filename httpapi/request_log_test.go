@@ -324,7 +324,7 @@ func TestAccessLogNamesTheUser(t *testing.T) {
 	s, lines := logging(t, slog.LevelInfo, true)
 	s.do("GET /v1/whoami" + basic("ann")).is(200)
 	if l := lines(1)[0]; l["unverified_user"] != "ann" || l["user"] != nil {
-		t.Errorf("a name that was not checked is logged as %v", l)
+		t.Errorf("a name that was not checked is logged as %v, want unverified_user ann and no user", l)
 	}
 	verified := start(t, func(c *apitest.Config) { c.AccessLog, c.Login.Super = true, acl.DigestOf("root", "root").Name })
 	verified.do("GET /v1/whoami" + basic("root")).is(200)
@@ -342,6 +342,6 @@ func TestAuditLogRecordsAccountsAndPolicies(t *testing.T) {
 	s.expect(audit.Record{User: "root", Op: "set_policy", Paths: []string{"/pay"}, Result: "ok"})
 	s.do("PUT /v1/znodes/pay\nAuthorization: Bearer " + token).is(403)
 	if r := s.next(); r.User != "dan" || r.Result != "no_auth" || strings.Contains(s.output.String(), token) {
-		t.Errorf("the denial is recorded as %+v, or the token is in the log", r)
+		t.Errorf("the denial is recorded as %+v, want no_auth for dan and no token in the log:\n%s", r, s.output.String())
 	}
 }

@@ -107,6 +107,8 @@ func (r *revocationTest) openAll(login string) (ended map[string]chan string, pi
 	return ended, pipeline
 }
 
+// Open requests end when their credentials become invalid or their user's identities change. They stay open after a
+// change that leaves the credentials valid, such as setting the same password again.
 func TestRevocationEndsOpenRequests(t *testing.T) {
 	token := func(r *revocationTest) string { return bearer(r.token.Secret) }
 	password := func(user string) func(*revocationTest) string {

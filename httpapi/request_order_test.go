@@ -13,8 +13,9 @@ import (
 	"holt/tests/tier"
 )
 
-// While a stream of a session cannot send an event, no route may respond to that session: the response is aborted when
-// the wait ends. The requests are those of routeSamples, which another test checks against openapi.yaml.
+// While a stream of a session cannot send an event, responses to that session wait and are then aborted. Only
+// keepalives, health checks, metrics and the web UI respond. The requests are those of routeSamples, which another test
+// checks against openapi.yaml.
 func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 	tier.Slow(t)
 	showNoState := []string{

@@ -112,6 +112,8 @@ func TestInvalidOriginsAreRejected(t *testing.T) {
 	}
 }
 
+// A listed origin may send every header that it requests. An origin that only matches the wildcard may not send
+// Authorization or Holt-Session.
 func TestAPreflightAllowsTheRequestedHeaders(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{"https://app.example", httpapi.AnyOrigin} })
 	for origin, want := range map[string]string{
@@ -125,6 +127,8 @@ func TestAPreflightAllowsTheRequestedHeaders(t *testing.T) {
 	}
 }
 
+// The Host header may be an IP address, a name under localhost or a listed name. Single-label and .internal names need
+// AllowLocalNames and a client that is not a browser. Other names are rejected to prevent DNS rebinding.
 func TestHostsThatAWebPageCannotRebindAreAccepted(t *testing.T) {
 	clients := map[string]struct{ isBrowser bool }{
 		"User-Agent: curl/8.5.0":                                            {false},
@@ -154,7 +158,9 @@ func TestHostsThatAWebPageCannotRebindAreAccepted(t *testing.T) {
 	}
 }
 
-func TestTheOriginOfAnApplicationCanBeListed(t *testing.T) {
+// An origin such as tauri://localhost may write only if it is listed. The rejection suggests HOLT_CORS_ORIGINS, except
+// for origins that cannot be listed.
+func TestAnOriginWithACustomSchemeCanBeListed(t *testing.T) {
 	origins := []string{"tauri://localhost", "capacitor://localhost", "app://.", "chrome-extension://abcdef", "safari-web-extension://3A9F-B1"}
 	closed := start(t)
 	open := start(t, func(c *apitest.Config) { c.CORSOrigins = origins })

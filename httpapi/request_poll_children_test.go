@@ -15,7 +15,8 @@ import (
 	"holt/tests/tier"
 )
 
-func TestIdlePollsOfInstancesDoNoWorkForOtherWrites(t *testing.T) {
+// A change to a child's data then ends all the polls, and no subscription remains.
+func TestIdlePollsOfChildrenDoNotReadTheStateAfterUnrelatedWrites(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
 		const polls, instances = 1000, 100

@@ -240,6 +240,8 @@ func TestPollOutlastsTheResponseTimeoutOverHTTP1AndHTTP2(t *testing.T) {
 	}
 }
 
+// If the ETag of a poll is newer than the member's state, the member responds from a linearizable read, or with 503 if
+// there is no leader.
 func TestPollOnALaggingMemberReportsNoOlderState(t *testing.T) {
 	s := start(t)
 	for _, path := range []string{"/changed", "/recreated", "/deleted"} {
@@ -277,6 +279,8 @@ func TestPollOnALaggingMemberReportsNoOlderState(t *testing.T) {
 	s.do("GET /v1/znodes/recreated?wait=1m\nIf-None-Match: \"0.2\"").is(200) // A newer version needs no quorum.
 }
 
+// A long poll waits even with an empty, weak or proxy-altered ETag, or an unusual Prefer value. With an ETag that can
+// never match, it gets 400, because an immediate 200 would make the client loop.
 func TestPollBlocksOrFailsInsteadOfSpinning(t *testing.T) {
 	for _, c := range []struct{ poll, change string }{
 		{"znodes/missing?wait=1m\nIf-None-Match: \"\"", "/missing"},

@@ -78,7 +78,8 @@ func TestCrossOriginErrorNamesOriginAndHost(t *testing.T) {
 	}
 }
 
-// This covers the requests that net/http rejects before they reach a handler.
+// This covers the requests that net/http rejects before they reach a handler. The test also checks that a valid
+// response spells the header name as "ETag".
 func TestMalformedHTTPGetsAProblemResponse(t *testing.T) {
 	s := start(t)
 	for request, want := range map[string]struct {

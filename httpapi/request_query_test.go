@@ -12,7 +12,9 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestEmptyValuesDoNotWidenAWrite(t *testing.T) {
+// Treating an empty value as absent could make a write affect more than intended. An empty name for a new session and
+// empty filters for a listing are accepted.
+func TestWritesWithEmptyHeadersParametersOrPathComponentsAreRejected(t *testing.T) {
 	s := startWithHistory(t, withSuperuser)
 	session := as(s.open())
 	s.do("PUT /v1/znodes/a/b?parents").is(201)
@@ -69,6 +71,7 @@ func TestSpellingsOfLibrariesAreAccepted(t *testing.T) {
 	}
 }
 
+// A route that needs no body accepts an empty chunked body, {} and null, but rejects an object with an unknown field.
 func TestAnEmptyRequestBodyIsAcceptedInAnyFraming(t *testing.T) {
 	s := start(t, withSuperuser)
 	s.do("PUT " + withContentType("/v1/users/ann\n\n{}", basic("root"))).is(201)
@@ -100,7 +103,7 @@ func TestAnEmptyRequestBodyIsAcceptedInAnyFraming(t *testing.T) {
 	}
 }
 
-func TestStreamsIgnoreTheParameterStream(t *testing.T) {
+func TestStreamRoutesAcceptAQueryParameterNamedStream(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient()
 	s.do("HEAD /v1/watch/app?stream=messages").is(200)
@@ -109,7 +112,7 @@ func TestStreamsIgnoreTheParameterStream(t *testing.T) {
 
 // Ranges are not supported. One with a later start and no If-Range is rejected, because the client might append the whole
 // body to a partial download. Others are ignored.
-func TestOnlyABlindResumptionOfADownloadIsRejected(t *testing.T) {
+func TestRangeIsIgnoredUnlessItResumesADownloadWithoutIfRange(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nthe whole value").is(201)
 	for _, target := range []string{"/v1/znodes/a", "/v1/children/a", "/v1/documents/a", "/v1/tree/a", "/v1/snapshot"} {

@@ -14,6 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A listing of children is sorted by name, honours limit, after, offset, prefix and include, and links to its next
+// page.
 func TestChildrenAreListedPageByPage(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/dir").is(201)
@@ -133,6 +135,8 @@ func TestReadWaitsUntilTheMemberReachesHoltZxid(t *testing.T) {
 	(<-early).is(200).wantBody("new").has("Holt-Zxid", "2")
 }
 
+// With Prefer: timeout-ms, a member that is behind or has no leader responds with 503 instead of waiting for its own,
+// longer timeout. A keepalive still waits for a leader that is only slow.
 func TestRefusalArrivesBeforeTheClientsTimeout(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.ZxidWait, c.LinearWait = time.Hour, time.Hour })
 	const hurried = "\nPrefer: timeout-ms=200"
@@ -152,6 +156,8 @@ func TestRefusalArrivesBeforeTheClientsTimeout(t *testing.T) {
 	s.do(keepalive).is(200)
 }
 
+// With Prefer: timeout-ms, a write gets 503 without waiting for WriteWait if there is no leader. A write that was
+// proposed before the leader was lost keeps waiting and succeeds.
 func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.WriteWait, c.LinearWait = time.Hour, time.Hour })
 	const hurried = "\nPrefer: timeout-ms=200"
@@ -176,7 +182,7 @@ func TestAWriteWithoutALeaderIsRefusedBeforeTheClientsTimeout(t *testing.T) {
 	(<-response).is(201)
 }
 
-func TestOnlyLinearizableReadsAndSyncsNeedALeader(t *testing.T) {
+func TestLinearizableReadsAndSyncsNeedALeaderButLocalReadsDoNot(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201)
 	for _, path := range []string{"/v1/znodes/a", "/v1/children/a", "/v1/snapshot"} {

@@ -209,6 +209,7 @@ func TestHealthAndStatusRoutes(t *testing.T) {
 	}
 }
 
+// A Host header that is neither local nor allowed gets 421, except on /readyz. The entry "*" allows every host.
 func TestARequestForAnotherHostIsRefused(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.AllowedHosts = []string{"holt-1.Example:7070", "[fd00::1]", "10.1.1.1"} })
 	for host, status := range map[string]int{
@@ -273,6 +274,8 @@ func TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader(t *testing.T) {
 	}
 }
 
+// The detail of a 412 says if the znode was recreated or if the ETag does not belong to the route. It names neither
+// cause for a plain version mismatch, or to a caller that may not read the znode.
 func TestAFailedPreconditionGivesItsCause(t *testing.T) {
 	const recreated, foreign = "deleted and created again", "is not an ETag of this route"
 	s := start(t)

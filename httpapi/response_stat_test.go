@@ -39,7 +39,7 @@ func TestZnodeHeadersAreTheSameOnEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestZnodeHeadersStayWithTheirResponse(t *testing.T) {
+func TestZnodeHeadersDoNotLeakIntoOtherResponsesOnAConnection(t *testing.T) {
 	s := start(t)
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {

@@ -70,7 +70,8 @@ func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 	}
 }
 
-func TestAnApplicationsLeaderIsNotTakenForTheClusters(t *testing.T) {
+// Paths such as /v1/election/leader get the list of the basic routes, because they do not refer to holt's own cluster.
+func TestUnknownRoutesAboutAnApplicationsLeaderGetTheGeneralHint(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient()
 	for _, path := range []string{"/v1/election/leader", "/v1/leader/myjob", "/v1/get/servers"} {
@@ -80,6 +81,8 @@ func TestAnApplicationsLeaderIsNotTakenForTheClusters(t *testing.T) {
 	}
 }
 
+// ZooKeeper uses the version -1 to match any version. If-Match: -1 fails with the advice to use If-Match: *, and
+// another wrong version fails without it.
 func TestZooKeepersAnyVersionGetsAHint(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient()

@@ -54,6 +54,8 @@ func newRoutingAPI(t *testing.T) (*API, *routeRecorder) {
 	return a, recorder
 }
 
+// Handler bypasses the chi router for common routes. Both must give the same status, metric labels, path and Allow
+// header.
 func TestRequestsReachTheSameEndpointWithAndWithoutTheShortcut(t *testing.T) {
 	a, recorder := newRoutingAPI(t)
 	for _, c := range []struct {

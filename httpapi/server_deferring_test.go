@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// The client reads nothing at first, so a write that could block would never return. The writes beyond the first deferred
-// one stand for the replies that TLS sends by itself.
+// A deferringConn buffers writes that would block, fails with errTooMuchDeferred at its limit, and later delivers the
+// accepted bytes in order. The client reads nothing at first, so a write that could block would never return. The
+// writes beyond the first deferred one stand for the replies that TLS sends by itself.
 func TestDeferredOutputIsBoundedAndKeepsItsOrder(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -27,8 +27,9 @@ func (l pipeListener) Accept() (net.Conn, error) {
 func (l pipeListener) Close() error   { close(l); return nil }
 func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// Raft's heartbeats would have to wait behind the handshakes that are runnable.
-func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
+// Of 1,000 simultaneous handshakes, all begin, but at most a quarter do so while Go's run queue is long. Raft's
+// heartbeats would have to wait behind that queue.
+func TestSimultaneousTLSHandshakesAreNotAllRunnableAtOnce(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		const crowd, handshakeRecord = 1000, 0x16

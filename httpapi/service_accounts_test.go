@@ -12,6 +12,8 @@ import (
 	"holt/sessions/service"
 )
 
+// The time of a busy token's last use is proposed about once a minute, and an idle token causes no proposal. A use
+// during an outage is recorded afterwards.
 func TestTheUseOfATokenIsReplicatedAboutOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := func(err error) {

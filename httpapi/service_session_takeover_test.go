@@ -10,6 +10,8 @@ import (
 	"holt/sessions/service"
 )
 
+// After a takeover, the old connection's reads, renewals, close and already queued write fail with SessionMoved. A
+// takeover fails with a wrong password, or if the session is unknown or closed.
 func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	node, ctx := apitest.NewNode(), t.Context()
 	defer node.Close()
@@ -65,7 +67,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 
 	current := &service.Caller{Session: &second.Key, Generation: second.Generation()}
 	if view, err := s.Read(ctx, current, service.Local); err != nil || view.Unchecked().Tree.Len() != 1 {
-		t.Errorf("the new connection sees the late write, or fails: %v", err)
+		t.Errorf("Read() on the new connection returned the error %v, want nil and a tree without the late write", err)
 	}
 	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {
 		t.Errorf("the new connection cannot close the session: %+v, %v", res, err)

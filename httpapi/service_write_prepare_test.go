@@ -9,7 +9,8 @@ import (
 	"holt/sessions/service"
 )
 
-// The service enforces these rules even for a protocol that does not ask for them first.
+// Write, Sequence and Pipeline reject oversized data and a missing required login without a proposal, so these rules do
+// not depend on checks in a protocol's handler.
 func TestEveryWriteMethodValidatesBeforeProposing(t *testing.T) {
 	writers := map[string]func(*service.Service, znode.Op) error{
 		"Write": func(s *service.Service, op znode.Op) error {

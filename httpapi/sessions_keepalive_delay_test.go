@@ -29,6 +29,8 @@ func (l *delayingLeases) KeepaliveWithin(ctx context.Context, keys []znode.Sessi
 	return l.Keepalive(ctx, keys)
 }
 
+// A member may delay a keepalive by up to 200 ms, depending on the session's timeout and the time since the
+// connection's previous request. Without a leader, a keepalive fails after about five seconds.
 func TestKeepaliveDelayDependsOnPauseAndTimeout(t *testing.T) {
 	leases := &delayingLeases{}
 	withClients(t, func(c *apitest.Config) { leases.Sessions, c.Sessions = c.Sessions, leases }, func(c *testClients) {

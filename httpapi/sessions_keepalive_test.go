@@ -10,7 +10,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestManySessionsAreRenewedAtOnce(t *testing.T) {
+// In both JSON and NDJSON, a live session is renewed, and a closed or unknown one gets session_expired with its reason.
+func TestBulkKeepaliveReturnsAResultForEachSession(t *testing.T) {
 	s := start(t)
 	alive, closed := s.open(), s.open()
 	s.do("DELETE /v1/sessions/" + closed.ID).is(204)

@@ -65,6 +65,7 @@ func TestKeyedSessionOpenIsReplayedFromAnotherAddress(t *testing.T) {
 	s.do("POST /v1/sessions?name=b\nIdempotency-Key: k").fails(422, wire.IdempotencyMismatch)
 }
 
+// At cluster version 6, opening a named session gets 503, and an unnamed one is opened without its address.
 func TestSessionNameAndAddressRequireANewEnoughClusterVersion(t *testing.T) {
 	s := start(t)
 	now, err := s.State()

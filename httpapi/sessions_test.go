@@ -92,6 +92,8 @@ func TestSessionLifecycle(t *testing.T) {
 	}
 }
 
+// A requested or default timeout is clamped to the configured range, which GET /v1/limits reports. A malformed, zero or
+// negative timeout gets 400.
 func TestSessionTimeoutsAreClamped(t *testing.T) {
 	s := start(t)
 	for query, want := range map[string]int64{
@@ -159,7 +161,9 @@ func TestEveryRequestOfAnEndedSessionReturns410(t *testing.T) {
 	s.do("GET /v1/znodes/b").is(404)
 }
 
-func TestMalformedIDsAndPublicNamesAreRejectedAsSessionIDs(t *testing.T) {
+// A malformed session ID gets 400 on every route. A public name such as s1 gets 400 where the secret ID is required.
+// Holt-Session must not be empty, be repeated or differ from the ID in the path.
+func TestInvalidSessionReferencesAreRejected(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	for _, id := range []string{
@@ -307,6 +311,8 @@ func TestLaggingMemberAsksTheLeaderAboutUnknownSessions(t *testing.T) {
 	}
 }
 
+// Each read with Holt-Session renews the session once. If the renewal fails, a local read still succeeds, while a
+// linearizable read or a sync gets 503.
 func TestAReadRenewsItsSession(t *testing.T) {
 	s := start(t)
 	o := s.open()

@@ -235,6 +235,8 @@ func TestStalledRestoreEndsAtTheTimeoutOrAtShutdown(t *testing.T) {
 // eventSourceHeaders are those of a browser's EventSource.
 const eventSourceHeaders = "\nAccept: text/event-stream\nUser-Agent: Mozilla/5.0"
 
+// While an empty cluster waits for a restore, requests for znodes, watches and sessions get 503. Status and snapshot
+// routes work, and writes succeed after the restore.
 func TestAClusterThatAwaitsDataServesOnlyItsAdministration(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.AwaitsData = func(s *znode.State) bool { return !s.HasData() } })
 	wantRefused := func(requests ...string) {
@@ -265,6 +267,8 @@ func TestAClusterThatAwaitsDataServesOnlyItsAdministration(t *testing.T) {
 	s.do("PUT /v1/znodes/a").is(201)
 }
 
+// A watch that resumes with the Holt-Lineage of another cluster gets 503. After this cluster has been restored from a
+// backup, the same request gets a reset.
 func TestAPositionOfAnotherLineageIsRefusedUntilARestore(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
@@ -279,6 +283,8 @@ func TestAPositionOfAnotherLineageIsRefusedUntilARestore(t *testing.T) {
 	}
 }
 
+// A watch whose Last-Event-ID is ahead of the cluster gets 503 instead of a reset. An EventSource that also sends
+// Holt-Lineage gets a stream without events.
 func TestAPositionInTheFutureIsNotTakenForARestore(t *testing.T) {
 	s := start(t)
 	const request = "GET /v1/watch/?initial=true&once=true\nLast-Event-ID: 99"
@@ -290,7 +296,9 @@ func TestAPositionInTheFutureIsNotTakenForARestore(t *testing.T) {
 	}
 }
 
-func TestAPlainEventSourceIsResetAfterAWipe(t *testing.T) {
+// Its Last-Event-ID is in the future, as it would be after the cluster's data was wiped. It gets a reset and the
+// current state.
+func TestAnEventSourceAheadOfTheClusterIsResetIfItSendsNoLineage(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nnew").is(201)
 	body := s.do("GET /v1/watch/a?initial=true&include=data&once=true\nLast-Event-ID: 99" + eventSourceHeaders).is(200).body

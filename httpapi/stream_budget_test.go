@@ -63,7 +63,9 @@ func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	}
 }
 
-func TestStuckStreamsDoNotHoldUpAnotherClient(t *testing.T) {
+// While one client holds the whole budget, a small claim of another client is granted immediately. Its larger claim is
+// granted before the first client's waiting ones.
+func TestStreamBudgetFavoursTheClientThatUsesLess(t *testing.T) {
 	tier.Race(t)
 	const limit = 64
 	var r fifoBudget

@@ -84,6 +84,8 @@ func TestAStreamOfDocumentsIsResetAfterTheDeletionOfAnUnreadableKey(t *testing.T
 	}
 }
 
+// A stream watches two documents, one of which exceeds MaxDocumentZnodes. The deletion of an unreadable key causes a
+// reset only if the key was in the small document.
 func TestAStreamOfDocumentsIsResetAlthoughAnotherIsTooLarge(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/app?acl=world:anyone:cdr").is(201)

@@ -12,7 +12,7 @@ import (
 )
 
 // Each event of a transaction carries the znode's final data, so this message would have two gigabytes.
-func TestAMessageThatNoClientCouldReadBecomesAReset(t *testing.T) {
+func TestAnOversizedWatchMessageIsReplacedByAReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, path := newStreamServer(t, newPipes()), znode.MustPath("/a")
 		w.do("create /a")

@@ -125,7 +125,8 @@ func (v view) is(s *znode.State) bool {
 	return n == len(v)
 }
 
-// This holds for clients that connect during concurrent writes.
+// A client that opens a watch during concurrent writes and applies the events to the initial state ends up with an
+// exact copy of the subtree.
 func TestInitialStatePlusEventsEqualsTheTree(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /t")
@@ -280,7 +281,7 @@ func TestLastEventIDInTheQuery(t *testing.T) {
 	}
 }
 
-func TestANewStreamDoesNotOpenBeforeTheZxidThatItsClientHasSeen(t *testing.T) {
+func TestAWatchGets503IfTheMemberDoesNotReachHoltZxid(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.ZxidWait = time.Millisecond })
 	s.do("GET /v1/watch?initial\nHolt-Zxid: 2").fails(503, "behind")
 }

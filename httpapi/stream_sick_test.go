@@ -25,7 +25,9 @@ func (c sickOnceClosed) Health() command.Health {
 	}
 }
 
-func TestAStreamThatASickMemberEndsResumesPromptly(t *testing.T) {
+// A stream that was open when the member became unhealthy ends with an SSE retry of less than a second. A stream that
+// is opened later gets at least a second.
+func TestAStreamThatAnUnhealthyMemberEndsGetsAShortRetryInterval(t *testing.T) {
 	tier.Race(t)
 	sick := make(sickOnceClosed)
 	w := newStreamServer(t, nil, func(c *apitest.Config) { c.Monitor = sick })

@@ -217,7 +217,9 @@ func (u *slowUsers) Fits(hash, password string) bool {
 	return u.editableUsers.Fits(hash, password)
 }
 
-func TestAChangedPasswordStopsPushesWithoutDelayingOtherStreams(t *testing.T) {
+// While the slow password check runs, the user's stream gets no events and another stream gets them all. The user's
+// stream then ends with a bookmark.
+func TestAChangedPasswordEndsAStreamWithoutDelayingOthers(t *testing.T) {
 	tier.Race(t)
 	file := &slowUsers{comparing: make(chan struct{}, 1), release: make(chan struct{})}
 	file.hashes.Store("fay", "salt:fay")

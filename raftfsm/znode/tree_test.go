@@ -49,7 +49,7 @@ func TestChildren(t *testing.T) {
 	}
 }
 
-func TestChildrenByPages(t *testing.T) {
+func TestPagingThroughChildrenYieldsEachOnceInOrder(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"))
 	var want, got []string
@@ -70,7 +70,7 @@ func TestChildrenByPages(t *testing.T) {
 		got, after = append(got, page...), page[len(page)-1]
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("pages give %d children, want %d", len(got), len(want))
+		t.Errorf("the pages contain %q, want %q", got, want)
 	}
 }
 
@@ -102,7 +102,8 @@ func TestGetFindsOnlyExactPaths(t *testing.T) {
 	}
 }
 
-// Later transactions and rollbacks do not change a published state.
+// Later transactions and rollbacks do not change a published state. A machine that starts from that state affects
+// neither the state nor the original machine.
 func TestStatesNeverChange(t *testing.T) {
 	r := newSampleRig(t)
 	old := r.State()

@@ -108,6 +108,8 @@ func TestStaleOrEarlyReapIsRejected(t *testing.T) {
 	}
 }
 
+// A TTL znode expires one TTL after its creation or last set, but not while it has children. Sequential znodes and the
+// longest TTL are covered too.
 func TestTTLZnodeExpiresAfterItsLastSet(t *testing.T) {
 	r := newRig(t)
 	r.at(0).do(createWithTTL("/foo", 100))
@@ -141,7 +143,7 @@ func TestTTLZnodeExpiresAfterItsLastSet(t *testing.T) {
 	r.wantReaped(created+MaxTTL, "/long")
 }
 
-func TestPutSetsTheModeOnlyWhenItCreates(t *testing.T) {
+func TestPutSetsTheModeAndTTLOnlyWhenItCreates(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
 	for p, op := range map[string]Op{

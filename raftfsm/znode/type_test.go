@@ -20,6 +20,8 @@ func TestATypeNeedsNoSpace(t *testing.T) {
 	}
 }
 
+// A value's type affects the digest and the fingerprint, and survives an untyped write, a rollback and a restore. A
+// backup without types needs only Version2Rules.
 func TestATypeIsPartOfTheState(t *testing.T) {
 	typed, other := newRigWithNewestRules(t), newRigWithNewestRules(t)
 	op := withType(create("/a"), NullType)

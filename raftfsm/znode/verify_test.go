@@ -116,7 +116,8 @@ func TestVerifyFindsDamageThatHidesZnodesFromLookups(t *testing.T) {
 	}
 }
 
-// A checksum is computed from the bytes that are written, so it also vouches for bytes that were damaged before that.
+// DecodeState rejects a snapshot whose data differs from its digest, even if the checksum is valid. The checksum cannot
+// reveal damage that occurred before the snapshot was written.
 func TestAStateWithAValidChecksumMustMatchItsDigest(t *testing.T) {
 	b := newVerifiedRig(t).encoded()
 	b = bytes.Replace(b[:len(b)-crc32.Size], []byte("primary=db1"), []byte("primary=db3"), 1)

@@ -253,6 +253,8 @@ func (m *pastModel) checkTimeline(s *State) {
 	}
 }
 
+// After random transactions, a read of a past state either matches a model or is rejected. The history stays within its
+// budget, a reloaded machine has the same state, and an earlier state is never modified.
 func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 	tier.Slow(t)
 	count := uint64(10)

@@ -6,7 +6,9 @@ import (
 	"testing"
 )
 
-func TestOneTeamCannotEvictTheVersionsOfAnother(t *testing.T) {
+// The protection needs both Version9Rules and hard quotas, and survives a restart. If either is missing, the writes
+// evict the previous versions.
+func TestHardQuotasProtectVersionsFromWritesInAnotherSubtree(t *testing.T) {
 	setQuotas := func(r *rig) {
 		r.setHardQuota("/pay", 1000, 1<<20)
 		r.setHardQuota("/search", 1000, 1<<20)

@@ -59,7 +59,7 @@ func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
 					t.Fatal("the znodes do not share a trail")
 				}
 				if p := restarted.tree.Get(path("/bbbb")).trail().path; p != "" {
-					t.Fatalf("the shared trail has the path %q", p)
+					t.Fatalf("the shared trail has the path %q, want none", p)
 				}
 				followUp(running)
 				followUp(restarted)
@@ -71,6 +71,8 @@ func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
 	}
 }
 
+// If the eviction index contains a wrong path, the machine counts one fault and starts a new history. Current data is
+// kept.
 func TestAnEvictionThatFreesNothingDiscardsTheHistory(t *testing.T) {
 	for _, wrongPath := range []string{"/", "/missing"} {
 		r := newVersionsRig(t, Settings{HistoryBytes: 20_000})

@@ -12,7 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestWatchModesHaveNames(t *testing.T) {
+// The test also checks which names ParseWatchMode accepts and which modes are one-shot.
+func TestWatchModesAndEventTypesHaveNames(t *testing.T) {
 	for i, want := range []string{"any", "data", "exists", "children", "persistent", "persistent_recursive", "unknown"} {
 		m := WatchMode(i)
 		if m.String() != want {
@@ -32,7 +33,8 @@ func TestWatchModesHaveNames(t *testing.T) {
 	}
 }
 
-// Adding a watch returns the watched state at the same zxid, so no change can fall between the read and the watch.
+// Adding a watch returns the watched state at the same zxid, so no change can fall between the read and the watch. On a
+// missing znode, an exists watch succeeds, while data and children watches fail with NoNode.
 func TestAddWatchReadsAtomically(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
