@@ -14,14 +14,16 @@ import (
 	"holt/tests/tier"
 )
 
-func TestOversizedTreeLineDoesNotBlameItsSourcePath(t *testing.T) {
+// The path in the line belongs to the source tree, so it would mislead in the response.
+func TestImportOfOversizedDataReturns413WithoutAPath(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 3 })
 	if p := read[wire.Problem](s.do(put("/target", leaf("/source", "four"))).is(413)); p.Path != "" {
 		t.Errorf("the problem has the path %q, want none", p.Path)
 	}
 }
 
-// Go's HTTP client reports a failed write instead of the response, so the outcome of such a load would be unknown.
+// An import with an oversized value gets a 413 response, and the client can still send the rest of its body. Otherwise,
+// Go's HTTP client would report the failed write instead of the response.
 func TestAClientThatIsStillSendingLearnsWhyItsLoadFailed(t *testing.T) {
 	tier.Slow(t)
 	for _, dataBytes := range []int{2 << 20, httpapi.MaxTreeLineBytes} {

@@ -96,7 +96,9 @@ func TestRepeatedImportOverwritesOnlyWithReplace(t *testing.T) {
 	s.do(put("/x?replace=true", leaf("/a", "one"), leaf("/a/box", "data"))).wantImportCounts("0 0 1 1 0 2")
 }
 
-// An import is tried below a missing parent, with parents=true, at the root, and at and below an ephemeral znode.
+// An import below a missing parent needs parents=true, and an import at the root changes the root's data only with
+// replace=true. A target below an ephemeral znode is rejected. If the target itself is ephemeral, the children are
+// skipped.
 func TestImportTargets(t *testing.T) {
 	s := start(t)
 	p := s.do(put("/no/parent", leaf("/a", ""), leaf("/a/b", ""))).fails(404, wire.NoNode)
@@ -116,6 +118,7 @@ func TestImportTargets(t *testing.T) {
 	s.do(put("/eph", leaf("/a", ""), leaf("/a/b", ""), leaf("/a/b/c", ""))).wantImportCounts("0 0 0 1 2 3")
 }
 
+// The response counts all skipped znodes, but lists at most 100 of their paths.
 func TestImportSkipsEphemeralsAndTheirDescendants(t *testing.T) {
 	s := start(t)
 	eph := `{"path":"/a/e","mode":"ephemeral","data":""}`
@@ -263,6 +266,7 @@ func TestInterruptedImportCanBeRepeated(t *testing.T) {
 	}
 }
 
+// Repeating an import with its idempotency key replays the first response. Another body with the same key is rejected.
 func TestKeyedImportIsAppliedOnce(t *testing.T) {
 	s := start(t)
 	createChildren(s, 1000, 10)
@@ -307,7 +311,9 @@ func TestImportRetriesTransientErrors(t *testing.T) {
 	s.do(put("/y", leaf("/a", ""))).fails(507, wire.DiskFull)
 }
 
-func TestOnlyTheSuperuserPreservesVersionsAndTimes(t *testing.T) {
+// With preserve=true, an imported znode keeps its versions and times and gets zxids above the source's. Other callers and
+// invalid lines are rejected. An ordinary import ignores the stat.
+func TestOnlyTheSuperuserMayImportVersionsAndTimes(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	const line = `{"path":"/a","mode":"persistent","data":"","null":true,"source_zxid":9000,` +
 		`"stat":{"version":7,"aversion":2,"ctime":100,"mtime":200,"czxid":5,"mzxid":6}}`
@@ -362,6 +368,8 @@ func TestImportAcceptsAnyOrderWithParentsFirst(t *testing.T) {
 	s.do("GET /v1/znodes/appended/q/new").wantBody("x")
 }
 
+// An import remembers a limited number of paths. After 200,000 lines, it still accepts a child of an earlier line, keeps
+// the sequence counters, and fails with no_node for a missing parent.
 func TestImportFindsParentsBeyondTheRememberedLines(t *testing.T) {
 	tier.Long(t)
 	s := start(t)

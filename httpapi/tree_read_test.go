@@ -77,6 +77,7 @@ func (a testResponse) tree() (lines []wire.TreeLine) {
 	return lines
 }
 
+// Each line has the znode's mode, TTL, sequence counter and stat. Data is included only on request.
 func TestExportListsParentsFirstUpToTheDepth(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)
@@ -103,7 +104,7 @@ func TestExportListsParentsFirstUpToTheDepth(t *testing.T) {
 	} {
 		tree := s.do(request).tree()
 		if len(tree) != lines || tree[0].Data != nil {
-			t.Errorf("%s: %d lines, want %d", request, len(tree), lines)
+			t.Errorf("%s returned %+v, want %d lines without data", request, tree, lines)
 		}
 	}
 	s.do("HEAD /v1/tree/app").is(200).has("Holt-Zxid", zxid).wantBody("")

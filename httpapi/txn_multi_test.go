@@ -135,7 +135,7 @@ func opsOf(text string) (ops []string) {
 }
 
 // A transaction's events arrive in one message with one zxid. A rejected transaction triggers no watch.
-func TestATransactionFiresAllAtOnce(t *testing.T) {
+func TestATransactionFiresItsWatchesInOneMessage(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a 1", "create /b 1")
 	id, key, owner := w.openSession(1)

@@ -65,7 +65,8 @@ func TestATransactionThatOnlyReadsChangesNothing(t *testing.T) {
 	}
 }
 
-// The limit is lower with an idempotency key, because the results are stored.
+// A transaction that reads more than MaxReadBytes fails with 413 and changes nothing. The limit is lower with an
+// idempotency key, because the results are stored.
 func TestReadsInATransactionHaveALimit(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", znode.DefaultDataBytes)).is(201)

@@ -173,12 +173,13 @@ func TestInvalidTransactionsAreRejectedWithoutAProposal(t *testing.T) {
 	s.do("POST /v1/txn\nContent-Type: application/x-www-form-urlencoded\n\n{\"ops\":[]}").fails(400, wire.BadArguments)
 	s.do("POST /v1/txn\nIf-Match: *\n\n{\"ops\":[]}").fails(400, wire.BadArguments)
 	if s.Proposed() != 1 || s.bytes() != before {
-		t.Errorf("%d proposals, want that of the first PUT alone", s.Proposed())
+		t.Errorf("%d proposals, want only that of the first PUT and an unchanged state", s.Proposed())
 	}
 	s.do("POST /v1/txn\nContent-Type: application/json; charset=utf-8\n\n{\"ops\":[" + big(1000) + "]}").is(200)
 	s.do(txn(big(1) + strings.Repeat(","+big(1), 1023))).is(200)
 }
 
+// The ops may carry 4 MiB of data in total. A request body above MaxTxnBodyBytes is also rejected with 413.
 func TestTransactionDataLimitCoversAllOpsTogether(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
@@ -195,6 +196,8 @@ func TestTransactionDataLimitCoversAllOpsTogether(t *testing.T) {
 	}
 }
 
+// A put needs data and accepts neither a version nor a sequential mode. If preconditions are required, it fails with 428
+// unless the transaction also checks the path.
 func TestPutOpCreatesOrReplaces(t *testing.T) {
 	const first, second = `{"op":"put","path":"/a/b","data":"one","parents":true}`, `{"op":"put","path":"/a/b","data":"two"}`
 	s := start(t)

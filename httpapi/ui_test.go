@@ -21,6 +21,8 @@ func withWebUI(t *testing.T) func(*apitest.Config) {
 	}
 }
 
+// The page supports HEAD and If-None-Match, and config.json names the member. Unknown files, POST and a wrong Host are
+// rejected.
 func TestWebUIIsServedAndBrowsersAreRedirectedToIt(t *testing.T) {
 	s := start(t, withWebUI(t))
 	const browser = "\nAccept: text/html,application/xhtml+xml,*/*;q=0.8"

@@ -16,6 +16,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// The audit record describes each requested change to a user, policy or quota, and marks a restore with with_access=true.
+// The log contains no password or hash.
 func TestAuditLogRecordsWhatChangedInAccess(t *testing.T) {
 	s := startAudited(t)
 	root := basic("root") + jsonBody
@@ -79,6 +81,8 @@ func TestAuditLogMarksReverts(t *testing.T) {
 	}
 }
 
+// Users in MonitorGroup may list clients and see the quota metrics of a protected subtree, and users in BackupGroup may
+// download a snapshot. Both groups are denied the other administrative requests, and have no privileges unless configured.
 func TestGroupsMayMonitorOrSaveBackups(t *testing.T) {
 	for _, configured := range []bool{false, true} {
 		s := start(t, withAccounts, func(c *apitest.Config) {
@@ -116,6 +120,7 @@ func TestGroupsMayMonitorOrSaveBackups(t *testing.T) {
 	}
 }
 
+// A TTL above TokenTTLMax is rejected, and a token without a TTL gets the maximum.
 func TestTheLifetimeOfTokensIsLimited(t *testing.T) {
 	s := start(t, withAccounts, func(c *apitest.Config) { c.TokenTTLMax = time.Hour })
 	s.addUser("ann")
@@ -128,7 +133,7 @@ func TestTheLifetimeOfTokensIsLimited(t *testing.T) {
 	}
 }
 
-func TestTheListOfTokensShowsAUseWithoutAWrite(t *testing.T) {
+func TestTokenListShowsTheLastUseWithoutARaftProposal(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann")
 	used, _ := s.addToken("ann"), s.addToken("ann")

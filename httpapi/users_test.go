@@ -60,6 +60,8 @@ func (s *server) schemesOf(login string) string {
 	return strings.Join(all, " ")
 }
 
+// The user and group entries of ACLs still match after a password change, and the old password is rejected. Leaving a
+// group revokes the access that it granted.
 func TestAccessSurvivesAPasswordChange(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann", "pay", "ops", "pay")
@@ -114,6 +116,8 @@ func TestWhichNamesCanLogIn(t *testing.T) {
 	}
 }
 
+// An ACL entry of the user scheme does not match an unverified login of that name. For a login that the users file
+// verifies, auth expands to both a digest and a user entry.
 func TestUserEntriesMatchOnlyVerifiedLogins(t *testing.T) {
 	s := start(t, withAccounts)
 	s.do("PUT /v1/znodes/a?acl=user:ann:r" + basic("root") + "\n\nx").is(201)
@@ -127,6 +131,8 @@ func TestUserEntriesMatchOnlyVerifiedLogins(t *testing.T) {
 	}
 }
 
+// Superusers manage all accounts. Other users may only read their own account, change its password and manage its tokens.
+// A caller that logged in with a token can neither set a password nor create a token.
 func TestPermissionsForManagingAccounts(t *testing.T) {
 	tier.Slow(t)
 	const password, groups = "\nContent-Type: application/json\n\n" + `{"password":"ann"}`, "\nContent-Type: application/json\n\n" + `{"groups":["superusers"]}`
@@ -164,7 +170,9 @@ func TestPermissionsForManagingAccounts(t *testing.T) {
 	}
 }
 
-func TestAccountsRequireASuperuserAndCloseTheClusterRoutes(t *testing.T) {
+// Without HOLT_SUPER, creating an account is denied. Anonymous callers can download a snapshot only until an account
+// exists.
+func TestAccountsRequireASuperuserAndDisableAnonymousSnapshots(t *testing.T) {
 	s := start(t)
 	if p := s.putUser("ann", "", `{"password":"ann"}`).fails(403, wire.NoAuth); !strings.Contains(p.Detail, "HOLT_SUPER") {
 		t.Errorf("the denial does not name HOLT_SUPER: %s", p.Detail)
@@ -208,7 +216,7 @@ func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
 	}
 	s.do("PUT /v1/znodes/a?acl=x509:CN%3D%1b:r"+basic("root")).fails(400, wire.InvalidACL)
 	if s.state().Digest() != before {
-		t.Error("the state has changed")
+		t.Error("a rejected request changed the state")
 	}
 }
 
@@ -279,6 +287,8 @@ func (r *logRecorder) take() (text string) {
 	return text
 }
 
+// A user's writes carry the password digest into the Raft log only while an ACL or a policy has a digest entry for that
+// user.
 func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	log := &logRecorder{}
 	s := start(t, withAccounts, func(c *apitest.Config) { log.Proposer, c.Proposer = c.Proposer, log })
@@ -319,6 +329,8 @@ func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
 	}
 }
 
+// At cluster version 7, account changes and ACLs with user or group entries are not proposed. Other writes reach the Raft
+// log with only the identities that an older member can decode.
 func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	log := &logRecorder{}
 	s := start(t, withAccounts, func(c *apitest.Config) {
@@ -345,6 +357,7 @@ func TestAccountIdentitiesStayOutOfTheLogBeforeClusterVersion8(t *testing.T) {
 	}
 }
 
+// Without a leader, a token that the member has not seen gets 503, while known credentials keep working.
 func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
 	s := start(t, withAccounts)
 	before := s.state()
@@ -417,7 +430,8 @@ func TestASessionThatIsOpenedWhileTheMemberCatchesUpHasItsUser(t *testing.T) {
 	}
 }
 
-func TestARemovalIsAcknowledgedAfterReachableMembersHaveIt(t *testing.T) {
+// The other member never applies the removal, so the request succeeds only after a wait of at least one second.
+func TestUserRemovalResponseIsDelayedByALaggingMember(t *testing.T) {
 	s := start(t, withAccounts)
 	s.addUser("ann")
 	lagging := func(z znode.Zxid) apitest.Faults {
@@ -431,6 +445,8 @@ func TestARemovalIsAcknowledgedAfterReachableMembersHaveIt(t *testing.T) {
 	}
 }
 
+// A superuser login with the password from the users file gets a 401 that mentions HOLT_SUPER. Another wrong password gets
+// no such hint.
 func TestTheSuperusersPasswordInTheUsersFileIsExplained(t *testing.T) {
 	s := start(t, withAccounts, func(c *apitest.Config) { c.Login.Users = &fakeUsers{of: map[string]string{"root": "changed"}} })
 	for password, explained := range map[string]bool{"changed": true, "guess": false} {

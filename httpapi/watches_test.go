@@ -21,6 +21,8 @@ func setWatch(o wire.SessionOpened, path, mode string) string {
 	return "POST /v1/sessions/" + o.ID + "/watches\nContent-Type: application/json\n\n" + `{"path":"` + path + `","mode":"` + mode + `"}`
 }
 
+// Data and children watches need an existing znode. Setting a watch again changes nothing, and the session lists each of
+// its watches once.
 func TestSettingAWatchReturnsTheWatchedState(t *testing.T) {
 	tier.Race(t)
 	s := start(t)
@@ -110,6 +112,8 @@ func (s *server) fill(key znode.SessionKey, n int, op func(i int) znode.Op) {
 	}
 }
 
+// A session cannot set more than MaxSessionWatches watches. It can own more than LegacySessionEphemerals ephemeral znodes,
+// and closing it deletes them all.
 func TestSessionWatchesAreLimitedButEphemeralsExceedTheLegacyLimit(t *testing.T) {
 	tier.Slow(t)
 	s := start(t)
@@ -172,7 +176,7 @@ func TestWatchListIsFilteredAndPaged(t *testing.T) {
 			text += fmt.Sprint(w) + " "
 		}
 		if text += "→ " + got.Next; text != want {
-			t.Errorf("%s: %s, want %s", query, text, want)
+			t.Errorf("GET /v1/watches%s returned %s, want %s", query, text, want)
 		}
 	}
 	for _, query := range []string{"", "&path=/a"} {
@@ -250,6 +254,8 @@ func (s *server) stuck(o wire.SessionOpened) *watch.Subscription {
 	return sub
 }
 
+// The response to a request with a session is held until the session's stream has sent its pending events. Keepalives and
+// requests without a session do not wait, nor does any request once the stream is closed.
 func TestResponsesWaitForTheEarlierEventsOfTheirSession(t *testing.T) {
 	s := start(t)
 	o := s.open()

@@ -13,7 +13,7 @@ func TestPutReportsWhetherItAppliedTheACL(t *testing.T) {
 	}
 	for path, want := range map[string]bool{"/open": false, "/new": true} {
 		if w := read[wire.Written](s.do("PUT /v1/znodes" + path + "?acl=world:anyone:r")); w.ACLApplied == nil || *w.ACLApplied != want {
-			t.Errorf("%s: acl_applied is not %v", path, want)
+			t.Errorf("PUT %s with an ACL did not return acl_applied = %v", path, want)
 		}
 	}
 }

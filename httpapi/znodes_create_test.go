@@ -107,6 +107,8 @@ func TestInvalidCreateAndDeleteParametersAreRejected(t *testing.T) {
 	}
 }
 
+// A recursive delete is subject to preconditions and is rejected for the root. In a transaction, it reports the number of
+// deleted znodes.
 func TestRecursiveDeleteRemovesTheSubtree(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	for _, path := range []string{"/a/b/c", "/a/b/d", "/a/e", "/ab", "/b"} {
@@ -127,7 +129,8 @@ func TestRecursiveDeleteRemovesTheSubtree(t *testing.T) {
 	}
 }
 
-// The error reports the size of the subtree.
+// A request that would delete more than MaxTreeDelete znodes fails with 413 and changes nothing. The error reports the
+// size of the subtree, except in a replay.
 func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	s := start(t)
 	created := 0

@@ -132,7 +132,8 @@ func TestEphemeralPutUpdatesOnlyTheSessionsOwnZnode(t *testing.T) {
 	s.do(put("/lock", bob)).is(200).has("Znode-Ephemeral-Owner", bob.Owner)
 }
 
-// A czxid without a version requires that the znode has not been recreated, and allows its data to have changed.
+// A czxid without a version requires that the znode has not been recreated, and allows its data to have changed. A cluster
+// of an older version rejects this precondition with a retryable error.
 func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201).has("Holt-Zxid", "1")
@@ -156,7 +157,8 @@ func TestAnOpMayNameTheCzxidAlone(t *testing.T) {
 	s.do(txn(`{"op":"check","path":"/","version":0,"czxid":0}`)).is(200)
 }
 
-// Fired watches outlive the history. They are kept until the session resumes from a later position.
+// A session stream that resumes from before the retained history gets a reset event that lists the one-shot watches that
+// have fired. They are kept until the session resumes from a later position.
 func TestSessionResetListsTheOneShotWatchesThatFired(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a", "create /b")

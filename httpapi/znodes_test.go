@@ -27,7 +27,7 @@ func TestAZnodeIsWrittenReadAndDeleted(t *testing.T) {
 	s.do("DELETE /v1/znodes/app").fails(404, wire.NoNode)
 }
 
-func TestTheRootIsAZnode(t *testing.T) {
+func TestTheRootCanBeReadAndUpdatedButNotCreatedOrDeleted(t *testing.T) {
 	s := start(t)
 	for _, root := range []string{"/v1/znodes", "/v1/znodes/"} {
 		s.do("GET "+root).is(200).wantBody("").has("ETag", `"0.0"`)
@@ -38,7 +38,7 @@ func TestTheRootIsAZnode(t *testing.T) {
 	s.do("DELETE /v1/znodes").fails(400, wire.BadArguments)
 }
 
-func TestPathsAreParsedAndNeverCleaned(t *testing.T) {
+func TestPathsAreUnescapedAndInvalidOnesAreRejectedInsteadOfCleaned(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	s.do("PUT /v1/znodes/a%2Fb\n\nboth").is(201).has("Location", "/v1/znodes/a/b")

@@ -299,7 +299,7 @@ func TestKeepaliveFailsWhenConfirmReportsAShutdown(t *testing.T) {
 	})
 }
 
-// Before Start, every method is safe to call, and requests fail with ErrNoLeader.
+// Before Start, Applied, Touch and Close are safe to call, and Keepalive and OnAsk fail with ErrNoLeader.
 func TestLeasesThatWereNotStarted(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		l := New(Config{})
@@ -353,7 +353,7 @@ func TestBusyBatcherWaitsForTheLeastPatientCaller(t *testing.T) {
 	}
 }
 
-func TestCallerGivesUpWhenItsTimeIsUp(t *testing.T) {
+func TestGetWithinReturnsErrNoLeaderWhenItsTimeoutChannelCloses(t *testing.T) {
 	runBatcherTest(t, &fakeLeader{err: command.ErrNoLeader}, func(t *testing.T, b *batcher[znode.Owner]) {
 		start, timeUp := time.Now(), make(chan struct{})
 		time.AfterFunc(time.Second, func() { close(timeUp) })

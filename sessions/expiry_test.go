@@ -11,6 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// The session stays alive while it is renewed, and the new leader expires it once the keepalives stop.
 func TestExpiryProposedByADeposedLeaderIsRejected(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		f := clusterWithLeader(t, 3)

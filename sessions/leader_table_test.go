@@ -102,7 +102,7 @@ func takeAll(t *testing.T, table *leaseTable, model naive, taken map[znode.Owner
 }
 
 // Sessions that are closed long before their deadlines leave no leases and only a bounded number of stale checks.
-func TestClosedSessionsLeaveNothing(t *testing.T) {
+func TestClosedSessionsDoNotAccumulateInTheLeaseTable(t *testing.T) {
 	table := newLeaseTable(znode.NewMachine().State().Sessions, 0)
 	for i := range 20_000 {
 		s := &znode.Session{Key: key(i), Owner: znode.Owner(i + 1), Timeout: 3_600_000}

@@ -8,6 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// A longer session timeout applies at once. A shorter one applies to later renewals and never shortens the running lease,
+// even under a new leader.
 func TestLeaseFollowsAChangedTimeout(t *testing.T) {
 	machine, k := znode.NewMachine(), key(1)
 	machine.SetRules(znode.NewestRules)

@@ -84,14 +84,14 @@ func TestLookupDoesNotRenew(t *testing.T) {
 		for i := range 4 {
 			want := command.Lease{Owner: owner, Alive: true, Timeout: 4000, ExpiresIn: int64(4000 - 1000*i)}
 			if got := look(owner); got != want {
-				t.Errorf("after %d s: %+v, want %+v", i, got, want)
+				t.Errorf("after %d s, Lookup() = %+v, want %+v", i, got, want)
 			}
 			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Second)
 		within(t, "the expiry of a session that was looked at", f.endOf(1), begin, 4*time.Second, 5*time.Second)
 		if got, want := look(owner), (command.Lease{Owner: owner, Reason: znode.Expired}); got != want {
-			t.Errorf("after its end: %+v, want %+v", got, want)
+			t.Errorf("after the expiry, Lookup() = %+v, want %+v", got, want)
 		}
 		if got := look(99); got != (command.Lease{}) {
 			t.Errorf("Lookup() of an unknown session = %+v, want the zero lease", got)
@@ -151,7 +151,8 @@ func TestSessionOpenedJustNowCanBeRenewed(t *testing.T) {
 	})
 }
 
-func TestNewLeaderGrantsTheTimeoutOnce(t *testing.T) {
+// A session that is opened under the new leader expires one timeout after it was opened.
+func TestSilentSessionExpiresOneFullTimeoutAfterALeaderChange(t *testing.T) {
 	for _, timeout := range timeouts[:5] {
 		inVirtualTime(t, func(t *testing.T) {
 			f := clusterWithLeader(t, 3)

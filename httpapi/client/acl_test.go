@@ -10,7 +10,8 @@ import (
 )
 
 // Another user can read a protected znode only after its ACL has been changed, and sees only masked password hashes.
-func TestACLs(t *testing.T) {
+// SetACL rejects a stale ETag.
+func TestSetACLGrantsAccessWithoutRevealingHashes(t *testing.T) {
 	s := clienttest.New()
 	defer s.Close()
 	as := func(user string) *client.Client {

@@ -40,6 +40,9 @@ var sampleCalls = map[string]func(context.Context, *client.Client) error{
 	"transfer": func(ctx context.Context, c *client.Client) error { return errorOf(c.Transfer(ctx, "")) },
 }
 
+// Concurrent calls leave a frozen, cut-off or deposed member, but wait for one that is only slow. Each case bounds the
+// time, the repeated requests and the syncs. A keyless write at a frozen member is not repeated, so its outcome is
+// unknown.
 func TestConcurrentCallsFailOverOnlyFromAFaultyMember(t *testing.T) {
 	const callers, moved = 20, 2500 * time.Millisecond
 	for _, c := range []struct {
@@ -146,7 +149,8 @@ func TestResultOfARequestAndItsCopy(t *testing.T) {
 	}
 }
 
-func TestEveryKindOfCallLeavesAFrozenMember(t *testing.T) {
+// Each call starts at a member that never responds, and must complete at the other member within 2.5 s.
+func TestSessionLockQueueAndOtherCallsFailOverFromAFrozenMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		cluster := newMemCluster(t)
@@ -193,7 +197,9 @@ func TestEveryKindOfCallLeavesAFrozenMember(t *testing.T) {
 	})
 }
 
-// The frozen member still applies the writes that it receives, so each copy duplicates a write that has succeeded.
+// One endpoint leads to three members, through a load balancer or DNS. When one member freezes, each write still succeeds
+// within 4 s and is applied once, and few writes are delayed. The frozen member still applies the writes that it receives,
+// so each copy duplicates a write that has succeeded.
 func TestBusyWritersLeaveAFrozenMemberBehindOneAddress(t *testing.T) {
 	const writers, writes = 8, 100
 	for _, addresses := range []string{"balancer", "a b c"} {
@@ -239,7 +245,7 @@ func TestBusyWritersLeaveAFrozenMemberBehindOneAddress(t *testing.T) {
 }
 
 // A response whose body arrives slowly is not requested again from another member.
-func TestSlowDownloadIsNotSilence(t *testing.T) {
+func TestSlowResponseBodyCausesNoFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := &network{answer: func(_ string, r *http.Request) (*http.Response, error) { return streamOf(r, "{", 6*time.Second, "}") }}
 		holt := connect(t, client.Config{Endpoints: []string{"a", "b"}, HTTP: &http.Client{Transport: members}})
@@ -249,6 +255,8 @@ func TestSlowDownloadIsNotSilence(t *testing.T) {
 	})
 }
 
+// A keyless write succeeds at a slow member after the client has chosen another one. Later calls still start at the other
+// member.
 func TestLateSuccessDoesNotLeadBackToABadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := &network{answer: func(host string, r *http.Request) (*http.Response, error) {
@@ -272,8 +280,9 @@ type pacedCluster struct {
 
 func (c pacedCluster) Pace() time.Duration { return c.pace }
 
-// The first request of the write takes 9 s, and a copy would succeed at once.
-func TestWriteIsNotCopiedWhileASlowDiskExplainsTheSilence(t *testing.T) {
+// The slower the cluster reports its disk to be, the longer the client waits before it sends a copy of an unanswered
+// write. The first request of the write takes 9 s, and a copy would succeed at once.
+func TestASlowerDiskDelaysTheResendingOfAWrite(t *testing.T) {
 	for pace, want := range map[time.Duration]time.Duration{
 		900 * time.Millisecond: 2 * time.Second,
 		time.Second:            4 * time.Second,

@@ -128,6 +128,8 @@ func TestTimedOutWriteIsUnknownOnlyIfItMayHaveBeenApplied(t *testing.T) {
 	}
 }
 
+// After an unknown outcome, repeating the write with its key also returns an unknown outcome during an outage or after a
+// denial. A result from the state machine, such as no_node, ends this. Other keys are unaffected.
 func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := new(script)
@@ -237,6 +239,8 @@ func TestOnlyNonIdempotentCallsSendAKey(t *testing.T) {
 	}
 }
 
+// A keyless write gets an unknown outcome instead. A key that the caller supplies replays the same write and is rejected
+// for a different one.
 func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
@@ -286,7 +290,7 @@ func TestRetryAfterALostResponseReturnsTheOriginalResult(t *testing.T) {
 }
 
 // If the response to OpenSession is lost, the retry returns the same session and renews it. Errors do not reveal the key,
-// which gives access to the session.
+// which gives access to the session. A supplied key returns the same session until that session is closed.
 func TestASessionIsOpenedOnce(t *testing.T) {
 	s, c := serve(t)
 	s.Lose(2)
@@ -420,7 +424,8 @@ func respondOnceThenClose(ln net.Listener) error {
 	return err
 }
 
-// net/http resends a keyed request if a reused connection breaks. A refusal of the copy says nothing about the original.
+// net/http resends a keyed request if a reused connection breaks. If the copy gets no_leader or no_auth, the original may
+// still have been applied. A bad_version comes from the state machine, so it is returned as the result.
 func TestARefusalOfTheTransportsRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, c := range []struct {
 		status     int
@@ -484,6 +489,7 @@ func TestASuppliedKeyMakesAnOutageAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// After two no_leader responses that take a second each, a write with a timeout of 3 s makes a third attempt and succeeds.
 func TestEarlyRefusalsDoNotShortenTheWaitForALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refusal := step{status: 503, code: wire.NoLeader, after: "0", slow: time.Second}

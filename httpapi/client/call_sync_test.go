@@ -221,7 +221,7 @@ func TestOnlyAServedReadWarnsOfStaleness(t *testing.T) {
 	}
 }
 
-func TestFirstSyncIsRepeatedUntilAReadIsServed(t *testing.T) {
+func TestFirstReadAtARestartingMemberIsCurrentAndDoesNotWarn(t *testing.T) {
 	for kind, read := range firstReads {
 		synctest.Test(t, func(t *testing.T) {
 			holt, members, log := connectConditioned(t, client.TrySync, "dead")
@@ -233,6 +233,7 @@ func TestFirstSyncIsRepeatedUntilAReadIsServed(t *testing.T) {
 	}
 }
 
+// With TrySync and no quorum, a local read gives up on the sync and succeeds within a third of its timeout.
 func TestFirstSyncLeavesTimeForAShortCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holt, _, _ := connectConditioned(t, client.TrySync, "cutoff")
@@ -278,7 +279,7 @@ func TestRequireSyncOutlastsAnElection(t *testing.T) {
 }
 
 // Writes, keepalives and cluster calls reach a good member promptly, and sync only where that helps to choose one.
-func TestCallsThatCannotBeStale(t *testing.T) {
+func TestWritesKeepalivesAndClusterCallsSyncOnlyToChooseAMember(t *testing.T) {
 	put := func(ctx context.Context, c *client.Client) error {
 		_, err := c.Put(ctx, "/a", nil, client.Any())
 		return err
@@ -356,7 +357,7 @@ func TestARefusalThatIgnoresTheAnnouncedTimeoutIsNotAnUnknownOutcome(t *testing.
 }
 
 // Only the second connection through the balancer reaches a working member, so the read must reuse it.
-func TestFirstSyncKeepsItsConnection(t *testing.T) {
+func TestFirstReadReusesTheConnectionOfTheSync(t *testing.T) {
 	s, _ := serve(t)
 	bad := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) }))
 	defer bad.Close()
@@ -414,6 +415,8 @@ func TestFirstSyncTriesASingleAddressEightTimes(t *testing.T) {
 	})
 }
 
+// With RequireSync, Await keeps trying a member without a quorum for as long as its wait lasts, and returns current data
+// after the recovery. An unreachable member or a rejected login makes it fail.
 func TestLongPollOutlastsAFailedSync(t *testing.T) {
 	for _, c := range []struct {
 		endpoints string

@@ -24,8 +24,9 @@ var localMethods = []string{"As", "At", "Close", "Endpoint", "Keyed", "Keyless",
 
 var openACL = []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrwa"}}
 
-// Every method gets the same result with a frozen first endpoint as without. Reflection supplies the table, so that it
-// includes future methods.
+// Every method that contacts the cluster returns the same error code with a frozen first endpoint as without. The
+// exception is that removing a missing member or user succeeds. Reflection supplies the table, so that it includes future
+// methods.
 func TestEveryMethodLeavesAFrozenMember(t *testing.T) {
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		if slices.Contains(localMethods, method.Name) {
@@ -118,7 +119,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) (err error) 
 	return err
 }
 
-func TestEmptyArgumentsChangeNothing(t *testing.T) {
+func TestEmptyETagSessionPathOrOwnerIsRejected(t *testing.T) {
 	s, c := serve(t)
 	ctx := t.Context()
 	must(c.Put(ctx, "/a", []byte("old"), client.Any()))
@@ -142,6 +143,7 @@ func TestEmptyArgumentsChangeNothing(t *testing.T) {
 	}
 }
 
+// Restore makes one attempt. Its outcome is unknown only if the member has read the whole backup.
 func TestRestoreGivesUpOnAMemberThatFreezesDuringTheUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for accepted, want := range map[int64]client.Code{1: client.Unreachable, 100: client.OutcomeUnknown} {

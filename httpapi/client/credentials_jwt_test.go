@@ -19,7 +19,9 @@ import (
 	"holt/tests/tier"
 )
 
-func TestAJWTIsReplacedBeforeItExpires(t *testing.T) {
+// The client switches without a failed login, and keeps a JWT that is still fresh. An expired JWT in Config.Token fails
+// with the reason.
+func TestTokenFileIsReadAgainWhenItsJWTIsExpiredOrAboutToExpire(t *testing.T) {
 	t.Parallel()
 	node, key := apitest.NewNode(), jwttest.NewKey("k")
 	t.Cleanup(node.Close)
@@ -105,7 +107,7 @@ func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 				}
 				wg.Wait()
 				if got, want := strings.Join(observed, ", "), "first <nil>, second <nil>"; got != want || (failures.Load() > 0) != c.failedLogins {
-					t.Errorf("the observer saw %q after %d failed logins, want %q", got, failures.Load(), want)
+					t.Errorf("the observer saw %q after %d failed logins, want %q with failed logins = %t", got, failures.Load(), want, c.failedLogins)
 				}
 			})
 		})

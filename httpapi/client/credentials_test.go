@@ -67,6 +67,8 @@ func (r *tlsRig) issue(name string) *x509.Certificate {
 	return must(certs.Parse(cert, key, nil)).Cert.Leaf
 }
 
+// Each blocking call reconnects and completes after the CA and the client certificate are replaced and its connection
+// breaks.
 func TestWaitersSurviveATLSRotation(t *testing.T) {
 	tier.Slow(t)
 	for _, call := range waitingCalls() {
@@ -123,7 +125,7 @@ func TestWaitersSurviveATLSRotation(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatOutlivesItsCertificateIsReplaced(t *testing.T) {
+func TestClientReconnectsWithTheRenewedCertificateWhenTheOldOneIsRejected(t *testing.T) {
 	r := newTLSRig(t)
 	c := connect(t, r.cfg)
 	must(c.Sync(t.Context()))

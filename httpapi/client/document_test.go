@@ -12,6 +12,7 @@ import (
 	"holt/httpapi/client/clienttest"
 )
 
+// Every dry run returns the warning, but the client logs it only once per path, and only for the first 100 paths.
 func TestDryRunOfADocumentWarnsOnceAndWritesNothing(t *testing.T) {
 	s := clienttest.New()
 	t.Cleanup(s.Close)

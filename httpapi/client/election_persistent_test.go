@@ -34,6 +34,8 @@ func TestLeadersIgnoresPersistentChildren(t *testing.T) {
 	}
 }
 
+// When the leader is deleted, the observer reads children in order up to the first ephemeral one, and none of the later
+// candidates.
 func TestLeadersReadsOnlyTheCandidateThatWouldLead(t *testing.T) {
 	s, c := serve(t)
 	session, err := c.OpenSession(t.Context(), time.Minute)

@@ -34,7 +34,7 @@ func (a *nameAnswer) lookup(ctx context.Context, _ string) ([]string, error) {
 // outlastLookups lets the lookups in the background end before the test does.
 func outlastLookups() { time.Sleep(time.Minute) }
 
-func TestFirstLookupMayTakeAsLongAsTheCall(t *testing.T) {
+func TestSlowFirstDNSLookupMayExceedTheUnreachableTimeout(t *testing.T) {
 	for _, delay := range []time.Duration{5 * time.Second, 10 * time.Second} {
 		for _, mode := range []client.FirstSync{client.NoSync, client.TrySync, client.RequireSync} {
 			synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func connectByNames(t *testing.T, endpoints string) *client.Client {
 	return holt
 }
 
-func TestSlowLookupDelaysACallOnlyWithoutAnAlternative(t *testing.T) {
+func TestCallWaitsOutASlowDNSLookupOnlyIfNoOtherEndpointWorks(t *testing.T) {
 	calls := maps.Clone(sampleCalls)
 	delete(calls, "renewal")  // There is no claim to renew.
 	delete(calls, "transfer") // There is no other leader.
@@ -124,7 +124,7 @@ func TestSlowLookupDelaysACallOnlyWithoutAnAlternative(t *testing.T) {
 	}
 }
 
-func TestHangingLookupLeavesAWriteTheRestOfItsTime(t *testing.T) {
+func TestKeylessWriteFailsOverFromAHangingDNSLookupBeforeItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		defer outlastLookups()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -135,6 +135,8 @@ func TestHangingLookupLeavesAWriteTheRestOfItsTime(t *testing.T) {
 	})
 }
 
+// While DNS lookups hang or fail temporarily, the client reconnects to the last known address. It adopts a late answer,
+// and "no such host" makes the endpoint unreachable.
 func TestKnownAddressesOutlastTheResolver(t *testing.T) {
 	notFound := &net.DNSError{Err: "no such host", IsNotFound: true}
 	for _, c := range []struct {

@@ -66,6 +66,7 @@ func callDuringOutage(t *testing.T, holt *client.Client, call string) {
 	time.Sleep(5 * time.Second)
 }
 
+// After an outage, calls move back to the near member only if it regains the quorum within 2 s of the far one.
 func TestCallsReturnToAMemberThatRegainsTheQuorumToo(t *testing.T) {
 	for _, call := range []string{"read", "keyed", "keyless", "large", "renewal"} {
 		for lag, want := range map[time.Duration]string{
@@ -161,7 +162,8 @@ func TestCallsDoNotReturnToAMemberThatIsCutOff(t *testing.T) {
 	}
 }
 
-// Each of these leaves the near member without a search: for the copy of a renewal, after a timeout, or after a refusal.
+// An outage moves calls to the far member through the copy of a renewal, a timeout or a refusal. In each case, they move
+// back if the near member recovers a second after the far one, and stay away if it does not recover.
 func TestCallsReturnHoweverTheOutageHasMovedThem(t *testing.T) {
 	holdSession := func(ctx context.Context, c *client.Client) {
 		if s, err := c.OpenSession(ctx, 6*time.Second); err == nil {

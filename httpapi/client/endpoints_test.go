@@ -2,7 +2,7 @@ package client
 
 import "testing"
 
-func TestDiscoveryIgnoresUnsafeURLs(t *testing.T) {
+func TestSafeToFollowRejectsTLSDowngradesAndLocalURLsFromRemoteMembers(t *testing.T) {
 	for _, tt := range []struct {
 		source, learned string
 		safe            bool

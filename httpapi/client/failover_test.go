@@ -140,8 +140,9 @@ func TestFailoverOfReadsAndKeylessWrites(t *testing.T) {
 	}
 }
 
-// While no member can serve a read, the client retries with backoff until one recovers or the timeout expires.
-func TestPausesAndTimeouts(t *testing.T) {
+// While no member can serve a read, the client retries with backoff until one recovers or the timeout expires. It respects
+// Retry-After, and gives up after Config.Unreachable if it cannot connect at all.
+func TestReadRetriesWithBackoffUntilItsTimeout(t *testing.T) {
 	noLeader := step{status: 503, code: wire.NoLeader}
 	for _, c := range []struct {
 		name            string

@@ -203,7 +203,8 @@ func TestExclusiveLockWaitsForAllSharedHolders(t *testing.T) {
 	}
 }
 
-func TestClosingASessionDoesNotAbortTheRemovalOfAQueueEntry(t *testing.T) {
+// A removal that takes longer is aborted.
+func TestSessionCloseWaitsUpToASecondForTheRemovalOfALockQueueEntry(t *testing.T) {
 	for delay, wantAborted := range map[time.Duration]bool{100 * time.Millisecond: false, time.Hour: true} {
 		synctest.Test(t, func(t *testing.T) {
 			aborted := make(chan bool, 1)
@@ -248,7 +249,7 @@ func TestClosingASessionDoesNotAbortTheRemovalOfAQueueEntry(t *testing.T) {
 	}
 }
 
-func TestHeldErrReadsTheClock(t *testing.T) {
+func TestHeldErrReportsTheExpiryImmediatelyAfterAProcessPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := newMemCluster(t).connect(t, client.Config{Endpoints: []string{"a"}}).OpenSession(t.Context(), 0)
 		if err != nil {
@@ -267,6 +268,8 @@ func TestHeldErrReadsTheClock(t *testing.T) {
 	})
 }
 
+// A lock holder whose reads of its queue entry are rejected slows to one read a minute, and still notices the entry's
+// deletion. Unless the very first read was denied by an ACL, it first retries at the normal rate for a minute.
 func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 	const (
 		holders = 2
@@ -344,7 +347,7 @@ func TestHolderThatMayNotReadItsEntryWarnsOnceAndAsksRarely(t *testing.T) {
 	}
 }
 
-func TestHolderThatMayNotReadItsEntryLearnsOfAKill(t *testing.T) {
+func TestLockHolderWithoutReadPermissionLearnsThatItsSessionWasKilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 		root := cluster.connect(t, client.Config{Endpoints: []string{"a"}, User: "root", Password: "root"})

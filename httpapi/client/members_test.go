@@ -14,6 +14,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A member is added, made the leader, listed by ClusterReport and removed. The removal succeeds despite a lost response,
+// and a second one returns no_member.
 func TestMembersAreAddedAndRemoved(t *testing.T) {
 	s, c := serve(t)
 	observer := false

@@ -68,6 +68,7 @@ func rejectWith(code string, status int) func(http.ResponseWriter, *bufio.Scanne
 }
 
 // A line that was sent over a broken connection may have been applied, even if the next connection applies nothing.
+// Without an earlier broken connection, the server's error is reported as it is.
 func TestPipelineOutcomeStaysUnknownAfterAFailedRetry(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

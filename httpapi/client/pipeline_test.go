@@ -273,8 +273,9 @@ func TestPipelineRetriesTransientErrorsAndUnknownOutcomes(t *testing.T) {
 	}
 }
 
-// When a pipeline fails, its error shows whether the lines may have been applied.
-func TestPipelineGivesUp(t *testing.T) {
+// A silent server or one that is not holt causes an unknown outcome, and a closed port causes Unreachable. Receive also
+// fails after a rejected request and after Close.
+func TestPipelineReportsWhyItFailed(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	s := clienttest.New()

@@ -132,7 +132,7 @@ func TestSessionsOfAClientShareOneRenewal(t *testing.T) {
 	})
 }
 
-func TestBatchIsSplitAtTheServersLimit(t *testing.T) {
+func TestKeepaliveBatchIsSplitAtTenThousandSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
 		s.open(10_002, 6*time.Second)
@@ -185,6 +185,8 @@ func TestEndedSessionLeavesItsBatch(t *testing.T) {
 	})
 }
 
+// If every keepalive that names one session hangs, the client renews the sessions separately. Only that session is lost,
+// and the others are batched again.
 func TestSlowSessionDoesNotHoldUpItsBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)
@@ -266,8 +268,7 @@ func TestLeavingDuringABatch(t *testing.T) {
 	})
 }
 
-// With a frozen member, batches keep the live sessions alive and report the killed one.
-func TestBatchesWithTheRealAPI(t *testing.T) {
+func TestBatchedKeepalivesSurviveAFrozenMemberAndReportAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t)
 		c := cluster.connect(t, client.Config{Endpoints: []string{"a", "b", "c"}})
@@ -288,6 +289,8 @@ func TestBatchesWithTheRealAPI(t *testing.T) {
 	})
 }
 
+// A killed session and one that a restore has ended both report the reason "killed", but IsOutage is true only for the
+// latter.
 func TestARestoreIsDistinguishedFromAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := func(_ any, err error) {

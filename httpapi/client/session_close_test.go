@@ -24,6 +24,8 @@ func (c *memCluster) liveSessions(t *testing.T) int {
 	return state.Sessions.Len()
 }
 
+// A session close that fails during an outage is retried in the background and completes afterwards, unless the client
+// itself is closed. A session that was only lost or left is not closed on the server.
 func TestOnlyARequestedCloseOutlastsAnOutage(t *testing.T) {
 	for _, c := range []struct {
 		name         string
@@ -66,6 +68,8 @@ func TestOnlyARequestedCloseOutlastsAnOutage(t *testing.T) {
 	}
 }
 
+// After Close fails with auth_failed, the client retries in the background. The session is closed if the new password is
+// saved after 10 s, but not if it takes two minutes.
 func TestCloseOutlastsARotationButNotARevocation(t *testing.T) {
 	for delay, want := range map[time.Duration]int{10 * time.Second: 1, 2 * time.Minute: 0} {
 		synctest.Test(t, func(t *testing.T) {
@@ -116,6 +120,8 @@ func TestStandbyLeadsAfterAnOutageOnceTheOldLeaderHasStopped(t *testing.T) {
 	}
 }
 
+// After an outage that outlasts its session, Register replaces its znode in a single transaction and leaves only one
+// session open.
 func TestRegistrationHasNoGapAfterAnOutage(t *testing.T) {
 	for outage := 35 * time.Second; outage < time.Minute; outage += 5 * time.Second {
 		synctest.Test(t, func(t *testing.T) {
@@ -144,6 +150,8 @@ func TestRegistrationHasNoGapAfterAnOutage(t *testing.T) {
 	}
 }
 
+// If one attempt of Close gets no_leader and another gets no response, the outcome is unknown, and the error still
+// mentions the missing leader.
 func TestUnansweredCopyOfACloseDoesNotHideTheRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int32

@@ -16,8 +16,8 @@ import (
 	"holt/httpapi/client"
 )
 
-// A member that is cut off from the quorum still serves local reads, which keep making it the preferred endpoint. A
-// renewal that has failed there must try all other members before it returns.
+// Sessions stay alive although a member that is cut off from the quorum serves local reads, which keep making it the
+// preferred endpoint. This requires a renewal that has failed there to try all other members first.
 func TestReadsDoNotSteerRenewalsBackToACutOffMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseServer(t)

@@ -73,7 +73,8 @@ func TestWatchResumesOnAnotherMember(t *testing.T) {
 	})
 }
 
-// Messages can still be parsed after the client has abandoned their connection, because they were buffered.
+// A watch delivers every change once and in order, even if buffered messages still arrive from a connection that it has
+// abandoned after the idle timeout.
 func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
 	const last = 100
 	synctest.Test(t, func(t *testing.T) {
@@ -224,7 +225,8 @@ func TestWatchNoticesAMemberThatHangs(t *testing.T) {
 	})
 }
 
-// A member that names no leader may be cut off, even if the health checks of its endpoint succeed.
+// A watch reconnects if its member names no leader or cannot reach the resume position, even if health checks succeed.
+// OnStatus reports the interruption and the recovery.
 func TestWatchLeavesAMemberThatIsCutOff(t *testing.T) {
 	for name, idle := range map[string]string{"it has no leader": bookmark(3, ""), "it cannot resume": ": waiting for zxid 3\n\n"} {
 		synctest.Test(t, func(t *testing.T) {

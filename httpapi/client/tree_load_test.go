@@ -121,7 +121,7 @@ func TestALoadWithAShortTimeoutReportsTheMissingLeader(t *testing.T) {
 	})
 }
 
-func TestAReadOfATreeAnnouncesAShortTimeout(t *testing.T) {
+func TestTreeSendsHalfOfItsTimeoutInThePreferHeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got string
 		proxy := scriptedProxy(func(_ http.ResponseWriter, r *http.Request) error {

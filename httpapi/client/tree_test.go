@@ -37,6 +37,7 @@ func lines(n int) func() (io.ReadCloser, error) {
 	}
 }
 
+// CountTree and Tree return the znodes that LoadTree has imported. All three calls reject missing and invalid paths.
 func TestATreeIsReadAndLoaded(t *testing.T) {
 	s, c := serve(t)
 	done, err := c.LoadTree(t.Context(), "/copy", lines(1000), client.LoadOptions{})

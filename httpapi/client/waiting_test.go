@@ -160,6 +160,8 @@ func (r *waitRig) expect(done <-chan error, limit time.Duration, want error) {
 	}
 }
 
+// Each blocking call moves from a frozen member to another one and completes within DefaultSilenceTimeout, or within a
+// third of its session's timeout.
 func TestWaitersLeaveAFrozenMember(t *testing.T) {
 	for _, after := range []time.Duration{100 * time.Millisecond, 4501 * time.Millisecond, 29 * time.Second, 95 * time.Second} {
 		forEachWaitingCall(t, 6*time.Second, []string{"a", "b"}, func(r *waitRig, done <-chan error) {
@@ -175,7 +177,8 @@ func TestWaitersLeaveAFrozenMember(t *testing.T) {
 	}
 }
 
-// Behind a balancer, health checks can succeed while the member of a stream is frozen.
+// A watch moves to another member as soon as its stream has been silent for 20 s, without relying on health checks. Behind
+// a balancer, those can succeed while the stream's member is frozen.
 func TestSilentStreamReconnectsWithoutAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMemCluster(t)
@@ -234,7 +237,7 @@ func TestWaitersSurviveAPasswordRotation(t *testing.T) {
 	}
 }
 
-func TestWaitersGiveUpAfterARevocation(t *testing.T) {
+func TestBlockingCallsFailAfterTheirPasswordIsRevoked(t *testing.T) {
 	forEachWaitingCall(t, 6*time.Second, []string{"a"}, func(r *waitRig, done <-chan error) {
 		time.Sleep(time.Second)
 		r.password.Store("new")
@@ -250,7 +253,7 @@ func TestWaitersGiveUpAfterARevocation(t *testing.T) {
 	})
 }
 
-func TestAWaitThatNeverWorkedFailsQuickly(t *testing.T) {
+func TestAwaitFailsQuicklyIfItStartsWithAWrongPasswordOrAStoppedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newWaitRig(t, 0, "a")
 		r.password.Store("other")
@@ -324,7 +327,9 @@ func TestWaitersShareTheirHealthChecks(t *testing.T) {
 	})
 }
 
-// Members scope idempotency keys by password, so a retry with the new password would create a second znode.
+// A write whose response is lost during a password change returns an unknown outcome and is applied once. Later writes use
+// the new password. Members scope idempotency keys by password, so a retry with the new password would create a second
+// znode.
 func TestARotationNeitherRepeatsNorFailsAnUnknownWrite(t *testing.T) {
 	for name, write := range map[string]func(context.Context, *client.Client) error{
 		"Create": func(ctx context.Context, c *client.Client) error {
@@ -380,6 +385,7 @@ func TestAWatchWarnsOnceAboutALongOutage(t *testing.T) {
 	})
 }
 
+// After every member has been replaced, the client still reaches the cluster only if DiscoverMembers is set.
 func TestDiscoveryFollowsTheMembers(t *testing.T) {
 	for _, discover := range []bool{true, false} {
 		t.Run(fmt.Sprint(discover), func(t *testing.T) {

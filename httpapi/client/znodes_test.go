@@ -11,6 +11,8 @@ import (
 	"holt/httpapi/client"
 )
 
+// Create, Put, GetData and GetJSON ask the member to omit the stat headers, and Get does not. All of them also work with
+// an older member, which always sends the headers.
 func TestOnlyCallsThatReadStatHeadersReceiveThem(t *testing.T) {
 	for name, older := range map[string]bool{"current member": false, "older member": true} {
 		t.Run(name, func(t *testing.T) {

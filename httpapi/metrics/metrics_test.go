@@ -92,6 +92,8 @@ func TestTheLatencyExcludesTheWaitOfALongPoll(t *testing.T) {
 	})
 }
 
+// A request that the client abandons is counted with status 499. One that times out on the server is counted with 503 or
+// 504.
 func TestAbandonedRequestIsNoServerError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()

@@ -17,6 +17,7 @@ func newMetrics(t testing.TB) *metrics.Metrics {
 	return m
 }
 
+// Totals excludes monitoring routes, the web UI, streams and keepalives. It counts 429 and 503 as errors, but not 404.
 func TestTotalsCoverOnlyTheRequestsOfApplications(t *testing.T) {
 	m := newMetrics(t)
 	for _, route := range []string{

@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
+// Parse extracts the sequence number, holder and kind from the name of a lock queue entry, and rejects names without a
+// valid sequence number.
 func TestParseEntryNames(t *testing.T) {
 	for name, want := range map[string]Place{
 		"s17-lock-0000000042":               {Number: 42},

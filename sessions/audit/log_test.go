@@ -56,6 +56,7 @@ func parse(t *testing.T, text string) (records []audit.Record) {
 	return records
 }
 
+// Once the destination accepts writes again, a gap record reports the number of dropped lines.
 func TestStuckDestinationDropsLinesWithoutBlocking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &destination{unblocked: make(chan struct{}), free: 1 << 30}

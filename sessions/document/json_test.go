@@ -19,6 +19,8 @@ var (
 	}
 )
 
+// Encode writes the values in typedData as unquoted JSON and those in textData as strings. With Format.Text, all of them
+// are strings.
 func TestEncodeInfersOnlyExactTypes(t *testing.T) {
 	for _, data := range slices.Concat(typedData, textData) {
 		for _, text := range []bool{false, true} {
@@ -64,6 +66,7 @@ func wantRoundTrip(t *testing.T, m *znode.Machine) {
 	}
 }
 
+// A tree with any key, data and recorded type survives encoding and writing back.
 func FuzzEncode(f *testing.F) {
 	for _, data := range slices.Concat(typedData, textData, []string{"\xff", "a\n  b\n", "[1.0, 2]", "[\n 1\n]\n", `["\ud83d\ude00\/",{"<<":"~"}]`}) {
 		for recorded := range znode.InferredType {

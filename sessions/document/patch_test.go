@@ -58,6 +58,8 @@ func wantEquivalentPatch(t *testing.T, m *znode.Machine, source string) {
 	}
 }
 
+// A patch applies only the differences between its base and its source, and keeps other changes to the stored document. It
+// reports the paths at which both have changed as conflicts.
 func TestPatchTouchesOnlyItsOwnKeys(t *testing.T) {
 	for _, tt := range []struct{ live, base, source, want string }{ // want is the document, or the conflicts
 		{"{a: 1, b: 9, c: 1, n: 1}", "{a: 1, b: 1, c: 1, gone: 1}", "{a: 2, b: 1, d: 1, gone: 1}", `{"a":2,"b":9,"d":1,"n":1}`},
@@ -103,6 +105,7 @@ func TestPatchTouchesOnlyItsOwnKeys(t *testing.T) {
 	}
 }
 
+// If a plan only respells a value, such as 0x1F as 31, a patch from the plan's base also has one step.
 func TestTheBaseOfAPlanKeepsAChangeOfSpelling(t *testing.T) {
 	for live, source := range map[string]string{"a: False": "a: false", "a: 0x1F": "a: 31", "a: 1_000": "a: 1000", "a: 3.0": "a: 3"} {
 		m := newMachine()

@@ -141,6 +141,8 @@ func TestApplyingAPlanGivesTheExpectedDocument(t *testing.T) {
 	}
 }
 
+// A plan fails with BadVersion if another write has changed one of its keys or lists. An unrelated new key makes it fail
+// only with both Whole and Documents. Checks that do not fit into MaxOps are omitted.
 func TestGuardsKeepOverlappingWritesFromMixing(t *testing.T) {
 	keys := GuardOptions{Documents: true, MaxOps: 100}
 	whole := GuardOptions{Whole: true, Documents: true, MaxOps: 100}

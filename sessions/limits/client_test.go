@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// A client's rates match its recent traffic. When it is idle, its request rate decays while its total stays, and after
+// idleClientTime it is no longer listed.
 func TestRatesFollowRecentActivity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{})
@@ -43,7 +45,7 @@ func TestOnlyIdleClientsAreForgotten(t *testing.T) {
 		c.Close()
 	}
 	if n := len(table.Clients()); n > 2*maxIdleClients+1 || usageOf(table, ClientID{User: "holder"}).Held[Streams] != 1 {
-		t.Errorf("%d clients are remembered, or the one with a stream is not", n)
+		t.Errorf("%d clients are remembered, want at most %d, including the one that holds a stream", n, 2*maxIdleClients+1)
 	}
 }
 

@@ -63,6 +63,8 @@ func TestCloseStalledSparesIdleAndSlowClients(t *testing.T) {
 	})
 }
 
+// A connection whose only request is sending without progress is closed, although the kernel buffers nothing. It stays
+// open if it keeps writing or has another running request.
 func TestCloseStalledSeesOutputThatWaitsForFlowControl(t *testing.T) {
 	for name, tt := range map[string]struct {
 		requests       int

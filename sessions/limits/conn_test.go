@@ -98,6 +98,8 @@ func TestTheFirstRequestDecidesAboutAConnectionOnProbation(t *testing.T) {
 	}
 }
 
+// A client that opens many connections gets exactly the pool's limit, and none of the extra capacity that is reserved for
+// light clients.
 func TestAHeavyClientBehindAProxyCannotTakeTheHeadroom(t *testing.T) {
 	table := newTable(t, Config{MaxConnections: 640})
 	hog := open(table, "hog")

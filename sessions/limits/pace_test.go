@@ -36,6 +36,8 @@ func TestAPacedLoopYieldsLessOftenOnABusyMember(t *testing.T) {
 	}
 }
 
+// RejectPaced delays a rejection only for a heavy client on a busy member, for at most maxRejectionWait, and only while
+// the queue of delayed rejections is not full.
 func TestOnlyTheRejectionsOfAHeavyClientWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 16

@@ -31,6 +31,8 @@ func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
 	}
 }
 
+// The headroom is the capacity above a pool's limit that is reserved for light clients. Each further client that takes all
+// it can gets less than the previous one, and a new client is still admitted.
 func TestSeveralHeavyClientsCannotExhaustTheHeadroom(t *testing.T) {
 	table := newTable(t, Config{MaxStreams: 20_000})
 	previous := int64(20_001)
@@ -46,7 +48,7 @@ func TestSeveralHeavyClientsCannotExhaustTheHeadroom(t *testing.T) {
 	}
 }
 
-func TestEqualClientsDoNotUseTheHeadroom(t *testing.T) {
+func TestAPoolStopsAtItsLimitIfEveryClientHoldsOneUnit(t *testing.T) {
 	table := newTable(t, Config{MaxStreams: 100})
 	for i := range 101 {
 		if err := open(table, fmt.Sprint(i)).Acquire(Streams, 1); (err == nil) != (i < 100) {
@@ -55,6 +57,8 @@ func TestEqualClientsDoNotUseTheHeadroom(t *testing.T) {
 	}
 }
 
+// A client's share is measured in bytes rather than requests. Many small requests are admitted beyond the pool's limit,
+// but neither a large one nor one of the heaviest client is.
 func TestSharesAreWeightedByCost(t *testing.T) {
 	table := newTable(t, Config{MaxBytes: 1000})
 	large, small := open(table, "large"), open(table, "small")
@@ -71,7 +75,7 @@ func TestSharesAreWeightedByCost(t *testing.T) {
 	}
 }
 
-func TestARequestAboveTheLimitFitsOnlyIntoAnEmptyPool(t *testing.T) {
+func TestAnEmptyPoolAdmitsAnOversizedRequestAndRejectsTheClientsNextOne(t *testing.T) {
 	table := newTable(t, Config{MaxBytes: 1000})
 	c := open(table, "a")
 	if !c.TryAcquire(Bytes, 5000) || c.TryAcquire(Bytes, 1) {
@@ -82,14 +86,16 @@ func TestARequestAboveTheLimitFitsOnlyIntoAnEmptyPool(t *testing.T) {
 func TestARestoreIsExclusive(t *testing.T) {
 	table := newTable(t, Config{})
 	if err := table.Acquire(Restores); err != nil || open(table, "b").TryAcquire(Restores, 1) {
-		t.Errorf("two restores were admitted, or none: %v", err)
+		t.Errorf("the first Acquire() = %v, want nil and a second restore to be rejected", err)
 	}
 	table.Release(Restores)
 	if !open(table, "b").TryAcquire(Restores, 1) {
-		t.Error("the unit was not released")
+		t.Error("TryAcquire() after the first restore was released = false, want true")
 	}
 }
 
+// The bytes that a claim holds count against its user instead of its address after a login. A closed claim no longer
+// changes the pool.
 func TestUnitsMoveToTheUserAfterALogin(t *testing.T) {
 	table := newTable(t, Config{})
 	var c Claim
@@ -106,6 +112,8 @@ func TestUnitsMoveToTheUserAfterALogin(t *testing.T) {
 	}
 }
 
+// The limit on concurrent small writes grows to its maximum under many fast writes, and falls to its minimum under many
+// slow ones. A few writes of either kind do not change it.
 func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable(t, Config{})

@@ -24,7 +24,7 @@ func TestLoginsAddUpToALimit(t *testing.T) {
 	}
 	copied, who, scope := id, id.Who(), id.ScopeKey("k")
 	if err := logIn("user0"); err != nil || id.Who() != who || id.ScopeKey("k") != scope || id.User() != "" || who.User() != "" {
-		t.Errorf("a repeated login changed the identity, or an unverified name counts as a user: %v", err)
+		t.Errorf("a repeated login returned %v with the identity %q and the user %q, want nil, %q with the same key scope, and no user", err, id.Who(), id.User(), who)
 	}
 	if err := logIn("root"); err != nil || id.User() != "root" || id.Who().User() != "root" || !id.Who().Super() {
 		t.Errorf("the superuser was not added: %v", err)
@@ -40,7 +40,7 @@ func TestLoginsAddUpToALimit(t *testing.T) {
 	}
 }
 
-func TestLoginsThatDoNotFitAreRejected(t *testing.T) {
+func TestALoginThatWouldMakeTheIdentityTooLargeIsRejected(t *testing.T) {
 	a, id := must(New(Config{})), Identity{}
 	var err error
 	for i := 0; i < MaxLogins && err == nil; i++ {

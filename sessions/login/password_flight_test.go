@@ -26,7 +26,7 @@ func checkerWithOneSlot() *passwordChecker {
 	return p
 }
 
-func TestARepeatedWrongPasswordCountsOnce(t *testing.T) {
+func TestRepeatingOneWrongPasswordDoesNotTriggerTheRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &loginFixture{T: t, logins: newPasswordChecker()}
 		for range 2 * MaxFailedUserLogins {
@@ -38,7 +38,7 @@ func TestARepeatedWrongPasswordCountsOnce(t *testing.T) {
 	})
 }
 
-func TestEqualLoginsShareOneHash(t *testing.T) {
+func TestConcurrentLoginsWithTheSameCredentialsAreHashedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const clients, accounts = 2000, 20
 		p, hasher := checkerWithOneSlot(), &slowHasher{}
@@ -81,6 +81,8 @@ func TestAHashOutlivesTheLoginThatGaveUp(t *testing.T) {
 	})
 }
 
+// Two addresses send the correct password concurrently. In either order, the one that has made too many wrong guesses is
+// rate-limited, and the other is accepted.
 func TestASharedHashKeepsTheRateLimitsOfEachAddress(t *testing.T) {
 	for _, order := range [][]string{{"guesser", "honest"}, {"honest", "guesser"}} {
 		synctest.Test(t, func(t *testing.T) {

@@ -65,14 +65,14 @@ func TestPutDocumentFormatsDurationsInUntypedValues(t *testing.T) {
 	}
 }
 
-func TestLiveDocumentNeedsAFirstValue(t *testing.T) {
+func TestLiveDocumentFailsForAMissingZnode(t *testing.T) {
 	_, c := cluster(t)
 	if _, err := LiveDocument(testContext(t), c, "/app", func(d any) (any, error) { return d, nil }); !errors.Is(err, client.NoNode) {
 		t.Errorf("LiveDocument() = %v, want no_node", err)
 	}
 }
 
-func TestAStructIsWrittenBackWithItsEmptyMappings(t *testing.T) {
+func TestWritingBackAStructWithEmptyMappingsChangesNothing(t *testing.T) {
 	var config struct {
 		Admins, Unset map[string]int
 		TLS           *struct{}

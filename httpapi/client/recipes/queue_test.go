@@ -50,6 +50,8 @@ func withoutQueueRoutes(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// DoneWith deletes a queue item and applies the caller's ops atomically, even if a response is lost. If an op fails, the
+// item is delayed with the reason, and the earlier attempt can no longer finish it.
 func TestAResultIsRecordedWithItsItemOrNotAtAll(t *testing.T) {
 	s, c, q := queueWith(t, 1)
 	ctx := testContext(t)
@@ -165,6 +167,7 @@ func takeBy(t *testing.T, way string, s *clienttest.Server, q *Queue) (*Item, er
 	return take(testContext(t), q, way == "once")
 }
 
+// Take skips items whose ACL lacks the create or the delete permission.
 func TestTakeSkipsItemsThatItCannotFinish(t *testing.T) {
 	for _, way := range waysToTake[:3] {
 		s, c, q := queueWith(t, 1)
@@ -197,6 +200,8 @@ func TestTakeClaimsNothingFromAQueueThatDeniesDeletes(t *testing.T) {
 	}
 }
 
+// An item becomes readable while TakeOnce waits. TakeOnce returns it, although its ACL permits no claim and the member
+// reports no ready item.
 func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
 	t.Parallel()
 	s, c, q := queueWith(t, 0)
@@ -219,6 +224,8 @@ func TestAWaitingTakeOnceGetsAnItemThatItCouldNotClaim(t *testing.T) {
 	must(t, err)
 }
 
+// With three items whose ACLs deny a claim, Take asks for a long poll of more than one and at most three times
+// waitPerDeniedItem.
 func TestTheWaitOfAConsumerGrowsWithItsDeniedItems(t *testing.T) {
 	t.Parallel()
 	const denied = 3
@@ -269,6 +276,8 @@ func TestDeniedItemsDoNotMakeAWorkerSpinOnAnOlderMember(t *testing.T) {
 	}
 }
 
+// If the response to a claim is lost and the retry reaches a member without the queue routes, Take returns an unknown
+// outcome instead of claiming a second item with znode operations.
 func TestTakeDoesNotFallBackAfterAnUnknownOutcome(t *testing.T) {
 	s, _, q := queueWith(t, 2)
 	s.Lose(1)
@@ -282,7 +291,7 @@ func TestTakeDoesNotFallBackAfterAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestAClaimThatOutlastsItsCallerIsReturned(t *testing.T) {
+func TestAClaimThatSucceedsAfterTakeWasCanceledIsReleased(t *testing.T) {
 	t.Parallel()
 	s, _, q := queueWith(t, 1)
 	ctx, cancel := context.WithCancel(testContext(t))

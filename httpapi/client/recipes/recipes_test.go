@@ -176,6 +176,8 @@ func TestFollowKeepsALocalCopyOfASubtreeCurrent(t *testing.T) {
 	}
 }
 
+// A Value keeps its last valid value and reports the parse error until valid data arrives. It follows a recreated znode,
+// but the znode must exist at the start.
 func TestValueIgnoresInvalidData(t *testing.T) {
 	_, c := cluster(t)
 	ctx := testContext(t)
@@ -273,6 +275,7 @@ func TestDoubleBarrierIsReusable(t *testing.T) {
 	}
 }
 
+// Leave returns once the other participant's session is closed. A participant whose Enter is canceled removes its znode.
 func TestDeadParticipantDoesNotBlockADoubleBarrier(t *testing.T) {
 	_, c := cluster(t)
 	ctx := testContext(t)
@@ -303,7 +306,7 @@ func TestDeadParticipantDoesNotBlockADoubleBarrier(t *testing.T) {
 }
 
 // Lost responses must neither lose an item nor add it twice.
-func TestAQueueGivesEachItemToOneOfMany(t *testing.T) {
+func TestAQueueDeliversEachItemToExactlyOneWorker(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
 	const items, takers = 60, 6
@@ -363,6 +366,7 @@ func take(ctx context.Context, q *Queue, once bool) (*Item, error) {
 	return i, i.Done(ctx)
 }
 
+// When a claim expires, another worker gets the item, and the first worker's Done, Extend and Return fail with ErrTaken.
 func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	s, c := cluster(t)
 	ctx := testContext(t)
@@ -442,7 +446,7 @@ func TestNewItemWakesOneWaiter(t *testing.T) {
 	}
 }
 
-// A worker that gives up just as an item arrives must not remove the item without knowing it.
+// Take and TakeOnce still return the item if their context is canceled while the request that takes it is in flight.
 func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 	s, c := cluster(t)
 	q := NewQueue(session(t, c), "/jobs")

@@ -156,7 +156,7 @@ func TestALongQueueIsServedInOrder(t *testing.T) {
 	})
 }
 
-func TestAWaitEndsWithItsEntryItsSessionOrItsTime(t *testing.T) {
+func TestALockWaitEndsOnEntryDeletionSessionExpiryOrTimeout(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire("ann", exclusive)
 		f.acquire("bob", exclusive)
@@ -172,13 +172,14 @@ func TestAWaitEndsWithItsEntryItsSessionOrItsTime(t *testing.T) {
 	})
 }
 
+// A shared lock request conflicts if its limit differs from that of the current holder.
 func TestAConflictingEntryIsRejectedAndDeleted(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire("ann", shared)
 		rejected := f.acquire("bob", queue.Kind{Shared: true, Limit: 2})
 		f.expect("ann holds", "bob gets node_exists")
 		if _, err := f.view(&service.Caller{}).Get(rejected.Path()); err == nil {
-			f.t.Errorf("%s still exists", rejected.Path())
+			f.t.Errorf("the rejected entry %s still exists, want it deleted", rejected.Path())
 		}
 	})
 }
@@ -192,7 +193,7 @@ func TestAReleaseNeedsAnEntryWithItsToken(t *testing.T) {
 			}
 		}
 		if err := f.release("ann", held.Token); err != nil {
-			f.t.Errorf("Release() with the token = %v", err)
+			f.t.Errorf("Release() with the token = %v, want nil", err)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package yamlfile
 
 import "testing"
 
+// countValues counts the mapping values and list items in YAML or JSON text, ignoring punctuation in strings and comments.
 func TestCountValues(t *testing.T) {
 	for text, want := range map[string]int{
 		"a: 1\nb:\n- x\n- - y\n- k: v":            7,

@@ -29,7 +29,7 @@ func TestEquivalentIssuersFilesParseToTheSameConfig(t *testing.T) {
 	}
 }
 
-func TestErrorsInTheIssuersFile(t *testing.T) {
+func TestInvalidIssuersFilesAreRejectedWithTheReason(t *testing.T) {
 	edit := func(old, replacement string) string { return strings.Replace(exampleFile, old, replacement, 1) }
 	second := func(issuer, prefix string) string {
 		return exampleFile + `- {issuer: "` + issuer + `", audiences: [holt], prefix: "` + prefix + `"}`

@@ -103,6 +103,8 @@ func TestAnIssuerThatIsDownAffectsOnlyUnknownKeys(t *testing.T) {
 	})
 }
 
+// During the flood, a known key is accepted at once and a retired one is rejected. A newly published key gets a transient
+// error until the next fetch.
 func TestAFloodOfUnknownKeysCausesFewFetches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const duration = time.Minute

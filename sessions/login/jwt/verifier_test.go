@@ -35,6 +35,8 @@ func (m *member) wantRecheck(id *login.Identity, want bool) {
 	}
 }
 
+// Changes to the issuers file and the key file take effect without a restart. Removing a key, an audience or an issuer
+// invalidates the affected logins. Broken or half-written files are ignored.
 func TestChangedFilesAreReloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, second := jwttest.NewKey("first"), jwttest.NewKey("second")
@@ -114,6 +116,8 @@ func (l lines) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// Keys are fetched over verified HTTPS from the configured or discovered URL. Redirects, downgrades and invalid responses
+// are logged and rejected, and URLs in a JWT's header are never requested.
 func TestKeysComeOnlyFromTrustedURLs(t *testing.T) {
 	const discovery, document = "/.well-known/openid-configuration", `{"issuer":"$URL","jwks_uri":"$URL/keys"}`
 	key, stranger := jwttest.NewKey("k"), jwttest.NewKey("stranger")

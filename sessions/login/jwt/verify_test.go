@@ -182,6 +182,8 @@ func TestAJWTCannotImitateLocalNames(t *testing.T) {
 	}
 }
 
+// An identity is still valid with both the most and longest names that a JWT may have and the longest certificate subject.
+// A JWT with one more byte is rejected.
 func TestTheLargestJWTFitsBesideACertificate(t *testing.T) {
 	key, prefix := jwttest.NewKey("k"), strings.Repeat("p", 29)+":"
 	path := jwttest.WriteIssuers(t, key)
@@ -284,6 +286,8 @@ func TestTheUserNameBesideAJWTIsIgnored(t *testing.T) {
 	}
 }
 
+// When a client resends all of its JWTs, the most recently issued one determines its groups, and the later expiry breaks a
+// tie. Expired JWTs do not count as failed logins, but a forged one does.
 func TestTheNewestJWTOfAUserPrevailsInAnyOrder(t *testing.T) {
 	key, now := jwttest.NewKey("k"), time.Now().Unix()
 	m := newMember(t, jwttest.WriteIssuers(t, key))
@@ -342,7 +346,7 @@ func TestAResentExpiredJWTCostsNoSignatureCheck(t *testing.T) {
 	})
 }
 
-func TestARetryWithANewJWTKeepsItsIdempotencyKey(t *testing.T) {
+func TestIdempotencyKeysAreScopedByUserRatherThanByJWT(t *testing.T) {
 	key := jwttest.NewKey("k")
 	m := newMember(t, jwttest.WriteIssuers(t, key))
 	first, second, other := m.accept(key.Sign("ann", nil)), m.accept(key.Sign("ann", claims{"groups": "pay"})), m.accept(key.Sign("bob", nil))

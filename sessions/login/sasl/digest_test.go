@@ -100,7 +100,8 @@ func TestBadDigestExchangesAreRejected(t *testing.T) {
 	}
 }
 
-// An accepted digest response is parsed identically after it has been formatted again.
+// No fuzzed response completes a new exchange. A response that can be parsed is parsed identically after it has been
+// formatted again.
 func FuzzDigestResponse(f *testing.F) {
 	f.Add([]byte(` charset=utf-8, Username = "a\"b",,nc=00000001 ,nonce=""`))
 	f.Add(digestAnswer([]byte("nonce=n"), "kafka", "hunter2", nil))

@@ -60,7 +60,7 @@ var equivalentJAAS = map[string]string{
 	"other sections":     `QuorumServer { ` + digestModule + ` user_peer="x"; };` + plainJAAS + `Client { ` + kerberosModule + ` keyTab="${user.home}/k"; };`,
 }
 
-func TestJAASFilesAreReadAsPeopleWriteThem(t *testing.T) {
+func TestEquivalentJAASFilesYieldTheSameUsers(t *testing.T) {
 	want := map[string]string{"kafka": "hunter2", "ann": "p w"}
 	for name, text := range equivalentJAAS {
 		got, err := loadSecrets(writeFile(t, filepath.Join(t.TempDir(), "jaas"), text), readFile)
@@ -84,7 +84,8 @@ func TestQuotedPasswordsKeepTheirCharacters(t *testing.T) {
 	}
 }
 
-func TestErrorsInAJAASFileNameTheLineAndNoSecret(t *testing.T) {
+// An error that concerns one line names that line.
+func TestErrorsInAJAASFileAreExplainedWithoutRevealingPasswords(t *testing.T) {
 	dir := t.TempDir()
 	keys := newKeytab(serviceName, 1, etypeID.AES256_CTS_HMAC_SHA1_96)
 	keytab := writeFile(t, filepath.Join(dir, "keytab"), keys)
