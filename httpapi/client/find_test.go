@@ -28,15 +28,21 @@ func TestFindMatchesNamesAndDataAcrossPages(t *testing.T) {
 			t.Errorf("%q is found %d times, want %d", text, len(paths), want)
 		}
 	}
+	var matches, failures int
 	for f, err := range c.Find(t.Context(), "/", client.FindQuery{Text: "11999", In: "data", Consistency: client.Linearizable}) {
+		matches++
 		if err != nil || f.Path != "/copy/0011999" || f.Excerpt != "11999" || f.In != "data" {
 			t.Errorf("Find() = %+v, %v, want a match in the data of /copy/0011999", f, err)
 		}
 		break
 	}
 	for _, err := range c.Find(t.Context(), "/none", client.FindQuery{Text: "x"}) {
+		failures++
 		if !errors.Is(err, client.NoNode) {
 			t.Errorf("Find() below a missing znode = %v, want no_node", err)
 		}
+	}
+	if matches != 1 || failures != 1 {
+		t.Errorf("Find() yielded %d matches in data and %d errors for a missing znode, want 1 of each", matches, failures)
 	}
 }
