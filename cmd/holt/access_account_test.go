@@ -43,6 +43,8 @@ func accountServer(t *testing.T, changes ...func(*login.Config)) (*apitest.Node,
 	}
 }
 
+// user add and user passwd never take the caller's login password as the new password. With --users-file, user add
+// warns about the superuser's name, and user passwd and user rm report a missing user.
 func TestUserSubcommandsDistinguishTheNewPasswordFromTheLogin(t *testing.T) {
 	_, file := accountServer(t)
 	root := file("root")
@@ -76,6 +78,8 @@ func TestUserSubcommandsDistinguishTheNewPasswordFromTheLogin(t *testing.T) {
 	mustExit(t, cli.ExitNotFound, "", "user", "rm", "root", "--users-file", list)
 }
 
+// The test creates and lists an account and its token, logs in with the token, revokes it and removes the account.
+// Invalid arguments are usage errors, and a token passed in place of its ID is not repeated in the error.
 func TestUserAndTokenSubcommands(t *testing.T) {
 	node, file := accountServer(t)
 	t.Setenv("HOLT_USER", "root")

@@ -76,10 +76,12 @@ func TestSetWithACLProtectsAnExistingZnode(t *testing.T) {
 	expectOutput(t, 0, "x509:CN=a,O=b:r\n", "acl get /app/x")
 	expectOutput(t, cli.ExitPrecondition, "", "set /app secret --version 7 --acl "+loopbackOnly)
 	if dataAt(s, "/app/x") != "secret" || dataAt(s, "/app") != "one" || !s.State().Tree.Get(znode.MustPath("/app")).ACL().IsOpen() {
-		t.Error("the data and the ACL were not changed together")
+		t.Error("want the new data in /app/x, and the old data and open ACL in /app, whose version did not match")
 	}
 }
 
+// acl set --recursive updates more znodes than fit in one transaction, and reports those that the caller may not change
+// or read. With --migrate-digests, it turns digest entries into user entries.
 func TestRecursiveACLSetUpdatesAWholeSubtree(t *testing.T) {
 	s := serve(t)
 	for i := range 256 { // more than fit in one transaction

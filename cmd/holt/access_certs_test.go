@@ -26,7 +26,8 @@ func runCerts(t *testing.T, args ...string) string {
 	return out
 }
 
-// holt certs creates missing certificates, keeps valid ones, and renews them on request or when their hosts change.
+// holt certs creates missing certificates, keeps valid ones, and renews them on request or when their hosts change. The
+// CA's key has the mode 0600, and invalid arguments are usage errors.
 func TestCertsCanBeRunRepeatedly(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	if out := runCerts(t, dir, "m1", "m2=m2.example,10.1.2.3", "--client", "bob"); strings.Count(out, " is new, ") != 4 {
@@ -55,6 +56,8 @@ func TestCertsCanBeRunRepeatedly(t *testing.T) {
 	}
 }
 
+// holt ls succeeds with valid TLS flags, and explains each TLS failure in one line. holt health reaches the local TLS
+// member without --ca.
 func TestSubcommandsExplainCertificateErrors(t *testing.T) {
 	tier.Slow(t)
 	dir, foreign := t.TempDir(), t.TempDir()

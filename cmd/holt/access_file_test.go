@@ -28,6 +28,9 @@ quotas:
     hard: true
 `
 
+// access export prints the file that access apply applied, and omits password hashes. A dry run, an invalid file and an
+// unchanged file write nothing. --prune removes unlisted entries and warns about wider access, but refuses to remove
+// the caller's account.
 func TestAccessApplyAndExportRoundTrip(t *testing.T) {
 	node, file := accountServer(t)
 	t.Setenv("HOLT_USER", "root")

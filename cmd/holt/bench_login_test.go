@@ -31,7 +31,7 @@ func TestBenchLogsInAndNeedsNoTemporaryDirectory(t *testing.T) {
 	}
 	for _, row := range report.Rows {
 		if row.Ops == 0 || row.Errors > 0 {
-			t.Errorf("requests failed: %s", out)
+			t.Errorf("holt bench printed %s, want operations and no errors in every row", out)
 		}
 	}
 }

@@ -97,6 +97,8 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	}
 }
 
+// Each failure has the right exit status, and a bad file or flag gives a one-line message and changes nothing. A
+// restore skips an unreachable member, but reports an unknown outcome once a member may have applied it.
 func TestSnapshotSubcommandsReportFailures(t *testing.T) {
 	tier.Slow(t)
 	s, file := saveBackup(t)
@@ -200,7 +202,7 @@ func TestABackupWhoseNameEndsInAgeIsNeverPlaintext(t *testing.T) {
 		file := filepath.Join(t.TempDir(), tt.name)
 		mustExit(t, tt.exit, "", append([]string{"snapshot", "save", file}, tt.flags...)...)
 		if content, _ := os.ReadFile(file); string(content[:min(len(content), 4)]) != tt.prefix {
-			t.Errorf("%+v: the file starts with %.10q", tt, content)
+			t.Errorf("%+v: the file starts with %.10q, want the prefix of the test case", tt, content)
 		}
 	}
 }
@@ -226,7 +228,8 @@ func TestSnapshotSaveRefusesATerminal(t *testing.T) {
 	}
 }
 
-// The test follows "A full tree" in docs/troubleshooting.md.
+// The test follows "A full tree" in docs/troubleshooting.md. snapshot inspect names the parent of the znodes that fill
+// the tree, and writes succeed again after rm has deleted them.
 func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
 	tier.Slow(t)
 	for _, c := range []struct {
@@ -280,6 +283,7 @@ func TestRunbookForAFullTreeFindsTheLeak(t *testing.T) {
 	}
 }
 
+// The table of the largest subtrees has exactly the columns ZNODES, BYTES and PATH.
 func TestInspectKeepsTheColumnsThatScriptsRead(t *testing.T) {
 	s := serve(t)
 	backup, _ := mustExit(t, cli.ExitDone, "", "snapshot", "save", "-")
@@ -292,6 +296,7 @@ func TestInspectKeepsTheColumnsThatScriptsRead(t *testing.T) {
 	}
 }
 
+// The size that snapshot inspect reports for a znode equals the amount by which its creation increased LiveBytes.
 func TestInspectMeasuresAsTheSizeLimitDoes(t *testing.T) {
 	s := serve(t)
 	session, _ := mustExit(t, cli.ExitDone, "", "session", "open")

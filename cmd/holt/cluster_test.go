@@ -45,7 +45,7 @@ func TestClusterSubcommandsChangeMembersAndTheLeader(t *testing.T) {
 	}
 }
 
-// add --wait returns when the member has caught up and votes, and not before.
+// cluster add --wait polls until the new voter reports that it is ready.
 func TestAddWaitsForTheMember(t *testing.T) {
 	s := serve(t)
 	n2 := httpapi.Member{ID: "n2", RaftAddr: "n2:7071", URL: "http://n2:7070", Voter: true}

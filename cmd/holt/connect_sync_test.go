@@ -29,6 +29,8 @@ func refuseForAMinute(w http.ResponseWriter) {
 	_, _ = io.WriteString(w, `{"status":503,"code":"no_leader","retryable":true}`)
 }
 
+// With HOLT_SYNC=required, get --wait retries until a sync succeeds. With --consistency linearizable, it exits with
+// status 6 when the read is refused.
 func TestGetWaitOutlastsAFailedSync(t *testing.T) {
 	for flags, want := range map[string]int{"": 0, "--json": 0, "--document": 0, "--consistency linearizable": cli.ExitUnreachable} {
 		t.Run(flags, func(t *testing.T) {
@@ -47,7 +49,8 @@ func TestGetWaitOutlastsAFailedSync(t *testing.T) {
 	}
 }
 
-func TestDemoteIgnoresTheListOfAMemberWithoutALeader(t *testing.T) {
+// The member list of a member without a leader may be stale, so cluster demote must not act on it.
+func TestDemoteFailsWithoutSendingAChangeIfThereIsNoLeader(t *testing.T) {
 	serve(t).Before(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v1/sync":

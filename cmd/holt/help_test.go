@@ -37,6 +37,8 @@ func TestHelpListsOnlyTheExitStatusesThatApply(t *testing.T) {
 	}
 }
 
+// holt help lists serve, get, lock, recover and version in that order, and omits a hidden subcommand. The help of set
+// lists its own flags before the common flags.
 func TestHelpStartsWithTheEverydaySubcommands(t *testing.T) {
 	rest := helpText(t, "help")
 	if strings.Contains(rest, "bench-bare") {

@@ -16,6 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
+// export and snapshot save write through symbolic links and named pipes without replacing them, keep the mode of an
+// existing file, and leave no temporary files.
 func TestExportAndSavePreserveFileModesLinksAndPipes(t *testing.T) {
 	serve(t)
 	dir := t.TempDir()
@@ -73,6 +75,7 @@ func TestExportAndSavePreserveFileModesLinksAndPipes(t *testing.T) {
 	}
 }
 
+// export, snapshot save and render can write to /dev/fd/N if N is a pipe, or a socket that is standard output.
 func TestOutputGoesToAPipeThatHasNoPath(t *testing.T) {
 	serve(t)
 	for _, command := range []string{"export /app -o", "snapshot save", "render - -o"} {
@@ -105,6 +108,7 @@ func TestOutputGoesToAPipeThatHasNoPath(t *testing.T) {
 	}
 }
 
+// If the output path is a link to the file that is standard output, the output is appended to that file.
 func TestOutputToStdoutByNameAppendsToALog(t *testing.T) {
 	serve(t)
 	for _, command := range []string{"export /app -o", "snapshot save", "render - -o"} {

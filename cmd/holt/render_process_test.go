@@ -11,6 +11,7 @@ import (
 	"holt/tests/tier"
 )
 
+// After SIGHUP, render --watch uses the changed template. If that is invalid, it continues with the previous one.
 func TestRenderWatchRereadsTheTemplateOnHangup(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

@@ -35,7 +35,7 @@ func fileText(name string) string {
 	return string(text)
 }
 
-func TestRenderArguments(t *testing.T) {
+func TestRenderReadsATemplateFromAFileOrStdinAndRejectsInvalidArguments(t *testing.T) {
 	renderDir(t, `{{get "/app"}}`)
 	runCommandCases(t, []commandCase{
 		{args: "render t", out: "one"},
@@ -53,6 +53,8 @@ func TestRenderArguments(t *testing.T) {
 	})
 }
 
+// render replaces the output file and runs --reload only if the read succeeds, the contents differ and --check passes.
+// The file keeps its mode. A failed reload is reported, and leaves the new contents in place.
 func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	s := serve(t)
 	renderDir(t, `{{get "/app/x"}}`)
@@ -84,7 +86,7 @@ func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
 	expect(cli.ExitUnreachable, "(no_leader)", "é", "é", "--timeout", "200ms")
 	expect(0, "", "2", "é2", "--consistency", "local")
 	if after, _ := os.Stat("out"); os.SameFile(before, after) || after.Mode().Perm() != 0o640 {
-		t.Errorf("the file was written in place, or its mode became %v", after.Mode())
+		t.Errorf("the file has the mode %v, want a new inode with the mode 0640", after.Mode())
 	}
 	s.Apply(znode.SetOp(x, "3"))
 	expect(cli.ExitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")
@@ -142,7 +144,7 @@ func TestRenderWatch(t *testing.T) {
 	await("", "first;20;retried;during the outage;")
 }
 
-func TestShellReadsAQuotedValueUnchanged(t *testing.T) {
+func TestShellQuoteInATemplatePreservesSpecialCharactersForSh(t *testing.T) {
 	const value = "pa$$w0rd 'a' \"b\" `echo c` $(echo d) \\ ~ * é\t\n#\n"
 	put(serve(t), "/secret", value)
 	_, script, _ := holt(t.Context(), `V={{get "/secret" | shellQuote}}; printf %s "$V"`, "render", "-")

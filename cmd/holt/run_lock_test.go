@@ -114,7 +114,7 @@ func TestACommandEndsWhenItsLockIsLost(t *testing.T) {
 	}
 }
 
-// elect --observe prints each leader without becoming a candidate.
+// elect --observe prints each leader, and an empty line whenever there is none. It exits with status 0 on SIGTERM.
 func TestAnElectionIsObserved(t *testing.T) {
 	s := serve(t)
 	o := startSubcommand(t, s, false, "elect", "/e", "--observe")

@@ -9,7 +9,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
-// The in-memory server's clock starts in 1970 and advances by one millisecond per transaction.
+// With a schedule of every second, a run at 400 ms does not prevent the next one at 950 ms, while calls at 800 and 1300
+// ms are skipped. The in-memory server's clock starts in 1970 and advances by one millisecond per transaction.
 func TestOnceLateRunDoesNotCancelTheNextScheduledRun(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -64,6 +65,8 @@ func TestOnceDoesNotCountAJobThatCannotStartAsARun(t *testing.T) {
 	}
 }
 
+// If CRON_TZ differs from the local time zone, a skipped call suggests adding it to --schedule. A call that runs the
+// job prints no warning.
 func TestOnceWarnsOfTheCrontabsZoneWhenItSkips(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

@@ -11,8 +11,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The in-memory server's clock starts in 1970 and advances by one millisecond per transaction. A decision that used
-// the host's clock would therefore never skip a run.
+// holt once records the host and the exit status, and skips the job until 90% of the period has passed, even if it
+// failed. The in-memory server's clock starts in 1970 and advances by one millisecond per transaction. A decision that
+// used the host's clock would therefore never skip a run.
 func TestOnceRunsOncePerPeriodByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "echo ran; exit 3")

@@ -109,8 +109,9 @@ func TestProgramsBehaveAsWithoutHolt(t *testing.T) {
 	}
 }
 
-// The parent acts on a signal only after its current step, as shells and make do.
-func TestSignalsReachTheStepOfAWaitingParent(t *testing.T) {
+// The program handles a signal only after its current child has exited, as shells and make do. It therefore exits only
+// if the child receives the signal too.
+func TestLockForwardsSignalsToTheChildThatItsProgramWaitsFor(t *testing.T) {
 	t.Parallel()
 	parents := map[syscall.Signal]string{syscall.SIGTERM: "sh", syscall.SIGHUP: "bash"}
 	if onLinux {
@@ -172,6 +173,8 @@ func TestRemainingProcessesAreKeptOrNamed(t *testing.T) {
 const leavesWork = `(trap '' TERM HUP; while kill -0 $$ 2>/dev/null; do sleep 0.05; done; holt get / >/dev/null; sleep 0.2; echo waiting
 	` + awaitRelease + `) & exit $1`
 
+// If Ctrl-C is typed while holt waits for the processes that its program left behind, the calling script dies from
+// SIGINT.
 func TestCtrlCDuringTheBackgroundWaitAbortsTheScript(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -194,6 +197,7 @@ func TestCtrlCDuringTheBackgroundWaitAbortsTheScript(t *testing.T) {
 	}
 }
 
+// If Ctrl-C is typed while holt lock closes its session, the calling script dies from SIGINT.
 func TestCtrlCDuringTheCleanupAbortsTheScript(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -232,6 +236,9 @@ func TestCtrlCWhileWaitingForTheOtherParticipantsAbortsTheScript(t *testing.T) {
 	other.Exit()
 }
 
+// If a signal arrives while holt waits for the processes that its program left behind, holt exits with 128 plus the
+// signal number, or with 0 for the first SIGTERM to queue work. The queue subcommands and once still record the
+// program's success.
 func TestSignalDuringTheBackgroundWaitSetsOnlyHoltsStatus(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -283,8 +290,9 @@ func TestHandledCtrlCKeepsTheProgramsStatus(t *testing.T) {
 	}
 }
 
-// The advice to wait for the work shows that holt has waited for it.
-func TestHelperDoesNotProlongTheStopOfAServer(t *testing.T) {
+// The program exits some time after holt has received SIGTERM, and leaves a process behind. holt lock waits for that
+// process, but elect and register do not. The test detects the wait by the advice that holt prints after it.
+func TestElectAndRegisterDoNotWaitForBackgroundProcessesAfterSIGTERM(t *testing.T) {
 	tier.Slow(t)
 	if !onLinux {
 		t.Skip("the helper would receive SIGTERM too")
@@ -337,6 +345,9 @@ func rejectLogin(w http.ResponseWriter) {
 	_, _ = io.WriteString(w, `{"status":401,"code":"auth_failed","detail":"the token has expired"}`)
 }
 
+// If requests are rejected after the program has run, holt warns and exits with the program's status. queue take and
+// barrier together exit with 125 instead, and say that the command succeeded. Without a program, queue take prints the
+// item and only warns if it cannot close its session.
 func TestFailedCleanupDoesNotHideTheResult(t *testing.T) {
 	t.Parallel()
 	const notClosed = "warning: the command succeeded, but its session could not be closed"

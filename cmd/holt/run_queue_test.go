@@ -168,7 +168,7 @@ func TestFailingItemIsHeldBackAndThenDeadLettered(t *testing.T) {
 	endBackoff("2000")
 	take(1, "sweep 3\nholt queue take: moved /jobs/item-0000000000 to /failed/jobs/item-0000000000")
 	if dataAt(e.server, "/jobs/item-0000000000") != "(none)" || dataAt(e.server, "/failed/jobs/item-0000000000") != "sweep" {
-		t.Error("the item was not moved")
+		t.Error("after three failures, the item was not moved from /jobs to /failed/jobs")
 	}
 }
 
@@ -252,6 +252,8 @@ func awaitIdleWorker(t *testing.T, s *clienttest.Server) {
 	})
 }
 
+// queue work --wait 0s reports a failed job, runs the next one with the item's data and IDs, and exits with status 0.
+// queue status shows the reason for the failure, and the worker of a running item.
 func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `echo "job $(cat) $HOLT_ITEM_ID $HOLT_ITEM_UID"; holt set "$HOLT_PATH/progress" half; [ "$HOLT_DATA" = water ]`)
@@ -268,6 +270,8 @@ func TestQueueWorkContinuesAfterAFailureAndEndsWhenIdle(t *testing.T) {
 	}
 }
 
+// Without the write permission, queue work exits with status 125 and names that permission. The item is left ready if
+// the policy covers the queue, and delayed if it covers only the item.
 func TestAWorkerThatCannotRenewKeepsNoClaim(t *testing.T) {
 	t.Parallel()
 	for policy, want := range map[string]string{"/jobs": "1 ready", "/jobs/item-0000000000": "0 ready, 0 running, 1 delayed"} {
@@ -290,6 +294,8 @@ func TestAWorkerThatCannotRenewKeepsNoClaim(t *testing.T) {
 	}
 }
 
+// After one SIGTERM, queue work finishes its job, takes no other and exits with status 0. A second SIGTERM or a SIGQUIT
+// stops the job, and makes its item ready again.
 func TestQueueWorkStopsGracefully(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -334,6 +340,7 @@ func TestQueueWorkOutlivesAnOutageAndStopsWhileIdle(t *testing.T) {
 	}
 }
 
+// If there is no leader at the start, queue work retries until there is one. With --wait 0s, it exits with status 125.
 func TestQueueWorkStartsDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
@@ -347,6 +354,8 @@ func TestQueueWorkStartsDuringAnOutage(t *testing.T) {
 	p.Await("sweep")
 }
 
+// queue work continues after the session that it opened is killed. If a session inherited through HOLT_SESSION is
+// closed, it exits with status 125.
 func TestQueueWorkReplacesOnlyItsOwnSession(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `holt session close "$HOLT_SESSION"; holt queue work /jobs -- cat; echo "status $?"`)
@@ -387,7 +396,8 @@ func TestQueueWorkOutlastsAnUpgradeOfItsExecutable(t *testing.T) {
 	}
 }
 
-// A worker whose executable is no longer usable cannot start a guardian.
+// A worker whose executable is no longer usable cannot start a guardian. It exits with status 125, and leaves the next
+// item ready.
 func TestQueueWorkWithoutItsExecutableFailsNoItem(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")

@@ -87,7 +87,8 @@ func TestRegisterNamesTheReadPermissionThatAReplacementNeeds(t *testing.T) {
 	}
 }
 
-func TestRegisterWithoutReadWaitsQuietlyForAnotherZnode(t *testing.T) {
+// register leaves the other znode unchanged, sends few creates, and registers after that znode is deleted.
+func TestRegisterRetriesSlowlyWhileAnUnreadableZnodeOccupiesItsPath(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for name, instance := range map[string]struct {
@@ -131,7 +132,7 @@ func TestRegisterWithoutReadWaitsQuietlyForAnotherZnode(t *testing.T) {
 	}
 }
 
-func TestRegisterWithoutReadReplacesTheZnodeOfItsLostSession(t *testing.T) {
+func TestRegisterReplacesTheZnodeOfItsLostSessionWithoutReadPermission(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -166,7 +167,7 @@ func TestAStoppingRegisterKeepsTheZnodeOfItsSuccessor(t *testing.T) {
 	}
 }
 
-func TestRegisterToleratesFewerFailuresThanTheLimit(t *testing.T) {
+func TestRegisterDeregistersOnlyAfterEnoughConsecutiveFailedChecks(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -226,7 +227,8 @@ func TestRegisterReportsACheckThatHasNeverSucceeded(t *testing.T) {
 	e.awaitData("/web/a", "up")
 }
 
-// The helper waits for the deletion, and then shows with a write that the session is still alive.
+// register deletes the znode when its program exits, without waiting for the program's background process. That process
+// waits for the deletion, and then shows with a write that the session is still alive.
 func TestServerThatHasExitedIsDeregisteredAtOnce(t *testing.T) {
 	t.Parallel()
 	const server = `trap '' TERM; (while holt get /x >/dev/null 2>&1; do sleep 0.05; done; holt set /written x; echo deregistered) & exit 3`
@@ -239,6 +241,8 @@ func TestServerThatHasExitedIsDeregisteredAtOnce(t *testing.T) {
 	}
 }
 
+// If the deletion of its znode is rejected or gets no response, register still lets the program's background process
+// finish, and exits with the program's status.
 func TestFailedDeregistrationChangesNeitherTheStatusNorTheWait(t *testing.T) {
 	t.Parallel()
 	for name, respond := range map[string]func(http.ResponseWriter, *http.Request){

@@ -196,6 +196,7 @@ func TestWatchExec(t *testing.T) {
 	}
 }
 
+// Twenty changes cause one run, for the last zxid. --debounce is rejected if it is negative or lacks --exec.
 func TestWatchDebounceRunsTheCommandOnceForABurst(t *testing.T) {
 	s := serve(t)
 	for n := range 20 {
@@ -253,6 +254,8 @@ func TestWatchPassesTheDataToEveryStart(t *testing.T) {
 	}
 }
 
+// HOLT_DATA holds the current data after a change of the children and after a reset, even if the first read fails. It
+// is unset only after the znode is deleted.
 func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
 	s := serve(t)
 	backup := s.State()
@@ -277,7 +280,9 @@ func TestWatchExecAlwaysGetsTheCurrentData(t *testing.T) {
 	}
 }
 
-func TestCtrlCOnAFollowingSubcommandEndsOnlyAScript(t *testing.T) {
+// Ctrl-C during watch, render --watch or elect --observe makes the calling script die from SIGINT. If holt runs
+// directly on the terminal, it exits with status 0.
+func TestCtrlCOnAWatchingSubcommandAbortsAScriptOrExitsWithZero(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"holt watch /x", "holt render program --watch -o out", "holt elect /x --observe"} {
 		for script, want := range map[string]bool{line + "; exit 42": true, "exec " + line: false} {
@@ -310,6 +315,8 @@ func TestWatchExecRunsForEachPathAfterAReset(t *testing.T) {
 	}
 }
 
+// watch --document --once prints the current document and the next different one. It rejects two paths, an invalid path
+// and --since.
 func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	s := serve(t)
 	put(s, "/shop", "")
@@ -320,7 +327,7 @@ func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	s.Apply(znode.PutOp(znode.MustPath("/shop/a"), "2"), znode.PutOp(znode.MustPath("/shop/b"), "true"))
 	w.awaitOutput(`{"a":1}` + "\n" + `{"a":2,"b":true}` + "\n")
 	if exit := w.interrupt(); exit != cli.ExitDone {
-		t.Errorf("watch --once exited with %d: %s", exit, w.err.String())
+		t.Errorf("watch --once exited with %d, want 0: %s", exit, w.err.String())
 	}
 	runCommandCases(t, []commandCase{
 		{args: "watch --document /a /b", exit: cli.ExitUsage, err: "one path"},
@@ -329,7 +336,8 @@ func TestWatchDocumentPrintsEachNewVersion(t *testing.T) {
 	})
 }
 
-func TestWatchDocumentKeepsItsServiceWithoutAUsableDocument(t *testing.T) {
+// With --restart, a document that is missing, too large or not UTF-8 is reported, and causes no start or restart.
+func TestWatchDocumentStartsItsServiceOnlyForUsableDocuments(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	e := newScriptEnv(t, `echo "$HOLT_EVENT=${HOLT_DATA-unset}" >>starts; echo "starts:" $(cat starts); exec sleep 300`)

@@ -44,6 +44,7 @@ func TestLocksListsHoldersAndWaiters(t *testing.T) {
 	run(0, `\n/x y +lock .* name=d e from=`, "locks", "--text", "/x")
 }
 
+// The default session name ends with the program's name and omits its arguments. --session-name replaces or removes it.
 func TestASessionIsNamedAfterItsProgram(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, `holt session ls --json`)

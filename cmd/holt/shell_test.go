@@ -39,8 +39,9 @@ func TestAShellRunsItsLines(t *testing.T) {
 	}
 }
 
-// Ignoring the text after an unclosed quote could drop a precondition, and delete a znode unconditionally.
-func TestAnUnclosedQuoteRunsNothing(t *testing.T) {
+// A script stops at that line, and an interactive shell continues with the next one. Ignoring the text after an
+// unclosed quote could drop a precondition, and delete a znode unconditionally.
+func TestTheShellDoesNotRunALineWithAnUnclosedQuote(t *testing.T) {
 	s := serve(t)
 	exit, _, err := holt(t.Context(), "rm /app/x --tag='0.1\nrm /app/y\n", "shell")
 	if exit != cli.ExitUsage || !strings.Contains(err, "line 1: column 17") || dataAt(s, "/app/x") != "é" || dataAt(s, "/app/y") != "\xff" {

@@ -94,6 +94,8 @@ func TestFlagsOfZkCliWorkOrNameTheirEquivalent(t *testing.T) {
 	})
 }
 
+// holt --help prints at most 20 lines, with serve in the first group. "holt help snapshot save" prints the same text as
+// "holt snapshot save --help".
 func TestFirstHelpScreenIsShort(t *testing.T) {
 	overview := helpText(t, "--help")
 	if lines := strings.Split(overview, "\n"); len(lines) > 20 || !strings.Contains(lines[4], " serve ") {

@@ -162,6 +162,8 @@ var subcommandRows = map[string]subcommandRow{
 // createOp is also the standard input of every subcommand in the table.
 const createOp = `{"op":"create","path":"/new"}`
 
+// Every subcommand needs a row in subcommandRows. As far as the row says that they apply, the test checks the handling
+// of unknown flags, --json, empty values, an inherited session, a closed standard output and an interrupt.
 func TestEverySubcommandFollowsTheSharedRules(t *testing.T) {
 	tier.Slow(t)
 	parser, err := newParser(&commands{}, cli.OSConsole())
@@ -377,7 +379,7 @@ func TestInterruptedInputIsNotStored(t *testing.T) {
 	}
 }
 
-func TestInterruptEndsTheWaitForAKey(t *testing.T) {
+func TestSIGTERMEndsTheWaitForACAOrIdentityFileThatIsAPipe(t *testing.T) {
 	serve(t)
 	for _, line := range []string{"get /app --ca", "snapshot verify /dev/null --identity"} {
 		name := filepath.Join(t.TempDir(), "pipe")
@@ -441,6 +443,8 @@ func TestSIGTERMEndsASubcommandWhoseOutputIsNotRead(t *testing.T) {
 	}
 }
 
+// Without a data argument, queue put advises passing "-", and so does create if input is waiting. Neither consumes
+// standard input.
 func TestOmittedDataWarnsAndLeavesTheInput(t *testing.T) {
 	serve(t)
 	for _, tt := range []struct {
@@ -462,7 +466,7 @@ func TestOmittedDataWarnsAndLeavesTheInput(t *testing.T) {
 		w.Close()
 		left, _ := io.ReadAll(r)
 		if status != cli.ExitDone || string(left) != tt.input || strings.Contains(stderr.String(), "pass -") != tt.warns {
-			t.Errorf("%+v: got status %d, %q and the remaining input %q", tt, status, &stderr, left)
+			t.Errorf("%+v: got status %d, %q and the remaining input %q; want 0, the warning as specified and unread input", tt, status, &stderr, left)
 		}
 	}
 }
@@ -547,6 +551,8 @@ func TestSubcommandAliasesBehaveLikeTheirSubcommands(t *testing.T) {
 	}
 }
 
+// holt lock does not parse the words after the program's name. A misspelt flag before that name, or a "--" without a
+// program, is a usage error.
 func TestArgumentsOfAProgramAreNotFlags(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "lock /new test --wait = --wait"},
@@ -558,7 +564,7 @@ func TestArgumentsOfAProgramAreNotFlags(t *testing.T) {
 	})
 }
 
-func TestWaitOfZeroTriesOnce(t *testing.T) {
+func TestBarrierSubcommandsFailInsteadOfBlockingWithAZeroWait(t *testing.T) {
 	runCommandCases(t, []commandCase{
 		{args: "barrier wait /app --wait 0s", exit: cli.ExitPrecondition, err: "was not lifted"},
 		{args: "barrier together /new 2 --wait 0s -- true", exit: cli.ExitNotRun, err: "not all participants"},

@@ -92,8 +92,9 @@ func TestApplyChangesNothingAfterAConflict(t *testing.T) {
 	}
 }
 
-// The rival changes a znode for which the printed plan has no step.
-func TestOverlappingAppliesDoNotMix(t *testing.T) {
+// Another client changes a znode for which the printed plan has no step. apply succeeds, and the result matches the
+// document. An added znode survives only without --prune.
+func TestApplyEnforcesItsDocumentDespiteAWriteAfterThePlan(t *testing.T) {
 	for _, tt := range []struct{ flags, rival, path, want string }{
 		{"--prune", "create /app/added 1", "/app/added", "(none)"},
 		{"--prune", "set /app/x 2", "/app/x", "é"},
@@ -106,11 +107,13 @@ func TestOverlappingAppliesDoNotMix(t *testing.T) {
 		con := &cli.Console{In: strings.NewReader("{a: 1, x: é}"), Out: afterPlan, Err: &stderr}
 		status := execute(t.Context(), &commands{}, strings.Fields("apply /app - "+tt.flags), con)
 		if got := dataAt(s, tt.path); status != 0 || got != tt.want || dataAt(s, "/app/a") != "1" {
-			t.Errorf("%+v: got status %d (%s) and the value %q", tt, status, &stderr, got)
+			t.Errorf("%+v: got status %d (%s) and the value %q; want 0, the specified value and /app/a written", tt, status, &stderr, got)
 		}
 	}
 }
 
+// If a lock is taken, or its container is created or deleted, after the plan is printed, apply --prune skips removals
+// with a warning and applies the rest.
 func TestPruningToleratesALock(t *testing.T) {
 	const take = "create /app/locks/a/me --ephemeral"
 	for _, rival := range []string{take, "rm /app/locks/a", "rm /app/locks/a;create /app/locks/a --mode container", "create /app/locks/b --mode container"} {
@@ -127,12 +130,14 @@ func TestPruningToleratesALock(t *testing.T) {
 			con := &cli.Console{In: strings.NewReader("x: 1"), Out: afterPlan, Err: &stderr}
 			status := execute(t.Context(), &commands{}, strings.Fields("apply /app - --prune"), con)
 			if status != 0 || dataAt(s, "/app/x") != "1" || dataAt(s, "/app/y") != "(none)" || !strings.Contains(stderr.String(), "skipping the removal") {
-				t.Errorf("got status %d (%s), want the release without some removals", status, &stderr)
+				t.Errorf("got status %d (%s), want 0, /app/x updated, /app/y deleted and a warning about a skipped removal", status, &stderr)
 			}
 		})
 	}
 }
 
+// Value types survive cp, mv, export and import, and apply, diff and import --dry-run show a change of type. apply also
+// warns when renaming a key would drop its ACL.
 func TestTreeCommandsKeepTypes(t *testing.T) {
 	serve(t)
 	const file = "\"%2Ffonts\": {}\ndebug: False\nnone: null\npin: !!str \"1234\"\n"
@@ -171,6 +176,8 @@ func TestApplyIsNotMisledByALaggingMember(t *testing.T) {
 	mustExit(t, cli.ExitUnreachable, "x: é", "apply", "/app", "-", "--timeout=500ms")
 }
 
+// apply --prune from a directory keeps ephemeral znodes, their ancestors and .git, and rejects an empty directory. A
+// document that writes to or below an ephemeral znode is refused. The YAML export reports what it omits.
 func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
 	serve(t)
 	t.Setenv("HOLT_SESSION", succeed(t, "session open --session-timeout 10m"))
@@ -194,6 +201,8 @@ func TestApplySparesEphemeralsAndSkippedNames(t *testing.T) {
 	}
 }
 
+// With --lists children, a list replaces the earlier items completely. A value that becomes a mapping is cleared only
+// with --prune, and an existing parent keeps its data. A second apply finds nothing to change.
 func TestApplyReplacesListsAndFormerValues(t *testing.T) {
 	for _, tt := range []struct{ name, before, source, flags, want string }{
 		{"a JSON list is cleared", "l: [a]", "l: [b, [c]]", "--lists children", "l: {0: b, 1: {0: c}}"},
@@ -265,6 +274,7 @@ func TestApplyIsDeniedOnlyIfItDependsOnAnUnreadableZnode(t *testing.T) {
 	mustExit(t, cli.ExitDone, "z: 1", "apply", "/app", "-")
 }
 
+// The printed command restores the previous tree, and fails if a znode has changed again since the apply.
 func TestApplyPrintsItsUndoCommand(t *testing.T) {
 	prepareSubcommand(t)
 	endpoints := os.Getenv("HOLT_ENDPOINTS")
@@ -346,6 +356,7 @@ func runApplication(t *testing.T, s *clienttest.Server, random *rand.Rand) {
 	}
 }
 
+// A release is one run of holt apply. Undoing it must keep the data that an application wrote to the same subtree.
 func TestUndoingRandomReleasesKeepsTheApplicationsData(t *testing.T) {
 	tier.Slow(t)
 	for _, seed := range tier.SeedRange(t, 5) {
@@ -429,6 +440,7 @@ func startApplication(t *testing.T) (stop func() []string) {
 	}
 }
 
+// A release is one run of holt apply. It can be undone while an application writes to the same subtree.
 func TestReleasesAreUndoneWhileTheApplicationRuns(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { undoConcurrently(t, rand.New(rand.NewPCG(seed, 0))) })
@@ -458,6 +470,8 @@ func undoConcurrently(t *testing.T, random *rand.Rand) {
 	}
 }
 
+// import and diff reject a document and suggest holt apply, and apply rejects an export and suggests holt import.
+// export warns if the file extension does not match the format.
 func TestTreeCommandsRecognizeEachOthersFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var cases []commandCase

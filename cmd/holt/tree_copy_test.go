@@ -73,6 +73,7 @@ func TestCpAndMvTransferASubtreeOrChangeNothing(t *testing.T) {
 	})
 }
 
+// The copy has the modes and ACLs of the source. cp and mv are refused if the caller lacks a permission that they need.
 func TestCopyPreservesModesAndACLs(t *testing.T) {
 	serve(t)
 	bob, eve := loginFlags(t, "bob"), loginFlags(t, "eve")
@@ -102,7 +103,7 @@ func TestEphemeralsAreNeitherCopiedNorMoved(t *testing.T) {
 	}
 }
 
-func TestAMovedQueueKeepsItsOrder(t *testing.T) {
+func TestMovePreservesTheCounterForSequentialZnodes(t *testing.T) {
 	serve(t)
 	for range 3 {
 		expectRun(t, 0, "", "create --sequential --parents /app/jobs/j-")
@@ -131,6 +132,8 @@ func TestMoveNeverLosesAConcurrentWrite(t *testing.T) {
 	}
 }
 
+// Beyond the op count or the size of one transaction, cp and mv still succeed but report that they were not atomic. mv
+// --atomic is refused instead.
 func TestCopyIsAtomicUpToTheLimitsOfATransaction(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t)

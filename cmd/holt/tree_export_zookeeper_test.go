@@ -44,6 +44,8 @@ func backupWithAccess(t *testing.T, aclText, policyText string) string {
 	return encoded.String()
 }
 
+// The export is refused if it would drop a policy or all entries of an ACL, and exits with status 10 if it drops only
+// some entries. With --force it succeeds. The report lists the losses in each case.
 func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
 	for _, c := range []struct {
 		name, acl, policy string

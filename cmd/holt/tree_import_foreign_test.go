@@ -79,7 +79,9 @@ func TestImportAdvisesToConvertAForeignExport(t *testing.T) {
 	}
 }
 
-func TestTheEtcdMigrationOmitsNothing(t *testing.T) {
+// docs/from-etcd-consul.md exports with an empty prefix, and its equivalent of "etcdctl watch --rev N" prints the event
+// at zxid N first.
+func TestTheEtcdGuideExportsAllKeysAndWatchesFromTheSameRevision(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "from-etcd-consul.md"))
 	if err != nil {
 		t.Fatal(err)

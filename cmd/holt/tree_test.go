@@ -118,6 +118,8 @@ func TestExportCanBePipedIntoImport(t *testing.T) {
 	}
 }
 
+// Invalid arguments and files give a specific error, and a failed export leaves no file. Valid edge cases, such as an
+// empty side of a diff, work. The import of a truncated file keeps the complete lines and reports its progress.
 func TestExportImportAndDiffHandleBadInput(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {

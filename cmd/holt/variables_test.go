@@ -38,6 +38,8 @@ func TestMisspeltVariablesAreRejectedAndUnrelatedOnesIgnored(t *testing.T) {
 	}
 }
 
+// holt get rejects a variable that resembles a client variable and suggests that one. It warns if another variable
+// looks like an attempt to select the endpoint, and ignores the other variables of a member.
 func TestAdviceNamesOnlyVariablesThatTheSubcommandReads(t *testing.T) {
 	const reachedClient = "holt get: --timeout must be" // The invalid timeout keeps the test away from the default endpoint.
 	for variables, want := range map[string]string{

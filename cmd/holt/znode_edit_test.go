@@ -8,6 +8,8 @@ import (
 	"holt/cmd/holt/internal/cli"
 )
 
+// holt edit writes only if the file has changed and the znode has not, and drops a final newline that the editor added.
+// After a conflict or a failed editor, it keeps the draft and prints its name.
 func TestEditWritesWithCompareAndSwap(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -314,6 +314,8 @@ func TestAFailedRmBatchReportsItsProgress(t *testing.T) {
 	}
 }
 
+// If no member is reachable, a write exits with status 6 and prints its idempotency key. With a key from the user it
+// exits with status 5, because an earlier attempt may have been applied.
 func TestAWriteDuringAnOutageReportsItsKey(t *testing.T) {
 	t.Setenv("HOLT_ENDPOINTS", processtest.RefusingAddr(t))
 	const op = `{"op":"create","path":"/a"}`
@@ -334,6 +336,8 @@ func TestAWriteDuringAnOutageReportsItsKey(t *testing.T) {
 	}
 }
 
+// The result of a put says whether the requested ACL and mode were applied, also in a replay. Without --json, txn warns
+// about those that were not.
 func TestPutOpReportsTheOptionsThatItIgnores(t *testing.T) {
 	const options = `,"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}],"mode":"persistent_with_ttl","ttl_ms":60000`
 	for _, form := range []struct{ subcommand, input string }{{"txn", "[%s]"}, {"pipeline", "%s"}, {"pipeline", `{"txn":[{"op":"get","path":"/"},%s]}`}} {
@@ -377,7 +381,8 @@ func createEmpty(path znode.Path) znode.Op {
 	return op
 }
 
-func TestRmBatchFinishesBesideOtherClients(t *testing.T) {
+// rm --batch needs a bounded number of transactions, and warns if znodes are created faster than it deletes them.
+func TestRmBatchFinishesWhileOtherClientsChangeTheSubtree(t *testing.T) {
 	tier.Slow(t)
 	const items = 15_000
 	consume := func(s *clienttest.Server, queue string) {

@@ -105,6 +105,7 @@ func TestAHeaderNamesTheClientAndIsRemoved(t *testing.T) {
 	})
 }
 
+// If the peer is not a trusted proxy, a PROXY header stays in the input and does not change the remote address.
 func TestAHeaderIsNotReadFromOtherAddresses(t *testing.T) {
 	withListener(t, func(f *fixture) {
 		for header := range headers {

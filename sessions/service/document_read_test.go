@@ -11,7 +11,9 @@ import (
 	"holt/sessions/login"
 )
 
-func TestReadersShareAWalkButNotItsPermissions(t *testing.T) {
+// A second read of an unchanged subtree returns the same Document. A caller whom an ACL or a policy denies gets no_auth
+// instead, even if the policy was set after the document was built.
+func TestReadersShareADocumentButAreAuthorizedSeparately(t *testing.T) {
 	app, key := znode.MustPath("/app"), znode.MustPath("/app/key")
 	entries, _ := acl.Parse("ip:10.0.0.1:cdrwa")
 	private, err := acl.NewList(entries)

@@ -144,7 +144,7 @@ func TestAnExportKeepsNamesThatLookLikeLists(t *testing.T) {
 			t.Fatal(err)
 		}
 		if entries := mustParse(t, file.String()).Policies["/pay"].Entries; len(entries) != 3 || entries[1].Name != name {
-			t.Errorf("the group %q was exported as:\n%s", name, &file)
+			t.Errorf("the group %q was exported as:\n%s\nwant it unchanged as the second of three entries", name, &file)
 		}
 	}
 }

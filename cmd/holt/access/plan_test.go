@@ -96,6 +96,8 @@ func readable(r *Rules) []string {
 	})
 }
 
+// After each step of a plan for random rules, a user can read only paths that the old or the new rules allow. After the
+// last step, a second plan is empty.
 func TestNoStepGrantsAccessThatIsNeitherOldNorNew(t *testing.T) {
 	for _, seed := range tier.SeedRange(t, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))

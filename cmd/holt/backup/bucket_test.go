@@ -153,7 +153,7 @@ func TestADownloadContinuesAsLongAsItMakesProgress(t *testing.T) {
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || len(got) != size {
-		t.Errorf("read %d of %d bytes: %v", len(got), size, err)
+		t.Errorf("read %d of %d bytes with the error %v, want all bytes and no error", len(got), size, err)
 	}
 }
 
@@ -258,11 +258,13 @@ func saveBytes(t *testing.T, store Store, size int) error {
 func TestUploadsToGoogleCloudStorageSucceedAroundThePartSize(t *testing.T) {
 	for _, size := range []int{1, partBytes, partBytes + 1} {
 		if err := saveBytes(t, openProviderBucket(t, "storage.googleapis.com", oneObjectServer(t)), size); err != nil {
-			t.Errorf("Save() of %d bytes = %v", size, err)
+			t.Errorf("Save() of %d bytes = %v, want nil", size, err)
 		}
 	}
 }
 
+// On Amazon S3, a request is repeated in the region that the response names. With a custom endpoint, it fails with
+// advice to set AWS_REGION.
 func TestRequestsFollowTheBucketToItsRegion(t *testing.T) {
 	for name, request := range map[string]func(Store) error{
 		"Save":   func(s Store) error { return saveBytes(t, s, 1) },
@@ -282,7 +284,7 @@ func TestRequestsFollowTheBucketToItsRegion(t *testing.T) {
 				fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
 			}
 			if err := request(openProviderBucket(t, "s3.amazonaws.com", handler)); err != nil {
-				t.Errorf("after %s, %s() = %v", code, name, err)
+				t.Errorf("after %s, %s() = %v, want nil", code, name, err)
 			}
 			if err := request(openTestBucket(t, handler)); err == nil || !strings.Contains(err.Error(), "region eu-north-1; set AWS_REGION") {
 				t.Errorf("after %s from a fixed endpoint, %s() = %v, want an error that names the region", code, name, err)
@@ -356,7 +358,7 @@ func TestDualStackNamesAreUsedOnRequestOrAsAFallback(t *testing.T) {
 		}
 		err = errors.Join(b.Delete(t.Context(), "first"), b.Delete(t.Context(), "second"))
 		if !slices.Equal(network.asked, tt.want) || (err == nil) != slices.Contains(tt.want, tt.reachable) {
-			t.Errorf("%+v: tried %v, with the error %v", tt, network.asked, err)
+			t.Errorf("%+v: tried %v, with the error %v; want the listed hosts, and success only if one is reachable", tt, network.asked, err)
 		}
 	}
 }

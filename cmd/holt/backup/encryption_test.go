@@ -21,6 +21,7 @@ func newKey(t *testing.T) *age.X25519Identity {
 	return key
 }
 
+// The key of one recipient is enough. A backup that is not encrypted is passed through unchanged.
 func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
 	key, spare := newKey(t), newKey(t)
 	recipients, err := ParseRecipients([]string{key.Recipient().String(), " " + spare.Recipient().String() + "\r"})

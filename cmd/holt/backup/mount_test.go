@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+// Once Prepare has seen the backup directory on a mounted file system, it fails and creates nothing while that mount is
+// missing.
 func TestDirectoryIsNotCreatedInPlaceOfAMissingShare(t *testing.T) {
 	// Each step lists the mount points during one attempt. It begins with ! if that attempt must fail.
 	for _, test := range []struct {

@@ -182,6 +182,8 @@ func (m *testMember) Put(ctx context.Context, name string, write func(io.Writer)
 	})
 }
 
+// An unchanged state is backed up once, and that backup keeps counting as recent. A changing state is backed up every
+// hour, and the last three backups are kept. Newest returns the last backup up to a zxid, or else the last of all.
 func TestBackupsAreWrittenWhileTheStateChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)
@@ -262,6 +264,8 @@ func TestABackupSurvivesPruningAfterTheDataDirectoriesWereRolledBack(t *testing.
 	})
 }
 
+// The hourly schedule continues across restarts, and an incomplete file is removed. A member whose clock was set back
+// by a day writes a backup at once.
 func TestARestartNeitherRepeatsNorDelaysABackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, t.TempDir(), 1)

@@ -127,6 +127,8 @@ func TestErrorsAreCounted(t *testing.T) {
 	}
 }
 
+// Run leaves no znodes after a rejected setup or a cleanup with an unknown outcome. If the cleanup keeps failing, its
+// error names the remaining subtree.
 func TestRunHandlesFailuresDuringSetupAndCleanup(t *testing.T) {
 	s := start(t)
 	cfg := quickConfig(t, s)

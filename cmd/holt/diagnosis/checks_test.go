@@ -43,6 +43,8 @@ func describe(e *Examination, detailed bool) string {
 	return strings.Join(lines, "\n")
 }
 
+// Each fault gives exactly one finding with the right severity. Values within the thresholds and missing facts give
+// none.
 func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	const day = 24 * time.Hour
 	sweep := background.Failure{Task: background.Task{Name: "sweep", Problem: "cannot sweep"}, Error: "no broom"}
@@ -92,7 +94,8 @@ func TestEachFaultOfAMemberProducesOneFinding(t *testing.T) {
 	}
 }
 
-func TestOnlyTheWarningsOfAcceptedChecksBecomeNotes(t *testing.T) {
+// Critical findings of the checks in Examination.Accepted, and warnings of other checks, keep their severity.
+func TestAcceptingACheckLowersItsWarningsToInfo(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Accepted = []string{"open_cluster", "disk_space"}
 	e.Members[0].Facts.OpenAddresses = []string{":7070"}
@@ -115,6 +118,8 @@ func TestAClusterTimeAheadOfTheClocksIsReported(t *testing.T) {
 	}
 }
 
+// Paths, client names, error texts and values of settings appear only in the detailed findings, and never in the
+// suggested action. The number of quota findings is limited.
 func TestPublicFindingsOmitPrivateDetails(t *testing.T) {
 	machine := znode.NewMachine()
 	machine.SetRules(znode.NewestRules)
@@ -169,6 +174,7 @@ func TestTheRecorderForgetsFaultsThatHaveEnded(t *testing.T) {
 	}
 }
 
+// RecentLog stays within its limits of lines and bytes, keeps the newest line, and omits request and debug lines.
 func TestTheRecentLogIsBounded(t *testing.T) {
 	var recent RecentLog
 	log := slog.New(recent.Handler("request")).With("member", "m1")
@@ -180,7 +186,7 @@ func TestTheRecentLogIsBounded(t *testing.T) {
 		log.Debug("detail")
 		text := string(recent.Bytes())
 		if len(text) > maxLogBytes || strings.Count(text, "\n") > maxLogLines || !strings.Contains(text, fmt.Sprint("n=", maxLogLines+9)) {
-			t.Errorf("the log has %d bytes in %d lines, or lacks the last", len(text), strings.Count(text, "\n"))
+			t.Errorf("the log has %d bytes in %d lines; want it within both limits and with the newest line", len(text), strings.Count(text, "\n"))
 		}
 		if strings.Contains(text, "request") || strings.Contains(text, "detail") {
 			t.Error("the log has a request or a debug line")
@@ -200,6 +206,8 @@ func TestTheManualDescribesEveryCheck(t *testing.T) {
 	}
 }
 
+// A SASL, Kerberos, backup or similar setting that differs between members is reported, unless the feature is off on
+// that member or the values are equivalent.
 func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
 	for _, tt := range []struct {
 		changes map[string]string

@@ -144,7 +144,7 @@ func TestMembershipChangesAppearOnceAlthoughTheyAreReplayed(t *testing.T) {
 	})
 }
 
-func TestTheLastMemberRemembersTheOthersWithoutAQuorum(t *testing.T) {
+func TestASurvivingMemberKeepsTheEventsAndSamplesOfUnreachableMembers(t *testing.T) {
 	observe(t, func(c *observedCluster) {
 		for range 3 {
 			c.memories[1].Load().BackupFailed(errors.New("the bucket is gone"))
@@ -167,7 +167,7 @@ func TestTheLastMemberRemembersTheOthersWithoutAQuorum(t *testing.T) {
 	})
 }
 
-func TestARestartLeavesAGapAndNoSpike(t *testing.T) {
+func TestARestartLeavesAGapAndNoSpikeInAMembersLoadSamples(t *testing.T) {
 	observe(t, func(c *observedCluster) {
 		c.Crash(2)
 		c.skew[2].Store(int64(time.Hour)) // The member's clock is wrong after the restart.

@@ -214,6 +214,7 @@ func TestFindingsTrackEachStageOfAnUpgrade(t *testing.T) {
 	})
 }
 
+// The finding appears when the eleventh session expires, and is gone five minutes later. Closed sessions do not count.
 func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
 	tier.Slow(t)
 	runScenario(t, raftfsmtest.Config{}, nil, func(c *diagnosedCluster) {

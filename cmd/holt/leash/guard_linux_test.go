@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestDaemonsAreNotBackgroundWork(t *testing.T) {
+// A child process that leads its own Unix session counts as a daemon.
+func TestOnlyDaemonsRemainOnceTheChildrenInThisSessionHaveExited(t *testing.T) {
 	start := func(daemon bool) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), "sleep", "300")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: daemon}
@@ -31,7 +32,8 @@ func TestDaemonsAreNotBackgroundWork(t *testing.T) {
 	}
 }
 
-// "su -c" runs a script in a new session, so the script's background work resembles a daemon that has forked twice.
+// An orphaned process in another Unix session counts as a daemon only if it has given up the inherited standard input
+// and output. This matters because "su -c" runs a script, and the processes that it leaves behind, in a new session.
 func TestBackgroundWorkInAnotherSessionIsDistinguishedFromADaemon(t *testing.T) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)

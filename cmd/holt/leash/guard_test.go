@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// Processes that the program left behind get SIGTERM after backgroundTime, or sooner if the lease would not cover the
+// grace period. It is due at once after a lost lease, the holder's death or a signal.
 func TestWaitForBackgroundWorkStaysWithinTheLease(t *testing.T) {
 	for _, test := range []struct {
 		name       string
@@ -40,7 +42,8 @@ func TestWaitForBackgroundWorkStaysWithinTheLease(t *testing.T) {
 	}
 }
 
-func TestOnlyARecentRequestToStopExplainsAnExit(t *testing.T) {
+// SIGTERM and SIGINT are stop signals, but SIGHUP is not.
+func TestEndedBySignalRequiresARecentStopSignal(t *testing.T) {
 	for _, test := range []struct {
 		signal syscall.Signal
 		ago    time.Duration
@@ -62,7 +65,8 @@ func TestOnlyARecentRequestToStopExplainsAnExit(t *testing.T) {
 	}
 }
 
-func TestAnyEarlierRequestToStopExplainsTheExitOfAService(t *testing.T) {
+// SIGTERM, SIGINT and SIGQUIT still count after an hour, but SIGHUP does not.
+func TestEndedBySignalAcceptsAnOldStopSignalForAService(t *testing.T) {
 	for sig, want := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGINT: true, syscall.SIGQUIT: true, syscall.SIGHUP: false} {
 		synctest.Test(t, func(t *testing.T) {
 			s, err := parseSettings(settings{id: "ID", service: true}.String())

@@ -26,7 +26,7 @@ func putZnode(t *testing.T, addr, path string) {
 	res.Body.Close()
 }
 
-func TestAuditLogIsRotatedAndFlushedAtShutdown(t *testing.T) {
+func TestAuditLogIsReopenedAfterARenameAndFlushedAtShutdown(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")
 	s := processtest.Serve(t, "", "HOLT_AUDIT_LOG="+path)
@@ -51,11 +51,11 @@ func TestAuditLogIsRotatedAndFlushedAtShutdown(t *testing.T) {
 		t.Errorf("the new file contains %q: %v, want one record of m1 for /after", text, err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the new file is not private: %v, %v", info, err)
+		t.Errorf("Stat(new audit log) = %v, %v; want the mode 0600", info, err)
 	}
 }
 
-func TestMemberOutlivesItsAuditDestination(t *testing.T) {
+func TestMemberKeepsServingAndCountsDroppedLinesIfItsAuditLogFails(t *testing.T) {
 	for name, c := range map[string]struct{ shell, destination string }{
 		"full disk":   {"", "/dev/full"},
 		"broken pipe": {"mkfifo pipe && exec 3<>pipe >pipe 3<&-", "-"},

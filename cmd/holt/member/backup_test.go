@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func TestABackupLeavesTheDiskReserveFree(t *testing.T) {
+func TestCheckBackupSpaceFailsIfTheReserveExceedsTheFreeSpace(t *testing.T) {
 	state := znode.NewMachine().State()
 	if err := (Config{BackupDir: t.TempDir()}).checkBackupSpace(state); err != nil {
 		t.Errorf("without a reserve, checkBackupSpace() = %v, want nil", err)

@@ -16,6 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
+// With HOLT_JOIN, Load rejects a wildcard address unless another setting supplies the address to advertise. It also
+// rejects HOLT_REPLACE if no other member is listed.
 func TestAJoiningMemberNeedsReachableAddresses(t *testing.T) {
 	for _, c := range []struct {
 		variables map[string]string
@@ -179,6 +181,8 @@ func TestLoadReportsTheFirstInvalidVariableAndRestoresTheEnvironment(t *testing.
 	}
 }
 
+// environmentFile masks the peer secret, the superuser's digest and logins in URLs. It lists every setting that the
+// diagnosis compares.
 func TestPublicSettingsHaveNoSecret(t *testing.T) {
 	cfg := defaults()
 	cfg.PeerSecret, cfg.Super, cfg.Join = "planted", "root:planted", []string{"http://m1:7070", "https://ann:planted@m2:7070"}
@@ -195,7 +199,8 @@ func TestPublicSettingsHaveNoSecret(t *testing.T) {
 	}
 }
 
-// A client can connect to any member, and must get the same identities from each.
+// SharedSettings includes every JWT, SASL and Kerberos setting, and white space in the Kerberos rules is normalized. A
+// client can connect to any member, and must get the same identities from each.
 func TestTheDiagnosisComparesTheSettingsOfExternalIdentities(t *testing.T) {
 	settings := Config{KerberosRules: "\n\tRULE:[1:$1]\r\n\tDEFAULT\n"}.publicSettings()
 	for variable := range settings {

@@ -15,7 +15,8 @@ import (
 	"holt/cmd/holt/processtest"
 )
 
-// SIGTERM and SIGINT shut a member down gracefully, and SIGQUIT makes it exit with a goroutine dump.
+// SIGTERM and SIGINT shut a member down gracefully, and a second SIGTERM ends it at once. SIGHUP is only logged, and
+// SIGQUIT makes it exit with a goroutine dump.
 func TestSignals(t *testing.T) {
 	t.Run("the first SIGTERM or SIGINT shuts down gracefully", func(t *testing.T) {
 		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {

@@ -101,6 +101,8 @@ func TestAMemberWithoutALeaderDoesNotReportReadiness(t *testing.T) {
 	}
 }
 
+// pingWatchdog pings only if its check succeeds, and reports a failing task until then. newNotifier reads and unsets
+// the variables of systemd.
 func TestAHungMemberDoesNotPingTheWatchdog(t *testing.T) {
 	name := socketPath(t)
 	m := listenAsManager(t, name)

@@ -61,7 +61,8 @@ func TestReplacementChangesOnlyADeadMember(t *testing.T) {
 	}
 }
 
-// When two processes try to replace the same member, one gives up instead of evicting the other.
+// When two processes try to replace the same member, one gives up instead of evicting the other. It proceeds only if
+// the other one never starts serving.
 func TestAReplacementYieldsToAnotherOne(t *testing.T) {
 	for name, tt := range map[string]struct {
 		// The other process registers its address at registersAt, and serves from servesAt.
@@ -111,7 +112,7 @@ func TestAReplacementYieldsToAnotherOne(t *testing.T) {
 	}
 }
 
-func TestAReplacementUsesHTTPSAlthoughTheListIsOlder(t *testing.T) {
+func TestAReplacementWithTLSUsesHTTPSForTheHTTPURLsOfTheMemberList(t *testing.T) {
 	c := Config{Replace: true, TLSCert: "m1.crt", RaftAddr: ":7071", HTTPAddr: ":7070", Cluster: "m1=h1:7071=http://h1:7070,m2=h2:7071=http://h2:7070"}
 	if got := fmt.Sprint(c.advertised("m1"), c.joinURLs("m1")); got != "{m1 h1:7071 https://h1:7070} [https://h2:7070]" {
 		t.Errorf("the advertised member and the join URLs are %s, want https URLs for h1 and h2", got)

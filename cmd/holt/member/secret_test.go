@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// Surrounding white space and a byte order mark are removed, and UTF-16 is decoded. Secrets that cannot be normalized
+// safely stay unchanged, and an empty file is rejected.
 func TestASecretIsNormalizedAlikeFromAFileAndAVariable(t *testing.T) {
 	const clean = "0123456789abcdef"
 	utf16 := "\xff\xfe"

@@ -32,6 +32,8 @@ func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	}
 }
 
+// HOLT_SEED_VALUES and HOLT_SEED_SLASHES select typed values and escaped slashes. If they are unset and would matter,
+// the log suggests them.
 func TestSeedTakesTheOptionsOfApply(t *testing.T) {
 	c := defaults()
 	c.Seed = t.TempDir() + "/seed.json"

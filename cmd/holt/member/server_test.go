@@ -17,7 +17,7 @@ func TestAdmissionLimitsFollowMemoryAndTheFileLimit(t *testing.T) {
 		cfg := defaults()
 		cfg.MaxBytesInFlight = row.configured
 		if got := cfg.admissionLimits(row.files, row.memory); got.MaxBytes != row.bytes || got.MaxConnections != row.connections {
-			t.Errorf("%+v: got %d bytes and %d connections", row, got.MaxBytes, got.MaxConnections)
+			t.Errorf("%+v: admissionLimits() allows %d bytes and %d connections, want those of the row", row, got.MaxBytes, got.MaxConnections)
 		}
 	}
 }

@@ -349,8 +349,9 @@ func FuzzKeytab(f *testing.F) {
 	})
 }
 
-// The fuzzer spends most of its time in the ciphers, so this test covers the library's ASN.1 decoder by itself.
-func TestDamagedEncodingsAreNeverAccepted(t *testing.T) {
+// A token or authenticator with one changed byte causes no panic, and is not accepted by a server without keys. The
+// fuzzer spends most of its time in the ciphers, so this test covers the library's ASN.1 decoder by itself.
+func TestDamagedEncodingsCauseNoPanic(t *testing.T) {
 	c := newKafkaClient()
 	for _, intact := range [][]byte{c.firstToken(), must(c.auth.Marshal())} {
 		for i := range intact {

@@ -45,6 +45,8 @@ func wantRejection(t *testing.T, name string, e login.SASLMechanism, token []byt
 	}
 }
 
+// Changes to the keytab and the JAAS file take effect and are logged. A broken JAAS file is reported once, and the old
+// users stay. Existing logins become invalid when their password changes or all users and keys are removed.
 func TestChangedFilesAreReloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRealm(t)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestOnlyATerminalGetsEscapesForTheDirectionOfText(t *testing.T) {
+func TestBidirectionalControlCharactersAreEscapedOnlyOnATerminal(t *testing.T) {
 	device, err := os.Open(os.DevNull) // A character device counts as a terminal.
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"holt/httpapi/client"
 )
 
-func TestParseMoment(t *testing.T) {
+func TestParseMomentAcceptsZxidsDurationsAndTimestamps(t *testing.T) {
 	now := time.Date(2026, 3, 10, 12, 0, 0, 0, time.UTC)
 	for text, want := range map[string]client.Moment{
 		"0": "0", "42": "42", "10m": "2026-03-10T11:50:00.000Z", "2d": "2026-03-08T12:00:00.000Z",
@@ -21,6 +21,8 @@ func TestParseMoment(t *testing.T) {
 	}
 }
 
+// A write with the user's idempotency key to an unreachable address has an unknown outcome. The error mentions both
+// --endpoints and the key.
 func TestAWrongAddressNamesTheEndpointsDespiteASuppliedKey(t *testing.T) {
 	closed := httptest.NewServer(nil)
 	closed.Close()

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// While standard error is blocked, up to maxQueuedMessages messages are queued and later written in order. Further ones
+// are dropped.
 func TestMessagesWaitInOrderForAFullStderr(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {

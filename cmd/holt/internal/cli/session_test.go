@@ -18,6 +18,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// The default name consists of the host, the process ID and the program's base name, and never includes arguments. It
+// is truncated and stripped of control characters, so that it is valid.
 func TestDefaultSessionName(t *testing.T) {
 	install := func(name string) string {
 		path := filepath.Join(t.TempDir(), name)
@@ -47,7 +49,9 @@ func TestDefaultSessionName(t *testing.T) {
 	}
 }
 
-// The server accepts any session without a name, so a success shows that there was a second attempt.
+// If an older cluster rejects session names, OpenSession retries without the default name, but never without a name
+// that the user chose. The server accepts any session without a name, so a success shows that there was a second
+// attempt.
 func TestADefaultNameIsDroppedOnlyIfItCausedTheRefusal(t *testing.T) {
 	for _, tt := range []struct {
 		status  int

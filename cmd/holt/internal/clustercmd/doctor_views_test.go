@@ -11,7 +11,9 @@ import (
 	"holt/httpapi/wire"
 )
 
-func TestViewsAreMerged(t *testing.T) {
+// The merged findings report unreachable endpoints and different clusters. They omit advice that another endpoint's
+// response disproves, such as recovering a cluster that has a leader or starting a running member.
+func TestTheDoctorMergesTheFindingsOfSeveralEndpoints(t *testing.T) {
 	members := []wire.Member{{ID: "a", URL: "http://a", Voter: true}, {ID: "b", URL: "http://b", Voter: true}, {ID: "c", URL: "http://c", Voter: true}}
 	of := func(name, leader, lineage string, findings ...wire.Finding) *view {
 		return &view{url: "http://" + name, cluster: &wire.Cluster{Name: name, Leader: leader, Lineage: lineage, Members: members}, findings: findings}

@@ -64,7 +64,8 @@ func TestStatusWithoutAQuorumGivesEachCauseOnce(t *testing.T) {
 	}
 }
 
-func TestStatusMentionsTheDoctorOnlyAfterAFinding(t *testing.T) {
+// The quorum finding is suppressed because status reports the lost quorum itself.
+func TestStatusPrintsNoDoctorHintIfItsOnlyFindingIsSuppressed(t *testing.T) {
 	var stderr strings.Builder
 	printStatusFindings(&cli.Console{Err: &stderr}, []wire.Finding{{Check: "quorum", Summary: "m2 cannot be reached"}}, true)
 	if stderr.Len() > 0 {

@@ -41,7 +41,7 @@ func TestCtrlCIsNoticedWhenTheProgramDiesFromItFirst(t *testing.T) {
 	}
 }
 
-func TestSignalJustBeforeTheStartIsNotLost(t *testing.T) {
+func TestRunProgramReturnsCanceledIfASignalArrivedBeforeTheStart(t *testing.T) {
 	signalled, stop := cli.NotifyContext(t.Context(), syscall.SIGUSR1)
 	defer stop()
 	if err := syscall.Kill(os.Getpid(), syscall.SIGUSR1); err != nil {

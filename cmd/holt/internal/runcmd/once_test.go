@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// A call belongs to the last scheduled time, or to the next one if it is only slightly early, also around changes of
+// daylight saving time. Invalid schedules are rejected.
 func TestScheduleAssignsEachCallToOneTime(t *testing.T) {
 	const nightly, berlin = "CRON_TZ=UTC 0 2 * * *", "CRON_TZ=Europe/Berlin "
 	for _, test := range []struct{ name, schedule, call, want string }{

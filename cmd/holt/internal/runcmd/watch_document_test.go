@@ -87,6 +87,7 @@ func (d *watchedDocument) poll() bool {
 	return changed
 }
 
+// The filter reports every change of a document, except keys that appear or vanish only as the parents of a lock.
 func TestDocumentFilterIgnoresOnlyTheParentsOfLocks(t *testing.T) {
 	for _, scenario := range []string{ // A step that must be reported ends with an exclamation mark.
 		"lock locks/a; lock locks/b; rm locks/a; rm locks/b; rm locks",
@@ -174,6 +175,8 @@ func withoutLocks(body []byte) (keys map[string]any) {
 	return keys
 }
 
+// After each burst of random changes, the last document that the watch reported equals the stored one, apart from
+// locks.
 func TestWatchDocumentEndsWithTheStoredDocument(t *testing.T) {
 	d := newWatchedDocument(t, "{m: {}}")
 	var mu sync.Mutex // guards rng and pending

@@ -94,6 +94,8 @@ func TestWatchExecCoalescesChanges(t *testing.T) {
 	}
 }
 
+// After a reset, each watched path gets a run, which only a later change of that very path replaces. With --restart,
+// only the last change remains.
 func TestWatchExecRunsForEachResetPathDespiteLaterChanges(t *testing.T) {
 	for restart, want := range map[bool]string{false: "/c HOLT_ZXID=0;/b HOLT_ZXID=1;/a HOLT_ZXID=3;/c/child HOLT_ZXID=4;", true: "/c/child HOLT_ZXID=4;"} {
 		cmd := &Watch{Paths: []string{"/a", "/b", "/c"}, Restart: restart}
@@ -129,7 +131,8 @@ func addRuns(cmd *Watch, changes *pendingChange, m client.Message) {
 	}
 }
 
-func TestHandlerRunsForEachNamedPath(t *testing.T) {
+// Each run is for the last change at or below its watched path. With --restart, only the last change of all remains.
+func TestWatchExecKeepsOnePendingRunForEachWatchedPath(t *testing.T) {
 	for _, c := range []struct {
 		watched      string
 		restart      bool
@@ -153,7 +156,7 @@ func TestHandlerRunsForEachNamedPath(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s@%d", run.path, run.zxid))
 		}
 		if strings.Join(got, " ") != c.want {
-			t.Errorf("%+v: the runs are %q", c, got)
+			t.Errorf("%+v: the runs are %q, want those of the test case", c, got)
 		}
 	}
 }
@@ -171,7 +174,7 @@ func TestWatchExecRotatesAmongPathsThatKeepChanging(t *testing.T) {
 	}
 }
 
-func TestOnceReportsAFailureForAnyPathOfTheChange(t *testing.T) {
+func TestWatchOnceFailsIfTheCommandFailsForOneOfTheChangedPaths(t *testing.T) {
 	cmd, changes := &Watch{Paths: []string{"/cert", "/key"}, Once: true, Exec: `[ $HOLT_PATH = /key ]`}, newPendingChange(0)
 	sh, err := newShellRunner(&cmd.ClientFlags, &cli.Console{Out: io.Discard, Err: io.Discard})
 	if err != nil {

@@ -186,6 +186,8 @@ func TestALongListIsRefusedBeforeItIsParsed(t *testing.T) {
 	}
 }
 
+// Read follows the symbolic links of a Kubernetes ConfigMap, skips its hidden directories and keeps the contents
+// unchanged. It rejects a link that leaves the directory, loops or is broken.
 func TestReadMountedConfigMap(t *testing.T) {
 	dir := t.TempDir()
 	must := func(err error) {

@@ -141,6 +141,8 @@ func TestRecursiveListingOverlapsItsRequests(t *testing.T) {
 	}
 }
 
+// A recursive listing with --at sends one request for each parent, and uses at most a fifth of a member's concurrent
+// tree reads.
 func TestListingThePastLeavesCapacityForOtherListings(t *testing.T) {
 	const listings = 5
 	tree := &distantTree{fanOut: []int{10, client.DefaultPage + 1}}
@@ -152,6 +154,8 @@ func TestListingThePastLeavesCapacityForOtherListings(t *testing.T) {
 	}
 }
 
+// The listing continues past a znode that was deleted meanwhile. At an unreadable one it fails, after printing exactly
+// the paths up to that znode.
 func TestRecursiveListingSkipsADeletedZnodeAndFailsInOrder(t *testing.T) {
 	tree := &distantTree{fanOut: []int{50, 1}, problems: map[string]wire.Problem{
 		"/t/1": {Status: http.StatusNotFound, Code: wire.NoNode},
