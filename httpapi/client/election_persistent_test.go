@@ -32,6 +32,7 @@ func TestLeadersIgnoresPersistentChildren(t *testing.T) {
 		}
 		want = held.Path
 	}
+	t.Error("Leaders() ended before it reported the candidate")
 }
 
 // When the leader is deleted, the observer reads children in order up to the first ephemeral one, and none of the later
@@ -102,4 +103,5 @@ func TestLeadersIgnoresAPersistentChildThatIsDeletedBeforeItIsRead(t *testing.T)
 		want = held.Path
 		s.Apply(znode.Op{Kind: znode.Delete, Path: stray})
 	}
+	t.Error("Leaders() ended before it reported the candidate")
 }

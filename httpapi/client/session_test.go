@@ -422,10 +422,12 @@ func TestSessionEvents(t *testing.T) {
 		h.answer = func(_ string, r *http.Request) (*http.Response, error) {
 			return problemOf(r, 410, wire.SessionExpired, "killed")
 		}
+		var errs []error
 		for _, err := range s.Events(t.Context(), 0) {
-			if !errors.Is(err, client.SessionExpired) || strings.Contains(err.Error(), secret) {
-				t.Errorf("Events() of a killed session = %v, want session_expired without the ID", err)
-			}
+			errs = append(errs, err)
+		}
+		if len(errs) != 1 || !errors.Is(errs[0], client.SessionExpired) || strings.Contains(errs[0].Error(), secret) {
+			t.Errorf("Events() of a killed session yields %v, want one session_expired without the ID", errs)
 		}
 	})
 }
