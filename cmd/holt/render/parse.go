@@ -31,7 +31,11 @@ func Parse(name string, r io.Reader) (*Template, error) {
 	if len(bytes.TrimSpace(source)) == 0 {
 		return nil, fmt.Errorf("the template %s is empty", name)
 	}
-	parsed := template.New(name).Option("missingkey=error").Funcs(strictBuiltins()).Funcs(textFunctions()).Funcs(new(execution).functions())
+	// Only the calls that addLookahead inserts may use its functions, so the parser must not know them.
+	reads := new(execution).functions()
+	delete(reads, announceFunction)
+	delete(reads, readyFunction)
+	parsed := template.New(name).Option("missingkey=error").Funcs(strictBuiltins()).Funcs(textFunctions()).Funcs(reads)
 	if _, err := parsed.Parse(string(source)); err != nil {
 		return nil, withEquivalent(err)
 	}
