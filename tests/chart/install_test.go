@@ -147,8 +147,9 @@ func addOperatorKinds(kube *kubetest.Server) {
 	}
 }
 
-// The API server accepts no anonymous requests, and its issuer has no discovery document, so a member can get the keys
-// only in the way that the chart configures.
+// The chart's installation and upgrade scenarios run against a real Kubernetes API server and controllers. The API server
+// accepts no anonymous requests, and its issuer has no discovery document, so a member can get the JWT signing keys only in
+// the way that the chart configures.
 func TestInstallInARealControlPlane(t *testing.T) {
 	tier.Long(t)
 	kube := kubetest.New(t, bin)

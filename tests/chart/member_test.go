@@ -215,6 +215,8 @@ func TestAMemberRunsWithTheDefaultValues(t *testing.T) {
 	r.run(r.member.Env, "status") // This is the first command in the notes.
 }
 
+// A local member runs with the rendered configuration. The test checks its environment, the hooks, TLS under every host
+// name, a service account login, and that only an authenticated scrape gets the metrics.
 func TestAMemberRunsWithAllChartValuesSet(t *testing.T) {
 	t.Parallel()
 	key, apiCertificate := jwttest.NewKey("k"), issueCertificate(t, kubetest.Host)

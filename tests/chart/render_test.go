@@ -52,7 +52,8 @@ func TestDefaultValues(t *testing.T) {
 	}
 }
 
-func TestACopyWorksAsASubchartOnOpenShift(t *testing.T) {
+// OpenShift assigns these IDs itself. An ID of 0, allowPrivilegeEscalation and the alert rules must still be rendered.
+func TestTheChartRendersAsASubchartAndOmitsEmptyUserAndGroupIDs(t *testing.T) {
 	t.Parallel()
 	parent := t.TempDir()
 	files := fstest.MapFS{
@@ -115,7 +116,8 @@ func TestBadValuesAreRejected(t *testing.T) {
 	}
 }
 
-// A variable of holt is either set by the chart or allowed in the value "settings", and the chart knows no others.
+// Each environment variable of a member is set by the chart or allowed in the value "settings", except for a few that do not
+// apply to pods. The chart has no HOLT_ variable that holt does not know.
 func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
 	t.Parallel()
 	var real []string
@@ -142,6 +144,8 @@ func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
 	}
 }
 
+// Changing the log level or the backup interval changes the rendered pods and the revision. Changing the replica counts, the
+// access file or the token audience does not.
 func TestOnlySomeValuesRestartTheMembers(t *testing.T) {
 	t.Parallel()
 	podsWith := func(values string) (pods, revision string) {
@@ -169,6 +173,8 @@ func TestOnlySomeValuesRestartTheMembers(t *testing.T) {
 	}
 }
 
+// The four generated secrets appear in no object other than their Secret. With auth.existingSecret, the chart renders the
+// same output each time.
 func TestSecretsAppearOnlyInSecrets(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt", productionValues, everyValue)
@@ -244,7 +250,7 @@ func TestAnEmptyListOfClientsAdmitsNoClient(t *testing.T) {
 	}
 }
 
-func TestNamesAreValidAndDistinct(t *testing.T) {
+func TestLongOrSimilarReleaseNamesGiveValidAndDistinctObjectNames(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 52)
 	valid := regexp.MustCompile(`^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$`)
@@ -260,7 +266,8 @@ func TestNamesAreValidAndDistinct(t *testing.T) {
 	}
 }
 
-func TestTheRulesAndTheDashboardAreThoseOfTheManual(t *testing.T) {
+// The source files are in httpapi/metrics. The rendered rules must also pass promtool.
+func TestTheAlertRulesAndTheDashboardMatchTheirSourceFiles(t *testing.T) {
 	t.Parallel()
 	all := render(t, "holt", "--set=metrics.enabled=true")
 	rules := all.get(t, "PrometheusRule/holt").text("spec")

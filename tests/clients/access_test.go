@@ -165,13 +165,16 @@ func testFollowerFails(t *testing.T, disrupt disruption, ways ...access) {
 	}
 }
 
+// Clients whose only endpoint is a TCP balancer or a DNS name keep their sessions, lock queue positions and live values when
+// a follower is partitioned.
 func TestOneAddressSurvivesAFollowerThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	testFollowerFails(t, cutOff, tcpBalancer, dnsName)
 }
 
-// A lease has time for three attempts. Here they all reach silent addresses, as they do when several members fail
-// together, or when other requests keep moving the client back to a frozen member.
+// A client keeps its session when three of its four addresses stop responding, although a lease has time for only three
+// sequential attempts. This happens when several members fail together, or when other requests keep moving the client back
+// to a frozen member.
 func TestARenewalTriesEveryAddress(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)

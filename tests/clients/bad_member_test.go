@@ -450,8 +450,9 @@ func TestScriptsBesideAnyBadMember(t *testing.T) {
 	t.Run("TLS and logins", func(t *testing.T) { runMatrix(t, cutOffMember, "follower", true) })
 }
 
-// Each script increments a counter under holt lock, and prints every value whose write was acknowledged. One script has
-// each member as its first endpoint, and two use a balancer.
+// Each script increments a counter under holt lock, and prints every value whose write was acknowledged. One script has each
+// member as its first endpoint, and two use a balancer. Despite member faults, no value may be printed twice or exceed the
+// final counter.
 func TestNoIncrementUnderALockIsLost(t *testing.T) {
 	t.Parallel()
 	const counter = cellPrefix + "-counter"

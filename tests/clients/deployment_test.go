@@ -12,6 +12,8 @@ import (
 	"holt/tests/harness"
 )
 
+// On SIGTERM, the Python and Node.js election examples in docs/clients.md exit with status 0 and leave the election, both as
+// leader and as standby.
 func TestTheManualsProgramsStopCleanly(t *testing.T) {
 	t.Parallel()
 	page := readPage(t, "clients.md")
@@ -52,6 +54,8 @@ const runJobs = (signal) => sleep(600_000, null, { signal });
 	}
 }
 
+// With the shuffle option, 60 Python or Node.js clients together use all three endpoints. By default, they use only the
+// first.
 func TestShuffleSpreadsClients(t *testing.T) {
 	t.Parallel()
 	const inPython = `import holt, random, sys

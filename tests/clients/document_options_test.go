@@ -243,6 +243,8 @@ func TestDocumentCallsSendOnlyTheChosenOptions(t *testing.T) {
 	})
 }
 
+// Each client library always returns the warnings of a document write, but logs them only once for a path, and only for the
+// first 100 paths.
 func TestWarningsAreLoggedOnceForEachOf100Paths(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()

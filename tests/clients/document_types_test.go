@@ -16,6 +16,8 @@ import (
 	"holt/tests/tier"
 )
 
+// After curl or holt apply uploads a YAML file, each client library reads the values on which PyYAML and js-yaml agree. The
+// two parsers disagree exactly on the keys that begin with "disputed".
 func TestYAMLFileIsReadAsItsParsersReadIt(t *testing.T) {
 	t.Parallel()
 	const systemPython = "/usr/bin/python3"

@@ -34,6 +34,8 @@ func increment(relays proxies, name string, from int64) (status int) {
 	return 0
 }
 
+// Concurrent document patches increment counters while responses are dropped and leaders are killed. Each counter must equal
+// the number of its acknowledged patches.
 func TestPatchesSurviveLostResponsesAndLeaders(t *testing.T) {
 	t.Parallel()
 	cluster := zktest.Start(t, bin, 3, nil)

@@ -81,7 +81,7 @@ func TestTheDocumentsPageExamplesRun(t *testing.T) {
 		_, err := m.Client().PutDocument(t.Context(), "/app", "db: {host: db.internal, port: 5432}", client.DocumentOptions{})
 		check(t, err)
 		if out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, args[0], args[1:]...).CombinedOutput(); err != nil || string(out) != "db.internal\n6432\n" {
-			t.Errorf("%s ended with %v and printed:\n%s", args[0], err, out)
+			t.Errorf("%s ended with %v and printed %q, want the lines db.internal and 6432", args[0], err, out)
 		}
 	}
 }
@@ -102,6 +102,8 @@ func randomJSON(rng *rand.Rand, depth int) string {
 	return "[" + randomJSON(rng, depth-1) + pick(",", ",\n ") + randomJSON(rng, depth-1) + pick("]", "]\n")
 }
 
+// Reading a random subtree as a document and writing it back changes nothing, in Go, Python and TypeScript. The last two
+// also check that another document's ETag fails with BadVersion.
 func TestRandomDocumentsAreWrittenBackUnchanged(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
@@ -153,7 +155,7 @@ await client.putDocument("/empty", { a: 1 }, { ifMatch: read.etag }).catch(({ co
 await client.close();`
 	for _, args := range [][]string{{python(), "-c", inPython}, {"node", "--input-type=module", "-e", inJavaScript}} {
 		if out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, args[0], args[1:]...).CombinedOutput(); err != nil || string(out) != "done\n" {
-			t.Errorf("%s ended with %v and printed:\n%s", args[0], err, out)
+			t.Errorf("%s ended with %v and printed %q, want only the line done", args[0], err, out)
 		}
 	}
 }
@@ -165,6 +167,8 @@ type ledger struct {
 	Latest                 map[int]bool
 }
 
+// Clients update a document with compare-and-swap while responses are dropped and leaders are killed. Each acknowledged
+// update is applied once, no reader sees a partial update, and no plain HTTP or ZooKeeper write is overwritten.
 func TestDocumentSwapsSurviveLostResponsesAndLeaders(t *testing.T) {
 	t.Parallel()
 	cluster := zktest.Start(t, bin, 3, nil)

@@ -26,6 +26,8 @@ func TestExamplePassesItsOwnTests(t *testing.T) {
 	}
 }
 
+// The example's run script starts holt, the application and the worker. After SIGTERM, neither server responds and the
+// temporary directory is gone.
 func TestExampleStartsWithOneCommand(t *testing.T) {
 	t.Parallel()
 	log := harness.NewLog(t, "example")
@@ -40,6 +42,8 @@ func TestExampleStartsWithOneCommand(t *testing.T) {
 	}
 }
 
+// The example shop shows the current greeting and processes orders after a configuration change and its undo, after the Raft
+// leader and the leading shop instance are killed, and after the cluster is wiped and seeded again.
 func TestExampleSurvivesAReleaseAFailoverAndAWipe(t *testing.T) {
 	t.Parallel()
 	cluster := bin.NewCluster(t, 3, harness.Env{"HOLT_SEED": exampleFile("seed.yaml"), "HOLT_SEED_VALUES": "typed"}).Start()

@@ -20,6 +20,8 @@ func pathWithHolt() string {
 	return "PATH=" + filepath.Dir(bin.Path) + string(os.PathListSeparator) + os.Getenv("PATH")
 }
 
+// The Python and TypeScript test fixtures start a holt server. When the test runner is killed, the server stops and its
+// directory is removed.
 func TestFixturesWorkAndLeaveNothingBehindAKilledRunner(t *testing.T) {
 	t.Parallel()
 	for script, interpreter := range map[string]string{"fixture.py": python(), "fixture.js": "node"} {

@@ -124,7 +124,7 @@ func TestLiveValuesShareStreams(t *testing.T) {
 	}
 }
 
-// The test reports the CPU time of 2,000 idle values.
+// The test follows 2,000 live values and logs the client's CPU usage during an idle minute. It sets no limit on that usage.
 func TestCostOfIdleLiveValues(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -145,7 +145,8 @@ func TestCostOfIdleLiveValues(t *testing.T) {
 	}
 }
 
-func TestLiveDocumentIsReadOnlyWhenNecessary(t *testing.T) {
+// Locks in the document's subtree cause no fetch, and the fetch after a stream reset carries no ETag.
+func TestLiveDocumentIsFetchedOnlyAfterAChangeOrAReset(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	m := bin.NewMember(t, "a").Start().Ready()
@@ -197,6 +198,8 @@ func TestLiveDocumentIsReadOnlyWhenNecessary(t *testing.T) {
 	})
 }
 
+// A live document becomes stale while one of its keys is unreadable, and current again once that key is deleted. Another
+// document of the same client keeps updating.
 func TestLiveDocumentReportsAnUnreadableKey(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)

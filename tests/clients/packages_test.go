@@ -174,7 +174,8 @@ func TestTypeScriptPackageInstallsFromAClone(t *testing.T) {
 	}
 }
 
-// pip keeps the installed package if the new commit declares the same version.
+// pip install --upgrade must replace the previous release with the current sources. It would keep the installed package if
+// both declared the same version.
 func TestPipUpgradesThePreviousReleaseFromGit(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

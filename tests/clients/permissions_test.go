@@ -32,6 +32,8 @@ func (g grantor) grant(path, perms string) {
 	check(g.t, err)
 }
 
+// In each client, a lock holder without the read permission warns once, and a registration needs no read permission. After a
+// brief denial or a rejected login, a holder still notices that its lock has been deleted.
 func TestLocksAndRegistrationsWithoutTheReadPermission(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)

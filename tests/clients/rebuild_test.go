@@ -117,6 +117,8 @@ func (d *drill) restore() {
 	}
 }
 
+// A wiped member with HOLT_AWAIT_DATA reports that it awaits data and does not serve ZooKeeper clients. Running clients
+// continue once the backup is restored, and the member can restart with the variable still set.
 func TestClientsOutlastARebuild(t *testing.T) {
 	t.Parallel()
 	d := startDrill(t, bin, 1)
@@ -134,6 +136,8 @@ func TestClientsOutlastARebuild(t *testing.T) {
 	d.holt("get", "/mode") // The variable can stay set.
 }
 
+// After a member of this or the previous release is wiped, holt render logs a remedy. Running clients continue once the
+// backup is restored.
 func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -150,7 +154,8 @@ func TestClientsOutlastARebuildWithoutAwaitData(t *testing.T) {
 	}
 }
 
-// The new cluster passes the positions of the watches, which must not continue as if they had missed nothing.
+// Live values stay stale even when the wiped cluster's zxid passes their position. They update again after a restore, and
+// keep updating after a restart and after holt recover.
 func TestWatchesDoNotResumeInAWipedCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -101,7 +101,8 @@ func TestEveryRuleHasTests(t *testing.T) {
 // shortSession is the timeout of sessions whose end a test waits for.
 const shortSession = 6 * time.Second
 
-// These scenarios cover the rules that need a particular response at a particular moment.
+// Each client follows the rules of docs/design/client-rules.md that need a particular response at a particular moment, which
+// a proxy provides. The scenarios cover retries, redirects, error causes, unknown fields, registrations and lost locks.
 func TestRulesWithScriptedResponses(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)

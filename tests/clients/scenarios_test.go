@@ -185,21 +185,26 @@ func testWaitersMove(t *testing.T, disrupt func(*harness.Split, *harness.Member,
 	}
 }
 
+// Lock waiters and watches move from a partitioned follower to another member without losing their queue positions or
+// events. Afterwards, the clients accept no stale read from that follower.
 func TestWaitersLeaveAMemberThatIsCutOff(t *testing.T) {
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { cutOff.begin(s, m) })
 }
 
+// Lock waiters and watches move to another member without losing their queue positions or events.
 func TestClientLibrariesLeaveAFrozenMember(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { freeze.begin(s, m) })
 }
 
+// Lock waiters and watches move to another member without losing their queue positions or events.
 func TestWaitersLeaveAKilledMember(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { kill.begin(s, m) })
 }
 
-func TestWaitersLeaveASickMember(t *testing.T) {
+// Lock waiters and watches move to another member without losing their queue positions or events.
+func TestWaitersLeaveAMemberThatRespondsWith503(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(_ *harness.Split, _ *harness.Member, drivers []*driver) {
 		for _, d := range drivers {
@@ -208,6 +213,7 @@ func TestWaitersLeaveASickMember(t *testing.T) {
 	})
 }
 
+// Lock waiters and watches move to another member without losing their queue positions or events.
 func TestWaitersLeaveAMemberWhoseResponsesNeverArrive(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(_ *harness.Split, _ *harness.Member, drivers []*driver) {
@@ -217,7 +223,8 @@ func TestWaitersLeaveAMemberWhoseResponsesNeverArrive(t *testing.T) {
 	})
 }
 
-// The member can still dial the others, but receives nothing from the leader.
+// The member can still dial the others, but receives nothing from the leader. Lock waiters and watches move to another
+// member without losing their queue positions or events.
 func TestWaitersLeaveAMemberThatFallsBehind(t *testing.T) {
 	tier.Long(t)
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { s.BlockInbound(m) })

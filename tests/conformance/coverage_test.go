@@ -45,6 +45,7 @@ func readSpec(t *testing.T) (s spec) {
 
 var parameter = regexp.MustCompile(`\{\w+\}`)
 
+// Each method and path in openapi.yaml has a request in the conformance table.
 func TestEveryRouteHasARow(t *testing.T) {
 	s, rows := readSpec(t), httpRows()
 	for path, item := range s.Paths {
@@ -68,6 +69,7 @@ func TestEveryRouteHasARow(t *testing.T) {
 	}
 }
 
+// Each transaction op in openapi.yaml has a request in the conformance table.
 func TestEveryTransactionOpHasARow(t *testing.T) {
 	for _, op := range readSpec(t).Components.Schemas.Op.Properties.Op.Enum {
 		covers := func(r row) bool { return strings.Contains(r.request.String(), `"op":"`+op+`"`) }
@@ -77,7 +79,8 @@ func TestEveryTransactionOpHasARow(t *testing.T) {
 	}
 }
 
-// The server itself shows which opcodes it implements. ZooKeeper's own range from -11 to 107.
+// A ZooKeeper opcode has a request in the conformance table if and only if the server implements it. The test probes a wider
+// range than ZooKeeper's own opcodes, which run from -11 to 107.
 func TestEveryOpcodeHasARow(t *testing.T) {
 	const lowest, highest = -32, 255
 	rows := zookeeperRows()

@@ -103,6 +103,7 @@ func (w *world) heapGrowth(open waiter, requests, stateMiB int) (grown int, conn
 	return liveHeapMiB() - before, conns
 }
 
+// Long polls, streams, watches and unfinished uploads must not keep old versions of the tree on the heap while they wait.
 func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 	const unchanged, requests, stateMiB = "If-None-Match: {etag}\n", 8, 1
 	const line = `{"op":"children","path":"/big"}` + "\n"
@@ -128,7 +129,7 @@ func TestWaitingRequestsKeepNoOldState(t *testing.T) {
 			withWorld(t, options{}, func(w *world) {
 				grown, conns := w.heapGrowth(open, requests, stateMiB)
 				if grown >= requests*stateMiB/2 {
-					t.Errorf("%d requests keep %d MiB of a state of %d MiB", requests, grown, stateMiB)
+					t.Errorf("%d requests keep %d MiB of a state of %d MiB, want less than %d MiB", requests, grown, stateMiB, requests*stateMiB/2)
 				}
 				conns[0].SetDeadline(time.Now().Add(time.Millisecond))
 				if got, err := io.ReadAll(conns[0]); err == nil || strings.Contains(string(got), "Content-Length") {
@@ -160,6 +161,7 @@ func TestSlowReadersKeepALimitedNumberOfOldStates(t *testing.T) {
 	}
 }
 
+// A slow snapshot download completes although 14 stalled exports each hold an old version of the tree.
 func TestASlowBackupOutlastsStalledReaders(t *testing.T) {
 	withWorld(t, options{}, func(w *world) {
 		const stateMiB = 12

@@ -170,7 +170,8 @@ func runTeams(w *world, rng *rand.Rand) {
 	}
 }
 
-// HOLT_TEST_SEED selects a seed, and HOLT_TEST_LONG runs more of them.
+// One team overuses shared resources in several ways, in a random order. After each, another team can still work, a new team
+// can be added, and the state stays within the quotas. HOLT_TEST_SEED selects a seed, and HOLT_TEST_LONG runs more of them.
 func TestOneTeamCannotHarmAnother(t *testing.T) {
 	count := uint64(1)
 	if tier.LongEnabled() {

@@ -18,7 +18,7 @@ import (
 // scenarioTime limits one scenario, including the start of systemd.
 const scenarioTime = 5 * time.Minute
 
-// A real systemd runs the unit in a container. The steps are in testdata/scenarios.
+// The systemd unit passes the production and upgrade scenarios of testdata/scenarios under a real systemd in a container.
 func TestTheUnitUnderSystemd(t *testing.T) {
 	tier.Long(t)
 	needs.Program(t, "/lib/systemd/systemd")

@@ -142,6 +142,8 @@ const plainEventSource = `(() => {
 	return true;
 })()`
 
+// After docker compose down -v and a start with a new seed, running clients and the web UI show the new value, and services
+// register again. Locks are reported as lost, new fencing tokens are higher, and ETags do not repeat.
 func TestApplicationsOutlastAWipeOfTheComposeCluster(t *testing.T) {
 	p, c := newClone(t), cluster(t)
 	p.write(".env", "HOLT_SEED=./seed.yaml\n")

@@ -53,7 +53,7 @@ func TestAnEventStreamIsReadAsBrowsersDo(t *testing.T) {
 	}
 }
 
-func TestRetryIsDigitsOnly(t *testing.T) {
+func TestAnEventStreamIgnoresNonNumericRetryFieldsAndCountsComments(t *testing.T) {
 	s := NewEventStream(strings.NewReader("retry: 1500\nretry: 2s\nretry: -1\n: a comment\n\n"))
 	if _, err := s.Next(); !errors.Is(err, io.EOF) || s.Retry != 1500*time.Millisecond || s.Comments != 1 {
 		t.Errorf("Next() = %v with Retry %v and %d comments, want EOF, 1.5s and 1", err, s.Retry, s.Comments)

@@ -30,6 +30,8 @@ func (c *cluster) wantWaiting(names ...string) {
 	}
 }
 
+// With the production values, a lock holder and a writer survive scaling in both directions, lost volumes and a rolling
+// update. Scaling restarts none of the original pods, a backup reaches S3, and holt doctor passes.
 func TestProductionPodsScaleAndRollWhileALockIsHeld(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(c *cluster) {
@@ -87,6 +89,8 @@ func TestProductionPodsScaleAndRollWhileALockIsHeld(t *testing.T) {
 	})
 }
 
+// The cluster keeps its data through a rollback, a refused scale-down, the loss of two of five volumes, and kubectl scale.
+// After the loss of three volumes, the empty pods wait until holt recover has been run.
 func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(c *cluster) {
@@ -163,7 +167,8 @@ func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
 	})
 }
 
-// The hook runs before the certificate exists, and the retained volumes still have the plaintext URLs.
+// After an upgrade from plaintext to TLS, all members have https URLs, including those that rejoin with retained volumes
+// that still have the plaintext URLs. The hook runs before the certificate exists.
 func TestPodsMoveToTLSAndRetainedVolumesFollow(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(c *cluster) {

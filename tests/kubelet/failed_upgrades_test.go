@@ -8,6 +8,8 @@ import (
 	"holt/tests/tier"
 )
 
+// A Helm release recovers from a setting that crashes all pods. A rejected scale-down removes no member, and an upgrade or
+// rollback is refused while a voter is down.
 func TestFailedUpgradesAreSafeAndRecoverable(t *testing.T) {
 	tier.Long(t)
 	onNode(t, func(node *cluster) {

@@ -153,7 +153,8 @@ func (m mutation) runTest(root string, env ...string) (string, error) {
 	return string(out), err
 }
 
-// This test compiles nothing, so it reports outdated snippets at once.
+// The snippet that each mutation replaces must still occur in its source. The test compiles nothing, so it reports outdated
+// snippets at once.
 func TestEveryMutationApplies(t *testing.T) {
 	for _, list := range faults {
 		for _, m := range list {

@@ -242,7 +242,7 @@ func restartAndCleanUp(t *testing.T, m *harness.Member, s scale) {
 	}
 }
 
-func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
+func TestAnOversizedTransactionIsRejectedWithLittleCPUAndMemory(t *testing.T) {
 	m := bin.NewMember(t, "a").Start().Ready()
 	peak := watchMemory(t, m)
 	memory, cpu := peak(), m.Metric("process_cpu_seconds_total")
@@ -259,7 +259,8 @@ func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
 	}
 }
 
-func TestADirectoryOverTheLimitOpensAndCanBeCleanedUp(t *testing.T) {
+// New data is rejected until a subtree has been deleted. Reads, locks and the session and quota subcommands keep working.
+func TestAMemberAboveItsStorageQuotaStartsAndCanBeCleanedUp(t *testing.T) {
 	m := bin.NewMember(t, "a").Start().Ready()
 	bug{needsBig: true}.prepare(t, m.Client(), scaledDown)
 	m.Env["HOLT_QUOTA_BYTES"] = "1MiB"

@@ -43,6 +43,8 @@ func TestLongSuitesRunOnlyOnRequest(t *testing.T) {
 	}
 }
 
+// benchmark.alternate measures the services in reverse order in the second round, and skips one that has failed. It runs
+// only one round if the time is used up.
 func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
 	b := &benchmark{options: &options{out: t.TempDir(), cellTime: time.Hour}, report: &report.Report{}, launcher: &launcher{ctx: t.Context()}}
 	workload := b.report.AddTable("table").AddWorkload("workload", "metric")
@@ -103,7 +105,8 @@ func TestLoadCountsErrorsAndReconnects(t *testing.T) {
 	}
 }
 
-func TestAStalledZooKeeperIsWokenByANewSession(t *testing.T) {
+// The benchmark opens new sessions to wake a ZooKeeper server that has stalled.
+func TestWakeRegularlyConnectsToZooKeeperAfterTheWakeInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dialed := make(chan struct{})
 		s := &service{server: zooKeeperServer, dial: func(string, client.Options) (client.Conn, error) {

@@ -15,6 +15,8 @@ import (
 // rootDigest is the output of 'holt digest root' for the password "root".
 const rootDigest = "root:hQGiqqixK7L/dR10Eg82ID1r0ekqL0aINabgHUTzfCE="
 
+// Creating or removing a user or a token takes effect on all members before the call returns, and on a stopped member when
+// it is ready again. A client with a token file keeps working through the rotations.
 func TestAccountsTakeEffectOnEveryMemberAtOnce(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

@@ -26,8 +26,8 @@ func awaitTimeline(t *testing.T, m *harness.Member, texts ...string) (timeline w
 	return timeline
 }
 
-// Another team may not read the diagnosis timeline, which names files and sessions. It may read the load samples, which
-// name neither.
+// Another team may not read the diagnosis timeline, which names files and sessions. It may read the load samples, which name
+// neither. The monitor group may read the timeline, and only the superuser's cluster report contains may_administer.
 func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "payroll-backups")
@@ -66,7 +66,7 @@ func TestTheTimelineAndTheSamplesTellATeamNothingAboutOthers(t *testing.T) {
 	}
 }
 
-func TestWithoutASuperuserTheTimelineNamesNoFile(t *testing.T) {
+func TestWithoutASuperuserTheTimelineHidesFileNamesOnceAnACLIsSet(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "payroll-backups")

@@ -75,6 +75,8 @@ func startAsSystemdDoes(t *testing.T, m *harness.Member) {
 	}
 }
 
+// The member with the new secret tries it once before it uses the former one. Without the former secret, it logs that its
+// peers cannot be reached.
 func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})
@@ -102,6 +104,8 @@ func TestMembersJoinDuringAPeerSecretRotationAndAreReadyOnlyAsVoters(t *testing.
 	rotated.Restart().AwaitLog("cannot be reached", "secret")
 }
 
+// The hook refuses a rolling update if only the first of three pods is not ready. It proceeds if the revision is unchanged,
+// if all pods or none are ready, or if only the last pod, which restarts first, is not ready.
 func TestTheResizeHookChecksReadinessWhenItCannotLogIn(t *testing.T) {
 	t.Parallel()
 	pod := func(readiness int) string {

@@ -37,6 +37,7 @@ func configRelease(n, keys int) string {
 	return b.String()
 }
 
+// A release is a configuration of 1,500 keys that one holt apply writes. holt export must never show a part of one.
 func TestReadersSeeWholeReleasesWhileTheLeaderIsKilled(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -43,6 +43,8 @@ func downloadedSubtree(s *clienttest.Server, path string) bool {
 	})
 }
 
+// Each template repeats one action 50 times. Render must produce the right text within the case's maximum numbers of watch
+// streams and read requests.
 func TestRenderLimitsItsRequests(t *testing.T) {
 	const n = 50
 	for _, c := range []struct {
@@ -80,7 +82,7 @@ func TestRenderLimitsItsRequests(t *testing.T) {
 	}
 }
 
-func TestDirectReadsOverlap(t *testing.T) {
+func TestRenderSendsZnodeAndDocumentReadsConcurrently(t *testing.T) {
 	const early, n = 1 + 2 + 4, 8 // the sizes of the first batches
 	for _, action := range []string{`{{exists "/unset#"}}`, `{{(document "/d#").k}}`, `{{$d := document "/d#"}}`} {
 		s, c := newServer(t, strings.Fields(numbered("/d#= /d#/k=# ", early+n))...)
@@ -112,7 +114,7 @@ func countDownloads(s *clienttest.Server, path string) int {
 	return len(slices.DeleteFunc(slices.Clone(s.Requests()), func(r *http.Request) bool { return !slices.Contains(r.URL.Query()["path"], path) }))
 }
 
-func TestSequentialListingsDoNotRepeatEarlierDownloads(t *testing.T) {
+func TestTwentySequentialListingsDownloadTheFirstSubtreeAtMostFourTimes(t *testing.T) {
 	const n = 20
 	s, c := newServer(t, strings.Fields(numbered("/d#= /d#/k=# ", n))...)
 	got := textOf(t, c, mustParse(t, `{{$v := ""}}`+numbered(`{{$v = document (print "/d" #)}}{{$v.k}}{{ls (print "/d" #)}}`, n)))
@@ -205,6 +207,8 @@ func TestAnUnreadableZnodeDoesNotSelectABranch(t *testing.T) {
 	}
 }
 
+// A znode that was missing is created with a restrictive ACL during Render. Render must fail with no_auth instead of using
+// the default value.
 func TestAMissingZnodeIsCheckedAgainForALaterSnapshot(t *testing.T) {
 	s, c := newServer(t, "/dir=")
 	var once sync.Once

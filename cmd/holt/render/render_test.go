@@ -109,6 +109,8 @@ func TestTemplateFunctionsReturnValuesOrErrors(t *testing.T) {
 	}
 }
 
+// Parse accepts UTF-8, Latin-1 bytes, and UTF-16 with a byte-order mark. It rejects unmarked or truncated UTF-16, and
+// templates that are empty, invalid or too large.
 func TestTemplateEncodings(t *testing.T) {
 	_, c := newServer(t, "/a=1")
 	utf16 := func(format string) (s string) {
@@ -230,7 +232,7 @@ func TestWaitReturnsOnlyForZnodesThatWereUsed(t *testing.T) {
 	}
 }
 
-func TestConstantChangesDoNotPostponeARenderForever(t *testing.T) {
+func TestWaitReturnsAfterMaxDelayEvenIfTheQuietPeriodIsLonger(t *testing.T) {
 	s, c := newServer(t, "/a=")
 	tmpl := mustParse(t, `{{get "/a"}}`)
 	textOf(t, c, tmpl)
@@ -242,6 +244,8 @@ func TestConstantChangesDoNotPostponeARenderForever(t *testing.T) {
 	}
 }
 
+// The template functions get and document see the same state despite concurrent writes. If the server keeps no history and
+// the writes do not stop, Render fails.
 func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
 	for _, c := range []struct {
 		history bool
@@ -270,7 +274,7 @@ func TestDocumentHasTheZxidOfTheOtherFunctions(t *testing.T) {
 			}
 		})
 		if got := textOf(t, reader, mustParse(t, `{{get "/copy"}} {{(document "/app").n}}`)); !strings.HasSuffix(got, c.want) {
-			t.Errorf("%+v: rendered %q", c, got)
+			t.Errorf("with history=%t and %d writes, Render() = %q, want the suffix %q", c.history, c.writes, got, c.want)
 		}
 	}
 }

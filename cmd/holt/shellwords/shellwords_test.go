@@ -86,7 +86,7 @@ func FuzzAgainstSh(f *testing.F) {
 	})
 }
 
-func TestQuoteSurvivesEveryShell(t *testing.T) {
+func TestQuoteRoundTripsThroughShAndBashAndEscapesInvisibleCharacters(t *testing.T) {
 	texts := []string{"", "a b", "it's", "a\u00a0b", "-\u00a0'$(echo run)'", "\x1b[0m%s\\n\")!", "\xff1", "two\nlines\n\n", "\n"}
 	for _, shell := range []string{"sh", "bash"} {
 		for _, text := range texts {

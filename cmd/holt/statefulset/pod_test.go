@@ -46,7 +46,8 @@ func decide(t *testing.T, self string, r Replicas, states map[string]int, listed
 	return Pod{Self: member(self), Ask: func(_ context.Context, url string) Response { return responses[url] }}.Decide(t.Context(), r)
 }
 
-// Every pod is tried against every combination of the other pods' states.
+// Every pod is tried against every combination of the other pods' states. A pod joins if and only if another pod reports a
+// leader.
 func TestOnlyTheFirstPodBootstrapsAndOnlyIfAllOthersAreEmpty(t *testing.T) {
 	for _, r := range []Replicas{replicas(1, 0), replicas(1, 2), replicas(3, 0), replicas(3, 1), replicas(5, 0)} {
 		pods := r.Members(member("holt-0"))
@@ -74,7 +75,7 @@ func TestOnlyTheFirstPodBootstrapsAndOnlyIfAllOthersAreEmpty(t *testing.T) {
 	}
 }
 
-func TestAPodThatIsNotListedWaits(t *testing.T) {
+func TestDecideReturnsErrNotMemberForAPodThatTheClusterDoesNotList(t *testing.T) {
 	for _, self := range []string{"holt-0", "holt-2", "holt-4", "holt-observer-0"} {
 		if cl, err := decide(t, self, replicas(3, 0), map[string]int{"holt-1": hasLeader}, false); !errors.Is(err, ErrNotMember) {
 			t.Errorf("%s: Decide() = %v, %v, want ErrNotMember", self, cl, err)

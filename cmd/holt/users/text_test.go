@@ -62,6 +62,7 @@ func TestUsersFilesAreReadAndEditedInCommonEncodings(t *testing.T) {
 	}
 }
 
+// The warning is logged once, and again only when the hash in the superuser's entry changes.
 func TestAnEntryForTheSuperuserIsWarnedAbout(t *testing.T) {
 	var log bytes.Buffer
 	path := fileWith(t, "root:"+firstHash)

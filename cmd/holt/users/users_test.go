@@ -98,6 +98,7 @@ func TestInvalidUsersFilesAndUsersAreRejected(t *testing.T) {
 	}
 }
 
+// While the file is briefly empty, the old password hash stays in effect. The new hash is loaded once it has been written.
 func TestRewritingTheFileInPlaceKeepsItsUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := fileWith(t, "bob:"+firstHash)

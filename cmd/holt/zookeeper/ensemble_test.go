@@ -200,6 +200,8 @@ func createSampleTree(t testing.TB, c *zk.Conn) (restricted string) {
 	return "/app/empty"
 }
 
+// The test also checks the znode modes and the report, that an unreadable znode fails a live read, and that a chroot limits
+// the read to its subtree.
 func TestALiveServerItsDataDirectoryAndASnapshotGiveTheSameTree(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t)
@@ -305,7 +307,8 @@ func TestDigestACLsAreReadFromFilesButHiddenByALiveServer(t *testing.T) {
 	}
 }
 
-// A snapshot that is taken during writes is fuzzy: it gives a consistent state only together with the log.
+// A snapshot that is taken during writes is fuzzy: it gives a consistent state only together with the log. If the newest
+// snapshot is damaged, the previous one is used. A missing log file is an error.
 func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	tier.Integration(t)
 	server := ensemble.Start(t, "zookeeper.snapCount=300", "zookeeper.snapshot.compression.method=gz")

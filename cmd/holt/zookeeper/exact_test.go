@@ -132,6 +132,8 @@ func TestReadExactNoticesARunningServer(t *testing.T) {
 	}
 }
 
+// The findings summarize more than 100 problematic znodes in at most 10 lines. The state keeps the two valid quotas, and a
+// znode with an unsupported ACL does not become open to everyone.
 func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
 	znodes := []snapshotZnode{root(0), {path: "/orphan", acl: openACLNumber, owner: 99}, {path: "/unused", acl: openACLNumber, owner: -1 << 63},
 		{path: "/overflowed", acl: openACLNumber, created: -5}, openZnode("/holt", "", 0), openZnode("/holt/child", "", 0),
@@ -265,7 +267,7 @@ func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
 	}
 }
 
-func TestPreflightPredictsWhichQuotasRejectWrites(t *testing.T) {
+func TestPreflightReportsAnExceededHardQuota(t *testing.T) {
 	dir := serverDir(t, 0, "snapshot.0", snapshotOf(nil, root(1), openZnode("/q", "", 0), openZnode("/q/"+strings.Repeat("n", 353), "", 0),
 		openZnode(systemPath, "", 0), openZnode(quotaPath, "", 0), openZnode(quotaPath+"/q", "", 0),
 		openZnode(quotaPath+"/q/"+limitName, "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=-1", 0)))
@@ -278,7 +280,7 @@ func TestPreflightPredictsWhichQuotasRejectWrites(t *testing.T) {
 	wantLines(t, fmt.Sprint(report.Findings), "holt enforces the hard limits of 1 quota", "is exceeded", `"/q" (2 znodes, 100 bytes)`)
 }
 
-func TestPreflightComparesTimeoutsWithTheLimitOfThePort(t *testing.T) {
+func TestPreflightReportsSessionTimeoutsAboveTheLimitOfTheZooKeeperPort(t *testing.T) {
 	for portLimit, warnings := range map[int64]int{40_000: 1, 60_000: 0} {
 		p := Preflight{Sessions: 1, ShortestTimeoutMs: 60_000, LongestTimeoutMs: 60_000}
 		p.CheckPort(&wire.Limits{SessionTimeoutMaxMs: 3_600_000, ZooKeeperSessionTimeoutMaxMs: portLimit})

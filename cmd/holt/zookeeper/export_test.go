@@ -180,7 +180,9 @@ func TestExportOfAnOldBackupExceedsTheZxidsIssuedSince(t *testing.T) {
 	}
 }
 
-func TestExportWritesAllFilesOrNone(t *testing.T) {
+// A successful Write creates a private version-2 directory. Write rejects a target that already contains an export, is a
+// file, or is itself named version-2.
+func TestExportLeavesNoFilesIfCanceledAndRejectsUnsuitableTargets(t *testing.T) {
 	e := exportOf(t, nil, znode.CreateOp(znode.MustPath("/a"), strings.Repeat("x", 2*lineBuffer), znode.Persistent))
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "myid"), []byte("1"), 0o600); err != nil {

@@ -320,6 +320,7 @@ func TestUnsupportedZnodesAreSkippedWithTheirSubtrees(t *testing.T) {
 	}
 }
 
+// The import report counts all dropped ACLs and skipped subtrees, but lists only MaxListed of each.
 func TestListsOfTheReportAreBounded(t *testing.T) {
 	znodes := []snapshotZnode{root(0)}
 	for i := range 3 * MaxListed {
@@ -422,6 +423,7 @@ func TestTheLogsMustReachTheZxidOfAnUnreadableSnapshot(t *testing.T) {
 	}
 }
 
+// The import reports application znodes below /zookeeper as skipped, but not ZooKeeper's own config and quota znodes.
 func TestUsersZnodesInTheSystemTreeAreReported(t *testing.T) {
 	dir := t.TempDir()
 	put(t, dir, "log.6", logOf(txnOf(1, 6, txnCreate, createBody("/new", "", false, 2))))

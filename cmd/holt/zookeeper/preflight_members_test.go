@@ -18,6 +18,8 @@ func assignments(text string) map[string]string {
 	return values
 }
 
+// The preflight warns about each member whose TLS, login or port settings do not match ZooKeeper's, and about members that
+// cannot open the port or cannot be checked.
 func TestPreflightComparesEachMemberWithZooKeeper(t *testing.T) {
 	const (
 		defaults = "HOLT_ZOOKEEPER_ADDR=:2181 HOLT_SESSION_TIMEOUT_MAX=1h HOLT_REQUIRE_LOGIN=false "

@@ -26,6 +26,8 @@ func (plainUsers) Fits(hash, password string) bool { return hash != "" && hash =
 
 func onlyFor(id acl.ID) acl.List { return must(acl.NewList([]acl.Entry{{ID: id, Perms: acl.All}})) }
 
+// An anonymous client can neither read, write nor watch a znode with a digest ACL, and getACL masks the hash for callers
+// without the admin permission. A login with an unknown scheme closes the connection but keeps the session.
 func TestDigestLoginsGrantAccessThroughACLs(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		owner, stranger := cluster.connect(0), cluster.connect(0)
@@ -77,6 +79,8 @@ func TestALoginAppliesOnlyToLaterRequests(t *testing.T) {
 	})
 }
 
+// If logins are required, a request without one is rejected and closes the connection, and mntr is disabled. Wrong passwords
+// are rate-limited without affecting a client that has logged in.
 func TestThePortEnforcesRequiredLogins(t *testing.T) {
 	required := setup{service: func(c *service.Config) { c.Login.Users, c.Login.RequireLogin = plainUsers{"bob": "pw"}, true }}
 	withCluster(t, required, func(t *testing.T, cluster *testCluster) {
@@ -103,6 +107,8 @@ func TestThePortEnforcesRequiredLogins(t *testing.T) {
 	})
 }
 
+// A client that a subtree's access policy excludes gets NoAuth for reads and writes there, also for missing znodes, in
+// multis and in pipelines. It receives no events from the subtree.
 func TestThePortEnforcesPolicies(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		member, stranger := cluster.connect(0), cluster.connect(0)

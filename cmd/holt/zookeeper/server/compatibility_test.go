@@ -33,7 +33,7 @@ func TestAnAbandonedHandshakeLeavesTheNewerConnectionAlone(t *testing.T) {
 	})
 }
 
-func TestTheSessionCapAppliesOnlyToThisPort(t *testing.T) {
+func TestMaxSessionTimeoutAppliesOnlyToTheZooKeeperPort(t *testing.T) {
 	const limit = 40 * time.Second
 	withCluster(t, setup{server: func(c *Config) { c.MaxSessionTimeout = limit }}, func(t *testing.T, cluster *testCluster) {
 		want(t, "a timeout below the cap", cluster.connect(0).timeout, testTimeout)
@@ -50,7 +50,7 @@ func TestTheSessionCapAppliesOnlyToThisPort(t *testing.T) {
 }
 
 // The digests are those that ZooKeeper 3.8.0 derives.
-func TestUnusualDigestLoginsProveZooKeepersIdentities(t *testing.T) {
+func TestUnusualDigestCredentialsGetTheSameIdentitiesAsInZooKeeper(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		for credentials, digest := range map[string]string{
 			"nocolon":    "nocolon:Ra+cHr2ZoHvBjtNArFGNGlVie4g=",
@@ -85,7 +85,8 @@ func TestUnusualDigestLoginsDoNotBypassRequiredLogins(t *testing.T) {
 	})
 }
 
-// Curator calls exists on every ancestor before it creates the parents of a lock.
+// A client may call exists on the ancestors of a subtree whose policy grants it access, as Curator does before it creates a
+// lock. The stat shows only the creation, no watch is set, and other reads and other paths are still denied.
 func TestExistsSucceedsOnTheAncestorsOfAGrant(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		admin, c := cluster.connect(0), cluster.connect(0)
@@ -124,6 +125,8 @@ func TestExistsSucceedsOnTheAncestorsOfAGrant(t *testing.T) {
 	})
 }
 
+// The ZooKeeper port refuses to create a name with a character above U+FFFF. If another protocol has created such a znode,
+// clients can still read, change and delete it.
 func TestNamesThatJavaCannotUseAreNotCreated(t *testing.T) {
 	const name = "/launch-\U0001F680"
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
@@ -161,7 +164,7 @@ func TestCheckNeedsTheReadPermission(t *testing.T) {
 	})
 }
 
-func TestChecksOfANewZnodeDoNotCountAsReads(t *testing.T) {
+func TestChecksOfAZnodeCreatedInTheSameMultiDoNotCountTowardMaxReadBytes(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		const size = 500_000
 		items := []encoded{encode(opCreate, "/large", strings.Repeat("x", size), openACL, znode.Persistent)}

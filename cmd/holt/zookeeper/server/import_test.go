@@ -42,6 +42,8 @@ func (c *testCluster) importLock(replace bool) {
 	must(node.Import(c.t.Context(), b.State(), replace))
 }
 
+// The timeout starts at the import. A client that reconnects just in time keeps its session, and the session of one that
+// does not reconnect expires and loses its ephemeral znode.
 func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		time.Sleep(2 * testTimeout) // The time before the import must not count.
@@ -62,7 +64,8 @@ func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
 	})
 }
 
-func TestAClientThatConnectsBeforeTheImportKeepsItsSession(t *testing.T) {
+// After the import, a session that ZooKeeper had ended and one that was opened on holt before the import are both expired.
+func TestAZooKeeperSessionGetsNoResponseBeforeTheImportAndResumesAfterIt(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		holder, _, expired := zooKeeperClients()
 		for _, holder.lastZxid = range []int64{sourceZxid, 0} { // A client that has only sent pings has seen no zxid.
@@ -106,7 +109,8 @@ func TestAClientThatHasSeenMoreThanWasImportedIsTurnedAway(t *testing.T) {
 	})
 }
 
-func TestAGuessablePasswordOpensOnlyItsImportedSession(t *testing.T) {
+// The password of a session that was imported from ZooKeeper is guessable, so it must give access to nothing else.
+func TestAnImportedPasswordIsNotValidForHTTPOrAnotherSessionID(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		cluster.importLock(false)
 		holder, waiter, _ := zooKeeperClients()

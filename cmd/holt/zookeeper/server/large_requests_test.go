@@ -47,7 +47,8 @@ func addressACL(entries int) encoded {
 	return list
 }
 
-// ClickHouse creates a znode for each partition in one multi, and deletes a table's blocks in another.
+// Multis of 5,000 ops are atomic on every member, and a multi that fills a whole request succeeds. ClickHouse creates a
+// znode for each partition in one multi, and deletes a table's blocks in another.
 func TestAMultiIsLimitedOnlyByTheSizeOfARequest(t *testing.T) {
 	tier.Slow(t)
 	withNewestVersion(t, threeMembers, func(t *testing.T, cluster *testCluster) {
@@ -106,7 +107,8 @@ func TestALongMultiWaitsForMemoryWhileShortOnesProceed(t *testing.T) {
 	})
 }
 
-// Dubbo stores whole URLs in the names of znodes, and an allow list of addresses can be long.
+// A path of MaxPathBytes and an ACL of 1,024 entries work, but 1,025 entries are rejected. Dubbo stores whole URLs in the
+// names of znodes, and an allow list of addresses can be long.
 func TestLongPathsAndACLsAreAccepted(t *testing.T) {
 	withNewestVersion(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		path, c := "/"+strings.Repeat("x", znode.MaxPathBytes-1), cluster.connect(1)
@@ -120,7 +122,7 @@ func TestLongPathsAndACLsAreAccepted(t *testing.T) {
 	})
 }
 
-func TestRequestsGrowWithTheDataLimit(t *testing.T) {
+func TestTheRequestSizeLimitGrowsWithTheDataLimit(t *testing.T) {
 	tier.Slow(t)
 	withNewestVersion(t, withLargestValues(setup{}), func(t *testing.T, cluster *testCluster) {
 		c, largest := cluster.connect(0), strings.Repeat("x", znode.MaxDataBytes)
@@ -147,8 +149,9 @@ func TestRequestsGrowWithTheDataLimit(t *testing.T) {
 	})
 }
 
-// A member of cluster version 8 stops at an entry with such a write.
-func TestLargeWritesWaitForClusterVersion9(t *testing.T) {
+// Writes that exceed the limits of version 8 on ops, data, paths or ACLs are never proposed, because a member of that
+// version would stop at such an entry.
+func TestLargeWritesAreRejectedBeforeClusterVersion9(t *testing.T) {
 	withCluster(t, withLargestValues(setup{logVersion: command.VersionOf(znode.Version8Rules)}), func(t *testing.T, cluster *testCluster) {
 		c, member, long := cluster.connect(0), cluster.members[0], "/"+strings.Repeat("x", 4096)
 		mib := strings.Repeat("x", 1<<20)

@@ -54,6 +54,8 @@ func TestAPanicEndsOnlyItsConnection(t *testing.T) {
 	})
 }
 
+// The log names the exceeded limit: the data size, the size of a multiRead response or the number of watches. A setWatches
+// request above the limit closes the connection.
 func TestRequestsAboveALimitAreRejectedAndLoggedByName(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, setup{service: func(c *service.Config) { c.MaxDataBytes = 100_000 }}, func(t *testing.T, cluster *testCluster) {
@@ -109,6 +111,8 @@ func TestAClientThatFallsTooFarBehindItsEventsIsDisconnected(t *testing.T) {
 	})
 }
 
+// A client that has used up MaxRequests waits, but its pings are answered. One address cannot exceed MaxConnections. In both
+// cases, clients at other addresses are still served.
 func TestThePortEnforcesAdmissionLimits(t *testing.T) {
 	small := setup{service: func(c *service.Config) { c.Limits.MaxRequests, c.Limits.MaxConnections = 4, 32 }}
 	withCluster(t, small, func(t *testing.T, cluster *testCluster) {

@@ -12,6 +12,9 @@ import (
 // fencingDigest has the form of the random login that YARN's ResourceManager adds at each start.
 const fencingDigest = "rm1.example:8032:5512093847561"
 
+// After accounts have been created, a SASL client can still add a digest login with an unknown name, but an anonymous client
+// cannot. Names of current, removed and built-in users are rejected, and creating an account with the digest's name closes
+// the connection.
 func TestAccountsDoNotLockOutASASLClientWithItsOwnDigest(t *testing.T) {
 	withSASL(t, true, func(t *testing.T, cluster saslCluster) {
 		admin, root := cluster.members[0].service, cluster.superuser()
@@ -34,7 +37,8 @@ func TestAccountsDoNotLockOutASASLClientWithItsOwnDigest(t *testing.T) {
 	})
 }
 
-// The Java client resends its logins in reverse order, and kazoo in any order.
+// After a reconnect, a digest login with an unknown name is accepted, but grants access only once the session's user has
+// logged in again. The Java client resends its logins in reverse order, and kazoo in any order.
 func TestAResentDigestWaitsForTheLoginThatAllowedIt(t *testing.T) {
 	for _, requireLogin := range []bool{false, true} {
 		withCluster(t, new(editableUsers).setup(setup{}, requireLogin), func(t *testing.T, cluster *testCluster) {

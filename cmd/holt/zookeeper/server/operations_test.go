@@ -8,6 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// The basic requests return the expected paths, data and stats: creates in several modes, setData, the reads and listings,
+// sync, ping and delete. Closing the session deletes its ephemeral znodes.
 func TestCreateReadSetAndDelete(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -105,6 +107,7 @@ func TestRejectedRequestsChangeNothingAndKeepTheConnection(t *testing.T) {
 	})
 }
 
+// The server in this test has no SASL configuration.
 func TestSASLAndUnknownOpcodesAreRejectedAndCloseTheConnection(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		for op, result := range map[opcode]code{opSASL: codeAuthFailed, opCheck: codeUnimplemented, 20: codeUnimplemented, -10: codeUnimplemented, 999: codeUnimplemented} {
@@ -182,6 +185,7 @@ func TestSystemZnodesHideARealZookeeperZnode(t *testing.T) {
 	})
 }
 
+// widenVersion maps a client's 31-bit version to the matching 64-bit version that is nearest to the znode's current one.
 func TestVersionsAreWidenedAcrossTheirWrapAround(t *testing.T) {
 	const wrap = 1 << 31
 	for _, c := range []struct {

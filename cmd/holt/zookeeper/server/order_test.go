@@ -13,6 +13,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
+// One client pipelines 3,000 random requests to a follower. Its writes must also be batched into few Raft proposals.
 func TestAReadSeesEarlierWritesAndNoLaterOnes(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		follower := cluster.Followers()[0]
@@ -54,8 +55,9 @@ func TestAReadSeesEarlierWritesAndNoLaterOnes(t *testing.T) {
 	})
 }
 
-// A pipelined mix must get the same messages, in the same order, as the same requests sent one at a time.
-func TestReadsWithWatchesKeepABatchTogether(t *testing.T) {
+// The requests are a random mix of writes and reads with watches. Pipelining them must preserve the order of responses and
+// events, and take at most a tenth of the Raft proposals.
+func TestPipelinedRequestsAreBatchedAndGetTheSameMessagesAsSerialOnes(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	var requests []encoded
 	for range 3000 {
@@ -115,7 +117,7 @@ func TestBatchedReadsShareALimit(t *testing.T) {
 			}
 			c.ok(opSync, "/a") // The last batch has been released once this is answered.
 			if batches := member.proposals.Load() - before; (batches >= 10) != (taken > 0) {
-				t.Errorf("with %d shared reads taken, the writes took %d batches", taken, batches)
+				t.Errorf("with %d shared reads taken, the writes took %d batches; want 10 or more exactly if the limit is used up", taken, batches)
 			}
 			if got := member.server.sharedReads.Load(); got != taken {
 				t.Errorf("%d shared reads are taken afterwards, want %d", got, taken)

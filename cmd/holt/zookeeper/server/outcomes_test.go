@@ -69,6 +69,8 @@ func TestErrorsAreCountedByClass(t *testing.T) {
 	})
 }
 
+// A write with an unknown outcome and a request in another protocol are counted as failures. A shutdown, a client that
+// disconnects, a port check and a health check are not.
 func TestDisconnectsAreCountedByReason(t *testing.T) {
 	failWrites := func(err error) func(*testCluster) {
 		return func(cluster *testCluster) {

@@ -6,7 +6,9 @@ import (
 	"time"
 )
 
-// The responses to pings are written at every age of the lease, by connections that were renewed at different times.
+// firstCheckTime schedules the check that a client has received its output. The time is never after the delivery deadline,
+// and leaves time for a renewal in the case of an event. The early checks of 2,000 responses fall on at most 20 distinct
+// times.
 func TestDeliveryChecksShareTheirWakeupsAndNeverMissTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout, writes = 10 * time.Second, 2000

@@ -127,6 +127,8 @@ func TestSASLSatisfiesRequiredLogins(t *testing.T) {
 	})
 }
 
+// The requests are a second login, replayed and truncated responses, and wrong credentials. The audit log records the failed
+// logins without any password.
 func TestBadSASLRequestsCloseTheConnection(t *testing.T) {
 	log := withSASL(t, false, func(t *testing.T, cluster saslCluster) {
 		first, replaying := cluster.connect(0), cluster.connect(0)

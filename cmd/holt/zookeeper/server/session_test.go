@@ -80,7 +80,7 @@ func TestAnUnknownOutcomeClosesTheConnectionAndStopsLaterWrites(t *testing.T) {
 	})
 }
 
-func TestAnElectionDisconnectsNoOne(t *testing.T) {
+func TestAnElectionDoesNotDisconnectTheClientsOfFollowers(t *testing.T) {
 	for name, fault := range map[string]func(*testCluster, int){"crash": (*testCluster).Crash, "freeze": (*testCluster).Freeze} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {

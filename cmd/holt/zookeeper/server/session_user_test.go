@@ -92,7 +92,9 @@ func (r reconnection) untilExpired(cluster *testCluster, c *client) (took, unhea
 	return time.Since(began), time.Since(time.Unix(0, heard))
 }
 
-func TestTheSessionOfARevokedClientExpiresAfterItHasNoticed(t *testing.T) {
+// The session expires within two timeouts after its credentials are revoked, but only after the client has received nothing
+// for two thirds of a timeout, so that the client no longer relies on it.
+func TestTheSessionOfARevokedClientExpiresDespiteReconnects(t *testing.T) {
 	tier.Slow(t)
 	type revocation func(*testCluster, *editableUsers, *service.IssuedToken)
 	removeAccount := func(c *testCluster, _ *editableUsers, _ *service.IssuedToken) {
@@ -170,6 +172,8 @@ func TestAPasswordRotationKeepsTheSession(t *testing.T) {
 	})
 }
 
+// If logins are optional, a client that reconnects anonymously keeps its session, whether its earlier login failed or
+// succeeded.
 func TestAClientThatNeedsNoLoginKeepsItsSession(t *testing.T) {
 	withCluster(t, new(editableUsers).setup(setup{}, false), func(t *testing.T, cluster *testCluster) {
 		mistaken, loggedOut := cluster.connect(0), cluster.connect(0)
@@ -198,7 +202,8 @@ func TestASessionThatNeverLogsInIsShortLived(t *testing.T) {
 	})
 }
 
-func TestSessionsThatNeverLogInShareASmallBudget(t *testing.T) {
+// Logins are required. A client at another address can still connect and log in.
+func TestOneAddressGetsHalfOfTheLimitOnSessionsWithoutALogin(t *testing.T) {
 	tier.Slow(t)
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
 		var wg sync.WaitGroup
@@ -215,8 +220,9 @@ func TestSessionsThatNeverLogInShareASmallBudget(t *testing.T) {
 	})
 }
 
-// Like go-zookeeper, these clients do not ping during a login, and reconnect if it takes two thirds of their timeout.
-func TestWaitingForAHashDoesNotCostASession(t *testing.T) {
+// Like go-zookeeper, these clients do not ping during a login, and reconnect if it takes two thirds of their timeout. Each
+// account's password must be hashed only once.
+func TestSessionsSurviveSlowPasswordVerificationAfterAReconnect(t *testing.T) {
 	tier.Slow(t)
 	const accounts = 20
 	clients := make([]*client, 400)
@@ -309,7 +315,8 @@ func TestSlowLoginsDoNotKeepTheSessionAfterAFailure(t *testing.T) {
 	})
 }
 
-// A program that is restarted after each refusal opens a new session every time.
+// A session that is refused before its first successful login is closed, because a program that restarts after each refusal
+// opens a new one every time. A session that has already logged in survives a failed login.
 func TestARefusedClientLeavesNoSessionBehind(t *testing.T) {
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
 		cluster.connect(0).expect(codeAuthFailed, auth("ann:stale"))

@@ -41,7 +41,8 @@ func (c *testCluster) connectFor(member int, timeout time.Duration) *client {
 	return handshake(c.t, c.dial(member), &client{timeout: timeout})
 }
 
-// The holder keeps pinging, so its session is renewed in the same batches as the others.
+// Applying a closeSession takes two session timeouts, during which other clients must keep receiving responses to pings. The
+// closing client keeps pinging too, so its session is renewed in the same batches as the others.
 func TestALongCloseDisconnectsNoOtherClient(t *testing.T) {
 	var apply slowApply
 	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {

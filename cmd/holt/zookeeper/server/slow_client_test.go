@@ -72,7 +72,7 @@ func TestOutputProgressKeepsAConnectionAliveWhileItsPingsAreUnread(t *testing.T)
 }
 
 // The client's member is cut off from the leader while output waits in its send buffer.
-func TestTheSendBufferDoesNotOutliveTheLease(t *testing.T) {
+func TestAClientWithBufferedOutputTimesOutBeforeItsSessionExpires(t *testing.T) {
 	for name, tt := range map[string]struct{ rate, reads int }{
 		"the writer is blocked":           {rate: 8000, reads: 1000},
 		"the writer has finished":         {rate: 2000, reads: 100},

@@ -22,6 +22,8 @@ func triggers(e znode.Event, key watchKey) bool {
 	return true
 }
 
+// After random writes, gap.mayHaveFired is true for every watch that their events would trigger, and false for watches in a
+// subtree that has not changed.
 func TestAHistoryGapAffectsEveryFiredWatchAndNoneInAnUnchangedSubtree(t *testing.T) {
 	rng, machine := rand.New(rand.NewPCG(1, 53)), znode.NewMachine()
 	apply := func(op znode.Op) { machine.Apply(&znode.Txn{Ops: []znode.Op{op}}) }

@@ -63,7 +63,8 @@ func TestFourLetterWordsReturnTheExpectedText(t *testing.T) {
 	})
 }
 
-func TestTheDefaultWordsRevealNoPathsAndReportAMissingLeader(t *testing.T) {
+// On an isolated member, ruok still returns imok, but srvr reports that the member is not serving requests.
+func TestSensitiveFourLetterWordsAreOffByDefaultAndSrvrReportsIsolation(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
 		for _, word := range []string{"stat", "cons", "dump", "wchs", "wchc", "wchp", "srst", "crst", "stmk", "dirs"} {
 			want(t, word, cluster.word(0, word), fmt.Sprintf("%s is not executed because it is not in the whitelist.\n", word))
@@ -75,7 +76,9 @@ func TestTheDefaultWordsRevealNoPathsAndReportAMissingLeader(t *testing.T) {
 	})
 }
 
-func TestResettingTheWordsStatisticsLeavesTheMetricsAlone(t *testing.T) {
+// srst and crst reset the counters that stat prints. The test also checks that gtmk returns the trace mask that stmk has
+// set.
+func TestFourLetterWordsResetStatisticsButNotMetrics(t *testing.T) {
 	withCluster(t, setup{server: func(c *Config) { c.Words = []string{"*"} }}, func(t *testing.T, cluster *testCluster) {
 		handshake(t, cluster.dial(0), &client{timeout: time.Hour}).ok(set("/", "")) // This client sends no ping.
 		synctest.Wait()
@@ -92,7 +95,7 @@ func TestResettingTheWordsStatisticsLeavesTheMetricsAlone(t *testing.T) {
 	})
 }
 
-func TestTheDefaultWordsRevealNoDirectoriesOrHosts(t *testing.T) {
+func TestConfShowsTheDataDirectoryAndPeerAddressesOnlyIfExplicitlyEnabled(t *testing.T) {
 	for _, chosen := range [][]string{nil, {"conf"}} {
 		dir := t.TempDir()
 		withCluster(t, setup{server: func(c *Config) {
