@@ -119,7 +119,7 @@ test("a transaction is atomic", async ({ client, path }) => {
   assert.deepEqual(results.map(({ text }) => text), [undefined, undefined, undefined, "x", undefined]);
 });
 
-test("a transaction creates or replaces", async ({ client, path }) => {
+test("put in a transaction creates or replaces a znode, and rejects ifMatch", async ({ client, path }) => {
   const results = await client.transaction().put(`${path}/a`, "1", { parents: true }).put(`${path}/a`, "2").commit();
   assert.deepEqual(results.map(({ stat }) => stat.version), [0, 1]);
   assert.throws(() => client.transaction().put(path, "3", { ifMatch: 0 }), holt.BadArguments);
@@ -141,7 +141,7 @@ test("bad input changes nothing", async ({ client, path }) => {
   assert.throws(() => new holt.Client(ENDPOINT), TypeError);
 });
 
-test("a write that was never sent is not unknown", async ({ client, path, connect }) => {
+test("a write that was never sent fails with Unavailable or AbortError", async ({ client, path, connect }) => {
   const server = createServer();
   await once(server.listen(0, new URL(ENDPOINT).hostname), "listening");
   const { address, port } = server.address();
@@ -151,7 +151,7 @@ test("a write that was never sent is not unknown", async ({ client, path, connec
   assert.equal(await client.exists(path), undefined);
 });
 
-test("a refused write reports its key, and its repeat is unknown", async ({ path, connect, relay }) => {
+test("a refused write reports its idempotency key, and a refused retry is OutcomeUnknown", async ({ path, connect, relay }) => {
   const refusal = { status: 503, headers: { "Holt-Zxid": "1", "Retry-After": "60" }, body: '{"code":"no_leader"}' };
   const client = connect({ endpoints: await relay(() => refusal) });
   const { name, key } = await client.put(path, "x").catch((e) => e);
@@ -160,7 +160,7 @@ test("a refused write reports its key, and its repeat is unknown", async ({ path
   await assert.rejects(client.session(), (error) => error instanceof holt.Unavailable && !error.key);
 });
 
-test("the key settles the outcome of an aborted write", async ({ client, path, connect, relay }) => {
+test("an aborted write that is retried with its idempotency key is applied once", async ({ client, path, connect, relay }) => {
   const controller = new AbortController();
   const endpoints = await relay((request) => forward(request).then(() => controller.abort()));
   const options = { sequential: true, parents: true };
@@ -231,7 +231,7 @@ test("requests return only to a member that has a quorum", async ({ connect, rel
   await Promise.all([outage(true), outage(false)]);
 });
 
-test("requests return after a refusal or the copy of a renewal", async ({ connect, relay, path }) => {
+test("requests return to the first endpoint after it refused a write or stalled a renewal", async ({ connect, relay, path }) => {
   const outage = async (holdsRenewals) => {
     let synced = false;
     let served = false;
@@ -358,7 +358,7 @@ test("an exclusive lock admits one holder, and a semaphore admits up to its limi
   assert.deepEqual(await client.children(path), []);
 });
 
-test("a deleted entry is a loss and fences writes", async ({ client, path }) => {
+test("deleting a lock's znode causes LockLost and makes its fenced writes fail", async ({ client, path }) => {
   const work = async (lock) => {
     await client.delete(lock.path);
     await assert.rejects(lock.transaction().create(`${path}-fenced`).commit(), holt.NoNode);
@@ -384,7 +384,7 @@ test("a delayed request cannot take an abandoned lock", async ({ client, path, c
   await client.lock(path, { timeout: 0 });
 });
 
-test("an observer follows the leader", async ({ client, path }) => {
+test("leader() reports each winner of an election", async ({ client, path }) => {
   const leader = await client.leader(path);
   assert.equal(leader.value, undefined);
   const [term, successor] = [await client.elect(path, "a"), client.elect(path, "b")];
@@ -413,7 +413,7 @@ test("a watch reports events until it is aborted", async ({ client, connect, pat
   await assert.rejects(connect({ timeout: 1000 }).watch(path, { since: 2 ** 40 }), { name: "Unavailable" });
 });
 
-test("an interrupted state is discarded", async ({ connect, relay }) => {
+test("a live group discards an initial state whose stream was cut off", async ({ connect, relay }) => {
   const state = (name) => `event: state\ndata: {"path":"/g/${name}","data":"","encoding":"utf8","stat":{}}\n\n`;
   const streams = [`${state("old")}event: open\ndata: {"zxid":1}\n`, `${state("new")}event: novel\ndata: {}\n\nevent: open\ndata: {"zxid":2}\n\n`];
   const endpoints = await relay(() => streams.length > 0 && { status: 200, headers: { "Holt-Zxid": "1" }, body: streams.shift() });
@@ -479,12 +479,12 @@ test("connections share one TLS context", async ({ t, connect }) => {
   assert.equal(mock.callCount(), 1);
 });
 
-test("a write with the wrong TLS key is not unknown", async ({ path, connect }) => {
+test("a write with the wrong TLS key fails with Unavailable", async ({ path, connect }) => {
   const [cert, key] = [readFileSync(`${CERTS}/ann.crt`), readFileSync(`${CERTS}/secure.key`)];
   await assert.rejects(connect({ endpoints: SECURE_ENDPOINT, tls: { ca, cert, key } }).put(path, "x"), { name: "Unavailable" });
 });
 
-test("a close outlasts the rotation of a token", async ({ path, connect }) => {
+test("closing a session with a revoked token is retried with the new token", async ({ path, connect }) => {
   await runHolt("user", "add", "shipping", "--no-password", ...AS_ROOT);
   let token = await runHolt("token", "create", "shipping", ...AS_ROOT);
   const [oldId] = (await runHolt("token", "ls", "shipping", ...AS_ROOT)).trim().split("\n").at(-1).split(" ");
@@ -766,7 +766,7 @@ async function namedEndpoint({ t, relay }, beforeLookup) {
   return address.replace("127.0.0.1", "holt.test");
 }
 
-test("a slow lookup outlasts an attempt", async ({ path, connect, ...tools }) => {
+test("a write succeeds although each DNS lookup takes 2.5 seconds", async ({ path, connect, ...tools }) => {
   const endpoint = await namedEndpoint(tools, () => sleep(2500));
   assert.equal(await connect({ endpoints: [`a.${endpoint}`, `b.${endpoint}`] }).create(path), path);
 });
@@ -854,7 +854,7 @@ test("a stream reset replaces the member list of a group", async (tools) => {
   await eventually(() => [...group.value.keys()].join() === "a,c");
 });
 
-test("a burst costs an observer few reads", async (tools) => {
+test("leader() sends fewer than 100 reads for a burst of 1000 transactions", async (tools) => {
   let reads = 0;
   const client = await connectToStreams(tools, burstOf(1000, (i) => [`/g/${i}`]), () => reads++);
   const leader = await client.leader("/g");

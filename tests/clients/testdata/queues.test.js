@@ -34,7 +34,7 @@ test("UIDs match the shared vectors", async (t) => {
   }
 });
 
-test("a denied return is repeated", async ({ signal }) => {
+test("returning an item to its queue is retried until the ACL allows it", async ({ signal }) => {
   const { path } = await client.enqueue("/denied", "sweep");
   const allow = (perms) => {
     const body = JSON.stringify({ acl: [{ scheme: "world", id: "anyone", perms }] });
@@ -53,7 +53,7 @@ test("a denied return is repeated", async ({ signal }) => {
   await Promise.all([other, client.enqueue("/keeper", "")]);
 });
 
-test("a rejected result delays the item", async () => {
+test("an item whose onFinish transaction fails stays queued with the reason", async () => {
   await client.enqueue("/rejected", "sweep");
   await assert.rejects(client.take("/rejected", (job) => job.onFinish.create("/missing/result"), { backoff: 300_000 }), holt.NoNode);
   assert.match((await status("/rejected")).items[0].reason, /missing/);
