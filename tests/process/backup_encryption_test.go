@@ -11,6 +11,8 @@ import (
 	"holt/tests/tier"
 )
 
+// holt and age decrypt each other's backups. Damaged backups, missing or wrong keys and empty flag values are refused.
+// An intact encrypted backup can be compared and restored, and holt history still aligns its columns afterwards.
 func TestEncryptedBackupsWorkWithTheAgeProgramAndDamagedOnesChangeNothing(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -101,6 +101,8 @@ func (o *operator) awaitBackup(location string) (found listedBackup) {
 	return found
 }
 
+// The steps in docs/backups.md leave a new cluster awaiting data if the backup or the access file is missing. With both
+// files, they restore the data and its policy.
 func TestTheStepsForALargeBackupStopIfItCannotBeRead(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, harness.Env{"HOLT_USER": "root", "HOLT_PASSWORD_FILE": "root.pw"})

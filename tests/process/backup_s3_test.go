@@ -56,7 +56,8 @@ func startMinIO(t *testing.T) harness.Env {
 	return env
 }
 
-// This is the runbook "Rebuild a lost cluster" in docs/backups.md.
+// This is the runbook "Rebuild a lost cluster" in docs/backups.md. The restore brings back data, accounts, policies and
+// quotas, but no sessions, and fencing tokens keep increasing. The new cluster deletes none of the old backups.
 func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -166,6 +167,8 @@ func TestALostClusterIsRebuiltFromAnEncryptedBackupInS3(t *testing.T) {
 	}
 }
 
+// holt snapshot explains a missing S3 bucket, an invalid or existing object name, and wrong or missing credentials. The
+// tree and the existing backup keep their values.
 func TestBadBucketsAndCredentialsChangeNothing(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -194,6 +197,7 @@ func TestBadBucketsAndCredentialsChangeNothing(t *testing.T) {
 	}
 }
 
+// While a member uploads an encrypted backup of over 256 MiB to S3, its heap is at most 64 MiB larger than afterwards.
 func TestMemoryStaysFlatWhileAMillionZnodesAreUploaded(t *testing.T) {
 	tier.Long(t)
 	const location = "s3://backups/large"
@@ -222,7 +226,7 @@ func TestMemoryStaysFlatWhileAMillionZnodesAreUploaded(t *testing.T) {
 	}
 }
 
-func TestAnUnreachableBucketRaisesTheAlertAndDelaysNothing(t *testing.T) {
+func TestAnUnresponsiveBucketBlocksNoWriteAndCountsAsAFailedBackup(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // It accepts connections and never responds.
 	if err != nil {
@@ -245,6 +249,6 @@ func TestAnUnreachableBucketRaisesTheAlertAndDelaysNothing(t *testing.T) {
 	}
 	harness.Eventually(t, harness.SettleTime, "the failure is counted", func() bool { return m.Metric("holt_backup_failures_total") > 0 })
 	if m.Metric("holt_backup_last_success_timestamp_seconds") != 0 {
-		t.Error("the member reports a successful backup")
+		t.Error("the member reports a successful backup, although the bucket never responded")
 	}
 }

@@ -430,7 +430,8 @@ func TestScheduledBackupsAreWritten(t *testing.T) {
 	}
 }
 
-func TestAMemberWithDataServesUntilItsBackupShareIsMounted(t *testing.T) {
+// holt doctor reports failing backups until the directory can be created. The member then writes a backup.
+func TestAMemberWithDataStartsWithoutItsBackupDirectory(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	o := newOnCall(t, m)
@@ -446,7 +447,9 @@ func TestAMemberWithDataServesUntilItsBackupShareIsMounted(t *testing.T) {
 	o.awaitBackup(m.Env["HOLT_BACKUP_DIR"])
 }
 
-// The share is mounted late, over a directory that already has backups. A bind mount does not even change the device.
+// The log and holt doctor report the unmounted share. The member does not recreate the backup directory on the local
+// disk, and resumes its backups when the share returns. The share is mounted late, over a directory that already has
+// backups. A bind mount does not even change the device.
 func TestAnUnmountedBackupShareIsReported(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -473,7 +476,10 @@ func TestAnUnmountedBackupShareIsReported(t *testing.T) {
 	}
 }
 
-func TestARestoreProtectsOrNamesTheSubtreesOfRemovedTeams(t *testing.T) {
+// Two policies are removed after a backup. A restore reinstates the one that only restricts reads, and warns about the
+// one that would grant a revoked write permission. With --keep-access, it warns about the first instead of reinstating
+// it.
+func TestARestoreReinstatesOrWarnsAboutRemovedPolicies(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")
 	m.Env["HOLT_SUPER"] = rootDigest
@@ -498,7 +504,8 @@ func TestARestoreProtectsOrNamesTheSubtreesOfRemovedTeams(t *testing.T) {
 	}
 }
 
-// The chart's hook applies the access file to a new cluster, and helm waits for it.
+// With HOLT_AWAIT_DATA, users, policies and quotas can be managed, but reads get 503 and no backup file is written until
+// a restore. The chart's hook applies the access file to a new cluster, and helm waits for it.
 func TestAClusterThatAwaitsDataCanBeAdministered(t *testing.T) {
 	t.Parallel()
 	m, backups := bin.NewMember(t, "m1"), t.TempDir()
@@ -511,7 +518,7 @@ func TestAClusterThatAwaitsDataCanBeAdministered(t *testing.T) {
 		t.Errorf("the subcommands sent %v requests that were refused", refused)
 	}
 	if _, out := o.run("holt doctor"); !strings.Contains(out, "awaiting data") {
-		t.Errorf("holt doctor does not show the state:\n%s", out)
+		t.Errorf("holt doctor does not say that the cluster is awaiting data:\n%s", out)
 	}
 	if status := m.Status("/v1/znodes/"); status != http.StatusServiceUnavailable {
 		t.Errorf("a read has the status %d, want 503", status)

@@ -134,7 +134,7 @@ func TestALeaderTransfersLeadershipOnSIGTERM(t *testing.T) {
 		leader.Signal(syscall.SIGTERM)
 		l.awaitWrites(200)
 		if code := leader.Exit(endTime); code != 0 {
-			t.Errorf("exit code %d, want 0", code)
+			t.Errorf("after SIGTERM, the member exited with status %d, want 0", code)
 		}
 		slowest := time.Duration(l.slowest.Load())
 		t.Logf("%s was stopped: no write took longer than %v", leader.Name, slowest.Round(time.Millisecond))

@@ -46,6 +46,8 @@ func wantVotersAtOwnAddresses(t *testing.T, c *harness.Cluster) {
 	}
 }
 
+// Servers that start from copies of running members' data directories are refused, and the voters keep their addresses.
+// After holt recover, a copy is a separate cluster whose writes do not reach the original.
 func TestCopiesOfAllMembersLeaveTheClusterAlone(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -86,7 +88,8 @@ func TestAReplacedMachineAtANewAddressDoesNotEvictItsReplacement(t *testing.T) {
 	wantVotersAtOwnAddresses(t, now)
 }
 
-// Each new address is another spelling of the old one, so no member has moved.
+// All members restart with the IPv4-mapped IPv6 form of their Raft addresses. The cluster records the new addresses, and
+// all members remain voters.
 func TestAllMembersChangeToOtherNamesOfTheirAddresses(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -102,6 +105,8 @@ func TestAllMembersChangeToOtherNamesOfTheirAddresses(t *testing.T) {
 	wantVotersAtOwnAddresses(t, c)
 }
 
+// Two members restart from old copies of their data directories. The third exits with status 8 at each start, and after
+// holt recover it serves a write that the others lost.
 func TestAMemberStopsWhenTheOthersAreRolledBack(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

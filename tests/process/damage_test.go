@@ -78,7 +78,7 @@ func TestAMemberRefusesADamagedDataDirectory(t *testing.T) {
 			c.damage(t, m.Dir)
 			before := fileSizes(t, m.Dir)
 			if code := m.Start().Exit(endTime); code != exitStorage {
-				t.Errorf("exit code %d, want %d", code, exitStorage)
+				t.Errorf("the member exited with status %d, want %d", code, exitStorage)
 			}
 			if !m.Log.Has(m.Dir, c.wantMessage, "what to do: ") {
 				t.Errorf("the log lacks a message with the directory, %q and a remedy:\n%s", c.wantMessage, m.Log)
@@ -134,7 +134,7 @@ func TestOneFlippedByteInAnEntryIsNeverServed(t *testing.T) {
 		}
 	}
 	if code := m.Exit(endTime); code != exitStorage {
-		t.Errorf("exit code %d, want %d", code, exitStorage)
+		t.Errorf("the member exited with status %d, want %d", code, exitStorage)
 	}
 	if !m.Log.Has("replace the member") && !m.Log.Has("what to do: ") {
 		t.Errorf("the message suggests no remedy:\n%s", m.Log)

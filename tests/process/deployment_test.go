@@ -19,6 +19,8 @@ import (
 	"holt/tests/harness"
 )
 
+// On SIGTERM, holt register deletes its own znode, but not a successor's, and keeps its command running for --drain. It
+// still forwards SIGHUP, and a second SIGTERM ends the wait. A frozen member does not prevent the shutdown.
 func TestRegisterDrainsBeforeItForwardsSIGTERM(t *testing.T) {
 	t.Parallel()
 	const server = `trap "echo $0 reloads" HUP; trap "echo $0 stops; exit" TERM; echo "$0 listens"; for i in $(seq 3000); do sleep 0.1; done`

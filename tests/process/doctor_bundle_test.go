@@ -53,7 +53,9 @@ func bundleFiles(t *testing.T, path string) map[string]string {
 	}
 }
 
-func TestABundleHasNoSecretsAndOtherTeamsLearnNothing(t *testing.T) {
+// A user in HOLT_MONITOR_GROUP gets a complete bundle without passwords, tokens, session IDs or znode data. Ordinary
+// users and anonymous callers get neither the bundle nor the diagnosis.
+func TestADoctorBundleHasNoSecretsAndIsDeniedToOrdinaryUsers(t *testing.T) {
 	t.Parallel()
 	const planted = "PLANTED" // Every secret that the test chooses contains this word.
 	jaas := filepath.Join(t.TempDir(), "jaas.conf")
@@ -116,7 +118,9 @@ func TestABundleHasNoSecretsAndOtherTeamsLearnNothing(t *testing.T) {
 	}
 }
 
-func TestWithoutASuperuserFindingsNameNoPath(t *testing.T) {
+// A quota finding names its path until the znode gets an ACL. An anonymous caller then gets the diagnosis without the
+// path, and no bundle.
+func TestWithoutASuperuserAnACLHidesThePathOfAFinding(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()

@@ -85,6 +85,8 @@ func TestDoctorReportsAMemberThatHasNotCaughtUp(t *testing.T) {
 	o.awaitCleared("member_lagging", "member_sick", "fault_tolerance")
 }
 
+// holt doctor reports a follower that has stopped applying entries, and the bundle that it advises shows the stuck
+// goroutine. The findings clear after a restart.
 func TestDoctorGuidesThroughAStuckMember(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -149,7 +151,7 @@ func TestDoctorReportsFrequentElections(t *testing.T) {
 	o.awaitCleared("frequent_elections")
 }
 
-func TestDoctorReportsAMassExpiry(t *testing.T) {
+func TestDoctorReportsThatManySessionsHaveExpired(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c, _ := startWithFaults(t, nil)

@@ -134,6 +134,8 @@ func TestDoctorReportsASlowDisk(t *testing.T) {
 	o.awaitCleared("slow_disk")
 }
 
+// The finding is a warning when the tree nears HOLT_QUOTA_BYTES, and critical once writes are rejected. The advised holt
+// rm clears it.
 func TestDoctorReportsTheSizeLimit(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -151,6 +153,8 @@ func TestDoctorReportsTheSizeLimit(t *testing.T) {
 	o.awaitCleared("size_limit")
 }
 
+// holt doctor warns of an exceeded soft quota and a nearly full hard quota, and lists at most ten quotas. The commands
+// that it advises work, and the warnings clear with their causes.
 func TestDoctorReportsQuotas(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -31,7 +31,9 @@ func (o *onCall) awaitFailingTask(m *harness.Member, task, cause string) wire.Fi
 	return f
 }
 
-func TestDoctorReportsEachFailingTask(t *testing.T) {
+// The test breaks each file from which a member reloads credentials or keys, its audit log and its snapshot directory in
+// turn. holt doctor names the failing task and the cause. The finding and the task's metric clear after the repair.
+func TestDoctorReportsTasksThatFailOnBrokenFiles(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m, dir := bin.NewMember(t, "a"), t.TempDir()
@@ -78,6 +80,7 @@ func TestDoctorReportsEachFailingTask(t *testing.T) {
 	}
 }
 
+// Three kills cause a finding, which a graceful restart clears. The timeline lists every start and crash.
 func TestDoctorReportsACrashLoop(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -102,6 +102,8 @@ func (o *onCall) awaitSuccess(command string) (out string) {
 	return out
 }
 
+// holt doctor reports a dead member, and its advised command removes the member. It then warns of having only two voters
+// until a third joins.
 func TestDoctorGuidesThroughTheLossOfAMember(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -186,7 +188,8 @@ func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// The test does not run in parallel, because the others would make the disk slow.
+// The routine errors of a ZooKeeper lock recipe are counted as expected results, not as failures. The test does not run
+// in parallel, because the others would make the disk slow.
 func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 	tier.Long(t)
 	c := zktest.Start(t, bin, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144", "HOLT_DIGEST_EVERY": "1s"})
@@ -221,6 +224,8 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 	}
 }
 
+// During a rolling upgrade with HOLT_UPGRADE=manual, holt doctor names the members of the old release. It then advises
+// holt cluster upgrade, which clears the last warning.
 func TestDoctorGuidesThroughAnUpgrade(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -62,9 +62,9 @@ func clusterOf(t *testing.T, m *harness.Member) (cluster wire.Cluster) {
 	return cluster
 }
 
-// A new cluster supports all requests as soon as it has served one: none of them needs a retry. Its quorum starts in a
-// random order, and some members restart.
-func TestANewClusterSupportsAllRequestsFromItsFirstResponse(t *testing.T) {
+// Ephemeral creates over HTTP and ZooKeeper's protocol, a lock and a read of the seeded document get the right result at
+// the first attempt. The quorum starts in a random order, and some members restart.
+func TestANewClusterNeedsNoRetriesOnceItOpensSessions(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.SeedRange(t, harness.Size[uint64](2, 8)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -122,7 +122,8 @@ func TestAFirstStartWithThePreviousRelease(t *testing.T) {
 	startMixedClusters(t, harness.BuildPrevious, newestVersion)
 }
 
-// A new cluster that includes members of an older release reaches that release's cluster version.
+// A new cluster that includes members of an older release reaches that release's cluster version. If such a member
+// starts only after the others have formed the cluster, it exits as too old.
 func TestAFirstStartWithOlderReleases(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -130,7 +130,7 @@ func (f *pollerFleet) change(parent string) {
 	}
 }
 
-func TestFollowersOfAServiceMissNoChangeAcrossFailovers(t *testing.T) {
+func TestClientsThatPollAChildListSeeEachChangeAcrossLeaderKills(t *testing.T) {
 	t.Parallel()
 	s := startPolledService(t, 10)
 	fleet := s.startPollers(30, "/v1/children/app/instances?include=data")

@@ -11,7 +11,8 @@ import (
 	"holt/tests/harness"
 )
 
-// The member has 2 GiB of memory, for which the default size limit is 512 MiB.
+// holt revert restores 60,000 deleted znodes under a size limit of 512 MiB, the default for 2 GiB of memory. If erased
+// history prevents a revert, the error names the parts that can still be reverted and the newest suitable backup.
 func TestALargeDeleteCanBeRevertedAndAnImpossibleRevertNamesTheOptions(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")

@@ -72,7 +72,8 @@ func awaitHistory(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// The long variant upgrades from the released binary. The short one turns the history on in the same way.
+// No member serves the history until all support it, and older states stay unavailable. The long variant upgrades from
+// the released binary. The short one restarts each member without HOLT_HISTORY_BYTES=0.
 func TestTheHistoryStartsWhenTheLastMemberIsUpgraded(t *testing.T) {
 	first := bin
 	if harness.Long() {

@@ -25,7 +25,8 @@ func addPod(s *kubetest.Server, namespace string) {
 		`{"metadata":{"name":"billing"},"spec":{"serviceAccountName":"billing","containers":[{"name":"main","image":"none"}]}}`)
 }
 
-// This follows the section "Kubernetes" of docs/jwt.md.
+// This follows the section "Kubernetes" of docs/jwt.md. A pod's token grants the permissions of its namespace and
+// service account, even while the API server is down. A token for another audience or from a retired key is rejected.
 func TestAPodLogsInAcrossRotationsOfTheKubernetesSigningKey(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -27,6 +27,8 @@ func startTrustingJWTs(t *testing.T, key jwttest.Key) (*harness.Member, *command
 	return m, h
 }
 
+// The caller gets the JWT's user and groups with the issuer's prefix. A wrong issuer, a wrong audience and an expired
+// JWT are explained. The audit log names the user, and no output or log contains a JWT.
 func TestSubcommandsLogInWithAJWT(t *testing.T) {
 	t.Parallel()
 	key := jwttest.NewKey("k")

@@ -49,7 +49,7 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 		for path, want := range values {
 			got, err := m.Client().Get(ctx, prefix+path, client.Linearizable)
 			if must(err); !bytes.Equal(got.Data, want) {
-				t.Fatalf("member %s has other data in %s", m.Name, prefix+path)
+				t.Fatalf("on member %s, %s differs from the value that was written", m.Name, prefix+path)
 			}
 		}
 	}
@@ -103,12 +103,13 @@ func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 		wantValues(m, "")
 	}
 	if !bytes.Equal(holt("get", "/v/random"), random) {
-		t.Error("holt get printed other data")
+		t.Error("after the restore and a restart, holt get /v/random did not print the value that was written")
 	}
 }
 
-// Members of the previous release are never sent a write that they could not decode, whichever member leads.
-func TestLargeWritesWaitUntilThePreviousReleaseHasLeft(t *testing.T) {
+// Values, paths, ACLs and transactions that exceed the limits of version 8 get 503 in a mixed cluster, whichever release
+// leads. They succeed when they are sent again after the upgrade.
+func TestLargeWritesAreRejectedUntilAllVersion8MembersAreUpgraded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := startVersion8Release(t, harness.Env{})

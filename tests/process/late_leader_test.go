@@ -48,7 +48,7 @@ func awaitHandover(t *testing.T, old, follower *harness.Member) {
 	t.Logf("another member committed a write after %v", time.Since(start))
 }
 
-func TestALeaderWhoseLargePacketsAreLostHandsOver(t *testing.T) {
+func TestALeaderWhoseLargePacketsAreLostGivesUpLeadership(t *testing.T) {
 	t.Parallel()
 	var faulty atomic.Value
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_WRITE_WAIT": "2s"})
@@ -96,7 +96,8 @@ func TestALargeWriteOnEquallySlowDisksKeepsTheLeader(t *testing.T) {
 	}
 }
 
-// A client uses the pace to tell a slow write from a lost one.
+// POST /v1/sync returns the header Holt-Pace-Ms only with "Prefer: pace", and its value reflects a slow disk. A client
+// uses it to tell a slow write from a lost one.
 func TestASyncReportsTheMembersPaceOnRequest(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

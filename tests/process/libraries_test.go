@@ -55,7 +55,7 @@ func TestCommonHTTPLibraries(t *testing.T) {
 			cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C.UTF-8", "DIR=" + dir}
 			cmd.Stderr = harness.NewLog(t, c.library)
 			if got, err := cmd.Output(); err != nil || string(got) != c.want {
-				t.Errorf("got %q (%v), want %q", got, err, c.want)
+				t.Errorf("the program printed %q (error: %v), want %q", got, err, c.want)
 			}
 		})
 	}

@@ -87,6 +87,7 @@ func TestTheManualsExitStatusesMatchTheBinary(t *testing.T) {
 	}
 }
 
+// docs/limits.md names every field of /v1/limits, and its tables match the values there and in holt_pool_limit.
 func TestManualHasTheLimitsOfAMember(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a")
@@ -219,7 +220,8 @@ func TestTheManualAndTheOpenAPISpecListTheSameRoutes(t *testing.T) {
 	}
 }
 
-// Every relative link in the manual points to an existing file.
+// Every relative link in the manual points to an existing file, and raftfsm/DESIGN.md links to every page in
+// docs/design.
 func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
 	code := regexp.MustCompile("`[^`\n]*`") // Code may look like a link.

@@ -132,7 +132,8 @@ func alertScenarios(t *testing.T) (header, healthy string, faults []string) {
 	return parts[0], parts[1], parts[2:]
 }
 
-// A rule without input never fires, so the healthy scenario proves nothing about it.
+// In the alert rule tests, the healthy scenario has an input series for every metric that an alert uses. A rule without
+// input never fires, so the healthy scenario proves nothing about it.
 func TestTheHealthyScenarioFeedsEveryAlert(t *testing.T) {
 	t.Parallel()
 	_, healthy, _ := alertScenarios(t)

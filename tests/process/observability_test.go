@@ -24,6 +24,7 @@ func sum(t *testing.T, c *harness.Cluster, name string) (total float64) {
 	return total
 }
 
+// The counters reflect a known series of requests. Each member also reports its peers, leader, readiness and log size.
 func TestMetricsCountWritesSessionsAndStreams(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

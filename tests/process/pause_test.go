@@ -14,7 +14,9 @@ import (
 	"holt/tests/harness"
 )
 
-func TestAPausedMemberRefusesTheKeyedWritesThatWaitedForIt(t *testing.T) {
+// A write with an idempotency key arrives while the member is frozen for 11 seconds. One of three members responds with
+// 503, but a single member applies it. A retry succeeds in both cases.
+func TestAKeyedWriteSentDuringALongPauseIsRefusedUnlessTheMemberIsAlone(t *testing.T) {
 	t.Parallel()
 	for members, want := range map[int]int{1: http.StatusCreated, 3: http.StatusServiceUnavailable} {
 		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {

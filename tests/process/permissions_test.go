@@ -386,6 +386,7 @@ func TestEveryRouteWorksWithTheDocumentedPermissions(t *testing.T) {
 	compareRows(t, runRequests, routePermissions)
 }
 
+// Only the long variant runs all of subcommandPermissions. The short one runs a sample.
 func TestEverySubcommandWorksWithTheDocumentedPermissions(t *testing.T) {
 	t.Parallel()
 	compareRows(t, runScript, slices.DeleteFunc(slices.Clone(subcommandPermissions), func(row permissionRow) bool {
@@ -393,7 +394,8 @@ func TestEverySubcommandWorksWithTheDocumentedPermissions(t *testing.T) {
 	}))
 }
 
-// Without one of its permissions, a row must be denied, and the denial must name that permission and the caller's own policy.
+// Each request in routePermissions is sent without each of its permissions in turn. The denial must name that permission
+// and the path of the caller's policy. Rows that need a role, or whose result varies by caller, are skipped.
 func TestEveryRouteNamesThePermissionThatIsMissing(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -11,7 +11,9 @@ import (
 // Debian's packages are installed for this interpreter, which need not be the first on the PATH.
 const systemPython = "/usr/bin/python3"
 
-func TestPythonsRequestsWritesBackWhatItRead(t *testing.T) {
+// The requests library reads UTF-8 text from a znode, a document and an export, and writes the znode back unchanged.
+// Binary data arrives intact and without a charset.
+func TestPythonRequestsDecodesNonASCIIValuesCorrectly(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	if exec.Command(systemPython, "-c", "import requests").Run() != nil {
@@ -41,7 +43,9 @@ assert (read.content, read.encoding) == (b"\xff\xfe\x00", None), read.headers
 	}
 }
 
-func TestWgetAndCurlNeverJoinTwoVersions(t *testing.T) {
+// Resuming could join two versions of a document, so it fails and leaves the file unchanged. A new download succeeds,
+// and a request for the first or last bytes of a znode returns its whole value.
+func TestWgetAndCurlCannotResumeAPartialDownload(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	needs.Program(t, "wget")

@@ -11,7 +11,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// A policy isolates a ZooKeeper client that creates its znodes with an open ACL.
+// A ZooKeeper client creates znodes with an open ACL under its group's policy. An anonymous client gets NoAuth for every
+// operation there, whether or not the znode exists.
 func TestAPolicyGovernsZooKeeperClients(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")

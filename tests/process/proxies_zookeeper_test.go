@@ -34,6 +34,8 @@ func startZooKeeperBalancer(t *testing.T, c *zktest.Cluster) string {
 	return addr
 }
 
+// The session, its ephemeral znode and its watch survive the isolation of one member and the kill of the next. The PROXY
+// protocol passes on the client's address for an ip ACL.
 func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -88,6 +90,6 @@ func TestAZooKeeperClientKeepsItsSessionBehindTheManualsBalancer(t *testing.T) {
 			t.Errorf("got %+v in session %d, want the creation in session %d", event, conn.SessionID(), session)
 		}
 	case <-time.After(harness.SettleTime):
-		t.Error("the watch did not fire")
+		t.Error("the watch did not fire after /signal was created")
 	}
 }

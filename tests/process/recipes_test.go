@@ -235,7 +235,8 @@ func TestShellRecipesFailSafely(t *testing.T) {
 	}
 }
 
-// The first attempt would consume a body that comes from a pipe, and a retry would store an empty value.
+// The shell function request refuses a body from standard input or a pipe, and accepts files and literal values. The
+// first attempt would consume a body that comes from a pipe, and a retry would store an empty value.
 func TestRequestRefusesABodyThatItCannotRepeat(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -277,7 +278,8 @@ func TestCounterRecipesChangeOnlyIntegers(t *testing.T) {
 	}
 }
 
-// The loop would otherwise renew the session, and keep its locks, forever.
+// The session expires after the script has exited. A loop that outlived the script would keep the session's locks
+// forever.
 func TestTutorialKeepaliveLoopEndsWithItsScript(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -326,7 +328,8 @@ func TestInstancesScriptPrintsNothingWhenItsPollTimesOut(t *testing.T) {
 	}
 }
 
-// Scripts that were written for the functions in an older manual pass parts of URLs, and have variables of their own.
+// The shell functions do not encode a percent-encoded path again, and do not overwrite the variables target and text.
+// Scripts that were written for an older manual rely on both.
 func TestRecipeFunctionsKeepEncodedPathsAndTheCallersVariables(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -435,6 +438,8 @@ var awkwardNames = []string{
 // awkwardValues are values that a shell or curl could change or run.
 var awkwardValues = append([]string{"@file|200 $(touch marker) \\n größe\n\n", "-", "two\nlines", "\x1b[0m", "null", "1.10"}, awkwardNames...)
 
+// The manual's shell recipes pass on names and values with special characters unchanged. They fail on binary values
+// instead of altering them.
 func TestRecipesNeitherAlterNorExecuteNamesAndValues(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -96,6 +96,8 @@ func TestAReplacementWaitsWhileTwoOfThreeMembersAreDead(t *testing.T) {
 	c.Of(c.Members[0], m.Ready()).Votes(harness.SettleTime, m)
 }
 
+// The cluster requires logins and authenticates peers by certificate. A replacement with a certificate from another CA
+// is rejected, and one with a valid certificate becomes a voter.
 func TestAMemberOfAClosedClusterWithTLSIsReplaced(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -132,8 +134,9 @@ func TestAMemberOfAClosedClusterWithTLSIsReplaced(t *testing.T) {
 	o.awaitSuccess("holt set /after yes")
 }
 
-// The new machine has the addresses of the dead member, but another name.
-func TestAReplacementWithANewNameChangesNothing(t *testing.T) {
+// The new machine has the addresses of the dead member, but another name. It exits with status 2 without creating a data
+// directory, and the dead member remains a voter.
+func TestAReplacementWithAnUnknownNameIsRefused(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

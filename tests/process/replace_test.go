@@ -88,6 +88,8 @@ func wantNoDataDirectory(t *testing.T, m *harness.Member) {
 	}
 }
 
+// HOLT_REPLACE exits with status 2 if the member is running, even in a partition, or if its name is unknown. The
+// membership stays unchanged.
 func TestARunningMemberIsNotReplaced(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

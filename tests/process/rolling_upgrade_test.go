@@ -59,8 +59,10 @@ func sendAsUser(t *testing.T, m *harness.Member, user, password, method, target,
 	return res.StatusCode, string(text)
 }
 
-// The members are replaced one at a time under writes, and no acknowledged write is lost. The long variant starts from the
-// released binary, and checks that no new kind of write reaches an old member. The short variant starts from this binary.
+// The members are replaced one at a time under writes, and no acknowledged write is lost. The long variant starts from
+// the released binary, and checks that no new kind of write reaches an old member. The short variant starts from this
+// binary. After the upgrade, the new kinds of write succeed. A backup then includes policies and accounts, and restoring
+// an older one removes the policy only with with_access.
 func TestRollingUpgradeUnderWrites(t *testing.T) {
 	t.Parallel()
 	from := bin

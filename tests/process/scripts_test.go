@@ -54,14 +54,16 @@ func runScriptScenarios(t *testing.T, curl string, tls bool, round int) {
 	}
 }
 
+// The shell scripts in docs/ pass the scenarios of runScriptScenarios with the curl on the PATH.
 func TestScriptsWithTheSystemsCurl(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	runScriptScenarios(t, "curl", false, 0)
 }
 
-// 7.61 is the oldest supported version, and 7.81 still lacks --json and %header. Over HTTP/2, 8.7.1 has the wrong exit
-// status after an error, and so has 8.14.1 with --retry.
+// The scenarios of runScriptScenarios and the examples in docs/recipes.md pass with five versions of curl. 7.61 is the
+// oldest supported version, and 7.81 still lacks --json and %header. Over HTTP/2, 8.7.1 has the wrong exit status after
+// an error, and so has 8.14.1 with --retry.
 func TestScriptsWithOtherCurls(t *testing.T) {
 	tier.Long(t)
 	for round, version := range []string{"7.61", "7.81", "8.7.1", "8.14.1", "newest"} {
@@ -126,7 +128,7 @@ func TestTheRecipesPagePrintsTheShippedScripts(t *testing.T) {
 }
 
 // In BusyBox, the exit of a child interrupts a shell that waits to open a pipe. A function replaces curl, so that many rounds are cheap.
-func TestAStreamOpensWhileChildrenExit(t *testing.T) {
+func TestShellFunctionsRepeatedlyOpenAStreamAndReadOnlyCompleteMessages(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	inEveryShell(t, func(_ *testing.T, s *recipeShell, m *harness.Member) {
@@ -246,7 +248,9 @@ func TestScriptsPutTheUsersResolverOptionsLast(t *testing.T) {
 	})
 }
 
-func TestARefusedRetryLeavesTheOutcomeUnknown(t *testing.T) {
+// If a write's response is lost, a retry that gets 403 or a proxy's error ends with outcome_unknown. The retry's own
+// error is reported if it is bad_version, if the first attempt was certainly not applied, or if the request is a read.
+func TestShellRequestReportsAnUnknownOutcomeOnlyIfAWriteMayHaveApplied(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	serve := func(status int, body string) string {

@@ -89,6 +89,7 @@ func awaitDoctor(t *testing.T, m *harness.Member, text string) {
 	})
 }
 
+// Founding or recovered members restart with empty disks. No member serves an empty tree or exits.
 func TestALostDiskStartsNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	awaiting := func(t *testing.T) *harness.Cluster {
@@ -219,6 +220,8 @@ func TestASecondClusterGivesWayAndIsNamed(t *testing.T) {
 	}
 }
 
+// A cluster that was rebuilt by a wipe, a recovery or a restore keeps accepting writes while members of the old cluster
+// run. If two of those return, holt doctor reports them.
 func TestADeliberateRebuildServesBesideOldMembers(t *testing.T) {
 	t.Parallel()
 	seeded := harness.Env{"HOLT_SEED": os.DevNull}
@@ -282,7 +285,7 @@ func TestOnlyAFirstStartWithPeerCredentialsListens(t *testing.T) {
 	t.Parallel()
 	const listening = "listening for members of an existing cluster"
 	if m := bin.NewMember(t, "plain").Start().Ready(); m.Log.Has(listening) {
-		t.Error("a member without peer credentials listened")
+		t.Error("a member without peer credentials waited for an existing cluster, want it to bootstrap at once")
 	}
 	m := bin.NewCluster(t, 1, nil).Start().Members[0]
 	m.Signal(syscall.SIGTERM)

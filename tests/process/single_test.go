@@ -84,7 +84,7 @@ func TestTwoProcessesNeverShareADataDirectory(t *testing.T) {
 	second := bin.NewMember(t, "first")
 	second.Env["HOLT_DATA_DIR"] = first.Dir
 	if code := second.Start().Exit(endTime); code != exitStorage {
-		t.Errorf("exit code %d, want %d", code, exitStorage)
+		t.Errorf("the member exited with status %d, want %d", code, exitStorage)
 	}
 	if !second.Log.Has(first.Dir, "what to do: stop the other process") {
 		t.Errorf("the message lacks the directory or the remedy:\n%s", second.Log)
@@ -156,7 +156,7 @@ func TestAnInvalidConfigurationIsRefused(t *testing.T) {
 				m.Env[k] = v
 			}
 			if code := m.Start().Exit(endTime); code != exitUsage {
-				t.Errorf("exit code %d, want %d", code, exitUsage)
+				t.Errorf("the member exited with status %d, want %d", code, exitUsage)
 			}
 			if !m.Log.Has(c.wantMessage) || strings.Contains(m.Log.String(), secret) {
 				t.Errorf("want a message with %q and without the secret:\n%s", c.wantMessage, m.Log)

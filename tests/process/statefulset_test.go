@@ -94,6 +94,8 @@ func (p *pods) waits(ordinal int, reason string) {
 	})
 }
 
+// New pods wait for the pod with the data, and then serve that data. Meanwhile, holt cluster resize succeeds only if it
+// has nothing to change. A wiped first pod also waits if another pod has data but no leader.
 func TestEmptyPodsDoNotBootstrapWhileThePodWithTheDataIsDown(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -126,6 +128,8 @@ func TestEmptyPodsDoNotBootstrapWhileThePodWithTheDataIsDown(t *testing.T) {
 	p.waits(0, "has data on holt-2 but no leader")
 }
 
+// Pods that holt cluster resize, the Helm hook, has removed do not rejoin when they restart, with or without their
+// volumes. After another resize, they catch up and vote.
 func TestRemovedPodsStayOutsideUntilTheHookAddsThemBack(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -188,7 +192,8 @@ func TestAPodWithADamagedVolumeAdvisesDeletingItsClaim(t *testing.T) {
 	}
 }
 
-// Kubernetes would restart holt-2 although holt-1 is down.
+// While holt-1 is down, holt cluster resize, the Helm hook, refuses a changed revision, because Kubernetes would restart
+// holt-2. It accepts the revision once holt-1 is back.
 func TestTheHookRefusesARollingUpdateThatWouldLoseTheQuorum(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

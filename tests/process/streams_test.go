@@ -51,7 +51,7 @@ func TestAStoppingMemberClosesItsStreamsCleanly(t *testing.T) {
 	harness.Eventually(t, endTime, "the long poll is held", func() bool { return stopped.Metric("holt_streams") == streams+1 })
 	stopped.Signal(syscall.SIGTERM)
 	if code := stopped.Exit(endTime); code != 0 {
-		t.Errorf("exit code %d, want 0", code)
+		t.Errorf("after SIGTERM, the member exited with status %d, want 0", code)
 	}
 	if status := <-poll; status != http.StatusServiceUnavailable { // 404 would mean that the shutdown waited for the poll's timeout.
 		t.Errorf("the long poll returned %d, want 503 so that the client tries another member", status)
@@ -71,6 +71,8 @@ func TestAStoppingMemberClosesItsStreamsCleanly(t *testing.T) {
 	}
 }
 
+// A member without a quorum sends the initial state and an open message with an empty leader. After an election, the
+// watch delivers new events, and new streams name the leader.
 func TestAStreamOpensWhereThereIsNoLeader(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -177,7 +179,7 @@ func TestStreamsAndSessionsInAPartition(t *testing.T) {
 	}
 }
 
-// One transaction is one message, with all its events, on any member.
+// A watch on several paths receives all matching events of a transaction in one message.
 func TestATransactionIsOneMessage(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

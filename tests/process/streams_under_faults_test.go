@@ -57,7 +57,7 @@ func injectRoundFault(t *testing.T, c *harness.Cluster, round int, awaitWrites f
 		stopped := c.Leader()
 		stopped.Signal(syscall.SIGTERM)
 		if code := stopped.Exit(endTime); code != 0 {
-			t.Errorf("exit code %d, want 0", code)
+			t.Errorf("after SIGTERM, the member exited with status %d, want 0", code)
 		}
 		stopped.Start().Ready()
 	case 4:

@@ -130,12 +130,15 @@ func (c *mixedCluster) awaitComparison(members ...*harness.Member) {
 	}
 }
 
+// A cluster is upgraded from the previous release and then downgraded again. See upgradeAndGoBack for the checks.
 func TestAClusterGoesBackToThePreviousRelease(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	upgradeAndGoBack(t, startPreviousRelease, newestVersion)
 }
 
+// Leadership is transferred back and forth between this release and the previous one, while writes through every member
+// keep succeeding.
 func TestHandoversBetweenReleasesFailNoWrite(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -478,7 +481,7 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 
 	c.restart(first, syscall.SIGTERM, bin)
 	if hasSecret(first) || !hasSecret(last) {
-		t.Fatal("the histories do not differ")
+		t.Fatal("want the erased value in the history of the old member only, so that the histories differ")
 	}
 	c.lead(last)
 	c.awaitComparison(second, last)
@@ -499,8 +502,9 @@ func TestARollingUpgradeStopsNoMemberWhoseHistoryDiffers(t *testing.T) {
 	}
 }
 
-// Each release has its own index of the previous versions, which it rebuilds after a restart or a change of a quota. Both
-// must evict the same versions, or a comparison of the digests stops a member.
+// Under random writes that overfill the history, members of this release and the previous one keep the same old znode
+// versions, as their digests show. Each release has its own index of them, which it rebuilds after a restart or a change
+// of a quota.
 func TestThePreviousReleaseEvictsTheSameVersions(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

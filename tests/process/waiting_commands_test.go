@@ -124,7 +124,8 @@ func TestWaitingCommandsLeaveAFrozenMember(t *testing.T) {
 	})
 }
 
-// The only member is down for longer than the shortest session lasts, so those commands need new sessions.
+// The only member is down for longer than the shortest session timeout. Long-running subcommands must continue
+// afterwards, with new sessions where necessary.
 func TestWaitingCommandsSurviveARestart(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "alone").Start().Ready()

@@ -10,6 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
+// After a failure, tests/scripts/long keeps its first seed and skips the targets that have passed. It starts over after
+// a complete pass, with other make arguments, or if the working tree has changed.
 func TestTheLongTierContinuesWithThePartsThatHaveNotPassed(t *testing.T) {
 	tier.Integration(t)
 	script, err := filepath.Abs("../scripts/long")
@@ -36,12 +38,13 @@ func TestTheLongTierContinuesWithThePartsThatHaveNotPassed(t *testing.T) {
 		cmd := exec.Command("sh", "-ec", step.command)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LONG="+script, "MAKEFLAGS=")
 		if out, err := cmd.CombinedOutput(); (err != nil) != step.fails || !regexp.MustCompile(step.want).Match(out) {
-			t.Fatalf("%s: %v\n%s\nwant %s", step.command, err, out, step.want)
+			t.Fatalf("%s returned %v and printed:\n%s\nwant failure = %t and output that matches %s", step.command, err, out, step.fails, step.want)
 		}
 	}
 }
 
-// "make long-seeds" does not enable the integration tests, so it would fail for any that it selects.
+// No test calls both tier.Integration and tier.Seeds. "make long-seeds" does not enable the integration tests, so it
+// would fail for any that it selects.
 func TestNoIntegrationTestIsASimulation(t *testing.T) {
 	root := os.DirFS("../..")
 	simulations, err := selectTests(root, "Seeds")

@@ -8,6 +8,8 @@ import (
 	"testing/fstest"
 )
 
+// selectTests finds the tests that call tier.Integration, and all tests of a package that calls tier.IntegrationPackage.
+// It skips hidden directories and files for other systems. An empty selection or a call in a helper is an error.
 func TestOnlyMarkedTestsAreSelected(t *testing.T) {
 	file := func(source string) *fstest.MapFile { return &fstest.MapFile{Data: []byte("package p; " + source)} }
 	root := fstest.MapFS{
