@@ -30,7 +30,7 @@ func TestALinearizableReadSeesEveryWriteBeforeIt(t *testing.T) {
 }
 
 // Many readers share read index rounds while writers are active. Each sees all writes acknowledged before it began.
-func TestManyReadersBesideWriters(t *testing.T) {
+func TestConcurrentReadsSeeAllAcknowledgedWrites(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		var mu sync.Mutex // guards acked
 		var acked znode.Zxid
@@ -143,7 +143,7 @@ func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
 		ctx := &waitCountingContext{Context: t.Context()}
 		s, err := c.Node(follower).Linearizable(ctx)
 		if err != nil || data(s, "/a") != "1" {
-			t.Fatalf("the read failed or missed the write: %v", err)
+			t.Fatalf("the read after the partition did not return /a = 1 (error: %v)", err)
 		}
 		if waits := ctx.waits.Load(); waits > 5 {
 			t.Errorf("the reader woke up %d times, want at most 5", waits)
@@ -168,7 +168,7 @@ func TestOnlyVotersInTheSameTermConfirmALeader(t *testing.T) {
 }
 
 // The leader fails before the others learn that its last write is committed. Their disks are slow, so the commit index
-// of its successor stays behind that write for a while.
+// of its successor stays behind that write for a while. Reads on both survivors must still return the write.
 func TestANewLeaderServesNoReadBeforeItsFirstCommit(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{Members: 3}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.Converge()
@@ -192,7 +192,8 @@ func TestANewLeaderServesNoReadBeforeItsFirstCommit(t *testing.T) {
 	})
 }
 
-// Each request succeeds while the leader can ask the voters. Once it is isolated, only the request itself can confirm it.
+// An isolated leader serves a follower's read index request only if the sender is a current voter in the same term, and
+// the two form a quorum. A connected leader serves all of these requests, because it can ask the voters.
 func TestARequestConfirmsTheLeaderOnlyIfTheTwoAreAQuorumInOneTerm(t *testing.T) {
 	type request = raftfsm.ReadIndexRequest
 	for _, tt := range []struct {

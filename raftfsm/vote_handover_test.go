@@ -42,7 +42,7 @@ var handoverFaults = map[string]func(w *faultCluster, leader, target int){
 	"large packets are lost":  func(w *faultCluster, leader, target int) { w.loseLargePackets(leader, target) },
 }
 
-func TestAMemberLeadsAgainAfterFailedHandovers(t *testing.T) {
+func TestEveryMemberCanLeadAfterFailedHandovers(t *testing.T) {
 	for name, inject := range handoverFaults {
 		t.Run(name, func(t *testing.T) {
 			withFaultCluster(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *faultCluster) {
@@ -103,7 +103,7 @@ func TestAHandoverUnderLoadTakesOneElectionAndFailsNoWrite(t *testing.T) {
 			w.Disk(target).Slow(20 * time.Millisecond) // It catches up only if the log stops growing.
 			time.Sleep(heartbeat / 5)
 			if err := makeLeader(w.Cluster, target); err != nil {
-				t.Fatalf("Transfer() = %v", err)
+				t.Fatalf("Transfer() to %s under load = %v, want nil", w.Name(target), err)
 			}
 			if now := raftfsm.TermOf(w.Node(target)); w.Leader() != target || now != term+1 {
 				t.Fatalf("member %d leads in term %d, want member %d in term %d", w.Leader(), now, target, term+1)
@@ -112,6 +112,8 @@ func TestAHandoverUnderLoadTakesOneElectionAndFailsNoWrite(t *testing.T) {
 	})
 }
 
+// The target has just caught up from a snapshot of the whole log, so no entry is left to send. The transfer must
+// succeed within a fifth of the heartbeat timeout.
 func TestAHandoverRightAfterASnapshotWaitsForNoAppend(t *testing.T) {
 	withCluster(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, target := c.Leader(), c.Followers()[0]

@@ -52,7 +52,7 @@ func TestTheUIStaysWithinItsSizeBudgets(t *testing.T) {
 	} {
 		t.Logf("%s: %d of %d compressed bytes", budget.name, budget.size, budget.limit)
 		if budget.size > budget.limit {
-			t.Errorf("%s exceeds its size budget", budget.name)
+			t.Errorf("%s has %d compressed bytes, want at most %d", budget.name, budget.size, budget.limit)
 		}
 	}
 }
@@ -198,7 +198,8 @@ func TestTheUIHasNoUnsafeConstructsOrExternalURLs(t *testing.T) {
 	}
 }
 
-// The patterns of the tests above must match the constructs that they are meant to detect.
+// The regular expressions that find unsafe constructs, file references and external URLs in the UI's source match
+// examples of each.
 func TestTheSourcePatternsMatchTheirExamples(t *testing.T) {
 	for _, s := range []string{
 		"x.innerHTML = y", "document.write(x)", "eval (x)", "new Function(x)", `setTimeout("x()", 1)`, `<p onclick="x()">`, `<p class="a" style="x">`,

@@ -158,7 +158,9 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	p.See("0 users.")
 }
 
-// A user who may read only their team's subtree signs in with a token, finds the subtree from the root, and works in it.
+// A user who may read only their team's subtree signs in with a token, finds the subtree from the root, and works in
+// it. The ACL tab shows the effective permissions, a copy under another policy needs confirmation, and other views
+// explain what is denied.
 func TestATeamMemberInAClosedCluster(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -87,7 +87,8 @@ func tabTo(p *Page, what, hasArrived string) {
 	p.t.Fatalf("%d presses of Tab did not reach %s: %s", stops, what, strings.Join(visited, " → "))
 }
 
-// On a phone the UI shows one pane at a time, fits the window, and keeps every control reachable.
+// On a phone, the main views, the tree, the editor and a dialog fit the window's width and pass the accessibility
+// checks.
 func TestANarrowScreen(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -148,7 +149,7 @@ func TestTheUIFitsAt400PercentZoom(t *testing.T) {
 	}
 }
 
-// Changes are announced to screen readers.
+// A change of the open znode and the pausing of updates are announced to screen readers.
 func TestChangesAreAnnounced(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

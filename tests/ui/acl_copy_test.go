@@ -141,6 +141,8 @@ func TestMoveDuplicateAndUndoKeepACLs(t *testing.T) {
 	v.expect(http.StatusForbidden, "/late")
 }
 
+// "Create it again" restores the ACL, from both the viewer and the editor. A user who cannot read the ACL's password
+// hashes is warned instead, and can cancel.
 func TestRecreatingADeletedZnodeKeepsItsACL(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -176,6 +178,8 @@ func TestRecreatingADeletedZnodeKeepsItsACL(t *testing.T) {
 	v.expect(http.StatusNotFound, "/team/key")
 }
 
+// A protected znode is still protected after an export and an import. The preview warns if the import would replace an
+// ACL or create a znode without one.
 func TestExportAndImportKeepACLs(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -207,6 +211,8 @@ func TestExportAndImportKeepACLs(t *testing.T) {
 	d.See("The file has no ACL for 1 new znode. Everyone will be able to read and change it, unless a policy applies.")
 }
 
+// Move, duplicate, export, import and delete refuse or warn if the user cannot read the password hashes in an ACL. The
+// UI also reports descendants that the user cannot read at all.
 func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

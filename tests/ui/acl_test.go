@@ -103,7 +103,8 @@ func controlPolling(p *Page) (poll func()) {
 	return func() { Eval[bool](p, `polls.splice(0).forEach((f) => f()), true`) }
 }
 
-// A change of an ACL fires no watch, so the tab has to read again on each of the occasions below.
+// A change of an ACL fires no watch, so the tab reads it again after a refresh, a tab switch, a poll, a conflicting
+// save and the znode's recreation. A poll keeps an open draft, and also updates the Stat tab.
 func TestTheACLTabShowsTheCurrentACL(t *testing.T) {
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
@@ -157,6 +158,7 @@ func TestTheACLTabShowsTheCurrentACL(t *testing.T) {
 	p.See("You have no permission to edit its data")
 }
 
+// Polling also stops once the read is denied.
 func TestTheACLTabPollsOnlyWhileItIsVisible(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -224,6 +226,8 @@ func TestTheACLOfAnUnreadableZnodeCanBeEditedWithTheAdminPermission(t *testing.T
 	p.Gone("button", "Edit ACL")
 }
 
+// The UI does not request a denied znode's data on every retry, but still notices when the znode becomes readable or is
+// deleted.
 func TestADeniedReadIsNotRepeatedUntilItIsPermitted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -244,7 +248,7 @@ func TestADeniedReadIsNotRepeatedUntilItIsPermitted(t *testing.T) {
 	const retries = 8
 	p.Until("the page has retried", fmt.Sprint("retries > ", retries))
 	if reads := Eval[int](p, "reads"); reads >= retries {
-		t.Errorf("the page sent %d denied reads, want none for its %d retries", reads, retries)
+		t.Errorf("the page sent %d denied reads, want fewer than its %d retries", reads, retries)
 	}
 	s.grantEveryone("/db", "r")
 	p.See("the secret")

@@ -9,7 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The dialog validates the name, and creates persistent, sequential, TTL and ephemeral znodes.
+// The dialog validates the name, and creates persistent, sequential, TTL and ephemeral znodes. Leaving the page deletes
+// its ephemeral znode.
 func TestZnodesAreCreated(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -127,7 +128,7 @@ func TestADeleteIsRejectedIfTheZnodeChanged(t *testing.T) {
 	p.See("/one deleted.")
 }
 
-// Marked znodes are exported to one file and deleted in one transaction.
+// Two znodes that are marked in the tree are exported to one file, and then deleted with one confirmation.
 func TestMarkedZnodesAreExportedAndDeleted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -153,7 +154,8 @@ func TestMarkedZnodesAreExportedAndDeleted(t *testing.T) {
 	p.Gone("group", "Marked znodes")
 }
 
-// A subtree is moved in one transaction, and duplicated.
+// A subtree can be moved and duplicated. The dialog refuses to move it below itself, and explains that ephemerals of
+// other sessions cannot be moved.
 func TestATreeIsMovedAndCopied(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -219,7 +221,8 @@ func TestThePreviewOfAnImportReadsFourSubtreesAtATime(t *testing.T) {
 	}
 }
 
-// An import previews which znodes are new, changed, conflicting, skipped or unchanged.
+// An import previews which znodes are new, changed, conflicting, skipped or unchanged. It then restores the exported
+// data. An invalid file is reported with its line number.
 func TestAnExportIsImported(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)

@@ -10,8 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
-// With any URL fragment, the UI starts, shows a view and requests only znodes. web/tests/route.test.js covers more
-// fragments.
+// With a malformed or hostile URL fragment, the UI shows a view, runs no injected script, and displays neither an
+// internal error nor the response of another route such as /metrics. web/tests/route.test.js covers more fragments.
 func TestInvalidURLFragments(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

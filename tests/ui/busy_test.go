@@ -183,6 +183,8 @@ func TestEachViewKeepsItsControls(t *testing.T) {
 	})
 }
 
+// A pressed button is not activated if the mouse is released outside the window, a dialog covers the button, or the
+// user loses the permission for it. The view keeps updating afterwards.
 func TestACancelledPressDoesNothing(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -236,7 +238,8 @@ func TestAClickOnALinkThatMovesDoesNotAlsoSelectItsRow(t *testing.T) {
 	p.Until("the previous znode is shown", `document.querySelector(".znode h2")?.textContent === "a"`)
 }
 
-// A change reaches the tree's model one frame before it reaches the rows.
+// A change reaches the tree's model one frame before it reaches the rows. During that frame, a click and the Delete key
+// must act on the znode that the row displays.
 func TestTheTreeActsOnTheRowThatItShows(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -274,7 +277,7 @@ func TestTheTreeActsOnTheRowThatItShows(t *testing.T) {
 	}
 }
 
-func TestASelectionSurvivesAnUpdate(t *testing.T) {
+func TestSelectedTextStaysSelectedWhenTheViewUpdates(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	selectDuring := func(p *Page, selector, text string, change func()) {

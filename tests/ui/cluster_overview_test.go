@@ -119,6 +119,8 @@ func TestAMemberThatComesBackIsNotRemoved(t *testing.T) {
 	}
 }
 
+// In the Cluster view, only a superuser can transfer leadership and download a backup, which can be restored. The
+// monitor group sees the findings and the timeline, and other users see neither.
 func TestOnlyASuperuserHasTheActionsOfTheOverview(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -228,6 +230,7 @@ func TestTheChartsShowTheRequestsOfAZooKeeperClient(t *testing.T) {
 	p.AxeInBoth("the charts")
 }
 
+// With two voters, the UI shows a warning but not "Degraded", opens on the tree, and adds no button to the header.
 func TestARiskySettingNeitherDegradesTheClusterNorHidesTheTree(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 2, nil).Start()

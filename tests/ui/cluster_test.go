@@ -44,8 +44,8 @@ func TestTheClusterViewLinksToOtherMembers(t *testing.T) {
 	p.See("holt b", "is the leader in term")
 }
 
-// Without a leader, the UI still reads and says that it is read-only.
-func TestTheUIIsReadOnlyWithoutALeader(t *testing.T) {
+// The UI shows the data even after a reload, and says "No leader" until the other members return.
+func TestTheUIStillReadsWithoutALeader(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{}).Start()

@@ -31,7 +31,7 @@ func createDifferentCopy(t *testing.T, m *harness.Member) {
 	}
 }
 
-// The UI reports the same differences as holt diff.
+// The UI reports the same differences as holt diff. They can be expanded, and filtered by kind and by path.
 func TestAComparisonMatchesHoltDiff(t *testing.T) {
 	t.Parallel()
 	m := serveSample(t, nil)
@@ -82,6 +82,7 @@ func TestAComparisonMatchesHoltDiff(t *testing.T) {
 }
 
 // A comparison is started from a znode's menu. One or all differences are copied, unless they changed in the meantime.
+// A copy can be undone, a denied copy shows an error, and a read-only page offers none.
 func TestDifferencesAreCopied(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -158,7 +159,8 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p.Gone("button", "Copy all to B…")
 }
 
-// A subtree is compared with its export, and the comparison of a large subtree can be stopped.
+// Two equal large subtrees show no differences. A value that differs in an export file can be copied into the tree, and
+// a stalled comparison can be stopped.
 func TestExportsAndLargeSubtreesAreCompared(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -172,6 +172,8 @@ func runPrinted(p *Page, shell, dir, selector string) {
 	}
 }
 
+// Each of the four commands in the empty tree's tour runs in a shell and completes its step, even if the cluster
+// requires a login and preconditions.
 func TestTheFirstStepsWorkAsPrinted(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -230,6 +230,7 @@ func TestAFileDroppedOutsideAnInputIsIgnored(t *testing.T) {
 }
 
 // A cluster that is wiped and filled again repeats its zxids and ETags. The proxy switches to such a cluster at once.
+// The UI must refuse the pending save, show the new tree, and treat the edit as a conflict.
 func TestAnEditDoesNotOverwriteTheDataOfAWipedCluster(t *testing.T) {
 	t.Parallel()
 	before, after := serve(t, nil), serve(t, nil)

@@ -16,6 +16,8 @@ func editYAML(p *Page, oldAndNew ...string) {
 	p.Fill("YAML of /app", strings.NewReplacer(oldAndNew...).Replace(text))
 }
 
+// Saving previews the changes and applies them in one transaction, which the History tab can undo. A concurrent change
+// to an edited key must be merged first, and changes to other keys are kept.
 func TestASubtreeIsEditedAsYAML(t *testing.T) {
 	onEachSite(t, func(t *testing.T, s site, o Options) {
 		s.send("PUT", "/v1/documents/app", "db:\n  host: one\n  old: x\n  port: 5432\nmode: fast\n")
@@ -58,6 +60,8 @@ func TestASubtreeIsEditedAsYAML(t *testing.T) {
 	})
 }
 
+// An import keeps znodes that the document omits, and is rejected for invalid YAML or a conflict after the preview.
+// Markup in names and values is stored as text, and an import to a new path can be undone.
 func TestImportingADocumentKeepsOtherZnodes(t *testing.T) {
 	tier.Long(t)
 	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
@@ -136,6 +140,8 @@ func TestAnImportAndItsUndoKeepLaterChanges(t *testing.T) {
 	})
 }
 
+// The stored values match the preview for an escaped key, binary data, a reformatted number and long text. In the YAML
+// editor, JSON that replaces a value is previewed as a mapping.
 func TestAnImportStoresTheValuesInItsPlan(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -181,6 +187,8 @@ func TestAnImportCanInferTheTypesOfQuotedValues(t *testing.T) {
 	s.wantDocument("/app", `{"ratio":1.5,"regions":["eu"]}`)
 }
 
+// The YAML editor reports an unreadable subtree, invalid YAML and a denied save. After the denial, it still has the
+// typed text, and the permitted part of the change is not written.
 func TestARefusedDocumentKeepsItsText(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -209,6 +217,8 @@ func TestARefusedDocumentKeepsItsText(t *testing.T) {
 	wantData(t, m, "/app/db/port", "1")
 }
 
+// After one key is added in the YAML editor, the preview lists only that key, although other znodes contain markup,
+// binary data and unusual whitespace. No injected script runs.
 func TestEditingYAMLLeavesHostileZnodesUnchanged(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -48,7 +48,8 @@ func (l *failureRecorder) end() string {
 	return strings.Join(l.failures, "\n")
 }
 
-// Errors in a page fail its test.
+// Console errors and warnings, uncaught exceptions, Content Security Policy violations and unexpected dialogs fail the
+// test that opened the page. A page without them does not.
 func TestFaultsOfAPageFailItsTest(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, script, failures string }{

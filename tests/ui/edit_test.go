@@ -67,7 +67,7 @@ func TestUnsavedChangesAreGuarded(t *testing.T) {
 	}
 }
 
-// When two users edit the same znode, the second sees all three versions and no change is lost.
+// When two users edit different lines of a znode, the second sees both changes, and can merge and save them.
 func TestConcurrentEditsAreMerged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -99,6 +99,7 @@ func TestConcurrentEditsAreMerged(t *testing.T) {
 }
 
 // When two users change the same line, the server rejects the second save and the conflict is resolved line by line.
+// "Take theirs" discards the local edit instead.
 func TestAConflictIsResolved(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

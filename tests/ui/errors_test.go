@@ -32,7 +32,8 @@ func endRetries(p *Page, every int) {
 	p.Until("the last automatic retry has run", "window.ended === true")
 }
 
-// A UI that cannot start shows an error instead of a blank page.
+// A UI that cannot start shows an error instead of a blank page. If config.json was unavailable, it starts after a
+// manual or automatic retry.
 func TestThePageIsNeverBlank(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -60,7 +61,8 @@ func TestThePageIsNeverBlank(t *testing.T) {
 	p.See("has not started yet", "may still be loading")
 }
 
-// An error in one view is shown as a message, and the other views keep working.
+// The Sessions view reports a failed request and recovers with "Try again". An unknown route opens the tree, and an
+// invalid path or session in the URL is explained.
 func TestAnErrorInOneViewIsExplained(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -91,7 +93,7 @@ func TestAnErrorInOneViewIsExplained(t *testing.T) {
 	p.See("data")
 }
 
-// A write that fails with a transient error is retried and applied once.
+// A sequential create that is submitted just after the leader is killed succeeds, and creates exactly one znode.
 func TestAWriteWithoutALeaderIsSentAgain(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -10,6 +10,8 @@ import (
 	"holt/tests/tier"
 )
 
+// After a pause, each event shows the value that it wrote, even if that was replaced since. A large value shows only
+// its size, an unreadable one is hidden, and markup is shown as text.
 func TestEventsShowTheValuesOfEachTransaction(t *testing.T) {
 	tier.Long(t)
 	byMouseAndKeyboard(t, func(t *testing.T, o Options) {
@@ -35,6 +37,8 @@ func TestEventsShowTheValuesOfEachTransaction(t *testing.T) {
 	})
 }
 
+// In the Events view, typing a path filters the list and its export, and Enter follows only that subtree. Events can
+// also be filtered by type and cleared, and are recorded while another view is open.
 func TestOnePathFieldFiltersAndFollowsEvents(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -78,7 +82,8 @@ func TestOnePathFieldFiltersAndFollowsEvents(t *testing.T) {
 	p.See("Not following any path. 0 events")
 }
 
-// A team member cannot read the history of the root, so the view must start at the team's subtree.
+// The Events view loads earlier changes and their values with one history request, and lists them below the live
+// events. It starts at the team's subtree, because a team member cannot read the history of the root.
 func TestEventsOpenWithTheRecentPast(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)

@@ -83,7 +83,8 @@ func TestRestoreADeletedSubtree(t *testing.T) {
 	}
 }
 
-// The History tab shows diffs, and a revert does not overwrite a change that was made after its preview.
+// The History tab shows diffs, and a revert does not overwrite a change that was made after its preview. A second
+// attempt succeeds. The tab also loads older changes, and reports an erased version.
 func TestRevertAValue(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -162,6 +163,7 @@ func TestDescendantsAreRevertedOnlyOnRequest(t *testing.T) {
 	s.wantDocument("/app", `{".":"good","jobs":{"finished":1}}`)
 }
 
+// The list of ten large versions takes one small response. Only the two versions in the expanded diff are read in full.
 func TestTheHistoryReadsOnlyTheSizesOfLargeVersions(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -183,6 +185,8 @@ func TestTheHistoryReadsOnlyTheSizesOfLargeVersions(t *testing.T) {
 	}
 }
 
+// Each page of the History tab reads its values with one request, and the preview of an undo with two. These responses
+// omit a large value, which is shown when its details are opened.
 func TestAPageOfHistoryAndItsPlanTakeFewRequests(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -258,7 +262,8 @@ func TestARevertOffersToIncludeDescendantsIfOnlyTheyDiffer(t *testing.T) {
 	d.NotSee("will return", "descendants differ")
 }
 
-// The first difference must survive both the limit on a value's length and the width of its row.
+// Each history row highlights the part of a value or ACL that changed, and keeps it visible in long values and on a
+// phone. The test also checks that the JSON viewer shows empty arrays and objects.
 func TestTheHistoryShowsWhereValuesDiffer(t *testing.T) {
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}
@@ -310,6 +315,8 @@ const misplacedCharacters = `[...document.querySelectorAll(".read-values :is(del
 		frames.some((frame) => box.left < frame.left || box.right > frame.right))
 }).map((value) => value.textContent).join(" | ")`
 
+// At window widths from 320 to 2400 px, highlighting a difference neither moves nor clips the displayed characters,
+// even in right-to-left text. A shortened value still shows the digit that changed.
 func TestHistoryRowsShowEveryCharacterInItsPlace(t *testing.T) {
 	t.Parallel()
 	s := site{Member: serve(t, nil), t: t}

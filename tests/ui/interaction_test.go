@@ -159,7 +159,8 @@ func TestTheFirstStepsOnAPhone(t *testing.T) {
 	p.Find("treeitem", "hello")
 }
 
-// An ephemeral can be created for another program's session by its ID, which the UI does not keep.
+// An ephemeral can be created for another program's session by its ID. The dialog rejects an ID of the wrong length,
+// and does not display the ID in its text.
 func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -8,7 +8,8 @@ import (
 	"holt/tests/tier"
 )
 
-// The name of a JWT's user contains colons, which also separate the user from the password in a stored login.
+// A user signs in with a JWT, reads a protected znode, and is shown by their full name. That name contains colons,
+// which also separate the user from the password in a stored login.
 func TestSignInWithAJWT(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -46,7 +46,7 @@ func TestChangesByOtherClientsAreShown(t *testing.T) {
 	ann.See("Its last known value is shown")
 }
 
-// While paused, the view does not change and events are counted. Resuming applies them in order.
+// While updates are paused, a new znode is counted as a waiting change but not shown. It appears when the user resumes.
 func TestTheLiveViewIsPaused(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -212,7 +212,7 @@ func setRepeatedly(t *testing.T, m *harness.Member, path string, n int) {
 	}
 }
 
-// The UI keeps up with hundreds of changes per second and ends in the right state.
+// After 1,000 consecutive writes and a delete, the UI shows the final value and the remaining children.
 func TestManyChanges(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -264,7 +264,7 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	p.See("of the second")
 }
 
-// Leaving or reloading the page with unsaved changes asks for confirmation.
+// Reloading the page with unsaved changes asks for confirmation. Cancelling keeps the text, and confirming discards it.
 func TestAReloadIsGuarded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -35,7 +35,8 @@ func awaitTable(p *Page, want ...string) {
 	})
 }
 
-// The UI shows the holder and the waiters of a lock, and their sessions.
+// The UI shows the holder and the waiters of a lock in order, and updates them when the holder leaves. They link to the
+// Sessions view, which can be sorted by name and filtered by lock.
 func TestLockHoldersAndTheirSessionsAreShown(t *testing.T) {
 	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {
 		const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7-lock-"
@@ -149,7 +150,8 @@ func TestASessionIsFoundByItsHexadecimalID(t *testing.T) {
 	p.NotSee("0 watches")
 }
 
-// Locks, elections and services show their state, in their own outline and in that of an ancestor.
+// The table of a znode's descendants shows lock holders, leaders, waiters and service instances. Elections, services
+// and queues have no "Edit as YAML" button, and the delete dialog warns about live sessions.
 func TestAnOutlineShowsHoldersWaitersAndInstances(t *testing.T) {
 	eachVariant(t, onPhone, func(t *testing.T, o Options) {
 		s := securedSite(t)

@@ -24,6 +24,9 @@ func forbidPrompts(t *testing.T, m *harness.Member) *proxy {
 	return b
 }
 
+// The UI asks for a required login in its own dialog, and never triggers the browser's password prompt. The login
+// survives a reload but is not shared with a new tab. Unsaved text survives a revoked login, and signing out hides the
+// data.
 func TestOnlyTheDialogAsksForARequiredLogin(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)

@@ -126,7 +126,7 @@ func TestEditingGzipDataAndUploadingFiles(t *testing.T) {
 	p.See("/app/config/motd/logo created.", "Binary, 400 bytes")
 }
 
-// If a subtree is too large for an action, the UI says so and names the alternative.
+// For a subtree of 12,001 znodes, the delete dialog suggests holt rm -r --batch, and the move dialog states the count.
 func TestASubtreeThatIsTooLargeToDeleteIsReported(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"holt/tests/tier"
 )
 
+// Back closes an open dialog. Back and a reload ask for confirmation only if the dialog contains typed data.
 func TestBackAndReloadTreatADialogAsEscapeDoes(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -64,7 +64,8 @@ func TestAMemberThatHangs(t *testing.T) {
 	at.Signal(syscall.SIGCONT)
 }
 
-// Without a quorum, the UI says that it is read-only and still shows earlier writes.
+// Without a quorum, the UI says that it is read-only and has no live updates. The delete dialog explains that writes
+// are unavailable.
 func TestAQuorumIsLost(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -85,7 +86,8 @@ func TestAQuorumIsLost(t *testing.T) {
 	d.See("The cluster has no leader, so writes are unavailable.")
 }
 
-// A large directory is emptied, deleted and recreated while it is expanded and scrolled.
+// A large directory is emptied, deleted and recreated while it is expanded and scrolled. The tree then shows only its
+// new children.
 func TestALargeDirectoryIsRecreated(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -126,8 +128,8 @@ func TestALargeDirectoryIsRecreated(t *testing.T) {
 	}
 }
 
-// With a thousand changes per second in expanded directories, the UI stays responsive and bounded, and ends in the
-// right state.
+// During up to a thousand changes per second in expanded directories, the user can still navigate, pause and resume.
+// Afterwards, the heap is at most 50 MiB and the UI shows the final state.
 func TestAThousandChangesPerSecond(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -196,7 +198,7 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 	p.See(body)
 }
 
-// When the shared worker dies, no tab keeps claiming to be live, and each continues with its own stream.
+// When the shared worker dies, the tab reports that it is reconnecting, becomes live again, and shows a later write.
 func TestTheWorkerDies(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -217,7 +219,7 @@ func TestTheWorkerDies(t *testing.T) {
 		}
 	}
 	if n != 1 {
-		t.Fatalf("%d workers, want 1", n)
+		t.Fatalf("the page has %d shared workers, want 1", n)
 	}
 	put(t, m, "/one", "after")
 	p.See("after", "Live")

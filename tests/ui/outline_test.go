@@ -25,6 +25,8 @@ func typeValue(p *Page, path, text string) {
 	p.Type(text)
 }
 
+// In the table of a znode's descendants, an edit can be cancelled, saved with its final newline, and undone.
+// Overwriting a concurrent change takes a second Enter, and an undo never overwrites one.
 func TestAValueIsEditedInTheOutline(t *testing.T) {
 	onEachSite(t, func(t *testing.T, s site, o Options) {
 		const flag = "/app/flags/search"
@@ -219,7 +221,8 @@ func TestHostileNamesAndValuesAreEditedAsText(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
-// A subtree with more znodes than a stream has paths stays live, and is paged once it has become large.
+// The table of descendants stays live with 700 znodes, more than one stream can watch by path. When the subtree grows
+// larger, the table lists only the direct children, 50 at first.
 func TestAGrowingOutlineStaysLive(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -287,7 +290,7 @@ func TestTheDownloadAfterAWriteDoesNotGrowWithTheOutline(t *testing.T) {
 	small, large := download(10), download(900)
 	t.Logf("three writes cost %d bytes beside 10 znodes, and %d beside 900", small, large)
 	if small == 0 || large > 2*small {
-		t.Error("the download grows with the outline")
+		t.Errorf("three writes downloaded %d bytes beside 10 znodes and %d beside 900, want some and at most twice as many", small, large)
 	}
 }
 

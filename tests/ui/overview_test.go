@@ -37,6 +37,8 @@ func TestADirectoryShowsItsChildren(t *testing.T) {
 	})
 }
 
+// A znode has five action buttons. "More actions" opens a menu that works by keyboard, shows the bookmark as checked,
+// and returns the focus when it closes.
 func TestUncommonActionsAreInAMenu(t *testing.T) {
 	tier.Long(t)
 	eachVariant(t, zoomedWithKeyboard, func(t *testing.T, o Options) {

@@ -320,7 +320,8 @@ func TestASaveDoesNotOverwriteARecreatedZnode(t *testing.T) {
 	}
 }
 
-// A failed read is retried periodically, not after every unrelated change.
+// While reads of a znode fail, the UI retries at a limited rate, not after each of 3,000 changes to it. It shows the
+// data once reads succeed again.
 func TestAFailedReadIsRetriedAtALimitedRate(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -73,7 +73,7 @@ func TestOutlineRowsDoNotMoveWhileLocksAndQueuesChange(t *testing.T) {
 		t.Errorf("the last row was at the positions %v, want one", positions)
 	}
 	if widths := Eval[[]int](p, `[...document.querySelector(".children tbody tr").children].map((e) => e.offsetWidth)`); widths[0] > widths[1] {
-		t.Errorf("the names have %d px, and the values only %d px", widths[0], widths[1])
+		t.Errorf("the names have %d px, and the values only %d px, want at least as much", widths[0], widths[1])
 	}
 	checkAppearance(p, "an outline beside an application")
 }

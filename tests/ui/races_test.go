@@ -7,7 +7,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A move is rejected as a whole if a znode changed or gained a child after the dialog read it.
+// A move is rejected as a whole if a znode changed or gained a child after the dialog read it. A duplicate is rejected
+// if its source changed or its target exists.
 func TestAMoveIsRejectedIfItsSourceChanged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Controls that remain from before read-only mode was turned on write nothing, and say why.
+// Controls that remain from before read-only mode was turned on write nothing, and say why. The shortcuts, the context
+// menu and the search offer no writes either.
 func TestReadOnlyWritesNothing(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -9,8 +9,9 @@ import (
 	"holt/web"
 )
 
-// The shell shows the member, the banner, the navigation and the keyboard help.
-func TestTheShell(t *testing.T) {
+// The server's root redirects to the UI, which shows the member and the banner. Links, shortcuts and Back switch views,
+// and "?" opens the keyboard help.
+func TestTheHeaderNavigationAndKeyboardHelp(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_UI_BANNER": "orange:Staging, Europe"})
@@ -84,7 +85,7 @@ func TestTheInitialDownloadIsSmallAndLocal(t *testing.T) {
 		}
 	}
 	if total == 0 || total > web.MaxFirstBytes {
-		t.Errorf("%d bytes in %d files, want some and no more than %d", total, len(files), web.MaxFirstBytes)
+		t.Errorf("the initial download has %d bytes in %d files, want some and no more than %d", total, len(files), web.MaxFirstBytes)
 	}
 	t.Logf("%d bytes in %d files", total, len(files))
 }

@@ -103,7 +103,8 @@ func TestLateDecompressionDoesNotReplaceTheHexView(t *testing.T) {
 	p.See("what is inside")
 }
 
-// A changed znode is not described as up to date until it has been read again.
+// While a changed znode is being read again, the UI warns that it may be out of date, without changing the pane's
+// height.
 func TestAChangedZnodeIsMarkedAsStaleUntilItIsRead(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -180,7 +180,8 @@ func TestTheTreeCanBeSortedAndKeepsItsOrderAfterAReload(t *testing.T) {
 	awaitRows(p, "/ 3 children", "a 20 bytes", "b 5 bytes", "c 1 byte")
 }
 
-// Ctrl+K goes to any path and completes names.
+// Ctrl+K completes and opens paths, reports missing ones, suggests recent ones, and searches for other text. The key
+// "/" searches only below the selected znode.
 func TestTheSearchCompletesPathsAndFindsText(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -254,7 +255,8 @@ func TestTheFirstRun(t *testing.T) {
 	p.NotSee("hello-alive") // The reload has closed the page's session.
 }
 
-// A directory of 100,000 children is as usable as one of ten.
+// A directory of 100,000 children opens in at most twice the script time of one with ten, and renders at most 80 rows.
+// Keys, scrolling and the search reach distant rows. It stays sorted by name if another order is chosen.
 func TestALargeDirectory(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

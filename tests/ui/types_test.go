@@ -74,6 +74,8 @@ func TestRecreatedZnodesKeepTheirValueTypes(t *testing.T) {
 	s.wantDocument("/app/a", typedDocument)
 }
 
+// The Compare view tells the string "1234" from the number, copies the type, and undoes the copy. The history shows the
+// change of type.
 func TestAComparisonCopiesATypeAndUndoesThat(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -94,6 +96,8 @@ func TestAComparisonCopiesATypeAndUndoesThat(t *testing.T) {
 	p.See("Its type changes from string to number.")
 }
 
+// An edit that fits a value's type is saved at once, and one that would change the type needs confirmation. The
+// history, the preview of an undo and the znode's view show the types.
 func TestAnEditKeepsTheTypeUnlessTheUserAgrees(t *testing.T) {
 	t.Parallel()
 	s := securedSite(t)

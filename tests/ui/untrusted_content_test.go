@@ -117,7 +117,8 @@ func shortenLongName(s string) string {
 	return s
 }
 
-// Any data is shown as text within limits, and the UI stays responsive.
+// Markup, deep nesting, invalid UTF-8 and decompression bombs open in each offered viewer and in the editor, and no
+// injected script runs.
 func TestHostileData(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -190,7 +191,7 @@ func TestALongLine(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
-// The raw data of a znode is never rendered as a page.
+// "Download raw" saves a znode's HTML as a file, and runs none of its scripts.
 func TestRawDataIsDownloadedAndNotRendered(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -203,7 +204,8 @@ func TestRawDataIsDownloadedAndNotRendered(t *testing.T) {
 	checkNothingExecuted(p)
 }
 
-// Tens of thousands of events take little memory in the page.
+// After 18,000 events, the page's heap is at most 50 MiB. The Events view reports that it dropped older events, and
+// that some may be missing after a pause.
 func TestAFloodOfEventsUsesBoundedMemory(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 	"holt/tests/tier"
 )
 
-// The Watches view lists all watches, or those on one path.
+// The Watches view lists all watches, or those on one path. A one-time watch disappears from the list after it fires.
 func TestTheWatchesViewListsWatches(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -40,7 +40,7 @@ func TestRandomSequencesMatchZooKeeper(t *testing.T) {
 			c.run()
 			t.Logf("compared %d responses, %d writes among them, and %d events", c.responses, len(c.got.writes), c.events)
 			if len(c.got.writes) < stepsPerSeed/4 || c.events == 0 {
-				t.Error("the sequence did too little to prove anything")
+				t.Errorf("the sequence had %d writes and %d events, want at least %d and 1", len(c.got.writes), c.events, stepsPerSeed/4)
 			}
 		})
 	}

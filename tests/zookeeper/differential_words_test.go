@@ -67,7 +67,7 @@ func addrsByMode(addrs ...string) map[string]string {
 }
 
 // The responses to all four-letter words have the same lines and fields as ZooKeeper's, in each mode.
-func TestWordsMatchZooKeeper(t *testing.T) {
+func TestFourLetterWordsMatchZooKeeper(t *testing.T) {
 	tier.Long(t)
 	const allWords = "zookeeper.4lw.commands.whitelist=*"
 	env := harness.Env{"HOLT_ZOOKEEPER_WORDS": "*"}
@@ -119,7 +119,7 @@ func compareWords(t *testing.T, zooKeeper, member string) {
 	}
 }
 
-func TestGoZooKeeperParsesTheWords(t *testing.T) {
+func TestGoZooKeeperParsesSrvrAndCons(t *testing.T) {
 	t.Parallel()
 	addrs := zktest.Start(t, bin, 1, harness.Env{"HOLT_ZOOKEEPER_WORDS": "*"}).Addrs()
 	conn := zktest.Connect(t, zktest.Patience, addrs...)

@@ -69,7 +69,7 @@ func checkHistory(t *testing.T, truth *properties.Truth, workers []*worker) {
 	t.Logf("%d operations, %d rejected, %d with an unknown outcome; %d events; %d sessions reported as expired",
 		len(ops), rejected, unknown, events, len(expired))
 	if rejected == 0 || events == 0 {
-		t.Error("the history has too little in it to prove anything")
+		t.Errorf("the history has %d rejected writes and %d events, want at least one of each", rejected, events)
 	}
 	if result := porcupine.CheckOperationsTimeout(registerModel(), ops, zktest.Patience); result != porcupine.Ok {
 		t.Errorf("the check for linearizability returned %v, want Ok", result)

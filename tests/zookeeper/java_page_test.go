@@ -57,6 +57,6 @@ func TestExampleOfTheJavaPage(t *testing.T) {
 	})
 	program.Send("")
 	if status := program.Exit(harness.SettleTime); status != 0 {
-		t.Errorf("the example exited with status %d", status)
+		t.Errorf("the example exited with status %d, want 0", status)
 	}
 }

@@ -172,7 +172,7 @@ func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 			}
 			t.Logf("the slowest write of bystander %d took %v", i, slowest)
 			if len(deleted) == 0 || (<-deleted).Type != zk.EventNodeDeleted {
-				t.Errorf("bystander %d did not get its event", i)
+				t.Errorf("bystander %d got no NodeDeleted event for the last lock", i)
 			}
 		})
 	}

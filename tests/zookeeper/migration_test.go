@@ -22,6 +22,7 @@ func runImport(t *testing.T, c *zktest.Cluster, flags ...string) (output string,
 }
 
 // A ZooKeeper client sees the same data, versions and times after an import with --preserve, from every kind of source.
+// An anonymous import of a protected znode fails and suggests --zookeeper-user.
 func TestImportPreservesWhatClientsSee(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -8,7 +8,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// Querying one member also shows the connection and the watches of a client of another member.
+// With --discover, holt session ls and show report the connection and watches of another member's ZooKeeper client.
+// Without it, ls omits them. That member's metrics count the session, its watches and its exists request.
 func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
 	t.Parallel()
 	c := zktest.Start(t, bin, 3, nil)

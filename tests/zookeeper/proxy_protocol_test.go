@@ -37,6 +37,8 @@ func exchangeWithHeader(t *testing.T, addr, client, request string) string {
 	return string(response)
 }
 
+// The ZooKeeper and HTTP ports match ip ACLs against the address in a PROXY header. The response to cons shows that
+// address, and the session timeout capped at the configured maximum.
 func TestBothPortsSeeTheClientBehindALoadBalancer(t *testing.T) {
 	t.Parallel()
 	env := harness.Env{"HOLT_PROXY_PROTOCOL": "true", "HOLT_TRUSTED_PROXIES": "127.0.0.0/8", "HOLT_ZOOKEEPER_WORDS": "*",
@@ -62,7 +64,7 @@ func TestBothPortsSeeTheClientBehindALoadBalancer(t *testing.T) {
 	}
 }
 
-func TestAHeaderFromAnUntrustedAddressIsRejected(t *testing.T) {
+func TestAPROXYHeaderFromAnUntrustedAddressIsRejected(t *testing.T) {
 	t.Parallel()
 	member := zktest.Start(t, bin, 1, harness.Env{"HOLT_PROXY_PROTOCOL": "true", "HOLT_TRUSTED_PROXIES": "192.0.2.100"}).Members[0]
 	if response := exchangeWithHeader(t, zktest.Addr(member), "192.0.2.1", "ruok"); response != "" {

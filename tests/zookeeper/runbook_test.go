@@ -246,6 +246,7 @@ func TestARunbookStepStopsWhenOneServerFails(t *testing.T) {
 	checkFailingSteps(t, "bash")
 }
 
+// As in bash, a step of the migration runbook stops with an error when one of its commands fails.
 func TestARunbookStepStopsInZsh(t *testing.T) {
 	tier.Integration(t)
 	needs.Program(t, "zsh")

@@ -87,7 +87,8 @@ func (c *saslCluster) runKazoo(t *testing.T, hosts string) *zktest.Program {
 	return c.Run("kazoo", env, python, "-u", testdata("kazoo_logins.py"), hosts)
 }
 
-// The Java client and kazoo log in with both mechanisms, and again on each member after the previous one is killed.
+// The Java client and kazoo log in with DIGEST-MD5 and GSSAPI, and keep their sessions and identities while each member
+// is killed in turn. sasl ACLs are enforced, wrong passwords are rejected, and members reload rotated keytabs.
 func TestSASLLoginsOfRealClients(t *testing.T) {
 	tier.Long(t)
 	c := startSASLCluster(t)

@@ -90,7 +90,7 @@ func TestSlowLinksMatchZooKeeper(t *testing.T) {
 				c.startReads(t, link.size, link.reads)
 				c.reads.Wait()
 				if c.failures.Load() > 0 || c.disconnected.Load() {
-					t.Fatalf("at %d bytes/s, %d of %d reads failed; disconnected: %v", link.rate, c.failures.Load(), link.reads, c.disconnected.Load())
+					t.Fatalf("at %d bytes/s, %d of %d reads failed; disconnected: %v; want neither", link.rate, c.failures.Load(), link.reads, c.disconnected.Load())
 				}
 				check(t, c.Delete("/lock", anyVersion))
 			}

@@ -11,7 +11,9 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// A listener stands in for a ZooKeeper server beside the last member, to which the command line never connects.
+// An exact import is refused while another process holds a member's ZooKeeper port, even if the command never connects
+// to that member. If the member is down, the import succeeds with a warning. The member then finds its port in use, and
+// leaves it closed until the next import, even after a restart with the port free.
 func TestAnImportChecksEveryMemberAndNeverTakesAPortLater(t *testing.T) {
 	t.Parallel()
 	c := zktest.New(t, bin, bin.NewCluster(t, 3, harness.Env{"HOLT_ZOOKEEPER_AWAIT_IMPORT": "true", "HOLT_SUPER": rootDigest}))

@@ -60,7 +60,7 @@ func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 		}
 	}
 	if len(got) != len(want) || ephemerals == 0 || watches == 0 {
-		t.Errorf("holt has %d of %d znodes; the sequences left %d ephemerals and %d watches", len(got), len(want), ephemerals, watches)
+		t.Errorf("holt has %d of %d znodes; the sequences left %d ephemerals and %d watches, want all znodes and some of each", len(got), len(want), ephemerals, watches)
 	}
 	checkUnusualZnodes(t, x.Client(0))
 

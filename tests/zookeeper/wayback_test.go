@@ -20,7 +20,8 @@ import (
 	"holt/tests/zookeeper/zktest"
 )
 
-// After random sequences on holt and the way back, three ZooKeeper servers have the same tree, and continue it as holt does.
+// After random requests on holt and an export, three ZooKeeper servers have the same tree. Further writes produce the
+// same sequential names and versions on both systems.
 func TestExportContinuesOnZooKeeper(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
@@ -111,7 +112,8 @@ func continueZnode(t *testing.T, conn *zk.Conn, at string, version int32) (strin
 	return fmt.Sprintf("%q (%v), version %d (%v), cversion %d", name, createErr, stat.Version, setErr, stat.Cversion), stat
 }
 
-// ZooKeeper treats exported containers, TTLs and quotas as its own, and counts a dropped child as deleted.
+// ZooKeeper enforces exported containers, TTLs and quotas, and loads a 5 MiB value. The export reports the znodes and
+// quotas that it omits, and the parent's stat counts an omitted child as deleted.
 func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
 	tier.Long(t)
 	c, cli := startWithSuperuser(t, 1, harness.Env{"HOLT_MAX_DATA_BYTES": fmt.Sprint(5 << 20)})
@@ -188,7 +190,8 @@ func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
 	requireHealthyLogs(t, q, "3.8")
 }
 
-// On ZooKeeper, exported ACLs admit the same clients as on holt, or none.
+// Exported digest and ip entries admit the same clients on ZooKeeper, and sasl entries are unchanged. A user entry
+// makes the export fail, unless --passwords converts it or --force leaves that user without access.
 func TestExportedACLsGuardZooKeeper(t *testing.T) {
 	tier.Long(t)
 	c, cli := startWithSuperuser(t, 1, nil)

@@ -41,7 +41,7 @@ test("each member has a colour, and each of its protocols a line", () => {
   assert.deepEqual([data.start, data.latest], [50000, 2])
 })
 
-test("the current values are those of the latest interval that all running members have reported", () => {
+test("the current values are those of the previous interval if a member has not reported the latest one", () => {
   const member = (id, requests) => ({ id, http: traffic(requests), transactions: requests })
   assert.equal(chartData(samples(member("a", [1, 1, 1]), member("b", [1, 1, null])), "transactions").latest, 1)
 })

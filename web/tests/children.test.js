@@ -64,7 +64,7 @@ function serve(t, top, values, recursive = true) {
 
 const many = (prefix, n) => Object.fromEntries(Array.from({ length: n }, (_, i) => [prefix + String(i).padStart(10, "0"), "value"]))
 
-test("only small values that changed are fetched", async (t) => {
+test("the table of descendants previews only small values, and does not download unchanged ones again", async (t) => {
   const s = serve(t, "/d", { "/d/a": "one", "/d/b": " two\n lines ", "/d/big": "x".repeat(MAX_VALUE_BYTES + 1), "/d/bin": "\0", "/d/long": "é".repeat(500) })
   assert.deepEqual(await s.update(), ["/d/a=one", "/d/b=two lines", "/d/big=", "/d/bin=", `/d/long=${"é".repeat(200)}…`])
   assert.doesNotMatch(s.downloaded, /xxx/)
@@ -86,7 +86,7 @@ test("the root starts folded, and folded values are not downloaded", async (t) =
   assert.equal((await s.update()).at(-1), "/app/mode=slow")
 })
 
-test("a change, a create and a delete cost the same in a small and a large outline", async (t) => {
+test("a change, a create and a delete download about as many bytes beside 900 znodes as beside 20", async (t) => {
   const costs = []
   for (const n of [20, 900]) {
     const s = serve(t, "/d", { ...many("/d/all/k", n), "/d/all/hidden!": "" })

@@ -121,7 +121,7 @@ test("refreshing a difference updates the list and the counts", async () => {
   assert.deepEqual(c.counts, (await compare(s, "/a", "/b")).counts)
 })
 
-test("lines returns the znodes that were compared, or fails with bad_version if they have changed", async () => {
+test("Comparison.lines returns the znodes that were compared, or fails with bad_version if they have changed", async () => {
   const s = sample(), file = new FileSource(new File([s.text("/b")], "f"))
   const c = await compare(s, "/a", file)
   const at = (path) => c.differences[c.index(path)]

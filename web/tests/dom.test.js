@@ -28,7 +28,7 @@ test("patch does not reuse a control for another action or another row", (t) => 
   }
 })
 
-test("patch leaves details open", (t) => {
+test("patch keeps the open attribute of a details element", (t) => {
   const { body } = page(t, () => {})
   patch(body, h("details", null, "old"))
   body.firstChild.setAttribute("open", "")

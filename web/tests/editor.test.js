@@ -209,7 +209,7 @@ test("a comparison that finishes after the editor was stopped shows neither a di
   }
 })
 
-test("a string whose new text looks like a number can stay a string", async (t) => {
+test("Save as a string records the type string for a text that looks like a number", async (t) => {
   const ops = []
   const p = await startEditing(t, (_method, _url, { body }) => {
     ops.push(...JSON.parse(body).ops)

@@ -114,7 +114,7 @@ test("the history that one user requested is not shown to the next", async () =>
   assert.deepEqual(paths(), [])
 })
 
-test("the history is read again while the server does not respond", async (t) => {
+test("a failed read of the history is reported, and retried if the server was unreachable but not if the login failed", async (t) => {
   const clock = new Clock(t)
   for (const [code, retries] of [["unreachable", true], ["auth_failed", false]]) {
     for (const paths of [[], ["/app/old"]]) {

@@ -118,7 +118,7 @@ for (const hidden of [false, true]) {
   })
 }
 
-test("a tab waits for an election at its member", async (t) => {
+test("a tab does not fail over if its member lacks a leader for only three seconds", async (t) => {
   const { time, faults, fail, summary } = await openTabs(t, ["a"])
   fail("a", "leaderless")
   await time.advance(3000)
@@ -136,7 +136,7 @@ for (const status of [401, 403]) {
   })
 }
 
-test("a ready member is preferred, and the page's own address is always tried", async (t) => {
+test("findReplacement prefers a ready member, and falls back to the page's own address", async (t) => {
   const { faults } = await openTabs(t, [])
   faults.a = 503
   assert.equal(await findReplacement("http://b", ["http://c"]), "http://c")

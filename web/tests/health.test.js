@@ -53,7 +53,7 @@ test("the header has the severity of the worst finding, and mentions each proble
   ]) assert.deepEqual(assess({ leader, members: members(letters) }, findings), { degraded, severity })
 })
 
-test("voters of another lineage are not reported as unreachable", () => {
+test("a member whose voters belong to another cluster reports that, instead of unreachable voters", () => {
   for (const [unhealthy, want] of [
     ["other_cluster", "m1 serves no clients, because a quorum of its voters belongs to another cluster."],
     ["second_cluster", "m1 serves no clients, because it has formed a second cluster."],

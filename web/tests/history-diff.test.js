@@ -12,7 +12,7 @@ test("versionReader serves versions from one page of history, and sends another 
   assert.equal(fetch.mock.callCount(), 2)
 })
 
-test("a large value is not downloaded from a member without max_data", async (t) => {
+test("versionReader reads only the size of a large value if the member rejects the max_data parameter", async (t) => {
   const { app } = page(t, (method, { searchParams }) => {
     if (searchParams.has("max_data")) return errorResponse(9, 400, "bad_arguments")
     if (method === "HEAD") return serverResponse(9, "", { headers: { "Znode-Data-Length": "20000", "Znode-Mzxid": "9" } })

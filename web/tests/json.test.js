@@ -73,7 +73,7 @@ test("very deep and very long JSON is parsed without errors", () => {
   assert.equal(jsonErrors(`[${"1,".repeat(300000)}1]`).length, 0)
 })
 
-test("a fold renders only its own value, from the latest text", (t) => {
+test("folding and unfolding a JSON value shows its latest text, without rendering a large sibling again", (t) => {
   const { body, click } = page(t, () => {})
   const view = jsonView()
   const large = Array(400).fill(0)
@@ -87,7 +87,7 @@ test("a fold renders only its own value, from the latest text", (t) => {
   assert.ok(created.mock.callCount() < large.length, `${created.mock.callCount()} elements were created`)
 })
 
-test("the button that shows more members stays, and so keeps the focus", (t) => {
+test("the button that shows more array elements stays in the document after a click, and loads the rest", (t) => {
   const { body } = page(t, () => {})
   body.append(jsonView().show(JSON.stringify(Array(1001).fill(0))))
   const more = body.all().at(-1)

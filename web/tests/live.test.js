@@ -22,7 +22,7 @@ test("union stays within the server's limits on the number and the length of pat
   assert.ok(paths.length > 5 && paths.length < 20, String(paths.length))
 })
 
-test("the reserved subtree is left out of the shared stream", () => {
+test("union leaves /holt and its descendants out of the shared stream", () => {
   assert.deepEqual(union([{ paths: ["/holt", "/holt/x", "/holter", "/a/holt"] }]).paths, ["/holter", "/a/holt"])
 })
 
@@ -183,7 +183,7 @@ test("a restore lowers the tab's zxid, and the state stays reset until the views
   assert.equal(live.state.name, "live")
 })
 
-test("the web UI starts over when the cluster has been wiped", async (t) => {
+test("a tab resets to the server's lower zxid when a wiped cluster rejects its stream as behind", async (t) => {
   const { server, api, live, delivered } = setUp(t)
   api.observeZxid(90)
   live.subscribe("x", { paths: ["/a"] })
@@ -199,7 +199,7 @@ test("the web UI starts over when the cluster has been wiped", async (t) => {
   assert.match(server.urls.at(-1), /since=5$/)
 })
 
-test("the web UI starts over when a stream or a poll reports another lineage", async (t) => {
+test("a tab gets a reset when a stream or a poll reports another cluster lineage", async (t) => {
   const { server, api, live, delivered } = setUp(t)
   live.subscribe("x", { paths: ["/a"] })
   for (const lineage of ["a", "a", "b"]) {

@@ -63,7 +63,7 @@ test("the move and delete dialogs can retry a failed read of their subtree", asy
   }
 })
 
-test("after a refused delete, the dialog drops its old summary and deletes nothing until it has a new one", async (t) => {
+test("after a refused delete, the dialog drops its old summary and refuses to delete, and Try again loads a new summary", async (t) => {
   let busy = false
   const p = page(t, (method, url) => {
     if (method === "DELETE") return (busy = true) && errorResponse(6, 412, "bad_version")

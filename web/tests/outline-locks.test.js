@@ -35,7 +35,7 @@ test("a visible lock gets its summary even if a folded row contains 500 other lo
   assert.equal(locks.known, true)
 })
 
-test("a znode that is missing from an incomplete list of locks may still be a lock", async (t) => {
+test("the set of locks is marked as unknown if the server's list is truncated", async (t) => {
   const { locks } = await follow(t, [folded("/apps")], nested(1001))
   assert.equal(locks.known, false)
 })

@@ -5,7 +5,7 @@ import { settle } from "./fake-app.js"
 
 const rows = Array.from({ length: 20 }, (_, i) => i)
 
-test("a list is read with a bounded number of concurrent requests", async () => {
+test("readEach runs MAX_READS reads at a time, and returns the results in order", async () => {
   let running = 0
   let most = 0
   const results = await readEach(rows, async (row) => {

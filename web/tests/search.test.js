@@ -71,7 +71,7 @@ test("stopping a search aborts its request and keeps its matches", async (t) => 
   assert.deepEqual(p.navigations, ["#/tree/x"], "Go must open the first match")
 })
 
-test("a response without its final line is reported as cut off", async (t) => {
+test("a search response without its final line is reported as cut off", async (t) => {
   const { p } = await startSearch(t, () => serverResponse(5, '{"path":"/x","in":"name"}\n'), "x")
   assert.match(p.text(), /cut off/)
 })

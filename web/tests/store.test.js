@@ -288,7 +288,7 @@ test("an invalidated row is watched from the current zxid, even in a cluster wit
   assert.equal(live.subscriptions.at(-1).since, tree.zxid)
 })
 
-test("a row that moved to the next page is followed there when its old page is read again", async (t) => {
+test("a row that moved to the next page still receives updates after a late response for its old page", async (t) => {
   const { tree, live, store, pass } = setUp(t, 450)
   store.open("/d")
   await pass()

@@ -148,7 +148,7 @@ test("a stream reconnects after 40 s without a heartbeat", async (t) => {
   assert.deepEqual(linkStates, ["open", "retry"])
 })
 
-test("new paths open a connection at the requested zxid, and the old one stays until then", async (t) => {
+test("new paths open a connection at the requested zxid, and the old connection delivers events until the new one is open", async (t) => {
   const { server, delivered, s } = setUp(t)
   s.follow(["/a"], false, 10)
   await settle()

@@ -132,7 +132,7 @@ test("restoreCounters writes only the znodes that have a sequence counter", asyn
   assert.equal(await sent[0].body.text(), await ndjson(lines.slice(0, 2)).text())
 })
 
-test("an import needs only paths and data, with parents first", () => {
+test("parseLines accepts znodes with only a path and data, in breadth-first order", () => {
   const paths = ["/a", "/a/b", "/a/c", "/a/b/d"]
   assert.deepEqual(parseLines(JSON.stringify(paths.map((path) => ({ path, data: "" })))), { trees: [paths.map((path) => line(path))], errors: [] })
 })

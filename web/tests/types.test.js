@@ -35,7 +35,7 @@ test("values of different types look different", (t) => {
   assert.deepEqual(values.map((v) => preview(znode(...v)).textContent), ["1234", '"1234"', "null", '"null"', "{}", "empty string", "word"])
 })
 
-test("an older member is asked again without include=type", async (t) => {
+test("a read is repeated without include=type if the member rejects it, and the type then comes from the stat", async (t) => {
   const { app } = page(t, (_, url) => {
     if (url.searchParams.get("include").includes("type")) return errorResponse(3, 400, "bad_arguments")
     return serverResponse(3, url.pathname === "/v1/tree/a" ? { data: "1234", stat: { mzxid: 3, type: "string" } } : { children: [] })
