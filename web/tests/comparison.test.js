@@ -128,7 +128,9 @@ test("Comparison.lines returns the znodes that were compared, or fails with bad_
   assert.deepEqual((await c.lines("b", at("/new"), false, stop)).map((l) => l.path), ["/b/new", "/b/new/1", "/b/new/2"])
   assert.deepEqual((await c.lines("a", at("/gone"), false, stop)).map((l) => l.data), ["x", "y"])
   assert.deepEqual((await c.lines("b", at("/data"), true, stop)).map((l) => l.data), ["y"])
+  const compared = new Map(s.znodes)
   for (const change of [() => s.set("/a/gone/below", { version: 1 }), () => s.set("/a/gone/more"), () => s.znodes.delete("/a/gone/below")]) {
+    s.znodes = new Map(compared)
     change()
     await assert.rejects(c.lines("a", at("/gone"), false, stop), { code: "bad_version" })
   }
