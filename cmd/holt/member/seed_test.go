@@ -22,10 +22,14 @@ func TestReadSeedRaisesCountersAndLogsWarnings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	counter := 0
 	for n := range seed.Tree.All() {
-		if n.Name() == "jobs" && n.Created() != 8 {
-			t.Errorf("the queue's counter is %d, want 8", n.Created())
+		if n.Name() == "jobs" {
+			counter = int(n.Created())
 		}
+	}
+	if counter != 8 {
+		t.Errorf("the queue's counter is %d, want 8", counter)
 	}
 	if !strings.Contains(log.String(), "anchor") {
 		t.Errorf("the log is %q, want a warning about the anchor", &log)
