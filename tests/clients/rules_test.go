@@ -31,7 +31,7 @@ func TestEveryRuleHasTests(t *testing.T) {
 		"Escape each name of a path":                {"TestPathsArriveAsWritten", "test_data_and_names", "data and names"},
 		"Expect additions":                          {"additionsAreTolerated"},
 		"Expect several members behind one address": {"TestOneAddressSurvivesAFollowerThatIsCutOff"},
-		"Never drop a condition":                    {"TestEmptyArgumentsChangeNothing", "test_empty_arguments", "empty arguments"},
+		"Never drop a condition":                    {"TestEmptyETagSessionPathOrOwnerIsRejected", "test_empty_arguments", "empty arguments"},
 		"Report the real cause":                     {"explanationOutlivesTheDeadline", "lostLockSaysWhy"},
 		"Start in the present on request":           {"TestRequireSyncReadsNothingWithoutAQuorum", "test_required_sync", "a required sync"},
 		"Outlast a dead name server":                {"TestKnownAddressesOutlastTheResolver", "test_known_address", "a known address"},

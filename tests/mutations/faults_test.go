@@ -69,7 +69,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "return c.sendOrCopy(bound, q, endpoint)",
 		new:  "return c.send(bound, q, endpoint)",
-		test: "TestEveryKindOfCallLeavesAFrozenMember",
+		test: "TestSessionLockQueueAndOtherCallsFailOverFromAFrozenMember",
 	}, {
 		name: "a large write is copied",
 		pkg:  "httpapi/client",
@@ -81,7 +81,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "confirmed.pace >= slowPace &&",
 		new:  "false &&",
-		test: "TestWriteIsNotCopiedWhileASlowDiskExplainsTheSilence",
+		test: "TestASlowerDiskDelaysTheResendingOfAWrite",
 	}, {
 		name:    "a member does not report its pace",
 		pkg:     "cmd/holt/member",
@@ -124,7 +124,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  " || q.fenced",
 		new:  "",
-		test: "TestEveryKindOfCallLeavesAFrozenMember",
+		test: "TestSessionLockQueueAndOtherCallsFailOverFromAFrozenMember",
 	}, {
 		name: "later calls start at the silent member",
 		pkg:  "httpapi/client",
@@ -228,7 +228,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "if !ready || n.AwaitsSeed(state) {",
 		new:  "if !ready {",
-		test: "TestAClaimDoesNotPrecedeTheSeedOfAnotherMember",
+		test: "TestAFounderDoesNotYieldToTheOldClusterWhileAnotherHasASeed",
 	}, {
 		name: "a second cluster commits the writes of its observers",
 		pkg:  "raftfsm",
@@ -246,7 +246,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "if r.leader == \"\" && !n.cfg.Storage.Stall.Stalled(n.cfg.MaxStall) {",
 		new:  "if r.leader == \"\" {",
-		test: "TestTheAgreedVoterReplacesALeaderWhoseDiskHangs",
+		test: "TestTheFollowerWithTheLowestNameReplacesALeaderWhoseDiskHangs",
 	}, {
 		name: "a candidate that waits for a hung voter refuses pre-votes for a minute",
 		pkg:  "raftfsm",
@@ -258,7 +258,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "d.node.currentTerm() > 0 && !d.node.leads()",
 		new:  "false",
-		test: "TestAFormerLeaderWithAHungDiskStopsItsHeartbeats",
+		test: "TestWritesResumeAfterALeaderWithAHungDiskLosesItsQuorum",
 	}, {
 		name: "a failed vote request is not repeated",
 		pkg:  "raftfsm",
@@ -312,7 +312,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "n.gate.closed.Store(false)",
 		new:  "n.gate.closed.Store(err != nil)",
-		test: "TestAMemberLeadsAgainAfterFailedHandovers",
+		test: "TestEveryMemberCanLeadAfterFailedHandovers",
 	}, {
 		name: "the log grows during a handover",
 		pkg:  "raftfsm",
@@ -378,14 +378,14 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/member",
 		old:     "; !hasData {",
 		new:     "; !hasData || true {",
-		test:    "TestAMemberWithDataServesUntilItsBackupShareIsMounted",
+		test:    "TestAMemberWithDataStartsWithoutItsBackupDirectory",
 		testPkg: "tests/process",
 	}, {
 		name: "a certificate outlives its chain",
 		pkg:  "raftfsm/certs",
 		old:  "return slices.MinFunc(chain, compareExpiry)",
 		new:  "return chain[0]",
-		test: "TestACertificateExpiresWithTheFirstOfItsChain",
+		test: "TestExpiresReturnsTheEarliestExpiryInTheCertificateChain",
 	}, {
 		name: "a stuck leader never asks for a restart",
 		pkg:  "raftfsm",
@@ -429,7 +429,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/certs",
 		old:  "ca != nil && bytes.Equal(ca.RawSubject, ca.RawIssuer)",
 		new:  "ca != nil && false",
-		test: "TestACertificateExpiresWithTheFirstOfItsChain",
+		test: "TestExpiresReturnsTheEarliestExpiryInTheCertificateChain",
 	}, {
 		name: "a fresh short-lived certificate causes a warning",
 		pkg:  "raftfsm/certs",
@@ -477,7 +477,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "n.followers.acknowledged(next, r.term) >= n.raft.LastIndex()",
 		new:  "true",
-		test: "TestAMemberLeadsAgainAfterFailedHandovers",
+		test: "TestEveryMemberCanLeadAfterFailedHandovers",
 	}, {
 		name: "a handover holds back writes for several heartbeats",
 		pkg:  "raftfsm",
@@ -495,7 +495,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/guard",
 		old:  "d.hasOwnConfiguration(entries)) && !isClosed(err)",
 		new:  "d.hasOwnConfiguration(entries))",
-		test: "TestALeadersLostConfigurationIsFatalUnlessTheStoreIsClosed",
+		test: "TestALeadersFailureToStoreAConfigurationIsFatalUnlessTheStoreIsClosed",
 	}, {
 		name: "a stuck leader is not reported",
 		pkg:  "raftfsm",
@@ -655,7 +655,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi",
 		old:  "f.take() > after",
 		new:  "false",
-		test: "TestAPollNoticesAChangeJustBeforeItJoinsTheOthers",
+		test: "TestAChildrenPollNoticesAChangeWhileItStarts",
 	}, {
 		name:    "a command starts without a sync",
 		pkg:     "cmd/holt/internal/cli",
@@ -768,7 +768,7 @@ var faults = map[string][]mutation{
 		pkg:     "httpapi/internal/locks",
 		old:     "c.Waited && e.Holder != \"\" && e.Key != \"\"",
 		new:     "c.Waited",
-		test:    "TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript",
+		test:    "TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries",
 		testPkg: "httpapi",
 	}, {
 		name: "a requested close ends with its call",
@@ -811,7 +811,7 @@ var faults = map[string][]mutation{
 		pkg:     "httpapi/internal/locks",
 		old:     "t.service.Lease(ctx, c, e.Session.Owner)",
 		new:     "t.service.Renew(ctx, c)",
-		test:    "TestGrantAfterAWaitRenewsOnlyTheSessionOfAScript",
+		test:    "TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries",
 		testPkg: "httpapi",
 	}, {
 		name: "a pending close ends when its login is rotated",
@@ -831,7 +831,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "return nil, false\n\t\tdefault:\n\t\t\tothers",
 		new:  "default:\n\t\t\tothers",
-		test: "TestSlowLookupDelaysACallOnlyWithoutAnAlternative",
+		test: "TestCallWaitsOutASlowDNSLookupOnlyIfNoOtherEndpointWorks",
 	}, {
 		name: "a failed sync ends a long poll",
 		pkg:  "httpapi/client",
@@ -843,7 +843,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "if err := h.session.Err(); err != nil {",
 		new:  "if err := h.ctx.Err(); err != nil {",
-		test: "TestHeldErrReadsTheClock",
+		test: "TestHeldErrReportsTheExpiryImmediatelyAfterAProcessPause",
 	}, {
 		name:    "an outage is reported as an empty queue",
 		pkg:     "cmd/holt/internal/runcmd",
@@ -892,7 +892,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/clustercmd",
 		old:     "cl, err := currentCluster(ctx, c)",
 		new:     "cl, err := c.Cluster(ctx)",
-		test:    "TestDemoteIgnoresTheListOfAMemberWithoutALeader",
+		test:    "TestDemoteFailsWithoutSendingAChangeIfThereIsNoLeader",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "a failed sync ends get --wait",
@@ -913,7 +913,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "max(callTimeout, minLookupTimeout)",
 		new:  "2 * time.Second",
-		test: "TestFirstLookupMayTakeAsLongAsTheCall",
+		test: "TestSlowFirstDNSLookupMayExceedTheUnreachableTimeout",
 	}, {
 		name: "a host that no longer exists keeps its addresses",
 		pkg:  "httpapi/client",
@@ -945,7 +945,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "case q.write && q.mayCopy() && c.endpoints.single():",
 		new:  "case false:",
-		test: "TestCallsThatCannotBeStale",
+		test: "TestWritesKeepalivesAndClusterCallsSyncOnlyToChooseAMember",
 	}, {
 		name:    "a local poll replaces a linearizable read",
 		pkg:     "cmd/holt/internal/znodecmd",
@@ -959,7 +959,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/internal/locks",
 		old:  "return lw.err",
 		new:  "e.Held = true\nreturn lw.err",
-		test: "TestAWaitEndsWithItsEntryItsSessionOrItsTime",
+		test: "TestALockWaitEndsOnEntryDeletionSessionExpiryOrTimeout",
 	}, {
 		name: "a release wakes only one of the readers that it admits",
 		pkg:  "httpapi/internal/locks",
@@ -971,7 +971,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/internal/locks",
 		old:  "suspects = lw.appendWaitersOf(suspects, e.Path.Name())",
 		new:  "",
-		test: "TestAWaitEndsWithItsEntryItsSessionOrItsTime",
+		test: "TestALockWaitEndsOnEntryDeletionSessionExpiryOrTimeout",
 	}, {
 		name: "a release ignores its fencing token",
 		pkg:  "httpapi/internal/locks",
@@ -997,7 +997,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/znodecmd",
 		old:     "children[0].Name < resume {",
 		new:     "children[0].Name < resume[:0] {",
-		test:    "TestRmBatchFinishesBesideOtherClients",
+		test:    "TestRmBatchFinishesWhileOtherClientsChangeTheSubtree",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "a repeated claim is audited with another item",
@@ -1025,7 +1025,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "znode.Tag{Version: znode.AnyVersion, Czxid: ref.Token}",
 		new:     "[]znode.Tag{}...",
-		test:    "TestALostClaimChangesNothing",
+		test:    "TestAnExpiredClaimCannotBeRenewedReturnedOrFinished",
 		testPkg: "httpapi",
 	}, {
 		name:    "a late copy of a claim takes an item",
@@ -1181,13 +1181,13 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/internal/runcmd",
 		old:  "subject = watched\n",
 		new:  "subject = \"/\"\n",
-		test: "TestHandlerRunsForEachNamedPath",
+		test: "TestWatchExecKeepsOnePendingRunForEachWatchedPath",
 	}, {
 		name: "a service restarts for each path of a transaction",
 		pkg:  "cmd/holt/internal/runcmd",
 		old:  "if cmd.isService() {\n\t\treturn \"\"",
 		new:  "if false {\n\t\treturn \"\"",
-		test: "TestHandlerRunsForEachNamedPath",
+		test: "TestWatchExecKeepsOnePendingRunForEachWatchedPath",
 	}, {
 		name: "a later change hides a path of a reset",
 		pkg:  "cmd/holt/internal/runcmd",
@@ -1199,7 +1199,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "if !leadsProcessGroup() {",
 		new:     "if false {",
-		test:    "TestCtrlCOnAFollowingSubcommandEndsOnlyAScript",
+		test:    "TestCtrlCOnAWatchingSubcommandAbortsAScriptOrExitsWithZero",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "a handler gets the last event of a reset",
@@ -1307,13 +1307,13 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/leash",
 		old:  "!p.exiting && !b.isDaemon(p)",
 		new:  "!p.exiting",
-		test: "TestDaemonsAreNotBackgroundWork",
+		test: "TestOnlyDaemonsRemainOnceTheChildrenInThisSessionHaveExited",
 	}, {
 		name:    "a signal does not reach the step of a shell script",
 		pkg:     "cmd/holt/leash",
 		old:     "return process{pid: pid}.isShell()",
 		new:     "return false",
-		test:    "TestSignalsReachTheStepOfAWaitingParent",
+		test:    "TestLockForwardsSignalsToTheChildThatItsProgramWaitsFor",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "a worker cannot start jobs after its executable is removed",
@@ -1333,14 +1333,14 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/leash",
 		old:     "(sig == syscall.SIGTERM || sig == syscall.SIGHUP) && !g.exited",
 		new:     "!g.exited",
-		test:    "TestSignalsReachTheStepOfAWaitingParent",
+		test:    "TestLockForwardsSignalsToTheChildThatItsProgramWaitsFor",
 		testPkg: "cmd/holt",
 	}, {
 		name: "background work outlasts a request to stop",
 		pkg:  "cmd/holt/leash",
 		old:  " || time.Since(g.interruptedAt) < reactionTime",
 		new:  "",
-		test: "TestOnlyARecentRequestToStopExplainsAnExit",
+		test: "TestEndedBySignalRequiresARecentStopSignal",
 	}, {
 		name:    "a signal during the background wait is swallowed",
 		pkg:     "cmd/holt/internal/runcmd",
@@ -1353,7 +1353,7 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/leash",
 		old:  "g.service && !g.interruptedAt.IsZero()",
 		new:  "false",
-		test: "TestAnyEarlierRequestToStopExplainsTheExitOfAService",
+		test: "TestEndedBySignalAcceptsAnOldStopSignalForAService",
 	}, {
 		name:    "a crashed server stays registered",
 		pkg:     "cmd/holt/internal/runcmd",
@@ -1426,7 +1426,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "background.Sleep(inFlight, removalGrace)",
 		new:  "",
-		test: "TestClosingASessionDoesNotAbortTheRemovalOfAQueueEntry",
+		test: "TestSessionCloseWaitsUpToASecondForTheRemovalOfALockQueueEntry",
 	}, {
 		name: "a stream of documents reports ephemerals",
 		pkg:  "httpapi",
@@ -1451,7 +1451,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/peer",
 		old:  "broken && causeOf(err) == CauseOther",
 		new:  "broken && false",
-		test: "TestOnlyARefusalIsReportedAsFailedAuthentication",
+		test: "TestAnInterruptedHandshakeIsNotDescribedAsFailedAuthentication",
 	}, {
 		name:    "a draining server stays registered",
 		pkg:     "cmd/holt/internal/runcmd",
@@ -1465,7 +1465,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/reaper",
 		old:  "maxFresh = BatchSize / 2",
 		new:  "maxFresh = 0",
-		test: "TestAClaimEndsOnTimeBehindABacklog",
+		test: "TestAShortTTLExpiresPromptlyDespiteABacklogInAnotherSubtree",
 	}, {
 		name: "a continuing flood takes every turn",
 		pkg:  "raftfsm/reaper",
@@ -1566,7 +1566,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "return !v.PolicyAllows(target, acl.Create)",
 		new:     "return false",
-		test:    "TestDenialOfASwapOrAnImportHidesWhichAncestorsExist",
+		test:    "TestDenialOfAConditionalPutOrAnImportHidesWhichAncestorsExist",
 		testPkg: "httpapi",
 	}, {
 		name:    "the denial of a missing ancestor names the read permission",
@@ -1580,7 +1580,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "time.After(unwatchedInterval)",
 		new:     "time.After(unwatchedInterval / 100)",
-		test:    "TestRegisterWithoutReadWaitsQuietlyForAnotherZnode",
+		test:    "TestRegisterRetriesSlowlyWhileAnUnreadableZnodeOccupiesItsPath",
 		testPkg: "cmd/holt",
 	}, {
 		name:    "a move leaves behind a counter that it may not copy",
@@ -1600,7 +1600,7 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi/client",
 		old:  "if errors.Is(rejection, NoAuth) {",
 		new:  "if false {",
-		test: "TestHolderThatMayNotReadItsEntryLearnsOfAKill",
+		test: "TestLockHolderWithoutReadPermissionLearnsThatItsSessionWasKilled",
 	}, {
 		name:    "the op put drops an ACL silently",
 		pkg:     "httpapi",
@@ -1651,7 +1651,7 @@ var faults = map[string][]mutation{
 		pkg:     "httpapi/client",
 		old:     "\"empty-mappings\"",
 		new:     "\"\"",
-		test:    "TestAStructIsWrittenBackWithItsEmptyMappings",
+		test:    "TestWritingBackAStructWithEmptyMappingsChangesNothing",
 		testPkg: "httpapi/client/recipes",
 	}, {
 		name: "a lock restarts the service of a document",
@@ -1817,14 +1817,14 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/document",
 		old:     "case b.isProblem():",
 		new:     "case false:",
-		test:    "TestDocumentRefusalsChangeNothing",
+		test:    "TestRejectedDocumentWritesExplainTheErrorAndChangeNothing",
 		testPkg: "httpapi",
 	}, {
 		name:    "damaged JSON is applied as YAML",
 		pkg:     "sessions/document",
 		old:     "!b.options.MayBeJSON ||",
 		new:     "true ||",
-		test:    "TestDocumentRefusalsChangeNothing",
+		test:    "TestRejectedDocumentWritesExplainTheErrorAndChangeNothing",
 		testPkg: "httpapi",
 	}, {
 		name:    "an empty name prunes the tree",
@@ -1844,7 +1844,7 @@ var faults = map[string][]mutation{
 		pkg:     "sessions/service",
 		old:     "v.requireReadable(n); err != nil",
 		new:     "v.requireReadable(); err != nil",
-		test:    "TestPatchAndPlanRevealNoUnreadableValue",
+		test:    "TestPatchAndDryRunRevealNoUnreadableValue",
 		testPkg: "httpapi",
 	}, {
 		name:    "the replay of an empty write offers an undo",
@@ -1865,7 +1865,7 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/service",
 		old:  " && last.access.AppliesTo(v)",
 		new:  "",
-		test: "TestReadersShareAWalkButNotItsPermissions",
+		test: "TestReadersShareADocumentButAreAuthorizedSeparately",
 	}, {
 		name:    "an undo ignores the former policy",
 		pkg:     "sessions/service",
@@ -1896,14 +1896,14 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/internal/runcmd",
 		old:     "len(filter.body) > maxEnvData",
 		new:     "false",
-		test:    "TestWatchDocumentKeepsItsServiceWithoutAUsableDocument",
+		test:    "TestWatchDocumentStartsItsServiceOnlyForUsableDocuments",
 		testPkg: "cmd/holt",
 	}, {
 		name: "the check of a document always passes",
 		pkg:  "raftfsm/znode",
 		old:  "!slices.Contains(op.If, tag.Tag())",
 		new:  "!slices.Contains(op.If, op.If[0])",
-		test: "TestCheckDocumentPassesOnlyForEqualContents",
+		test: "TestCheckDocumentPassesOnlyForTheCurrentTagOfTheSubtree",
 	}, {
 		name:    "If-Match is checked only before the transaction",
 		pkg:     "sessions/service",
@@ -1923,7 +1923,7 @@ var faults = map[string][]mutation{
 		pkg:  "sessions/service",
 		old:  "v.requireReadable(last.access.znodes...)",
 		new:  "nil",
-		test: "TestReadersShareAWalkButNotItsPermissions",
+		test: "TestReadersShareADocumentButAreAuthorizedSeparately",
 	}, {
 		name: "a poll believes a lagging member",
 		pkg:  "httpapi",
@@ -1953,7 +1953,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm/znode",
 		old:  "m.checked > MaxDocumentZnodes",
 		new:  "false",
-		test: "TestChecksOfOneTransactionShareTheirLimit",
+		test: "TestCheckDocumentOpsInOneTransactionShareMaxDocumentZnodes",
 	}, {
 		name: "an alias bomb is expanded",
 		pkg:  "sessions/document",
@@ -2121,7 +2121,7 @@ var faults = map[string][]mutation{
 		pkg:  "raftfsm",
 		old:  "if f.entry.Time < f.startedAt &&",
 		new:  "if false &&",
-		test: "TestOnlyNewEventsAreLogged",
+		test: "TestARaisedClusterVersionIsNotLoggedAgainDuringReplay",
 	}, {
 		name: "a stranger's snapshot is installed",
 		pkg:  "raftfsm",
@@ -2202,7 +2202,7 @@ var faults = map[string][]mutation{
 		pkg:     "cmd/holt/backup",
 		old:     "if s.cfg.Prepare != nil {",
 		new:     "if false {",
-		test:    "TestAMemberWithDataServesUntilItsBackupShareIsMounted",
+		test:    "TestAMemberWithDataStartsWithoutItsBackupDirectory",
 		testPkg: "tests/process",
 	}, {
 		name: "a first start accepts an unusable backup directory",
@@ -2228,13 +2228,13 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi",
 		old:  `"application/x-ndjson; charset=utf-8"`,
 		new:  `"application/x-ndjson"`,
-		test: "TestManySessionsAreRenewedAtOnce",
+		test: "TestBulkKeepaliveReturnsAResultForEachSession",
 	}, {
 		name: "a listing with data cannot wait for other names",
 		pkg:  "httpapi",
 		old:  "len(names.exact) > 0 && !hasParameter",
 		new:  "len(names.exact) > 0 && !hasParameter && false",
-		test: "TestAListingWithDataCanPreferToWaitForOtherNames",
+		test: "TestAListingWithDataAcceptsPreferWaitWithEitherKindOfETag",
 	}, {
 		name: "a new value keeps the charset of the old one",
 		pkg:  "httpapi",
@@ -2246,31 +2246,31 @@ var faults = map[string][]mutation{
 		pkg:  "httpapi",
 		old:  "s.hash = mixHash(s.hash, uint64(n.Mzxid()))",
 		new:  "",
-		test: "TestPollOfInstancesEndsOnlyWhenItsPageChanges",
+		test: "TestPollOfChildrenWithDataEndsOnlyWhenItsPageChanges",
 	}, {
 		name: "the ETag of instances ignores their names",
 		pkg:  "httpapi",
 		old:  "s.hash = mixHash(s.hash, xxhash.Sum64String(s.after))",
 		new:  "",
-		test: "TestETagOfInstancesTellsSiblingsOfOneTransactionApart",
+		test: "TestListingETagChangesWhenOneChildIsHiddenAndAnotherRevealed",
 	}, {
 		name: "a lagging member reports an older list of instances",
 		pkg:  "httpapi",
 		old:  "found := &p.page.found",
 		new:  "\tp.caughtUp = true\n\tfound := &p.page.found",
-		test: "TestPollOfInstancesOnALaggingMemberReportsNoOlderList",
+		test: "TestPollOfChildrenWithDataOnALaggingMemberReportsNoOlderList",
 	}, {
 		name: "a deeper write wakes the polls of instances",
 		pkg:  "httpapi",
 		old:  "e.Path.Depth() <= childDepth",
 		new:  "e.Path.Depth() <= childDepth+1",
-		test: "TestIdlePollsOfInstancesDoNoWorkForOtherWrites",
+		test: "TestIdlePollsOfChildrenDoNotReadTheStateAfterUnrelatedWrites",
 	}, {
 		name: "a download is resumed in another version",
 		pkg:  "httpapi",
 		old:  "!isRange || !isAboveZero {",
 		new:  "!isRange || !isAboveZero || true {",
-		test: "TestOnlyABlindResumptionOfADownloadIsRejected",
+		test: "TestRangeIsIgnoredUnlessItResumesADownloadWithoutIfRange",
 	}, {
 		name: "a 412 does not mention a re-creation",
 		pkg:  "httpapi",
@@ -2295,7 +2295,7 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/shellwords",
 		old:  "`'\\%-!`",
 		new:  "`\\%-!`",
-		test: "TestQuoteSurvivesEveryShell",
+		test: "TestQuoteRoundTripsThroughShAndBashAndEscapesInvisibleCharacters",
 	}},
 	"Habits from other tools": {{
 		name: "a wrong guess does not name the basic routes",
@@ -2326,13 +2326,13 @@ var faults = map[string][]mutation{
 		pkg:  "cmd/holt/internal/cli",
 		old:  "if !isTerminal(con.under) {",
 		new:  "if true {",
-		test: "TestOnlyATerminalGetsEscapesForTheDirectionOfText",
+		test: "TestBidirectionalControlCharactersAreEscapedOnlyOnATerminal",
 	}, {
 		name: "a watch rejects the parameter stream",
 		pkg:  "httpapi",
 		old:  "case name == \"stream\" && req.endpoint.streams:",
 		new:  "case false:",
-		test: "TestStreamsIgnoreTheParameterStream",
+		test: "TestStreamRoutesAcceptAQueryParameterNamedStream",
 	}, {
 		name: "a flag of zkCli does not name its equivalent",
 		pkg:  "cmd/holt",
