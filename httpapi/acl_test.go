@@ -38,7 +38,8 @@ func TestACLsOverHTTP(t *testing.T) {
 	s.do("GET /v1/znodes/a"+basic("ann")).fails(403, wire.NoAuth)
 }
 
-// A valid ACL is also rejected while the cluster version is too old.
+// An invalid ACL gets 400, and an invalid Authorization header gets 401. Neither is proposed. A valid ACL is also
+// rejected while the cluster version is too old.
 func TestInvalidACLsAndCredentialsAreRejected(t *testing.T) {
 	s := start(t)
 	for _, query := range []string{"auth::cdrwa", "world:bob:r", "digest:bob:secret:r", "world:anyone:x", "", "kerberos:bob:r"} {
@@ -57,7 +58,7 @@ func TestInvalidACLsAndCredentialsAreRejected(t *testing.T) {
 	s.Fail(apitest.Faults{Old: &old})
 	s.do("PUT /v1/znodes/b?acl=world:anyone:r\n\nx").fails(503, wire.Behind)
 	if s.Proposed() != 1 {
-		t.Errorf("%d proposals, want that of the first good PUT", s.Proposed())
+		t.Errorf("the member made %d proposals, want 1, for the only valid PUT", s.Proposed())
 	}
 }
 
@@ -88,7 +89,8 @@ func TestWriteIsAuthorizedOnAMemberThatHasNotSeenTheFirstACL(t *testing.T) {
 	s.do("PUT /v1/znodes/a"+basic("ann")+"\nIdempotency-Key: k\n\ny").is(200).has("Idempotent-Replayed", "true")
 }
 
-// A caller without the admin permission exports masked hashes, which an import rejects.
+// An export with include=acl imports with the same ACLs, and an existing ACL is overwritten only with replace=true. A
+// caller without the admin permission exports masked hashes, which an import rejects.
 func TestTreeExportAndImportPreserveACLs(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/a?acl=auth::cdrwa,world:anyone:r" + basic("ann") + "\n\nx").is(201)
@@ -101,7 +103,7 @@ func TestTreeExportAndImportPreserveACLs(t *testing.T) {
 	load("", exported, basic("root")).wantImportCounts("3 0 0 0 0 3")
 	for _, below := range []string{"", "/b", "/c"} {
 		if was, is := s.state().Tree.Get(znode.MustPath("/a"+below)), s.state().Tree.Get(znode.MustPath("/copy"+below)); was.ACL() != is.ACL() {
-			t.Errorf("the ACL of %s differs from that of the original", is.Path())
+			t.Errorf("the imported ACL of %s is %q, want %q", is.Path(), is.ACL().Encoded(), was.ACL().Encoded())
 		}
 	}
 	load("", exported, basic("root")).wantImportCounts("0 0 3 0 0 3")

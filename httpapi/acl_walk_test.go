@@ -269,7 +269,8 @@ func walkAllStreams(t *testing.T, startWithVault func(*testing.T) (*server, stri
 	}
 }
 
-// Cluster-wide operations are open to all callers only while there is neither a superuser nor an ACL.
+// Once a superuser or an ACL exists, only the superuser may download a snapshot, remove a member or kill a session.
+// Until then, any caller may. The superuser also bypasses ACLs, and gets 401 with a wrong password.
 func TestClusterOperationsRequireTheSuperuser(t *testing.T) {
 	requests := []string{"GET /v1/snapshot", "DELETE /v1/cluster/members/nobody", "DELETE /v1/sessions/s99"}
 	s := start(t)

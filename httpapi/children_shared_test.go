@@ -282,7 +282,7 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 				}
 				// A local poll needs the state that has confirmed its change.
 				if consistency == "linearizable" && poll.Header().Get("Holt-Zxid") != slow.Header().Get("Holt-Zxid") {
-					t.Error("a linearizable poll has scanned another state")
+					t.Errorf("a linearizable poll has zxid %s, want %s like the first poll", poll.Header().Get("Holt-Zxid"), slow.Header().Get("Holt-Zxid"))
 				}
 			}
 			r.startSharing("")
@@ -297,7 +297,8 @@ func TestPollsOfABusyClusterShareOnePage(t *testing.T) {
 	}
 }
 
-// The sizes lie around the limits of the buffers and of a shared page.
+// An ordinary listing, a single long poll and a poll that shares its response with others all return the same page of
+// children, for values of 0 to 17,000 bytes. The sizes lie around the limits of the buffers and of a shared page.
 func TestListingsAndPollsReturnTheSamePageAtEverySize(t *testing.T) {
 	for _, data := range []string{"", strings.Repeat("x", 1000), strings.Repeat("x", 6000), strings.Repeat("\x01", 2000), strings.Repeat("x", 17_000)} {
 		synctest.Test(t, func(t *testing.T) {
@@ -395,7 +396,8 @@ func TestAChildrenPollNoticesAChangeWhileItStarts(t *testing.T) {
 	}
 }
 
-// A poll can move to a member of another release, so the way to compute an ETag must not change.
+// The ETag of a fixed page of children equals a recorded value for each caller. A poll can move to a member of another
+// release, so the way to compute an ETag must not change.
 func TestETagsOfPagesAreStable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRegistry(t)
@@ -428,7 +430,7 @@ func TestAPollThatWaitsForACPUDelaysNoOther(t *testing.T) {
 			defer table.Release(limits.Compute)
 		}
 		if r.list("ann", "&wait=1m", "").isDone() {
-			t.Error("a large page was encoded without a turn on a CPU")
+			t.Error("a poll of a large page returned while all compute slots were taken, want it to wait")
 		}
 		if other := r.list("bob", "&wait=0s", tag); other.Code != http.StatusNotModified {
 			t.Errorf("another poll of the page has %v, want 304", other)
@@ -453,7 +455,7 @@ func (l *slowLink) SetWriteDeadline(deadline time.Time) error {
 func (l *slowLink) Write(b []byte) (int, error) {
 	needed := time.Duration(len(b)) * time.Millisecond
 	if left := time.Until(l.deadline); left < needed || left > httpapi.DefaultAnswerTimeout {
-		l.t.Errorf("a write has %v, want between %v and %v", left, needed, httpapi.DefaultAnswerTimeout)
+		l.t.Errorf("a write of %d bytes has its deadline in %v, want between %v and %v", len(b), left, needed, httpapi.DefaultAnswerTimeout)
 	}
 	time.Sleep(needed)
 	return l.ResponseRecorder.Write(b)

@@ -130,6 +130,8 @@ func TestAListingWithDataSupportsConditionalRequestsAndPolls(t *testing.T) {
 	s.awaitPoll(held).fails(404, wire.NoNode)
 }
 
+// If the client's ETag is newer than the member's local state, a poll never returns the stale list. It gets 304 or the
+// latest list, or 503 if there is no leader.
 func TestPollOfChildrenWithDataOnALaggingMemberReportsNoOlderList(t *testing.T) {
 	t.Run("with a page of its own", func(t *testing.T) { pollLaggingMember(t, "") })
 	t.Run("with a shared page", func(t *testing.T) { pollLaggingMember(t, basic("ann")) })

@@ -139,7 +139,7 @@ func TestInvalidMembershipRequestsAreRejected(t *testing.T) {
 		"http://" + strings.Repeat("n", 1025)} {
 		p := s.do(member("n2", "n2:7071", url)).fails(400, wire.BadArguments)
 		if strings.Contains(p.Detail, "secret") {
-			t.Errorf("%s shows a password", p.Detail)
+			t.Errorf("the error for the URL %q is %q, want it to omit the password", url, p.Detail)
 		}
 	}
 	for request, status := range map[string]int{

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Each pattern in doc.go must also match a file.
+// Every Go file of the package, except the tests, matches a pattern in doc.go, and every pattern matches a file.
 func TestPackageCommentListsEveryFile(t *testing.T) {
 	doc, err := os.ReadFile("doc.go")
 	if err != nil {

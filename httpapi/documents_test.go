@@ -92,7 +92,7 @@ func TestRejectedDocumentWritesExplainTheErrorAndChangeNothing(t *testing.T) {
 		}
 	}
 	if s.bytes() != before {
-		t.Error("the state has changed")
+		t.Error("the rejected document writes changed the state")
 	}
 }
 
@@ -163,6 +163,8 @@ func startWithRivals(t *testing.T) (*server, chan<- znode.Op) {
 	return s, rivals
 }
 
+// A write or check with a document's ETag gets 412 if any key was changed, added or deleted since, even a key that the
+// write does not mention, and even just before the write is proposed.
 func TestDocumentCompareAndSwapCoversEveryKey(t *testing.T) {
 	s, rivals := startWithRivals(t)
 	b, c := znode.MustPath("/app/b"), znode.MustPath("/app/c")
@@ -226,7 +228,8 @@ func TestRepeatedDocumentWriteIsReplayed(t *testing.T) {
 	s.do(refused).has("Idempotent-Replayed", "true").fails(412, wire.BadVersion)
 }
 
-// Requests that depend on the unreadable key are denied, but other keys can still be written.
+// If an ACL hides one key of a document, requests that depend on that key get 403, but other keys can still be written.
+// Creating an unprotected znode below the hidden key returns a warning.
 func TestDocumentWithAnUnreadableKey(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\na: 1").is(200)
@@ -268,6 +271,8 @@ func TestDocumentUnderAPolicy(t *testing.T) {
 	s.do(putApp + ann + "\n\n{a: 3, secret/key: x}").is(200)
 }
 
+// A YAML value that consists only of an anchor, as an unquoted password may, causes a warning with its line number, in
+// both a dry run and a real write.
 func TestDocumentWriteReturnsWarnings(t *testing.T) {
 	s := start(t)
 	for _, query := range []string{"?dry_run=true", ""} {
@@ -278,6 +283,8 @@ func TestDocumentWriteReturnsWarnings(t *testing.T) {
 	}
 }
 
+// With RequirePrecondition, an unconditional document write gets 428. A dry run is allowed, and returns an ETag with
+// which the write succeeds.
 func TestDocumentObeysRequirePrecondition(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do(putApp+"\n\na: 1").fails(428, wire.PreconditionRequired)
@@ -285,7 +292,8 @@ func TestDocumentObeysRequirePrecondition(t *testing.T) {
 	s.do(putApp + "\nIf-Match: " + tag + "\n\na: 1").is(200)
 }
 
-// Neither a poll nor a write relies on the member's outdated state.
+// On a member whose local state is stale, a poll with the latest ETag gets 304, and a write computes its changes from
+// the latest document.
 func TestDocumentOnALaggingMember(t *testing.T) {
 	s := start(t)
 	s.do(putApp + "\n\na: 1").is(200)
@@ -295,7 +303,7 @@ func TestDocumentOnALaggingMember(t *testing.T) {
 	s.Fail(apitest.Faults{Old: old})
 	s.do(getApp + "?wait=0s\nIf-None-Match: " + tag).is(304)
 	if got := read[wire.DocumentWritten](s.do(putApp + "\n\na: 1")); len(got.Changes) != 1 {
-		t.Errorf("got the changes %v, want one", got.Changes)
+		t.Errorf("writing the stale value again returned the changes %v, want one", got.Changes)
 	}
 }
 

@@ -94,6 +94,7 @@ func TestPatchDoesNotMixAValueAndAMapping(t *testing.T) {
 	}
 }
 
+// A write that pruned an empty mapping can still be undone after a plain PUT has created that znode again.
 func TestUndoAcceptsAMappingThatTheApplicationHasRecreated(t *testing.T) {
 	s := startWithHistory(t)
 	s.do(putApp + "\n\n{a: 1, locks: {}}").is(200)
@@ -157,7 +158,7 @@ func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	rivals <- znode.PutOp(znode.MustPath("/app/a"), "3")
 	for _, key := range []string{"", "\nIdempotency-Key: k", "\nIdempotency-Key: k"} {
 		if p := s.do(patchApp(key, `{"a":2}`, `{"a":3,"d":1}`)).fails(412, wire.BadVersion); !slices.Equal(p.Paths, []string{"/app/a"}) {
-			t.Errorf("got the paths %q, want /app/a", p.Paths)
+			t.Errorf("the conflicting patch with the header %q reports the paths %q, want /app/a", key, p.Paths)
 		}
 	}
 	s.Fail(apitest.Faults{Swallow: command.ErrUnknown})
@@ -165,7 +166,7 @@ func TestPatchConflictsOnlyInItsKeys(t *testing.T) {
 	s.do(patch).fails(504, wire.OutcomeUnknown)
 	s.Fail(apitest.Faults{})
 	if got := read[wire.DocumentWritten](s.do(patch).is(200)); got.Transaction == 0 {
-		t.Error("the replay has no transaction")
+		t.Errorf("the replayed patch returned %+v, want a nonzero transaction", got)
 	}
 	for _, document := range []string{`""`, "null", "[1]", "1", `{},"prune":true`, "{a:1}", s.do(getApp + "/missing").body} {
 		s.do(patchApp("", `{"a":3}`, document)).fails(400, wire.BadArguments)

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 )
 
+// A needle, the prepared text of a search, is found at the same offset as strings.Index finds in lowercased input.
 func TestNeedleAgreesWithACaseInsensitiveIndex(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	draw := func(n int) string {
@@ -33,7 +34,7 @@ func TestNeedleAgreesWithACaseInsensitiveIndex(t *testing.T) {
 	}
 }
 
-func TestANeedleIgnoresCaseBeyondASCII(t *testing.T) {
+func TestSearchIgnoresCaseBeyondASCII(t *testing.T) {
 	for _, tt := range []struct {
 		text, s string
 		want    int

@@ -278,7 +278,8 @@ func (c *specValidator) find(u *url.URL) (path string, params map[string]string)
 	return escaped, nil
 }
 
-// The other tests rely on this validator.
+// The test helper that checks responses against openapi.yaml accepts a real response, and rejects it once a field or
+// header is corrupted.
 func TestSpecValidatorRejectsInvalidResponses(t *testing.T) {
 	s := start(t)
 	createSampleTree(s)

@@ -172,6 +172,8 @@ func TestReadsWithAtReturnThePastStateUntilItExpires(t *testing.T) {
 	}
 }
 
+// Reading or reverting to a previous value needs read permission both under the ACL that it had then and under the
+// current ACL and policy. Listings and streams omit the value otherwise.
 func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	ann, bob := basic("ann"), basic("bob")
@@ -205,7 +207,7 @@ func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
 	} {
 		for login, sees := range map[string]bool{ann: true, bob: false} {
 			if got := s.do("GET " + target + login).body; strings.Contains(got, secretMarker) != sees {
-				t.Errorf("GET %s: want the secret to be visible = %t, got %s", target, sees, got)
+				t.Errorf("GET %s with %q returned %s, want the secret to be visible = %t", target, login, got, sees)
 			}
 		}
 	}
@@ -232,7 +234,7 @@ func TestErasingOldValues(t *testing.T) {
 	s.do("GET /v1/znodes/app/key?at=1").fails(410, wire.HistoryExpired)
 	s.do("POST /v1/revert/app/key?to=1").fails(410, wire.HistoryExpired)
 	if got := s.follow("/v1/watch/app/key?since=0&include=data", "", func() {}, "rotated"); !strings.Contains(got, "superseded") || strings.Contains(s.bytes(), "leaked") {
-		t.Errorf("the value is still in the snapshot or in the stream:\n%s", got)
+		t.Errorf("after the erasure, the snapshot contains the value = %t, want false; the stream must mark it as superseded:\n%s", strings.Contains(s.bytes(), "leaked"), got)
 	}
 }
 
@@ -290,7 +292,7 @@ func TestRevertRestoresASubtreeInOneTransaction(t *testing.T) {
 	}
 	done := read[wire.Reverted](s.do("POST /v1/revert/app?to=6&recursive=true&unchanged_since=12" + ann).is(200))
 	if done.Zxid != 13 || done.Transactions != 1 || done.Created != 3 || done.Updated != 1 || done.Deleted != 2 || s.contents() != want {
-		t.Errorf("after %+v, the tree is\n%swant\n%s", done, s.contents(), want)
+		t.Errorf("after %+v, the tree is\n%swant 3 created, 1 updated and 2 deleted in one transaction at zxid 13, and\n%s", done, s.contents(), want)
 	}
 	if again := read[wire.Reverted](s.do("POST /v1/revert/app?to=6&recursive=true" + ann).is(200)); again.Transactions != 0 {
 		t.Errorf("a second revert returned %+v, want no transactions", again)
@@ -318,7 +320,7 @@ func TestARevertThatCannotSucceedWritesNothing(t *testing.T) {
 		"/gone?to=99": wire.BadArguments, "/gone?to=3&unchanged_since=x": wire.BadArguments,
 	} {
 		if got := read[wire.Problem](s.do("POST /v1/revert" + target)); got.Code != code || s.bytes() != before {
-			t.Errorf("%s: got %+v, want %s and no change", target, got, code)
+			t.Errorf("reverting %s returned %+v (state changed: %t), want %s and no change", target, got, s.bytes() != before, code)
 		}
 	}
 	strict := startWithHistory(t, func(c *apitest.Config) { c.RequirePrecondition = true })
@@ -379,7 +381,7 @@ func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 		}
 	}
 	if done := read[wire.Reverted](s.do("POST /v1/revert?to=3&recursive=true").is(200)); done.Updated != 3000-2*znode.LegacyTxnOps || s.contents() != want {
-		t.Errorf("the tree is not restored after %d more updates", done.Updated)
+		t.Errorf("the last revert updated %d znodes, tree restored = %t, want %d and true", done.Updated, s.contents() == want, 3000-2*znode.LegacyTxnOps)
 	}
 }
 
@@ -406,6 +408,8 @@ func (s *server) commitWrites(words string) {
 	s.applyOps(ops...)
 }
 
+// Undoing a transaction restores a deleted child even if its parent has been created again since. A second undo changes
+// nothing, and the next sequential name follows the restored one.
 func TestUndoAcceptsARecreatedParent(t *testing.T) {
 	s := startWithHistory(t)
 	s.commitWrites("/a=old /a/locks= /a/q= /a/q/0000000000= /a/q/0000000001= /a/q/0000000002= /a/q/0000000003=waiting")
@@ -419,6 +423,8 @@ func TestUndoAcceptsARecreatedParent(t *testing.T) {
 	}
 }
 
+// Undoing a transaction reverts only its own changes within the given subtree. A znode that it created is skipped if a
+// later write added a child, and a second undo changes nothing.
 func TestUndoKeepsOtherWrites(t *testing.T) {
 	s := startWithHistory(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.commitWrites("/a= /a/pool=10 /a/old=1 /a/old/x=2")
@@ -444,7 +450,7 @@ func TestUndoWritesNothingAfterAConflict(t *testing.T) {
 		s.commitWrites(later)
 		before := s.bytes()
 		if got := read[wire.Problem](s.do("POST /v1/revert?transaction=2&recursive=true")); got.Code != want || s.bytes() != before {
-			t.Errorf("after %s: got %+v, want %s and no change", later, got, want)
+			t.Errorf("after %s, the undo returned %+v (state changed: %t), want %s and no change", later, got, s.bytes() != before, want)
 		}
 	}
 }

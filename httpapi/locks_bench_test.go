@@ -126,7 +126,8 @@ func BenchmarkLockQueueLength(b *testing.B) {
 	}
 }
 
-// Allocated bytes reveal a request that rebuilds the queue, without depending on the speed of the machine.
+// A lock request allocates at most three times as much with 4,000 queue entries as with 200. Allocated bytes reveal a
+// request that rebuilds the queue, without depending on the speed of the machine.
 func TestLockRequestsDoNotRebuildTheQueue(t *testing.T) {
 	for _, workload := range lockWorkloads {
 		allocated := func(entries int) uint64 {

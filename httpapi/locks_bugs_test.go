@@ -11,7 +11,8 @@ import (
 // These tests guard against bugs that the lock recipes of ZooKeeper, etcd or Consul have had. There are more in
 // locks_test.go, in package client and in tests/process/locks_test.go.
 
-// A second entry would wait forever for the first.
+// If a lock request was applied but returned outcome_unknown, its retry is granted the lock at position 0. A retry that
+// added a second queue entry would wait forever behind the first.
 func TestLockRetryAfterAnUnknownOutcomeReusesItsEntry(t *testing.T) {
 	s := start(t)
 	o := s.open()

@@ -96,6 +96,6 @@ func TestKeyedAcquisitionIsNotRepeatedAfterRelease(t *testing.T) {
 		s.do("POST /v1/locks/a?limit=3"+as(bob)+"\nIdempotency-Key: conflict").fails(409, wire.NodeExists)
 	}
 	if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 1 {
-		t.Errorf("a rejected entry remains: %+v", l)
+		t.Errorf("after the rejected acquisitions, the lock is %+v, want only ann's entry", l)
 	}
 }

@@ -33,6 +33,8 @@ func TestOnlyEphemeralChildrenAreLockEntries(t *testing.T) {
 	s.awaitPoll(waiting).is(200)
 }
 
+// The acl parameter of a lock request applies to both the lock's znode and the queue entry, so another user can neither
+// join the queue nor delete the entry. An invalid ACL gets 400.
 func TestALockIsCreatedWithAnACL(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()

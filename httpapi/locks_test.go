@@ -34,6 +34,8 @@ func (s *server) holders(lock string) (names [2][]string) {
 	return names
 }
 
+// A free lock is granted with a fencing token, and a repeated request returns the same grant. A second session waits,
+// and gets the lock with a higher token after the release.
 func TestLockAcquireAndRelease(t *testing.T) {
 	s := start(t)
 	ann, bob := s.open(), s.open()
@@ -176,7 +178,7 @@ func TestLockWaitFailsWhenItsSessionOrEntryIsGone(t *testing.T) {
 	}
 }
 
-func TestBadRequestsForLocks(t *testing.T) {
+func TestInvalidLockRequestsAreRejectedAndWriteNothing(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do("POST /v1/znodes/e?mode=ephemeral" + as(o)).is(201)
@@ -201,11 +203,11 @@ func TestBadRequestsForLocks(t *testing.T) {
 	s.do("GET /v1/locks/a").fails(404, wire.NoNode)
 	s.do("GET /v1/locks").fails(400, wire.BadArguments)
 	if st, err := s.State(); err != nil || st.Zxid != 2 {
-		t.Errorf("after the rejected requests, the zxid is no longer 2, or State() failed: %v", err)
+		t.Errorf("after the rejected requests, State() = %+v, %v, want zxid 2", st, err)
 	}
 }
 
-// Locks are rejected while an older member might be unable to decode their log entries.
+// A lock request gets 503 at cluster version 3, because a member of an older release could not decode its log entry.
 func TestLocksRequireANewEnoughClusterVersion(t *testing.T) {
 	s := start(t)
 	o := s.open()

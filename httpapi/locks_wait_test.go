@@ -119,8 +119,9 @@ func TestLaggingMemberReleasesALock(t *testing.T) {
 	}
 }
 
-// A request with both a holder and an idempotency key is taken to come from a client library, which sends its own
-// keepalives.
+// When a lock is granted late in the waiter's session timeout, the member renews the session, and the grant has the
+// remaining time that the leader reports. It does not renew if the request has both a holder and an idempotency key:
+// such a request is taken to come from a client library, which sends its own keepalives.
 func TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries(t *testing.T) {
 	const key = "Idempotency-Key: acquisition-0123456789"
 	for _, c := range []struct {
@@ -144,7 +145,7 @@ func TestGrantAfterAWaitRenewsTheSessionExceptForClientLibraries(t *testing.T) {
 			res := w.sendRequest(t.Context(), "POST /v1/locks/a?wait=1m"+c.query, append(c.header, "Holt-Session: "+waiter)...)
 			defer res.Body.Close()
 			if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), `"expires_in_ms":3000,`) || w.Renewed() != c.renewals {
-				t.Errorf("%+v: got %s after %d renewals, want the 3000 ms that the leader reports", c, body, w.Renewed())
+				t.Errorf("%+v: got %s after %d renewals, want expires_in_ms 3000 after %d", c, body, w.Renewed(), c.renewals)
 			}
 		})
 	}

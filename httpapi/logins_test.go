@@ -71,7 +71,8 @@ func TestRequireLoginExemptsOnlyHealthChecksAndTheWebUI(t *testing.T) {
 	s.do("GET /v1/cluster"+basic("ann")).fails(401, wire.AuthFailed)
 }
 
-// The members' password permits adding a member, but not the other operations of the superuser.
+// Members log in to each other with a shared password. It permits adding a member, which anonymous and ordinary users
+// may not do, but not removing one, downloading a snapshot or killing a session.
 func TestMembersMayJoinAProtectedCluster(t *testing.T) {
 	s := start(t, func(c *apitest.Config) {
 		c.Login.Super, c.Login.MemberPassword = acl.DigestOf("root", "root").Name, "secret"

@@ -40,7 +40,8 @@ func TestManualHasTheStatusOfEveryError(t *testing.T) {
 	}
 }
 
-// The limits that GET /v1/limits reports are checked by TestManualHasTheLimitsOfAMember in package tests.
+// The limits in docs/limits.md that have no field in GET /v1/limits equal the constants in the code. The limits that
+// GET /v1/limits reports are checked by TestManualHasTheLimitsOfAMember in package tests.
 func TestManualHasTheUnreportedLimits(t *testing.T) {
 	constants := map[string][]int64{
 		"ACL or policy":          {acl.MaxEntries, acl.MaxListBytes, acl.MaxIDBytes},
@@ -74,6 +75,7 @@ func TestManualHasTheUnreportedLimits(t *testing.T) {
 	}
 }
 
+// The formulas in docs/limits.md give the same request limits as the code when a znode may hold more than 1 MiB.
 func TestManualHasTheLimitsOfLargeRequests(t *testing.T) {
 	for _, d := range []int64{znode.DefaultDataBytes + 1, 5 << 20, znode.MaxDataBytes} {
 		for _, row := range manualRows(t, "limits.md", "| limit | with a value D above 1 MiB |") {

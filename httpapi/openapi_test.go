@@ -90,6 +90,8 @@ func TestEveryErrorCodeIsInProblemKindsAndTheSpec(t *testing.T) {
 	}
 }
 
+// Every error code of package znode that an HTTP request can get has an entry in problemKinds, the table of HTTP
+// statuses and titles.
 func TestEveryZnodeErrorCodeHasAProblemKind(t *testing.T) {
 	for c := znode.BadArguments; c.String() != "unknown"; c++ {
 		if c == znode.StaleTerm || c == znode.SessionUsed || c == znode.SessionMoved {

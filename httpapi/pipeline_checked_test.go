@@ -31,7 +31,8 @@ func (s *server) znodes() int {
 	return st.Tree.Len() - 1
 }
 
-// A line with the wrong number or checksum ends the pipeline. Neither it nor any later line is applied.
+// In a pipeline of the type wire.CheckedLines, each line has a number and a checksum. A line with the wrong number or
+// checksum ends the pipeline, and neither it nor any later line is applied.
 func TestCheckedPipelineDetectsMissingBytes(t *testing.T) {
 	tier.Race(t)
 	one, two, three := numbered(1, `{"id":7,"op":"create","path":"/n1"}`), numbered(2, `{"op":"create","path":"/n2","data":"long"}`), numbered(3, `{"op":"create","path":"/n3"}`)
@@ -97,7 +98,7 @@ func TestPipelineOfKnownLengthIsReadWhole(t *testing.T) {
 	defer res.Body.Close()
 	answers, err := io.ReadAll(res.Body)
 	if n := strings.Count(string(answers), `"code":"ok"`); n != lines || err != nil || body.Len() > httpapi.MaxPipelineWholeBytes {
-		t.Errorf("%d of %d lines succeeded (%v), want all, in a body within MaxPipelineWholeBytes", n, lines, err)
+		t.Errorf("%d of %d lines succeeded (read error: %v) in a body of %d bytes, want all, in at most %d bytes", n, lines, err, body.Len(), httpapi.MaxPipelineWholeBytes)
 	}
 	if n := s.znodes(); n != lines {
 		t.Errorf("the pipeline created %d znodes, want %d", n, lines)
@@ -108,6 +109,6 @@ func TestPipelineOfKnownLengthIsReadWhole(t *testing.T) {
 	_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 	c.readResponse("POST").fails(http.StatusBadRequest, wire.BadArguments)
 	if s.znodes() != lines {
-		t.Error("a line of a truncated request was applied")
+		t.Errorf("after a truncated request, there are %d znodes, want still %d", s.znodes(), lines)
 	}
 }

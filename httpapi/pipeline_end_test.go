@@ -341,7 +341,7 @@ func TestPipelineDisconnectsAClientThatNeverReads(t *testing.T) {
 }
 
 // Like any other response, a pipeline's result waits until the session's earlier events have been sent.
-func TestNoLineOvertakesTheEventsOfItsSession(t *testing.T) {
+func TestAPipelineResultWaitsForTheEventsOfItsSession(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	s.do("PUT /v1/znodes/a").is(201)

@@ -83,7 +83,7 @@ func TestPipelineBadLines(t *testing.T) {
 		}
 		st, err := s.State()
 		if err != nil || st.Zxid != 2 || st.Tree.Get(znode.MustPath("/a")).Data() != "0" {
-			t.Errorf("the invalid line %s changed the state", shown)
+			t.Errorf("after the invalid line %s, State() = %+v, %v, want zxid 2 and /a unchanged", shown, st, err)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestPipelineEndsAtAnIncompleteJSONValue(t *testing.T) {
 				lines[2].isCut(t, 2)
 			}
 			if st, err := s.State(); err != nil || st.Zxid != 1 {
-				t.Errorf("a line after the incomplete one was applied, or State() failed: %v", err)
+				t.Errorf("State() = %+v, %v, want zxid 1: no line after the incomplete one may be applied", st, err)
 			}
 		})
 	}

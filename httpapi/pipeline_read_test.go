@@ -29,7 +29,8 @@ func linesOf(r io.Reader) (out []string) {
 	}
 }
 
-// lineReader numbers the lines, skips those that are too long, and fails beyond its skip limit.
+// lineReader numbers the lines, and reports and skips those that are too long. It fails if a line is even longer than
+// the most that it may skip. A partial line before a read error is dropped.
 func TestLineReader(t *testing.T) {
 	tier.Race(t)
 	for _, tt := range []struct{ text, want string }{
@@ -80,7 +81,7 @@ func TestLineReaderInPieces(t *testing.T) {
 			}
 		}
 		if _, err := in.next(); err != io.EOF {
-			t.Fatal(err)
+			t.Fatalf("after the last line, next() = %v, want EOF", err)
 		}
 		if cap(in.buf) > in.limit+lineBufferBytes {
 			t.Errorf("the buffer has %d bytes, want at most %d", cap(in.buf), in.limit+lineBufferBytes)

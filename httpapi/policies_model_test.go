@@ -195,18 +195,18 @@ func TestPermissionsMatchANaiveModel(t *testing.T) {
 			route := pick([]string{"znodes", "children", "locks", "tree"})
 			a := s.do("GET /v1/" + route + p + loginOf(user)).is(m.access(user, p, "r"))
 			if route == "tree" && a.status == 200 && strings.Count(a.body, "\n") != m.exported(user, p) {
-				t.Fatalf("the export of %s as %q is\n%s\nmodel: %v", p, user, a.body, m)
+				t.Fatalf("the export of %s as %q is\n%s\nwant %d lines; model: %v", p, user, a.body, m.exported(user, p), m)
 			}
 		}
 		for p := range maps.Keys(m.znodes) {
 			if tree := s.state().Tree; tree.Get(znode.MustPath(p)) == nil || tree.Len() != len(m.znodes) {
-				t.Fatalf("the tree differs from the model %v", m)
+				t.Fatalf("the tree has %d znodes, and %s exists = %t, want %d and true; model: %v", tree.Len(), p, tree.Get(znode.MustPath(p)) != nil, len(m.znodes), m)
 			}
 		}
 	}
 	for kind := range modelWriteKinds {
 		if !outcomes[[2]int{kind, 403}] || !outcomes[[2]int{kind, 200}] && !outcomes[[2]int{kind, 201}] && !outcomes[[2]int{kind, 204}] {
-			t.Errorf("write %d was not both allowed and denied", kind)
+			t.Errorf("writes of kind %d were not both allowed and denied; the kinds and statuses seen are %v", kind, outcomes)
 		}
 	}
 }

@@ -39,6 +39,7 @@ func TestAWaiterDoesNotGetALockThatAPolicyHasSinceDenied(t *testing.T) {
 	s.awaitPoll(waiting).fails(403, wire.NoAuth)
 }
 
+// A search that runs out of time returns a readable path as its cursor, and not one that a policy hides.
 func TestASearchThatRunsOutOfTimeDoesNotNameAHiddenZnode(t *testing.T) {
 	s, _ := policyVault(t)
 	ops := []znode.Op{{Kind: znode.Create, Path: znode.MustPath("/z/z/z"), Parents: true}}

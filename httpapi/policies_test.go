@@ -119,6 +119,8 @@ func importAs(user, target string, lines ...string) string {
 	return put(target+basic(user), lines...)
 }
 
+// A PUT with If-Match works for a caller without access to the parent, and does not reveal whether that parent exists.
+// A policy on the znode itself must grant read as well as write.
 func TestConditionalPutNeedsNoPermissionOnTheParent(t *testing.T) {
 	s := startWithTeams(t)
 	swap := func(path, tag string) testResponse {
@@ -158,7 +160,9 @@ func TestKeyedWriteIsReplayedWhetherOrNotTheParentIsReadable(t *testing.T) {
 	}
 }
 
-func TestImportNeedsNoPermissionOnAncestors(t *testing.T) {
+// An import needs no permission on the existing ancestors of its target, even on a lagging member. Creating a missing
+// ancestor needs the create permission on it.
+func TestImportNeedsNoPermissionOnExistingAncestors(t *testing.T) {
 	s := startWithTeams(t)
 	s.do(importAs("ann", "/teams/pay", leaf("/a", ""), leaf("/a/b", ""))).wantImportCounts("1 0 1 0 0 2")
 	s.do(importAs("ann", "/teams/pay/x/y?parents=true", leaf("/a", ""))).wantImportCounts("1 0 0 0 0 1")
@@ -238,6 +242,7 @@ func TestDenialOfAConditionalPutOrAnImportHidesWhichAncestorsExist(t *testing.T)
 	}
 }
 
+// The 403 for an operation that needs a superuser mentions both HOLT_SUPER and the group superusers.
 func TestDenialOfASuperuserOperationNamesTheSettingAndTheGroup(t *testing.T) {
 	s := start(t, withSuperuser)
 	for _, request := range []string{
@@ -281,7 +286,7 @@ func TestARestoreKeepsThePoliciesUnlessAskedToReplaceThem(t *testing.T) {
 	source, _ := policyVault(t)
 	backup := basic("root") + "\n\n" + source.do("GET /v1/snapshot"+basic("root")).is(200).body
 	if decoded, err := znode.DecodeState(strings.NewReader(source.bytes())); err != nil || decoded.Digest() != source.state().Digest() {
-		t.Fatalf("the state changes when it is decoded: %v", err)
+		t.Fatalf("DecodeState() of the source's snapshot did not return a state with the digest %s (error: %v)", source.state().Digest(), err)
 	}
 	s := start(t, withSuperuser)
 	s.do("PUT /v1/snapshot" + backup).is(200)
@@ -310,7 +315,7 @@ func TestARestoreThatWouldDropAnotherClustersPoliciesNeedsAnExplicitChoice(t *te
 	s.setPolicy("/other", modelGrants{"bob": "r"})
 	before := s.bytes()
 	if p := s.do("PUT /v1/snapshot"+backup).fails(409, wire.AccessConflict); !strings.Contains(p.Detail, "policies: /vault") || s.bytes() != before {
-		t.Errorf("the detail is %q, want it to name the policy of /vault, and an unchanged state", p.Detail)
+		t.Errorf("the restore failed with %q (state changed: %t), want it to name the policy of /vault and change nothing", p.Detail, s.bytes() != before)
 	}
 	s.do("PUT /v1/snapshot?keep_access=true&with_access=true"+backup).fails(400, wire.BadArguments)
 	s.do("PUT /v1/snapshot?keep_access=true" + backup).is(200)

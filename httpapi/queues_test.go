@@ -70,7 +70,7 @@ func TestAnItemIsClaimedRenewedReturnedAndFinished(t *testing.T) {
 	s.Advance(11 * time.Second)
 	second := s.claim("")
 	if second.Attempt != 2 {
-		t.Errorf("attempt = %d, want 2", second.Attempt)
+		t.Errorf("the claim after the delay has attempt %d, want 2", second.Attempt)
 	}
 	s.do("DELETE /v1/queues" + claimTarget(second)).is(204)
 	s.do("GET /v1/znodes" + added.Path).is(404)
@@ -230,6 +230,7 @@ func TestAWorkerSkipsUnreadableItemsAndNeedsNoWritePermission(t *testing.T) {
 	}
 }
 
+// Two queue items that one transaction creates have the same ID but different UIDs, both when listed and when claimed.
 func TestItemsOfOneTransactionHaveTheirOwnUIDs(t *testing.T) {
 	s := start(t)
 	const add = `{"op":"create","path":"/jobs/item-","mode":"persistent_sequential","parents":true}`
@@ -237,10 +238,12 @@ func TestItemsOfOneTransactionHaveTheirOwnUIDs(t *testing.T) {
 	listed := s.jobs().Items
 	first, second := s.claim(""), s.claim("")
 	if first.ID != second.ID || first.UID == second.UID || first.UID != listed[0].UID || second.UID != listed[1].UID {
-		t.Errorf("the claims are %+v and %+v, want one ID and the distinct UIDs of %+v", first, second, listed)
+		t.Errorf("the claims are %+v and %+v, want equal IDs and the distinct UIDs of the listed items %+v", first, second, listed)
 	}
 }
 
+// A claim and a wait skip an item that the worker lacks the permissions to claim or delete. If the queue itself denies
+// those permissions, the claim gets 403, and the wait reports any readable item.
 func TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish(t *testing.T) {
 	const item = "/jobs/item-0000000000"
 	const claimed, skipped, denied = 200, 204, 403
@@ -286,7 +289,8 @@ func TestAWorkerClaimsAndAwaitsOnlyItemsThatItCanFinish(t *testing.T) {
 	}
 }
 
-// The status counts a claim without a TTL or a session as held, regardless of its label.
+// The status of a queue counts an item as "held" if its claim has neither a TTL nor a session, even if the claim's data
+// says that it is running or delayed.
 func TestAClaimThatNeverEndsIsHeld(t *testing.T) {
 	s := start(t)
 	s.addJobs(2)
@@ -297,7 +301,8 @@ func TestAClaimThatNeverEndsIsHeld(t *testing.T) {
 	}
 }
 
-// The member's index of ready items must agree with the scan of the status, whatever other clients write.
+// While items and claims are created and deleted at random through /v1/znodes, a claim gets the first item that the
+// queue's status lists as ready, or 204 if there is none.
 func TestAClaimGetsTheFirstReadyItem(t *testing.T) {
 	s := start(t)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -329,7 +334,7 @@ func TestTheStatusOfALongQueueHasLowerBoundsAndPages(t *testing.T) {
 			txn.Ops = append(txn.Ops, znode.Op{Kind: znode.Create, Path: path, Parents: true})
 		}
 		if res, err := s.Propose(t.Context(), &txn); err != nil || res.Code != znode.OK {
-			t.Fatalf("Propose() = %v, %v", res, err)
+			t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
 	q := read[wire.Queue](s.do("GET /v1/queues/jobs?limit=2&after=item-40000").is(200))
@@ -433,6 +438,8 @@ func TestAnItemWakesAWorkerOnceItCanBeFinished(t *testing.T) {
 	})
 }
 
+// A new item wakes the worker that may claim it within half a second, although ten callers that may only read it have
+// waited longer. Only one of those callers is woken in that time.
 func TestWaitersThatCannotClaimAnItemDoNotDelayIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
@@ -485,7 +492,7 @@ func TestAWaitingClaimDoesNotHideAnItemFromLaterWaiters(t *testing.T) {
 	})
 }
 
-// The test counts allocated bytes, which do not depend on the load of the machine.
+// Polling 20 queues after a large unrelated transaction allocates at most three times as much as before it.
 func TestALargeTransactionIsNotDecodedForEachQueue(t *testing.T) {
 	const queues, delayed, unrelated = 20, 40, 10_000
 	s := start(t)
@@ -495,7 +502,7 @@ func TestALargeTransactionIsNotDecodedForEachQueue(t *testing.T) {
 			txn.Ops = append(txn.Ops, znode.Op{Kind: znode.Create, Path: znode.MustPath(fmt.Sprintf(format, i/inner, i%inner)), Parents: true})
 		}
 		if res, err := s.Propose(t.Context(), &txn); err != nil || res.Code != znode.OK {
-			t.Fatalf("Propose() = %v, %v", res, err)
+			t.Fatalf("Propose() = %v, %v, want success", res, err)
 		}
 	}
 	lookAtAll := func() uint64 {
@@ -512,7 +519,7 @@ func TestALargeTransactionIsNotDecodedForEachQueue(t *testing.T) {
 	propose("/unrelated-%d/%d", 1, unrelated)
 	for range 2 {
 		if got := lookAtAll(); got > 3*usual {
-			t.Errorf("the queues allocated %d bytes after a large transaction, want about %d as before it", got, usual)
+			t.Errorf("the queues allocated %d bytes after a large transaction, want at most three times the earlier %d", got, usual)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestAnInvalidQuotaChangesNothing(t *testing.T) {
 		s.do("PUT /v1/quotas/app"+withJSONBody+body).fails(400, wire.BadArguments)
 	}
 	if s.bytes() != before {
-		t.Error("the state has changed")
+		t.Error("the rejected quota requests changed the state")
 	}
 }
 

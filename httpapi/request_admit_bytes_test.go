@@ -60,7 +60,7 @@ func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
 					}
 				}
 				if used := c.usage(limits.Bytes).InUse; served == 0 || served > testBudget/len(data) || used > testBudget {
-					t.Errorf("%d requests are being served with %d bytes, want some, within the budget of %d", served, used, testBudget)
+					t.Errorf("%d requests are being served with %d bytes, want 1 to %d requests within the budget of %d", served, used, testBudget/len(data), testBudget)
 				}
 				c.do(modest, "PUT /v1/znodes/modest\n\n"+data).is(201)
 				c.do(hog, "PUT /v1/znodes/small\n\nx").is(201)
@@ -83,6 +83,8 @@ func TestALargeWriteIsRejectedWhileStalledUploadsUseTheMemoryBudget(t *testing.T
 	})
 }
 
+// The server reads and discards the body of a rejected request only while the Drains pool has a free slot. Of 50
+// stalled uploads, only the two that fit the memory budget and those being drained stay in flight.
 func TestOnlyAFewRejectedBodiesAreDiscardedAtATime(t *testing.T) {
 	withClients(t, smallBudget, func(c *testClients) {
 		for range 50 {
@@ -94,7 +96,7 @@ func TestOnlyAFewRejectedBodiesAreDiscardedAtATime(t *testing.T) {
 		}
 		time.Sleep(limits.MaxQueueWait)
 		if requests := c.usage(limits.Requests).InUse; requests != 2+c.usage(limits.Drains).Limit {
-			t.Errorf("%d requests are still in flight, want two more than the limit of drains", requests)
+			t.Errorf("%d requests are still in flight, want 2 uploads and %d drains", requests, c.usage(limits.Drains).Limit)
 		}
 	})
 }
@@ -154,7 +156,7 @@ func TestLargeRecursiveDeletesAreProposedOneAtATime(t *testing.T) {
 		}
 		small := c.flood(hog, 100, "POST /v1/txn\n\n"+fmt.Sprintf(failingDelete, "/app/0000001"))
 		if proposed := c.Asked() - before; proposed != 101 {
-			t.Errorf("only %d writes were proposed, although 100 of them delete a single znode", proposed)
+			t.Errorf("%d writes were proposed, want 101: one large delete and 100 small ones", proposed)
 		}
 		time.Sleep(limits.MaxQueueWait + time.Millisecond)
 		c.wantHogListedFirst(limits.LargeWrites)
@@ -189,7 +191,7 @@ func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
 		}
 		c.flood(hog, 10, "GET /v1/children/app\nUnread: true")
 		if used := c.usage(limits.Compute).InUse; used != 0 {
-			t.Errorf("%d turns are held by responses that wait for their client", used)
+			t.Errorf("unread responses hold %d compute slots, want 0", used)
 		}
 	})
 }
@@ -255,7 +257,7 @@ func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 		clients.Wait()
 		t.Logf("statuses %v, %d rejected at once, slowest %v", counts, rejectedAtOnce, slowest)
 		if len(counts) != 2 || counts[200] < capacity*seconds || rejectedAtOnce <= counts[429]/2 || slowest[429] > limits.MaxQueueWait {
-			t.Errorf("the statuses are %v, and the slowest responses took %v; want 200s at full capacity and prompt 429s for the rest", counts, slowest)
+			t.Errorf("got the statuses %v with %d immediate 429s, and the slowest took %v; want at least %d 200s and otherwise 429s, most at once and all within %v", counts, rejectedAtOnce, slowest, capacity*seconds, limits.MaxQueueWait)
 		}
 	})
 }

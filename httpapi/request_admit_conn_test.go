@@ -61,6 +61,8 @@ func TestAHeaderTimeoutClosesTheConnectionWithoutAResponse(t *testing.T) {
 	})
 }
 
+// At the connection limit, new clients are still served, because the server closes idle connections, including the one
+// that has been idle longest.
 func TestIdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		oldest := dial()
@@ -101,12 +103,12 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 			conn.isClosed()
 		}
 		if waiting, _ := c.Hub.Streams(); int64(waiting) != c.usage(limits.Connections).Limit {
-			t.Errorf("only %d long polls have kept their connections, want all of them", waiting)
+			t.Errorf("only %d long polls have kept their connections, want %d", waiting, c.usage(limits.Connections).Limit)
 		}
 	})
 }
 
-func TestShutdownClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T) {
+func TestCloseStalledClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		protocols := new(http.Protocols)
 		protocols.SetUnencryptedHTTP2(true)

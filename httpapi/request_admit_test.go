@@ -116,6 +116,8 @@ func TestReservedLanesServeEvenTheAddressThatHasFilledThePool(t *testing.T) {
 	})
 }
 
+// While one client sends so many bulk keepalives for unknown sessions that some get 429, its bulk keepalive for a live
+// session still succeeds.
 func TestBulkRenewalsOfUnknownSessionsDoNotDisplaceThoseOfLiveOnes(t *testing.T) {
 	withClients(t, nil, func(c *testClients) {
 		live := c.session(hog)
@@ -143,6 +145,8 @@ func statuses(calls []*pendingCall) map[int]int {
 	return counts
 }
 
+// A client that holds 60 of the 64 allowed sessions or watches gets 429 for the next one, while another client still
+// succeeds. GET /v1/clients lists the heavy user first.
 func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
 	tier.Race(t)
 	withClients(t, func(c *apitest.Config) { c.Limits.MaxSessions = 64 }, func(c *testClients) {
@@ -178,6 +182,8 @@ func TestASessionCountsAgainstTheLimitOfItsUserNotItsAddress(t *testing.T) {
 	})
 }
 
+// A client that has used up the limit on the total paths of watch streams gets 429 for another stream, while a second
+// client can still open one.
 func TestStreamsWithManyPathsLeaveRoomForOthers(t *testing.T) {
 	tier.Race(t)
 	withClients(t, nil, func(c *testClients) {
@@ -201,7 +207,7 @@ func TestAStreamGetsItsInitialStateAheadOfAnotherClientsBacklog(t *testing.T) {
 		call := c.flood(modest, 1, "GET /v1/watch?initial=true&once=true")[0]
 		c.apply(znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent))
 		if synctest.Wait(); !call.finished() || !strings.Contains(call.wait().body, "event: open") {
-			t.Errorf("the stream still waits: %+v", c.usage(limits.InitialStates))
+			t.Errorf("the second client's stream has not ended with an open event (finished: %t); the pool of initial states is at %+v", call.finished(), c.usage(limits.InitialStates))
 		}
 	})
 }

@@ -112,7 +112,7 @@ func TestHugeBodyIsRejectedWithoutBeingDrained(t *testing.T) {
 		t.Errorf("the problem has size %d, want none for an unfinished chunked body", *p.Size)
 	}
 	if s.Proposed() > 0 {
-		t.Error("a rejected request was proposed")
+		t.Errorf("the oversized requests caused %d proposals, want 0", s.Proposed())
 	}
 }
 
@@ -144,7 +144,7 @@ func TestMissingBodyTimesOut(t *testing.T) {
 		c.isClosed()
 	}
 	if s.Proposed() > 0 {
-		t.Error("a rejected request was proposed")
+		t.Errorf("the requests without a body caused %d proposals, want 0", s.Proposed())
 	}
 }
 
@@ -167,10 +167,11 @@ func TestTruncatedBodyChangesNothing(t *testing.T) {
 	c.send(putRequestLine + "\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n")
 	c.readResponse("PUT").fails(400, wire.BadArguments)
 	if s.Proposed() > 0 {
-		t.Error("a rejected request was proposed")
+		t.Errorf("the truncated and malformed bodies caused %d proposals, want 0", s.Proposed())
 	}
 }
 
+// BodyTimeout limits only the upload. A write whose proposal takes longer than that still succeeds.
 func TestABodyTimeoutDoesNotEndTheWaitForTheOutcome(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 150 * time.Millisecond })
 	s.Fail(apitest.Faults{Hold: true})

@@ -9,7 +9,8 @@ import (
 	"holt/tests/testutil"
 )
 
-// This prevents session fixation.
+// A request that names an invented session ID neither opens nor uses a session with that ID. This prevents session
+// fixation.
 func TestClientCannotChooseASessionID(t *testing.T) {
 	s := start(t)
 	opened := s.open()

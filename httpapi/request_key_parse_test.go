@@ -7,6 +7,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// A key is up to MaxIdempotencyKeyBytes of visible ASCII without quotes. Surrounding whitespace and one pair of double
+// quotes are removed. Anything else fails with bad_arguments.
 func TestParseIdempotencyKey(t *testing.T) {
 	long := strings.Repeat("k", MaxIdempotencyKeyBytes)
 	for value, want := range map[string]string{
@@ -17,7 +19,7 @@ func TestParseIdempotencyKey(t *testing.T) {
 	} {
 		key, err := parseKey(value)
 		if p := problemOf(err); key != want || (want == "") != (err != nil) || err != nil && p.Code != wire.BadArguments {
-			t.Errorf("parseKey(%q) = %q, %v; want %q", value, key, err, want)
+			t.Errorf("parseKey(%q) = %q, %v; want %q, with bad_arguments exactly if that is empty", value, key, err, want)
 		}
 	}
 }

@@ -233,11 +233,12 @@ func TestKeyedSessionOpenReturnsTheSameID(t *testing.T) {
 		t.Errorf("two keys opened %v and %v, want different sessions", o, other)
 	}
 	if state := s.bytes(); strings.Contains(state, o.ID) || strings.Contains(state, "open-me") || strings.Contains(s.log.String(), o.ID) {
-		t.Error("the id or the key is in the state or the log")
+		t.Errorf("the state contains the session ID = %t and the key = %t, and the log contains the ID = %t; want all false", strings.Contains(state, o.ID), strings.Contains(state, "open-me"), strings.Contains(s.log.String(), o.ID))
 	}
 }
 
-// Closes, kills and rejections are replayed unchanged. The create of an ephemeral znode instead returns 410 with done set.
+// After a session has ended, a close, a kill or a rejected write that is repeated with its idempotency key gets its
+// original response. A repeated create of an ephemeral instead gets 410 with the field "done" and the original zxid.
 func TestKeyedRequestsAreReplayedAfterTheirSessionEnds(t *testing.T) {
 	s := start(t)
 	o, other := s.open(), s.open()
@@ -265,7 +266,8 @@ func TestKeyedRequestsAreReplayedAfterTheirSessionEnds(t *testing.T) {
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")
 }
 
-// A request that is harmless to repeat accepts a key, and neither stores nor replays an outcome for it.
+// Reads, syncs and keepalives accept a valid idempotency key, but neither store nor replay an outcome for it. A
+// malformed key still gets 400.
 func TestHarmlessRequestsIgnoreAnIdempotencyKey(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -314,7 +316,8 @@ func TestUnsupportedAndMalformedKeysAreRejected(t *testing.T) {
 	s.do(keyed("PUT /v1/znodes/a", strings.Repeat("k", 128))).is(201)
 }
 
-// This holds even if the request's Holt-Zxid is newer.
+// A write that is repeated with its idempotency key reports the zxid of the first attempt, even if the request's
+// Holt-Zxid header is later.
 func TestReplayReportsItsOriginalZxid(t *testing.T) {
 	s := start(t)
 	request := keyed("PUT /v1/znodes/a", "k")

@@ -123,7 +123,8 @@ func TestAccessLogIsOffByDefault(t *testing.T) {
 	}
 }
 
-// The access log wraps the ResponseWriter, which must not break flushing or write deadlines.
+// A stream gets one line in the access log when it ends, with its route, size and duration. The access log wraps the
+// ResponseWriter, which must not break flushing or write deadlines.
 func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -163,10 +163,10 @@ func (r *revocationTest) checkEnded(ended map[string]chan string, want wire.Code
 	for name, c := range ended {
 		switch {
 		case want == "" && len(c) > 0:
-			r.t.Errorf("the %s has ended: %s", name, <-c)
+			r.t.Errorf("the %s has ended with %s, want it to stay open", name, <-c)
 		case want == "":
 		case len(c) == 0:
-			r.t.Errorf("the %s is still open", name)
+			r.t.Errorf("the %s is still open, want it to end because of %s", name, want)
 		default:
 			if got := <-c; strings.Contains(got, "secret") || name != "stream" && !strings.Contains(got, `"code":"`+string(want)+`"`) {
 				r.t.Errorf("the %s ended with %s, want no secret and, except for a stream, the code %s", name, got, want)

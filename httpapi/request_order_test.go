@@ -55,7 +55,7 @@ func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 					res.Body.Close()
 				}
 				if responded, want := err == nil, slices.Contains(showNoState, route); responded != want {
-					t.Errorf("%s %s: responded: %t, want %t", method, lines[0], responded, want)
+					t.Errorf("%s %s: responded: %t (error: %v), want %t", method, lines[0], responded, err, want)
 				}
 			})
 		}

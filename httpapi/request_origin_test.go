@@ -10,7 +10,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// The web UI of one member must be able to fail over to another.
+// Without configured origins, only a page from the URL of a member may read and write across origins. The web UI of one
+// member must be able to fail over to another.
 func TestOnlyOriginsOfMembersHaveCrossOriginAccessByDefault(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2", URL: "http://N2.example:80"}, {ID: "n3", URL: "https://n3.example:7070/"}, {ID: "n4"}}})
@@ -35,7 +36,7 @@ func TestOnlyOriginsOfMembersHaveCrossOriginAccessByDefault(t *testing.T) {
 		if !isMember {
 			write.fails(403, wire.CrossOrigin)
 			if read.header.Get("Access-Control-Allow-Origin") != "" || allowed || res.Header.Get("Access-Control-Allow-Origin") != "" {
-				t.Errorf("the origin %q is allowed to read, want it denied", origin)
+				t.Errorf("the origin %q got the headers %v for a read and %v for a preflight, want no CORS permission in either", origin, read.header, res.Header)
 			}
 			continue
 		}
@@ -70,7 +71,7 @@ func TestAListedOriginHasFullAccess(t *testing.T) {
 	for name := range got.header {
 		ours := strings.HasPrefix(name, "Znode-") || strings.HasPrefix(name, "Holt-") || name == "Etag"
 		if ours && !strings.Contains(strings.ToLower(got.header.Get("Access-Control-Expose-Headers")), strings.ToLower(name)) {
-			t.Errorf("the header %s is not exposed", name)
+			t.Errorf("Access-Control-Expose-Headers is %q, want it to list %s", got.header.Get("Access-Control-Expose-Headers"), name)
 		}
 	}
 	if h := s.preflight("https://app.example", "PUT"); !strings.Contains(h.Get("Access-Control-Allow-Headers"), "Last-Event-ID") {

@@ -15,7 +15,8 @@ import (
 	"holt/tests/tier"
 )
 
-// A change to a child's data then ends all the polls, and no subscription remains.
+// A thousand long polls of a znode's children with data do not read the state when other znodes change. A change to a
+// child's data ends them all, and no subscription remains.
 func TestIdlePollsOfChildrenDoNotReadTheStateAfterUnrelatedWrites(t *testing.T) {
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {

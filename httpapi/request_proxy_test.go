@@ -32,7 +32,7 @@ func TestETagMismatchExplainsAlteredETags(t *testing.T) {
 		for _, request := range []string{"PUT /v1/znodes/a", "DELETE /v1/znodes/a"} {
 			p := s.do(request+"\nIf-Match: "+tag).fails(412, wire.BadVersion)
 			if !strings.Contains(p.Detail, why) || *p.CurrentVersion != 0 {
-				t.Errorf("%s with If-Match %s returned %q, want %q and current_version 0", request, tag, p.Detail, why)
+				t.Errorf("%s with If-Match %s returned %q and current_version %d, want %q and 0", request, tag, p.Detail, or(p.CurrentVersion, -1), why)
 			}
 		}
 	}

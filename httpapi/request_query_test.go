@@ -40,7 +40,8 @@ func TestWritesWithEmptyHeadersParametersOrPathComponentsAreRejected(t *testing.
 	s.do("GET /v1/children/a?after=&prefix=").is(200)
 }
 
-// Many URL libraries cannot write a parameter without an equals sign.
+// A boolean query parameter without a value, written as ?parents or ?parents=, is true. Many URL libraries cannot write
+// a parameter without an equals sign.
 func TestAnEmptyBooleanIsTrue(t *testing.T) {
 	s := start(t)
 	for _, empty := range []string{"", "="} {

@@ -13,6 +13,8 @@ import (
 	"holt/tests/testutil"
 )
 
+// If a user is removed or loses the superusers group while the body of a request is still arriving, the request fails,
+// and the audit log records the failure.
 func TestLoginThatEndsBeforeTheBodyArrivesIsRejectedAndAudited(t *testing.T) {
 	const member = `{"id":"n2","raft_addr":"n2:7071","url":"http://n2:7070"}`
 	remove := func(r *revocationTest) { r.asRoot("DELETE /v1/users/ann", "") }
@@ -50,7 +52,7 @@ func TestLoginThatEndsBeforeTheBodyArrivesIsRejectedAndAudited(t *testing.T) {
 				sender.Close()
 
 				if got := <-response; !strings.Contains(got, `"code":"`+c.code+`"`) || len(r.Status().Members) != 1 {
-					t.Errorf("the response is %s, want %s and no new member", got, c.code)
+					t.Errorf("the response is %s and there are %d members, want %s and 1", got, len(r.Status().Members), c.code)
 				}
 				time.Sleep(time.Second) // The audit log is written in the background.
 				lines := strings.Split(strings.TrimSpace(output.String()), "\n")

@@ -89,7 +89,7 @@ func TestManyChildrenAreStreamed(t *testing.T) {
 	propose(t, s.Node, txn)
 	a := s.do("GET /v1/children/dir").is(200).has("Content-Length", "")
 	if got := read[wire.Children](a); len(got.Children) != children || got.Stat.NumChildren != children {
-		t.Errorf("the listing has %d children, want %d", len(got.Children), children)
+		t.Errorf("the listing has %d children and num_children %d, want %d for both", len(got.Children), got.Stat.NumChildren, children)
 	}
 	s.do("HEAD /v1/children/dir").is(200).wantBody("")
 }
@@ -116,7 +116,7 @@ func TestRequestsFailIfTheMemberDoesNotReachHoltZxid(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nHolt-Zxid: 2").fails(503, wire.Behind)
 	s.do("DELETE /v1/znodes/a\nHolt-Zxid: 2").fails(503, wire.Behind)
 	if s.Proposed() != 1 {
-		t.Error("a write was proposed before the member had reached its Holt-Zxid")
+		t.Errorf("got %d proposals, want 1: a write must not be proposed before the member reaches its Holt-Zxid", s.Proposed())
 	}
 	s.do("PUT /v1/znodes/a\nHolt-Zxid: 1").is(200).has("Holt-Zxid", "2")
 	for _, bad := range []string{"x", "-1", "1.0", "", "99999999999999999999", "1\nHolt-Zxid: 1"} {
@@ -225,7 +225,7 @@ func TestAMemberOfAnotherClusterSaysSoInIts503(t *testing.T) {
 	s.Fail(apitest.Faults{State: command.ErrOtherCluster})
 	for _, request := range []string{"GET /v1/znodes/a\nHolt-Zxid: 9", "GET /v1/watch/a"} {
 		if got := s.do(request).is(503).body; !strings.Contains(got, "another cluster") {
-			t.Errorf("%q returned %s, want the cause", request, got)
+			t.Errorf("%q returned %s, want it to mention another cluster", request, got)
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 	"holt/raftfsm/command"
 )
 
-func TestUnknownRoutesMethodsAndParametersAreRejected(t *testing.T) {
+// An unknown route gets 404, an unsupported method 405, and an invalid parameter, header or body 400.
+func TestInvalidRequestsReturnAProblemAndProposeNothing(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nx").is(201)
 	for _, c := range []struct {
@@ -105,7 +106,7 @@ func TestUnknownRoutesMethodsAndParametersAreRejected(t *testing.T) {
 	s.do("PUT /v1/znodes/a\nContent-Encoding: identity\n\ny").is(200)
 	s.do("GET /v1/znodes/a?&").is(200).wantBody("y")
 	if s.Proposed() != 2 {
-		t.Errorf("%d proposals, want 2", s.Proposed())
+		t.Errorf("got %d proposals, want 2, for the two valid PUTs", s.Proposed())
 	}
 }
 
@@ -123,7 +124,7 @@ func TestDisabledFeaturesReturn501WithTheirName(t *testing.T) {
 	}
 	s.do("GET /v1/znodes/a\nPrefer: return=minimal").is(200)
 	if s.Proposed() != 1 {
-		t.Errorf("%d proposals, want that of the first PUT alone", s.Proposed())
+		t.Errorf("got %d proposals, want 1, for the initial PUT", s.Proposed())
 	}
 }
 
@@ -258,6 +259,8 @@ func TestAnInternalErrorLeavesTheOutcomeUnknown(t *testing.T) {
 	s.do("GET /v1/znodes/a").is(200)
 }
 
+// If a client closes its sending side while a request waits for the cluster, the 5xx response names that as the cause
+// and does not claim that there is no leader.
 func TestAHalfClosedConnectionIsNotToldThatThereIsNoLeader(t *testing.T) {
 	s := start(t)
 	s.Fail(apitest.Faults{Hold: true})

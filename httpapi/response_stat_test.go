@@ -18,7 +18,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// HTTP/1 connections get the headers of a znode as text, and all others through the header map.
+// A GET of a znode returns the same headers and body over plaintext HTTP/1.1, and over HTTP/1.1 and HTTP/2 with TLS,
+// although the server writes the headers in different ways.
 func TestZnodeHeadersAreTheSameOnEveryProtocol(t *testing.T) {
 	s := startSecured(t, false)
 	for _, size := range []int{0, 256, 100_000} {

@@ -7,6 +7,8 @@ import (
 	"holt/httpapi/wire"
 )
 
+// The error for a route or parameter that a newcomer might guess, for example from etcd or Consul, has a hint about
+// holt's equivalent. Ordinary errors have no hint.
 func TestAGuessedRouteOrParameterGetsTheMatchingHint(t *testing.T) {
 	s := start(t)
 	s.client = s.unvalidatedClient() // The specification has none of these requests.

@@ -138,7 +138,7 @@ func TestACertificateIsAnIdentity(t *testing.T) {
 		}
 		for c, want := range map[*http.Client]int{bob: http.StatusOK, ann: http.StatusForbidden, s.as(version, nil): http.StatusForbidden} {
 			if res, text := s.sendRequest(c, "GET", path, ""); res.StatusCode != want {
-				t.Errorf("the GET returned %s, want %d: %s", res.Status, want, text)
+				t.Errorf("GET %s over %s returned %s, want %d: %s", path, version, res.Status, want, text)
 			}
 		}
 	}

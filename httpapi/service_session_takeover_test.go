@@ -10,8 +10,9 @@ import (
 	"holt/sessions/service"
 )
 
-// After a takeover, the old connection's reads, renewals, close and already queued write fail with SessionMoved. A
-// takeover fails with a wrong password, or if the session is unknown or closed.
+// After TakeOverSession has moved a session to a new connection, the old connection's reads, renewals, close and
+// already queued write fail with SessionMoved. A takeover fails with a wrong password, or if the session is unknown or
+// closed.
 func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	node, ctx := apitest.NewNode(), t.Context()
 	defer node.Close()
@@ -40,7 +41,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner+1, id, time.Minute, nil)
 	wantCode("unknown session", err, service.SessionExpired)
 	if node.Proposed() != proposed {
-		t.Error("a failed takeover was written to the log")
+		t.Errorf("the failed takeovers caused %d proposals, want 0", node.Proposed()-proposed)
 	}
 
 	// The old connection has queued this write, but it reaches the log after the takeover.
@@ -67,7 +68,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 
 	current := &service.Caller{Session: &second.Key, Generation: second.Generation()}
 	if view, err := s.Read(ctx, current, service.Local); err != nil || view.Unchecked().Tree.Len() != 1 {
-		t.Errorf("Read() on the new connection returned the error %v, want nil and a tree without the late write", err)
+		t.Errorf("Read() on the new connection did not return a tree with only the root (error: %v)", err)
 	}
 	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {
 		t.Errorf("the new connection cannot close the session: %+v, %v", res, err)

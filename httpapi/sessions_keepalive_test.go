@@ -69,7 +69,7 @@ func TestInvalidBulkKeepalivesAreRejected(t *testing.T) {
 		t.Errorf("the detail is %q, want it to name entry 1 and no session ID", p.Detail)
 	}
 	if s.Renewed() != 0 {
-		t.Error("a rejected request renewed a session")
+		t.Errorf("the rejected requests caused %d renewals, want 0", s.Renewed())
 	}
 	full := "[" + id + strings.Repeat(","+id, httpapi.MaxKeepalives-1) + "]"
 	if got := read[[]wire.KeepaliveResult](s.do("POST /v1/keepalive\nContent-Type: application/json\n\n" + full).is(200)); len(got) != httpapi.MaxKeepalives {

@@ -33,7 +33,8 @@ func (s *server) listed(query, limit string) string {
 	return strings.Join(owners, " ")
 }
 
-// Both appear in the session, in the list of sessions and in lock entries. Invalid names are rejected.
+// A session's name and client address appear in its details, in the list of sessions and in its lock entries. Invalid
+// names are rejected.
 func TestSessionReportsItsNameAndAddress(t *testing.T) {
 	s := start(t)
 	o := read[wire.SessionOpened](s.do("POST /v1/sessions?name=b%C3%BCro+%227%22\nX-Forwarded-For: 10.0.0.1").is(201))

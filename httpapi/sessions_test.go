@@ -295,7 +295,7 @@ func TestLaggingMemberAsksTheLeaderAboutUnknownSessions(t *testing.T) {
 	before := s.Renewed()
 	s.do("GET /v1/znodes"+as(o)).is(200).has("Holt-Zxid", "0")
 	if s.Renewed() != before+1 {
-		t.Error("the read has not renewed the session")
+		t.Errorf("the read renewed the session %d times, want 1", s.Renewed()-before)
 	}
 	s.do("PUT /v1/znodes/a" + as(o)).is(201)
 	s.do("POST /v1/sessions/" + o.ID + "/keepalive").is(200)

@@ -65,7 +65,8 @@ func TestRestoreIntoAnEmptyTreeNeedsNoReplace(t *testing.T) {
 	s.do("GET /v1/znodes/a").is(200).wantBody("old")
 }
 
-// The backup is validated before anything is proposed.
+// A truncated or corrupt backup, one of an unknown format version, and a restore with invalid options all get 400
+// before anything is proposed.
 func TestADamagedBackupIsRefused(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", 2000)).is(201)
@@ -94,7 +95,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	s.put("?replace=maybe", backup).fails(400, wire.BadArguments)
 	s.put("?confirm=restore", backup).fails(400, wire.BadArguments)
 	if s.Proposed() != 2 || s.bytes() != before {
-		t.Error("a rejected restore was proposed or applied")
+		t.Errorf("the rejected restores caused %d proposals (state changed: %t), want 0 and no change", s.Proposed()-2, s.bytes() != before)
 	}
 }
 
@@ -228,7 +229,7 @@ func TestStalledRestoreEndsAtTheTimeoutOrAtShutdown(t *testing.T) {
 		t.Errorf("the upload returned %s at shutdown, want 503 shutting_down", got)
 	}
 	if s.Proposed() > 0 {
-		t.Error("a rejected restore was proposed or applied")
+		t.Errorf("the interrupted restore caused %d proposals, want 0", s.Proposed())
 	}
 }
 
@@ -243,7 +244,7 @@ func TestAClusterThatAwaitsDataServesOnlyItsAdministration(t *testing.T) {
 		t.Helper()
 		for _, request := range requests {
 			if p := s.do(request).fails(503, wire.Behind); !strings.Contains(p.Detail, "awaiting data") {
-				t.Errorf("%s: the detail %q does not give the reason", request, p.Detail)
+				t.Errorf("%s returned the detail %q, want it to contain \"awaiting data\"", request, p.Detail)
 			}
 		}
 	}
@@ -289,15 +290,15 @@ func TestAPositionInTheFutureIsNotTakenForARestore(t *testing.T) {
 	s := start(t)
 	const request = "GET /v1/watch/?initial=true&once=true\nLast-Event-ID: 99"
 	if p := s.do(request).fails(503, wire.Behind); !strings.Contains(p.Detail, "restart the client") {
-		t.Errorf("the detail %q does not say what to do", p.Detail)
+		t.Errorf("the detail is %q, want the advice to restart the client", p.Detail)
 	}
 	if body := s.do(request + eventSourceHeaders + "\nHolt-Lineage: ff").is(200).body; strings.Contains(body, "event:") {
-		t.Errorf("a page that knows its lineage received %q, want no event", body)
+		t.Errorf("an EventSource with Holt-Lineage received %q, want no event", body)
 	}
 }
 
-// Its Last-Event-ID is in the future, as it would be after the cluster's data was wiped. It gets a reset and the
-// current state.
+// A browser's EventSource whose Last-Event-ID is ahead of the cluster, as after a wipe, gets a reset and the current
+// state, provided that it sends no Holt-Lineage header to identify the cluster that it knew.
 func TestAnEventSourceAheadOfTheClusterIsResetIfItSendsNoLineage(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\n\nnew").is(201)
@@ -309,6 +310,8 @@ func TestAnEventSourceAheadOfTheClusterIsResetIfItSendsNoLineage(t *testing.T) {
 	}
 }
 
+// A write gets 503 if its Holt-Lineage header identifies the data of another cluster, and succeeds with this cluster's
+// value.
 func TestAWriteForAnotherLineageIsRefused(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a\nHolt-Lineage: 00000000000000ff").fails(503, wire.Behind)

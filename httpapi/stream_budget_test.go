@@ -9,7 +9,8 @@ import (
 	"holt/tests/tier"
 )
 
-// Claims for the same message share one allocation, which is freed when the last of them is released.
+// A fifoBudget grants one client's requests for capacity (claims) in their order of arrival. Claims for the same
+// message share one allocation, which is freed when the last of them is released.
 func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	tier.Race(t)
 	const limit = 10
@@ -45,7 +46,7 @@ func TestBudgetGrantsClaimsInOrder(t *testing.T) {
 	}
 	r.release(limit, shares)
 	if !isGranted(second) || !isGranted(small) || isGranted(huge) || !isGranted(sharesSecond) || r.used != 6 {
-		t.Error("the freed capacity was not granted to the waiting claims in order")
+		t.Errorf("granted: second %t, small %t, huge %t, sharesSecond %t, with %d units used; want all except huge, and 6", isGranted(second), isGranted(small), isGranted(huge), isGranted(sharesSecond), r.used)
 	}
 	later := r.acquire(client, limit, 1, nil)
 	if isGranted(later) {
@@ -76,11 +77,11 @@ func TestStreamBudgetFavoursTheClientThatUsesLess(t *testing.T) {
 	}
 	small, large := r.acquire(pay, limit, 1, nil), r.acquire(pay, limit, 12, nil)
 	if small.share == nil || large.share != nil || r.used != limit+1 {
-		t.Fatalf("%d units are in use, want the limit and the small claim of the light client", r.used)
+		t.Fatalf("granted: small %t, large %t, with %d units used; want only the small claim, and %d", small.share != nil, large.share != nil, r.used, limit+1)
 	}
 	r.release(limit, stuck[0])
 	if large.share == nil || stuck[4].share != nil {
-		t.Error("the released units went to the heavy client, want the light one")
+		t.Errorf("after a release, the light client's claim is granted = %t and the heavy client's = %t, want true and false", large.share != nil, stuck[4].share != nil)
 	}
 	for _, c := range append(stuck[1:], small, large) {
 		r.release(limit, c)

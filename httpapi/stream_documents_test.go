@@ -16,6 +16,8 @@ const (
 	watchApp        = "/v1/watch/app?recursive=true"
 )
 
+// A watch with "Prefer: documents" gets no events for ephemerals, either live or in a replay. An ordinary watch gets
+// them.
 func TestAStreamOfDocumentsOmitsEphemerals(t *testing.T) {
 	s := startWithHistory(t)
 	s.do("PUT /v1/znodes/app/lock?parents=true").is(201)
@@ -35,7 +37,7 @@ func TestAStreamOfDocumentsOmitsEphemerals(t *testing.T) {
 		t.Helper()
 		got := s.follow(watchApp+"&since=0", header, opened, "/app/end")
 		if strings.Count(got, "/app/lock/") != lockEvents || strings.Count(got, "/app/key") != keyEvents {
-			t.Errorf("want %d events of the lock and %d of the key, got:\n%s", lockEvents, keyEvents, got)
+			t.Errorf("with the header %q, want %d events of the lock and %d of the key, got:\n%s", header, lockEvents, keyEvents, got)
 		}
 	}
 	expect(preferDocuments, changes, 0, 2)
@@ -43,6 +45,7 @@ func TestAStreamOfDocumentsOmitsEphemerals(t *testing.T) {
 	expect("", func() {}, 2, 5)
 }
 
+// A watch with "Prefer: documents" replays the deletion of a key even if the server keeps no previous values.
 func TestAStreamOfDocumentsReportsDeletionsWithoutAHistory(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/app/key?parents=true").is(201)
@@ -53,6 +56,8 @@ func TestAStreamOfDocumentsReportsDeletionsWithoutAHistory(t *testing.T) {
 	}
 }
 
+// A watch with "Prefer: documents" ends when its subtree gains an unreadable key, and a new one gets 403. An ordinary
+// watch is still allowed.
 func TestAStreamOfDocumentsIsDeniedForAnUnreadableKey(t *testing.T) {
 	for name, deny := range map[string]func(*server){
 		"a new key": func(s *server) { s.do("PUT /v1/znodes/app/secret?acl=world:anyone:a").is(201) },
@@ -80,7 +85,7 @@ func TestAStreamOfDocumentsIsResetAfterTheDeletionOfAnUnreadableKey(t *testing.T
 	s.do("DELETE /v1/znodes/app/secret").is(204)
 	s.do("PUT /v1/znodes/app/end").is(201)
 	if got := s.follow(watchApp+"&since=0", preferDocuments, func() {}, `"events"`); !strings.Contains(got, `"reason":"access"`) {
-		t.Errorf("want a reset, got:\n%s", got)
+		t.Errorf("want a reset with the reason access, got:\n%s", got)
 	}
 }
 

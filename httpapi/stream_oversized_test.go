@@ -11,7 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Each event of a transaction carries the znode's final data, so this message would have two gigabytes.
+// If the message for a transaction is too large, the stream gets a reset instead, and then continues. Here each of
+// 2,001 events would carry the znode's final 1 MiB of data.
 func TestAnOversizedWatchMessageIsReplacedByAReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, path := newStreamServer(t, newPipes()), znode.MustPath("/a")

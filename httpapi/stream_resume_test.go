@@ -180,7 +180,7 @@ func TestInitialSendsTheStateOfTheWatchedZnodes(t *testing.T) {
 	w.watch("/v1/watch/x?initial=true&since=4").wantEvents(mark("open", 4), message(5, "NodeCreated /x"))
 }
 
-// evictHistory writes until all earlier events have been evicted from the history.
+// evictHistory writes until all earlier events have been evicted from the event buffer.
 func (w *streamServer) evictHistory() {
 	w.t.Helper()
 	long := "/" + strings.Repeat("l", znode.LegacyPathBytes-1)
@@ -206,8 +206,9 @@ func reset(z znode.Zxid, withID bool, reason string, events ...string) string {
 	return fmt.Sprintf(`reset %s {"zxid":%d,"reason":"%s","events":[%s]}`, id, z, reason, eventList(events))
 }
 
-// The reset lists the changes that can be inferred from the znodes' stats.
-func TestResumeBeyondTheHistorySendsAReset(t *testing.T) {
+// A watch that resumes from a zxid whose events have left the event buffer gets a reset event, which lists the changes
+// that can be inferred from the znodes' stats.
+func TestResumeBeyondTheEventBufferSendsAReset(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /same", "create /set", "create /gone", "create /parent", "create /parent/child", "create /again")
 	since := w.do("create /still")
@@ -286,6 +287,7 @@ func TestAWatchGets503IfTheMemberDoesNotReachHoltZxid(t *testing.T) {
 	s.do("GET /v1/watch?initial\nHolt-Zxid: 2").fails(503, "behind")
 }
 
+// Every blank-line-separated block of an SSE stream has a data field, so comments and retry fields never stand alone.
 func TestEveryBlockOfAStreamHasData(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a")

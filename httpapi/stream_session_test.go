@@ -72,7 +72,8 @@ func TestSessionStream(t *testing.T) {
 	kept.wantStreamEnd()
 }
 
-// If the member does not know the session, it asks the leader whether the session exists.
+// If the member does not know a session yet, it asks the leader: the stream opens if the session exists, gets 410 if it
+// does not, and 503 without a leader. A stream that resumes after the session's end still reports that end.
 func TestSessionStreamOnALaggingMember(t *testing.T) {
 	tier.Race(t)
 	w := newStreamServer(t, nil)
@@ -115,7 +116,9 @@ func TestSessionStreamOnALaggingMember(t *testing.T) {
 	ahead.wantStreamEnd()
 }
 
-func TestSessionStreamResetsAfterLostHistoryAndStillReportsTheEnd(t *testing.T) {
+// A session's stream that starts or falls behind the event buffer gets a reset event. It still reports that the session
+// was closed, although that event has left the buffer too.
+func TestSessionStreamResetsAfterLostEventsAndStillReportsTheEnd(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -137,7 +137,7 @@ func TestSlowInitialStateEndsAtTheStreamLifetimeOrAtShutdown(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 				if states >= znodes {
-					t.Errorf("%s: received all %d znodes, want the stream to end earlier", name, states)
+					t.Errorf("%s data, shutdown = %t: received all %d znodes, want the stream to end earlier", name, stops, states)
 				}
 			})
 		}

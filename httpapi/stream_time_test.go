@@ -175,7 +175,8 @@ func readUntil(t *testing.T, r io.Reader, want string) string {
 	return got.String()
 }
 
-// A client that falls behind the history gets a reset with the changes that can be inferred from the stats.
+// A client that falls behind the event buffer gets a reset with the changes that can be inferred from the stats, then
+// the state if it asked for that, and then an open event.
 func TestLaggingStreamIsResetAndContinues(t *testing.T) {
 	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -256,7 +257,8 @@ func TestChangeDuringAResetFollowsAsANormalMessage(t *testing.T) {
 	})
 }
 
-// A client beyond MaxDumps gets a comment, waits for its turn, and then receives the state at that time.
+// At most MaxDumps streams receive their initial state at once. Another client gets an SSE comment, waits for its turn,
+// and then receives the state at that time.
 func TestConcurrentInitialStatesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStreamServer(t, newPipes())
@@ -284,7 +286,8 @@ func TestConcurrentInitialStatesAreLimited(t *testing.T) {
 	})
 }
 
-// Ten thousand idle streams use little memory, do not delay an active one, and are released when their clients disconnect.
+// Ten thousand idle streams use at most 64 KiB each, and are released when their clients disconnect. Meanwhile, an
+// active stream gets each change within five seconds.
 func TestManyIdleStreams(t *testing.T) {
 	tier.Slow(t)
 	const many = 10_000

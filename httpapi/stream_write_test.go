@@ -132,6 +132,8 @@ func checkStalledStreamCatchesUp(t *testing.T, _ *streamServer, stalled *eventRe
 	}
 }
 
+// A stream whose client stops reading is aborted after the write timeout, with and without TLS. The messages that did
+// arrive are intact and in order.
 func TestAStreamThatStallsDuringAPushIsCutOff(t *testing.T) {
 	tier.Slow(t)
 	tier.Race(t)
@@ -159,7 +161,7 @@ func checkStalledStreamIsCutOff(t *testing.T, w *streamServer, stalled *eventRea
 	t.Error("the stalled stream received every message, want it aborted")
 }
 
-// The worker that pushes small messages leaves large ones to the stream's goroutine.
+// A stream receives small and large messages in zxid order, although different goroutines write the two kinds.
 func TestSmallAndLargeMessagesStayInOrder(t *testing.T) {
 	w := newStreamServer(t, nil)
 	w.do("create /a")

@@ -117,7 +117,7 @@ func TestStatesNeverChange(t *testing.T) {
 		t.Error("a published state changed")
 	}
 	if n := r.tree.Get(path("/")); n.Data() != "" || other.tree.Get(path("/")).Data() != "elsewhere" {
-		t.Error("two machines that started from one state affected each other")
+		t.Errorf("the root holds %q in the original machine and %q in its copy, want \"\" and \"elsewhere\"", n.Data(), other.tree.Get(path("/")).Data())
 	}
 }
 
@@ -178,7 +178,8 @@ func compareRank(t *rapid.T, tree *Tree, p Path, name string, children []string,
 	}
 }
 
-// The tree has many leaves, and directories whose paths interleave.
+// Nth returns the child at an index of the sorted children, or nil if there is none, and Rank counts the children up to
+// and including a name. The tree is large and random, with directories whose paths interleave.
 func TestRankAndNthMatchTheOrderOfChildren(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 1))
 	r := newRig(t)

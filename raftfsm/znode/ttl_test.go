@@ -76,8 +76,8 @@ func (r *rig) wantRejectedAt(now int64, code Code, op Op) {
 	r.at(now).wantRejected(code, op.Path.String(), op)
 }
 
-// A reap fails if the znode got a child, or was set, deleted or recreated, after the leader's scan. It also fails if
-// the znode is not due.
+// A reap, the op that deletes an expired container or TTL znode, fails if the znode got a child, or was set, deleted or
+// recreated, after the op was built. It also fails if the znode has not expired or never expires.
 func TestStaleOrEarlyReapIsRejected(t *testing.T) {
 	r := newRig(t)
 	r.at(0).do(container("/c"), create("/c/x"), createWithTTL("/t", 10))
@@ -151,12 +151,12 @@ func TestPutSetsTheModeAndTTLOnlyWhenItCreates(t *testing.T) {
 	} {
 		op.Path = path(p)
 		if res := r.doInSession("ann", op); !res.Ops[0].Created || r.tree.Get(op.Path).Mode() != op.Mode || r.tree.Get(op.Path).TTL() != op.TTL {
-			t.Errorf("a put of %s left the mode %s, want a new znode with the op's mode and TTL", op.Mode, r.tree.Get(op.Path).Mode())
+			t.Errorf("a put of %s returned Created = %t and left mode %s and TTL %d, want true, %s and %d", p, res.Ops[0].Created, r.tree.Get(op.Path).Mode(), r.tree.Get(op.Path).TTL(), op.Mode, op.TTL)
 		}
 		for _, other := range []Op{{Kind: Put, Mode: Container}, {Kind: Put, Mode: PersistentWithTTL, TTL: 7}, {Kind: Put, Mode: Ephemeral}, {Kind: Put}} {
 			other.Path = op.Path
 			if res := r.doInSession("ann", other); res.Ops[0].Created || r.tree.Get(op.Path).Mode() != op.Mode || r.tree.Get(op.Path).TTL() != op.TTL {
-				t.Errorf("a put of %s over %s leaves %s, want the mode and TTL unchanged", other.Mode, op.Mode, r.tree.Get(op.Path).Mode())
+				t.Errorf("a put of %s over %s returned Created = %t and left mode %s and TTL %d, want false, %s and %d", other.Mode, p, res.Ops[0].Created, r.tree.Get(op.Path).Mode(), r.tree.Get(op.Path).TTL(), op.Mode, op.TTL)
 			}
 		}
 	}
@@ -196,7 +196,7 @@ func TestARejectedTransactionLeavesTheExpiryIndexUnchanged(t *testing.T) {
 		for _, n := range []int{1, len(ops)} {
 			r.wantRejected(NodeExists, "/", append(slices.Clone(ops[:n]), absent("/"))...)
 			if got := due(r.tree); got != want || r.tree.NumDue() != 4 {
-				t.Errorf("after rolling back %d ops, Due() yields%s, want%s", n, got, want)
+				t.Errorf("after rolling back %+v, Due() yields%s and NumDue() = %d, want%s and 4", ops[:n], got, r.tree.NumDue(), want)
 			}
 		}
 	}
@@ -219,7 +219,7 @@ func TestContainersInTransactions(t *testing.T) {
 	r.do(container("/multi"), create("/multi/child"), container("/multi/c2"), remove("/multi/child"))
 	r.wantRejected(NodeExists, "/multi", container("/other"), container("/multi"))
 	if n := r.tree.Get(path("/multi")); n.Mode() != Container || r.has("/other") {
-		t.Errorf("/multi has the mode %s, want a container, and /other rolled back", n.Mode())
+		t.Errorf("/multi has the mode %s, and /other exists = %t, want a container and false", n.Mode(), r.has("/other"))
 	}
 	r.do(remove("/multi/c2"), remove("/multi"))
 }

@@ -66,7 +66,7 @@ func TestCodesOfARejectedTransaction(t *testing.T) {
 
 	res = r.try(remove("/"), create("/b"))
 	if want := []Code{BadArguments, RolledBack}; !slices.Equal(codesOf(res), want) || res.Failed != 0 {
-		t.Errorf("the codes are %v, want %v", codesOf(res), want)
+		t.Errorf("with an invalid first op, the codes are %v and Failed = %d, want %v and 0", codesOf(res), res.Failed, want)
 	}
 	res = r.do(create("/a"), set("/a", "x"))
 	if want := []Code{OK, OK}; !slices.Equal(codesOf(res), want) {
@@ -117,6 +117,6 @@ func TestEmptyTransactionUsesNoZxid(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"))
 	if res := r.do(); res.Zxid != 1 || r.Zxid() != 1 {
-		t.Errorf("an empty transaction returned zxid %d, want 1", res.Zxid)
+		t.Errorf("an empty transaction returned zxid %d and left the state at %d, want 1 for both", res.Zxid, r.Zxid())
 	}
 }

@@ -10,7 +10,7 @@ func withType(op Op, t Type) Op {
 	return op
 }
 
-// A value's type enlarges neither a Znode nor an encoded op.
+// A Znode, including the type of its value, fits in 80 bytes, and an op's kind and value type fit in one byte together.
 func TestATypeNeedsNoSpace(t *testing.T) {
 	if size := unsafe.Sizeof(Znode{}); size > 80 {
 		t.Errorf("a Znode has %d bytes, want at most 80", size)
@@ -31,7 +31,7 @@ func TestATypeIsPartOfTheState(t *testing.T) {
 		t.Error("the digest or the fingerprint does not cover the type")
 	}
 	if typed.State().WithoutTypes().Plain().Rules != Version2Rules {
-		t.Error("a seed without its types still needs newer rules")
+		t.Errorf("a backup with its types removed needs the rules %d, want Version2Rules", typed.State().WithoutTypes().Plain().Rules)
 	}
 	typed.do(set("/a", "a plain write"))
 	typed.wantRejected(NoNode, "/missing", withType(set("/a", ""), StringType), check("/missing"))

@@ -40,6 +40,8 @@ func newVerifiedRig(t *testing.T) *rig {
 
 func proceed() bool { return true }
 
+// After any part of the state is corrupted in memory, Verify and Encode fail with ErrDamagedState, and the partial
+// output of Encode cannot be decoded.
 func TestDamagedMemoryIsNeitherVerifiedNorSaved(t *testing.T) {
 	znode := func(r *rig, p string) *Znode { return r.tree.Get(path(p)) }
 	for name, damage := range map[string]func(r *rig){
@@ -94,7 +96,9 @@ func TestDamagedMemoryIsNeitherVerifiedNorSaved(t *testing.T) {
 	}
 }
 
-func TestVerifyFindsDamageThatHidesZnodesFromLookups(t *testing.T) {
+// Verify reports damage to the B-tree's lookup tags, keys and counts, and to the stored length of a previous version.
+// It returns nil if its callback stops it before it reaches the damage.
+func TestVerifyFindsDamageToInternalStructures(t *testing.T) {
 	for name, damage := range map[string]func(*btreeBranch){
 		"a tag":                    func(b *btreeBranch) { b.children[1].leaf.tags[3]++ },
 		"a key of a branch":        func(b *btreeBranch) { b.keys[0] = b.keys[1] },

@@ -313,6 +313,6 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 		t.Error("no queue item was consumed")
 	}
 	if t.Logf("%d reads were exact and %d were rejected", exact, rejected); exact < rejected/2 || rejected == 0 {
-		t.Error("the test does not exercise both outcomes")
+		t.Errorf("%d reads were exact and %d were rejected, want some rejected reads and at least half as many exact ones", exact, rejected)
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// The protection needs both Version9Rules and hard quotas, and survives a restart. If either is missing, the writes
-// evict the previous versions.
+// If two subtrees have hard quotas, heavy writes in one do not evict the previous versions of the other. The protection
+// needs both Version9Rules and hard quotas, and survives a restart. If either is missing, the writes evict the previous
+// versions.
 func TestHardQuotasProtectVersionsFromWritesInAnotherSubtree(t *testing.T) {
 	setQuotas := func(r *rig) {
 		r.setHardQuota("/pay", 1000, 1<<20)
@@ -45,7 +46,7 @@ func TestHardQuotasProtectVersionsFromWritesInAnotherSubtree(t *testing.T) {
 		for _, p := range []string{"/pay/config", "/pay/key"} {
 			timeline, found := r.State().Timeline(path(p))
 			if kept := found && timeline.Len() == 2; kept != c.kept || r.VersionFaults() > 0 {
-				t.Errorf("%s: the previous version of %s is kept: %t, want %t; %d faults", name, p, kept, c.kept, r.VersionFaults())
+				t.Errorf("%s: the previous version of %s is kept: %t, want %t; %d faults, want 0", name, p, kept, c.kept, r.VersionFaults())
 			}
 		}
 	}

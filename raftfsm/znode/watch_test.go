@@ -72,7 +72,7 @@ func TestAddingAnExistingWatchChangesNothing(t *testing.T) {
 		before := r.encoded()
 		again := r.doInSession("ann", watch("/", m))
 		if string(r.encoded()) != string(before) || again.Zxid != first.Zxid || again.Ops[0].Znode == nil {
-			t.Errorf("adding a %s watch again returned zxid %d, want the znode and an unchanged state", m, again.Zxid)
+			t.Errorf("adding a %s watch again returned zxid %d and znode %v, state changed = %t; want zxid %d, the root and false", m, again.Zxid, again.Ops[0].Znode, string(r.encoded()) != string(before), first.Zxid)
 		}
 	}
 	r.wantCounts()
@@ -244,7 +244,7 @@ func TestRemovingWatches(t *testing.T) {
 	r.wantNotified(r.owner("bob"), "NodeDataChanged /a")
 }
 
-// The watches of a closing session do not fire for the deletion of its own ephemerals.
+// Closing a session removes its watches. The deletion of its ephemerals fires only the watches of other sessions.
 func TestWatchesAreRemovedWithTheirSession(t *testing.T) {
 	r := newRig(t)
 	ann, bob := r.open("ann"), r.open("bob")
@@ -316,7 +316,7 @@ func TestTotalNumberOfWatchesIsBounded(t *testing.T) {
 	}
 }
 
-// flood evicts all existing records from the history by writing to an unwatched path.
+// flood evicts all existing records from the event buffer by writing to an unwatched path.
 func flood(t testing.TB, m *Machine) {
 	before := m.Zxid()
 	far := Path{"/flood/" + strings.Repeat("f", LegacyPathBytes-len("/flood/"))}
@@ -330,11 +330,11 @@ func flood(t testing.TB, m *Machine) {
 		}
 	}
 	if floor := m.history.Floor(); floor < before {
-		t.Fatalf("the history's floor is %d after the flood, want at least %d", floor, before)
+		t.Fatalf("the event buffer's floor is %d after the flood, want at least %d", floor, before)
 	}
 }
 
-// resetHistory empties the history, as a recovery does. It is much faster than flood.
+// resetHistory empties the event buffer, as a recovery does. It is much faster than flood.
 func resetHistory(m *Machine) {
 	before := m.history
 	m.zxid++
@@ -376,9 +376,9 @@ func (s *oneShotModel) since(o Owner, after Zxid) (notified []string) {
 	return notified
 }
 
-// The event that consumed a one-shot watch stays available until its session acknowledges it or ends, even after the
-// history has dropped it. All members agree on these events.
-func TestSpentWatchEventsOutliveTheHistory(t *testing.T) {
+// The event that consumed a one-shot watch stays available until its session acknowledges it, even after the event
+// buffer has dropped it. Two machines that apply the same random transactions agree on these events.
+func TestSpentWatchEventsOutliveTheEventBuffer(t *testing.T) {
 	coverage := tally{}
 	property := func(t *rapid.T) {
 		m := NewMachine()
@@ -463,7 +463,9 @@ func TestSpentWatchEventsOutliveTheHistory(t *testing.T) {
 	coverage.check(t, property, 20, "forgot", "kept", "closed")
 }
 
-// Retained spent watches count towards the session's watch limit. If some are dropped, SpentSince reports an incomplete result.
+// A spent watch is a one-shot watch that has fired. Once its event leaves the event buffer, it counts towards the
+// session's watch limit until it is acknowledged. Spent watches beyond the limit are dropped, and SpentSince then
+// reports an incomplete result.
 func TestSpentWatchesAreBounded(t *testing.T) {
 	r := newRigWithNewestRules(t)
 	r.do(create("/flood"), create("/a"))
